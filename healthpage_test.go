@@ -1,4 +1,4 @@
-package kolk
+package kolk_test
 
 import (
 	"encoding/json/v2"
@@ -10,25 +10,28 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/apptest"
 	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/topology"
 )
 
 // People with the token see the same with curl as the application does with App.Health.
 func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
-	inWorld(t, map[string]int32{"words": 2, "totals": 1}, func(w *world) {
-		w.version(counting(), w.config("app"), "a=", "b=", "c=")
-		c := w.config("app") // with an empty disk
+	apptest.Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *apptest.World) {
+		first := w.Start(kolk.Counting(), w.Config("app")).Ready()
+		w.Send("words", "a=", "b=", "c=")
+		w.Settled("app", "words")
+		w.OK(first.Stop())
+		c := w.Config("app") // with an empty disk
 		c.HTTP.Token = "secret"
-		r := w.start(counting(), c).ready()
-		w.wait(time.Second)
-		r.app.status.Notice(report.Notice{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"})
+		r := w.Start(kolk.Counting(), c).Ready()
+		w.Wait(time.Second)
+		kolk.SetNotice(r.App, report.Notice{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"})
 		ask := func(token string) (int, string) {
 			request := httptest.NewRequest(http.MethodGet, "/health", nil)
 			request.Header.Set("Authorization", token)
 			answer := httptest.NewRecorder()
-			r.app.Handler().ServeHTTP(answer, request)
+			r.App.Handler().ServeHTTP(answer, request)
 			return answer.Code, answer.Body.String()
 		}
 		if status, text := ask("Bearer other"); status != http.StatusForbidden || strings.Contains(text, "disk") {
@@ -38,7 +41,7 @@ func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
 		var got struct {
 			State   string
 			Ready   bool
-			Notices []Notice
+			Notices []kolk.Notice
 			Tasks   []struct {
 				Task, State string
 				Restores    []struct {
@@ -64,7 +67,7 @@ func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
 				entries += s.Entries
 			}
 		}
-		want := []Notice{{"the disk", "it is <nearly> full", "make room"}}
+		want := []kolk.Notice{{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"}}
 		if got.State != "running" || !got.Ready || len(got.Tasks) != 2 || restored != 3 || entries != 3 ||
 			!slices.Equal(got.Notices, want) {
 			t.Errorf("%s", text)
@@ -73,15 +76,15 @@ func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
 }
 
 func TestHealthAsText(t *testing.T) {
-	h := Health{
-		State: Restoring, Since: time.UnixMilli(0), Err: errors.New("none"), Notices: []Notice{{"topic words", "late", "wait"}},
-		Tasks: []TaskHealth{{
-			Task: "0_1", State: TaskRestoring, StreamTime: time.Date(12345, 1, 2, 3, 4, 5, 6e6, time.UTC),
-			Slowest: &SlowPartition{Topic: "words", Behind: 90*time.Second + time.Microsecond},
-			Dropped: map[string]int64{"late": 2, "ahead": 1}, HotKeys: []HotKey{{Key: "\xff", Share: 0.5}},
+	h := kolk.Health{
+		State: kolk.Restoring, Since: time.UnixMilli(0), Err: errors.New("none"), Notices: []kolk.Notice{{"topic words", "late", "wait"}},
+		Tasks: []kolk.TaskHealth{{
+			Task: "0_1", State: kolk.TaskRestoring, StreamTime: time.Date(12345, 1, 2, 3, 4, 5, 6e6, time.UTC),
+			Slowest: &kolk.SlowPartition{Topic: "words", Behind: 90*time.Second + time.Microsecond},
+			Dropped: map[string]int64{"late": 2, "ahead": 1}, HotKeys: []kolk.HotKey{{Key: "\xff", Share: 0.5}},
 		}},
 	}
-	text, err := json.Marshal(h, healthFormat)
+	text, err := json.Marshal(h, kolk.HealthFormat)
 	const want = `{
   "State": "restoring",
   "Since": "1970-01-01T00:00:00.000Z",
@@ -117,35 +120,4 @@ func TestHealthAsText(t *testing.T) {
 	if string(text) != want || err != nil {
 		t.Errorf("got %s, %v; want %s", text, err, want)
 	}
-}
-
-// Health says why some keys cannot be read from other instances.
-func TestHealthNamesInstancesWithoutAddress(t *testing.T) {
-	inWorld(t, map[string]int32{"words": 4, "totals": 1}, func(w *world) {
-		b := topology.New()
-		table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
-		table.To(totals)
-		first := w.start(b, w.config("app")).ready()
-		w.start(counting(), w.config("app")).ready()
-		w.wait(30 * time.Second)
-		if n := first.app.Health().Notices; len(n) > 0 {
-			t.Errorf("before the first question: %v", n)
-		}
-		failed := make(map[bool]int)
-		for _, key := range []string{"a", "b", "c", "d", "e", "f", "g", "h"} {
-			_, _, err := first.app.Store(table.Store()).Get(t.Context(), key)
-			if err != nil && !errors.Is(err, store.ErrUnreachable) {
-				t.Error(err)
-			}
-			failed[err != nil]++
-		}
-		n := first.app.Health().Notices
-		if len(failed) != 2 || len(n) != 1 || !strings.Contains(n[0].Remedy, "HTTP.URL") {
-			t.Errorf("answers %v, notices %v", failed, n)
-		}
-		w.wait(11 * time.Minute)
-		if n := first.app.Health().Notices; len(n) > 0 {
-			t.Errorf("long after the last question: %v", n)
-		}
-	})
 }

@@ -1,0 +1,28 @@
+package kolk
+
+import (
+	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// For the tests of package kolk_test, which can import internal/apptest.
+var (
+	HealthFormat = healthFormat
+	Counting     = counting
+)
+
+func SetNotice(a *App, n report.Notice) { a.status.Notice(n) }
+
+var (
+	words  = topology.NewTopic("words", serde.String(), serde.String())
+	totals = topology.NewTopic("totals", serde.String(), serde.Int64())
+)
+
+// counting counts the records of each key.
+func counting(opts ...topology.StateOption) *topology.Builder {
+	b := topology.New()
+	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000), opts...).To(totals)
+	return b
+}

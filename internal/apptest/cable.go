@@ -1,0 +1,53 @@
+package apptest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+)
+
+// Cable is the network of one instance.
+type Cable struct {
+	mu    sync.Mutex
+	off   bool
+	conns []net.Conn
+}
+
+func (c *Cable) dial(vn *kfake.VirtualNetwork) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.mu.Lock()
+		off := c.off
+		c.mu.Unlock()
+		if off {
+			return nil, fmt.Errorf("unplugged")
+		}
+		conn, err := vn.DialContext(ctx, network, addr)
+		if err == nil {
+			c.mu.Lock()
+			c.conns = append(c.conns, conn)
+			c.mu.Unlock()
+		}
+		return conn, err
+	}
+}
+
+// Unplug breaks all connections and refuses new ones. To the brokers the instance is dead.
+func (c *Cable) Unplug() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.off = true
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+	c.conns = nil
+}
+
+// Plug lets the instance connect again.
+func (c *Cable) Plug() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.off = false
+}

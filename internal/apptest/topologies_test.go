@@ -1,0 +1,39 @@
+package apptest
+
+import (
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// version runs a version of an application while some records come.
+func (w *World) version(b *topology.Builder, c kolk.Config, pairs ...string) {
+	w.T.Helper()
+	r := w.Start(b, c).Ready()
+	w.Send("words", pairs...)
+	w.Settled(c.Application, "words")
+	if err := r.Stop(); err != nil {
+		w.T.Fatal(err)
+	}
+}
+
+var (
+	words  = topology.NewTopic("words", serde.String(), serde.String())
+	totals = topology.NewTopic("totals", serde.String(), serde.Int64())
+	texts  = topology.NewTopic("texts", serde.String(), serde.String())
+)
+
+// counting counts the records of each key.
+func counting(opts ...topology.StateOption) *topology.Builder {
+	b := topology.New()
+	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000), opts...).To(totals)
+	return b
+}
+
+// countingValues counts by value, through a repartition topic.
+func countingValues() *topology.Builder {
+	b := topology.New()
+	b.Stream(words).GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(1000)).To(totals)
+	return b
+}

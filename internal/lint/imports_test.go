@@ -1,0 +1,325 @@
+package lint
+
+import (
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/kolkstreams/kolk"
+
+// rule says which packages of this module a package may import, in its production code and, further
+// ones, in its tests.
+type rule struct{ production, tests string }
+
+// everyStore is what a test that opens real stores needs.
+const everyStore = "store/memstore store/badgerstore store/storetest "
+
+// public are the packages that users see, by which examples in the documentation are written.
+const public = "serde window store processor topology topology/topologytest "
+
+// client are the packages that know of Kafka's client.
+const client = ". changelog exactlyonce rebalance internal/cluster internal/retention internal/worker internal/globals internal/instance internal/apptest"
+
+// runtime are the packages that all parts of a running instance use.
+const runtime = "internal/statedir internal/report internal/cluster internal/retention "
+
+// rules has every package of the library. The root is ".".
+var rules = map[string]rule{
+	"internal/logtest":         {},
+	"internal/seal":            {},
+	"internal/state":           {},
+	"internal/span":            {production: "internal/state"},
+	"internal/bloom":           {production: "internal/state"},
+	"internal/packed":          {},
+	"internal/segment":         {production: "internal/state", tests: "store/memstore"},
+	"internal/state/statetest": {production: "internal/state store/memstore store/badgerstore"},
+	"internal/seen": {
+		production: "internal/state internal/bloom internal/segment",
+		tests:      "internal/state/statetest",
+	},
+	"internal/engine": {production: "internal/state serde", tests: "store/memstore"}, // serde.Outage
+	"internal/buffer": {
+		production: "serde internal/state internal/engine internal/packed internal/segment",
+		tests:      "store/memstore internal/state/statetest",
+	},
+	"internal/hotkeys":            {production: "internal/engine"},
+	"serde":                       {tests: public},
+	"serde/registry":              {production: "serde", tests: "serde/registry/registrytest"},
+	"serde/registry/registrytest": {production: "serde/registry"},
+	"serde/avro":                  {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"serde/protobuf":              {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"serde/jsonschema":            {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"window":                      {production: "serde internal/span", tests: public},
+	"store": {
+		production: "serde window internal/seal internal/span internal/state internal/bloom internal/packed internal/segment",
+		tests:      public + everyStore,
+	},
+	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
+	"store/badgerstore": {production: "internal/state", tests: "store/storetest store/memstore"},
+	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
+	"processor":         {production: "serde window store internal/engine", tests: public + everyStore + "internal/state"},
+	"internal/operator": {
+		production: "serde window store processor internal/span internal/state internal/engine internal/seen internal/buffer",
+		tests:      everyStore,
+	},
+	"topology": {
+		production: "serde window store processor " +
+			"internal/seal internal/span internal/state internal/engine internal/buffer internal/operator",
+		tests: public + everyStore,
+	},
+	"internal/upgrade":   {production: "internal/state internal/engine"},
+	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
+	"topology/topologytest": {
+		production: "serde window store processor topology store/memstore " +
+			"internal/state internal/engine internal/span internal/upgrade internal/watermark",
+		tests: everyStore,
+	},
+	"changelog":             {},
+	"exactlyonce":           {},
+	"rebalance":             {},
+	"internal/statedir":     {production: "internal/engine store/badgerstore", tests: "internal/state"},
+	"internal/report":       {production: "changelog processor internal/engine"},
+	"metrics":               {},
+	"metrics/promcollector": {production: "metrics"},
+	"metrics/otelproducer":  {production: "metrics"},
+	"tracing":               {},
+	"internal/figures": {
+		production: "changelog metrics internal/engine internal/report",
+		tests:      "internal/report/reporttest internal/state",
+	},
+	"internal/report/reporttest": {production: "changelog internal/engine internal/report"},
+	"internal/cluster": {
+		// serde for serde.Outage
+		production: "changelog exactlyonce serde internal/state internal/engine internal/upgrade internal/report",
+		tests:      public + "internal/logtest",
+	},
+	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},
+	"internal/worker": {
+		production: "changelog exactlyonce rebalance store/badgerstore store/memstore " +
+			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
+		tests: public,
+	},
+	"internal/globals": {
+		production: "changelog store/badgerstore store/memstore internal/state internal/engine internal/worker " + runtime,
+		tests:      public + "internal/report/reporttest",
+	},
+	"internal/instance": {
+		production: "changelog exactlyonce rebalance internal/state internal/engine internal/upgrade internal/worker internal/globals " + runtime,
+		tests:      public + "internal/report/reporttest",
+	},
+	"internal/serve": {},
+	"internal/query": {production: "internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
+	".": {
+		production: "changelog exactlyonce rebalance processor topology store metrics " +
+			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/worker " +
+			"internal/instance internal/report internal/figures internal/hotkeys internal/query internal/serve",
+		tests: public + "internal/apptest internal/logtest",
+	},
+	"internal/apptest": {production: ". topology", tests: "*"},
+	"internal/lint":    {},
+}
+
+// foreign says who may import a module of somebody else, in production code and, further ones, in
+// tests. "*" is everybody.
+var foreign = map[string]rule{
+	"github.com/twmb/franz-go": {production: client},
+	// About topology, see TestTopologyOnlyKnowsRecords.
+	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing"},
+	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/apptest", tests: client},
+	// This module does not contain the Kafka client.
+	"github.com/twmb/franz-go/pkg/sr": {
+		production: "serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
+		tests:      "internal/apptest",
+	},
+	"github.com/twmb/avro":              {production: "serde/avro"},
+	"github.com/dgraph-io":              {production: "store/badgerstore"},
+	"github.com/tidwall/btree":          {production: "store store/memstore"},
+	"github.com/linkedin/goavro":        {production: "serde/avro"},
+	"google.golang.org/protobuf":        {production: "serde/protobuf store/badgerstore"}, // Badger's manifest
+	"github.com/google/jsonschema-go":   {production: "serde/jsonschema"},
+	"github.com/bufbuild/protocompile":  {production: "serde/protobuf"}, // reads schemas
+	"github.com/jhump/protoreflect":     {production: "serde/protobuf"}, // prints them
+	"github.com/prometheus":             {production: "metrics/promcollector", tests: "internal/apptest"},
+	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/apptest"},
+	"github.com/twmb/franz-go/plugin":   {production: "tracing"},
+	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},
+	"github.com/anishathalye/porcupine": {tests: "internal/apptest"}, // checks whether a history of reads and writes is linearizable
+	"pgregory.net/rapid":                {production: "store/storetest internal/state/statetest", tests: "*"},
+}
+
+// listed is what go list tells of a package.
+type listed struct {
+	name              string // below the module, "." for the root
+	production, tests []string
+}
+
+// list asks go list for the packages of the module in dir. It goes on where a package does not
+// compile.
+func list(t *testing.T, dir string) (all []listed) {
+	t.Helper()
+	cmd := exec.Command("go", "list", "-e", "-f", `{{.ImportPath}}|{{join .Imports " "}}|{{join .TestImports " "}} {{join .XTestImports " "}}`, "./...")
+	cmd.Dir = dir
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("go list in %s: %v", dir, err)
+	}
+	for line := range strings.Lines(string(out)) {
+		f := strings.Split(strings.TrimSpace(line), "|")
+		all = append(all, listed{short(f[0]), strings.Fields(f[1]), strings.Fields(f[2])})
+	}
+	return all
+}
+
+// short is an import path below the module, or the path itself if it is not of this module.
+func short(importPath string) string {
+	if importPath == module {
+		return "."
+	}
+	return strings.TrimPrefix(importPath, module+"/")
+}
+
+// permits is whether one of the lists has the package.
+func permits(name string, lists ...string) bool {
+	return slices.ContainsFunc(lists, func(l string) bool { return l == "*" || slices.Contains(strings.Fields(l), name) })
+}
+
+// objection is why a package may not import another, or nothing. The rules are those of the design:
+// who may see whom, and who may know of Kafka and of Badger.
+func objection(name, imported string, test bool) string {
+	if imported == module || strings.HasPrefix(imported, module+"/") {
+		r := rules[name]
+		switch in := short(imported); {
+		case in == name && test: // a test of the package from outside
+		case permits(in, r.production), test && permits(in, r.tests):
+		default:
+			return in
+		}
+		return ""
+	}
+	if first, _, _ := strings.Cut(imported, "/"); !strings.Contains(first, ".") {
+		return "" // the standard library
+	}
+	// The longest entry decides: kfake is a part of franz-go with a rule of its own.
+	for prefix := imported; prefix != "."; prefix = path.Dir(prefix) {
+		r, known := foreign[prefix]
+		switch {
+		case !known:
+			continue
+		case permits(name, r.production), test && permits(name, r.tests):
+			return ""
+		}
+		return imported
+	}
+	return imported + " (in no table; a new dependency of the library needs a reason)"
+}
+
+func TestImports(t *testing.T) {
+	design, err := os.ReadFile("DESIGN.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range list(t, ".") {
+		if p.name != "." && !strings.HasSuffix(p.name, "test") && !strings.Contains(string(design), p.name) {
+			t.Errorf("DESIGN.md does not say what package %s is for", p.name)
+		}
+		if _, known := rules[p.name]; !known {
+			t.Errorf("package %s has no rule: say in this table whom it may import", p.name)
+			continue
+		}
+		for _, in := range p.production {
+			if o := objection(p.name, in, false); o != "" {
+				t.Errorf("%s imports %s", p.name, o)
+			}
+		}
+		for _, in := range p.tests {
+			if o := objection(p.name, in, true); o != "" {
+				t.Errorf("a test of %s imports %s", p.name, o)
+			}
+		}
+	}
+}
+
+// Topic.Record and Topic.Decode give and take records of the Kafka client, so that services outside
+// of a topology use the same serdes. Package topology uses nothing else of the client.
+func TestTopologyOnlyKnowsRecords(t *testing.T) {
+	files, err := filepath.Glob("topology/*.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("%d files, %v", len(files), err)
+	}
+	uses := 0
+	for _, name := range files {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			s, ok := n.(*ast.SelectorExpr)
+			if !ok {
+				return true
+			}
+			if x, ok := s.X.(*ast.Ident); ok && x.Name == "kgo" {
+				uses++
+				if s.Sel.Name != "Record" && s.Sel.Name != "RecordHeader" {
+					t.Errorf("%s uses kgo.%s", name, s.Sel.Name)
+				}
+			}
+			return true
+		})
+	}
+	if uses == 0 {
+		t.Error("nothing of the client is used: take topology out of the table")
+	}
+}
+
+// Examples are what users copy: they see what users see.
+func TestExamplesImportPublicPackages(t *testing.T) {
+	if _, err := os.Stat("examples/go.mod"); errors.Is(err, fs.ErrNotExist) {
+		return // before the first example
+	}
+	for _, p := range list(t, "examples") {
+		for _, in := range slices.Concat(p.production, p.tests) {
+			if strings.HasPrefix(in, module+"/internal/") {
+				t.Errorf("%s imports %s", p.name, short(in))
+			}
+		}
+	}
+}
+
+func TestObjections(t *testing.T) {
+	for _, c := range []struct {
+		name, imported string
+		test, allowed  bool
+	}{
+		{"topology", module + "/store", false, true},
+		{"topology", module, false, false},
+		{"store", module + "/topology", false, false},
+		{"store", module + "/store/memstore", true, true},
+		{"store", module + "/store", true, true},
+		{"topology", "github.com/twmb/franz-go/pkg/kgo", false, true},
+		{"topology", "github.com/twmb/franz-go/pkg/kadm", false, false},
+		{"store", "github.com/twmb/franz-go/pkg/kgo", true, false},
+		{"rebalance", "github.com/twmb/franz-go/pkg/kmsg", false, true},
+		{"rebalance", "github.com/twmb/franz-go/pkg/kfake", false, false},
+		{"rebalance", "github.com/twmb/franz-go/pkg/kfake", true, true},
+		{"store/badgerstore", "github.com/dgraph-io/badger/v4/y", false, true},
+		{".", "github.com/dgraph-io/badger/v4", false, false},
+		{"serde", "encoding/json/v2", false, true},
+		{"serde", "pgregory.net/rapid", true, true},
+		{"serde", "pgregory.net/rapid", false, false},
+		{".", "example.org/unheard/of", false, false},
+	} {
+		if o := objection(c.name, c.imported, c.test); (o == "") != c.allowed {
+			t.Errorf("%s imports %s (test: %v): objection %q, want allowed %v", c.name, c.imported, c.test, o, c.allowed)
+		}
+	}
+}

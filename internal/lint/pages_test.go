@@ -1,0 +1,115 @@
+package lint
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.FromSlash(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// code is a block of Go in a page.
+var code = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
+
+// pages returns all pages of the documentation.
+func pages(t *testing.T) []string {
+	t.Helper()
+	docs, err := filepath.Glob("docs/*.md")
+	if err != nil || len(docs) < 5 {
+		t.Fatalf("%d pages, %v", len(docs), err)
+	}
+	return append(docs, "README.md", "DESIGN.md", "CONTRIBUTING.md", "CHANGELOG.md", "examples/README.md")
+}
+
+// unindented returns a text without tabs at the beginnings of its lines.
+func unindented(text string) string { return regexp.MustCompile("(?m)^\t+").ReplaceAllString(text, "") }
+
+// What the pages show must be what compiles and is tested: the program of the first page as it is,
+// everything else as a part of an example.
+func TestPagesShowExamples(t *testing.T) {
+	blocks := code.FindAllStringSubmatch(read(t, "README.md"), -1)
+	if len(blocks) == 0 || blocks[0][1] != read(t, "examples/wordcount/main.go") {
+		t.Error("README.md does not begin with examples/wordcount/main.go: copy it there")
+	}
+	var sources strings.Builder
+	err := filepath.WalkDir("examples", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && filepath.Ext(path) == ".go" {
+			sources.WriteString(read(t, path))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := unindented(sources.String())
+	for _, page := range pages(t) {
+		for _, b := range code.FindAllStringSubmatch(read(t, page), -1) {
+			if !strings.Contains(all, unindented(b[1])) {
+				t.Errorf("%s shows what is in no example:\n%s", page, b[1])
+			}
+		}
+	}
+}
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	for _, page := range pages(t) {
+		text := code.ReplaceAllString(read(t, page), "") // For[T](x) in code is no link
+		text = regexp.MustCompile("`[^`\n]*`").ReplaceAllString(text, "")
+		for _, m := range regexp.MustCompile(`\]\(([^)#:]*)(#[^)]*)?\)`).FindAllStringSubmatch(text, -1) {
+			target := page
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(page), filepath.FromSlash(m[1]))
+			}
+			if _, err := os.Stat(target); errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("%s links to %s, which is not there", page, m[1])
+			} else if m[2] != "" && !hasSection(read(t, target), m[2]) {
+				t.Errorf("%s links to %s%s, and there is no such section", page, m[1], m[2])
+			}
+		}
+	}
+}
+
+// hasSection reports whether a page has the section of an anchor, such as "#old-records".
+func hasSection(page, anchor string) bool {
+	for _, h := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(page, -1) {
+		name := regexp.MustCompile(`[^\p{L}\p{N} _-]`).ReplaceAllString(strings.ToLower(h[1]), "")
+		if "#"+strings.ReplaceAll(name, " ", "-") == anchor {
+			return true
+		}
+	}
+	return false
+}
+
+func TestFirstPageListsEachPageOnce(t *testing.T) {
+	first := read(t, "README.md")
+	for _, page := range pages(t) {
+		if name, ok := strings.CutPrefix(page, "docs/"); ok && strings.Count(first, "(docs/"+name) != 1 {
+			t.Errorf("README.md has %d links to docs/%s, want 1", strings.Count(first, "(docs/"+name), name)
+		}
+	}
+}
+
+// Nobody finds an example that is on no list.
+func TestReadmeListsExamples(t *testing.T) {
+	programs, err := filepath.Glob("examples/*/main.go")
+	if err != nil || len(programs) < 12 {
+		t.Fatalf("%d examples, %v", len(programs), err)
+	}
+	list := read(t, "examples/README.md")
+	for _, p := range programs {
+		if link := "(" + filepath.Base(filepath.Dir(p)) + ")"; !strings.Contains(list, link) {
+			t.Errorf("examples/README.md has no link %s", link)
+		}
+	}
+}
