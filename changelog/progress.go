@@ -16,7 +16,9 @@ type Progress struct {
 	older    mark // start of the measurement of the rate
 	newer    mark // replaces older after rateWindow
 	finished time.Time
-	written  func() float64 // returns the part of the rows that is written; nil without a bulk load
+	// written returns the part of the rows that is written; nil without a bulk load. The pointer
+	// keeps Progress comparable.
+	written *func() float64
 }
 
 // mark is how far the restore was at one moment.
@@ -80,7 +82,10 @@ func (p *Progress) Plan(logRange Range, start int64) {
 func (p *Progress) Load(written func() float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.written = written
+	p.written = nil
+	if written != nil {
+		p.written = &written
+	}
 	p.state.load.isUsed = true
 }
 
@@ -110,7 +115,7 @@ func (p *Progress) State() State {
 	s.Took = now.Sub(s.Started)
 	records := float64(s.Records)
 	if !s.load.began.IsZero() {
-		s.load.written = p.written()
+		s.load.written = (*p.written)()
 		records *= 1 + s.load.written
 		p.measure(now, records)
 	}

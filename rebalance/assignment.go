@@ -18,6 +18,8 @@ type Peer struct {
 	Rack    string // empty if unknown
 	// Active has the partitions whose tasks the process runs, by topic.
 	Active map[string][]int32
+	// Standby has the partitions for which the process keeps standbys. None are assigned yet.
+	Standby map[string][]int32
 }
 
 // Assignment is the result of a rebalance for one member.
@@ -71,7 +73,8 @@ func newAssignment(d *syncData, own map[string][]int32, subs []SubTopology) *Ass
 		return m
 	}
 	for _, p := range d.peers {
-		a.Peers = append(a.Peers, Peer{Process: p.process, Host: p.host, Rack: p.rack, Active: expand(p.active)})
+		a.Peers = append(a.Peers, Peer{Process: p.process, Host: p.host, Rack: p.rack, Active: expand(p.active),
+			Standby: expand(p.standby)})
 	}
 	for _, s := range subs {
 		for _, topic := range s.Topics {

@@ -37,6 +37,8 @@ type Config struct {
 	// BootID returns an id that changes whenever the machine restarts. If it returns "", only a
 	// store that was closed cleanly is trusted. nil means the operating system's id.
 	BootID func() string
+	// Deprecated: SizeHint has no effect. The size on disk decides the layout of a store.
+	SizeHint int64
 
 	fault           func(step string) error // tests: called before each step that changes the disk
 	memtable        int64                   // tests: replaces the size computed from Memory
