@@ -113,12 +113,12 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 	return r
 }
 
-// keep copies b. A null value, nil, stays nil.
+// keep copies b. A null value, nil, stays nil, and an empty one stays empty.
 func (s *sink) keep(b []byte) []byte {
 	if b == nil {
 		return nil
 	}
-	if cap(s.chunk)-len(s.chunk) < len(b) {
+	if s.chunk == nil || cap(s.chunk)-len(s.chunk) < len(b) {
 		s.chunk = make([]byte, 0, max(chunkSize, len(b)))
 	}
 	at := len(s.chunk)
