@@ -30,6 +30,7 @@ type Worker struct {
 	clock  clock
 	state  workerState
 	tasks  []*Task
+	turns  turns
 	inputs inputs
 	commits
 	brokerRequests
@@ -84,69 +85,6 @@ func (w *Worker) run() {
 		w.fetch()
 		w.clock.work()
 		w.process()
-	}
-}
-
-// punctuate runs the timers that are due.
-func (w *Worker) punctuate() {
-	if w.state != processing {
-		return
-	}
-	for _, t := range w.tasks {
-		if err := t.Punctuate(w.clock.wall()); err != nil {
-			w.failed(t, err)
-			return
-		}
-	}
-}
-
-// process takes records through the tasks in turns. It returns when no task can go on, or when
-// something else needs attention.
-func (w *Worker) process() {
-	if w.state != processing {
-		return
-	}
-	w.inputs.isStuck = true
-	now := w.clock.uptime()
-	for progress := true; progress; {
-		progress = false
-		for _, t := range w.tasks {
-			if t.waitsForSerde() {
-				continue
-			}
-			for range runLength {
-				before := t.Processed()
-				did, err := t.Process(now)
-				if err != nil {
-					w.failed(t, err)
-					return
-				}
-				w.endSerdeWait(t)
-				if w.gate.asked.Load() {
-					w.gate.serve()
-				}
-				if !did {
-					break
-				}
-				progress, w.inputs.isStuck = true, false
-				w.reports.records += t.Processed() - before
-				if w.records++; w.records == w.maxRecords {
-					w.commitNow = true
-				}
-				if w.commitNow || t.WantsCommit() {
-					w.interrupt.Store(true)
-				}
-				if w.interrupt.Load() {
-					w.noteSlow(t)
-					return
-				}
-			}
-			w.resumeFetching(t)
-			if progress && (w.driver.Err() != nil || w.isFull()) {
-				w.commitNow = true
-				return
-			}
-		}
 	}
 }
 
@@ -206,7 +144,6 @@ type reports struct {
 }
 
 const (
-	runLength    = 256                    // records of one task before the turn of the next task
 	reportEvery  = 250 * time.Millisecond // to Health
 	longestSleep = time.Second
 )

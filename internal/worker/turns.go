@@ -1,0 +1,105 @@
+package worker
+
+// turns shares the time of a worker among its tasks. A turn is one run of records. Beside a slow
+// task it is several runs, or a fast task would get no more records done than the slow one.
+type turns struct {
+	next int // index of the task whose turn comes next
+	// longest is the longest run of this round of turns, and share that of the round before, in ms.
+	longest, share int64
+}
+
+// runLength is how many records a task takes before the worker looks at the clock.
+const runLength = 256
+
+// punctuate runs the timers that are due.
+func (w *Worker) punctuate() {
+	if w.state != processing {
+		return
+	}
+	for _, t := range w.tasks {
+		if err := t.Punctuate(w.clock.wall()); err != nil {
+			w.failed(t, err)
+			return
+		}
+	}
+}
+
+// process takes records through the tasks in turns. It returns when no task can go on, or when
+// something else needs attention. The next call goes on with the next task.
+func (w *Worker) process() {
+	if w.state != processing {
+		return
+	}
+	w.inputs.isStuck = true
+	for idle := 0; idle < len(w.tasks); idle++ {
+		if w.turns.next >= len(w.tasks) {
+			w.turns = turns{share: w.turns.longest}
+		}
+		t := w.tasks[w.turns.next]
+		w.turns.next++
+		if t.waitsForSerde() {
+			continue
+		}
+		before := w.records
+		if !w.takeTurn(t) {
+			return
+		}
+		if w.records > before {
+			idle = -1
+		}
+	}
+}
+
+// takeTurn gives a task its turn. It returns false if something else needs attention.
+func (w *Worker) takeTurn(t *Task) bool {
+	began := w.clock.uptime()
+	for now := began; ; {
+		n, ok := w.takeRun(t, now)
+		w.resumeFetching(t)
+		if n == 0 {
+			return ok
+		}
+		end := w.clock.uptime()
+		w.turns.longest, now = max(w.turns.longest, end-now), end
+		if ok && (w.driver.Err() != nil || w.isFull()) {
+			w.commitNow, ok = true, false
+		}
+		if !ok || n < runLength || now-began >= w.turns.share/2 {
+			return ok
+		}
+	}
+}
+
+// takeRun takes up to runLength records through a task, and returns how many. ok is false if
+// something else needs attention.
+func (w *Worker) takeRun(t *Task, now int64) (n int, ok bool) {
+	for n < runLength {
+		before := t.Processed()
+		did, err := t.Process(now)
+		if err != nil {
+			w.failed(t, err)
+			return n, false
+		}
+		w.endSerdeWait(t)
+		if w.gate.asked.Load() {
+			w.gate.serve()
+		}
+		if !did {
+			break
+		}
+		n++
+		w.inputs.isStuck = false
+		w.reports.records += t.Processed() - before
+		if w.records++; w.records == w.maxRecords {
+			w.commitNow = true
+		}
+		if w.commitNow || t.WantsCommit() {
+			w.interrupt.Store(true)
+		}
+		if w.interrupt.Load() {
+			w.noteSlow(t)
+			return n, false
+		}
+	}
+	return n, true
+}
