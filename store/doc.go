@@ -72,6 +72,7 @@
 //
 // # Backends
 //
-// Package badgerstore keeps the rows of stores on disk, and package memstore keeps them in memory.
-// Package storetest checks both.
+// A store is on disk, in Badger, unless it is declared with InMemory. Both kinds have a changelog.
+// Applications cannot supply another backend: the interface is internal. They need not import
+// badgerstore, memstore or storetest, which implement and test the two backends.
 package store

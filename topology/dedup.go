@@ -34,8 +34,8 @@ const maxHorizon = 100 * 365 * 24 * time.Hour
 // counted as "null_key".
 //
 // The store is called name. It has one small entry for each id that was kept in the last two to
-// three horizons. Older entries are deleted together, on disk and in the changelog. The horizon is
-// part of the state's format. To change it, give a new store.Version. It is counted in whole
+// three horizons. Older entries are deleted together, on disk and in the changelog. A new horizon
+// keeps the state: ids stay known for the shorter of both horizons. The horizon is counted in whole
 // milliseconds, from one millisecond to 100 years.
 //
 // An ID must be a type that a key may have. If keys or values of the stream have the same type,
