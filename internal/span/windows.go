@@ -23,6 +23,15 @@ const (
 	Dated
 )
 
+// unhandled is the panic of a method that has no case for a kind. No kind is the default, so that a
+// new one cannot get the bounds of another by mistake.
+type unhandled Kind
+
+// Error implements error.
+func (k unhandled) Error() string {
+	return fmt.Sprintf("span: no case for windows of kind %d", Kind(k))
+}
+
 // Windows is the content of a window.Spec. It is comparable. Many goroutines may call its methods.
 // Only the methods that return faults or text allocate memory.
 type Windows struct {
@@ -58,15 +67,26 @@ func (w Windows) WithRetention(d time.Duration) Windows { w.retain, w.retains = 
 func (w Windows) Kind() Kind { return w.kind }
 
 // Inclusive reports whether a window's end belongs to the window.
-func (w Windows) Inclusive() bool { return w.kind == Sliding }
+func (w Windows) Inclusive() bool {
+	switch w.kind {
+	case Undeclared, Aligned, Dated:
+		return false
+	case Sliding:
+		return true
+	}
+	panic(unhandled(w.kind))
+}
 
 // Size returns the length of a window in ms. For sliding windows this is the difference, and for
 // calendar windows the length of the longest.
 func (w Windows) Size() int64 {
-	if w.kind == Dated {
+	switch w.kind {
+	case Undeclared, Aligned, Sliding:
+		return w.size.Milliseconds()
+	case Dated:
 		return w.calendar.Longest()
 	}
-	return w.size.Milliseconds()
+	panic(unhandled(w.kind))
 }
 
 // Grace returns how far stream time may pass a window's end before the window is closed, in ms.
@@ -83,11 +103,13 @@ func (w Windows) Retention() int64 {
 // least returns the shortest possible retention. Late records must find their windows, and sliding
 // windows look back by twice their difference.
 func (w Windows) least() int64 {
-	size := w.Size()
-	if w.kind == Sliding {
-		size *= 2
+	switch w.kind {
+	case Undeclared, Aligned, Dated:
+		return w.Size() + w.Grace()
+	case Sliding:
+		return 2*w.Size() + w.Grace()
 	}
-	return size + w.Grace()
+	panic(unhandled(w.kind))
 }
 
 // Starts returns the starts of the n windows that contain t: first, first+step and so on. For a t
@@ -101,6 +123,9 @@ func (w Windows) Starts(t int64) (first, step int64, n int) {
 		first, _ = w.calendar.Window(t)
 		return first, 0, 1
 	}
+	if w.kind != Aligned {
+		panic(unhandled(w.kind))
+	}
 	size, advance := w.size.Milliseconds(), w.advance.Milliseconds()
 	if size == advance {
 		return t - t%size, advance, 1
@@ -111,11 +136,14 @@ func (w Windows) Starts(t int64) (first, step int64, n int) {
 
 // End returns the end of the window that starts at start.
 func (w Windows) End(start int64) int64 {
-	if w.kind == Dated {
+	switch w.kind {
+	case Undeclared, Aligned, Sliding:
+		return Add(start, w.size.Milliseconds())
+	case Dated:
 		_, end := w.calendar.Window(start)
 		return end
 	}
-	return Add(start, w.size.Milliseconds())
+	panic(unhandled(w.kind))
 }
 
 // Open returns a time that is not after the start of the first open window. at is stream time minus
@@ -140,9 +168,10 @@ func (w Windows) Closed(at int64) int64 {
 		return start - 1
 	case Sliding:
 		return Sub(Sub(at, w.size.Milliseconds()), 1) // the end belongs to the window
-	default:
+	case Undeclared, Aligned:
 		return Sub(at, w.size.Milliseconds())
 	}
+	panic(unhandled(w.kind))
 }
 
 // Faults returns what is wrong with the declaration.
@@ -167,6 +196,8 @@ func (w Windows) Faults() []state.Fault {
 		f.duration("the sliding windows' difference", w.size, 0)
 	case Dated:
 		f = w.calendar.faults()
+	default:
+		panic(unhandled(w.kind))
 	}
 	f.duration("the windows' grace", w.grace, 0)
 	f.sum("the windows' size and grace", w.least())
@@ -194,8 +225,10 @@ func (w Windows) Shape() string {
 		return fmt.Sprintf("sliding(%v)", w.size)
 	case Dated:
 		return w.calendar.String()
+	case Undeclared:
+		return "undeclared"
 	}
-	return "undeclared"
+	panic(unhandled(w.kind))
 }
 
 // String returns the windows as text, as in "hopping(5m0s,1m0s), grace 10s".

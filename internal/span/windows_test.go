@@ -202,3 +202,28 @@ func TestAllocations(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestUnknownKindIsNotTakenForAligned(t *testing.T) {
+	w := NewAligned(time.Hour, time.Hour)
+	w.kind = 200
+	for name, call := range map[string]func(){
+		"Inclusive": func() { w.Inclusive() },
+		"Size":      func() { w.Size() },
+		"Retention": func() { w.Retention() },
+		"Starts":    func() { w.Starts(1) },
+		"End":       func() { w.End(1) },
+		"Open":      func() { w.Open(1) },
+		"Closed":    func() { w.Closed(1) },
+		"Faults":    func() { w.Faults() },
+		"Shape":     func() { w.Shape() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer func() {
+				if got := recover(); got != unhandled(200) {
+					t.Errorf("got the panic %v, want %v", got, unhandled(200))
+				}
+			}()
+			call()
+		})
+	}
+}
