@@ -11,7 +11,7 @@ FUZZTIME ?= 10s
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint test apidiff vulncheck cover fuzz demo parity bench contender chaos smoke history takeover soak clean
+.PHONY: help build fmt lint test apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos smoke history takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -49,6 +49,10 @@ parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir:
 bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
+
+benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchmarks.md and README.md: RUNS=3
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/bench -pages .. $(if $(RUNS),-runs $(RUNS))
 
 contender: ## build kolk's program for the benchmark at OUT=path
 	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender
