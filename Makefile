@@ -11,7 +11,7 @@ FUZZTIME ?= 10s
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint test apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos smoke history takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos smoke history takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -22,14 +22,20 @@ build: ## compile everything, in all modules
 fmt: ## format everything with the toolchain's gofmt
 	@"$$(go env GOROOT)/bin/gofmt" -w .
 
-lint: ## gofmt, go vet and staticcheck, in all modules; promtool for the alerts
+lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases; promtool for the alerts
 	@.ci/lint
 
-test: ## everything: unit tests with -race, then integration against a real Apache Kafka (KAFKA=host:port: against that one)
-	@.ci/test
+short: ## the tests of library and examples, with fewer random cases; needs only Go
+	@.ci/test short
 
-apidiff: ## changes of the API since the last release (SINCE=commit: since that commit)
-	@.ci/apidiff $(SINCE)
+test: ## all tests, also on a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
+	@.ci/test test
+
+race: ## all tests with the race detector
+	@.ci/test race
+
+apidiff: ## lists exports that no release has, and fails if one of a release has changed
+	@go test -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/lint
 
 vulncheck: ## known vulnerabilities that the library reaches; needs network access to vuln.go.dev
 	@.ci/vulncheck

@@ -12,6 +12,8 @@ jobs:
     timeout-minutes: 75
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade test builds the releases
       - uses: actions/setup-go@v5
         with:
           go-version: stable
@@ -20,17 +22,22 @@ jobs:
           distribution: temurin
           java-version: 17
       - run: bash .ci/run
-  apidiff:
+  race:
+    if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
-    timeout-minutes: 15
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # with the tags of all releases
+          fetch-depth: 0 # the upgrade test builds the releases
       - uses: actions/setup-go@v5
         with:
           go-version: stable
-      - run: make apidiff
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 17
+      - run: make race
   vulncheck:
     runs-on: ubuntu-latest
     timeout-minutes: 15

@@ -14,6 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// SharedEnv names the environment variable with the seeds of a cluster for Shared. Unlike KAFKA, it
+// leaves a cluster of their own to tests that kill brokers where they can.
+const SharedEnv = "KOLK_SHARED_KAFKA"
+
 // shared is the cluster of this test binary.
 var shared struct {
 	mu      sync.Mutex
@@ -37,8 +41,8 @@ func Main(m *testing.M) {
 }
 
 // Shared returns the cluster of all tests in this binary: one node, started by the first test that
-// asks, or the cluster that KAFKA names. Tests must not harm its nodes. It fails the test, and
-// never skips it, if there can be no cluster, and says what to install.
+// asks, or the cluster that SharedEnv or KAFKA names. Tests must not harm its nodes. It fails the
+// test, and never skips it, if there can be no cluster, and says what to install.
 func Shared(t testing.TB) *Cluster {
 	t.Helper()
 	shared.mu.Lock()
@@ -49,7 +53,11 @@ func Shared(t testing.TB) *Cluster {
 	if !shared.started {
 		shared.started = true
 		// Not the test's context: the cluster outlives it.
-		shared.cluster, shared.err = LaunchOrConnect(context.Background(), Config{QuickStart: true})
+		if seeds := os.Getenv(SharedEnv); seeds != "" {
+			shared.cluster, shared.err = Connect(context.Background(), seeds)
+		} else {
+			shared.cluster, shared.err = LaunchOrConnect(context.Background(), Config{QuickStart: true})
+		}
 	}
 	if shared.err != nil {
 		t.Fatalf("no Kafka cluster for the tests: %v", shared.err)

@@ -38,7 +38,9 @@ func (t *tally) addFile(name string) error {
 }
 
 // add adds results. A last line that is cut off, as it is when the tests are killed, is left out.
+// A test that runs in several stages counts once, and passes only if it passes in all.
 func (t *tally) add(r io.Reader) error {
+	earlier := maps.Clone(t.last)
 	for d := json.NewDecoder(r); ; {
 		var e event
 		err := d.Decode(&e)
@@ -50,8 +52,8 @@ func (t *tally) add(r io.Reader) error {
 		}
 		switch e.Action {
 		case "start", "run", "pass", "fail", "skip":
-			if e.Package != "" {
-				t.last[test{e.Package, e.Test}] = e.Action
+			if k := (test{e.Package, e.Test}); k.pkg != "" && (earlier[k] == "" || earlier[k] == "pass") {
+				t.last[k] = e.Action
 			}
 		}
 	}

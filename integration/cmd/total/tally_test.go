@@ -66,3 +66,16 @@ func TestReportOfDamagedResults(t *testing.T) {
 		t.Errorf("error %v, want one that names the file", err)
 	}
 }
+
+func TestLaterStageHidesNoFailure(t *testing.T) {
+	sum := newTally()
+	for _, action := range []string{"pass", "fail", "pass"} {
+		if err := sum.add(strings.NewReader(`{"Package":"p","Test":"TestA","Action":"` + action + `"}
+			{"Package":"p","Test":"TestB","Action":"pass"}`)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if passed, problems := sum.total(); passed != 1 || len(problems) != 1 {
+		t.Errorf("%d passed, problems %q; want one of each", passed, problems)
+	}
+}

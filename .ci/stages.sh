@@ -1,0 +1,27 @@
+# Sourced by .ci/lint and .ci/test, in the root of the repository.
+
+# Most of the time goes into compiling topologies, and half of that into inlining and debug
+# information. The library itself keeps inlining, because its tests count allocations. Lint and tests
+# have the same flags, so that each package is compiled once.
+kolk=github.com/kolkstreams/kolk
+GOFLAGS="$(go env GOFLAGS) -gcflags=$kolk/...=-dwarf=false"
+for packages in examples/... integration/... internal/apptest store/storetest topology/topologytest; do
+	GOFLAGS+=" '-gcflags=$kolk/$packages=-l -dwarf=false'"
+done
+export GOFLAGS
+
+status=0
+times=
+
+# stage NAME COMMAND... runs a command. A failure sets the status, and later stages still run.
+stage() {
+	local name=$1 began=$SECONDS result=ok
+	shift
+	echo "== $name"
+	"$@" || { status=1 result=FAILED; }
+	times+=$(printf '%5d s  %-6s  %s' $((SECONDS - began)) $result "$name")$'\n'
+}
+
+print_times() {
+	printf '\n%s%5d s  in all, with compilation\n' "$times" $SECONDS
+}
