@@ -158,7 +158,7 @@ func (a *App) settings() instance.Config {
 			OnProcess: engine.PolicyOf(c.OnProcessError),
 			OnProduce: engine.PolicyOf(c.OnProduceError),
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
-			Trace: c.Hooks.OnProcess,
+			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},
 		Graph: a.graph, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
 		Internal: cluster.InternalTopics(c.InternalTopics),

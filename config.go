@@ -144,6 +144,15 @@ type Config struct {
 	// sinks without topology.OnError. Zero means topology.Stop.
 	OnDecodeError, OnProcessError, OnProduceError topology.Policy
 
+	// SkipRecords names poison records, as "topic/partition@offset". A RecordError prints the name.
+	// These records are dropped before they are decoded, logged, and counted as "skipped". No other
+	// record is affected. Fill the field from a flag, so that a skip needs no new build.
+	//
+	// Remove a name when its record has passed: a topic that is created again uses the offset for
+	// another record. With topology.SourceIsChangelog, keep it until the key has a newer record,
+	// because restores read the record again.
+	SkipRecords []string
+
 	// MinFreeDisk is how many bytes must stay free on the disk of StateDir. With less, Run ends with
 	// ErrStateDir before a store breaks. Zero means 256 MiB.
 	MinFreeDisk int64
@@ -151,13 +160,17 @@ type Config struct {
 	// Rack says where this instance runs. The instance then fetches from replicas in the same rack.
 	Rack string
 
-	// AllowMovedOffsets lets the App start although its state lacks records before the committed
-	// offsets. Without it, Run returns ErrMovedOffsets. The state stays as it is. Set it for one
-	// start only.
+	// AllowMovedOffsets accepts wrong state: it lets the App start although state and committed
+	// offsets do not fit each other. Set it for one start only. The error that it overrides says what
+	// that costs:
 	//
-	// Records are missing if somebody has changed the offsets. They are also missing if a version of
-	// the application that did not have the store has read on, or if records are left in a repartition
-	// topic that has another name now.
+	//   - Offsets were moved forward, or a version without the store has read on: the state lacks the
+	//     records in between. So it does if records are left in a former repartition topic.
+	//   - Offsets were moved back, were deleted, or have expired: records count twice.
+	//   - A changelog was deleted: its store starts empty. The local store is set aside.
+	//
+	// Health then has a notice, and StoreHealth.Since says from when on each store is right. To step
+	// over a poison record, use SkipRecords. See docs/recovery.md.
 	AllowMovedOffsets bool
 
 	// Logger receives a line for each change of state, each problem, and each query from outside.
@@ -296,6 +309,13 @@ func (c *Config) validate(g *engine.Graph) error {
 		f.add("Guarantee is %d; use ExactlyOnce or AtLeastOnce", c.Guarantee)
 	}
 	c.validateTimes(&f)
+	for _, name := range c.SkipRecords {
+		if topic, _, _, ok := engine.ParseRecordName(name); !ok {
+			f.add("SkipRecords has %q; give topic/partition@offset, as a RecordError prints it", name)
+		} else if !g.Reads(c.Application, topic) {
+			f.add("SkipRecords has %q, but no task reads topic %q; give its full name, or remove the entry", name, topic)
+		}
+	}
 	if c.Workers < 0 {
 		f.add("Workers is %d; give at least 1, or zero for GOMAXPROCS", c.Workers)
 	}

@@ -19,8 +19,8 @@ var (
 	ErrClosed = errors.New("kolk: the App has run already; make another one with New")
 	// ErrIncompatible means that existing state does not fit the topology.
 	ErrIncompatible = upgrade.ErrIncompatible
-	// ErrMovedOffsets means that the state lacks records before the committed offsets. See
-	// Config.AllowMovedOffsets.
+	// ErrMovedOffsets means that the state does not fit the committed offsets: they were moved, or
+	// have expired. See Config.AllowMovedOffsets.
 	ErrMovedOffsets = upgrade.ErrMovedOffsets
 	// ErrStateDir means that the state directory cannot be used. Another process has locked it, it
 	// is not writable, or its disk is full.
@@ -42,15 +42,35 @@ type RecordError struct {
 	Offset    int64
 	Err       error
 	Stack     string // where your function panicked; empty if it did not
+	// Skip is the entry of Config.SkipRecords that steps over the record. It is empty if no input
+	// record is at fault. For example, a result of Final may fail: Offset is then that of the record
+	// that closed the window.
+	Skip string
+
+	remedy string
 }
 
-// Error returns the stage, the place and the reason.
+// Error returns the stage, the place, the reason, and how to go on.
 func (e *RecordError) Error() string {
 	if e.Topic == "" {
-		return fmt.Sprintf("kolk: %s at %q, task %s: %v", e.Stage, e.Node, e.Task, e.Err)
+		return fmt.Sprintf("kolk: %s at %q, task %s: %v%s", e.Stage, e.Node, e.Task, e.Err, e.remedy)
 	}
-	return fmt.Sprintf("kolk: %s at %q, task %s: record %s/%d@%d: %v",
-		e.Stage, e.Node, e.Task, e.Topic, e.Partition, e.Offset, e.Err)
+	return fmt.Sprintf("kolk: %s at %q, task %s: record %s: %v%s",
+		e.Stage, e.Node, e.Task, engine.RecordName(e.Topic, e.Partition, e.Offset), e.Err, e.remedy)
+}
+
+func recordError(e *engine.RecordError) *RecordError {
+	out := &RecordError{Stage: e.Stage, Task: e.Task, Node: e.Node, Topic: e.Topic, Partition: e.Partition,
+		Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err)}
+	switch {
+	case e.Kept:
+		out.remedy = "; what failed had waited in a store upstream, so skipping an input record does not help: " +
+			"correct the cause, or choose the policy topology.DeadLetter"
+	case e.Topic != "" && e.Offset >= 0:
+		out.Skip = engine.RecordName(e.Topic, e.Partition, e.Offset)
+		out.remedy = fmt.Sprintf("; correct the cause, or lose this one record: add %q to Config.SkipRecords", out.Skip)
+	}
+	return out
 }
 
 // Unwrap returns the reason.
@@ -69,8 +89,7 @@ func (e *TopicError) Error() string {
 // errors one by one.
 func public(err error) error {
 	if e, ok := errors.AsType[*engine.RecordError](err); ok {
-		return &RecordError{Stage: e.Stage, Task: e.Task, Node: e.Node, Topic: e.Topic, Partition: e.Partition,
-			Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err)}
+		return recordError(e)
 	}
 	if many, ok := err.(interface{ Unwrap() []error }); ok && reflect.TypeOf(err) == reflect.TypeOf(errors.Join(err)) {
 		var out []error

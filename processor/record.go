@@ -97,7 +97,7 @@ const (
 	Duplicate Reason = "duplicate"  // a Deduplicate has already passed on a record with the same id
 	Overflow  Reason = "overflow"   // a Sequence gave up a partial match; see topology.Pattern.MaxPartial
 	Cut       Reason = "cut"        // not dropped: MaxLength made the record start a new session
-	Skipped   Reason = "skipped"    // the record failed, and the error policy is Skip or DeadLetter
+	Skipped   Reason = "skipped"    // it failed under Skip or DeadLetter, or kolk.Config.SkipRecords names it
 )
 
 // Metadata says where the current record was read. Behind a repartition topic, this is the

@@ -158,7 +158,7 @@ func delayBefore[K comparable, V any](
 		}
 		r, err := operator.Delay(w.task, n.run,
 			operator.DelayOptions[K, V]{Store: ref.decl.Name, Wait: o.d.Milliseconds(), Nulls: nulls, Key: key, Value: value},
-			join)
+			operator.Sending(w.task, n.run, operator.FormatOf(key), operator.FormatOf(value), join))
 		w.fail(err)
 		return r
 	}

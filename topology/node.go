@@ -1,12 +1,14 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -33,6 +35,8 @@ type node struct {
 	nullKeys      bool           // records with a null key must reach the node
 	passNulls     bool           // this filter must not drop null keys; set by Build
 	outputs       map[string]any // typedNodes of a processor's named outputs
+	formats       formats        // see sendsOwn; nil for most nodes
+	partOf        *node          // the operator whose results the node sends, or nil
 }
 
 // topicNode has what is set only for sources and sinks.
@@ -231,6 +235,10 @@ func (p *typedNode[K, V]) receive(w *wiring) engine.Receive[K, V] {
 		kids[i] = counted(w.task, child.node.run, child.build(w))
 	}
 	r := engine.FanOut(kids)
+	if p.formats != nil {
+		key, value := p.formats()
+		r = operator.Sending(w.task, cmp.Or(p.partOf, p.node).run, key, value, r)
+	}
 	w.built[p] = r
 	return r
 }

@@ -184,6 +184,11 @@ var (
 // headers stay as they were. Additional headers say what happened: __streams.errors.* has the
 // origin and the error, as in Kafka Streams. kolk.node has the node, and kolk.reason the
 // processor.Reason.
+//
+// Downstream of an operator that holds records back, such as InOrder or Final, and of a timer,
+// there is no source record. The dead letter is then the record as that operator sent it, and the
+// header kolk.sender names the operator. If a timer itself fails, there is no record at all: the
+// failure is logged and counted as with Skip. See docs/errors.md.
 func DeadLetter(topic string) Policy {
 	return Policy{engine.NewPolicyField(engine.Policy{Kind: engine.DeadLetter, Topic: topic})}
 }

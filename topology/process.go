@@ -31,7 +31,7 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 		w.fail(err)
 		return r
 	})
-	return Processed[K2, V2]{Stream[K2, V2]{withNewKeys(s.s, out)}}
+	return Processed[K2, V2]{Stream[K2, V2]{sendingOwn(withNewKeys(s.s, out))}}
 }
 
 // ProcessValues is Process with a processor that keeps the keys. No repartition topic is needed.
@@ -47,7 +47,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 		w.fail(err)
 		return r
 	})
-	after := withNewValues(s.s, out)
+	after := sendingOwn(withNewValues(s.s, out))
 	after.fromKey = nil // the processor may forward keys and values from earlier records
 	return Processed[K, V2]{Stream[K, V2]{after}}
 }
@@ -171,6 +171,7 @@ func (p Processed[K, V]) Output[K2 comparable, V2 any](out processor.Output[K2, 
 		return Stream[K2, V2]{}
 	}
 	at := add[K2, V2](n.b, n.run.Name+"-"+out.Name(), o, n)
+	sendsOwn(at.node, codec[K2]{}, codec[V2]{})
 	if out.Name() == "" {
 		at.fault("the output has no name", "make outputs with processor.NewOutput, and name them")
 	}

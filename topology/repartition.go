@@ -76,6 +76,7 @@ func repartitionWith[K comparable, V any](
 			Tail: span.TailOf(x.ks), Partition: partition})
 		w.fail(err)
 		if combine != nil && w.err == nil {
+			r = operator.Sending(w.task, sink.run, operator.FormatOf(key), operator.FormatOf(value), r)
 			c := combine(w.task, sink.run, key, value, r)
 			w.commitFlushes = append(w.commitFlushes, commitFlush{sink.id, c.Flush})
 			return c.Receive

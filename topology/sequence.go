@@ -63,7 +63,7 @@ func (s Stream[K, V]) Sequence[R any](
 		w.fail(err)
 		return r
 	})
-	after := withNewValues(in, out)
+	after := sendingOwn(withNewValues(in, out))
 	after.fromKey = nil // a match may be sent while a record of another key is processed
 	return Stream[K, R]{after}
 }

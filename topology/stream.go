@@ -202,6 +202,9 @@ func (s Stream[K, V]) WithKey(key serde.Serde[K]) Stream[K, V] {
 	out := *s.s
 	out.key = codec[K]{s: key, from: s.s.at.node}
 	out.at.checkSerde(key != nil, "WithKey")
+	if out.at.formats != nil {
+		sendingOwn(&out)
+	}
 	return Stream[K, V]{&out}
 }
 
@@ -213,6 +216,9 @@ func (s Stream[K, V]) WithValue(value serde.Serde[V]) Stream[K, V] {
 	out := *s.s
 	out.value = codec[V]{s: value, from: s.s.at.node}
 	out.at.checkSerde(value != nil, "WithValue")
+	if out.at.formats != nil {
+		sendingOwn(&out)
+	}
 	return Stream[K, V]{&out}
 }
 

@@ -42,6 +42,9 @@ func newWindowTable[K comparable, V any](
 	at *typedNode[window.Key[K], operator.Change[V]], key codec[K], value codec[V], x *spans, info tableInfo,
 ) *windowTable[K, V] {
 	info.node = at.node
+	at.formats = func() (_, _ operator.Format) {
+		return formatOf(at.b, windowCodec(at.node, key, x)), formatOf(at.b, value)
+	}
 	t := &windowTable[K, V]{at: at, key: key, value: value, spans: x, info: &info, kept: &windowRows[K, V]{}}
 	at.b.tables = append(at.b.tables, t.info)
 	return t
@@ -58,6 +61,7 @@ func windowTableOf[K comparable, V any](
 			o := gather(at.b, []NodeOption(nil))
 			t.kept.final = add[window.Key[K], V](at.b, at.b.number("KTABLE-TOSTREAM-", o), o, at.node)
 			t.kept.final.run.Earliest = rows.spans.earliest
+			t.kept.final.formats, t.kept.final.partOf = at.formats, at.node
 			rows.final = true
 		}
 		return t.kept.final

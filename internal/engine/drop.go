@@ -24,9 +24,10 @@ type Counter struct {
 	n      atomic.Int64
 	policy Policy
 	// sent is the offset of the last record that was sent to the dead letter topic, so that no
-	// record is sent twice.
-	sent  int64
-	input int
+	// record is sent twice. For a record of a sender it is Sender.Number.
+	sent   int64
+	input  int
+	sender *Sender
 
 	harmless    bool   // see Misses.Harmless
 	records     int64  // like n, but a record that was dropped for several of its windows counts once
@@ -113,9 +114,13 @@ func (t *Task) Drop(c *Counter, r *Rec) {
 	case Stop:
 		t.Fatal(t.recordError("process", c.Node, fmt.Errorf("dropped: %s", c.Reason)))
 	case DeadLetter:
-		if r.Input >= 0 && !r.Kept && (c.sent != r.Offset || c.input != r.Input) {
-			c.sent, c.input = r.Offset, r.Input
-			t.deadLetter(c.policy.Topic, c.Node, c.Reason, nil, r)
+		number := r.Offset
+		if r.Sender != nil {
+			number = r.Sender.Number
+		}
+		if r.hasLetter() && (c.sent != number || c.input != r.Input || c.sender != r.Sender) {
+			c.sent, c.input, c.sender = number, r.Input, r.Sender
+			t.sendLetter(c.policy.Topic, c.Node, c.Reason, nil, r)
 		}
 	}
 }

@@ -17,6 +17,7 @@ type RecordError struct {
 	Topic     string // empty in a timer
 	Partition int32
 	Offset    int64
+	Kept      bool // what failed had waited in an operator; the record at Offset only released it
 	Err       error
 }
 
@@ -219,7 +220,7 @@ func (t *Task) recordError(stage string, n *Node, err error) error {
 	if _, known := errors.AsType[*RecordError](err); known {
 		return err
 	}
-	e := &RecordError{Stage: stage, Task: t.ID, Partition: t.Partition, Offset: t.rec.Offset, Err: err}
+	e := &RecordError{Stage: stage, Task: t.ID, Partition: t.Partition, Offset: t.rec.Offset, Kept: t.rec.Kept, Err: err}
 	if n != nil {
 		e.Node = n.Name
 	}

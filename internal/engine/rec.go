@@ -30,8 +30,10 @@ type Rec struct {
 	RawKey, RawValue []byte
 	// Kept is set if an operator has kept the record and sends it now, while a later record is
 	// being processed. Input and Offset are those of the later record. A kept record has no raw
-	// bytes and is never sent to a dead letter topic.
+	// bytes.
 	Kept bool
+	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.
+	Sender *Sender
 }
 
 // Keep turns r into a kept record with its own time and headers. It returns the old value of r,

@@ -31,6 +31,7 @@ type Env struct {
 	// OnDecode, OnProcess and OnProduce are the policies for nodes without one of their own. Unset
 	// means Stop.
 	OnDecode, OnProcess, OnProduce Policy
+	SkipRecords                    []string // records that are dropped unread: see RecordName
 	// MaxIdle is how long the task waits for an empty input, in ms; if negative, it never waits.
 	MaxIdle int64
 	// MaxAhead is how far event times may be past the wall clock, in ms. Records with later times
@@ -337,7 +338,7 @@ func (t *Task) Bound(at serde.Target, s any, bind func() (any, error)) (any, err
 func (t *Task) Env() *Env { return &t.env }
 
 // Read registers the reader of an input. Sub.Build calls it once for each input.
-func (t *Task) Read(input int, r Reader) { t.queues[input].reader = r }
+func (t *Task) Read(input int, r Reader) { t.queues[input].reader = t.skipping(input, r) }
 
 // OnExpired registers a function that is called for every entry that a store removes because of its
 // bound, with the encoded key.

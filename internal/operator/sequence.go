@@ -364,15 +364,15 @@ func (s *sequence[K, V, R]) endDue(r *engine.Rec) {
 		if !ok {
 			return
 		}
+		previous := *r
+		*r = engine.Rec{Time: row.due, Input: -1}
 		s.endDueKey(r, row)
+		*r = previous // not deferred: the error of a panic must not name the present record
 	}
 }
 
 // endDueKey ends the partial matches of a key when its dueRow is due.
 func (s *sequence[K, V, R]) endDueKey(r *engine.Rec, row sequenceRow[K]) {
-	previous := *r
-	*r = engine.Rec{Time: row.due, Input: -1}
-	defer func() { *r = previous }()
 	s.task.SetNode(s.node)
 	s.key = row.key
 	if s.load(); !s.isStored || s.dueAt != row.due {

@@ -164,6 +164,7 @@ type sideJoin[K comparable, V, V2, R any] struct {
 	isNull           func(V) bool
 	join             func(*engine.Rec, V, V2) (R, bool)
 	unmatched        func(*engine.Rec, V) (R, bool) // nil if unmatched records are not sent
+	sendWaited       engine.Receive[K, V]           // sends a record that has waited in vain
 	results          []joinResult[R]
 	keyBuf, valueBuf []byte
 }
@@ -202,6 +203,10 @@ func JoinStreams[K comparable, V, V2, R any](
 	j.sides[own.Side].node = n
 	if own.SendsUnmatched {
 		s.unmatched = call1(t, n, unmatched)
+		s.sendWaited = Sending(t, n, FormatOf(j.Key), FormatOf(own.Value), func(r *engine.Rec, k K, v V) {
+			t.Miss(s.closed, r)
+			s.sendUnmatched(r, k, v)
+		})
 		j.sides[own.Side].send = s.sendStored
 		if t.Env().KeepsAborted {
 			j.sides[own.Side].hasPartner = s.hasPartner
@@ -356,6 +361,5 @@ func (s *sideJoin[K, V, V2, R]) sendStored(r *engine.Rec, k K, value []byte) {
 	if err != nil {
 		fatalUnreadable(s.task, s.Unmatched.Name(), fmt.Sprint(k), fmt.Errorf("decode the value: %w", err))
 	}
-	s.task.Miss(s.closed, r)
-	s.sendUnmatched(r, k, v)
+	s.sendWaited(r, k, v)
 }

@@ -32,6 +32,7 @@ type Config struct {
 	AllowMovedOffsets   bool
 
 	OnDecode, OnProcess, OnProduce engine.Policy
+	SkipRecords                    []string
 
 	// Dropped, Missed and DeadLettered are called for records that an operator drops, that find no
 	// partner in a join, and that go to a dead letter topic. They may be nil.

@@ -319,7 +319,7 @@ func (t *Task) engineEnv(committed []engine.Committed) engine.Env {
 	return engine.Env{
 		App: env.Application, Context: t.ctx, Log: env.Log, Output: t.worker.sink, Partitions: env.Cluster.Topics.Partitions,
 		Disk: t.disk, Memory: t.memory, Locations: t.locations, Budget: env.Budget, Wall: t.worker.clock.wall,
-		OnDecode: env.OnDecode, OnProcess: env.OnProcess, OnProduce: env.OnProduce,
+		OnDecode: env.OnDecode, OnProcess: env.OnProcess, OnProduce: env.OnProduce, SkipRecords: env.SkipRecords,
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
 		KeepsAborted:    env.Guarantee == exactlyonce.AtLeastOnce,
 		TransactionalID: t.worker.transactionalID(), TopicID: env.Cluster.Topics.ID, Committed: committed,

@@ -1,0 +1,97 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Sender is an operator that sends records which are not the present input record: records that
+// have waited, results of windows, the output of timers. Such a record has no bytes of a source, so
+// its dead letter is the record as the operator sent it.
+type Sender struct {
+	Node *Node
+	// Number changes with each record.
+	Number int64
+	// Encode returns the record that is being sent.
+	Encode func() Letter
+}
+
+// Letter has the key and the value of a dead letter, and the names of their formats.
+type Letter struct {
+	Key, Value             []byte
+	KeyFormat, ValueFormat string
+}
+
+// IsInput reports whether r follows from the present input record alone, and so has its bytes.
+func (r *Rec) IsInput() bool { return r.Input >= 0 && !r.Kept }
+
+// hasLetter reports whether there is a record for a dead letter topic. There is none if a timer
+// itself fails, for example.
+func (r *Rec) hasLetter() bool { return r.IsInput() || r.Sender != nil }
+
+// SendsDeadLetters reports whether a record that a Sender sends can become a dead letter.
+func (t *Task) SendsDeadLetters() bool {
+	return t.env.OnProcess.Kind == DeadLetter || t.env.OnProduce.Kind == DeadLetter ||
+		slices.ContainsFunc(t.Sub.Nodes, func(n *Node) bool {
+			return n.OnError.Kind == DeadLetter ||
+				slices.ContainsFunc(n.OnDrop, func(r DropRule) bool { return r.Policy.Kind == DeadLetter })
+		})
+}
+
+// sendLetter sends a record for which hasLetter holds, with headers that describe the failure. The
+// headers for the source and the error are those of Kafka Streams.
+func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *Rec) {
+	l, h := Letter{Key: r.RawKey, Value: r.RawValue}, slices.Clone(r.Headers)
+	add := func(key, value string) { h = append(h, Header{key, []byte(value)}) }
+	if !r.IsInput() {
+		l, h = r.Sender.Encode(), slices.DeleteFunc(h, describesSource)
+	}
+	if cause != nil {
+		add("__streams.errors.exception", fmt.Sprintf("%T", cause))
+		add("__streams.errors.message", cause.Error())
+	}
+	if r.IsInput() {
+		add("__streams.errors.topic", t.Topic(r))
+		add("__streams.errors.partition", strconv.Itoa(int(t.Partition)))
+		add("__streams.errors.offset", strconv.FormatInt(r.Offset, 10))
+	} else {
+		add("kolk.sender", r.Sender.Node.Name)
+		add("kolk.key.format", l.KeyFormat)
+		add("kolk.value.format", l.ValueFormat)
+	}
+	name := ""
+	if n != nil {
+		name = n.Name
+	}
+	add("kolk.node", name)
+	add("kolk.reason", reason)
+	partition := int32(-1)
+	if count := t.env.Partitions(topic); count > 0 && l.Key != nil {
+		partition = Partition(l.Key, count)
+	}
+	t.hasUncommitted = true
+	err := t.env.Output.Emit(topic, partition, l.Key, l.Value, r.Time, h)
+	if err != nil && !IsOutage(err) { // the topic may have refused the record for its time
+		err = t.env.Output.Emit(topic, partition, l.Key, l.Value, state.NoTime, h)
+	}
+	if err != nil {
+		// No other topic can take the record.
+		t.Fatal(t.recordError("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
+	}
+	t.countersOf(n).deadLetters++
+	if t.env.DeadLettered != nil {
+		t.env.DeadLettered(name, cause)
+	}
+}
+
+// describesSource reports whether a header holds only for the bytes of an input record. A dead
+// letter that was sent to its topic again still names that topic.
+func describesSource(h Header) bool {
+	return h.Key == serde.KeySchemaHeader || h.Key == serde.ValueSchemaHeader ||
+		strings.HasPrefix(h.Key, "__streams.errors.")
+}

@@ -1,0 +1,64 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// RecordName returns the name by which errors and Env.SkipRecords know a record.
+func RecordName(topic string, partition int32, offset int64) string {
+	return fmt.Sprintf("%s/%d@%d", topic, partition, offset)
+}
+
+// ParseRecordName reads what RecordName returns.
+func ParseRecordName(name string) (topic string, partition int32, offset int64, ok bool) {
+	topic, rest, _ := strings.Cut(name, "/")
+	first, second, _ := strings.Cut(rest, "@")
+	p, errPartition := strconv.ParseUint(first, 10, 31)
+	o, errOffset := strconv.ParseUint(second, 10, 63)
+	return topic, int32(p), int64(o), errPartition == nil && errOffset == nil
+}
+
+// Reads reports whether a task of an application reads a topic.
+func (g *Graph) Reads(app, topic string) bool {
+	return slices.ContainsFunc(g.Subs, func(s *Sub) bool {
+		return slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.Full(app) == topic })
+	})
+}
+
+// skipping returns a reader that drops the records of an input that Env.SkipRecords names.
+func (t *Task) skipping(input int, r Reader) Reader {
+	var offsets []int64
+	for _, name := range t.env.SkipRecords {
+		if topic, partition, offset, _ := ParseRecordName(name); topic == t.inputs[input] && partition == t.Partition {
+			offsets = append(offsets, offset)
+		}
+	}
+	if offsets == nil {
+		return r
+	}
+	return &skipper{r, t, t.Counter(t.Sub.Inputs[input].Node, "skipped"), offsets}
+}
+
+// skipper drops records before any user code sees them: a serde may hang or crash too.
+type skipper struct {
+	Reader
+	task    *Task
+	skipped *Counter
+	offsets []int64
+}
+
+func (s *skipper) Decode(r *Record) (at int64, ok bool) {
+	if !slices.Contains(s.offsets, r.Offset) {
+		return s.Reader.Decode(r)
+	}
+	t := s.task
+	if !t.isRestoring {
+		t.env.Log.Warn("records skipped", "task", t.ID, "records", 1,
+			"Config.SkipRecords", RecordName(t.Topic(&t.rec), t.Partition, r.Offset))
+	}
+	t.Drop(s.skipped, &t.rec)
+	return 0, false
+}

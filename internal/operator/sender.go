@@ -1,0 +1,101 @@
+package operator
+
+import (
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Format is a serde without its type, for dead letters. The zero Format means that there is none.
+type Format struct {
+	name   string
+	encode func(any) ([]byte, error)
+}
+
+// FormatOf returns the Format of a serde, which may be nil.
+func FormatOf[T any](s serde.Serde[T]) Format {
+	if s == nil {
+		return Format{}
+	}
+	return Format{serde.Name(s), func(x any) ([]byte, error) {
+		v, _ := x.(T) // x is nil for the zero value of an interface
+		return s.Encode([]byte{}, v)
+	}}
+}
+
+var jsonFormat = Format{"json", func(v any) ([]byte, error) { return json.Marshal(v, json.Deterministic(true)) }}
+
+// Sending makes n the engine.Sender of the records that it passes to next, unless they are input
+// records or have a sender. Nothing is encoded until a dead letter is needed.
+func Sending[K comparable, V any](
+	t *engine.Task, n *engine.Node, key, value Format, next engine.Receive[K, V],
+) engine.Receive[K, V] {
+	if !t.SendsDeadLetters() {
+		return next
+	}
+	var now struct {
+		k       K
+		v       V
+		nullKey bool
+	}
+	s := &engine.Sender{Node: n, Encode: func() engine.Letter { return letter(t, key, value, now.k, now.v, now.nullKey) }}
+	return func(r *engine.Rec, k K, v V) {
+		if r.IsInput() || r.Sender != nil {
+			next(r, k, v)
+			return
+		}
+		outer := now // a lookup downstream can make n send the delete of an expired row
+		now.k, now.v, now.nullKey, r.Sender = k, v, r.NullKey, s
+		s.Number++
+		next(r, k, v)
+		now, r.Sender = outer, nil
+	}
+}
+
+// letter encodes a record. An update of a table becomes the new row, or a tombstone.
+func letter(t *engine.Task, key, value Format, k, v any, nullKey bool) (l engine.Letter) {
+	l.KeyFormat, l.ValueFormat = "null", "null"
+	if !nullKey {
+		l.Key, l.KeyFormat = encodeAnyhow(t, k, key) // JSON would leave out the window of a key
+	}
+	hasValue := true
+	if c, ok := v.(interface{ row() (any, bool) }); ok {
+		v, hasValue = c.row()
+	}
+	if hasValue {
+		l.Value, l.ValueFormat = encodeAnyhow(t, v, value, jsonFormat)
+	}
+	return l
+}
+
+func (c Change[V]) row() (any, bool) { return c.New, c.HasNew }
+
+// encodeAnyhow encodes v in the first format that can, or else as text. The record may have failed
+// just because its serde cannot encode it.
+func encodeAnyhow(t *engine.Task, v any, formats ...Format) (b []byte, format string) {
+	for _, f := range formats {
+		b, err := f.try(v)
+		if err == nil {
+			return b, f.name
+		}
+		if engine.IsOutage(err) {
+			t.Fatal(fmt.Errorf("encode a dead letter: %w", err))
+		}
+	}
+	return fmt.Appendf([]byte{}, "%+v", v), "text"
+}
+
+func (f Format) try(v any) (b []byte, err error) {
+	if f.encode == nil {
+		return nil, errors.ErrUnsupported
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			err = &engine.PanicError{Value: p}
+		}
+	}()
+	return f.encode(v)
+}
