@@ -63,20 +63,21 @@ func (s *Idle) Look(at TopicPartition, p Partition, next, end int64, maxIdle tim
 	if previous.changedAt == now || !keepsUp {
 		previous.movedAt = now
 	}
-	if end != previous.end {
+	hasGrown := end != previous.end
+	if hasGrown {
 		previous.grownAt = now
 	}
 	previous.end, p.Still = end, now.Sub(previous.changedAt)
 	switch {
 	case !p.Read:
 		previous.readSince = time.Time{}
-		p.Read = keepsUp && now.Sub(previous.movedAt) >= max(Stalled, 2*maxIdle)
-	case previous.readSince.IsZero() || previous.heldBack:
+	case previous.readSince.IsZero() || previous.heldBack || hasGrown: // records may come and go between two looks
 		previous.readSince = now
 		p.Read = maxIdle <= 0
 	default:
 		p.Read = now.Sub(previous.readSince) >= maxIdle
 	}
+	p.Read = p.Read || keepsUp && now.Sub(previous.movedAt) >= max(Stalled, 2*maxIdle)
 	previous.heldBack = p.HeldBack
 	return p
 }

@@ -25,6 +25,8 @@ func TestPartitionsWithNothingNewCountAsRead(t *testing.T) {
 		"the first record after a pause":          {0, []look{{0, 5, 9, 9, true}, {time.Hour, 5, 9, 10, false}, {9 * time.Second, 5, 9, 10, false}}},
 		"the same, and others ask meanwhile":      {0, []look{{0, 5, 9, 9, true}, {7 * time.Second, 5, 9, 9, true}, {4 * time.Second, 5, 9, 10, false}}},
 		"old records after a pause, with MaxIdle": {time.Minute, []look{{0, 5, 9, 9, false}, {time.Hour, 5, 9, 10, false}, {time.Minute, 5, 10, 11, false}, {time.Minute, 5, 11, 12, true}}},
+		"records between two looks":               {time.Minute, []look{{0, 5, 9, 9, false}, {40 * time.Second, 6, 10, 10, false}, {40 * time.Second, 6, 10, 10, false}, {20 * time.Second, 6, 10, 10, true}}},
+		"old records between two looks":           {time.Minute, []look{{0, 5, 9, 9, false}, {50 * time.Second, 5, 10, 10, false}, {50 * time.Second, 5, 11, 11, false}, {50 * time.Second, 5, 12, 12, true}}},
 		"far behind and slow":                     {0, []look{{0, 5, 8, 90, false}, {time.Minute, 5, 20, 90, false}, {time.Minute, 5, 89, 90, false}}},
 		"time moves, and the task":                {0, []look{{0, 5, 8, 9, false}, {time.Minute, 6, 9, 10, false}, {time.Minute, 7, 10, 11, false}}},
 	} {
