@@ -83,6 +83,7 @@ type TaskHealth struct {
 	Lag        int64 // offsets from the next record to process to the last known ends of the inputs
 	StreamTime time.Time
 	Slowest    *SlowPartition    // the partition that stream time waits for; nil if there is none
+	Waiting    string            // what keeps the task from taking records, for people; empty if nothing does
 	ClosedIdle time.Time         // when Config.CloseIdle last moved stream time; zero if it did not
 	Restores   []RestoreProgress // one for each store that is or was restored
 	Stores     []StoreHealth

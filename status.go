@@ -50,7 +50,14 @@ func newStatus(hooks *Hooks, log *slog.Logger) *status {
 
 // set changes the state of the App.
 func (s *status) set(to State, reason string) {
+	s.change(func() (State, string) { return to, reason })
+}
+
+// change sets the state that next returns. next runs under the lock, so that an older result cannot
+// replace a newer one.
+func (s *status) change(next func() (to State, reason string)) {
 	s.mu.Lock()
+	to, reason := next()
 	from := s.health.State
 	if from == Failed || from == Stopped || (from == Stopping && to < Stopping) {
 		s.mu.Unlock()
@@ -104,23 +111,22 @@ func (s *status) Worker(int, func() (time.Duration, bool)) {}
 func (s *status) Rebalanced(cause string) { s.log.Info("the group has assigned tasks", "cause", cause) }
 
 // update derives the state of the App from the states of its tasks.
-func (s *status) update() {
-	s.mu.Lock()
+func (s *status) update() { s.change(s.stateOfTasks) }
+
+func (s *status) stateOfTasks() (to State, reason string) {
 	restoring := 0
 	for _, t := range s.tasks {
 		if t.State == TaskRestoring {
 			restoring++
 		}
 	}
-	isAssigned, total := s.isAssigned, len(s.tasks)
-	s.mu.Unlock()
 	switch {
-	case !isAssigned:
-		s.set(Joining, "waiting for the group to assign tasks")
+	case !s.isAssigned:
+		return Joining, "waiting for the group to assign tasks"
 	case restoring > 0:
-		s.set(Restoring, plural(restoring, "task is", "tasks are")+" being restored")
+		return Restoring, plural(restoring, "task is", "tasks are") + " being restored"
 	default:
-		s.set(Running, plural(total, "task", "tasks")+" assigned")
+		return Running, plural(len(s.tasks), "task", "tasks") + " assigned"
 	}
 }
 
@@ -145,7 +151,7 @@ func (s *status) TaskState(id string, worker int, state report.TaskState) {
 	case to == TaskClosed:
 		delete(s.tasks, id)
 		if s.health.State < Stopping { // later the notices stay, for those who look after the end
-			logs = s.setNotices(s.losses.Close(id))
+			logs = s.setNotices(append(s.losses.Close(id), t.noticesEndedBy(nil)...))
 		}
 	case t == nil:
 		s.tasks[id] = &taskStatus{TaskHealth: TaskHealth{Task: id, State: to, Worker: worker}}
@@ -171,6 +177,7 @@ func (s *status) Task(r report.Task) {
 		s.mu.Unlock()
 		return
 	}
+	ended := t.noticesEndedBy(r.Notices)
 	t.TaskHealth, t.recent = healthOf(r, t.State, t.Worker), r
 	var misplaced []engine.PartitionCheck
 	for _, p := range r.PartitionChecks {
@@ -179,7 +186,7 @@ func (s *status) Task(r report.Task) {
 			misplaced = append(misplaced, p)
 		}
 	}
-	logs := s.setNotices(s.losses.Add(r.ID, r.Losses))
+	logs := s.setNotices(slices.Concat(s.losses.Add(r.ID, r.Losses), ended, r.Notices))
 	s.mu.Unlock()
 	for _, p := range misplaced { // keys are never logged
 		s.log.Warn("keys are in wrong partitions; see the notice in Health", "topic", p.Topic,
@@ -190,10 +197,23 @@ func (s *status) Task(r report.Task) {
 	}
 }
 
+// noticesEndedBy returns the ends of the task's notices that its next report no longer has.
+func (t *taskStatus) noticesEndedBy(next []report.Notice) (ends []report.Notice) {
+	if t == nil {
+		return nil
+	}
+	for _, old := range t.recent.Notices {
+		if !slices.ContainsFunc(next, func(n report.Notice) bool { return n.Subject == old.Subject }) {
+			ends = append(ends, report.Notice{Subject: old.Subject})
+		}
+	}
+	return ends
+}
+
 // healthOf returns a report of a task as a part of Health.
 func healthOf(r report.Task, state TaskState, worker int) TaskHealth {
 	h := TaskHealth{Task: r.ID, State: state, Worker: worker, Lag: r.Lag, StreamTime: r.StreamTime,
-		ClosedIdle: r.ClosedIdle, Dropped: r.Dropped}
+		ClosedIdle: r.ClosedIdle, Dropped: r.Dropped, Waiting: r.Waiting}
 	if r.Slowest != nil {
 		slow := SlowPartition(*r.Slowest)
 		h.Slowest = &slow
@@ -276,6 +296,9 @@ func (s *status) snapshot() (Health, <-chan struct{}) {
 	defer s.mu.Unlock()
 	h := s.health
 	h.Ready = h.State == Running && s.isAssigned
+	if _, ok := s.notices[report.Brokers]; ok && h.State < Stopping {
+		h.Reason = "no broker answers" // without the error: probes show the reason to everybody
+	}
 	slow, records := make(map[string]Notice), make(map[string]int64)
 	for id, t := range s.tasks {
 		records[id] = t.recent.Records

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -55,6 +56,8 @@ type Cluster struct {
 
 	fenced  fencings
 	repeats repeats
+	contact contact
+	blocked atomic.Pointer[blockedInputs]
 }
 
 // connectWithin is how long the first answer of a broker may take.
@@ -111,6 +114,7 @@ func (c *Cluster) Options(name string) []kgo.Opt {
 			return min(20*time.Millisecond<<min(failures, 10), time.Second)
 		}),
 		kgo.WithLogger(c.clientLogger(name)),
+		kgo.WithHooks(&c.contact),
 	}
 	if c.Rack != "" {
 		opts = append(opts, kgo.Rack(c.Rack))

@@ -82,6 +82,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if env.Cluster, err = cluster.Open(env.Context, cfg.Cluster(env.Dir.Process())); err != nil {
 		return nil, err
 	}
+	go env.Cluster.WatchBrokers(env.Context)
 	env.Retention = retention.New(env.Cluster)
 	env.Watermarks = worker.NewWatermarks(env.Cluster, cfg.Config)
 	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Watermarks.Used() {
@@ -109,6 +110,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	go in.maintain()
+	go env.Cluster.WatchInputs(env.Context)
 	go func() { in.Fail(env.Cluster.WatchTopics(env.Context)) }()
 	return in, nil
 }

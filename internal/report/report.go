@@ -58,6 +58,9 @@ func States(all []Restore) []changelog.State {
 // Notice is something that a person should look at. The subject identifies the notice.
 type Notice struct{ Subject, Problem, Remedy string }
 
+// Brokers is the subject of the notice that no broker answers.
+const Brokers = "brokers"
+
 // TaskState is the state of a task.
 type TaskState int
 
@@ -91,6 +94,8 @@ type Task struct {
 	HotKey, LargeEntry Notice
 	Inputs             []Input
 	Nodes              []engine.NodeStats
+	Waiting            string   // why the task takes no records; empty if nothing keeps it from that
+	Notices            []Notice // they hold until the next report of the task
 }
 
 // HotKey is a frequent key of an input.

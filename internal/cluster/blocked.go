@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Blocked describes an input partition that cannot be read to its end. A fetch does not tell: it
+// returns neither records nor an error.
+type Blocked struct {
+	// For is how long the partition has been seen like this; 0 after the first look.
+	For time.Duration
+	// Err says why the leader does not answer. If Err is nil, a transaction is open.
+	Err error
+	// Stable is the first offset of the open transaction, and End the high watermark.
+	Stable, End int64
+	// Producer is the id of the transaction's producer; -1 if the broker does not say.
+	Producer int64
+
+	since time.Time
+}
+
+type blockedInputs map[exactlyonce.TopicPartition]Blocked
+
+// inputsEvery is the pause between two looks at the ends of the inputs.
+const inputsEvery = 10 * time.Second
+
+// Blocked reports whether the last two looks of WatchInputs have found a partition blocked.
+func (c *Cluster) Blocked(topic string, partition int32) (b Blocked, ok bool) {
+	if all := c.blocked.Load(); all != nil {
+		b = (*all)[exactlyonce.TopicPartition{Topic: topic, Partition: partition}]
+	}
+	return b, b.For > 0
+}
+
+// WatchInputs looks for blocked input partitions until the context ends.
+func (c *Cluster) WatchInputs(ctx context.Context) {
+	var topics []string
+	for _, s := range c.Graph.Subs {
+		for _, in := range s.Inputs {
+			topics = append(topics, in.Full(c.Application))
+		}
+	}
+	c.blocked.Store(new(blockedInputs))
+	for len(topics) > 0 { // a request without topics would be for all of the cluster
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(inputsEvery):
+		}
+		found := c.findBlocked(ctx, topics, *c.blocked.Load())
+		c.nameProducers(ctx, found)
+		c.blocked.Store(&found)
+	}
+}
+
+// findBlocked looks at all partitions of some topics. before is the result of the last look.
+func (c *Cluster) findBlocked(ctx context.Context, topics []string, before blockedInputs) blockedInputs {
+	// The order matters: only a transaction keeps the last stable offset below an earlier end.
+	ends, _ := c.Admin.ListEndOffsets(ctx, topics...) // a missing end counts as 0
+	stables, err := c.Admin.ListCommittedOffsets(ctx, topics...)
+	if stables == nil {
+		return nil // there is not even metadata: WatchBrokers reports that
+	}
+	found, now := make(blockedInputs), time.Now()
+	for _, topic := range topics {
+		for p := range c.Topics.Count(topic) {
+			b := Blocked{End: ends[topic][p].Offset, Producer: -1, since: now}
+			if b.Stable, b.Err = listedOffset(stables, err, topic, p); b.Err == nil && b.Stable >= b.End {
+				continue
+			}
+			tp := exactlyonce.TopicPartition{Topic: topic, Partition: p}
+			if old, ok := before[tp]; ok && old.Stable == b.Stable {
+				b.since, b.For, b.Producer = old.since, now.Sub(old.since), old.Producer
+			}
+			found[tp] = b
+		}
+	}
+	return found
+}
+
+// nameProducers sets Producer for the transactions that stay open.
+func (c *Cluster) nameProducers(ctx context.Context, found blockedInputs) {
+	var unnamed kadm.TopicsSet
+	for tp, b := range found {
+		if b.For > 0 && b.Err == nil && b.Producer < 0 {
+			unnamed.Add(tp.Topic, tp.Partition)
+		}
+	}
+	if len(unnamed) == 0 {
+		return
+	}
+	producers, _ := c.Admin.DescribeProducers(ctx, unnamed) // the notice can do without the id
+	producers.EachProducer(func(p kadm.DescribedProducer) {
+		tp := exactlyonce.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		if b, ok := found[tp]; ok && p.CurrentTxnStartOffset == b.Stable {
+			b.Producer = p.ProducerID
+			found[tp] = b
+		}
+	})
+}
+
+// listedOffset returns the offset of one partition, or -1 and the reason why there is none. err is
+// that of the whole request. It may be about the leader of another partition.
+func listedOffset(listed kadm.ListedOffsets, err error, topic string, p int32) (int64, error) {
+	l, ok := listed.Lookup(topic, p)
+	if ok && l.Err == nil {
+		return l.Offset, nil
+	}
+	const wholeTopic = -1
+	return -1, cmp.Or(l.Err, listed[topic][wholeTopic].Err, err, error(kerr.UnknownTopicOrPartition))
+}
