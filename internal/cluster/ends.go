@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,19 +8,18 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Ends are offsets by topic and partition.
 type Ends map[string]map[int32]int64
 
-// Ends returns the ends of inputs: of the user's topics the last stable offsets. Internal topics
-// end at their high watermarks, because transactions of kolk end soon, and their offsets may be
-// committed before their markers are written.
+// Ends returns the ends of inputs: of the user's topics the last stable offsets. Internal and
+// linked topics end at their high watermarks, because transactions of kolk end soon, and their
+// offsets may be committed before their markers are written.
 func (c *Cluster) Ends(ctx context.Context, inputs []*engine.Input) (Ends, error) {
 	var users, internal []string
 	for _, i := range inputs {
-		if i.Repartition {
+		if i.HasUpstream() {
 			internal = append(internal, i.Full(c.Application))
 		} else {
 			users = append(users, i.Full(c.Application))
@@ -33,22 +31,22 @@ func (c *Cluster) Ends(ctx context.Context, inputs []*engine.Input) (Ends, error
 			return nil
 		}
 		listed, err := list(ctx, topics...)
-		if err == nil {
-			err = listed.Error()
-		}
-		if err != nil {
-			return fmt.Errorf("look up the ends of inputs: %w", err)
-		}
 		for _, topic := range topics {
 			out[topic] = make(map[int32]int64)
 			for p, l := range listed[topic] { // also partitions that are new, and that no task has read
 				out[topic][p] = l.Offset
 			}
 			for p := range c.Topics.Count(topic) {
-				if _, ok := out[topic][p]; !ok {
-					return fmt.Errorf("look up the ends of inputs: the brokers did not answer for %s/%d", topic, p)
+				if _, err := listedOffset(listed, err, topic, p); err != nil {
+					return fmt.Errorf("look up the end of %s/%d: %w", topic, p, err)
 				}
 			}
+		}
+		if err == nil {
+			err = listed.Error()
+		}
+		if err != nil {
+			return fmt.Errorf("look up the ends of inputs: %w", err)
 		}
 		return nil
 	}
@@ -63,11 +61,11 @@ func (c *Cluster) Ends(ctx context.Context, inputs []*engine.Input) (Ends, error
 // without its records.
 func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, error) {
 	listed, err := c.Admin.ListCommittedOffsets(ctx, topic)
-	l, ok := listed.Lookup(topic, p)
-	if ok && l.Err == nil {
-		return l.Offset, nil // err is about the leader of another partition, if there is one
+	end, err := listedOffset(listed, err, topic, p)
+	if err != nil {
+		return 0, fmt.Errorf("look up the end of %s/%d: %w", topic, p, err)
 	}
-	return 0, fmt.Errorf("look up the end of %s/%d: %w", topic, p, cmp.Or(l.Err, err, error(kerr.UnknownTopicOrPartition)))
+	return end, nil
 }
 
 // Beginning returns the offset at which an input without a committed offset begins.
@@ -135,8 +133,7 @@ func (a *UpstreamCheck) IsDone(ctx context.Context, s *engine.Sub) (bool, error)
 func (a *UpstreamCheck) writers(s *engine.Sub) (out []*engine.Sub) {
 	for _, w := range a.c.Graph.Subs {
 		for _, o := range w.Outputs {
-			if o.Repartition && slices.ContainsFunc(s.Inputs, func(i *engine.Input) bool { return i.Topic == o.Topic }) &&
-				!slices.Contains(out, w) {
+			if slices.ContainsFunc(s.Inputs, o.Feeds) && !slices.Contains(out, w) {
 				out = append(out, w)
 			}
 		}

@@ -106,6 +106,10 @@ type Input struct {
 	ChecksPartitions bool
 	// HasPartitioner is set if the topic has a partitioner of its own.
 	HasPartitioner bool
+	// HasOwnTime is set if a function of the user gives the records their event times.
+	HasOwnTime bool
+	// Linked is set for a user's topic that has a watermark: see Graph.LinkTopics.
+	Linked bool
 }
 
 // Output is a topic that a sub-topology writes.
@@ -114,6 +118,8 @@ type Output struct {
 	Node *Node
 	// Dynamic is set if each record names its topic. Name is then only the name of the sink.
 	Dynamic bool
+	// Linked is as in Input.
+	Linked bool
 }
 
 // Node is a source, an operator or a sink of the graph.

@@ -11,6 +11,9 @@
 //
 // When the offsets are requested, the repartition topic has a certain end. The watermark holds for
 // a task once the task has read the topic up to this end.
+//
+// A user's topic that the topology writes and reads can count as a repartition topic here: see
+// engine.Graph.LinkTopics.
 package watermark
 
 import (
@@ -52,7 +55,10 @@ type Plan struct {
 	writers map[*engine.Sub][]link
 	// after has, for each sub-topology, itself and all sub-topologies downstream of it.
 	after map[*engine.Sub]map[*engine.Sub]bool
-	// span is by how many ms a source may be ahead of the slowest: the longest retention of a store.
+	// timed has the sub-topologies whose state grows while their watermark stands still.
+	timed map[*engine.Sub]bool
+	// span is by how many ms a source may be ahead of the slowest: the longest retention of a store,
+	// or else the longest TTL.
 	span int64
 }
 
@@ -65,22 +71,25 @@ type link struct {
 
 // New returns the plan of a graph.
 func New(g *engine.Graph) *Plan {
-	p := &Plan{writers: make(map[*engine.Sub][]link), after: make(map[*engine.Sub]map[*engine.Sub]bool)}
+	p := &Plan{writers: make(map[*engine.Sub][]link), after: make(map[*engine.Sub]map[*engine.Sub]bool),
+		timed: make(map[*engine.Sub]bool)}
 	for _, to := range g.Subs {
 		for _, in := range to.Inputs {
 			for _, from := range g.Subs {
 				for i, out := range from.Outputs {
-					if out.Repartition && out.Topic == in.Topic {
+					if out.Feeds(in) {
 						p.writers[to] = append(p.writers[to], link{from, i, in})
 					}
 				}
 			}
 		}
 	}
+	var ttl int64
 	for _, s := range g.Subs {
 		for _, d := range s.Stores {
-			p.span = max(p.span, d.Retention)
+			p.span, ttl = max(p.span, d.Retention), max(ttl, d.TTL)
 		}
+		p.timed[s] = slices.ContainsFunc(s.Inputs, s.GoesByTime)
 		p.after[s] = map[*engine.Sub]bool{s: true}
 		for more := true; more; {
 			more = false
@@ -91,6 +100,7 @@ func New(g *engine.Graph) *Plan {
 			}
 		}
 	}
+	p.span = cmp.Or(p.span, ttl)
 	return p
 }
 
@@ -117,10 +127,21 @@ func (p *Plan) needed(s *engine.Sub, tasks func(*engine.Sub) int32, path []*engi
 }
 
 // Meets reports whether the records that a sub-topology writes meet those of other tasks in a
-// repartition topic. Its tasks then wait for the slowest one: see Limits. tasks is as for Needed.
+// repartition topic. tasks is as for Needed.
 func (p *Plan) Meets(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 	for to := range p.after[s] {
 		if to != s && p.Needed(to, tasks) {
+			return true
+		}
+	}
+	return false
+}
+
+// Waits is Meets for records that go on to state that is kept by event time. The tasks of the
+// sub-topology then wait for the slowest one: see Limits.
+func (p *Plan) Waits(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
+	for to := range p.after[s] {
+		if to != s && p.timed[to] && p.Needed(to, tasks) {
 			return true
 		}
 	}
@@ -141,6 +162,12 @@ const maxStill = time.Minute
 //
 // The limit is the largest time if there is nobody to wait for.
 func (p *Plan) Limits(s *engine.Sub, look Look) (limits []int64) {
+	limits, _ = p.Slowest(s, look)
+	return limits
+}
+
+// Slowest returns Limits, and for each limit the partition that sets it.
+func (p *Plan) Slowest(s *engine.Sub, look Look) (limits []int64, by []Holder) {
 	var left []source
 	for with, after := range p.after {
 		if !p.meet(s, with, after) {
@@ -148,33 +175,35 @@ func (p *Plan) Limits(s *engine.Sub, look Look) (limits []int64) {
 		}
 		tasks := sources(with, look)
 		if with == s {
-			limits = slices.Repeat([]int64{math.MaxInt64}, len(tasks))
+			limits, by = slices.Repeat([]int64{math.MaxInt64}, len(tasks)), make([]Holder, len(tasks))
 		}
-		left = append(left, slices.DeleteFunc(tasks, func(x source) bool { return x.isRead })...)
+		left = append(left, slices.DeleteFunc(tasks, func(x source) bool { return x.Input == nil })...)
 	}
-	slices.SortFunc(left, func(a, b source) int { return cmp.Compare(a.time, b.time) })
+	slices.SortFunc(left, func(a, b source) int {
+		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.sub.ID, b.sub.ID), cmp.Compare(a.Partition, b.Partition))
+	})
 	// A task that waits for a slower one does not move either. So only tasks before the first one that
 	// moves are stuck. The others go on without them.
 	first := slices.IndexFunc(left, func(x source) bool { return x.still < maxStill })
 	if first < 0 {
-		return limits
+		return limits, by
 	}
 	slowest := left[first]
 	for i := range limits {
-		if slowest.sub != s || slowest.partition != i {
-			limits[i] = p.plusSpan(slowest.time)
+		if slowest.sub != s || slowest.Partition != i {
+			limits[i], by[i] = p.plusSpan(slowest.time), slowest.Holder
 		} else if first+1 < len(left) {
-			limits[i] = p.plusSpan(left[first+1].time)
+			limits[i], by[i] = p.plusSpan(left[first+1].time), left[first+1].Holder
 		}
 	}
-	return limits
+	return limits, by
 }
 
-// meet reports whether records of two sub-topologies meet in a third one. after has all that are
-// downstream of with.
+// meet reports whether records of two sub-topologies meet in a third one that goes by event time.
+// after has all that are downstream of with.
 func (p *Plan) meet(s, with *engine.Sub, after map[*engine.Sub]bool) bool {
 	for to := range after {
-		if to != with && to != s && p.after[s][to] {
+		if to != with && to != s && p.after[s][to] && p.timed[to] {
 			return true
 		}
 	}
@@ -190,11 +219,10 @@ func (p *Plan) plusSpan(at int64) int64 {
 
 // source says how far a task has read users' topics.
 type source struct {
-	sub       *engine.Sub
-	partition int
-	time      int64         // largest event time that was processed, ms; -1 if there is none
-	still     time.Duration // time since the task last read a later record
-	isRead    bool          // no records are left
+	sub    *engine.Sub
+	Holder               // the partition, and an input with records left; no input if there is none
+	time   int64         // largest event time that was processed, ms; -1 if there is none
+	still  time.Duration // time since the task last read a later record
 }
 
 // sources returns the tasks of a sub-topology. A task takes the records of its inputs in the order
@@ -204,11 +232,11 @@ func sources(s *engine.Sub, look Look) (tasks []source) {
 	for _, in := range s.Inputs {
 		for i, x := range look(in) {
 			if i == len(tasks) {
-				tasks = append(tasks, source{sub: s, partition: i, time: -1, still: math.MaxInt64, isRead: true})
+				tasks = append(tasks, source{sub: s, Holder: Holder{Partition: i}, time: -1, still: math.MaxInt64})
 			}
 			t := &tasks[i]
-			if t.time = max(t.time, x.Time); !in.Repartition && !x.Read {
-				t.still, t.isRead = min(t.still, x.Still), false
+			if t.time = max(t.time, x.Time); !in.HasUpstream() && !x.Read {
+				t.still, t.Input = min(t.still, x.Still), in
 			}
 		}
 	}
@@ -220,10 +248,17 @@ func sources(s *engine.Sub, look Look) (tasks []source) {
 // sent. Only the records that a task has received then limit its stream time.
 func (p *Plan) Watermark(s *engine.Sub, look Look) (at int64, by Holder) {
 	f := finder{plan: p, look: look, of: s, sent: -1}
-	if at, by = f.find(s); at == math.MaxInt64 {
-		return f.sent, Holder{}
+	if at, by = f.find(s); at != math.MaxInt64 {
+		return at, by
 	}
-	return at, by
+	for _, in := range s.Inputs {
+		if in.Linked { // other producers may write the topic too
+			for _, x := range look(in) {
+				f.sent = max(f.sent, x.Time)
+			}
+		}
+	}
+	return f.sent, Holder{}
 }
 
 type finder struct {
@@ -271,15 +306,15 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 		if in.Outputs != nil && !slices.Contains(in.Outputs, l.output) {
 			continue
 		}
-		internal = internal || in.Repartition
+		internal = internal || in.HasUpstream()
 		for i, x := range f.look(in) {
 			f.sent = max(f.sent, x.Sent)
 			switch {
-			case in.Repartition && isCycle:
-			case in.Repartition && (!x.Read || x.Clock < x.Time):
+			case in.HasUpstream() && isCycle:
+			case in.HasUpstream() && (!x.Read || x.Clock < x.Time):
 				// The task may hold results back, and send them without a new record.
 				take(x.Clock, Holder{in, i})
-			case !in.Repartition && !x.Read:
+			case !in.HasUpstream() && !x.Read:
 				take(x.Time, Holder{in, i})
 			}
 		}

@@ -24,6 +24,7 @@ type Watermarks struct {
 	plan   *watermark.Plan
 	needed map[*engine.Sub]bool // records of several tasks meet in the inputs of the sub-topology
 	feeds  map[*engine.Sub]bool // the sub-topology writes inputs of such a sub-topology
+	waits  map[*engine.Sub]bool // its tasks wait for the slowest source
 	inputs []*engine.Input      // of all these sub-topologies
 	// slack is by how many ms a watermark may hold a task back before its stores grow much larger than
 	// they need to be.
@@ -37,10 +38,11 @@ type Watermarks struct {
 
 // subWatermark is what the brokers say about the tasks of a sub-topology.
 type subWatermark struct {
-	at     int64 // the watermark, ms
-	by     watermark.Holder
-	ends   cluster.Ends // of all inputs
-	limits []int64      // by partition: see watermark.Plan.Limits
+	at      int64 // the watermark, ms
+	by      watermark.Holder
+	ends    cluster.Ends       // of all inputs
+	limits  []int64            // by partition: see watermark.Plan.Limits
+	slowest []watermark.Holder // by partition: who sets the limit
 }
 
 const (
@@ -57,7 +59,7 @@ const aheadRecords = 10_000
 
 // aheadOf returns engine.Env.AheadRecords for the tasks of a sub-topology.
 func (m *Watermarks) aheadOf(s *engine.Sub, commitEvery time.Duration) int64 {
-	if m.feeds[s] {
+	if m.waits[s] {
 		return aheadRecords * max(1, int64(commitEvery/(100*time.Millisecond)))
 	}
 	return 0
@@ -66,12 +68,12 @@ func (m *Watermarks) aheadOf(s *engine.Sub, commitEvery time.Duration) int64 {
 // NewWatermarks finds out which tasks need watermarks.
 func NewWatermarks(c *cluster.Cluster, cfg Config) *Watermarks {
 	m := &Watermarks{c: c, cfg: cfg, plan: watermark.New(c.Graph), needed: make(map[*engine.Sub]bool),
-		feeds: make(map[*engine.Sub]bool), slack: make(map[*engine.Sub]int64)}
+		feeds: make(map[*engine.Sub]bool), waits: make(map[*engine.Sub]bool), slack: make(map[*engine.Sub]int64)}
 	for _, s := range c.Graph.Subs {
 		m.needed[s] = m.plan.Needed(s, c.Topics.Tasks)
 	}
 	for _, s := range c.Graph.Subs {
-		m.feeds[s] = m.plan.Meets(s, c.Topics.Tasks)
+		m.feeds[s], m.waits[s] = m.plan.Meets(s, c.Topics.Tasks), m.plan.Waits(s, c.Topics.Tasks)
 		if m.feeds[s] || m.needed[s] {
 			m.inputs = append(m.inputs, s.Inputs...)
 		}
@@ -135,8 +137,8 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		if m.needed[s] {
 			a.at, a.by = m.plan.Watermark(s, look)
 		}
-		if m.feeds[s] {
-			a.limits = m.plan.Limits(s, look)
+		if m.waits[s] {
+			a.limits, a.slowest = m.plan.Slowest(s, look)
 		}
 		m.answers[s] = a
 	}
@@ -157,7 +159,7 @@ func (m *Watermarks) partition(in *engine.Input, tp exactlyonce.TopicPartition, 
 	if in.Repartition && maxIdle <= 0 {
 		return p
 	}
-	p.HeldBack = in.Repartition && p.Clock < p.Time
+	p.HeldBack = in.HasUpstream() && p.Clock < p.Time
 	return m.idle.Look(watermark.TopicPartition{Topic: tp.Topic, Partition: tp.Partition}, p, c.Next, end, maxIdle, now)
 }
 
@@ -169,6 +171,32 @@ type watermarkRequest struct {
 	pause     time.Duration // between two questions
 	asked     time.Time     // when the last question began
 	relay     time.Time     // when to ask although no result waits
+	// unanswered is when the first request after the last response began; zero if there is none.
+	unanswered time.Time
+	err        error // of the last request
+}
+
+// isOverdue reports whether no request has succeeded for long.
+func (q *watermarkRequest) isOverdue(now time.Time) bool {
+	return !q.unanswered.IsZero() && now.Sub(q.unanswered) >= longWait
+}
+
+// endLimits lets all sources go on, because their limits cannot be renewed. One partition without a
+// leader must not stop the others. The watermarks stay, so no record becomes late.
+func (w *Worker) endLimits() {
+	for _, t := range w.tasks {
+		t.SetAheadLimit(math.MaxInt64)
+	}
+	problem := "they cannot be looked up; behind repartition topics, results that go by event time wait, and state grows"
+	if err := w.watermarks.err; err != nil {
+		problem += ": " + err.Error()
+	}
+	w.noticeWatermarks(problem)
+}
+
+func (w *Worker) noticeWatermarks(problem string) {
+	w.env.notice("watermarks of "+w.subject(), problem,
+		"check whether all input partitions have a leader, and whether the group's coordinator answers; kolk keeps trying")
 }
 
 // untilWatermark returns wait, or less if a question for watermarks is due before.
@@ -193,11 +221,14 @@ func (w *Worker) untilWatermark(wait time.Duration) time.Duration {
 // background.
 func (w *Worker) askWatermarks() {
 	q, now, all := &w.watermarks, time.Now(), w.env.Watermarks
+	if q.isOverdue(now) {
+		w.endLimits()
+	}
 	if q.isOpen || w.state != processing || now.Before(q.next) {
 		return
 	}
 	hadWaited := q.isWaiting
-	q.isNeeded, q.isWaiting = false, false
+	q.isNeeded, q.isWaiting = q.err != nil, false // only a response ends the notice
 	relay := askIdle
 	for _, t := range w.tasks {
 		needs, waits, err := t.NeedsWatermark()
@@ -223,12 +254,20 @@ func (w *Worker) askWatermarks() {
 		q.pause = askSoon
 	}
 	q.isOpen, q.asked = true, now
+	if q.unanswered.IsZero() {
+		q.unanswered = now
+	}
 	w.env.Host.Go(func() {
 		answers, err := all.ask(w.env.Context)
 		w.post(func() {
-			q.isOpen = false
+			q.isOpen, q.err = false, err
 			if err != nil {
 				w.env.Log.Debug("looking up watermarks failed; trying again", "worker", w.index, "error", err)
+			} else {
+				if q.isOverdue(time.Now()) {
+					w.noticeWatermarks("")
+				}
+				q.unanswered = time.Time{}
 			}
 			if err == nil && w.takeWatermarks(answers) {
 				q.pause = askSoon
@@ -251,15 +290,17 @@ func (w *Worker) takeWatermarks(answers map[*engine.Sub]subWatermark) (moved boo
 		if all.needed[t.sub] {
 			mark := engine.Watermark{At: a.at, Idle: a.by.Input == nil, Ends: make([]int64, len(t.sub.Inputs))}
 			for _, i := range t.inputs {
-				if t.sub.Inputs[i].Repartition {
+				if t.sub.Inputs[i].HasUpstream() {
 					mark.Ends[i] = a.ends[t.topic(i)][t.taskID.Partition]
 				}
 			}
 			moved = t.AddWatermark(mark) || moved
 			t.slow.update(w.env.Application, a.at, a.by)
 		}
-		if all.feeds[t.sub] {
-			moved = t.SetAheadLimit(a.limits[t.taskID.Partition]) || moved
+		if all.waits[t.sub] {
+			if t.SetAheadLimit(a.limits[t.taskID.Partition]) {
+				moved = true
+			}
 		}
 	}
 	return moved
@@ -292,3 +333,6 @@ func (s *slowInput) report(behind int64) *report.Slow {
 	return &report.Slow{Topic: s.topic, Partition: s.partition, Since: s.since,
 		Behind: time.Duration(behind) * time.Millisecond}
 }
+
+// longWait is how long a wait lasts before it gets a notice.
+const longWait = 15 * time.Second

@@ -101,7 +101,7 @@ func (d *Driver) open(t *task, sub *engine.Sub, partition int32) (err error) {
 	if d.speeds != nil {
 		tasks := func(s *engine.Sub) int32 { return s.Tasks(Application, d.count) }
 		env.Watermarks = d.speeds.plan.Needed(sub, tasks)
-		if d.speeds.plan.Meets(sub, tasks) {
+		if d.speeds.plan.Waits(sub, tasks) {
 			env.AheadRecords = d.speeds.ahead
 		}
 	}
