@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -44,7 +45,7 @@ func (s *Service) Handler() http.Handler {
 }
 
 // list shows the stores.
-func (s *Service) list(w http.ResponseWriter, _ *http.Request) {
+func (s *Service) list(w http.ResponseWriter, r *http.Request) {
 	type entry struct {
 		Store string `json:"store"`
 		Kind  string `json:"kind"`
@@ -59,6 +60,7 @@ func (s *Service) list(w http.ResponseWriter, _ *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.MarshalWrite(w, all) // an error is the reader's
+	s.cfg.Log.Info("request", "pattern", r.Pattern, "from", r.RemoteAddr)
 }
 
 // reply is the answer to a request. It writes with a deadline for each piece, so that a slow reader
@@ -108,8 +110,10 @@ func (s *Service) answer(w http.ResponseWriter, r *http.Request, answer answerer
 		w.Header().Set(instanceHeader, in.Process())
 	}
 	switch {
-	case at == nil || at.decl.Read == nil || at.decl.Derived:
+	case at == nil:
 		err = errNoStore
+	case at.decl.Read == nil || at.decl.Derived:
+		err = errPrivate
 	case err == nil:
 		err = answer(r.Context(), a, r, in, at)
 	}
@@ -136,6 +140,7 @@ const absent = "absent"
 
 var (
 	errNoStore = errors.New("the application has no such store")
+	errPrivate = errors.New("the store cannot be queried: only its operator reads it; /stores lists the others")
 	errAbsent  = errors.New("there is no such entry")
 	errLarge   = fmt.Errorf("the question has more than %d bytes", mostQuestion)
 	errLoop    = errors.New("the request was passed on by another instance already")
@@ -154,7 +159,7 @@ func (s *Service) loggable(err error) string {
 func (s *Service) refuse(a *reply, err error) {
 	name, status := reasonOf(err)
 	switch {
-	case errors.Is(err, errNoStore) || errors.Is(err, errAbsent):
+	case errors.Is(err, errNoStore) || errors.Is(err, errPrivate) || errors.Is(err, errAbsent):
 		name, status = absent, http.StatusNotFound
 	case errors.Is(err, errLarge):
 		name, status = "large", http.StatusRequestEntityTooLarge
@@ -270,7 +275,18 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 		}
 		limit = n
 	}
-	reader, ok := at.decl.Read(view{s: s, at: at}).(state.Texts)
+	ignored, err := checkParameters(q, at.decl.Kind)
+	if err != nil {
+		return err
+	}
+	if len(ignored) > 0 {
+		a.w.Header().Set(ignoredHeader, strings.Join(ignored, ", "))
+	}
+	p := &page{view: view{s: s, at: at}}
+	if p.from, err = parseCursor(q.Get("cursor")); err != nil {
+		return err
+	}
+	reader, ok := at.decl.Read(p).(state.Texts)
 	if !ok {
 		return state.ErrQuestion
 	}
@@ -293,7 +309,11 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 			return err
 		}
 		if a.entries == limit || a.bytes > mostText {
-			_, err := a.WriteString("{\"more\":true}\n")
+			more := `{"more":true}`
+			if q.Has("cursor") { // other clients may compare the line as text
+				more = fmt.Sprintf(`{"more":true,"cursor":"%v"}`, p.last)
+			}
+			_, err := a.WriteString(more + "\n")
 			return err
 		}
 		if err := json.MarshalWrite(a, e, anyText); err != nil {

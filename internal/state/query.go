@@ -52,8 +52,8 @@ var (
 	ErrUnreachable = errors.New("the instance that has the state does not answer")
 )
 
-// ErrQuestion means that a store of this kind cannot answer the Question.
-var ErrQuestion = errors.New("this kind of store does not answer such a question")
+// ErrQuestion means that a Question is malformed, or that a store of this kind cannot answer it.
+var ErrQuestion = errors.New("invalid query")
 
 // Queried is a Live whose committed state others than its task can read. Every store with a public
 // reader implements it.

@@ -1,0 +1,52 @@
+package query
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// ignoredHeader names the parameters of a request that had no effect.
+const ignoredHeader = "Kolk-Ignored"
+
+// parametersOf returns the parameters that a kind of store takes.
+func parametersOf(kind string) []string {
+	switch kind {
+	case "window", "session":
+		return []string{"key", "from", "to", "limit"}
+	case "versioned":
+		return []string{"key", "at", "limit"}
+	}
+	return []string{"key", "from", "to", "prefix", "limit", "cursor"}
+}
+
+// checkParameters refuses parameters that were meant to select entries, but would not: misspelt
+// ones, and those of other kinds of stores. It returns the names of all other unknown parameters.
+// They pass, because they may be for a proxy or for Authorize.
+func checkParameters(q url.Values, kind string) (ignored []string, err error) {
+	known := parametersOf(kind)
+	for _, name := range slices.Sorted(maps.Keys(q)) {
+		if slices.Contains(known, name) {
+			continue
+		}
+		for _, meant := range []string{"key", "from", "to", "prefix", "at", "cursor"} {
+			if letters(name) == letters(meant) {
+				return nil, fmt.Errorf("%w: there is no parameter %q; this store takes %s", state.ErrQuestion, name,
+					strings.Join(known, ", "))
+			}
+		}
+		ignored = append(ignored, url.QueryEscape(name))
+	}
+	return ignored, nil
+}
+
+// letters returns the same text for a word in any case, in the plural, or with swapped letters.
+func letters(word string) string {
+	b := []byte(strings.TrimSuffix(strings.ToLower(word), "s"))
+	slices.Sort(b)
+	return string(b)
+}
