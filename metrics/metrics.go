@@ -54,6 +54,9 @@ type Series struct {
 	Values       []string // of the labels, in the order of Family.Labels; an empty one counts as missing
 	Value        float64  // of a gauge or counter
 	Distribution Distribution
+	// Started is when a counter of a task was zero: when the task came to this instance. If it is the
+	// zero time, Snapshot.Started holds.
+	Started time.Time
 }
 
 // Distribution counts events by size. It is the value of a histogram.

@@ -33,6 +33,7 @@ type task struct {
 	report.Task
 	state    report.TaskState
 	restores []report.Restore
+	started  time.Time // when the task came to this instance
 }
 
 // New returns a Recorder without figures. It passes reports on to next.
@@ -83,7 +84,7 @@ func (r *Recorder) TaskState(id string, worker int, to report.TaskState) {
 	case to == report.TaskClosed:
 		delete(r.tasks, id)
 	case t == nil:
-		r.tasks[id] = &task{state: to}
+		r.tasks[id] = &task{state: to, started: time.Now()}
 	default:
 		t.state = to
 	}

@@ -138,3 +138,23 @@ func TestOperatorsAndGlobalTables(t *testing.T) {
 	check(t, r, "kolk_notices", "2")
 	check(t, r, "kolk_state", "created 0\nfailed 0\njoining 0\nrestoring 0\nrunning 1\nstopped 0\nstopping 0")
 }
+
+func TestCountersOfATaskStartAgainWhenItReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := figures.New("shop", new(reporttest.Observer))
+		r.Rebalanced("joined")
+		for range 2 {
+			<-time.After(time.Hour)
+			r.TaskState("0_0", 0, report.TaskRunning)
+			r.Task(report.Task{ID: "0_0", Inputs: []report.Input{{Topic: "orders"}}})
+			want := map[string]time.Time{"kolk_input_records_total": time.Now(), "kolk_rebalances_total": {}}
+			<-time.After(time.Minute)
+			for _, f := range r.Snapshot(figures.App{State: "running"}).Families {
+				if at, ok := want[f.Name]; ok && !f.Series[0].Started.Equal(at) {
+					t.Errorf("%s started at %v, want %v", f.Name, f.Series[0].Started, at)
+				}
+			}
+			r.TaskState("0_0", 0, report.TaskClosed)
+		}
+	})
+}

@@ -25,11 +25,22 @@ type view struct {
 	app     App
 	now     time.Time
 	add     func(metrics.Series)
+	// taskStarted is task.started of the task that is being visited; zero if there is none.
+	taskStarted time.Time
 }
 
 // set adds a series.
 func (v *view) set(value float64, labels ...string) {
-	v.add(metrics.Series{Values: labels, Value: value})
+	v.add(metrics.Series{Values: labels, Value: value, Started: v.taskStarted})
+}
+
+// allTasks visits the tasks. Series that are set meanwhile belong to the visited one.
+func (v *view) allTasks(visit func(*task)) {
+	for _, t := range v.tasks {
+		v.taskStarted = t.started
+		visit(t)
+	}
+	v.taskStarted = time.Time{}
 }
 
 // table has all metrics, by name. Labels must not change when somebody edits a topology, so no
@@ -201,11 +212,11 @@ func (v *view) distributions(by map[string]*durations) {
 
 // eachTask visits the tasks that run or have run.
 func (v *view) eachTask(visit func(t *task, partition string)) {
-	for _, t := range v.tasks {
+	v.allTasks(func(t *task) {
 		if t.ID != "" {
 			visit(t, partition(t.Partition))
 		}
-	}
+	})
 }
 
 func (v *view) hottestKeys() {
@@ -273,9 +284,7 @@ func (v *view) eachRestore(visit func(s changelog.State, store, partition string
 			visit(s, restores[i].Store, partition(s.Partition))
 		}
 	}
-	for _, t := range v.tasks {
-		all(t.restores)
-	}
+	v.allTasks(func(t *task) { all(t.restores) })
 	for _, g := range v.globals {
 		all(g.Copies)
 	}

@@ -12,6 +12,7 @@
 package otelproducer
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -76,7 +77,7 @@ func data(s *metrics.Snapshot, f *metrics.Family, now time.Time) metricdata.Aggr
 	points := make([]metricdata.DataPoint[float64], len(f.Series))
 	for i, x := range f.Series {
 		points[i] = metricdata.DataPoint[float64]{
-			Attributes: attributes(s, f, x), StartTime: s.Started, Time: now, Value: x.Value,
+			Attributes: attributes(s, f, x), StartTime: cmp.Or(x.Started, s.Started), Time: now, Value: x.Value,
 		}
 	}
 	if f.Kind == metrics.Counter {

@@ -66,3 +66,16 @@ func TestReaderCollectsAllMetrics(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+func TestCounterOfATaskHasItsOwnStartTime(t *testing.T) {
+	returned := time.Unix(2000, 0)
+	got, err := otelproducer.New(fixed{Started: time.Unix(1000, 0), Families: []metrics.Family{
+		{Name: "kolk_input_records_total", Kind: metrics.Counter, Series: []metrics.Series{{Started: returned}}},
+	}}).Produce(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if at := got[0].Metrics[0].Data.(metricdata.Sum[float64]).DataPoints[0].StartTime; !at.Equal(returned) {
+		t.Errorf("the start time is %v, want %v", at, returned)
+	}
+}
