@@ -1,5 +1,16 @@
 # The parts of a StatefulSet that matter to kolk. The program is examples/shop: its built-in server has the probes, and
 # Config.InstanceID is the name of the pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  clusterIP: None # each pod gets a name in DNS
+  publishNotReadyAddresses: true # a pod that restores some tasks answers for the others
+  selector: {app: shop}
+  ports:
+    - {name: http, port: 8080}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -15,16 +26,17 @@ spec:
       labels: {app: shop}
     spec:
       terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout
+      securityContext: # lets an image that does not run as root write to the volume
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: shop
           image: example.com/shop:1
-          args: ["-listen=$(POD_IP):8080", "-state=/state"] # the other instances reach this address
+          args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state=/state"]
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: POD_IP
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - name: TOKEN
+            - name: TOKEN # also /metrics needs it: see ../prometheus/scrape.yml
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KAFKA, value: "kafka:9092"}
             - {name: GOMEMLIMIT, value: 1536MiB} # three quarters of the limit

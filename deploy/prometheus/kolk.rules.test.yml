@@ -17,6 +17,35 @@ tests:
               summary: shop on a has stopped with an error
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkfailed
 
+  - name: one instance ends, then the other is taken away
+    interval: 1m
+    input_series:
+      - series: kolk_state{application="shop",job="j",instance="a",state="running"}
+        values: 1x5 stale
+      - series: up{job="j",instance="a"}
+        values: 1x5 0x40
+      - series: kolk_state{application="shop",job="j",instance="b",state="running"}
+        values: 1x20 stale
+      - series: up{job="j",instance="b"}
+        values: 1x20 stale
+    alert_rule_test:
+      - {alertname: KolkInstanceDown, eval_time: 9m, exp_alerts: []}
+      - {alertname: KolkDown, eval_time: 24m, exp_alerts: []}
+      - alertname: KolkInstanceDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {application: shop, job: j, instance: a, severity: warning}
+            exp_annotations:
+              summary: shop on a cannot be scraped
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkinstancedown
+      - alertname: KolkDown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {application: shop, severity: critical}
+            exp_annotations:
+              summary: no instance of shop runs
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkdown
+
   - name: a restore of ten minutes is no alert, one of twenty is
     interval: 1m
     input_series:

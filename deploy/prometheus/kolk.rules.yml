@@ -10,6 +10,29 @@ groups:
           summary: "{{ $labels.application }} on {{ $labels.instance }} has stopped with an error"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkfailed
 
+      - alert: KolkDown
+        # A process that has ended has no series, and one that fails at each start gets no further than joining.
+        expr: >-
+          group by (application) (last_over_time(kolk_state{state="running"}[1d]))
+          unless on (application) kolk_state{state=~"restoring|running"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "no instance of {{ $labels.application }} runs"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkdown
+
+      - alert: KolkInstanceDown
+        expr: >-
+          group by (application, job, instance) (last_over_time(kolk_state{state="running"}[1d]))
+          and on (job, instance) up == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.application }} on {{ $labels.instance }} cannot be scraped"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkinstancedown
+
       - alert: KolkNotRunning
         expr: sum by (application, instance) (kolk_state{state=~"joining|restoring"}) == 1
         for: 15m

@@ -146,10 +146,11 @@ func newApp(ctx context.Context, c kolk.Config, partitions int) (*kolk.App, erro
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "answer at this `address`")
+	url := flag.String("url", "", "the `URL` at which other instances reach this one, if -listen names no host")
 	state := flag.String("state", "state", "keep the state in this `folder`; each instance needs its own")
 	create := flag.Int("create", 0, "create missing topics with `n` partitions, for development")
 	flag.Parse()
-	log := zerolog.New(os.Stderr).With().Timestamp().Logger()
+	log := zerolog.New(os.Stderr).Level(zerolog.InfoLevel).With().Timestamp().Logger()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
@@ -159,7 +160,7 @@ func main() {
 		StateDir:    *state,
 		InstanceID:  os.Getenv("POD_NAME"),
 		CloseIdle:   time.Minute, // the results of a quiet hour do not wait for the next order
-		HTTP:        kolk.HTTP{Listen: *listen, Token: os.Getenv("TOKEN")},
+		HTTP:        kolk.HTTP{Listen: *listen, URL: *url, Token: os.Getenv("TOKEN")},
 		Logger:      slog.New(zerolog.NewSlogHandler(log)),
 	}, *create)
 	if err == nil {
