@@ -224,7 +224,7 @@ func (k *Keeper) lift(ctx context.Context, topic string, d *state.Decl, at int64
 	k.mu.Unlock()
 	if isShort {
 		k.log.Warn("event time is far behind the clock; the changelog keeps records for longer, so that the broker "+
-			"removes none that is still needed", "topic", topic, "store", d.Name, "time", old.At)
+			"removes none that is still needed", "topic", topic, "store", d.Name, "event_time", old.At)
 	}
 	return nil
 }
