@@ -32,6 +32,11 @@ func SplitMetadata(metadata string) string {
 			return metadata[:n]
 		}
 	}
+	if n := len(metadata) - 1 - stampSize; n >= 0 && metadata[n] == '~' { // the stamp of release 098006a
+		if _, err := base64.RawURLEncoding.Strict().DecodeString(metadata[n+1:]); err == nil {
+			return metadata[:n]
+		}
+	}
 	return metadata
 }
 

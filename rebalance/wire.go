@@ -16,7 +16,7 @@ import (
 const wireVersion = 1
 
 var (
-	errNewer = errors.New("written in a version that is too new for this build")
+	errNewer = errors.New("written by a newer kolk")
 	errShort = errors.New("cut short or corrupt")
 )
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -208,6 +207,5 @@ func upgradeValue(r state.Logged) ([]byte, error) {
 		}
 		return v.Append(nil), nil
 	}
-	return nil, fmt.Errorf("its changelog has rows in version %d of their format, and versions 0 to %d are known: a "+
-		"newer release must have written them", r.Version, valueVersion)
+	return nil, engine.Newer("row version", uint64(r.Version))
 }

@@ -46,7 +46,7 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.newOffsets(got), nil
+		return c.newOffsets(got)
 	}
 	got, err := c.groupOffsets(ctx)
 	if err != nil {
@@ -59,15 +59,22 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 			found[tp] = exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)}
 		}
 	}
-	return c.newOffsets(found), nil
+	return c.newOffsets(found)
 }
 
-func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset) *Offsets {
+// newOffsets decodes committed offsets. It fails if only a later release can read one of them.
+func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset) (*Offsets, error) {
 	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]engine.Committed, len(offsets))}
 	for tp, c := range offsets {
-		o.by[tp] = committedOf(c)
+		if o.by[tp] = committedOf(c); o.by[tp].Known {
+			continue
+		}
+		if _, err := engine.DecodeMeta(c.Metadata); errors.Is(err, engine.ErrNewer) {
+			return nil, fmt.Errorf("%w: the committed offset of %s/%d was %w", upgrade.ErrIncompatible, tp.Topic,
+				tp.Partition, err)
+		}
 	}
-	return o
+	return o, nil
 }
 
 // findRead fills read.
@@ -124,6 +131,7 @@ func (o *Offsets) Task(s *engine.Sub, partition int32) []engine.Committed {
 	out := make([]engine.Committed, len(s.Inputs))
 	for i, input := range s.Inputs {
 		out[i] = o.At(input.Full(o.c.Application), partition)
+		out[i].Meta = out[i].Meta.ForInput(s, input)
 	}
 	return out
 }

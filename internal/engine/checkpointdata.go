@@ -2,6 +2,7 @@ package engine
 
 import (
 	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -61,12 +62,15 @@ func DecodeCheckpoint(data []byte) (s CheckpointData, err error) {
 	if data == nil {
 		return s, nil
 	}
-	if err := json.Unmarshal(data, &s); err != nil {
+	err = json.Unmarshal(data, &s)
+	if s.Format > checkpointFormat { // it comes first, so it is known even if a later member has another type
+		return CheckpointData{}, fmt.Errorf("checkpoint data of format %d: %w", s.Format, ErrNewer)
+	}
+	if err != nil {
 		return s, fmt.Errorf("checkpoint data: %w", err)
 	}
 	if s.Format != checkpointFormat {
-		return CheckpointData{}, fmt.Errorf("checkpoint data: format %d, this version of kolk reads %d", s.Format,
-			checkpointFormat)
+		return CheckpointData{}, errors.New("checkpoint data: written by an older kolk, without the slots of the stores")
 	}
 	return s, nil
 }

@@ -23,6 +23,8 @@ type Meta struct {
 	Sent map[string]int64
 	// Foreign is set if Kafka Streams wrote the metadata. The fields below are then empty.
 	Foreign bool
+	// V1 is set if the metadata has the layout of release 098006a: see ForInput.
+	V1 bool
 
 	// TransactionalID is the id of the producer that committed the offset. The next owner of the
 	// task can fence this producer.
@@ -286,14 +288,18 @@ func SameFormat(a, b uint64) bool {
 }
 
 // DecodeMeta reads metadata that kolk or Kafka Streams wrote. For all other text it returns
-// ErrMeta. This includes the empty text, which other tools commit.
+// ErrMeta. This includes the empty text, which other tools commit. It returns ErrNewer for metadata
+// that only a later release can read.
 func DecodeMeta(text string) (Meta, error) {
 	b, err := base64.StdEncoding.DecodeString(text)
-	if err != nil || len(b) < 9 || b[0] != 1 && b[0] != streamsVersion {
+	if err != nil || len(b) < 9 || b[0] != 1 && b[0] != streamsVersion && b[0] != metaVersion {
 		return Meta{}, fmt.Errorf("%w: %.40q", ErrMeta, text)
 	}
 	d := decoder{b: b[1:]}
-	m := Meta{PartitionTime: int64(d.uint64()), Foreign: true}
+	m := Meta{PartitionTime: int64(d.uint64()), Foreign: b[0] != metaVersion}
+	if !m.Foreign {
+		m.decodeV1(&d)
+	}
 	if b[0] == streamsVersion && len(d.b) > 0 {
 		m.Sent = make(map[string]int64)
 		for range d.uint32() {
@@ -306,8 +312,15 @@ func DecodeMeta(text string) (Meta, error) {
 	}
 	if len(d.b) > 0 && !d.bad {
 		m.Foreign = false
-		d.bad = d.byte() != metaVersion
+		version := d.byte()
+		if version > metaVersion && version <= lastMetaVersion {
+			return Meta{}, Newer("metadata layout", uint64(version))
+		}
+		d.bad = version != metaVersion
 		m.decode(&d)
+		if err := d.skipExtensions(); err != nil {
+			return Meta{}, err
+		}
 	}
 	if d.bad || len(d.b) > 2 {
 		return Meta{}, fmt.Errorf("%w: damaged: %.40q", ErrMeta, text)

@@ -141,7 +141,7 @@ func (t *Task) Listed(input int, m Meta) bool {
 			return false
 		}
 	}
-	return !m.Foreign
+	return !m.Foreign && !m.V1
 }
 
 // meta returns the metadata for the next commit of an input's offset.

@@ -51,9 +51,9 @@ func (t *Task) ErrorPolicy(n *Node, stage string) Policy {
 // "decode", "process" or "produce".
 //
 // A serde.Outage is not the fault of the record. It always ends the task's work, whatever the
-// policy.
+// policy. So does ErrNewer.
 func (t *Task) Fail(stage string, n *Node, r *Rec, err error) {
-	if IsOutage(err) {
+	if IsOutage(err) || errors.Is(err, ErrNewer) {
 		t.Fatal(t.recordError(stage, n, err))
 	}
 	p := t.ErrorPolicy(n, stage)

@@ -1,7 +1,5 @@
 package engine
 
-import "slices"
-
 // Reader is the typed side of an input. It decodes records and passes them to the operators.
 type Reader interface {
 	// Decode decodes r, and keeps the key and the value until Process or the next Decode. It
@@ -67,17 +65,11 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 			*c = max(*c, at)
 		}
 	}
-	known := slices.ContainsFunc(t.env.Committed, func(c Committed) bool { return c.Known })
 	for slot, r := range t.restored {
 		if former := t.env.Former.Part(t.parts[slot].Name); former != nil {
 			t.applyPart(slot, former)
-		} else if !known && r.time != nil {
-			// No stream time is known: another tool set the offsets, or the former input is gone. The
-			// restored records say how far the operator had come.
-			*r.time.now = max(*r.time.now, r.newest)
-			if sent := t.clocks[t.Sub.Stores[slot].Name]; sent != nil {
-				*sent.at = max(*sent.at, r.newest-r.delay)
-			}
+		} else if t.Sub.ClocksLost(slot, t.env.Committed) {
+			t.rebuildClocks(slot)
 		}
 		if m.Foreign && r.time != nil {
 			// If Kafka Streams crashed under at-least-once, the changelog may be ahead of the

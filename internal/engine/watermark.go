@@ -1,9 +1,6 @@
 package engine
 
-import (
-	"math"
-	"slices"
-)
+import "slices"
 
 // A repartition topic brings together the records of many source partitions. The tasks that write
 // the topic read these partitions at different speeds. So the largest event time that a task has
@@ -296,7 +293,7 @@ func (t *Task) expireByCommittedTime() {
 			take(&t.env.Former)
 		}
 		if !known {
-			at = math.MaxInt64 // entries then expire by the largest time written
+			at = t.committedWatermark() // without one, entries expire by the largest time written
 		}
 		keep.Clock, keep.Committed = &at, at
 	}

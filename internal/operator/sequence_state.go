@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -271,6 +272,9 @@ var errShortPartials = errors.New("the partial matches end too early")
 // decode reads what encode has written. The records' bytes stay in src.
 func (p *partials[V]) decode(src []byte) error {
 	p.reset()
+	if len(src) > 0 && src[0] > sequenceVersion {
+		return fmt.Errorf("partial matches of version %d: %w", src[0], engine.ErrNewer)
+	}
 	if len(src) == 0 || src[0] != sequenceVersion {
 		return fmt.Errorf("partial matches of an unknown version in %d bytes", len(src))
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -76,7 +77,7 @@ func splitSubscription(src []byte) (s Subscription, err error) {
 	}
 	version := src[0] &^ noHash
 	if version > subscriptionVersion {
-		return wrong(fmt.Sprintf("version %d is not known", version))
+		return s, engine.Newer("subscription version", uint64(version))
 	}
 	if s.do = instruction(src[1]); s.do > respondIfExists {
 		return wrong(fmt.Sprintf("instruction %d is not known", s.do))
@@ -174,7 +175,7 @@ func (s *responses[V]) Decode(src []byte) (r Response[V], err error) {
 		return r, fmt.Errorf("a response of no bytes")
 	}
 	if version := src[0] &^ (noHash | emptyValue); version != responseVersion {
-		return r, fmt.Errorf("a response of the unknown version %d", version)
+		return r, engine.Newer("response version", uint64(version))
 	}
 	rest := src[1:]
 	if r.hasHash = src[0]&noHash == 0; r.hasHash {

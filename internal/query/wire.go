@@ -51,7 +51,9 @@ func appendQuestion(b []byte, format string, q *state.Question) []byte {
 // readQuestion reads what appendQuestion has written.
 func readQuestion(b []byte) (format string, q state.Question, err error) {
 	r := wireReader{b: b}
-	if v := r.byte(); v != wireVersion && r.err == nil {
+	if v := r.byte(); v > wireVersion {
+		return "", q, fmt.Errorf("%w: the query was written by a newer kolk, in version %d", state.ErrMoved, v)
+	} else if v != wireVersion && r.err == nil {
 		return "", q, fmt.Errorf("%w: the instance reads questions of version %d, and not %d", state.ErrMoved, wireVersion, v)
 	}
 	format = string(r.bytes())

@@ -293,10 +293,13 @@ func (o *opener) staleReason() string {
 	if !slices.ContainsFunc(o.committed, func(c engine.Committed) bool { return c.Known }) {
 		return "the offsets do not say how far the times of its stores have come, but the changelogs do"
 	}
-	for _, d := range o.sub.Stores {
+	for slot, d := range o.sub.Stores {
 		onDisk, ok := o.diskData.Stores[d.Full()]
 		if !ok || d.InMemory {
 			continue // the store is new on this disk
+		}
+		if onDisk.Next > 0 && d.Source == "" && o.sub.ClocksLost(slot, o.committed) {
+			return fmt.Sprintf("the offsets do not have the stream time of store %q, but its changelog does", d.Name)
 		}
 		if onDisk.Next < 0 {
 			return fmt.Sprintf("rows of store %q were deleted while another version of the application ran", d.Name)

@@ -48,7 +48,9 @@ func (m *mark) distrust(boot string) string {
 	switch {
 	case m == nil:
 		return "it has no readable mark of its state"
-	case m.Format < oldFormat || m.Format > markFormat:
+	case m.Format > markFormat:
+		return fmt.Sprintf("it was written by a newer kolk: its format is %d", m.Format)
+	case m.Format < oldFormat:
 		return fmt.Sprintf("its format is %d, this program knows formats %d to %d", m.Format, oldFormat, markFormat)
 	case m.State == clean:
 		return ""

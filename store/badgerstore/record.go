@@ -140,7 +140,7 @@ func decodeRecord(b []byte, number uint64) (*record, error) {
 	}
 	d := decoder{b: b[:len(b)-4]}
 	if f := d.byte(); f != recordFormat {
-		return nil, errors.New("the checkpoint's record has a format that this program does not know")
+		return nil, errors.New("the checkpoint's record was written by a newer kolk, in an unknown format")
 	}
 	r := &record{number: number, slots: map[uint16]count{}}
 	for n := d.uvarint(); n > 0 && !d.bad; n-- {
