@@ -101,7 +101,7 @@ func (a *App) Run(ctx context.Context) error {
 func (a *App) run(ctx context.Context) (err error) {
 	a.config.Logger.Info("starting", "version", Version)
 	server, err := serve.Listen(serve.Config(a.config.HTTP), a.config.Logger, append(a.routes,
-		serve.Route{Pattern: "/health", Handler: http.HandlerFunc(a.showHealth)},
+		serve.Route{Pattern: "/health", Handler: a.healthHandler()},
 		serve.Route{Pattern: "/stores", Handler: a.queries.Handler()},
 		serve.Route{Pattern: "/stores/", Handler: a.queries.Handler()},
 		serve.Route{Pattern: "/livez", Handler: a.Live(), Open: true},
@@ -233,7 +233,7 @@ func (a *App) Store[R any](h store.Queryable[R]) R {
 // "GET /customers/{id}". Config.HTTP says who may ask. Call Handle before Run, which returns an
 // error if two patterns conflict.
 func (a *App) Handle(pattern string, h http.Handler) {
-	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: h})
+	a.routes = append(a.routes, serve.Route{Pattern: pattern, Handler: serve.Logged(h, a.config.Logger)})
 }
 
 // Handler returns the handler with which other instances read the state of this one, and people
@@ -242,9 +242,9 @@ func (a *App) Handle(pattern string, h http.Handler) {
 // Authorize of Config.HTTP let pass.
 func (a *App) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("/health", a.showHealth)
+	mux.Handle("/health", a.healthHandler())
 	mux.Handle("/", a.queries.Handler())
-	return serve.Config(a.config.HTTP).Guard(mux, false)
+	return serve.Config(a.config.HTTP).Guard(mux, false, a.config.Logger)
 }
 
 // running returns the instance that answers queries.

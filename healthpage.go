@@ -5,6 +5,8 @@ import (
 	"encoding/json/v2"
 	"net/http"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/serve"
 )
 
 // healthFormat makes JSON of Health that people can read. It leaves out fields that are zero. Keys
@@ -21,6 +23,10 @@ var healthFormat = json.JoinOptions(
 		}),
 	)),
 )
+
+func (a *App) healthHandler() http.Handler {
+	return serve.Logged(http.HandlerFunc(a.showHealth), a.config.Logger)
+}
 
 // showHealth answers with Health as JSON.
 func (a *App) showHealth(w http.ResponseWriter, _ *http.Request) {

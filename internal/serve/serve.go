@@ -80,8 +80,9 @@ func (t withToken) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // authorize returns an error if the token is wrong, or if Authorize refuses the request.
 func (c Config) authorize(r *http.Request) error {
-	got, want := r.Header.Get("Authorization"), "Bearer "+c.Token
-	if c.Token != "" && subtle.ConstantTimeCompare([]byte(got), []byte(want)) != 1 {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	hasToken := strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare([]byte(token), []byte(c.Token)) == 1
+	if c.Token != "" && !hasToken {
 		return errors.New("the request does not have the token: send the header Authorization: Bearer")
 	}
 	if c.Authorize == nil {
@@ -96,7 +97,7 @@ func (c Config) authorize(r *http.Request) error {
 // The second check protects a server on the loopback interface from web pages. The page of an
 // attacker can make its own name point to 127.0.0.1. Then the browser lets the page read what the
 // server answers. But the requests still name the attacker's host.
-func (c Config) Guard(h http.Handler, open bool) http.Handler {
+func (c Config) Guard(h http.Handler, open bool, log *slog.Logger) http.Handler {
 	known := ""
 	if u, err := url.Parse(c.URL); err == nil {
 		known = hostname(u.Host)
@@ -104,20 +105,37 @@ func (c Config) Guard(h http.Handler, open bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cache-Control", "no-store")
+		refuse := func(reason, text string) { // the path and the text may have keys or secrets
+			log.Info("request refused", "pattern", r.Pattern, "from", r.RemoteAddr, "status", http.StatusForbidden,
+				"reason", reason)
+			http.Error(w, text, http.StatusForbidden)
+		}
 		addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 		isKnown := isLoopback(r.Host) || known != "" && strings.EqualFold(hostname(r.Host), known)
 		if ok && isLoopback(addr.String()) && !isKnown {
-			text := fmt.Sprintf("host %q is not this server; ask localhost, or set Config.HTTP.URL", r.Host)
-			http.Error(w, text, http.StatusForbidden)
+			refuse("foreign host", fmt.Sprintf("host %q is not this server; ask localhost, or set Config.HTTP.URL", r.Host))
 			return
 		}
 		if !open {
 			if err := c.authorize(r); err != nil {
-				http.Error(w, "not authorized: "+err.Error(), http.StatusForbidden)
+				refuse("not authorized", "not authorized: "+err.Error())
 				return
 			}
 		}
 		h.ServeHTTP(w, r)
+	})
+}
+
+// Logged returns a handler that logs a line for each request. The line has no status: h must get
+// the server's own ResponseWriter, with all its optional interfaces.
+func Logged(h http.Handler, log *slog.Logger) http.Handler {
+	if h == nil {
+		return nil // Listen refuses it
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		began := time.Now()
+		h.ServeHTTP(w, r)
+		log.Info("request", "pattern", r.Pattern, "from", r.RemoteAddr, "took", time.Since(began))
 	})
 }
 
@@ -159,7 +177,7 @@ func Listen(c Config, log *slog.Logger, routes ...Route) (*Server, error) {
 	if c.Listen == "" {
 		return &Server{url: c.URL}, nil
 	}
-	h, err := c.handler(routes)
+	h, err := c.handler(routes, log)
 	if err != nil {
 		return nil, fmt.Errorf("add a handler: %w", err)
 	}
@@ -172,7 +190,7 @@ func Listen(c Config, log *slog.Logger, routes ...Route) (*Server, error) {
 }
 
 // handler returns the handler of all routes.
-func (c Config) handler(routes []Route) (h http.Handler, err error) {
+func (c Config) handler(routes []Route, log *slog.Logger) (h http.Handler, err error) {
 	defer func() { // http.ServeMux panics if two patterns conflict
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%v", p)
@@ -186,7 +204,7 @@ func (c Config) handler(routes []Route) (h http.Handler, err error) {
 		case !r.Open:
 			r.Handler = unlimited(r.Handler)
 		}
-		mux.Handle(r.Pattern, c.Guard(r.Handler, r.Open))
+		mux.Handle(r.Pattern, c.Guard(r.Handler, r.Open, log))
 	}
 	return mux, nil
 }

@@ -236,7 +236,8 @@ func TestStrangersCannotHoldConnections(t *testing.T) {
 			cfg := Config{Token: "secret"}
 			echo := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) })
 			probe := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "alive") })
-			h, err := cfg.handler([]Route{{Pattern: "/closed", Handler: echo}, {Pattern: "/open", Handler: probe, Open: true}})
+			h, err := cfg.handler([]Route{{Pattern: "/closed", Handler: echo}, {Pattern: "/open", Handler: probe, Open: true}},
+				slog.New(slog.DiscardHandler))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -268,5 +269,35 @@ func TestStrangersCannotHoldConnections(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Refused and answered requests leave a line each, without the path and the token.
+func TestRequestsAreLogged(t *testing.T) {
+	text := make(lines, 10)
+	log := slog.New(slog.NewTextHandler(text, nil))
+	empty := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	s, err := Listen(Config{Listen: "127.0.0.1:0", Token: "secret"}, log,
+		Route{Pattern: "/customers/{id}", Handler: Logged(empty, log)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	<-text // listening
+	for _, c := range []struct {
+		host, token, line string
+		status            int
+	}{
+		{"localhost", "bearer secret", "msg=request pattern=/customers/{id}", 200},
+		{"localhost", "Bearer Secret", `status=403 reason="not authorized"`, 403},
+		{"localhost", "Basic secret", `status=403 reason="not authorized"`, 403},
+		{"example.org", "Bearer secret", `status=403 reason="foreign host"`, 403},
+	} {
+		if status, _ := get(t, s.URL()+"/customers/anna", c.host, c.token); status != c.status || len(text) != 1 {
+			t.Fatalf("%v: status %d, %d lines", c, status, len(text))
+		}
+		if got := <-text; !strings.Contains(got, c.line) || strings.Contains(got, "anna") || strings.Contains(got, "ecret") {
+			t.Errorf("%v: the log is %s", c, got)
+		}
 	}
 }
