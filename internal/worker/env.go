@@ -118,8 +118,8 @@ func (env *Env) outage(subject string, err error) {
 	n := report.Notice{Subject: "serdes of " + subject}
 	if err != nil {
 		n.Problem = err.Error()
-		n.Remedy = "check whether the schema registry and the brokers answer, and accept the application; " +
-			"kolk asks again until they do, and no record is lost"
+		n.Remedy = "check whether the server of this error answers, and accepts the application: a schema registry, " +
+			"a broker, or a service that a function calls; kolk tries again until it does, and no record is lost"
 	}
 	env.Observer.Notice(n)
 }

@@ -32,6 +32,7 @@ type Task struct {
 	keys        keys
 	answers     answers
 	slow        slowInput
+	wait        wait
 	closedIdle  time.Time // when the wall clock last moved stream time
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
@@ -292,6 +293,7 @@ func (t *Task) report() report.Task {
 		r.Dropped[c.Reason] += c.Count()
 	}
 	t.reportKeys(&r, time.Now())
+	t.reportWaits(&r, time.Now())
 	return r
 }
 

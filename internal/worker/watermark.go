@@ -299,8 +299,9 @@ func (w *Worker) takeWatermarks(answers map[*engine.Sub]subWatermark) (moved boo
 		}
 		if all.waits[t.sub] {
 			if t.SetAheadLimit(a.limits[t.taskID.Partition]) {
-				moved = true
+				moved, t.wait.since = true, time.Now() // to wait for a source that moves is no fault
 			}
+			t.wait.slowest = a.slowest[t.taskID.Partition]
 		}
 	}
 	return moved
@@ -333,6 +334,3 @@ func (s *slowInput) report(behind int64) *report.Slow {
 	return &report.Slow{Topic: s.topic, Partition: s.partition, Since: s.since,
 		Behind: time.Duration(behind) * time.Millisecond}
 }
-
-// longWait is how long a wait lasts before it gets a notice.
-const longWait = 15 * time.Second

@@ -1,0 +1,110 @@
+package worker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/watermark"
+)
+
+const (
+	// longWait is how long a wait lasts before it gets a notice. Most elections of leaders are shorter.
+	longWait = 15 * time.Second
+	// longTransaction is the same for a transaction upstream: the default timeout of Java's producers.
+	longTransaction = time.Minute
+)
+
+// wait is what a task waited for at its last report.
+type wait struct {
+	reason    string
+	since     time.Time
+	processed int64            // engine.Task.Processed
+	slowest   watermark.Holder // the source partition that sets the task's limit
+}
+
+// reportWaits adds to a report why the task takes no records.
+func (t *Task) reportWaits(r *report.Task, now time.Time) {
+	reason, remedy := t.waitsFor()
+	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
+		x.reason, x.since, x.processed = reason, now, t.Processed()
+	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
+		r.Notices = append(r.Notices, report.Notice{Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
+	}
+	for n, i := range t.inputs {
+		b, ok := t.worker.env.Cluster.Blocked(t.topic(i), t.taskID.Partition)
+		if !ok || b.Err == nil && t.Position(i) > b.Stable { // the transaction has ended since
+			continue
+		}
+		notice, isDue := blockedNotice(t.partitionName(i), b)
+		if isDue {
+			r.Notices = append(r.Notices, notice)
+		}
+		if t.Buffered(i) == 0 {
+			r.Waiting = cmp.Or(r.Waiting, notice.Subject+": "+notice.Problem)
+		}
+		// A fetch knows nothing of the records behind an open transaction.
+		if hidden := b.End - t.Next(i) - r.Inputs[n].Lag; hidden > 0 {
+			r.Inputs[n].Lag += hidden
+			r.Lag += hidden
+		}
+	}
+}
+
+// waitsFor returns why the task cannot take its next record. There is no remedy if the wait is as
+// configured, or has a notice of its own.
+func (t *Task) waitsFor() (reason, remedy string) {
+	hasRecords := slices.ContainsFunc(t.inputs, func(i int) bool { return t.Buffered(i) > 0 })
+	switch _, isAhead := t.Ahead(); {
+	case t.worker.state == waitingForGroup:
+		return "the group has refused a commit, and must assign the tasks again", ""
+	case !t.retryAt.IsZero():
+		return "a serde or a function has reported an outage", ""
+	case isAhead && hasRecords:
+		slowest := "another partition"
+		if by := t.wait.slowest; by.Input != nil {
+			slowest = fmt.Sprintf("%s/%d", by.Input.Name, by.Partition)
+		}
+		return "the task waits because it is far ahead of " + slowest + " in event time",
+			"check whether the task that reads that partition runs, is restoring or has much lag; " +
+				"this task goes on when the partition has stood still for a minute"
+	}
+	for _, i := range t.inputs {
+		switch {
+		case t.Buffered(i) > 0:
+		case t.Lag(i) > 0:
+			return "the task waits for records of " + t.partitionName(i) + " that the broker has not delivered",
+				"check whether the leader of the partition answers, and whether a quota slows the application down"
+		case hasRecords && t.worker.env.MaxIdle > 0:
+			reason = "the task waits for a record of " + t.partitionName(i) + ", for Config.MaxIdle at most"
+		}
+	}
+	return reason, ""
+}
+
+// blockedNotice describes a blocked partition, and reports whether it has been so for too long.
+func blockedNotice(partition string, b cluster.Blocked) (n report.Notice, isDue bool) {
+	n.Subject = "input " + partition
+	if b.Err != nil {
+		n.Problem = fmt.Sprintf("its leader does not say where it ends: %v", b.Err)
+		n.Remedy = "check whether the partition has a leader, and whether this broker answers; kolk keeps trying"
+		return n, b.For >= longWait
+	}
+	producer := "a producer"
+	if b.Producer >= 0 {
+		producer = fmt.Sprint("producer ", b.Producer)
+	}
+	n.Problem = fmt.Sprintf("a transaction of %s has been open for at least %v, so offsets %d to %d cannot be read",
+		producer, b.For.Round(time.Second), b.Stable, b.End-1)
+	n.Remedy = "let the producer end its transaction; kafka-transactions.sh list shows its transactional id; " +
+		"an abort loses the transaction's records, so read KolkInputStuck in docs/alerts.md first"
+	return n, b.For >= longTransaction
+}
+
+// partitionName returns the topic and the partition of an input, as in "orders/3".
+func (t *Task) partitionName(input int) string {
+	return fmt.Sprintf("%s/%d", t.topic(input), t.taskID.Partition)
+}
