@@ -2,8 +2,6 @@ package engine
 
 import (
 	"errors"
-	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -63,11 +61,14 @@ func (t *Task) Fail(stage string, n *Node, r *Rec, err error) {
 	if p.Kind != Skip && p.Kind != DeadLetter {
 		t.Fatal(t.recordError(stage, n, err))
 	}
+	if !r.hasLetter() {
+		p.Kind = Skip
+	}
 	skipped := t.Counter(n, "skipped")
 	t.logSkipped(skipped, p, t.recordError(stage, n, err))
 	t.Drop(skipped, r)
 	if p.Kind == DeadLetter {
-		t.deadLetter(p.Topic, n, "skipped", err, r)
+		t.sendLetter(p.Topic, n, "skipped", err, r)
 	}
 }
 
@@ -127,44 +128,4 @@ func (t *Task) Guard(n *Node, r *Rec, f func()) (ok bool) {
 	t.SetNode(n)
 	f()
 	return true
-}
-
-// deadLetter sends the input record unchanged, with headers that describe the failure. The headers
-// for the source and the error are those of Kafka Streams. Two more name the node and the reason.
-func (t *Task) deadLetter(topic string, n *Node, reason string, err error, r *Rec) {
-	name := ""
-	if n != nil {
-		name = n.Name
-	}
-	t.countersOf(n).deadLetters++
-	if t.env.DeadLettered != nil {
-		t.env.DeadLettered(name, err)
-	}
-	if r.Input < 0 || r.Kept {
-		return // there is no record to send
-	}
-	h := append([]Header(nil), r.Headers...)
-	add := func(key, value string) { h = append(h, Header{key, []byte(value)}) }
-	if err != nil {
-		add("__streams.errors.exception", fmt.Sprintf("%T", err))
-		add("__streams.errors.message", err.Error())
-	}
-	add("__streams.errors.topic", t.Sub.Inputs[r.Input].Full(t.env.App))
-	add("__streams.errors.partition", strconv.Itoa(int(t.Partition)))
-	add("__streams.errors.offset", strconv.FormatInt(r.Offset, 10))
-	add("kolk.node", name)
-	add("kolk.reason", reason)
-	partition := int32(-1)
-	if count := t.env.Partitions(topic); count > 0 && r.RawKey != nil {
-		partition = Partition(r.RawKey, count)
-	}
-	t.hasUncommitted = true
-	err = t.env.Output.Emit(topic, partition, r.RawKey, r.RawValue, r.Time, h)
-	if err != nil && !IsOutage(err) { // the topic may have refused the record for its time
-		err = t.env.Output.Emit(topic, partition, r.RawKey, r.RawValue, state.NoTime, h)
-	}
-	if err != nil {
-		// No other topic can take the record.
-		t.Fatal(t.recordError("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
-	}
 }
