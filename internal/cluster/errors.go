@@ -56,7 +56,7 @@ func DeletedError(topic string) error {
 	return &changelog.TopicError{
 		Topic:   topic,
 		Problem: "it was deleted while the application uses it",
-		Remedy: "create it, unless its name begins with that of the application, and start again; " +
-			"if it had records that were not read yet, reset the application",
+		Remedy: "its records are lost; create it, unless it is an internal topic, and start again: " +
+			"if the state no longer fits, that start is refused and says how to go on",
 	}
 }

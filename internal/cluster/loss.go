@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/upgrade"
 )
 
 // A broker loses acknowledged records if a replica that lacks them becomes leader
@@ -21,7 +22,7 @@ func (c *Cluster) LostChanges(d *state.Decl, topic string, partition int32, from
 	c.Notice(report.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, from),
 		Problem: fmt.Sprintf("the broker lost the changes of store %q from offset %d on; "+
 			"a restore finds older values of their keys, until the keys change again", d.Name, from),
-		Remedy: "reset the application to count anew, if that matters; " + LossRemedy})
+		Remedy: "if that matters, " + upgrade.Reset + "; " + LossRemedy})
 }
 
 // LostBeginning sets a notice for the changelog of a store whose entries do not expire, if its
@@ -31,6 +32,6 @@ func (c *Cluster) LostBeginning(d *state.Decl, topic string, partition int32, st
 	c.Notice(report.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, start),
 		Problem: fmt.Sprintf("the records before offset %d were deleted; "+
 			"store %q was restored without the entries that were not written since", start, d.Name),
-		Remedy: "reset the application to count anew, if that matters; " +
+		Remedy: "if that matters, " + upgrade.Reset + "; " +
 			"do not delete records of changelogs, because they are the state"})
 }

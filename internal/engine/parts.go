@@ -148,7 +148,8 @@ func (t *Task) Listed(input int, m Meta) bool {
 func (t *Task) meta(input int) Meta {
 	f := &t.inputParts[input]
 	m := Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
-		Parts: make([]Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot}
+		Parts: make([]Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot,
+		Sent: map[string]int64{offsetEntry: t.queues[input].next}}
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		out := p.Part
@@ -164,9 +165,6 @@ func (t *Task) meta(input int) Meta {
 			out.Clocks[last] = -1 // no watermark holds the operator back
 		}
 		if sent := out.Clocks[0]; sent != -1 {
-			if m.Sent == nil {
-				m.Sent = make(map[string]int64)
-			}
 			m.Sent[p.store] = sent
 		}
 		m.Parts = append(m.Parts, out)

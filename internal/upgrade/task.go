@@ -286,17 +286,17 @@ func (f *finding) err(allow bool) error {
 	case f.kind == isUnread:
 		return fmt.Errorf("%w: topic %s has records that were not processed, and the topology no longer reads the topic; "+
 			"go back to the version that reads it; or give the repartition topic its old name, if only the name is new; or "+
-			"let the version before read the rest while no new records come; or start once with Config.AllowMovedOffsets "+
-			"to go on without the records that are left in the topic", ErrMovedOffsets, f.unread)
+			"let the version before read the rest while no new records come; or, at the cost of the records that are "+
+			"left in the topic, start once with Config.AllowMovedOffsets", ErrMovedOffsets, f.unread)
 	case f.kind == usedSource:
 		return fmt.Errorf("%w: store %q: its changelog lacks the rows that came while topology.SourceIsChangelog was "+
 			"declared; declare it again, or store.Version(%d), with which the store starts empty under a new name",
 			ErrIncompatible, f.store.Name, f.unused)
 	case f.kind == recreated:
 		return fmt.Errorf("%w: store %q: its changelog %s was deleted and made anew, so what was counted before is gone "+
-			"from it; reset the application's offsets, internal topics and StateDir together, or start once with "+
-			"Config.AllowMovedOffsets to go on with what the changelog holds",
-			ErrIncompatible, f.store.Name, engine.LogTopic(f.app, f.store))
+			"from it, and StateDir may have the last copy; at the cost of this store's state, start once with "+
+			"Config.AllowMovedOffsets, which sets the local store aside; or, %s",
+			ErrIncompatible, f.store.Name, engine.LogTopic(f.app, f.store), Reset)
 	}
 	has := "lacks records"
 	if f.was != nil {
@@ -310,9 +310,8 @@ func (f *finding) err(allow bool) error {
 		empty = "" // the next start would take the other name for a renaming
 	}
 	return fmt.Errorf("%w: %s %s of %s, but another version of the application, without it, read on to offset %d; "+
-		"go back to that version%s; or reset the application's offsets, internal topics and StateDir together, which "+
-		"reads all inputs again; or start once with Config.AllowMovedOffsets to go on without the records in between",
-		ErrMovedOffsets, f.subject(), has, f.input, f.next, empty)
+		"go back to that version%s; or, at the cost of the records in between, start once with "+
+		"Config.AllowMovedOffsets; or, %s", ErrMovedOffsets, f.subject(), has, f.input, f.next, empty, Reset)
 }
 
 // anew returns how to declare the store or topic so that it starts empty.

@@ -151,7 +151,7 @@ func Compare(
 		out.Notices = append(out.Notices, Notice{Subject: f.subject(),
 			Problem: fmt.Sprintf("it is new in a running application: it has what came after %s",
 				time.UnixMilli(f.time).UTC().Format(time.RFC3339)),
-			Remedy: "nothing, if that is enough; to have all, reset the application, or run this version as another one"})
+			Remedy: "nothing, if that is enough; else run this version as another application; or, " + Reset})
 	}
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		if !r.hasStore(baseOf(name)) { // users may keep older versions of a store as long as they want
@@ -238,7 +238,8 @@ func (r *comparison) renamed(f *finding, lost map[string]uint64) error {
 		remedy := fmt.Sprintf("declare store.Renamed(%q) if it is the same store, or store.Renamed(\"\") if it is another "+
 			"one and starts empty", base)
 		if d.Derived {
-			remedy = "give its operator the old name, or start once with Config.AllowMovedOffsets if it is another one"
+			remedy = "give its operator the old name; or, if it is another one and may start empty, " +
+				"start once with Config.AllowMovedOffsets"
 		}
 		return fmt.Errorf("%w: store %q is new, and store %q, which has the same format, is gone: %s", ErrIncompatible,
 			d.Name, old, remedy)

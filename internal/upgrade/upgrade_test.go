@@ -88,7 +88,7 @@ func TestCompare(t *testing.T) {
 		"left behind": {decl: counts, previous: with(left), used: "counts",
 			want: upgrade.ErrMovedOffsets, text: "store counts is complete up to offset 7 of in/0"},
 		"left behind, and no store with options": {decl: derived, previous: with(left), used: "counts",
-			want: upgrade.ErrMovedOffsets, text: "go back to that version; or reset the application's offsets"},
+			want: upgrade.ErrMovedOffsets, text: "go back to that version; or, at the cost of the records in between"},
 		"left behind, nobody knows where": {decl: counts, used: "counts", want: upgrade.ErrMovedOffsets, text: "store counts lacks records of in/0"},
 		"left behind, and accepted":       {decl: counts, used: "counts", allow: true},
 		"new":                             {decl: counts, text: "it has what came after 1970-01-01T00:00:01Z"},

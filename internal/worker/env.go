@@ -54,6 +54,8 @@ type Env struct {
 	Limits    Limits
 	Loads     *Loads
 	Globals   map[string]*engine.Global // by name of the store
+	// Moved has the inputs whose offsets AllowMovedOffsets has accepted at the start.
+	Moved map[exactlyonce.TopicPartition]engine.Gap
 	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
 	// were always complete are missing.
 	Since      map[string]int64

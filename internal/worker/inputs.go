@@ -171,13 +171,15 @@ func (w *Worker) fetchFailed(t *Task, input int, err error) {
 	switch {
 	case cluster.IsOutOfRange(err):
 		w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker: "+
-			"it was deleted before it was read, or the topic was made anew (%w); set the group's offset to where to go on, "+
+			"it was deleted before it was read, or the topic was made anew (%w); at the cost of the deleted records, "+
+			"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
 			"and start once with Config.AllowMovedOffsets",
 			t.id(), topic, partition, t.Position(input), err))
 	case cluster.IsGone(err):
 		w.env.Host.Fail(&changelog.TopicError{Topic: topic,
 			Problem: fmt.Sprintf("it was deleted while task %s reads it (%v)", t.id(), err),
-			Remedy:  "create it again; if its records are lost, reset the application"})
+			Remedy: "its records are lost; create it again: " +
+				"if the state no longer fits, the next start is refused and says how to go on"})
 	case cluster.IsDenied(err):
 		w.env.Host.Fail(&changelog.TopicError{Topic: topic, Problem: fmt.Sprintf("task %s may not read it (%v)", t.id(), err),
 			Remedy: "grant READ on the topic"})

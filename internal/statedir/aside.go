@@ -1,0 +1,36 @@
+package statedir
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// SetAside moves the directory of a closed task to <StateDir>/<application>/aside, where kolk
+// neither reads nor removes it.
+func (d *Dir) SetAside(dir string) error {
+	to, _ := d.Aside()
+	err := os.MkdirAll(to, 0o755)
+	if err == nil {
+		to, err = os.MkdirTemp(to, time.Now().UTC().Format("20060102T150405Z-"))
+	}
+	if err == nil {
+		err = os.Rename(dir, filepath.Join(to, strings.TrimPrefix(filepath.Base(dir), removing)))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: set %s aside, which may be the last copy of its stores: %w; move it elsewhere", Err, dir, err)
+	}
+	return nil
+}
+
+// Aside returns where stores are set aside, and whether there are any.
+func (d *Dir) Aside() (path string, isUsed bool) {
+	if d.path == "" {
+		return "", false
+	}
+	path = filepath.Join(d.path, "aside")
+	all, _ := os.ReadDir(path)
+	return path, len(all) > 0
+}
