@@ -170,7 +170,8 @@ type StoreHealth struct {
 	Expected       int64 // the number of entries that the store was declared with; 0 if none
 	// Since is the event time from which on the store is complete. It is zero if no record is
 	// missing. Earlier records are missing if the store was added to a running application, or if a
-	// version without the store ran for a while.
+	// version without the store ran for a while. Config.AllowMovedOffsets sets it too: earlier
+	// records may then be missing, or count twice.
 	Since time.Time
 }
 
