@@ -43,6 +43,12 @@ func TestClocksAreRebuiltStoreByStore(t *testing.T) {
 				Reduce("x", func(a, b string) string { return a + b }).Final().
 				ByKey(func(_ window.Key[string], v string) string { return v })
 		}, []string{"ab", "ab"}},
+		"Suppress": {func(s stream) stream {
+			return s.GroupByKey().Windowed(window.Tumbling(10*time.Second).Grace(0)).
+				Reduce("x", func(a, b string) string { return a + b }).Suppress("y", topology.UntilWindowCloses()).Stream().
+				ByKey(func(_ window.Key[string], v string) string { return v })
+		}, []string{"ab", "ab"}},
+		"InOrder": {func(s stream) stream { return s.InOrder("x", 10*time.Second) }, []string{"a", "b", "a", "b", "a", "b"}},
 		"Sequence": {func(s stream) stream {
 			return s.Sequence("x", topology.First("a", is("a")).Then("b", is("b")).Within(10*time.Second),
 				func(k string, _ topology.Match[string]) string { return k })
@@ -55,14 +61,14 @@ func TestClocksAreRebuiltStoreByStore(t *testing.T) {
 		for _, keepsDisk := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, " disk=", keepsDisk), func(t *testing.T) {
 				Run(t, map[string]int32{"words": 1, "table": 1, "texts": 1}, func(w *World) {
-					config := w.Config("app")
+					config, start := w.Config("app"), time.Now().Add(-time.Hour).Truncate(time.Minute)
 					run := func(keys []string, values string, seconds ...int64) {
 						b := topology.New()
 						table := b.Table("rows", topology.NewTopic("table", serde.String(), serde.String()), store.FiniteKeys(9))
 						c.add(b.Stream(words).LeftJoinTable(table, func(v string, _ *string) string { return v })).To(texts)
 						r := w.Start(b, config).Ready()
 						w.SendN(len(keys), func(i int) *kgo.Record {
-							return &kgo.Record{Topic: "words", Key: []byte(keys[i]), Value: []byte{values[i]}, Timestamp: time.Unix(1_700_000_000+seconds[i], 0)}
+							return &kgo.Record{Topic: "words", Key: []byte(keys[i]), Value: []byte{values[i]}, Timestamp: start.Add(time.Duration(seconds[i]) * time.Second)}
 						})
 						w.Settled("app", "words")
 						w.OK(r.Stop())

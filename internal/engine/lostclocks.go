@@ -24,7 +24,8 @@ func (s *Sub) ClocksLost(slot int, committed []Committed) bool {
 // rebuildClocks sets the clocks of a store's operator by the newest restored record.
 func (t *Task) rebuildClocks(slot int) {
 	o, r := t.writers[slot], t.restored[slot]
-	if o == nil {
+	// The changelog of a suppression has wall clock times, which would close all of its windows.
+	if o == nil || t.Sub.Stores[slot].Kind == "suppress" {
 		return
 	}
 	at := min(r.newest, t.committedWatermark()) // results after the watermark were not sent yet
