@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kfake"
 )
 
 // Cable is the network of one instance.
@@ -16,7 +14,7 @@ type Cable struct {
 	conns []net.Conn
 }
 
-func (c *Cable) dial(vn *kfake.VirtualNetwork) func(context.Context, string, string) (net.Conn, error) {
+func (c *Cable) dial(w *World) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		c.mu.Lock()
 		off := c.off
@@ -24,8 +22,11 @@ func (c *Cable) dial(vn *kfake.VirtualNetwork) func(context.Context, string, str
 		if off {
 			return nil, fmt.Errorf("unplugged")
 		}
-		conn, err := vn.DialContext(ctx, network, addr)
+		conn, err := w.Net.DialContext(ctx, network, addr)
 		if err == nil {
+			if w.WrapConn != nil {
+				conn = w.WrapConn(conn)
+			}
 			c.mu.Lock()
 			c.conns = append(c.conns, conn)
 			c.mu.Unlock()

@@ -40,7 +40,7 @@ func (w *World) Start(b *topology.Builder, c kolk.Config) *Instance {
 	top, err := b.Build()
 	w.OK(err)
 	r := &Instance{w: w, Cable: new(Cable), ended: make(chan struct{})}
-	c.Kafka = append(c.Kafka, kgo.Dialer(r.Cable.dial(&w.Net)))
+	c.Kafka = append(c.Kafka, kgo.Dialer(r.Cable.dial(w)))
 	r.App, err = kolk.New(top, c)
 	w.OK(err)
 	ctx, cancel := context.WithCancel(context.Background())

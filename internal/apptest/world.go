@@ -5,6 +5,7 @@ package apptest
 
 import (
 	"maps"
+	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,12 +26,22 @@ type World struct {
 	Admin  *kadm.Client
 	apps   []*Instance
 	sends  map[string]int64
+
+	// WrapConn, if it is set, wraps each connection of an instance.
+	WrapConn func(net.Conn) net.Conn
 }
 
 // Run runs body in virtual time with a broker that has the given topics.
 func Run(t *testing.T, topics map[string]int32, body func(w *World), more ...kfake.Opt) {
 	t.Helper()
+	RunAt(t, time.Time{}, topics, body, more...)
+}
+
+// RunAt is Run with a virtual time that begins no earlier than start.
+func RunAt(t *testing.T, start time.Time, topics map[string]int32, body func(w *World), more ...kfake.Opt) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		<-time.After(time.Until(start))
 		w := &World{T: t, sends: make(map[string]int64)}
 		// Requests that sleep in order can race with each other inside kfake.
 		opts := []kfake.Opt{kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(w.Net.Listen), kfake.SleepOutOfOrder(),
