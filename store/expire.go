@@ -21,11 +21,15 @@ import (
 // For the rows in the backend, the store's second slot has an index by bucket. The rows that are
 // only in memory are all looked at when a bucket has passed. So each is looked at nine times at
 // most.
+//
+// The index is read in pages, each when the queue is empty. So if more than a page expires at once,
+// the entries are in the order of their times only within each page.
 type ages struct {
 	ttl    int64 // in ms; 0 if entries do not expire
 	width  int64 // of a bucket
-	passed int64 // the entries of all buckets up to this one have been put into the queue
+	passed int64 // the entries of all buckets up to this one are in the queue, or in unread pages
 	queue  *btree.BTreeG[aging]
+	unread []byte      // first key of the next page of the index; nil if there is none
 	stale  []aged      // index rows that belong to no entry; the next checkpoint removes them
 	moves  []state.Row // changes of the index by the running checkpoint
 	// Lookup still returns the expired entry with the key shown while shows is true, because
@@ -62,7 +66,7 @@ func (a *ages) init(ttl int64) {
 // back.
 func (a *ages) restart() {
 	if a.ttl > 0 {
-		a.passed = math.MinInt64
+		a.passed, a.unread = math.MinInt64, nil
 		a.queue.Clear()
 	}
 }
@@ -97,7 +101,7 @@ func (m *memory) track(name []byte, at int64) {
 	}
 }
 
-// Expire removes up to limit entries whose bucket has passed. It reports whether there are more.
+// Expire removes up to limit entries whose bucket has passed. It reports whether there may be more.
 func (m *memory) Expire(streamTime int64, limit int) (more bool) {
 	m.check()
 	a := &m.ages
@@ -110,6 +114,10 @@ func (m *memory) Expire(streamTime int64, limit int) (more bool) {
 	}
 	for {
 		next, ok := a.queue.Min()
+		if !ok && a.unread != nil {
+			m.readIndex()
+			return true
+		}
 		if !ok || segment.Floor(next.expiry, a.width) > passed {
 			return false
 		}
@@ -150,11 +158,15 @@ func (m *memory) expel(name []byte) {
 			m.env.Deleted(name)
 		}()
 	}
-	m.delete(m.parts[0], m.find(m.parts[0], name, false), m.env.Now())
+	p := m.parts[0]
+	ref := m.find(p, name, false)
+	m.open.bytes += int64(len(p.Row(ref).Value())) // the delete keeps the old value in memory
+	m.delete(p, ref, m.env.Now())
 	m.open.expired++
 }
 
-// collect puts the entries of all buckets up to passed into the queue.
+// collect puts the entries of all buckets up to passed into the queue: those in memory, and the
+// first page of the index.
 func (m *memory) collect(passed int64) {
 	a, p := &m.ages, m.parts[0]
 	p.Each(true, func(_ packed.Ref, row packed.Row) {
@@ -162,12 +174,29 @@ func (m *memory) collect(passed int64) {
 			a.queue.Set(aging{a.expiry(at), string(row.Key())})
 		}
 	})
-	var rows []aged
-	var from []byte
-	if a.passed != math.MinInt64 {
-		from = indexKey(nil, a.passed+1, nil)
+	if a.unread == nil {
+		a.unread = indexKey(nil, a.passed+1, nil)
 	}
-	err := m.env.Backend.Scan(m.env.Slot+1, from, indexKey(nil, passed+1, nil), false, func(key, _ []byte) bool {
+	a.passed = passed
+	m.readIndex()
+}
+
+const (
+	indexPage = 2 << 20 // memory for the entries of one page of the index
+	agingSize = 64      // of such an entry without its key
+)
+
+// readIndex puts the entries of the next page of the index into the queue.
+func (m *memory) readIndex() {
+	a, p := &m.ages, m.parts[0]
+	var rows []aged
+	from, size := a.unread, 0
+	a.unread = nil
+	err := m.env.Backend.Scan(m.env.Slot+1, from, indexKey(nil, a.passed+1, nil), false, func(key, _ []byte) bool {
+		if size += len(key) + agingSize; size > indexPage {
+			a.unread = bytes.Clone(key)
+			return false
+		}
 		if len(key) >= 8 {
 			rows = append(rows, aged{int64(binary.BigEndian.Uint64(key) ^ 1<<63), string(key[8:])})
 		}
@@ -179,9 +208,8 @@ func (m *memory) collect(passed int64) {
 	// The backend reads rows fastest in the order of their keys.
 	slices.SortFunc(rows, func(a, b aged) int { return strings.Compare(a.name, b.name) })
 	for _, r := range rows {
-		m.candidate(p, r, passed)
+		m.candidate(p, r, a.passed)
 	}
-	a.passed = passed
 }
 
 // candidate puts the entry of an index row into the queue. If the entry does not expire in the

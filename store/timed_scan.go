@@ -152,8 +152,7 @@ func (w *walk[K, V]) all() {
 	}
 }
 
-// first returns the time of the earliest entry at from or later. In a segment that is completely in
-// memory it stops at the first entry, whereas each would collect all of them.
+// first returns the time of the earliest entry at from or later.
 func (s *timed[K, V]) first(from int64) (at int64, ok bool) {
 	s.check()
 	s.readClock()
@@ -162,22 +161,15 @@ func (s *timed[K, V]) first(from int64) (at int64, ok bool) {
 		start, _ := s.clock.Bounds(n)
 		p := s.part(max(from, start))
 		s.bring(p)
-		lo, hi := s.within(p, from, math.MaxInt64)
-		if !p.rest.IsEmpty() {
-			s.each(query[K]{lo: lo, hi: hi, until: math.MaxInt64}, func(p placed[K], _ V, _ int64) bool {
-				at, ok = p.at, true
-				return false
-			})
-		} else {
-			tree := s.inTimeOrder(p)
-			p.pivot = appendPlace(nil, place{at: lo}, s.tail)
-			tree.Ascend(0, func(ref packed.Ref) bool {
-				row := p.Row(ref)
-				at = placeOf(row.Key(), s.tail).at
-				_, ok = s.timeNow(row)
-				return !ok
-			})
-		}
+		s.ascend(p, appendPlace(nil, place{at: from}, s.tail), func(_ []byte, found int64) bool {
+			at, ok = found, true
+			return false
+		})
+		s.onlyStored(p, func(_ []byte, found int64) {
+			if found >= from && (!ok || found < at) {
+				at, ok = found, true
+			}
+		})
 		if ok {
 			return at, true
 		}

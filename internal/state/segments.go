@@ -34,6 +34,9 @@ type Keep struct {
 	Clock *int64
 	// Committed is the value of Clock at the last commit.
 	Committed int64
+	// Held, if set and not negative, is a time in ms from which on no entry expires: their final
+	// results are still to be sent. CommittedHeld is its value at the last commit.
+	Held, CommittedHeld *int64
 }
 
 // Horizon returns the earliest time whose entries have not expired. observed is the time of the
@@ -41,6 +44,9 @@ type Keep struct {
 func (k *Keep) Horizon(observed, retention int64) int64 {
 	if k != nil && k.Clock != nil {
 		observed = min(observed, *k.Clock)
+	}
+	if k != nil && k.Held != nil && *k.Held >= 0 {
+		return min(*k.Held, k.first(observed, retention))
 	}
 	return k.first(observed, retention)
 }
@@ -50,6 +56,9 @@ func (k *Keep) Horizon(observed, retention int64) int64 {
 func (k *Keep) CommittedHorizon(observed, retention int64) int64 {
 	if k != nil && k.Clock != nil {
 		observed = min(observed, k.Committed)
+	}
+	if k != nil && k.CommittedHeld != nil && *k.CommittedHeld >= 0 {
+		return min(*k.CommittedHeld, k.first(observed, retention))
 	}
 	return k.first(observed, retention)
 }

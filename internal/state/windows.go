@@ -21,6 +21,8 @@ type Windows[K comparable, V any] interface {
 	Starting(from, to int64, visit func(key K, start int64, value V, at int64) bool)
 	// First returns the earliest start of a window, of any key, that is not before from.
 	First(from int64) (start int64, ok bool)
+	// Cursor returns a cursor with the order of Starting.
+	Cursor() Cursor[K, V]
 }
 
 // Sessions is a session store as typed operators use it. The store's Live implements it. Start and
@@ -43,4 +45,28 @@ type Sessions[K comparable, V any] interface {
 	Ending(from, to int64, visit func(key K, start, end int64, value V) bool)
 	// First returns the earliest end of a session, of any key, that is not before from.
 	First(from int64) (end int64, ok bool)
+	// Cursor returns a cursor with the order of Ending.
+	Cursor() Cursor[K, V]
+}
+
+// Cursor reads windows or sessions in the order of time, with bounded memory. It stays valid over
+// commits and checkpoints, as long as the selected entries neither change nor expire.
+type Cursor[K comparable, V any] interface {
+	// Select begins anew, with the entries whose Timed.At is in [from, to].
+	Select(from, to int64)
+	// Peek returns Timed.At of the next entry, and whether there is one.
+	Peek() (at int64, ok bool)
+	// Take moves past the entry that Peek has found, and returns it unless it is gone.
+	Take() (e Timed[K, V], ok bool)
+	// Skip moves past the entry that Peek has found.
+	Skip()
+}
+
+// Timed is a window or a session with its value.
+type Timed[K comparable, V any] struct {
+	Key     K
+	Value   V
+	At      int64 // a window's start, or a session's end
+	From    int64 // a session's start
+	Written int64 // time of the last write
 }
