@@ -245,6 +245,9 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 			s.Nodes = append(s.Nodes, n.run)
 		}
 		n.run.Parents = runs(n)
+		for _, d := range n.lookups {
+			n.run.Lookups = append(n.run.Lookups, d.Name)
+		}
 		for _, d := range n.stores {
 			if n.run.WrittenStore == "" && !slices.Contains(n.lookups, d) {
 				n.run.WrittenStore = d.Name

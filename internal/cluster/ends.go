@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -168,7 +169,8 @@ func (c *Cluster) hasRead(ctx context.Context, s *engine.Sub) (bool, error) {
 	}
 }
 
-// isBehind reports whether a partition has records past its committed offset.
+// isBehind reports whether a partition has records past its committed offset, or its task has
+// more to send.
 func (c *Cluster) isBehind(ctx context.Context, ends Ends, committed kadm.OffsetResponses) (bool, error) {
 	for topic, parts := range ends {
 		var starts kadm.ListedOffsets
@@ -178,7 +180,8 @@ func (c *Cluster) isBehind(ctx context.Context, ends Ends, committed kadm.Offset
 			case ok && o.Err != nil:
 				return false, fmt.Errorf("read the committed offset of %s/%d: %w", topic, p, o.Err)
 			case ok && o.At >= 0:
-				if o.At < end {
+				m, _ := engine.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no steps
+				if _, isUnfinished := m.Unfinished(); o.At < end || isUnfinished {
 					return true, nil
 				}
 			case end > 0: // no task has read the partition yet, or all of its records were deleted

@@ -109,6 +109,10 @@ func (t *Task) Observed(slot int) (at state.Times, ok bool, err error) {
 	if at.Stream < 0 {
 		at.Stream = at.Latest
 	}
+	if held := t.keeps[slot].Held; held != nil && *held >= 0 {
+		needed := saturate(*held, d.Retention+d.Beyond) - 1 // the last time at which this entry has not expired
+		at.Expiry, at.Stream = min(at.Expiry, needed), min(at.Stream, needed)
+	}
 	return at, at.Latest >= 0, nil
 }
 
@@ -136,7 +140,9 @@ type InputOffset struct {
 func (t *Task) Offsets() []InputOffset {
 	out := make([]InputOffset, len(t.queues))
 	for i := range t.queues {
-		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: t.meta(i).Encode()}
+		m := t.meta(i)
+		t.writeSteps(i, &m)
+		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: m.Encode()}
 	}
 	return out
 }
@@ -149,7 +155,10 @@ func (t *Task) Committed() (err error) {
 		t.lastCommit, t.commitFirst = t.markCommitted(), false
 		return nil
 	}
-	for _, s := range t.stores {
+	for slot, s := range t.stores {
+		if keep := t.keeps[slot]; keep.Held != nil {
+			*keep.CommittedHeld = *keep.Held // first, because the store now forgets what has expired
+		}
 		s.Committed()
 	}
 	t.lastCommit, t.hasUncommitted, t.commitRequested = t.markCommitted(), false, false
@@ -172,7 +181,8 @@ func (t *Task) CommittedTime() int64 { return t.lastCommit.stream }
 // markCommitted notes the present clocks as committed, also in the stores' Keeps. It returns the
 // clocks and offsets to which a later Rollback returns.
 func (t *Task) markCommitted() committedTimes {
-	s := committedTimes{stream: t.streamTime, newest: t.newest, limit: t.watermarks.limit, taken: t.ahead.taken}
+	s := committedTimes{stream: t.streamTime, newest: t.newest, limit: t.watermarks.limit, taken: t.ahead.taken,
+		steps: t.steps.stepMark}
 	for i := range t.queues {
 		s.partitions = append(s.partitions, t.queues[i].partitionTime)
 		s.next = append(s.next, t.queues[i].next)
@@ -212,6 +222,7 @@ func (t *Task) Rollback() (err error) {
 	}
 	t.streamTime, t.newest = t.lastCommit.stream, t.lastCommit.newest
 	t.watermarks.limit, t.watermarks.goal = t.lastCommit.limit, t.lastCommit.limit
+	t.steps = steps{stepMark: t.lastCommit.steps}
 	t.ahead.rollback(t.lastCommit.taken)
 	for i := range t.queues {
 		t.inputParts[i].hasNewRecords = false
@@ -223,8 +234,8 @@ func (t *Task) Rollback() (err error) {
 	}
 	for i := range t.expiry {
 		t.expiry[i].next = 0
-		if t.streamTime >= 0 {
-			t.expiry[i].next = nextMultiple(t.streamTime, t.expiry[i].bucket)
+		if t.steps.done >= 0 {
+			t.expiry[i].next = nextMultiple(t.steps.done, t.expiry[i].bucket)
 		}
 	}
 	for _, c := range t.counters {

@@ -134,6 +134,8 @@ type Node struct {
 	OnDrop []DropRule
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string
+	// Lookups are the names of the stores that the node only reads.
+	Lookups []string
 	// WrittenStore is the name of the first store that the node writes; empty if there is none.
 	WrittenStore string
 	// Earliest returns the earliest event time that the node may still send once its inputs have

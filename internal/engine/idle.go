@@ -27,16 +27,17 @@ type EventTimer struct {
 	// returns the largest time if the operator holds nothing back. Due is nil for operators that
 	// never do.
 	Due func() int64
-	// Run does what is due at Time. It is nil if Due is nil.
+	// Run does what is due at Time, until Work.Pause says to stop. It is nil if Due is nil.
 	Run func(r *Rec)
 }
 
-// eventTimer is an EventTimer that is registered with a task.
-type eventTimer struct {
+// Work is an EventTimer that is registered with a task.
+type Work struct {
 	EventTimer
-	upstream   []*eventTimer // the operators upstream that may hold something back
-	passed     int64         // how many ms of the idle time have already moved this clock
-	wasBlocked bool          // an operator upstream held something back when the step began
+	pause
+	upstream   []*Work // the operators upstream that may hold something back
+	passed     int64   // how many ms of the idle time have already moved this clock
+	wasBlocked bool    // an operator upstream held something back when the step began
 }
 
 // idle is a period without records.
@@ -57,19 +58,24 @@ const idleStep = 1000
 const idleClock = ":idle"
 
 // AddEventTimer registers the stream time of an operator. Sub.Build calls it.
-func (t *Task) AddEventTimer(p EventTimer) {
-	t.eventTimers = append(t.eventTimers, &eventTimer{EventTimer: p})
+func (t *Task) AddEventTimer(p EventTimer) *Work {
+	w := &Work{EventTimer: p}
+	if p.Run != nil {
+		w.pause = pause{task: t, isApart: t.Sub.isApart(p.Node), isShared: t.isShared(p.Time)}
+	}
+	t.eventTimers = append(t.eventTimers, w)
+	return w
 }
 
 // sortEventTimers sorts the event timers so that each operator comes after all operators upstream
 // of it.
 func (t *Task) sortEventTimers() {
-	upstream := make(map[*eventTimer]map[*Node]bool, len(t.eventTimers))
+	upstream := make(map[*Work]map[*Node]bool, len(t.eventTimers))
 	for _, p := range t.eventTimers {
 		upstream[p] = make(map[*Node]bool)
 		p.Node.addUpstream(upstream[p])
 	}
-	slices.SortStableFunc(t.eventTimers, func(a, b *eventTimer) int {
+	slices.SortStableFunc(t.eventTimers, func(a, b *Work) int {
 		return cmp.Compare(len(upstream[a]), len(upstream[b]))
 	})
 	for _, p := range t.eventTimers {
@@ -95,15 +101,15 @@ func (n *Node) addUpstream(to map[*Node]bool) {
 }
 
 // hasPending reports whether the operator holds something back.
-func (p *eventTimer) hasPending() bool {
+func (p *Work) hasPending() bool {
 	return p.Time.Now() >= 0 && p.Due != nil && p.Due() != noTimer
 }
 
 // isBlocked reports whether an operator upstream holds something back. What that operator sends
 // later has old event times. These records would be late if this operator's stream time went on
 // before they come.
-func (p *eventTimer) isBlocked() bool {
-	return slices.ContainsFunc(p.upstream, (*eventTimer).hasPending)
+func (p *Work) isBlocked() bool {
+	return slices.ContainsFunc(p.upstream, (*Work).hasPending)
 }
 
 // AtEnd records that an input ends at an offset. The caller has just asked the broker. The end
@@ -138,6 +144,9 @@ func (t *Task) IdleDue(now int64) (due int64, err error) {
 }
 
 func (t *Task) idleDue(now int64) int64 {
+	if t.steps.isUnfinished {
+		return noTimer
+	}
 	if t.streamTime < 0 || t.streamTime < t.newest || !t.caughtUp() {
 		t.idle.since = -1
 		return noTimer
@@ -191,6 +200,7 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 		return false, nil
 	}
 	t.SetWeight(1)
+	t.beginStep(t.streamTime)
 	passed := now - t.idle.since
 	for _, p := range t.eventTimers {
 		// This must be known before any operator runs. An operator that gets old records in this
@@ -213,7 +223,7 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 		p.Time.skip(by)
 		if p.Run != nil {
 			t.setTimerRec(p.Time.Now())
-			p.Run(&t.rec)
+			p.run()
 		}
 	}
 	t.expireAndFire()

@@ -63,9 +63,9 @@ func StackOf(err error) string {
 // from outside.
 type unwind struct{ err error }
 
-// Process takes the next record through the operators, or moves the clocks one step towards a
-// watermark. It returns false if there is nothing to do, or if the task must wait for other inputs
-// or tasks. now is the time of a monotonic clock, in ms.
+// Process takes the next record through the operators, goes on with what is due, or moves the
+// clocks one step towards a watermark. It returns false if there is nothing to do, or if the task
+// must wait for other inputs or tasks. now is the time of a monotonic clock, in ms.
 //
 // After an error, Failed reports whether the task must be rolled back or closed. If not, Process
 // may be called again later.
@@ -75,6 +75,10 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
+	if t.steps.isUnfinished {
+		t.resume()
+		return true, nil
+	}
 	if t.env.Watermarks && t.advance() {
 		return true, nil
 	}
@@ -94,10 +98,12 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	if most := t.env.AheadRecords; most > 0 && !t.Sub.Inputs[i].Repartition && !t.ahead.take(q.time, most) {
 		return false, nil
 	}
+	t.beginStep(min(t.streamTime, q.partitionTime))
 	r := &q.recs[q.head]
 	t.rec = Rec{
 		Time: q.time, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
 	}
+	t.doing.set(&t.rec)
 	q.partitionTime = max(q.partitionTime, q.time)
 	if q.time > t.newest {
 		t.newest = q.time
@@ -128,19 +134,31 @@ func (t *Task) Processed() int64 { return t.processed }
 // expireAndFire does what the present stream time requires: it lets entries expire and fires
 // timers.
 func (t *Task) expireAndFire() {
+	s := &t.steps
 	for i := range t.expiry {
-		if x := &t.expiry[i]; t.streamTime >= x.next {
-			x.next = nextMultiple(t.streamTime, x.bucket)
-			t.setTimerRec(t.streamTime)
-			before := t.SetWeight(0) // no operator does this work
-			for t.stores[x.slot].Expire(t.streamTime, math.MaxInt) {
-			}
-			t.SetWeight(before)
+		if x := &t.expiry[i]; t.streamTime >= x.next && !s.isUnfinished {
+			t.expire(x)
 		}
 	}
-	if t.streamTime >= t.due {
+	if t.streamTime >= t.due && !s.isUnfinished {
 		t.fire(StreamClock, t.streamTime)
 	}
+	if !s.isUnfinished {
+		s.done, s.fired = t.streamTime, 0
+	}
+}
+
+// expire removes the expired entries of a store, until the step ends.
+func (t *Task) expire(x *expiry) {
+	t.setTimerRec(t.streamTime)
+	before := t.SetWeight(0) // no operator does this work
+	for !t.yield() {
+		if !t.stores[x.slot].Expire(t.streamTime, 1) {
+			x.next = nextMultiple(t.streamTime, x.bucket)
+			break
+		}
+	}
+	t.SetWeight(before)
 }
 
 // nextMultiple returns the first multiple of step after a time; the largest time if there is none.
@@ -153,7 +171,10 @@ func nextMultiple(at, step int64) int64 {
 }
 
 // setTimerRec replaces the current record with the context of a timer at a time.
-func (t *Task) setTimerRec(at int64) { t.rec = Rec{Time: at, Input: -1} }
+func (t *Task) setTimerRec(at int64) {
+	t.rec = Rec{Time: at, Input: -1}
+	t.doing.set(&t.rec)
+}
 
 // recoverError is deferred by all methods that run operators or change stores. It recovers a panic
 // and turns it into the method's error.

@@ -60,7 +60,7 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 	t.streamTime = max(t.streamTime, m.StreamTime())
 	t.applyMeta(input, next, m)
 	for name, at := range m.Clocks {
-		if name != streamClock {
+		if !isStepClock(name) {
 			c := t.Clock(name)
 			*c = max(*c, at)
 		}
@@ -80,6 +80,7 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 	if c := t.clocks[idleClock]; c != nil {
 		t.streamTime = max(t.streamTime, *c.at)
 	}
+	t.readSteps(input, &m)
 	t.newest = max(t.newest, t.streamTime)
 	for _, o := range t.times {
 		*o.received = max(*o.received, *o.now)
@@ -91,7 +92,7 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 	t.lastCommit = t.markCommitted()
 	t.resumeTimers()
 	for i := range t.expiry {
-		t.expiry[i].next = nextMultiple(max(t.streamTime, -1), t.expiry[i].bucket)
+		t.expiry[i].next = nextMultiple(t.steps.done, t.expiry[i].bucket)
 	}
 }
 
@@ -230,6 +231,7 @@ func (t *Task) decodeHead(input int) {
 	for !q.known && q.head < len(q.recs) {
 		r := &q.recs[q.head]
 		t.rec = t.record(input, r)
+		t.doing.set(&t.rec)
 		t.SetNode(t.Sub.Inputs[input].Node)
 		t.isDecoding = true
 		at, ok := q.reader.Decode(r)

@@ -67,6 +67,10 @@ type Env struct {
 	// Trace is called before the operators take a record. The result is called afterwards. Trace may
 	// be nil.
 	Trace func(*Rec) (done func(error))
+	// Yield is called before each result, expired entry and timer that is due, and reports whether the
+	// step ends there. items counts the calls in this step. isResumed is set from the second step on.
+	// If Yield is nil, everything is done in one step.
+	Yield func(items int, isResumed bool) bool
 	// DeadLettered is called for every record sent to a dead letter topic; may be nil.
 	DeadLettered func(node string, err error)
 }
@@ -122,6 +126,7 @@ type taskTimes struct {
 	watermarks watermarks
 	ahead      ahead
 	idle       idle
+	steps      steps
 	clocks     map[string]*clock
 	lastCommit committedTimes // clocks and offsets at the last commit
 }
@@ -130,8 +135,9 @@ type taskTimes struct {
 type operators struct {
 	times        []*OperatorTime
 	timers       []*Timer
+	lastTimer    int64 // number of the timer that was started last
 	due          int64 // earliest stream time at which a timer is due
-	eventTimers  []*eventTimer
+	eventTimers  []*Work
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error
@@ -151,6 +157,7 @@ type progress struct {
 	rec    Rec
 	node   *Node // the node whose user code runs, for errors
 	failed error
+	doing  doing
 	traced func(error) // the last result of Env.Trace, until it is called
 
 	hasUncommitted  bool  // there is something to commit
@@ -191,6 +198,7 @@ type committedTimes struct {
 	newest     int64
 	limit      int64
 	taken      int64 // by ahead
+	steps      stepMark
 	partitions []int64
 	next       []int64
 }
@@ -213,6 +221,7 @@ func Open(sub *Sub, partition int32, env Env) (*Task, error) {
 		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
 			expired: make([]func([]byte), len(sub.Stores))},
 		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[string]*clock),
+			steps:      steps{stepMark: stepMark{done: -1, from: -1, input: -1}},
 			watermarks: watermarks{limit: math.MaxInt64, goal: math.MaxInt64}},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
 			nodes: make(map[*Node]*nodeCounters), timing: timing{left: timedEvery - 1}},
@@ -266,6 +275,7 @@ func (t *Task) build() (err error) {
 		return t.failed
 	}
 	t.sortEventTimers()
+	t.pauseAll()
 	for i := range t.queues {
 		if t.queues[i].reader == nil {
 			t.failed = fmt.Errorf("task %s: nothing reads input %s", t.ID, t.Sub.Inputs[i].Name)

@@ -21,6 +21,7 @@ const noTimer = math.MaxInt64
 // Timer is a schedule that Every has started.
 type Timer struct {
 	every, due int64 // ms
+	number     int64 // counts the timers since the operators were built
 	kind       ClockKind
 	node       *Node
 	f          func(now int64) error
@@ -42,12 +43,13 @@ func (t *Task) Every(every int64, kind ClockKind, n *Node, f func(now int64) err
 	if every < 1 {
 		return nil, fmt.Errorf("a timer's interval must be at least 1 ms, not %d", every)
 	}
-	tm := &Timer{every: every, kind: kind, node: n, f: f}
+	t.lastTimer++
+	tm := &Timer{number: t.lastTimer, every: every, kind: kind, node: n, f: f}
 	if kind == WallClock {
 		tm.due = saturate(t.env.Wall(), every)
 	} else {
 		if t.isPaused {
-			tm.resume(t.streamTime)
+			tm.resume(t.firedUpTo(tm))
 		}
 		t.due = min(t.due, tm.due)
 	}
@@ -69,12 +71,20 @@ func (tm *Timer) resume(streamTime int64) {
 	}
 }
 
+// firedUpTo returns the stream time up to which a timer has fired.
+func (t *Task) firedUpTo(tm *Timer) int64 {
+	if tm.number <= t.steps.fired {
+		return t.streamTime
+	}
+	return t.steps.done
+}
+
 // resumeTimers calls resume for all timers of stream time.
 func (t *Task) resumeTimers() {
 	t.due = noTimer
 	for _, tm := range t.timers {
 		if tm.kind == StreamClock {
-			tm.resume(t.streamTime)
+			tm.resume(t.firedUpTo(tm))
 			t.due = min(t.due, tm.due)
 		}
 	}
@@ -93,11 +103,12 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	if t.failed != nil || t.commitFirst {
 		return t.failed
 	}
-	if t.NextWall(wall) > wall {
+	if t.steps.isUnfinished || t.NextWall(wall) > wall {
 		return nil
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
+	t.beginStep(t.steps.from)
 	t.fire(WallClock, wall)
 	return nil
 }
@@ -116,18 +127,37 @@ func (t *Task) NextWall(wall int64) int64 {
 	return next
 }
 
+// firing is a loop over the timers, which may take several steps.
+type firing struct {
+	kind ClockKind
+	now  int64
+	rest []*Timer // nil if there is no loop
+}
+
 // fire calls the timers of a kind that are due. Timers that they start are not called in the same
 // loop. So a timer that replaces itself cannot run for ever.
 func (t *Task) fire(kind ClockKind, now int64) {
-	for _, tm := range t.timers {
+	t.steps.firing = firing{kind, now, t.timers}
+	t.fireRest()
+}
+
+// fireRest goes on with the loop of fire, until the step ends.
+func (t *Task) fireRest() {
+	s := &t.steps
+	kind, now := s.firing.kind, s.firing.now
+	for ; len(s.firing.rest) > 0; s.firing.rest = s.firing.rest[1:] {
+		tm := s.firing.rest[0]
 		if tm.kind != kind || tm.stopped {
 			continue
 		}
 		if tm.due > now || tm.due == noTimer {
 			continue
 		}
+		if t.yield() {
+			return
+		}
 		if kind == StreamClock {
-			tm.due = nextMultiple(now, tm.every)
+			tm.due, s.fired = nextMultiple(now, tm.every), tm.number
 		} else {
 			missed := (now - tm.due) / tm.every
 			tm.due = saturate(tm.due+missed*tm.every, tm.every)
@@ -136,8 +166,11 @@ func (t *Task) fire(kind ClockKind, now int64) {
 		t.setTimerRec(now)
 		t.call(tm, now)
 	}
+	if !s.isUnfinished {
+		s.firing.rest = nil
+	}
 	if kind == StreamClock {
-		t.due = noTimer
+		s.done, s.fired, t.due = now, 0, noTimer
 		for _, tm := range t.timers {
 			if tm.kind == StreamClock && !tm.stopped {
 				t.due = min(t.due, tm.due)

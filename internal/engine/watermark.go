@@ -169,18 +169,28 @@ func (t *Task) advance() bool {
 		timers = max(timers, m.limit+(min(m.goal, t.newest)-m.limit)/timerSteps)
 	}
 	m.limit = min(operators, timers, m.goal)
+	t.beginStep(t.streamTime)
+	t.followLimit()
+	return true
+}
+
+// followLimit moves the clocks up to the limit, and does what is due then.
+func (t *Task) followLimit() {
 	for _, p := range t.eventTimers {
 		if p.Time.follow() && p.Run != nil {
 			t.setTimerRec(p.Time.Now())
-			p.Run(&t.rec)
+			if p.run(); t.steps.isUnfinished {
+				return
+			}
 		}
 	}
-	if at := min(t.newest, m.limit); at > t.streamTime {
+	if at := min(t.newest, t.watermarks.limit); at > t.streamTime {
 		t.streamTime, t.hasUncommitted = at, true
+	}
+	if t.streamTime > t.steps.done {
 		t.expireAndFire()
 	}
 	t.settle()
-	return true
 }
 
 // settle lets stores expire entries up to the present stream times: everything that was due by then
@@ -236,11 +246,11 @@ func (t *Task) NeedsWatermark() (needs, waits bool, err error) {
 // ms. Only a watermark can hold it back.
 func (t *Task) HeldBack() int64 { return t.newest - t.streamTime }
 
-// Advancing reports whether Process can move the task's clocks towards a watermark, even without a
-// record.
+// Advancing reports whether Process can move the task's clocks towards a watermark, or take
+// another step, even without a record.
 func (t *Task) Advancing() bool {
 	m := &t.watermarks
-	return t.env.Watermarks && m.limit < m.goal || len(m.next) > 0 && t.reached(&m.next[0])
+	return t.steps.isUnfinished || t.env.Watermarks && m.limit < m.goal || len(m.next) > 0 && t.reached(&m.next[0])
 }
 
 // expiresByOperator reports whether stores expire entries by the stream time of their operators.

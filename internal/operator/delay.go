@@ -37,6 +37,7 @@ type delayer[K comparable, V any] struct {
 	DelayOptions[K, V]
 	task   *engine.Task
 	node   *engine.Node
+	work   *engine.Work
 	rows   store.KeyValue[string, []byte]
 	isNull func(V) bool
 	next   engine.Receive[K, V]
@@ -64,7 +65,7 @@ func Delay[K comparable, V any](
 		DelayOptions: d, task: t, node: n, rows: rows, isNull: IsNull[V](), next: next, time: t.Time(d.Store, "/time"),
 		number: t.Clock(d.Store + "/number"),
 	}
-	t.AddEventTimer(engine.EventTimer{
+	w.work = t.AddEventTimer(engine.EventTimer{
 		Node: n, Time: w.time, Due: w.due, Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 	})
 	return w.receive, nil
@@ -93,8 +94,12 @@ func (w *delayer[K, V]) timeOf(key string, value []byte) int64 {
 func (w *delayer[K, V]) receive(r *engine.Rec, k K, v V) {
 	null := w.isNull != nil && w.isNull(v)
 	if r.NullKey || null && !w.Nulls {
+		w.work.Finish()
 		w.next(r, k, v)
 		return
+	}
+	if r.Time <= w.time.Now()-w.Wait {
+		w.work.Finish()
 	}
 	w.time.Observe(r.Time)
 	dueUpTo := w.time.Now() - w.Wait
@@ -165,7 +170,7 @@ func (w *delayer[K, V]) release(r *engine.Rec, dueUpTo int64) {
 		if err != nil {
 			fatalUnreadable(w.task, w.Store, key, err)
 		}
-		if row.Time > dueUpTo {
+		if row.Time > dueUpTo || w.work.Pause() {
 			w.oldest = row.Time
 			return
 		}

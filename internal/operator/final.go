@@ -3,6 +3,7 @@ package operator
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -18,38 +19,43 @@ type finalResults[K comparable, A any] struct {
 	// inclusive is 1 if the end of a window belongs to the window, which then closes one
 	// millisecond later; otherwise 0.
 	inclusive int64
-	// scan visits, in order, the windows that are closed at the time at but were still open at
-	// after.
-	scan func(after, at int64, visit func(k K, start, end int64, value A, entry int64))
+	// closing returns the range of state.Timed.At of the windows that are closed at the time at but
+	// were still open at after.
+	closing func(after, at int64) (from, to int64)
+	// end returns the end of the window with a start. It is nil for sessions.
+	end func(start int64) int64
 	// first returns the end of the first window that is open at a time.
 	first func(at int64) (end int64, ok bool)
-	batch []closedWindow[K, A]
+	finalCursor[K, A]
 }
 
-type closedWindow[K comparable, A any] struct {
-	key        K
-	start, end int64
-	value      A
-	at         int64
+// finalCursor says how far the results of closed windows have been sent.
+type finalCursor[K comparable, A any] struct {
+	work     *engine.Work
+	bookmark engine.Bookmark
+	rows     state.Cursor[K, A]
+	upTo     int64 // rows has the windows that are closed at this time; -1 if nothing is selected
+	batch    []state.Timed[K, A]
+}
+
+func newFinalCursor[K comparable, A any](t *engine.Task, store string, rows state.Cursor[K, A]) finalCursor[K, A] {
+	return finalCursor[K, A]{bookmark: t.Bookmark(store), rows: rows, upTo: -1}
 }
 
 func newFinalResults[K comparable, A any](
 	t *engine.Task, n *engine.Node, w *WindowAggregate[K, A],
 ) *finalResults[K, A] {
-	f := &finalResults[K, A]{node: n, task: t, next: w.Final, sent: t.Clock(w.Store)}
+	f := &finalResults[K, A]{node: n, task: t, next: w.Final, sent: t.Clock(w.Store), end: w.Spec.End,
+		finalCursor: newFinalCursor(t, w.Store, w.Rows.Cursor())}
 	if w.Spec.Inclusive() {
 		f.inclusive = 1
 	}
 	rows, spec := w.Rows, w.Spec
-	f.scan = func(after, at int64, visit func(k K, start, end int64, value A, entry int64)) {
-		from := int64(0)
+	f.closing = func(after, at int64) (from, to int64) {
 		if after >= 0 {
-			from = max(0, spec.Closed(after)+1)
+			from = spec.Closed(after) + 1
 		}
-		rows.Starting(from, spec.Closed(at), func(k K, start int64, value A, entry int64) bool {
-			visit(k, start, spec.End(start), value, entry)
-			return true
-		})
+		return from, spec.Closed(at)
 	}
 	f.first = func(at int64) (int64, bool) {
 		start, ok := rows.First(spec.Closed(at) + 1)
@@ -81,7 +87,7 @@ func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Task,
 		return
 	}
 	at := func() int64 { return f.closedUpTo(span.Sub(time.Now(), delay)) }
-	t.AddEventTimer(engine.EventTimer{
+	f.work = t.AddEventTimer(engine.EventTimer{
 		Node: n, Time: time, Due: func() int64 { return f.nextClose(at(), delay) },
 		Run: func(r *engine.Rec) { f.sendUpTo(r, at()) },
 	})
@@ -105,29 +111,73 @@ func (f *finalResults[K, A]) nextClose(at, delay int64) int64 {
 // sendUpTo sends the results of the windows that are closed at a time. at is stream time less the
 // grace, and for sessions also less the gap.
 func (f *finalResults[K, A]) sendUpTo(r *engine.Rec, at int64) {
-	if at < f.due || at < 0 {
+	if at < f.due && *f.bookmark.At < 0 || at < 0 {
 		return
 	}
 	f.task.SetNode(f.node)
 	before := f.task.SetWeight(1)
-	f.due = never
+	if f.upTo != at {
+		f.selectClosed(at)
+	}
+	f.sendSelected(r)
+	f.task.SetWeight(before)
+}
+
+// selectClosed selects the windows that are closed at a time, and were not sent.
+func (f *finalResults[K, A]) selectClosed(at int64) {
+	f.upTo, f.due = at, never
 	if end, ok := f.first(at); ok {
 		f.due = span.Add(end, f.inclusive)
 	}
-	f.scan(*f.sent, at, func(k K, start, end int64, value A, entry int64) {
-		f.batch = append(f.batch, closedWindow[K, A]{k, start, end, value, entry})
-	})
-	*f.sent = at
-	// The operators that receive the results may write to the store, so they run after the scan.
+	f.rows.Select(f.closing(*f.sent, at))
+	for range *f.bookmark.Count {
+		if next, ok := f.rows.Peek(); !ok || next != *f.bookmark.At {
+			break
+		}
+		f.rows.Skip()
+	}
+}
+
+// sendSelected sends the selected windows, until the step ends.
+func (f *finalResults[K, A]) sendSelected(r *engine.Rec) {
+	b := f.bookmark
+	for next, ok := f.rows.Peek(); ok; next, ok = f.rows.Peek() {
+		if next != *b.At {
+			*b.At, *b.Count = next, 0
+		}
+		if f.work.Pause() {
+			if f.end != nil {
+				next = f.end(next)
+			}
+			*f.sent = span.Add(next, f.inclusive) - 1
+			return
+		}
+		if e, ok := f.rows.Take(); ok {
+			*b.Count++
+			f.batch = append(f.batch, e)
+		}
+		if !f.work.IsShared() { // else a processor downstream could change the results that follow
+			f.sendBatch(r)
+		}
+	}
+	*f.sent, *b.At, *b.Count, f.upTo = f.upTo, -1, -1, -1
+	f.sendBatch(r)
+}
+
+func (f *finalResults[K, A]) sendBatch(r *engine.Rec) {
 	for i := range f.batch {
-		c := &f.batch[i]
-		previous := r.Keep(c.at, r.Headers)
-		f.next(r, InWindow(c.key, c.start, c.end), c.value)
+		e := &f.batch[i]
+		start, end, at := e.From, e.At, e.At
+		if f.end != nil {
+			start, end, at = e.At, f.end(e.At), e.Written
+		}
+		previous := r.Keep(at, r.Headers)
+		f.next(r, InWindow(e.Key, start, end), e.Value)
 		*r = previous
+		f.task.SetNode(f.node)
 	}
 	clear(f.batch)
 	f.batch = f.batch[:0]
-	f.task.SetWeight(before)
 }
 
 // MapFinal maps the results of closed windows. It leaves out a result for which f returns a nil

@@ -44,7 +44,7 @@ func Sequence[K comparable, V, R any](
 			}
 		}
 	}
-	t.AddEventTimer(engine.EventTimer{
+	s.work = t.AddEventTimer(engine.EventTimer{
 		Node: n, Time: s.clock, Due: func() int64 { return span.Add(s.due.first(), 1) }, Run: s.endDue,
 	})
 	return s.receive, nil
@@ -61,6 +61,7 @@ type sequence[K comparable, V, R any] struct {
 	rows       store.KeyValue[sequenceRow[K], sequenceState]
 	due        *dueQueue[K]
 	clock      *engine.OperatorTime
+	work       *engine.Work
 	in         *inputFilter[V]
 	late       *engine.Counter
 	overflow   *engine.Counter
@@ -98,6 +99,9 @@ func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
 	}
 	if s.clock.Observe(r.Time) {
 		s.endDue(r)
+	}
+	if s.work.IsPaused() && !s.endDueOf(r, k) {
+		return
 	}
 	s.key, s.value, s.time, s.evictedAt = k, v, r.Time, -1
 	ok := s.runProcess(r)
@@ -359,16 +363,34 @@ func (s *sequence[K, V, R]) save(at int64, dueRowDeleted bool) {
 // endDue ends the partial matches whose time is over, ordered by time, then by encoded key, then by
 // their beginning.
 func (s *sequence[K, V, R]) endDue(r *engine.Rec) {
-	for {
-		row, ok := s.due.next(s.clock.Now())
-		if !ok {
-			return
-		}
-		previous := *r
-		*r = engine.Rec{Time: row.due, Input: -1}
-		s.endDueKey(r, row)
-		*r = previous // not deferred: the error of a panic must not name the present record
+	for s.due.has(s.clock.Now()) && !s.work.Pause() {
+		row, _ := s.due.next(s.clock.Now())
+		s.endDueRow(r, row)
 	}
+}
+
+// endDueRow is endDueKey in the context of a timer.
+func (s *sequence[K, V, R]) endDueRow(r *engine.Rec, row sequenceRow[K]) {
+	previous := *r
+	*r = engine.Rec{Time: row.due, Input: -1}
+	s.endDueKey(r, row)
+	*r = previous // not deferred: the error of a panic must not name the present record
+}
+
+// endDueOf ends the partial matches of a key whose time is over, while endDue is paused. It returns
+// false if the record has failed.
+func (s *sequence[K, V, R]) endDueOf(r *engine.Rec, k K) bool {
+	if s.key = k; !guarded(s.task, s.node, s.load)(r) {
+		return false
+	}
+	switch {
+	case !s.isStored || s.dueAt >= s.clock.Now():
+	case s.Not.Is != nil:
+		s.work.Finish() // the results are ordered by time
+	default:
+		s.endDueRow(r, sequenceRow[K]{dueRow, s.dueAt, k})
+	}
+	return true
 }
 
 // endDueKey ends the partial matches of a key when its dueRow is due.

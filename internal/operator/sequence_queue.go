@@ -30,21 +30,22 @@ func newDueQueue[K comparable](
 // next returns the first row and removes it from the queue, if it is due before a time. The caller
 // must delete the row from the store. The store may no longer have the row.
 func (a *dueQueue[K]) next(before int64) (row sequenceRow[K], ok bool) {
-	for {
-		if a.pos < len(a.loaded) {
-			if row = a.loaded[a.pos]; row.due >= before {
-				return row, false
-			}
-			if a.pos++; a.pos >= a.batchSize || a.pos == len(a.loaded) {
-				a.loaded, a.pos = slices.Delete(a.loaded, 0, a.pos), 0
-			}
-			return row, true
-		}
-		if a.horizon >= before-1 {
-			return row, false
-		}
+	if !a.has(before) {
+		return row, false
+	}
+	row = a.loaded[a.pos]
+	if a.pos++; a.pos >= a.batchSize || a.pos == len(a.loaded) {
+		a.loaded, a.pos = slices.Delete(a.loaded, 0, a.pos), 0
+	}
+	return row, true
+}
+
+// has reports whether a row is due before a time.
+func (a *dueQueue[K]) has(before int64) bool {
+	for a.pos == len(a.loaded) && a.horizon < before-1 {
 		a.fill(before)
 	}
+	return a.pos < len(a.loaded) && a.loaded[a.pos].due < before
 }
 
 // first returns the time of the first row; the largest time if there is none.

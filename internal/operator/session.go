@@ -27,13 +27,8 @@ func NewSessionAggregate[K comparable, A any](
 	if s.Final != nil {
 		rows := s.Rows
 		s.final = &finalResults[K, A]{node: n, task: t, next: s.Final, sent: t.Clock(s.Store), inclusive: 1,
-			scan: func(after, at int64, visit func(k K, start, end int64, value A, entry int64)) {
-				rows.Ending(max(0, after), at-1, func(k K, start, end int64, value A) bool {
-					visit(k, start, end, value, end)
-					return true
-				})
-			},
-			first: rows.First}
+			closing: func(after, at int64) (from, to int64) { return after, at - 1 },
+			first:   rows.First, finalCursor: newFinalCursor(t, s.Store, rows.Cursor())}
 	}
 	s.final.register(s.time, t, n, s.delay)
 	return &s

@@ -26,6 +26,7 @@ type StreamJoin[K comparable, R any] struct {
 
 	task *engine.Task
 	time *engine.OperatorTime
+	work *engine.Work
 	// With UnmatchedLate: the time of the oldest waiting record as Kafka Streams tracks it; -1 if
 	// it tracks none.
 	minTime *int64
@@ -50,9 +51,9 @@ func NewStreamJoin[K comparable, R any](t *engine.Task, n *engine.Node, j Stream
 		j.minTime = t.Clock(j.Store + ":least")
 	}
 	if j.Unmatched == nil {
-		t.AddEventTimer(engine.EventTimer{Node: n, Time: j.time})
+		j.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: j.time})
 	} else {
-		t.AddEventTimer(engine.EventTimer{Node: n, Time: j.time, Due: j.due, Run: j.sendDue})
+		j.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: j.time, Due: j.due, Run: j.sendDue})
 	}
 	return &j
 }
@@ -85,6 +86,10 @@ func (j *StreamJoin[K, R]) sendDue(r *engine.Rec) {
 			return
 		case !isDue(row), isDue(left) && left.Time < row.Time:
 			row = left
+		}
+		// The partners that hasPartner looks for would expire before the next step.
+		if j.sides[row.Side()].hasPartner == nil && j.work.Pause() {
+			return
 		}
 		j.sendRow(r, row)
 	}
@@ -227,6 +232,9 @@ func (s *sideJoin[K, V, V2, R]) hasPartner(key []byte, at int64) bool {
 
 func (s *sideJoin[K, V, V2, R]) receive(r *engine.Rec, k K, v V) {
 	s.task.SetNode(s.node)
+	if s.work.IsPaused() && (r.Time != s.time.Received() || s.UnmatchedLate) {
+		s.work.Finish()
+	}
 	moved := s.time.Observe(r.Time)
 	if moved && s.Unmatched != nil && !s.UnmatchedLate {
 		s.sendDue(r)
@@ -265,6 +273,7 @@ func (s *sideJoin[K, V, V2, R]) receiveNullKey(r *engine.Rec, k K, v V, isNull b
 	}
 	s.task.Miss(s.nullKeys, r)
 	if s.own.SendsUnmatched {
+		s.work.Finish()
 		s.sendUnmatched(r, k, v)
 	}
 }
@@ -307,6 +316,7 @@ func (s *sideJoin[K, V, V2, R]) sendPairs(r *engine.Rec, k K, v V, key []byte) (
 		s.results = append(s.results, joinResult[R]{p.Time, result})
 	}
 	for i := range s.results {
+		s.work.Finish()
 		x := &s.results[i]
 		if s.Unmatched != nil {
 			s.Unmatched.Remove(x.partnerTime, s.other.Side, key, at)
@@ -327,6 +337,7 @@ func (s *sideJoin[K, V, V2, R]) store(r *engine.Rec, k K, v V, key, value []byte
 	switch {
 	case matched || !s.own.SendsUnmatched:
 	case isClosed:
+		s.work.Finish()
 		s.task.Miss(s.closed, r)
 		if !s.sendUnmatched(r, k, v) {
 			return

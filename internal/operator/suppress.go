@@ -31,6 +31,7 @@ type suppressor[K comparable, V any] struct {
 	node   *engine.Node
 	rows   *buffer.Suppressed
 	time   *engine.OperatorTime
+	work   *engine.Work
 	next   engine.Receive[K, Change[V]]
 	isNull func(V) bool
 	keyBuf []byte
@@ -54,9 +55,12 @@ func Suppress[K comparable, V any](
 		change Change[V]
 	)
 	run := guarded(t, n, func() { x.wait(rec, key, change) })
-	t.AddEventTimer(engine.EventTimer{Node: n, Time: x.time, Due: x.due, Run: x.release})
+	x.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: x.time, Due: x.due, Run: x.release})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
+		if x.work.IsPaused() && (r.Time > x.time.Received() || x.full()) {
+			x.work.Finish()
+		}
 		x.time.Observe(r.Time)
 		if run(r) {
 			x.release(r)
@@ -74,6 +78,9 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
 		s.task.Throw(fmt.Errorf("keep a row in store %q: encode the key: %w", s.Store, err))
 	}
 	s.keyBuf = key
+	if s.work.IsPaused() && s.meetsDue(r, k, key) {
+		s.work.Finish()
+	}
 	update := bufferedValue(s.task, r)
 	if update.Topic == "" {
 		update.Offset, update.Partition = -1, -1
@@ -90,6 +97,17 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
 		update.Prior, update.Since = s.bytes(c.Old, c.HasOld), r.Time
 	}
 	s.rows.Put(key, &update)
+}
+
+// meetsDue reports whether an update would replace a row that is due, or would itself be due.
+func (s *suppressor[K, V]) meetsDue(r *engine.Rec, k K, key []byte) bool {
+	since := r.Time
+	if earlier, ok := s.rows.Find(key); ok {
+		since = earlier.Since
+	} else if s.Since != nil {
+		since = s.Since(k)
+	}
+	return since <= span.Sub(s.time.Now(), s.Wait)
 }
 
 // bufferedValue returns the value under which a record waits in a store, without its old and new
@@ -125,7 +143,7 @@ func (s *suppressor[K, V]) release(r *engine.Rec) {
 		return
 	}
 	before := s.task.SetWeight(1)
-	for s.isDue() {
+	for s.isDue() && !s.work.Pause() {
 		s.send(r, s.rows.First())
 	}
 	s.task.SetWeight(before)

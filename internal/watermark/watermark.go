@@ -38,6 +38,9 @@ type Partition struct {
 	// HeldBack is set if the task reads an internal partition, and Clock has not come to Time yet. The
 	// task then waits for a slow source.
 	HeldBack bool
+	// IsUnfinished is set if the task has not yet sent all that became due after the event time From.
+	IsUnfinished bool
+	From         int64
 }
 
 // Look returns the partitions of an input.
@@ -311,6 +314,8 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 			f.sent = max(f.sent, x.Sent)
 			switch {
 			case in.HasUpstream() && isCycle:
+			case x.IsUnfinished:
+				take(min(x.From, x.Time), Holder{in, i})
 			case in.HasUpstream() && (!x.Read || x.Clock < x.Time):
 				// The task may hold results back, and send them without a new record.
 				take(x.Clock, Holder{in, i})

@@ -151,6 +151,7 @@ func (m *Watermarks) partition(in *engine.Input, tp exactlyonce.TopicPartition, 
 	p := watermark.Partition{Time: -1, Clock: -1, Sent: -1, Read: c.Next >= end || end == 0}
 	if c.Known {
 		p.Time, p.Clock, p.Sent = c.Meta.PartitionTime, c.Meta.StreamTime(), c.Meta.LatestSent()
+		p.From, p.IsUnfinished = c.Meta.Unfinished()
 	}
 	maxIdle := m.cfg.MaxIdle
 	if m.cfg.CloseIdle > 0 {
@@ -202,7 +203,7 @@ func (w *Worker) noticeWatermarks(problem string) {
 // untilWatermark returns wait, or less if a question for watermarks is due before.
 func (w *Worker) untilWatermark(wait time.Duration) time.Duration {
 	for _, t := range w.tasks {
-		if t.Advancing() {
+		if t.Advancing() && !t.waitsForSerde() {
 			return 0
 		}
 	}

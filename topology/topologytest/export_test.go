@@ -21,3 +21,8 @@ func (d *Driver) CatchUpAt(speed int) {
 	d.t.Helper()
 	d.catchUp(func() int { return speed })
 }
+
+// InSteps lets yield say where the steps of tasks end.
+func InSteps(yield func(items int, isResumed bool) bool) Option {
+	return option(func(o *options) { o.yield = yield })
+}

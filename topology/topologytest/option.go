@@ -18,6 +18,7 @@ type options struct {
 	closeIdle         int64
 	random            bool // set by RandomSpeeds
 	seed              uint64
+	yield             func(items int, isResumed bool) bool // see engine.Env.Yield
 	fault             string
 }
 

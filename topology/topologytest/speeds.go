@@ -83,7 +83,7 @@ func (d *Driver) catchUp(speed func() int) {
 func (d *Driver) turn(i int) (did bool) {
 	d.t.Helper()
 	t := d.tasks[i]
-	d.running = t
+	d.running, t.Env().Yield = t, d.opts.yield
 	r := d.speeds
 	speed := r.speed[t.Sub][t.Partition]
 	for _, in := range t.inputs {
@@ -170,6 +170,7 @@ func (s *speeds) partition(d *Driver, metadata string) watermark.Partition {
 				d.fail("topologytest: metadata of an offset: %v", err)
 			}
 			x = watermark.Partition{Time: m.PartitionTime, Clock: m.StreamTime(), Sent: m.LatestSent()}
+			x.From, x.IsUnfinished = m.Unfinished()
 		}
 		s.known[metadata] = x
 	}

@@ -196,6 +196,9 @@ func (p past) run(t *testing.T, top *topology.Topology, seed int, verify func(h 
 	t.Helper()
 	r := rand.New(rand.NewPCG(uint64(seed), 1))
 	partitions, opts := make(map[string]int), []topologytest.Option{topologytest.RandomSpeeds(uint64(seed))}
+	if seed%2 == 1 {
+		opts = append(opts, topologytest.InSteps(func(items int, _ bool) bool { return items > seed%3 }))
+	}
 	for _, topic := range p.topics {
 		partitions[topic] = max(p.atLeast, 1+r.IntN(8))
 		opts = append(opts, topologytest.Topic(topic, partitions[topic]))

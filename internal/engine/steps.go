@@ -1,0 +1,236 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// One move of stream time can close millions of windows. So what is due is done in steps, and a
+// commit can come between two of them. Before each result, expired entry or timer, Env.Yield says
+// whether the step ends. The task then takes no record and moves no clock until the rest is done,
+// in the order that one step would have had: operators, expiry, timers.
+//
+// A commit between two steps notes in the metadata of the offsets what the next owner needs to go
+// on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
+// in their store: see Bookmark.
+
+// steps says how far a task has come with what is due.
+type steps struct {
+	stepMark
+	items     int  // calls of Env.Yield in this step
+	isResumed bool // the step goes on with what an earlier one has left
+	isFirst   bool // the next item is the first of such a step, which must get something done
+	// direct is the operator that the task itself has called: no record is half processed.
+	direct    *Work
+	finishing bool // see Work.Finish
+	firing    firing
+}
+
+// stepMark is what a commit keeps of steps.
+type stepMark struct {
+	isUnfinished bool
+	done         int64 // stream time up to which entries have expired and timers have fired
+	fired        int64 // timers up to this number have also fired at the present stream time
+	from         int64 // event time that the inputs had reached before the work became due
+	input        int   // of the record that has made the work due; -1 if there is none
+	offset       int64
+}
+
+// Names in Meta.Clocks. Versions without steps commit them again unchanged, but not streamClock. So
+// they hold only while stepDone is equal to streamClock.
+const (
+	stepPrefix = ":step:"
+	stepDone   = stepPrefix + "done"
+	stepTime   = stepPrefix + "time"
+	stepFired  = stepPrefix + "fired"
+	stepFrom   = stepPrefix + "from"
+	stepOffset = stepPrefix + "offset"
+)
+
+func isStepClock(name string) bool { return name == streamClock || strings.HasPrefix(name, stepPrefix) }
+
+// Unfinished reports whether the offset was committed between two steps. Downstream tasks must then
+// take the input to be at the event time from.
+func (m *Meta) Unfinished() (from int64, is bool) {
+	done, hasDone := m.Clocks[stepDone]
+	stream, hasStream := m.Clocks[streamClock]
+	return m.Clocks[stepFrom], hasDone && hasStream && done == stream
+}
+
+// Unfinished reports whether the task is between two steps.
+func (t *Task) Unfinished() bool { return t.steps.isUnfinished }
+
+// writeSteps adds to the metadata of an input that the task is between two steps, if it is.
+func (t *Task) writeSteps(input int, m *Meta) {
+	s := &t.steps
+	if !s.isUnfinished {
+		return
+	}
+	if m.Clocks == nil {
+		m.Clocks = make(map[string]int64)
+	}
+	c := m.Clocks
+	c[streamClock], c[stepDone], c[stepTime], c[stepFired], c[stepFrom] = s.done, s.done, t.streamTime, s.fired, s.from
+	if input == s.input {
+		c[stepOffset] = s.offset
+	}
+}
+
+// readSteps takes over what writeSteps has added.
+func (t *Task) readSteps(input int, m *Meta) {
+	s := &t.steps
+	if !s.isUnfinished {
+		s.stepMark = stepMark{done: t.streamTime, from: -1, input: -1}
+	}
+	if from, is := m.Unfinished(); is {
+		t.streamTime = max(t.streamTime, m.Clocks[stepTime])
+		s.isUnfinished, s.done, s.fired, s.from = true, m.Clocks[stepDone], m.Clocks[stepFired], from
+		if offset, ok := m.Clocks[stepOffset]; ok {
+			s.input, s.offset = input, offset
+		}
+		t.pauseAll()
+	}
+}
+
+// pauseAll makes new operators look for what their predecessors have left.
+func (t *Task) pauseAll() {
+	for _, w := range t.eventTimers {
+		if t.steps.isUnfinished && w.Run != nil && w.Time.Now() >= 0 {
+			w.isPaused, w.rec = true, Rec{Time: w.Time.Now(), Input: t.steps.input, Offset: t.steps.offset, Kept: true}
+		}
+	}
+}
+
+// beginStep is called before time moves on from an event time.
+func (t *Task) beginStep(from int64) { t.steps.items, t.steps.from, t.steps.input = 0, from, -1 }
+
+// yield reports whether the step ends before the next item.
+func (t *Task) yield() bool {
+	s := &t.steps
+	switch {
+	case s.isUnfinished || t.env.Yield == nil:
+	case s.isFirst:
+		s.isFirst = false
+	default:
+		s.items++
+		s.isUnfinished = t.env.Yield(s.items, s.isResumed)
+		t.hasUncommitted = t.hasUncommitted || s.isUnfinished
+	}
+	return s.isUnfinished
+}
+
+// resume takes the next step.
+func (t *Task) resume() {
+	s := &t.steps
+	s.isUnfinished, s.items, s.isResumed, s.isFirst, t.hasUncommitted = false, 0, true, true, true
+	defer func() { s.isResumed, s.isFirst = false, false }()
+	t.SetWeight(1)
+	for w := t.nextPaused(); w != nil; w = t.nextPaused() {
+		t.rec = w.rec
+		t.doing.set(&t.rec)
+		if w.run(); s.isUnfinished {
+			return
+		}
+	}
+	switch {
+	case s.firing.rest != nil: // timers come last
+		t.fireRest()
+	case t.env.Watermarks:
+		t.followLimit()
+	default:
+		t.expireAndFire()
+	}
+	t.settle()
+}
+
+// nextPaused returns the operator that goes on first; nil if none is paused. A paused operator
+// downstream of another has not ended its work on the last result of that one.
+func (t *Task) nextPaused() *Work {
+	for _, w := range t.eventTimers {
+		if w.isPaused && !slices.ContainsFunc(t.eventTimers, func(below *Work) bool {
+			return below.isPaused && slices.Contains(below.upstream, w)
+		}) {
+			return w
+		}
+	}
+	return nil
+}
+
+// pause is what a Work knows of steps.
+type pause struct {
+	task     *Task
+	isPaused bool
+	rec      Rec  // the context in which the work became due
+	isApart  bool // see Sub.isApart
+	isShared bool // see IsShared
+}
+
+// run does what is due, outside of a record.
+func (w *Work) run() {
+	s := &w.task.steps
+	w.isPaused, s.direct = false, w
+	w.Run(&w.task.rec)
+	s.direct = nil
+}
+
+// Pause reports whether the operator must return before its next item. The task calls Run for the
+// rest. Until then the operator can still get what follows from the present record, or from a
+// commit. It must call Finish before it does anything that has to come after the rest.
+func (w *Work) Pause() bool {
+	t := w.task
+	s := &t.steps
+	if s.finishing || w.isShared || !w.isApart && s.direct != w || !t.yield() {
+		return false
+	}
+	if !w.isPaused {
+		w.isPaused, w.rec = true, t.rec
+		w.rec.Headers = slices.Clone(t.rec.Headers)
+		if t.rec.Input >= 0 {
+			s.input, s.offset = t.rec.Input, t.rec.Offset
+		}
+	}
+	return true
+}
+
+// IsPaused reports whether the operator has left work for a later step.
+func (w *Work) IsPaused() bool { return w.isPaused }
+
+// IsShared reports whether a processor may open the operator's store. It could change what is left
+// to do, so the operator never pauses.
+func (w *Work) IsShared() bool { return w.isShared }
+
+// Finish does at once all that the operator has left for later steps.
+func (w *Work) Finish() {
+	if !w.isPaused {
+		return
+	}
+	t := w.task
+	rec, node, finishing := t.rec, t.node, t.steps.finishing
+	t.rec, t.steps.finishing, w.isPaused = w.rec, true, false
+	w.Run(&t.rec)
+	t.rec, t.steps.finishing = rec, finishing
+	t.SetNode(node)
+}
+
+// Bookmark says where a paused operator goes on in a store of windows or sessions: at the time At
+// of the store's order, after Count entries of this time. Both are -1 if nothing is left. They are
+// committed with the offsets, and no entry from At on expires.
+type Bookmark struct{ At, Count *int64 }
+
+// Bookmark returns the bookmark of a store.
+func (t *Task) Bookmark(store string) Bookmark {
+	slot := t.byName[store]
+	name := fmt.Sprintf(":at:%x", t.parts[slot].Name)
+	b := Bookmark{t.Clock(name), t.Clock(name + "+")}
+	if keep, c := t.keeps[slot], t.clocks[name]; keep.Held == nil {
+		keep.Held, keep.CommittedHeld = c.at, &c.committed
+		for i := range t.env.Committed { // the restore comes before Start
+			if at, ok := t.env.Committed[i].Meta.Clocks[name]; ok {
+				c.committed = max(c.committed, at)
+			}
+		}
+		*c.at = c.committed
+	}
+	return b
+}
