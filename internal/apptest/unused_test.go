@@ -13,7 +13,7 @@ import (
 )
 
 // The folder of a task that runs elsewhere, or of no task at all, is removed a day after its last
-// use. Those of tasks that run here stay.
+// use. Those of tasks that run here stay. One whose changelog was deleted is set aside.
 func TestFoldersThatNothingUsesAreRemoved(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
@@ -38,10 +38,20 @@ func TestFoldersThatNothingUsesAreRemoved(t *testing.T) {
 		}
 		write(old, time.Now().Add(-statedir.UnusedLife))
 		write(young, time.Now())
+		x := &incident{w, counting(), c}
+		x.version(x.b, c, "a=x", "b=x")
+		x.reset()
+		last := filepath.Join(c.StateDir, "app", "tasks", "counts_9")
+		w.OK(os.Rename(filepath.Join(c.StateDir, "app", "tasks", "counts_0"), last))
+		files, _ := filepath.Glob(filepath.Join(last, "*"))
+		for _, f := range append(files, last) {
+			w.OK(os.Chtimes(f, time.Time{}, time.Now().Add(-statedir.UnusedLife)))
+		}
 		r := w.Start(counting(), c).Ready()
 		w.Send("words", "a=x")
 		w.Settled("app", "words")
 		w.Wait(61 * time.Minute)
+		x.isSetAside(c.StateDir)
 		for dir, stays := range map[string]bool{old: false, old + ".reach": false,
 			young: true, filepath.Join(c.StateDir, "app", "tasks", "counts_0"): true} {
 			if _, err := os.Stat(dir); stays != (err == nil) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -27,9 +28,10 @@ type suspect struct {
 	topic      string
 	partitions []int32
 	why        string
-	isInternal bool // a repartition topic
-	isAbsent   bool // there are no offsets, which is right for a new input
-	onlyTask   bool // only the stores of the same tasks prove that something is missing
+	store      string // has state from the input
+	isInternal bool   // a repartition topic
+	isAbsent   bool   // there are no offsets, which is right for a new input
+	onlyTask   bool   // only the stores of the same tasks prove that something is missing
 }
 
 // suspects returns the inputs whose offsets another tool has set or deleted. A task commits an
@@ -49,7 +51,7 @@ func (o *Offsets) suspects() (out []suspect) {
 				switch c := o.At(topic, partition); {
 				case c.Next < 0:
 					none = append(none, partition)
-				case !c.Known:
+				case c.Moved():
 					foreign = append(foreign, partition)
 				}
 			}
@@ -66,11 +68,73 @@ func (o *Offsets) suspects() (out []suspect) {
 	return out
 }
 
+// The ways on from offsets that do not fit the state. The cost of each comes first.
+const (
+	movedRemedy = "at the cost of losing the records that the offsets were moved past, or of counting twice those " +
+		"that they were moved back over, start once with Config.AllowMovedOffsets; or, " + upgrade.Reset
+	absentRemedy = "they were deleted, or have expired: brokers drop the offsets of a group that has been empty for " +
+		"offsets.retention.minutes, 7 days by default; Config.AllowMovedOffsets alone would read these topics as at a " +
+		"first start, and count twice what was processed before; at the cost of the records that were unprocessed " +
+		"when the application stopped, set the offsets of your topics to that time and those of internal topics to " +
+		"their ends (docs/recovery.md), and then start once with Config.AllowMovedOffsets; or, " + upgrade.Reset
+)
+
 // Moved returns an error that names the inputs whose offsets were changed although there is state
 // from them; nil if there are none.
 func (o *Offsets) Moved(ctx context.Context) (fault, err error) {
+	all, err := o.moved(ctx)
+	if len(all) == 0 {
+		return nil, err
+	}
+	var moved, absent []string
+	for _, s := range all {
+		text := fmt.Sprintf("input %s, partitions %v: %s, but store %q has state from it", s.topic, s.partitions, s.why,
+			s.store)
+		if s.isAbsent {
+			absent = append(absent, text)
+		} else {
+			moved = append(moved, text)
+		}
+	}
+	remedy := movedRemedy
+	if len(absent) > 0 {
+		remedy = absentRemedy
+	}
+	return fmt.Errorf("%w: %s; %s", upgrade.ErrMovedOffsets, strings.Join(append(moved, absent...), "; "), remedy), nil
+}
+
+// Accept returns the partitions that Moved would name. It notes in since that the repartition
+// topics downstream of them are right only from now on: see upgrade.Result.
+func (o *Offsets) Accept(
+	ctx context.Context, since map[string]int64,
+) (map[exactlyonce.TopicPartition]engine.Gap, error) {
+	all, err := o.moved(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[exactlyonce.TopicPartition]engine.Gap)
+	for _, s := range all {
+		gap := engine.GapMoved
+		if s.isAbsent {
+			gap = engine.GapAbsent
+		}
+		for _, p := range s.partitions {
+			out[exactlyonce.TopicPartition{Topic: s.topic, Partition: p}] = gap
+		}
+		reached, err := o.downstream(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range reached[1:] {
+			since[r.by] = max(since[r.by], time.Now().UnixMilli())
+		}
+	}
+	return out, nil
+}
+
+// moved returns the suspects from which there is state.
+func (o *Offsets) moved(ctx context.Context) (out []suspect, err error) {
 	o.findRead()
-	var faults []string
 	for _, s := range o.suspects() {
 		if s.isAbsent && s.isInternal {
 			used, err := o.wasUsed(ctx, s.topic)
@@ -81,22 +145,14 @@ func (o *Offsets) Moved(ctx context.Context) (fault, err error) {
 				continue // the topic is new
 			}
 		}
-		store, err := o.downstreamState(ctx, s)
-		if err != nil {
+		if s.store, err = o.downstreamState(ctx, s); err != nil {
 			return nil, err
 		}
-		if store != "" {
-			faults = append(faults, fmt.Sprintf("input %s, partitions %v: %s, but store %q has state from it", s.topic,
-				s.partitions, s.why, store))
+		if s.store != "" {
+			out = append(out, s)
 		}
 	}
-	if len(faults) == 0 {
-		return nil, nil
-	}
-	return fmt.Errorf("%w: %s; delete the group's offsets, the application's internal topics and the StateDir "+
-		"together to begin anew, or start once with Config.AllowMovedOffsets to go on from these offsets with the state "+
-		"as it is",
-		upgrade.ErrMovedOffsets, strings.Join(faults, "; ")), nil
+	return out, nil
 }
 
 // downstreamState returns the name of a store that has state from a suspect; empty if there is

@@ -156,7 +156,14 @@ func (in *Instance) checkState(ctx context.Context) error {
 			return err
 		}
 		faults = found.Faults
-		if !env.AllowMovedOffsets {
+		if env.AllowMovedOffsets {
+			if env.Moved, err = offsets.Accept(ctx, found.Since); err != nil {
+				return err
+			}
+			if len(env.Moved) > 0 && !stable {
+				continue
+			}
+		} else {
 			fault, err := offsets.Moved(ctx)
 			if err != nil {
 				return err
@@ -207,7 +214,7 @@ func (in *Instance) Fail(err error) {
 		err = &changelog.TopicError{Topic: grown.Topic,
 			Problem: fmt.Sprintf("it has more partitions now than the %d that it had at the start: "+
 				"keys lie elsewhere than their state", grown.Partitions),
-			Remedy: "for an application without state, start it again; else move to a new topic, or reset the application"}
+			Remedy: "start the application again: if state depends on the number, that start is refused and says how to go on"}
 	}
 	attrs := []any{"error", err}
 	if stack := engine.StackOf(err); stack != "" {

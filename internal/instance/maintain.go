@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
@@ -19,6 +18,7 @@ func (in *Instance) maintain() {
 	cleaned := time.Now()
 	var grown map[string]int32
 	for {
+		in.env.ReportAside()
 		select {
 		case <-in.env.Context.Done():
 			return
@@ -48,7 +48,7 @@ func (in *Instance) removeUnused() {
 	retired := env.Dir.Retire(used, env.Log)
 	in.tasks.mu.Unlock()
 	for _, dir := range retired {
-		if err := os.RemoveAll(dir); err != nil {
+		if err := env.RemoveUnused(dir); err != nil {
 			env.Log.Warn("cannot remove a folder that nothing uses", "dir", dir, "error", err)
 		}
 	}

@@ -144,6 +144,9 @@ func (o *opener) open() error {
 	if err := o.startInputs(); err != nil {
 		return err
 	}
+	if err := o.acceptGaps(); err != nil {
+		return err
+	}
 	if err := o.reportTimes(); err != nil {
 		return err
 	}
@@ -269,6 +272,12 @@ func (o *opener) memtables() int64 {
 
 // wipe empties the folder of the task, so that the state is read from the changelogs.
 func (o *opener) wipe(why string) error {
+	switch isLast, err := o.isLastCopy(); {
+	case err != nil:
+		return err
+	case isLast:
+		return o.setAside(why)
+	}
 	dir := o.Dir()
 	o.env.Log.Warn("the local store is not used; it is read from the changelog", "task", o.id(), "dir", dir, "reason", why)
 	if err := o.disk.Close(false); err != nil {
