@@ -34,7 +34,7 @@ func (s *Store) ApplySegments(
 	if err == nil {
 		err = s.collect()
 	}
-	if err != nil {
+	if err = s.cfg.verdict.note(err); err != nil {
 		err = writeError(err)
 		s.failed = fmt.Errorf("an earlier write failed, the store must be opened again: %w", err)
 		return fmt.Errorf("apply a checkpoint in %s: %w", s.dir, err)
@@ -137,7 +137,7 @@ func measure(rows []state.Row, size, longest int64) (int64, int64) {
 // plan looks up the rows that the checkpoint replaces, updates the counts, and decides which
 // database each row goes to.
 func (s *Store) plan(p *plan, batches []state.Batch, segments []state.SegmentBatch, drop []state.Segment) error {
-	now := s.db.NewTransactionAt(s.rec.number, false)
+	now := readAt(s.db, s.rec.number)
 	for _, b := range batches {
 		if len(b.Rows) == 0 {
 			continue
@@ -184,7 +184,7 @@ func (s *Store) plan(p *plan, batches []state.Batch, segments []state.SegmentBat
 }
 
 func (s *Store) planSegment(
-	p *plan, now *badger.Txn, b state.SegmentBatch, purges map[state.Segment]int64,
+	p *plan, now *readTxn, b state.SegmentBatch, purges map[state.Segment]int64,
 ) (part, error) {
 	pt := part{prefix: segmentPrefix(nil, b.Segment), rows: b.Rows}
 	pt.purged, pt.purge = purges[b.Segment]
@@ -204,7 +204,7 @@ func (s *Store) planSegment(
 			return pt, err
 		}
 		defer s.segs.release(d)
-		pt.was, err = lookUp(d.db.NewTransactionAt(s.rec.number, false), pt.prefix, b.Rows, info.rows)
+		pt.was, err = lookUp(readAt(d.db, s.rec.number), pt.prefix, b.Rows, info.rows)
 		if err != nil {
 			return pt, damage(s.segs.path(info.id()), "look up rows of a segment", err)
 		}
@@ -283,7 +283,7 @@ func (s *Store) writeAtomically(p plan, record []byte) error {
 	if err := s.cfg.fault("transaction"); err != nil {
 		return err
 	}
-	return txn.CommitAt(p.rec.number, nil)
+	return writeTo(s.db, func() error { return txn.CommitAt(p.rec.number, nil) })
 }
 
 // writeInParts writes the rows to their databases. When all rows are written, it writes the record,
@@ -334,7 +334,7 @@ func writeRecord(db *badger.DB, number uint64, record []byte) error {
 	if err := txn.Set(recordKey, record); err != nil {
 		return err
 	}
-	return txn.CommitAt(number, nil)
+	return writeTo(db, func() error { return txn.CommitAt(number, nil) })
 }
 
 // emit writes the part's rows. to is the sink of the database that they belong to. If this is a
@@ -375,8 +375,8 @@ func (s *Store) purge(pt part, full func([]byte) []byte, to, task sink) error {
 	}
 	next := 0
 	var failed error
-	before := s.db.NewTransactionAt(s.rec.number, false)
-	scanItems(before, pt.prefix, nil, nil, false, func(key []byte, item *badger.Item) bool {
+	before := readAt(s.db, s.rec.number)
+	err := scanItems(before, pt.prefix, nil, nil, false, func(key []byte, item *badger.Item) bool {
 		for next < len(pt.rows) && bytes.Compare(pt.rows[next].Key, key) < 0 {
 			next++
 		}
@@ -389,6 +389,8 @@ func (s *Store) purge(pt part, full func([]byte) []byte, to, task sink) error {
 			var value []byte
 			if value, failed = appendValue(item, []byte{}); failed == nil {
 				failed = to(k, value)
+			} else {
+				failed = damage(s.dir, "read a row of a segment", failed)
 			}
 		}
 		if failed == nil {
@@ -396,12 +398,15 @@ func (s *Store) purge(pt part, full func([]byte) []byte, to, task sink) error {
 		}
 		return failed == nil
 	})
+	if err != nil {
+		return damage(s.dir, "read the rows of a segment", err)
+	}
 	return failed
 }
 
 // lookUp returns, for each row, the size of the row that it replaces: the bytes of key and value,
 // or -1 if there is none. stored is the number of rows in the database with this prefix.
-func lookUp(txn *badger.Txn, prefix []byte, rows []state.Row, stored int64) ([]int64, error) {
+func lookUp(txn *readTxn, prefix []byte, rows []state.Row, stored int64) ([]int64, error) {
 	was := make([]int64, len(rows))
 	unknown := 0
 	for i, r := range rows {
@@ -438,11 +443,11 @@ func lookUp(txn *badger.Txn, prefix []byte, rows []state.Row, stored int64) ([]i
 // mergeRows looks up the rows by iterating over the stored rows and the given ones side by side.
 // This is cheaper than a lookup of each row if the given rows are more than a tenth of the stored
 // ones.
-func mergeRows(txn *badger.Txn, prefix []byte, rows []state.Row, was []int64) error {
-	last := rows[len(rows)-1].Key
+func mergeRows(txn *readTxn, prefix []byte, rows []state.Row, was []int64) error {
+	end := append(bytes.Clone(rows[len(rows)-1].Key), 0)
 	next := 0
 	var failed error
-	scanItems(txn, prefix, rows[0].Key, append(bytes.Clone(last), 0), false, func(key []byte, item *badger.Item) bool {
+	err := scanItems(txn, prefix, rows[0].Key, end, false, func(key []byte, item *badger.Item) bool {
 		order := -1
 		for next < len(rows) {
 			if order = bytes.Compare(rows[next].Key, key); order >= 0 {
@@ -460,7 +465,7 @@ func mergeRows(txn *badger.Txn, prefix []byte, rows []state.Row, was []int64) er
 		was[next] = int64(len(key)) + n
 		return failed == nil
 	})
-	return failed
+	return errors.Join(err, failed)
 }
 
 // itemLength returns the exact length of an item's value. See inlineAtMost.
@@ -473,7 +478,7 @@ func itemLength(item *badger.Item) (int64, error) {
 	return int64(len(v)), err
 }
 
-func valueLength(txn *badger.Txn, key []byte) (n int64, ok bool, err error) {
+func valueLength(txn *readTxn, key []byte) (n int64, ok bool, err error) {
 	item, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return 0, false, nil

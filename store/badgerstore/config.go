@@ -27,7 +27,7 @@ type Config struct {
 	// are in use. Each takes up to 12 MB of memory. 0 means 16.
 	OpenSegments int
 	// Verify makes Open read all tables and verify their checksums. This reads the whole store
-	// once.
+	// once. Without Verify, each part is checked when it is read.
 	Verify bool
 	// Logger gets Badger's warnings and errors. nil means slog.Default().
 	Logger *slog.Logger
@@ -39,6 +39,8 @@ type Config struct {
 	BootID func() string
 	// Deprecated: SizeHint has no effect. The size on disk decides the layout of a store.
 	SizeHint int64
+
+	verdict *verdict // Open sets it
 
 	fault           func(step string) error // tests: called before each step that changes the disk
 	memtable        int64                   // tests: replaces the size computed from Memory
@@ -134,7 +136,7 @@ func (c Config) badgerOptions(dir string, memtable int64) badger.Options {
 	// A value up to the threshold must fit into a write request together with the longest key. A
 	// request may take 15 % of the memtable.
 	threshold := min(1<<20, memtable*15/100-(66<<10))
-	o := badger.DefaultOptions(dir).
+	return badger.DefaultOptions(dir).
 		WithMemTableSize(memtable).
 		WithNumMemtables(2).
 		WithNumCompactors(2).
@@ -151,11 +153,9 @@ func (c Config) badgerOptions(dir string, memtable int64) badger.Options {
 		WithDetectConflicts(false).
 		WithNumVersionsToKeep(1).
 		WithMetricsEnabled(false).
-		WithLogger(&logger{to: c.Logger, dir: dir})
-	if c.Verify {
-		o = o.WithChecksumVerificationMode(options.OnTableRead)
-	}
-	return o
+		WithChecksumVerificationMode(options.OnBlockRead).
+		WithVerifyValueChecksum(true).
+		WithLogger(&logger{to: c.Logger, dir: dir, verdict: c.verdict, verify: c.Verify})
 }
 
 // loadedTable returns the size of the tables of a bulk load of the given size, in bytes. All of

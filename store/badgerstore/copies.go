@@ -2,8 +2,10 @@ package badgerstore
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"hash/maphash"
 	"log/slog"
 	"os"
@@ -160,6 +162,7 @@ func (w *copyWriter) put(key, value []byte) uint64 {
 	place := uint64(w.number-1)%copyFiles<<copyBits | uint64(*size/copyUnit)
 	before := len(w.block)
 	w.block = encodeRow(w.block, nil, key, value)
+	w.block = binary.BigEndian.AppendUint32(w.block, checksum(w.block[before:]))
 	for len(w.block)%copyUnit != 0 {
 		w.block = append(w.block, 0)
 	}
@@ -325,7 +328,7 @@ func (c *copies) mayTake(more int64) bool {
 // has reports whether a slot has the place of a copy that still exists.
 func (c *copies) has(x uint64) bool { return uint32(x) != 0 && c.files[uint32(x)>>copyBits] != nil }
 
-// get appends the value of a row to dst. It returns false if the row has no copy.
+// get appends the value of a row to dst. It returns false if its copy is missing or damaged.
 func (c *copies) get(slot uint16, key, dst []byte) ([]byte, bool) {
 	if c == nil || c.used == 0 {
 		return dst, false
@@ -341,14 +344,14 @@ func (c *copies) get(slot uint16, key, dst []byte) ([]byte, bool) {
 	if n < lengthsSize || row.size() > lengthsSize+len(c.key)+mostCopied {
 		return dst, false
 	}
-	if size := row.size(); size > n {
+	if size := row.size() + crc32.Size; size > n {
 		row = make([]byte, size)
 		if _, err := f.ReadAt(row, at); err != nil {
 			return dst, false
 		}
 	}
-	row = row[:row.size()]
-	if !bytes.Equal(row.key(), c.key) {
+	row, sum := row[:row.size()], row[row.size():]
+	if checksum(row) != binary.BigEndian.Uint32(sum) || !bytes.Equal(row.key(), c.key) {
 		return dst, false
 	}
 	return append(dst, row.value()...), true

@@ -3,11 +3,10 @@ package badgerstore
 import (
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 var (
@@ -53,27 +52,36 @@ func writeError(err error) error {
 // damage wraps an error of Badger with ErrCorrupt, unless the cause is a full disk or another
 // problem of the environment.
 func damage(dir, doing string, err error) error {
-	if !hasCause(err, noSpace) && !hasCause(err, environment) {
+	if !errors.Is(err, ErrCorrupt) && !hasCause(err, noSpace) && !hasCause(err, environment) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return fmt.Errorf("%s in %s: %w", doing, dir, writeError(err))
 }
 
-// guarded calls f and returns a panic of f as an error. Badger panics on some damaged files.
+// guarded calls f and returns a panic of f as an error. Badger panics on some damaged files, and so
+// does a read of a memory map whose file is cut short or unreadable.
 func guarded(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("badger panicked: %v", r)
+		if p := recover(); p != nil {
+			err = panicError(p)
 		}
 	}()
 	return f()
 }
 
-func openDB(o badger.Options) (db *badger.DB, err error) {
-	err = guarded(func() error {
-		var err error
-		db, err = badger.OpenManaged(o)
-		return err
-	})
-	return db, err
+// memoryFault is the panic of an access to a memory map.
+type memoryFault interface {
+	error
+	Addr() uintptr
+}
+
+func panicError(p any) error {
+	switch p := p.(type) {
+	case memoryFault:
+		return fmt.Errorf("a file is cut short, or the disk cannot read it: %w", p)
+	case error:
+		return p
+	}
+	return fmt.Errorf("badger panicked: %.200v", p)
 }

@@ -72,7 +72,7 @@ func (l *loader) usable() error {
 }
 
 func (l *loader) fail(err error) error {
-	err = writeError(err)
+	err = writeError(l.store.cfg.verdict.note(err))
 	l.failed = err
 	l.store.failed = fmt.Errorf("a load failed, the store must be opened again: %w", err)
 	return fmt.Errorf("load rows into %s: %w", l.store.dir, err)

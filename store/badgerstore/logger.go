@@ -6,18 +6,24 @@ import (
 	"log/slog"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 )
 
 // logger passes Badger's warnings and errors to slog. It drops the other messages, which report
-// ordinary work.
+// ordinary work, after the guard has heard them.
 type logger struct {
 	to        *slog.Logger
 	dir       string
 	isClosing atomic.Bool
 	flushErr  atomic.Pointer[string] // why the last memtable could not be written
+
+	verdict  *verdict
+	verify   bool // see Config.Verify
+	guard    atomic.Pointer[guard]
+	checkAll func() // checks all tables, once; for compactions that no guard has seen begin
 }
 
 // Errorf logs an error of Badger. While the database is being closed, a failed write of a memtable
@@ -25,12 +31,46 @@ type logger struct {
 // succeeds, and Close would wait: for ever if the directory is gone or read-only. The goroutine
 // holds no lock while it reports the error, and a deferred call tells Close that it has ended.
 func (l *logger) Errorf(format string, args ...any) {
+	if strings.Contains(format, "Key: %v") {
+		return // keys stay out of the log, and the read returns errLost
+	}
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	if l.isClosing.Load() && strings.HasPrefix(format, "error flushing memtable") {
 		l.flushErr.Store(&text)
 		runtime.Goexit()
 	}
 	l.to.Error("badger: "+text, "dir", l.dir)
+}
+
+// openDB checks the files of a database, and opens it with a guard.
+func openDB(o badger.Options) (db *badger.DB, err error) {
+	l := o.Logger.(*logger)
+	l.checkAll = sync.OnceFunc(func() {
+		if err := checkTables(o, true); err != nil {
+			_ = l.verdict.note(damage(o.Dir, "check the tables", err))
+		}
+	})
+	err = guarded(func() (err error) {
+		if err = checkFiles(o, l.verify); err == nil {
+			db, err = badger.OpenManaged(o)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	in, err := internalsOf(db)
+	if err != nil {
+		l.to.Warn("with this version of Badger, tables are checked only when a store is opened; "+
+			"use the version in kolk's go.mod", "dir", o.Dir, "error", err)
+		l.checkAll()
+		return db, nil
+	}
+	g := &guard{db: db, internals: in, verdict: l.verdict, options: o}
+	g.round.Store(1)
+	l.guard.Store(g)
+	g.beginCheck(len(g.logs()) - 1)()
+	return db, nil
 }
 
 // closeDB closes a database. It returns an error if a memtable could not be written. The rows are
@@ -42,9 +82,20 @@ func closeDB(db *badger.DB) error {
 		return db.Close()
 	}
 	l.isClosing.Store(true)
+	if g := l.guard.Load(); g != nil {
+		g.checks.Wait()
+		if l.verdict.get() != nil {
+			g.checkHeads() // hides the tables from the last compactions
+		}
+	}
 	err := db.Close()
 	if text := l.flushErr.Load(); text != nil {
 		err = errors.Join(errors.New(*text), err)
+	}
+	if err == nil && l.verdict.get() == nil {
+		if err := recordEnds(l.dir, nil, true); err != nil {
+			return l.verdict.note(damage(l.dir, "record the ends of the logs", err))
+		}
 	}
 	return err
 }
@@ -60,4 +111,10 @@ func (l *logger) Warningf(format string, args ...any) {
 
 func (l *logger) Infof(string, ...any) {}
 
-func (l *logger) Debugf(string, ...any) {}
+func (l *logger) Debugf(format string, _ ...any) {
+	if g := l.guard.Load(); g != nil {
+		g.heard(format)
+	} else if strings.HasPrefix(format, hasReadInput) {
+		l.checkAll()
+	}
+}

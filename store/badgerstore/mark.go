@@ -16,6 +16,12 @@ type mark struct {
 	State    string `json:"state"`
 	Boot     string `json:"boot,omitempty"` // id of the machine's boot, while the store is open
 	Memtable int64  `json:"memtable"`       // size in bytes
+	// Sum is the checksum of the other fields. Releases that keep no ENDS ignore it, and write none.
+	Sum uint32 `json:"sum,omitempty"`
+}
+
+func (m mark) sum() uint32 {
+	return max(1, checksum(fmt.Appendln(nil, m.Format, m.State, m.Boot, m.Memtable)))
 }
 
 const (
@@ -37,7 +43,7 @@ func readMark(dir string) (*mark, error) {
 		return nil, fmt.Errorf("read the state mark in %s: %w", dir, err)
 	}
 	var m mark
-	if err := json.Unmarshal(b, &m); err != nil {
+	if err := json.Unmarshal(b, &m); err != nil || m.Sum != 0 && m.Sum != m.sum() {
 		return nil, nil
 	}
 	return &m, nil
@@ -67,6 +73,7 @@ func (m *mark) distrust(boot string) string {
 // write writes the mark to disk. If the machine crashes meanwhile, the file has the old mark or the
 // new one.
 func (m mark) write(dir string) error {
+	m.Sum = m.sum()
 	b, err := json.Marshal(m)
 	if err == nil {
 		err = replaceFile(dir, markName, append(b, '\n'))

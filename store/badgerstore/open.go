@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
@@ -26,6 +27,8 @@ type Opened struct {
 	Reason string
 	// Undone is the number of rows of an unfinished checkpoint that Open has reverted.
 	Undone int64
+	// Damaged reports whether damaged files are the reason for Wiped.
+	Damaged bool
 }
 
 // Store stores the rows of one task on disk. It implements state.SegmentedBackend. Its methods may
@@ -69,10 +72,11 @@ func Open(dir string, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
+	cfg.verdict = &verdict{dir: dir}
 	s := &Store{dir: dir, cfg: cfg, lock: lock, segs: newSegments(dir, cfg)}
 	s.views.pins = make(map[uint64]int)
 	s.copies = newCopies(dir, cfg)
-	if err := s.open(); err != nil {
+	if err := cfg.verdict.note(s.open()); err != nil {
 		if s.db != nil {
 			err = errors.Join(err, s.segs.close(), closeDB(s.db))
 		}
@@ -159,10 +163,17 @@ func (s *Store) open() error {
 		if err != nil {
 			return err
 		}
+		hasMark, _ := exists(filepath.Join(s.dir, markName))
 		if err := s.wiped(used, reason); err != nil {
 			return err
 		}
+		s.opened.Damaged = used && hasMark && m == nil
 		m = nil
+	}
+	if m != nil && m.Sum == 0 {
+		if err := forgetEnds(s.dir); err != nil {
+			return err
+		}
 	}
 	for _, name := range []string{runsName, copiesName} {
 		if err := os.RemoveAll(filepath.Join(s.dir, name)); err != nil {
@@ -213,13 +224,16 @@ func (s *Store) start(m *mark) error {
 	if err := inUse.write(s.dir); err != nil {
 		return err
 	}
-	db, err := openSwept(s.cfg.badgerOptions(s.rowsDir(), memtable))
+	db, err := openDB(s.cfg.badgerOptions(s.rowsDir(), memtable))
 	if err != nil {
 		return damage(s.rowsDir(), "open the database", err)
 	}
 	s.db = db
+	s.goneRows.next = nil
+	if s.goneRows.listed, err = lists(db); err != nil {
+		return damage(s.rowsDir(), "look for deletes", err)
+	}
 	s.values, err = hasValues(s.rowsDir())
-	s.goneRows.listed, s.goneRows.next = lists(db), nil
 	return err
 }
 
@@ -315,7 +329,7 @@ func (s *Store) Close(clean bool) error {
 	if s.db != nil {
 		err = errors.Join(err, closeDB(s.db))
 	}
-	if err == nil && clean && s.failed == nil {
+	if err == nil && clean && s.failed == nil && s.Damage() == nil {
 		err = s.cfg.fault("mark")
 		if err == nil {
 			err = (mark{Format: markFormat, State: "CLEAN", Memtable: s.cfg.memtable}).write(s.dir)
@@ -345,36 +359,8 @@ func (s *Store) room(bytes int64) error {
 	return nil
 }
 
-// openSwept opens a database after checking its tables. Before that, it removes empty log files,
-// because Badger refuses to open them. A process leaves such a file if it is killed after creating
-// the file and before setting its size.
-func openSwept(o badger.Options) (*badger.DB, error) {
-	if err := guarded(func() error { return checkTables(o) }); err != nil {
-		return nil, err
-	}
-	for try := 0; ; try++ {
-		for _, pattern := range []string{"*.mem", "*.vlog"} {
-			names, err := filepath.Glob(filepath.Join(o.Dir, pattern))
-			if err != nil {
-				return nil, err
-			}
-			for _, name := range names {
-				if info, err := os.Stat(name); err == nil && info.Size() == 0 {
-					if err := os.Remove(name); err != nil {
-						return nil, err
-					}
-				}
-			}
-		}
-		db, err := openDB(o)
-		if err == nil || try == 1 {
-			return db, err
-		}
-	}
-}
-
 func readRecord(db *badger.DB) (*record, error) {
-	txn := db.NewTransactionAt(^uint64(0), false)
+	txn := readAt(db, ^uint64(0))
 	item, err := txn.Get(recordKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, nil
@@ -404,6 +390,12 @@ func exists(path string) (bool, error) {
 // the next level, and at the same time merge others with one another. The second merge would drop a
 // delete marker, while the first one is still moving the deleted row down.
 func discard(db *badger.DB, at uint64) {
+	if g := guardOf(db); g != nil { // Levels would wait for the guard's check of a compaction
+		if slices.ContainsFunc(g.levels[1:], level.hasTables) {
+			db.SetDiscardTs(at)
+		}
+		return
+	}
 	for _, l := range db.Levels() {
 		if l.Level > 0 && l.NumTables > 0 {
 			db.SetDiscardTs(at)

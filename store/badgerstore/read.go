@@ -17,7 +17,7 @@ import (
 type view struct {
 	rec    *record
 	counts map[uint16]count // by slot. Stores ask for them often, and there can be thousands of segments
-	txn    *badger.Txn      // reads at version rec.number; nil if there is nothing to read
+	txn    *readTxn         // reads at version rec.number; nil if there is nothing to read
 	err    error            // returned by every read
 	// copies has rows of this view; nil if there are none. Only Store.Get may use it.
 	copies *copies
@@ -35,20 +35,27 @@ type views struct {
 // newView returns a view of the checkpoint that rec describes. Its transaction is never discarded:
 // in Badger's managed mode, a read-only transaction holds no resources.
 func newView(db *badger.DB, rec *record) *view {
-	return &view{rec: rec, counts: rec.counts(), txn: db.NewTransactionAt(rec.number, false)}
+	return &view{rec: rec, counts: rec.counts(), txn: readAt(db, rec.number)}
 }
 
 // errLost means that a value is not where its row says. Badger itself only logs this, and returns
 // an empty value.
-var errLost = errors.New("a value is missing from the value log")
+var errLost = errors.New("a value in the value log is missing or has a wrong checksum")
 
 // appendValue appends an item's value to dst. It returns errLost if the value is missing.
 func appendValue(item *badger.Item, dst []byte) ([]byte, error) {
 	n := len(dst)
-	err := item.Value(func(v []byte) error {
-		dst = append(dst, v...)
-		return nil
+	isRead := false
+	err := guarded(func() error {
+		return item.Value(func(v []byte) error {
+			isRead = true
+			dst = append(dst, v...)
+			return nil
+		})
 	})
+	if fault, ok := errors.AsType[memoryFault](err); ok && !isRead {
+		_ = guarded(func() error { unlockValueLog(item, fault.Addr()); return nil })
+	}
 	if err == nil && len(dst) == n && item.ValueSize() > 0 {
 		err = errLost
 	}
@@ -56,7 +63,7 @@ func appendValue(item *badger.Item, dst []byte) ([]byte, error) {
 }
 
 // get appends the value of a key to dst. ok is false if there is no row with this key.
-func get(txn *badger.Txn, key, dst []byte) (_ []byte, ok bool, err error) {
+func get(txn *readTxn, key, dst []byte) (_ []byte, ok bool, err error) {
 	n := len(dst)
 	// Badger may move a value in the value log between the two steps. The next try then finds it at
 	// its new place.
@@ -94,25 +101,27 @@ func (s *Store) Get(slot uint16, key, dst []byte) ([]byte, bool, error) {
 	if value, ok := v.copies.get(slot, key, dst); ok {
 		return value, true, nil
 	}
-	return v.Get(slot, key, dst)
+	value, ok, err := v.Get(slot, key, dst)
+	return value, ok, s.cfg.verdict.note(err)
 }
 
 // GetSegment is like Get, for a row of a segment.
 func (s *Store) GetSegment(seg state.Segment, key, dst []byte) (value []byte, ok bool, err error) {
-	return s.reader().GetSegment(seg, key, dst)
+	value, ok, err = s.reader().GetSegment(seg, key, dst)
+	return value, ok, s.cfg.verdict.note(err)
 }
 
 // Scan calls visit for the rows of a store with from <= key < to, until visit returns false. See
 // state.Backend for the details.
 func (s *Store) Scan(slot uint16, from, to []byte, reverse bool, visit func(key, value []byte) bool) error {
-	return s.reader().Scan(slot, from, to, reverse, visit)
+	return s.cfg.verdict.note(s.reader().Scan(slot, from, to, reverse, visit))
 }
 
 // ScanSegment is like Scan, for the rows of a segment.
 func (s *Store) ScanSegment(
 	seg state.Segment, from, to []byte, reverse bool, visit func(key, value []byte) bool,
 ) error {
-	return s.reader().ScanSegment(seg, from, to, reverse, visit)
+	return s.cfg.verdict.note(s.reader().ScanSegment(seg, from, to, reverse, visit))
 }
 
 // Segments returns the numbers of a store's segments in ascending order.
@@ -126,10 +135,10 @@ func (v reader) Get(slot uint16, key, dst []byte) ([]byte, bool, error) {
 	return v.got(slotPrefix(buf[:0], slot), key, dst, v.txn)
 }
 
-func (v reader) got(prefix, key, dst []byte, txn *badger.Txn) ([]byte, bool, error) {
+func (v reader) got(prefix, key, dst []byte, txn *readTxn) ([]byte, bool, error) {
 	value, ok, err := get(txn, append(prefix, key...), dst)
 	if err != nil {
-		return dst, false, damage(v.s.dir, fmt.Sprintf("get key %.64x as of checkpoint %d", key, v.rec.number), err)
+		return dst, false, damage(v.s.dir, fmt.Sprintf("get a row as of checkpoint %d", v.rec.number), err)
 	}
 	return value, ok, nil
 }
@@ -137,7 +146,7 @@ func (v reader) got(prefix, key, dst []byte, txn *badger.Txn) ([]byte, bool, err
 func (v reader) GetSegment(seg state.Segment, key, dst []byte) (value []byte, ok bool, err error) {
 	value = dst
 	var buf [64]byte
-	err = v.inSegment(seg, func(txn *badger.Txn) error {
+	err = v.inSegment(seg, func(txn *readTxn) error {
 		var err error
 		value, ok, err = v.got(segmentPrefix(buf[:0], seg), key, dst, txn)
 		return err
@@ -147,7 +156,7 @@ func (v reader) GetSegment(seg state.Segment, key, dst []byte) (value []byte, ok
 
 // inSegment calls do with a transaction on the database that has the segment's rows. It does not
 // call do if the segment does not exist.
-func (v reader) inSegment(seg state.Segment, do func(*badger.Txn) error) error {
+func (v reader) inSegment(seg state.Segment, do func(*readTxn) error) error {
 	if v.err != nil || v.txn == nil {
 		return v.err
 	}
@@ -163,7 +172,7 @@ func (v reader) inSegment(seg state.Segment, do func(*badger.Txn) error) error {
 		return err
 	}
 	defer v.s.segs.release(d)
-	return do(d.db.NewTransactionAt(v.rec.number, false))
+	return do(readAt(d.db, v.rec.number))
 }
 
 func (v reader) Scan(slot uint16, from, to []byte, reverse bool, visit func(key, value []byte) bool) error {
@@ -176,7 +185,7 @@ func (v reader) Scan(slot uint16, from, to []byte, reverse bool, visit func(key,
 func (v reader) ScanSegment(
 	seg state.Segment, from, to []byte, reverse bool, visit func(key, value []byte) bool,
 ) error {
-	return v.inSegment(seg, func(txn *badger.Txn) error {
+	return v.inSegment(seg, func(txn *readTxn) error {
 		return v.scanned(scan(txn, segmentPrefix(nil, seg), from, to, reverse, visit))
 	})
 }
@@ -189,10 +198,10 @@ func (v reader) scanned(err error) error {
 }
 
 // scan calls visit for the rows whose keys have the prefix. It passes the keys without the prefix.
-func scan(txn *badger.Txn, prefix, from, to []byte, reverse bool, visit func(key, value []byte) bool) error {
+func scan(txn *readTxn, prefix, from, to []byte, reverse bool, visit func(key, value []byte) bool) error {
 	var value []byte
 	var failed error
-	scanItems(txn, prefix, from, to, reverse, func(key []byte, item *badger.Item) bool {
+	err := scanItems(txn, prefix, from, to, reverse, func(key []byte, item *badger.Item) bool {
 		value, failed = appendValue(item, value[:0])
 		if errors.Is(failed, errLost) {
 			var ok bool
@@ -203,11 +212,11 @@ func scan(txn *badger.Txn, prefix, from, to []byte, reverse bool, visit func(key
 		}
 		return failed == nil && visit(key, value)
 	})
-	return failed
+	return errors.Join(err, failed)
 }
 
 // scanItems is like scan, but passes the items instead of their values. It skips gone rows.
-func scanItems(txn *badger.Txn, prefix, from, to []byte, reverse bool, visit func(key []byte, item *badger.Item) bool) {
+func scanItems(txn *readTxn, prefix, from, to []byte, reverse bool, visit func([]byte, *badger.Item) bool) error {
 	low := append(bytes.Clone(prefix), from...)
 	high := prefixEnd(prefix)
 	o := badger.IteratorOptions{Prefix: prefix, Reverse: reverse}
@@ -218,30 +227,16 @@ func scanItems(txn *badger.Txn, prefix, from, to []byte, reverse bool, visit fun
 		o.Prefix = commonPrefix(low, high)
 	}
 	if bytes.Compare(low, high) >= 0 {
-		return
+		return nil
 	}
-	it := txn.NewIterator(o)
-	defer it.Close()
-	if !reverse {
-		for it.Seek(low); it.Valid(); it.Next() {
-			item := it.Item()
-			key := item.Key()
-			if bytes.Compare(key, high) >= 0 || !isGone(item) && !visit(key[len(prefix):], item) {
-				return
-			}
-		}
-		return
+	r := keyRange{IteratorOptions: o, from: low, to: high}
+	if reverse {
+		r.from, r.to = high, low
 	}
-	for it.Seek(high); it.Valid(); it.Next() {
-		item := it.Item()
+	return txn.each(r, func(item *badger.Item) bool {
 		key := item.Key()
-		if bytes.Equal(key, high) {
-			continue
-		}
-		if bytes.Compare(key, low) < 0 || !isGone(item) && !visit(key[len(prefix):], item) {
-			return
-		}
-	}
+		return bytes.Equal(key, high) || isGone(item) || visit(key[len(prefix):], item)
+	})
 }
 
 // Count returns the number of rows of a store, and their size in bytes. Both include the segments.

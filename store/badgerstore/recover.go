@@ -12,5 +12,9 @@ func OpenOrWipe(dir string, cfg Config) (*Store, error) {
 	if err := Wipe(dir); err != nil {
 		return nil, err
 	}
-	return Open(dir, cfg)
+	opened := Opened{Wiped: true, Damaged: true, Reason: err.Error()}
+	if s, err = Open(dir, cfg); err == nil {
+		s.opened = opened
+	}
+	return s, err
 }

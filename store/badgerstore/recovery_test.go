@@ -190,7 +190,7 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := 0
-	if err := scan(db.NewTransactionAt(s.rec.number, false), slotPrefix(nil, 1), nil, nil, false, func(_, _ []byte) bool { left++; return true }); err != nil {
+	if err := scan(readAt(db, s.rec.number), slotPrefix(nil, 1), nil, nil, false, func(_, _ []byte) bool { left++; return true }); err != nil {
 		t.Fatal(err)
 	}
 	if left == 60000 {

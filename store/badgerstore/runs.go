@@ -46,6 +46,7 @@ type run struct {
 	path  string
 	level int
 	rows  int64
+	sums  runSums
 }
 
 const mergeRuns = 64
@@ -164,7 +165,8 @@ func (s *sorter) write(level int, from source, size int64) error {
 	if err != nil {
 		return fmt.Errorf("sort rows: %w", err)
 	}
-	w := bufio.NewWriterSize(f, 256<<10)
+	var sums runSums
+	w := bufio.NewWriterSize(io.MultiWriter(f, &sums), 256<<10)
 	var rows int64
 	for {
 		var row encodedRow
@@ -180,7 +182,7 @@ func (s *sorter) write(level int, from source, size int64) error {
 	if err := errors.Join(err, w.Flush(), f.Close()); err != nil {
 		return fmt.Errorf("sort rows: write %s: %w", path, err)
 	}
-	s.runs = append(s.runs, run{path, level, rows})
+	s.runs = append(s.runs, run{path, level, rows, sums})
 	return nil
 }
 
@@ -305,7 +307,7 @@ func openRuns(runs []run) (merged, error) {
 		f, err := os.Open(r.path)
 		if err == nil {
 			m.files = append(m.files, f)
-			err = m.add(&fileRun{f: f, r: bufio.NewReaderSize(f, buffer)})
+			err = m.add(&fileRun{f: f, r: bufio.NewReaderSize(&runReader{from: f, left: r.sums}, buffer)})
 		}
 		if err != nil {
 			return m, errors.Join(fmt.Errorf("sort rows: %w", err), m.close())

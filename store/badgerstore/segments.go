@@ -99,10 +99,10 @@ func (s *segments) acquire(id segmentID, create bool) (*segmentDB, error) {
 			if err := os.MkdirAll(path, 0o777); err != nil {
 				return nil, fmt.Errorf("make a segment: %w", err)
 			}
-		} else if _, err := os.Stat(path); err != nil {
-			return nil, fmt.Errorf("open a segment: %w: %w", ErrCorrupt, err)
+		} else if _, err := os.Stat(filepath.Join(path, badger.ManifestFilename)); err != nil {
+			return nil, damage(path, "open a segment", err)
 		}
-		db, err := openSwept(s.cfg.segmentOptions(path))
+		db, err := openDB(s.cfg.segmentOptions(path))
 		if err != nil {
 			return nil, damage(path, "open a segment", err)
 		}

@@ -63,10 +63,10 @@ func (x *snapshot) during(read func() error) error {
 		return ErrClosed
 	}
 	err := read()
-	if err == nil && x.released.Load() {
-		err = errReleased
+	if x.released.Load() {
+		return errReleased // rows that are missing now are no damage
 	}
-	return err
+	return x.s.cfg.verdict.note(err)
 }
 
 // Get appends the value of a row to dst.

@@ -49,18 +49,16 @@ func (s *Store) undo(torn []segmentInfo) error {
 func undoRows(
 	db *badger.DB, at, upto, to uint64, fault func(string) error, lingers func(key []byte) bool,
 ) (n int64, err error) {
-	then := db.NewTransactionAt(at, false)
-	it := db.NewTransactionAt(upto, false).NewIterator(badger.IteratorOptions{AllVersions: true, SinceTs: at})
-	defer it.Close()
+	then := readAt(db, at)
+	torn := keyRange{IteratorOptions: badger.IteratorOptions{AllVersions: true, SinceTs: at}, from: recordKey}
 	err = load(db, to, fault, lingers, func(write sink) error {
 		if err := fault("undo"); err != nil {
 			return err
 		}
 		var last []byte
-		for it.Rewind(); it.Valid(); it.Next() {
-			key := it.Item().Key()
+		revert := func(key []byte) error {
 			if n > 0 && bytes.Equal(key, last) {
-				continue
+				return nil
 			}
 			last = append(last[:0], key...)
 			value, ok, err := get(then, last, []byte{})
@@ -71,16 +69,22 @@ func undoRows(
 			if !ok && bytes.HasPrefix(key, gonePrefix) {
 				// Keep this entry in the list of gone rows. The delete of its key, which is written
 				// here as well, may have to be stored as a gone row.
-				continue
+				return nil
 			}
 			if !ok {
 				value = nil
 			}
-			if err := write(bytes.Clone(key), value); err != nil {
-				return err
-			}
+			return write(bytes.Clone(key), value)
 		}
-		return nil
+		var failed error
+		err := readAt(db, upto).each(torn, func(item *badger.Item) bool {
+			failed = revert(item.Key())
+			return failed == nil
+		})
+		if err != nil {
+			return damage(db.Opts().Dir, "find the rows to put back", err)
+		}
+		return failed
 	})
 	return n, err
 }

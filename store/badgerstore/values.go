@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
 )
 
 // No value of inlineAtMost bytes or fewer is ever in the value log, whatever the memtable size. For
@@ -52,15 +53,18 @@ func (s *Store) lingers(key []byte) bool {
 	if !s.values {
 		return false
 	}
-	it := s.db.NewTransactionAt(math.MaxUint64, false).NewKeyIterator(key, badger.IteratorOptions{AllVersions: true})
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		if it.Item().ValueSize() > inlineAtMost {
-			s.goneRows.added++
-			return true
-		}
+	found := false
+	err := readAt(s.db, math.MaxUint64).each(keyRange{from: key, to: key, isKey: true}, func(item *badger.Item) bool {
+		found = item.ValueSize() > inlineAtMost
+		return !found
+	})
+	if err != nil {
+		_ = s.cfg.verdict.note(damage(s.dir, "look at a delete", err)) // the write returns it
 	}
-	return false
+	if found {
+		s.goneRows.added++
+	}
+	return found
 }
 
 // mostPasses is the maximum number of value log files that are rewritten after a checkpoint.
@@ -71,7 +75,10 @@ const mostPasses = 2
 // and writes the values in use again.
 func (s *Store) collect() error {
 	for pass := 0; s.values && pass < mostPasses && s.room(2*s.cfg.valueLog) == nil; pass++ {
-		err := s.db.RunValueLogGC(0.5)
+		err := s.cleanValueLog()
+		if errors.Is(err, ErrCorrupt) {
+			return err
+		}
 		if errors.Is(err, badger.ErrNoRewrite) || errors.Is(err, badger.ErrRejected) {
 			break
 		}
@@ -85,6 +92,21 @@ func (s *Store) collect() error {
 		}
 	}
 	return s.exhume()
+}
+
+// cleanValueLog rewrites one file. Badger drops the values that it cannot read. Their rows then point
+// to a file that is gone, which a read reports.
+func (s *Store) cleanValueLog() (err error) {
+	if g := guardOf(s.db); g != nil {
+		g.checkHeads()
+	}
+	if err := s.Damage(); err != nil {
+		return err
+	}
+	if failed := guarded(func() error { err = s.db.RunValueLogGC(0.5); return nil }); failed != nil {
+		return damage(s.dir, "clean the value log", failed)
+	}
+	return err
 }
 
 // fewExhumed is the minimum number of gone rows that exhume examines after a checkpoint.
@@ -103,21 +125,20 @@ func (s *Store) exhume() error {
 	most := max(fewExhumed, 2*s.goneRows.added)
 	s.goneRows.added, s.goneRows.listed = 0, true
 	now := s.rec.number
-	txn := s.db.NewTransactionAt(now, false)
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: gonePrefix})
-	defer it.Close()
-	it.Seek(append(bytes.Clone(gonePrefix), s.goneRows.next...))
+	txn := readAt(s.db, now)
+	list, more, err := listGone(txn, s.goneRows.next, most)
+	if err != nil {
+		return damage(s.dir, "look for deletes", err)
+	}
 	first := len(s.goneRows.next) == 0
-	n := 0
 	var writes [][]byte
-	for ; it.Valid() && n < most; it.Next() {
-		n++
-		listed := it.Item().KeyCopy(nil)
+	for _, entry := range list {
+		listed := y.ParseKey(entry)
 		key := listed[len(gonePrefix):]
 		s.goneRows.next = append(append(s.goneRows.next[:0], key...), 0)
 		item, err := txn.Get(key)
 		switch {
-		case it.Item().Version() == now:
+		case y.ParseTs(entry) == now:
 			continue // written by this checkpoint: a key has only one row of a version
 		case errors.Is(err, badger.ErrKeyNotFound):
 		case err != nil:
@@ -130,9 +151,9 @@ func (s *Store) exhume() error {
 		writes = append(writes, listed)
 	}
 	s.goneRows.added = 0 // lingers has counted the rows that were examined above
-	if !it.Valid() {
+	if !more {
 		s.goneRows.next = s.goneRows.next[:0]
-		s.goneRows.listed = n > 0 || !first
+		s.goneRows.listed = len(list) > 0 || !first
 	}
 	if len(writes) == 0 {
 		return nil
@@ -140,7 +161,7 @@ func (s *Store) exhume() error {
 	if err := s.cfg.fault("forget deletes"); err != nil {
 		return err
 	}
-	err := load(s.db, now, s.cfg.fault, nil, func(write sink) error {
+	err = load(s.db, now, s.cfg.fault, nil, func(write sink) error {
 		for _, key := range writes {
 			if err := write(key, nil); err != nil {
 				return err
@@ -155,11 +176,20 @@ func (s *Store) exhume() error {
 }
 
 // lists reports whether the database has a list of gone rows.
-func lists(db *badger.DB) bool {
-	it := db.NewTransactionAt(math.MaxUint64, false).NewIterator(badger.IteratorOptions{Prefix: gonePrefix})
-	defer it.Close()
-	it.Rewind()
-	return it.Valid()
+func lists(db *badger.DB) (bool, error) {
+	_, more, err := listGone(readAt(db, math.MaxUint64), nil, 0)
+	return more, err
+}
+
+// listGone returns keys of the list of gone rows, with their versions, and whether more follow.
+func listGone(txn *readTxn, from []byte, most int) (list [][]byte, more bool, err error) {
+	err = scanItems(txn, gonePrefix, from, nil, false, func(_ []byte, item *badger.Item) bool {
+		if more = len(list) == most; !more {
+			list = append(list, y.KeyWithTs(item.Key(), item.Version()))
+		}
+		return !more
+	})
+	return list, more, err
 }
 
 // valueLogHeader is the size of the header of a value log file, in bytes.

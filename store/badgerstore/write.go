@@ -25,7 +25,7 @@ func load(
 	loader := db.NewKVLoader(16)
 	var kv pb.KV
 	n := 0
-	err := fill(func(key, value []byte) error {
+	write := func(key, value []byte) error {
 		if n++; n%stepRows == 0 {
 			if err := fault("some rows"); err != nil {
 				return err
@@ -41,7 +41,7 @@ func load(
 			kv.Meta = deleted
 		}
 		return loader.Set(&kv)
-	})
+	}
 	// Call Finish after an error too: it waits until Badger no longer uses the rows.
-	return errors.Join(err, loader.Finish())
+	return writeTo(db, func() error { return errors.Join(fill(write), loader.Finish()) })
 }

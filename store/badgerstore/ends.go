@@ -1,0 +1,154 @@
+package badgerstore
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+const endsName = "ENDS"
+
+// ends is the content of the file ENDS: how far the logs of a database went after the last write.
+// Badger takes damage in a log for the place where the process died, and drops the rest in silence.
+type ends struct {
+	ManifestHead [16]byte // changes when Badger rewrites the manifest
+	Manifest     int64    // size in bytes
+	ValueLog     uint32   // number of the newest file
+	Logs         [8]logEnd
+}
+
+// logEnd is how far the write-ahead log of a memtable goes. The first of ends.Logs was being written.
+type logEnd struct{ File, End uint32 }
+
+func logPath(dir string, file uint32) string {
+	return filepath.Join(dir, fmt.Sprintf("%05d.mem", file))
+}
+
+// findEnds returns the ends of manifest and value log as they are now.
+func findEnds(dir string) (e ends, err error) {
+	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
+	if err != nil {
+		return e, err
+	}
+	defer f.Close()
+	if _, err := io.ReadFull(f, e.ManifestHead[:]); err != nil {
+		return e, fmt.Errorf("read the manifest: %w", err)
+	}
+	if e.Manifest, err = f.Seek(0, io.SeekEnd); err != nil {
+		return e, err
+	}
+	e.ValueLog, err = newestValueLog(dir)
+	return e, err
+}
+
+// readEnds returns the zero value if nothing is recorded.
+func readEnds(dir string) (e ends, err error) {
+	b, err := os.ReadFile(filepath.Join(dir, endsName))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(b) == 0 {
+		return e, nil
+	}
+	if err != nil {
+		return e, err
+	}
+	n, err := binary.Decode(b, binary.BigEndian, &e)
+	if err != nil || len(b) != n+4 || binary.BigEndian.Uint32(b[n:]) != checksum(b[:n]) {
+		return e, errors.New(endsName + " has a wrong checksum")
+	}
+	return e, nil
+}
+
+// recordEnds writes ENDS, in one call that the death of the process cannot tear. It returns an error
+// if manifest or value log have shrunk since the last time.
+func recordEnds(dir string, logs []logEnd, sync bool) error {
+	before, err := readEnds(dir)
+	if err != nil {
+		return err
+	}
+	e, err := findEnds(dir)
+	switch {
+	case err != nil:
+		return err
+	case e.ManifestHead == before.ManifestHead && e.Manifest < before.Manifest:
+		return fmt.Errorf("the manifest has %d of its %d bytes", e.Manifest, before.Manifest)
+	case e.ValueLog < before.ValueLog: // its number would be used again, for other values
+		return fmt.Errorf("file %d of the value log is missing", before.ValueLog)
+	}
+	if copy(e.Logs[:], logs); e == before && !sync {
+		return nil
+	}
+	b, err := binary.Append(nil, binary.BigEndian, &e)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(filepath.Join(dir, endsName), os.O_WRONLY|os.O_CREATE, 0o666)
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(binary.BigEndian.AppendUint32(b, checksum(b))); err == nil && sync {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// checkEnds checks that the logs of a closed database go as far as they did.
+func checkEnds(dir string) error {
+	before, err := readEnds(dir)
+	if err != nil {
+		return err
+	}
+	now, err := findEnds(dir)
+	if err != nil {
+		return err
+	}
+	for i, l := range before.Logs {
+		if l.End <= valueLogHeader {
+			continue
+		}
+		err := checkLog(logPath(dir, l.File), l.End)
+		hasNewTables := now.ManifestHead != before.ManifestHead || now.Manifest > before.Manifest
+		if errors.Is(err, fs.ErrNotExist) && (i > 0 || hasNewTables) {
+			before.Logs[i] = logEnd{} // it was flushed, and Badger may use its number again
+		} else if err != nil {
+			return err
+		}
+	}
+	return recordEnds(dir, before.Logs[:], false)
+}
+
+// checkLog checks the entries of a write-ahead log up to end. An entry has two bytes of flags, three
+// varints (the lengths of key and value, and an expiry), key, value and checksum.
+func checkLog(path string, end uint32) error {
+	return readMapped(path, func(b []byte) error {
+		if len(b) < int(end) {
+			return fmt.Errorf("log %s has %d of its %d bytes", path, len(b), end)
+		}
+		for b = b[valueLogHeader:end]; len(b) > 0; {
+			d := decoder{b: b[min(2, len(b)):]}
+			n, _ := d.uvarint()+d.uvarint(), d.uvarint()
+			n += uint64(len(b) - len(d.b))
+			if d.bad || n+4 > uint64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
+				return fmt.Errorf("log %s has a wrong checksum at byte %d", path, int(end)-len(b))
+			}
+			b = b[n+4:]
+		}
+		return nil
+	})
+}
+
+// forgetEnds removes the ENDS of all databases of a store. Releases that do not know the file leave
+// it out of date.
+func forgetEnds(dir string) error {
+	segments, err := filesOf(filepath.Join(dir, segmentsName), "")
+	for _, db := range append(segments, filepath.Join(dir, rowsName)) {
+		if e := os.Remove(filepath.Join(db, endsName)); !errors.Is(e, fs.ErrNotExist) {
+			err = errors.Join(err, e)
+		}
+	}
+	return err
+}

@@ -1,0 +1,154 @@
+package badgerstore
+
+import (
+	"reflect"
+	"slices"
+	"sync"
+	"unsafe"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/ristretto/v2/z"
+)
+
+// internals are the private fields of a database that its guard needs. Badger's API does not say
+// which bytes a read or a compaction uses. Only this file knows the fields. It finds them by name
+// and type, so a Badger with other fields gives an error.
+type internals struct {
+	db       reflect.Value
+	lock     *sync.RWMutex // guards the memtables
+	levels   []level
+	picking  *sync.RWMutex       // guards inputs; no compaction begins while it is held
+	inputs   map[uint64]struct{} // ids of the tables that are being compacted
+	discards discardStats
+}
+
+// level is a level of Badger's LSM tree.
+type level struct {
+	*sync.RWMutex
+	tables *[]*table.Table
+}
+
+func (l level) hasTables() bool {
+	l.RLock()
+	defer l.RUnlock()
+	return len(*l.tables) > 0
+}
+
+// discardStats is the file in which Badger counts the garbage of each value log file.
+type discardStats interface {
+	sync.Locker
+	Iterate(func(file, garbage uint64))
+}
+
+// field returns the field at the end of a path of names. It panics if there is none.
+func field(v reflect.Value, path ...string) reflect.Value {
+	for _, name := range path {
+		v = reflect.Indirect(v).FieldByName(name)
+	}
+	return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
+}
+
+func fieldOf[T any](v reflect.Value, path ...string) *T {
+	return field(v, path...).Addr().Interface().(*T)
+}
+
+func internalsOf(db *badger.DB) (found *internals, err error) {
+	err = guarded(func() error {
+		v := reflect.ValueOf(db)
+		in := &internals{db: v, lock: fieldOf[sync.RWMutex](v, "lock"),
+			picking:  fieldOf[sync.RWMutex](v, "lc", "cstatus", "RWMutex"),
+			inputs:   *fieldOf[map[uint64]struct{}](v, "lc", "cstatus", "tables"),
+			discards: field(v, "vlog", "discardStats").Interface().(discardStats),
+		}
+		for _, l := range field(v, "lc", "levels").Seq2() {
+			in.levels = append(in.levels, level{fieldOf[sync.RWMutex](l, "RWMutex"), fieldOf[[]*table.Table](l, "tables")})
+		}
+		in.logs() // a missing field must show now, and not in a checkpoint
+		found = in
+		return nil
+	})
+	return found, err
+}
+
+// pinned are tables by level. Badger does not remove their files before release.
+type pinned [][]*table.Table
+
+// pin returns the tables for which use returns true. A compaction moves rows only to later levels,
+// so no row is missed.
+func (in *internals) pin(use func(*table.Table) bool) pinned {
+	all := make(pinned, len(in.levels))
+	for i, l := range in.levels {
+		l.RLock()
+		for j, t := range *l.tables {
+			if use(t) {
+				if all[i] == nil {
+					all[i] = make([]*table.Table, 0, min(len(*l.tables)-j, 64))
+				}
+				t.IncrRef()
+				all[i] = append(all[i], t)
+			}
+		}
+		l.RUnlock()
+	}
+	return all
+}
+
+func anyTable(*table.Table) bool { return true }
+
+func (p pinned) flat() []*table.Table { return slices.Concat(p...) }
+
+func (p pinned) release() {
+	for _, tables := range p {
+		for _, t := range tables {
+			_ = t.DecrRef() // the next open removes a file that is left
+		}
+	}
+}
+
+// unflushed returns the number of full memtables. The caller holds in.lock.
+func (in *internals) unflushed() int { return field(in.db, "imm").Len() }
+
+// logs returns the ends of the write-ahead logs, the newest first. No write may be under way.
+func (in *internals) logs() []logEnd {
+	in.lock.RLock()
+	defer in.lock.RUnlock()
+	end := func(m reflect.Value) logEnd {
+		return logEnd{File: *fieldOf[uint32](m, "wal", "fid"), End: *fieldOf[uint32](m, "wal", "writeAt")}
+	}
+	all := []logEnd{end(field(in.db, "mt"))}
+	for i := in.unflushed() - 1; i >= 0; i-- {
+		all = append(all, end(field(in.db, "imm").Index(i)))
+	}
+	return all
+}
+
+// unlockValueLog releases the read lock of the value log file that is mapped at an address. Badger
+// keeps the lock if a read faults, and Close would wait for it for ever.
+func unlockValueLog(item *badger.Item, address uintptr) {
+	log := field(reflect.ValueOf(item), "txn", "db", "vlog")
+	files := fieldOf[sync.RWMutex](log, "filesLock")
+	files.RLock()
+	defer files.RUnlock()
+	for _, f := range field(log, "filesMap").Seq2() {
+		data := (*fieldOf[*z.MmapFile](f, "MmapFile")).Data
+		if address-uintptr(unsafe.Pointer(unsafe.SliceData(data))) < uintptr(len(data)) {
+			fieldOf[sync.RWMutex](f, "lock").RUnlock()
+		}
+	}
+}
+
+// hide makes a table look empty, so that a compaction does not panic on its bytes. With index, the
+// table also gets an index without fields. A reader sees either word old or new, and both are safe.
+//
+//go:norace
+func hide(t *table.Table, index bool) {
+	v := reflect.ValueOf(t)
+	*fieldOf[int](v, "_cheap", "OffsetsLength") = 0
+	if index {
+		*fieldOf[*fb.TableIndex](v, "_index") = emptyIndex
+	}
+}
+
+var emptyIndex = fb.GetRootAsTableIndex(make([]byte, 8), 0)

@@ -1,0 +1,58 @@
+package badgerstore
+
+import (
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+const runChunk = 16 << 10
+
+// runSums has the checksum of each runChunk of a run. A run does not outlive the process, so the
+// checksums stay in memory.
+type runSums struct {
+	sums []uint32
+	size int64
+}
+
+func (r *runSums) Write(p []byte) (int, error) {
+	for rest := p; len(rest) > 0; {
+		at := int(r.size % runChunk)
+		if at == 0 {
+			r.sums = append(r.sums, 0)
+		}
+		n, sum := min(len(rest), runChunk-at), &r.sums[len(r.sums)-1]
+		*sum = crc32.Update(*sum, y.CastagnoliCrcTable, rest[:n])
+		rest, r.size = rest[n:], r.size+int64(n)
+	}
+	return len(p), nil
+}
+
+// runReader returns no byte of a run before it has checked the byte's chunk.
+type runReader struct {
+	from    io.Reader
+	left    runSums
+	checked []byte // the part of chunk that was not returned yet
+	chunk   [runChunk]byte
+}
+
+func (r *runReader) Read(p []byte) (int, error) {
+	if len(r.checked) == 0 {
+		if r.left.size == 0 {
+			return 0, io.EOF
+		}
+		chunk := r.chunk[:min(runChunk, r.left.size)]
+		if _, err := io.ReadFull(r.from, chunk); err != nil {
+			return 0, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		if checksum(chunk) != r.left.sums[0] {
+			return 0, fmt.Errorf("%w: the file has a wrong checksum", ErrCorrupt)
+		}
+		r.checked, r.left = chunk, runSums{r.left.sums[1:], r.left.size - int64(len(chunk))}
+	}
+	n := copy(p, r.checked)
+	r.checked = r.checked[n:]
+	return n, nil
+}
