@@ -143,6 +143,8 @@ var foreign = map[string]rule{
 	},
 	"github.com/twmb/avro":              {production: "serde/avro"},
 	"github.com/dgraph-io":              {production: "store/badgerstore"},
+	"github.com/klauspost/compress":     {production: "store/badgerstore"},
+	"golang.org/x/sys":                  {production: "store/badgerstore"},
 	"github.com/tidwall/btree":          {production: "store store/memstore"},
 	"github.com/linkedin/goavro":        {production: "serde/avro"},
 	"google.golang.org/protobuf":        {production: "serde/protobuf store/badgerstore"}, // Badger's manifest

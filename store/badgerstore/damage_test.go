@@ -85,8 +85,12 @@ var modelSegment = state.Segment{Slot: 4, Number: 1}
 
 func (m model) write(s *Store, r *rand.Rand) error {
 	var rows []state.Row
+	isKnown := r.IntN(4) > 0 // then Apply reads nothing, and a compaction is the first to meet the damage
 	for i := r.IntN(3); i < 1000; i += 1 + r.IntN(3) {
-		row := state.Row{Key: fmt.Appendf(nil, "key%04d", i)}
+		row := state.Row{Key: fmt.Appendf(nil, "key%04d", i), Known: isKnown, Was: -1}
+		if old, ok := m[string(row.Key)]; ok {
+			row.Was = int64(len(row.Key) + len(old))
+		}
 		delete(m, string(row.Key))
 		if n := r.IntN(100); n > 10 {
 			if n == 99 {
@@ -185,7 +189,7 @@ func damageAndGoOn(t *testing.T, when string, r *rand.Rand) {
 		cfg.Budget = copyingConfig().Budget
 	}
 	s := open(t, dir, cfg)
-	for range 8 {
+	for range 9 {
 		must(t, m.write(s, r))
 	}
 	synctest.Wait()
@@ -213,7 +217,7 @@ func damageAndGoOn(t *testing.T, when string, r *rand.Rand) {
 		if step < 6 {
 			err = m.read(t, s, step)
 		} else if step < 8 && len(m) > 0 {
-			err = errors.Join(m.write(s, r), m.write(s, r))
+			err = errors.Join(m.write(s, r), m.write(s, r), m.write(s, r))
 			<-time.After(1100 * time.Millisecond) // Badger compacts
 		}
 		if err != nil && (!errors.Is(err, ErrCorrupt) || s.Damage() == nil) {

@@ -50,6 +50,16 @@
 // left. Other programs may fill the disk between the check and the write: leave Config.MinFree
 // large enough.
 //
+// # Damage
+//
+// Each read checks the blocks, index entries and Bloom filter bits that its result depends on. The
+// tables of a compaction are checked before and after it. Each database has a file ENDS, by which
+// Open finds logs that have lost their end. A damaged copy is passed over. Any other damage is
+// ErrCorrupt: Store.Damage reports it from then on, and the next Open empties the store.
+//
+// A file that is damaged between the check and its use by a goroutine of Badger can still kill the
+// process. The next process finds the damage.
+//
 // # Limits
 //
 //   - Rows have no time to live. The stores delete expired rows, by stream time.
@@ -57,6 +67,7 @@
 //   - Values over 1 MiB are in Badger's value log; with little memory, smaller ones are too. Their
 //     space is freed some checkpoints after they were replaced. If such a value is deleted, its key
 //     takes up a row until Badger has merged the value away.
-//   - On systems other than Linux and macOS, the only lock is Badger's own, and the free space is
-//     not checked. Only a store that was closed cleanly is trusted there.
+//   - On systems other than Linux and macOS, only a store that was closed cleanly is trusted.
+//   - On systems other than these and Windows, the only lock is Badger's own, and the free space is
+//     not checked.
 package badgerstore

@@ -23,7 +23,8 @@ type ends struct {
 	Logs         [8]logEnd
 }
 
-// logEnd is how far the write-ahead log of a memtable goes. The first of ends.Logs was being written.
+// logEnd is how far the write-ahead log of a memtable goes. The first of ends.Logs was being
+// written.
 type logEnd struct{ File, End uint32 }
 
 func logPath(dir string, file uint32) string {
@@ -63,8 +64,8 @@ func readEnds(dir string) (e ends, err error) {
 	return e, nil
 }
 
-// recordEnds writes ENDS, in one call that the death of the process cannot tear. It returns an error
-// if manifest or value log have shrunk since the last time.
+// recordEnds writes ENDS, in one call that the death of the process cannot tear. It returns an
+// error if manifest or value log have shrunk since the last time.
 func recordEnds(dir string, logs []logEnd, sync bool) error {
 	before, err := readEnds(dir)
 	if err != nil {
@@ -121,8 +122,8 @@ func checkEnds(dir string) error {
 	return recordEnds(dir, before.Logs[:], false)
 }
 
-// checkLog checks the entries of a write-ahead log up to end. An entry has two bytes of flags, three
-// varints (the lengths of key and value, and an expiry), key, value and checksum.
+// checkLog checks the entries of a write-ahead log up to end. An entry has two bytes of flags,
+// three varints (the lengths of key and value, and an expiry), key, value and checksum.
 func checkLog(path string, end uint32) error {
 	return readMapped(path, func(b []byte) error {
 		if len(b) < int(end) {

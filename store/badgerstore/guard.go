@@ -74,7 +74,7 @@ func (g *guard) of(t *table.Table) *tableSums {
 // beginCheck holds back new compactions. The function that it returns checks the tables that they
 // will read, and lets them go on. flushing is the number of tables on their way to the first level.
 func (g *guard) beginCheck(flushing int) (finish func()) {
-	levels, all := g.db.Levels(), g.pin(anyTable)
+	levels, all := g.db.Levels(), g.pin(nil, 0)
 	g.picking.Lock()
 	return func() {
 		defer all.release()
@@ -143,7 +143,7 @@ func (g *guard) checkInputs() {
 	g.picking.RLock()
 	inputs := maps.Clone(g.inputs)
 	g.picking.RUnlock()
-	all := g.pin(anyTable)
+	all := g.pin(nil, 0)
 	defer all.release()
 	g.check(all, "check the tables of a compaction", func() {
 		for _, t := range all.flat() {
@@ -156,7 +156,7 @@ func (g *guard) checkInputs() {
 
 // checkHeads checks what Badger reads of every table when it cleans the value log.
 func (g *guard) checkHeads() {
-	all := g.pin(anyTable)
+	all := g.pin(nil, 0)
 	defer all.release()
 	g.check(all, "check the tables", func() {
 		for _, t := range all.flat() {

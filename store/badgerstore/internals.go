@@ -1,8 +1,10 @@
 package badgerstore
 
 import (
+	"bytes"
 	"reflect"
 	"slices"
+	"sort"
 	"sync"
 	"unsafe"
 
@@ -75,17 +77,21 @@ func internalsOf(db *badger.DB) (found *internals, err error) {
 // pinned are tables by level. Badger does not remove their files before release.
 type pinned [][]*table.Table
 
-// pin returns the tables for which use returns true. A compaction moves rows only to later levels,
-// so no row is missed.
-func (in *internals) pin(use func(*table.Table) bool) pinned {
+// pin returns the tables that may have keys with a prefix, and versions from since on. A compaction
+// moves rows only to later levels, so no row is missed.
+func (in *internals) pin(prefix []byte, since uint64) pinned {
+	order := func(key []byte) int { return bytes.Compare(key[:min(len(key), len(prefix))], prefix) }
 	all := make(pinned, len(in.levels))
 	for i, l := range in.levels {
 		l.RLock()
-		for j, t := range *l.tables {
-			if use(t) {
-				if all[i] == nil {
-					all[i] = make([]*table.Table, 0, min(len(*l.tables)-j, 64))
-				}
+		tables := *l.tables
+		if i > 0 { // in the order of their keys
+			tables = tables[sort.Search(len(tables), func(j int) bool { return order(lastKey(tables[j])) >= 0 }):]
+			tables = tables[:sort.Search(len(tables), func(j int) bool { return order(firstKey(tables[j])) > 0 })]
+		}
+		all[i] = make([]*table.Table, 0, len(tables))
+		for _, t := range tables {
+			if (i > 0 || order(firstKey(t)) <= 0 && order(lastKey(t)) >= 0) && (since == 0 || t.MaxVersion() >= since) {
 				t.IncrRef()
 				all[i] = append(all[i], t)
 			}
@@ -94,8 +100,6 @@ func (in *internals) pin(use func(*table.Table) bool) pinned {
 	}
 	return all
 }
-
-func anyTable(*table.Table) bool { return true }
 
 func (p pinned) flat() []*table.Table { return slices.Concat(p...) }
 

@@ -96,6 +96,7 @@ func closeDB(db *badger.DB) error {
 		if err := recordEnds(l.dir, nil, true); err != nil {
 			return l.verdict.note(damage(l.dir, "record the ends of the logs", err))
 		}
+		return syncClosed(l.dir)
 	}
 	return err
 }

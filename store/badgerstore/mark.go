@@ -43,7 +43,7 @@ func readMark(dir string) (*mark, error) {
 		return nil, fmt.Errorf("read the state mark in %s: %w", dir, err)
 	}
 	var m mark
-	if err := json.Unmarshal(b, &m); err != nil || m.Sum != 0 && m.Sum != m.sum() {
+	if err := json.Unmarshal(b, &m); err != nil || m.Sum != 0 && m.Format <= markFormat && m.Sum != m.sum() {
 		return nil, nil
 	}
 	return &m, nil
@@ -107,12 +107,4 @@ func writeFile(path string, content []byte) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -113,7 +113,7 @@ func Remove(dir string) error {
 	if err := wipe(dir, ""); err != nil {
 		return fmt.Errorf("remove store: %w", err)
 	}
-	if err := os.Remove(filepath.Join(dir, lockName)); err != nil {
+	if err := removeLock(lock); err != nil {
 		return fmt.Errorf("remove store: %w", err)
 	}
 	// Another process may have created a lock file since. The directory then belongs to that

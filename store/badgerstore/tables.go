@@ -45,7 +45,8 @@ const filterChunk = 128
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, y.CastagnoliCrcTable) }
 
-// cutLast cuts off a part that is followed by its length. It returns nothing if the length is wrong.
+// cutLast cuts off a part that is followed by its length. It returns nothing if the length is
+// wrong.
 func cutLast(b []byte) (rest, part []byte) {
 	n := int64(len(b)) - 4
 	if n < 0 || int64(binary.BigEndian.Uint32(b[n:])) > n {

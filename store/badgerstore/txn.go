@@ -12,8 +12,8 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// readTxn reads a database as of a version. It checks each byte of a table that a result depends on.
-// See guard for why Badger cannot do this.
+// readTxn reads a database as of a version. It checks each byte of a table that a result depends
+// on. See guard for why Badger cannot do this.
 type readTxn struct {
 	badger *badger.Txn
 	g      *guard // may be nil
@@ -101,7 +101,11 @@ func (x *readTxn) each(r keyRange, visit func(*badger.Item) bool) (err error) {
 		checks.step = -1
 	}
 	if x.g != nil {
-		tables := x.g.pin(r.touches)
+		prefix := r.Prefix
+		if r.isKey {
+			prefix = r.from
+		}
+		tables := x.g.pin(prefix, r.SinceTs)
 		defer tables.release()
 		checks.seek(x, tables, &r)
 	}
@@ -133,16 +137,6 @@ func (x *readTxn) each(r keyRange, visit func(*badger.Item) bool) (err error) {
 
 // isBeyond reports whether a key comes after end, in the direction of step. A nil end is last.
 func isBeyond(key, end []byte, step int) bool { return end != nil && bytes.Compare(key, end) == step }
-
-// touches reports whether Badger's iterator uses a table.
-func (r *keyRange) touches(t *table.Table) bool {
-	prefix, first := r.Prefix, firstKey(t)
-	if r.isKey {
-		prefix = r.from
-	}
-	return bytes.Compare(first[:min(len(first), len(prefix))], prefix) <= 0 && bytes.Compare(lastKey(t), prefix) >= 0 &&
-		t.MaxVersion() >= r.SinceTs
-}
 
 // cursors follow an iterator through all levels.
 type cursors struct {

@@ -94,8 +94,8 @@ func (s *Store) collect() error {
 	return s.exhume()
 }
 
-// cleanValueLog rewrites one file. Badger drops the values that it cannot read. Their rows then point
-// to a file that is gone, which a read reports.
+// cleanValueLog rewrites one file. Badger drops the values that it cannot read. Their rows then
+// point to a file that is gone, which a read reports.
 func (s *Store) cleanValueLog() (err error) {
 	if g := guardOf(s.db); g != nil {
 		g.checkHeads()
