@@ -386,3 +386,32 @@ func TestAbortsDoNotFillTheMemoryOfAJoin(t *testing.T) {
 		t.Errorf("found %v", partners)
 	}
 }
+
+// Records come during each checkpoint, committed and not. The rows on disk leave memory all the same.
+func TestSteadyTrafficDoesNotFillTheMemoryOfAJoin(t *testing.T) {
+	const limit = 1 << 20
+	f := newJoinFixture(t, statetest.InMemory(), state.NewBudget(limit))
+	value := make([]byte, 4000)
+	for round := range int64(40) {
+		for range 50 {
+			f.Store.Put([]byte("before"), value, round)
+		}
+		f.Commit()
+		f.Freeze()
+		f.Store.Put([]byte("committed"), value, round)
+		f.Commit()
+		f.Store.Put([]byte("open"), value, round)
+		f.Finish()
+		if held := f.Store.Stats().Memory; held > limit {
+			t.Fatalf("%d bytes are in memory after checkpoint %d", held, round)
+		}
+		if round%4 == 0 {
+			f.Rollback()
+		}
+	}
+	for key, want := range map[string]int{"before": 2000, "committed": 40, "open": 30} {
+		if got := len(f.Store.Find([]byte(key), 0, 40)); got != want {
+			t.Errorf("%d records of key %q, want %d", got, key, want)
+		}
+	}
+}

@@ -237,17 +237,45 @@ func (s *Join) Applied() {
 	s.evict()
 }
 
-// evict frees memory while the stores exceed their budget, the oldest rows first. It skips a part
-// with rows that the backend does not have yet.
+// evict frees memory while the stores exceed their budget, the oldest rows first.
 func (s *Join) evict() {
 	for _, p := range s.parts {
 		if s.env.Budget.Over() <= 0 {
 			return
 		}
-		if p.Count() > 0 && p.Pinned() == 0 {
-			*p = *newJoinPart(p.start, true)
+		if p.Count() > p.Pinned() {
+			s.keepUnsaved(p)
 			s.partners = nil
 			s.account()
+		}
+	}
+}
+
+// keepUnsaved frees the rows of a part that the backend has. A table is freed as a whole, so the
+// rows that came during the checkpoint move to a new one.
+func (s *Join) keepUnsaved(p *joinPart) {
+	old := *p
+	if *p = *newJoinPart(p.start, true); old.Pinned() == 0 {
+		return
+	}
+	move := func(row packed.Row, marks packed.Marks) packed.Ref {
+		name, value := splitJoinRow(row)
+		at, number := parseSuffix(name)
+		ref := p.insert(row.Key(), value, at, number)
+		if row.Has(loggedRow) {
+			marks |= loggedRow
+		}
+		p.Mark(ref, marks, 0)
+		return ref
+	}
+	old.Each(true, func(_ packed.Ref, row packed.Row) {
+		if row.Has(pendingRow) {
+			move(row, pendingRow)
+		}
+	})
+	for i, c := range s.open.list {
+		if c.part == p {
+			s.open.list[i].ref = move(old.Row(c.ref), openRow)
 		}
 	}
 }
