@@ -17,6 +17,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -32,6 +34,7 @@ type Dir struct {
 	lock    io.Closer
 	process string
 	folders map[taskKey]string // names of the folders that tasks had at the start
+	damages damages
 }
 
 // taskKey identifies the stores of a task. folder is that of engine.Sub.
@@ -85,7 +88,9 @@ func newProcessID() string {
 func (d *Dir) identify() error {
 	path := filepath.Join(d.path, "process")
 	text, err := os.ReadFile(path)
-	if id := strings.TrimSpace(string(text)); err == nil && id != "" {
+	// Damage that leaves text gives another id, which is as good as a new one.
+	id := strings.TrimSpace(string(text))
+	if err == nil && id != "" && utf8.ValidString(id) && !strings.ContainsFunc(id, unicode.IsControl) {
 		d.process = id
 		return nil
 	}

@@ -147,3 +147,14 @@ func TestErrorOfFullDiskHasTheRemedy(t *testing.T) {
 		t.Errorf("an error of a broker became %v", OpenError(other))
 	}
 }
+
+// The id goes into transactional ids and into the group's metadata, so it must be text.
+func TestDamagedProcessIDIsReplaced(t *testing.T) {
+	for _, text := range []string{"\x00\x00\x00", "12\xb4abc\n", "12\x14abc\n"} {
+		d := &Dir{path: t.TempDir()}
+		err := errors.Join(replaceFile(filepath.Join(d.path, "process"), []byte(text)), d.identify())
+		if err != nil || len(d.Process()) != 16 {
+			t.Errorf("%q gives the id %q, %v", text, d.Process(), err)
+		}
+	}
+}
