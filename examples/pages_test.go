@@ -41,6 +41,14 @@ var _ = func(t *testing.T, version1, version2 *topology.Topology, lines topology
 	in.Send("", "the lazy dog")
 }
 
+var _ = func() {
+	type TotalV1 struct{ Cents int64 }
+	type Total struct{ Amount int64 }
+	totals := serde.Converted(serde.JSON[Total](), serde.JSON[TotalV1](),
+		func(old TotalV1) Total { return Total{Amount: old.Cents} })
+	_ = totals
+}
+
 var _ = func(visits topology.Stream[string, string]) {
 	visits.
 		GroupBy(func(_, page string) string { return page }, topology.HotKeys()).

@@ -13,6 +13,8 @@ import (
 // JSON returns a serde that uses encoding/json/v2. Decode ignores unknown members. Encode sorts map
 // keys, so equal values have equal bytes. A nil pointer is encoded as Kafka's null, not as the JSON
 // text null.
+//
+// A start is refused if T would drop or misread what a store has: see Removed and Converted.
 func JSON[T any]() Serde[T] { return jsons[T]{} }
 
 type jsons[T any] struct{}

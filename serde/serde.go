@@ -28,8 +28,8 @@
 //
 // # Equality
 //
-// Two serdes are equal if the same constructor returned them for equal arguments. Serdes from Func
-// are an exception: each call returns a different serde, so keep the result in a variable.
+// Two serdes are equal if the same constructor returned them for equal arguments. Func, Removed and
+// Converted are exceptions: each call returns a different serde, so keep the result in a variable.
 // Topologies compare serdes where two streams are merged, and where a topic is used twice.
 package serde
 

@@ -108,6 +108,7 @@ func describe[K comparable, V any](d *state.Decl, key serde.Serde[K], value serd
 	if problem, remedy := state.BadKey[K](); problem != "" {
 		addFault(d, problem, remedy)
 	}
+	d.KeySerdes, d.ValueSerdes = []any{key}, []any{value}
 	if key == nil {
 		addFault(d, "the key has no serde", "give one, such as serde.String()")
 	} else {

@@ -201,6 +201,11 @@ func (x *foreignJoin[K, V, K2, V2, R]) declareSubscriptions(b *Builder, name str
 	rows.setOwner(x.receive, codec[string]{s: operator.SubscriptionKeys()},
 		codec[operator.Subscription]{s: operator.Subscriptions()})
 	rows.bounds, rows.isUsed, rows.derived = x.left.info.boundingStores(), true, true
+	complete := rows.complete
+	rows.complete = func() {
+		complete()
+		rows.decl.KeySerdes = []any{x.foreignSerde, x.keySerde}
+	}
 	x.subscriptions = rows.decl
 	x.receive.uses(rows.decl)
 	x.republish.uses(rows.decl)

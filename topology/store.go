@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -138,6 +139,9 @@ func (b *Builder) checkStores() {
 	// A name may clash in two ways: as the name of the store, and as the name of its changelog.
 	first := make(map[string]*state.Decl)
 	claim := func(d *state.Decl, at int) {
+		if first["name "+d.Name] == nil {
+			b.checkShapes(d, at)
+		}
 		for _, name := range []string{"name " + d.Name, "topic " + d.Full()} {
 			if previous := first[name]; previous == nil {
 				first[name] = d
@@ -154,6 +158,16 @@ func (b *Builder) checkStores() {
 	for _, n := range b.nodes {
 		for _, d := range n.stores {
 			claim(d, n.id)
+		}
+	}
+}
+
+// checkShapes reports wrong uses of serde.Removed and serde.Converted.
+func (b *Builder) checkShapes(d *state.Decl, at int) {
+	for _, t := range shape.In(slices.Concat(d.KeySerdes, d.ValueSerdes)...) {
+		if t.Err != nil {
+			problem, remedy, _ := strings.Cut(t.Err.Error(), "; ")
+			b.faults.add(at, d.Name, problem, remedy, d.Place)
 		}
 	}
 }

@@ -299,6 +299,7 @@ func (x *streamJoinNodes[K, V, V2, R]) settle() {
 		d := state.Of(store.NewKeyValue(x.stores.unmatched.decl.Name, buffer.Serde[string](x.key),
 			buffer.Serde[[]byte](x.leftValue), store.FiniteKeys(1), x.o.store...))
 		buffer.DeclareUnmatched(d)
+		d.ValueSerdes = []any{x.leftValue, x.rightValue}
 		x.complete(x.stores.unmatched, d, serde.Name(x.key), serde.Name(x.leftValue)+"|"+serde.Name(x.rightValue))
 	}
 }

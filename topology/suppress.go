@@ -273,6 +273,7 @@ func suppressionOf[K comparable, V any](
 		}
 		s.key.s, s.value.s = ks, vs
 		d.Key, d.Value, d.Version = serde.Name(ks), serde.Name(vs), n.b.version
+		d.KeySerdes, d.ValueSerdes = []any{ks}, []any{vs}
 	}
 	return s
 }

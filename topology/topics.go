@@ -12,7 +12,8 @@ type Topics struct {
 	Inputs []string
 	// Outputs are written, those for dead letters included. Topics that records choose are missing.
 	Outputs []string
-	// Internal are changelogs and repartition topics. App.Run creates them.
+	// Internal are changelogs, repartition topics, and a topic for the JSON types of stores if there
+	// are any. App.Run creates them.
 	Internal []string
 }
 
@@ -34,6 +35,9 @@ func (t *Topology) Topics(application string) Topics {
 				out.Internal = append(out.Internal, engine.Changelog(application, d))
 			}
 		}
+	}
+	if g.HasShapes() {
+		out.Internal = append(out.Internal, engine.ShapesTopic(application))
 	}
 	for _, names := range []*[]string{&out.Inputs, &out.Outputs, &out.Internal} {
 		slices.Sort(*names)

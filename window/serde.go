@@ -34,6 +34,9 @@ func (s timeKeys[K]) String() string {
 	return fmt.Sprintf("windowed(%s,%s)", serde.Name(s.key), s.Windows.Shape())
 }
 
+// WrappedSerde implements shape.Wrapper.
+func (s timeKeys[K]) WrappedSerde() any { return s.key }
+
 func (s timeKeys[K]) Encode(dst []byte, k Key[K]) ([]byte, error) {
 	longer, err := encodeKey(s.key, dst, k.Key)
 	if longer == nil || err != nil {
@@ -84,6 +87,9 @@ type sessionKeys[K comparable] struct {
 }
 
 func (s sessionKeys[K]) String() string { return fmt.Sprintf("session(%s)", serde.Name(s.key)) }
+
+// WrappedSerde implements shape.Wrapper.
+func (s sessionKeys[K]) WrappedSerde() any { return s.key }
 
 func (s sessionKeys[K]) Encode(dst []byte, k Key[K]) ([]byte, error) {
 	longer, err := encodeKey(s.key, dst, k.Key)

@@ -56,10 +56,13 @@ func (s *base) Close() {
 
 // Serde returns a serde for keys or values of a store's rows, which are bytes already. of is the
 // serde of the records' keys or values; its name is part of the store's format.
-func Serde[T string | []byte](of any) serde.Serde[T] { return rawSerde[T]{serde.Name(of)} }
+func Serde[T string | []byte](of any) serde.Serde[T] { return rawSerde[T]{of} }
 
-type rawSerde[T string | []byte] struct{ of string }
+type rawSerde[T string | []byte] struct{ of any }
 
-func (s rawSerde[T]) String() string                         { return "buffer(" + s.of + ")" }
+// WrappedSerde implements shape.Wrapper.
+func (s rawSerde[T]) WrappedSerde() any { return s.of }
+
+func (s rawSerde[T]) String() string                         { return "buffer(" + serde.Name(s.of) + ")" }
 func (s rawSerde[T]) Encode(dst []byte, v T) ([]byte, error) { return append(dst, v...), nil }
 func (s rawSerde[T]) Decode(src []byte) (T, error)           { return T(append([]byte{}, src...)), nil }

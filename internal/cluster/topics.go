@@ -27,6 +27,7 @@ type Topics struct {
 	app      string
 	declared []string             // topics that the topology names
 	logs     map[string]Changelog // changelogs of stores, by topic
+	shapes   *shapesTopic         // set by CompareShapes if a store has JSON types
 
 	mu         sync.Mutex
 	counts     map[string]int32

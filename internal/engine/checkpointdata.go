@@ -37,6 +37,8 @@ type CheckpointStore struct {
 	Location
 	TTL  int64 `json:"ttl,omitzero"`  // ms; the index by time depends on it
 	Cell int64 `json:"cell,omitzero"` // as in state.Decl
+	// Shape is the SourceShape of the store; empty if it has none, or if it is not known.
+	Shape string `json:"shape,omitzero"`
 	// RemovedAt is set if the topology no longer has the store. It is the time when the rows were
 	// last at the end of the changelog, in ms.
 	RemovedAt int64 `json:"gone,omitzero"`
@@ -121,10 +123,13 @@ func (s CheckpointData) Removed(stores []*state.Decl) map[string]CheckpointStore
 // retention is made longer, it gets more segments of the same length.
 const maxSegments = 16
 
-// Mismatch says why the rows do not fit the declared bounds of the store; empty if they fit.
+// Mismatch says why the rows do not fit the declaration of the store; empty if they fit.
 func (p CheckpointStore) Mismatch(d *state.Decl) string {
 	if p.TTL != d.TTL {
 		return fmt.Sprintf("store %q: its TTL was %v and is %v", d.Name, millis(p.TTL), millis(d.TTL))
+	}
+	if p.Shape != "" && p.Shape != SourceShape(d) {
+		return fmt.Sprintf("store %q: its JSON type has changed", d.Name)
 	}
 	if p.Cell != d.Cell {
 		return fmt.Sprintf("store %q: its horizon was %v and is %v", d.Name, millis(p.Cell-1), millis(d.Cell-1))

@@ -103,6 +103,9 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if err := env.Cluster.Retry(env.Context, "offsets", func() error { return in.checkState(env.Context) }); err != nil {
 		return nil, err
 	}
+	if err := env.Cluster.CompareShapes(env.Context); err != nil {
+		return nil, err
+	}
 	if err := in.bindSerdes(); err != nil {
 		return nil, err
 	}

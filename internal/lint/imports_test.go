@@ -37,6 +37,7 @@ const runtime = "internal/statedir internal/report internal/cluster internal/ret
 var rules = map[string]rule{
 	"internal/logtest":         {},
 	"internal/seal":            {},
+	"internal/shape":           {},
 	"internal/state":           {},
 	"internal/span":            {production: "internal/state"},
 	"internal/bloom":           {production: "internal/state"},
@@ -47,18 +48,18 @@ var rules = map[string]rule{
 		production: "internal/state internal/bloom internal/segment",
 		tests:      "internal/state/statetest",
 	},
-	"internal/engine": {production: "internal/state serde", tests: "store/memstore"}, // serde.Outage
+	"internal/engine": {production: "internal/shape internal/state serde", tests: "store/memstore"}, // serde.Outage
 	"internal/buffer": {
 		production: "serde internal/state internal/engine internal/packed internal/segment",
 		tests:      "store/memstore internal/state/statetest",
 	},
 	"internal/hotkeys":            {production: "internal/engine"},
-	"serde":                       {tests: public},
-	"serde/registry":              {production: "serde", tests: "serde/registry/registrytest"},
+	"serde":                       {production: "internal/shape", tests: public},
+	"serde/registry":              {production: "serde internal/shape", tests: "serde/registry/registrytest"},
 	"serde/registry/registrytest": {production: "serde/registry"},
 	"serde/avro":                  {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
 	"serde/protobuf":              {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
-	"serde/jsonschema":            {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"serde/jsonschema":            {production: "serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
 	"window":                      {production: "serde internal/span", tests: public},
 	"store": {
 		production: "serde window internal/seal internal/span internal/state internal/bloom internal/packed internal/segment",
@@ -74,10 +75,10 @@ var rules = map[string]rule{
 	},
 	"topology": {
 		production: "serde window store processor " +
-			"internal/seal internal/span internal/state internal/engine internal/buffer internal/operator",
+			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/operator",
 		tests: public + everyStore,
 	},
-	"internal/upgrade":   {production: "internal/state internal/engine"},
+	"internal/upgrade":   {production: "internal/shape internal/state internal/engine"},
 	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
 	"topology/topologytest": {
 		production: "serde window store processor topology store/memstore " +
@@ -100,7 +101,7 @@ var rules = map[string]rule{
 	"internal/report/reporttest": {production: "changelog internal/engine internal/report"},
 	"internal/cluster": {
 		// serde for serde.Outage
-		production: "changelog exactlyonce serde internal/state internal/engine internal/upgrade internal/report",
+		production: "changelog exactlyonce serde internal/shape internal/state internal/engine internal/upgrade internal/report",
 		tests:      public + "internal/logtest",
 	},
 	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},

@@ -94,6 +94,7 @@ func SequenceStore[K comparable, V any](
 	h := store.NewKeyValue(name, serde.Serde[sequenceRow[K]](sequenceRows[K]{key}), serde.Serde[sequenceState](states),
 		store.FiniteKeys(1), opts...)
 	d := state.Of(h)
+	d.KeySerdes, d.ValueSerdes = []any{key}, []any{value}
 	d.Expected = 0 // the number of keys with partial matches is unknown
 	return d
 }

@@ -33,6 +33,8 @@ type Decl struct {
 	Value    string // name of the value's serde, for engine.StoreFormat
 	TTL      int64  // time from an entry's last write until it expires, in ms of stream time; 0 means none
 	Expected int64  // number of entries, from FiniteKeys or Expect; 0 if unknown
+	// KeySerdes and ValueSerdes are the serdes whose bytes are in the rows, for their JSON types.
+	KeySerdes, ValueSerdes []any
 	// Retention is how long state is needed, in ms of event time. For a versioned store it is the
 	// history, for a window the time after its start, and for a session the time after its end.
 	// Other kinds of stores have 0.

@@ -63,7 +63,7 @@ func (t *Task) checkpointData(next []int64) ([]byte, error) {
 	for slot, d := range t.sub.Stores {
 		if !d.InMemory {
 			s.Stores[d.Full()] = engine.CheckpointStore{TopicID: c.Topics.HexID(t.logTopic(d)), Next: next[slot],
-				Location: t.locations[slot], TTL: d.TTL, Cell: d.Cell}
+				Location: t.locations[slot], TTL: d.TTL, Cell: d.Cell, Shape: engine.SourceShape(d)}
 		}
 	}
 	for _, i := range t.inputs {

@@ -111,6 +111,9 @@ func (o *opener) open() error {
 	if err != nil {
 		return err
 	}
+	if err := o.openShapes(); err != nil {
+		return err
+	}
 	former, err := o.readFormer()
 	if err != nil {
 		return err
@@ -189,6 +192,11 @@ func (o *opener) readOffsets() (err error) {
 	}
 	o.committed = o.offsets.Task(o.sub, o.taskID.Partition)
 	return nil
+}
+
+// openShapes compares and records the JSON types of the stores, before the task can write a row.
+func (o *opener) openShapes() error {
+	return o.wait("JSON types", func() error { return o.env.Cluster.OpenShapes(o.ctx, o.sub, o.taskID.Partition) })
 }
 
 // readFormer reads the clocks of stores that other inputs have fed.

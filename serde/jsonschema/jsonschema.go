@@ -43,6 +43,7 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -63,6 +64,9 @@ type format[T any] struct{ validates bool }
 
 // String is the same with and without validation, because the bytes are the same.
 func (format[T]) String() string { return "json schema" }
+
+// JSONType implements shape.Serde.
+func (format[T]) JSONType() *shape.Type { return shape.Of(reflect.TypeFor[T]()) }
 
 // draft is the version that registries assume for a schema that does not name one.
 const draft = "http://json-schema.org/draft-07/schema#"

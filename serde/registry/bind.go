@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -34,6 +35,9 @@ var errUnbound = errors.New("serde: a serde of a schema registry must know its t
 func (u unbound[T]) String() string                         { return u.format.String() }
 func (u unbound[T]) Encode(dst []byte, _ T) ([]byte, error) { return dst, errUnbound }
 func (u unbound[T]) Decode([]byte) (v T, err error)         { return v, errUnbound }
+
+// JSONType implements shape.Serde.
+func (u unbound[T]) JSONType() *shape.Type { return shape.OfSerde(u.format) }
 
 // binding is the last result of Bind for one serde and target.
 type binding struct {

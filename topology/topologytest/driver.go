@@ -98,7 +98,7 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 	if d.opts.random {
 		d.speeds = newSpeeds(d)
 	}
-	if !d.countPartitions() || !d.openAll(true) {
+	if !d.countPartitions() || !d.recordShapes() || !d.openAll(true) {
 		return d
 	}
 	t.Cleanup(d.close)

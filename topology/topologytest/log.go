@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/upgrade"
 )
 
 // entry is a record in a topic or changelog.
@@ -19,6 +20,8 @@ type entry struct {
 // log is a topic. It has the records by partition, and all of them in the order in which they were
 // written.
 type log struct {
+	shapes map[int32][]upgrade.Shape // of a changelog: the JSON types of its writers, by partition
+
 	parts [][]*entry
 	all   []*entry
 }

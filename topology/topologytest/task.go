@@ -281,7 +281,8 @@ func (d *Driver) checkpointData(t *task, load bool) ([]byte, error) {
 		if load && decl.NoLoad {
 			end = 0
 		}
-		s.Stores[decl.Full()] = engine.CheckpointStore{Next: end, Location: t.locations[slot], TTL: decl.TTL, Cell: decl.Cell}
+		s.Stores[decl.Full()] = engine.CheckpointStore{Next: end, Location: t.locations[slot], TTL: decl.TTL, Cell: decl.Cell,
+			Shape: engine.SourceShape(decl)}
 	}
 	return s.Encode()
 }

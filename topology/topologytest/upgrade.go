@@ -18,9 +18,10 @@ import (
 // the disk; call Restart afterwards to lose it too.
 //
 // If kolk.App.Run would refuse to start the new version, Upgrade returns the same error, and the
-// driver goes on with the current version. Reasons are state in another format, a store that a
-// rolled-back version has left behind, and a store that seems to be renamed. Inputs and Outputs of
-// the test stay valid. Of the options only AllowMovedOffsets has an effect.
+// driver goes on with the current version. Reasons are state in another format, a JSON type that
+// would drop or misread stored members, a store that a rolled-back version has left behind, and a
+// store that seems to be renamed. Inputs and Outputs of the test stay valid. Of the options only
+// AllowMovedOffsets has an effect.
 func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	d.t.Helper()
 	all := d.opts
@@ -45,6 +46,9 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 		return nil
 	}
 	faults := found.Faults
+	if len(faults) == 0 {
+		faults = append(faults, upgrade.CompareShapes(context.Background(), d.graph, Application, d.count, d.shapeLog))
+	}
 	for _, topic := range slices.Sorted(maps.Keys(d.logs)) {
 		if n, ok := d.count[topic]; ok && len(d.logs[topic].parts) != int(n) {
 			faults = append(faults,
@@ -58,7 +62,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	for _, t := range d.tasks {
 		d.shut(t)
 	}
-	if !d.failed && d.openAll(false) {
+	if !d.failed && d.recordShapes() && d.openAll(false) {
 		d.run()
 		d.commit(true)
 	}

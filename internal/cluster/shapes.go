@@ -1,0 +1,153 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/upgrade"
+)
+
+// CompareShapes refuses a start with JSON types that would drop or misread what is stored.
+func (c *Cluster) CompareShapes(ctx context.Context) error {
+	if !c.Graph.HasShapes() {
+		return nil
+	}
+	return c.Retry(ctx, "JSON types", func() (err error) {
+		if c.Topics.shapes, err = c.openShapesTopic(ctx); err != nil {
+			return err
+		}
+		return upgrade.CompareShapes(ctx, c.Graph, c.Application, c.Topics.Counts(),
+			func(d *state.Decl, partition int32) upgrade.ShapeLog {
+				return shapeLog{c: c, topic: engine.LogTopic(c.Application, d), partition: partition}
+			})
+	})
+}
+
+// OpenShapes compares and records the JSON types of a task's stores. The offsets of the task's
+// inputs must be stable.
+func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32) error {
+	if c.Topics.shapes == nil || !slices.ContainsFunc(s.Stores, engine.HasShape) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectWithin) // so that the caller can say what it waits for
+	defer cancel()
+	if err := c.Topics.shapes.refresh(ctx); err != nil {
+		return err
+	}
+	for _, d := range s.Stores {
+		log := shapeLog{c: c, topic: engine.LogTopic(c.Application, d), partition: partition, isOwner: true}
+		if len(log.Shapes()) == 0 {
+			if err := log.sample(ctx, d); err != nil {
+				return err
+			}
+		}
+		notice, err := upgrade.OpenShapes(ctx, c.Application, d, log)
+		if err != nil {
+			return err
+		}
+		if notice != nil {
+			c.Notice(report.Notice(*notice))
+		}
+	}
+	return nil
+}
+
+// shapeLog implements upgrade.ShapeLog.
+type shapeLog struct {
+	c         *Cluster
+	topic     string // the changelog
+	partition int32
+	isOwner   bool // this instance has the task
+}
+
+func (l shapeLog) prefix() string { return fmt.Sprintf("%s/%d/", l.topic, l.partition) }
+
+func (l shapeLog) Shapes() []upgrade.Shape {
+	return l.c.Topics.shapes.recorded(l.prefix(), l.c.Topics.HexID(l.topic))
+}
+
+func (l shapeLog) Record(ctx context.Context, s upgrade.Shape) error {
+	value, err := json.Marshal(shapeRecord{shapeVersion, l.c.Topics.HexID(l.topic), s})
+	if err != nil {
+		return fmt.Errorf("encode the JSON types of %s: %w", l.topic, err)
+	}
+	return l.c.Topics.shapes.write(ctx, l.prefix()+s.ID(), value)
+}
+
+func (l shapeLog) Forget(ctx context.Context, s upgrade.Shape) error {
+	return l.c.Topics.shapes.write(ctx, l.prefix()+s.ID(), nil)
+}
+
+func (l shapeLog) End(ctx context.Context) (int64, error) {
+	_, end, err := l.c.Changelogs.End(ctx, l.topic, l.partition)
+	return end, err
+}
+
+func (l shapeLog) Written(ctx context.Context, from int64) (bool, error) {
+	_, end, err := l.c.Changelogs.End(ctx, l.topic, l.partition)
+	if err == nil && !l.isOwner { // a read that waits for an open transaction would fence the owner
+		end, err = l.c.EndOf(ctx, l.topic, l.partition)
+	}
+	if err != nil || end <= from {
+		return false, err
+	}
+	_, err = l.c.scan(ctx, changelog.Range{Topic: l.topic, Partition: l.partition, From: from, End: end},
+		func(changelog.Record) error { return errFound })
+	if errors.Is(err, errFound) || errors.Is(err, changelog.ErrTruncated) { // a disk may still have deleted records
+		return true, nil
+	}
+	return false, err
+}
+
+const (
+	sampleSize  = 500 // records at each end of a changelog's partition
+	sampleNames = 20  // members in a notice
+)
+
+// sample gives a notice if the oldest or the newest rows have members that the store's types lack.
+// It is for rows whose types nobody has recorded.
+func (l shapeLog) sample(ctx context.Context, d *state.Decl) error {
+	own, ok := upgrade.ShapeOf(d)
+	if !ok || len(d.KeySerdes) > 1 || len(d.ValueSerdes) > 1 {
+		return nil // the rows of a store for both sides of a join are in the stores of the sides too
+	}
+	start, end, err := l.c.Changelogs.End(ctx, l.topic, l.partition)
+	if err != nil || start >= end {
+		return err
+	}
+	found := make(map[string]bool)
+	for _, from := range slices.Compact([]int64{start, max(start, end-sampleSize)}) {
+		left := sampleSize
+		_, err := l.c.scan(ctx, changelog.Range{Topic: l.topic, Partition: l.partition, From: from, End: end},
+			func(r changelog.Record) error {
+				for _, t := range own.Keys {
+					t.Unknown(r.Key, found)
+				}
+				for _, t := range own.Values {
+					t.Unknown(r.Value, found)
+				}
+				if left--; left == 0 {
+					return errFound
+				}
+				return nil
+			})
+		if err != nil && !errors.Is(err, errFound) && !errors.Is(err, changelog.ErrTruncated) {
+			return err
+		}
+	}
+	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
+		l.c.Notice(report.Notice{Subject: upgrade.ShapeSubject(d),
+			Problem: fmt.Sprintf("stored rows have members that the type drops: %q", names[:min(len(names), sampleNames)]),
+			Remedy: "nothing, if they are not needed; else deploy serde.Converted at once: a value loses them when it " +
+				"is next written"})
+	}
+	return nil
+}

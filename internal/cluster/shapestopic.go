@@ -1,0 +1,163 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// shapesTopic is the compacted topic with the JSON types of the stores, as far as it was read. If
+// the brokers refuse the topic, the application runs without it.
+type shapesTopic struct {
+	c    *Cluster
+	name string
+	turn chan struct{} // has an element while the fields below are used; held during requests
+
+	isOff  bool
+	id     [16]byte
+	next   int64
+	shapes map[string]map[string]shapeRecord // by "<changelog>/<partition>/", then by id of the shape
+}
+
+// shapeRecord is the value of a record with the key "<changelog>/<partition>/<id of the shape>".
+type shapeRecord struct {
+	Version int    `json:"version"`
+	Log     string `json:"log"` // topic id of the changelog: after a reset, the record does not count
+	upgrade.Shape
+}
+
+const shapeVersion = 1
+
+// decodeShape returns false for a tombstone, and for a value of an unknown layout.
+func decodeShape(value []byte) (r shapeRecord, ok bool) {
+	if json.Unmarshal(value, &r) != nil || r.Version != shapeVersion {
+		return r, false
+	}
+	return r, !slices.ContainsFunc(slices.Concat(r.Keys, r.Values), func(t *shape.Type) bool { return !t.IsValid() })
+}
+
+// openShapesTopic finds or creates the topic, and reads it.
+func (c *Cluster) openShapesTopic(ctx context.Context) (*shapesTopic, error) {
+	t := &shapesTopic{c: c, name: engine.ShapesTopic(c.Application), turn: make(chan struct{}, 1),
+		next: changelog.FromStart, shapes: make(map[string]map[string]shapeRecord)}
+	found, err := changelog.Ensure(ctx, c.Admin, []changelog.Spec{{Name: t.name, Kind: changelog.KeyValue, Partitions: 1,
+		Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "the JSON types"}})
+	if t.id = found[t.name].ID; err == nil {
+		err = t.read(ctx)
+	}
+	if IsGone(err) {
+		return nil, err // a broker does not know the new topic yet
+	}
+	return t, t.without(err)
+}
+
+func (t *shapesTopic) lock() (unlock func()) {
+	t.turn <- struct{}{}
+	return func() { <-t.turn }
+}
+
+// without gives the topic up, with a notice, if err will not pass. It returns other errors.
+func (t *shapesTopic) without(err error) error {
+	problem := fmt.Sprint(err)
+	_, isCode := errors.AsType[*kerr.Error](err)
+	isLost := IsGone(err) || errors.Is(err, changelog.ErrRecreated) || errors.Is(err, changelog.ErrDiverged) ||
+		errors.Is(err, changelog.ErrTruncated)
+	if refusal, ok := errors.AsType[*changelog.TopicError](err); ok {
+		problem = refusal.Problem // its remedy is one for changelogs
+	} else if !isLost && (!isCode || IsTemporary(err)) {
+		return err
+	}
+	t.isOff = true
+	t.c.Notice(report.Notice{Subject: "topic " + t.name,
+		Problem: "the JSON types of the stores are not recorded, so a changed type can destroy state: " + problem,
+		Remedy: "create the topic with 1 partition and cleanup.policy=compact, grant READ, WRITE and DESCRIBE_CONFIGS " +
+			"on it, and restart"})
+	return nil
+}
+
+// refresh reads what was recorded since the last call.
+func (t *shapesTopic) refresh(ctx context.Context) error {
+	defer t.lock()()
+	if t.isOff {
+		return nil
+	}
+	return t.without(t.read(ctx))
+}
+
+func (t *shapesTopic) read(ctx context.Context) error {
+	_, end, err := t.c.Changelogs.End(ctx, t.name, 0)
+	if err != nil {
+		return err
+	}
+	t.next, err = t.c.scan(ctx, changelog.Range{Topic: t.name, ID: t.id, From: t.next, End: end},
+		func(r changelog.Record) error {
+			partition, id := path.Split(string(r.Key))
+			if t.shapes[partition] == nil {
+				t.shapes[partition] = make(map[string]shapeRecord)
+			}
+			if s, ok := decodeShape(r.Value); ok {
+				t.shapes[partition][id] = s
+			} else {
+				delete(t.shapes[partition], id)
+			}
+			return nil
+		})
+	return err
+}
+
+// recorded returns the shapes whose keys have the prefix, for the changelog with the given id.
+func (t *shapesTopic) recorded(prefix, log string) (all []upgrade.Shape) {
+	defer t.lock()()
+	for _, id := range slices.Sorted(maps.Keys(t.shapes[prefix])) {
+		if r := t.shapes[prefix][id]; r.Log == log {
+			all = append(all, r.Shape)
+		}
+	}
+	return all
+}
+
+func (t *shapesTopic) write(ctx context.Context, key string, value []byte) (err error) {
+	unlock := t.lock()
+	isOff := t.isOff
+	if unlock(); isOff {
+		return nil
+	}
+	done := make(chan error, 1)
+	// With ctx, the end of one task would fail the records of other tasks too.
+	t.c.Client.Produce(context.Background(), &kgo.Record{Topic: t.name, Key: []byte(key), Value: value},
+		func(_ *kgo.Record, err error) { done <- err })
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err == nil {
+		return nil
+	}
+	defer t.lock()()
+	return t.without(fmt.Errorf("write to topic %s: %w", t.name, err))
+}
+
+// scan calls visit for the committed records of a range, and returns the next offset.
+func (c *Cluster) scan(ctx context.Context, r changelog.Range, visit func(changelog.Record) error) (int64, error) {
+	return c.Changelogs.Restore(ctx, r, func(records []changelog.Record) error {
+		for _, record := range records {
+			if err := visit(record); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, nil)
+}

@@ -1,0 +1,36 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// ShapesTopic returns the name of the topic that has the JSON types of an application's stores.
+func ShapesTopic(app string) string { return app + "-json-shapes-topic" }
+
+// HasShape reports whether a store has JSON types to record. A store that restores from its source
+// topic has none: no type changes the records of that topic.
+func HasShape(d *state.Decl) bool {
+	return d.Source == "" && len(shape.In(slices.Concat(d.KeySerdes, d.ValueSerdes)...)) > 0
+}
+
+// SourceShape identifies the JSON types of a store that restores from its source topic. Its local
+// rows have only the members of these types, so other types must read the topic again. The result
+// is empty for other stores.
+func SourceShape(d *state.Decl) string {
+	if d.Source == "" {
+		return ""
+	}
+	keys, values := shape.In(d.KeySerdes...), shape.In(d.ValueSerdes...)
+	if len(keys)+len(values) == 0 {
+		return ""
+	}
+	return shape.ID(keys, values)
+}
+
+// HasShapes reports whether the graph uses the ShapesTopic.
+func (g *Graph) HasShapes() bool {
+	return slices.ContainsFunc(g.Subs, func(s *Sub) bool { return slices.ContainsFunc(s.Stores, HasShape) })
+}
