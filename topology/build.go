@@ -50,6 +50,7 @@ func (b *Builder) Build() (*Topology, error) {
 	for _, n := range b.nodes {
 		g.DeadLetters = deadLetters(g.DeadLetters, n.run)
 	}
+	g.LinkTopics()
 	g.Bind = b.binds()
 	engine.SetGraph(&t.graph, g)
 	b.built = t
@@ -281,7 +282,7 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 		if n.partitionsLike != nil {
 			s.Inputs[i].Follows = s.Inputs[input[n.partitionsLike]]
 		}
-		s.Inputs[i].HasPartitioner = n.hasPartitioner
+		s.Inputs[i].HasPartitioner, s.Inputs[i].HasOwnTime = n.hasPartitioner, n.hasOwnTime
 		// Repartition topics need no check of their partitions, because kolk itself writes them.
 		s.Inputs[i].ChecksPartitions = !n.topic.Repartition && (s.Stateful() || len(s.Copartitioned) > 0)
 	}

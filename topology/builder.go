@@ -110,6 +110,7 @@ func sourceOf[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topic
 	}
 	p := add[K, V](b, b.number("KSTREAM-SOURCE-", o), o)
 	p.kind, p.start, p.topic, p.hasPartitioner = source, o.start, &engine.Topic{Name: t.name}, t.partition != nil
+	p.hasOwnTime = t.timed != nil
 	if t.byKey != nil {
 		p.byKey = t.byKey
 	}

@@ -48,6 +48,7 @@ type topicNode struct {
 	reader         func(*wiring)                                 // adds the operator of a source
 	binds          func(ctx context.Context, topic string) error // binds the serdes
 	hasPartitioner bool                                          // partitioned by a function of the user
+	hasOwnTime     bool                                          // a function of the user gives the event times
 	byKey          any                                           // the function of PartitionedByKey, or nil
 	keyPartitioner any                                           // a state.KeyPartitioner of the topic's keys, or nil
 	from           *node                                         // the sink that writes this repartition topic

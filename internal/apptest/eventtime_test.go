@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -91,6 +92,92 @@ func TestMaxIdleWaitsForProducersInTurns(t *testing.T) {
 		}
 		w.Wait(20 * time.Second)
 		w.Same("windows", w.Counts("totals"), viewCounts(59, 2))
+	})
+}
+
+// sortingViews counts views by minute, slowly. Those of the page "wrong" go to texts instead.
+func sortingViews(from time.Time) *topology.Builder {
+	b := topology.New()
+	views := b.Stream(words).Peek(func(_, _ string) { <-time.After(100 * time.Microsecond) })
+	views.Filter(func(_, page string) bool { return page == "wrong" }).To(texts)
+	countViews(views.Filter(func(_, page string) bool { return page != "wrong" }).GroupBy(pageOf), from, time.Minute)
+	return b
+}
+
+// A record of next year that never reaches the repartition topic does not move the watermark.
+func TestFilteredFutureRecordLeavesTheWatermark(t *testing.T) {
+	t.Parallel()
+	for _, restarts := range []bool{false, true} {
+		Run(t, map[string]int32{"words": 2, "totals": 1, "texts": 1}, func(w *World) {
+			c, began := w.Config("app"), time.Now().Add(-3*time.Hour)
+			r := w.Start(sortingViews(began), c).Ready()
+			w.SendN(1, func(int) *kgo.Record { return pageView(0, "wrong", began.AddDate(1, 0, 0)) })
+			w.Wait(time.Second)
+			if restarts {
+				w.OK(r.Stop())
+				r = w.Start(sortingViews(began), c).Ready()
+			}
+			w.SendN(2, func(i int) *kgo.Record { return pageView(i, "p", began) })
+			w.Wait(10 * time.Second)
+			w.sendViews(began)
+			w.Wait(10 * time.Second)
+			want := viewCounts(30, 60)
+			want["p0"] += 2
+			w.Same("windows", w.Counts("totals"), want)
+			r.wantNoNoticeOf("event time")
+		})
+	}
+}
+
+// A record of next year was sent on, to another task than that of the page "p". The notice names
+// the partition, and its remedy brings the watermark back.
+func TestMaxAheadBringsTheWatermarkBack(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 2, "totals": 1, "texts": 1}, func(w *World) {
+		c, began := w.Config("app"), time.Now().Add(-3*time.Hour)
+		r := w.Start(sortingViews(began), c).Ready()
+		other := "q"
+		for engine.Partition([]byte(other), 2) == engine.Partition([]byte("p"), 2) {
+			other += "q"
+		}
+		w.SendN(1, func(int) *kgo.Record { return pageView(0, other, began.AddDate(1, 0, 0)) })
+		w.SendN(1, func(int) *kgo.Record { return pageView(0, "p", began) })
+		w.Wait(10 * time.Second)
+		r.wantNotice("event time of words/0", "2000-12-31", "Config.MaxAhead")
+		w.OK(r.Stop())
+
+		c.MaxAhead = time.Hour
+		r = w.Start(sortingViews(began), c).Ready()
+		w.SendN(1, func(int) *kgo.Record { return pageView(1, "p", began.Add(time.Second)) })
+		w.Wait(10 * time.Second)
+		w.sendViews(began)
+		w.Wait(10 * time.Second)
+		want := viewCounts(30, 60)
+		want["p0"] += 2
+		w.Same("windows", w.Counts("totals"), want)
+		r.wantNoNoticeOf("event time of words")
+	})
+}
+
+// History goes through a topic of the user, and comes back. The windows are as behind Repartition.
+// Records that others write to the topic move them on, too.
+func TestHistoryThroughOwnTopic(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 2, "texts": 2, "totals": 1}, func(w *World) {
+		b, began := topology.New(), time.Now().Add(-3*time.Hour)
+		w.sendViews(began)
+		b.Stream(words).SelectKey(pageOf).To(texts)
+		countViews(b.Stream(texts).GroupByKey(), began, time.Minute)
+		w.Start(b, w.Config("app")).Ready()
+		w.Wait(10 * time.Second)
+		want := viewCounts(30, 60)
+		w.Same("windows", w.Counts("totals"), want)
+
+		foreign := &kgo.Record{Topic: "texts", Key: []byte("p"), Value: []byte("p"), Timestamp: began.Add(time.Hour)}
+		w.OK(w.Client.ProduceSync(w.T.Context(), foreign).FirstErr())
+		w.Wait(2 * time.Second)
+		want["p30"] = 1
+		w.Same("windows after a record of another producer", w.Counts("totals"), want)
 	})
 }
 

@@ -183,6 +183,7 @@ func (t *Task) CommittedTime() int64 { return t.lastCommit.stream }
 func (t *Task) markCommitted() committedTimes {
 	s := committedTimes{stream: t.streamTime, newest: t.newest, limit: t.watermarks.limit, taken: t.ahead.taken,
 		steps: t.steps.stepMark}
+	s.trust = t.trust.clone()
 	for i := range t.queues {
 		s.partitions = append(s.partitions, t.queues[i].partitionTime)
 		s.next = append(s.next, t.queues[i].next)
@@ -223,6 +224,7 @@ func (t *Task) Rollback() (err error) {
 	t.streamTime, t.newest = t.lastCommit.stream, t.lastCommit.newest
 	t.watermarks.limit, t.watermarks.goal = t.lastCommit.limit, t.lastCommit.limit
 	t.steps = steps{stepMark: t.lastCommit.steps}
+	t.trust = t.lastCommit.trust.clone()
 	t.ahead.rollback(t.lastCommit.taken)
 	for i := range t.queues {
 		t.inputParts[i].hasNewRecords = false

@@ -184,6 +184,7 @@ func (t *Task) meta(input int) Meta {
 		}
 		m.Clocks[streamClock] = t.streamTime
 	}
+	t.addTrust(input, &m)
 	return m
 }
 

@@ -95,16 +95,17 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		return false, nil
 	}
 	q := &t.queues[i]
-	if most := t.env.AheadRecords; most > 0 && !t.Sub.Inputs[i].Repartition && !t.ahead.take(q.time, most) {
+	if most := t.env.AheadRecords; most > 0 && !t.Sub.Inputs[i].HasUpstream() && !t.ahead.take(q.time, most) {
 		return false, nil
 	}
-	t.beginStep(min(t.streamTime, q.partitionTime))
+	t.beginStep(min(t.streamTime, t.trustedTime(i)))
 	r := &q.recs[q.head]
 	t.rec = Rec{
 		Time: q.time, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
 	}
 	t.doing.set(&t.rec)
 	q.partitionTime = max(q.partitionTime, q.time)
+	t.noteTaken(i, q.time)
 	if q.time > t.newest {
 		t.newest = q.time
 		t.streamTime = max(t.streamTime, min(q.time, t.watermarks.limit))

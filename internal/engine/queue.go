@@ -58,9 +58,10 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 	q.next, q.position, q.end, q.partitionTime, q.started = next, next, end, m.PartitionTime, true
 	t.newest = max(t.newest, m.PartitionTime)
 	t.streamTime = max(t.streamTime, m.StreamTime())
+	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
 	for name, at := range m.Clocks {
-		if !isStepClock(name) {
+		if !isStepClock(name) && name != trustedClock {
 			c := t.Clock(name)
 			*c = max(*c, at)
 		}

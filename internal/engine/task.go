@@ -125,6 +125,7 @@ type taskTimes struct {
 	newest     int64 // largest event time that the task has read; -1 before the first record
 	watermarks watermarks
 	ahead      ahead
+	trust      trust
 	idle       idle
 	steps      steps
 	clocks     map[string]*clock
@@ -200,6 +201,7 @@ type committedTimes struct {
 	taken      int64 // by ahead
 	steps      stepMark
 	partitions []int64
+	trust      trust
 	next       []int64
 }
 
@@ -220,7 +222,7 @@ func Open(sub *Sub, partition int32, env Env) (*Task, error) {
 		ID: sub.TaskID(partition), Sub: sub, Partition: partition, env: env,
 		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
 			expired: make([]func([]byte), len(sub.Stores))},
-		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[string]*clock),
+		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[string]*clock), trust: newTrust(sub, env.App),
 			steps:      steps{stepMark: stepMark{done: -1, from: -1, input: -1}},
 			watermarks: watermarks{limit: math.MaxInt64, goal: math.MaxInt64}},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
@@ -411,10 +413,7 @@ func (t *Task) StreamTime() int64 { return t.streamTime }
 // writes the topic decides.
 func (t *Task) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
 	t.hasUncommitted = true
-	if at > t.newest {
-		c := t.Clock(sentClock)
-		*c = max(*c, at)
-	}
+	t.noteSent(topic, at)
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
 		t.Fail("produce", t.writer(topic), &t.rec, err)
 	}

@@ -37,8 +37,8 @@ const timerSteps = 16
 // while a watermark holds the stream time back.
 const streamClock = ":stream"
 
-// sentClock is the name of the clock that has the largest event time the task has sent. It is set
-// only if this time is later than all event times that the task has read.
+// sentClock is the name of the clock that has the largest event time the task has sent to other
+// tasks. It is set only if this time is later than all trusted times that the task has read.
 const sentClock = ":sent"
 
 // watermarks are the watermarks of a task, and how far its clocks have followed them.
@@ -123,7 +123,7 @@ func (o *OperatorTime) skip(by int64) {
 func (t *Task) AddWatermark(w Watermark) bool {
 	m := &t.watermarks
 	for i := range t.queues {
-		if w.Idle && !t.Sub.Inputs[i].Repartition {
+		if w.Idle && !t.Sub.Inputs[i].HasUpstream() {
 			w.At = max(w.At, t.queues[i].partitionTime)
 		}
 	}

@@ -18,7 +18,7 @@ type TopicPartition struct {
 }
 
 type progress struct {
-	time, end int64
+	time, untrusted, end int64
 	// grownAt is when new records were last seen.
 	grownAt time.Time
 	// changedAt is when time last changed, or when the partition was last at its end without new
@@ -51,14 +51,15 @@ func (s *Idle) Look(at TopicPartition, p Partition, next, end int64, maxIdle tim
 		if s.seen == nil {
 			s.seen = make(map[TopicPartition]*progress)
 		}
-		previous = &progress{time: p.Time, end: end, grownAt: now, changedAt: now, movedAt: now}
+		previous = &progress{time: p.Time, untrusted: p.Untrusted, end: end, grownAt: now, changedAt: now, movedAt: now}
 		s.seen[at] = previous
 	}
 	keepsUp := next >= previous.end // all records known at the last call were processed
 	// A pause does not count as time that stands still, because the first record after the pause
 	// needs time to be processed. It does not matter whether Look was called during the pause.
-	if p.Time != previous.time || !previous.readSince.IsZero() && now.Sub(previous.grownAt) >= max(quiet, maxIdle) {
-		previous.time, previous.changedAt = p.Time, now
+	hasMoved := p.Time != previous.time || p.Untrusted != previous.untrusted
+	if hasMoved || !previous.readSince.IsZero() && now.Sub(previous.grownAt) >= max(quiet, maxIdle) {
+		previous.time, previous.untrusted, previous.changedAt = p.Time, p.Untrusted, now
 	}
 	if previous.changedAt == now || !keepsUp {
 		previous.movedAt = now

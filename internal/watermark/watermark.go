@@ -30,6 +30,8 @@ type Partition struct {
 	Time  int64 // largest event time that was processed, ms; -1 if there is none
 	Clock int64 // stream time of the task, ms
 	Sent  int64 // largest event time that the task has sent or processed, ms
+	// Untrusted is by how many ms records of the future have moved Time: see engine.Meta.Trusted.
+	Untrusted int64
 	// Read is set if all records of the partition were processed and no more are expected soon.
 	// Behind an internal topic, a task may hold results back until its next record comes. So an
 	// internal partition counts as read only after its task has had nothing to do for MaxIdle.
@@ -41,6 +43,15 @@ type Partition struct {
 	// IsUnfinished is set if the task has not yet sent all that became due after the event time From.
 	IsUnfinished bool
 	From         int64
+}
+
+// PartitionOf returns what the metadata of a committed offset says. wall and maxAhead are as for
+// engine.Meta.Trusted.
+func PartitionOf(m *engine.Meta, wall, maxAhead int64) Partition {
+	trusted, sent := m.Trusted(wall, maxAhead)
+	p := Partition{Time: m.PartitionTime, Untrusted: m.PartitionTime - trusted, Clock: m.StreamTime(), Sent: sent}
+	p.From, p.IsUnfinished = m.Unfinished()
+	return p
 }
 
 // Look returns the partitions of an input.
@@ -320,7 +331,7 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 				// The task may hold results back, and send them without a new record.
 				take(x.Clock, Holder{in, i})
 			case !in.HasUpstream() && !x.Read:
-				take(x.Time, Holder{in, i})
+				take(x.Time-x.Untrusted, Holder{in, i})
 			}
 		}
 	}

@@ -26,7 +26,7 @@ type wait struct {
 	slowest   watermark.Holder // the source partition that sets the task's limit
 }
 
-// reportWaits adds to a report why the task takes no records.
+// reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
 func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	reason, remedy := t.waitsFor()
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
@@ -35,6 +35,9 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 		r.Notices = append(r.Notices, report.Notice{Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 	}
 	for n, i := range t.inputs {
+		if t.IsMisled(i) {
+			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.PartitionTime(i)))
+		}
 		b, ok := t.worker.env.Cluster.Blocked(t.topic(i), t.taskID.Partition)
 		if !ok || b.Err == nil && t.Position(i) > b.Stable { // the transaction has ended since
 			continue
@@ -102,6 +105,16 @@ func blockedNotice(partition string, b cluster.Blocked) (n report.Notice, isDue 
 	n.Remedy = "let the producer end its transaction; kafka-transactions.sh list shows its transactional id; " +
 		"an abort loses the transaction's records, so read KolkInputStuck in docs/alerts.md first"
 	return n, b.For >= longTransaction
+}
+
+// futureNotice describes a partition whose time is of the future: see engine.Task.IsMisled.
+func futureNotice(partition string, at int64) report.Notice {
+	return report.Notice{Subject: "event time of " + partition,
+		Problem: fmt.Sprintf("a record of %s has moved it into the future, so records of the present may be late or expired",
+			time.UnixMilli(at).UTC().Format(time.RFC3339)),
+		Remedy: "set Config.MaxAhead and restart all instances: watermarks then ignore this time; if such a notice stays, " +
+			"state has taken the time in, and only a reset helps, which deletes all state and sends results again",
+	}
 }
 
 // partitionName returns the topic and the partition of an input, as in "orders/3".

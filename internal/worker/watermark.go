@@ -148,11 +148,11 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 // partition returns the times of a partition, by what is committed for it and where it ends.
 func (m *Watermarks) partition(in *engine.Input, tp exactlyonce.TopicPartition, c engine.Committed, end int64,
 	now time.Time) watermark.Partition {
-	p := watermark.Partition{Time: -1, Clock: -1, Sent: -1, Read: c.Next >= end || end == 0}
+	p := watermark.Partition{Time: -1, Clock: -1, Sent: -1}
 	if c.Known {
-		p.Time, p.Clock, p.Sent = c.Meta.PartitionTime, c.Meta.StreamTime(), c.Meta.LatestSent()
-		p.From, p.IsUnfinished = c.Meta.Unfinished()
+		p = watermark.PartitionOf(&c.Meta, now.UnixMilli(), m.cfg.MaxAhead.Milliseconds())
 	}
+	p.Read = c.Next >= end || end == 0
 	maxIdle := m.cfg.MaxIdle
 	if m.cfg.CloseIdle > 0 {
 		maxIdle = min(maxIdle, m.cfg.CloseIdle) // then the wall clock moves the partition on

@@ -137,7 +137,7 @@ func (d *Driver) askWatermark(t *task) {
 	at, by := d.speeds.plan.Watermark(t.Sub, d.committedTimes)
 	ends := make([]int64, len(t.Sub.Inputs))
 	for _, i := range t.inputs {
-		if in := t.Sub.Inputs[i]; in.Repartition {
+		if in := t.Sub.Inputs[i]; in.HasUpstream() {
 			ends[i] = d.log(in.Full(Application)).end(t.Partition)
 		}
 	}
@@ -153,7 +153,7 @@ func (d *Driver) committedTimes(in *engine.Input) (out []watermark.Partition) {
 		x := d.speeds.partition(d, c.metadata)
 		// While there are other records to read, the partition does not count as read: the next
 		// record of an internal topic may make a task send what it holds back.
-		x.Read = c.next >= l.end(p) && (d.speeds.idle || !in.Repartition || x.Time < 0)
+		x.Read = c.next >= l.end(p) && (d.speeds.idle || !in.HasUpstream() || x.Time < 0)
 		out = append(out, x)
 	}
 	return out
@@ -169,8 +169,7 @@ func (s *speeds) partition(d *Driver, metadata string) watermark.Partition {
 			if err != nil {
 				d.fail("topologytest: metadata of an offset: %v", err)
 			}
-			x = watermark.Partition{Time: m.PartitionTime, Clock: m.StreamTime(), Sent: m.LatestSent()}
-			x.From, x.IsUnfinished = m.Unfinished()
+			x = watermark.PartitionOf(&m, d.wall, d.opts.maxAhead)
 		}
 		s.known[metadata] = x
 	}
