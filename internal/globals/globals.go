@@ -58,19 +58,11 @@ func Open(env *worker.Env, decls []*engine.GlobalTable) (*Tables, error) {
 			return g, fmt.Errorf("global table %q: %w", decl.Store.Name, statedir.OpenError(err))
 		}
 	}
-	return g, g.follow()
-}
-
-// ByStore returns the tables by the names of their stores.
-func (g *Tables) ByStore() map[string]*engine.Global {
-	if g == nil {
-		return nil
+	if err := g.connect(); err != nil {
+		return g, err
 	}
-	out := make(map[string]*engine.Global, len(g.tables))
-	for _, t := range g.tables {
-		out[t.Table.Store.Name] = t.Global
-	}
-	return out
+	g.done.Go(g.follow)
+	return g, nil
 }
 
 // Close ends the follower and writes what is not on disk. No task may read the tables any more.
@@ -88,8 +80,8 @@ func (g *Tables) Close() {
 	}
 }
 
-// follow begins to read the topics from the positions of the tables.
-func (g *Tables) follow() (err error) {
+// connect begins to read the topics from the positions of the tables.
+func (g *Tables) connect() (err error) {
 	from := make(map[string]map[int32]kgo.Offset)
 	for _, t := range g.tables {
 		parts := from[t.Table.Topic]
@@ -109,15 +101,23 @@ func (g *Tables) follow() (err error) {
 	if err != nil {
 		return fmt.Errorf("kolk: make a Kafka client for global tables: %w", err)
 	}
-	g.done.Go(func() {
-		for g.ctx.Err() == nil {
-			if err := g.turn(); err != nil {
-				g.env.Host.Fail(err)
-				return
+	return nil
+}
+
+// follow keeps the tables up to date until they are closed.
+func (g *Tables) follow() {
+	for g.ctx.Err() == nil {
+		err := g.turn()
+		if slices.ContainsFunc(g.tables, (*table).isDamaged) {
+			if err = g.refill(); err != nil && g.env.Context.Err() != nil {
+				return // the instance stops
 			}
 		}
-	})
-	return nil
+		if err != nil {
+			g.env.Host.Fail(statedir.OpenError(err))
+			return
+		}
+	}
 }
 
 // turn applies the records that have come, and writes to disk what is due.

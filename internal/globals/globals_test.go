@@ -96,12 +96,12 @@ func TestTableFollowsItsTopic(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer tables.Close()
-			if n := tables.ByStore()["names"].Stats().Entries; n != wantBefore {
+			if n := tables.tables[0].Stats().Entries; n != wantBefore {
 				t.Errorf("%d rows after Open, want %d", n, wantBefore)
 			}
 			send(after)
 			<-time.After(time.Minute)
-			if n := tables.ByStore()["names"].Stats().Entries; n != wantAfter {
+			if n := tables.tables[0].Stats().Entries; n != wantAfter {
 				t.Errorf("%d rows a minute later, want %d", n, wantAfter)
 			}
 		}
@@ -125,7 +125,7 @@ func TestTableFollowsItsTopic(t *testing.T) {
 
 func TestNoGlobalTables(t *testing.T) {
 	tables, err := Open(nil, nil)
-	if tables != nil || err != nil || tables.ByStore() != nil {
+	if tables != nil || err != nil {
 		t.Errorf("got %v, %v", tables, err)
 	}
 	tables.Close()

@@ -47,6 +47,15 @@ func (t *table) open(decl *engine.GlobalTable) error {
 	}
 	for {
 		err := t.fill(decl)
+		if t.isDamaged() {
+			if err := t.dropDamaged(decl.Store.Name); err != nil {
+				return err
+			}
+			continue
+		}
+		if err == nil {
+			env.Globals.Set(t.Global, t.disk)
+		}
 		stale, ok := errors.AsType[*cluster.StaleError](err)
 		if !ok || t.dir == "" {
 			return err
@@ -64,7 +73,7 @@ func (t *table) open(decl *engine.GlobalTable) error {
 }
 
 func (t *table) fill(decl *engine.GlobalTable) error {
-	if err := t.openBackend(); err != nil {
+	if err := t.openBackend(decl.Store.Name); err != nil {
 		return err
 	}
 	env := t.g.env
@@ -154,7 +163,7 @@ func (t *table) copies(starts, ends kadm.ListedOffsets) (all []report.Restore, d
 	return all, t.observer.Copying(t.g.env.Context, all)
 }
 
-func (t *table) openBackend() error {
+func (t *table) openBackend(name string) error {
 	if t.dir == "" {
 		t.disk = memstore.New()
 		return nil
@@ -168,6 +177,9 @@ func (t *table) openBackend() error {
 		return fmt.Errorf("%w: %w", statedir.Err, err)
 	}
 	t.disk = s
+	if why := s.Opened(); why.Damaged {
+		return t.reportDamage(name, why.Reason)
+	}
 	return nil
 }
 
@@ -175,7 +187,7 @@ func (t *table) openBackend() error {
 // the copy does not fit the topic.
 func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
 	topic, c := t.Table.Topic, t.g.env.Cluster
-	next := make([]int64, c.Topics.Count(topic))
+	next := make([]int64, max(int(c.Topics.Count(topic)), len(t.next))) // the topic may have grown since the start
 	saved, err := engine.DecodeCheckpoint(t.disk.Data())
 	if err != nil {
 		return nil, &cluster.StaleError{Why: err.Error()}

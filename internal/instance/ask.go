@@ -5,7 +5,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/worker"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -32,15 +31,7 @@ func (in *Instance) Ask(ctx context.Context, sub *engine.Sub, partition int32, s
 
 // AskGlobal asks a global table.
 func (in *Instance) AskGlobal(store string, q *state.Question, visit func(state.Found) bool) error {
-	g := in.env.Globals[store]
-	if g == nil {
-		return state.ErrRestoring
-	}
-	a, err := g.Ask(q)
-	if err != nil {
-		return err
-	}
-	return worker.Visit(a, q, visit)
+	return in.env.Globals.Ask(store, q, visit)
 }
 
 // Owner returns the instance to which the group has assigned a task. ok is false while the task is

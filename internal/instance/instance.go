@@ -92,7 +92,6 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {
 		return nil, err
 	}
-	env.Globals = in.globals.ByStore()
 	for i := range cfg.Workers { // they end what a former process with this state directory left open
 		w, err := worker.New(env, i)
 		if err != nil {

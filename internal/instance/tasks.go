@@ -22,13 +22,14 @@ type tasks struct {
 	open     map[rebalance.TaskID]*worker.Task    // also those that are being opened
 	leaving  map[rebalance.TaskID]<-chan struct{} // of released tasks: closed when they have closed their stores
 	reaches  map[rebalance.TaskID]int64           // how complete the local stores of other tasks are
+	going    map[*worker.Task]bool                // those of open that are being released
 	isEnding bool                                 // no task is opened any more
 	closed   chan struct{}                        // closed when the instance has closed its tasks, or has given up
 }
 
 func newTasks() tasks {
 	return tasks{open: make(map[rebalance.TaskID]*worker.Task), leaving: make(map[rebalance.TaskID]<-chan struct{}),
-		reaches: make(map[rebalance.TaskID]int64), closed: make(chan struct{})}
+		reaches: make(map[rebalance.TaskID]int64), going: make(map[*worker.Task]bool), closed: make(chan struct{})}
 }
 
 // end makes the instance open no further tasks.
@@ -42,6 +43,18 @@ func (t *tasks) all() []*worker.Task {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.open))
+}
+
+// giveUp returns the tasks that are not in keep. Reopen does not replace them any more.
+func (t *tasks) giveUp(keep []rebalance.TaskID) (all []*worker.Task) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, task := range t.open {
+		if !slices.Contains(keep, id) {
+			all, t.going[task] = append(all, task), true
+		}
+	}
+	return all
 }
 
 // revokeWithin is how long the commit and the end of revoked tasks may take. The group evicts a
@@ -163,6 +176,22 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 	in.env.Observer.Assigned(true)
 }
 
+// Reopen implements worker.Host.
+func (in *Instance) Reopen(old *worker.Task) {
+	id, w := old.TaskID(), old.Worker()
+	in.tasks.mu.Lock()
+	defer in.tasks.mu.Unlock()
+	if in.tasks.open[id] != old || in.tasks.going[old] || in.tasks.isEnding {
+		return
+	}
+	t := w.NewTask(id, in.sub(id.Sub), old.Closed())
+	in.tasks.open[id] = t
+	delete(in.tasks.reaches, id)
+	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskClosed) // the new task counts from zero
+	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskRestoring)
+	t.Open()
+}
+
 func (in *Instance) sub(id int) *engine.Sub {
 	i := slices.IndexFunc(in.env.Graph.Subs, func(s *engine.Sub) bool { return s.ID == id })
 	return in.env.Graph.Subs[i]
@@ -170,13 +199,12 @@ func (in *Instance) sub(id int) *engine.Sub {
 
 // Revoked implements rebalance.Listener.
 func (in *Instance) Revoked(keep []rebalance.TaskID) {
-	isKept := func(t *worker.Task) bool { return slices.Contains(keep, t.TaskID()) }
-	in.release(slices.DeleteFunc(in.tasks.all(), isKept), true)
+	in.release(in.tasks.giveUp(keep), true)
 }
 
 // Lost implements rebalance.Listener.
 func (in *Instance) Lost(hasRejoined bool) {
-	lost := in.tasks.all()
+	lost := in.tasks.giveUp(nil)
 	for _, t := range lost {
 		t.Lose()
 	}
@@ -238,6 +266,7 @@ func (in *Instance) release(released []*worker.Task, commit bool) {
 	all.Wait()
 	in.tasks.mu.Lock()
 	for _, t := range released {
+		delete(in.tasks.going, t)
 		if in.tasks.open[t.TaskID()] == t {
 			delete(in.tasks.open, t.TaskID())
 			in.tasks.leaving[t.TaskID()] = t.Closed()

@@ -52,11 +52,14 @@ func (t *Task) Ask(ctx context.Context, slot int, q *state.Question, visit func(
 		return state.ErrRestoring
 	}
 	a, err := t.ask(ctx, slot, q)
-	if err != nil {
-		return err
+	isBegun := err == nil
+	if isBegun {
+		err = Visit(a, q, visit)
 	}
-	err = Visit(a, q, visit)
-	if err != nil && !errors.Is(err, state.ErrQuestion) && t.closing.Load() {
+	if err != nil && t.unlessDamaged(err) == nil {
+		return state.ErrRestoring
+	}
+	if isBegun && err != nil && !errors.Is(err, state.ErrQuestion) && t.closing.Load() {
 		return state.ErrMoved
 	}
 	return err

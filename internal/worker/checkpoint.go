@@ -18,6 +18,7 @@ type stores struct {
 	folder    string        // names the folder on disk
 	disk      state.Backend // nil if no store is on disk
 	memory    state.Backend
+	globals   replicas                          // as they were when the task was opened
 	formats   map[string]string                 // by store: the formats of its rows
 	locations []engine.Location                 // where the rows lie on disk
 	removed   map[string]engine.CheckpointStore // stores that an earlier version had, and whose rows are still on disk

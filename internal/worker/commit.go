@@ -90,6 +90,9 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		w.commitDueAt.Store(0)
 		w.timer.Reset(w.env.CommitEvery)
 	}()
+	if w.dropDamaged() { // user code may have recovered the panic of a store
+		return false
+	}
 	if !w.hasWork() && w.driver.Err() == nil {
 		if w.failures == 0 || len(w.tasks) == 0 { // else the records of the failed commit are still to come
 			w.resetFailures()
@@ -184,7 +187,7 @@ func (w *Worker) Offsets() (out []exactlyonce.Offset) {
 func (w *Worker) Committed() {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
-		w.rollbackErr = errors.Join(w.rollbackErr, t.committed())
+		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 	}
 }
 
@@ -192,7 +195,7 @@ func (w *Worker) Committed() {
 func (w *Worker) Rollback() {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
-		w.rollbackErr = errors.Join(w.rollbackErr, t.rollback())
+		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.rollback()))
 	}
 }
 

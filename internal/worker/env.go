@@ -42,7 +42,7 @@ type Config struct {
 	Trace func(record *kgo.Record, hasState bool) (ctx context.Context, done func(error))
 }
 
-// Env is what workers need from their instance, and share. It does not change once a task is open.
+// Env is what workers need from their instance, and share. Only Globals changes once tasks run.
 type Env struct {
 	Config
 	Context   context.Context // ends when the instance fails or is about to stop
@@ -53,7 +53,7 @@ type Env struct {
 	Budget    *state.Budget
 	Limits    Limits
 	Loads     *Loads
-	Globals   map[string]*engine.Global // by name of the store
+	Globals   Globals
 	// Moved has the inputs whose offsets AllowMovedOffsets has accepted at the start.
 	Moved map[exactlyonce.TopicPartition]engine.Gap
 	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
@@ -79,6 +79,8 @@ type Host interface {
 	Identity() (exactlyonce.Identity, bool)
 	// Rejoin makes the group assign again.
 	Rejoin()
+	// Reopen opens a task anew once it is closed, unless the instance is giving it away.
+	Reopen(*Task)
 	// Fail ends the instance with its first error.
 	Fail(error)
 	// Go runs a function in the background. It returns false if the instance is about to stop.

@@ -38,6 +38,9 @@ func (t *Task) Open() {
 			}
 			t.Close()
 		}
+		if !isOpen && !isCancelled && t.isDamaged() {
+			t.reopen()
+		}
 		if !isOpen || isCancelled {
 			return
 		}
@@ -61,7 +64,7 @@ func (t *Task) tryOpen() bool {
 	stop := context.AfterFunc(w.env.Context, t.cancel) // the worker closes a running task after the last commit
 	o := opener{Task: t, env: w.env}
 	if err := o.open(); err != nil {
-		if t.ctx.Err() == nil {
+		if t.ctx.Err() == nil && !t.isDamaged() {
 			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
 		}
 		stop()
@@ -95,6 +98,9 @@ func (o *opener) open() error {
 		case <-o.ctx.Done():
 			return o.ctx.Err()
 		}
+	}
+	if err := o.awaitGlobals(); err != nil {
+		return err
 	}
 	if err := o.readOffsets(); err != nil {
 		return err
@@ -249,7 +255,11 @@ func (o *opener) openDisk() error {
 		return fmt.Errorf("%w: %w", statedir.Err, err)
 	}
 	o.disk = s
-	if why := s.Opened(); why.Wiped {
+	if why := s.Opened(); why.Damaged {
+		if err := o.env.ReportDamage(o.subject(), dir, why.Reason); err != nil {
+			return err
+		}
+	} else if why.Wiped {
 		log.Warn("the local store cannot be trusted; it is read from the changelog", "reason", why.Reason)
 	}
 	if o.diskData, err = engine.DecodeCheckpoint(o.disk.Data()); err != nil {

@@ -325,7 +325,7 @@ func (t *Task) engineEnv(committed []engine.Committed) engine.Env {
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
 		KeepsAborted:    env.Guarantee == exactlyonce.AtLeastOnce,
 		TransactionalID: t.worker.transactionalID(), TopicID: env.Cluster.Topics.ID, Committed: committed,
-		Globals: env.Globals, Watermarks: env.Watermarks.needed[t.sub],
+		Globals: t.globals.tables, Watermarks: env.Watermarks.needed[t.sub],
 		AheadRecords: env.Watermarks.aheadOf(t.sub, env.CommitEvery),
 		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered, Trace: t.trace(),
 	}

@@ -68,6 +68,7 @@ func (w *Worker) run() {
 		}
 		w.clock.read()
 		w.settleCheckpoints()
+		w.dropDamaged()
 		if slices.ContainsFunc(w.tasks, (*Task).wantsCheckpoint) {
 			w.commitNow = true // a checkpoint begins after a commit
 		}
@@ -212,6 +213,10 @@ func (w *Worker) transactionalID() string {
 // failed deals with a task that could not go on. The transaction is aborted, and the instance
 // stops. If a serde only lacks an answer, the task tries again later.
 func (w *Worker) failed(t *Task, err error) {
+	if t.unlessDamaged(err) == nil {
+		w.abort()
+		return
+	}
 	if engine.IsOutage(err) && !isBroken(err) {
 		w.waitForSerde(t, err)
 		return
@@ -231,6 +236,9 @@ func (w *Worker) fail(err error) {
 
 // failDisk ends the instance because a local store of a task failed.
 func (w *Worker) failDisk(t *Task, err error) {
+	if t.unlessDamaged(err) == nil {
+		return
+	}
 	w.env.Host.Fail(fmt.Errorf("task %s: %w", t.id(), statedir.DiskError(err)))
 }
 
