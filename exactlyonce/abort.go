@@ -189,6 +189,13 @@ func (m *machine) refuse(cause error) action {
 	if cause != nil {
 		err = fmt.Errorf("%w: %w", ErrRefused, cause)
 	}
+	keepsTasks := m.current == actAwaitGeneration || errors.Is(cause, kerr.RebalanceInProgress)
+	if m.guarantee == AtLeastOnce && m.txn.state != txnNone && keepsTasks {
+		// The refused request may be the repetition of one whose answer was lost. Tasks that stay must
+		// not go back behind their committed offsets: they would write older state to the changelog.
+		m.out.Kind, m.out.Err, m.retries = Refused, err, retries{}
+		return m.do(actFetchOffsets)
+	}
 	return m.abort(Refused, err)
 }
 

@@ -59,7 +59,8 @@
 //     The driver aborts the transaction.
 //   - EndTxn: the transaction may be committed. The driver finds out; see the next section.
 //   - OffsetCommit: the driver sends the same offsets again, which does no harm, until the broker
-//     answers.
+//     answers. If a rebalance refuses them meanwhile, the group's offsets show whether an earlier
+//     request has arrived. If the caller's context ends first, the outcome is Abandoned.
 //
 // For example, the answer to TxnOffsetCommit is lost:
 //

@@ -146,7 +146,7 @@ func (d *Driver) OpenSince() time.Time { return d.m.txn.began }
 func (d *Driver) Waited() time.Duration { return d.beginWait }
 
 // Commit runs one commit cycle. If ctx ends before EndTxn is sent, the transaction is aborted. If
-// ctx ends later, the outcome may be Abandoned.
+// ctx ends later, or during a commit without a transaction, the outcome may be Abandoned.
 func (d *Driver) Commit(ctx context.Context) Outcome {
 	d.offsets, d.stamped = append([]Offset(nil), d.p.Offsets()...), false
 	return d.cycle(ctx, event{kind: evCommit, offsets: len(d.offsets)})

@@ -71,8 +71,12 @@ func (d *Driver) perform(ctx context.Context, a action) event {
 	case actDropRecords:
 		return d.dropRecords(ctx)
 	case actFetchOffsets:
+		find := d.isCommitted
+		if d.cfg.Guarantee == AtLeastOnce {
+			find = d.hasOffsets
+		}
 		var isCommitted bool
-		if isCommitted, err = d.isCommitted(ctx); err == nil && !isCommitted {
+		if isCommitted, err = find(ctx); err == nil && !isCommitted {
 			return event{kind: evNotCommitted}
 		}
 	case actRollback:
@@ -215,6 +219,25 @@ func (d *Driver) awaitGeneration(ctx context.Context) event {
 			return failed(reqTxnOffsetCommit, stopped(ctx))
 		}
 	}
+}
+
+// hasOffsets reports whether the group has the offsets of this cycle, which have no stamp
+// at-least-once. Partitions that have a new owner may be further.
+func (d *Driver) hasOffsets(ctx context.Context) (bool, error) {
+	var parts []TopicPartition
+	for _, o := range d.offsets {
+		parts = append(parts, TopicPartition{o.Topic, o.Partition})
+	}
+	got, _, err := fetchOffsets(ctx, d.cl, d.cfg.Group, parts, d.topicID, true)
+	found := false
+	for i, o := range d.offsets {
+		c := got[parts[i]]
+		if err != nil || c.Offset < o.Next {
+			return false, err
+		}
+		found = found || c.Offset == o.Next && c.Metadata == o.Metadata
+	}
+	return found, nil
 }
 
 // end sends EndTxn with a context that cannot be cancelled. If EndTxn were cancelled, the client

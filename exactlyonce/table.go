@@ -185,10 +185,10 @@ var table = [...][]row{
 	}),
 
 	reqOffsetCommit: slices.Concat(groupErrors, []row{
-		{err: errStopped, do: abort, why: "committed or not, at-least-once allows to process the records again"},
-		// With the next three errors, the offsets may be committed nevertheless. At-least-once, an abort
+		// With the next four errors, the offsets may be committed nevertheless. At-least-once, an abort
 		// would go back to the state before them. If the process died then, the next owner would go on
 		// from the new offsets with the old state, and records would be lost.
+		{err: errStopped, do: abandon, why: "without an answer the outcome stays unknown"},
 		{err: errNoAnswer, do: retry, then: retry, why: "sending the same offsets twice does no harm"},
 		{err: errOtherRetriable, do: retry, then: retry, why: "the coordinator is loading or moving"},
 		{err: kerr.UnknownServerError, do: retry, then: retry, why: "the broker does not give a reason"},

@@ -306,19 +306,10 @@ func (w *Worker) report(now bool) {
 }
 
 // Release hands tasks over and waits: after a commit of all that the worker has done, or without
-// one.
+// one. ctx ends only the wait. A commit that comes too late is refused, and the worker must know
+// how the commit has ended before its other tasks go on.
 func (w *Worker) Release(ctx context.Context, tasks []*Task, commit bool) {
-	w.do(ctx, func() { w.release(w.releaseContext(ctx), tasks, commit) })
-}
-
-// releaseContext returns the context of the commit before a release. Under exactly-once it has no
-// deadline: a commit that comes too late is refused, and the worker must know how the transaction
-// has ended before it goes on.
-func (w *Worker) releaseContext(ctx context.Context) context.Context {
-	if w.env.Guarantee == exactlyonce.ExactlyOnce {
-		return w.ctx
-	}
-	return ctx
+	w.do(ctx, func() { w.release(w.ctx, tasks, commit) })
 }
 
 // Finish releases all tasks and ends the worker. It returns when the worker has ended.
