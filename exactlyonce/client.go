@@ -14,7 +14,7 @@ import (
 
 // options returns the options of the worker's client: first defaults, then the caller's options,
 // then those that the cycle depends on. Later options override earlier ones.
-func (d *Driver) options() []kgo.Opt {
+func (d *Driver) options(hasVersion2 bool) []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.ProducerLinger(10 * time.Millisecond), // Flush does not wait for the linger
 		kgo.MaxBufferedRecords(1 << 20),           // so high that only the bytes limit the buffer
@@ -31,12 +31,16 @@ func (d *Driver) options() []kgo.Opt {
 		kgo.UnknownTopicRetries(250),
 	}
 	opts = append(opts, d.cfg.Client...)
-	versions := kversion.Stable()
+	// Not the client's newest versions: hand-made requests would send new fields with their defaults.
+	versions := kversion.V4_4_0()
 	versions.SetMaxKeyVersion(int16(kmsg.AddPartitionsToTxn), 3) // only brokers may use versions 4 and above
 	if d.cfg.TopicID == nil {
 		versions.SetMaxKeyVersion(int16(kmsg.OffsetCommit), 9)
 		versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9)
 		versions.SetMaxKeyVersion(int16(kmsg.TxnOffsetCommit), 5)
+	}
+	if !hasVersion2 { // version 5 tells the broker that the producer uses transaction.version 2
+		versions.SetMaxKeyVersion(int16(kmsg.TxnOffsetCommit), 4)
 	}
 	opts = append(opts,
 		kgo.MaxVersions(versions),
@@ -64,24 +68,33 @@ func backoff(n int) time.Duration {
 // reopen replaces the client with a new one. Once InitProducerID is answered, the previous
 // transaction of the transactional id is committed or aborted. The broker also refuses all requests
 // of the old client from then on.
-func (d *Driver) reopen(ctx context.Context) error {
+func (d *Driver) reopen(ctx context.Context) (err error) {
+	if err = d.newClient(true); err != nil || d.cfg.Guarantee == AtLeastOnce {
+		return err
+	}
+	if d.m.hasVersion2, err = hasVersion2(ctx, d.cl); err != nil {
+		return err
+	}
+	if !d.m.hasVersion2 { // the versions of a client cannot be changed
+		if err = d.newClient(false); err != nil {
+			return err
+		}
+	}
+	_, _, err = d.cl.ProducerID(ctx)
+	return err
+}
+
+func (d *Driver) newClient(hasVersion2 bool) error {
 	if d.cl != nil {
 		d.cl.Close()
 	}
-	cl, err := kgo.NewClient(d.options()...)
+	cl, err := kgo.NewClient(d.options(hasVersion2)...)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errOptions, err)
 	}
 	d.cl, d.topics = cl, producedTopics{}
 	d.waiting.client.Store(cl)
-	if d.cfg.Guarantee == AtLeastOnce {
-		return nil
-	}
-	if _, _, err = cl.ProducerID(ctx); err != nil {
-		return err
-	}
-	d.m.hasVersion2, err = hasVersion2(ctx, cl)
-	return err
+	return nil
 }
 
 // hasVersion2 reports whether the cluster has transaction.version 2 or above.
