@@ -22,6 +22,7 @@ type source struct {
 	stale    bool // a request failed, so the cached metadata may be wrong
 	leader   int32
 	id       [16]byte
+	ratio    float64 // by how much the last fetch grew when it was decompressed
 }
 
 // fetched is the result of one fetch.
@@ -42,6 +43,10 @@ func (r *Reader) fetch(s *source, offset int64, size int32) fetched {
 			nothing.err, nothing.final = err, final(err)
 			return nothing
 		}
+	}
+	unpack := &boundedDecompressor{Decompressor: r.unpack, limit: maxGrowth * int(size)}
+	if s.ratio > maxGrowth { // ask only for what will be decompressed
+		size = max(1, int32(float64(unpack.limit)/s.ratio))
 	}
 	resp, err := s.request(offset, size).RequestWith(r.ctx, r.client.Broker(int(s.leader)))
 	if err == nil {
@@ -71,11 +76,37 @@ func (r *Reader) fetch(s *source, offset int64, size int32) fetched {
 		IsolationLevel:     kgo.ReadCommitted(),
 		Topic:              s.logRange.Topic,
 		Partition:          s.logRange.Partition,
-	}, answer, r.unpack, nil)
+	}, answer, unpack, nil)
+	s.ratio = float64(unpack.out) / float64(max(1, unpack.in))
+	if errors.Is(got.Err, errEnough) {
+		got.Err = nil
+	}
 	if got.Err != nil {
 		got.Err = fmt.Errorf("decoding at offset %d: %w", next, got.Err)
 	}
 	return fetched{records: got.Records, next: max(next, offset), err: got.Err}
+}
+
+// maxGrowth is how many times its size a fetch may take when it is decompressed.
+const maxGrowth = 2
+
+var errEnough = errors.New("the rest of the fetch does not fit into memory")
+
+// boundedDecompressor refuses further batches once it has returned limit bytes. The next fetch
+// begins with the first batch that it has refused.
+type boundedDecompressor struct {
+	kgo.Decompressor
+	limit, in, out int
+}
+
+// Decompress implements kgo.Decompressor.
+func (d *boundedDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if d.out >= d.limit {
+		return nil, errEnough
+	}
+	b, err := d.Decompressor.Decompress(src, codec)
+	d.in, d.out = d.in+len(src), d.out+len(b)
+	return b, err
 }
 
 // request returns a fetch request that belongs to no fetch session.
@@ -88,8 +119,8 @@ func (s *source) request(offset int64, size int32) *kmsg.FetchRequest {
 	t.Topic = s.logRange.Topic
 	t.TopicID = s.id
 	t.Partitions = append(t.Partitions, p)
+	// The partition's limit is enough. At MaxBytes, kfake would leave out the aborted transactions.
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes = size
 	req.MinBytes = 1
 	req.MaxWaitMillis = 0
 	req.IsolationLevel = 1 // read committed

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // FromStart is the value of Range.From for a store without a checkpoint. The restore then reads the
@@ -70,8 +71,8 @@ type Config struct {
 	// They override the Reader's own options.
 	Opts []kgo.Opt
 	// FetchBytes limits the memory for the fetched records of all restores, in bytes. Requests that
-	// are under way count too. Records count with their compressed size. Zero means 8 MiB; the
-	// minimum is 1 MiB.
+	// are under way count too. Records count with their compressed size, and take up to twice as
+	// much once they are decompressed. Zero means 8 MiB; the minimum is 1 MiB.
 	//
 	// A fetch asks for 1 MiB, or for up to 4 MiB if there are few restores. A larger batch is
 	// still fetched.
@@ -130,6 +131,7 @@ func NewReader(c Config) (*Reader, error) {
 		kgo.MetadataMinAge(250 * time.Millisecond),
 		kgo.RetryBackoffFn(retryAfter),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.MaxVersions(kversion.V4_4_0()), // the newest that the hand-made requests are tested with
 	}, c.Opts...)
 	client, err := kgo.NewClient(opts...)
 	if err != nil {
