@@ -62,8 +62,9 @@ const (
 // Ensure creates the missing topics, waits until the cluster knows them, and checks the
 // configuration of all topics. It also checks the topics that it has created, because a broker's
 // policy may have changed their configuration. If a topic's limits are too low, Ensure raises them:
-// how long records are kept, and which timestamps are allowed. Several instances may call Ensure at
-// the same time.
+// how many records are kept and for how long, and which timestamps are allowed. Settings that the
+// broker forbids are left out if that loses no state. Several instances may call Ensure at the same
+// time.
 //
 // The error joins one [*TopicError] for each problem, in the order of the topics' names. Ensure
 // returns another error if the cluster cannot be reached, if ctx ends, or if the topics are not
@@ -71,7 +72,7 @@ const (
 func Ensure(ctx context.Context, adm *kadm.Client, specs []Spec) (Topics, error) {
 	ctx, cancel := context.WithTimeout(ctx, ensureWithin)
 	defer cancel()
-	e := ensurer{adm: adm, wanted: map[string]wanted{}, broker: "BROKER:9092", refused: map[string]error{}}
+	e := ensurer{adm: adm, wanted: map[string]wanted{}, broker: "BROKER:9092"}
 	if err := e.plan(specs); err != nil {
 		return nil, err
 	}
@@ -93,15 +94,16 @@ func Ensure(ctx context.Context, adm *kadm.Client, specs []Spec) (Topics, error)
 
 type wanted struct {
 	Spec
-	config map[string]string
+	config  map[string]string
+	initial map[string]string // config without what the broker has refused at the creation
+	raised  map[string]change // by setting
 }
 
 type ensurer struct {
-	adm     *kadm.Client
-	names   []string // sorted
-	wanted  map[string]wanted
-	broker  string           // address of a broker, for the commands in remedies
-	refused map[string]error // by topic: why its limits could not be raised
+	adm    *kadm.Client
+	names  []string // sorted
+	wanted map[string]wanted
+	broker string // address of a broker, for the commands in remedies
 }
 
 // plan checks the specs without asking a broker.
@@ -132,7 +134,7 @@ func (e *ensurer) plan(specs []Spec) error {
 			continue
 		}
 		e.names = append(e.names, s.Name)
-		e.wanted[s.Name] = wanted{s, config}
+		e.wanted[s.Name] = wanted{s, config, maps.Clone(config), map[string]change{}}
 	}
 	return errors.Join(faults...)
 }
@@ -189,7 +191,7 @@ func (e *ensurer) create(ctx context.Context, missing []string) error {
 	shapes := map[string][]string{}
 	for _, name := range missing {
 		w := e.wanted[name]
-		shape := fmt.Sprint(w.Partitions, w.Replicas, w.config) // fmt prints maps in the order of their keys
+		shape := fmt.Sprint(w.Partitions, w.Replicas, w.initial) // fmt prints maps in the order of their keys
 		shapes[shape] = append(shapes[shape], name)
 	}
 	var faults []error
@@ -200,7 +202,7 @@ func (e *ensurer) create(ctx context.Context, missing []string) error {
 			replicas = -1
 		}
 		config := map[string]*string{}
-		for k, v := range w.config {
+		for k, v := range w.initial {
 			config[k] = kadm.StringPtr(v)
 		}
 		created, err := e.adm.CreateTopics(ctx, w.Partitions, replicas, config, shapes[shape]...)
@@ -212,10 +214,8 @@ func (e *ensurer) create(ctx context.Context, missing []string) error {
 			if c.Err == nil || errors.Is(c.Err, kerr.TopicAlreadyExists) || kerr.IsRetriable(c.Err) {
 				continue // the next round finds out whether the topic exists
 			}
-			if _, limited := e.wanted[name].config[timeAhead]; limited && errors.Is(c.Err, kerr.InvalidConfig) {
-				// Brokers before Kafka 3.6 do not know these limits, and accept all timestamps.
-				delete(e.wanted[name].config, timeAhead)
-				delete(e.wanted[name].config, timeBehind)
+			isForbidden := errors.Is(c.Err, kerr.InvalidConfig) || errors.Is(c.Err, kerr.PolicyViolation)
+			if isForbidden && e.wanted[name].leaveOut(c.ErrMessage) {
 				continue
 			}
 			problem := "cannot be created: " + c.Err.Error()
@@ -258,7 +258,7 @@ func (e *ensurer) check(ctx context.Context, found kadm.TopicDetails) (Topics, s
 				config[c.Key] = *c.Value
 			}
 		}
-		if keys := e.short(name, config); len(keys) > 0 && e.refused[name] == nil {
+		if keys := e.wanted[name].short(config); len(keys) > 0 {
 			short[name] = keys
 			continue
 		}
@@ -282,42 +282,4 @@ func (e *ensurer) check(ctx context.Context, found kadm.TopicDetails) (Topics, s
 		return nil, fmt.Sprintf("%s has another %s", name, keys[0]), e.raise(ctx, short)
 	}
 	return topics, "", nil
-}
-
-// short returns the names of the limits that are lower than the topic's store needs.
-func (e *ensurer) short(name string, config map[string]string) (keys []string) {
-	w := e.wanted[name]
-	for _, key := range []string{timeAhead, timeBehind, compactionLag} {
-		if got, want := config[key], w.config[key]; got != "" && number(got) < number(want) {
-			keys = append(keys, key)
-		}
-	}
-	if _, deletes := policies(config[cleanupPolicy]); deletes && w.Kind.deletes() &&
-		shorter(config[retentionMS], w.config[retentionMS]) {
-		keys = append(keys, retentionMS)
-	}
-	return keys
-}
-
-// raise sets limits of topics to what their stores need. An example is a window that got a longer
-// grace. If kolk is not allowed to change a topic, verify decides whether the topic can be used as
-// it is.
-func (e *ensurer) raise(ctx context.Context, short map[string][]string) error {
-	for _, name := range slices.Sorted(maps.Keys(short)) {
-		var changes []kadm.AlterConfig
-		for _, key := range short[name] {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key,
-				Value: kadm.StringPtr(e.wanted[name].config[key])})
-		}
-		altered, err := e.adm.AlterTopicConfigs(ctx, changes, name)
-		if err != nil {
-			return fmt.Errorf("setting %v of topic %s: %w", short[name], name, err)
-		}
-		for _, a := range altered {
-			if a.Err != nil && !kerr.IsRetriable(a.Err) {
-				e.refused[name] = a.Err
-			}
-		}
-	}
-	return nil
 }

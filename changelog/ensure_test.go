@@ -128,8 +128,7 @@ func TestEnsureVerifies(t *testing.T) {
 		"windows, shorter": {spec: windows, config: map[string]string{"cleanup.policy": "compact,delete",
 			"retention.ms": "86400000"}, raised: map[string]string{"retention.ms": "90000000"}},
 		"windows, by size": {spec: windows, config: map[string]string{"cleanup.policy": "compact,delete",
-			"retention.ms": "-1", "retention.bytes": "1000"}, problems: []string{"retention.bytes is 1000"},
-			remedy: "'retention.bytes=-1'"},
+			"retention.ms": "-1", "retention.bytes": "1000"}, raised: map[string]string{"retention.bytes": "-1"}},
 		"windows, kept": {spec: windows, config: map[string]string{"cleanup.policy": "compact"}, note: "more room"},
 		"windows, uncompacted": {spec: windows, config: map[string]string{"cleanup.policy": "delete",
 			"retention.ms": "90000000"}, note: "more room"},
@@ -241,7 +240,8 @@ func TestEnsureCannotCreate(t *testing.T) {
 		"--replication-factor 3 "+
 		"--config 'cleanup.policy=compact,delete' --config 'message.timestamp.after.max.ms=9223372036854775807' --config "+
 		"'message.timestamp.before.max.ms=9223372036854775807' "+
-		"--config 'message.timestamp.type=CreateTime' --config 'retention.ms=90000000'", k.cluster.ListenAddrs()[0])
+		"--config 'message.timestamp.type=CreateTime' --config 'retention.bytes=-1' --config 'retention.ms=90000000'",
+		k.cluster.ListenAddrs()[0])
 	if !strings.Contains(faults[0].Remedy, want) {
 		t.Errorf("remedy %q, want %q", faults[0].Remedy, want)
 	}

@@ -145,7 +145,7 @@ func (o OldLog) protects(ctx context.Context, cl *kgo.Client, broker int32) (boo
 			if c.Name != key || c.Value == nil {
 				continue
 			}
-			if *c.Value == value || key == compactionLag && number(*c.Value) >= number(value) {
+			if *c.Value != "" && !shorter(key, *c.Value, value) {
 				return true, nil
 			}
 		}

@@ -65,6 +65,7 @@ const (
 	deleteRetention = "delete.retention.ms"
 	timeAhead       = "message.timestamp.after.max.ms"
 	timeBehind      = "message.timestamp.before.max.ms"
+	timeDifference  = "message.timestamp.difference.max.ms" // both limits in one, before Kafka 4.0
 )
 
 // anyTime is the value of timeAhead and timeBehind that allows all timestamps. By default, a broker
@@ -148,6 +149,9 @@ func (s Spec) defaults() map[string]string {
 		config[cleanupPolicy] = deleting
 		config[retentionMS] = unlimited
 		config[segmentBytes] = "52428800" // small, so that a purge frees whole segments soon
+	}
+	if s.Kind.deletes() {
+		config[retentionBytes] = unlimited // else the topic inherits log.retention.bytes
 	}
 	return config
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // The configurations are those that Kafka Streams creates for the same stores. In addition, all
-// topics accept records of all times.
+// topics accept records of all times, and none deletes by size.
 func TestConfigOfEachKind(t *testing.T) {
 	tests := map[string]struct {
 		spec Spec
@@ -52,6 +52,9 @@ func TestConfigOfEachKind(t *testing.T) {
 				t.Fatal(err)
 			}
 			test.want[timeAhead], test.want[timeBehind] = anyTime, anyTime
+			if strings.Contains(test.want[cleanupPolicy], "delete") {
+				test.want[retentionBytes] = "-1"
+			}
 			if diff := cmp.Diff(test.want, got); diff != "" {
 				t.Error(diff)
 			}

@@ -17,7 +17,7 @@ func (e *ensurer) verify(w wanted, partitions int32, config map[string]string) (
 		faults = append(faults, &TopicError{w.Name, fmt.Sprintf(format, args...), remedy})
 	}
 	judged := map[string]bool{cleanupPolicy: true, timestampType: true, retentionMS: true, retentionBytes: true,
-		timeAhead: true, timeBehind: true}
+		timeAhead: true, timeBehind: true, timeDifference: true}
 
 	if partitions != w.Partitions {
 		fault(e.partitionRemedy(w, partitions), "it has %d partitions, %s needs %d", partitions, w.owner(), w.Partitions)
@@ -43,26 +43,27 @@ func (e *ensurer) verify(w wanted, partitions int32, config map[string]string) (
 			w.config[cleanupPolicy]))
 	}
 	if deletes && w.Kind.deletes() {
-		if got, want := config[retentionMS], w.config[retentionMS]; shorter(got, want) {
+		if got, want := config[retentionMS], w.config[retentionMS]; shorter(retentionMS, got, want) {
 			fault(e.alterCommand(w, retentionMS), "%s is %s: records that %s needs would be deleted, it must be at least %s",
 				retentionMS, got, w.owner(), want)
 		}
-		if got := config[retentionBytes]; shorter(got, unlimited) {
+		if got := config[retentionBytes]; shorter(retentionBytes, got, unlimited) {
 			fault(e.commandFor(w.Name, retentionBytes, unlimited),
 				"%s is %s: records that %s needs would be deleted, it must be -1", retentionBytes, got, w.owner())
 		}
 	}
 	if w.Kind == Versioned {
 		judged[compactionLag] = true
-		if got, want := config[compactionLag], w.config[compactionLag]; got != "" && number(got) < number(want) {
+		if got, want := config[compactionLag], w.config[compactionLag]; shorter(compactionLag, got, want) {
 			fault(e.alterCommand(w, compactionLag), "%s is %s: older versions that %s needs would be compacted away, "+
 				"it must be at least %s", compactionLag, got, w.owner(), want)
 		}
 	}
-	if err := e.refused[w.Name]; err != nil && number(config[timeAhead]) < number(w.config[timeAhead]) {
-		notes = append(notes, fmt.Sprintf("%s is %s, and setting it failed (%v): a record further ahead of the clock "+
-			"will end the application; %s",
-			timeAhead, config[timeAhead], err, e.alterCommand(w, timeAhead)))
+	for _, key := range timeLimits {
+		if shorter(key, config[key], w.value(key)) {
+			notes = append(notes, fmt.Sprintf("%s is %s, and setting it failed (%v): a record further from the clock "+
+				"will end the application; %s", key, config[key], w.raised[key].err, e.alterCommand(w, key)))
+		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(w.config)) {
 		if got, ok := config[key]; !judged[key] && ok && got != w.config[key] {
@@ -72,10 +73,13 @@ func (e *ensurer) verify(w wanted, partitions int32, config map[string]string) (
 	return notes, faults
 }
 
-// shorter reports whether the limit got is lower than want. -1 means no limit. If got is empty
-// because the broker does not report it, shorter returns false.
-func shorter(got, want string) bool {
-	if got == "" || got == unlimited {
+// century is a duration, in ms, that counts as no limit. Some brokers cap durations at 292 years.
+const century = 100 * 365 * 24 * 60 * 60 * 1000
+
+// shorter reports whether the limit got of a setting is lower than want. -1 means no limit. If got
+// is empty because the broker does not report it, shorter returns false.
+func shorter(key, got, want string) bool {
+	if got == "" || got == unlimited || key != retentionBytes && number(got) >= century {
 		return false
 	}
 	return want == unlimited || number(got) < number(want)
@@ -108,7 +112,7 @@ func (e *ensurer) partitionRemedy(w wanted, partitions int32) string {
 
 // alterCommand returns the command that sets one setting of the topic to the wanted value.
 func (e *ensurer) alterCommand(w wanted, key string) string {
-	return e.commandFor(w.Name, key, w.config[key])
+	return e.commandFor(w.Name, key, w.value(key))
 }
 
 func (e *ensurer) commandFor(topic, key, value string) string {
@@ -131,7 +135,7 @@ func (e *ensurer) createCommand(w wanted) string {
 	if w.Replicas > 0 {
 		fmt.Fprintf(&b, " --replication-factor %d", w.Replicas)
 	}
-	for _, key := range slices.Sorted(maps.Keys(w.config)) {
+	for _, key := range slices.Sorted(maps.Keys(w.initial)) {
 		fmt.Fprintf(&b, " --config '%s=%s'", key, w.config[key])
 	}
 	return b.String()
