@@ -74,7 +74,9 @@ func (f *Fencer) Fence(ctx context.Context, partitions []TopicPartition) ([]stri
 	}
 	var fenced []string
 	for _, t := range listed.Sorted() {
-		if !strings.HasPrefix(t.TxnID, f.Prefix) {
+		// If the partition lacks the marker of a complete transaction, a fence would not bring it, and
+		// would make the coordinator forget the outcome.
+		if !strings.HasPrefix(t.TxnID, f.Prefix) || t.State == "Empty" || strings.HasPrefix(t.State, "Complete") {
 			continue
 		}
 		done, err := f.FenceID(ctx, t.TxnID)

@@ -28,7 +28,7 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". changelog exactlyonce rebalance internal/cluster internal/retention internal/worker internal/globals internal/instance internal/apptest"
+const client = ". changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/apptest"
 
 // runtime are the packages that all parts of a running instance use.
 const runtime = "internal/statedir internal/report internal/cluster internal/retention "
@@ -87,6 +87,7 @@ var rules = map[string]rule{
 	},
 	"changelog":             {},
 	"exactlyonce":           {},
+	"internal/markers":      {},
 	"rebalance":             {},
 	"internal/statedir":     {production: "internal/engine store/badgerstore", tests: "internal/state"},
 	"internal/report":       {production: "changelog processor internal/engine"},
@@ -101,12 +102,12 @@ var rules = map[string]rule{
 	"internal/report/reporttest": {production: "changelog internal/engine internal/report"},
 	"internal/cluster": {
 		// serde for serde.Outage
-		production: "changelog exactlyonce serde internal/shape internal/state internal/engine internal/upgrade internal/report",
+		production: "changelog exactlyonce serde internal/markers internal/shape internal/state internal/engine internal/upgrade internal/report",
 		tests:      public + "internal/logtest",
 	},
 	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
-		production: "changelog exactlyonce rebalance store/badgerstore store/memstore " +
+		production: "changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},

@@ -98,7 +98,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 			w.resetFailures()
 		}
 		w.checkpoints()
-		return true
+		return w.checkMarkers(exactlyonce.Nothing)
 	}
 	for _, t := range w.tasks {
 		if err := t.Prepare(); err != nil {

@@ -28,6 +28,9 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 		w.limitNext(out)
 	}
 	w.records = 0
+	if !w.checkMarkers(out.Kind) {
+		return false
+	}
 	switch out.Kind {
 	case exactlyonce.Committed:
 		if out.Reopened {
@@ -186,7 +189,8 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 	r := &engine.RecordError{Stage: "produce", Topic: e.Topic, Partition: e.Partition, Offset: -1, Err: e}
 	if errors.Is(e, kerr.InvalidTimestamp) {
 		r.Err = fmt.Errorf("%w: drop records that are ahead of the clock at the source with Config.MaxAhead, "+
-			"or raise the topic's message.timestamp.after.max.ms", e)
+			"or raise the topic's message.timestamp.after.max.ms; for old records, raise its "+
+			"message.timestamp.before.max.ms; before Kafka 3.6, both are message.timestamp.difference.max.ms", e)
 	}
 	for _, t := range w.tasks {
 		for _, d := range t.sub.Stores {

@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/markers"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -17,13 +18,14 @@ import (
 // broker has acknowledged it. So keys and values are copied into chunks, and records are allocated
 // in slabs, which the garbage collector frees as a whole.
 type sink struct {
-	ctx    context.Context
-	driver *exactlyonce.Driver
-	topics *cluster.Topics
-	chunk  []byte
-	slab   []kgo.Record
-	turn   int32           // spreads records without a key
-	trace  context.Context // of the record that is being processed; nil if it is not traced
+	ctx     context.Context
+	driver  *exactlyonce.Driver
+	topics  *cluster.Topics
+	markers *markers.Guard // nil without transactions
+	chunk   []byte
+	slab    []kgo.Record
+	turn    int32           // spreads records without a key
+	trace   context.Context // of the record that is being processed; nil if it is not traced
 	// tooLarge has, by topic, the size of a record that the broker has refused.
 	tooLarge map[string]int
 	// limits has, by topic, the largest batch that the client may send: an int32.
@@ -109,6 +111,9 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 		for i, h := range headers {
 			r.Headers[i] = kgo.RecordHeader{Key: h.Key, Value: s.keep(h.Value)}
 		}
+	}
+	if s.markers != nil {
+		s.markers.Add(r)
 	}
 	return r
 }

@@ -162,11 +162,11 @@ func New(env *Env, index int) (*Worker, error) {
 		w.interrupt.Store(true)
 	})
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, tooLarge: make(map[string]int), turn: rand.Int32()}
-	driver, err := exactlyonce.Open(env.Context, exactlyonce.Config{
+	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,
 		Timeout: env.TransactionTimeout, Client: w.clientOptions(), Identity: w.identity, TopicID: env.Cluster.Topics.ID,
 		Logger: env.Log.With("worker", index),
-	}, w)
+	})
 	if err != nil {
 		w.timer.Stop()
 		w.cancel()

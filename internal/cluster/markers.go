@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+
+	"github.com/kolkstreams/kolk/internal/markers"
+	"github.com/kolkstreams/kolk/internal/report"
+)
+
+// Markers returns the cluster as package markers needs it.
+func (c *Cluster) Markers() markers.Brokers {
+	return markers.Brokers{Client: c.Client, Log: c.Log, Written: c.writtenTopics,
+		Notice: func(subject, problem, remedy string) {
+			c.Notice(report.Notice{Subject: subject, Problem: problem, Remedy: remedy})
+		}}
+}
+
+// WatchMarkers sets notices for transactions of the application whose markers are lost, until ctx
+// ends.
+func (c *Cluster) WatchMarkers(ctx context.Context) { markers.Watch(ctx, c.Markers(), c.Fencer.Prefix) }
+
+// writtenTopics returns the number of partitions of the topics that tasks write to.
+func (c *Cluster) writtenTopics() map[string]int32 {
+	counts := c.Topics.Counts()
+	c.Topics.mu.Lock()
+	written := maps.Clone(c.Topics.written)
+	c.Topics.mu.Unlock()
+	for topic := range c.Topics.Changelogs() {
+		written[topic] = true
+	}
+	for _, topic := range c.Graph.DeadLetters {
+		written[topic] = true
+	}
+	for _, s := range c.Graph.Subs {
+		for _, out := range s.Outputs {
+			written[out.Full(c.Application)] = true
+		}
+	}
+	maps.DeleteFunc(counts, func(topic string, _ int32) bool { return !written[topic] })
+	return counts
+}

@@ -1,0 +1,109 @@
+package markers
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var errLost = errors.New("the brokers lost a transaction marker (KAFKA-20734)")
+
+// outcome is how the coordinator has ended a transaction.
+type outcome string
+
+const (
+	committed outcome = "committed"
+	aborted   outcome = "aborted"
+	unknown   outcome = "unknown"
+)
+
+// lost is a transaction that is open in a partition although its coordinator has ended it.
+type lost struct {
+	partition partition
+	txn       transaction
+	open      producer
+	outcome   outcome
+}
+
+// findLost returns the lost transaction of a producer in a partition, or nil. txn must have been
+// read before v.
+func findLost(txn transaction, p partition, v *view) *lost {
+	for _, open := range v.open {
+		if open.ProducerID != txn.ProducerID || open.ProducerEpoch >= int32(txn.ProducerEpoch) {
+			continue
+		}
+		l := &lost{p, txn, open, unknown}
+		if open.ProducerEpoch+1 == int32(txn.ProducerEpoch) { // the coordinator knows only the last outcome
+			switch txn.State {
+			case "CompleteCommit":
+				l.outcome = committed
+			case "CompleteAbort":
+				l.outcome = aborted
+			}
+		}
+		return l
+	}
+	return nil
+}
+
+func (l *lost) problem() error {
+	return fmt.Errorf("%w: a transaction of %q has ended (outcome: %s), but is open in %s from offset %d, "+
+		"where readers wait", errLost, l.txn.TransactionalID, l.outcome, l.partition, l.open.CurrentTxnStartOffset)
+}
+
+func (l *lost) remedy() string {
+	cost := "an abort loses its records there if it was committed, and only a reset of the application writes them again"
+	if l.outcome == aborted {
+		cost = "an abort loses nothing"
+	}
+	return fmt.Sprintf("%s; to abort, run kafka-transactions.sh --bootstrap-server BROKER:9092 abort --topic %s "+
+		"--partition %d --start-offset %d", cost, l.partition.Topic, l.partition.Index, l.open.CurrentTxnStartOffset)
+}
+
+func (l *lost) err() error { return fmt.Errorf("%w; %s", l.problem(), l.remedy()) }
+
+// repair writes the marker by an empty transaction, which needs no ACL on the cluster. This fences
+// the worker's client, so the worker repeats its next transaction.
+func (b Brokers) repair(ctx context.Context, l *lost) error {
+	id, pid := l.txn.TransactionalID, l.txn.ProducerID
+	begin := kmsg.NewPtrInitProducerIDRequest()
+	begin.TransactionalID, begin.TransactionTimeoutMillis = &id, l.txn.TimeoutMillis
+	var epoch int16
+	err := retry(ctx, func() error {
+		resp, err := begin.RequestWith(ctx, b.Client)
+		if err != nil {
+			return err
+		}
+		if epoch = resp.ProducerEpoch; resp.ErrorCode == 0 && resp.ProducerID != pid { // the epochs have run out
+			return kerr.InvalidProducerIDMapping
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil {
+		return err
+	}
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: l.partition.Topic, Partitions: []int32{l.partition.Index}}}}
+	err = retry(ctx, func() error {
+		resp, err := add.RequestWith(ctx, b.Client)
+		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return cmp.Or(err, errNoAnswer)
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	if err != nil {
+		return err
+	}
+	end := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Commit: l.outcome == committed}
+	return retry(ctx, func() error {
+		resp, err := end.RequestWith(ctx, b.Client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+}
