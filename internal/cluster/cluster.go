@@ -16,7 +16,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 // ErrUnreachable means that no broker answered at the start.
@@ -53,6 +55,8 @@ type Cluster struct {
 	Topics     *Topics
 	Changelogs *changelog.Reader
 	Fencer     *exactlyonce.Fencer
+	// Members returns the ids of the processes in the group. It is set before tasks open.
+	Members func() []string
 
 	fenced  fencings
 	repeats repeats
@@ -63,9 +67,13 @@ type Cluster struct {
 // connectWithin is how long the first answer of a broker may take.
 const connectWithin = time.Minute
 
+// loginAttempts is how often the brokers may refuse the credentials, over some seconds. New
+// credentials take a moment to reach all brokers.
+const loginAttempts = 10
+
 // Open connects to the brokers, and finds or creates the topics of the graph.
 func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
-	c := &Cluster{Config: cfg}
+	c := &Cluster{Config: cfg, Members: func() []string { return nil }}
 	defer func() {
 		if err != nil {
 			c.Close()
@@ -113,6 +121,7 @@ func (c *Cluster) Options(name string) []kgo.Opt {
 		kgo.RetryBackoffFn(func(failures int) time.Duration {
 			return min(20*time.Millisecond<<min(failures, 10), time.Second)
 		}),
+		kgo.MaxVersions(kversion.V4_4_0()), // the newest that the hand-made requests are tested with
 		kgo.WithLogger(c.clientLogger(name)),
 		kgo.WithHooks(&c.contact),
 	}
@@ -133,7 +142,7 @@ func (c *Cluster) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
 	var last error
-	for {
+	for refusals := 0; ; {
 		err := c.Client.Ping(ctx) // it tries each address once, so the first error comes soon
 		if err == nil {
 			var meta kadm.Metadata
@@ -145,6 +154,12 @@ func (c *Cluster) connect(ctx context.Context) error {
 		}
 		if ctx.Err() != nil { // err may say only that ctx has ended
 			return fmt.Errorf("%w: tried %v, last: %w; %s", ErrUnreachable, c.Brokers, cmp.Or(last, err), check)
+		}
+		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) {
+			if refusals++; refusals == loginAttempts {
+				return fmt.Errorf("%w: %v refused the login: %w; check the SASL mechanism and credentials in Config.Kafka",
+					ErrUnreachable, c.Brokers, err)
+			}
 		}
 		if last == nil {
 			c.Log.Warn("no broker answers yet; "+check, "brokers", c.Brokers, "error", err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,8 +34,9 @@ func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 				// Neither a fence nor the timeout has ended it. More fences would only hit producers that have
 				// gone on.
 				c.Notice(report.Notice{Subject: subject, Problem: "a transaction that does not end holds their offsets",
-					Remedy: "look for hanging transactions on __consumer_offsets: kafka-transactions.sh find-hanging, then abort; " +
-						"the task starts as soon as it is gone"})
+					Remedy: "look for a hanging transaction on __consumer_offsets with kafka-transactions.sh find-hanging; " +
+						"if the brokers lost its commit marker (KAFKA-20734), an abort makes its records count twice " +
+						"until the application is reset; the task starts after kafka-transactions.sh abort"})
 				return nil
 			}
 			fenced, err := c.Fencer.Fence(ctx, changelogs)
@@ -60,14 +63,14 @@ func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 //
 // One fence of a producer is enough for all tasks that have waited since before, at began. If their
 // offsets are still held, then by another producer, which died in its first transaction with them.
-// The fenced one may be alive. If it were fenced again and again, it would end with
-// exactlyonce.ErrSharedID.
+// A member of the group is not fenced, because it ends its own transactions. If each new owner
+// fenced it, it would end with exactlyonce.ErrSharedID.
 func (c *Cluster) fenceLast(ctx context.Context, unstable map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset,
 	began time.Time) (fenced []string, err error) {
 	var faults []error
 	for _, offset := range unstable {
 		m, err := engine.DecodeMeta(offset.Metadata)
-		if err != nil || m.TransactionalID == "" || c.fenced.since(m.TransactionalID, began) {
+		if err != nil || m.TransactionalID == "" || c.isOfMember(m.TransactionalID) || c.fenced.since(m.TransactionalID, began) {
 			continue
 		}
 		done, err := c.Fencer.FenceID(ctx, m.TransactionalID)
@@ -80,6 +83,12 @@ func (c *Cluster) fenceLast(ctx context.Context, unstable map[exactlyonce.TopicP
 		}
 	}
 	return fenced, errors.Join(faults...)
+}
+
+func (c *Cluster) isOfMember(transactionalID string) bool {
+	return slices.ContainsFunc(c.Members(), func(process string) bool {
+		return strings.HasPrefix(transactionalID, c.Fencer.Prefix+process+"-")
+	})
 }
 
 // fencings says when producers were last fenced by their transactional ids.

@@ -87,8 +87,17 @@ func (in *Instance) join() (err error) {
 	if err != nil {
 		return err
 	}
+	env.Cluster.Members = in.members
 	env.Observer.Assigned(false)
 	return in.group.Join()
+}
+
+// members returns the ids of the processes in the group's last assignment.
+func (in *Instance) members() (processes []string) {
+	for _, p := range in.group.Assignment().Peers {
+		processes = append(processes, p.Process)
+	}
+	return processes
 }
 
 // fingerprint returns a hash of what two builds must have in common for a task of one to go on in
