@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -59,24 +60,22 @@ func (f *Fencer) Fence(ctx context.Context, partitions []TopicPartition) ([]stri
 	if err != nil {
 		faults = append(faults, fmt.Errorf("looking for open transactions: describing producers: %w", err))
 	}
-	var producers []int64
+	epochs := make(map[int64]int16) // of the open transactions, by producer
 	for _, p := range described.SortedProducers() {
-		if p.CurrentTxnStartOffset >= 0 && !slices.Contains(producers, p.ProducerID) {
-			producers = append(producers, p.ProducerID)
+		if p.CurrentTxnStartOffset >= 0 {
+			epochs[p.ProducerID] = max(epochs[p.ProducerID], p.ProducerEpoch)
 		}
 	}
-	if len(producers) == 0 {
+	if len(epochs) == 0 {
 		return nil, errors.Join(faults...)
 	}
-	listed, err := adm.ListTransactions(ctx, producers, nil)
+	listed, err := adm.ListTransactions(ctx, slices.Collect(maps.Keys(epochs)), nil)
 	if err != nil {
 		faults = append(faults, fmt.Errorf("looking for open transactions: listing transactions: %w", err))
 	}
 	var fenced []string
 	for _, t := range listed.Sorted() {
-		// If the partition lacks the marker of a complete transaction, a fence would not bring it, and
-		// would make the coordinator forget the outcome.
-		if !strings.HasPrefix(t.TxnID, f.Prefix) || t.State == "Empty" || strings.HasPrefix(t.State, "Complete") {
+		if !strings.HasPrefix(t.TxnID, f.Prefix) || hasEnded(ctx, adm, t.TxnID, epochs[t.ProducerID]) {
 			continue
 		}
 		done, err := f.FenceID(ctx, t.TxnID)
@@ -88,6 +87,13 @@ func (f *Fencer) Fence(ctx context.Context, partitions []TopicPartition) ([]stri
 		}
 	}
 	return fenced, errors.Join(faults...)
+}
+
+// hasEnded reports whether the coordinator has ended the transaction of an epoch. If a partition
+// has lost its marker, a fence would make the coordinator forget the outcome, or abort the repair.
+func hasEnded(ctx context.Context, adm *kadm.Client, id string, epoch int16) bool {
+	described, err := adm.DescribeTransactions(ctx, id)
+	return err == nil && described[id].Err == nil && described[id].ProducerEpoch > epoch
 }
 
 // FenceID ends the open transaction of one transactional id. It is for stateless tasks, which have

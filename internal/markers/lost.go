@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -66,9 +67,15 @@ func (l *lost) remedy() string {
 
 func (l *lost) err() error { return fmt.Errorf("%w; %s", l.problem(), l.remedy()) }
 
+const repairGrace = 3 * time.Second
+
 // repair writes the marker by an empty transaction, which needs no ACL on the cluster. This fences
 // the worker's client, so the worker repeats its next transaction.
-func (b Brokers) repair(ctx context.Context, l *lost) error {
+func (b Brokers) repair(stop context.Context, l *lost) error {
+	// A repair that is left halfway would end as an abort, so it goes on a little after a stop.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
+	defer cancel()
+	defer context.AfterFunc(stop, func() { time.AfterFunc(repairGrace, cancel) })()
 	id, pid := l.txn.TransactionalID, l.txn.ProducerID
 	begin := kmsg.NewPtrInitProducerIDRequest()
 	begin.TransactionalID, begin.TransactionTimeoutMillis = &id, l.txn.TimeoutMillis

@@ -228,6 +228,15 @@ func TestLostMarkerIsWritten(t *testing.T) {
 			}
 		})
 	}
+	run(t, "committed, and a stop in the repair", func(b *bed) {
+		b.lose(committed)
+		b.timeOut(0)
+		ctx, stop := context.WithCancel(b.Context())
+		b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.AddPartitionsToTxn}, Observe: true,
+			When: func(kmsg.Request) bool { stop(); return true }})
+		_ = b.guard.Check(ctx) // it ends before it has confirmed the marker
+		b.want("", committed)
+	})
 	run(t, "committed, then only other partitions", func(b *bed) {
 		b.lose(committed)
 		b.timeOut(1)
