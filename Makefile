@@ -7,11 +7,14 @@ FAULTS ?= 20
 KILLS ?= 4
 SEED ?= 1
 NODES ?= 1
+VERSIONS ?= 3.4.1,3.9.1,4.2.2,4.4.0
+LEADERLESS ?= 4.2.2,4.3.1,4.4.0
+ROUNDS ?= 10
 FUZZTIME ?= 10s
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos smoke history takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos brokers smoke history takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -66,6 +69,10 @@ contender: ## build kolk's program for the benchmark at OUT=path
 chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers (ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(JOB),-job $(JOB)) $(ARGS)
+
+brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0
+	@.ci/tools java javac mvn
+	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 3h ./versions -versions '$(VERSIONS)' -leaderless '$(LEADERLESS)' -rounds $(ROUNDS)
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn

@@ -8,7 +8,8 @@
 # Containers in the same network reach them as kafka:19092 and registry:8080.
 services:
   kafka:
-    image: apache/kafka:4.3.1
+    # Not 4.3 or 4.4: they can lose transaction markers when the broker restarts (KAFKA-20734).
+    image: apache/kafka:4.2.2
     ports:
       - "127.0.0.1:9092:9092"
     environment:
@@ -48,5 +49,10 @@ services:
       - "127.0.0.1:8081:8080"
     environment:
       KAFKA_BOOTSTRAP_SERVERS: kafka:19092
+    healthcheck:
+      test: ["CMD", "curl", "--fail", "--silent", "http://localhost:8080/apis/ccompat/v6/subjects"]
+      interval: 5s
+      timeout: 10s
+      retries: 24
 volumes:
   data:

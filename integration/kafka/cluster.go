@@ -54,6 +54,8 @@ type Config struct {
 	Heap       string            // -Xmx of each node. Empty means 1g
 	QuickStart bool              // for tests: starts sooner, and is slower under load
 	Properties map[string]string // added to the broker's properties, or replacing them
+	Version    string            // of Kafka, from 3.3. Empty means that of pom.xml
+	SASL       bool              // adds Node.SASLAddr, whose clients need ACLs
 }
 
 // Cluster is a set of brokers. Its methods may be called from several goroutines.
@@ -75,7 +77,7 @@ func Launch(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	classpath, err := maven.Build(ctx, cache, "broker", pom)
+	classpath, err := jars(ctx, cache, cfg.Version)
 	if err != nil {
 		return nil, fmt.Errorf("get Kafka's jars: %w", err)
 	}
@@ -119,11 +121,11 @@ func LaunchOrConnect(ctx context.Context, cfg Config) (*Cluster, error) {
 
 // launch starts cfg.Nodes nodes side by side.
 func (c *Cluster) launch(ctx context.Context, cfg Config, classpath string) error {
-	ports, err := freePorts(2 * cfg.Nodes)
+	ports, err := freePorts(3 * cfg.Nodes)
 	if err != nil {
 		return err
 	}
-	brokers, controllers := ports[:cfg.Nodes], ports[cfg.Nodes:]
+	brokers, controllers, secured := ports[:cfg.Nodes], ports[cfg.Nodes:2*cfg.Nodes], ports[2*cfg.Nodes:]
 	var voters []string
 	for i, port := range controllers {
 		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, port))
@@ -141,6 +143,9 @@ func (c *Cluster) launch(ctx context.Context, cfg Config, classpath string) erro
 			java:      append([]string{"-Xmx" + cfg.Heap}, jvm(cfg.QuickStart)...),
 		}
 		props := properties(n, cfg.Nodes, controllers[i], strings.Join(voters, ","))
+		if cfg.SASL {
+			n.addSASL(props, secured[i])
+		}
 		maps.Copy(props, cfg.Properties)
 		c.nodes = append(c.nodes, n)
 		c.seeds = append(c.seeds, n.Addr)

@@ -22,8 +22,9 @@ import (
 // Node is one broker. It keeps its port and its data over restarts. Its methods may be called from
 // several goroutines.
 type Node struct {
-	ID   int32  // node.id
-	Addr string // host:port for clients
+	ID       int32  // node.id
+	Addr     string // host:port for clients
+	SASLAddr string // host:port for clients that log in; empty without Config.SASL
 
 	cluster        *Cluster
 	dir, classpath string
