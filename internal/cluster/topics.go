@@ -46,9 +46,6 @@ type Changelog struct {
 	Topic changelog.Topic
 }
 
-// timeLimits say how far ahead of the broker's clock, and behind it, a topic accepts records, ms.
-type timeLimits struct{ ahead, behind int64 }
-
 const (
 	// askAgain is how long kolk goes by the answer that a topic does not exist.
 	askAgain = 5 * time.Second
@@ -186,12 +183,12 @@ func (t *Topics) Refusal(topic string, at, now int64) error {
 	switch {
 	case at > now && at-now > x.ahead:
 		return fmt.Errorf("the record is of %s, and topic %s takes none that is more than %v ahead of the clock: "+
-			"drop such records at the source with Config.MaxAhead, or raise the topic's message.timestamp.after.max.ms",
-			when, topic, time.Duration(x.ahead)*time.Millisecond)
+			"drop such records at the source with Config.MaxAhead, or raise the topic's %s",
+			when, topic, time.Duration(x.ahead)*time.Millisecond, x.aheadKey)
 	case at < now && now-at > x.behind:
 		return fmt.Errorf("the record is of %s, and topic %s takes none that is more than %v behind the clock: "+
-			"raise the topic's message.timestamp.before.max.ms",
-			when, topic, time.Duration(x.behind)*time.Millisecond)
+			"raise the topic's %s",
+			when, topic, time.Duration(x.behind)*time.Millisecond, x.behindKey)
 	}
 	return nil
 }
@@ -308,7 +305,7 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range configs {
-		unlimited := timeLimits{math.MaxInt64, math.MaxInt64}
+		unlimited := timeLimits{ahead: math.MaxInt64, behind: math.MaxInt64}
 		limits, hasRecordTime := unlimited, true
 		for _, kv := range c.Configs {
 			n, err := strconv.ParseInt(kv.MaybeValue(), 10, 64)
@@ -320,10 +317,8 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 			case err != nil:
 			case kv.Key == "max.message.bytes" && n > 0:
 				t.largest[c.Name] = int32(min(n, math.MaxInt32))
-			case kv.Key == "message.timestamp.after.max.ms":
-				limits.ahead = n
-			case kv.Key == "message.timestamp.before.max.ms":
-				limits.behind = n
+			default:
+				limits.read(kv.Key, n)
 			}
 		}
 		if hasRecordTime && limits != unlimited {
