@@ -70,7 +70,7 @@ func (c *Cluster) fenceLast(ctx context.Context, unstable map[exactlyonce.TopicP
 	var faults []error
 	for _, offset := range unstable {
 		m, err := engine.DecodeMeta(offset.Metadata)
-		if err != nil || m.TransactionalID == "" || c.isOfMember(m.TransactionalID) || c.fenced.since(m.TransactionalID, began) {
+		if id := m.TransactionalID; err != nil || id == "" || c.isOfMember(id) || c.fenced.since(id, began) {
 			continue
 		}
 		done, err := c.Fencer.FenceID(ctx, m.TransactionalID)
