@@ -32,7 +32,7 @@ func (e *ensurer) verify(w wanted, partitions int32, config map[string]string) (
 	switch {
 	case deletes && !wantDeletes:
 		fault(e.alterCommand(w, cleanupPolicy)+" (rows that were deleted before are lost; "+
-			"reset the application to build them again)",
+			"a reset builds the state again, but only from what the inputs still retain)",
 			"%s is %s: rows of %s that have not changed for a while would be deleted, it must be %s", cleanupPolicy, got,
 			w.owner(), w.config[cleanupPolicy])
 	case compacts && !wantCompacts:
@@ -104,10 +104,11 @@ func millis(ms int64) time.Duration {
 
 func (e *ensurer) partitionRemedy(w wanted, partitions int32) string {
 	return fmt.Sprintf("rows are placed by the number of partitions, so it cannot be changed in place: "+
-		"give the source topics %d partitions again, "+
-		"or give up this state: stop all instances, reset the application and run kafka-topics.sh --bootstrap-server %s "+
-		"--delete --topic %s "+
-		"(at once if it is empty, for instance because the broker created it by itself)", partitions, e.broker, w.Name)
+		"to keep the state of a stream whose topic has grown, give topology.Partitions(%d) to its GroupBy, or to a "+
+		"Repartition after its source (docs/recovery.md); or, at the cost of all state that the inputs no longer retain, "+
+		"stop all instances, reset the application and run kafka-topics.sh --bootstrap-server %s --delete --topic %s "+
+		"(at once if it is empty, for instance because the broker created it by itself)", partitions, e.broker,
+		strings.ReplaceAll(w.Name, ".", "'[.]'")) // --topic takes a regular expression
 }
 
 // alterCommand returns the command that sets one setting of the topic to the wanted value.

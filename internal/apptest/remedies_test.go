@@ -145,6 +145,11 @@ func (x *incident) deleteRecords(topic string) {
 	x.OK(err)
 }
 
+func (x *incident) growInput() {
+	_, err := x.Admin.UpdatePartitions(x.T.Context(), 3, "words")
+	x.OK(err)
+}
+
 func (x *incident) reset() {
 	x.expireOffsets()
 	x.deleteTopics(x.internalTopics()...)
@@ -301,12 +306,29 @@ func TestStoreOfTruncatedChangelogIsSetAside(t *testing.T) {
 	})
 }
 
+func TestStateOfGrownInputIsKept(t *testing.T) {
+	t.Parallel()
+	byKey, byValue, one := topology.New(), topology.New(), topology.Partitions(1)
+	byKey.Stream(words).Repartition("as-before", one).GroupByKey().Count("counts", store.FiniteKeys(1000)).To(totals)
+	byValue.Stream(words).GroupBy(keepLater, one).Count("counts", store.FiniteKeys(1000)).To(totals)
+	for before, after := range map[*topology.Builder]*topology.Builder{counting(): byKey, countingValues(): byValue} {
+		withIncident(t, before, func(x *incident) {
+			x.growInput()
+			x.send("abcd")
+			x.refused("topology.Partitions(1)")
+			x.b = after
+			x.equalsBatch("aababcd")
+		})
+	}
+}
+
 func TestResetCountsWhatTheInputRetains(t *testing.T) {
 	t.Parallel()
 	for name, harm := range map[string]func(*incident){
 		"moved offsets":     func(x *incident) { x.moveOffset(1, false) },
 		"expired offsets":   (*incident).expireOffsets,
 		"deleted changelog": func(x *incident) { x.deleteTopics("app-counts-changelog") },
+		"grown input":       (*incident).growInput,
 		"rollback":          func(x *incident) { x.version(shouting(), x.c) },
 	} {
 		t.Run(name, func(t *testing.T) {
