@@ -65,6 +65,8 @@ type Binder[T any] interface {
 // Bind, Encode and Decode may return it. The application then tries again until the server answers,
 // and reports the error in Health. A record is never skipped or sent to a dead letter topic because
 // of an Outage.
+//
+// A function such as that of TryMapValues may return an Outage too, to wait for its service.
 type Outage struct{ Err error }
 
 // Error returns the text of the cause.

@@ -66,6 +66,8 @@ func (t *Task) waitsFor() (reason, remedy string) {
 		return "the group has refused a commit, and must assign the tasks again", ""
 	case !t.retryAt.IsZero():
 		return "a serde or a function has reported an outage", ""
+	case t.Unfinished():
+		return "the task first sends the results that are due", ""
 	case isAhead && hasRecords:
 		slowest := "another partition"
 		if by := t.wait.slowest; by.Input != nil {
