@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// longWait is how long a wait lasts before it gets a notice. Most elections of leaders are shorter.
+	// longWait is how long a wait lasts before it gets a notice. Most leader elections are shorter.
 	longWait = 15 * time.Second
-	// longTransaction is the same for a transaction upstream: the default timeout of Java's producers.
+	// longTransaction is the same for a transaction upstream: the default timeout in Java.
 	longTransaction = time.Minute
 )
 
