@@ -615,10 +615,10 @@ func TestStackOfPanic(t *testing.T) {
 					if err := r.Stop(); err != nil {
 						t.Error(err)
 					}
-				} else if e, ok := errors.AsType[*kolk.RecordError](r.Failed()); !ok || !strings.Contains(e.Stack, "kolk.blowUp(") {
+				} else if e, ok := errors.AsType[*kolk.RecordError](r.Failed()); !ok || !strings.Contains(e.Stack, "apptest.blowUp(") {
 					t.Errorf("got %+v", e)
 				}
-				if n := strings.Count(log.String(), "kolk.blowUp("); n != 1 {
+				if n := strings.Count(log.String(), "apptest.blowUp("); n != 1 {
 					t.Errorf("the log has the stack %d times:\n%s", n, log.String())
 				}
 			})
