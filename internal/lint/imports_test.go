@@ -28,7 +28,7 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/apptest"
+const client = ". changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
 
 // runtime are the packages that all parts of a running instance use.
 const runtime = "internal/statedir internal/report internal/cluster internal/retention "
@@ -127,8 +127,9 @@ var rules = map[string]rule{
 			"internal/instance internal/report internal/figures internal/hotkeys internal/query internal/serve",
 		tests: public + "internal/apptest internal/logtest",
 	},
-	"internal/apptest": {production: ". topology", tests: "*"},
-	"internal/lint":    {},
+	"internal/apptest":    {production: ". topology", tests: "*"},
+	"internal/everystate": {production: "serde window store processor topology"},
+	"internal/lint":       {},
 }
 
 // foreign says who may import a module of somebody else, in production code and, further ones, in

@@ -1,0 +1,95 @@
+package upgrade
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+
+	"github.com/kolkstreams/kolk/integration/maven"
+	"github.com/kolkstreams/kolk/internal/everystate"
+)
+
+const root = "../.."
+
+// commits has the full hash of each release: a server gives out a commit by no other name.
+var commits = map[string]string{
+	"098006a": "098006a3fc23689f95c12ec64d9d416eadbe7adf",
+	"96d1b14": "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func command(dir, name string, args ...string) error {
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "GIT_TERMINAL_PROMPT=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%v: %w\n%s", cmd, err, out)
+	}
+	return nil
+}
+
+// buildMain builds the program against the working tree.
+func buildMain(t *testing.T) string {
+	binary := filepath.Join(t.TempDir(), "main")
+	must(t, command(".", "go", "build", "-o", binary, "./program"))
+	return binary
+}
+
+// buildRelease builds the program in a copy of a release, with that release's dependencies. The
+// binary stays in KOLK_CACHE.
+func buildRelease(t *testing.T, release string) string {
+	files := make(map[string][]byte)
+	add := func(from, to string) {
+		text, err := os.ReadFile(from)
+		must(t, err)
+		files[to] = text
+	}
+	add("program/main.go", "program/main.go")
+	add(root+"/internal/everystate/topology.go", "internal/everystate/topology.go")
+	for _, r := range everystate.Releases[:slices.Index(everystate.Releases, release)+1] {
+		name := "internal/everystate/since_" + r + ".go"
+		if _, err := os.Stat(filepath.Join(root, name)); err == nil {
+			add(filepath.Join(root, name), name)
+		}
+	}
+	cache, err := maven.CacheDir()
+	must(t, err)
+	hash := sha256.Sum256(fmt.Append(nil, runtime.Version(), runtime.GOOS, runtime.GOARCH, files))
+	binary, err := filepath.Abs(filepath.Join(cache, "upgrade", fmt.Sprintf("%s-%x", release, hash[:6])))
+	must(t, err)
+	if _, err := os.Stat(binary); err == nil {
+		return binary
+	}
+	dir := checkOut(t, commits[release])
+	for name, text := range files {
+		must(t, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755))
+		must(t, os.WriteFile(filepath.Join(dir, name), text, 0o644))
+	}
+	unfinished := fmt.Sprint(binary, ".", os.Getpid())
+	must(t, command(dir, "go", "build", "-buildvcs=false", "-o", unfinished, "./program"))
+	must(t, os.Rename(unfinished, binary))
+	return binary
+}
+
+// checkOut returns a directory with the files of a commit.
+func checkOut(t *testing.T, commit string) string {
+	if command(root, "git", "cat-file", "-e", commit) != nil {
+		if err := command(root, "git", "fetch", "origin", commit); err != nil {
+			t.Fatalf("this clone lacks the release %s; run: git fetch --unshallow origin\n%v", commit, err)
+		}
+	}
+	dir := t.TempDir()
+	must(t, command(root, "git", "archive", "-o", filepath.Join(dir, "release.tar"), commit))
+	must(t, command(dir, "tar", "-xf", "release.tar"))
+	return dir
+}

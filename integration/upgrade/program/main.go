@@ -1,0 +1,71 @@
+// Program runs the application of package everystate. It is built against every release, so it uses
+// only the API of the first. It prints each notice, and the number of its tasks when all run.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/everystate"
+)
+
+func main() {
+	c := kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, CheckpointEvery: time.Second,
+		CommitEvery: 100 * time.Millisecond, SessionTimeout: time.Minute,
+		InternalTopics: kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}}}
+	flag.StringVar(&c.Application, "app", "", "name of the application")
+	flag.StringVar(&c.StateDir, "dir", "", "state directory")
+	flag.StringVar(&c.InstanceID, "instance", "", "id for static membership")
+	brokers := flag.String("brokers", "", "seed brokers, separated by commas")
+	atLeastOnce := flag.Bool("at-least-once", false, "use no transactions")
+	hangAt := flag.String("hang-at", "", "hang at the event with this value, to be killed in a transaction")
+	flag.Parse()
+	c.Brokers = strings.Split(*brokers, ",")
+	if *atLeastOnce {
+		c.Guarantee = kolk.AtLeastOnce
+	}
+	top, err := everystate.Topology(c.Application, func(_, value string) {
+		if value == *hangAt {
+			fmt.Println("hangs")
+			select {}
+		}
+	}).Build()
+	if err != nil {
+		log.Fatal(err)
+	}
+	app, err := kolk.New(top, c)
+	if err != nil {
+		log.Fatal(err)
+	}
+	go report(app)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := app.Run(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func report(app *kolk.App) {
+	printed, tasks := make(map[kolk.Notice]bool), 0
+	for range time.Tick(100 * time.Millisecond) {
+		h := app.Health()
+		for _, n := range h.Notices {
+			if !printed[n] {
+				printed[n] = true
+				fmt.Printf("notice: %s: %s\n", n.Subject, n.Problem)
+			}
+		}
+		if h.Ready && len(h.Tasks) != tasks {
+			tasks = len(h.Tasks)
+			fmt.Println("running tasks:", tasks)
+		}
+	}
+}

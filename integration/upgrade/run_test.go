@@ -1,0 +1,115 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/integration/child"
+	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/internal/everystate"
+)
+
+// run is one application, on topics of its own.
+type run struct {
+	*everystate.Driver
+	t    *testing.T
+	args []string
+	fail context.CancelCauseFunc
+}
+
+func newRun(t *testing.T, app string, atLeastOnce bool) *run {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	ctx, fail := context.WithCancelCause(ctx)
+	seeds := kafka.Shared(t).Seeds()
+	r := &run{Driver: everystate.NewDriver(ctx, t, app, kgo.SeedBrokers(seeds...)), t: t, fail: fail,
+		args: []string{"-app", app, "-brokers", strings.Join(seeds, ","), fmt.Sprint("-at-least-once=", atLeastOnce)}}
+	r.CreateTopics()
+	r.FillGlobal()
+	return r
+}
+
+// instance is a process of the program.
+type instance struct {
+	t       *testing.T
+	process *child.Process
+	logFile string
+	ending  atomic.Bool
+}
+
+// start starts a build, and waits until it runs tasks.
+func (r *run) start(binary, dir string, args ...string) *instance {
+	r.t.Helper()
+	in := &instance{t: r.t, logFile: filepath.Join(r.t.TempDir(), "log")}
+	log, err := os.Create(in.logFile)
+	must(r.t, err)
+	defer log.Close()
+	cmd := exec.Command(binary, append(append(args, "-dir", dir), r.args...)...)
+	cmd.Stdout, cmd.Stderr = log, log
+	in.process, err = child.Start(cmd)
+	must(r.t, err)
+	go func() {
+		if err := in.process.Err(); !in.ending.Load() {
+			r.fail(fmt.Errorf("%s has ended: %v", filepath.Base(binary), err))
+		}
+	}()
+	r.t.Cleanup(func() {
+		if in.kill(); r.t.Failed() {
+			r.t.Logf("log of %s:\n%s", filepath.Base(binary), in.log())
+		}
+	})
+	r.Until("the instance runs tasks", func() bool { return in.said("running tasks:") })
+	return in
+}
+
+func (in *instance) log() string {
+	text, err := os.ReadFile(in.logFile)
+	must(in.t, err)
+	return string(text)
+}
+
+func (in *instance) said(text string) bool { return strings.Contains(in.log(), text) }
+
+func (in *instance) kill() {
+	in.ending.Store(true)
+	must(in.t, in.process.Kill())
+}
+
+// stop ends the instance, which must have had no notice about its state.
+func (in *instance) stop() {
+	in.t.Helper()
+	in.ending.Store(true)
+	must(in.t, in.process.Stop(syscall.SIGTERM, time.Minute))
+	must(in.t, in.process.Err())
+	for line := range strings.Lines(in.log()) {
+		if strings.HasPrefix(line, "notice: store ") || strings.HasPrefix(line, "notice: topic ") {
+			in.t.Error(line)
+		}
+	}
+}
+
+// steps lets a build process the steps from first to before end, and stops it.
+func (r *run) steps(binary, dir string, first, end int) *instance {
+	r.t.Helper()
+	in := r.start(binary, dir, static)
+	r.Settle() // what a killed instance has left
+	r.Process(first, end)
+	if end == everystate.Steps {
+		r.Output() // waits for the last results
+	}
+	in.stop()
+	return in
+}
+
+// With static membership, nobody waits for the session of a killed instance to end.
+const static = "-instance=only"

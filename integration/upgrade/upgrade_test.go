@@ -1,0 +1,157 @@
+package upgrade
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json/v2"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/internal/everystate"
+)
+
+var (
+	all    = flag.Bool("all", false, "run all cases")
+	record = flag.String("record", "", "write the testdata of this release, and run no cases")
+)
+
+const (
+	testdata   = root + "/internal/everystate/testdata"
+	half, end  = everystate.Half, everystate.Steps
+	lastMinute = end - 3
+)
+
+func TestMain(m *testing.M) { kafka.Main(m) }
+
+// Every case must have the output of an uninterrupted run, which is in output.txt.
+func TestUpgrade(t *testing.T) {
+	if *record != "" {
+		recordRelease(t, *record)
+		return
+	}
+	want, err := os.ReadFile(testdata + "/output.txt")
+	must(t, err)
+	try := func(name string, atLeastOnce, inShortForm bool, body func(*run)) {
+		if !*all && (!inShortForm || atLeastOnce) {
+			return
+		}
+		t.Run(name+map[bool]string{false: "_exactly-once", true: "_at-least-once"}[atLeastOnce], func(t *testing.T) {
+			t.Parallel()
+			r := newRun(t, kafka.Shared(t).Name(t), atLeastOnce)
+			body(r)
+			if diff := cmp.Diff(strings.Split(strings.TrimSuffix(string(want), "\n"), "\n"), r.Output()); diff != "" {
+				t.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
+			}
+		})
+	}
+	main := buildMain(t)
+	try("main_uninterrupted", false, false, func(r *run) { r.steps(main, r.t.TempDir(), 0, end) })
+	for i, release := range everystate.Releases {
+		old := buildRelease(t, release)
+		try(release+"_uninterrupted", false, false, func(r *run) { r.steps(old, r.t.TempDir(), 0, end) })
+		isFirst := i == 0 // no later release shares a group with it, or uses its local stores
+		for _, atLeastOnce := range []bool{false, true} {
+			for _, ending := range []string{"stop", "kill"} {
+				for _, disk := range []string{"disk", "no-disk"} {
+					name := fmt.Sprint(release, "_", ending, "_", disk)
+					try(name, atLeastOnce, isFirst && ending == "kill" && disk == "disk", func(r *run) {
+						dir := r.firstHalf(old, ending == "kill", atLeastOnce)
+						if disk == "no-disk" {
+							dir = r.t.TempDir()
+						}
+						if in := r.steps(main, dir, half, lastMinute); !isFirst {
+							in.keptLocalStores()
+						}
+						r.steps(main, dir, lastMinute, end).keptLocalStores()
+					})
+				}
+			}
+			if !isFirst {
+				try(release+"_one-group", atLeastOnce, true, func(r *run) { r.oneGroup(old, main) })
+				try(release+"_rollback", atLeastOnce, true, func(r *run) { r.rollBack(old, main) })
+			}
+		}
+	}
+}
+
+// firstHalf gives a build the first half of the input, and returns its state directory.
+func (r *run) firstHalf(binary string, kill, atLeastOnce bool) string {
+	dir := r.t.TempDir()
+	switch {
+	case !kill:
+		r.steps(binary, dir, 0, half)
+	case atLeastOnce: // a kill before the commit would rightly repeat results
+		in := r.start(binary, dir, static)
+		r.Process(0, half)
+		in.kill()
+	default:
+		in := r.start(binary, dir, static, "-hang-at", everystate.KillAt)
+		r.Process(0, half-1)
+		r.Send(half - 1)
+		r.Until("the instance hangs", func() bool { return in.said("hangs\n") })
+		in.kill()
+	}
+	return dir
+}
+
+// oneGroup moves tasks in both directions, and lets each build lead the group.
+func (r *run) oneGroup(old, main string) {
+	first := r.start(old, r.t.TempDir())
+	r.Process(0, 2)
+	second := r.start(main, r.t.TempDir())
+	r.Process(2, half)
+	first.stop()
+	r.Process(half, lastMinute)
+	third := r.start(old, r.t.TempDir())
+	r.Process(lastMinute, end)
+	r.Output() // waits for the last results
+	third.stop()
+	second.stop()
+}
+
+func (r *run) rollBack(old, main string) {
+	dir := r.t.TempDir()
+	r.steps(old, dir, 0, 2)
+	r.steps(main, dir, 2, lastMinute).keptLocalStores()
+	r.steps(old, dir, lastMinute, end).keptLocalStores()
+}
+
+func (in *instance) keptLocalStores() {
+	in.t.Helper()
+	if in.said("; it is read from ") {
+		in.t.Error("a local store was wiped")
+	}
+}
+
+// recordRelease writes what a release has stored after the first half, and its uninterrupted output.
+func recordRelease(t *testing.T, release string) {
+	binary, dir := buildRelease(t, release), t.TempDir()
+	write := func(name string, content []byte) {
+		path := filepath.Join(testdata, name)
+		must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must(t, os.WriteFile(path, content, 0o644))
+	}
+	r := newRun(t, kafka.Shared(t).Name(t), false)
+	r.steps(binary, t.TempDir(), 0, end)
+	write("output.txt", []byte(strings.Join(r.Output(), "\n")+"\n"))
+
+	r = newRun(t, "app", false)
+	in := r.start(binary, dir)
+	r.Process(0, half)
+	text, err := json.Marshal(r.Record(), json.Deterministic(true))
+	must(t, err)
+	in.stop()
+	write(release+"/kafka.json", append(bytes.ReplaceAll(text, []byte(`]}]},"`), []byte("]}]},\n\"")), '\n'))
+	var packed bytes.Buffer
+	archive := zip.NewWriter(&packed)
+	must(t, archive.AddFS(os.DirFS(dir)))
+	must(t, archive.Close())
+	write(release+"/statedir.zip", packed.Bytes())
+}

@@ -1,0 +1,174 @@
+package everystate
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Driver feeds the application and reads what it has written, on a real or an in-process broker.
+type Driver struct {
+	App    string
+	t      testing.TB
+	ctx    context.Context
+	opts   []kgo.Opt
+	client *kgo.Client
+	admin  *kadm.Client
+}
+
+// NewDriver connects to a broker. All waiting fails the test when ctx ends.
+func NewDriver(ctx context.Context, t testing.TB, app string, opts ...kgo.Opt) *Driver {
+	d := &Driver{App: app, t: t, ctx: ctx, opts: append(opts, kgo.MetadataMinAge(50*time.Millisecond))}
+	d.client = d.connect(kgo.UnknownTopicRetries(-1)) // a broker learns of new topics late
+	d.admin = kadm.NewClient(d.client)
+	t.Cleanup(d.client.Close)
+	return d
+}
+
+func (d *Driver) connect(opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(slices.Concat(d.opts, opts)...)
+	d.ok(err)
+	return client
+}
+
+func (d *Driver) ok(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatalf("%v (the context: %v)", err, context.Cause(d.ctx))
+	}
+}
+
+// Until waits for a condition.
+func (d *Driver) Until(what string, holds func() bool) {
+	d.t.Helper()
+	for !holds() {
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-d.ctx.Done():
+			d.t.Fatalf("wait until %s: %v", what, context.Cause(d.ctx))
+		}
+	}
+}
+
+// CreateTopics creates the inputs and the output.
+func (d *Driver) CreateTopics() {
+	for policy, names := range map[string][]string{
+		"delete": {"events", "out"}, "compact": {"prices", "rates", "owners", "shops", "names"},
+	} {
+		for i := range names {
+			names[i] = d.App + "." + names[i]
+		}
+		got, err := d.admin.CreateTopics(d.ctx, Partitions, -1,
+			map[string]*string{"cleanup.policy": &policy, "retention.ms": new("-1")}, names...)
+		d.ok(err)
+		d.ok(got.Error())
+	}
+}
+
+// FillGlobal writes the global table. Call it before the first start.
+func (d *Driver) FillGlobal() {
+	for _, key := range keysAt(Half) {
+		r := &kgo.Record{Topic: d.App + ".names", Key: []byte(key), Value: []byte("n" + key), Timestamp: epoch}
+		d.ok(d.client.ProduceSync(d.ctx, r).FirstErr())
+	}
+}
+
+// Send produces the records of a step.
+func (d *Driver) Send(step int) { d.ok(d.client.ProduceSync(d.ctx, input(d.App, step)...).FirstErr()) }
+
+// Process sends the steps from first to before end, and waits for each.
+func (d *Driver) Process(first, end int) {
+	d.t.Helper()
+	for step := first; step < end; step++ {
+		d.Send(step)
+		d.Settle()
+	}
+}
+
+// topics returns the topics of the application.
+func (d *Driver) topics() kadm.TopicDetails {
+	all, err := d.admin.ListTopics(d.ctx)
+	d.ok(err)
+	maps.DeleteFunc(all, func(name string, _ kadm.TopicDetail) bool { return !strings.HasPrefix(name, d.App) })
+	return all
+}
+
+// consumed matches the topics for which the group commits offsets.
+var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repartition$|-subscription-.*-topic$`)
+
+// Settle waits until the application has committed the ends of its inputs and repartition topics.
+func (d *Driver) Settle() {
+	d.t.Helper()
+	inputs := slices.DeleteFunc(d.topics().Names(), func(name string) bool {
+		return !consumed.MatchString(name[len(d.App):])
+	})
+	d.Until("all input is committed", func() bool {
+		// In this order, no record can be on its way between two tasks.
+		committed, fetchErr := d.admin.FetchOffsets(d.ctx, d.App)
+		ends, err := d.admin.ListEndOffsets(d.ctx, inputs...)
+		settled := fetchErr == nil && err == nil
+		ends.Each(func(end kadm.ListedOffset) {
+			settled = settled && end.Err == nil && max(0, committed[end.Topic][end.Partition].At) >= end.Offset
+		})
+		return settled
+	})
+}
+
+// read returns the committed records of topics, up to their high watermarks.
+func (d *Driver) read(topics ...string) (out []*kgo.Record, ends kadm.ListedOffsets) {
+	starts, err := d.admin.ListStartOffsets(d.ctx, topics...)
+	d.ok(err)
+	ends, err = d.admin.ListEndOffsets(d.ctx, topics...)
+	d.ok(err)
+	left := 0
+	ends.Each(func(end kadm.ListedOffset) {
+		d.ok(end.Err)
+		if end.Offset > starts[end.Topic][end.Partition].Offset {
+			left++
+		}
+	})
+	client := d.connect(kgo.ConsumeTopics(topics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond))
+	defer client.Close()
+	for left > 0 {
+		fetches := client.PollFetches(d.ctx)
+		d.ok(fetches.Err())
+		fetches.EachRecord(func(r *kgo.Record) {
+			if !r.Attrs.IsControl() {
+				out = append(out, r)
+			}
+			if end := ends[r.Topic][r.Partition]; r.Offset+1 >= end.Offset && starts[r.Topic][r.Partition].Offset < end.Offset {
+				starts[r.Topic][r.Partition] = end
+				left--
+			}
+		})
+	}
+	return out, ends
+}
+
+// Output returns the results of all steps, sorted.
+func (d *Driver) Output() (lines []string) {
+	d.Until("the watermark has closed the last window", func() bool {
+		lines = nil
+		last := make(map[string]string)
+		records, _ := d.read(d.App + ".out")
+		for _, r := range records {
+			if line := string(r.Key) + " " + string(r.Value); strings.HasPrefix(line, "last-") {
+				last[string(r.Key)] = line
+			} else {
+				lines = append(lines, line)
+			}
+		}
+		lines = slices.AppendSeq(lines, maps.Values(last))
+		return slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "regrouped all 200-250 ") })
+	})
+	slices.Sort(lines)
+	return lines
+}
