@@ -68,6 +68,7 @@ func logs(t *testing.T, dir string) {
 
 // TestKillOnFake runs the kill test on the in-process broker, which has a process of its own.
 func TestKillOnFake(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	p, addr, err := chaos.StartFake(dir, filepath.Join(dir, "broker.log"))
 	if err != nil {
@@ -84,7 +85,8 @@ func TestKillOnFake(t *testing.T) {
 // TestKillOnKafka runs the kill test on a real broker. If the broker belongs to the test, it is
 // killed too.
 func TestKillOnKafka(t *testing.T) {
-	c, err := kafka.LaunchOrConnect(t.Context(), kafka.Config{Heap: "512m", QuickStart: true,
+	t.Parallel()
+	c, err := kafka.LaunchOrConnect(t.Context(), kafka.Config{Heap: "512m", QuickStart: true, Version: chaos.KafkaVersion,
 		Properties: map[string]string{"group.min.session.timeout.ms": "1000"}})
 	if err != nil {
 		t.Fatal(err)

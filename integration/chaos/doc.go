@@ -1,7 +1,7 @@
 // Package chaos runs a job in several processes while faults happen to the processes and to the
-// brokers. They are killed at random moments, frozen and thawed, stopped, and added. New records
-// come all the time. In the end the package compares the results with a batch computation over the
-// same records.
+// brokers. They are killed at random moments, frozen and thawed, stopped, and added. Files are
+// damaged, functions become slow, and partitions lose their leader. New records come all the time.
+// In the end the package compares the results with a batch computation over the same records.
 //
 //	go run ./cmd/chaos -faults 20 -seed 1                        # all jobs, both guarantees, on one real broker
 //	go run ./cmd/chaos -job count -guarantee exactly_once -nodes 3

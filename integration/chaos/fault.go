@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -9,10 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 // Kind is a kind of fault.
@@ -31,10 +26,14 @@ const (
 	Pause       Kind = "pause"        // frozen for less
 	BrokerKill  Kind = "broker-kill"  // a broker is killed and started again
 	BrokerStop  Kind = "broker-stop"  // a broker is stopped in good order and started again
+	Leaderless  Kind = "leaderless"   // the same, and it has the only replica of some partitions
+	Damage      Kind = "damage"       // a file of its state is damaged while it runs
+	KillDamage  Kind = "kill-damage"  // killed, and started again with a damaged file
+	Slow        Kind = "slow"         // its functions are slow for some seconds
 )
 
 var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart, Add, Remove, Zombie, Zombie, Pause,
-	BrokerKill, BrokerStop}
+	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow}
 
 // Kinds returns the faults that a cluster of so many nodes survives. A single broker must not be
 // stopped in good order. While Kafka 4.3.1 stops, it marks transactions as complete although their
@@ -42,7 +41,7 @@ var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart
 // and fencing does not help, because no transaction is open.
 func Kinds(nodes int) []Kind {
 	return slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool {
-		return (k == BrokerKill && nodes == 0) || (k == BrokerStop && nodes < 3)
+		return (k == BrokerKill && nodes == 0) || ((k == BrokerStop || k == Leaderless) && nodes < 3)
 	})
 }
 
@@ -151,7 +150,7 @@ func (r *run) do(k Kind) (string, error) {
 			return "", err
 		}
 		return m.name, nil
-	case BrokerKill, BrokerStop:
+	case BrokerKill, BrokerStop, Leaderless:
 		return r.broker(k)
 	}
 	m := r.pick(k == KillStatic || (k == Zombie && r.random.IntN(4) == 0))
@@ -185,6 +184,19 @@ func (r *run) member(k Kind, m *member) (string, error) {
 		f.after(m, wait, func() error { return errors.Join(m.Kill(), f.restart(m, false)) })
 		return fmt.Sprintf("starts again, without its disk: %v, and is killed again in %v", blank,
 			wait.Round(time.Millisecond)), nil
+	case Damage:
+		return damage(r.random, m.dir)
+	case KillDamage:
+		if err := m.Kill(); err != nil {
+			return "", err
+		}
+		what, err := damage(r.random, m.dir)
+		return what, errors.Join(err, f.restart(m, false))
+	case Slow:
+		if len(m.Running()) == 0 { // the signal would end a process that has only just begun
+			return "", nil
+		}
+		return fmt.Sprintf("takes %v for each record, for %v", slowCall, slowFor), m.Signal(syscall.SIGUSR1)
 	case KillStatic:
 		return "starts again at once", errors.Join(m.Kill(), f.restart(m, false))
 	case Restart:
@@ -207,65 +219,4 @@ func (r *run) member(k Kind, m *member) (string, error) {
 		return fmt.Sprintf("for %v", wait.Round(time.Millisecond)), nil
 	}
 	return "", fmt.Errorf("fault %q cannot be done to an instance", k)
-}
-
-// broker causes a fault to a broker and waits until the broker runs again. Two of three brokers
-// must always run. So if another run is causing such a fault, this run takes part in it.
-func (r *run) broker(k Kind) (string, error) {
-	if len(r.Nodes) == 0 {
-		return "", errors.New("these brokers are not ours to harm")
-	}
-	n, down := r.Nodes[r.random.IntN(len(r.Nodes))], r.between(0, 2*time.Second)
-	what, err, _ := r.Outages.Do("", func() (any, error) { return r.outage(k, n, down) })
-	return what.(string), err
-}
-
-// outage ends a broker, starts it again, and describes that.
-func (r *run) outage(k Kind, n *kafka.Node, down time.Duration) (string, error) {
-	end := n.Stop
-	if k == BrokerKill {
-		end = n.Kill
-	}
-	began := time.Now()
-	if err := end(); err != nil {
-		return "", err
-	}
-	time.Sleep(down)
-	if err := n.Start(r.ctx); err != nil {
-		return "", err
-	}
-	gone := time.Since(began)
-	if err := r.caughtUp(); err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("node %d was gone for %.1f s, and had caught up after %.1f s",
-		n.ID, gone.Seconds(), time.Since(began).Seconds()), nil
-}
-
-// caughtUp returns when all replicas of all topics are in sync.
-func (r *run) caughtUp() error {
-	ctx, cancel := context.WithTimeout(r.ctx, patience)
-	defer cancel()
-	for {
-		behind := "no answer"
-		all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.client)
-		if err == nil {
-			behind = ""
-			for _, t := range all.Topics {
-				for _, p := range t.Partitions {
-					if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
-						behind = fmt.Sprintf("%s/%d has replicas %v, in sync %v", *t.Topic, p.Partition, p.Replicas, p.ISR)
-					}
-				}
-			}
-		}
-		if behind == "" {
-			return nil
-		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("a broker did not catch up within %v: %s: %w", patience, behind, ctx.Err())
-		}
-	}
 }

@@ -9,8 +9,11 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"os/signal"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
@@ -58,6 +61,28 @@ type reporter struct {
 	mu      sync.Mutex
 	out     *json.Encoder
 	commits []time.Duration
+	isSlow  atomic.Bool
+}
+
+// After SIGUSR1, each call of the meter takes slowCall, for the time slowFor.
+const slowCall, slowFor = 10 * time.Millisecond, 5 * time.Second
+
+func (r *reporter) slowOnSignal() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGUSR1)
+	for range signals {
+		r.isSlow.Store(true)
+		time.Sleep(slowFor)
+		r.isSlow.Store(false)
+	}
+}
+
+// Seen implements Meter.
+func (r *reporter) Seen(slot int) {
+	r.tally.Seen(slot)
+	if r.isSlow.Load() {
+		time.Sleep(slowCall)
+	}
 }
 
 func (r *reporter) tell(e Event) {
@@ -135,6 +160,7 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 		return err
 	}
 	r := &reporter{tally: counters, out: json.NewEncoder(out)}
+	go r.slowOnSignal()
 	t, err := p.Topology(r)
 	if err != nil {
 		return err

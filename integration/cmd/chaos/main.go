@@ -131,7 +131,7 @@ func brokers(ctx context.Context, o *chaos.Options, fake bool, nodes int, dir st
 		return p.Kill, nil
 	}
 	c, err := kafka.LaunchOrConnect(ctx, kafka.Config{Nodes: nodes, Heap: "768m", QuickStart: true,
-		Properties: map[string]string{"group.min.session.timeout.ms": "1000"}})
+		Version: chaos.KafkaVersion, Properties: map[string]string{"group.min.session.timeout.ms": "1000"}})
 	if err != nil {
 		return nil, err
 	}
