@@ -69,6 +69,9 @@ func recordError(e *engine.RecordError) *RecordError {
 	case e.Topic != "" && e.Offset >= 0:
 		out.Skip = engine.RecordName(e.Topic, e.Partition, e.Offset)
 		out.remedy = fmt.Sprintf("; correct the cause, or lose this one record: add %q to Config.SkipRecords", out.Skip)
+		if e.Node == "" { // a timeout: nobody knows which operator was slow
+			out.remedy += " (that does not help if the time goes into waiting records or windows that it releases)"
+		}
 	}
 	return out
 }
