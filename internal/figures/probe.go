@@ -35,10 +35,6 @@ type Restore struct {
 // Probe answers a question about the application. It returns a reason if the answer is no.
 type Probe func(*Recorder, App) (no string)
 
-// hangsAfter is how long a function may take until its worker counts as hanging. The group gives
-// the tasks of such an instance to others after a minute, so five minutes leave time for a look.
-const hangsAfter = 5 * time.Minute
-
 // Live asks whether the process should go on. The answer is no only if a restart helps.
 func Live(r *Recorder, app App) (no string) {
 	switch app.State {
@@ -52,7 +48,7 @@ func Live(r *Recorder, app App) (no string) {
 		switch {
 		case hasEnded:
 			return fmt.Sprintf("worker %d has ended, because a function called runtime.Goexit", i)
-		case since >= hangsAfter:
+		case since >= report.HangsAfter:
 			return fmt.Sprintf("worker %d hangs: a function has not returned for %v", i, since.Round(time.Second))
 		}
 	}

@@ -37,7 +37,11 @@ func (in *Instance) AskGlobal(store string, q *state.Question, visit func(state.
 // Owner returns the instance to which the group has assigned a task. ok is false while the task is
 // on its way.
 func (in *Instance) Owner(sub *engine.Sub, partition int32) (o state.Owner, ok bool) {
-	a := in.group.Assignment()
+	group := in.group.Load()
+	if group == nil {
+		return o, false
+	}
+	a := group.Assignment()
 	for _, input := range sub.Inputs {
 		if p, ok := a.Owner(input.Full(in.env.Application), partition); ok {
 			return state.Owner{Process: p.Process, URL: p.Host, IsHere: p.Process == in.Process()}, true

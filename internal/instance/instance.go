@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -60,7 +61,8 @@ type Instance struct {
 	fatal   chan error         // the first error that ends the instance
 	globals *globals.Tables
 	workers []*worker.Worker
-	group   *rebalance.Membership
+	group   atomic.Pointer[rebalance.Membership] // nil while the instance is out of the group
+	member  rebalance.MembershipConfig
 	background
 	tasks tasks
 }
@@ -112,6 +114,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	go in.maintain()
+	go in.watchWorkers()
 	go env.Cluster.WatchInputs(env.Context)
 	go func() { in.Fail(env.Cluster.WatchTopics(env.Context)) }()
 	return in, nil
@@ -257,6 +260,9 @@ func (in *Instance) Stop(commit bool) error {
 	case <-ctx.Done():
 		late = fmt.Errorf("kolk: not everything was committed and closed within Config.CloseTimeout, %v; "+
 			"what is missing is processed again at the next start", in.cfg.CloseTimeout)
+		if since, err := in.hang(); since >= in.cfg.CloseTimeout/2 && err != nil {
+			late = fmt.Errorf("%w; %w", late, err)
+		}
 		for _, w := range in.workers {
 			w.Cancel()
 		}
@@ -277,8 +283,8 @@ func (in *Instance) Stop(commit bool) error {
 // at once.
 func (in *Instance) close() {
 	in.cancel()
-	if in.group != nil {
-		in.group.Close()
+	if group := in.group.Load(); group != nil {
+		group.Close()
 	}
 	for _, w := range in.workers {
 		w.Cancel()

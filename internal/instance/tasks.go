@@ -18,6 +18,9 @@ import (
 
 // tasks are the tasks that the group has assigned to the instance.
 type tasks struct {
+	// reporting keeps the reports of Reopen and release in order. mu cannot: hooks may read stores.
+	reporting sync.Mutex
+
 	mu       sync.Mutex
 	open     map[rebalance.TaskID]*worker.Task    // also those that are being opened
 	leaving  map[rebalance.TaskID]<-chan struct{} // of released tasks: closed when they have closed their stores
@@ -62,7 +65,7 @@ func (t *tasks) giveUp(keep []rebalance.TaskID) (all []*worker.Task) {
 const revokeWithin = 30 * time.Second
 
 // join joins the group.
-func (in *Instance) join() (err error) {
+func (in *Instance) join() error {
 	env := in.env
 	cfg := rebalance.Config{
 		Process: env.Dir.Process(), Host: in.cfg.URL, Rack: in.cfg.Rack, Workers: in.cfg.Workers,
@@ -80,21 +83,37 @@ func (in *Instance) join() (err error) {
 			}
 		}
 	}
-	in.group, err = rebalance.NewMembership(rebalance.MembershipConfig{
+	in.member = rebalance.MembershipConfig{
 		Config: cfg, Group: env.Application, InstanceID: env.InstanceID, SessionTimeout: env.SessionTimeout,
 		Client: env.Cluster.Options("group"), Partitions: env.Cluster.Topics.Count, Listener: in,
-	})
+	}
+	env.Cluster.Members = in.members
+	return in.joinGroup()
+}
+
+// joinGroup joins the group as a new member.
+func (in *Instance) joinGroup() error {
+	group, err := rebalance.NewMembership(in.member)
 	if err != nil {
 		return err
 	}
-	env.Cluster.Members = in.members
-	env.Observer.Assigned(false)
-	return in.group.Join()
+	in.env.Observer.Assigned(false)
+	in.tasks.mu.Lock() // so that Stop finds the membership
+	defer in.tasks.mu.Unlock()
+	if in.tasks.isEnding {
+		return nil
+	}
+	in.group.Store(group)
+	return group.Join()
 }
 
 // members returns the ids of the processes in the group's last assignment.
 func (in *Instance) members() (processes []string) {
-	for _, p := range in.group.Assignment().Peers {
+	group := in.group.Load()
+	if group == nil {
+		return nil
+	}
+	for _, p := range group.Assignment().Peers {
 		processes = append(processes, p.Process)
 	}
 	return processes
@@ -151,15 +170,20 @@ func (in *Instance) StatefulTasks() (n int) {
 
 // Identity implements worker.Host.
 func (in *Instance) Identity() (exactlyonce.Identity, bool) {
-	if in.group == nil { // a worker is being made
+	group := in.group.Load()
+	if group == nil {
 		return exactlyonce.Identity{}, false
 	}
-	id, generation, holds := in.group.Identity()
+	id, generation, holds := group.Identity()
 	return exactlyonce.Identity{Member: id, Generation: generation}, holds
 }
 
 // Rejoin implements worker.Host.
-func (in *Instance) Rejoin() { in.group.Rejoin() }
+func (in *Instance) Rejoin() {
+	if group := in.group.Load(); group != nil {
+		group.Rejoin()
+	}
+}
 
 // Assigned implements rebalance.Listener. It opens the tasks that are new in the background.
 func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause) {
@@ -170,6 +194,7 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 		current[key] = t.Worker().Index()
 	}
 	place := rebalance.AssignWorkers(assigned, len(in.workers), current)
+	var added []*worker.Task
 	for _, key := range assigned {
 		if in.tasks.open[key] != nil || in.tasks.isEnding {
 			continue
@@ -178,24 +203,32 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 		t := w.NewTask(key, in.sub(key.Sub), in.tasks.leaving[key])
 		delete(in.tasks.leaving, key)
 		in.tasks.open[key] = t
-		in.env.Observer.TaskState(key.String(), w.Index(), report.TaskRestoring)
-		t.Open()
+		added = append(added, t)
 	}
 	in.tasks.mu.Unlock()
+	for _, t := range added { // without the lock, because hooks may read stores
+		in.env.Observer.TaskState(t.TaskID().String(), t.Worker().Index(), report.TaskRestoring)
+	}
+	for _, t := range added {
+		t.Open()
+	}
 	in.env.Observer.Assigned(true)
 }
 
 // Reopen implements worker.Host.
 func (in *Instance) Reopen(old *worker.Task) {
 	id, w := old.TaskID(), old.Worker()
+	in.tasks.reporting.Lock()
+	defer in.tasks.reporting.Unlock()
 	in.tasks.mu.Lock()
-	defer in.tasks.mu.Unlock()
 	if in.tasks.open[id] != old || in.tasks.going[old] || in.tasks.isEnding {
+		in.tasks.mu.Unlock()
 		return
 	}
 	t := w.NewTask(id, in.sub(id.Sub), old.Closed())
 	in.tasks.open[id] = t
 	delete(in.tasks.reaches, id)
+	in.tasks.mu.Unlock()
 	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskClosed) // the new task counts from zero
 	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskRestoring)
 	t.Open()
@@ -285,6 +318,8 @@ func (in *Instance) release(released []*worker.Task, commit bool) {
 		}
 	}
 	in.tasks.mu.Unlock()
+	in.tasks.reporting.Lock()
+	defer in.tasks.reporting.Unlock()
 	for _, t := range released {
 		in.env.Observer.TaskState(t.TaskID().String(), t.Worker().Index(), report.TaskClosed)
 	}

@@ -102,6 +102,9 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 			if a, progress, err = state.Continue(a, mostLooks, live, q, now, room); progress == state.Changed {
 				a, progress, err = state.Continue(nil, math.MaxInt, live, q, now, room)
 			}
+			if err == nil && progress == state.TooLarge && t.worker.gate.isInHook {
+				a, err = nil, state.ErrRestoring // a hook that waited for a checkpoint would wait for itself
+			}
 			if err == nil && progress == state.TooLarge {
 				late = &waiter{slot: slot, q: q, result: make(chan state.Answer, 1)}
 				t.answers.waiting = append(t.answers.waiting, late)
@@ -178,4 +181,13 @@ func (t *Task) refuseAnswers() {
 		x.result <- nil
 	}
 	t.answers.waiting, t.answers.begun = nil, nil
+}
+
+// callHooks calls f, whose hooks may read the worker's stores through the App.
+func (w *Worker) callHooks(f func()) {
+	w.gate.isInHook = true
+	w.gate.open()
+	f()
+	w.gate.close()
+	w.gate.isInHook = false
 }

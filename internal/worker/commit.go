@@ -22,8 +22,8 @@ type commits struct {
 
 	intervalStart time.Time // the current commit interval began here
 	commitNow     bool      // do not wait for the end of the interval
-	// records counts the records since the last commit, and the steps of clocks towards a
-	// watermark: such a step can send many results. maxRecords is the most that one transaction may
+	// records counts the records since the last commit, and the results, expired entries and timers
+	// that were due. maxRecords is the most that one transaction may
 	// have; 0 means any number.
 	records, maxRecords int
 
@@ -31,17 +31,19 @@ type commits struct {
 	encodeFailures int   // of these: because a store could not encode a value
 	rollbackErr    error // a task failed while it ended a commit or a rollback
 
-	refusedAt   time.Time    // when the group refused a commit, or was last asked to assign again
-	commitDueAt atomic.Int64 // uptime at which the timer fired; 0 before
-	slow        slowRecord
+	refusedAt    time.Time    // when the group refused a commit, or was last asked to assign again
+	commitDueAt  atomic.Int64 // uptime at which the timer fired; 0 before
+	slow         slowRecord
+	waitingSince int64 // uptime since which something waits for the end of a step; 0 if nothing does
 }
 
 // slowRecord is the record that was being processed when a transaction timed out.
 type slowRecord struct {
-	task   rebalance.TaskID
-	topic  string
-	offset int64
-	times  int // how often
+	task    rebalance.TaskID
+	topic   string
+	offset  int64
+	times   int  // how often
+	isTimer bool // there was no record
 }
 
 // overdueAfter is how late a commit may end before Health has a notice.
@@ -101,7 +103,10 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
 	for _, t := range w.tasks {
-		if err := t.Prepare(); err != nil {
+		w.calls.task.Store(t)
+		err := t.Prepare()
+		w.calls.task.Store(nil)
+		if err != nil {
 			w.failed(t, err)
 			return false
 		}
@@ -195,7 +200,7 @@ func (w *Worker) Committed() {
 func (w *Worker) Rollback() {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
-		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.rollback()))
+		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(w.rollBack(t)))
 	}
 }
 

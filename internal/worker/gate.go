@@ -16,9 +16,10 @@ import (
 type gate struct {
 	asked atomic.Bool // there are looks to run
 
-	mu     sync.Mutex // held while a look runs
-	looks  []*look
-	isOpen bool
+	mu       sync.Mutex // held while a look runs
+	looks    []*look
+	isOpen   bool
+	isInHook bool // the goroutine waits for a hook; changes only while the gate is closed
 }
 
 // longestLook is how long a look waits for the goroutine.

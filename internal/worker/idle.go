@@ -87,7 +87,9 @@ func (w *Worker) closeIdle(idle []*Task, ends map[*Task][]int64, asked int64) {
 		for n, i := range t.inputs {
 			t.AtEnd(i, end[n])
 		}
+		w.calls.task.Store(t)
 		moved, err := t.CloseIdle(asked)
+		w.calls.task.Store(nil)
 		if err != nil {
 			w.failed(t, err)
 			return

@@ -49,7 +49,7 @@ func (t *Task) Open() {
 				return // it is being closed
 			}
 			w.start(t)
-			w.env.Observer.TaskState(t.id(), w.index, report.TaskRunning)
+			w.callHooks(func() { w.env.Observer.TaskState(t.id(), w.index, report.TaskRunning) })
 		})
 	})
 	if !isOpening {
@@ -161,7 +161,7 @@ func (o *opener) open() error {
 	}
 	begin := o.Begin
 	return o.env.Retry(o.ctx, "task "+o.id(), func() error {
-		err := begin()
+		err := o.watchInit(begin)
 		begin = o.Rollback
 		return err
 	})

@@ -16,6 +16,8 @@ import (
 // handleOutcome deals with the outcome of a commit or an abort. It reports whether the tasks may go
 // on.
 func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
+	w.clock.work() // the time until here was that of the brokers
+	w.suspendFailed()
 	if err := w.rollbackErr; err != nil {
 		w.rollbackErr = nil
 		w.fail(err)
@@ -77,13 +79,14 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 }
 
 // limitNext halves the next transaction after one that failed because the brokers were slow to take
-// its records. Otherwise a transaction that is too large for its timeout would be repeated for
-// ever. Later transactions grow again. They grow even if the brokers are still slow: a cluster that
-// is slow because it is busy needs fewer transactions, and not more of them with a record each.
+// its records, or that timed out although no single record was slow. Otherwise a transaction that
+// is too large for its timeout would be repeated for ever. Later transactions grow again. They grow
+// even if the brokers are still slow: a cluster that is slow because it is busy needs fewer
+// transactions, and not more of them with a record each.
 func (w *Worker) limitNext(out exactlyonce.Outcome) {
 	isSlow := out.Stage+out.Flush > w.env.TransactionTimeout/4
 	switch {
-	case out.Kind == exactlyonce.Aborted && isSlow:
+	case out.Kind == exactlyonce.Aborted && (isSlow || out.TimedOut && w.slow == slowRecord{}):
 		w.maxRecords = max(1, w.records/2)
 	case out.Kind != exactlyonce.Committed || w.maxRecords == 0:
 	case isSlow:
@@ -105,7 +108,7 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 		return false
 	}
 	if isCommit {
-		if w.backOff(); w.failures >= 5 {
+		if w.backOff(); !(out.TimedOut && w.reportSlowTimer()) && w.failures >= 5 {
 			w.env.notice(w.subject(), fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),
 				"look at the brokers; nothing is lost, records are processed again")
 		}
@@ -148,7 +151,7 @@ func (w *Worker) noteSlow(t *Task) {
 	if w.slow.topic == topic && w.slow.offset == offset && w.slow.task == t.taskID {
 		return
 	}
-	w.slow = slowRecord{task: t.taskID, topic: topic, offset: offset}
+	w.slow = slowRecord{task: t.taskID, topic: topic, offset: offset, isTimer: topic == ""}
 }
 
 // countTimeout counts how often a transaction timed out on the same record. After the second time

@@ -38,6 +38,7 @@ type Task struct {
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
 	retryAt    time.Time
 	retryAfter time.Duration
+	initErr    error // why the last rollback has left the task without operators
 }
 
 // lifetime says how far the opening and closing of a task have come.
@@ -328,5 +329,6 @@ func (t *Task) engineEnv(committed []engine.Committed) engine.Env {
 		Globals: t.globals.tables, Watermarks: env.Watermarks.needed[t.sub],
 		AheadRecords: env.Watermarks.aheadOf(t.sub, env.CommitEvery),
 		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered, Trace: t.trace(),
+		Yield: t.worker.yield,
 	}
 }

@@ -17,10 +17,18 @@ func (w *Worker) punctuate() {
 		return
 	}
 	for _, t := range w.tasks {
-		if err := t.Punctuate(w.clock.wall()); err != nil {
+		now := w.clock.wall()
+		if t.NextWall(now) > now {
+			continue
+		}
+		w.calls.task.Store(t)
+		err := t.Punctuate(now)
+		w.calls.task.Store(nil)
+		if err != nil {
 			w.failed(t, err)
 			return
 		}
+		w.noteSlow(t)
 	}
 }
 
@@ -52,6 +60,8 @@ func (w *Worker) process() {
 
 // takeTurn gives a task its turn. It returns false if something else needs attention.
 func (w *Worker) takeTurn(t *Task) bool {
+	w.calls.task.Store(t)
+	defer w.calls.task.Store(nil)
 	began := w.clock.uptime()
 	for now := began; ; {
 		n, ok := w.takeRun(t, now)
@@ -90,7 +100,7 @@ func (w *Worker) takeRun(t *Task, now int64) (n int, ok bool) {
 		n++
 		w.inputs.isStuck = false
 		w.reports.records += t.Processed() - before
-		if w.records++; w.records == w.maxRecords {
+		if w.countRecord() {
 			w.commitNow = true
 		}
 		if w.commitNow || t.WantsCommit() {

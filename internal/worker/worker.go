@@ -31,6 +31,7 @@ type Worker struct {
 	state  workerState
 	tasks  []*Task
 	turns  turns
+	calls  calls
 	inputs inputs
 	commits
 	brokerRequests
@@ -60,6 +61,7 @@ func (w *Worker) run() {
 	for {
 		w.clock.work()
 		w.interrupt.Store(false)
+		w.waitingSince = 0
 		for _, f := range w.take() {
 			f()
 		}
@@ -121,21 +123,6 @@ func (c *clock) uptime() int64 { return time.Since(c.start).Milliseconds() }
 // work begins the time that busyFor returns. rest ends it.
 func (c *clock) work() { c.busy.Store(max(1, c.uptime())) }
 func (c *clock) rest() { c.busy.Store(0) }
-
-// busyFor returns for how long a commit has been due that the worker has not begun. The worker
-// looks after each record, so a long time means that a function does not return. Waiting for
-// brokers does not count. Any goroutine may call busyFor.
-func (w *Worker) busyFor() (since time.Duration, hasEnded bool) {
-	select {
-	case <-w.done:
-		return 0, true
-	default:
-	}
-	if began := w.clock.busy.Load(); began != 0 && !w.driver.IsWaiting() {
-		since = max(0, time.Duration(w.clock.uptime()-began)*time.Millisecond-w.env.CommitEvery)
-	}
-	return since, false
-}
 
 // reports says when Health was last updated.
 type reports struct {
@@ -222,6 +209,9 @@ func (w *Worker) failed(t *Task, err error) {
 		return
 	}
 	w.abort()
+	if t.isAbandoned() && !isBroken(err) {
+		return
+	}
 	if isBroken(err) {
 		err = statedir.DiskError(err)
 	}
@@ -246,12 +236,16 @@ func (w *Worker) failDisk(t *Task, err error) {
 // was not processed yet stays in the queue. If a record was half processed, the transaction is
 // aborted.
 func (w *Worker) waitForSerde(t *Task, err error) {
-	t.retryAfter = min(max(2*t.retryAfter, firstWait), longestWait)
-	t.retryAt = time.Now().Add(t.retryAfter)
-	w.env.outage("task "+t.id(), err)
+	w.beginSerdeWait(t, err)
 	if t.Failed() {
 		w.abort()
 	}
+}
+
+func (w *Worker) beginSerdeWait(t *Task, err error) {
+	t.retryAfter = min(max(2*t.retryAfter, firstWait), longestWait)
+	t.retryAt = time.Now().Add(t.retryAfter)
+	w.env.outage("task "+t.id(), err)
 }
 
 // endSerdeWait is called when a task goes on. It ends what waitForSerde began.
@@ -272,18 +266,20 @@ func (w *Worker) start(t *Task) {
 	w.report(true)
 }
 
+// remove undoes start.
+func (w *Worker) remove(t *Task) {
+	if i := slices.Index(w.tasks, t); i >= 0 {
+		w.tasks = append(w.tasks[:i:i], w.tasks[i+1:]...)
+		w.stopFetching(t)
+		w.inputs.remove(t)
+		w.shareQueues()
+	}
+}
+
 // detach takes a task from the worker without a commit, and closes the task in the background: its
 // stores are written out, and user code may take long to close. The other tasks go on meanwhile.
 func (w *Worker) detach(t *Task) {
-	for i, other := range w.tasks {
-		if other == t {
-			w.tasks = append(w.tasks[:i:i], w.tasks[i+1:]...)
-			w.stopFetching(t)
-			w.inputs.remove(t)
-			w.shareQueues()
-			break
-		}
-	}
+	w.remove(t)
 	w.endSerdeWait(t)
 	t.refuseAnswers()
 	t.isReleased = true
@@ -309,12 +305,28 @@ func (w *Worker) report(now bool) {
 // one. ctx ends only the wait. A commit that comes too late is refused, and the worker must know
 // how the commit has ended before its other tasks go on.
 func (w *Worker) Release(ctx context.Context, tasks []*Task, commit bool) {
-	w.do(ctx, func() { w.release(w.ctx, tasks, commit) })
+	until := halfTime(ctx)
+	w.do(ctx, func() {
+		if commit {
+			w.finishSteps(w.ctx, tasks, until)
+		}
+		w.release(w.ctx, tasks, commit)
+	})
+	if ctx.Err() != nil { // a function may be waiting for the end of its context
+		for _, t := range tasks {
+			t.Lose()
+			t.cancel()
+		}
+	}
 }
 
 // Finish releases all tasks and ends the worker. It returns when the worker has ended.
 func (w *Worker) Finish(ctx context.Context, commit bool) {
+	until := halfTime(ctx)
 	w.post(func() {
+		if commit {
+			w.finishSteps(ctx, w.tasks, until)
+		}
 		w.release(ctx, append([]*Task(nil), w.tasks...), commit)
 		w.report(true)
 		w.state = ended

@@ -1,0 +1,76 @@
+package worker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	// patience is how long a commit or a query waits for the end of what is due. Earlier versions
+	// cannot go on from a commit between two steps, so short work is not divided.
+	patience = time.Second
+	// fullEvery is after how many items of a step the worker looks at its memory.
+	fullEvery = 16
+)
+
+// yield implements engine.Env.Yield.
+func (w *Worker) yield(items int, isResumed bool) bool {
+	if w.countRecord() || items%fullEvery == 0 && w.isFull() {
+		w.commitNow = true
+		return true
+	}
+	if !w.interrupt.Load() && !w.gate.asked.Load() && w.commitDueAt.Load() == 0 {
+		return false
+	}
+	now := w.clock.uptime()
+	if w.waitingSince == 0 { // a commit may have become due during a slow item
+		w.waitingSince = max(cmp.Or(w.commitDueAt.Load(), now), w.clock.busy.Load())
+	}
+	return isResumed || now-w.waitingSince >= min(patience, w.env.TransactionTimeout/8).Milliseconds()
+}
+
+// countRecord counts a record or an item of a step, and reports whether the transaction has enough.
+func (w *Worker) countRecord() bool {
+	w.records++
+	return w.maxRecords > 0 && w.records >= w.maxRecords
+}
+
+// halfTime returns when half of the time until the deadline of ctx is over.
+func halfTime(ctx context.Context) time.Time {
+	deadline, _ := ctx.Deadline()
+	return time.Now().Add(time.Until(deadline) / 2)
+}
+
+// finishSteps lets tasks that are between two steps go on until a time, before they are handed
+// over. The next owner may be an earlier version.
+func (w *Worker) finishSteps(ctx context.Context, tasks []*Task, until time.Time) {
+	for _, t := range tasks {
+		for slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() && time.Now().Before(until) {
+			if w.state != processing || w.commitDue() && !w.commitWithin(ctx) {
+				return
+			}
+			w.interrupt.Store(false)
+			if _, err := t.Process(w.clock.uptime()); err != nil {
+				w.failed(t, err)
+			}
+			w.wake() // for what was posted meanwhile
+		}
+	}
+}
+
+// reportSlowTimer sets a notice if transactions time out outside of a record, and reports whether
+// they do.
+func (w *Worker) reportSlowTimer() bool {
+	if !w.slow.isTimer {
+		return false
+	}
+	w.env.notice(w.subject(),
+		fmt.Sprintf("a timer of task %s, or a function for one result, takes so long that the transaction times out",
+			w.slow.task),
+		fmt.Sprintf("do less in one call, or raise Config.TransactionTimeout above %v; nothing is lost",
+			w.env.TransactionTimeout))
+	return true
+}
