@@ -164,6 +164,17 @@ func TestTimersSpanTransactions(t *testing.T) {
 	}
 }
 
+// The timers take longer than their interval, so some are always due.
+func TestTimersLeaveTimeForRecords(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+		w.Start(slowTimers(processor.WallTime, 11, 1), w.Config("app")).Ready()
+		w.Wait(70 * time.Second)
+		w.sendToEach(1)
+		w.Settled("app", "words")
+	})
+}
+
 // One call cannot be divided. The notice says so, and its remedy works.
 func TestTimerThatTimesOutIsNamed(t *testing.T) {
 	t.Parallel()

@@ -103,7 +103,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	if t.failed != nil || t.commitFirst {
 		return t.failed
 	}
-	if t.steps.isUnfinished || t.NextWall(wall) > wall {
+	if t.NextWall(wall) > wall {
 		return nil
 	}
 	defer t.recoverError("process", &err)
@@ -118,6 +118,9 @@ func (t *Task) Punctuate(wall int64) (err error) {
 // interval at the latest.
 func (t *Task) NextWall(wall int64) int64 {
 	next := int64(noTimer)
+	if t.steps.isUnfinished {
+		return next
+	}
 	for _, tm := range t.timers {
 		if tm.kind == WallClock && !tm.stopped {
 			tm.due = min(tm.due, saturate(wall, tm.every))

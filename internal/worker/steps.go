@@ -48,14 +48,15 @@ func halfTime(ctx context.Context) time.Time {
 // over. The next owner may be an earlier version.
 func (w *Worker) finishSteps(ctx context.Context, tasks []*Task, until time.Time) {
 	for _, t := range tasks {
-		for slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() && time.Now().Before(until) {
-			if w.state != processing || w.commitDue() && !w.commitWithin(ctx) {
-				return
-			}
+		for w.state == processing && slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() &&
+			time.Now().Before(until) {
 			w.interrupt.Store(false)
 			if _, err := t.Process(w.clock.uptime()); err != nil {
 				w.failed(t, err)
+			} else if w.commitDue() {
+				w.commitWithin(ctx)
 			}
+			w.gate.serve()
 			w.wake() // for what was posted meanwhile
 		}
 	}

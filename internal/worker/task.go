@@ -34,6 +34,9 @@ type Task struct {
 	slow        slowInput
 	wait        wait
 	closedIdle  time.Time // when the wall clock last moved stream time
+	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
+	// records have had one.
+	isOwedTurn bool
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
 	retryAt    time.Time

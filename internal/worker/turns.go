@@ -18,7 +18,7 @@ func (w *Worker) punctuate() {
 	}
 	for _, t := range w.tasks {
 		now := w.clock.wall()
-		if t.NextWall(now) > now {
+		if t.NextWall(now) > now || t.isOwedTurn && !t.waitsForSerde() {
 			continue
 		}
 		w.calls.task.Store(t)
@@ -29,6 +29,7 @@ func (w *Worker) punctuate() {
 			return
 		}
 		w.noteSlow(t)
+		t.isOwedTurn = t.Unfinished()
 	}
 }
 
@@ -62,6 +63,7 @@ func (w *Worker) process() {
 func (w *Worker) takeTurn(t *Task) bool {
 	w.calls.task.Store(t)
 	defer w.calls.task.Store(nil)
+	t.isOwedTurn = t.isOwedTurn && t.Unfinished()
 	began := w.clock.uptime()
 	for now := began; ; {
 		n, ok := w.takeRun(t, now)
