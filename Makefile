@@ -14,7 +14,7 @@ FUZZTIME ?= 10s
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos brokers upgrade smoke history takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos damage brokers upgrade smoke history takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -77,6 +77,9 @@ brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 30m -parallel 5 -v ./upgrade -all
+
+damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
+	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn

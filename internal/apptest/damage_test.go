@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -161,4 +162,49 @@ func TestDamagedGlobalTableIsCopiedAgain(t *testing.T) {
 		}
 		w.OK(r.Stop())
 	})
+}
+
+var passbooks = store.NewKeyValue("passbooks", serde.String(), serde.String(), store.FiniteKeys(10))
+
+// teller appends to its store, and recovers every panic. If reads says so, its Init reads the store.
+type teller struct{ reads func() bool }
+
+func (p teller) Init(ctx *processor.Context[string, string]) error {
+	if p.reads() {
+		ctx.Store(passbooks).Get("alice")
+	}
+	return nil
+}
+
+func (teller) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	defer func() { _ = recover() }()
+	old, _ := ctx.Store(passbooks).Get(r.Key)
+	r.Value = old + r.Value
+	ctx.Store(passbooks).Put(r.Key, r.Value)
+	ctx.Forward(r)
+	return nil
+}
+
+func TestDamageInInitOrUnderARecoverLosesNoRecord(t *testing.T) {
+	t.Parallel()
+	for _, inInit := range []bool{true, false} {
+		Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+			c, inits := w.Config("app"), 0
+			for _, pair := range []string{"alice=balance=1000", "alice=;"} {
+				b := topology.New()
+				b.Stream(words).Process("teller", func() teller {
+					return teller{func() bool {
+						if inits++; inits == 2 {
+							w.flipBalance(c.StateDir, ".sst")
+						}
+						return inInit
+					}}
+				}, passbooks).To(texts)
+				w.version(b, c, pair)
+			}
+			if w.wantBalances("balance=1000", "balance=1000;"); inits < 3 {
+				w.T.Errorf("Init ran %d times: the task was not opened again", inits)
+			}
+		})
+	}
 }
