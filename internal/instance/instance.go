@@ -116,6 +116,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	go in.maintain()
 	go in.watchWorkers()
 	go env.Cluster.WatchInputs(env.Context)
+	go env.Cluster.WatchMarkers(env.Context)
 	go func() { in.Fail(env.Cluster.WatchTopics(env.Context)) }()
 	return in, nil
 }
