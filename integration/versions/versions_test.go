@@ -59,13 +59,17 @@ func TestVersion(t *testing.T) {
 func withACLs(b *bed, version string) {
 	ctx, in, out := b.Context(), "in-"+b.name, "out-"+b.name
 	limit := "message.timestamp.before.max.ms"
+	ofTopics := limit
 	if version < "4" {
 		limit = "message.timestamp.difference.max.ms"
+	}
+	if version < "3.6" { // later, topics inherit the brokers' old setting as the new one
+		ofTopics = limit
 	}
 	altered, err := b.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "log." + limit, Value: new("3600000")}})
 	b.ok(err)
 	b.ok(altered[0].Err)
-	created, err := b.adm.CreateTopics(ctx, 1, 1, map[string]*string{limit: new("86400000")}, in, out)
+	created, err := b.adm.CreateTopics(ctx, 1, 1, map[string]*string{ofTopics: new("86400000")}, in, out)
 	b.ok(errors.Join(err, created.Error()))
 	b.grant(in, out)
 	login := b.user(version)
