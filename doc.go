@@ -39,5 +39,5 @@
 //   - [*TopicError]: a topic is missing or wrong.
 //
 // Brokers that go away do not end Run, except at the start. If no broker answers within a minute,
-// Run returns [ErrUnreachable].
+// or the brokers refuse the login, Run returns [ErrUnreachable].
 package kolk
