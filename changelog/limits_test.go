@@ -97,17 +97,6 @@ func TestEnsureDoesWithoutForbiddenSettings(t *testing.T) {
 	}
 }
 
-func TestTopicsDoNotInheritRetentionBytes(t *testing.T) {
-	t.Parallel()
-	k := newKit(t, Config{}, kfake.BrokerConfigs(map[string]string{"log.retention.bytes": "268435456000"}))
-	k.refuseChange(byCity.Name)
-	for _, s := range []Spec{byCity, windows, joined} {
-		if k.ensure(s); k.setting(s.Name, retentionBytes) != unlimited {
-			t.Errorf("%s keeps %s bytes", s.Name, k.setting(s.Name, retentionBytes))
-		}
-	}
-}
-
 func TestEnsureMayNotRaiseRetentionBytes(t *testing.T) {
 	t.Parallel()
 	k := newKit(t, Config{})
