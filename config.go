@@ -60,7 +60,7 @@ type Config struct {
 	// uncommitted changes, and the garbage collector's overhead for them at GOGC=100. Zero means
 	// half of GOMEMLIMIT, or 512 MiB if GOMEMLIMIT is not set.
 	//
-	// Filters and places of the keys that are on disk may take up to three eighths of Memory more.
+	// Bloom filters and the index of the read cache can use another 3/8 of Memory.
 	Memory int64
 
 	// InstanceID makes the instance a static member of the group (group.instance.id in Kafka). Tasks
