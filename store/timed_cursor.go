@@ -25,6 +25,7 @@ func (c *cursor[K, V]) Select(from, to int64) {
 	c.g.readClock()
 	from = max(from, c.g.clock.Horizon(), 0)
 	c.from, c.to, c.isLast = appendPlace(c.from[:0], place{at: from}, c.g.tail), to, from > to
+	c.isInWindow = false
 	c.empty()
 }
 
@@ -60,10 +61,12 @@ type keyPage struct {
 	from   []byte // the next page begins here
 	to     int64
 	isLast bool
-	names  [][]byte
-	i      int    // index of the next one
-	buf    []byte // has the latest names
-	size   int64  // memory of the names
+	// isInWindow is set if one window has filled the last page, and goes on in the next.
+	isInWindow bool
+	names      [][]byte
+	i          int    // index of the next one
+	buf        []byte // has the latest names
+	size       int64  // memory of the names
 }
 
 const (
@@ -103,14 +106,17 @@ func (k *keyPage) add(name []byte) {
 }
 
 // fill reads the next page from a part. The backend has its rows in the order of keys, so each page
-// takes a scan of the whole segment. Such pages are large.
+// takes a scan of the whole segment, unless it lies within one window. Such pages are large.
 func (k *keyPage) fill(p *part) {
 	g, isInMemory := k.g, p.rest.IsEmpty()
 	most := max(leastPageSize, g.m.env.Budget.Limit()/4)
 	var next []byte // the first name that the page has no room for
+	if k.isInWindow {
+		next = appendPlace(nil, place{at: placeOf(k.from, g.tail).at + 1}, g.tail)
+	}
 	g.ascend(p, k.from, func(name []byte, at int64) bool {
 		switch {
-		case at > k.to:
+		case at > k.to || next != nil && g.compareTimes(name, next) >= 0:
 			return false
 		case k.size > most || isInMemory && len(k.names) == lastPage:
 			next = bytes.Clone(name)
@@ -120,21 +126,49 @@ func (k *keyPage) fill(p *part) {
 		return true
 	})
 	if !isInMemory {
-		g.onlyStored(p, func(name []byte, at int64) {
-			if at > k.to || g.compareTimes(name, k.from) < 0 || next != nil && g.compareTimes(name, next) >= 0 {
-				return
-			}
-			if k.add(name); k.size > most {
-				next = k.shorten()
-			}
-		})
+		next = k.addStored(p, next, most)
 		slices.SortFunc(k.names, g.compareTimes)
 	}
 	if next == nil {
 		_, last := g.clock.Bounds(p.number)
-		next, k.isLast = appendPlace(k.from[:0], place{at: last + 1}, g.tail), last >= k.to
+		next = appendPlace(k.from[:0], place{at: last + 1}, g.tail)
 	}
-	k.from = next
+	at := placeOf(next, g.tail).at
+	k.from, k.isLast = next, at > k.to || at < 0 // negative after the largest time
+	k.isInWindow = g.tail == windowTail && len(k.names) > 0 && placeOf(k.names[0], g.tail).at == at
+}
+
+// addStored adds the names before next that only the backend has. It returns an earlier next if
+// they take more than most bytes.
+func (k *keyPage) addStored(p *part, next []byte, most int64) []byte {
+	g, here := k.g, placeOf(k.from, k.g.tail)
+	keyOf := func(name []byte) []byte { return name[:len(name)-g.tail] }
+	var from, unread []byte
+	if k.isInWindow {
+		from = keyOf(k.from)
+	}
+	g.onlyStored(p, from, func(name []byte, at int64) bool {
+		if k.isInWindow && placeOf(next, g.tail) == here && bytes.Compare(name, keyOf(next)) >= 0 {
+			unread = bytes.Clone(name)
+			return false
+		}
+		if at <= k.to && g.compareTimes(name, k.from) >= 0 && (next == nil || g.compareTimes(name, next) < 0) {
+			if k.add(name); k.size > most {
+				next = k.shorten()
+			}
+		}
+		return true
+	})
+	// The prefixes of a key come before it. But with the time appended, they may be among the unread.
+	for n := 0; unread != nil && n < len(keyOf(next)); n++ {
+		name := appendPlace(next[:n:n], here, g.tail)
+		if bytes.Compare(name, unread) >= 0 && g.compareTimes(name, k.from) >= 0 && p.Find(packed.Hash(name), name) == 0 {
+			if _, ok := g.m.stored(p, name); ok {
+				k.add(name)
+			}
+		}
+	}
+	return next
 }
 
 // shorten leaves the last quarter of the names to the next page, and returns the first of them.
@@ -161,16 +195,14 @@ func (g *segmented) ascend(p *part, from []byte, visit func(name []byte, at int6
 	})
 }
 
-// onlyStored visits the entries of a part that are not in memory.
-func (g *segmented) onlyStored(p *part, visit func(name []byte, at int64)) {
+// onlyStored visits the entries of a part that are not in memory, in the backend's order, from a
+// name on.
+func (g *segmented) onlyStored(p *part, from []byte, visit func(name []byte, at int64) bool) {
 	if p.rest.IsEmpty() {
 		return
 	}
-	err := g.m.scanStored(p, nil, nil, false, func(name, _ []byte) bool {
-		if p.Find(packed.Hash(name), name) == 0 {
-			visit(name, placeOf(name, g.tail).at)
-		}
-		return true
+	err := g.m.scanStored(p, from, nil, false, func(name, _ []byte) bool {
+		return p.Find(packed.Hash(name), name) != 0 || visit(name, placeOf(name, g.tail).at)
 	})
 	if err != nil {
 		g.m.fail("read segment %d: %w", p.number, err)

@@ -23,7 +23,8 @@ func TestCursorReadsInPages(t *testing.T) {
 		windows, r := f.live.(state.Windows[string, int64]), rand.New(rand.NewPCG(1, 2))
 		for i := range int64(9000) {
 			n := r.IntN(3000)
-			windows.Modify(fmt.Sprint(n, strings.Repeat("k", n%600)), 40_000*r.Int64N(6),
+			// The backend has a key after those that go on with zeros.
+			windows.Modify(fmt.Sprint(n%100, strings.Repeat("\x00", n/100*70)), 40_000*r.Int64N(6),
 				func(int64, int64, bool) (int64, int64, bool) { return i, i, i%10 > 0 })
 			if i%2000 == 0 {
 				f.commit(t)

@@ -165,10 +165,11 @@ func (s *timed[K, V]) first(from int64) (at int64, ok bool) {
 			at, ok = found, true
 			return false
 		})
-		s.onlyStored(p, func(_ []byte, found int64) {
+		s.onlyStored(p, nil, func(_ []byte, found int64) bool {
 			if found >= from && (!ok || found < at) {
 				at, ok = found, true
 			}
+			return true
 		})
 		if ok {
 			return at, true
