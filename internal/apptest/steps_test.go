@@ -29,9 +29,9 @@ func expiredRows(name string, s dueStream) dueStream {
 		Filter(func(_, isDelete string) bool { return isDelete == "true" })
 }
 
-// sendKeys sends n records with different keys to partition 0, at an hour of the day before.
+// sendKeys sends n records with different keys to partition 0, at the end of an hour.
 func (w *World) sendKeys(n, hour int) {
-	at := time.Date(1999, 12, 31, hour, 0, 0, 0, time.UTC)
+	at := time.Date(1999, 12, 31, hour, 59, 59, 0, time.UTC)
 	w.SendN(n, func(i int) *kgo.Record {
 		return &kgo.Record{Topic: "words", Key: fmt.Append(nil, hour, "-", i), Value: []byte("x"), Timestamp: at}
 	})
@@ -42,12 +42,12 @@ func slowResults(s dueStream) dueStream {
 	return s.Peek(func(_, _ string) { <-time.After(50 * time.Millisecond) })
 }
 
-// What one record makes due spans many transactions. The instance dies in between, and one with an
+// What is due at one time spans many transactions. The instance dies in between, and one with an
 // empty disk sends the rest without a further record.
 func TestDueWorkSpansTransactions(t *testing.T) {
 	t.Parallel()
 	for name, due := range map[string]func(string, dueStream) dueStream{
-		"final": hourlyFinals, "expiry": expiredRows,
+		"final": hourlyFinals, "expiry": expiredRows, "idle": hourlyFinals,
 		"watermark": func(name string, s dueStream) dueStream {
 			return hourlyFinals(name, s.Repartition("all", topology.Partitions(1)))
 		},
@@ -56,11 +56,17 @@ func TestDueWorkSpansTransactions(t *testing.T) {
 			start := func() *Instance {
 				b := topology.New()
 				slowResults(due("due", b.Stream(words))).To(texts)
-				return w.Start(b, w.Config("app")).Ready()
+				c := w.Config("app")
+				if name == "idle" {
+					c.CloseIdle = time.Second
+				}
+				return w.Start(b, c).Ready()
 			}
 			r := start()
 			w.sendKeys(600, 1)
-			w.sendKeys(1, 9)
+			if name != "idle" {
+				w.sendKeys(1, 9)
+			}
 			w.Wait(15 * time.Second)
 			r.Cable.Unplug()
 			if n := len(w.Read("texts")); n < 100 || n > 300 {
@@ -168,7 +174,7 @@ func TestTimersSpanTransactions(t *testing.T) {
 func TestTimersLeaveTimeForRecords(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
-		w.Start(slowTimers(processor.WallTime, 11, 1), w.Config("app")).Ready()
+		w.Start(slowTimers(processor.WallTime, 21, 1), w.Config("app")).Ready()
 		w.Wait(70 * time.Second)
 		w.sendToEach(1)
 		w.Settled("app", "words")

@@ -27,7 +27,11 @@ func (w *Worker) yield(items int, isResumed bool) bool {
 	}
 	now := w.clock.uptime()
 	if w.waitingSince == 0 { // a commit may have become due during a slow item
-		w.waitingSince = max(cmp.Or(w.commitDueAt.Load(), now), w.clock.busy.Load())
+		began := w.clock.busy.Load()
+		if open := w.driver.OpenSince(); !open.IsZero() {
+			began = min(began, now-time.Since(open).Milliseconds())
+		}
+		w.waitingSince = max(cmp.Or(w.commitDueAt.Load(), now), began)
 	}
 	return isResumed || now-w.waitingSince >= min(patience, w.env.TransactionTimeout/8).Milliseconds()
 }
