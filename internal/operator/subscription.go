@@ -77,7 +77,7 @@ func splitSubscription(src []byte) (s Subscription, err error) {
 	}
 	version := src[0] &^ noHash
 	if version > subscriptionVersion {
-		return s, engine.Newer("subscription version", uint64(version))
+		return s, unknownVersion("subscription", version)
 	}
 	if s.do = instruction(src[1]); s.do > respondIfExists {
 		return wrong(fmt.Sprintf("instruction %d is not known", s.do))
@@ -175,7 +175,7 @@ func (s *responses[V]) Decode(src []byte) (r Response[V], err error) {
 		return r, fmt.Errorf("a response of no bytes")
 	}
 	if version := src[0] &^ (noHash | emptyValue); version != responseVersion {
-		return r, engine.Newer("response version", uint64(version))
+		return r, unknownVersion("response", version)
 	}
 	rest := src[1:]
 	if r.hasHash = src[0]&noHash == 0; r.hasHash {
@@ -190,4 +190,15 @@ func (s *responses[V]) Decode(src []byte) (r Response[V], err error) {
 	r.row.Exists = true
 	r.row.Value, err = s.value.Decode(rest)
 	return r, err
+}
+
+// lastVersion is the highest version that a later release may give to subscriptions and responses.
+// Other first bytes, such as those of text, come from a stray producer, and Skip applies to them.
+const lastVersion = 8
+
+func unknownVersion(of string, version byte) error {
+	if version > lastVersion {
+		return fmt.Errorf("a %s of the unknown version %d", of, version)
+	}
+	return engine.Newer(of+" version", uint64(version))
 }
