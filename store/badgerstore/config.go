@@ -37,6 +37,9 @@ type Config struct {
 	// BootID returns an id that changes whenever the machine restarts. If it returns "", only a
 	// store that was closed cleanly is trusted. nil means the operating system's id.
 	BootID func() string
+	// BeforeWipe is called before Open or OpenOrWipe removes rows that are damaged or cannot be
+	// trusted. If it returns an error, the rows stay, and the open fails with that error. It may be nil.
+	BeforeWipe func(reason string) error
 	// Deprecated: SizeHint has no effect. The size on disk decides the layout of a store.
 	SizeHint int64
 
@@ -49,6 +52,8 @@ type Config struct {
 	segmentBytes    int64                   // tests: replaces the constant segmentBytes
 	valueLog        int64                   // tests: size of a value log file
 	copyFile        int64                   // tests: replaces smallFile
+	tableNaps       int64                   // tests: replaces the constant tableNaps
+	otherBadger     any                     // tests: replaces the database in the search for its private fields
 	free            func(dir string) (int64, error)
 }
 
@@ -113,6 +118,10 @@ func (c Config) withDefaults() Config {
 	def(&c.segmentBytes, segmentBytes)
 	def(&c.valueLog, 64<<20)
 	def(&c.copyFile, smallFile)
+	def(&c.tableNaps, tableNaps)
+	if c.BeforeWipe == nil {
+		c.BeforeWipe = func(string) error { return nil }
+	}
 	if c.OpenSegments <= 0 {
 		c.OpenSegments = defaultSegments
 	}
@@ -155,7 +164,7 @@ func (c Config) badgerOptions(dir string, memtable int64) badger.Options {
 		WithMetricsEnabled(false).
 		WithChecksumVerificationMode(options.OnBlockRead).
 		WithVerifyValueChecksum(true).
-		WithLogger(&logger{to: c.Logger, dir: dir, verdict: c.verdict, verify: c.Verify})
+		WithLogger(&logger{to: c.Logger, dir: dir, verdict: c.verdict, cfg: c, ends: endsFile{dir: dir}})
 }
 
 // loadedTable returns the size of the tables of a bulk load of the given size, in bytes. All of

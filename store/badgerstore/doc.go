@@ -57,6 +57,9 @@
 // Open finds logs that have lost their end. A damaged copy is passed over. Any other damage is
 // ErrCorrupt: Store.Damage reports it from then on, and the next Open empties the store.
 //
+// Badger ends a compaction even if it could not create one of its tables. So a compaction waits
+// until its tables are in their files. A table that is still missing after about 30 s is damage.
+//
 // A file that is damaged between the check and its use by a goroutine of Badger can still kill the
 // process. The next process finds the damage.
 //

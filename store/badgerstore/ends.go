@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -31,21 +32,18 @@ func logPath(dir string, file uint32) string {
 	return filepath.Join(dir, fmt.Sprintf("%05d.mem", file))
 }
 
-// findEnds returns the ends of manifest and value log as they are now.
-func findEnds(dir string) (e ends, err error) {
+// findManifest sets the end of the manifest as it is now.
+func (e *ends) findManifest(dir string) error {
 	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
 	if err != nil {
-		return e, err
+		return err
 	}
 	defer f.Close()
 	if _, err := io.ReadFull(f, e.ManifestHead[:]); err != nil {
-		return e, fmt.Errorf("read the manifest: %w", err)
+		return fmt.Errorf("read the manifest: %w", err)
 	}
-	if e.Manifest, err = f.Seek(0, io.SeekEnd); err != nil {
-		return e, err
-	}
-	e.ValueLog, err = newestValueLog(dir)
-	return e, err
+	e.Manifest, err = f.Seek(0, io.SeekEnd)
+	return err
 }
 
 // readEnds returns the zero value if nothing is recorded.
@@ -64,62 +62,101 @@ func readEnds(dir string) (e ends, err error) {
 	return e, nil
 }
 
-// recordEnds writes ENDS, in one call that the death of the process cannot tear. It returns an
-// error if manifest or value log have shrunk since the last time.
-func recordEnds(dir string, logs []logEnd, sync bool) error {
-	before, err := readEnds(dir)
-	if err != nil {
+// endsFile writes the ENDS of a database.
+type endsFile struct {
+	dir  string
+	mu   sync.Mutex
+	last ends // what the file has
+}
+
+// record writes the end of the manifest and what change sets, in one call that the death of the
+// process cannot tear. It returns an error if manifest or value log have shrunk since the last time.
+func (w *endsFile) record(sync bool, change func(*ends) error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before, e := w.last, w.last
+	if err := e.findManifest(w.dir); err != nil {
 		return err
 	}
-	e, err := findEnds(dir)
-	switch {
+	switch err := change(&e); {
 	case err != nil:
 		return err
 	case e.ManifestHead == before.ManifestHead && e.Manifest < before.Manifest:
 		return fmt.Errorf("the manifest has %d of its %d bytes", e.Manifest, before.Manifest)
 	case e.ValueLog < before.ValueLog: // its number would be used again, for other values
 		return fmt.Errorf("file %d of the value log is missing", before.ValueLog)
-	}
-	if copy(e.Logs[:], logs); e == before && !sync {
+	case e == before && !sync:
 		return nil
 	}
 	b, err := binary.Append(nil, binary.BigEndian, &e)
 	if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, endsName), os.O_WRONLY|os.O_CREATE, 0o666)
+	f, err := os.OpenFile(filepath.Join(w.dir, endsName), os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {
 		return err
 	}
 	if _, err = f.Write(binary.BigEndian.AppendUint32(b, checksum(b))); err == nil && sync {
 		err = f.Sync()
 	}
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err == nil {
+		w.last = e
+	}
+	return err
 }
 
-// checkEnds checks that the logs of a closed database go as far as they did.
-func checkEnds(dir string) error {
-	before, err := readEnds(dir)
-	if err != nil {
+// written records the ends after a write.
+func (w *endsFile) written(logs []logEnd, valueLog uint32) error {
+	return w.record(false, func(e *ends) error {
+		clear(e.Logs[copy(e.Logs[:], logs):])
+		e.ValueLog = valueLog
+		return nil
+	})
+}
+
+// flushed records that the write-ahead logs up to a file are in tables. Once Badger has removed
+// them, only the newest entries of the manifest lead to their rows.
+func (w *endsFile) flushed(file uint32) error {
+	return w.record(false, func(e *ends) error {
+		for i, l := range e.Logs {
+			if l.File <= file {
+				e.Logs[i] = logEnd{}
+			}
+		}
+		return nil
+	})
+}
+
+// closed records the ends of a database that has flushed all its write-ahead logs.
+func (w *endsFile) closed() error {
+	return w.record(true, func(e *ends) (err error) {
+		clear(e.Logs[:])
+		e.ValueLog, err = newestValueLog(w.dir)
+		return err
+	})
+}
+
+// check checks that the logs of a closed database go as far as they did.
+func (w *endsFile) check() (err error) {
+	if w.last, err = readEnds(w.dir); err != nil {
 		return err
 	}
-	now, err := findEnds(dir)
-	if err != nil {
+	return w.record(false, func(e *ends) (err error) {
+		hasNewTables := e.ManifestHead != w.last.ManifestHead || e.Manifest > w.last.Manifest
+		for i, l := range e.Logs {
+			if l.End <= valueLogHeader {
+				continue
+			}
+			err := checkLog(logPath(w.dir, l.File), l.End)
+			if errors.Is(err, fs.ErrNotExist) && (i > 0 || hasNewTables) {
+				e.Logs[i] = logEnd{} // it was flushed, and Badger may use its number again
+			} else if err != nil {
+				return err
+			}
+		}
+		e.ValueLog, err = newestValueLog(w.dir)
 		return err
-	}
-	for i, l := range before.Logs {
-		if l.End <= valueLogHeader {
-			continue
-		}
-		err := checkLog(logPath(dir, l.File), l.End)
-		hasNewTables := now.ManifestHead != before.ManifestHead || now.Manifest > before.Manifest
-		if errors.Is(err, fs.ErrNotExist) && (i > 0 || hasNewTables) {
-			before.Logs[i] = logEnd{} // it was flushed, and Badger may use its number again
-		} else if err != nil {
-			return err
-		}
-	}
-	return recordEnds(dir, before.Logs[:], false)
+	})
 }
 
 // checkLog checks the entries of a write-ahead log up to end. An entry has two bytes of flags,

@@ -67,9 +67,10 @@ func readMapped(path string, read func([]byte) error) error {
 
 // checkFiles checks all that Badger reads when it opens a database. On damage, Badger would panic
 // in a goroutine of its own, or return and leave goroutines and memory maps behind.
-func checkFiles(o badger.Options, whole bool) error {
+func checkFiles(o badger.Options, ends *endsFile, whole bool) error {
 	if ok, err := exists(filepath.Join(o.Dir, badger.ManifestFilename)); !ok {
-		if tables, _ := filesOf(o.Dir, ".sst"); err == nil && len(tables) > 0 {
+		wasOpen, _ := exists(filepath.Join(o.Dir, endsName))
+		if tables, _ := filesOf(o.Dir, ".sst"); err == nil && (wasOpen || len(tables) > 0) {
 			return errors.New("the manifest is missing")
 		}
 		return err
@@ -80,7 +81,7 @@ func checkFiles(o badger.Options, whole bool) error {
 	if err := errors.Join(checkTables(o, whole), checkHeaders(o.Dir), sweepDiscards(o.Dir)); err != nil {
 		return err
 	}
-	return checkEnds(o.Dir)
+	return ends.check()
 }
 
 // checkTables checks the manifest, and the index and the last block of each table. With whole, it
@@ -174,12 +175,8 @@ func sweepDiscards(dir string) error {
 
 // checkWritable checks the files that Badger's goroutines write through memory maps. A write beyond
 // the end of such a file kills the process. No write may be under way.
-func (g *guard) checkWritable() error {
-	dir := g.options.Dir
-	values, err := newestValueLog(dir)
-	if err != nil {
-		return err
-	}
+func (g *guard) checkWritable() (err error) {
+	dir, values := g.options.Dir, g.valueLog()
 	for path, size := range map[string]int64{
 		logPath(dir, g.logs()[0].File):                       2 * g.options.MemTableSize,
 		filepath.Join(dir, fmt.Sprintf("%06d.vlog", values)): 2 * g.options.ValueLogFileSize,
@@ -217,7 +214,7 @@ func writeTo(db *badger.DB, write func() error) error {
 	if err := g.verdict.note(write()); err != nil {
 		return err
 	}
-	if err := recordEnds(g.options.Dir, g.logs(), false); err != nil {
+	if err := g.ends.written(g.logs(), g.valueLog()); err != nil {
 		return damage(g.options.Dir, "record the ends of the logs", err)
 	}
 	return nil

@@ -25,6 +25,8 @@ type guard struct {
 	*internals
 	verdict *verdict
 	options badger.Options
+	ends    *endsFile
+	outputs outputs
 	sums    sync.Map // *tableSums by *table.Table
 	// round grows with each flush of a memtable. A table that waits for its compaction is checked
 	// once in a round.
@@ -50,15 +52,25 @@ func guardOf(db *badger.DB) *guard { return db.Opts().Logger.(*logger).guard.Loa
 func (g *guard) heard(format string) {
 	switch {
 	case strings.HasPrefix(format, flushesFull):
+		g.afterFlush(g.flushed)
 		g.round.Add(1)
 		g.checks.Go(g.beginCheck(g.unflushed() + 1)) // reads must not wait for it
 	case strings.HasPrefix(format, flushesLast):
+		g.afterFlush(g.flushed)
 		g.round.Add(1)
 		g.beginCheck(1)()
 	case strings.HasPrefix(format, hasReadInput):
 		g.checkInputs()
+		g.awaitOutputs()
 	case strings.HasPrefix(format, hasCompacted):
 		g.beginCheck(0)()
+	}
+}
+
+// flushed records a flush in ENDS. After an error that is no damage, the next write does so.
+func (g *guard) flushed(log uint32) {
+	if err := g.ends.flushed(log); err != nil {
+		_ = g.verdict.note(damage(g.options.Dir, "record the ends of the logs", err))
 	}
 }
 

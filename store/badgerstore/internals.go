@@ -6,10 +6,12 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/ristretto/v2/z"
 )
@@ -24,6 +26,10 @@ type internals struct {
 	picking  *sync.RWMutex       // guards inputs; no compaction begins while it is held
 	inputs   map[uint64]struct{} // ids of the tables that are being compacted
 	discards discardStats
+
+	nextTable  *atomic.Uint64 // id of the next table
+	valuesLock *sync.RWMutex  // guards valuesFile
+	valuesFile *uint32
 }
 
 // level is a level of Badger's LSM tree.
@@ -56,18 +62,22 @@ func fieldOf[T any](v reflect.Value, path ...string) *T {
 	return field(v, path...).Addr().Interface().(*T)
 }
 
-func internalsOf(db *badger.DB) (found *internals, err error) {
+func internalsOf(db any) (found *internals, err error) {
 	err = guarded(func() error {
 		v := reflect.ValueOf(db)
 		in := &internals{db: v, lock: fieldOf[sync.RWMutex](v, "lock"),
-			picking:  fieldOf[sync.RWMutex](v, "lc", "cstatus", "RWMutex"),
-			inputs:   *fieldOf[map[uint64]struct{}](v, "lc", "cstatus", "tables"),
-			discards: field(v, "vlog", "discardStats").Interface().(discardStats),
+			picking:    fieldOf[sync.RWMutex](v, "lc", "cstatus", "RWMutex"),
+			inputs:     *fieldOf[map[uint64]struct{}](v, "lc", "cstatus", "tables"),
+			discards:   field(v, "vlog", "discardStats").Interface().(discardStats),
+			nextTable:  fieldOf[atomic.Uint64](v, "lc", "nextFileID"),
+			valuesLock: fieldOf[sync.RWMutex](v, "vlog", "filesLock"),
+			valuesFile: fieldOf[uint32](v, "vlog", "maxFid"),
 		}
 		for _, l := range field(v, "lc", "levels").Seq2() {
 			in.levels = append(in.levels, level{fieldOf[sync.RWMutex](l, "RWMutex"), fieldOf[[]*table.Table](l, "tables")})
 		}
 		in.logs() // a missing field must show now, and not in a checkpoint
+		fieldOf[*skl.Skiplist](v, "mt", "sl")
 		found = in
 		return nil
 	})
@@ -126,6 +136,36 @@ func (in *internals) logs() []logEnd {
 		all = append(all, end(field(in.db, "imm").Index(i)))
 	}
 	return all
+}
+
+// valueLog returns the number of the newest file of the value log.
+func (in *internals) valueLog() uint32 {
+	in.valuesLock.RLock()
+	defer in.valuesLock.RUnlock()
+	return *in.valuesFile
+}
+
+// afterFlush makes Badger call f before it removes the write-ahead log of the current memtable.
+// Badger may hold in.lock then. No write may be under way but the caller's.
+func (in *internals) afterFlush(f func(log uint32)) { beforeRemoval(field(in.db, "mt"), f) }
+
+// afterReplay is afterFlush for the logs that an earlier process has left. It calls f at once for
+// those that are flushed already.
+func (in *internals) afterReplay(f func(log uint32)) {
+	in.lock.Lock()
+	defer in.lock.Unlock()
+	oldest := *fieldOf[uint32](in.db, "mt", "wal", "fid")
+	for _, m := range field(in.db, "imm").Seq2() {
+		oldest = min(oldest, beforeRemoval(m, f))
+	}
+	f(oldest - 1)
+}
+
+func beforeRemoval(memtable reflect.Value, f func(log uint32)) (log uint32) {
+	list, log := *fieldOf[*skl.Skiplist](memtable, "sl"), *fieldOf[uint32](memtable, "wal", "fid")
+	remove := list.OnClose
+	list.OnClose = func() { f(log); remove() }
+	return log
 }
 
 // unlockValueLog releases the read lock of the value log file that is mapped at an address. Badger

@@ -1,6 +1,7 @@
 package badgerstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,10 +21,14 @@ type logger struct {
 	isClosing atomic.Bool
 	flushErr  atomic.Pointer[string] // why the last memtable could not be written
 
-	verdict  *verdict
-	verify   bool // see Config.Verify
-	guard    atomic.Pointer[guard]
-	checkAll func() // checks all tables, once; for compactions that no guard has seen begin
+	verdict *verdict
+	cfg     Config
+	ends    endsFile
+	guard   atomic.Pointer[guard]
+	// Without a guard, checkAll checks all tables before the first compaction ends. No compaction may
+	// remove a table meanwhile.
+	unguarded sync.Once
+	checkAll  func()
 }
 
 // Errorf logs an error of Badger. While the database is being closed, a failed write of a memtable
@@ -35,6 +40,9 @@ func (l *logger) Errorf(format string, args ...any) {
 		return // keys stay out of the log, and the read returns errLost
 	}
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
+	if g := l.guard.Load(); g != nil && strings.Contains(text, "error while creating table") {
+		g.outputs.failedFlushes.Add(1)
+	}
 	if l.isClosing.Load() && strings.HasPrefix(format, "error flushing memtable") {
 		l.flushErr.Store(&text)
 		runtime.Goexit()
@@ -45,13 +53,13 @@ func (l *logger) Errorf(format string, args ...any) {
 // openDB checks the files of a database, and opens it with a guard.
 func openDB(o badger.Options) (db *badger.DB, err error) {
 	l := o.Logger.(*logger)
-	l.checkAll = sync.OnceFunc(func() {
+	l.checkAll = func() {
 		if err := checkTables(o, true); err != nil {
 			_ = l.verdict.note(damage(o.Dir, "check the tables", err))
 		}
-	})
+	}
 	err = guarded(func() (err error) {
-		if err = checkFiles(o, l.verify); err == nil {
+		if err = checkFiles(o, &l.ends, l.cfg.Verify); err == nil {
 			db, err = badger.OpenManaged(o)
 		}
 		return err
@@ -59,16 +67,22 @@ func openDB(o badger.Options) (db *badger.DB, err error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := internalsOf(db)
+	in, err := internalsOf(cmp.Or[any](l.cfg.otherBadger, db))
 	if err != nil {
 		l.to.Warn("with this version of Badger, tables are checked only when a store is opened; "+
 			"use the version in kolk's go.mod", "dir", o.Dir, "error", err)
-		l.checkAll()
+		l.unguarded.Do(l.checkAll)
+		if err := l.verdict.get(); err != nil {
+			return nil, errors.Join(err, closeDB(db))
+		}
 		return db, nil
 	}
-	g := &guard{db: db, internals: in, verdict: l.verdict, options: o}
+	g := &guard{db: db, internals: in, verdict: l.verdict, options: o, ends: &l.ends}
 	g.round.Store(1)
+	g.outputs.next, g.outputs.naps = in.nextTable.Load(), l.cfg.tableNaps
 	l.guard.Store(g)
+	l.unguarded.Do(func() {})
+	g.afterReplay(g.flushed)
 	g.beginCheck(len(g.logs()) - 1)()
 	return db, nil
 }
@@ -93,7 +107,7 @@ func closeDB(db *badger.DB) error {
 		err = errors.Join(errors.New(*text), err)
 	}
 	if err == nil && l.verdict.get() == nil {
-		if err := recordEnds(l.dir, nil, true); err != nil {
+		if err := l.ends.closed(); err != nil {
 			return l.verdict.note(damage(l.dir, "record the ends of the logs", err))
 		}
 		return syncClosed(l.dir)
@@ -113,9 +127,10 @@ func (l *logger) Warningf(format string, args ...any) {
 func (l *logger) Infof(string, ...any) {}
 
 func (l *logger) Debugf(format string, _ ...any) {
+	if strings.HasPrefix(format, hasReadInput) {
+		l.unguarded.Do(l.checkAll)
+	}
 	if g := l.guard.Load(); g != nil {
 		g.heard(format)
-	} else if strings.HasPrefix(format, hasReadInput) {
-		l.checkAll()
 	}
 }

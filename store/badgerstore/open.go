@@ -242,6 +242,11 @@ func (s *Store) rowsDir() string { return filepath.Join(s.dir, rowsName) }
 // wiped empties the directory before the database is opened. used reports whether there was a
 // database; only then does Opened mention the wipe.
 func (s *Store) wiped(used bool, reason string) error {
+	if used {
+		if err := s.cfg.BeforeWipe(reason); err != nil {
+			return err
+		}
+	}
 	if err := s.cfg.fault("wipe"); err != nil {
 		return err
 	}
@@ -256,6 +261,9 @@ func (s *Store) wiped(used bool, reason string) error {
 
 // reset replaces the open databases by empty ones. Opened reports a wipe for the reason.
 func (s *Store) reset(reason string) error {
+	if err := s.cfg.BeforeWipe(reason); err != nil {
+		return err
+	}
 	if err := s.empty(""); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package badgerstore
 import (
 	"math"
 	"os"
+	"time"
 )
 
 // On other systems the only lock is Badger's own. The free space is not checked, and a store that
@@ -15,3 +16,5 @@ func flock(*os.File) (bool, error) { return true, nil }
 func freeBytes(string) (int64, error) { return math.MaxInt64, nil }
 
 func bootID() string { return "" }
+
+func nap() { time.Sleep(napMillis * time.Millisecond) }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // flock locks the file. ok is false if another process has the lock. The kernel releases the lock
@@ -36,3 +38,5 @@ func freeBytes(dir string) (int64, error) {
 		}
 	}
 }
+
+func nap() { _, _ = unix.Poll([]unix.PollFd{{Fd: -1}}, napMillis) }

@@ -68,3 +68,5 @@ func syncClosed(dir string) error {
 // syncDir does nothing: Windows refuses to sync a directory from os.Open. NTFS logs changes of
 // directories in order.
 func syncDir(string) error { return nil }
+
+func nap() { windows.SleepEx(napMillis, false) }

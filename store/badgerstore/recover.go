@@ -8,7 +8,11 @@ func OpenOrWipe(dir string, cfg Config) (*Store, error) {
 	if !errors.Is(err, ErrCorrupt) {
 		return s, err
 	}
-	cfg.withDefaults().Logger.Warn("the local store is damaged; it is removed and read from its topic", "error", err)
+	cfg = cfg.withDefaults()
+	if err := cfg.BeforeWipe(err.Error()); err != nil {
+		return nil, err
+	}
+	cfg.Logger.Warn("the local store is damaged; it is removed and read from its topic", "error", err)
 	if err := Wipe(dir); err != nil {
 		return nil, err
 	}

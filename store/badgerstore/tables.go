@@ -143,18 +143,31 @@ func (t *tableSums) entry(i int) (key, block []byte) {
 	return key, block
 }
 
-// search returns how many blocks begin at or before a key with a version. It takes the steps that
-// Badger takes. If the entries on both sides of the result are right, the others did no harm.
-func (t *tableSums) search(key []byte) int {
+// search returns how many blocks begin at or before a key with a version, and the first key of the
+// next block, if any. It takes the steps that Badger takes. If the entries on both sides of the
+// result are right, the others did no harm. The caller checks the entry before.
+func (t *tableSums) search(key []byte) (n int, next []byte) {
 	var e fb.BlockOffset
-	n := sort.Search(t.head.blocks, func(i int) bool {
+	n = sort.Search(t.head.blocks, func(i int) bool {
 		t.index.Offsets(&e, i)
 		return y.CompareKeys(e.KeyBytes(), key) > 0
 	})
-	for i := max(n-1, 0); i <= min(n, t.head.blocks-1); i++ {
-		t.entry(i)
+	if n < t.head.blocks {
+		next, _ = t.entry(n)
 	}
-	return n
+	return n, next
+}
+
+// checkGet checks the blocks that may have the row of a key as of a version: the block in which the
+// search ends, and the next one if it begins with an older row of the key.
+func (t *tableSums) checkGet(key []byte) {
+	n, next := t.search(key)
+	if n > 0 {
+		t.checkBlock(n - 1)
+	}
+	if y.SameKey(next, key) {
+		t.checkBlock(n)
+	}
 }
 
 var blockBuffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}

@@ -64,11 +64,9 @@ func (g *guard) checkGet(level int, seek []byte, hash uint32) {
 		i := firstReaching(tables, seek)
 		tables = tables[i:min(i+1, len(tables))]
 	}
-	for i, t := range tables {
-		if g.of(t).mayHave(hash) {
-			c := cursor{g: g, tables: tables[i : i+1], step: 1}
-			c.seek(seek)
-			c.checkUpTo(y.ParseKey(seek))
+	for _, t := range tables {
+		if sums := g.of(t); sums.mayHave(hash) {
+			sums.checkGet(seek)
 		}
 	}
 }
@@ -220,8 +218,9 @@ func (c *cursor) seek(key []byte) {
 	if c.sums == nil {
 		return
 	}
-	n := c.sums.search(key)
+	n, _ := c.sums.search(key)
 	c.block = max(n-1, 0)
+	c.sums.entry(c.block)
 	if c.step < 0 && n < c.sums.head.blocks {
 		c.sums.checkBlock(n) // Badger seeks forward, and then steps back
 	}
