@@ -1,6 +1,7 @@
 package statedir
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,4 +34,28 @@ func (d *Dir) Aside() (path string, isUsed bool) {
 	path = filepath.Join(d.path, "aside")
 	all, _ := os.ReadDir(path)
 	return path, len(all) > 0
+}
+
+// labelName is the file in a task's directory that describes its stores as a checkpoint does. It
+// can be read when the stores cannot. Every release removes it when it wipes the stores.
+const labelName = "LABEL"
+
+// Label returns the label of a task's directory, or nil.
+func Label(dir string) []byte {
+	data, _ := os.ReadFile(filepath.Join(dir, labelName))
+	return data
+}
+
+// SetLabel replaces the label. A crash of the machine leaves the old one or the new one.
+func SetLabel(dir string, data []byte) error {
+	path := filepath.Join(dir, labelName)
+	f, err := os.Create(path + ".new")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
 }

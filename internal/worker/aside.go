@@ -1,35 +1,66 @@
 package worker
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/statedir"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
 
 // Local stores may be wiped because their changelogs have every row. If a changelog was deleted, or
 // has lost records, the local store may be the last copy. It is set aside.
 
+// contents is what is known of the stores in a directory.
+type contents struct {
+	engine.CheckpointData
+	isLabel bool // the stores cannot be read, and may have come further
+}
+
+// labelOf returns no stores if the label is damaged, or if a release without labels wrote them.
+func labelOf(dir string) contents {
+	data, _ := engine.DecodeCheckpoint(statedir.Label(dir))
+	return contents{data, true}
+}
+
+func (c contents) mayHaveRows(d *state.Decl) bool {
+	onDisk, ok := c.Stores[d.Full()]
+	return onDisk.Next > 0 || c.isLabel && !d.InMemory && (ok || c.Stores == nil)
+}
+
+// saveLabel describes the stores of a task that was opened, for the case that they cannot be read.
+func (t *Task) saveLabel() {
+	data, err := t.checkpointData(t.next)
+	if err == nil {
+		err = statedir.SetLabel(t.Dir(), data)
+	}
+	if err != nil {
+		t.worker.env.Log.Warn("cannot note which changelogs the local store belongs to", "task", t.id(), "error", err)
+	}
+}
+
 // isLogGone reports whether a local store has rows of a topic that was deleted since.
-func (env *Env) isLogGone(data engine.CheckpointData, d *state.Decl) bool {
-	onDisk := data.Stores[d.Full()]
+func (env *Env) isLogGone(data contents, d *state.Decl) bool {
+	onDisk, ok := data.Stores[d.Full()]
 	if d.Source != "" && onDisk.TopicID != data.Inputs[d.Source] {
 		return false // the store had a changelog of its own
 	}
-	return onDisk.Next > 0 && onDisk.TopicID != env.Cluster.Topics.HexID(engine.LogTopic(env.Application, d))
+	return ok && data.mayHaveRows(d) && onDisk.TopicID != env.Cluster.Topics.HexID(engine.LogTopic(env.Application, d))
 }
 
 // isLastCopy reports whether a restore would not bring back all that the local stores have.
-func (o *opener) isLastCopy() (bool, error) {
+func (o *opener) isLastCopy(data contents) (bool, error) {
+	var ends []int64
 	for _, d := range o.sub.Stores {
-		if o.env.isLogGone(o.diskData, d) {
+		if o.env.isLogGone(data, d) {
 			return true, nil
 		}
-		next := o.diskData.Stores[d.Full()].Next
-		if next <= 0 || d.Source != "" {
+		if !data.mayHaveRows(d) || d.Source != "" {
 			continue
 		}
 		var start, end int64
@@ -40,18 +71,33 @@ func (o *opener) isLastCopy() (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if next > end || start > 0 && !retention.Expires(d) {
+		if data.Stores[d.Full()].Next > end || start > 0 && !retention.Expires(d) {
 			return true, nil
 		}
+		ends = append(ends, end)
 	}
-	return false, nil
+	// Without a label, only empty changelogs show that they are new.
+	return data.Stores == nil && len(ends) > 0 && slices.Max(ends) == 0, nil
+}
+
+var errLastCopy = errors.New("it may be the last copy")
+
+// keepLastCopy returns errLastCopy if stores that cannot be read must not be wiped.
+func (o *opener) keepLastCopy(why string) error {
+	isLast, err := o.isLastCopy(labelOf(o.Dir()))
+	if isLast {
+		return fmt.Errorf("%s; %w", why, errLastCopy)
+	}
+	return err
 }
 
 // setAside is wipe for a last copy.
 func (o *opener) setAside(why string) error {
 	o.env.Log.Warn("the local store is set aside", "task", o.id(), "dir", o.Dir(), "reason", why)
-	if err := o.disk.Close(true); err != nil {
-		o.env.Log.Warn("store did not close", "task", o.id(), "error", err)
+	if o.disk != nil {
+		if err := o.disk.Close(true); err != nil {
+			o.env.Log.Warn("store did not close", "task", o.id(), "error", err)
+		}
 	}
 	o.disk, o.diskData = nil, engine.CheckpointData{}
 	if err := o.env.Dir.SetAside(o.Dir()); err != nil {
@@ -64,17 +110,19 @@ func (o *opener) setAside(why string) error {
 // RemoveUnused removes a directory that no task of this instance uses. If the changelog of one of
 // its stores was deleted, it sets the directory aside.
 func (env *Env) RemoveUnused(dir string) error {
-	s, err := badgerstore.Open(dir, badgerstore.Config{Memory: 1 << 20, MinFree: 1, Logger: env.Log})
-	if err != nil {
-		return os.RemoveAll(dir) // it is damaged, or half removed
+	data := labelOf(dir)
+	s, err := badgerstore.Open(dir, badgerstore.Config{Memory: 1 << 20, MinFree: 1, Logger: env.Log,
+		BeforeWipe: func(string) error { return errLastCopy }})
+	if err == nil {
+		data = contents{}
+		data.CheckpointData, _ = engine.DecodeCheckpoint(s.Data())
+		if err := s.Close(true); err != nil {
+			env.Log.Warn("store did not close", "dir", dir, "error", err)
+		}
 	}
-	data, _ := engine.DecodeCheckpoint(s.Data())
 	isLast := slices.ContainsFunc(env.Graph.Subs, func(sub *engine.Sub) bool {
 		return slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return env.isLogGone(data, d) })
 	})
-	if err := s.Close(isLast); err != nil {
-		env.Log.Warn("store did not close", "dir", dir, "error", err)
-	}
 	if isLast {
 		return env.Dir.SetAside(dir)
 	}

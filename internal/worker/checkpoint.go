@@ -242,5 +242,6 @@ func (t *Task) Reach() int64 { return t.reach.Load() }
 
 // saveReach notes for the next start what the folder of the task has.
 func (t *Task) saveReach() {
+	t.saveLabel()
 	t.worker.env.Dir.SetReach(t.folder, t.taskID.Partition, t.reach.Load(), slices.Sorted(maps.Keys(t.formats)))
 }

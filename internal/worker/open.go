@@ -249,8 +249,11 @@ func (o *opener) openDisk() error {
 	log := o.env.Log.With("task", o.id(), "dir", dir)
 	s, err := badgerstore.OpenOrWipe(dir, badgerstore.Config{
 		Memory: o.memtables(), LoadMemory: o.env.Loads.Memory, MinFree: o.env.MinFreeDisk, Logger: log,
-		Budget: o.env.Budget,
+		Budget: o.env.Budget, BeforeWipe: o.keepLastCopy,
 	})
+	if errors.Is(err, errLastCopy) {
+		return o.setAside(err.Error())
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", statedir.Err, err)
 	}
@@ -290,7 +293,7 @@ func (o *opener) memtables() int64 {
 
 // wipe empties the folder of the task, so that the state is read from the changelogs.
 func (o *opener) wipe(why string) error {
-	switch isLast, err := o.isLastCopy(); {
+	switch isLast, err := o.isLastCopy(contents{CheckpointData: o.diskData}); {
 	case err != nil:
 		return err
 	case isLast:
