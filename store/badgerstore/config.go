@@ -38,7 +38,7 @@ type Config struct {
 	// store that was closed cleanly is trusted. nil means the operating system's id.
 	BootID func() string
 	// BeforeWipe is called before Open or OpenOrWipe removes rows that are damaged or cannot be
-	// trusted. If it returns an error, the rows stay, and the open fails with that error. It may be nil.
+	// trusted. If it returns an error, the rows stay, and the open fails with it. It may be nil.
 	BeforeWipe func(reason string) error
 	// Deprecated: SizeHint has no effect. The size on disk decides the layout of a store.
 	SizeHint int64

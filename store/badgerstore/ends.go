@@ -70,7 +70,7 @@ type endsFile struct {
 }
 
 // record writes the end of the manifest and what change sets, in one call that the death of the
-// process cannot tear. It returns an error if manifest or value log have shrunk since the last time.
+// process cannot tear. It returns an error if manifest or value log have shrunk.
 func (w *endsFile) record(sync bool, change func(*ends) error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
