@@ -25,6 +25,9 @@ type steps struct {
 	direct    *Work
 	finishing bool // see Work.Finish
 	firing    firing
+	// room is how many more operators may pause in this step. It holds if isMeasured: see hasRoom.
+	room       int
+	isMeasured bool
 }
 
 // stepMark is what a commit keeps of steps.
@@ -103,7 +106,28 @@ func (t *Task) pauseAll() {
 }
 
 // beginStep is called before time moves on from an event time.
-func (t *Task) beginStep(from int64) { t.steps.items, t.steps.from, t.steps.input = 0, from, -1 }
+func (t *Task) beginStep(from int64) {
+	s := &t.steps
+	s.items, s.from, s.input, s.isMeasured = 0, from, -1, false
+}
+
+// The most bytes that writeSteps and a Bookmark add to the metadata of an offset, before base64.
+const stepsSize, bookmarkSize = 114, 43
+
+// hasRoom reports whether the metadata of the offsets can take another bookmark. Brokers would
+// refuse the commit otherwise, so work for which there is no room is not divided.
+func (t *Task) hasRoom() bool {
+	s := &t.steps
+	if !s.isMeasured {
+		used := 0
+		for i := range t.queues {
+			used = max(used, len(t.meta(i).encode(withoutSent|withoutFields)))
+		}
+		// Half is left for the clocks that move until the commit.
+		s.room, s.isMeasured = (MaxMeta/4*3-used-stepsSize)/2/bookmarkSize, true
+	}
+	return s.room > 0
+}
 
 // yield reports whether the step ends before the next item.
 func (t *Task) yield() bool {
@@ -114,7 +138,7 @@ func (t *Task) yield() bool {
 		s.isFirst = false
 	default:
 		s.items++
-		s.isUnfinished = t.env.Yield(s.items, s.isResumed)
+		s.isUnfinished = t.env.Yield(s.items, s.isResumed) && t.hasRoom()
 		t.hasUncommitted = t.hasUncommitted || s.isUnfinished
 	}
 	return s.isUnfinished
@@ -124,6 +148,7 @@ func (t *Task) yield() bool {
 func (t *Task) resume() {
 	s := &t.steps
 	s.isUnfinished, s.items, s.isResumed, s.isFirst, t.hasUncommitted = false, 0, true, true, true
+	s.isMeasured = false
 	defer func() { s.isResumed, s.isFirst = false, false }()
 	t.SetWeight(1)
 	for w := t.nextPaused(); w != nil; w = t.nextPaused() {
@@ -184,6 +209,12 @@ func (w *Work) Pause() bool {
 		return false
 	}
 	if !w.isPaused {
+		if !t.hasRoom() {
+			return false
+		}
+		s.room--
+		// Downstream of OnCommit, an operator catches up with all records since the last commit.
+		s.from = min(s.from, t.clocks[w.Time.name].committed)
 		w.isPaused, w.rec = true, t.rec
 		w.rec.Headers = slices.Clone(t.rec.Headers)
 		if t.rec.Input >= 0 {
