@@ -82,6 +82,13 @@ func TestRecordsThatWaitedBecomeDeadLetters(t *testing.T) {
 		"Suppress": {func(_ *topology.Builder, s textStream) textStream {
 			return s.ToTable("rows", few).Suppress("held", topology.UntilTimeLimit(time.Second), topology.MaxRecords(10)).Stream()
 		}, "a=bad"},
+		"Throttle": {func(_ *topology.Builder, s textStream) textStream {
+			return s.ToTable("rows", few).Throttle("held", time.Second).Stream()
+		}, "a=bad"},
+		"WaitFor": {func(b *topology.Builder, s textStream) textStream {
+			return s.LeftJoinAsOf(b.VersionedTable("rows", others, few, time.Hour),
+				func(v string, _ *string) string { return panicAtBad(v) }, topology.WaitFor("held", time.Second))
+		}, "a=bad"},
 		"OnCommit": {func(_ *topology.Builder, s textStream) textStream { return s.ToTable("rows", few).OnCommit().Stream() }, "a=bad"},
 		"expiry": {func(_ *topology.Builder, s textStream) textStream {
 			return s.ToTable("rows", store.TTL(time.Second)).Changes(func(_ string, c topology.Change[string]) string {
@@ -223,5 +230,88 @@ func TestDeadLettersAreReplayedToThePartitionInTheirHeaders(t *testing.T) {
 		})
 		w.Settled("app", "words", "app-by-value-repartition")
 		w.Same("counts", w.Counts("totals"), map[string]int64{"a": 1, "bad": 3})
+	})
+}
+
+// Five records are late. HotKeys has made two of them, and their letters count as five again.
+func TestDeadLettersOfHotKeysKeepTheirNumber(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "totals": 1, "dead": 1}, func(w *World) {
+		const repartition = "app-counts-repartition"
+		b := topology.New()
+		b.Stream(words).GroupBy(keepLater, topology.HotKeys()).Windowed(window.Tumbling(time.Hour)).
+			Count("counts", topology.OnDrop(topology.DeadLetter("dead"))).Stream().
+			ByKey(func(_ window.Key[string], n int64) int64 { return n }).To(totals)
+		w.Start(b, w.Config("app")).Ready()
+		w.SendN(1, func(int) *kgo.Record {
+			return &kgo.Record{Topic: repartition, Key: []byte("new"), Value: []byte("new")}
+		})
+		w.sendKeys(5, 1)
+		w.Settled("app", "words", repartition)
+		dead := w.Read("dead")
+		if len(dead) != 2 {
+			t.Fatalf("%d dead letters, want 2", len(dead))
+		}
+		w.SendN(2, func(i int) *kgo.Record {
+			return &kgo.Record{Topic: repartition, Key: dead[i].Key, Value: dead[i].Value, Headers: dead[i].Headers}
+		})
+		w.Settled("app", repartition)
+		w.Same("counts", w.Counts("totals"), map[string]int64{"new": 1, "x": 5})
+	})
+}
+
+func TestRecordThatHotKeysCannotCombineBecomesADeadLetter(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "texts": 1, "dead": 1}, func(w *World) {
+		b, c := topology.New(), w.Config("app")
+		b.Stream(words).GroupBy(func(_, _ string) string { return "all" }, topology.HotKeys()).
+			Reduce("sums", store.FiniteKeys(10), func(sum, v string) string { return sum + panicAtBad(v) }).To(texts)
+		c.OnProcessError = topology.DeadLetter("dead")
+		w.Send("words", "1=a", "2=b", "3=bad", "4=c")
+		w.Start(b, c).Ready()
+		w.Settled("app", "words", "app-sums-repartition")
+		w.wantAppended("all:abc")
+		if dead := w.Read("dead"); len(dead) != 1 || string(dead[0].Key) != "3" || string(dead[0].Value) != "bad" {
+			t.Errorf("dead letters %v, want 3=bad", dead)
+		}
+	})
+}
+
+// A result is too large for its topic, and for the dead letter topic.
+func TestResultThatNoTopicTakesCountsAsDropped(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "dead": 1, "texts": 1}, func(w *World) {
+		b, c, part := topology.New(), w.Config("app"), strings.Repeat("x", 150_000)
+		hourlyFinals("sums", b.Stream(words)).To(texts)
+		c.OnProduceError, c.InternalTopics.Config["max.message.bytes"] = topology.DeadLetter("dead"), "1000000"
+		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
+		r := w.Start(b, c).Ready()
+		w.Send("words", "a="+part, "a="+part, "b=small")
+		w.produce("words", []byte("c"), []byte("x"), 1_700_010_000_000)
+		w.Wait(5 * time.Second)
+		if r.droppedByReason()["skipped"] == 0 {
+			t.Error("no drop was counted")
+		}
+		w.OK(r.Stop())
+		w.wantAppended("b:small")
+	})
+}
+
+func TestInputRecordWhoseLetterIsTooLargeIsNamed(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+		w.Create("dead", 1, "max.message.bytes", "25000")
+		b, c := topology.New(), w.Config("app")
+		b.Stream(words).MapValues(panicAtBad).To(texts)
+		c.OnProcessError = topology.DeadLetter("dead")
+		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
+		w.Send("words", strings.Repeat("k", 30_000)+"=bad")
+		err := w.Start(b, c).Failed()
+		if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Skip != "words/0@0" {
+			t.Fatalf("got %v", err)
+		}
+		c.SkipRecords = []string{"words/0@0"}
+		w.version(b, c, "b=good")
+		w.wantAppended("b:good")
 	})
 }

@@ -50,6 +50,8 @@ func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *
 	add := func(key, value string) { h = append(h, Header{key, []byte(value)}) }
 	if !r.IsInput() {
 		l, h = r.Sender.Encode(), slices.DeleteFunc(h, describesSource)
+	} else if !slices.ContainsFunc(h, IsCombined) {
+		h = append(h, t.combinedHeaderOf(r)...)
 	}
 	if cause != nil {
 		add("__streams.errors.exception", fmt.Sprintf("%T", cause))
@@ -79,6 +81,10 @@ func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *
 	if err != nil && !IsOutage(err) { // the topic may have refused the record for its time
 		err = t.env.Output.Emit(topic, partition, l.Key, l.Value, state.NoTime, h)
 	}
+	if err != nil && !IsOutage(err) && !r.IsInput() { // Env.SkipRecords could not get the task past it
+		t.env.Log.Warn("dead letter refused; the record is dropped", "task", t.ID, "node", name, "topic", topic, "error", err)
+		return
+	}
 	if err != nil {
 		// No other topic can take the record.
 		t.Fatal(t.recordError("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
@@ -94,4 +100,22 @@ func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *
 func describesSource(h Header) bool {
 	return h.Key == serde.KeySchemaHeader || h.Key == serde.ValueSchemaHeader ||
 		strings.HasPrefix(h.Key, "__streams.errors.")
+}
+
+// CombinedHeader is the header of a record that stands for several. Its value is their number.
+const CombinedHeader = "kolk.combined"
+
+// IsCombined reports whether h is a CombinedHeader.
+func IsCombined(h Header) bool { return h.Key == CombinedHeader }
+
+// combinedHeaderOf returns the CombinedHeader of an input record, if it has one. Operators do not
+// see it, but a dead letter without it would count as one record when it is replayed.
+func (t *Task) combinedHeaderOf(r *Rec) []Header {
+	if q := &t.queues[r.Input]; q.len() > 0 && q.recs[q.head].Offset == r.Offset {
+		all := q.recs[q.head].Headers
+		if i := slices.IndexFunc(all, IsCombined); i >= 0 {
+			return all[i : i+1]
+		}
+	}
+	return nil
 }

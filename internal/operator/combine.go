@@ -13,9 +13,6 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// combinedHeader is the header of a record that stands for several. Its value is their number.
-const combinedHeader = "kolk.combined"
-
 // mostCombined is how many keys a Combiner remembers before it sends all records that it holds.
 const mostCombined = 10_000
 
@@ -235,7 +232,7 @@ func (c *Combiner[K, V]) send(row *combined[K, V]) {
 	}
 	var headers []engine.Header
 	if c.sum == nil && row.records > 1 {
-		headers = []engine.Header{{Key: combinedHeader, Value: binary.AppendUvarint(nil, uint64(row.records))}}
+		headers = []engine.Header{{Key: engine.CombinedHeader, Value: binary.AppendUvarint(nil, uint64(row.records))}}
 	}
 	r := c.task.Rec()
 	was := r.Keep(row.time, headers)
@@ -251,7 +248,7 @@ func Separate[K comparable, V any](t *engine.Task, n *engine.Node, records *int6
 	next engine.Receive[K, V]) engine.Receive[K, V] {
 	return func(r *engine.Rec, k K, v V) {
 		// The record may have other headers too: hooks of the Kafka client add them, as for a trace.
-		i := slices.IndexFunc(r.Headers, func(h engine.Header) bool { return h.Key == combinedHeader })
+		i := slices.IndexFunc(r.Headers, engine.IsCombined)
 		if i < 0 {
 			next(r, k, v)
 			return

@@ -231,10 +231,19 @@ func (w *Worker) dropsLarge(e *exactlyonce.ProduceError) bool {
 		}
 	}
 	if sink == nil {
-		return false
+		if !w.env.isDeadLetterTopic(e.Topic) {
+			return false
+		}
+		w.sink.tooLarge[e.Topic] = e.RecordSize // the task decides when it sends the letter again
+		return true
 	}
 	w.sink.tooLarge[e.Topic] = e.RecordSize
 	w.env.Log.Warn("the broker refuses a record; records of this size will be dropped", "topic", e.Topic,
 		"bytes", e.RecordSize, "node", sink.Name)
 	return true
+}
+
+func (env *Env) isDeadLetterTopic(topic string) bool {
+	return slices.Contains(env.Graph.DeadLetters, topic) ||
+		topic == env.OnDecode.Topic || topic == env.OnProcess.Topic || topic == env.OnProduce.Topic
 }
