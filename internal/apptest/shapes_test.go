@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -431,4 +432,46 @@ func TestApplicationStartsWithoutTheTopicOfJSONTypes(t *testing.T) {
 	if got := jsonBuild(t, appending(jsonText)).Topics("app").Internal; !slices.Contains(got, shapesTopic) {
 		t.Errorf("the internal topics are %v", got)
 	}
+}
+
+func TestApplicationRunsWhileTheTopicOfJSONTypesIsAway(t *testing.T) {
+	t.Parallel()
+	for _, key := range []kmsg.Key{kmsg.ListOffsets, kmsg.Fetch, kmsg.Produce} {
+		t.Run(key.Name(), func(t *testing.T) {
+			Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+				start := func(value serde.Serde[string]) *Instance {
+					return w.Start(appending(value, store.InMemory()), w.Config("app"))
+				}
+				w.version(appending(jsonText, store.InMemory()), w.Config("app"), "k=a")
+				away := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Topic: shapesTopic, Err: kerr.NotLeaderForPartition, Count: -1})
+				r := start(jsonNote).Ready()
+				r.wantTypeNotice("restart when the topic has a leader")
+				w.Send("words", "k=b")
+				w.Settled("app", "words")
+				w.wantAppended("k:ab")
+				w.OK(r.Stop())
+
+				time.AfterFunc(15*time.Second, away.Remove) // an election does not end the check
+				wantTypeRefused(t, start(jsonBody).Failed(), `member "Text" is gone`)
+				start(jsonNote).Ready().wantNoNoticeOf("topic " + shapesTopic)
+			})
+		})
+	}
+}
+
+func TestOutageOfAllBrokersDoesNotEndTheCheckOfJSONTypes(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+		away := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: shapesTopic, Err: kerr.NotLeaderForPartition, Count: -1})
+		r := w.Start(appending(jsonText, store.InMemory()), w.Config("app"))
+		w.Wait(5 * time.Second)
+		back := time.Now().Add(90 * time.Second)
+		w.Fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			return nil, errors.New("the broker is down"), time.Now().Before(back)
+		})
+		away.Remove()
+		w.Wait(time.Until(back))
+		r.Ready().wantNoNoticeOf("topic " + shapesTopic)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -19,7 +20,7 @@ import (
 )
 
 // shapesTopic is the compacted topic with the JSON types of the stores, as far as it was read. If
-// the brokers refuse the topic, the application runs without it.
+// the brokers refuse the topic, or it has no leader, the application runs without it.
 type shapesTopic struct {
 	c    *Cluster
 	name string
@@ -52,11 +53,14 @@ func decodeShape(value []byte) (r shapeRecord, ok bool) {
 func (c *Cluster) openShapesTopic(ctx context.Context) (*shapesTopic, error) {
 	t := &shapesTopic{c: c, name: engine.ShapesTopic(c.Application), turn: make(chan struct{}, 1),
 		next: changelog.FromStart, shapes: make(map[string]map[string]shapeRecord)}
-	found, err := changelog.Ensure(ctx, c.Admin, []changelog.Spec{{Name: t.name, Kind: changelog.KeyValue, Partitions: 1,
-		Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "the JSON types"}})
-	if t.id = found[t.name].ID; err == nil {
-		err = t.read(ctx)
-	}
+	err := t.try(ctx, func(ctx context.Context) error {
+		found, err := changelog.Ensure(ctx, c.Admin, []changelog.Spec{{Name: t.name, Kind: changelog.KeyValue, Partitions: 1,
+			Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "the JSON types"}})
+		if t.id = found[t.name].ID; err == nil {
+			err = t.read(ctx)
+		}
+		return err
+	})
 	if IsGone(err) {
 		return nil, err // a broker does not know the new topic yet
 	}
@@ -68,22 +72,47 @@ func (t *shapesTopic) lock() (unlock func()) {
 	return func() { <-t.turn }
 }
 
+// shapesPatience is how long each of the two attempts of try lasts. Both fit into connectWithin.
+const shapesPatience = 20 * time.Second
+
+var errShapesAway = errors.New("the topic does not answer, although a broker does")
+
+// try calls f until it has a lasting result. It returns errShapesAway if only the topic is away:
+// its one partition must not hold up the tasks of all others. The second attempt is for an outage
+// of all brokers that ends with the first.
+func (t *shapesTopic) try(ctx context.Context, f func(context.Context) error) (err error) {
+	mayPass := func() bool { return err != nil && IsTemporary(err) && !IsGone(err) }
+	for range 2 {
+		attempt, cancel := context.WithTimeout(ctx, shapesPatience)
+		for err = f(attempt); mayPass() && attempt.Err() == nil; err = f(attempt) {
+			<-time.After(100 * time.Millisecond)
+		}
+		if cancel(); !mayPass() || t.c.Client.Ping(ctx) != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: %w", errShapesAway, err)
+}
+
 // without gives the topic up, with a notice, if err will not pass. It returns other errors.
 func (t *shapesTopic) without(err error) error {
 	problem := fmt.Sprint(err)
+	remedy := "create the topic with 1 partition and cleanup.policy=compact, grant READ, WRITE and DESCRIBE_CONFIGS " +
+		"on it, and restart"
 	_, isCode := errors.AsType[*kerr.Error](err)
 	isLost := IsGone(err) || errors.Is(err, changelog.ErrRecreated) || errors.Is(err, changelog.ErrDiverged) ||
 		errors.Is(err, changelog.ErrTruncated)
 	if refusal, ok := errors.AsType[*changelog.TopicError](err); ok {
 		problem = refusal.Problem // its remedy is one for changelogs
+	} else if errors.Is(err, errShapesAway) {
+		remedy = "restart when the topic has a leader and enough replicas in sync; change no JSON type until then"
 	} else if !isLost && (!isCode || IsTemporary(err)) {
 		return err
 	}
 	t.isOff = true
 	t.c.Notice(report.Notice{Subject: "topic " + t.name,
 		Problem: "the JSON types of the stores are not recorded, so a changed type can destroy state: " + problem,
-		Remedy: "create the topic with 1 partition and cleanup.policy=compact, grant READ, WRITE and DESCRIBE_CONFIGS " +
-			"on it, and restart"})
+		Remedy:  remedy})
 	return nil
 }
 
@@ -93,7 +122,7 @@ func (t *shapesTopic) refresh(ctx context.Context) error {
 	if t.isOff {
 		return nil
 	}
-	return t.without(t.read(ctx))
+	return t.without(t.try(ctx, t.read))
 }
 
 func (t *shapesTopic) read(ctx context.Context) error {
@@ -128,21 +157,24 @@ func (t *shapesTopic) recorded(prefix, log string) (all []upgrade.Shape) {
 	return all
 }
 
-func (t *shapesTopic) write(ctx context.Context, key string, value []byte) (err error) {
+func (t *shapesTopic) write(ctx context.Context, key string, value []byte) error {
 	unlock := t.lock()
 	isOff := t.isOff
 	if unlock(); isOff {
 		return nil
 	}
-	done := make(chan error, 1)
-	// With ctx, the end of one task would fail the records of other tasks too.
-	t.c.Client.Produce(context.Background(), &kgo.Record{Topic: t.name, Key: []byte(key), Value: value},
-		func(_ *kgo.Record, err error) { done <- err })
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
+	err := t.try(ctx, func(ctx context.Context) error {
+		done := make(chan error, 1)
+		// With ctx, the end of one task would fail the records of other tasks too.
+		t.c.Client.Produce(context.Background(), &kgo.Record{Topic: t.name, Key: []byte(key), Value: value},
+			func(_ *kgo.Record, err error) { done <- err })
+		select {
+		case err := <-done:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
 	if err == nil {
 		return nil
 	}
