@@ -10,6 +10,8 @@ import (
 
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -130,4 +132,22 @@ func TestFunctionWaitsForItsService(t *testing.T) {
 		}
 		r.wantNoNoticeOf("")
 	})
+}
+
+// The leader returns at different times between two looks at the inputs.
+func TestTaskThatWaitedForALeaderBeginsWithoutANotice(t *testing.T) {
+	t.Parallel()
+	for _, outage := range []time.Duration{120, 127, 134, 141} {
+		Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+			away := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "words", Err: kerr.NotLeaderForPartition, Count: -1})
+			r := w.Start(shouting(), w.Config("app"))
+			w.Wait(outage * time.Second)
+			away.Remove()
+			r.Ready()
+			for range 10 {
+				w.Wait(500 * time.Millisecond)
+				r.wantNoNoticeOf("input")
+			}
+		})
+	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"maps"
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -36,6 +37,16 @@ func (c *Cluster) Blocked(topic string, partition int32) (b Blocked, ok bool) {
 		b = (*all)[exactlyonce.TopicPartition{Topic: topic, Partition: partition}]
 	}
 	return b, b.For > 0
+}
+
+// leaderAnswered forgets that the leader of a partition did not answer. Otherwise a task that has
+// waited for this leader would begin with a notice, until the next look.
+func (c *Cluster) leaderAnswered(tp exactlyonce.TopicPartition) {
+	for all := c.blocked.Load(); all != nil && (*all)[tp].Err != nil; all = c.blocked.Load() {
+		rest := maps.Clone(*all)
+		delete(rest, tp)
+		c.blocked.CompareAndSwap(all, &rest)
+	}
 }
 
 // WatchInputs looks for blocked input partitions until the context ends.

@@ -66,6 +66,7 @@ func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, erro
 	if err != nil {
 		return 0, fmt.Errorf("look up the end of %s/%d: %w", topic, p, err)
 	}
+	c.leaderAnswered(exactlyonce.TopicPartition{Topic: topic, Partition: p})
 	return end, nil
 }
 
