@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -350,4 +351,80 @@ func TestTombstoneInChangelogOfStoppedApplicationErasesRow(t *testing.T) {
 		x.SendN(1, func(int) *kgo.Record { return &kgo.Record{Topic: "app-counts-changelog", Key: []byte("a")} })
 		x.equalsBatch("b")
 	})
+}
+
+func TestDeletedInputIsCreatedAgain(t *testing.T) {
+	t.Parallel()
+	withIncident(t, countingValues(), func(x *incident) {
+		stopped := time.Now()
+		x.send("c")
+		_, err := x.Admin.DeleteOffsets(x.T.Context(), "app", kadm.TopicsSet{"words": {0: {}}}) // as brokers do
+		x.OK(err)
+		x.deleteTopics("words")
+		x.refused("words", "create")
+		x.Create("words", 1)
+		x.send("dddd")
+		x.refused("words", "at the cost", "set the offsets", "AllowMovedOffsets")
+		x.setOffsets(x.Admin.ListOffsetsAfterMilli(x.T.Context(), stopped.UnixMilli(), "words"))
+		x.setOffsets(x.Admin.ListEndOffsets(x.T.Context(), "app-counts-repartition"))
+		x.accept("moved offsets")
+		x.equalsBatch("aabdddd")
+	})
+}
+
+// The input had "aabcc". After an unclean election it has "a", and then gets "ddd".
+func TestLostInputIsSentAgainFromTheOffsetOfTheNotice(t *testing.T) {
+	t.Parallel()
+	withIncident(t, counting(), func(x *incident) {
+		const before = "aabcc"
+		committed, err := x.Admin.FetchOffsets(x.T.Context(), "app")
+		x.OK(err)
+		x.deleteTopics("words")
+		x.Create("words", 1)
+		x.send("addd")
+		x.OK(x.Admin.CommitAllOffsets(x.T.Context(), "app", committed.Offsets()))
+		stop := x.truncated("words", 1)
+		_, advice, _ := strings.Cut(fmt.Sprint(x.run().Notices), "send again what was at offset")
+		stop()
+		var from int
+		_, err = fmt.Sscan(advice, &from)
+		x.OK(err)
+		x.send(before[from:])
+		x.equalsBatch(before + "ddd")
+	})
+}
+
+func TestWrongCleanupPolicyIsSetAsPrinted(t *testing.T) {
+	t.Parallel()
+	command := regexp.MustCompile(`--entity-name (\S+) --add-config '(\S+)=(\S+)'`)
+	for name, c := range map[string]struct {
+		topic, policy string
+		hasLostRows   bool
+	}{
+		"changelog":           {"app-counts-changelog", "delete", false},
+		"changelog lost rows": {"app-counts-changelog", "delete", true},
+		"repartition topic":   {"app-counts-repartition", "compact", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, countingValues(), func(x *incident) {
+				set := func(topic, key, value string) {
+					_, err := x.Admin.AlterTopicConfigs(x.T.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, topic)
+					x.OK(err)
+				}
+				if set(c.topic, "cleanup.policy", c.policy); c.hasLostRows {
+					x.deleteRecords(c.topic)
+					x.refused("are lost", "a reset builds the state again")
+				}
+				x.c.StateDir = x.T.TempDir()
+				printed := command.FindStringSubmatch(x.refused("cleanup.policy is "+c.policy, "--add-config").Error())
+				if set(printed[1], printed[2], printed[3]); c.hasLostRows {
+					x.equalsBatch("")
+					x.reset()
+					x.equalsBatch("aababcd")
+					return
+				}
+				x.equalsBatch("aab")
+			})
+		})
+	}
 }

@@ -2,7 +2,6 @@ package apptest
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -204,12 +203,6 @@ func TestTimerThatTimesOutIsNamed(t *testing.T) {
 // 80 MB of state become due at once, with 16 MiB of Memory.
 func TestDueWorkStaysWithinMemory(t *testing.T) {
 	const keys = 10_000
-	liveHeap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc >> 20)
-	}
 	for name, due := range map[string]func(string, dueStream) dueStream{"final": hourlyFinals, "expiry": expiredRows} {
 		if testing.Short() && name == "final" {
 			continue
@@ -220,7 +213,7 @@ func TestDueWorkStaysWithinMemory(t *testing.T) {
 			large := b.Stream(words).MapValues(func(v string) string { return strings.Repeat(v, 8000) })
 			due("due", large.WithValue(serde.String())).Peek(func(_, _ string) {
 				if results.Add(1)%2000 == 0 {
-					peak.Store(max(peak.Load(), liveHeap()))
+					peak.Store(max(peak.Load(), heapMiB()))
 				}
 			})
 			c := w.Config("app")
@@ -228,8 +221,7 @@ func TestDueWorkStaysWithinMemory(t *testing.T) {
 			w.Start(b, c).Ready()
 			w.sendKeys(keys, 1)
 			w.Wait(20 * time.Second)
-			liveHeap() // empties pools
-			before := liveHeap()
+			before := heapMiB()
 			w.sendKeys(1, 9)
 			w.Wait(20 * time.Second)
 			t.Logf("%s: %d results, and the live heap grew by %d MiB", name, results.Load(), peak.Load()-before)
