@@ -1,6 +1,7 @@
 package kolk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -17,15 +18,17 @@ import (
 var (
 	// ErrClosed means that Run was called before, or that the App has ended. An App runs only once.
 	ErrClosed = errors.New("kolk: the App has run already; make another one with New")
-	// ErrIncompatible means that existing state does not fit the topology.
+	// ErrIncompatible means that existing state does not fit the topology, has lost its changelog,
+	// or was written by a newer kolk.
 	ErrIncompatible = upgrade.ErrIncompatible
 	// ErrMovedOffsets means that the state does not fit the committed offsets: they were moved, or
 	// have expired. See Config.AllowMovedOffsets.
 	ErrMovedOffsets = upgrade.ErrMovedOffsets
 	// ErrStateDir means that the state directory cannot be used. Another process has locked it, it
-	// is not writable, or its disk is full.
+	// is not writable, or its disk is full or keeps damaging files.
 	ErrStateDir = statedir.Err
-	// ErrUnreachable means that no broker answered when the App started.
+	// ErrUnreachable means that no broker answered when the App started, or that the brokers
+	// refused the login.
 	ErrUnreachable = cluster.ErrUnreachable
 	// ErrDuplicateInstance means that another process runs with the same identity. It has the same
 	// InstanceID, or a copy of the same StateDir.
@@ -62,10 +65,14 @@ func (e *RecordError) Error() string {
 func recordError(e *engine.RecordError) *RecordError {
 	out := &RecordError{Stage: e.Stage, Task: e.Task, Node: e.Node, Topic: e.Topic, Partition: e.Partition,
 		Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err)}
+	setting := cmp.Or(map[string]string{"decode": "OnDecodeError", "produce": "OnProduceError"}[e.Stage], "OnProcessError")
+	byPolicy := "correct the cause, or set Config." + setting +
+		" to topology.DeadLetter (or topology.OnError, if the operator has that option)"
 	switch {
 	case e.Kept:
-		out.remedy = "; what failed had waited in a store upstream, so skipping an input record does not help: " +
-			"correct the cause, or choose the policy topology.DeadLetter"
+		out.remedy = "; what failed had waited in a store upstream, so skipping an input record does not help: " + byPolicy
+	case e.Topic == "" && e.Stage == "process":
+		out.remedy = "; there is no input record to skip: " + byPolicy + "; a timer that itself fails is then skipped"
 	case e.Topic != "" && e.Offset >= 0:
 		out.Skip = engine.RecordName(e.Topic, e.Partition, e.Offset)
 		out.remedy = fmt.Sprintf("; correct the cause, or lose this one record: add %q to Config.SkipRecords", out.Skip)

@@ -123,6 +123,9 @@ func TestRecordsThatWaitedBecomeDeadLetters(t *testing.T) {
 				if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Skip != "" || strings.Contains(err.Error(), "SkipRecords") {
 					t.Errorf("under Stop: %v", err)
 				}
+				if !strings.Contains(err.Error(), "set Config.OnProcessError to topology.DeadLetter") {
+					t.Errorf("the error does not name the setting: %v", err)
+				}
 				var told atomic.Int64
 				config.OnProcessError = topology.DeadLetter("dead")
 				config.Hooks = &kolk.Hooks{OnDeadLetter: func(string, error) { told.Add(1) }}

@@ -223,6 +223,23 @@ func TestJSONInsideOtherSerdesIsCheckedAndConverted(t *testing.T) {
 	}
 }
 
+func TestTagKeepsTheStateOfARenamedField(t *testing.T) {
+	t.Parallel()
+	type tagged struct {
+		Body string `json:"Text"`
+	}
+	d := topologytest.New(t, jsonBuild(t, appending(jsonText)))
+	d.Input(words).Send("k", "a")
+	wantTypeRefused(t, d.Upgrade(jsonBuild(t, appending(jsonBody))), "keep its old JSON name with a tag")
+	if err := d.Upgrade(jsonBuild(t, appending(textIn(serde.JSON[tagged]())))); err != nil {
+		t.Fatal(err)
+	}
+	d.Input(words).Send("k", "b")
+	if got := d.Output(texts).Map()["k"]; got != "ab" {
+		t.Errorf("got %q, want ab", got)
+	}
+}
+
 func TestConversionMustTellItsTypesApart(t *testing.T) {
 	t.Parallel()
 	old := serde.JSON[withText]()

@@ -194,7 +194,8 @@ func (l losses) err(app string, d *state.Decl) error {
 	}
 	remove := ""
 	if len(dropped) == len(l.values) {
-		remove = fmt.Sprintf("or lose these members: wrap the serde s in serde.Removed(s, %s), or, without a new build, "+
+		remove = fmt.Sprintf("or, if a field was only renamed, keep its old JSON name with a tag; "+
+			"or lose these members: wrap the serde s in serde.Removed(s, %s), or, without a new build, "+
 			"stop all instances and delete the topic %s; ", strings.Join(dropped, ", "), engine.ShapesTopic(app))
 	}
 	return fmt.Errorf("%w: store %q: the JSON type of its values would drop or misread what is stored: %s; "+

@@ -321,7 +321,7 @@ func (o *opener) staleReason() string {
 		return fmt.Sprintf("it belongs to cluster %s, this is %s", o.diskData.Cluster, o.env.Cluster.ID)
 	}
 	if !slices.ContainsFunc(o.committed, func(c engine.Committed) bool { return c.Known }) {
-		return "the offsets do not say how far the times of its stores have come, but the changelogs do"
+		return "the committed offsets were deleted or set by another tool, so they lack the stream time of its stores"
 	}
 	for slot, d := range o.sub.Stores {
 		onDisk, ok := o.diskData.Stores[d.Full()]
