@@ -185,9 +185,13 @@ func (t *Task) addPieces() {
 // clockCost is how long it takes to read the clock.
 var clockCost = func() time.Duration {
 	const times = 100
-	start := time.Now()
-	for range times - 1 {
-		time.Since(start)
+	least := time.Second
+	for range 5 { // the process may lose its CPU in one round
+		start := time.Now()
+		for range times - 1 {
+			time.Since(start)
+		}
+		least = min(least, time.Since(start)/times)
 	}
-	return time.Since(start) / times
+	return least
 }()
