@@ -190,6 +190,7 @@ func (m Meta) encode(without int) []byte {
 // before, since most clocks are close together.
 func (m Meta) encodeParts(b []byte, without int) []byte {
 	parts := slices.Clone(m.Parts)
+	m.toggleBookmarked(parts)
 	if without&withoutFields != 0 {
 		for i := range parts {
 			parts[i].Format = shortFormat(parts[i].Format)
@@ -368,6 +369,7 @@ func (m *Meta) decode(d *decoder) {
 			m.Parts = append(m.Parts, p)
 		}
 	}
+	m.toggleBookmarked(m.Parts)
 	m.decodeMarks(d, func(p *Part, at int64) { p.Left = at })
 	m.decodeMarks(d, func(p *Part, at int64) { p.Since = at })
 }

@@ -185,3 +185,25 @@ func FuzzDecodeMeta(f *testing.F) {
 		}
 	})
 }
+
+func TestReaderWithoutBookmarksSeesAnotherFormat(t *testing.T) {
+	for _, stores := range []uint32{2, 250} { // so many get short formats
+		m := engine.Meta{Clocks: map[string]int64{":step:done": 5, ":at:1": 7}}
+		for name := range stores {
+			m.Parts = append(m.Parts, engine.Part{Name: name, Format: engine.FormatHash(strconv.Itoa(int(name))) &^ math.MaxUint16,
+				Since: -1, Left: -1})
+		}
+		raw, _ := base64.StdEncoding.DecodeString(m.Encode())
+		for knows, raw := range map[bool][]byte{true: raw, false: bytes.Replace(raw, []byte(":at:"), []byte(":xx:"), 1)} {
+			got, err := engine.DecodeMeta(base64.StdEncoding.EncodeToString(raw))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, p := range m.Parts {
+				if same := engine.SameFormat(got.Part(p.Name).Format, p.Format); same != (knows || p.Name != 1) {
+					t.Errorf("store %d of %d has the same format: %v; the reader knows bookmarks: %v", p.Name, stores, same, knows)
+				}
+			}
+		}
+	}
+}

@@ -112,7 +112,7 @@ func (t *Task) beginStep(from int64) {
 }
 
 // The most bytes that writeSteps and a Bookmark add to the metadata of an offset, before base64.
-const stepsSize, bookmarkSize = 114, 43
+const stepsSize, bookmarkSize = 114, 52
 
 // hasRoom reports whether the metadata of the offsets can take another bookmark. Brokers would
 // refuse the commit otherwise, so work for which there is no room is not divided.
@@ -252,7 +252,7 @@ type Bookmark struct{ At, Count *int64 }
 // Bookmark returns the bookmark of a store.
 func (t *Task) Bookmark(store string) Bookmark {
 	slot := t.byName[store]
-	name := fmt.Sprintf(":at:%x", t.parts[slot].Name)
+	name := bookmarkName(t.parts[slot].Name)
 	b := Bookmark{t.Clock(name), t.Clock(name + "+")}
 	if keep, c := t.keeps[slot], t.clocks[name]; keep.Held == nil {
 		keep.Held, keep.CommittedHeld = c.at, &c.committed
@@ -264,4 +264,22 @@ func (t *Task) Bookmark(store string) Bookmark {
 		*c.at = c.committed
 	}
 	return b
+}
+
+func bookmarkName(part uint32) string { return fmt.Sprintf(":at:%x", part) }
+
+// toggleBookmarked changes the format of the stores that have a bookmark, or changes it back.
+// 96d1b14 knows no bookmarks, and would lose or repeat final results. It refuses another format.
+func (m *Meta) toggleBookmarked(parts []Part) {
+	if _, is := m.Clocks[stepDone]; !is {
+		return
+	}
+	for i := range parts {
+		p := &parts[i]
+		if _, has := m.Clocks[bookmarkName(p.Name)]; has && p.Format>>16 != 0 {
+			p.Format ^= 2 << 16
+		} else if has {
+			p.Format ^= 2 // the same bit after shortFormat
+		}
+	}
 }
