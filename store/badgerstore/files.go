@@ -208,7 +208,7 @@ func writeTo(db *badger.DB, write func() error) error {
 	if g == nil {
 		return write()
 	}
-	if err := guarded(g.checkWritable); err != nil {
+	if err := errors.Join(guarded(g.checkWritable), g.checkOutputs()); err != nil {
 		return damage(g.options.Dir, "check the files for a write", err)
 	}
 	if err := g.verdict.note(write()); err != nil {

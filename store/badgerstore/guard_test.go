@@ -51,6 +51,23 @@ func TestCompactionThatLosesATableIsDamage(t *testing.T) {
 	})
 }
 
+// The file is complete, as after a failed sync, but Badger does not use it.
+func TestCompactionThatDropsAWrittenTableIsDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, t.TempDir(), smallFiles())
+		fillFirstLevel(t, s, 0)
+		must(t, os.WriteFile(table.NewFilename(guardOf(s.db).nextTable.Load(), s.rowsDir()), []byte("complete"), 0o666))
+		<-time.After(2 * time.Second)
+		if err := s.Apply(nil, []byte("next")); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("the next checkpoint returns %v", err)
+		}
+		if s = open(t, killed(t, s), smallFiles()); !s.Opened().Wiped {
+			t.Error("the damaged store is used again")
+		}
+		closeStore(t, s, true)
+	})
+}
+
 func TestFlushThatIsRepeatedIsNoDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, t.TempDir(), smallFiles())

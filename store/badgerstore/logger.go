@@ -80,6 +80,7 @@ func openDB(o badger.Options) (db *badger.DB, err error) {
 	g := &guard{db: db, internals: in, verdict: l.verdict, options: o, ends: &l.ends}
 	g.round.Store(1)
 	g.outputs.next, g.outputs.naps = in.nextTable.Load(), l.cfg.tableNaps
+	g.outputs.unused = make(map[uint64]bool)
 	l.guard.Store(g)
 	l.unguarded.Do(func() {})
 	g.afterReplay(g.flushed)
