@@ -319,7 +319,7 @@ func TestAnswersGoHome(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	w = run(t, foreign("left"), func(w *world) { w.env.OnDecode = engine.Policy{Kind: engine.Skip} })
-	for _, value := range [][]byte{nil, []byte("nonsense"), []byte("\x81\x03k\x00\x00\x00\x00")} {
+	for _, value := range [][]byte{nil, []byte("nonsense"), []byte("\x80\x03k\x00\x00\x00\x00")} {
 		if err := w.give(emitted{topic: requests, value: value, at: 1}); err != nil {
 			t.Fatal(err)
 		}
