@@ -47,8 +47,8 @@ func (o *opener) acceptGaps() error {
 			o.env.notice(fmt.Sprintf("state from %s: %s", strings.Join(topics, ", "), text.name),
 				fmt.Sprintf("Config.AllowMovedOffsets accepted %s at %s: %s", text.name,
 					time.UnixMilli(at).UTC().Format(time.RFC3339), text.effect),
-				"unset Config.AllowMovedOffsets; Since of each store says from when on it is right; if that is not enough, "+
-					upgrade.Reset)
+				"unset Config.AllowMovedOffsets if it is still set; Since of each store says from when on it is right; "+
+					"if that is not enough, "+upgrade.Reset)
 		}
 	}
 	return nil
