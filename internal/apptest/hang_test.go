@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 type callContext = processor.Context[string, string]
@@ -216,5 +217,23 @@ func TestHooksMayReadStores(t *testing.T) {
 		if got := <-answers + ", " + <-answers; got != `"" true, "v" false` {
 			t.Errorf("answers: %s", got)
 		}
+	})
+}
+
+// One worker has nothing to commit and ends. The other waits for a broker.
+func TestLateStopBlamesNoFunction(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
+		c := w.Config("app")
+		c.Workers, c.CloseTimeout = 2, 8*time.Second
+		r := w.Start(counting(), c).Ready()
+		w.Wait(time.Second)
+		w.Slow(kmsg.EndTxn, time.Minute)
+		w.Send("words", "a=")
+		w.Wait(time.Second)
+		if err := r.Stop(); err == nil || strings.Contains(err.Error(), "has not returned") {
+			t.Errorf("Run returned %v", err)
+		}
+		w.Wait(5 * time.Minute)
 	})
 }

@@ -20,13 +20,17 @@ const firstInit = 15 * time.Minute
 
 // busyFor returns for how long the worker has waited for a function: see Hang.
 func (w *Worker) busyFor() (since time.Duration, hasEnded bool) {
+	since, _ = w.Hang()
+	return since, w.hasEnded()
+}
+
+func (w *Worker) hasEnded() bool {
 	select {
 	case <-w.done:
-		return 0, true
+		return true
 	default:
+		return false
 	}
-	since, _ = w.Hang()
-	return since, false
 }
 
 // Hang returns for how long a commit has been due that the worker has not begun, and what the
@@ -34,7 +38,7 @@ func (w *Worker) busyFor() (since time.Duration, hasEnded bool) {
 // not return. Waiting for brokers does not count. Any goroutine may call Hang.
 func (w *Worker) Hang() (since time.Duration, where string) {
 	isRollback := w.calls.rollingBack.Load()
-	if began := w.clock.busy.Load(); began != 0 && (isRollback || !w.driver.IsWaiting()) {
+	if began := w.clock.busy.Load(); began != 0 && !w.hasEnded() && (isRollback || !w.driver.IsWaiting()) {
 		since = max(0, time.Duration(w.clock.uptime()-began)*time.Millisecond-w.env.CommitEvery)
 	}
 	switch t := w.calls.task.Load(); {
