@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
 )
@@ -16,6 +18,24 @@ import (
 // KafkaVersion is the newest version that keeps the transaction markers of a partition without a
 // leader (KAFKA-20734). "make brokers" tries the later ones.
 const KafkaVersion = "4.2.2"
+
+// Outages orders the faults of brokers that several runs share.
+type Outages struct {
+	singleflight.Group
+	// leaders is locked while partitions have no leader. No instance can get ready or commit then,
+	// so the steps of a run that expect this hold the read lock.
+	leaders sync.RWMutex
+}
+
+// withLeaders calls f while no run takes leaders away.
+func (r *run) withLeaders(f func() error) error {
+	r.Outages.leaders.RLock()
+	defer r.Outages.leaders.RUnlock()
+	return f()
+}
+
+// fencedAfter is more than the controller needs to notice a dead broker.
+const fencedAfter = 10 * time.Second
 
 // broker causes a fault to a broker and waits until the broker runs again. Two of three brokers
 // must always run. So if another run is causing such a fault, this run takes part in it.
@@ -26,7 +46,7 @@ func (r *run) broker(k Kind) (string, error) {
 	n, down := r.Nodes[r.random.IntN(len(r.Nodes))], r.between(0, 2*time.Second)
 	what, err, _ := r.Outages.Do("", func() (any, error) {
 		if k == Leaderless {
-			return r.leaderless(n, r.random.Int32N(r.Partitions), 5*down)
+			return r.leaderless(n, r.random.Int32N(r.Partitions), fencedAfter+down)
 		}
 		return r.outage(k, n, down)
 	})
@@ -85,9 +105,11 @@ func (r *run) caughtUp(reassigned kadm.AlterPartitionAssignmentsReq) error {
 	}
 }
 
-// leaderless makes a broker the only replica of one partition of about half of the topics, and stops
+// leaderless makes a broker the only replica of one partition of about half of the topics, and kills
 // it for a while. Then the partitions get their replicas back.
 func (r *run) leaderless(n *kafka.Node, partition int32, down time.Duration) (string, error) {
+	r.Outages.leaders.Lock()
+	defer r.Outages.leaders.Unlock()
 	topics, err := r.adm.ListTopics(r.ctx)
 	if err != nil {
 		return "", err
@@ -103,7 +125,7 @@ func (r *run) leaderless(n *kafka.Node, partition int32, down time.Duration) (st
 	if err := r.reassign(alone); err != nil {
 		return "", err
 	}
-	what, err := r.outage(BrokerStop, n, down)
+	what, err := r.outage(BrokerKill, n, down)
 	if err != nil {
 		return "", err
 	}

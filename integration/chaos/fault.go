@@ -26,7 +26,7 @@ const (
 	Pause       Kind = "pause"        // frozen for less
 	BrokerKill  Kind = "broker-kill"  // a broker is killed and started again
 	BrokerStop  Kind = "broker-stop"  // a broker is stopped in good order and started again
-	Leaderless  Kind = "leaderless"   // the same, and it has the only replica of some partitions
+	Leaderless  Kind = "leaderless"   // a broker is killed that has the only replica of some partitions
 	Damage      Kind = "damage"       // a file of its state is damaged while it runs
 	KillDamage  Kind = "kill-damage"  // killed, and started again with a damaged file
 	Slow        Kind = "slow"         // its functions are slow for some seconds
@@ -200,13 +200,13 @@ func (r *run) member(k Kind, m *member) (string, error) {
 	case KillStatic:
 		return "starts again at once", errors.Join(m.Kill(), f.restart(m, false))
 	case Restart:
-		return "starts again at once", errors.Join(m.Quit(), f.restart(m, false))
+		return "starts again at once", errors.Join(r.withLeaders(m.Quit), f.restart(m, false))
 	case Remove:
 		if len(f.free()) < processes {
 			return "", nil
 		}
 		f.remove(m)
-		return "is gone", m.Quit()
+		return "is gone", r.withLeaders(m.Quit)
 	case Zombie, Pause:
 		wait := r.between(r.Session/4, r.Session*3/4)
 		if k == Zombie {

@@ -13,17 +13,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 // Options configure a run.
 type Options struct {
-	Seeds       []string            // brokers
-	Nodes       []*kafka.Node       // the brokers that may be killed; none if the cluster belongs to somebody else
-	Outages     *singleflight.Group // of Nodes; runs that share Nodes share it
-	Application string              // a name that no other run has used
+	Seeds       []string      // brokers
+	Nodes       []*kafka.Node // the brokers that may be killed; none if the cluster belongs to somebody else
+	Outages     *Outages      // of Nodes; runs that share Nodes share it
+	Application string        // a name that no other run has used
 	Job         string
 	Guarantee   string
 	Faults      int
@@ -57,7 +56,7 @@ func (o *Options) fill() {
 		o.Replicas = -1
 	}
 	if o.Outages == nil {
-		o.Outages = new(singleflight.Group)
+		o.Outages = new(Outages)
 	}
 	if o.Progress == nil {
 		o.Progress = io.Discard
@@ -121,7 +120,7 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 	defer r.client.Close()
 	r.adm = kadm.NewClient(r.client)
 	defer func() { err = errors.Join(err, r.fleet.end()) }()
-	if err := r.prepare(); err != nil {
+	if err := r.withLeaders(r.prepare); err != nil {
 		return c, err
 	}
 	feeder := Feed(r.client, r.job, r.Rate)
@@ -129,7 +128,8 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 	if err := errors.Join(harm, feeder.Stop(ctx)); err != nil {
 		return c, err
 	}
-	return r.finish()
+	err = r.withLeaders(func() (err error) { c, err = r.finish(); return err })
+	return c, err
 }
 
 // prepare creates the topics and starts the first instances.

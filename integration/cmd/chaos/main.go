@@ -4,7 +4,7 @@
 // If any run was different, the exit status is 1.
 //
 //	go run ./cmd/chaos -faults 20 -seed 1
-//	go run ./cmd/chaos -faults 60 -nodes 3 -side 4 -rate 500
+//	go run ./cmd/chaos -faults 60 -nodes 3 -side 8 -rate 50 -commit 1s -session 6s
 //	go run ./cmd/chaos -other /path/to/chaos-of-the-last-release
 //	go run ./cmd/chaos -fake -job count -guarantee exactly_once -kinds kill,zombie
 //
@@ -24,8 +24,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sync/singleflight"
 
 	"github.com/kolkstreams/kolk/integration/chaos"
 	"github.com/kolkstreams/kolk/integration/kafka"
@@ -155,7 +153,7 @@ func (p prefixed) Write(line []byte) (int, error) {
 // runAll does all runs, at most side of them at a time, and returns the errors of those that
 // failed.
 func runAll(ctx context.Context, runs []chaos.Options, side int) []error {
-	outages := new(singleflight.Group)
+	outages := new(chaos.Outages)
 	errs := make([]error, len(runs))
 	free := make(chan struct{}, max(side, 1))
 	var group sync.WaitGroup
