@@ -19,6 +19,7 @@ func testConfig() Config {
 }
 
 func TestBackend(t *testing.T) {
+	t.Parallel()
 	storetest.Backend(t, func(dir string, fault func(string) error) (state.Backend, error) {
 		cfg := testConfig()
 		cfg.fault = fault
@@ -29,6 +30,7 @@ func TestBackend(t *testing.T) {
 // Every segment of more than three rows gets a database of its own. The rows outside of segments have
 // copies, in small files.
 func TestBackendTinySegments(t *testing.T) {
+	t.Parallel()
 	storetest.Backend(t, func(dir string, fault func(string) error) (state.Backend, error) {
 		cfg := copyingConfig()
 		cfg.fault, cfg.segmentRows = fault, 4

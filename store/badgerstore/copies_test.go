@@ -39,6 +39,7 @@ func twins() (keys []string) {
 // anew. Meanwhile somebody removes or empties files, or none can be made. A copy must always be the
 // newest row, and checkpoints that were not published must not show.
 func TestCopiesAreTheNewestRows(t *testing.T) {
+	t.Parallel()
 	pairs := twins()
 	rapid.Check(t, func(rt *rapid.T) {
 		cfg := copyingConfig()

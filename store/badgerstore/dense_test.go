@@ -16,6 +16,7 @@ import (
 // Deduplicate writes large segments of small rows. With random ids of 12 bytes, such a segment
 // takes at most 40 bytes a row on disk.
 func TestSmallRowsAreDense(t *testing.T) {
+	t.Parallel()
 	const n, most = 300_000, 40
 	r := rand.New(rand.NewPCG(1, 2))
 	rows := make([]state.Row, n)

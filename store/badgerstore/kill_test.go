@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 // steps. Each new child first compares all rows with those that the last finished checkpoint must
 // have.
 func TestKill(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	rng := rand.New(rand.NewPCG(uint64(os.Getpid()), 0))
 	undone := 0

@@ -25,6 +25,7 @@ func listed(s *Store) (keys []string) {
 // Rows with values in the value log stay deleted, whichever values Badger moves when it cleans the
 // log. Some of them used to come back.
 func TestDeletedValuesStayGone(t *testing.T) {
+	t.Parallel()
 	cfg := testConfig()
 	cfg.valueLog = 1 << 20
 	moved := 0
