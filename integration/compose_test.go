@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/kolkstreams/kolk/integration/chaos"
 	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
@@ -145,13 +146,15 @@ func pomVersion(t *testing.T, path, property string) string {
 	return ""
 }
 
-// Docker users, tests and the benchmark's peer have the same Kafka.
-func TestOneKafkaVersion(t *testing.T) {
-	_, version, _ := strings.Cut(readCompose(t).Services["kafka"].Image, ":")
-	for _, name := range []string{"kafka/pom.xml", "java/pom.xml"} {
-		if got := pomVersion(t, name, "kafka.version"); got != version || version == "" {
-			t.Errorf("%s has Kafka %q, docker-compose.yml has %q", name, got, version)
-		}
+// Tests and the benchmark's peer have the same Kafka. Docker users have that of the kill tests, which
+// loses no transaction markers.
+func TestKafkaVersionsAgree(t *testing.T) {
+	broker, peer := pomVersion(t, "kafka/pom.xml", "kafka.version"), pomVersion(t, "java/pom.xml", "kafka.version")
+	if broker != peer || broker == "" {
+		t.Errorf("kafka/pom.xml has Kafka %q, java/pom.xml has %q", broker, peer)
+	}
+	if _, version, _ := strings.Cut(readCompose(t).Services["kafka"].Image, ":"); version != chaos.KafkaVersion {
+		t.Errorf("docker-compose.yml has Kafka %q, want %q", version, chaos.KafkaVersion)
 	}
 }
 
@@ -166,7 +169,8 @@ func TestComposeConfiguresABroker(t *testing.T) {
 		"listener.security.protocol.map", "inter.broker.listener.name"} {
 		delete(props, own)
 	}
-	c, err := kafka.Launch(t.Context(), kafka.Config{Heap: "512m", QuickStart: true, Properties: props})
+	c, err := kafka.Launch(t.Context(), kafka.Config{Heap: "512m", QuickStart: true, Properties: props,
+		Version: chaos.KafkaVersion})
 	if err != nil {
 		t.Fatal(err)
 	}
