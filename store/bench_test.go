@@ -3,7 +3,6 @@ package store_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -66,16 +65,6 @@ func count[K comparable](b *testing.B, key serde.Serde[K], keys []K) {
 			commit()
 		}
 	}
-}
-
-// processorTime returns the processor time that the process has used, in ns. Wall-clock time means
-// little on a busy machine.
-func processorTime(b *testing.B) int64 {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return u.Utime.Nano() + u.Stime.Nano()
 }
 
 // BenchmarkFreeze measures, for each entry, what the task itself does for a checkpoint of 100,000
