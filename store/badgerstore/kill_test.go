@@ -30,6 +30,9 @@ func TestMain(m *testing.M) {
 		return
 	}
 	flag.Parse()
+	if testing.Short() {
+		*kills /= 5
+	}
 	os.Exit(m.Run())
 }
 
