@@ -34,9 +34,6 @@ func (r *run) withLeaders(f func() error) error {
 	return f()
 }
 
-// fencedAfter is more than the controller needs to notice a dead broker.
-const fencedAfter = 10 * time.Second
-
 // broker causes a fault to a broker and waits until the broker runs again. Two of three brokers
 // must always run. So if another run is causing such a fault, this run takes part in it.
 func (r *run) broker(k Kind) (string, error) {
@@ -46,7 +43,7 @@ func (r *run) broker(k Kind) (string, error) {
 	n, down := r.Nodes[r.random.IntN(len(r.Nodes))], r.between(0, 2*time.Second)
 	what, err, _ := r.Outages.Do("", func() (any, error) {
 		if k == Leaderless {
-			return r.leaderless(n, r.random.Int32N(r.Partitions), fencedAfter+down)
+			return r.leaderless(n, r.random.Int32N(r.Partitions), 2*down)
 		}
 		return r.outage(k, n, down)
 	})
@@ -105,7 +102,7 @@ func (r *run) caughtUp(reassigned kadm.AlterPartitionAssignmentsReq) error {
 	}
 }
 
-// leaderless makes a broker the only replica of one partition of about half of the topics, and kills
+// leaderless makes a broker the only replica of one partition of about half of the topics, and stops
 // it for a while. Then the partitions get their replicas back.
 func (r *run) leaderless(n *kafka.Node, partition int32, down time.Duration) (string, error) {
 	r.Outages.leaders.Lock()
@@ -125,7 +122,7 @@ func (r *run) leaderless(n *kafka.Node, partition int32, down time.Duration) (st
 	if err := r.reassign(alone); err != nil {
 		return "", err
 	}
-	what, err := r.outage(BrokerKill, n, down)
+	what, err := r.outage(BrokerStop, n, down) // after a kill, the controller would not elect it again
 	if err != nil {
 		return "", err
 	}

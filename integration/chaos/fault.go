@@ -26,7 +26,7 @@ const (
 	Pause       Kind = "pause"        // frozen for less
 	BrokerKill  Kind = "broker-kill"  // a broker is killed and started again
 	BrokerStop  Kind = "broker-stop"  // a broker is stopped in good order and started again
-	Leaderless  Kind = "leaderless"   // a broker is killed that has the only replica of some partitions
+	Leaderless  Kind = "leaderless"   // the same, and it has the only replica of some partitions
 	Damage      Kind = "damage"       // a file of its state is damaged while it runs
 	KillDamage  Kind = "kill-damage"  // killed, and started again with a damaged file
 	Slow        Kind = "slow"         // its functions are slow for some seconds
