@@ -4,7 +4,7 @@
 // If any run was different, the exit status is 1.
 //
 //	go run ./cmd/chaos -faults 20 -seed 1
-//	go run ./cmd/chaos -faults 60 -nodes 3 -side 8 -rate 50 -commit 1s -session 6s
+//	go run ./cmd/chaos -faults 60 -nodes 3 -side 8 -rate 30 -commit 2s -session 5s
 //	go run ./cmd/chaos -other /path/to/chaos-of-the-last-release
 //	go run ./cmd/chaos -fake -job count -guarantee exactly_once -kinds kill,zombie
 //
