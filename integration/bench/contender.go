@@ -156,6 +156,9 @@ func (c Contender) Start(f contract.Flags) (*Process, error) {
 	return r, nil
 }
 
+// Events returns what the process reports, for callers that do not use WaitRunning.
+func (r *Process) Events() <-chan contract.Event { return r.events }
+
 // WaitRunning returns when the process has said that it runs.
 func (r *Process) WaitRunning(ctx context.Context) error {
 	for {

@@ -49,6 +49,13 @@
 //
 //	revenue       windows of 5 minutes, grace 1 minute       region + window start (8 bytes, ms) -> number, sum
 //	revenue-live  windows of 1 second, no grace              the same
+//
+// Package takeover starts several instances, with the further flags --session-ms N and --standbys N.
+// An instance then heartbeats twelve times in a session, and leaves the group when it ends. Twice a
+// second it prints {"event":"current","tasks":n}: its tasks and standbys that have caught up.
+//
+//	tally         the store "rows" has the last value of a   key -> count, one record per input record
+//	              key, with the count in its first 8 bytes
 package contract
 
 import (
@@ -91,14 +98,16 @@ type Flags struct {
 	Threads    int    // workers
 	AppID      string // consumer group, and prefix of internal topics
 	StateDir   string
-	In         []string // topics: the stream first, then the table or the right side
-	Out        string   // topic
-	Partitions int      // of every topic
+	In         []string      // topics: the stream first, then the table or the right side
+	Out        string        // topic
+	Partitions int           // of every topic
+	Session    time.Duration // zero for a single instance
+	Standbys   int
 }
 
 // Args returns the flags as a command line.
 func (f Flags) Args() []string {
-	return []string{
+	args := []string{
 		"--brokers", strings.Join(f.Brokers, ","),
 		"--scenario", f.Scenario,
 		"--guarantee", f.Guarantee,
@@ -109,6 +118,10 @@ func (f Flags) Args() []string {
 		"--out", f.Out,
 		"--partitions", fmt.Sprint(f.Partitions),
 	}
+	if f.Session > 0 {
+		args = append(args, "--session-ms", fmt.Sprint(f.Session.Milliseconds()), "--standbys", fmt.Sprint(f.Standbys))
+	}
+	return args
 }
 
 // Parse reads a command line. The set may hold flags of the contender's own.
@@ -123,10 +136,13 @@ func Parse(set *flag.FlagSet, args []string) (Flags, error) {
 	set.StringVar(&f.StateDir, "state-dir", "", "directory of the local state")
 	set.StringVar(&f.Out, "out", "", "output topic")
 	set.IntVar(&f.Partitions, "partitions", 0, "partitions of every topic")
+	set.IntVar(&f.Standbys, "standbys", 0, "standbys of each task")
+	session := set.Int("session-ms", 0, "session timeout")
 	if err := set.Parse(args); err != nil {
 		return f, err
 	}
 	f.Brokers, f.In = strings.Split(*brokers, ","), strings.Split(*in, ",")
+	f.Session = time.Duration(*session) * time.Millisecond
 	var faults []error
 	for _, name := range []string{"brokers", "app-id", "in", "out"} {
 		if set.Lookup(name).Value.String() == "" {
@@ -144,7 +160,8 @@ func Parse(set *flag.FlagSet, args []string) (Flags, error) {
 
 // Event is one line on standard output.
 type Event struct {
-	Event   string `json:"event"` // "restored" or "running"
+	Event   string `json:"event"` // "restored", "running" or "current"
+	Tasks   int64  `json:"tasks,omitempty"`
 	Records int64  `json:"records,omitempty"`
 	Bytes   int64  `json:"bytes,omitempty"`
 	Ms      int64  `json:"ms,omitempty"`
@@ -158,6 +175,9 @@ func NewReporter(w io.Writer) Reporter { return Reporter{w} }
 
 // Running says that all partitions are assigned and their state is complete.
 func (r Reporter) Running() error { return r.emit(Event{Event: "running"}) }
+
+// Current says how many tasks and standbys have caught up.
+func (r Reporter) Current(tasks int64) error { return r.emit(Event{Event: "current", Tasks: tasks}) }
 
 // Restored says what a restore read. It comes before Running.
 func (r Reporter) Restored(records, bytes int64, took time.Duration) error {

@@ -1,5 +1,6 @@
 // Package takeover measures how fast an application goes on after kill -9, on another instance or
-// on the same one. It also measures the latency of commits, and restarts with a large store.
+// on the same one. It also measures the latency of commits, and restarts with a large store. A
+// Trial measures the pauses of a contender whose instances join, stop and die.
 //
 //	go run ./cmd/takeover            # prints the measurements; about two minutes
 //

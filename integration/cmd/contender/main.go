@@ -28,13 +28,14 @@ func main() {
 // config is kolk's configuration for a run.
 func config(f contract.Flags) kolk.Config {
 	c := kolk.Config{
-		Application: f.AppID,
-		Brokers:     f.Brokers,
-		StateDir:    f.StateDir,
-		Workers:     f.Threads,
-		CommitEvery: contract.ExactlyOnceCommit,
-		Logger:      slog.New(slog.DiscardHandler),
-		Kafka:       []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())},
+		Application:    f.AppID,
+		Brokers:        f.Brokers,
+		StateDir:       f.StateDir,
+		Workers:        f.Threads,
+		SessionTimeout: f.Session,
+		CommitEvery:    contract.ExactlyOnceCommit,
+		Logger:         slog.New(slog.DiscardHandler),
+		Kafka:          []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())},
 	}
 	if f.Guarantee == contract.AtLeastOnce {
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, contract.AtLeastOnceCommit
@@ -57,6 +58,9 @@ func run(ctx context.Context, f contract.Flags, report contract.Reporter) error 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() { ended <- app.Run(ctx) }()
+	if f.Session > 0 {
+		go tellCurrent(ctx, report, app)
+	}
 	err = app.WaitReady(ctx)
 	if err == nil {
 		err = tell(report, app.Health(), time.Since(started))
@@ -66,6 +70,22 @@ func run(ctx context.Context, f contract.Flags, report contract.Reporter) error 
 		return errors.Join(err, <-ended)
 	}
 	return <-ended
+}
+
+// tellCurrent reports the tasks and standbys that have caught up, until ctx ends.
+func tellCurrent(ctx context.Context, report contract.Reporter, app *kolk.App) {
+	for range time.Tick(500 * time.Millisecond) {
+		var n int64
+		h := app.Health()
+		for _, t := range h.Tasks {
+			if t.State == kolk.TaskRunning {
+				n++
+			}
+		}
+		if ctx.Err() != nil || report.Current(n) != nil {
+			return
+		}
+	}
 }
 
 // tell reports what was restored, if anything was, and that the application runs.

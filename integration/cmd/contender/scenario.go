@@ -54,6 +54,9 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 	case "dedup":
 		b.Stream(in).Deduplicate("ids", time.Hour, func(id string, _ []byte) string { return id }).
 			To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
+	case "tally":
+		b.Stream(in).GroupByKey().Aggregate("rows", serde.Bytes(), store.FiniteKeys(10*keys), tally).Stream().
+			MapValues(func(row []byte) []byte { return row[:8] }).To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
 	case "revenue":
 		revenue(b.Stream(in), window.Tumbling(5*time.Minute).Grace(time.Minute), f.Out)
 	case "revenue-live":
@@ -69,9 +72,18 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
 		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, window, join, ssjoin, "+
-			"dedup, avro, revenue and revenue-live", f.Scenario)
+			"dedup, avro, tally, revenue and revenue-live", f.Scenario)
 	}
 	return b.Build()
+}
+
+// tally returns the value, with the count of its key in the first 8 bytes.
+func tally(_ string, value, row []byte) []byte {
+	count := uint64(1)
+	if len(row) > 0 {
+		count += binary.BigEndian.Uint64(row)
+	}
+	return append(binary.BigEndian.AppendUint64(make([]byte, 0, len(value)), count), value[8:]...)
 }
 
 // takings are the orders of a region in a window.

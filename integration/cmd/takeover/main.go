@@ -1,5 +1,6 @@
 // Command takeover measures, on a real broker, how fast an application goes on after kill -9, what
 // its commits take on one and on three brokers, and what a restart with a million rows reads.
+// With -pauses it first compares the pauses of joins, stops and deaths with those of Kafka Streams.
 // KAFKA=host:port uses a cluster that runs already, in place of both.
 package main
 
@@ -24,12 +25,26 @@ func main() {
 	chaos.Child()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	times := flag.Int("times", 3, "take-overs of each kind")
+	var o options
+	flag.IntVar(&o.times, "times", 3, "take-overs of each kind")
+	flag.StringVar(&o.columns, "pauses", "", "`columns` of the table of pauses, each as contender:standbys:keys")
+	flag.BoolVar(&o.onlyPauses, "only-pauses", false, "measure nothing else")
+	flag.Func("with", "another contender, as `name=command` (repeatable)", func(s string) error {
+		o.with = append(o.with, s)
+		return nil
+	})
 	flag.Parse()
-	if err := run(ctx, *times); err != nil {
+	if err := run(ctx, o); err != nil {
 		fmt.Fprintln(os.Stderr, "takeover:", err)
 		os.Exit(1)
 	}
+}
+
+type options struct {
+	times      int
+	columns    string
+	with       []string
+	onlyPauses bool
 }
 
 // bench makes beds on a cluster.
@@ -45,14 +60,19 @@ func (b *bench) bed(guarantee string) *takeover.Bed {
 	return &takeover.Bed{Seeds: b.c.Seeds(), Application: app, Guarantee: guarantee, Dir: filepath.Join(b.dir, app)}
 }
 
-func run(ctx context.Context, times int) error {
+func run(ctx context.Context, o options) error {
 	dir, err := os.MkdirTemp("", "kolk-takeover-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	if o.columns != "" {
+		if err := pauses(ctx, dir, strings.Split(o.columns, ","), o.with, o.times); err != nil || o.onlyPauses {
+			return err
+		}
+	}
 	if err := on(ctx, 1, dir, func(b *bench) error {
-		return errors.Join(killed(ctx, b, times), commits(ctx, b), restarts(ctx, b))
+		return errors.Join(killed(ctx, b, o.times), commits(ctx, b), restarts(ctx, b))
 	}); err != nil {
 		return err
 	}

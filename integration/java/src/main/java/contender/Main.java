@@ -5,6 +5,9 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import org.apache.kafka.clients.consumer.ConsumerConfig;
+import org.apache.kafka.streams.CloseOptions;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
@@ -29,6 +32,14 @@ public final class Main {
             config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, StreamsConfig.EXACTLY_ONCE_V2);
             config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
         } // else at_least_once and 30 s, the defaults
+        boolean inGroup = flags.containsKey("session-ms");
+        if (inGroup) {
+            int session = Integer.parseInt(flags.get("session-ms"));
+            config.put(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, session);
+            config.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, session / 12);
+            config.put(StreamsConfig.NUM_STANDBY_REPLICAS_CONFIG, flags.get("standbys"));
+            config.put(StreamsConfig.PROBING_REBALANCE_INTERVAL_MS_CONFIG, 60_000); // the least; the default is ten minutes
+        }
 
         KafkaStreams streams = new KafkaStreams(Topologies.build(scenario, flags.get("in").split(","), flags.get("out")), config);
         RestoreReport restore = new RestoreReport();
@@ -46,11 +57,26 @@ public final class Main {
 
         CountDownLatch closed = new CountDownLatch(1);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-            streams.close(Duration.ofMinutes(1));
+            streams.close(CloseOptions.timeout(Duration.ofMinutes(1)).withGroupMembershipOperation(
+                inGroup ? CloseOptions.GroupMembershipOperation.LEAVE_GROUP : CloseOptions.GroupMembershipOperation.REMAIN_IN_GROUP));
             closed.countDown();
         }));
         streams.start();
-        closed.await();
+        while (!closed.await(500, TimeUnit.MILLISECONDS)) {
+            if (inGroup) {
+                System.out.println("{\"event\":\"current\",\"tasks\":" + current(streams) + "}");
+            }
+        }
+    }
+
+    /** Counts the tasks and standbys that are at most some seconds behind. */
+    private static long current(KafkaStreams streams) {
+        try {
+            return streams.allLocalStorePartitionLags().values().stream().flatMap(lags -> lags.values().stream())
+                .filter(lag -> lag.offsetLag() < 1000).count();
+        } catch (RuntimeException e) { // tasks are moving
+            return 0;
+        }
     }
 
     private static Map<String, String> parse(String[] args) {

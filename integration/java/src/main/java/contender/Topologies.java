@@ -57,6 +57,13 @@ final class Topologies {
                 input.join(right, Topologies::ids, within, StreamJoined.with(KEY, VALUE, VALUE).withStoreName("join").withName("join"))
                     .to(out, Produced.with(KEY, VALUE));
             }
+            case "tally" ->
+                grouped(input)
+                    .aggregate(() -> new byte[8], (key, value, row) -> ByteBuffer.wrap(value.clone()).putLong(ByteBuffer.wrap(row).getLong() + 1).array(),
+                        Materialized.<String, byte[], KeyValueStore<Bytes, byte[]>>as("rows").withKeySerde(KEY).withValueSerde(VALUE))
+                    .toStream()
+                    .mapValues(row -> ByteBuffer.wrap(row).getLong())
+                    .to(out, Produced.with(KEY, COUNT));
             case "revenue" -> {
                 Duration size = Duration.ofMinutes(5);
                 input.groupBy((customer, order) -> new String(order, 8, order.length - 8, UTF_8), Grouped.with(KEY, VALUE))
