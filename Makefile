@@ -11,10 +11,11 @@ VERSIONS ?= 3.4.1,3.9.1,4.2.2,4.4.0
 LEADERLESS ?= 4.2.2,4.3.1,4.4.0
 ROUNDS ?= 10
 FUZZTIME ?= 10s
+PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9000000
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos damage brokers upgrade smoke history takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos damage brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -88,6 +89,10 @@ smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 
 history: ## final results of two hours of orders, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more (ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/history $(if $(MODE),-mode $(MODE)) $(ARGS)
+
+pause: ## the pauses of a join, a stop, a replacement and a kill, beside Kafka Streams; then all of takeover: RUNS=3 PAUSES=kolk:1:3000000,... (product:standbys:keys; ARGS=-h: more)
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/takeover -pauses '$(PAUSES)' $(if $(RUNS),-times $(RUNS)) $(ARGS)
 
 takeover: ## seconds from kill -9 to the first record processed elsewhere, commit latency, what a restart reads
 	@.ci/tools java javac mvn
