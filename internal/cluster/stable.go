@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -24,6 +25,7 @@ const timeoutsLate = 15 * time.Second
 // offset.
 func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 	changelogs []exactlyonce.TopicPartition) (*Offsets, error) {
+	c.sweep()
 	began, logged := time.Now(), false
 	subject := "inputs of task " + task
 	defer c.Notice(report.Notice{Subject: subject})
@@ -95,6 +97,8 @@ func (c *Cluster) isOfMember(transactionalID string) bool {
 type fencings struct {
 	mu sync.Mutex
 	at map[string]time.Time
+
+	sweeps atomic.Int64 // calls of sweep that wait for a look
 }
 
 func (f *fencings) add(id string) {
