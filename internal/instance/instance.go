@@ -73,6 +73,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
 	in.env = env
 	env.Context, in.cancel = context.WithCancel(ctx)
+	env.Context = env.ForSerdes(env.Context)
 	defer func() {
 		if err != nil {
 			in.close()

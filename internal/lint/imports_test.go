@@ -38,6 +38,8 @@ var rules = map[string]rule{
 	"internal/logtest":         {},
 	"internal/seal":            {},
 	"internal/shape":           {},
+	"internal/usertopic":       {},
+	"internal/lenient":         {production: "internal/shape internal/usertopic"},
 	"internal/state":           {},
 	"internal/span":            {production: "internal/state"},
 	"internal/bloom":           {production: "internal/state"},
@@ -48,18 +50,18 @@ var rules = map[string]rule{
 		production: "internal/state internal/bloom internal/segment",
 		tests:      "internal/state/statetest",
 	},
-	"internal/engine": {production: "internal/shape internal/state serde", tests: "store/memstore"}, // serde.Outage
+	"internal/engine": {production: "internal/usertopic internal/shape internal/state serde", tests: "store/memstore"}, // serde.Outage
 	"internal/buffer": {
 		production: "serde internal/state internal/engine internal/packed internal/segment",
 		tests:      "store/memstore internal/state/statetest",
 	},
 	"internal/hotkeys":            {production: "internal/engine"},
-	"serde":                       {production: "internal/shape", tests: public},
-	"serde/registry":              {production: "serde internal/shape", tests: "serde/registry/registrytest"},
+	"serde":                       {production: "internal/usertopic internal/lenient internal/shape", tests: public},
+	"serde/registry":              {production: "internal/usertopic serde internal/shape", tests: "serde/registry/registrytest"},
 	"serde/registry/registrytest": {production: "serde/registry"},
-	"serde/avro":                  {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
-	"serde/protobuf":              {production: "serde serde/registry", tests: public + "serde/registry/registrytest"},
-	"serde/jsonschema":            {production: "serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
+	"serde/avro":                  {production: "internal/usertopic serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"serde/protobuf":              {production: "internal/usertopic serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"serde/jsonschema":            {production: "internal/usertopic internal/lenient serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
 	"window":                      {production: "serde internal/span", tests: public},
 	"store": {
 		production: "serde window internal/seal internal/span internal/state internal/bloom internal/packed internal/segment",
@@ -70,11 +72,11 @@ var rules = map[string]rule{
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/engine", tests: public + everyStore + "internal/state"},
 	"internal/operator": {
-		production: "serde window store processor internal/span internal/state internal/engine internal/seen internal/buffer",
+		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/buffer",
 		tests:      everyStore,
 	},
 	"topology": {
-		production: "serde window store processor " +
+		production: "internal/usertopic serde window store processor " +
 			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/operator",
 		tests: public + everyStore,
 	},
@@ -107,7 +109,7 @@ var rules = map[string]rule{
 	},
 	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
-		production: "changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
+		production: "internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},
@@ -152,8 +154,9 @@ var foreign = map[string]rule{
 	"github.com/linkedin/goavro":        {production: "serde/avro"},
 	"google.golang.org/protobuf":        {production: "serde/protobuf store/badgerstore"}, // Badger's manifest
 	"github.com/google/jsonschema-go":   {production: "serde/jsonschema"},
-	"github.com/bufbuild/protocompile":  {production: "serde/protobuf"}, // reads schemas
-	"github.com/jhump/protoreflect":     {production: "serde/protobuf"}, // prints them
+	"github.com/santhosh-tekuri":        {production: "serde/jsonschema"}, // validates
+	"github.com/bufbuild/protocompile":  {production: "serde/protobuf"},   // reads schemas
+	"github.com/jhump/protoreflect":     {production: "serde/protobuf"},   // prints them
 	"github.com/prometheus":             {production: "metrics/promcollector", tests: "internal/apptest"},
 	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/apptest"},
 	"github.com/twmb/franz-go/plugin":   {production: "tracing"},

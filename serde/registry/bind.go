@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -42,6 +43,7 @@ func (u unbound[T]) JSONType() *shape.Type { return shape.OfSerde(u.format) }
 // binding is the last result of Bind for one serde and target.
 type binding struct {
 	turn  chan struct{} // has one element while a call of Bind sends requests
+	topic *usertopic.Topic
 	serde any
 	began int64 // value of client.clock when these requests began
 }
@@ -63,10 +65,11 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	called := c.clock
 	b := c.bindings[key{u, at}]
 	if b == nil {
-		b = &binding{turn: make(chan struct{}, 1)}
+		b = &binding{turn: make(chan struct{}, 1), topic: usertopic.New(ctx, at.Topic, at.Key)}
 		c.bindings[key{u, at}] = b
 	}
 	c.mu.Unlock()
+	b.topic.Attach(ctx)
 	select {
 	case b.turn <- struct{}{}:
 		defer func() { <-b.turn }()
@@ -81,7 +84,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	c.clock++
 	began := c.clock
 	c.mu.Unlock()
-	s, err := (&binder[T]{unbound: u, at: at}).bind(ctx)
+	s, err := (&binder[T]{unbound: u.usedAs(at.Use, b.topic), at: at}).bind(ctx)
 	if _, ok := errors.AsType[*serde.Outage](err); ok && last != nil {
 		s, err = last, nil
 	}

@@ -1,0 +1,27 @@
+package usertopic
+
+import (
+	"context"
+	"slices"
+	"testing"
+)
+
+func TestEachRunningApplicationGetsANoticeOnce(t *testing.T) {
+	var got []string
+	app := func(ctx context.Context, name string) context.Context {
+		return WithNotices(ctx, func(subject, problem, _ string) { got = append(got, name+", "+subject+", "+problem) })
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	topic, second := New(app(ctx, "first"), "in", true), app(t.Context(), "second")
+	topic.Notice("names", "a", "")
+	topic.Notice("names", "b", "")
+	topic.Attach(second)
+	topic.Attach(second)
+	topic.Attach(t.Context())
+	stop()
+	topic.Notice("times", "c", "")
+	want := []string{"first, keys of topic in: names, a", "second, keys of topic in: names, a", "second, keys of topic in: times, c"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
