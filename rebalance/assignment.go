@@ -18,7 +18,8 @@ type Peer struct {
 	Rack    string // empty if unknown
 	// Active has the partitions whose tasks the process runs, by topic.
 	Active map[string][]int32
-	// Standby has the partitions for which the process keeps standbys. None are assigned yet.
+	// Standby has the partitions for which the process keeps standbys or warm-ups, warm or not.
+	// It is empty while the process has another build than the one that runs.
 	Standby map[string][]int32
 }
 
@@ -27,6 +28,14 @@ type Assignment struct {
 	// Tasks has the tasks of this member, in order. Their sub-topologies have the numbers of
 	// [Config.SubTopologies].
 	Tasks []TaskID
+	// Replicas has the standbys and warm-ups that this member is to keep open, in order. None of them
+	// is in Tasks. During [Listener.Revoked], it already says which revoked tasks stay as replicas.
+	Replicas []TaskID
+	// Incoming has those of Replicas whose tasks will move here, in order.
+	Incoming []TaskID
+	// Settled means that in the whole group no task is withheld, no member is leaving, and no replica
+	// is loading.
+	Settled bool
 	// Peers has all members of the group, including this one, ordered by process. Members whose
 	// data the leader could not read are missing.
 	Peers []Peer

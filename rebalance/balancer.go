@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,11 +22,23 @@ type Balancer struct {
 	cfg    Config
 	log    *slog.Logger
 	digest uint64
+	// A Membership sets these two before it joins.
+	isStatic, fetchesPeers bool
 
 	mu       sync.Mutex
 	revision uint64
 	claimed  map[string][]int32 // partitions that the last request to join claimed
 	current  *Assignment
+
+	sent          memberState // with the last request to join
+	got           memberPlan  // with the last assignment
+	assignedAt    time.Time
+	phases        int // how many assignments in a row have withheld tasks
+	isJoining     bool
+	isLeaving     bool
+	hasRun        bool
+	hasOldLeader  bool // the leader knows no replicas, or its user data cannot be read
+	mayBeRepeated bool // the assignment may be the one of the process before
 }
 
 var _ kgo.GroupBalancer = (*Balancer)(nil)
@@ -61,6 +74,8 @@ func (b *Balancer) joinData() joinData {
 		rack:    b.cfg.Rack,
 		workers: b.cfg.Workers,
 		subs:    b.cfg.SubTopologies,
+
+		isVersion2: true,
 	}
 }
 
@@ -91,9 +106,17 @@ func (b *Balancer) JoinGroupMetadata(interests []string, owned map[string][]int3
 			}
 		}
 	}
+	var grades map[TaskID]Grade
+	if b.cfg.Grades != nil {
+		grades = b.cfg.Grades()
+	}
 	b.mu.Lock()
 	d.revision = b.revision
 	b.claimed = owned
+	d.memberState = memberState{keepsReplicas: b.cfg.Grades != nil, isLeaving: b.isLeaving, hasRun: b.hasRun,
+		fetchesPeers: b.fetchesPeers, standbys: b.cfg.Standbys, grades: b.gradesToSend(grades)}
+	b.sent, b.isJoining = d.memberState, true
+	b.mayBeRepeated = b.isStatic && d.keepsReplicas && generation < 0
 	b.mu.Unlock()
 
 	meta := kmsg.NewConsumerMemberMetadata()
@@ -156,8 +179,28 @@ func (b *Balancer) ParseSyncAssignment(raw []byte) (map[string][]int32, error) {
 	if a.Rejoin {
 		b.revision++
 	}
-	b.current = a
+	if b.got = d.memberPlan; len(raw) > 0 {
+		b.follow(a, &d)
+	}
+	b.current, b.assignedAt, b.isJoining = a, time.Now(), false
 	return own, nil
+}
+
+// follow completes a new assignment, and notes what the member's next step depends on. The lock is
+// held.
+func (b *Balancer) follow(a *Assignment, d *syncData) {
+	b.hasOldLeader = !d.isVersion2
+	if b.phases++; a.Withheld == 0 {
+		b.phases = 0
+	}
+	if d.lacksPeers {
+		a.Peers = b.current.Peers
+	}
+	if d.digest == b.digest && b.cfg.Grades != nil { // else the numbers may be of another topology
+		a.Replicas, a.Incoming = d.replicas, d.incoming
+		b.hasRun = b.hasRun || d.isChosen || len(a.Tasks) > 0
+	}
+	a.Settled = (d.isSettled || b.hasOldLeader && a.Withheld == 0) && !a.Rejoin && !b.mayBeRepeated
 }
 
 // givesUp reports whether a partition of before is missing in after.
@@ -206,7 +249,7 @@ func (b *Balancer) MemberBalancer(joined []kmsg.JoinGroupResponseMember) (
 }
 
 func readMember(j kmsg.JoinGroupResponseMember) groupMember {
-	m := groupMember{id: j.MemberID, generation: -1}
+	m := groupMember{id: j.MemberID, generation: -1, size: len(j.ProtocolMetadata)}
 	if j.InstanceID != nil {
 		m.instance = *j.InstanceID
 	}
@@ -257,10 +300,10 @@ func (l *leader) Balance(counts map[string]int32) kgo.IntoSyncAssignment {
 	}
 	for _, m := range p.moves {
 		log.Debug("task moves", "topics", m.topics, "partition", m.partition,
-			"from", m.from, "to", m.to, "lag", m.lag)
+			"from", m.from, "to", m.to)
 	}
 	log.Info("assigned tasks", "members", len(l.members), "tasks", p.tasks,
-		"moves", len(p.moves), "withheld", p.withheld)
+		"moves", len(p.moves), "withheld", p.withheld, "loading", p.loading)
 	return syncPlan{p, l.members}
 }
 
@@ -272,10 +315,22 @@ type syncPlan struct {
 
 // IntoSyncAssignment returns the encoded assignment of every member.
 func (s syncPlan) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {
-	var out []kmsg.SyncGroupRequestGroupAssignment
-	data := s.plan.syncData(s.members)
+	out, size := s.encode(false)
+	if size > recordLimit {
+		out, _ = s.encode(true)
+	}
+	return out
+}
+
+// encode returns the assignments, and the size of the record in which the broker stores the group.
+func (s syncPlan) encode(isLarge bool) (out []kmsg.SyncGroupRequestGroupAssignment, size int) {
+	common := s.plan.syncData(s.members)
 	for i, m := range s.members {
-		data.digest, data.mustRejoin = m.data.digest, s.plan.mustRejoin[i]
+		data := common
+		data.digest, data.mustRejoin, data.memberPlan = m.data.digest, s.plan.mustRejoin[i], s.plan.members[i]
+		if isLarge && i > 0 && m.data.fetchesPeers {
+			data.topics, data.peers, data.lacksPeers = nil, nil, true
+		}
 		var msg kmsg.ConsumerMemberAssignment
 		for _, topic := range slices.Sorted(maps.Keys(s.plan.partitions[i])) {
 			t := kmsg.NewConsumerMemberAssignmentTopic()
@@ -286,9 +341,10 @@ func (s syncPlan) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = m.id, msg.AppendTo(nil)
 		out = append(out, a)
+		size += memberOverhead + len(m.id) + len(m.instance) + m.size + len(a.MemberAssignment)
 	}
 	slices.SortFunc(out, func(a, b kmsg.SyncGroupRequestGroupAssignment) int {
 		return cmp.Compare(a.MemberID, b.MemberID)
 	})
-	return out
+	return out, size
 }

@@ -26,18 +26,38 @@ func keyOf(s *SubTopology) string {
 type build struct {
 	key     string
 	members []int
-	workers int
-	owned   int // number of partitions
+	workers int  // of the members that are not leaving
+	owned   int  // number of partitions
+	isNew   bool // a member that keeps replicas has never seen the build run
 }
 
-// chooseBuild returns the sub-topologies that run while members have different builds. They are
-// those of the build with the most workers, and if two have equally many, of the one that owns more
-// partitions. So a rolling deploy switches once, half-way, and at least half of the workers share
-// the tasks at any time.
+// chooseBuild returns the layout of the build that runs, and those of the builds that warm up. The
+// first build in rank takes over once its targets are warm, or no other build has tasks. A build
+// that was replaced gets no replicas, because its members are about to stop.
 //
-// All sub-topologies are of the same build. A new build may have a store in another sub-topology,
-// with other topics. If both ran, the store would have two writers.
-func chooseBuild(members []groupMember) []unit {
+// All sub-topologies that run are of the same build. A new build may have a store in another
+// sub-topology, with other topics. If both ran, the store would have two writers.
+func (p *planner) chooseBuild() (chosen *layout, waiting []*layout) {
+	builds := rankBuilds(p.members)
+	if len(builds) == 0 {
+		return &layout{}, nil
+	}
+	chosen = p.newLayout(builds[0])
+	running := slices.MaxFunc(builds, func(a, b *build) int { return cmp.Compare(a.owned, b.owned) })
+	for _, b := range builds[1:] {
+		switch {
+		case b == running && !chosen.isWarm():
+			chosen, waiting = p.newLayout(b), append(waiting, chosen)
+		case b.isNew && b.workers > 0:
+			waiting = append(waiting, p.newLayout(b))
+		}
+	}
+	return chosen, waiting
+}
+
+// rankBuilds returns the builds of the members. The first has the most workers, and if two have
+// equally many, it owns more partitions. So a rolling deploy switches once, half-way.
+func rankBuilds(members []groupMember) []*build {
 	builds := make(map[string]*build)
 	for i := range members {
 		m := &members[i]
@@ -56,16 +76,15 @@ func chooseBuild(members []groupMember) []unit {
 			builds[key] = b
 		}
 		b.members = append(b.members, i)
-		b.workers += max(m.data.workers, 1)
+		if !m.data.isLeaving {
+			b.workers += max(m.data.workers, 1)
+		}
+		b.isNew = b.isNew || m.data.keepsReplicas && !m.data.hasRun
 		b.owned += len(m.owned)
 	}
-	if len(builds) == 0 {
-		return nil
-	}
-	chosen := slices.MinFunc(slices.Collect(maps.Values(builds)), func(a, b *build) int {
+	return slices.SortedFunc(maps.Values(builds), func(a, b *build) int {
 		return cmp.Or(cmp.Compare(b.workers, a.workers), cmp.Compare(b.owned, a.owned), cmp.Compare(a.key, b.key))
 	})
-	return unitsOf(members, chosen)
 }
 
 func unitsOf(members []groupMember, b *build) []unit {

@@ -50,7 +50,8 @@ func TestBuildWithMostWorkersRuns(t *testing.T) {
 		}, "a,b/1 c/1"},
 	} {
 		var got []string
-		for _, u := range chooseBuild(c.members) {
+		chosen, _ := (&planner{members: c.members}).chooseBuild()
+		for _, u := range chosen.units {
 			got = append(got, fmt.Sprintf("%s/%d", strings.Join(u.topics, ","), u.fingerprint))
 		}
 		if s := strings.Join(got, " "); s != c.want {

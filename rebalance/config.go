@@ -37,8 +37,8 @@ type Config struct {
 	Process string
 	// Host is the address for queries from other members. It may be empty.
 	Host string
-	// Rack is the rack of the process. It may be empty. All members get it, but it does not
-	// influence the assignment.
+	// Rack is the rack of the process. It may be empty. Standbys go to other racks than their task
+	// where possible.
 	Rack string
 	// Workers is the number of workers. A process with twice the workers gets twice the tasks. Less
 	// than 1 counts as 1. More than 1024 is an error.
@@ -50,6 +50,14 @@ type Config struct {
 	// join. It must not wait for the group, because the group waits for it. Nil means that there is no
 	// local state.
 	Positions func() map[TaskID]int64
+	// Grades returns the grade of each stateful task and each replica that is open here. A missing
+	// entry counts as Loading. Many goroutines call it, and it must not wait for the group. Call
+	// [Membership.Report] when the result changes.
+	//
+	// Nil means that the member keeps no replicas. Tasks then move to it without a warm-up.
+	Grades func() map[TaskID]Grade
+	// Standbys is the number of standbys of each stateful task. If members differ, the largest counts.
+	Standbys int
 	// Logger gets the decisions of the leader, and problems with other members. Nil means that
 	// nothing is logged.
 	Logger *slog.Logger
@@ -66,6 +74,9 @@ func (c *Config) validate() error {
 	}
 	if c.Workers > maxWorkers {
 		fault("Config.Workers is %d; a process can have %d at most", c.Workers, maxWorkers)
+	}
+	if c.Standbys < 0 {
+		fault("Config.Standbys is %d; give a count, or zero for none", c.Standbys)
 	}
 	if len(c.SubTopologies) == 0 {
 		fault("Config.SubTopologies is empty; a member without sub-topologies has nothing to run")

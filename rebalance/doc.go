@@ -41,6 +41,24 @@
 // The second plan takes nothing away from anybody, because each member already has no more than its
 // share. So two phases are enough, unless the group changes in between.
 //
+// Members with [Config.Grades] do not wait for a heartbeat to tell them of the second phase. They
+// join again after 20 ms, and the broker begins the phase when the owner has joined too.
+//
+// # Standbys and warm-ups
+//
+// A replica is the stores of a task, following their changelogs. Members tell the leader the
+// [Grade] of each. The leader remembers nothing, and plans in three steps:
+//
+//  1. Assign finds the target of each task, among the members that are not leaving for good.
+//  2. Standbys go to other members: first to other racks, then to the fewest standbys per worker.
+//  3. The first of these runs the task now: the target, unless its replica is loading; the owner,
+//     if the task runs there and the owner stays; the warm member with the fewest tasks; the
+//     leaving owner; the target.
+//
+// A target that does not run its task gets a replica, the warm-up. A member joins again when the
+// grade of a replica has changed: at once if a task can move or nothing loads any more, and
+// otherwise at most every 5 s. [Membership.Drain] joins as leaving.
+//
 // # Claims
 //
 // A member that joins claims the partitions that it owns. The claim holds if it was made in the
@@ -63,12 +81,15 @@
 // No task of the new build begins before the last task of the old one has ended, because both may
 // write the same store, in tasks with other topics.
 //
+// A build that waits gets replicas of all its tasks. The switch waits until their targets are warm,
+// or until the old build has no tasks.
+//
 // # The bytes
 //
 // The outer messages are those of Kafka's own assignors, so that tools can show the group: the
 // subscription is a ConsumerMemberMetadata of version 3, and the assignment is a
 // ConsumerMemberAssignment. Our part is their user data. It begins with two bytes: the version that
-// wrote it (1), and the oldest version that can read it (1). A later version that only appends
+// wrote it (2), and the oldest version that can read it (1). A later version that only appends
 // fields raises the first byte. Readers ignore fields that they do not know.
 //
 // Strings and lists begin with their length. Numbers are unsigned varints, unless a size is given:
@@ -77,11 +98,16 @@
 //	              sub-topologies: id, fingerprint (8 bytes), flags (1: stateful), topics
 //	              revision
 //	              positions: sub-topology, partition, position
+//	  since 2:    flags (1: keeps replicas, 2: leaving, 4: its build has run, 8: fetches members)
+//	              standbys
+//	              grades: sub-topology, partition, grade (1 byte)
 //	assignment:   digest (8 bytes), flags (1: must rejoin)
 //	              topics
 //	              members: process, host, rack, active, standby
 //	              missing topics
 //	              withheld
+//	  since 2:    flags (1: settled, 2: may leave, 4: its build runs, 8: lacks topics and members)
+//	              replicas, incoming: sub-topology, partition
 //
 // Active and standby are lists of a topic (an index into topics) and its partitions. Each partition
 // is written as its distance from the one before, and the first one from 0.
@@ -89,6 +115,11 @@
 // Only the outer message says which partitions belong to the member. If the leader cannot read a
 // member's user data, the member keeps its partitions and gets no others. If a member cannot read
 // the leader's user data, it runs its partitions, but does not know the hosts of the others.
+//
+// Members of version 1 get no replicas. Under a leader of version 1, nobody has replicas or drains.
+//
+// The broker stores all these messages in one record. If that would exceed 900 kB, only one
+// assignment lists the members, and a [Membership] with grades reads the list with DescribeGroups.
 //
 // # Static members
 //
@@ -103,6 +134,9 @@
 // The member then raises the revision in its subscription. Otherwise the broker would take the
 // request to join for a repetition of the last one.
 //
+// A repeated assignment also has an outdated "settled". So a static member with grades joins once
+// more after each start.
+//
 // # When a rebalance happens
 //
 // The client builds the subscription when it joins. So positions may change at any time without a
@@ -113,10 +147,8 @@
 //
 // # What is missing
 //
-//   - Standbys and warm-ups. The format has room for standbys, but none are assigned. A task that
-//     moves is down while its new owner restores it.
 //   - The streams group protocol (KIP-1071), in which the broker assigns.
-//   - Racks do not influence the assignment.
+//   - Racks do not influence where tasks run.
 //   - Topics are not created. A missing topic is reported ([Assignment.Err]), and the
 //     sub-topologies that read it get no new tasks.
 package rebalance

@@ -18,8 +18,22 @@ type groupMember struct {
 	claims       map[topicPartition]struct{}
 	data         joinData
 	readErr      error // why data is empty; nil if it is not
+	size         int   // bytes of the subscription
 
 	owned map[topicPartition]struct{} // claims that hold; set by resolveClaims
+}
+
+// identity returns the fields by which members are ordered.
+func (m *groupMember) identity() *Member {
+	return &Member{ID: m.id, InstanceID: m.instance, Process: m.data.process}
+}
+
+// leavesForGood is false for static members, which keep their share because they come back.
+func (m *groupMember) leavesForGood() bool { return m.data.isLeaving && m.instance == "" }
+
+// costOfNext returns the cost byBalance of one more task or standby, if the member has n.
+func (m *groupMember) costOfNext(n int) int64 {
+	return int64(2*n+1) * int64(workerScale/max(m.data.workers, 1))
 }
 
 // claim is the best claim to a partition. The member may still run the partition.
@@ -33,16 +47,18 @@ type groupMove struct {
 	topics    []string
 	partition int32
 	from, to  string // processes
-	lag       int64
 }
 
 // groupPlan is the result of one rebalance. Its slices are parallel to the members.
 type groupPlan struct {
 	partitions []map[string][]int32 // by topic, in order
-	mustRejoin []bool               // others wait for partitions of the member
-	missing    []string             // topics that do not exist
-	withheld   int                  // number of partitions that nobody gets in this round
-	tasks      int                  // number of all tasks
+	standby    []map[string][]int32 // like partitions, for the replicas of the chosen build
+	members    []memberPlan
+	loading    int      // number of replicas that the group waits for
+	mustRejoin []bool   // others wait for partitions of the member
+	missing    []string // topics that do not exist
+	withheld   int      // number of partitions that nobody gets in this round
+	tasks      int      // number of all tasks
 	moves      []groupMove
 }
 
@@ -52,6 +68,9 @@ type groupPlan struct {
 // that has missed a generation, so somebody else may have run the task meanwhile. A later claim
 // also holds: a coordinator that failed has forgotten its generation before anybody got an
 // assignment.
+//
+// Of two such claims to a partition, neither holds. One is from an evicted member that has joined
+// again, and has then missed its assignment.
 func resolveClaims(members []groupMember, generation int32) map[topicPartition]claim {
 	last := generation - 1
 	if generation <= 0 {
@@ -61,6 +80,7 @@ func resolveClaims(members []groupMember, generation int32) map[topicPartition]c
 		}
 	}
 	claims := make(map[topicPartition]claim)
+	var contested []topicPartition
 	for i := range members {
 		m := &members[i]
 		m.owned = make(map[topicPartition]struct{})
@@ -69,8 +89,13 @@ func resolveClaims(members []groupMember, generation int32) map[topicPartition]c
 			other, ok := claims[tp]
 			if !ok || c.holds && !other.holds {
 				claims[tp] = c
+			} else if c.holds {
+				contested = append(contested, tp)
 			}
 		}
+	}
+	for _, tp := range contested {
+		claims[tp] = claim{member: claims[tp].member}
 	}
 	for tp, c := range claims {
 		if c.holds {
@@ -81,25 +106,37 @@ func resolveClaims(members []groupMember, generation int32) map[topicPartition]c
 }
 
 // planGroup plans the generation that begins, which is 0 if unknown. counts has the number of
-// partitions of each topic. planGroup is a pure function. The order of the members matters only if
-// two claims to a partition are equally good: then the first one counts.
+// partitions of each topic. planGroup is a pure function.
 func planGroup(members []groupMember, generation int32, counts map[string]int32) groupPlan {
 	p := planner{
 		members: members,
 		claims:  resolveClaims(members, generation),
 		plan: groupPlan{
 			partitions: make([]map[string][]int32, len(members)),
+			standby:    make([]map[string][]int32, len(members)),
+			members:    make([]memberPlan, len(members)),
 			mustRejoin: make([]bool, len(members)),
 		},
 	}
 	for i := range members {
 		p.plan.partitions[i] = make(map[string][]int32)
+		p.plan.standby[i] = make(map[string][]int32)
 	}
-	p.units = chooseBuild(members)
-	p.findOtherBuilds()
 	p.countPartitions(counts)
+	chosen, waiting := p.chooseBuild()
+	p.units = chosen.units
+	p.findOtherBuilds()
+	p.findMissing()
 	p.keepFixed()
-	p.assign()
+	p.assign(chosen)
+	for _, l := range waiting {
+		for _, t := range l.tasks {
+			for _, i := range l.holders(t, nobody) {
+				p.addReplica(l, t, i, i == t.target)
+			}
+		}
+	}
+	p.conclude(!chosen.isEnding || len(waiting) > 0)
 	for _, topics := range p.plan.partitions {
 		for _, partitions := range topics {
 			slices.Sort(partitions)
@@ -137,14 +174,31 @@ func (p *planner) findOtherBuilds() {
 // old. So if a member owns a higher partition, the topic has at least that many.
 func (p *planner) countPartitions(counts map[string]int32) {
 	p.counts = maps.Clone(counts)
-	if p.counts == nil {
-		p.counts = make(map[string]int32)
+	for tp, c := range p.claims {
+		if c.holds && counts[tp.topic] > 0 {
+			p.counts[tp.topic] = max(p.counts[tp.topic], tp.partition+1)
+		}
 	}
+}
+
+// countTasks returns the number of a unit's tasks, or 0 if it lacks a topic.
+func (p *planner) countTasks(u *unit) (n int32) {
+	for _, t := range u.topics {
+		if p.counts[t] <= 0 {
+			return 0
+		}
+		n = max(n, p.counts[t])
+	}
+	return n
+}
+
+// findMissing finds the topics of the chosen build that do not exist.
+func (p *planner) findMissing() {
 	missing := make(map[string]bool)
 	p.blocked = make(map[string]bool)
 	for _, u := range p.units {
 		for _, t := range u.topics {
-			if counts[t] <= 0 {
+			if p.counts[t] <= 0 {
 				missing[t] = true
 				for _, other := range u.topics {
 					p.blocked[other] = true
@@ -153,11 +207,6 @@ func (p *planner) countPartitions(counts map[string]int32) {
 		}
 	}
 	p.plan.missing = slices.Sorted(maps.Keys(missing))
-	for tp, c := range p.claims {
-		if c.holds && !missing[tp.topic] {
-			p.counts[tp.topic] = max(p.counts[tp.topic], tp.partition+1)
-		}
-	}
 }
 
 // keepFixed gives members the partitions that must stay where they are: those of members whose data
@@ -192,108 +241,76 @@ func (p *planner) partitionsOf(u *unit, partition int32) []topicPartition {
 	return list
 }
 
-// assign distributes all other tasks.
-func (p *planner) assign() {
-	var candidates []Member
-	indexOf := make(map[string]int)     // in members, by id
-	candidateOf := make(map[string]int) // in candidates, by id
-	for i := range p.members {
-		id := p.members[i].id
-		indexOf[id] = i
-		if p.members[i].readErr == nil {
-			candidateOf[id] = len(candidates)
-			candidates = append(candidates, p.candidate(i))
-		}
-	}
-
-	var tasks []Task
-	for n := range p.units {
-		u := &p.units[n]
-		if p.blocked[u.topics[0]] {
-			continue
-		}
-		var count int32
-		for _, t := range u.topics {
-			count = max(count, p.counts[t])
-		}
-		for partition := range count {
-			p.plan.tasks++
-			owner, isFixed := p.owner(p.partitionsOf(u, partition))
-			if isFixed {
+// assign distributes all other tasks, and their replicas.
+func (p *planner) assign(l *layout) {
+	p.plan.tasks = len(l.tasks)
+	for n, runner := range l.runners() {
+		t := l.tasks[n]
+		u := &l.units[t.ID.Sub]
+		isGiven := p.addTask(runner, u, t.ID.Partition)
+		for _, i := range l.holders(t, runner) {
+			if i == runner && isGiven {
 				continue
 			}
-			id := TaskID{n, partition}
-			tasks = append(tasks, Task{ID: id, Fingerprint: u.fingerprint, Stateful: u.stateful})
-			if c, ok := candidateOf[owner]; ok {
-				candidates[c].Owned = append(candidates[c].Owned, id)
+			p.addReplica(l, t, i, i == t.target || i == runner)
+			for _, tp := range p.partitionsOf(u, t.ID.Partition) {
+				p.plan.standby[i][tp.topic] = append(p.plan.standby[i][tp.topic], tp.partition)
 			}
 		}
-	}
-
-	plan := Assign(tasks, candidates)
-	for id, tasks := range plan.Tasks {
-		for _, t := range tasks {
-			p.addTask(indexOf[id], &p.units[t.Sub], t.Partition)
+		if t.owner != nobody && t.owner != runner {
+			p.plan.moves = append(p.plan.moves, groupMove{topics: u.topics, partition: t.ID.Partition,
+				from: p.members[t.owner].data.process, to: p.members[runner].data.process})
 		}
-	}
-	for _, m := range plan.Moves {
-		p.plan.moves = append(p.plan.moves, groupMove{
-			topics:    p.units[m.Task.Sub].topics,
-			partition: m.Task.Partition,
-			from:      p.members[indexOf[m.From]].data.process,
-			to:        p.members[indexOf[m.To]].data.process,
-			lag:       m.Lag,
-		})
 	}
 }
 
-// candidate returns a member for Assign. Its sub-topologies have the numbers of p.units.
-func (p *planner) candidate(i int) Member {
-	m := &p.members[i]
-	c := Member{
-		ID:         m.id,
-		InstanceID: m.instance,
-		Process:    m.data.process,
-		Workers:    m.data.workers,
-		Local:      make(map[TaskID]int64),
-		Subs:       make(map[int]uint64),
+func (p *planner) addReplica(l *layout, t *placement, member int, isIncoming bool) {
+	m, id := &p.plan.members[member], TaskID{l.units[t.ID.Sub].number[member], t.ID.Partition}
+	m.replicas = append(m.replicas, id)
+	if isIncoming {
+		m.incoming = append(m.incoming, id)
 	}
-	unitOf := make(map[int]int) // by the member's own number
-	for n := range p.units {
-		if number, ok := p.units[n].number[i]; ok {
-			unitOf[number] = n
-			c.Subs[n] = p.units[n].fingerprint
-		}
+	if l.loads(t, member) {
+		p.plan.loading++
 	}
-	for t, position := range m.data.local {
-		if n, ok := unitOf[t.Sub]; ok {
-			c.Local[TaskID{n, t.Partition}] = position
-		}
-	}
-	return c
 }
 
-// owner returns the id of the member that runs the task with these partitions, or "" if nobody
-// does. isFixed means that the task cannot move, because a member whose data cannot be read owns a
-// part of it.
-func (p *planner) owner(partitions []topicPartition) (id string, isFixed bool) {
+// conclude says whether the group is settled, and who may leave. hasTakers means that some members
+// stay.
+func (p *planner) conclude(hasTakers bool) {
+	isSettled := p.plan.withheld == 0 && p.plan.loading == 0 &&
+		!slices.ContainsFunc(p.members, func(m groupMember) bool { return m.data.isLeaving })
+	for i := range p.members {
+		m := &p.plan.members[i]
+		slices.SortFunc(m.replicas, TaskID.Compare)
+		slices.SortFunc(m.incoming, TaskID.Compare)
+		waits := hasTakers && p.members[i].leavesForGood() && len(p.plan.partitions[i]) > 0
+		m.isSettled, m.mayLeave = isSettled, p.members[i].data.isLeaving && p.plan.withheld == 0 && !waits
+		if len(p.units) > 0 {
+			_, m.isChosen = p.units[0].number[i]
+		}
+	}
+}
+
+// owner returns the member that runs the task with these partitions, or nobody. isFixed means that
+// the task cannot move, because a member whose data cannot be read owns a part of it.
+func (p *planner) owner(partitions []topicPartition) (member int, isFixed bool) {
+	member = nobody
 	for _, tp := range partitions {
-		c, ok := p.claims[tp]
-		if !ok || !c.holds {
-			continue
+		switch c := p.claims[tp]; {
+		case !c.holds:
+		case p.members[c.member].readErr != nil:
+			return nobody, true
+		case member == nobody:
+			member = c.member
 		}
-		m := &p.members[c.member]
-		if m.readErr != nil {
-			return "", true
-		}
-		id = cmp.Or(id, m.id)
 	}
-	return id, false
+	return member, false
 }
 
 // addTask gives a task to a member. If another member may still run a part of the task, nobody gets
-// it in this round.
-func (p *planner) addTask(member int, u *unit, partition int32) {
+// it in this round, and addTask returns false.
+func (p *planner) addTask(member int, u *unit, partition int32) bool {
 	partitions := p.partitionsOf(u, partition)
 	isWithheld := false
 	for _, tp := range partitions {
@@ -309,18 +326,19 @@ func (p *planner) addTask(member int, u *unit, partition int32) {
 	}
 	if isWithheld {
 		p.plan.withheld += len(partitions)
-		return
+		return false
 	}
 	for _, tp := range partitions {
 		p.add(member, tp)
 	}
+	return true
 }
 
 // syncData returns the part of the assignment that is the same for all members.
 func (p *groupPlan) syncData(members []groupMember) syncData {
-	d := syncData{missing: p.missing, withheld: p.withheld}
+	d := syncData{missing: p.missing, withheld: p.withheld, isVersion2: true}
 	indexOf := make(map[string]int) // in d.topics
-	for _, topics := range p.partitions {
+	for _, topics := range slices.Concat(p.partitions, p.standby) {
 		for t := range topics {
 			indexOf[t] = 0
 		}
@@ -337,6 +355,9 @@ func (p *groupPlan) syncData(members []groupMember) syncData {
 		peer := peerData{process: m.data.process, host: m.data.host, rack: m.data.rack}
 		for _, t := range slices.Sorted(maps.Keys(p.partitions[i])) {
 			peer.active = append(peer.active, partitionSet{indexOf[t], p.partitions[i][t]})
+		}
+		for _, t := range slices.Sorted(maps.Keys(p.standby[i])) {
+			peer.standby = append(peer.standby, partitionSet{indexOf[t], p.standby[i][t]})
 		}
 		d.peers = append(d.peers, peer)
 	}

@@ -48,6 +48,13 @@ func (h *heartbeat) holds() bool {
 	return ok
 }
 
+// isJoining reports whether a request to join waits at the broker.
+func (h *heartbeat) isJoining() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.joining > 0
+}
+
 // elapsed returns the time between two moments by the monotonic or the wall clock, whichever is
 // longer. The monotonic clock may stop while the machine is suspended. If somebody puts the wall
 // clock forward, the membership does not hold until the second heartbeat.

@@ -93,6 +93,10 @@ type Membership struct {
 	log       *slog.Logger
 	balancer  *Balancer
 	heartbeat *heartbeat
+	news      chan struct{} // wakes watchNews
+	// open ends with Close, and drained when a drain has nothing to wait for.
+	open, drained context.Context
+	end, endDrain context.CancelFunc
 
 	mu         sync.Mutex
 	client     *kgo.Client
@@ -111,17 +115,26 @@ func NewMembership(cfg MembershipConfig) (*Membership, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kolk: %w", err)
 	}
-	return &Membership{
+	b.isStatic, b.fetchesPeers = cfg.InstanceID != "", cfg.Grades != nil
+	m := &Membership{
 		cfg: cfg, log: b.log, balancer: b, cause: Start, partitions: make(map[string]map[int32]bool),
 		heartbeat: &heartbeat{session: cfg.SessionTimeout, resumed: cfg.Listener.Resumed},
-	}, nil
+		news:      make(chan struct{}, 1),
+	}
+	m.open, m.end = context.WithCancel(context.Background())
+	m.drained, m.endDrain = context.WithCancel(m.open)
+	return m, nil
 }
 
 // Join joins the group. The listener is called from now on.
 func (m *Membership) Join() error {
 	m.mu.Lock() // a callback must not run before client is set
 	defer m.mu.Unlock()
-	return m.connect()
+	err := m.connect()
+	if err == nil && m.cfg.Grades != nil {
+		go m.watchNews()
+	}
+	return err
 }
 
 // connect sets a new client, which joins the group as a new member. The lock is held.
@@ -136,10 +149,10 @@ func (m *Membership) connect() (err error) {
 	opts := append(slices.Clone(cfg.Client), kgo.WithHooks(m.heartbeat),
 		kgo.ConsumerGroup(cfg.Group), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(), kgo.Balancers(m.balancer),
 		kgo.SessionTimeout(cfg.SessionTimeout), kgo.RebalanceTimeout(rebalanceTimeout),
-		kgo.HeartbeatInterval(min(time.Second, cfg.SessionTimeout/12)),
+		kgo.HeartbeatInterval(min(500*time.Millisecond, cfg.SessionTimeout/24)),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost))
 	if cfg.InstanceID != "" {
-		opts = append(opts, kgo.InstanceID(cfg.InstanceID))
+		opts = append([]kgo.Opt{kgo.WithContext(m.open), kgo.InstanceID(cfg.InstanceID)}, opts...)
 	}
 	if m.client, err = kgo.NewClient(opts...); err != nil {
 		return fmt.Errorf("kolk: join group %s: make a Kafka client: %w; check Config.Kafka", cfg.Group, err)
@@ -155,6 +168,13 @@ func (m *Membership) Close() {
 	client := m.client
 	m.isClosed = true
 	m.mu.Unlock()
+	defer m.end()
+	// The client waits for the end of a rebalance, which waits for every static member that is away.
+	defer time.AfterFunc(time.Second, func() {
+		if m.heartbeat.isJoining() {
+			m.end()
+		}
+	}).Stop()
 	if client != nil {
 		client.Close()
 	}
@@ -236,8 +256,10 @@ func (m *Membership) assigned(_ context.Context, client *kgo.Client, added map[s
 	} else {
 		m.cfg.Listener.Notice("", "")
 	}
+	m.fetchPeers(client)
 	m.cfg.Listener.Assigned(tasks, cause)
 	m.cfg.Listener.Resumed()
+	m.Report()
 }
 
 // tasks returns the tasks whose partitions all belong to this member. The caller holds m.mu.
@@ -274,6 +296,7 @@ func (m *Membership) lost(_ context.Context, _ *kgo.Client, gone map[string][]in
 	}
 	m.remove(gone)
 	m.cfg.Listener.Lost(false)
+	m.Report()
 }
 
 // remove removes partitions from the assignment, and returns the remaining tasks.

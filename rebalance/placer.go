@@ -91,6 +91,11 @@ type placer struct {
 	// and slot i.
 	nodes []pathNode
 	queue []int
+	// rest is, by node, a lower bound for the cost from there to the end of a path. It is what earlier
+	// searches have found out, and lets the next one skip most nodes.
+	rest []cost
+	end  int  // slot at which the cheapest path so far ends; -1 if there is none
+	best cost // of this path
 }
 
 // pathNode is the cheapest path to a node, as far as search has found it.
@@ -116,12 +121,14 @@ func newPlacer(workers []int, groups int) *placer {
 	}
 	p.fix()
 	p.nodes = make([]pathNode, n*(groups+1))
+	p.rest = make([]cost, len(p.nodes))
 	return p
 }
 
 // fix makes the placement so far final: later inserts cannot move these items. Their load still
 // counts.
 func (p *placer) fix() {
+	clear(p.rest)
 	for g := range p.held {
 		clear(p.held[g])
 		for i := range p.transfers[g] {
@@ -201,7 +208,7 @@ func (p *placer) findTransfers(g, from int) {
 // the slot that gets one more item.
 func (p *placer) search(it item) (end int, ok bool) {
 	clear(p.nodes)
-	p.queue = p.queue[:0]
+	p.queue, p.end = p.queue[:0], -1
 	for i := range p.slots {
 		if it.allowed[i] {
 			p.relax(p.slots*(it.group+1)+i, -1, -1, it.cost[i])
@@ -210,34 +217,31 @@ func (p *placer) search(it item) (end int, ok bool) {
 	for head := 0; head < len(p.queue); head++ {
 		node := p.queue[head]
 		p.nodes[node].isQueued = false
+		if !p.isPromising(node, p.nodes[node].cost) {
+			continue
+		}
 		if node < p.slots {
 			p.leaveSlot(node)
 		} else {
 			p.leavePair(node)
 		}
 	}
-	var best cost
-	end = -1
-	for i := range p.slots {
-		if !p.nodes[i].isReached {
-			continue
-		}
-		c := p.nodes[i].cost
-		c[byBalance] += (2*p.load[i] + 1) * p.perWorker[i]
-		if end < 0 || c.less(best) {
-			end, best = i, c
+	for _, node := range p.queue {
+		if c := p.nodes[node].cost; p.isPromising(node, c) {
+			p.rest[node] = p.best.minus(c)
 		}
 	}
-	return end, end >= 0
+	return p.end, p.end >= 0
 }
 
-// leavePair follows the edges of a pair: to its slot, and to the same group in other slots.
+// isPromising reports whether a path that reaches a node at cost c may end cheaper than the best
+// one.
+func (p *placer) isPromising(node int, c cost) bool { return c.plus(p.rest[node]).less(p.best) }
+
+// leavePair follows the edges of a pair: to the same group in other slots.
 func (p *placer) leavePair(node int) {
 	g, i := node/p.slots-1, node%p.slots
 	c := p.nodes[node].cost
-	entered := c
-	entered[bySpread] += (2*int64(len(p.held[g][i])) + 1) * p.perWorker[i]
-	p.relax(i, node, -1, entered)
 	for to, t := range p.transfers[g][i*p.slots : (i+1)*p.slots] {
 		if t.item >= 0 {
 			p.relax(p.slots*(g+1)+to, node, t.item, c.plus(t.cost))
@@ -258,7 +262,8 @@ func (p *placer) leaveSlot(i int) {
 	}
 }
 
-// relax stores a path to a node if it is cheaper than the best one so far.
+// relax stores a path to a node if it is cheaper than the best one so far. It follows the
+// path to its nearest end at once, so that search soon knows which nodes to skip.
 func (p *placer) relax(node, prev, item int, c cost) {
 	n := &p.nodes[node]
 	if n.isReached && !c.less(n.cost) {
@@ -268,5 +273,15 @@ func (p *placer) relax(node, prev, item int, c cost) {
 	if !n.isQueued {
 		n.isQueued = true
 		p.queue = append(p.queue, node)
+	}
+	i := node % p.slots
+	if node != i {
+		c[bySpread] += (2*int64(len(p.held[node/p.slots-1][i])) + 1) * p.perWorker[i]
+		p.relax(i, node, -1, c)
+		return
+	}
+	c[byBalance] += (2*p.load[i] + 1) * p.perWorker[i]
+	if p.end < 0 || c.less(p.best) || c == p.best && i < p.end {
+		p.end, p.best = i, c
 	}
 }

@@ -31,6 +31,7 @@ type simMember struct {
 	owned       map[string][]int32
 	raw         []byte // the last assignment
 	rejoins     bool   // and has a reason to join again
+	isOld       bool   // reads and writes version 1
 }
 
 func newSim(counts map[string]int32) *sim {
@@ -139,6 +140,9 @@ func (s *sim) round() error {
 			j.InstanceID = &m.instance
 		}
 		j.ProtocolMetadata = m.b.JoinGroupMetadata(nil, m.owned, m.generation)
+		if m.isOld || s.members[0].isOld {
+			j.ProtocolMetadata = subscriptionOfVersion1(j.ProtocolMetadata)
+		}
 		joined = append(joined, j)
 		if m.generation == s.generation-1 {
 			for topic, partitions := range m.owned {
@@ -159,6 +163,9 @@ func (s *sim) round() error {
 	for _, a := range gb.Balance(maps.Clone(s.counts)).IntoSyncAssignment() {
 		i := slices.IndexFunc(s.members, func(m *simMember) bool { return m.id == a.MemberID })
 		m := s.members[i]
+		if m.isOld || s.members[0].isOld {
+			a.MemberAssignment = assignmentOfVersion1(a.MemberAssignment)
+		}
 		got, err := m.b.ParseSyncAssignment(a.MemberAssignment)
 		if err != nil {
 			return err

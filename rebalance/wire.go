@@ -13,7 +13,10 @@ import (
 // wireVersion is the version of the user data. The user data begins with two bytes: the version
 // that wrote it, and the oldest version that can read it. A later version that only appends fields
 // does not change the second byte. Readers ignore fields that they do not know.
-const wireVersion = 1
+const (
+	wireVersion  = 2
+	oldestReader = 1
+)
 
 var (
 	errNewer = errors.New("written by a newer kolk")
@@ -32,6 +35,20 @@ type joinData struct {
 	revision uint64
 	local    map[TaskID]int64 // positions of the local state
 	digest   uint64           // of the fields up to subs; not written
+
+	isVersion2 bool // or later; the fields below exist
+	memberState
+}
+
+// memberState is what version 2 adds to a subscription. It is no part of the digest, which leaders
+// of version 1 compute too.
+type memberState struct {
+	keepsReplicas bool
+	isLeaving     bool
+	hasRun        bool // the member's build was the chosen one at some time
+	fetchesPeers  bool // the member can do with an assignment that lacks the peers
+	standbys      int
+	grades        map[TaskID]Grade
 }
 
 // appendConfig appends the fields that only change with the configuration.
@@ -44,25 +61,28 @@ func (d *joinData) appendConfig(b []byte) []byte {
 	for _, s := range d.subs {
 		b = binary.AppendUvarint(b, uint64(s.ID))
 		b = binary.BigEndian.AppendUint64(b, s.Fingerprint)
-		var flags byte
-		if s.Stateful {
-			flags = 1
-		}
-		b = append(b, flags)
+		b = appendFlags(b, s.Stateful)
 		b = appendStrings(b, s.Topics)
 	}
 	return b
 }
 
 func (d *joinData) append(b []byte) []byte {
-	b = append(b, wireVersion, wireVersion)
+	b = appendVersion(b, d.isVersion2)
 	b = d.appendConfig(b)
 	b = binary.AppendUvarint(b, d.revision)
 	b = binary.AppendUvarint(b, uint64(len(d.local)))
 	for _, t := range slices.SortedFunc(maps.Keys(d.local), TaskID.Compare) {
-		b = binary.AppendUvarint(b, uint64(t.Sub))
-		b = binary.AppendUvarint(b, uint64(t.Partition))
-		b = binary.AppendUvarint(b, uint64(d.local[t]))
+		b = binary.AppendUvarint(appendTask(b, t), uint64(d.local[t]))
+	}
+	if !d.isVersion2 {
+		return b
+	}
+	b = appendFlags(b, d.keepsReplicas, d.isLeaving, d.hasRun, d.fetchesPeers)
+	b = binary.AppendUvarint(b, uint64(min(d.standbys, math.MaxInt32)))
+	b = binary.AppendUvarint(b, uint64(len(d.grades)))
+	for _, t := range slices.SortedFunc(maps.Keys(d.grades), TaskID.Compare) {
+		b = append(appendTask(b, t), byte(d.grades[t]))
 	}
 	return b
 }
@@ -96,8 +116,18 @@ func readJoinData(b []byte) (joinData, error) {
 	n := r.count(3)
 	d.local = make(map[TaskID]int64, n)
 	for range n {
-		t := TaskID{Sub: r.int31(), Partition: int32(r.int31())}
+		t := r.task()
 		d.local[t] = int64(min(r.uvarint(), math.MaxInt64))
+	}
+	if d.isVersion2 = b[0] >= 2; !d.isVersion2 {
+		return d, r.err
+	}
+	r.flags(&d.keepsReplicas, &d.isLeaving, &d.hasRun, &d.fetchesPeers)
+	d.standbys = r.int31()
+	d.grades = make(map[TaskID]Grade)
+	for range r.count(3) {
+		t := r.task()
+		d.grades[t] = Grade(r.byte())
 	}
 	return d, r.err
 }
@@ -110,6 +140,18 @@ type syncData struct {
 	peers      []peerData
 	missing    []string
 	withheld   int
+
+	isVersion2 bool // or later; the fields below exist
+	memberPlan
+}
+
+// memberPlan is what version 2 adds to an assignment.
+type memberPlan struct {
+	isSettled          bool
+	mayLeave           bool     // a leaving member has nothing to wait for
+	isChosen           bool     // the member has the build that runs
+	lacksPeers         bool     // topics and peers are left out; another member's assignment has them
+	replicas, incoming []TaskID // with the member's own numbers
 }
 
 type peerData struct {
@@ -124,13 +166,9 @@ type partitionSet struct {
 }
 
 func (d *syncData) append(b []byte) []byte {
-	b = append(b, wireVersion, wireVersion)
+	b = appendVersion(b, d.isVersion2)
 	b = binary.BigEndian.AppendUint64(b, d.digest)
-	var flags byte
-	if d.mustRejoin {
-		flags = 1
-	}
-	b = append(b, flags)
+	b = appendFlags(b, d.mustRejoin)
 	b = appendStrings(b, d.topics)
 	b = binary.AppendUvarint(b, uint64(len(d.peers)))
 	for _, p := range d.peers {
@@ -141,7 +179,12 @@ func (d *syncData) append(b []byte) []byte {
 		b = appendSets(b, p.standby)
 	}
 	b = appendStrings(b, d.missing)
-	return binary.AppendUvarint(b, uint64(d.withheld))
+	b = binary.AppendUvarint(b, uint64(d.withheld))
+	if !d.isVersion2 {
+		return b
+	}
+	b = appendFlags(b, d.isSettled, d.mayLeave, d.isChosen, d.lacksPeers)
+	return appendTasks(appendTasks(b, d.replicas), d.incoming)
 }
 
 func readSyncData(b []byte) (syncData, error) {
@@ -164,6 +207,11 @@ func readSyncData(b []byte) (syncData, error) {
 	}
 	d.missing = r.strings()
 	d.withheld = r.int31()
+	if d.isVersion2 = b[0] >= 2; !d.isVersion2 {
+		return d, r.err
+	}
+	r.flags(&d.isSettled, &d.mayLeave, &d.isChosen, &d.lacksPeers)
+	d.replicas, d.incoming = r.tasks(), r.tasks()
 	return d, r.err
 }
 
@@ -172,6 +220,36 @@ func digest(b []byte) uint64 {
 	h := fnv.New64a()
 	h.Write(b)
 	return h.Sum64()
+}
+
+func appendVersion(b []byte, isVersion2 bool) []byte {
+	if isVersion2 {
+		return append(b, wireVersion, oldestReader)
+	}
+	return append(b, 1, oldestReader)
+}
+
+// appendFlags writes one byte. The first flag is its lowest bit.
+func appendFlags(b []byte, flags ...bool) []byte {
+	var bits byte
+	for i, isSet := range flags {
+		if isSet {
+			bits |= 1 << i
+		}
+	}
+	return append(b, bits)
+}
+
+func appendTask(b []byte, t TaskID) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.Sub)), uint64(t.Partition))
+}
+
+func appendTasks(b []byte, list []TaskID) []byte {
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for _, t := range list {
+		b = appendTask(b, t)
+	}
+	return b
 }
 
 func appendString(b []byte, s string) []byte {
@@ -273,6 +351,22 @@ func (r *reader) count(size int) int {
 		return 0
 	}
 	return int(n)
+}
+
+func (r *reader) flags(flags ...*bool) {
+	bits := r.byte()
+	for i, flag := range flags {
+		*flag = bits&(1<<i) != 0
+	}
+}
+
+func (r *reader) task() TaskID { return TaskID{Sub: r.int31(), Partition: int32(r.int31())} }
+
+func (r *reader) tasks() (list []TaskID) {
+	for range r.count(2) {
+		list = append(list, r.task())
+	}
+	return list
 }
 
 func (r *reader) string() string {

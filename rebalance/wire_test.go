@@ -20,6 +20,10 @@ var sampleJoin = joinData{
 		{ID: 2, Fingerprint: 7, Topics: []string{"clicks"}},
 	},
 	local: map[TaskID]int64{{0, 0}: 0, {0, 1}: math.MaxInt64, {2, math.MaxInt32}: 300},
+
+	isVersion2: true,
+	memberState: memberState{keepsReplicas: true, hasRun: true, standbys: 2,
+		grades: map[TaskID]Grade{{0, 0}: Loading, {0, 300}: Running}},
 }
 
 var sampleSync = syncData{
@@ -33,10 +37,13 @@ var sampleSync = syncData{
 	},
 	missing:  []string{"users"},
 	withheld: 3,
+
+	isVersion2: true,
+	memberPlan: memberPlan{mayLeave: true, isChosen: true, replicas: []TaskID{{0, 1}, {2, 300}}, incoming: []TaskID{{0, 1}}},
 }
 
 func TestWireRoundTrip(t *testing.T) {
-	all := cmp.AllowUnexported(joinData{}, syncData{}, peerData{}, partitionSet{})
+	all := cmp.AllowUnexported(joinData{}, memberState{}, memberPlan{}, syncData{}, peerData{}, partitionSet{})
 	j, err := readJoinData(sampleJoin.append(nil))
 	if err != nil {
 		t.Fatal(err)
@@ -99,7 +106,7 @@ func TestWireVersions(t *testing.T) {
 	if j, err := readJoinData(later); err != nil || j.process != sampleJoin.process {
 		t.Errorf("compatible later version: %+v, %v", j, err)
 	}
-	later[1] = 2
+	later[1] = wireVersion + 1
 	if _, err := readJoinData(later); !errors.Is(err, errNewer) {
 		t.Errorf("incompatible later version: %v, want errNewer", err)
 	}
@@ -128,7 +135,7 @@ func FuzzReadJoinData(f *testing.F) {
 			t.Fatalf("%+v was read, written and refused: %v", d, err)
 		}
 		again.digest = d.digest
-		if diff := cmp.Diff(d, again, cmp.AllowUnexported(joinData{})); diff != "" {
+		if diff := cmp.Diff(d, again, cmp.AllowUnexported(joinData{}, memberState{})); diff != "" {
 			t.Fatal(diff)
 		}
 	})
@@ -147,7 +154,7 @@ func FuzzReadSyncData(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%+v was read, written and refused: %v", d, err)
 		}
-		all := cmp.AllowUnexported(syncData{}, peerData{}, partitionSet{})
+		all := cmp.AllowUnexported(syncData{}, memberPlan{}, peerData{}, partitionSet{})
 		if diff := cmp.Diff(d, again, all); diff != "" {
 			t.Fatal(diff)
 		}

@@ -154,6 +154,9 @@ func TestStateIsWrittenAsByTheLastRelease(t *testing.T) {
 		w.driver.Process(0, everystate.Half)
 		got := w.driver.Record()
 		delete(got.Topics, "app-json-shapes-topic") // an addition that the last release ignores
+		// Version 2 of the group's user data appends fields, which the last release ignores.
+		got.Subscription = append([]byte{1}, got.Subscription[1:len(w.recorded.Subscription)]...)
+		got.Assignment = append([]byte{1}, got.Assignment[1:len(w.recorded.Assignment)]...)
 		w.OK(r.Stop())
 		if diff := cmp.Diff(storedInKafka(&w.recorded), storedInKafka(got)); diff != "" {
 			w.T.Errorf("Kafka (-release +now):\n%s", diff)
