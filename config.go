@@ -63,6 +63,13 @@ type Config struct {
 	// Bloom filters and the index of the read cache can use another 3/8 of Memory.
 	Memory int64
 
+	// Standbys is the number of other instances that keep the stores of each task up to date. If the
+	// owner dies or stops, one of them takes over without a restore. Zero means none.
+	//
+	// Each standby needs the disk space of its task, and reads its changelogs. If instances differ,
+	// the largest number counts. See docs/scaling.md.
+	Standbys int
+
 	// InstanceID makes the instance a static member of the group (group.instance.id in Kafka). Tasks
 	// then stay where they are if the instance restarts within SessionTimeout. Empty means a dynamic
 	// member.
@@ -84,6 +91,9 @@ type Config struct {
 
 	// CloseTimeout is how long Run may take to end. In this time it commits, writes the stores and
 	// leaves the group. The next start does what was not finished. Zero means 30 s.
+	//
+	// For up to two thirds of this time the instance drains: its tasks run until other instances have
+	// warmed up for them. A lone instance does not wait.
 	CloseTimeout time.Duration
 
 	// InternalTopics says how changelogs and repartition topics are created.
@@ -158,6 +168,7 @@ type Config struct {
 	MinFreeDisk int64
 
 	// Rack says where this instance runs. The instance then fetches from replicas in the same rack.
+	// Standbys go to other racks than their task where possible.
 	Rack string
 
 	// AllowMovedOffsets accepts wrong state: it lets the App start although state and committed
@@ -318,6 +329,9 @@ func (c *Config) validate(g *engine.Graph) error {
 	}
 	if c.Workers < 0 {
 		f.add("Workers is %d; give at least 1, or zero for GOMAXPROCS", c.Workers)
+	}
+	if c.Standbys < 0 {
+		f.add("Standbys is %d; give a count, or zero for none", c.Standbys)
 	}
 	if c.Memory < 0 {
 		f.add("Memory is %d; give bytes, or zero for the default", c.Memory)
