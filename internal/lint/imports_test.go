@@ -36,6 +36,7 @@ const runtime = "internal/statedir internal/report internal/cluster internal/ret
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
 	"internal/logtest":         {},
+	"internal/connect":         {},
 	"internal/seal":            {},
 	"internal/shape":           {},
 	"internal/usertopic":       {},
@@ -59,7 +60,7 @@ var rules = map[string]rule{
 	"serde":                       {production: "internal/usertopic internal/lenient internal/shape", tests: public},
 	"serde/registry":              {production: "internal/usertopic serde internal/shape", tests: "serde/registry/registrytest"},
 	"serde/registry/registrytest": {production: "serde/registry"},
-	"serde/avro":                  {production: "internal/usertopic serde serde/registry", tests: public + "serde/registry/registrytest"},
+	"serde/avro":                  {production: "internal/connect internal/usertopic serde serde/registry", tests: public + "serde/registry/registrytest"},
 	"serde/protobuf":              {production: "internal/usertopic serde serde/registry", tests: public + "serde/registry/registrytest"},
 	"serde/jsonschema":            {production: "internal/usertopic internal/lenient serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
 	"window":                      {production: "serde internal/span", tests: public},
