@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/lenient"
 	"github.com/kolkstreams/kolk/internal/shape"
 )
 
@@ -38,21 +39,40 @@ func Converted[T, Old any](s Serde[T], old Serde[Old], convert func(Old) T) Serd
 	if c.shape.Err == nil && (convert == nil || Name(old) != "json") {
 		c.shape.Err = errors.New("serde.Converted cannot read old values; give it a function, and serde.JSON[Old]()")
 	}
-	c.decodeOld = func(text []byte) (v T, err error) {
-		was, err := old.Decode(text)
-		if err != nil {
-			return v, err
-		}
-		return convert(was), nil
-	}
+	c.old, c.isOld = converter[T, Old]{old, convert}, c.shape.IsOld
 	return c
+}
+
+// oldReader decodes the values of a former type as T.
+type oldReader[T any] interface {
+	decode(text []byte) (T, error)
+	bind(context.Context, Target) (oldReader[T], error)
+}
+
+type converter[T, Old any] struct {
+	old     Serde[Old]
+	convert func(Old) T
+}
+
+func (c converter[T, Old]) decode(text []byte) (v T, err error) {
+	was, err := c.old.Decode(text)
+	if err != nil {
+		return v, err
+	}
+	return c.convert(was), nil
+}
+
+func (c converter[T, Old]) bind(ctx context.Context, at Target) (_ oldReader[T], err error) {
+	c.old, err = Bind(ctx, c.old, at)
+	return c, err
 }
 
 // changed is a JSON serde that declares how its type has changed.
 type changed[T any] struct {
-	inner     Serde[T]
-	shape     *shape.Type
-	decodeOld func([]byte) (T, error) // nil for a removal
+	inner Serde[T]
+	shape *shape.Type
+	old   oldReader[T] // nil for a removal
+	isOld func(text []byte) bool
 }
 
 func (c *changed[T]) String() string               { return Name(c.inner) }
@@ -74,8 +94,8 @@ func (c *changed[T]) DecodeWith(src []byte, header func(string) []byte) (v T, er
 	switch {
 	case c.shape.Err != nil:
 		return v, c.shape.Err
-	case c.decodeOld != nil && c.shape.IsOld(text):
-		return c.decodeOld(text)
+	case c.old != nil && c.isOld(text):
+		return c.old.decode(text)
 	case header == nil:
 		return c.inner.Decode(src)
 	}
@@ -89,7 +109,13 @@ func (c *changed[T]) Bind(ctx context.Context, at Target) (Serde[T], error) {
 		return nil, c.shape.Err
 	}
 	inner, err := Bind(ctx, c.inner, at)
-	return &changed[T]{inner, c.shape, c.decodeOld}, err
+	old, isOld := c.old, c.shape.IsOld
+	if err == nil && old != nil {
+		if old, err = old.bind(ctx, at); at.readsOthers() && !at.Key {
+			isOld = lenient.IsOld(c.shape)
+		}
+	}
+	return &changed[T]{inner, c.shape, old, isOld}, err
 }
 
 // These methods let package shape find the JSON types of a store.

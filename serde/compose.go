@@ -3,43 +3,13 @@ package serde
 import (
 	"context"
 	"encoding/binary"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
 	"reflect"
+
+	"github.com/kolkstreams/kolk/internal/lenient"
 )
-
-// JSON returns a serde that uses encoding/json/v2. Decode ignores unknown members. Encode sorts map
-// keys, so equal values have equal bytes. A nil pointer is encoded as Kafka's null, not as the JSON
-// text null.
-//
-// A start is refused if T would drop or misread what a store has: see Removed and Converted.
-func JSON[T any]() Serde[T] { return jsons[T]{} }
-
-type jsons[T any] struct{}
-
-// String does not name the Go type. So the type may be renamed, and may get new members, while its
-// stored values stay valid.
-func (jsons[T]) String() string { return "json" }
-
-func (jsons[T]) Encode(dst []byte, v T) ([]byte, error) {
-	if IsNil(v) {
-		return nil, nil
-	}
-	b, err := json.Marshal(v, json.Deterministic(true))
-	if err != nil {
-		return dst, fmt.Errorf("serde: %w", err)
-	}
-	return append(nonNil(dst), b...), nil
-}
-
-func (jsons[T]) Decode(src []byte) (v T, err error) {
-	if err = json.Unmarshal(src, &v); err != nil {
-		return v, fmt.Errorf("serde: %w", err)
-	}
-	return v, nil
-}
 
 // List returns a serde for slices, compatible with Java's ListSerde. It writes the number of
 // elements, then the length and the bytes of each element. Decode returns an error for a null
@@ -108,6 +78,9 @@ func (l list[T]) Decode(src []byte) ([]T, error) {
 			return nil, fmt.Errorf("serde: element %d of a list says %d bytes, %d are left", i, size, len(rest))
 		}
 		v, err := l.element.Decode(rest[:size])
+		if errors.Is(err, lenient.ErrNull) { // not wrapped, or Optional would take the list for null
+			return nil, fmt.Errorf("serde: element %d of a list: %v", i, err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("serde: element %d of a list: %w", i, err)
 		}
@@ -146,21 +119,21 @@ func (o optional[T]) Encode(dst []byte, v *T) ([]byte, error) {
 	return o.inner.Encode(dst, *v)
 }
 
-func (o optional[T]) Decode(src []byte) (*T, error) {
-	v, err := o.inner.Decode(src)
-	if err != nil {
-		return nil, err
-	}
-	return &v, nil
-}
+func (o optional[T]) Decode(src []byte) (*T, error) { return pointerTo(o.inner.Decode(src)) }
 
 // DecodeWith implements Headed.
 func (o optional[T]) DecodeWith(src []byte, header func(string) []byte) (*T, error) {
-	v, err := DecodeWith(o.inner, src, header)
-	if err != nil {
-		return nil, err
+	return pointerTo(DecodeWith(o.inner, src, header))
+}
+
+func pointerTo[T any](v T, err error) (*T, error) {
+	switch {
+	case err == nil:
+		return &v, nil
+	case errors.Is(err, lenient.ErrNull):
+		return nil, nil
 	}
-	return &v, nil
+	return nil, err
 }
 
 // Bind binds the inner serde.

@@ -41,6 +41,8 @@ type Node struct {
 	// Key and Elem are the nodes of a map's keys, and of the elements of a map or list. 0 is none.
 	Key  int `json:"key,omitzero"`
 	Elem int `json:"elem,omitzero"`
+	// Go is the type, without pointers. It is not stored.
+	Go reflect.Type `json:"-"`
 }
 
 // Member is a field of a struct.
@@ -49,6 +51,7 @@ type Member struct {
 	Node     int    `json:"node"`
 	Optional bool   `json:"optional,omitzero"` // it is not always written
 	AnyCase  bool   `json:"anycase,omitzero"`  // it has the option case:ignore
+	OneCase  bool   `json:"-"`                 // it has the option case:strict
 	// IfEmpty is set for omitempty on a type whose zero value may be written, such as a time.
 	IfEmpty bool `json:"ifempty,omitzero"`
 }
@@ -103,6 +106,9 @@ func Of(t reflect.Type) *Type {
 	return &Type{Nodes: b.nodes}
 }
 
+// Old returns the type that is converted to t, or nil.
+func (t *Type) Old() *Type { return t.old }
+
 // ID returns a short hash of the types of a store.
 func ID(keys, values []*Type) string {
 	text, _ := json.Marshal([][]*Type{keys, values}) // it fails only for names that no JSON serde can write
@@ -155,6 +161,7 @@ func (b *builder) describe(u use) Node {
 	for i := 0; t.Kind() == reflect.Pointer && i < 8; i++ { // a pointer type may point to itself
 		t, n.Null = t.Elem(), true
 	}
+	n.Go = t
 	switch k := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]():
 		n.Kind = kindTime
@@ -215,7 +222,7 @@ func fieldsOf(t reflect.Type, outer []reflect.Type, optional bool) (all []field)
 		words := strings.Split(tag, ",")
 		has := func(option string) bool { return slices.Contains(words[1:], option) }
 		f := field{Member{Name: words[0], AnyCase: has("case:ignore")}, use{sf.Type, has("string")}, 2 * len(outer)}
-		f.Optional = optional || has("omitzero")
+		f.Optional, f.OneCase = optional || has("omitzero"), has("case:strict")
 		if k := f.t.Kind(); has("omitempty") && !f.Optional {
 			f.IfEmpty = k == reflect.Struct || k == reflect.Array || isCustom(f.t)
 			f.Optional = f.IfEmpty || k > reflect.Float64 // numbers and booleans are never empty

@@ -16,7 +16,7 @@ type listener struct {
 
 type listenerKey struct{}
 
-// WithNotices returns a context for Bind. The notices of serdes that are bound with it go to notice.
+// WithNotices returns a context for Bind. Serdes that are bound with it call notice.
 func WithNotices(ctx context.Context, notice func(subject, problem, remedy string)) context.Context {
 	return context.WithValue(ctx, listenerKey{}, &listener{ctx, notice})
 }

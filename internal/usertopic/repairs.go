@@ -1,0 +1,51 @@
+package usertopic
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// Repairs tells the caller of Decode that only a lenient serde can read the bytes. They must not be
+// copied to a repartition topic or a store, which strict serdes and older releases read.
+type Repairs struct {
+	// Wanted is set if bytes are copied. Otherwise serdes need not report, which is faster.
+	Wanted atomic.Bool
+	last   atomic.Pointer[repair]
+}
+
+type repair struct{ from, to []byte }
+
+type repairsKey struct{}
+
+// WithRepairs returns a context for Bind. Serdes that are bound with it report to r.
+func WithRepairs(ctx context.Context, r *Repairs) context.Context {
+	return context.WithValue(ctx, repairsKey{}, r)
+}
+
+// RepairsOf returns the Repairs of a context, or nil.
+func RepairsOf(ctx context.Context) *Repairs {
+	r, _ := ctx.Value(repairsKey{}).(*Repairs)
+	return r
+}
+
+// IsWanted reports whether serdes must report. r may be nil.
+func (r *Repairs) IsWanted() bool { return r != nil && r.Wanted.Load() }
+
+// Report says that from was decoded to the value that a strict serde finds in to.
+func (r *Repairs) Report(from, to []byte) {
+	if r.IsWanted() {
+		r.last.Store(&repair{from, to})
+	}
+}
+
+// Take forgets the last report, and returns what may be copied instead of raw, which was decoded
+// since the call before. That is nil if only a part was repaired, such as an element of a list.
+func (r *Repairs) Take(raw []byte) (strict []byte, isRepaired bool) {
+	if r.last.Load() == nil {
+		return raw, false
+	}
+	if last := r.last.Swap(nil); string(last.from) == string(raw) {
+		return last.to, true
+	}
+	return nil, true
+}
