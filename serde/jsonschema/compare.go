@@ -5,27 +5,25 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/google/jsonschema-go/jsonschema"
 )
 
 // comparison compares the schema of a Go type with one of the registry.
 type comparison struct {
-	own, other *jsonschema.Schema // the root schemas
-	writes     bool               // values of the Go type must also be valid in the other schema
-	seen       map[[2]*jsonschema.Schema]bool
+	own, other *outline // the root schemas
+	writes     bool     // values of the Go type must also be valid in the other schema
+	seen       map[[2]*outline]bool
 }
 
 // parts compares a part of one schema with the same part of the other. A property may be missing in
 // the producer's schema: its field then keeps the zero value.
-func (c *comparison) parts(own, other *jsonschema.Schema, path string) error {
+func (c *comparison) parts(own, other *outline, path string) error {
 	own, other = follow(c.own, own), follow(c.other, other)
-	pair := [2]*jsonschema.Schema{own, other}
+	pair := [2]*outline{own, other}
 	if c.seen[pair] {
 		return nil // compared before, because schemas may refer to themselves
 	}
 	c.seen[pair] = true
-	if a, b := types(own), types(other); !overlap(a, b) {
+	if a, b := own.Types, other.Types; !overlap(a, b) {
 		what := "the value"
 		if path != "" {
 			what = fmt.Sprintf("property %q", path)
@@ -61,7 +59,7 @@ func (c *comparison) parts(own, other *jsonschema.Schema, path string) error {
 
 // follow returns the schema that a reference within the same document points to. It does not follow
 // other references; they match any type.
-func follow(root, s *jsonschema.Schema) *jsonschema.Schema {
+func follow(root, s *outline) *outline {
 	for range 10 { // a reference may point to another reference
 		name, isDefinition := strings.CutPrefix(s.Ref, "#/definitions/")
 		from := root.Definitions
@@ -74,13 +72,6 @@ func follow(root, s *jsonschema.Schema) *jsonschema.Schema {
 		s = from[name]
 	}
 	return s
-}
-
-func types(s *jsonschema.Schema) []string {
-	if s.Type != "" {
-		return []string{s.Type}
-	}
-	return s.Types
 }
 
 // overlap reports whether the two lists have a type in common, other than null. It treats integer

@@ -1,0 +1,66 @@
+package jsonschema
+
+import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/lenient"
+	"github.com/kolkstreams/kolk/serde/registry"
+)
+
+// parse returns a schema as a map or a bool.
+func parse(s registry.Schema) (doc any, err error) {
+	text := []byte(strings.TrimPrefix(s.Text, lenient.ByteOrderMark))
+	if err := json.Unmarshal(text, &doc, jsontext.AllowDuplicateNames(true)); err != nil {
+		return nil, fmt.Errorf("parse a JSON schema: %w", err)
+	}
+	switch doc.(type) {
+	case map[string]any, bool:
+		return doc, nil
+	}
+	return nil, errors.New("parse a JSON schema: it is not an object")
+}
+
+// outline has the keywords that the start compares. Others may have any form, as drafts differ.
+type outline struct {
+	Title, Ref                    string
+	Types, Required               []string
+	Properties, Definitions, Defs map[string]*outline
+	Items                         *outline
+}
+
+func outlineOf(doc any) *outline {
+	m, _ := doc.(map[string]any)
+	o := &outline{Types: texts(m["type"]), Required: texts(m["required"]),
+		Properties: outlines(m["properties"]), Definitions: outlines(m["definitions"]), Defs: outlines(m["$defs"])}
+	o.Title, _ = m["title"].(string)
+	o.Ref, _ = m["$ref"].(string)
+	if items := m["items"]; items != nil {
+		o.Items = outlineOf(items)
+	}
+	return o
+}
+
+func outlines(v any) map[string]*outline {
+	docs, _ := v.(map[string]any)
+	all := make(map[string]*outline)
+	for name, doc := range docs {
+		all[name] = outlineOf(doc)
+	}
+	return all
+}
+
+func texts(v any) (all []string) {
+	switch v := v.(type) {
+	case string:
+		return []string{v}
+	case []any:
+		for _, element := range v {
+			all = append(all, texts(element)...)
+		}
+	}
+	return all
+}
