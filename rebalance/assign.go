@@ -24,7 +24,10 @@ const restoreSteps = 16
 // The result does not depend on the order of the input. Tasks and member ids that occur twice count
 // once. If two members own a task, the first one by instance id, process and id counts. Assign does
 // not keep its arguments.
-func Assign(tasks []Task, members []Member) Plan {
+func Assign(tasks []Task, members []Member) Plan { return assign(tasks, members, furthest) }
+
+// assign is Assign. complete returns the position of a local state that lacks nothing.
+func assign(tasks []Task, members []Member, complete func(TaskID, []*Member) int64) Plan {
 	plan := Plan{Tasks: make(map[string][]TaskID, len(members))}
 	ms := make([]*Member, 0, len(members))
 	for i := range members {
@@ -72,7 +75,7 @@ func Assign(tasks []Task, members []Member) Plan {
 			if !ok {
 				own = -1
 			}
-			index, ok := p.insert(taskItem(t, groups[t.ID.Sub], ms, own))
+			index, ok := p.insert(taskItem(t, groups[t.ID.Sub], ms, own, complete(t.ID, ms)))
 			if !ok {
 				plan.Unassigned = append(plan.Unassigned, t.ID)
 				continue
@@ -109,9 +112,8 @@ func furthest(t TaskID, ms []*Member) int64 {
 }
 
 // taskItem returns the costs of a task on each member. owner is -1 if there is none.
-func taskItem(t *Task, group int, ms []*Member, owner int) item {
+func taskItem(t *Task, group int, ms []*Member, owner int, most int64) item {
 	it := item{group: group, cost: make([]cost, len(ms)), allowed: make([]bool, len(ms))}
-	most := furthest(t.ID, ms)
 	for i, m := range ms {
 		it.allowed[i] = m.canRun(t)
 		c := &it.cost[i]

@@ -81,7 +81,7 @@
 // No task of the new build begins before the last task of the old one has ended, because both may
 // write the same store, in tasks with other topics.
 //
-// A build that waits gets replicas of all its tasks. The switch waits until their targets are warm,
+// A build that waits gets warm-ups of all its tasks. The switch waits until their targets are warm,
 // or until the old build has no tasks.
 //
 // # The bytes

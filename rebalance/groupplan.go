@@ -244,6 +244,7 @@ func (p *planner) partitionsOf(u *unit, partition int32) []topicPartition {
 // assign distributes all other tasks, and their replicas.
 func (p *planner) assign(l *layout) {
 	p.plan.tasks = len(l.tasks)
+	l.placeStandbys()
 	for n, runner := range l.runners() {
 		t := l.tasks[n]
 		u := &l.units[t.ID.Sub]

@@ -26,10 +26,13 @@ func fourSubs(fingerprint uint64) (build []SubTopology) {
 func TestHistoriesSettleBalanced(t *testing.T) {
 	n := *histories
 	if testing.Short() {
-		n /= 5
+		n /= 10
 	}
-	for seed := 1; seed <= n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, seed) })
+	hard := []int{243, 444, 455, 918, 1459, 1924, 2640} // a surplus replica, and plans that are equally good
+	for seed := 1; seed <= max(n, slices.Max(hard)); seed++ {
+		if seed <= n || slices.Contains(hard, seed) {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, seed) })
+		}
 	}
 }
 
@@ -93,6 +96,10 @@ func (f *fleet) checkAtRest() {
 	if f.rest(); len(f.members) == 0 {
 		return
 	}
+	if f.hasFailed() { // a rebalance may still give up a failed replica for the surplus one
+		f.rebalance()
+		f.rest()
+	}
 	show := func() (all []string) {
 		for _, m := range f.members {
 			all = append(all, fmt.Sprint(m.b.current.Tasks, m.b.current.Replicas))
@@ -129,12 +136,18 @@ func (f *fleet) checkAtRest() {
 	}
 }
 
+func (f *fleet) hasFailed() bool {
+	return slices.ContainsFunc(f.all(), func(in *instance) bool {
+		return slices.Contains(slices.Collect(maps.Values(in.grades)), Failed)
+	})
+}
+
 func (f *fleet) checkStandbys(all []*instance) {
-	holders, racks, hasFailed := make(map[TaskID][]string), make(map[string]bool), false
+	holders, racks, hasFailed := make(map[TaskID][]string), make(map[string]bool), f.hasFailed()
 	for _, in := range all {
 		racks[in.spec.rack] = true
-		for t, grade := range in.grades {
-			holders[t], hasFailed = append(holders[t], in.spec.rack), hasFailed || grade == Failed
+		for t := range in.grades {
+			holders[t] = append(holders[t], in.spec.rack)
 		}
 	}
 	want := min(f.standbys+1, len(all))

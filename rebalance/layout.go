@@ -8,12 +8,15 @@ import (
 // nobody stands for the index of a member.
 const nobody = -1
 
-// Where a task is open, these levels replace the positions of its local states. A bulk load has no
-// position until it ends, so by positions the next plan would abandon it.
+// Once stores are open, levels replace the positions of local states. A bulk load has no position
+// until it ends, so by positions the next plan would abandon it.
 const (
-	levelDirectory = 1 + iota
-	levelOpen
-	levelWarm
+	levelDirectory = 6 << 20 // at most
+	levelOpen      = 10 << 20
+	levelWarm      = 14 << 20
+	// levelBonus is added where a task without an owner can begin at once. Otherwise the second phase
+	// could find another move as good as the one that has begun, and so on for ever.
+	levelBonus = 2 << 20
 )
 
 // layout says where the tasks of one build and their replicas belong. Members are indexes into
@@ -37,7 +40,7 @@ type placement struct {
 	local    map[int]int64 // positions or levels
 }
 
-// newLayout finds the targets and the standbys of a build's tasks.
+// newLayout finds the targets of a build's tasks.
 func (p *planner) newLayout(b *build) *layout {
 	l := &layout{members: p.members, units: unitsOf(p.members, b), isEnding: b.workers == 0}
 	byID := make(map[TaskID]*placement)
@@ -56,19 +59,16 @@ func (p *planner) newLayout(b *build) *layout {
 			l.tasks, byID[t.ID] = append(l.tasks, t), t
 		}
 	}
-	standbys := 0
 	for _, i := range b.members {
 		l.readState(i, byID)
 		if m := &p.members[i]; l.isEnding || !m.leavesForGood() {
 			l.candidates = append(l.candidates, i)
-			standbys = max(standbys, m.data.standbys)
 		}
 	}
 	slices.SortFunc(l.candidates, func(i, j int) int {
 		return compareMembers(p.members[i].identity(), p.members[j].identity())
 	})
 	l.findTargets(byID)
-	l.placeStandbys(standbys)
 	return l
 }
 
@@ -96,18 +96,24 @@ func (l *layout) readState(member int, byID map[TaskID]*placement) {
 	}
 }
 
-// useLevels replaces the positions if the task is open somewhere. A failed replica counts as open:
-// the plan remembers nothing, so it would try one member after the other for ever.
-func (t *placement) useLevels() {
-	if len(t.grades) == 0 {
-		return
+// useLevels replaces the positions. A failed replica counts as open: the plan remembers nothing, so
+// it would try one member after the other for ever.
+func (l *layout) useLevels(t *placement) {
+	most := int64(1)
+	for _, position := range t.local {
+		most = max(most, position)
 	}
-	for i := range t.local {
-		t.local[i] = levelDirectory
+	for i, position := range t.local {
+		t.local[i] = int64(levelDirectory * (float64(position) / float64(most)))
 	}
 	for i, grade := range t.grades {
 		if t.local[i] = levelOpen; grade.isWarm() {
 			t.local[i] = levelWarm
+		}
+	}
+	for _, i := range l.candidates {
+		if t.Stateful && t.owner == nobody && l.canRunNow(t, i) {
+			t.local[i] += levelBonus
 		}
 	}
 }
@@ -123,20 +129,26 @@ func (l *layout) findTargets(byID map[TaskID]*placement) {
 		m.Workers, m.Subs, m.Local = l.members[i].data.workers, subs, make(map[TaskID]int64)
 		members[n], byIndex[i] = *m, &members[n]
 	}
+	complete := furthest
+	if slices.ContainsFunc(l.tasks, func(t *placement) bool { return len(t.grades) > 0 }) {
+		complete = func(TaskID, []*Member) int64 { return levelWarm + levelBonus }
+		for _, t := range l.tasks {
+			l.useLevels(t)
+		}
+	}
 	var tasks []Task
 	for _, t := range l.tasks {
 		tasks = append(tasks, t.Task)
 		if m := byIndex[t.owner]; m != nil {
 			m.Owned = append(m.Owned, t.ID)
 		}
-		t.useLevels()
 		for i, local := range t.local {
 			if m := byIndex[i]; m != nil {
 				m.Local[t.ID] = local
 			}
 		}
 	}
-	plan := Assign(tasks, members)
+	plan := assign(tasks, members, complete)
 	for _, i := range l.candidates {
 		for _, id := range plan.Tasks[l.members[i].id] {
 			byID[id].target = i
@@ -147,6 +159,10 @@ func (l *layout) findTargets(byID map[TaskID]*placement) {
 // loads reports whether waiting would shorten the restore of a task on a member.
 func (l *layout) loads(t *placement, member int) bool {
 	return t.Stateful && l.members[member].data.keepsReplicas && t.grades[member] == Loading
+}
+
+func (l *layout) canRunNow(t *placement, member int) bool {
+	return !l.members[member].data.isLeaving && !l.loads(t, member)
 }
 
 // isWarm reports whether no target has anything to wait for.
@@ -160,9 +176,9 @@ func (l *layout) runners() []int {
 	stays := func(i int) bool { return !l.members[i].data.isLeaving }
 	for n, t := range l.tasks {
 		switch {
-		case stays(t.target) && !l.loads(t, t.target):
+		case l.canRunNow(t, t.target):
 			runners[n] = t.target
-		case t.owner != nobody && stays(t.owner) && !l.loads(t, t.owner):
+		case t.owner != nobody && l.canRunNow(t, t.owner):
 			runners[n] = t.owner
 		default:
 			runners[n] = nobody
@@ -198,7 +214,8 @@ func (l *layout) holders(t *placement, runner int) []int {
 		return nil
 	}
 	all := append(slices.Clone(t.standbys), t.target)
-	if slices.ContainsFunc(all, func(i int) bool { return l.members[i].data.keepsReplicas && !t.grades[i].isWarm() }) {
+	isCold := func(i int) bool { return i != runner && l.members[i].data.keepsReplicas && !t.grades[i].isWarm() }
+	if slices.ContainsFunc(all, isCold) {
 		for i, grade := range t.grades { // a surplus replica stays until its successor is warm
 			if grade.isWarm() {
 				all = append(all, i)

@@ -28,8 +28,12 @@ func (p price) compare(o price) int {
 	return cmp.Compare(p.load, o.load)
 }
 
-// placeStandbys gives each stateful task n standbys, or as many as there are other members.
-func (l *layout) placeStandbys(n int) {
+// placeStandbys gives each stateful task its standbys, or as many as there are other members.
+func (l *layout) placeStandbys() {
+	n := 0
+	for _, i := range l.candidates {
+		n = max(n, l.members[i].data.standbys)
+	}
 	if n == 0 {
 		return
 	}
