@@ -8,12 +8,8 @@ import (
 
 func (t *table) isDamaged() bool { return worker.DamageOf(t.disk) != nil }
 
-func (t *table) reportDamage(name, cause string) error {
-	return t.g.env.ReportDamage("global table "+name, t.dir, cause)
-}
-
 // dropDamaged closes a damaged replica. The next open of its store empties it.
-func (t *table) dropDamaged(name string) error {
+func (t *table) dropDamaged() error {
 	cause := worker.DamageOf(t.disk)
 	t.observer.Opened(nil)
 	if t.Global != nil {
@@ -21,7 +17,7 @@ func (t *table) dropDamaged(name string) error {
 	}
 	t.close(false)
 	t.disk, t.hasLostRows = nil, false
-	return t.reportDamage(name, cause.Error())
+	return t.g.env.ReportDamage(t.dir.Owner, t.dir.Path, cause.Error())
 }
 
 // refill copies the topics of the damaged tables again. The tasks wait meanwhile. The client is
@@ -31,7 +27,7 @@ func (g *Tables) refill() error {
 	g.client = nil
 	for _, t := range g.tables {
 		if decl := t.Table; t.isDamaged() {
-			err := t.dropDamaged(decl.Store.Name)
+			err := t.dropDamaged()
 			if err == nil {
 				err = t.open(decl)
 			}

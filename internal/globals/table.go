@@ -11,10 +11,11 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/replica"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/statedir"
-	"github.com/kolkstreams/kolk/store/badgerstore"
+	"github.com/kolkstreams/kolk/internal/worker"
 	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,7 +27,7 @@ type table struct {
 	*engine.Global
 	g        *Tables
 	observer *report.Global
-	dir      string // empty if the table is in memory
+	dir      *worker.Disk // nil if the table is in memory
 	disk     state.Backend
 	next     []int64 // by partition: the next offset to read
 	settled  []int64 // by partition: all records before this offset are in the store
@@ -43,12 +44,13 @@ type table struct {
 func (t *table) open(decl *engine.GlobalTable) error {
 	env := t.g.env
 	if !decl.Store.InMemory {
-		t.dir = env.Dir.Global(decl.Store.Full())
+		t.dir = &worker.Disk{Env: env, Path: env.Dir.Global(decl.Store.Full()), Owner: "global table " + decl.Store.Name,
+			Memtables: func() int64 { return max(1<<20, env.Memory/16/int64(len(env.Graph.Globals))) }}
 	}
 	for {
 		err := t.fill(decl)
 		if t.isDamaged() {
-			if err := t.dropDamaged(decl.Store.Name); err != nil {
+			if err := t.dropDamaged(); err != nil {
 				return err
 			}
 			continue
@@ -56,28 +58,28 @@ func (t *table) open(decl *engine.GlobalTable) error {
 		if err == nil {
 			env.Globals.Set(t.Global, t.disk)
 		}
-		stale, ok := errors.AsType[*cluster.StaleError](err)
-		if !ok || t.dir == "" {
+		stale, ok := errors.AsType[*replica.StaleError](err)
+		if !ok || t.dir == nil {
 			return err
 		}
-		env.Log.Warn("the local copy of a global table is not used; it is read from its topic", "table", decl.Store.Name,
-			"dir", t.dir, "reason", stale.Why)
 		if err := t.disk.Close(false); err != nil {
 			env.Log.Warn("store did not close", "table", decl.Store.Name, "error", err)
 		}
 		t.disk = nil
-		if err := badgerstore.Wipe(t.dir); err != nil {
-			return fmt.Errorf("%w: %w", statedir.Err, err)
+		if err := t.dir.Discard(stale.Why, false); err != nil {
+			return err
 		}
 	}
 }
 
-func (t *table) fill(decl *engine.GlobalTable) error {
-	if err := t.openBackend(decl.Store.Name); err != nil {
+func (t *table) fill(decl *engine.GlobalTable) (err error) {
+	if t.dir == nil {
+		t.disk = memstore.New()
+	} else if t.disk, err = t.dir.Open(nil); err != nil {
 		return err
 	}
 	env := t.g.env
-	err := env.Retry(env.Context, fmt.Sprintf("global table %q", decl.Store.Name), func() (err error) {
+	err = env.Retry(env.Context, fmt.Sprintf("global table %q", decl.Store.Name), func() (err error) {
 		t.Global, err = engine.OpenGlobal(env.Context, decl, state.Env{Backend: t.disk, Budget: env.Budget})
 		return err
 	})
@@ -100,33 +102,29 @@ func (t *table) fill(decl *engine.GlobalTable) error {
 	}
 	copies, done := t.copies(starts, ends)
 	defer done()
-	var loader state.Loader
-	if t.disk.Data() == nil {
-		if loader, err = t.disk.Load(); err != nil {
-			return statedir.DiskError(err)
+	read := func(loader state.Loader) error {
+		for _, c := range copies {
+			if err := t.load(c.Progress, loader); err != nil {
+				return err
+			}
 		}
+		t.settled, t.currentAt = slices.Clone(t.next), time.Time{}
+		return nil
+	}
+	if t.disk.Data() != nil {
+		return read(nil)
+	}
+	err = replica.Load(t.disk, statedir.DiskError, func(loader state.Loader) ([]byte, error) {
 		for _, c := range copies {
 			c.Progress.Load(loader.Written)
 		}
-	}
-	for _, c := range copies {
-		if err := t.load(c.Progress, loader); err != nil {
-			if loader != nil {
-				err = errors.Join(err, loader.Abort())
-			}
-			return err
+		if err := read(loader); err != nil {
+			return nil, err
 		}
-	}
-	t.settled, t.currentAt = slices.Clone(t.next), time.Time{}
-	if loader == nil {
-		return nil
-	}
-	data, err := t.description()
-	if err == nil {
-		err = loader.Finish(data)
-	}
+		return t.description()
+	})
 	if err != nil {
-		return statedir.DiskError(err)
+		return err
 	}
 	for _, c := range copies {
 		c.Progress.Finish()
@@ -163,54 +161,25 @@ func (t *table) copies(starts, ends kadm.ListedOffsets) (all []report.Restore, d
 	return all, t.observer.Copying(t.g.env.Context, all)
 }
 
-func (t *table) openBackend(name string) error {
-	if t.dir == "" {
-		t.disk = memstore.New()
-		return nil
-	}
-	env := t.g.env
-	s, err := badgerstore.OpenOrWipe(t.dir, badgerstore.Config{
-		Memory: max(1<<20, env.Memory/16/int64(len(env.Graph.Globals))), MinFree: env.MinFreeDisk,
-		LoadMemory: env.Loads.Memory, Logger: env.Log.With("dir", t.dir),
-	})
-	if err != nil {
-		return fmt.Errorf("%w: %w", statedir.Err, err)
-	}
-	t.disk = s
-	if why := s.Opened(); why.Damaged {
-		return t.reportDamage(name, why.Reason)
-	}
-	return nil
-}
-
-// positions returns the offsets at which the copy on disk goes on. A *cluster.StaleError says that
+// positions returns the offsets at which the copy on disk goes on. A *replica.StaleError says that
 // the copy does not fit the topic.
 func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
 	topic, c := t.Table.Topic, t.g.env.Cluster
 	next := make([]int64, max(int(c.Topics.Count(topic)), len(t.next))) // the topic may have grown since the start
 	saved, err := engine.DecodeCheckpoint(t.disk.Data())
 	if err != nil {
-		return nil, &cluster.StaleError{Why: err.Error()}
+		return nil, &replica.StaleError{Why: err.Error()}
 	}
 	name, format := t.Table.Store.Full(), engine.StoreFormat(t.Table.Store)
-	outdated := cluster.Outdated(saved.At, c.Topics.TombstoneLife(topic))
-	why := ""
-	switch {
-	case saved.Stores == nil:
-	case saved.Cluster != c.ID:
-		why = fmt.Sprintf("it belongs to cluster %s, this is %s", saved.Cluster, c.ID)
-	case saved.StoreFormats[name] != format:
-		why = fmt.Sprintf("it was written as %s, and is %s now", saved.StoreFormats[name], format)
-	case saved.Inputs[topic] != c.Topics.HexID(topic):
-		why = "topic " + topic + " is not the one that it was copied from"
-	case outdated != "":
-		why = outdated + " from topic " + topic
-	}
-	if why != "" {
-		return nil, &cluster.StaleError{Why: why}
-	}
-	t.currentAt = time.Now()
-	if saved.Stores != nil {
+	if t.currentAt = time.Now(); saved.Stores != nil {
+		origin := replica.Origin{Cluster: saved.Cluster, Topic: topic, TopicID: saved.Inputs[topic], At: saved.At}
+		why := origin.Stale(c.ID, c.Topics)
+		if was := saved.StoreFormats[name]; was != format {
+			why = fmt.Sprintf("it was written as %s, and is %s now", was, format)
+		}
+		if why != "" {
+			return nil, &replica.StaleError{Why: why}
+		}
 		t.currentAt = time.UnixMilli(saved.At)
 	}
 	for p := range next {
@@ -219,23 +188,16 @@ func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
 		if !ok || !ok2 {
 			return nil, fmt.Errorf("look up where %s/%d begins and ends: the broker did not answer for it", topic, p)
 		}
-		next[p] = start.Offset
-		onDisk, ok := saved.Stores[strconv.Itoa(p)]
-		switch {
-		case saved.Stores == nil:
+		if next[p] = start.Offset; saved.Stores == nil {
 			continue
-		case ok && onDisk.Next < 0:
+		}
+		next[p] = saved.Stores[strconv.Itoa(p)].Next
+		why := replica.Bounds{Start: start.Offset, End: end.Offset}.Stale(topic, int32(p), next[p])
+		if next[p] < 0 {
 			why = "it has rows that topic " + topic + " has lost"
-		case !ok && start.Offset > 0, ok && onDisk.Next < start.Offset:
-			why = fmt.Sprintf("%s/%d begins at offset %d now, which it does not reach", topic, p, start.Offset)
-		case ok && onDisk.Next > end.Offset:
-			why = fmt.Sprintf("it goes up to offset %d of %s/%d, which ends at %d: the topic lost records", onDisk.Next, topic,
-				p, end.Offset)
-		case ok:
-			next[p] = onDisk.Next
 		}
 		if why != "" {
-			return nil, &cluster.StaleError{Why: why}
+			return nil, &replica.StaleError{Why: why}
 		}
 	}
 	return next, nil
@@ -405,6 +367,6 @@ func (t *table) close(isFilled bool) {
 		t.Close()
 	}
 	if err := t.disk.Close(isClean); err != nil {
-		log.Warn("store did not close", "dir", t.dir, "error", err)
+		log.Warn("store did not close", "error", err)
 	}
 }

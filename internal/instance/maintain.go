@@ -42,8 +42,10 @@ func (in *Instance) removeUnused() {
 		used[env.Dir.Global(g.Store.Full())] = true
 	}
 	in.tasks.mu.Lock() // so that no task is given a folder that is being retired
-	for _, t := range in.tasks.open {
-		used[t.Dir()] = true
+	for _, r := range in.tasks.replicas {
+		if r.IsLeased() {
+			used[env.TaskDir(r.Sub, r.Partition)] = true
+		}
 	}
 	retired := env.Dir.Retire(used, env.Log)
 	in.tasks.mu.Unlock()

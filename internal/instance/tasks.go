@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/replica"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/worker"
 	"github.com/kolkstreams/kolk/rebalance"
@@ -22,17 +23,16 @@ type tasks struct {
 	reporting sync.Mutex
 
 	mu       sync.Mutex
-	open     map[rebalance.TaskID]*worker.Task    // also those that are being opened
-	leaving  map[rebalance.TaskID]<-chan struct{} // of released tasks: closed when they have closed their stores
-	reaches  map[rebalance.TaskID]int64           // how complete the local stores of other tasks are
-	going    map[*worker.Task]bool                // those of open that are being released
-	isEnding bool                                 // no task is opened any more
-	closed   chan struct{}                        // closed when the instance has closed its tasks, or has given up
+	open     map[rebalance.TaskID]*worker.Task     // also those that are being opened
+	replicas map[rebalance.TaskID]*replica.Replica // also those that are closed
+	going    map[*worker.Task]bool                 // those of open that are being released
+	isEnding bool                                  // no task is opened any more
+	closed   chan struct{}                         // closed when the instance has closed its tasks, or has given up
 }
 
 func newTasks() tasks {
-	return tasks{open: make(map[rebalance.TaskID]*worker.Task), leaving: make(map[rebalance.TaskID]<-chan struct{}),
-		reaches: make(map[rebalance.TaskID]int64), going: make(map[*worker.Task]bool), closed: make(chan struct{})}
+	return tasks{open: make(map[rebalance.TaskID]*worker.Task), replicas: make(map[rebalance.TaskID]*replica.Replica),
+		going: make(map[*worker.Task]bool), closed: make(chan struct{})}
 }
 
 // end makes the instance open no further tasks.
@@ -78,9 +78,7 @@ func (in *Instance) join() error {
 		}
 		cfg.SubTopologies = append(cfg.SubTopologies, sub)
 		for partition := range env.Cluster.Topics.Tasks(s) {
-			if reach, ok := env.Dir.Reach(env.Dir.Folder(s, partition), partition); ok {
-				in.tasks.reaches[rebalance.TaskID{Sub: s.ID, Partition: partition}] = reach
-			}
+			in.replica(rebalance.TaskID{Sub: s.ID, Partition: partition})
 		}
 	}
 	in.member = rebalance.MembershipConfig{
@@ -149,10 +147,10 @@ func fingerprint(s *engine.Sub) uint64 {
 func (in *Instance) positions() map[rebalance.TaskID]int64 {
 	in.tasks.mu.Lock()
 	defer in.tasks.mu.Unlock()
-	out := maps.Clone(in.tasks.reaches)
-	for key, t := range in.tasks.open {
-		if t.IsStateful() {
-			out[key] = max(out[key], t.Reach())
+	out := make(map[rebalance.TaskID]int64)
+	for id, r := range in.tasks.replicas {
+		if reach := r.Reach(); reach > 0 || r.Sub.Stateful() && in.tasks.open[id] != nil {
+			out[id] = reach
 		}
 	}
 	return out
@@ -160,8 +158,10 @@ func (in *Instance) positions() map[rebalance.TaskID]int64 {
 
 // StatefulTasks implements worker.Host.
 func (in *Instance) StatefulTasks() (n int) {
-	for _, t := range in.tasks.all() {
-		if t.IsStateful() {
+	in.tasks.mu.Lock()
+	defer in.tasks.mu.Unlock()
+	for _, r := range in.tasks.replicas {
+		if r.Sub.Stateful() && r.IsLeased() {
 			n++
 		}
 	}
@@ -200,8 +200,7 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 			continue
 		}
 		w := in.workers[place[key]]
-		t := w.NewTask(key, in.sub(key.Sub), in.tasks.leaving[key])
-		delete(in.tasks.leaving, key)
+		t := w.NewTask(key, in.replica(key))
 		in.tasks.open[key] = t
 		added = append(added, t)
 	}
@@ -225,18 +224,21 @@ func (in *Instance) Reopen(old *worker.Task) {
 		in.tasks.mu.Unlock()
 		return
 	}
-	t := w.NewTask(id, in.sub(id.Sub), old.Closed())
+	t := w.NewTask(id, in.replica(id))
 	in.tasks.open[id] = t
-	delete(in.tasks.reaches, id)
 	in.tasks.mu.Unlock()
 	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskClosed) // the new task counts from zero
 	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskRestoring)
 	t.Open()
 }
 
-func (in *Instance) sub(id int) *engine.Sub {
-	i := slices.IndexFunc(in.env.Graph.Subs, func(s *engine.Sub) bool { return s.ID == id })
-	return in.env.Graph.Subs[i]
+// replica returns the replica of a task. Once the instance has joined, tasks.mu must be held.
+func (in *Instance) replica(id rebalance.TaskID) *replica.Replica {
+	if in.tasks.replicas[id] == nil {
+		i := slices.IndexFunc(in.env.Graph.Subs, func(s *engine.Sub) bool { return s.ID == id.Sub })
+		in.tasks.replicas[id] = in.env.NewReplica(in.env.Graph.Subs[i], id.Partition)
+	}
+	return in.tasks.replicas[id]
 }
 
 // Revoked implements rebalance.Listener.
@@ -311,10 +313,6 @@ func (in *Instance) release(released []*worker.Task, commit bool) {
 		delete(in.tasks.going, t)
 		if in.tasks.open[t.TaskID()] == t {
 			delete(in.tasks.open, t.TaskID())
-			in.tasks.leaving[t.TaskID()] = t.Closed()
-		}
-		if reach := t.Reach(); reach > 0 { // else the opening has ended before it looked at the stores
-			in.tasks.reaches[t.TaskID()] = reach
 		}
 	}
 	in.tasks.mu.Unlock()

@@ -136,7 +136,7 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 
 // wantsCheckpoint reports whether answers wait for a checkpoint that can begin now.
 func (t *Task) wantsCheckpoint() bool {
-	return len(t.answers.waiting) > 0 && t.checkpoints.running == nil
+	return len(t.answers.waiting) > 0 && !t.replica.IsCheckpointing()
 }
 
 // beginAnswers begins the checkpoint that answers wait for.
@@ -159,7 +159,7 @@ func (t *Task) beginAnswers() error {
 	if err := t.beginCheckpoint(); err != nil {
 		return err
 	}
-	if t.checkpoints.running == nil {
+	if !t.replica.IsCheckpointing() {
 		t.endAnswers() // the disk has everything
 	}
 	return nil

@@ -240,7 +240,7 @@ func (w *Worker) checkpoints() {
 				return
 			}
 		}
-		if pending > w.env.Limits.Pending || isCrowded || time.Since(t.checkpoints.began) >= w.env.CheckpointEvery {
+		if pending > w.env.Limits.Pending || isCrowded || t.replica.SinceCheckpoint() >= w.env.CheckpointEvery {
 			if err := t.beginCheckpoint(); err != nil {
 				w.failDisk(t, err)
 				return

@@ -124,7 +124,7 @@ func (t *Task) reopen() {
 	env := t.worker.env
 	defer t.Close()
 	if cause := DamageOf(t.disk); cause != nil {
-		if err := env.ReportDamage("task "+t.id(), t.Dir(), cause.Error()); err != nil {
+		if err := env.ReportDamage("task "+t.id(), env.TaskDir(t.sub, t.taskID.Partition), cause.Error()); err != nil {
 			env.Host.Fail(err)
 			return
 		}

@@ -1,23 +1,16 @@
 package worker
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/statedir"
 	"github.com/kolkstreams/kolk/internal/upgrade"
-	"github.com/kolkstreams/kolk/store/badgerstore"
-	"github.com/kolkstreams/kolk/store/memstore"
 )
 
 // Open opens the task in the background and hands it to its worker.
@@ -33,9 +26,6 @@ func (t *Task) Open() {
 		isCancelled := t.settled.Swap(true)
 		close(t.opened)
 		if isCancelled {
-			if t.after != nil {
-				<-t.after // the next task of this id waits for this one alone
-			}
 			t.Close()
 		}
 		if !isOpen && !isCancelled && t.isDamaged() {
@@ -63,6 +53,7 @@ func (t *Task) tryOpen() bool {
 	w, began := t.worker, time.Now()
 	stop := context.AfterFunc(w.env.Context, t.cancel) // the worker closes a running task after the last commit
 	o := opener{Task: t, env: w.env}
+	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Subject: o.subject()}
 	if err := o.open(); err != nil {
 		if t.ctx.Err() == nil && !t.isDamaged() {
 			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
@@ -70,10 +61,7 @@ func (t *Task) tryOpen() bool {
 		stop()
 		return false
 	}
-	if t.disk != nil {
-		t.saveReach()
-	}
-	w.env.Log.Info("task opened", "task", t.id(), "worker", w.index, "restored", o.restored,
+	w.env.Log.Info("task opened", "task", t.id(), "worker", w.index, "restored", o.logs.records,
 		"took", time.Since(began).Round(time.Millisecond))
 	return stop()
 }
@@ -83,21 +71,14 @@ type opener struct {
 	*Task
 	env       *Env
 	offsets   *cluster.Offsets
-	committed []engine.Committed    // by input
-	diskData  engine.CheckpointData // the description of the local stores
-	ranges    []changelog.Range     // by store: what to read of its changelog
-	progress  []*changelog.Progress // by store
-	restored  int64                 // records
+	committed []engine.Committed // by input
+	logs      *Changelogs
 }
 
 func (o *opener) open() error {
 	defer o.env.notice(o.subject(), "", "")
-	if o.after != nil {
-		select {
-		case <-o.after:
-		case <-o.ctx.Done():
-			return o.ctx.Err()
-		}
+	if err := o.replica.Wait(o.ctx); err != nil {
+		return err
 	}
 	if err := o.awaitGlobals(); err != nil {
 		return err
@@ -106,50 +87,9 @@ func (o *opener) open() error {
 		return err
 	}
 	o.protectRestore()
-	if err := o.openBackends(); err != nil {
-		return err
-	}
-	// Another version of the application may have run since the instance started.
-	err := o.wait("comparison of state and topology", func() error {
-		return upgrade.Task(o.ctx, o.env.Graph, o.env.Application, o.sub, o.taskID.Partition, o.offsets,
-			o.diskData.StoreFormats, o.env.AllowMovedOffsets)
-	})
-	if err != nil {
-		return err
-	}
-	if err := o.openShapes(); err != nil {
-		return err
-	}
-	former, err := o.readFormer()
-	if err != nil {
-		return err
-	}
-	if err := o.plan(); err != nil {
-		stale, ok := errors.AsType[*cluster.StaleError](err)
-		if !ok {
-			return err
-		}
-		if err := o.wipe(stale.Why); err != nil {
-			return err
-		}
-		if err := o.plan(); err != nil {
-			return err
-		}
-	}
-	err = o.env.Retry(o.ctx, "task "+o.id(), func() (err error) {
-		env := o.engineEnv(o.committed)
-		env.Former = former
-		o.Task.Task, err = engine.Open(o.sub, o.taskID.Partition, env)
-		return err
-	})
-	if err != nil {
-		return err
-	}
 	if err := o.restore(); err != nil {
 		return err
 	}
-	o.checkpoints.currentAt = time.Time{}
-	copy(o.checkpoints.writtenNext, o.checkpoints.frozenNext)
 	if err := o.startInputs(); err != nil {
 		return err
 	}
@@ -160,30 +100,40 @@ func (o *opener) open() error {
 		return err
 	}
 	begin := o.Begin
-	return o.env.Retry(o.ctx, "task "+o.id(), func() error {
+	return o.logs.Retry(func() error {
 		err := o.watchInit(begin)
 		begin = o.Rollback
 		return err
 	})
 }
 
-// wait calls f until the brokers answer. The other tasks of the instance run meanwhile, so a broker
-// that is away must not end the instance.
-func (o *opener) wait(what string, f func() error) error {
-	for {
-		err := o.env.Cluster.Retry(o.ctx, what, f)
-		if err == nil || !cluster.IsTemporary(err) || cluster.IsGone(err) || o.ctx.Err() != nil {
-			return err
-		}
-		o.reportWait(err)
+// restore opens the stores, and brings them up to the ends of their changelogs.
+func (o *opener) restore() error {
+	defer func() { o.disk = o.replica.Backend() }()
+	if err := o.replica.Open(o.logs, o.committed); err != nil {
+		return err
 	}
+	former, err := o.logs.Compare(o.offsets)
+	if err != nil {
+		return err
+	}
+	if err := o.openShapes(); err != nil {
+		return err
+	}
+	ranges, err := o.replica.Plan()
+	if err != nil {
+		return err
+	}
+	if o.Task.Task, err = o.replica.Start(o.engineEnv(former)); err != nil {
+		return err
+	}
+	if all := o.logs.Track(ranges); len(all) > 0 {
+		defer o.env.Observer.Restoring(o.env.Context, o.id(), all)()
+	}
+	return o.replica.CatchUp(ranges, time.Time{})
 }
 
-// reportWait sets a notice for a task that has not been opened for long.
-func (o *opener) reportWait(err error) {
-	o.env.notice(o.subject(), fmt.Sprintf("it cannot be opened yet: %v", err),
-		"check whether all brokers answer, and look for hanging transactions; the task is opened as soon as it can be")
-}
+func (o *opener) wait(what string, f func() error) error { return o.logs.wait(what, f) }
 
 func (o *opener) subject() string { return "task " + o.id() }
 
@@ -205,15 +155,6 @@ func (o *opener) openShapes() error {
 	return o.wait("JSON types", func() error { return o.env.Cluster.OpenShapes(o.ctx, o.sub, o.taskID.Partition) })
 }
 
-// readFormer reads the clocks of stores that other inputs have fed.
-func (o *opener) readFormer() (former engine.Meta, err error) {
-	err = o.wait("offsets of former inputs", func() (err error) {
-		former, err = upgrade.Former(o.ctx, o.env.Application, o.sub, o.taskID.Partition, o.offsets)
-		return err
-	})
-	return former, err
-}
-
 // protectRestore makes brokers keep what is to be restored: the application may have stood still
 // for long. How far the stores have come is not known yet, but they are behind the newest record
 // that was processed.
@@ -227,126 +168,6 @@ func (o *opener) protectRestore() {
 			o.env.Retention.ProtectRestore(o.env.Context, o.logTopic(d), d, newest)
 		}
 	}
-}
-
-// openBackends opens what the stores of the task are kept in.
-func (o *opener) openBackends() error {
-	hasDisk := false
-	for _, d := range o.sub.Stores {
-		hasDisk = hasDisk || !d.InMemory
-		if d.InMemory && o.memory == nil {
-			o.memory = memstore.New()
-		}
-	}
-	if !hasDisk {
-		return nil
-	}
-	return o.openDisk()
-}
-
-func (o *opener) openDisk() error {
-	dir := o.Dir()
-	log := o.env.Log.With("task", o.id(), "dir", dir)
-	s, err := badgerstore.OpenOrWipe(dir, badgerstore.Config{
-		Memory: o.memtables(), LoadMemory: o.env.Loads.Memory, MinFree: o.env.MinFreeDisk, Logger: log,
-		Budget: o.env.Budget, BeforeWipe: o.keepLastCopy,
-	})
-	if errors.Is(err, errLastCopy) {
-		return o.setAside(err.Error())
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", statedir.Err, err)
-	}
-	o.disk = s
-	if why := s.Opened(); why.Damaged {
-		if err := o.env.ReportDamage(o.subject(), dir, why.Reason); err != nil {
-			return err
-		}
-	} else if why.Wiped {
-		log.Warn("the local store cannot be trusted; it is read from the changelog", "reason", why.Reason)
-	}
-	if o.diskData, err = engine.DecodeCheckpoint(o.disk.Data()); err != nil {
-		return o.wipe(err.Error())
-	}
-	if why := o.staleReason(); why != "" {
-		return o.wipe(why)
-	}
-	o.checkpoints.currentAt = time.Now()
-	if o.diskData.Stores != nil {
-		o.checkpoints.currentAt = time.UnixMilli(o.diskData.At)
-	}
-	o.checkpoints.date = o.checkpoints.currentAt
-	o.locations, o.removed = o.diskData.Locations(o.sub.Stores), o.diskData.Removed(o.sub.Stores)
-	return nil
-}
-
-// memtables returns the task's share of the memory that backends write into. If all stores of the
-// task are in segments, 16 MiB is enough: large segments have databases, and memtables, of their
-// own.
-func (o *opener) memtables() int64 {
-	share := o.env.Memory / 4 / int64(max(1, o.env.Host.StatefulTasks()))
-	if !slices.ContainsFunc(o.sub.Stores, func(d *state.Decl) bool { return !d.InMemory && !d.Segmented }) {
-		share = min(share, 16<<20)
-	}
-	return share
-}
-
-// wipe empties the folder of the task, so that the state is read from the changelogs.
-func (o *opener) wipe(why string) error {
-	switch isLast, err := o.isLastCopy(contents{CheckpointData: o.diskData}); {
-	case err != nil:
-		return err
-	case isLast:
-		return o.setAside(why)
-	}
-	dir := o.Dir()
-	o.env.Log.Warn("the local store is not used; it is read from the changelog", "task", o.id(), "dir", dir, "reason", why)
-	if err := o.disk.Close(false); err != nil {
-		o.env.Log.Warn("store did not close", "task", o.id(), "error", err)
-	}
-	o.disk, o.diskData = nil, engine.CheckpointData{}
-	if err := badgerstore.Wipe(dir); err != nil {
-		return fmt.Errorf("%w: %w", statedir.Err, err)
-	}
-	return o.openDisk()
-}
-
-// staleReason returns the reason why the changelogs cannot bring the local stores up to date; empty
-// if they can.
-func (o *opener) staleReason() string {
-	if o.diskData.Stores == nil {
-		return ""
-	}
-	if o.diskData.Cluster != o.env.Cluster.ID {
-		return fmt.Sprintf("it belongs to cluster %s, this is %s", o.diskData.Cluster, o.env.Cluster.ID)
-	}
-	if !slices.ContainsFunc(o.committed, func(c engine.Committed) bool { return c.Known }) {
-		return "the committed offsets were deleted or set by another tool, so they lack the stream time of its stores"
-	}
-	for slot, d := range o.sub.Stores {
-		onDisk, ok := o.diskData.Stores[d.Full()]
-		if !ok || d.InMemory {
-			continue // the store is new on this disk
-		}
-		if onDisk.Next > 0 && d.Source == "" && o.sub.ClocksLost(slot, o.committed) {
-			return fmt.Sprintf("the offsets do not have the stream time of store %q, but its changelog does", d.Name)
-		}
-		if onDisk.Next < 0 {
-			return fmt.Sprintf("rows of store %q were deleted while another version of the application ran", d.Name)
-		}
-		topic := o.logTopic(d)
-		if id := o.env.Cluster.Topics.HexID(topic); onDisk.TopicID != id {
-			return "the topic " + topic + " is not the one that it was written to"
-		}
-		tombstoneLife := o.env.Cluster.Topics.TombstoneLife(topic)
-		if why := cluster.Outdated(cmp.Or(onDisk.RemovedAt, o.diskData.At), tombstoneLife); why != "" {
-			return why + " from " + topic
-		}
-		if why := onDisk.Mismatch(d); why != "" {
-			return why
-		}
-	}
-	return ""
 }
 
 // startInputs tells the task where its inputs go on.

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/hotkeys"
+	"github.com/kolkstreams/kolk/internal/replica"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -27,13 +28,15 @@ type Task struct {
 	inputs []int   // the inputs that have this partition
 	epochs []int32 // by input: the leader epoch of the last fetched record; -1 if it is not known
 	lifetime
-	stores
-	checkpoints checkpoints
-	keys        keys
-	answers     answers
-	slow        slowInput
-	wait        wait
-	closedIdle  time.Time // when the wall clock last moved stream time
+	replica    *replica.Lease
+	disk       state.Backend // that of the replica; nil if no store is on disk
+	globals    replicas      // as they were when the task was opened
+	staged     []*kgo.Record // by store: the last record of the running transaction
+	keys       keys
+	answers    answers
+	slow       slowInput
+	wait       wait
+	closedIdle time.Time // when the wall clock last moved stream time
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
 	// records have had one.
 	isOwedTurn bool
@@ -48,9 +51,7 @@ type Task struct {
 type lifetime struct {
 	ctx     context.Context // ends when the task is closed, or is not to be opened any more
 	cancel  context.CancelFunc
-	after   <-chan struct{} // closed when the instance has closed its former task of the same id; nil if it had none
-	opened  chan struct{}   // closed when opening has ended
-	closed  chan struct{}   // closed when everything is closed
+	opened  chan struct{} // closed when opening has ended
 	closing atomic.Bool
 	isLost  atomic.Bool // other members may run the task: nothing may be committed with it
 	settled atomic.Bool // opening has ended or was cancelled, whichever came first
@@ -59,19 +60,17 @@ type lifetime struct {
 	isReleased bool
 }
 
-// NewTask returns a task of the worker that is not open yet. If the instance had the same task
-// before, after is closed when the former task has closed its stores; else it is nil.
-func (w *Worker) NewTask(id rebalance.TaskID, sub *engine.Sub, after <-chan struct{}) *Task {
+// NewTask returns a task of the worker that is not open yet. It takes the next lease of the task's
+// replica, and ends it when it is closed.
+func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
+	sub := r.Sub
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Task{
 		taskID: id, sub: sub, worker: w, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
-		keys: keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
-		lifetime: lifetime{ctx: ctx, cancel: cancel, after: after, opened: make(chan struct{}),
-			closed: make(chan struct{})},
-		checkpoints: checkpoints{began: time.Now(), frozenNext: make([]int64, len(sub.Stores)),
-			writtenNext: make([]int64, len(sub.Stores))},
+		keys:     keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
+		lifetime: lifetime{ctx: ctx, cancel: cancel, opened: make(chan struct{})},
+		replica:  r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 	}
-	t.stores.init(sub, w.env.Dir.Folder(sub, id.Partition))
 	for i, in := range sub.Inputs {
 		if id.Partition < w.env.Cluster.Topics.Count(in.Full(w.env.Application)) {
 			t.inputs = append(t.inputs, i)
@@ -85,12 +84,6 @@ func (t *Task) TaskID() rebalance.TaskID { return t.taskID }
 
 // Worker returns the worker of the task.
 func (t *Task) Worker() *Worker { return t.worker }
-
-// IsStateful reports whether the task has stores.
-func (t *Task) IsStateful() bool { return t.sub.Stateful() }
-
-// Dir returns the folder of the task.
-func (t *Task) Dir() string { return t.worker.env.Dir.Task(t.folder, t.taskID.Partition) }
 
 // Lose says that other members may run the task now. Nothing is committed with it any more.
 func (t *Task) Lose() { t.isLost.Store(true) }
@@ -109,9 +102,6 @@ func (t *Task) CancelOpening() (hadEnded bool) {
 	t.cancel()
 	return false
 }
-
-// Closed returns a channel that is closed when the task has closed its stores.
-func (t *Task) Closed() <-chan struct{} { return t.closed }
 
 func (t *Task) id() string { return t.taskID.String() }
 
@@ -169,16 +159,17 @@ func (t *Task) offsets() []exactlyonce.Offset {
 func (t *Task) committed() error {
 	for slot, r := range t.staged {
 		if r != nil {
-			if r.Offset < t.next[slot] {
+			if r.Offset < t.replica.Position(slot) {
 				t.worker.env.Cluster.LostChanges(t.sub.Stores[slot], r.Topic, r.Partition, r.Offset)
 			}
-			t.next[slot], t.staged[slot] = r.Offset+1, nil
+			t.replica.Advance(slot, r.Offset+1)
+			t.staged[slot] = nil
 		}
 	}
 	for slot, d := range t.sub.Stores {
 		for i := range t.sub.Inputs {
 			if d.Source != "" && t.topic(i) == d.Source {
-				t.next[slot] = t.Next(i)
+				t.replica.Advance(slot, t.Next(i))
 			}
 		}
 	}
@@ -228,11 +219,31 @@ func (t *Task) reportTimes() error {
 			return err
 		}
 		if ok {
-			t.worker.env.Retention.Committed(t.logTopic(d), t.taskID.Partition, d, at, t.next[slot])
+			t.worker.env.Retention.Committed(t.logTopic(d), t.taskID.Partition, d, at, t.replica.Position(slot))
 		}
 	}
 	t.reportWritten()
 	return nil
+}
+
+// reportWritten says how much of the changelogs is on disk, so that expired records are deleted.
+func (t *Task) reportWritten() {
+	for slot, d := range t.sub.Stores {
+		t.worker.env.Retention.Written(t.logTopic(d), t.taskID.Partition, t.replica.Written(slot))
+	}
+}
+
+func (t *Task) beginCheckpoint() error { return t.replica.BeginCheckpoint(t.worker.wake) }
+
+// endCheckpoint ends a checkpoint that has reached the disk. With wait it waits for one that is
+// under way. After an error, the answers that wait for it are refused when the task is closed.
+func (t *Task) endCheckpoint(wait bool) error {
+	hasEnded, err := t.replica.EndCheckpoint(wait)
+	if hasEnded {
+		t.reportWritten()
+		t.endAnswers()
+	}
+	return err
 }
 
 // Close ends the task. Changes that are not committed are dropped; committed ones are written to
@@ -241,34 +252,17 @@ func (t *Task) Close() {
 	if t.closing.Swap(true) {
 		return
 	}
-	defer close(t.closed)
 	env := t.worker.env
 	for _, d := range t.sub.Stores {
 		env.Retention.Closed(t.logTopic(d), t.taskID.Partition)
 	}
-	log := env.Log.With("task", t.id())
-	isClean := true
 	if t.Task != nil {
 		if err := t.Task.Close(); err != nil {
-			log.Warn("processor did not close", "error", err)
-		}
-		if err := t.checkpointNow(); err != nil {
-			isClean = false
-			log.Warn("last checkpoint of a task failed; the next start reads what it lacks from the changelog", "error", err)
-		}
-		t.Release()
-		if t.disk != nil && isClean {
-			t.saveReach()
+			env.Log.Warn("processor did not close", "task", t.id(), "error", err)
 		}
 	}
+	t.replica.End()
 	t.cancel()
-	for _, b := range []state.Backend{t.disk, t.memory} {
-		if b != nil {
-			if err := b.Close(isClean); err != nil {
-				log.Warn("store did not close", "error", err)
-			}
-		}
-	}
 }
 
 // report returns the state of the task for Health.
@@ -315,8 +309,8 @@ func (t *Task) since(slot int) (at time.Time) {
 	return time.UnixMilli(since)
 }
 
-// engineEnv returns the environment of the engine task. committed has the offsets of its inputs.
-func (t *Task) engineEnv(committed []engine.Committed) engine.Env {
+// engineEnv returns the environment of the engine task.
+func (t *Task) engineEnv(former engine.Meta) engine.Env {
 	env := t.worker.env
 	maxIdle := env.MaxIdle.Milliseconds()
 	if env.MaxIdle < 0 {
@@ -324,11 +318,11 @@ func (t *Task) engineEnv(committed []engine.Committed) engine.Env {
 	}
 	return engine.Env{
 		App: env.Application, Context: t.ctx, Log: env.Log, Output: t.worker.sink, Partitions: env.Cluster.Topics.Partitions,
-		Disk: t.disk, Memory: t.memory, Locations: t.locations, Budget: env.Budget, Wall: t.worker.clock.wall,
+		Budget: env.Budget, Wall: t.worker.clock.wall,
 		OnDecode: env.OnDecode, OnProcess: env.OnProcess, OnProduce: env.OnProduce, SkipRecords: env.SkipRecords,
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
 		KeepsAborted:    env.Guarantee == exactlyonce.AtLeastOnce,
-		TransactionalID: t.worker.transactionalID(), TopicID: env.Cluster.Topics.ID, Committed: committed,
+		TransactionalID: t.worker.transactionalID(), TopicID: env.Cluster.Topics.ID, Former: former,
 		Globals: t.globals.tables, Watermarks: env.Watermarks.needed[t.sub],
 		AheadRecords: env.Watermarks.aheadOf(t.sub, env.CommitEvery),
 		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered, Trace: t.trace(),

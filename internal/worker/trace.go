@@ -23,7 +23,7 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 		for _, h := range r.Headers {
 			in.Headers = append(in.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})
 		}
-		ctx, done := begin(in, t.IsStateful())
+		ctx, done := begin(in, t.sub.Stateful())
 		sink.trace = ctx
 		return func(err error) {
 			sink.trace = nil

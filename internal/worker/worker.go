@@ -283,7 +283,6 @@ func (w *Worker) detach(t *Task) {
 	w.endSerdeWait(t)
 	t.refuseAnswers()
 	t.isReleased = true
-	t.setReach(t.next) // Close writes a checkpoint, and the group wants to know now
 	if !w.env.Host.Go(t.Close) {
 		t.Close() // the instance waits for its workers
 	}

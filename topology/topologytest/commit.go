@@ -100,18 +100,11 @@ func (d *Driver) commitOffsets(t *task) {
 
 func (d *Driver) checkpoint(t *task) {
 	d.t.Helper()
-	data, err := d.checkpointData(t, false)
-	var c *engine.Checkpoint
-	if err == nil {
-		c, err = t.Freeze(data)
+	for slot, decl := range t.Sub.Stores {
+		_, end := d.changelog(decl, t.Partition)
+		t.replica.Advance(slot, end)
 	}
-	if err == nil {
-		err = c.Apply()
-	}
-	if err == nil {
-		err = t.Applied(c)
-	}
-	if err != nil {
+	if err := t.replica.Checkpoint(); err != nil {
 		d.fail("topologytest: %v", err)
 	}
 }

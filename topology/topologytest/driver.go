@@ -176,14 +176,14 @@ func (d *Driver) fail(format string, args ...any) {
 }
 
 // env returns the environment for a task.
-func (d *Driver) env(disk, memory state.Backend) engine.Env {
+func (d *Driver) env() engine.Env {
 	globals := make(map[string]*engine.Global, len(d.globals))
 	for _, g := range d.globals {
 		globals[g.Table.Store.Name] = g.Global
 	}
 	return engine.Env{App: Application, Context: context.Background(), Log: slog.New(slog.DiscardHandler),
 		Output: (*sink)(d), Partitions: d.partitions,
-		Disk: disk, Memory: memory, Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
+		Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
 		CloseIdle:       d.opts.closeIdle,
 		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped}
 }

@@ -1,10 +1,10 @@
 package topologytest
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/replica"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/upgrade"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -13,13 +13,11 @@ import (
 // task is a task of the engine, with its disk and other things that survive a restart.
 type task struct {
 	*engine.Task
-	disk      *memstore.Disk
-	inputs    []int // the inputs that have this partition
-	commits   int
-	backend   state.Backend
-	diskData  engine.CheckpointData // contents of the disk when the task was opened
-	locations []engine.Location
-	sent      []sentRecord // records of the open transaction, with RandomSpeeds
+	disk    *memstore.Disk
+	inputs  []int // the inputs that have this partition
+	commits int
+	replica *replica.Replica
+	sent    []sentRecord // records of the open transaction, with RandomSpeeds
 }
 
 // checkpointEvery says how many commits there are per checkpoint. So a crash finds some commits in
@@ -81,20 +79,7 @@ func removeFormer(old []*task, sub *engine.Sub, partition int32) *task {
 }
 
 func (d *Driver) open(t *task, sub *engine.Sub, partition int32) (err error) {
-	t.backend = t.disk.Open()
-	if t.diskData, err = engine.DecodeCheckpoint(t.backend.Data()); err != nil {
-		return err
-	}
-	for _, decl := range sub.Stores {
-		if onDisk, ok := t.diskData.Stores[decl.Full()]; ok && onDisk.Mismatch(decl) != "" {
-			t.disk, t.diskData = memstore.NewDisk(), engine.CheckpointData{}
-			t.backend = t.disk.Open()
-			break
-		}
-	}
-	t.locations = t.diskData.Locations(sub.Stores)
-	env := d.env(t.backend, memstore.New())
-	env.Locations, env.Committed = t.locations, d.committed(sub, partition)
+	env := d.env()
 	if env.Former, err = upgrade.Former(env.Context, Application, sub, partition, (*past)(d)); err != nil {
 		return err
 	}
@@ -105,11 +90,8 @@ func (d *Driver) open(t *task, sub *engine.Sub, partition int32) (err error) {
 			env.AheadRecords = d.speeds.ahead
 		}
 	}
-	if t.Task, err = engine.Open(sub, partition, env); err != nil {
+	if err := d.restore(t, sub, partition, env); err != nil {
 		return err
-	}
-	if err := d.restore(t); err != nil {
-		return fmt.Errorf("task %s: restore: %w", t.ID, err)
 	}
 	for i, in := range sub.Inputs {
 		if partition < d.partitions(in.Full(Application)) {
@@ -166,99 +148,6 @@ func (d *Driver) changelog(decl *state.Decl, partition int32) (l *log, end int64
 	return l, d.offsets[topicPartition{decl.Source, partition}].next
 }
 
-// restore fills the stores of a task. It reads the changelogs from the last checkpoint on. Without
-// a checkpoint it loads compacted changelogs in bulk.
-func (d *Driver) restore(t *task) error {
-	var loader state.Loader
-	var err error
-	if t.backend.Data() == nil {
-		if loader, err = t.backend.Load(); err != nil {
-			return err
-		}
-	}
-	for slot, decl := range t.Sub.Stores {
-		if !decl.NoLoad {
-			if err := d.restoreStore(t, slot, loader); err != nil {
-				return err
-			}
-		}
-	}
-	if loader != nil {
-		data, err := d.checkpointData(t, true)
-		if err == nil {
-			err = loader.Finish(data)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for slot, decl := range t.Sub.Stores {
-		if decl.NoLoad {
-			if err := d.restoreStore(t, slot, nil); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (d *Driver) restoreStore(t *task, slot int, loader state.Loader) (err error) {
-	decl := t.Sub.Stores[slot]
-	l, end := d.changelog(decl, t.Partition)
-	next := t.diskData.Stores[decl.Full()].Next
-	if decl.InMemory {
-		next = 0
-	}
-	recs := l.from(t.Partition, next, end)
-	if next == 0 && compacts(decl) {
-		recs = compacted(recs)
-	}
-	source, meta := t.SourceOf(slot), engine.Meta{}
-	if c, ok := d.offsets[topicPartition{decl.Source, t.Partition}]; source >= 0 && ok {
-		if meta, err = engine.DecodeMeta(c.metadata); err != nil {
-			return err
-		}
-	}
-	for _, r := range recs {
-		if source >= 0 {
-			row := false
-			if r.Key, r.Value, r.Time, row, err = t.SourceRow(source, &r, meta.PartitionTime); err != nil {
-				return err
-			}
-			if !row {
-				continue
-			}
-		}
-		if decl.Upgrade != nil && r.Value != nil {
-			if r.Value, err = decl.Upgrade(state.Logged{
-				Value: r.Value, Version: version(r.Headers), At: r.Time, Offset: r.Offset, Partition: t.Partition,
-			}); err != nil {
-				return fmt.Errorf("store %q: offset %d: %w", decl.Name, r.Offset, err)
-			}
-		}
-		if loader != nil && !decl.InMemory {
-			err = t.Load(loader, slot, r.Key, r.Value, r.Time)
-		} else {
-			err = t.Restore(slot, r.Key, r.Value, r.Time)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// version returns the version of a changelog record's format. It stands in a header; without the
-// header it is 0.
-func version(headers []engine.Header) byte {
-	for _, h := range slices.Backward(headers) {
-		if h.Key == engine.VersionHeader && len(h.Value) == 1 {
-			return h.Value[0]
-		}
-	}
-	return 0
-}
-
 // compacts reports whether the changelog of a store is compacted. The changelogs of joins of
 // streams and of versioned tables keep all records.
 func compacts(decl *state.Decl) bool {
@@ -267,24 +156,6 @@ func compacts(decl *state.Decl) bool {
 		return true
 	}
 	return false
-}
-
-// checkpointData returns the data of a checkpoint that contains all commits. After a bulk load,
-// stores that cannot be loaded in bulk are left out.
-func (d *Driver) checkpointData(t *task, load bool) ([]byte, error) {
-	s := engine.CheckpointData{Cluster: "topologytest", At: d.wall, Stores: t.diskData.Removed(t.Sub.Stores)}
-	if s.Stores == nil {
-		s.Stores = make(map[string]engine.CheckpointStore)
-	}
-	for slot, decl := range t.Sub.Stores {
-		_, end := d.changelog(decl, t.Partition)
-		if load && decl.NoLoad {
-			end = 0
-		}
-		s.Stores[decl.Full()] = engine.CheckpointStore{Next: end, Location: t.locations[slot], TTL: decl.TTL, Cell: decl.Cell,
-			Shape: engine.SourceShape(decl)}
-	}
-	return s.Encode()
 }
 
 // feed gives a task the new records of its inputs that it may read.

@@ -1,4 +1,4 @@
-package worker
+package replica
 
 import (
 	"errors"
@@ -6,10 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/retention"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/kolkstreams/kolk/topology"
@@ -28,36 +26,48 @@ func (u *unreadable) Scan(slot uint16, from, to []byte, reverse bool, visit func
 	return u.Store.Scan(slot, from, to, reverse, visit)
 }
 
-type noObserver struct{ report.Observer }
+// quiet is topics and changelogs that no checkpoint depends on.
+type quiet struct{ Log }
 
-func (noObserver) Checkpoint(string, int, time.Duration, error) {}
+func (quiet) Count(string) int32                     { return 1 }
+func (quiet) HexID(topic string) string              { return topic }
+func (quiet) TombstoneLife(string) time.Duration     { return time.Hour }
+func (quiet) Retry(f func() error) error             { return f() }
+func (quiet) Checkpointed(int, time.Duration, error) {}
 
 // A checkpoint cannot clear the rows of a store that is gone. The rows that it has frozen must not
 // be missing from the next checkpoint, which goes further.
 func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	b := topology.New()
-	b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(10))
+	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
+		GroupByKey().Count("counts", store.FiniteKeys(10))
 	disk := &unreadable{Store: memstore.New()}
-	w := clocked(t, b, engine.Env{Disk: disk})
-	c := &cluster.Cluster{Topics: new(cluster.Topics)}
-	w.env.Cluster, w.env.Retention, w.env.Observer = c, retention.New(c), noObserver{}
-	w.env.Log = slog.New(slog.DiscardHandler)
-	task0 := w.tasks[0]
-	task0.worker, task0.sub, task0.disk = w, task0.Sub, disk
-	task0.stores.init(task0.Sub, "counts")
-	task0.locations = engine.CheckpointData{}.Locations(task0.Sub.Stores)
-	task0.removed = map[string]engine.CheckpointStore{"gone": {Next: -1, Location: engine.Location{Slot: 9}}}
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := New(Config{App: "app", Sub: engine.GraphOf(top).Subs[0], Topics: quiet{}, Logger: slog.New(slog.DiscardHandler)}, 0)
+	r.disk = disk
+	if err := r.Open(quiet{}, nil); err != nil {
+		t.Fatal(err)
+	}
+	task0, err := r.Start(engine.Env{Context: t.Context(), Partitions: quiet{}.Count})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.isFilled = true
+	r.removed = map[string]engine.CheckpointStore{"gone": {Next: -1, Location: engine.Location{Slot: 9}}}
 	rows := task0.Stores()[0]
 	rows.(store.KeyValue[string, int64]).Put("a", 1)
 	if err := rows.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	rows.Committed()
-	task0.next[0] = 1
+	r.Advance(0, 1)
 	disk.err = errors.New("the disk does not answer")
-	_ = task0.checkpointNow()
+	_ = r.Checkpoint()
 	disk.err = nil
-	if err := task0.checkpointNow(); err != nil {
+	if err := r.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
 	saved, err := engine.DecodeCheckpoint(disk.Data())
@@ -67,7 +77,7 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	if _, hasRow, err := disk.Get(0, []byte("a"), nil); !hasRow || err != nil || saved.Stores["counts"].Next != 1 {
 		t.Errorf("the disk has the row: %v, %v; and goes up to %+v", hasRow, err, saved.Stores)
 	}
-	if len(task0.removed) > 0 {
+	if len(r.removed) > 0 {
 		t.Error("the rows of the store that is gone are still there")
 	}
 }
