@@ -34,13 +34,25 @@ const (
 	maxDepth = 32
 )
 
-// client sends requests to a registry. It caches the schemas of ids and versions, which never
-// change.
+// client sends requests to a registry, for the ids and references of one context.
 type client struct {
+	*connection
+	subject string
+	context string // of subject, such as ":.eu:"; empty for the default context
+}
+
+// contextID is an id with the context that has assigned it.
+type contextID struct {
+	context string
+	id      schemaID
+}
+
+// connection caches the schemas of ids and versions, which never change.
+type connection struct {
 	sr *sr.Client
 
 	mu       sync.Mutex
-	lookups  map[schemaID]*lookup
+	lookups  map[contextID]*lookup
 	versions map[sr.SubjectVersion]sr.SubjectSchema
 	bindings map[any]*binding
 	clock    int64 // incremented by each call of Bind, and when Bind sends requests
@@ -49,12 +61,12 @@ type client struct {
 }
 
 func newClient(cl *sr.Client) *client {
-	return &client{
+	return &client{connection: &connection{
 		sr:       cl,
-		lookups:  make(map[schemaID]*lookup),
+		lookups:  make(map[contextID]*lookup),
 		versions: make(map[sr.SubjectVersion]sr.SubjectSchema),
 		bindings: make(map[any]*binding),
-	}
+	}}
 }
 
 // lookup is a request for the schema of an id or GUID. Once done is closed, it also has the answer.
@@ -70,13 +82,13 @@ type lookup struct {
 // later call finds the answer.
 func (c *client) schema(id schemaID) (Schema, error) {
 	c.mu.Lock()
-	l := c.lookups[id]
+	l := c.lookups[contextID{c.context, id}]
 	if l == nil || l.expired() {
 		if len(c.lookups) >= maxLookups { // expired lookups are mostly ids from invalid records
-			maps.DeleteFunc(c.lookups, func(_ schemaID, l *lookup) bool { return l.expired() })
+			maps.DeleteFunc(c.lookups, func(_ contextID, l *lookup) bool { return l.expired() })
 		}
 		l = &lookup{done: make(chan struct{})}
-		c.lookups[id] = l
+		c.lookups[contextID{c.context, id}] = l
 		go c.request(id, l)
 	}
 	c.mu.Unlock()
@@ -140,7 +152,7 @@ func (c *client) waitsForMissing() bool {
 func (c *client) fetch(ctx context.Context, id schemaID, l *lookup) (err error) {
 	var s sr.Schema
 	if id.guid == [16]byte{} {
-		s, err = c.sr.SchemaByID(ctx, id.number)
+		s, err = c.byID(ctx, id.number)
 	} else {
 		var found sr.SubjectSchema
 		found, err = c.sr.SchemaByGUID(ctx, id.String())
@@ -158,7 +170,7 @@ func (c *client) store(id int, s Schema) {
 	close(l.done)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lookups[schemaID{number: id}] = l
+	c.lookups[contextID{c.context, schemaID{number: id}}] = l
 }
 
 // version returns a version of a subject. The constant latest stands for the newest version, which
@@ -189,13 +201,12 @@ func (c *client) resolve(ctx context.Context, s sr.Schema, depth int) (Schema, e
 		return out, fmt.Errorf("more than %d schemas refer to each other in a row", maxDepth)
 	}
 	for _, ref := range s.References {
-		// A subject that was deleted still has the schemas that other schemas refer to.
-		found, err := c.version(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+		found, home, err := c.referred(ctx, ref)
 		if err != nil {
 			return out, fmt.Errorf("reference %s, version %d of subject %s: %w",
 				ref.Name, ref.Version, ref.Subject, err)
 		}
-		full, err := c.resolve(ctx, found.Schema, depth+1)
+		full, err := home.resolve(ctx, found, depth+1)
 		if err != nil {
 			return out, err
 		}
@@ -244,3 +255,12 @@ func isRefused(err error) bool {
 	r, ok := errors.AsType[*sr.ResponseError](err)
 	return ok && (r.StatusCode == http.StatusConflict || r.StatusCode == http.StatusUnprocessableEntity)
 }
+
+// isReadOnly reports whether the registry accepts no schema at all for a subject.
+func isReadOnly(err error) bool {
+	r, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && r.ErrorCode == sr.ErrOperationNotPermitted.Code
+}
+
+const readOnlyRemedy = "the registry permits no writes there: set the mode of the subject to READWRITE, " +
+	"or register the schema before the application starts"

@@ -33,11 +33,8 @@ package registry
 
 import (
 	"encoding/json/v2"
-	"errors"
 	"fmt"
-	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
@@ -51,30 +48,15 @@ type Registry struct {
 }
 
 // New returns a Registry without sending a request. address is a URL, or several with commas
-// between them: if one server cannot be reached, the next one is asked. A URL may have a user and a
-// password. The options are those of the client, such as sr.BasicAuth, sr.BearerToken and
-// sr.DialTLSConfig.
+// between them: if one server cannot be reached, or answers 408, 429 or 5xx, the next one is asked.
+// A URL may have a user and a password, with percent escapes. The options are those of the client,
+// such as sr.BasicAuth, sr.BearerToken and sr.DialTLSConfig.
 func New(address string, opts ...sr.ClientOpt) (*Registry, error) {
-	var urls []string
-	own := []sr.ClientOpt{sr.UserAgent("kolk")}
-	for text := range strings.SplitSeq(address, ",") {
-		text = strings.TrimSpace(text)
-		if !strings.Contains(text, "://") {
-			text = "http://" + text
-		}
-		u, err := url.Parse(text)
-		if err != nil || u.Host == "" {
-			return nil, errors.New("schema registry: the address must be a URL such as https://registry.example.com:8081, " +
-				"or several with commas between them")
-		}
-		if u.User != nil { // the client would show the password in its errors
-			password, _ := u.User.Password()
-			own = append(own, sr.BasicAuth(u.User.Username(), password))
-			u.User = nil
-		}
-		urls = append(urls, u.String())
+	own, err := parseAddress(address)
+	if err != nil {
+		return nil, err
 	}
-	cl, err := sr.NewClient(slices.Concat(own, []sr.ClientOpt{sr.URLs(urls...)}, opts)...)
+	cl, err := connect(slices.Concat([]sr.ClientOpt{sr.UserAgent("kolk")}, own, opts))
 	if err != nil {
 		return nil, fmt.Errorf("schema registry: %w", err)
 	}
@@ -83,6 +65,9 @@ func New(address string, opts ...sr.ClientOpt) (*Registry, error) {
 
 // With returns a Registry with additional default options. r does not change.
 func (r *Registry) With(opts ...Option) *Registry {
+	if r == nil {
+		return nil
+	}
 	return &Registry{client: r.client, defaults: r.defaults.with(opts)}
 }
 
@@ -147,7 +132,8 @@ func AutoRegister() Option { return func(s *settings) { s.register = registerAll
 // registered before the application starts.
 func NeverRegister() Option { return func(s *settings) { s.register = registerNone } }
 
-// Subject sets the name of the subject.
+// Subject sets the name of the subject. With a name such as ":.eu:orders-value", the ids of the
+// topic's records are looked up in that context of the registry.
 func Subject(name string) Option { return func(s *settings) { s.subject = name } }
 
 // Naming returns the name of the subject for the keys or values of a topic. record is the full name
