@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -29,6 +28,9 @@ type Config struct {
 	Application string
 
 	// Brokers lists the addresses of some brokers, as host:port. It is required.
+	//
+	// An entry may have several, with commas or spaces between them. An address may have a scheme. One
+	// such as SASL_SSL:// needs the options for TLS and SASL in Kafka, which package settings can set.
 	Brokers []string
 
 	// StateDir is the folder of the local stores. It is required if any store is on disk. Each
@@ -295,7 +297,8 @@ func (f *faults) add(format string, args ...any) {
 	*f = append(*f, fmt.Errorf("kolk: Config."+format, args...))
 }
 
-// validate returns an error that joins everything that is wrong. Call fill before.
+// validate returns an error that joins everything that is wrong, and splits Brokers. Call fill
+// before.
 func (c *Config) validate(g *engine.Graph) error {
 	var f faults
 	switch {
@@ -307,11 +310,7 @@ func (c *Config) validate(g *engine.Graph) error {
 	if len(c.Brokers) == 0 {
 		f.add("Brokers is empty; give at least one host:port")
 	}
-	for _, b := range c.Brokers {
-		if strings.TrimSpace(b) == "" {
-			f.add("Brokers has an empty address; give host:port")
-		}
-	}
+	c.splitBrokers(&f)
 	if name := onDisk(g); c.StateDir == "" && name != "" {
 		f.add("StateDir is empty, but store %q is kept on disk; "+
 			"give a folder, or declare the store with store.InMemory", name)
