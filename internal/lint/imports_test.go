@@ -28,7 +28,7 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
+const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
 
 // runtime are the packages that all parts of a running instance use.
 const runtime = "internal/statedir internal/report internal/cluster internal/retention "
@@ -122,6 +122,13 @@ var rules = map[string]rule{
 		production: "changelog exactlyonce rebalance internal/state internal/engine internal/upgrade internal/worker internal/globals " + runtime,
 		tests:      public + "internal/report/reporttest",
 	},
+	"settings":            {production: ". serde/registry internal/setup"},
+	"internal/properties": {},
+	"internal/keystore":   {},
+	"internal/setup": {
+		production: ". changelog topology serde/registry internal/cluster internal/properties internal/keystore",
+		tests:      "serde",
+	},
 	"internal/serve": {},
 	"internal/query": {production: "internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
 	".": {
@@ -138,13 +145,20 @@ var rules = map[string]rule{
 // foreign says who may import a module of somebody else, in production code and, further ones, in
 // tests. "*" is everybody.
 var foreign = map[string]rule{
-	"github.com/twmb/franz-go": {production: client},
+	// Only programs that import package settings link these.
+	"github.com/pavlo-v-chernykh/keystore-go": {production: "internal/keystore", tests: "internal/setup"},
+	"software.sslmate.com/src/go-pkcs12":      {production: "internal/keystore", tests: "internal/setup"},
+	"github.com/youmark/pkcs8":                {production: "internal/keystore", tests: "internal/setup"},
+	"golang.org/x/oauth2":                     {production: "internal/setup"},
+
+	"github.com/dustin/go-humanize": {production: "internal/setup"},
+	"github.com/twmb/franz-go":      {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing"},
 	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/apptest", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
-		production: "serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
+		production: "internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
 		tests:      "internal/apptest",
 	},
 	"github.com/twmb/avro":              {production: "serde/avro"},
