@@ -84,6 +84,9 @@ func CreateTopics(ctx context.Context, t *topology.Topology, c Config, partition
 // Run joins the group and processes records until ctx ends. Then it commits, hands over its tasks
 // and returns nil. If processing has to stop earlier, Run returns an error; see the package
 // comment. An App runs only once: further calls return ErrClosed.
+//
+// If other instances stay, Run drains: it processes records after ctx has ended, until they can
+// take the tasks; see Config.CloseTimeout. So functions of the topology must not depend on ctx.
 func (a *App) Run(ctx context.Context) error {
 	if !a.ran.CompareAndSwap(false, true) {
 		return ErrClosed
@@ -130,6 +133,8 @@ func (a *App) run(ctx context.Context) (err error) {
 	defer a.instance.Store(nil)
 	select {
 	case <-ctx.Done():
+		a.status.set(Stopping, "draining: tasks run here until other instances can take them")
+		err = in.Drain()
 	case err = <-in.Err():
 	}
 	a.status.set(Stopping, "committing and handing tasks over")
@@ -161,14 +166,14 @@ func (a *App) settings() instance.Config {
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},
 		Graph: a.graph, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics(c.InternalTopics),
-		Workers:  c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.figures, Log: c.Logger, KafkaLog: c.KafkaLogger,
+		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys,
+		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.figures, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}
 }
 
-// WaitReady waits until all tasks of this instance are restored and run. An instance without tasks
-// is ready too, once the group has assigned. WaitReady returns an error if ctx ends, or if the App
-// stops or fails.
+// WaitReady waits until all tasks of this instance are restored and run. A new instance also waits
+// for the warm-ups of the group: see Health.Ready. WaitReady returns an error if ctx ends, or if
+// the App stops or fails.
 func (a *App) WaitReady(ctx context.Context) error {
 	for {
 		h, changed := a.status.snapshot()
@@ -215,8 +220,7 @@ func (a *App) state() figures.App {
 // group or for brokers is alive.
 func (a *App) Live() http.Handler { return a.figures.Handler(figures.Live, a.state) }
 
-// Ready returns the handler of a readiness probe. It answers 503 until all tasks of this instance
-// run.
+// Ready returns the handler of a readiness probe. It answers 503 unless Health.Ready is true.
 func (a *App) Ready() http.Handler { return a.figures.Handler(figures.Ready, a.state) }
 
 // Started returns the handler of a startup probe. It answers 503 until the group has assigned tasks

@@ -37,11 +37,14 @@ type Config struct {
 	Kafka        []kgo.Opt
 	Internal     cluster.InternalTopics
 	Workers      int
+	Standbys     int
 	CloseTimeout time.Duration
 	URL          string // at which other instances ask this one about its state; empty if they cannot
 	Observer     report.Observer
 	Log          *slog.Logger
 	KafkaLog     *slog.Logger
+	// Planned is called with each assignment, before its tasks open. warm says which need no restore.
+	Planned func(isSettled bool, warm map[string]bool)
 }
 
 // Cluster returns the settings for the connection of a process to the brokers.
@@ -65,14 +68,17 @@ type Instance struct {
 	member  rebalance.MembershipConfig
 	background
 	tasks tasks
+
+	drainTook time.Duration // of CloseTimeout
 }
 
 // Start connects to the brokers, compares state and offsets with the topology, and joins the group.
 func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
-	in.env = env
-	env.Context, in.cancel = context.WithCancel(ctx)
+	in.env, env.Observer = env, planObserver{cfg.Observer, in}
+	env.Context, in.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, in.cancel)() // ctx only ends the start, because a drain outlives it
 	env.Context = env.ForSerdes(env.Context)
 	defer func() {
 		if err != nil {
@@ -238,7 +244,7 @@ func (in *Instance) Fail(err error) {
 // Stop ends the instance. With commit it commits what is done and hands the tasks over. Without
 // commit it drops what is not committed.
 func (in *Instance) Stop(commit bool) error {
-	ctx, cancel := context.WithTimeout(context.Background(), in.cfg.CloseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), in.cfg.CloseTimeout-in.drainTook)
 	defer cancel()
 	in.cancel() // tasks that are being opened give up
 	in.tasks.end()

@@ -1,0 +1,71 @@
+package instance
+
+import (
+	"context"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/rebalance"
+)
+
+// Drain goes on processing until other instances have taken the tasks, for at most two thirds of
+// CloseTimeout. Stop must follow, and has the rest of that time. An error that ends the instance
+// also ends the drain, and is returned.
+func (in *Instance) Drain() error {
+	group := in.group.Load()
+	if since, _ := in.hang(); group == nil || since > in.cfg.CloseTimeout/3 {
+		return nil // a worker that hangs hands nothing over
+	}
+	began := time.Now()
+	defer func() { in.drainTook = time.Since(began) }()
+	ctx, cancel := context.WithTimeout(in.env.Context, in.cfg.CloseTimeout/3*2)
+	defer cancel()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		group.Drain(ctx)
+	}()
+	select {
+	case err := <-in.fatal:
+		return err
+	case <-ended:
+	}
+	if left := group.Assignment().Tasks; ctx.Err() == context.DeadlineExceeded && len(left) > 0 {
+		in.cfg.Log.Warn("stopping before other instances are warm; tasks pause until they are restored",
+			"tasks", len(left), "remedy", "set Config.Standbys, or raise Config.CloseTimeout")
+	}
+	return nil
+}
+
+// planObserver calls Config.Planned with each rebalance.
+type planObserver struct {
+	report.Observer
+	in *Instance
+}
+
+// Rebalanced implements report.Observer.
+func (o planObserver) Rebalanced(cause string) {
+	o.Observer.Rebalanced(cause)
+	o.in.reportPlan()
+}
+
+// reportPlan says what an assignment means for readiness. Call it before the new tasks are opened.
+func (in *Instance) reportPlan() {
+	group := in.group.Load()
+	if group == nil || in.cfg.Planned == nil {
+		return
+	}
+	var grades map[rebalance.TaskID]rebalance.Grade
+	if in.member.Grades != nil {
+		grades = in.member.Grades()
+	}
+	isStateful := make(map[int]bool)
+	for _, s := range in.member.SubTopologies {
+		isStateful[s.ID] = s.Stateful
+	}
+	a, warm := group.Assignment(), make(map[string]bool)
+	for _, id := range a.Tasks {
+		warm[id.String()] = !isStateful[id.Sub] || grades[id] == rebalance.Warm
+	}
+	in.cfg.Planned(a.Settled, warm)
+}
