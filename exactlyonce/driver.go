@@ -13,6 +13,8 @@ import (
 // Driver runs the commit cycle of one worker. Only one goroutine may call its methods. The client
 // that Client returns may be used by many goroutines.
 type Driver struct {
+	topicNames map[[16]byte]string // by the ids that requests have used
+
 	cfg    Config
 	p      Participant
 	m      machine

@@ -2,10 +2,13 @@ package exactlyonce
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -229,6 +232,12 @@ func (d *Driver) hasOffsets(ctx context.Context) (bool, error) {
 		parts = append(parts, TopicPartition{o.Topic, o.Partition})
 	}
 	got, _, err := fetchOffsets(ctx, d.cl, d.cfg.Group, parts, d.topicID, true)
+	if e, ok := errors.AsType[*PartitionError](err); ok {
+		if code, ok := errors.AsType[*kerr.Error](e); ok && d.hasVanished(e.Topic, code.Code) {
+			d.offsets = slices.DeleteFunc(d.offsets, func(o Offset) bool { return o.Topic == e.Topic })
+			return d.hasOffsets(ctx)
+		}
+	}
 	found := false
 	for i, o := range d.offsets {
 		c := got[parts[i]]

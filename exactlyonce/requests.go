@@ -84,7 +84,12 @@ func (d *Driver) commitTxnOffsets(ctx context.Context) error {
 	var worst worstError
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			worst.add(d.topicName(t.Topic, t.TopicID), p.Partition, p.ErrorCode)
+			topic := d.topicName(t.Topic, t.TopicID)
+			if d.hasVanished(topic, p.ErrorCode) {
+				// An error without a code aborts. To go on would be wrong if only this broker lacks the topic.
+				return fmt.Errorf("committing the offset of %s in the transaction: %v", topic, kerr.ErrorForCode(p.ErrorCode))
+			}
+			worst.add(topic, p.Partition, p.ErrorCode)
 		}
 	}
 	return worst.complete("committing the offset in the transaction", len(d.offsets))
@@ -113,7 +118,11 @@ func (d *Driver) commitOffsets(ctx context.Context) error {
 	var worst worstError
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			worst.add(d.topicName(t.Topic, t.TopicID), p.Partition, p.ErrorCode)
+			topic := d.topicName(t.Topic, t.TopicID)
+			if d.hasVanished(topic, p.ErrorCode) {
+				p.ErrorCode = 0
+			}
+			worst.add(topic, p.Partition, p.ErrorCode)
 		}
 	}
 	return worst.complete("committing the offset", len(d.offsets))
@@ -140,6 +149,10 @@ func (d *Driver) byTopic() [][]*Offset {
 func (d *Driver) topicID(topic string) (id [16]byte) {
 	if d.cfg.TopicID != nil {
 		id = d.cfg.TopicID(topic)
+		if d.topicNames == nil {
+			d.topicNames = make(map[[16]byte]string)
+		}
+		d.topicNames[id] = topic // the topic may have another id when the answer comes
 	}
 	return id
 }
@@ -150,12 +163,7 @@ func (d *Driver) topicName(topic string, id [16]byte) string {
 	if topic != "" {
 		return topic
 	}
-	for i := range d.offsets {
-		if d.topicID(d.offsets[i].Topic) == id {
-			return d.offsets[i].Topic
-		}
-	}
-	return topic
+	return d.topicNames[id]
 }
 
 // worstError keeps one error of a request for many partitions. An error that will not pass by

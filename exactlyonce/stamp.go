@@ -63,6 +63,9 @@ func (d *Driver) isCommitted(ctx context.Context) (bool, error) {
 	parts := make([]TopicPartition, 0, len(d.offsets))
 	for i := range d.offsets {
 		tp := TopicPartition{d.offsets[i].Topic, d.offsets[i].Partition}
+		if d.mayVanish(tp.Topic) {
+			continue
+		}
 		want[tp] = &d.offsets[i]
 		parts = append(parts, tp)
 	}
