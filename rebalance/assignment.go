@@ -41,6 +41,8 @@ type Assignment struct {
 	Peers []Peer
 	// Missing has the topics that do not exist. The sub-topologies that read them get no new tasks.
 	Missing []string
+	// Matches is what [Config.Matches] has returned on the leader.
+	Matches map[string][]string
 	// Withheld is the number of partitions in the whole group that nobody runs at the moment,
 	// because their owner is giving them up. Another rebalance follows by itself.
 	Withheld int
@@ -73,7 +75,7 @@ func (a *Assignment) Owner(topic string, partition int32) (Peer, bool) {
 
 // newAssignment returns the Assignment of a member with the given partitions.
 func newAssignment(d *syncData, own map[string][]int32, subs []SubTopology) *Assignment {
-	a := &Assignment{Missing: d.missing, Withheld: d.withheld}
+	a := &Assignment{Missing: d.missing, Matches: d.matches, Withheld: d.withheld}
 	expand := func(sets []partitionSet) map[string][]int32 {
 		m := make(map[string][]int32, len(sets))
 		for _, s := range sets {

@@ -124,6 +124,10 @@ func (b *Balancer) JoinGroupMetadata(interests []string, owned map[string][]int3
 	// These are the topics that exist. When another one is created, the bytes change. So the broker
 	// does not take the next request to join for a repetition.
 	meta.Topics = slices.Clone(interests)
+	matches := b.matches()
+	for _, pattern := range slices.Sorted(maps.Keys(matches)) {
+		meta.Topics = append(meta.Topics, matches[pattern]...)
+	}
 	meta.Generation = generation
 	if b.cfg.Rack != "" {
 		meta.Rack = &b.cfg.Rack
@@ -136,6 +140,13 @@ func (b *Balancer) JoinGroupMetadata(interests []string, owned map[string][]int3
 	}
 	meta.UserData = d.append(nil)
 	return meta.AppendTo(nil)
+}
+
+func (b *Balancer) matches() map[string][]string {
+	if b.cfg.Matches == nil {
+		return nil
+	}
+	return b.cfg.Matches()
 }
 
 // ParseSyncAssignment reads the assignment of this member.
@@ -219,7 +230,7 @@ func givesUp(before, after map[string][]int32) bool {
 // member with unknown data must not stop the others.
 func (b *Balancer) MemberBalancer(joined []kmsg.JoinGroupResponseMember) (
 	kgo.GroupMemberBalancer, map[string]struct{}, error) {
-	l := &leader{log: b.log, topics: make(map[string]struct{})}
+	l := &leader{log: b.log, matches: b.matches(), topics: make(map[string]struct{})}
 	seen := make(map[string]bool)
 	processes := make(map[string]string)
 	for _, j := range joined {
@@ -277,6 +288,7 @@ func readMember(j kmsg.JoinGroupResponseMember) groupMember {
 
 // leader plans one generation.
 type leader struct {
+	matches    map[string][]string
 	log        *slog.Logger
 	members    []groupMember
 	topics     map[string]struct{}
@@ -304,13 +316,14 @@ func (l *leader) Balance(counts map[string]int32) kgo.IntoSyncAssignment {
 	}
 	log.Info("assigned tasks", "members", len(l.members), "tasks", p.tasks,
 		"moves", len(p.moves), "withheld", p.withheld, "loading", p.loading)
-	return syncPlan{p, l.members}
+	return syncPlan{p, l.members, l.matches}
 }
 
 // syncPlan implements kgo.IntoSyncAssignment.
 type syncPlan struct {
 	plan    groupPlan
 	members []groupMember
+	matches map[string][]string
 }
 
 // IntoSyncAssignment returns the encoded assignment of every member.
@@ -325,6 +338,7 @@ func (s syncPlan) IntoSyncAssignment() []kmsg.SyncGroupRequestGroupAssignment {
 // encode returns the assignments, and the size of the record in which the broker stores the group.
 func (s syncPlan) encode(isLarge bool) (out []kmsg.SyncGroupRequestGroupAssignment, size int) {
 	common := s.plan.syncData(s.members)
+	common.matches = s.matches
 	for i, m := range s.members {
 		data := common
 		data.digest, data.mustRejoin, data.memberPlan = m.data.digest, s.plan.mustRejoin[i], s.plan.members[i]

@@ -143,6 +143,7 @@ type syncData struct {
 
 	isVersion2 bool // or later; the fields below exist
 	memberPlan
+	matches map[string][]string // by pattern
 }
 
 // memberPlan is what version 2 adds to an assignment.
@@ -183,8 +184,16 @@ func (d *syncData) append(b []byte) []byte {
 	if !d.isVersion2 {
 		return b
 	}
-	b = appendFlags(b, d.isSettled, d.mayLeave, d.isChosen, d.lacksPeers)
-	return appendTasks(appendTasks(b, d.replicas), d.incoming)
+	b = appendFlags(b, d.isSettled, d.mayLeave, d.isChosen, d.lacksPeers, len(d.matches) > 0)
+	b = appendTasks(appendTasks(b, d.replicas), d.incoming)
+	if len(d.matches) == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(len(d.matches)))
+	for _, pattern := range slices.Sorted(maps.Keys(d.matches)) {
+		b = appendStrings(appendString(b, pattern), d.matches[pattern])
+	}
+	return b
 }
 
 func readSyncData(b []byte) (syncData, error) {
@@ -210,8 +219,19 @@ func readSyncData(b []byte) (syncData, error) {
 	if d.isVersion2 = b[0] >= 2; !d.isVersion2 {
 		return d, r.err
 	}
-	r.flags(&d.isSettled, &d.mayLeave, &d.isChosen, &d.lacksPeers)
+	var hasMatches bool
+	r.flags(&d.isSettled, &d.mayLeave, &d.isChosen, &d.lacksPeers, &hasMatches)
 	d.replicas, d.incoming = r.tasks(), r.tasks()
+	if !hasMatches {
+		return d, r.err
+	}
+	for range r.count(2) {
+		if d.matches == nil {
+			d.matches = make(map[string][]string)
+		}
+		pattern := r.string()
+		d.matches[pattern] = r.strings()
+	}
 	return d, r.err
 }
 
