@@ -61,7 +61,7 @@ type Config struct {
 	// older versions are used, which name topics by name.
 	TopicID func(topic string) [16]byte
 
-	// MayVanish reports whether an input topic may be deleted, or denied, without a fatal outcome. If the
+	// MayVanish reports whether an input topic may be deleted or denied without harm. If the
 	// group refuses its offset for this reason, a transaction is aborted. Without a transaction, the
 	// other offsets are committed. Each commit must also have an offset of a topic that stays. Nil
 	// means that all topics stay.

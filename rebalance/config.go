@@ -59,7 +59,7 @@ type Config struct {
 	// Standbys is the number of standbys of each stateful task. If members differ, the largest counts.
 	Standbys int
 	// Matches returns the topics that match each pattern of the topology. They are not assigned, but
-	// are a part of the subscription, so that brokers keep their offsets. All members get the result of
+	// are in the subscription, so that brokers keep their offsets. All members get the result of
 	// the leader. It must not wait for the group. Nil means that there are no patterns.
 	Matches func() map[string][]string
 	// Logger gets the decisions of the leader, and problems with other members. Nil means that

@@ -22,7 +22,11 @@ func (t *Topology) Describe() string {
 		for _, n := range p.nodes {
 			switch n.kind {
 			case source:
-				fmt.Fprintf(&b, "    Source: %s (topics: [%s])\n", n.run.Name, topicName(n.topic))
+				topics := topicName(n.topic)
+				if n.topic.Pattern == nil {
+					topics = "[" + topics + "]"
+				}
+				fmt.Fprintf(&b, "    Source: %s (topics: %s)\n", n.run.Name, topics)
 			case sinkNode:
 				fmt.Fprintf(&b, "    Sink: %s (topic: %s)\n", n.run.Name, n.target())
 			case inner:
@@ -41,7 +45,12 @@ func (t *Topology) Describe() string {
 }
 
 // topicName returns the name of a topic without that of the application.
-func topicName(t *engine.Topic) string { return strings.TrimPrefix(t.Full(""), "-") }
+func topicName(t *engine.Topic) string {
+	if t.Pattern != nil {
+		return t.Pattern.Expr
+	}
+	return strings.TrimPrefix(t.Full(""), "-")
+}
 
 func (n *node) target() string {
 	if n.dynamic {
@@ -177,7 +186,7 @@ func (t *Topology) Mermaid() string {
 	return b.String()
 }
 
-// mermaidText escapes characters that Mermaid interprets. Names contain no quotes.
+// mermaidText escapes characters that Mermaid interprets.
 func mermaidText(s string) string {
-	return strings.NewReplacer("<", "&lt;", ">", "&gt;").Replace(s)
+	return strings.NewReplacer("<", "&lt;", ">", "&gt;", `"`, "#quot;").Replace(s)
 }

@@ -8,12 +8,12 @@ import (
 
 // Topics are the names of the topics that an application uses, each list sorted.
 type Topics struct {
-	// Inputs are read, as streams, tables or global tables.
+	// Inputs are read, as streams, tables or global tables. Topics that patterns match are missing.
 	Inputs []string
 	// Outputs are written, those for dead letters included. Topics that records choose are missing.
 	Outputs []string
-	// Internal are changelogs, repartition topics, and a topic for the JSON types of stores if there
-	// are any. App.Run creates them.
+	// Internal are changelogs, repartition topics, anchors of patterns, and a topic for the JSON
+	// types of stores if there are any. App.Run creates them.
 	Internal []string
 }
 
@@ -26,7 +26,7 @@ func (t *Topology) Topics(application string) Topics {
 	out.Inputs, out.Outputs = g.UserTopics()
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
-			if in.Repartition {
+			if in.IsInternal() {
 				out.Internal = append(out.Internal, in.Full(application))
 			}
 		}

@@ -51,18 +51,18 @@ func (c *Cluster) leaderAnswered(tp exactlyonce.TopicPartition) {
 
 // WatchInputs looks for blocked input partitions until the context ends.
 func (c *Cluster) WatchInputs(ctx context.Context) {
-	var topics []string
-	for _, s := range c.Graph.Subs {
-		for _, in := range s.Inputs {
-			topics = append(topics, in.Full(c.Application))
-		}
-	}
 	c.blocked.Store(new(blockedInputs))
-	for len(topics) > 0 { // a request without topics would be for all of the cluster
+	for len(c.Graph.Subs) > 0 { // a request without topics would be for all of the cluster
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(inputsEvery):
+		}
+		var topics []string
+		for _, s := range c.Resolved().Subs {
+			for _, in := range s.Inputs {
+				topics = append(topics, in.Full(c.Application))
+			}
 		}
 		found := c.findBlocked(ctx, topics, *c.blocked.Load())
 		c.nameProducers(ctx, found)

@@ -58,10 +58,11 @@ type Cluster struct {
 	// Members returns the ids of the processes in the group. It is set before tasks open.
 	Members func() []string
 
-	fenced  fencings
-	repeats repeats
-	contact contact
-	blocked atomic.Pointer[blockedInputs]
+	fenced   fencings
+	repeats  repeats
+	contact  contact
+	blocked  atomic.Pointer[blockedInputs]
+	resolved atomic.Pointer[engine.Graph]
 }
 
 // connectWithin is how long the first answer of a broker may take.

@@ -70,40 +70,19 @@ func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, erro
 	return end, nil
 }
 
-// Beginning returns the offset at which an input without a committed offset begins.
-func (c *Cluster) Beginning(ctx context.Context, topic string, p int32, at engine.Start) (int64, error) {
-	if at.Back > 0 && !at.Latest {
-		found, err := c.Admin.ListOffsetsAfterMilli(ctx, time.Now().UnixMilli()-at.Back, topic)
-		if l, ok := found.Lookup(topic, p); err == nil && ok {
-			if l.Err == nil {
-				return l.Offset, nil
-			}
-			err = l.Err
-		}
-		return 0, fmt.Errorf("look up the offset of %s/%d from %v ago: %w", topic, p, time.Duration(at.Back)*time.Millisecond,
-			err)
-	}
-	start, end, err := c.Changelogs.End(ctx, topic, p)
-	if err != nil {
-		return 0, fmt.Errorf("look up where an input begins: %w", err)
-	}
-	if at.Latest {
-		return end, nil
-	}
-	return start, nil
-}
-
 // UpstreamCheck finds out whether everything that was in the application's inputs has been
 // processed by the sub-topologies before another one. Each sub-topology is asked for once.
 type UpstreamCheck struct {
 	c       *Cluster
+	graph   *engine.Graph
 	visited map[*engine.Sub]bool // asked for, or being asked for
 	done    map[*engine.Sub]bool
 }
 
 // NewUpstreamCheck begins a check.
 func (c *Cluster) NewUpstreamCheck() *UpstreamCheck {
-	return &UpstreamCheck{c: c, visited: make(map[*engine.Sub]bool), done: make(map[*engine.Sub]bool)}
+	return &UpstreamCheck{c: c, graph: c.Resolved(), visited: make(map[*engine.Sub]bool),
+		done: make(map[*engine.Sub]bool)}
 }
 
 // IsDone reports whether everything that was in the inputs of all sub-topologies before s has
@@ -133,7 +112,7 @@ func (a *UpstreamCheck) IsDone(ctx context.Context, s *engine.Sub) (bool, error)
 
 // writers returns the sub-topologies that write inputs of s.
 func (a *UpstreamCheck) writers(s *engine.Sub) (out []*engine.Sub) {
-	for _, w := range a.c.Graph.Subs {
+	for _, w := range a.graph.Subs {
 		for _, o := range w.Outputs {
 			if slices.ContainsFunc(s.Inputs, o.Feeds) && !slices.Contains(out, w) {
 				out = append(out, w)

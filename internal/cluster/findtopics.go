@@ -62,7 +62,7 @@ func (c *Cluster) internalTopics(counts map[string]int32) (specs []changelog.Spe
 	}
 	for _, s := range c.Graph.Subs {
 		for _, in := range s.Inputs {
-			if in.Repartition {
+			if in.IsInternal() {
 				name := in.Full(c.Application)
 				add(changelog.Spec{Name: name, Kind: changelog.RepartitionTopic, Partitions: counts[name], For: in.Name})
 			}
@@ -107,7 +107,7 @@ func (t *Topics) findUserTopics(ctx context.Context, g *engine.Graph) error {
 	// the application must not simply write to them.
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
-			if !in.Repartition {
+			if !in.IsInternal() {
 				add(in.Name, "read")
 			}
 		}
@@ -124,6 +124,9 @@ func (t *Topics) findUserTopics(ctx context.Context, g *engine.Graph) error {
 	}
 	for _, name := range g.DeadLetters {
 		add(name, "written with dead letters")
+	}
+	if len(names) == 0 {
+		return nil
 	}
 	found, err := t.list(ctx, names)
 	if err != nil {

@@ -42,7 +42,7 @@ func (o *Offsets) suspects() (out []suspect) {
 	for _, c := range o.by {
 		fromJava = fromJava || c.Meta.Foreign
 	}
-	for _, s := range o.c.Graph.Subs {
+	for _, s := range o.c.Resolved().Subs {
 		for _, i := range s.Inputs {
 			topic := i.Full(o.c.Application)
 			var foreign, none []int32
@@ -59,7 +59,7 @@ func (o *Offsets) suspects() (out []suspect) {
 				out = append(out, suspect{sub: s, topic: topic, partitions: foreign,
 					why: "the committed offsets were set by another tool"})
 			}
-			if n := len(none); n > 0 && !fromJava {
+			if n := len(none); n > 0 && !fromJava && !o.mayLackOffsets(s, i) {
 				out = append(out, suspect{sub: s, topic: topic, partitions: none, why: "there are no committed offsets",
 					isInternal: i.Repartition, isAbsent: true, onlyTask: n < int(count)})
 			}
@@ -220,7 +220,7 @@ func (o *Offsets) downstream(ctx context.Context, s suspect) ([]reachedSub, erro
 	visited := map[*engine.Sub]bool{s.sub: true}
 	for i := 0; i < len(out); i++ {
 		for _, output := range out[i].sub.Outputs {
-			for _, next := range o.c.Graph.Subs {
+			for _, next := range o.c.Resolved().Subs {
 				reads := slices.ContainsFunc(next.Inputs, func(n *engine.Input) bool {
 					return output.Repartition && n.Topic == output.Topic
 				})
@@ -251,7 +251,7 @@ func (o *Offsets) internalEnds(ctx context.Context) (_ *logEnds, err error) {
 		return o.ends, nil
 	}
 	var names []string
-	for _, s := range o.c.Graph.Subs {
+	for _, s := range o.c.Resolved().Subs {
 		for _, d := range s.Stores {
 			if d.Source == "" {
 				names = append(names, engine.LogTopic(o.c.Application, d))

@@ -31,7 +31,7 @@ var _ upgrade.Past = (*Offsets)(nil)
 // Offsets reads the committed offsets of all inputs. With stable it waits for open transactions.
 func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 	var parts []exactlyonce.TopicPartition
-	for _, s := range c.Graph.Subs {
+	for _, s := range c.Resolved().Subs {
 		for _, i := range s.Inputs {
 			topic := i.Full(c.Application)
 			for p := range c.Topics.Count(topic) {
@@ -67,6 +67,9 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]engine.Committed, len(offsets))}
 	for tp, c := range offsets {
 		if o.by[tp] = committedOf(c); o.by[tp].Known {
+			if m := o.by[tp].Meta; m.IsOfFormerTopic(o.c.Topics.ID(tp.Topic)) {
+				o.by[tp] = committedOf(exactlyonce.CommittedOffset{Offset: -1, LeaderEpoch: -1})
+			}
 			continue
 		}
 		if _, err := engine.DecodeMeta(c.Metadata); errors.Is(err, engine.ErrNewer) {
@@ -80,7 +83,7 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 // findRead fills read.
 func (o *Offsets) findRead() {
 	o.read = make(map[*engine.Sub]map[uint32]bool)
-	for _, s := range o.c.Graph.Subs {
+	for _, s := range o.c.Resolved().Subs {
 		for partition := range o.c.Topics.Tasks(s) {
 			for _, c := range o.Task(s, partition) {
 				if !c.Known || c.Meta.Foreign {
@@ -156,6 +159,11 @@ func (o *Offsets) Parts(ctx context.Context, s *engine.Sub, partition int32, ask
 	got, err := o.c.groupOffsets(ctx)
 	for _, in := range s.Inputs {
 		delete(got, in.Full(o.c.Application))
+	}
+	for _, in := range o.c.Resolved().Sub(s.ID).Inputs {
+		if in.IsMatch() { // s lacks them if it is that of a standby
+			delete(got, in.Name)
+		}
 	}
 	var topics []string
 	for topic, offsets := range got {

@@ -138,6 +138,7 @@ type InputOffset struct {
 // Offsets returns the present offsets of all inputs, for the next commit. Their metadata has what
 // the next owner of the task needs to know.
 func (t *Task) Offsets() []InputOffset {
+	t.followMatches()
 	out := make([]InputOffset, len(t.queues))
 	for i := range t.queues {
 		m := t.meta(i)

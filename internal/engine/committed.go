@@ -11,7 +11,9 @@ type Committed struct {
 
 // Behind reports whether a part of Meta lacks records before the offset, because another version of
 // the application read on without it.
-func (c *Committed) Behind(p *Part) bool { return p.Left >= 0 && p.Left < c.Next }
+func (c *Committed) Behind(p *Part) bool {
+	return p.Left >= 0 && (p.Left < c.Next || c.Meta.Sent[anchorEntry] != 0)
+}
 
 // Since returns the event time, in ms, from which on a part has all records of the input. It
 // returns -1 if no record is missing. own is set if Kafka Streams has no such part.

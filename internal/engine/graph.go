@@ -40,6 +40,8 @@ type Sub struct {
 	Copartitioned []Copartition
 	// Build builds the operators of a task, and registers them with it.
 	Build func(*Task) error
+
+	declared *Sub // set by Graph.Resolve
 }
 
 // Copartition says that a node needs equal partition counts of some inputs.
@@ -64,10 +66,18 @@ type Topic struct {
 	Version int
 	// Ending is the last part of an internal topic's name. Empty means "repartition".
 	Ending string
+	// Pattern is set if the topic is the anchor of a pattern.
+	Pattern *Pattern
 }
+
+// IsInternal reports whether kolk creates the topic.
+func (t Topic) IsInternal() bool { return t.Repartition || t.Pattern != nil }
 
 // Full returns the topic's name on the broker.
 func (t Topic) Full(app string) string {
+	if t.Pattern != nil {
+		return fmt.Sprintf("%s-%s-%d-anchor", app, t.Name, t.Pattern.Partitions)
+	}
 	if !t.Repartition {
 		return t.Name
 	}
@@ -76,15 +86,6 @@ func (t Topic) Full(app string) string {
 		return fmt.Sprintf("%s-%s-v%d-%s", app, t.Name, t.Version, ending)
 	}
 	return fmt.Sprintf("%s-%s-%s", app, t.Name, ending)
-}
-
-// Start says where an input begins on a partition without a committed offset: at its first record,
-// or as the fields say.
-type Start struct {
-	Latest bool // at the end
-	// If Back is positive and Latest is not set, the input begins at the first record that is at
-	// most Back ms old.
-	Back int64
 }
 
 // Input is a topic that a sub-topology reads.
@@ -98,6 +99,7 @@ type Input struct {
 	// partitions, as for a foreign-key join. If Follows is nil, the rules of PartitionCounts apply.
 	Follows *Input
 	Start   Start
+	Match   Match // see IsMatch
 	// Stores and Outputs are what a record of this input can change: indexes of stores, and of
 	// repartition topics in Sub.Outputs. Nil means all.
 	Stores, Outputs []int
@@ -144,11 +146,12 @@ type Node struct {
 }
 
 // UserTopics returns the names of the topics that the graph reads and writes, without internal
-// ones, and without those that records name. A name may be in both lists, and more than once.
+// ones, and without those that records name or patterns match. A name may be in both lists, and
+// more than once.
 func (g *Graph) UserTopics() (inputs, outputs []string) {
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
-			if !in.Repartition {
+			if !in.IsInternal() && !in.IsMatch() {
 				inputs = append(inputs, in.Name)
 			}
 		}

@@ -65,14 +65,14 @@ func (t *Task) count(n *Node) *int64 {
 }
 
 // totalRecordsIn returns how many records a node has taken in. A node without a counter has taken
-// in what its parents have. For a source, the queue of its input knows the number.
+// in what its parents have. For a source, the queues of its inputs know the number.
 func (t *Task) totalRecordsIn(n *Node) (sum int64) {
 	if w := t.nodes[n]; w != nil && w.hasRecords {
 		return w.records
 	}
 	for i, in := range t.Sub.Inputs {
 		if in.Node == n {
-			return t.queues[i].taken()
+			sum += t.queues[i].taken()
 		}
 	}
 	for _, p := range n.Parents {

@@ -36,6 +36,9 @@ func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]i
 	var internal, followers []*Input
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
+			if in.Pattern != nil {
+				l.n[in.Full(app)] = in.Pattern.Partitions
+			}
 			if !in.Repartition {
 				l.user[in.Full(app)] = true
 				continue

@@ -28,6 +28,7 @@ type inputParts struct {
 	from          int64 // the offset from which this version of the application went on
 	hasNewRecords bool  // a record was taken since the last commit
 	forgot        bool  // Meta.Forgot of the committed offset
+	firstCount    int32 // see FirstCount
 }
 
 // listParts fills parts and inputParts. Call it when the stores are open and before the operators
@@ -185,6 +186,7 @@ func (t *Task) meta(input int) Meta {
 		m.Clocks[streamClock] = t.streamTime
 	}
 	t.addTrust(input, &m)
+	t.addSource(input, &m)
 	return m
 }
 

@@ -37,7 +37,8 @@ type queue struct {
 	// Otherwise idleSince is -1, also while the task waits for records that are not fetched yet.
 	idleSince int64
 	// started is set by Start. It stays false if the topic does not have the task's partition,
-	// because it has fewer partitions than another input. The task does not wait for such an input.
+	// because it has fewer partitions than another input. The task does not wait for such an input,
+	// nor for an anchor.
 	started bool
 	passed  int64 // how many taken or dropped records are no longer in recs
 }
@@ -55,7 +56,8 @@ func (r *Record) size() int { return len(r.Key) + len(r.Value) + 100 }
 // input whose topic has the task's partition, after the stores are restored.
 func (t *Task) Start(input int, next, end int64, m Meta) {
 	q := &t.queues[input]
-	q.next, q.position, q.end, q.partitionTime, q.started = next, next, end, m.PartitionTime, true
+	q.next, q.position, q.end, q.partitionTime = next, next, end, m.PartitionTime
+	q.started = t.Sub.Inputs[input].Pattern == nil
 	t.newest = max(t.newest, m.PartitionTime)
 	t.streamTime = max(t.streamTime, m.StreamTime())
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
@@ -109,6 +111,9 @@ func (t *Task) CommitFirst() { t.commitFirst = true }
 // stable offset at the time of the fetch. Add ignores records that it has already received.
 func (t *Task) Add(input int, recs []Record, position, end int64) {
 	q := &t.queues[input]
+	if t.Sub.Inputs[input].Pattern != nil {
+		recs = nil // an anchor has no reader
+	}
 	for len(recs) > 0 && recs[0].Offset < q.position {
 		recs = recs[1:]
 	}
@@ -158,6 +163,9 @@ func (t *Task) Truncate(input int, from int64) {
 
 // DecodeKey returns a key of an input, for people to read.
 func (t *Task) DecodeKey(input int, key []byte) (any, error) {
+	if t.Sub.Inputs[input].Pattern != nil {
+		return key, nil
+	}
 	return t.queues[input].reader.DecodeKey(key)
 }
 

@@ -23,7 +23,7 @@ func ParseRecordName(name string) (topic string, partition int32, offset int64, 
 
 // Reads reports whether a task of an application reads a topic.
 func (g *Graph) Reads(app, topic string) bool {
-	return slices.ContainsFunc(g.Subs, func(s *Sub) bool {
+	return len(g.Matching(app, topic)) > 0 || slices.ContainsFunc(g.Subs, func(s *Sub) bool {
 		return slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.Full(app) == topic })
 	})
 }

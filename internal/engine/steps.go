@@ -67,7 +67,7 @@ func (t *Task) Unfinished() bool { return t.steps.isUnfinished }
 // writeSteps adds to the metadata of an input that the task is between two steps, if it is.
 func (t *Task) writeSteps(input int, m *Meta) {
 	s := &t.steps
-	if !s.isUnfinished {
+	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see addSource
 		return
 	}
 	if m.Clocks == nil {
@@ -266,7 +266,9 @@ func (t *Task) Bookmark(store string) Bookmark {
 	return b
 }
 
-func bookmarkName(part uint32) string { return fmt.Sprintf(":at:%x", part) }
+const bookmarkPrefix = ":at:"
+
+func bookmarkName(part uint32) string { return fmt.Sprintf("%s%x", bookmarkPrefix, part) }
 
 // toggleBookmarked changes the format of the stores that have a bookmark, or changes it back.
 // 96d1b14 knows no bookmarks, and would lose or repeat final results. It refuses another format.

@@ -114,7 +114,7 @@ type taskStores struct {
 type taskInputs struct {
 	queues          []queue
 	inputs          []string // names of the topics
-	hashes          []uint32 // NameHash of each topic
+	hashes          []uint32 // NameHash of each topic, without matches
 	inputParts      []inputParts
 	partitionChecks []*PartitionCheck
 }
@@ -237,7 +237,9 @@ func Open(sub *Sub, partition int32, env Env) (*Task, error) {
 		topic := in.Full(env.App)
 		t.queues = append(t.queues, queue{partitionTime: -1, idleSince: -1})
 		t.inputs = append(t.inputs, topic)
-		t.hashes = append(t.hashes, NameHash(topic))
+		if !in.IsMatch() {
+			t.hashes = append(t.hashes, NameHash(topic))
+		}
 		var check *PartitionCheck
 		if in.ChecksPartitions {
 			check = &PartitionCheck{Topic: topic, HasPartitioner: in.HasPartitioner}
@@ -279,7 +281,7 @@ func (t *Task) build() (err error) {
 	t.sortEventTimers()
 	t.pauseAll()
 	for i := range t.queues {
-		if t.queues[i].reader == nil {
+		if t.queues[i].reader == nil && t.Sub.Inputs[i].Pattern == nil {
 			t.failed = fmt.Errorf("task %s: nothing reads input %s", t.ID, t.Sub.Inputs[i].Name)
 			return t.failed
 		}

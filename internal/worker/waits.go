@@ -79,7 +79,7 @@ func (t *Task) waitsFor() (reason, remedy string) {
 	}
 	for _, i := range t.inputs {
 		switch {
-		case t.Buffered(i) > 0:
+		case t.Buffered(i) > 0 || t.sub.Inputs[i].Pattern != nil:
 		case t.Lag(i) > 0:
 			return "the task waits for records of " + t.partitionName(i) + " that the broker has not delivered",
 				"check whether the leader of the partition answers, and whether a quota slows the application down"

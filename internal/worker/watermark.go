@@ -17,20 +17,22 @@ import (
 // Tasks behind repartition topics go by a watermark: see package internal/watermark. The committed
 // offsets of all instances say how far the tasks before a topic have come.
 
-// Watermarks asks the brokers for watermarks, for all workers of an instance.
+// Watermarks asks the brokers for watermarks, for all workers of an instance. The keys of its maps
+// are declared sub-topologies.
 type Watermarks struct {
 	c      *cluster.Cluster
 	cfg    Config
-	plan   *watermark.Plan
 	needed map[*engine.Sub]bool // records of several tasks meet in the inputs of the sub-topology
 	feeds  map[*engine.Sub]bool // the sub-topology writes inputs of such a sub-topology
 	waits  map[*engine.Sub]bool // its tasks wait for the slowest source
-	inputs []*engine.Input      // of all these sub-topologies
 	// slack is by how many ms a watermark may hold a task back before its stores grow much larger than
 	// they need to be.
 	slack map[*engine.Sub]int64
 
 	mu      sync.Mutex
+	graph   *engine.Graph // as it was resolved at the last question
+	plan    *watermark.Plan
+	inputs  []*engine.Input // of the sub-topologies in needed and feeds
 	idle    watermark.Idle
 	asked   time.Time // when the last question began
 	answers map[*engine.Sub]subWatermark
@@ -59,7 +61,7 @@ const aheadRecords = 10_000
 
 // aheadOf returns engine.Env.AheadRecords for the tasks of a sub-topology.
 func (m *Watermarks) aheadOf(s *engine.Sub, commitEvery time.Duration) int64 {
-	if m.waits[s] {
+	if m.waits[s.Declared()] {
 		return aheadRecords * max(1, int64(commitEvery/(100*time.Millisecond)))
 	}
 	return 0
@@ -74,9 +76,6 @@ func NewWatermarks(c *cluster.Cluster, cfg Config) *Watermarks {
 	}
 	for _, s := range c.Graph.Subs {
 		m.feeds[s], m.waits[s] = m.plan.Meets(s, c.Topics.Tasks), m.plan.Waits(s, c.Topics.Tasks)
-		if m.feeds[s] || m.needed[s] {
-			m.inputs = append(m.inputs, s.Inputs...)
-		}
 		m.slack[s] = math.MaxInt64
 		for _, d := range s.Stores {
 			if life := max(d.Retention, d.TTL); life > 0 {
@@ -97,6 +96,20 @@ func (m *Watermarks) Used() bool {
 	return false
 }
 
+// resolve takes over the topics that patterns read now.
+func (m *Watermarks) resolve() {
+	g := m.c.Resolved()
+	if g == m.graph {
+		return
+	}
+	m.graph, m.plan, m.inputs = g, watermark.New(g), nil
+	for _, s := range g.Subs {
+		if m.feeds[s.Declared()] || m.needed[s.Declared()] {
+			m.inputs = append(m.inputs, s.Inputs...)
+		}
+	}
+}
+
 // ask returns what the committed offsets say now. Callers that wait for the same question share its
 // answer.
 func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, error) {
@@ -107,6 +120,7 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		return m.answers, nil
 	}
 	now := time.Now()
+	m.resolve()
 	// The order matters: a committed offset that is at an end which was read later proves that
 	// nothing is left.
 	offsets, err := m.c.Offsets(ctx, false)
@@ -132,15 +146,15 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		return out
 	}
 	m.asked, m.answers = now, make(map[*engine.Sub]subWatermark)
-	for _, s := range m.c.Graph.Subs {
+	for _, s := range m.graph.Subs {
 		a := subWatermark{ends: ends}
-		if m.needed[s] {
+		if m.needed[s.Declared()] {
 			a.at, a.by = m.plan.Watermark(s, look)
 		}
-		if m.waits[s] {
+		if m.waits[s.Declared()] {
 			a.limits, a.slowest = m.plan.Slowest(s, look)
 		}
-		m.answers[s] = a
+		m.answers[s.Declared()] = a
 	}
 	return m.answers, nil
 }
@@ -157,7 +171,7 @@ func (m *Watermarks) partition(in *engine.Input, tp exactlyonce.TopicPartition, 
 	if m.cfg.CloseIdle > 0 {
 		maxIdle = min(maxIdle, m.cfg.CloseIdle) // then the wall clock moves the partition on
 	}
-	if in.Repartition && maxIdle <= 0 {
+	if in.Pattern != nil || in.Repartition && maxIdle <= 0 {
 		return p
 	}
 	p.HeldBack = in.HasUpstream() && p.Clock < p.Time
@@ -242,8 +256,8 @@ func (w *Worker) askWatermarks() {
 		}
 		needsLimit, _ := t.Ahead() // true before the task has to wait
 		q.isNeeded = q.isNeeded || needs || needsLimit
-		q.isWaiting = q.isWaiting || waits || needsLimit || needs && t.HeldBack() > all.slack[t.sub]
-		if needs && all.feeds[t.sub] {
+		q.isWaiting = q.isWaiting || waits || needsLimit || needs && t.HeldBack() > all.slack[t.sub.Declared()]
+		if needs && all.feeds[t.sub.Declared()] {
 			relay = askRelay
 		}
 	}
@@ -284,11 +298,11 @@ func (w *Worker) askWatermarks() {
 func (w *Worker) takeWatermarks(answers map[*engine.Sub]subWatermark) (moved bool) {
 	all := w.env.Watermarks
 	for _, t := range w.tasks {
-		a, ok := answers[t.sub]
+		a, ok := answers[t.sub.Declared()]
 		if !ok {
 			continue
 		}
-		if all.needed[t.sub] {
+		if all.needed[t.sub.Declared()] {
 			mark := engine.Watermark{At: a.at, Idle: a.by.Input == nil, Ends: make([]int64, len(t.sub.Inputs))}
 			for _, i := range t.inputs {
 				if t.sub.Inputs[i].HasUpstream() {
@@ -298,7 +312,7 @@ func (w *Worker) takeWatermarks(answers map[*engine.Sub]subWatermark) (moved boo
 			moved = t.AddWatermark(mark) || moved
 			t.slow.update(w.env.Application, a.at, a.by)
 		}
-		if all.waits[t.sub] {
+		if all.waits[t.sub.Declared()] {
 			if t.SetAheadLimit(a.limits[t.taskID.Partition]) {
 				moved, t.wait.since = true, time.Now() // to wait for a source that moves is no fault
 			}

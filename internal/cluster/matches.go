@@ -1,0 +1,83 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Resolved returns the graph with the topics that its patterns read now.
+func (c *Cluster) Resolved() *engine.Graph {
+	if g := c.resolved.Load(); g != nil {
+		return g
+	}
+	return c.Graph
+}
+
+// Resolve sets the topics that patterns read. One goroutine at a time may call it.
+func (c *Cluster) Resolve(matches []engine.Match) {
+	t := c.Topics
+	t.mu.Lock()
+	for _, m := range matches {
+		t.counts[m.Topic], t.ids[m.Topic] = m.Partitions, m.ID
+	}
+	t.mu.Unlock()
+	c.resolved.Store(c.Resolved().Resolve(matches))
+}
+
+// Found is what a broker says about a topic.
+type Found struct {
+	Name       string
+	ID         [16]byte
+	Partitions int32
+	HasLeaders bool
+	IsDenied   bool // the application may describe the topic, but not read it
+}
+
+// Find returns those of some topics that exist. For nil it returns all topics, without IsDenied.
+func (c *Cluster) Find(ctx context.Context, names []string) (out []Found, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeTopicAuthorizedOperations = names != nil
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return nil, fmt.Errorf("look for topics that match a pattern: %w", err)
+	}
+	const describe, read = 1 << kmsg.ACLOperationDescribe, 1 << kmsg.ACLOperationRead
+	lacksLeader := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }
+	for _, t := range resp.Topics {
+		if t.Topic != nil && len(t.Partitions) > 0 {
+			out = append(out, Found{Name: *t.Topic, ID: t.TopicID, Partitions: int32(len(t.Partitions)),
+				HasLeaders: !slices.ContainsFunc(t.Partitions, lacksLeader),
+				IsDenied:   t.AuthorizedOperations&(describe|read) == describe})
+		}
+	}
+	return out, nil
+}
+
+// Confirm returns an error for which IsGone holds unless the topic of a match still has its id.
+func (c *Cluster) Confirm(ctx context.Context, m engine.Match) error {
+	found, err := c.Find(ctx, []string{m.Topic})
+	if err == nil && (len(found) == 0 || found[0].ID != m.ID) {
+		return fmt.Errorf("look up topic %s: %w", m.Topic, kerr.UnknownTopicID)
+	}
+	return err
+}
+
+// CommittedTopics returns the topics for which the group has offsets.
+func (c *Cluster) CommittedTopics(ctx context.Context) ([]string, error) {
+	got, err := c.groupOffsets(ctx)
+	return got.Partitions().Topics(), err
+}
+
+// mayLackOffsets reports whether it is no sign of harm if an input of s has no committed offsets. A
+// match may be new. So may an anchor, as long as the offsets of its matches are there.
+func (o *Offsets) mayLackOffsets(s *engine.Sub, in *engine.Input) bool {
+	return in.IsMatch() || slices.ContainsFunc(o.ofMatches(s, in), func(c engine.Committed) bool { return c.Known })
+}

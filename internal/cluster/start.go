@@ -1,0 +1,61 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// FirstCount returns for how many partitions of a declared input of s its Start holds.
+func (c *Cluster) FirstCount(ctx context.Context, s *engine.Sub, in *engine.Input) (int32, error) {
+	o, err := c.Offsets(ctx, false)
+	if err != nil {
+		return 0, err
+	}
+	topic := in.Full(c.Application)
+	return engine.FirstCount(c.Topics.Count(topic), o.ofTopic(topic), o.ofMatches(s, in)), nil
+}
+
+func (o *Offsets) ofTopic(topic string) (out []engine.Committed) {
+	for p := range o.c.Topics.Count(topic) {
+		out = append(out, o.At(topic, p))
+	}
+	return out
+}
+
+func (o *Offsets) ofMatches(s *engine.Sub, anchor *engine.Input) (out []engine.Committed) {
+	for _, in := range s.Inputs {
+		if in.Match.Anchor == anchor {
+			out = append(out, o.ofTopic(in.Name)...)
+		}
+	}
+	return out
+}
+
+// Beginning returns the offset at which an input without a committed offset begins.
+func (c *Cluster) Beginning(ctx context.Context, topic string, p int32, at engine.Start) (int64, error) {
+	if at.Back > 0 {
+		at.At = time.Now().UnixMilli() - at.Back
+	}
+	if at.At > 0 { // brokers take negative times for commands
+		listed, err := c.Admin.ListOffsetsAfterMilli(ctx, at.At, topic)
+		offset, why := listedOffset(listed, err, topic, p)
+		if offset < 0 { // also if no record is that late, and the request for the end has failed
+			return 0, fmt.Errorf("look up the offset of %s/%d at %s: %w", topic, p,
+				time.UnixMilli(at.At).UTC().Format(time.RFC3339), cmp.Or(why, err, error(kerr.OffsetNotAvailable)))
+		}
+		return offset, nil
+	}
+	start, end, err := c.Changelogs.End(ctx, topic, p)
+	if err != nil {
+		return 0, fmt.Errorf("look up where an input begins: %w", err)
+	}
+	if at.Latest {
+		return end, nil
+	}
+	return start, nil
+}

@@ -1,0 +1,161 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Pattern makes an input stand for all topics whose names match.
+//
+// The input's own topic is an anchor: an internal topic without records. The group assigns its
+// partitions, so tasks do not depend on which topics exist. Its offsets have the metadata of the
+// tasks, which would otherwise be deleted with a topic. Graph.Resolve adds an input for each match.
+type Pattern struct {
+	Expr       string         // as the user wrote it
+	Regexp     *regexp.Regexp // matches whole names
+	Partitions int32
+	// Bind returns an error if the serdes cannot read a topic.
+	Bind func(ctx context.Context, topic string) error
+}
+
+// Match is a topic that a pattern has matched.
+type Match struct {
+	Anchor     *Input
+	Topic      string
+	ID         [16]byte // zero if the brokers have no topic ids
+	Partitions int32
+}
+
+// Entries of Meta.Sent: see offsetEntry.
+const (
+	anchorEntry = "/anchor" // the offset is of an anchor, so it never moves
+	topicEntry  = "/topic"  // the offset is of a match, with this part of a topic id
+)
+
+func shortID(id [16]byte) int64 { return int64(binary.BigEndian.Uint64(id[8:]) >> 1) }
+
+// IsOfFormerTopic reports whether an offset was meant for a deleted topic of the same name. Most
+// brokers take commits by name, so one that is under way can reach the new topic.
+func (m *Meta) IsOfFormerTopic(id [16]byte) bool {
+	was, is := m.Sent[topicEntry], shortID(id)
+	return was != 0 && is != 0 && was != is
+}
+
+// Anchors returns the inputs that have a pattern.
+func (g *Graph) Anchors() (out []*Input) {
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			if in.Pattern != nil {
+				out = append(out, in)
+			}
+		}
+	}
+	return out
+}
+
+// internalName matches what follows the name of an application in its internal topics, also in
+// those of other versions.
+var internalName = regexp.MustCompile(
+	`(-changelog|-repartition|-subscription-(registration|response)-topic|^json-shapes-topic|-[0-9]+-anchor)$`)
+
+// Matching returns the anchors whose patterns match a topic. Topics that the graph names, and
+// internal topics of the application and of Kafka, match none.
+func (g *Graph) Matching(app, topic string) []*Input {
+	found := slices.DeleteFunc(g.Anchors(), func(in *Input) bool { return !in.Pattern.Regexp.MatchString(topic) })
+	if len(found) == 0 || strings.HasPrefix(topic, "__") {
+		return nil
+	}
+	inputs, outputs := g.UserTopics()
+	rest, hasPrefix := strings.CutPrefix(topic, app+"-")
+	if hasPrefix && internalName.MatchString(rest) || slices.Contains(inputs, topic) || slices.Contains(outputs, topic) {
+		return nil
+	}
+	return found
+}
+
+// Misfit says why a topic cannot be read for the anchors that Matching has returned. The problem is
+// empty if it can.
+func Misfit(anchors []*Input, partitions int32) (problem, remedy string) {
+	in := anchors[0]
+	switch want := in.Pattern.Partitions; {
+	case len(anchors) > 1:
+		return fmt.Sprintf("it also matches %#q, and a topic has one reader", anchors[1].Pattern.Expr),
+			"change the patterns so that only one of them matches it"
+	case in.ChecksPartitions && partitions != want:
+		return fmt.Sprintf("it has %d partitions instead of %d, so its keys would not meet their state", partitions, want),
+			fmt.Sprintf("give StreamMatching %d partitions, and follow it by Repartition with topology.Partitions(%d)",
+				max(partitions, want), want)
+	case partitions > want:
+		return fmt.Sprintf("it has %d partitions, and the stream has tasks for %d", partitions, want),
+			fmt.Sprintf("give StreamMatching %d partitions; repartition topics downstream must keep their number, "+
+				"so give it to them with topology.Partitions", partitions)
+	}
+	return "", ""
+}
+
+// Resolve returns the graph with an input for each match, in place of those of an earlier call.
+// They follow the declared inputs, whose indexes stay. A sub-topology without a change is the same
+// pointer as before.
+func (g *Graph) Resolve(matches []Match) *Graph {
+	out := *g
+	out.Subs = slices.Clone(g.Subs)
+	for i, s := range g.Subs {
+		next := *s
+		next.declared = s.Declared()
+		next.Inputs = slices.DeleteFunc(slices.Clone(s.Inputs), (*Input).IsMatch)
+		for _, m := range matches {
+			if slices.Contains(s.Inputs, m.Anchor) {
+				in := *m.Anchor
+				in.Topic, in.Match = Topic{Name: m.Topic}, m
+				next.Inputs = append(next.Inputs, &in)
+			}
+		}
+		if !slices.EqualFunc(s.Inputs, next.Inputs, func(a, b *Input) bool { return a.Match == b.Match }) {
+			out.Subs[i] = &next
+		}
+	}
+	return &out
+}
+
+// Sub returns the sub-topology with an id.
+func (g *Graph) Sub(id int) *Sub {
+	return g.Subs[slices.IndexFunc(g.Subs, func(s *Sub) bool { return s.ID == id })]
+}
+
+// Declared returns the sub-topology as it was before Resolve.
+func (s *Sub) Declared() *Sub { return cmp.Or(s.declared, s) }
+
+// IsMatch reports whether Resolve has added the input.
+func (in *Input) IsMatch() bool { return in.Match.Anchor != nil }
+
+// followMatches brings the anchors as far as their topics have come.
+func (t *Task) followMatches() {
+	for i, in := range t.Sub.Inputs {
+		if in.IsMatch() {
+			a := slices.Index(t.Sub.Inputs, in.Match.Anchor)
+			t.queues[a].partitionTime = max(t.queues[a].partitionTime, t.queues[i].partitionTime)
+			t.inputParts[a].hasNewRecords = t.inputParts[a].hasNewRecords || t.inputParts[i].hasNewRecords
+		}
+	}
+}
+
+// addSource adds to the metadata of an offset what patterns and start positions need.
+func (t *Task) addSource(input int, m *Meta) {
+	switch in := t.Sub.Inputs[input]; {
+	case in.Pattern != nil:
+		m.Sent[anchorEntry] = 1
+	case in.IsMatch():
+		m.Sent[topicEntry] = shortID(in.Match.ID)
+		// The task may go on without the topic for a while, so only the anchor says where a step is.
+		maps.DeleteFunc(m.Clocks, func(name string, _ int64) bool { return strings.HasPrefix(name, bookmarkPrefix) })
+	}
+	if n := t.inputParts[input].firstCount; n > 0 {
+		m.Sent[firstCountEntry] = int64(n)
+	}
+}
