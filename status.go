@@ -187,6 +187,14 @@ func (s *status) Task(r report.Task) {
 		}
 	}
 	logs := s.setNotices(slices.Concat(s.losses.Add(r.ID, r.Losses), ended, r.Notices))
+	for _, n := range engine.SpellingNotices(r.PartitionChecks) {
+		if !s.hasMisplaced[n.Subject] {
+			s.hasMisplaced[n.Subject] = true
+			logs = append(logs, func() {
+				s.log.Warn("equal keys have different bytes; see the notice in Health", "subject", n.Subject, "remedy", n.Remedy)
+			})
+		}
+	}
 	s.mu.Unlock()
 	for _, p := range misplaced { // keys are never logged
 		s.log.Warn("keys are in wrong partitions; see the notice in Health", "topic", p.Topic,
@@ -366,19 +374,12 @@ func (h *Health) checkBound(subject string, st StoreHealth, remedy string) {
 
 // misplaced returns the notices for topics with misplaced keys. The caller holds the lock.
 func (s *status) misplaced() (out []Notice) {
-	topics := make(map[string]engine.PartitionCheck)
+	var checks []engine.PartitionCheck
 	for _, id := range slices.Sorted(maps.Keys(s.tasks)) {
-		for _, p := range s.tasks[id].recent.PartitionChecks {
-			if sum, ok := topics[p.Topic]; ok {
-				p = sum.Add(p)
-			}
-			topics[p.Topic] = p
-		}
+		checks = append(checks, s.tasks[id].recent.PartitionChecks...)
 	}
-	for _, topic := range slices.Sorted(maps.Keys(topics)) {
-		if p := topics[topic]; p.Misplaced > 0 {
-			out = append(out, Notice{Subject: "topic " + topic, Problem: p.Problem(), Remedy: p.Remedy()})
-		}
+	for _, n := range engine.KeyNotices(checks) {
+		out = append(out, Notice{Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy})
 	}
 	return out
 }

@@ -68,6 +68,7 @@ type codec[K comparable, V any] struct {
 	key         serde.Serde[K]
 	value       serde.Serde[V]
 	partitionOf func(K) (int32, error) // returns the partition of a key; nil if only the tasks know it
+	isGuess     bool                   // the key may be in another partition
 }
 
 // reads sets how a declared store is read.
@@ -109,7 +110,7 @@ func (r *reader[K, V]) bind(ctx context.Context) (*codec[K, V], error) {
 		return nil, r.failed(err)
 	}
 	if partitioner, ok := r.decl.KeyPartitioner.(state.KeyPartitioner[K]); ok {
-		if c.partitionOf, err = partitioner(ctx, r.view); err != nil {
+		if c.partitionOf, c.isGuess, err = partitioner(ctx, r.view); err != nil {
 			return nil, r.failed(err)
 		}
 	}
@@ -132,7 +133,7 @@ func (r *reader[K, V]) tasks() (int32, error) {
 }
 
 // ask asks the partition of a key. If only the tasks know their keys, ask asks one after the other
-// until one of them has an entry.
+// until one of them has an entry. So it does after a wrong guess.
 func (r *reader[K, V]) ask(ctx context.Context, key K, q state.Question,
 	visit func(*codec[K, V], state.Found) error) error {
 	c, err := r.bind(ctx)
@@ -145,19 +146,26 @@ func (r *reader[K, V]) ask(ctx context.Context, key K, q state.Question,
 	if q.Key == nil || len(q.Key) > state.MaxKey {
 		return nil // no store has such a key
 	}
+	first := int32(-1)
 	if c.partitionOf != nil {
-		p, err := c.partitionOf(key)
-		if err != nil {
+		if first, err = c.partitionOf(key); err != nil {
 			return r.failed(err)
 		}
-		_, err = r.askOne(ctx, c, p, &q, visit)
-		return err
+		if found, err := r.askOne(ctx, c, first, &q, visit); found || err != nil || !c.isGuess {
+			return err
+		}
 	}
 	n, err := r.tasks()
 	if err != nil {
 		return err
 	}
 	for p := range n {
+		if first >= 0 {
+			// Programs that route queries by Owner need no addresses, and must still learn of missing keys.
+			if o, err := r.view.Owner(p); p == first || err == nil && !o.IsHere && o.URL == "" {
+				continue
+			}
+		}
 		if found, err := r.askOne(ctx, c, p, &q, visit); found || err != nil {
 			return err
 		}

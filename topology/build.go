@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,6 +28,7 @@ func (b *Builder) Build() (*Topology, error) {
 		b.faults.add(0, "topology", "nothing was declared", "begin with Builder.Stream or Builder.Table", caller())
 	}
 	b.decideTables()
+	b.placeKeys()
 	b.nameByContent()
 	for _, check := range b.later {
 		check()
@@ -158,9 +160,17 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 	var own, usual *node
 	for _, g := range group {
 		for _, s := range g.sources() {
-			if s.hasPartitioner {
+			switch by := s.placedBy(); {
+			case by.hasPartitioner:
 				own = s
-			} else {
+			case usual != nil && usual.placedBy().hash != by.hash:
+				odd := by
+				if by.hash == engine.Java {
+					odd = usual.placedBy()
+				}
+				n.fault(fmt.Sprintf("its inputs must be co-partitioned, but %s and %s have different partitioners",
+					usual.topic.Name, s.topic.Name), "add .Repartitioned() to the Topic of "+odd.topic.Name)
+			default:
 				usual = s
 			}
 		}
@@ -168,7 +178,8 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 	if own != nil && usual != nil {
 		n.fault(fmt.Sprintf("its inputs must be partitioned alike, but %s has a partitioner of its own and %s is "+
 			"partitioned by hash of the key", own.topic.Name, usual.topic.Name),
-			"give both topics PartitionedBy, or put Repartition or RepartitionBy before it on one side")
+			"give both topics PartitionedBy, or put Repartition or RepartitionBy before it on one side, or add "+
+				".Repartitioned() to the Topic with the partitioner")
 	}
 }
 
@@ -221,10 +232,10 @@ func (b *Builder) subTopologies() []subTopology {
 		for _, d := range n.stores {
 			// The user may use the same store in another topology, so its declaration must not
 			// change.
-			if d.Version == 0 && b.version > 0 {
+			if placement := b.placement(d); d.Version == 0 && b.version > 0 || placement != "" {
 				if versioned[d] == nil {
 					next := *d
-					next.Version = b.version
+					next.Version, next.Placement = cmp.Or(d.Version, b.version), placement
 					versioned[d] = &next
 				}
 				d = versioned[d]
@@ -283,8 +294,9 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 			s.Inputs[i].Follows = s.Inputs[input[n.partitionsLike]]
 		}
 		s.Inputs[i].HasPartitioner, s.Inputs[i].HasOwnTime = n.hasPartitioner, n.hasOwnTime
-		// Repartition topics need no check of their partitions, because kolk itself writes them.
-		s.Inputs[i].ChecksPartitions = !n.topic.Repartition && (s.Stateful() || len(s.Copartitioned) > 0)
+		// kolk itself writes repartition topics, so they can only differ from other topics.
+		s.Inputs[i].ChecksPartitions = !n.topic.Repartition && (s.Stateful() || len(s.Copartitioned) > 0) ||
+			(len(n.peers) > 1 || n.copiesKeys()) && n.spellingStore() != nil
 	}
 	b.feeds(s, p, input)
 	s.Folder = folderName(p)

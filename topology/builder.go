@@ -1,13 +1,12 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
-	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
-	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -106,6 +105,10 @@ func sourceOf[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topic
 			b.faults.add(at, t.name, "the topic is read with other options than at "+src.run.Place,
 				"it is read once for all its readers: give all of them the same From, FillTime, OnError, OnDrop and Named", o.place)
 		}
+		if ok && !reflect.DeepEqual(src.topic.repartitioned, t.repartitioned) {
+			b.faults.add(at, t.name, "the topic is read with another Repartitioned than at "+src.run.Place,
+				"declare the Topic once, in a variable, and use it in both places", o.place)
+		}
 		return src
 	}
 	p := add[K, V](b, b.number("KSTREAM-SOURCE-", o), o)
@@ -114,17 +117,17 @@ func sourceOf[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topic
 	if t.byKey != nil {
 		p.byKey = t.byKey
 	}
-	if !p.hasPartitioner || t.byKey != nil {
-		p.keyPartitioner = newKeyPartitioner(p.node, &t.key, t.byKey)
-	}
+	p.hash = engine.KeyHashOf(t.topicCodecs)
+	p.setKeys(codec[K]{s: t.key})
 	src := &topicSource[K, V]{node: p.node, topic: t, opts: o}
 	p.reader, p.binds = src.wire, tryBind(&t.key, &t.value, serde.Reads)
+	src = src.repartition()
 	b.sources[t.name] = src
 	return src
 }
 
 func (s *topicSource[K, V]) wire(w *wiring) {
-	full := s.node.topic.Full(w.task.Env().App)
+	full := cmp.Or(s.origin, s.node).topic.Full(w.task.Env().App)
 	key, err := operator.BindSerde(w.task, s.topic.key, full, true, serde.Reads)
 	if err != nil {
 		w.fail(err)
@@ -151,9 +154,7 @@ func (s *topicSource[K, V]) wire(w *wiring) {
 	if s.opts.fillTime {
 		reader.FillTime()
 	}
-	reader.CheckPartitions(w.task.PartitionCheck(slices.Index(w.inputs, s.node)), span.TailOf(s.topic.key),
-		s.topic.partitionOf())
-	w.read(s.node, reader)
+	w.read(s.node, checkKeys(w, s.node, reader, s.topic.partitionOf()))
 }
 
 // Stream reads a topic as a stream of records. Records with a null value are dropped and counted as
@@ -201,6 +202,10 @@ func (b *Builder) Table[K comparable, V any](
 	rows.setOwner(out.node, key, value)
 	if o.sourceChangelog {
 		rows.source = src.node
+		if src.origin != nil {
+			out.fault("the rows of a Repartitioned table are in other partitions than in its topic",
+				"leave SourceIsChangelog out")
+		}
 	}
 	tab := sourceTable(out, key, value, rows)
 	src.receivers = append(src.receivers, func(w *wiring, _ serde.Serde[V]) operator.SourceReceive[K, V] {

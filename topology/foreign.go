@@ -76,6 +76,7 @@ type foreignNodes struct {
 	registration, registrationSink *node // left side: creates subscriptions, writes them
 	receive, joinForeign           *node // right side: stores subscriptions, answers them
 	republish, responseSink        *node // right side: answers again after updates, writes answers
+	subscribed                     *node // right side: the source of subscriptions
 	resolver                       *node // left side: joins answers with the left rows
 }
 
@@ -120,6 +121,8 @@ func joinForeign[K comparable, V any, K2 comparable, V2, R any](
 		to.kept.rows = rows
 		return rows.storeRef
 	}
+	x.subscribed = registrationSource
+	x.subscribed.setKeys(right.key)
 	registrationSource.reader = func(w *wiring) { x.readSubscriptions(w, registrationSource) }
 	responseSource.reader = func(w *wiring) {
 		x.readResponses(w, responseSource, operator.StoreRows(w.task, out.run, to.of(w), out.receive(w)))
@@ -159,8 +162,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) findPartitioner() {
 		} else if src.hasPartitioner {
 			x.registration.fault("the right table's rows are not partitioned by their keys alone, so they cannot be found by "+
 				"foreign keys: "+src.topic.Name+" has a partitioning of its own",
-				"declare the topic PartitionedByKey if that is how it is partitioned; else send it through Repartition, then "+
-					"make a table of it with ToTable")
+				"declare the topic PartitionedByKey if that is how it is partitioned; else add .Repartitioned() to the Topic")
 		}
 	}
 }
@@ -204,7 +206,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) declareSubscriptions(b *Builder, name str
 	complete := rows.complete
 	rows.complete = func() {
 		complete()
-		rows.decl.KeySerdes = []any{x.foreignSerde, x.keySerde}
+		rows.decl.KeySerdes, rows.keyType = []any{x.foreignSerde, x.keySerde}, nil
 	}
 	x.subscriptions = rows.decl
 	x.receive.uses(rows.decl)
@@ -242,7 +244,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) subscriber(w *wiring, at *node) *operator
 		operator.SubscriptionOptions[K, V, K2]{Topic: x.registrationTopic.Full(w.task.Env().App),
 			Sink: x.registrationSink.run, Key: x.primary(w),
 			ForeignSerde: x.foreign(w), Tail: span.TailOf(x.foreignSerde), Partition: x.partition, Hash: x.digest(w),
-			ForeignKey: x.key, IsLeftJoin: x.joiner.KeepLeft})
+			ForeignKey: x.key, IsLeftJoin: x.joiner.KeepLeft, Place: x.subscribed.placer[K2](w)})
 	w.fail(err)
 	return s
 }
@@ -279,9 +281,9 @@ func (x *foreignJoin[K, V, K2, V2, R]) readSubscriptions(w *wiring, from *node) 
 		return
 	}
 	take := operator.ReceiveSubscriptions(w.task, x.receive.run, x.joinForeign.run, rows, right, to)
-	w.read(from,
+	w.read(from, checkKeys(w, from,
 		operator.NewSource(w.task, from.run, key, operator.Subscriptions(), nil,
-			[]operator.SourceReceive[K2, operator.Subscription]{take}))
+			[]operator.SourceReceive[K2, operator.Subscription]{take}), nil))
 }
 
 func (x *foreignJoin[K, V, K2, V2, R]) readResponses(

@@ -26,7 +26,7 @@ type globalTable[K comparable, V any] struct {
 type global struct {
 	source *node
 	decl   *state.Decl
-	check  func(context.Context) (func(key, value []byte) error, error)
+	check  func(context.Context) (func(key, value []byte) ([]byte, error), error)
 }
 
 // GlobalTable copies a whole topic to every instance. Before the first record is processed, the
@@ -69,8 +69,8 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	return GlobalTable[K, V]{&globalTable[K, V]{b, t, h}}
 }
 
-// check returns a function that reports whether a record of the topic can be decoded.
-func (t Topic[K, V]) check(ctx context.Context) (func(key, value []byte) error, error) {
+// check implements engine.GlobalTable.Check.
+func (t Topic[K, V]) check(ctx context.Context) (func(key, value []byte) ([]byte, error), error) {
 	keys, err := serde.Bind(ctx, t.key, serde.Target{Topic: t.name, Key: true, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Key: true, Err: err}
@@ -79,17 +79,23 @@ func (t Topic[K, V]) check(ctx context.Context) (func(key, value []byte) error, 
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Err: err}
 	}
-	return func(key, value []byte) error {
-		if _, err := keys.Decode(key); err != nil {
-			return fmt.Errorf("decode key: %w", err)
+	respells := !hasOneSpelling(serde.Name(t.key))
+	return func(key, value []byte) ([]byte, error) {
+		k, err := keys.Decode(key)
+		if err != nil {
+			return nil, fmt.Errorf("decode key: %w", err)
 		}
-		if value == nil {
-			return nil
+		if value != nil {
+			if _, err := values.Decode(value); err != nil {
+				return nil, fmt.Errorf("decode value: %w", err)
+			}
 		}
-		if _, err := values.Decode(value); err != nil {
-			return fmt.Errorf("decode value: %w", err)
+		if respells {
+			if own := operator.TryEncode(keys, nil, k); own != nil {
+				return own, nil
+			}
 		}
-		return nil
+		return key, nil
 	}, nil
 }
 
@@ -180,5 +186,6 @@ func (b *Builder) checkGlobals() {
 func (g *global) run(p subTopology) *engine.GlobalTable {
 	return &engine.GlobalTable{
 		Topic: g.source.topic.Name, Node: p.nodes[len(p.nodes)-1].run, Store: p.stores[0], Check: g.check,
+		Respells: !hasOneSpelling(g.decl.Key),
 	}
 }

@@ -76,7 +76,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 		return r
 	})
 	out = fromTopic(sink.node, b.number("KSTREAM-SOURCE-", o), topic, owner, false, o, serdes)
-	out.keyPartitioner = newKeyPartitioner(out.node, &x.ks, nil)
+	out.setKeys(g.key)
 	return out
 }
 

@@ -28,7 +28,7 @@ func (s joinedKeys[K]) Bind(ctx context.Context, at serde.Target) (serde.Serde[K
 // keysOf returns the serde with which the keys of a repartition topic are written. s is the
 // declared one.
 func (n *node) keysOf[K comparable](s serde.Serde[K]) serde.Serde[K] {
-	if _, ok := s.(serde.Binder[K]); !ok || span.TailOf(s) > 0 || n.hasPartitioner {
+	if _, ok := s.(serde.Binder[K]); !ok || span.TailOf(s) > 0 || n.hasPartitioner || n.root().leader != nil {
 		return s
 	}
 	if with := n.joinedWith(); with != nil {
@@ -41,6 +41,16 @@ func (n *node) keysOf[K comparable](s serde.Serde[K]) serde.Serde[K] {
 // the source n. There may be further repartition topics between the two. It returns nil if there is
 // none.
 func (n *node) joinedWith() *node {
+	for _, s := range n.copartitionedSources() {
+		if !s.topic.Repartition {
+			return s
+		}
+	}
+	return nil
+}
+
+// copartitionedSources returns the source n, and all that must be co-partitioned with it.
+func (n *node) copartitionedSources() []*node {
 	var groups [][]*node
 	for _, x := range n.b.nodes {
 		if x.partitionsLike != nil {
@@ -67,10 +77,5 @@ func (n *node) joinedWith() *node {
 			}
 		}
 	}
-	for _, s := range n.b.nodes {
-		if reached[s] && !s.topic.Repartition {
-			return s
-		}
-	}
-	return nil
+	return slices.DeleteFunc(slices.Clone(n.b.nodes), func(s *node) bool { return !reached[s] })
 }

@@ -3,61 +3,38 @@ package topology
 import (
 	"context"
 	"fmt"
+	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
 // newKeyPartitioner returns the function that computes the partition of a key in the topic of a
-// source. key points to the serde of the topic's keys, which Build may set later. byKey is the
-// function of PartitionedByKey, or nil.
-func newKeyPartitioner[K comparable](src *node, key *serde.Serde[K], byKey func(K, int) int) state.KeyPartitioner[K] {
-	return func(ctx context.Context, v state.View) (func(K) (int32, error), error) {
-		topic, use := src.topic.Full(v.App()), serde.Owns
-		if !src.topic.Repartition {
-			use = serde.Reads
-		}
-		count := func() (int32, error) {
-			n := v.Partitions(topic)
-			if n == 0 {
-				return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
+// source.
+func newKeyPartitioner[K comparable](src *node) state.KeyPartitioner[K] {
+	return func(ctx context.Context, v state.View) (_ func(K) (int32, error), isGuess bool, err error) {
+		by := src.placedBy()
+		key, at := by.keySerde[K](), by.keyTarget(v.App())
+		if by.byKey == nil {
+			isUsers := !src.topic.Repartition
+			if isUsers {
+				at.Use = serde.Reads
 			}
-			return n, nil
+			bound, err := serde.Bind(ctx, key, at)
+			if err != nil || isUsers && src.keyName() != "json" && !serde.Same(bound, key) {
+				return nil, false, err // the serde of a source need not encode
+			}
+			key, isGuess = bound, isUsers && !hasOneSpelling(src.keyName()) || src.copiesKeys()
 		}
-		if byKey != nil {
-			return func(k K) (int32, error) {
-				n, err := count()
-				if err != nil {
-					return 0, err
-				}
-				p := byKey(k, int(n))
-				if p < 0 || p >= int(n) {
-					return 0, fmt.Errorf("PartitionedByKey of topic %s returned partition %d of %d", topic, p, n)
-				}
-				return int32(p), nil
-			}, nil
-		}
-		bound, err := serde.Bind(ctx, *key, serde.Target{Topic: topic, Key: true, Use: use})
-		if err != nil {
-			return nil, err
-		}
-		if use == serde.Reads && !serde.Same(bound, *key) {
-			return nil, nil // other programs may write other bytes for a key
-		}
-		tail := span.TailOf(bound)
+		placer := by.placerWith(key)
 		return func(k K) (int32, error) {
-			n, err := count()
-			if err != nil {
-				return 0, err
+			n := v.Partitions(at.Topic)
+			if n == 0 {
+				return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", at.Topic, state.ErrRestoring)
 			}
-			b, err := bound.Encode(nil, k)
-			if err != nil {
-				return 0, fmt.Errorf("encode key %v: %w", k, err)
-			}
-			return engine.Partition(b[:max(0, len(b)-tail)], n), nil
-		}, nil
+			own := placer // queries run concurrently
+			return own.Partition(k, n)
+		}, isGuess, nil
 	}
 }
 
@@ -65,8 +42,8 @@ func newKeyPartitioner[K comparable](src *node, key *serde.Serde[K], byKey func(
 // records. It returns nil if the partition of a key depends on more than the key.
 func keyPartitionerOf[K comparable](n *node) any {
 	for _, src := range n.sources() {
-		if p, ok := src.keyPartitioner.(state.KeyPartitioner[K]); ok {
-			return p
+		if src.keyType == reflect.TypeFor[K]() && src.partitionsLike == nil && (!src.hasPartitioner || src.byKey != nil) {
+			return newKeyPartitioner[K](src)
 		}
 	}
 	return nil

@@ -30,6 +30,7 @@ type node struct {
 	stores  []*state.Decl
 	lookups []*state.Decl // the stores that the node only reads
 	topicNode
+	sourceKeys
 	lookupTables  []*tableInfo   // tables whose rows the node reads
 	copartitioned [][]*node      // groups whose topics must be co-partitioned
 	nullKeys      bool           // records with a null key must reach the node
@@ -50,7 +51,6 @@ type topicNode struct {
 	hasPartitioner bool                                          // partitioned by a function of the user
 	hasOwnTime     bool                                          // a function of the user gives the event times
 	byKey          any                                           // the function of PartitionedByKey, or nil
-	keyPartitioner any                                           // a state.KeyPartitioner of the topic's keys, or nil
 	from           *node                                         // the sink that writes this repartition topic
 	// partitionsLike is set for the internal topics of a foreign-key join: they have as many
 	// partitions as the topic of this source.

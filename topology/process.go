@@ -116,7 +116,7 @@ func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 		return nil
 	}
 	for _, src := range sources {
-		if src.hasPartitioner {
+		if src.hasPartitioner || src.root().leader != nil || src.root().hash != engine.Java {
 			return nil
 		}
 	}

@@ -73,7 +73,7 @@ func repartitionWith[K comparable, V any](
 		key, value := x.bound(w, full)
 		r, err := operator.Sink(w.task, sink.run, operator.Target[K, V]{Topic: full, Key: key, Value: value,
 			RawKey: copiesBytes(b, s.fromKey, x.ks, key), RawValue: copiesBytes(b, s.fromValue, x.vs, value),
-			Tail: span.TailOf(x.ks), Partition: partition})
+			Tail: span.TailOf(x.ks), Partition: partition, Place: out.placer[K](w)})
 		w.fail(err)
 		if combine != nil && w.err == nil {
 			r = operator.Sending(w.task, sink.run, operator.FormatOf(key), operator.FormatOf(value), r)
@@ -85,9 +85,8 @@ func repartitionWith[K comparable, V any](
 	})
 
 	out = fromTopic(sink.node, name+"-repartition-source", topic, owner, partition != nil, o, x.bound)
-	if partition == nil {
-		out.keyPartitioner = newKeyPartitioner(out.node, &x.ks, nil)
-	}
+	out.setKeys(s.key)
+	out.keepsKeys = s.fromKey != nil
 	return &stream[K, V]{at: out, key: s.key, value: s.value, fromKey: &x.key, fromValue: &x.value}
 }
 
@@ -136,7 +135,8 @@ func fromTopic[K comparable, V any](
 		if operator.IsNull[V]() != nil { // a null in the topic was written for a nil pointer
 			events = func(r *engine.Rec, k K, v V, _ bool) { next(r, k, v) }
 		}
-		w.read(out.node, operator.NewSource(w.task, out.run, key, value, nil, []operator.SourceReceive[K, V]{events}))
+		reader := operator.NewSource(w.task, out.run, key, value, nil, []operator.SourceReceive[K, V]{events})
+		w.read(out.node, checkKeys(w, out.node, reader, nil))
 	}
 	return out
 }

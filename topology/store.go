@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -24,6 +25,14 @@ type storeRef struct {
 	isUsed   bool // the store is part of the topology
 	// derived means that the user cannot give options for the store.
 	derived bool
+	// keys is the serde of the keys of the operator's records, and keyType their type. Both may be
+	// nil.
+	keys    any
+	keyType reflect.Type
+}
+
+func (r *storeRef) setKeys[K comparable](s serde.Serde[K]) {
+	r.keys, r.keyType = s, reflect.TypeFor[K]()
 }
 
 // tableStore is a storeRef together with the handle for users of the store.
@@ -59,6 +68,7 @@ func (r *tableStore[K, V]) setOwner(n *node, key codec[K], value codec[V]) {
 		if refused != "" { // already reported for the node
 			fresh.Faults = slices.DeleteFunc(fresh.Faults, isKeyFault)
 		}
+		r.setKeys(ks)
 		fresh.Derived, fresh.KeyPartitioner = r.derived, keyPartitionerOf[K](n)
 		if r.bounds != nil {
 			fresh.Expected, fresh.TTL = 0, 0

@@ -293,6 +293,7 @@ func (x *streamJoinNodes[K, V, V2, R]) settle() {
 		buffer.DeclareJoin(d, x.spec.Retention())
 		x.complete(ref, d, serde.Name(x.key), serde.Name(value))
 	}
+	x.stores.left.setKeys(x.key)
 	side(x.stores.left, x.leftValue)
 	side(x.stores.right, x.rightValue)
 	if x.stores.unmatched != nil {
@@ -351,7 +352,7 @@ func joinSide[K comparable, V any](
 	w.fail(err)
 	boundValue := bind(w, value, ref, false)
 	return operator.JoinSide[V]{Side: side, Records: records, Value: boundValue, SendsUnmatched: sendsUnmatched,
-		RawKey:   copiesBytes(from.at.b, from.fromKey, key, bound),
+		RawKey:   copiesBytes(from.at.b, from.fromKey, key, bound) && !from.at.isRepartitioned(),
 		RawValue: copiesBytes(from.at.b, from.fromValue, value, boundValue)}
 }
 

@@ -20,6 +20,8 @@ type Topic[K comparable, V any] struct {
 	partition *func(k K, v V, n int) int
 	byKey     func(k K, n int) int // the function of PartitionedByKey, or nil
 	outside   *outside[K, V]
+	// repartitioned has the options of Repartitioned; nil without it.
+	repartitioned []GroupOption
 }
 
 type topicCodecs[K comparable, V any] = engine.TopicCodecs[K, V]
@@ -61,6 +63,7 @@ func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {
 // them are PartitionedBy a function. It cannot check that the functions agree.
 func (t Topic[K, V]) PartitionedBy(f func(k K, v V, n int) int) Topic[K, V] {
 	t.partition, t.byKey, t.topicCodecs.Partition = nil, nil, f
+	engine.SetKeyHash(&t.topicCodecs, engine.Java)
 	if f != nil {
 		t.partition = &f
 	}
@@ -71,8 +74,7 @@ func (t Topic[K, V]) PartitionedBy(f func(k K, v V, n int) int) Topic[K, V] {
 // the rows of a table that is read from the topic, because it knows only their keys.
 func (t Topic[K, V]) PartitionedByKey(f func(k K, n int) int) Topic[K, V] {
 	if f == nil {
-		t.partition, t.byKey, t.topicCodecs.Partition = nil, nil, nil
-		return t
+		return t.PartitionedBy(nil)
 	}
 	t = t.PartitionedBy(func(k K, _ V, n int) int { return f(k, n) })
 	t.byKey = f
@@ -137,7 +139,7 @@ func (k *topicUse) differs(key, value, timed, partition any) string {
 	case k.timed != timed:
 		return "TimedBy"
 	case k.partition != partition:
-		return "PartitionedBy"
+		return "PartitionedBy or PartitionedAs"
 	}
 	return ""
 }
@@ -150,5 +152,5 @@ func use[K comparable, V any](b *Builder, at int, t Topic[K, V], place string) {
 	if t.value != nil {
 		value = t.value
 	}
-	b.useTopic(at, t.name, key, value, t.timed, t.partition, place)
+	b.useTopic(at, t.name, key, value, t.timed, [2]any{t.partition, engine.KeyHashOf(t.topicCodecs)}, place)
 }

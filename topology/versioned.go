@@ -53,6 +53,7 @@ func (b *Builder) VersionedTable[K comparable, V any](
 	}
 	rows := &versions[K, V]{handle: store.NewVersioned(name, t.key, t.value, bound, history, o.store...), history: history}
 	rows.storeRef = addDeclaredStore(out.node, state.Of(rows.handle), o)
+	rows.setKeys(t.key)
 	rows.decl.KeyPartitioner = keyPartitionerOf[K](out.node)
 	key, value := codec[K]{s: t.key, from: src.node}, codec[V]{s: t.value, from: src.node}
 	tab := newTable(out, key, value, tableInfo{rows: rows.storeRef, isAlwaysStored: true})

@@ -106,7 +106,7 @@ func TestHealthNamesKeysInWrongPartitions(t *testing.T) {
 		n := h.Notices[0]
 		if n.Subject != "topic words" || !strings.Contains(n.Problem,
 			fmt.Sprintf("of 30 sampled keys %d lie in another partition", elsewhere)) ||
-			!strings.Contains(n.Remedy, "partitioner=murmur2_random") || !strings.Contains(n.Remedy, `Repartition("name")`) {
+			!strings.Contains(n.Remedy, "partitioner=murmur2_random") || !strings.Contains(n.Remedy, ".Repartitioned() to the Topic of words;") {
 			t.Errorf("notice %+v", n)
 		}
 		var sum int64

@@ -133,6 +133,7 @@ type TopicCodecs[K comparable, V any] struct {
 	Partition func(k K, v V, n int) int
 	// Tail is how many bytes at the end of a key do not count for this hash.
 	Tail int
+	hash KeyHash
 }
 
 func (e TopicCodecs[K, V]) topicCodecs() TopicCodecs[K, V] { return e }

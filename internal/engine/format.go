@@ -15,7 +15,11 @@ import (
 // because they do not change the format of the rows. The declared version is not included either,
 // because the store's name has it.
 func StoreFormat(d *state.Decl) string {
-	return fmt.Sprintf("kind=%s key=%s value=%s", d.Kind, d.Key, d.Value)
+	key := d.Key
+	if d.Placement != "" {
+		key = "placed(" + d.Placement + ")" + key
+	}
+	return fmt.Sprintf("kind=%s key=%s value=%s", d.Kind, key, d.Value)
 }
 
 // fields are the names in a StoreFormat. FormatHash packs them in this order, 16 bits each, from

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -16,8 +17,11 @@ type GlobalTable struct {
 	Node  *Node
 	Store *state.Decl
 	// Check returns a function that checks the key and the value of a record; the value is nil for
-	// a delete. Check may ask a server about the topic's serdes until ctx ends.
-	Check func(ctx context.Context) (func(key, value []byte) error, error)
+	// a delete. The function returns the key as lookups encode it. Check may ask a server about the
+	// topic's serdes until ctx ends.
+	Check func(ctx context.Context) (func(key, value []byte) ([]byte, error), error)
+	// Respells is set if that key may differ from the record's.
+	Respells bool
 }
 
 // Global is an open global table. Many goroutines may use it.
@@ -27,7 +31,7 @@ type GlobalTable struct {
 // a record is being processed that began before the change.
 type Global struct {
 	Table   *GlobalTable
-	check   func(key, value []byte) error
+	check   func(key, value []byte) ([]byte, error)
 	version atomic.Int64 // number of the last complete batch
 
 	mu      sync.Mutex
@@ -62,14 +66,15 @@ func OpenGlobal(ctx context.Context, table *GlobalTable, env state.Env) (*Global
 }
 
 // Check returns the reason to drop a record; empty if the record is a row of the table. A record
-// that cannot be decoded is an error, unless the policy is to skip it.
+// that cannot be decoded is an error, unless the policy is to skip it. Check gives a row the key
+// under which it is stored.
 func (g *Global) Check(r *Record) (dropped string, err error) {
 	if r.Key == nil {
 		return "null_key", nil
 	}
-	err = g.check(r.Key, r.Value)
+	key, err := g.check(r.Key, r.Value)
 	if err == nil {
-		err = state.CheckRow(r.Key, r.Value)
+		err = state.CheckRow(key, r.Value)
 	}
 	if err != nil {
 		if g.Table.Node.OnError.Kind == Skip && !IsOutage(err) {
@@ -77,7 +82,26 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 		}
 		return "", fmt.Errorf("offset %d of topic %s: %w", r.Offset, g.Table.Topic, err)
 	}
+	r.Key = key
 	return "", nil
+}
+
+// HasOtherKeys reports whether a row is stored under other bytes than lookups encode for its key.
+func (g *Global) HasOtherKeys() (has bool, err error) {
+	if !g.Table.Respells {
+		return false, nil
+	}
+	rows, err := g.Ask(&state.Question{Op: state.OpRange})
+	if err != nil {
+		return false, err
+	}
+	defer rows.Release()
+	err = rows.Visit(func(f state.Found) bool {
+		key, err := g.check(f.Key, nil)
+		has = err == nil && !bytes.Equal(key, f.Key)
+		return !has
+	})
+	return has, err
 }
 
 // Load applies a record before any task reads the table. If the backend is empty, the record goes

@@ -2,8 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"hash/crc32"
-	"hash/fnv"
 	"strconv"
 	"strings"
 )
@@ -24,6 +22,15 @@ type PartitionCheck struct {
 	Topic string // full name
 	// HasPartitioner is set if the topic is declared with a partitioner of its own.
 	HasPartitioner bool
+	Hash           KeyHash
+	With           []string // the topics that must be co-partitioned with it
+	// For an internal topic only the Spelling is checked. Origins are the user's topics upstream of
+	// it. CopiesKeys is set if its keys have the bytes that they had there.
+	IsInternal, CopiesKeys bool
+	Origins                []string
+	Spelling               Spelling
+	// JoinsByBytes is set if the Spelling matters even in a topic with one partition.
+	JoinsByBytes bool
 	// Sampled is how many keys were checked, and Misplaced how many of them are in a wrong
 	// partition. Records that are processed again count again.
 	Sampled, Misplaced int64
@@ -59,18 +66,16 @@ func (p *PartitionCheck) Count(hashed []byte, partitions, actual, expected int32
 	if p.Sampled++; p.Sampled >= sampleFirst {
 		p.skip = sampleEvery - 1
 	}
-	if actual == expected {
+	if actual == expected || p.IsInternal {
 		return
 	}
 	if p.Misplaced++; p.Misplaced == 1 {
 		p.Example = Misplaced{Partition: actual, Expected: expected, Offset: offset, Key: key()}
 	}
-	if int32(crc32.ChecksumIEEE(hashed)%uint32(partitions)) == actual {
+	if Librdkafka.Partition(hashed, partitions) == actual {
 		p.crc32++
 	}
-	h := fnv.New32a()
-	h.Write(hashed)
-	if at := int32(h.Sum32()) % partitions; at == actual || -at == actual {
+	if Sarama.Partition(hashed, partitions) == actual {
 		p.fnv++
 	}
 }
@@ -83,22 +88,30 @@ func (p *PartitionCheck) Problem() string {
 	e := p.Example
 	return fmt.Sprintf("of %d sampled keys %d lie in another partition than they belong to; for example key %s lies at "+
 		"%s/%d@%d and belongs to partition %d",
-		p.Sampled, p.Misplaced, e.Key, p.Topic, e.Partition, e.Offset, e.Expected)
+		p.Sampled, p.Misplaced, e.Key, p.Topic, e.Partition, e.Offset, e.Expected) + p.joins()
 }
 
 // Remedy says what the user can do about it.
 func (p *PartitionCheck) Remedy() string {
-	const cure = `, or put Repartition("name") behind the stream; a table becomes one by Stream, Repartition and ToTable`
-	sure := p.Misplaced >= sampleSure
+	// With a join, PartitionedAs is not enough: the other side must follow.
+	declare := func(client string) string {
+		if len(p.With) > 0 {
+			return ""
+		}
+		return ", or add .PartitionedAs(topology." + client + ") to the Topic, which keeps all state"
+	}
+	cure, sure := ", or "+repartitioned(p.Topic)+remedyCost, p.Misplaced >= sampleSure
 	switch {
 	case p.HasPartitioner:
 		return "its producers do not partition as the topic's PartitionedBy says: correct one of them" + cure
+	case p.Hash != Java:
+		return "its producers do not partition as the topic's PartitionedAs says: correct one of them" + cure
 	case sure && p.crc32 == p.Misplaced:
 		return "they lie where clients on librdkafka put them unless told otherwise: set partitioner=murmur2_random in " +
-			"the producer" + cure
+			"the producer and write the topic anew" + declare("Librdkafka") + cure
 	case sure && p.fnv == p.Misplaced:
-		return "they lie where sarama and goka put them unless told otherwise: set a murmur2 partitioner in the producer" +
-			cure
+		return "they lie where sarama and goka put them unless told otherwise: set a murmur2 partitioner in the producer " +
+			"and write the topic anew" + declare("Sarama") + cure
 	}
 	return "let its producers hash keys as Java's do (murmur2; partitioner=murmur2_random in clients on librdkafka), " +
 		"declare how it is partitioned with PartitionedBy" + cure
@@ -110,6 +123,7 @@ func (p PartitionCheck) Add(o PartitionCheck) PartitionCheck {
 		p.Example = o.Example
 	}
 	p.Sampled, p.Misplaced, p.crc32, p.fnv = p.Sampled+o.Sampled, p.Misplaced+o.Misplaced, p.crc32+o.crc32, p.fnv+o.fnv
+	p.Spelling.merge(o.Spelling)
 	return p
 }
 

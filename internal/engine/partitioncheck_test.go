@@ -93,14 +93,14 @@ func TestPartitionCheck(t *testing.T) {
 		}
 		e := p.Example
 		if p.Misplaced == 0 || e.Partition == e.Expected || e.Key != fmt.Sprintf("%q", fmt.Sprint("key-", e.Offset)) ||
-			!strings.Contains(p.Remedy(), c.remedy) || !strings.Contains(p.Remedy(), `Repartition("name")`) {
+			!strings.Contains(p.Remedy(), c.remedy) || !strings.Contains(p.Remedy(), ".Repartitioned() to the Topic of in;") {
 			t.Errorf("%+v: %s", p, p.Remedy())
 		}
 		where := fmt.Sprintf("key %s lies at in/%d@%d and belongs to partition %d", e.Key, e.Partition, e.Offset, e.Expected)
 		if text := p.Problem(); !strings.Contains(text, where) {
 			t.Error(text)
 		}
-		var none engine.PartitionCheck
+		none := engine.PartitionCheck{Topic: "in"}
 		if sum := none.Add(*p).Add(*p); sum.Misplaced != 2*p.Misplaced || sum.Example != e ||
 			(c.n > 4 && !c.own && sum.Remedy() != p.Remedy()) {
 			t.Errorf("the sum is %+v", sum)

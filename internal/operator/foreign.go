@@ -44,6 +44,7 @@ type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
 	// an encoded key, which are its window.
 	Partition  func(key K2, n int) int
 	Tail       int
+	Place      *Placer[K2]           // replaces both, unless it is nil
 	ForeignKey func(K, V) (K2, bool) // returns the row's foreign key; false if it has none
 	IsLeftJoin bool                  // left join: rows without a partner have a result
 }
@@ -182,6 +183,10 @@ func (s *Subscriber[K, V, K2]) encode(key K2, buf *[]byte) (f foreignKey, err er
 	}
 	*buf = b
 	f = foreignKey{bytes: b, has: true}
+	if s.Place != nil {
+		f.partition, err = s.Place.Partition(key, s.count)
+		return f, err
+	}
 	if s.Partition == nil {
 		f.partition = engine.Partition(b[:max(0, len(b)-s.Tail)], s.count)
 		return f, nil

@@ -23,6 +23,9 @@ type Target[K comparable, V any] struct {
 	Tail int
 	// Partition returns a partition from 0 to n-1. If it is nil, the key's hash decides.
 	Partition func(k K, v V, n int) int
+	Hash      engine.KeyHash
+	// Place replaces the hash of the written key, unless it is nil.
+	Place *Placer[K]
 	// Choose returns the topic of a record.
 	Choose func(K, V) string
 }
@@ -171,8 +174,10 @@ func (s *sink[K, V]) encode(
 		partition = int32(p)
 	case key == nil:
 		partition = -1
+	case s.Place != nil:
+		partition, err = s.Place.Partition(k, *count)
 	default:
-		partition = engine.Partition(key[:max(0, len(key)-s.Tail)], *count)
+		partition = s.Hash.Partition(key[:max(0, len(key)-s.Tail)], *count)
 	}
-	return key, value, partition, nil
+	return key, value, partition, err
 }

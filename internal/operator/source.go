@@ -51,10 +51,11 @@ type decodedRecord[K comparable, V any] struct {
 
 // partitionCheck checks the partitions of keys; see CheckPartitions.
 type partitionCheck[K comparable, V any] struct {
-	check      *engine.PartitionCheck // nil if nothing is checked
-	partitions int32
-	tail       int
-	partition  func(K, V, int) int
+	check         *engine.PartitionCheck // nil if nothing is checked
+	partitions    int32
+	tail          int
+	partition     func(K, V, int) int
+	checkSpelling func(key []byte) // may be nil
 }
 
 // rowEncoder encodes rows of the table that is restored from the topic.
@@ -96,7 +97,7 @@ func (s *Source[K, V]) CheckPartitions(p *engine.PartitionCheck, tail int, parti
 	if p == nil {
 		return
 	}
-	if s.partitions = s.task.Env().Partitions(p.Topic); s.partitions > 1 {
+	if s.partitions = s.task.Env().Partitions(p.Topic); s.partitions > 1 || s.partitions == 1 && p.JoinsByBytes {
 		s.check, s.tail, s.partition = p, tail, partition
 	}
 }
@@ -104,10 +105,13 @@ func (s *Source[K, V]) CheckPartitions(p *engine.PartitionCheck, tail int, parti
 // checkRecord compares the partition of a record with that of the partitioner. If the partitioner
 // panics, the record is still processed, and the checks stop.
 func (s *Source[K, V]) checkRecord(r *engine.Record) {
+	if s.checkSpelling != nil {
+		s.checkSpelling(r.Key)
+	}
 	hashed := r.Key[:max(0, len(r.Key)-s.tail)]
 	var expected int32
 	if s.partition == nil {
-		expected = engine.Partition(hashed, s.partitions)
+		expected = s.check.Hash.Partition(hashed, s.partitions)
 	} else {
 		if s.isNull && s.null == nil {
 			return // there is no value for the partitioner

@@ -202,5 +202,6 @@ type Owner struct {
 }
 
 // KeyPartitioner returns a function that computes the partition of a key. The partition is the one
-// that the topic in front of the store has for the key.
-type KeyPartitioner[K any] func(ctx context.Context, v View) (func(key K) (int32, error), error)
+// that the topic in front of the store has for the key. isGuess is set if producers may encode the
+// key in another way, and so put it elsewhere.
+type KeyPartitioner[K any] func(ctx context.Context, v View) (of func(key K) (int32, error), isGuess bool, err error)

@@ -87,6 +87,9 @@ type Decl struct {
 	// KeyPartitioner is a KeyPartitioner of the key's type. It is nil if only the tasks know which
 	// keys they have, as for the stores of processors.
 	KeyPartitioner any
+	// Placement says how keys get their partitions, if the topic upstream follows another one. It is
+	// part of engine.StoreFormat, because rows do not move.
+	Placement string
 }
 
 // OpenAt opens a store whose records are in the given topic.

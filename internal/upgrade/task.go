@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -278,6 +279,10 @@ func (f *finding) subject() string {
 // state are accepted.
 func (f *finding) err(allow bool) error {
 	switch {
+	case f.kind == formatChanged && f.store.Placement != "" && strings.Contains(f.diff, "key was"):
+		return fmt.Errorf("%w: store %q: its keys go to other partitions now, as after a new Repartitioned or "+
+			"PartitionedAs, and its rows do not move (%s); go back; or run this version as another application; or, %s",
+			ErrIncompatible, f.store.Name, f.diff, Reset)
 	case f.kind == formatChanged:
 		return fmt.Errorf("%w: store %q: %s; go back, or %s, with which the store starts empty", ErrIncompatible,
 			f.store.Name, f.diff, f.anew())

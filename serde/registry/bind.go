@@ -258,7 +258,7 @@ func (b *binder[T]) bindOwned(ctx context.Context, s *bound[T]) error {
 		if err != nil {
 			return requestError("subject "+b.subject, err)
 		}
-		if !b.format.SameBytes(b.own, full) {
+		if !b.mayBeJoined() && !b.format.SameBytes(b.own, full) {
 			err := errors.New("the schema of the keys has changed, and rows are found by the bytes of their keys")
 			return b.mismatch(version, err, "keep the schema of keys, or start with an empty store by store.Version")
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
@@ -15,6 +16,13 @@ import (
 // same schema id as the keys there, because the id is a part of the bytes that decide the
 // partition. So the repartition topic gets the schema of that topic's keys when it is written for
 // the first time. From then on, it keeps its schema like all topics of the application.
+
+// mayBeJoined reports whether the topic may have the schema of another one, which only needs to fit
+// the Go type. It keeps that schema when the join is gone. No row is found by its keys, and each
+// store checks its own.
+func (b *binder[T]) mayBeJoined() bool {
+	return b.at.JoinedWith != "" || strings.HasSuffix(b.at.Topic, "-repartition")
+}
 
 // joined returns a binder for the topic with which the repartition topic is joined.
 func (b *binder[T]) joined() *binder[T] {

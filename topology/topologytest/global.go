@@ -74,13 +74,14 @@ func (d *Driver) feedGlobals() bool {
 				if e.aborted {
 					continue
 				}
-				why, err := g.Check(&e.Record)
+				row := e.Record
+				why, err := g.Check(&row)
 				if err != nil {
 					d.fail("topologytest: %v", err)
 					return false
 				}
 				if why == "" {
-					batch = append(batch, e.Record)
+					batch = append(batch, row)
 				} else {
 					d.drops = append(d.drops, Dropped{Raw: e.raw(), Task: "global", Node: g.Table.Node.Name, Reason: reason(why)})
 				}

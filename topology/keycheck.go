@@ -1,0 +1,93 @@
+package topology
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/buffer"
+	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// checkKeys makes the reader of a source check a sample of its keys. partition is the function of
+// PartitionedBy, or nil.
+func checkKeys[K comparable, V any](
+	w *wiring, n *node, reader *operator.Source[K, V], partition func(K, V, int) int,
+) *operator.Source[K, V] {
+	p := w.task.PartitionCheck(slices.Index(w.inputs, n))
+	if p == nil {
+		return reader
+	}
+	p.Hash, p.IsInternal, p.CopiesKeys, p.With = n.hash, n.topic.Repartition, n.copiesKeys(), nil
+	for _, peer := range n.peers {
+		if peer != n {
+			p.With = append(p.With, peer.topic.Full(w.task.Env().App))
+		}
+	}
+	if p.IsInternal {
+		p.Origins = n.origins()
+	}
+	p.JoinsByBytes = n.joinsByBytes()
+	reader.CheckPartitions(p, span.TailOf(n.keySerde[K]()), partition)
+	if s := n.spellingStore(); s != nil {
+		reader.CheckSpelling(bind(w, s.keys.(serde.Serde[K]), s, true), n.placer[K](w))
+	}
+	return reader
+}
+
+// joinsByBytes reports whether a join of streams may store the keys of a source with the bytes of
+// their producer. Then their spelling matters even within a partition.
+func (n *node) joinsByBytes() bool {
+	return !hasSchema(n.keyName()) &&
+		!slices.ContainsFunc(n.peers, func(p *node) bool { return p.leader != nil || p.keyName() != n.keyName() }) &&
+		slices.ContainsFunc(n.b.stores, func(s *storeRef) bool { return s.decl.Kind == buffer.JoinKind && s.node.isAfter(n) })
+}
+
+// origins returns the names of the user's topics upstream of a source.
+func (n *node) origins() (names []string) {
+	reached := []*node{n}
+	for i := 0; i < len(reached); i++ {
+		if reached[i].from == nil {
+			names = append(names, reached[i].topic.Name)
+			continue
+		}
+		for _, src := range reached[i].from.sources() {
+			if src.partitionsLike != nil {
+				src = src.root()
+			}
+			if !slices.Contains(reached, src) {
+				reached = append(reached, src)
+			}
+		}
+	}
+	return names
+}
+
+// spellingStore returns the store with whose keys those of a source and its peers are compared, or
+// nil if they need no comparison. Unlike the serde of a source, that of a store can always encode.
+func (n *node) spellingStore() *storeRef {
+	mayDiffer := func(p *node) bool { return !hasOneSpelling(p.keyName()) || p.keyName() != n.keyName() }
+	if !slices.ContainsFunc(n.peers, mayDiffer) || n.placedBy().hasPartitioner && !n.joinsByBytes() {
+		return nil
+	}
+	var found *storeRef
+	for _, s := range n.b.stores {
+		if !s.isUsed || s.keyType != n.keyType {
+			continue
+		}
+		for _, src := range s.node.sources() {
+			if !slices.Contains(n.peers, src) {
+				continue
+			}
+			// Another format may differ from key to key, as by a length. That tells two topics apart, but
+			// would give one topic several spellings.
+			if serde.Name(s.keys) == src.placedBy().keyName() {
+				return s
+			}
+			if found == nil && slices.ContainsFunc(n.peers, func(p *node) bool { return p.placedBy() != src.placedBy() }) {
+				found = s
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,178 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Among co-partitioned topics, one is the leader: a topic whose keys cannot move, if there is one.
+// A repartition topic may follow it. Its keys keep their bytes, but go to the partitions that they
+// have in the leader's topic.
+
+// sourceKeys describes the keys in the topic of a source.
+type sourceKeys struct {
+	keyType reflect.Type // nil for the responses of a foreign-key join
+	keys    func() any   // returns the declared serde, or nil
+	hash    engine.KeyHash
+	origin  *node // for the repartition topic of Topic.Repartitioned: the source of that topic
+	// keepsKeys is set for a repartition topic if no function has changed the keys since their source.
+	keepsKeys bool
+	// Build sets these:
+	peers  []*node // the sources that must be co-partitioned, with this one
+	leader *node   // nil if the bytes of the topic's own keys decide
+}
+
+func (n *node) setKeys[K comparable](key codec[K]) {
+	n.keyType = reflect.TypeFor[K]()
+	n.keys = func() any {
+		s, _ := key.find(n.b)
+		return s
+	}
+}
+
+func (n *node) keyName() string { return serde.Name(n.keys()) }
+
+// hasOneSpelling reports whether a serde with this name decodes only the bytes that it encodes.
+func hasOneSpelling(name string) bool {
+	return slices.Contains([]string{"string", "int64", "int32", "int16", "bool", "none"}, name)
+}
+
+// hasSchema reports whether the bytes of a serde with this name begin with a schema id.
+func hasSchema(name string) bool {
+	return slices.Contains([]string{"avro", "protobuf", "json schema"}, name)
+}
+
+// copiesKeys reports whether a repartition topic may be partitioned by bytes that another program
+// has chosen for its keys.
+func (n *node) copiesKeys() bool {
+	return n.keepsKeys && n.leader == nil && !hasOneSpelling(n.keyName()) && !hasSchema(n.keyName())
+}
+
+// placeKeys sets the peers and leaders of all sources.
+func (b *Builder) placeKeys() {
+	pinned := make(map[*node]bool) // stores depend on the partitions of its keys
+	for _, n := range b.nodes {
+		if slices.ContainsFunc(n.stores, n.changes) {
+			for _, src := range n.sources() {
+				pinned[src] = true
+			}
+		}
+	}
+	const ofUser, withState, repartitioned, free, foreign = 0, 1, 2, 3, 4
+	rank := func(n *node) int {
+		switch {
+		case n.partitionsLike != nil:
+			return foreign
+		case !n.topic.Repartition:
+			return ofUser
+		case n.origin != nil:
+			return repartitioned
+		case pinned[n] || n.hasPartitioner:
+			return withState
+		}
+		return free
+	}
+	for _, n := range b.nodes {
+		if n.leader = nil; n.keyType == nil {
+			continue
+		}
+		n.peers = slices.DeleteFunc(n.copartitionedSources(), func(p *node) bool { return p.keyType != n.keyType })
+		first := slices.MinFunc(n.peers, func(x, y *node) int {
+			return cmp.Or(rank(x)-rank(y), strings.Compare(x.topic.Name, y.topic.Name))
+		})
+		switch r := rank(n); {
+		case first.hasPartitioner && first.byKey == nil: // checkPartitioners reports it
+		case r == repartitioned,
+			r == free && (first.origin != nil || first.hash != engine.Java || n.neverMeets(first)),
+			r == foreign && (n.root().origin != nil || first.hash != engine.Java):
+			n.leader = first
+		}
+	}
+}
+
+// neverMeets reports whether equal keys surely have different bytes in two topics. A serde of the
+// user may well write the bytes of another one.
+func (n *node) neverMeets(o *node) bool {
+	isKnown := func(name string) bool {
+		return hasOneSpelling(name) || hasSchema(name) || name == "json" || name == "uuid"
+	}
+	return n.keyName() != o.keyName() && isKnown(n.keyName()) && isKnown(o.keyName())
+}
+
+// root returns n, or for a topic of a foreign-key join the source of the table that it belongs to.
+func (n *node) root() *node {
+	for n.partitionsLike != nil {
+		n = n.partitionsLike
+	}
+	return n
+}
+
+// placedBy returns the source whose topic decides the partitions of n's keys.
+func (n *node) placedBy() *node { return cmp.Or(n.root().leader, n.root()) }
+
+// keySerde returns the serde of a source's keys, to be bound to keyTarget.
+func (n *node) keySerde[K comparable]() serde.Serde[K] {
+	if n.topic.Repartition {
+		return n.keysOf(n.keys().(serde.Serde[K]))
+	}
+	return n.keys().(serde.Serde[K])
+}
+
+// keyTarget returns the target with which a serde encodes keys as they are in the topic of a
+// source.
+func (n *node) keyTarget(app string) serde.Target {
+	at := serde.Target{Topic: n.topic.Full(app), Key: true, Use: serde.Copies}
+	if n.topic.Repartition {
+		at.Use = serde.Owns
+	}
+	return at
+}
+
+// placerWith returns the Placer for the topic of a source, whose serde is bound.
+func (n *node) placerWith[K comparable](bound serde.Serde[K]) operator.Placer[K] {
+	byKey, _ := n.byKey.(func(K, int) int)
+	return operator.Placer[K]{Topic: n.topic.Name, Key: bound, Tail: span.TailOf(n.keySerde[K]()), Hash: n.hash,
+		ByKey: byKey}
+}
+
+// placer returns the Placer of a source's leader, or nil if it needs none.
+func (n *node) placer[K comparable](w *wiring) *operator.Placer[K] {
+	env := w.task.Env()
+	if n.leader == nil || env.Partitions(n.topic.Full(env.App)) == 1 {
+		return nil
+	}
+	at := n.leader.keyTarget(env.App)
+	bound, err := operator.BindSerde(w.task, n.leader.keySerde[K](), at.Topic, true, at.Use)
+	w.fail(err)
+	return new(n.leader.placerWith(bound))
+}
+
+// placement returns state.Decl.Placement for a store.
+func (b *Builder) placement(d *state.Decl) string {
+	for _, n := range b.nodes {
+		if !n.changes(d) {
+			continue
+		}
+		for _, src := range n.sources() {
+			switch l := src.leader; {
+			case l == nil:
+			case l.byKey != nil:
+				return "function"
+			case l.origin == nil && hasSchema(l.keyName()): // each subject has its own schema id
+				return fmt.Sprint(l.topic.Name, ",", l.hash)
+			default:
+				return fmt.Sprint(strings.ReplaceAll(l.keyName(), " ", "-"), ",", l.hash)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,79 @@
+package topology
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Partitioner is the default partitioner of a Kafka client. The zero Partitioner is that of Java.
+type Partitioner struct{ hash engine.KeyHash }
+
+var (
+	// Librdkafka is the CRC-32 of kcat, and of Confluent's clients for Python, Go and .NET.
+	Librdkafka = Partitioner{engine.Librdkafka}
+	// Sarama is the FNV-1a of sarama and goka.
+	Sarama = Partitioner{engine.Sarama}
+)
+
+// PartitionedAs says which client partitions the topic by the bytes of its keys. Sinks, queries and
+// JoinForeign then choose partitions as that client does. It replaces PartitionedBy.
+func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
+	t = t.PartitionedBy(nil)
+	engine.SetKeyHash(&t.topicCodecs, p.hash)
+	return t
+}
+
+// Repartitioned makes streams and tables read the topic through the repartition topic
+// `<application>-<topic>-keys-repartition`. There the decoded key decides the partition. So equal
+// keys meet each other and those of joined topics, whatever their spelling, schema id or
+// partitioner. Records keep their bytes, and tombstones pass. Sinks and global tables ignore
+// Repartitioned. Of the options, only Partitions has an effect.
+//
+// Stored rows do not move: App.Run refuses to start if Repartitioned is added or removed upstream
+// of a store with state. See docs/keys.md.
+func (t Topic[K, V]) Repartitioned(opts ...GroupOption) Topic[K, V] {
+	t.repartitioned = append([]GroupOption{}, opts...)
+	return t
+}
+
+// isRepartitioned reports whether a node gets records of a Repartitioned topic.
+func (n *node) isRepartitioned() bool {
+	return slices.ContainsFunc(n.sources(), func(src *node) bool { return src.origin != nil })
+}
+
+// repartition returns the source from which streams and tables get the records of s.
+func (s *topicSource[K, V]) repartition() *topicSource[K, V] {
+	if s.topic.repartitioned == nil {
+		return s
+	}
+	b, name := s.b, s.topic.name+"-keys"
+	o := settings{place: s.opts.place, derived: true, onError: s.opts.onError, onDrop: s.opts.onDrop,
+		partitions: gather(b, s.topic.repartitioned).partitions}
+	topic := &engine.Topic{Name: name, Repartition: true}
+	sink := add[K, V](b, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
+	sink.kind, sink.topic = sinkNode, topic
+	out := &topicSource[K, V]{node: fromTopic[K, V](sink.node, name+"-repartition-source", topic, nil, false, o, nil).node,
+		topic: s.topic, opts: s.opts}
+	out.topic.timed, out.topic.partition = nil, nil
+	out.origin, out.reader = s.node, out.wire
+	out.setKeys(codec[K]{s: s.topic.key})
+	sink.binds = func(ctx context.Context, full string) error {
+		at := out.leader.keyTarget(full[:len(full)-len(topic.Full(""))])
+		if _, err := serde.Bind(ctx, out.leader.keySerde[K](), at); err != nil {
+			return &state.Unbound{Topic: at.Topic, Key: true, Err: err}
+		}
+		return nil
+	}
+	s.receivers = append(s.receivers, func(w *wiring, _ serde.Serde[V]) operator.SourceReceive[K, V] {
+		send, err := operator.Sink(w.task, sink.run, operator.Target[K, struct{}]{
+			Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.placer[K](w)})
+		w.fail(err)
+		return func(r *engine.Rec, k K, _ V, _ bool) { send(r, k, struct{}{}) }
+	})
+	return out
+}
