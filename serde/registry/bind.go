@@ -18,6 +18,9 @@ import (
 // Serde returns a serde for a format. The serde must be bound to a topic before it is used.
 // Applications do this for their topics; other programs call serde.Bind.
 func Serde[T any](r *Registry, f Format[T], opts ...Option) serde.Serde[T] {
+	if r == nil { // Bind reports it
+		r = new(Registry)
+	}
 	return unbound[T]{client: r.client, format: f, set: r.defaults.with(opts)}
 }
 
@@ -60,6 +63,9 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 		at    serde.Target
 	}
 	c := u.client
+	if c == nil {
+		return nil, errNoRegistry
+	}
 	c.mu.Lock()
 	c.clock++
 	called := c.clock
@@ -148,7 +154,7 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 			return nil, fmt.Errorf("references of a schema: %w", err)
 		}
 	}
-	full, err := b.client.resolve(ctx, given, 0)
+	full, err := b.resolveGiven(ctx, given)
 	if err != nil {
 		return nil, requestError("schema of "+b.typeName(), err)
 	}
@@ -159,6 +165,8 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 	b.subject = topicSubject(b.at.Topic, b.at.Key)
 	if b.at.Use != serde.Owns {
 		b.subject = b.set.subjectOf(b.at.Topic, b.at.Key, b.name)
+		b.client = b.client.of(b.subject)
+		s.client = b.client
 		if b.set.isByRecord() {
 			s.only = b.name
 		}
@@ -413,6 +421,9 @@ func (b *binder[T]) registerSchema(ctx context.Context, subject string, s Schema
 	if err = requestError("register a schema in subject "+subject, err); !isRefused(err) {
 		return sr.SubjectSchema{}, err
 	}
+	if isReadOnly(err) {
+		return sr.SubjectSchema{}, b.mismatch(sr.SubjectSchema{}, err, readOnlyRemedy)
+	}
 	last, lastErr := b.client.version(ctx, subject, latest)
 	if lastErr != nil {
 		last = sr.SubjectSchema{Subject: subject}
@@ -442,17 +453,17 @@ func (b *binder[T]) setVersions(ctx context.Context, refs []Reference, registers
 		if r.Subject == "" {
 			r.Subject = r.Name
 		}
-		s, err := b.client.sr.LookupSchema(ctx, r.Subject, r.Schema.wire())
+		s, err := b.client.sr.LookupSchema(ctx, b.client.qualify(r.Subject), r.Schema.wire())
 		if isMissing(err) && registers {
 			if b.set.register != registerAll {
 				// Use a subject of this application, because r.Subject belongs to the owner of the
 				// file.
 				r.Subject = b.subject + "/" + r.Name
 			}
-			if _, err = b.registerSchema(ctx, r.Subject, r.Schema); err != nil {
+			if _, err = b.registerSchema(ctx, b.client.qualify(r.Subject), r.Schema); err != nil {
 				return err
 			}
-			s, err = b.client.sr.LookupSchema(ctx, r.Subject, r.Schema.wire())
+			s, err = b.client.sr.LookupSchema(ctx, b.client.qualify(r.Subject), r.Schema.wire())
 		}
 		if err != nil {
 			return requestError("subject "+r.Subject, err)

@@ -29,6 +29,7 @@ func (b *binder[T]) joined() *binder[T] {
 	other := *b
 	other.at = serde.Target{Topic: b.at.JoinedWith, Key: true, Use: serde.Copies}
 	other.subject = b.set.subjectOf(other.at.Topic, true, b.name)
+	other.client = b.client.of(other.subject)
 	return &other
 }
 
@@ -50,10 +51,14 @@ func (b *binder[T]) asJoined(ctx context.Context) (s sr.SubjectSchema, ok bool, 
 			other.subject, b.subject)
 		return s, false, b.mismatch(sr.SubjectSchema{Schema: s.Schema}, errors.New("the schema is not registered"), remedy)
 	}
-	if s.ID, err = b.client.sr.RegisterSchema(ctx, b.subject, s.Schema, -1, -1); err != nil {
+	s.ID, err = b.client.sr.RegisterSchema(ctx, b.subject, s.Schema, -1, -1)
+	if isReadOnly(err) {
+		return s, false, b.mismatch(sr.SubjectSchema{Schema: s.Schema}, err, readOnlyRemedy)
+	}
+	if err != nil {
 		return s, false, requestError("register a schema in subject "+b.subject, err)
 	}
-	return s, true, nil
+	return s, true, b.checkJoined(ctx, s)
 }
 
 // checkJoined returns an error if the keys of the other topic never had the schema that the keys of
@@ -68,5 +73,10 @@ func (b *binder[T]) checkJoined(ctx context.Context, own sr.SubjectSchema) error
 	}
 	err = fmt.Errorf("the keys of topic %s have another schema, so equal keys are in other partitions there",
 		b.at.JoinedWith)
+	if name := strings.Trim(b.joined().client.context, ":"); name != "" {
+		return b.mismatch(own, err, "each context has its own ids: give the keys a Registry whose URL ends in /contexts/"+
+			name+" and a subject without the context, and give the repartition topic another name; "+
+			"stores with these keys must then start empty, by store.Version")
+	}
 	return b.mismatch(own, err, "give the repartition topic another name, and its keys get that schema")
 }
