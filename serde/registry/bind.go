@@ -90,7 +90,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	c.clock++
 	began := c.clock
 	c.mu.Unlock()
-	s, err := (&binder[T]{unbound: u.usedAs(at.Use, b.topic), at: at}).bind(ctx)
+	s, err := (&binder[T]{unbound: u.usedAs(at.Use, b.topic).boundTo(at, b.topic), at: at}).bind(ctx)
 	if _, ok := errors.AsType[*serde.Outage](err); ok && last != nil {
 		s, err = last, nil
 	}
@@ -203,6 +203,12 @@ func (b *binder[T]) typeName() string { return reflect.TypeFor[T]().String() }
 
 // mismatch returns a MismatchError with the fields of this binder.
 func (b *binder[T]) mismatch(s sr.SubjectSchema, err error, remedy string) error {
+	if errors.Is(err, usertopic.ErrSchema) {
+		remedy = "register a corrected schema as a new version of the subject, and let the producers use it"
+		if b.at.Use == serde.Owns {
+			remedy = "if no record has that schema, delete this version of the subject"
+		}
+	}
 	return &MismatchError{
 		Topic: b.at.Topic, Key: b.at.Key, Type: b.typeName(),
 		Subject: b.subject, Version: s.Version, Registered: s.Schema.Schema,
@@ -374,17 +380,17 @@ func (b *binder[T]) fitting(ctx context.Context) (s sr.SubjectSchema, fits bool,
 			return s, false, err
 		}
 		err = b.writeWith(ctx, new(bound[T]), v)
-		if err == nil {
+		if err == nil && !b.adapts(ctx, v) {
 			return v, true, nil
 		}
 		if _, ok := errors.AsType[*serde.Outage](err); ok {
 			return s, false, err
 		}
-		if v.Version > s.Version {
-			s = v
+		if !fits && (err == nil || v.Version > s.Version) {
+			s, fits = v, err == nil
 		}
 	}
-	return s, false, nil
+	return s, fits, nil
 }
 
 // lookup finds the schema of the type in the subject.

@@ -37,6 +37,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kolkstreams/kolk/internal/usertopic"
 )
 
 // Registry is a schema registry, with default options for the serdes that use it. It may be used by
@@ -84,6 +86,7 @@ type settings struct {
 	naming     *Naming
 	version    int // 0: the version that has the schema
 	register   register
+	encoding   usertopic.Encoding
 }
 
 type register uint8
