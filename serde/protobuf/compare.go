@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -152,4 +153,44 @@ func alike(a, b protoreflect.MessageDescriptor, seen map[pair]bool) bool {
 		}
 	}
 	return true
+}
+
+// unread describes a message whose data the reader would miss without an error, or returns "".
+func unread(reader, writer protoreflect.MessageDescriptor, seen map[pair]bool) string {
+	at := pair{reader.FullName(), writer.FullName()}
+	if seen[at] || reader.Fields().Len() == 0 || writer.Fields().Len() == 0 {
+		return ""
+	}
+	seen[at] = true
+	common := false
+	for i := range writer.Fields().Len() {
+		w := writer.Fields().Get(i)
+		for j := range reader.Fields().Len() {
+			r := reader.Fields().Get(j)
+			isNamesake := r.Name() == w.Name() ||
+				strings.EqualFold(string(r.Name()), string(w.Name())) && reader.Fields().ByName(w.Name()) == nil
+			if isNamesake && r.Number() != w.Number() {
+				return fmt.Sprintf("field %s has the number %d, and %d in the Go type", w.FullName(), w.Number(), r.Number())
+			}
+		}
+		r := reader.Fields().ByNumber(w.Number())
+		if common = common || r != nil; r != nil && isMessage(r) && isMessage(w) {
+			if problem := unread(r.Message(), w.Message(), seen); problem != "" {
+				return problem
+			}
+		}
+	}
+	if common {
+		return ""
+	}
+	return fmt.Sprintf("no field of %s is read: it has %.300s, and the Go type has %.300s",
+		writer.FullName(), fieldList(writer), fieldList(reader))
+}
+
+func fieldList(m protoreflect.MessageDescriptor) string {
+	var all []string
+	for i := range m.Fields().Len() {
+		all = append(all, fmt.Sprintf("%s = %d", m.Fields().Get(i).Name(), m.Fields().Get(i).Number()))
+	}
+	return strings.Join(all, ", ")
 }

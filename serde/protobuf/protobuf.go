@@ -36,8 +36,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -50,7 +52,14 @@ func For[M proto.Message](r *registry.Registry, opts ...registry.Option) serde.S
 }
 
 // format implements registry.Format.
-type format[M proto.Message] struct{}
+type format[M proto.Message] struct{ at usertopic.Binding }
+
+func (format[M]) BoundTo(at usertopic.Binding) registry.Format[M] { return format[M]{at} }
+
+func (format[M]) Adapts(_, with registry.Schema) bool {
+	_, err := parse(mainFile, with, new(protoregistry.Files), true)
+	return err != nil
+}
 
 func (format[M]) String() string { return "protobuf" }
 
@@ -94,10 +103,11 @@ func (f format[M]) Encoder(_, with registry.Schema) (func(dst []byte, v M) ([]by
 	if err := holds(registered, m); err != nil {
 		return nil, err
 	}
-	prefix := appendPlace(nil, registered)
+	prefix, notice := indexesOf(f.at, registered).prefix()
 	// Maps are written in the order of their keys, so that equal values have equal bytes.
 	options := proto.MarshalOptions{Deterministic: true}
 	return func(dst []byte, v M) ([]byte, error) {
+		notice()
 		return options.MarshalAppend(append(dst, prefix...), v)
 	}, nil
 }
@@ -115,11 +125,14 @@ func (f format[M]) Decoder(_, writer registry.Schema) (func(src []byte) (M, erro
 	if err := reads(m, written); err != nil {
 		return nil, err
 	}
-	at, file := place(written), written.ParentFile()
+	if problem := unread(m, written, map[pair]bool{}); problem != "" {
+		f.at.Topic.Notice("names", problem, "generate the Go type from the registered schema: fields are matched by number")
+	}
+	indexes := indexesOf(f.at, written)
 	var null M
 	kind := null.ProtoReflect().Type()
 	return func(src []byte) (v M, err error) {
-		src, err = cutPlace(src, at, file)
+		src, err = indexes.cut(src)
 		if err != nil {
 			return v, err
 		}

@@ -102,8 +102,8 @@ func TestPlaceOfTheMessage(t *testing.T) {
 	}{
 		{"first", func() ([]byte, error) { return encode(t, reg, &Order{}) }, "\x00"},
 		{"second", func() ([]byte, error) { return encode(t, reg, &Return{}) }, "\x02\x02"},
-		// The first message declared in Order is the entry type of its map, so Item has index 1.
-		{"in another", func() ([]byte, error) { return encode(t, reg, &Order_Item{}) }, "\x04\x00\x02"},
+		// The entry type of the map before Item does not count.
+		{"in another", func() ([]byte, error) { return encode(t, reg, &Order_Item{}) }, "\x04\x00\x00"},
 	} {
 		b, err := c.write()
 		if err != nil || len(b) < 5 || string(b[5:]) != c.place {

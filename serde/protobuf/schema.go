@@ -1,10 +1,7 @@
 package protobuf
 
 import (
-	"encoding/binary"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/options"
@@ -16,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 
@@ -47,9 +45,12 @@ func schemaOf(file protoreflect.FileDescriptor) (s registry.Schema, err error) {
 
 // find returns the message with this name in a schema.
 func find(s registry.Schema, name protoreflect.FullName) (protoreflect.MessageDescriptor, error) {
-	file, err := parse(mainFile, s, new(protoregistry.Files))
+	file, err := parse(mainFile, s, new(protoregistry.Files), true)
 	if err != nil {
-		return nil, fmt.Errorf("parse the schema: %w", err)
+		file, err = parse(mainFile, s, new(protoregistry.Files), false)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", usertopic.ErrSchema, err)
 	}
 	if m := within(file, name); m != nil {
 		return m, nil
@@ -62,13 +63,15 @@ const mainFile = "schema"
 
 // parse parses a schema and its references, and adds them to files. An import that is missing is no
 // error, because some registries do not list all references. Types from missing files are
-// placeholders without fields.
-func parse(path string, s registry.Schema, files *protoregistry.Files) (protoreflect.FileDescriptor, error) {
+// placeholders without fields. If strict is true, the rules of protoc hold.
+func parse(
+	path string, s registry.Schema, files *protoregistry.Files, strict bool,
+) (protoreflect.FileDescriptor, error) {
 	for _, ref := range s.References {
 		if _, err := files.FindFileByPath(ref.Name); err == nil {
 			continue // another schema imports the same file
 		}
-		if _, err := parse(ref.Name, ref.Schema, files); err != nil {
+		if _, err := parse(ref.Name, ref.Schema, files, strict); err != nil {
 			return nil, err
 		}
 	}
@@ -77,9 +80,12 @@ func parse(path string, s registry.Schema, files *protoregistry.Files) (protoref
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := parser.ResultFromAST(tree, true, errs)
+	parsed, err := parser.ResultFromAST(tree, strict, errs)
 	if err != nil {
 		return nil, err
+	}
+	if !strict {
+		relax(parsed.FileDescriptorProto())
 	}
 	if _, err := options.InterpretUnlinkedOptions(parsed); err != nil {
 		return nil, err
@@ -132,54 +138,4 @@ func within(in scope, name protoreflect.FullName) protoreflect.MessageDescriptor
 		}
 	}
 	return nil
-}
-
-// place returns the message indexes, which identify a message in its file. For example, [2 0] is
-// the first message declared in the third message of the file.
-func place(m protoreflect.MessageDescriptor) (path []int) {
-	for d := protoreflect.Descriptor(m); d.Parent() != nil; d = d.Parent() {
-		path = append(path, d.Index())
-	}
-	slices.Reverse(path)
-	return path
-}
-
-// appendPlace appends the message indexes in the form that Confluent's serializers use: their
-// number, then each index.
-func appendPlace(dst []byte, m protoreflect.MessageDescriptor) []byte {
-	path := place(m)
-	if len(path) == 1 && path[0] == 0 {
-		return append(dst, 0) // short form for the first message of a file
-	}
-	dst = binary.AppendVarint(dst, int64(len(path)))
-	for _, i := range path {
-		dst = binary.AppendVarint(dst, int64(i))
-	}
-	return dst
-}
-
-// deepest is the maximum number of message indexes in a record.
-const deepest = 64
-
-// cutPlace returns the bytes after the message indexes. It returns an error if the indexes are not
-// those in want.
-func cutPlace(src []byte, want []int, file protoreflect.FileDescriptor) ([]byte, error) {
-	if len(want) == 1 && want[0] == 0 && len(src) > 0 && src[0] == 0 {
-		return src[1:], nil
-	}
-	got, rest, err := new(sr.ConfluentHeader).DecodeIndex(src, deepest)
-	if err != nil {
-		return nil, errors.New("no list of message indexes follows the id of the schema")
-	}
-	if slices.Equal(got, want) {
-		return rest, nil
-	}
-	in := scope(file)
-	for _, i := range got {
-		if i < 0 || i >= in.Messages().Len() {
-			return nil, fmt.Errorf("the record names message %v of its schema, which does not exist", got)
-		}
-		in = in.Messages().Get(i)
-	}
-	return nil, fmt.Errorf("the record is a %s", in.(protoreflect.MessageDescriptor).FullName())
 }

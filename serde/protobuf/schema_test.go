@@ -55,7 +55,7 @@ func TestSchemaOf(t *testing.T) {
 	if !sameBytes(m, own) || holds(m, own) != nil {
 		t.Errorf("%v became %v", own, m)
 	}
-	if got := place(m); !slices.Equal(got, []int{1}) {
+	if got := place(m, true); !slices.Equal(got, []int{1}) {
 		t.Errorf("the place of the second message is %v", got)
 	}
 }

@@ -1,0 +1,121 @@
+package protobuf_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/protobuf"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/serde/registry/registrytest"
+)
+
+const firstID = "\x00\x00\x00\x00\x01"
+
+// produced returns the serde of a topic whose subject has a schema, and its notices.
+func produced[M proto.Message](t *testing.T, schema string, opts ...registry.Option) (serde.Serde[M], *string) {
+	t.Helper()
+	reg, fake := registrytest.New()
+	fake.SeedSchema("t-value", 1, 1, sr.Schema{Schema: schema, Type: sr.TypeProtobuf})
+	var notices string
+	ctx := usertopic.WithNotices(t.Context(), func(_, problem, remedy string) { notices += problem + ": " + remedy })
+	s, err := serde.Bind(ctx, protobuf.For[M](reg, opts...), serde.Target{Topic: "t"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, &notices
+}
+
+func TestMessageIndexesAfterAMap(t *testing.T) {
+	const note = "message Note { string text = 1; } "
+	either, confluent, legacy := registry.ByTopic(), registry.ConfluentEncoding(), registry.LegacyEncoding()
+	for n, c := range []struct {
+		nested  string
+		option  registry.Option
+		written int
+		errors  [3]string // by index; empty if it is read
+		notice  string
+	}{
+		{mapField + itemType, either, 0, [3]string{"", "", "does not exist"}, ""},
+		{mapField + itemType + note, either, 0, [3]string{"", "", "Note"}, "take for a shop.Order.Note"},
+		{mapField + itemType + note, confluent, 0, [3]string{"", "Note", "does not exist"}, ""},
+		{mapField + itemType + note, legacy, 1, [3]string{"does not exist", "", "Note"}, ""},
+		{mapField + note + itemType, either, 2, [3]string{"Note", "ConfluentEncoding", ""}, "was written with"},
+		{mapField + note + itemType, confluent, 1, [3]string{"Note", "", "does not exist"}, ""},
+		{mapEntry + itemType + note, either, 1, [3]string{"PointsEntry", "", "Note"}, ""},
+	} {
+		s, notices := produced[*Order_Item](t, orderBegins+c.nested+"}", c.option)
+		record := func(i int) string { return fmt.Sprintf("%s\x04\x00%c\x0a\x01x", firstID, 2*i) }
+		if b, err := s.Encode(nil, &Order_Item{Product: "x"}); err != nil || string(b) != record(c.written) {
+			t.Errorf("case %d: wrote %q, %v", n, b, err)
+		}
+		for i, want := range c.errors {
+			v, err := s.Decode([]byte(record(i)))
+			if (v.GetProduct() == "x") != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("case %d, index %d: %v, %v, want error %q", n, i, v, err, want)
+			}
+		}
+		if !strings.Contains(*notices, c.notice) || c.notice == "" && *notices != "" {
+			t.Errorf("case %d: notices %q, want %q", n, *notices, c.notice)
+		}
+	}
+}
+
+func TestSchemasThatProtocRefuses(t *testing.T) {
+	for _, rest := range []string{
+		mapEntry + "}",
+		strings.ReplaceAll(mapEntry, "PointsEntry", "ConnectDefault2Entry") + "}",
+		mapField + "enum A { UNKNOWN = 0; } enum B { UNKNOWN = 1; } B state = 7; }",
+		mapField + `reserved 6; string id = 1 [default = "a"]; } import "a.proto"; import "a.proto";`,
+	} {
+		s, _ := produced[*Order](t, orderBegins+rest)
+		if v, err := s.Decode([]byte(firstID + "\x00\x32\x05\x0a\x01a\x10\x07")); err != nil || v.Points["a"] != 7 {
+			t.Errorf("%s: %v, %v", rest, v, err)
+		}
+	}
+	s, _ := produced[*Order](t, orderBegins+strings.Replace(mapEntry, "int32", "string", 1)+"}")
+	if _, err := s.Decode([]byte(firstID + "\x00")); !strings.Contains(fmt.Sprint(err), `field "points.value"`) {
+		t.Errorf("a map of other values: %v", err)
+	}
+}
+
+func TestFieldsThatAreMissedCauseANotice(t *testing.T) {
+	for fields, want := range map[string]string{
+		"string NAME = 1; bool more = 3;":                    "",
+		"string title = 3;":                                  "it has title = 3, and the Go type has name = 1",
+		"string id = 1; string NAME = 3;":                    "shop.Customer.NAME has the number 3, and 1 in the Go type",
+		"F referred_by = 2; message F { string title = 3; }": "no field of shop.Customer.F",
+	} {
+		s, notices := produced[*Customer](t, file(fields))
+		if _, err := s.Decode([]byte(firstID + "\x00")); err != nil || !strings.Contains(*notices, want) ||
+			want == "" && *notices != "" {
+			t.Errorf("%s: %v, notices %q, want %q", fields, err, *notices, want)
+		}
+	}
+}
+
+func TestLimitsOfDepth(t *testing.T) {
+	s, _ := produced[*Customer](t, file("string name = 1; Customer referred_by = 2;"))
+	var v *Customer
+	for range 10_001 {
+		v = &Customer{ReferredBy: v}
+	}
+	b, _ := s.Encode(nil, v)
+	if _, err := s.Decode(b); !strings.Contains(fmt.Sprint(err), "depth") {
+		t.Errorf("a deep record: %v", err)
+	}
+	reg, fake := registrytest.New()
+	deep := file(strings.Repeat("message M {", 31) + strings.Repeat("}", 31))
+	fake.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: deep, Type: sr.TypeProtobuf})
+	_, err := bind[*Customer](t, reg, serde.Reads)
+	if m, ok := errors.AsType[*registry.MismatchError](err); !ok || !strings.Contains(m.Err.Error(), "depth") ||
+		!strings.HasPrefix(m.Remedy, "register a corrected") {
+		t.Errorf("a deep schema: %v", err)
+	}
+}
