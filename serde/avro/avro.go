@@ -20,6 +20,11 @@
 //   - The names of record, enum and fixed types need not match.
 //   - A string holds the symbols of an enum, also new ones.
 //   - A decimal may have more or fewer digits, as long as its scale is the same.
+//   - A field without an exact match is found in any letter case.
+//   - The times and decimals of Kafka Connect and Debezium are converted.
+//
+// If the schema of a topic is a union of records, the Go type has the name of one of them, or a
+// pointer field with the name of each. docs/formats.md has the details.
 //
 // # Values without a Go type
 //
@@ -38,6 +43,7 @@
 package avro
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -45,6 +51,7 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -55,7 +62,11 @@ func For[T any](reg *registry.Registry, opts ...registry.Option) serde.Serde[T] 
 }
 
 // typed implements registry.Format for a Go type.
-type typed[T any] struct{}
+type typed[T any] struct{ at usertopic.Binding }
+
+func (typed[T]) BoundTo(at usertopic.Binding) registry.Format[T] { return typed[T]{at} }
+
+func (typed[T]) Adapts(own, with registry.Schema) bool { return adapts(own, with) }
 
 func (typed[T]) String() string { return "avro" }
 
@@ -87,13 +98,13 @@ func derive[T any]() (*avro.Schema, error) {
 	}
 	switch t := reflect.TypeFor[T](); t.Kind() {
 	case reflect.Struct:
-		if s, err := avro.SchemaFor[T](); err == nil {
+		if s, err := avro.SchemaFor[T](); err == nil && t != timeType {
 			return s, nil
 		}
 	case reflect.Interface, reflect.Map:
 		return nil, fmt.Errorf("%v says nothing of its fields: give a schema with registry.WithSchema, or use Generic", t)
 	}
-	held, err := avro.SchemaFor[holder](avro.WithName("holder"))
+	held, err := schemaFor[holder](avro.WithName("holder"))
 	if err != nil {
 		return nil, fmt.Errorf("no schema can be made from %v: %w; give one with registry.WithSchema",
 			reflect.TypeFor[T](), err)
@@ -102,50 +113,119 @@ func derive[T any]() (*avro.Schema, error) {
 	if reflect.TypeFor[T]().Kind() == reflect.Pointer {
 		node = &node.Branches[1] // take the type next to null, because a nil pointer is Kafka's null
 	}
-	return node.Schema()
+	return node.Schema(anyName)
 }
 
-func (typed[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
-	s, err := writable(own, with)
+func (f typed[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, error), error) {
+	o, w, err := parseBoth(own, with)
 	if err != nil {
 		return nil, err
+	}
+	if keepsKeys(f.at) && w.Root().Type == "union" && writable(o, w) == nil {
+		return f.encoder(o, w)
+	}
+	encode, err := encodeEvents(o, w, f.encoder)
+	if err == nil && f.isBare(w) {
+		encode = encodeBare(f.at, encode)
+	}
+	return encode, err
+}
+
+func (f typed[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error), error) {
+	o, w, err := parseBoth(own, writer)
+	if err != nil {
+		return nil, err
+	}
+	decode, err := decodeEvents(o, w, f.decoder)
+	if err == nil && f.isBare(w) {
+		decode = decodeBare(f.at, decode)
+	}
+	return decode, err
+}
+
+func (f typed[T]) isBare(s *avro.Schema) bool {
+	return f.at.Encoding != usertopic.Legacy && s.Root().Type == "bytes"
+}
+
+func (f typed[T]) encoder(own, with *avro.Schema) (encodeFunc[T], error) {
+	view, err := viewOf(f.at, reflect.TypeFor[T](), own, with, true)
+	if err != nil {
+		return nil, err
+	}
+	s := view.registered
+	if own.String() != with.String() {
+		if err := writable(view.own, s); err != nil {
+			return nil, err
+		}
+		if f.at.Owned && !f.at.Key && view.changes > 0 { // 96d1b14 could not read the rows
+			return nil, errors.New("a time or a decimal has another type in the registered schema")
+		}
 	}
 	if goType, err := derive[T](); err == nil { // the schema may have been given by hand
 		if _, missing, _ := rename(goType, s, true); len(missing) > 0 {
 			return nil, fmt.Errorf("field %s of the schema is not in %v", strings.Join(missing, ", "), reflect.TypeFor[T]())
 		}
 	}
-	return encoder[T](s), nil
+	m, _ := measureOf(s, view.conversions)
+	switch kept, err := keepingTypes(s); {
+	case err != nil:
+		return nil, err
+	case !keepsKeys(f.at):
+		s = kept
+	case kept != s && f.at.Encoding == usertopic.Either:
+		f.at.Topic.Notice("encoding", "keys are written as the first record of their union that fits, whatever its name",
+			usertopic.ChooseEncoding)
+	}
+	converts := len(view.conversions) > 0
+	return func(dst []byte, v T) ([]byte, error) {
+		out, err := s.AppendEncode(dst, &v)
+		if err != nil || !converts {
+			return out, err
+		}
+		w := walks.Get().(*walk)
+		defer w.release()
+		converted, err := w.convert(m, out[len(dst):])
+		return append(out[:len(dst)], converted...), err
+	}, nil
 }
 
-func (typed[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error), error) {
-	s, w, err := readable(own, writer)
+func (f typed[T]) decoder(own, writer *avro.Schema) (decodeFunc[T], error) {
+	view, err := viewOf(f.at, reflect.TypeFor[T](), own, writer, false)
 	if err != nil {
 		return nil, err
 	}
-	return decoder[T](s, w), nil
-}
-
-func encoder[T any](s *avro.Schema) func([]byte, T) ([]byte, error) {
-	return func(dst []byte, v T) ([]byte, error) { return s.AppendEncode(dst, &v) }
-}
-
-// decoder returns a function that decodes values of the writer's schema. s is that schema resolved
-// for T.
-func decoder[T any](s, writer *avro.Schema) func([]byte) (T, error) {
-	check := emptiesOf(writer)
-	return func(src []byte) (v T, err error) {
-		if check != nil {
-			if err = check(src); err != nil {
-				return v, err
-			}
+	reader, opts := view.own, []avro.Opt(nil)
+	if view.dynamic && !keepsKeys(f.at) {
+		if reader, err = namingTypes(reader); err != nil {
+			return nil, err
 		}
-		rest, err := s.Decode(src, &v)
+		if reader != view.own {
+			opts = append(opts, avro.SkipUnknown()) // a struct has no field for the name
+		}
+	}
+	s, err := resolve(reader, view.registered)
+	if err != nil {
+		return nil, err
+	}
+	decode := func(src []byte) (v T, err error) {
+		rest, err := s.Decode(src, &v, opts...)
 		if err == nil && len(rest) > 0 {
 			err = fmt.Errorf("%d bytes are left after the value", len(rest))
 		}
 		return v, err
 	}
+	m, empties := measureOf(view.registered, view.conversions)
+	if !empties && len(view.conversions) == 0 {
+		return decode, nil
+	}
+	return func(src []byte) (v T, err error) {
+		w := walks.Get().(*walk)
+		defer w.release()
+		if src, err = w.convert(m, src); err != nil {
+			return v, err
+		}
+		return decode(src)
+	}, nil
 }
 
 func (typed[T]) SameBytes(a, b registry.Schema) bool { return sameBytes(a, b) }
@@ -153,20 +233,50 @@ func (typed[T]) SameBytes(a, b registry.Schema) bool { return sameBytes(a, b) }
 // parse parses a schema, after the schemas that it refers to.
 func parse(s registry.Schema) (*avro.Schema, error) {
 	var types avro.SchemaCache
-	return parseInto(&types, s, make(map[string]bool))
+	parsed, err := parseInto(s, make(map[string]bool), func(text string) (*avro.Schema, error) {
+		if parsed, err := types.Parse(text, anyName); err == nil {
+			return parsed, nil
+		}
+		return types.Parse(edit{each: relax(func(text string) error {
+			_, err := avro.Parse(text, anyName)
+			return err
+		})}.apply(text), anyName)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", usertopic.ErrSchema, err)
+	}
+	return parsed, nil
+}
+
+func parseBoth(own, registered registry.Schema) (o, r *avro.Schema, err error) {
+	if r, err = parse(registered); err == nil {
+		o, err = parse(own)
+	}
+	return o, r, err
+}
+
+// adapts reports whether Avro's rules alone do not allow to write with a schema.
+func adapts(own, with registry.Schema) bool {
+	var types avro.SchemaCache
+	w, err := parseInto(with, make(map[string]bool), func(text string) (*avro.Schema, error) { return types.Parse(text) })
+	if err != nil || own.Text == "" {
+		return err != nil
+	}
+	o, err := parse(own)
+	return err != nil || writable(o, w) != nil
 }
 
 // parseInto parses a schema, and adds its types to the others. The schemas that it refers to may
 // refer to two versions of a type. As in Java, the first one counts.
-func parseInto(types *avro.SchemaCache, s registry.Schema, known map[string]bool) (*avro.Schema, error) {
+func parseInto(s registry.Schema, known map[string]bool, add func(string) (*avro.Schema, error)) (*avro.Schema, error) {
 	for _, r := range s.References {
 		if known[r.Name] {
 			continue
 		}
 		known[r.Name] = true
-		if _, err := parseInto(types, r.Schema, known); err != nil {
+		if _, err := parseInto(r.Schema, known, add); err != nil {
 			return nil, fmt.Errorf("%s: %w", r.Name, err)
 		}
 	}
-	return types.Parse(s.Text)
+	return add(s.Text)
 }

@@ -11,43 +11,30 @@ import (
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 
-// readable returns the schema that decodes values of writer as values of own. w is the parsed
-// writer.
-func readable(own, writer registry.Schema) (s, w *avro.Schema, err error) {
-	if w, err = parse(writer); err != nil {
-		return nil, nil, err
-	}
-	o, err := parse(own)
+// resolve returns the schema that decodes values of writer as values of own.
+func resolve(own, writer *avro.Schema) (*avro.Schema, error) {
+	reader, _, err := rename(own, writer, false)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	reader, _, err := rename(o, w, false)
-	if err != nil {
-		return nil, nil, err
-	}
-	s, err = avro.Resolve(w, reader)
-	return s, w, named(err)
+	s, err := avro.Resolve(writer, reader)
+	return s, named(err)
 }
 
-// writable returns the schema of the registry if it has the same fields as own. Otherwise it
-// returns an error that names a field.
-func writable(own, with registry.Schema) (*avro.Schema, error) {
-	w, err := parse(with)
-	if err != nil || own.Text == with.Text {
-		return w, err
+// writable returns an error that names a field, unless the schema of the registry has the same
+// fields as own.
+func writable(own, with *avro.Schema) error {
+	if own.String() == with.String() {
+		return nil
 	}
-	o, err := parse(own)
-	if err != nil {
-		return nil, err
-	}
-	target, more, err := rename(w, o, true)
+	target, more, err := rename(with, own, true)
 	if len(more) > 0 {
-		return nil, fmt.Errorf("field %s is not in the registered schema", strings.Join(more, ", "))
+		return fmt.Errorf("field %s is not in the registered schema", strings.Join(more, ", "))
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return w, named(avro.CheckCompatibility(o, target))
+	return named(avro.CheckCompatibility(own, target))
 }
 
 // named rewrites an incompatibility error so that it begins with the field.
@@ -76,7 +63,7 @@ func rename(reader, writer *avro.Schema, strict bool) (s *avro.Schema, more []st
 	if !p.changed || p.err != nil {
 		return reader, p.more, p.err
 	}
-	s, err = to.Schema()
+	s, err = to.Schema(anyName)
 	return s, p.more, err
 }
 
@@ -270,9 +257,6 @@ func types(n *avro.SchemaNode) map[string]*avro.SchemaNode {
 	all := make(map[string]*avro.SchemaNode)
 	var walk func(n *avro.SchemaNode, namespace string)
 	walk = func(n *avro.SchemaNode, namespace string) {
-		if n == nil {
-			return
-		}
 		if isNamed(n) {
 			full := fullName(n)
 			all[full] = n
@@ -280,13 +264,8 @@ func types(n *avro.SchemaNode) map[string]*avro.SchemaNode {
 		} else if full := namespace + "." + n.Type; all[full] != nil {
 			n.Type = full
 		}
-		walk(n.Items, namespace)
-		walk(n.Values, namespace)
-		for i := range n.Branches {
-			walk(&n.Branches[i], namespace)
-		}
-		for i := range n.Fields {
-			walk(&n.Fields[i].Type, namespace)
+		for _, part := range partsOf(n) {
+			walk(part, namespace)
 		}
 	}
 	walk(n, "")

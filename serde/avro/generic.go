@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -17,11 +18,23 @@ import (
 // Without registry.WithSchema, each record is decoded with the schema that it was written with, and
 // encoded with the latest schema of the topic. A changelog or repartition topic has no schema at
 // first. So it needs registry.WithSchema.
+//
+// If the schema is a union, the map has one key, which is the name of the type.
 func Generic(reg *registry.Registry, opts ...registry.Option) serde.Serde[map[string]any] {
 	return registry.Serde(reg, registry.Format[map[string]any](generic{}), opts...)
 }
 
-type generic struct{}
+type generic struct{ at usertopic.Binding }
+
+func (generic) BoundTo(at usertopic.Binding) registry.Format[map[string]any] { return generic{at} }
+
+func (generic) Adapts(own, with registry.Schema) bool {
+	w, err := parse(with)
+	if err == nil {
+		_, err = goavro.NewCodec(w.String())
+	}
+	return err != nil || w.Root().Type != "record" || adapts(own, with)
+}
 
 // String returns the same name as For. Both write the same bytes, so an application may change from
 // one to the other.
@@ -43,18 +56,25 @@ func (generic) Encoder(own, with registry.Schema) (func([]byte, map[string]any) 
 	if own.Text == "" {
 		own = with
 	}
-	s, err := writable(own, with)
+	o, w, err := parseBoth(own, with)
 	if err != nil {
 		return nil, err
 	}
-	codec, err := codecOf(s)
+	return encodeEvents(o, w, nativeEncoder)
+}
+
+func nativeEncoder(own, with *avro.Schema) (encodeFunc[map[string]any], error) {
+	if err := writable(own, with); err != nil {
+		return nil, err
+	}
+	codec, err := codecOf(with)
 	if err != nil {
 		return nil, err
 	}
 	return func(dst []byte, v map[string]any) ([]byte, error) { return codec.BinaryFromNative(dst, v) }, nil
 }
 
-func (generic) Decoder(own, writer registry.Schema) (func([]byte) (map[string]any, error), error) {
+func (g generic) Decoder(own, writer registry.Schema) (func([]byte) (map[string]any, error), error) {
 	w, err := parse(writer)
 	if err != nil {
 		return nil, err
@@ -62,13 +82,21 @@ func (generic) Decoder(own, writer registry.Schema) (func([]byte) (map[string]an
 	if own.Text == "" || own.Text == writer.Text {
 		return native(w)
 	}
-	// goavro cannot decode with a schema other than the writer's. So the value is first encoded
-	// again with the schema own.
-	resolved, _, err := readable(own, writer)
+	o, err := parse(own)
 	if err != nil {
 		return nil, err
 	}
-	o, err := parse(own)
+	return decodeEvents(o, w, g.decoder)
+}
+
+// decoder first encodes each value again with the schema o, because goavro cannot decode with a
+// schema other than the writer's.
+func (g generic) decoder(o, w *avro.Schema) (decodeFunc[map[string]any], error) {
+	view, err := viewOf(g.at, anyType, o, w, false)
+	if err != nil {
+		return nil, err
+	}
+	resolved, err := resolve(view.own, w)
 	if err != nil {
 		return nil, err
 	}
@@ -103,14 +131,24 @@ func (generic) SameBytes(a, b registry.Schema) bool { return sameBytes(a, b) }
 // schema refers to.
 func codecOf(s *avro.Schema) (*goavro.Codec, error) {
 	root := s.Root()
-	if root.Type != "record" {
-		return nil, fmt.Errorf("a map holds a record, and the schema is of type %s", root.Type)
+	if root.Type != "record" && root.Type != "union" {
+		return nil, fmt.Errorf("a map holds a record, and the schema is of type %s: use avro.For", root.Type)
 	}
-	whole, err := root.Schema()
+	whole, err := root.Schema(anyName)
 	if err != nil {
 		return nil, err
 	}
-	return goavro.NewCodec(whole.String())
+	codec, err := goavro.NewCodec(whole.String())
+	if err != nil {
+		codec, err = goavro.NewCodec(edit{name: legalName, each: relax(func(text string) error {
+			_, err := goavro.NewCodec(text)
+			return err
+		})}.apply(whole.String()))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("goavro %w, but avro.For can: %w", usertopic.ErrSchema, err)
+	}
+	return codec, nil
 }
 
 // native returns a function that decodes with goavro. It first checks the sizes in the value,

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/avro"
-	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -32,27 +32,31 @@ func (unbound[T]) Encode(dst []byte, _ T) ([]byte, error) { return dst, errUnbou
 func (unbound[T]) Decode([]byte) (v T, err error)         { return v, errUnbound }
 
 // Bind implements serde.Binder. It parses the schemas and sends no requests.
-func (u unbound[T]) Bind(context.Context, serde.Target) (serde.Serde[T], error) {
+func (u unbound[T]) Bind(_ context.Context, at serde.Target) (serde.Serde[T], error) {
 	s, err := derive[T]()
 	if err != nil {
 		return nil, fmt.Errorf("serde: avro: %w", err)
 	}
-	o := &singleObject[T]{schema: s, decoders: map[[8]byte]func([]byte) (T, error){fingerprint(s): decoder[T](s, s)}}
+	format := typed[T]{usertopic.Binding{Owned: true, Key: at.Key}}
+	decode, err := format.decoder(s, s)
+	if err != nil {
+		return nil, fmt.Errorf("serde: avro: %w", err)
+	}
+	o := &singleObject[T]{schema: s, decoders: map[[8]byte]func([]byte) (T, error){fingerprint(s): decode}}
 	if u.older == "" {
 		return o, nil
 	}
 	for text := range strings.SplitSeq(u.older, "\x00") {
-		w, err := avro.Parse(text)
+		w, err := parse(registry.Schema{Text: text})
 		if err != nil {
 			return nil, fmt.Errorf("serde: avro: older schema %s: %w", text, err)
 		}
-		own, writer := registry.Schema{Type: sr.TypeAvro, Text: s.String()}, registry.Schema{Type: sr.TypeAvro, Text: text}
-		r, _, err := readable(own, writer)
+		decode, err := decodeEvents(s, w, format.decoder)
 		if err != nil {
 			return nil, fmt.Errorf("serde: avro: the schema %s cannot read what was written with %s: %w", s, text, err)
 		}
 		if f := fingerprint(w); o.decoders[f] == nil {
-			o.decoders[f] = decoder[T](r, w)
+			o.decoders[f] = decode
 		}
 	}
 	return o, nil

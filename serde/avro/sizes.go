@@ -11,53 +11,38 @@ import (
 
 // Limits for values that are decoded.
 const (
-	deepest    = 500     // levels of nesting
+	deepest    = 1000    // levels of nesting
 	emptyItems = 4 << 10 // items of zero bytes in a value, in addition to one item for each byte
+
+	emptyValues    = 64 << 10 // nulls and empty records in a value, in addition to emptiesPerByte
+	emptiesPerByte = 16
+
+	extraDigits   = 1 << 20 // digits of all converted decimals in a value, in addition to digitsPerByte
+	digitsPerByte = 16
 )
 
 // sizesOf returns a function that checks a value before it is decoded. The value must have as many
 // items and bytes as its sizes say, and its numbers must fit their types.
 func sizesOf(s *avro.Schema) func([]byte) error {
-	check, _ := measureOf(s)
-	return check
-}
-
-// emptiesOf returns the same function as sizesOf if the schema has an array whose items have zero
-// bytes, such as nulls. In such an array, a few bytes can stand for billions of items. For other
-// schemas it returns nil, because no check is needed.
-func emptiesOf(s *avro.Schema) func([]byte) error {
-	if check, empties := measureOf(s); empties {
-		return check
-	}
-	return nil
-}
-
-func measureOf(s *avro.Schema) (check func([]byte) error, empties bool) {
-	root := s.Root()
-	c := sizes{types: types(root), known: make(map[*avro.SchemaNode]*measure)}
-	m := c.of(root)
-	for _, m := range c.known {
-		empties = empties || m.kind == "array" && m.parts[0].isEmpty(nil)
-	}
+	m, _ := measureOf(s, nil)
 	return func(src []byte) error {
-		w := walk{src: src, items: len(src) + emptyItems}
-		return w.pass(m)
-	}, empties
+		w := walks.Get().(*walk)
+		defer w.release()
+		_, err := w.convert(m, src)
+		return err
+	}
 }
 
-// isEmpty reports whether values have zero bytes. within lists the records that contain m, because
-// a record may contain itself.
-func (m *measure) isEmpty(within []*measure) bool {
-	switch m.kind {
-	case "null":
-		return true
-	case "fixed":
-		return m.size == 0
-	case "record":
-		return !slices.Contains(within, m) &&
-			!slices.ContainsFunc(m.parts, func(p *measure) bool { return !p.isEmpty(append(within, m)) })
+// measureOf returns the measure of a schema. empties reports whether it has items or fields of zero
+// bytes, such as nulls. Then a few bytes can stand for billions of values, so they need a check.
+func measureOf(s *avro.Schema, conversions map[string]conversion) (m *measure, empties bool) {
+	root := s.Root()
+	c := sizes{types: types(root), known: make(map[*avro.SchemaNode]*measure), conversions: conversions}
+	m = c.of(root)
+	for _, m := range c.known {
+		empties = empties || m.kind != "union" && slices.ContainsFunc(m.parts, func(p *measure) bool { return p.empty })
 	}
-	return false
+	return m, empties
 }
 
 // measure says how to find the end of a value.
@@ -65,11 +50,16 @@ type measure struct {
 	kind  string
 	size  int        // of a fixed value, in bytes
 	parts []*measure // fields of a record, types of a union, or the items
+	empty bool       // values have zero bytes
+
+	convert conversion // if not nil, it reads the value
 }
 
 type sizes struct {
 	types map[string]*avro.SchemaNode
 	known map[*avro.SchemaNode]*measure
+
+	conversions map[string]conversion
 }
 
 func (c *sizes) of(n *avro.SchemaNode) *measure {
@@ -77,7 +67,8 @@ func (c *sizes) of(n *avro.SchemaNode) *measure {
 	if m := c.known[n]; m != nil {
 		return m
 	}
-	m := &measure{kind: n.Type, size: n.Size}
+	key, _ := n.Props[conversionKey].(string)
+	m := &measure{kind: n.Type, size: n.Size, convert: c.conversions[key]}
 	c.known[n] = m // add m before its parts, because a record may contain itself
 	switch n.Type {
 	case "record", "error":
@@ -94,6 +85,8 @@ func (c *sizes) of(n *avro.SchemaNode) *measure {
 	case "map":
 		m.parts = []*measure{{kind: "record", parts: []*measure{{kind: "string"}, c.of(n.Values)}}}
 	}
+	m.empty = m.kind == "null" || m.kind == "fixed" && m.size == 0 ||
+		m.kind == "record" && !slices.ContainsFunc(m.parts, func(p *measure) bool { return !p.empty })
 	return m
 }
 
@@ -102,6 +95,11 @@ type walk struct {
 	src   []byte
 	items int // number of items that are still allowed
 	depth int
+
+	empties  int    // number of values of zero bytes that are still allowed
+	digits   int    // number of digits of decimals that are still allowed
+	dst      []byte // the converted value so far
+	uncopied []byte // the part of the value that is not in dst
 }
 
 var errShort = errors.New("the value ends too early")
@@ -128,6 +126,15 @@ func (w *walk) pass(m *measure) error {
 		return fmt.Errorf("more than %d values are within each other", deepest)
 	}
 	defer func() { w.depth-- }()
+	if m.convert != nil {
+		return w.replace(m.convert)
+	}
+	if m.empty {
+		if w.empties--; w.empties < 0 {
+			return fmt.Errorf("the value has more nulls and empty records than the limit of %d, and %d for each byte",
+				emptyValues, emptiesPerByte)
+		}
+	}
 	switch m.kind {
 	case "null":
 		return nil
@@ -178,13 +185,14 @@ func (w *walk) pass(m *measure) error {
 
 func (w *walk) blocks(item *measure) error {
 	for {
+		block := w.src
 		n, err := w.long()
 		if err != nil || n == 0 {
 			return err
 		}
 		if n < 0 {
-			n = -n
-			if _, err := w.long(); err != nil { // a negative count is followed by the size in bytes
+			n, w.src = -n, block
+			if err := w.replace(dropSize); err != nil {
 				return err
 			}
 		}
@@ -198,4 +206,12 @@ func (w *walk) blocks(item *measure) error {
 			}
 		}
 	}
+}
+
+// dropSize removes the size in bytes that follows a negative count. Conversions would change it.
+func dropSize(w *walk) error {
+	n, _ := w.long() // the caller has read it
+	_, err := w.long()
+	w.dst = binary.AppendVarint(w.dst, -n)
+	return err
 }

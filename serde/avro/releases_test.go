@@ -1,0 +1,60 @@
+package avro_test
+
+import (
+	"math/big"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/avro"
+	"github.com/kolkstreams/kolk/serde/registry"
+)
+
+// This file also passes in a checkout of 96d1b14.
+
+// keepsBytes checks that v is written as want, which begins with the last byte of the schema id.
+func keepsBytes[T any](t *testing.T, s serde.Serde[T], at serde.Target, v T, want string) {
+	t.Helper()
+	s, want = bind(t, s, at), "\x00\x00\x00\x00"+want
+	if got := encode(t, s, v); string(got) != want {
+		t.Errorf("%+v: %q, want %q", at, got, want)
+	}
+	if got, err := s.Decode([]byte(want)); err != nil || !cmp.Equal(v, got, rats) {
+		t.Errorf("%+v: %v, %v, want %v", at, got, err, v)
+	}
+}
+
+func TestStateAndKeysHaveTheBytesOfTheLastRelease(t *testing.T) {
+	type paid struct {
+		At    time.Time
+		Took  time.Duration
+		Price *big.Rat `avro:",decimal(10,2)"`
+	}
+	v := paid{time.UnixMilli(1), 2 * time.Millisecond, big.NewRat(5, 4)}
+	given := record("Paid", `{"name":"At","type":{"type":"string","connect.name":"io.debezium.time.ZonedTimestamp"}},`+
+		`{"name":"Took","type":{"type":"long","connect.name":"io.debezium.time.MicroTime"}},{"name":"Price","type":"string"}`)
+	v.At = v.At.In(time.FixedZone("", 3600))
+	empty := func() *registry.Registry {
+		reg, _ := seed(t, "unused")
+		return reg.With(registry.AutoRegister())
+	}
+	for _, at := range []serde.Target{{Use: serde.Owns}, {Use: serde.Owns, Key: true}, {Use: serde.Writes, Key: true}} {
+		at.Topic = "t"
+		keepsBytes(t, avro.For[[]byte](empty()), at, []byte("hello"), "\x01\x0ahello")
+		keepsBytes(t, avro.For[paid](empty()), at, v, "\x01\x02\x04\x02\x02\x7d")
+		keepsBytes(t, avro.For[paid](empty(), registry.WithSchema(given)), at, v,
+			"\x01\x3a1970-01-01T01:00:00.001+01:00\x80\x92\xf4\x01\x065/4")
+	}
+}
+
+// Versions that fit only now must not take the place of the one that keys were written with.
+func TestKeysKeepTheirSchemaID(t *testing.T) {
+	type key struct {
+		ID string `avro:"id"`
+	}
+	reg, _ := seed(t, "t-key", record("Key", `{"name":"ID","type":"string"}`), record("a-b", idField),
+		record("Key", `{"name":"id","type":"string","default":null}`), record("Key", idField))
+	keepsBytes(t, avro.For[key](reg), serde.Target{Topic: "t", Key: true, Use: serde.Writes}, key{"x"}, "\x04\x02x")
+}
