@@ -53,6 +53,7 @@ func (b *Builder) Build() (*Topology, error) {
 		g.DeadLetters = deadLetters(g.DeadLetters, n.run)
 	}
 	g.LinkTopics()
+	b.awaitRows(g)
 	g.Bind = b.binds()
 	engine.SetGraph(&t.graph, g)
 	b.built = t

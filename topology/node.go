@@ -31,6 +31,7 @@ type node struct {
 	lookups []*state.Decl // the stores that the node only reads
 	topicNode
 	sourceKeys
+	joinedTable   *node          // the table of a join with a stream, or nil
 	lookupTables  []*tableInfo   // tables whose rows the node reads
 	copartitioned [][]*node      // groups whose topics must be co-partitioned
 	nullKeys      bool           // records with a null key must reach the node

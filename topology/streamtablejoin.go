@@ -58,7 +58,7 @@ func addLookupJoin[K comparable, V, V2, R any](
 			", so its records may be in other partitions than the rows of the table",
 			"put Repartition(\"name\") before the join")
 	}
-	t.t.info.isLookedUp = true
+	t.t.info.isLookedUp, out.joinedTable = true, t.t.at.node
 	out.lookupTables = append(out.lookupTables, t.t.info)
 	out.copartitioned = append(out.copartitioned, []*node{s.at.node, t.t.at.node})
 	return out, true

@@ -3,6 +3,7 @@ package apptest
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"regexp"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/logtest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/jsonschema"
@@ -22,6 +24,7 @@ import (
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -134,7 +137,6 @@ func (r *Instance) getKeys(h store.KeyValueHandle[string, string]) map[string]st
 // runJoin runs an application, and returns its results and its notices about keys.
 func (w *World) runJoin(app string, b *topology.Builder) (r *Instance, rows map[string]string, notices []kolk.Notice) {
 	before, c := len(w.Read("texts")), w.Config(app)
-	c.MaxIdle = time.Second // TEMP
 	r, rows = w.Start(b, c).Ready(), make(map[string]string)
 	top, _ := b.Build()
 	var inputs []string
@@ -320,6 +322,80 @@ func TestBuildNamesMistakesWithPartitioners(t *testing.T) {
 		twice: "another Repartitioned", restored: "leave SourceIsChangelog out", noSerde: "name the topic"} {
 		if _, err := b.Build(); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+// verbatimJSON stores keys with the producer's bytes, as global tables of release 96d1b14 did.
+type verbatimJSON struct{ serde.Serde[string] }
+
+func (verbatimJSON) String() string { return "json" }
+
+func TestGlobalTableHasTheLatestRecordOfAnySpelling(t *testing.T) {
+	t.Parallel()
+	Run(t, keyTopics, func(w *World) {
+		jsonKeys.send(w, "right", keyCount, func(int) []byte { return []byte("old") })
+		spacedKeys.send(w, "right", keyCount, keyAsValue)
+		jsonKeys.send(w, "right", 4, keyDeleted)
+		c, left := w.Config("app"), plainKeys.topic("left", nil)
+		b, _ := joinByKey("global", left, topology.NewTopic("right", verbatimJSON{serde.String()}, serde.String()))
+		w.OK(w.Start(b, c).Ready().Stop())
+
+		b, rows := joinByKey("global", left, jsonKeys.topic("right", nil))
+		r := w.Start(b, c).Ready()
+		if got := r.getKeys(rows); !maps.Equal(got, keysFrom(firstKey+4, 1)) {
+			t.Errorf("filled: %v", got)
+		}
+		spacedKeys.send(w, "right", 8, keyDeleted)
+		w.OK(r.Stop())
+		var log logtest.Buffer
+		c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		if got := w.Start(b, c).Ready().getKeys(rows); !maps.Equal(got, keysFrom(firstKey+8, 1)) ||
+			strings.Contains(log.String(), "encoded differently") {
+			t.Errorf("opened again: %v\n%s", got, log.String())
+		}
+	})
+}
+
+func TestQueriesFindKeysOfAnySpelling(t *testing.T) {
+	t.Parallel()
+	Run(t, keyTopics, func(w *World) {
+		spacedKeys.send(w, "right", keyCount, keyAsValue)
+		b := topology.New()
+		rows := b.Table("right", jsonKeys.topic("right", nil), keyBound, store.InMemory()).Store()
+		r, _, notices := w.runJoin("app", b)
+		if got := r.getKeys(rows); !maps.Equal(got, keysFrom(firstKey, 1)) || len(notices) > 0 {
+			t.Errorf("found %v, notices %+v", got, notices)
+		}
+		jsonKeys.send(w, "right", keyCount, keyAsValue)
+		w.Wait(2 * time.Second)
+		if got := fmt.Sprint(r.App.Health().Notices); !strings.Contains(got, "in several ways") {
+			t.Errorf("two spellings: %s", got)
+		}
+	})
+}
+
+// Tasks read at random speeds, abort and crash. Each round changes all rows, and then looks them up.
+func TestStreamWaitsForTheRowsOfARepartitionedTable(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		left, right := plainKeys.topic("left", nil), jsonKeys.topic("right", nil).Repartitioned()
+		b, _ := joinByKey([]string{"lookup", "rekeyed", "versioned"}[seed%3], left, right)
+		top, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		d := topologytest.New(t, top, topologytest.RandomSpeeds(seed), topologytest.Topic("left", 3), topologytest.Topic("right", 3))
+		out, keys := d.Output(texts), slices.Sorted(maps.Keys(keysFrom(firstKey, 1)))
+		for round := 1; round <= 2; round++ {
+			for _, key := range keys {
+				d.Input(right).Send(key, strings.Repeat(key, round))
+				d.Input(left).Send(key, key)
+			}
+			d.CatchUp()
+			if got := out.Map(); !maps.Equal(got, keysFrom(firstKey, round+1)) {
+				t.Errorf("seed %d, round %d: %v", seed, round, got)
+			}
 		}
 	}
 }

@@ -103,8 +103,12 @@ type Input struct {
 	// Stores and Outputs are what a record of this input can change: indexes of stores, and of
 	// repartition topics in Sub.Outputs. Nil means all.
 	Stores, Outputs []int
-	// ChecksPartitions is set if keys must be in the right partition, and if other programs than
-	// kolk write the topic. The partitions of a sample of the keys are then checked.
+	// AwaitsRows is set for a stream that waits for the rows of a table: see RowRound. The input of
+	// that table has an AwaitedOrigin: the input from which it is repartitioned.
+	AwaitsRows    bool
+	AwaitedOrigin *Input
+	// ChecksPartitions is set if keys must be in the right partition, and may not be. A sample of
+	// the keys is then checked.
 	ChecksPartitions bool
 	// HasPartitioner is set if the topic has a partitioner of its own.
 	HasPartitioner bool

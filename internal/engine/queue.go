@@ -199,7 +199,8 @@ func (t *Task) choose(now int64) int {
 	for i := range t.queues {
 		q := &t.queues[i]
 		t.decodeHead(i)
-		switch {
+		switch isHeld, _ := t.holds(i); {
+		case isHeld:
 		case !q.known:
 			// waitsFor comes first, so that the task begins to wait for every empty queue at once.
 			waits = q.started && t.waitsFor(q, now) || waits

@@ -117,6 +117,7 @@ type taskInputs struct {
 	hashes          []uint32 // NameHash of each topic, without matches
 	inputParts      []inputParts
 	partitionChecks []*PartitionCheck
+	awaited         awaitedRows
 }
 
 // taskTimes has the event times of a task, in ms.

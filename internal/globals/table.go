@@ -103,10 +103,8 @@ func (t *table) fill(decl *engine.GlobalTable) (err error) {
 	copies, done := t.copies(starts, ends)
 	defer done()
 	read := func(loader state.Loader) error {
-		for _, c := range copies {
-			if err := t.load(c.Progress, loader); err != nil {
-				return err
-			}
+		if err := t.loadAll(copies, loader); err != nil {
+			return err
 		}
 		t.settled, t.currentAt = slices.Clone(t.next), time.Time{}
 		return nil
@@ -200,11 +198,16 @@ func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
 			return nil, &replica.StaleError{Why: why}
 		}
 	}
+	if has, err := t.HasOtherKeys(); err != nil {
+		return nil, statedir.DiskError(err)
+	} else if has {
+		return nil, &replica.StaleError{Why: "its keys are encoded differently than those of lookups"}
+	}
 	return next, nil
 }
 
 // load copies a partition as planned.
-func (t *table) load(progress *changelog.Progress, loader state.Loader) error {
+func (t *table) load(progress *changelog.Progress, loader state.Loader, l *latest) error {
 	topic, env, plan := t.Table.Topic, t.g.env, progress.State()
 	partition := plan.Partition
 	logRange := changelog.Range{Topic: topic, Partition: partition, ID: env.Cluster.Topics.ID(topic), From: plan.From,
@@ -212,9 +215,9 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader) error {
 	next, err := env.Cluster.Changelogs.Restore(env.Context, logRange, func(recs []changelog.Record) error {
 		for i := range recs {
 			r := engine.Record{Key: recs[i].Key, Value: recs[i].Value, Time: recs[i].Timestamp, Offset: recs[i].Offset}
-			if ok, err := t.check(partition, &r); err != nil {
+			if ok, err := t.check(partition, &r, l.records == nil); err != nil {
 				return err
-			} else if !ok {
+			} else if !ok || !l.takes(partition, recs[i].Key, &r) {
 				continue
 			}
 			if err := t.Load(loader, &r); err != nil {
@@ -237,8 +240,8 @@ func (t *table) load(progress *changelog.Progress, loader state.Loader) error {
 	return nil
 }
 
-// check reports whether a record is a row. Other records are counted.
-func (t *table) check(partition int32, r *engine.Record) (ok bool, err error) {
+// check reports whether a record is a row. Other records are counted if they are new.
+func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, err error) {
 	env := t.g.env
 	why, err := t.Check(r)
 	if engine.IsOutage(err) {
@@ -247,8 +250,8 @@ func (t *table) check(partition int32, r *engine.Record) (ok bool, err error) {
 			return err
 		})
 	}
-	if err != nil || why == "" {
-		return err == nil, err
+	if err != nil || why == "" || !isNew {
+		return err == nil && why == "", err
 	}
 	t.observer.Dropped(why)
 	env.Log.Warn("dropped a record of a global table", "table", t.Table.Store.Name, "topic", t.Table.Topic,
@@ -311,7 +314,7 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 			t.next[rec.Partition] = rec.Offset + 1
 			r := engine.Record{Key: rec.Key, Value: rec.Value, Time: rec.Timestamp.UnixMilli(), Offset: rec.Offset}
 			var ok bool
-			if ok, err = t.check(rec.Partition, &r); ok {
+			if ok, err = t.check(rec.Partition, &r, true); ok {
 				batch = append(batch, r)
 			}
 		}

@@ -119,8 +119,8 @@ func New(g *engine.Graph) *Plan {
 }
 
 // Needed reports whether a sub-topology needs a watermark: its repartition topics, or others
-// upstream, bring together the records of several tasks. tasks returns the number of tasks of a
-// sub-topology.
+// upstream, bring together the records of several tasks, or a stream waits for rows. tasks returns
+// the number of tasks of a sub-topology.
 func (p *Plan) Needed(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 	return p.needed(s, tasks, nil)
 }
@@ -137,7 +137,8 @@ func (p *Plan) needed(s *engine.Sub, tasks func(*engine.Sub) int32, path []*engi
 			n += tasks(l.from)
 		}
 	}
-	return n > 1 || slices.ContainsFunc(from, func(w *engine.Sub) bool { return p.needed(w, tasks, append(path, s)) })
+	return n > 1 || slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.AwaitsRows }) ||
+		slices.ContainsFunc(from, func(w *engine.Sub) bool { return p.needed(w, tasks, append(path, s)) })
 }
 
 // Meets reports whether the records that a sub-topology writes meet those of other tasks in a
@@ -154,8 +155,21 @@ func (p *Plan) Meets(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 // Waits is Meets for records that go on to state that is kept by event time. The tasks of the
 // sub-topology then wait for the slowest one: see Limits.
 func (p *Plan) Waits(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
+	if p.isAwaited(s) {
+		return false // the slowest task may wait for these rows
+	}
 	for to := range p.after[s] {
 		if to != s && p.timed[to] && p.Needed(to, tasks) {
+			return true
+		}
+	}
+	return false
+}
+
+// isAwaited reports whether a stream waits for the rows that a sub-topology repartitions.
+func (p *Plan) isAwaited(s *engine.Sub) bool {
+	for to := range p.after[s] {
+		if slices.ContainsFunc(p.writers[to], func(l link) bool { return l.from == s && l.input.AwaitedOrigin != nil }) {
 			return true
 		}
 	}

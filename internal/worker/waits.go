@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/watermark"
 )
@@ -24,6 +25,7 @@ type wait struct {
 	since     time.Time
 	processed int64            // engine.Task.Processed
 	slowest   watermark.Holder // the source partition that sets the task's limit
+	round     *engine.RowRound // for which the last request for watermarks was made
 }
 
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
@@ -68,6 +70,9 @@ func (t *Task) waitsFor() (reason, remedy string) {
 		return "a serde or a function has reported an outage", ""
 	case t.Unfinished():
 		return "the task first sends the results that are due", ""
+	case t.RowRound() != nil:
+		return "a stream waits until the rows of a Repartitioned table have passed their repartition topic",
+			"check whether the tasks that read the table's topic run, or have much lag"
 	case isAhead && hasRecords:
 		slowest := "another partition"
 		if by := t.wait.slowest; by.Input != nil {

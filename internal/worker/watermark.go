@@ -42,7 +42,8 @@ type Watermarks struct {
 type subWatermark struct {
 	at      int64 // the watermark, ms
 	by      watermark.Holder
-	ends    cluster.Ends       // of all inputs
+	ends    cluster.Ends // of all inputs
+	offsets engine.Offsets
 	limits  []int64            // by partition: see watermark.Plan.Limits
 	slowest []watermark.Holder // by partition: who sets the limit
 }
@@ -145,9 +146,16 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		parts[in] = out
 		return out
 	}
+	both := func(in *engine.Input) (committed, last []int64) {
+		topic := in.Full(m.cfg.Application)
+		for p := range m.c.Topics.Count(topic) {
+			committed, last = append(committed, offsets.At(topic, p).Next), append(last, ends[topic][p])
+		}
+		return committed, last
+	}
 	m.asked, m.answers = now, make(map[*engine.Sub]subWatermark)
 	for _, s := range m.graph.Subs {
-		a := subWatermark{ends: ends}
+		a := subWatermark{ends: ends, offsets: both}
 		if m.needed[s.Declared()] {
 			a.at, a.by = m.plan.Watermark(s, look)
 		}
@@ -255,6 +263,8 @@ func (w *Worker) askWatermarks() {
 			t.slow = slowInput{}
 		}
 		needsLimit, _ := t.Ahead() // true before the task has to wait
+		t.wait.round = t.RowRound()
+		needsLimit = needsLimit || t.wait.round != nil
 		q.isNeeded = q.isNeeded || needs || needsLimit
 		q.isWaiting = q.isWaiting || waits || needsLimit || needs && t.HeldBack() > all.slack[t.sub.Declared()]
 		if needs && all.feeds[t.sub.Declared()] {
@@ -310,6 +320,7 @@ func (w *Worker) takeWatermarks(answers map[*engine.Sub]subWatermark) (moved boo
 				}
 			}
 			moved = t.AddWatermark(mark) || moved
+			moved = t.AdvanceRound(t.wait.round, a.offsets) || moved
 			t.slow.update(w.env.Application, a.at, a.by)
 		}
 		if all.waits[t.sub.Declared()] {
