@@ -60,13 +60,16 @@ func (f faults) sorted() Faults {
 
 const self = "github.com/kolkstreams/kolk/topology."
 
+// debezium declares sources for its callers, so its lines are not the user's either.
+const debezium = "github.com/kolkstreams/kolk/debezium."
+
 // caller returns file:line of the code that called this package.
 func caller() string {
 	var pcs [16]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
 	for {
 		f, more := frames.Next()
-		if !strings.HasPrefix(f.Function, self) {
+		if !strings.HasPrefix(f.Function, self) && !strings.HasPrefix(f.Function, debezium) {
 			return fmt.Sprintf("%s:%d", f.File, f.Line)
 		}
 		if !more {
