@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender chaos damage brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc chaos damage brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -78,6 +78,10 @@ brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 30m -parallel 5 -v ./upgrade -all
+
+cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode
+	@.ci/tools java javac mvn initdb
+	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v ./cdc -seed $(SEED) $(ARGS)
 
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
 	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500

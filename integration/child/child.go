@@ -22,9 +22,12 @@ type Process struct {
 	err  error // how the process ended; set before done is closed
 }
 
-// Start starts cmd, and sets cmd.SysProcAttr.
+// Start starts cmd, and adds to cmd.SysProcAttr.
 func Start(cmd *exec.Cmd) (*Process, error) {
-	cmd.SysProcAttr = endsWithParent()
+	if cmd.SysProcAttr == nil {
+		cmd.SysProcAttr = new(syscall.SysProcAttr)
+	}
+	endsWithParent(cmd.SysProcAttr)
 	p := &Process{cmd: cmd, done: make(chan struct{})}
 	started := make(chan error)
 	go func() {

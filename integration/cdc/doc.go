@@ -1,0 +1,3 @@
+// Package cdc has the tests of "make cdc". They start PostgreSQL, Kafka, a schema registry, and
+// Kafka Connect with Debezium. They have the build tag cdc, so "make test" leaves them out.
+package cdc

@@ -1,0 +1,109 @@
+//go:build cdc
+
+package cdc
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json/v2"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+var update = flag.Bool("update", false, "keep the records as the testdata of package debezium")
+
+// modes has each time.precision.mode, with the other modes that are tried together with it.
+var modes = map[string]string{
+	"adaptive":                   "",
+	"adaptive_time_microseconds": "decimal.handling.mode=string",
+	"connect":                    "decimal.handling.mode=double",
+	"isostring":                  "interval.handling.mode=string hstore.handling.mode=map",
+	"microseconds":               "value.converter.decimal.format=NUMERIC",
+	"nanoseconds":                "binary.handling.mode=hex",
+	"structured":                 "",
+}
+
+// Debezium writes tables with every type, in each format and mode. The tests of package debezium
+// then read these records in place of their testdata.
+func TestEveryTypeInEveryMode(t *testing.T) {
+	s := startServers(t)
+	var connectors []connector
+	counts := map[string]int{}
+	for mode, others := range modes {
+		for _, format := range formats {
+			name := format + "_" + mode
+			connectors = append(connectors, connector{name, format, "time.precision.mode=" + mode + " " + others})
+			counts[name+".public.kinds"], counts[name+".public.lines"], counts[name+".public.toast"] = 6, 11, 3
+		}
+	}
+	topics := slices.Sorted(maps.Keys(counts))
+	check(t, s.kafka.CreateTopics(t.Context(), 1, topics...))
+	s.db.sql(`\i testdata/tables.sql`)
+	connect := s.connect(t, connectors)
+	s.db.sql(`\i testdata/changes.sql`)
+
+	var all struct {
+		Schemas []sr.SubjectSchema
+		Topics  map[string][][2]string // keys and values, with a rune for each byte
+	}
+	all.Topics = map[string][][2]string{}
+	client := s.kafka.Client(t, kgo.ConsumeTopics(topics...))
+	await(t, "all records", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for r := range client.PollFetches(ctx).RecordsAll() {
+			all.Topics[r.Topic] = append(all.Topics[r.Topic], [2]string{latin1(r.Key), latin1(r.Value)})
+		}
+		for topic, want := range counts {
+			if n := len(all.Topics[topic]); n < want {
+				return fmt.Errorf("%s has %d of %d", topic, n, want)
+			}
+		}
+		return nil
+	}, connect)
+	reg, err := sr.NewClient(sr.URLs(s.registry.URL))
+	check(t, err)
+	subjects, err := reg.Subjects(t.Context())
+	check(t, err)
+	for _, subject := range slices.Sorted(slices.Values(subjects)) {
+		versions, err := reg.Schemas(t.Context(), subject)
+		check(t, err)
+		all.Schemas = append(all.Schemas, versions...)
+	}
+
+	path := filepath.Join(t.TempDir(), "records.json.gz")
+	if *update {
+		path, err = filepath.Abs("../../debezium/testdata/records.json.gz")
+		check(t, err)
+	}
+	var packed bytes.Buffer
+	w, err := gzip.NewWriterLevel(&packed, gzip.BestCompression)
+	check(t, err)
+	check(t, json.MarshalWrite(w, all, json.Deterministic(true)))
+	check(t, w.Close())
+	check(t, os.WriteFile(path, packed.Bytes(), 0o644))
+	if out, err := exec.Command("go", "test", "-C", "../../debezium", "-vet=off", "-records", path).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	t.Logf("read the records of %d connectors", len(connectors))
+}
+
+// latin1 keeps JSON readable, unlike base64.
+func latin1(b []byte) string {
+	runes := make([]rune, len(b))
+	for i, c := range b {
+		runes[i] = rune(c)
+	}
+	return string(runes)
+}
