@@ -166,7 +166,7 @@ func (a *App) settings() instance.Config {
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},
 		Graph: a.graph, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys,
+		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, Planned: a.status.planned,
 		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.figures, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}
 }

@@ -13,7 +13,7 @@ type State int
 const (
 	Created   State = iota
 	Joining         // connects, creates internal topics, waits for the group
-	Restoring       // some tasks are being restored; the others run
+	Restoring       // some tasks are being restored, or a new instance waits for warm-ups; other tasks run
 	Running         // all tasks of this instance run
 	Stopping
 	Stopped
@@ -57,7 +57,8 @@ type Health struct {
 	// RestoreLeft is the estimated time until all tasks of this instance are restored. It is zero if
 	// they are, and while there is no estimate.
 	RestoreLeft time.Duration
-	// Ready reports whether the group has assigned tasks and all tasks of this instance run.
+	// Ready reports whether all tasks of this instance run. A new instance also waits until all
+	// standbys and warm-ups of the group are warm. The promotion of a warm replica does not end Ready.
 	Ready bool
 	// Notices lists problems that do not end Run, such as lost records or commits that fail. It is
 	// empty if all is well.

@@ -30,14 +30,16 @@ type status struct {
 	notices      map[string]Notice // by subject
 	hasMisplaced map[string]bool   // topics whose misplaced keys were logged
 	losses       *report.Losses
+	readiness
 }
 
 var _ report.Observer = (*status)(nil)
 
 type taskStatus struct {
 	TaskHealth
-	restores restores
-	recent   report.Task
+	restores   restores
+	recent     report.Task
+	isPromoted bool // it opens without a restore
 }
 
 func newStatus(hooks *Hooks, log *slog.Logger) *status {
@@ -67,6 +69,7 @@ func (s *status) change(next func() (to State, reason string)) {
 		s.health.State, s.health.Since = to, time.Now()
 	}
 	s.health.Reason = reason
+	s.wasReady = to == Running || to == Restoring && s.wasReady
 	since := s.health.Since
 	close(s.changed)
 	s.changed = make(chan struct{})
@@ -100,6 +103,7 @@ func (s *status) Joining(reason string) { s.set(Joining, reason) }
 func (s *status) Assigned(isAssigned bool) {
 	s.mu.Lock()
 	s.isAssigned = isAssigned
+	s.awaitsGroup, s.warm = s.awaitsGroup && !s.hasSettled, nil
 	s.mu.Unlock()
 	s.update()
 }
@@ -125,6 +129,8 @@ func (s *status) stateOfTasks() (to State, reason string) {
 		return Joining, "waiting for the group to assign tasks"
 	case restoring > 0:
 		return Restoring, plural(restoring, "task is", "tasks are") + " being restored"
+	case s.awaitsGroup:
+		return Restoring, "waiting for the group to settle: replicas are warming up, or tasks are moving"
 	default:
 		return Running, plural(len(s.tasks), "task", "tasks") + " assigned"
 	}
@@ -154,7 +160,7 @@ func (s *status) TaskState(id string, worker int, state report.TaskState) {
 			logs = s.setNotices(append(s.losses.Close(id), t.noticesEndedBy(nil)...))
 		}
 	case t == nil:
-		s.tasks[id] = &taskStatus{TaskHealth: TaskHealth{Task: id, State: to, Worker: worker}}
+		s.tasks[id] = &taskStatus{TaskHealth: TaskHealth{Task: id, State: to, Worker: worker}, isPromoted: s.warm[id]}
 	default:
 		t.State = to
 	}
@@ -303,7 +309,7 @@ func (s *status) snapshot() (Health, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.health
-	h.Ready = h.State == Running && s.isAssigned
+	h.Ready = s.isReady()
 	if _, ok := s.notices[report.Brokers]; ok && h.State < Stopping {
 		h.Reason = "no broker answers" // without the error: probes show the reason to everybody
 	}
