@@ -305,6 +305,7 @@ func TestDecimalModes(t *testing.T) {
 	values[row[string]](t, column(variable)).has(row[string]{"1.20"}, 2, "\x78").reads(row[string]{"500"}, -2, "\x05")
 	values[row[string]](t, column(decimal)).cannotWrite("scale", row[string]{"0.125"}).
 		cannotWrite("precision", row[string]{"100000000"}).cannotWrite("no decimal", row[string]{"x"})
+	values[amount](t, column(decimal)).cannotWrite("scale", amount{big.NewRat(1, 8)})
 	values[row[[]byte]](t, column(decimal)).has(row[[]byte]{[]byte("09")}, "09")
 	values[row[string]](t, column(`["string",`+decimal+`]`)).refuses(serde.Reads, "the schema has a decimal")
 	generics(t, column(`"string"`), registry.WithSchema(column(decimal))).refuses(serde.Reads, "the schema has a text")
