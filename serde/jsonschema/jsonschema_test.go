@@ -110,7 +110,7 @@ func TestPropertyThatDoesNotFitIsNamed(t *testing.T) {
 		{"reads a definition",
 			`{"$ref":"#/$defs/a","$defs":{"a":{"$ref":"#/$defs/b"},"b":{"properties":{"product":{"type":"integer"}}}}}`,
 			serde.Reads, `"/product"`},
-		{"reads no schema", `[]`, serde.Reads, "parse a JSON schema"},
+		{"reads no schema", `[]`, serde.Reads, "cannot parse the schema: it is no JSON object"},
 		{"writes another type", `{"properties":{"product":{"type":"object"},"pieces":{}}}`, serde.Writes, `"/product"`},
 		{"writes what is not there", `{"properties":{"product":{}}}`, serde.Writes,
 			`property "/pieces" is not in the registered schema`},

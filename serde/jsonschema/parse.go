@@ -3,11 +3,11 @@ package jsonschema
 import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/lenient"
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 
@@ -15,13 +15,13 @@ import (
 func parse(s registry.Schema) (doc any, err error) {
 	text := []byte(strings.TrimPrefix(s.Text, lenient.ByteOrderMark))
 	if err := json.Unmarshal(text, &doc, jsontext.AllowDuplicateNames(true)); err != nil {
-		return nil, fmt.Errorf("parse a JSON schema: %w", err)
+		return nil, fmt.Errorf("%w: %w", usertopic.ErrSchema, err)
 	}
 	switch doc.(type) {
 	case map[string]any, bool:
 		return doc, nil
 	}
-	return nil, errors.New("parse a JSON schema: it is not an object")
+	return nil, fmt.Errorf("%w: it is no JSON object", usertopic.ErrSchema)
 }
 
 // outline has the keywords that the start compares. Others may have any form, as drafts differ.
