@@ -30,7 +30,7 @@
 // Later, For does not check values against the schema; encoding/json/v2 rejects values that do not
 // fit the Go type. Validated also checks every value against its schema, including patterns and
 // limits. This takes several times as long. A value fails if it has more than 200 levels, or needs
-// more than 500,000 steps and 4 for each of its bytes.
+// more than 500,000 steps and 2 for each of its bytes.
 package jsonschema
 
 import (

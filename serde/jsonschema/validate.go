@@ -20,7 +20,7 @@ import (
 const (
 	maxDepth     = 200
 	baseSteps    = 500_000
-	stepsPerByte = 4
+	stepsPerByte = 2
 )
 
 // base is the URI that relative references are resolved against; nothing is fetched. Under this
