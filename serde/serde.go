@@ -28,15 +28,18 @@
 //
 // # Equality
 //
-// Two serdes are equal if the same constructor returned them for equal arguments. Func, Removed and
-// Converted are exceptions: each call returns a different serde, so keep the result in a variable.
-// Topologies compare serdes where two streams are merged, and where a topic is used twice.
+// Two serdes are equal if the same constructor returned them for equal arguments. Func, JSONWith,
+// Removed and Converted are exceptions: each call returns a different serde, so keep the result in
+// a variable. Topologies compare serdes where two streams are merged, and where a topic is used
+// twice.
 package serde
 
 import (
 	"context"
 	"fmt"
 	"reflect"
+
+	"github.com/kolkstreams/kolk/internal/usertopic"
 )
 
 // Serde encodes and decodes values of one type. It must be safe for use by many goroutines. For
@@ -75,8 +78,11 @@ func (o *Outage) Error() string { return o.Err.Error() }
 // Unwrap returns the cause.
 func (o *Outage) Unwrap() error { return o.Err }
 
-// Bind returns the serde bound to its topic if s is a Binder, and s itself if not.
+// Bind returns the serde bound to its topic if s is a Binder or from JSON, and s itself if not.
 func Bind[T any](ctx context.Context, s Serde[T], at Target) (Serde[T], error) {
+	if _, ok := s.(jsons[T]); ok {
+		return bindJSON(ctx, s, at, usertopic.RepairsOf(ctx), nil), nil
+	}
 	if b, ok := s.(Binder[T]); ok {
 		return b.Bind(ctx, at)
 	}

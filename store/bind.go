@@ -20,7 +20,7 @@ func opens[K comparable, V any](
 	}
 	_, keyBinds := key.(serde.Binder[K])
 	_, valueBinds := value.(serde.Binder[V])
-	if !keyBinds && !valueBinds {
+	if !keyBinds && !valueBinds && serde.Name(key) != "json" && serde.Name(value) != "json" {
 		return
 	}
 	d.Bind = func(ctx context.Context, topic string) (func(state.Env) state.Live, error) {

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -109,6 +110,19 @@ func bothUnchanged[T any](a, b unchanged[T]) unchanged[T] {
 		return a
 	}
 	return nil
+}
+
+// encodesAlike reports whether binding has left the bytes of a serde as they were. A JSON serde
+// that is bound to a user's topic is another serde, but only decodes differently.
+func encodesAlike(declared, bound any) bool {
+	w, ok := bound.(shape.Wrapper)
+	if !ok {
+		return serde.Same(declared, bound)
+	}
+	if d, ok := declared.(shape.Wrapper); ok {
+		declared = d.WrappedSerde()
+	}
+	return encodesAlike(declared, w.WrappedSerde())
 }
 
 // copiesBytes reports whether a sink with the serde s can write the bytes that were read with u,

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 )
@@ -26,7 +27,7 @@ type globalTable[K comparable, V any] struct {
 type global struct {
 	source *node
 	decl   *state.Decl
-	check  func(context.Context) (func(key, value []byte) ([]byte, error), error)
+	check  func(context.Context) (func(engine.Record) (engine.Record, error), error)
 }
 
 // GlobalTable copies a whole topic to every instance. Before the first record is processed, the
@@ -70,32 +71,38 @@ func (b *Builder) GlobalTable[K comparable, V any](
 }
 
 // check implements engine.GlobalTable.Check.
-func (t Topic[K, V]) check(ctx context.Context) (func(key, value []byte) ([]byte, error), error) {
+func (t Topic[K, V]) check(ctx context.Context) (func(engine.Record) (engine.Record, error), error) {
 	keys, err := serde.Bind(ctx, t.key, serde.Target{Topic: t.name, Key: true, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Key: true, Err: err}
 	}
-	values, err := serde.Bind(ctx, t.value, serde.Target{Topic: t.name, Use: serde.Copies})
+	// Other serdes may need what a repair removes, such as the schema in Connect's wrapper.
+	repairs, name := new(usertopic.Repairs), serde.Name(t.value)
+	repairs.Wanted.Store(name == "json" || name == "optional(json)")
+	values, err := serde.Bind(usertopic.WithRepairs(ctx, repairs), t.value, serde.Target{Topic: t.name, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Err: err}
 	}
 	respells := !hasOneSpelling(serde.Name(t.key))
-	return func(key, value []byte) ([]byte, error) {
-		k, err := keys.Decode(key)
+	return func(r engine.Record) (engine.Record, error) {
+		k, err := keys.Decode(r.Key)
 		if err != nil {
-			return nil, fmt.Errorf("decode key: %w", err)
+			return r, fmt.Errorf("decode key: %w", err)
 		}
-		if value != nil {
-			if _, err := values.Decode(value); err != nil {
-				return nil, fmt.Errorf("decode value: %w", err)
+		if r.Value != nil {
+			if _, err := values.Decode(r.Value); err != nil {
+				return r, fmt.Errorf("decode value: %w", err)
+			}
+			if strict, _ := repairs.Take(r.Value); strict != nil {
+				r.Value = strict
 			}
 		}
 		if respells {
 			if own := operator.TryEncode(keys, nil, k); own != nil {
-				return own, nil
+				r.Key = own
 			}
 		}
-		return key, nil
+		return r, nil
 	}, nil
 }
 

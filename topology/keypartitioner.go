@@ -21,7 +21,7 @@ func newKeyPartitioner[K comparable](src *node) state.KeyPartitioner[K] {
 				at.Use = serde.Reads
 			}
 			bound, err := serde.Bind(ctx, key, at)
-			if err != nil || isUsers && src.keyName() != "json" && !serde.Same(bound, key) {
+			if err != nil || isUsers && src.keyName() != "json" && !encodesAlike(key, bound) {
 				return nil, false, err // the serde of a source need not encode
 			}
 			key, isGuess = bound, isUsers && !hasOneSpelling(src.keyName()) || src.copiesKeys()

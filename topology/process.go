@@ -126,7 +126,7 @@ func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 	}
 	bound, err := operator.BindSerde(w.task, key, topic, true, use)
 	w.fail(err)
-	if use == serde.Reads && !serde.Same(bound, key) {
+	if use == serde.Reads && !encodesAlike(key, bound) {
 		return nil // the records may come from producers that encode keys differently
 	}
 	return belongs(w.task, bound, topic)

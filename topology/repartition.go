@@ -73,7 +73,7 @@ func repartitionWith[K comparable, V any](
 		key, value := x.bound(w, full)
 		r, err := operator.Sink(w.task, sink.run, operator.Target[K, V]{Topic: full, Key: key, Value: value,
 			RawKey: copiesBytes(b, s.fromKey, x.ks, key), RawValue: copiesBytes(b, s.fromValue, x.vs, value),
-			Tail: span.TailOf(x.ks), Partition: partition, Place: out.placer[K](w)})
+			Tail: span.TailOf(x.ks), Partition: partition, IsInternal: true, Place: out.placer[K](w)})
 		w.fail(err)
 		if combine != nil && w.err == nil {
 			r = operator.Sending(w.task, sink.run, operator.FormatOf(key), operator.FormatOf(value), r)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,6 +82,8 @@ type outside[K comparable, V any] struct {
 type onDemand[T any] struct {
 	serde.Serde[T]
 	at serde.Target
+	// local binds a serde that is no Binder, and so needs no network and no turn.
+	local func() (serde.Serde[T], error)
 
 	// turn has one element while a call uses the fields below. It is no Mutex, because the clock of
 	// synctest stands still while a goroutine waits for a Mutex.
@@ -92,7 +95,8 @@ type onDemand[T any] struct {
 }
 
 func newOnDemand[T any](s serde.Serde[T], at serde.Target) onDemand[T] {
-	return onDemand[T]{Serde: s, at: at, turn: make(chan struct{}, 1)}
+	local := sync.OnceValues(func() (serde.Serde[T], error) { return serde.Bind(context.Background(), s, at) })
+	return onDemand[T]{Serde: s, at: at, local: local, turn: make(chan struct{}, 1)}
 }
 
 // bindWithin is how long the first use may wait for a schema registry.
@@ -102,7 +106,7 @@ const bindWithin = 30 * time.Second
 // otherwise a service with many requests would ask a slow registry again for each of them, in turn.
 func (s *onDemand[T]) ready() (serde.Serde[T], error) {
 	if _, ok := s.Serde.(serde.Binder[T]); !ok {
-		return s.Serde, nil
+		return s.local()
 	}
 	called := time.Now()
 	s.turn <- struct{}{}

@@ -17,9 +17,9 @@ type GlobalTable struct {
 	Node  *Node
 	Store *state.Decl
 	// Check returns a function that checks the key and the value of a record; the value is nil for
-	// a delete. The function returns the key as lookups encode it. Check may ask a server about the
-	// topic's serdes until ctx ends.
-	Check func(ctx context.Context) (func(key, value []byte) ([]byte, error), error)
+	// a delete. The function returns the record with the key as lookups encode it, and a
+	// value that strict serdes read. Check may ask a server about the topic's serdes until ctx ends.
+	Check func(ctx context.Context) (func(Record) (Record, error), error)
 	// Respells is set if that key may differ from the record's.
 	Respells bool
 }
@@ -31,7 +31,7 @@ type GlobalTable struct {
 // a record is being processed that began before the change.
 type Global struct {
 	Table   *GlobalTable
-	check   func(key, value []byte) ([]byte, error)
+	check   func(Record) (Record, error)
 	version atomic.Int64 // number of the last complete batch
 
 	mu      sync.Mutex
@@ -72,9 +72,9 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 	if r.Key == nil {
 		return "null_key", nil
 	}
-	key, err := g.check(r.Key, r.Value)
+	row, err := g.check(*r)
 	if err == nil {
-		err = state.CheckRow(key, r.Value)
+		err = state.CheckRow(row.Key, row.Value)
 	}
 	if err != nil {
 		if g.Table.Node.OnError.Kind == Skip && !IsOutage(err) {
@@ -82,7 +82,7 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 		}
 		return "", fmt.Errorf("offset %d of topic %s: %w", r.Offset, g.Table.Topic, err)
 	}
-	r.Key = key
+	*r = row
 	return "", nil
 }
 
@@ -97,8 +97,8 @@ func (g *Global) HasOtherKeys() (has bool, err error) {
 	}
 	defer rows.Release()
 	err = rows.Visit(func(f state.Found) bool {
-		key, err := g.check(f.Key, nil)
-		has = err == nil && !bytes.Equal(key, f.Key)
+		row, err := g.check(Record{Key: f.Key})
+		has = err == nil && !bytes.Equal(row.Key, f.Key)
 		return !has
 	})
 	return has, err

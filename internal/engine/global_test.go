@@ -32,12 +32,12 @@ func newGlobal(t *testing.T) (*Global, *copied) {
 	t.Helper()
 	live := &copied{rows: map[string]string{}}
 	table := &GlobalTable{Topic: "colors", Node: &Node{Name: "palette"}, Store: &state.Decl{Name: "palette", Open: func(state.Env) state.Live { return live }},
-		Check: func(context.Context) (func(key, value []byte) ([]byte, error), error) {
-			return func(key, value []byte) ([]byte, error) {
-				if string(value) == "bad" {
-					return nil, errors.New("bad")
+		Check: func(context.Context) (func(Record) (Record, error), error) {
+			return func(r Record) (Record, error) {
+				if string(r.Value) == "bad" {
+					return r, errors.New("bad")
 				}
-				return key, nil
+				return r, nil
 			}, nil
 		}}
 	g, err := OpenGlobal(t.Context(), table, state.Env{})

@@ -28,12 +28,27 @@ type Rec struct {
 	// RawKey and RawValue are the bytes of the input record. Sinks use them if the key or the value
 	// is unchanged. Both are nil in a timer.
 	RawKey, RawValue []byte
+	// Repaired is set if only a lenient serde can read RawKey or RawValue.
+	Repaired *Repaired
 	// Kept is set if an operator has kept the record and sends it now, while a later record is
 	// being processed. Input and Offset are those of the later record. A kept record has no raw
 	// bytes.
 	Kept bool
 	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.
 	Sender *Sender
+}
+
+// Repaired has the bytes of an input record for strict serdes. What is nil must be encoded anew.
+type Repaired struct{ Key, Value []byte }
+
+// Strict returns what a repartition topic or a store may copy of the input record, in place of
+// RawKey and RawValue. hasKey and hasValue are false for what must be encoded anew.
+func (r *Rec) Strict() (key, value []byte, hasKey, hasValue bool) {
+	isRaw := r.Input >= 0 && !r.Kept
+	if p := r.Repaired; p != nil {
+		return p.Key, p.Value, isRaw && p.Key != nil, isRaw && (p.Value != nil || r.RawValue == nil)
+	}
+	return r.RawKey, r.RawValue, isRaw, isRaw
 }
 
 // Keep turns r into a kept record with its own time and headers. It returns the old value of r,

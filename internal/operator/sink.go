@@ -18,6 +18,8 @@ type Target[K comparable, V any] struct {
 	// RawKey and RawValue report whether the key or value is unchanged since the source, and has
 	// the same serde. Then the source's bytes are written.
 	RawKey, RawValue bool
+	// IsInternal is set for a repartition topic, which is read strictly.
+	IsInternal bool
 	// Tail is the number of bytes at the end of an encoded key, its window, that do not affect the
 	// partition.
 	Tail int
@@ -43,6 +45,9 @@ type sink[K comparable, V any] struct {
 func newSink[K comparable, V any](t *engine.Task, n *engine.Node, to Target[K, V]) (*sink[K, V], error) {
 	s := &sink[K, V]{
 		Target: to, task: t, node: n, isNull: IsNull[V](), guarded: t.ErrorPolicy(n, "produce").Kind != engine.Stop,
+	}
+	if to.IsInternal && (to.RawKey || to.RawValue) {
+		repairsOf(t).Wanted.Store(true)
 	}
 	if to.Choose != nil {
 		return s, nil
@@ -141,9 +146,13 @@ func (s *sink[K, V]) encode(
 				"create it first, or grant WRITE on it", *topic)
 		}
 	}
+	rawKey, rawValue, hasKey, hasValue := r.RawKey, r.RawValue, true, true
+	if s.IsInternal {
+		rawKey, rawValue, hasKey, hasValue = r.Strict()
+	}
 	switch {
-	case s.isRaw(r, s.RawKey):
-		key = r.RawKey
+	case s.isRaw(r, s.RawKey) && hasKey:
+		key = rawKey
 	case !r.NullKey:
 		if key, err = s.Key.Encode(s.keyBuf[:0], k); err != nil {
 			return nil, nil, 0, fmt.Errorf("encode key for topic %q: %w", *topic, err)
@@ -154,8 +163,8 @@ func (s *sink[K, V]) encode(
 	}
 	switch {
 	case null:
-	case s.isRaw(r, s.RawValue):
-		value = r.RawValue
+	case s.isRaw(r, s.RawValue) && hasValue:
+		value = rawValue
 	default:
 		if value, err = s.Value.Encode(s.valueBuf[:0], v); err != nil {
 			return nil, nil, 0, fmt.Errorf("encode value for topic %q: %w", *topic, err)

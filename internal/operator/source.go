@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -39,14 +40,16 @@ type sourceSerdes[K comparable, V any] struct {
 	keyWith   serde.Headed[K]   // nil if the serde does not use headers
 	valueWith serde.Headed[V]
 	header    func(name string) []byte // returns a header of the present record
+	repairs   *usertopic.Repairs
 }
 
 // decodedRecord is the present record of a source.
 type decodedRecord[K comparable, V any] struct {
-	k      K
-	v      V
-	isNull bool
-	at     int64
+	k        K
+	v        V
+	isNull   bool
+	at       int64
+	repaired *engine.Repaired
 }
 
 // partitionCheck checks the partitions of keys; see CheckPartitions.
@@ -85,7 +88,7 @@ func NewSource[K comparable, V any](
 		}
 		return nil
 	}
-	s.isDelete = IsNull[V]()
+	s.isDelete, s.repairs = IsNull[V](), repairsOf(t)
 	s.extract = guarded(t, n, func() { s.at = s.timeOf(s.k, s.v).UnixMilli() })
 	return s
 }
@@ -175,6 +178,7 @@ func (s *Source[K, V]) decode(r *engine.Record) (err error) {
 		noValue V
 	)
 	s.k, s.v, s.isNull = noKey, noValue, r.Value == nil
+	s.repairs.Take(nil) // of an earlier record, if it failed
 	if r.Key != nil {
 		if s.keyWith != nil && len(r.Headers) > 0 {
 			s.k, err = s.keyWith.DecodeWith(r.Key, s.header)
@@ -185,6 +189,7 @@ func (s *Source[K, V]) decode(r *engine.Record) (err error) {
 			return fmt.Errorf("decode key: %w", err)
 		}
 	}
+	key, isNewKey := s.repairs.Take(r.Key)
 	switch {
 	case !s.isNull:
 		if s.valueWith != nil && len(r.Headers) > 0 {
@@ -197,6 +202,10 @@ func (s *Source[K, V]) decode(r *engine.Record) (err error) {
 		}
 	case s.null != nil:
 		s.v = s.null.Null()
+	}
+	s.repaired = nil
+	if value, isNewValue := s.repairs.Take(r.Value); isNewKey || isNewValue {
+		s.repaired = &engine.Repaired{Key: key, Value: value}
 	}
 	return nil
 }
@@ -223,6 +232,7 @@ func (s *Source[K, V]) DecodeKey(key []byte) (any, error) { return s.key.Decode(
 
 // Process implements engine.Reader.
 func (s *Source[K, V]) Process(r *engine.Rec) {
+	r.Repaired = s.repaired
 	for _, take := range s.receivers {
 		take(r, s.k, s.v, s.isNull)
 	}
@@ -248,14 +258,17 @@ func ToStream[K comparable, V any](
 	}
 }
 
-// BindSerde returns s bound to a topic, if s is a serde.Binder. Otherwise it returns s.
+// BindSerde returns s bound to a topic, as serde.Bind does.
 func BindSerde[T any](t *engine.Task, s serde.Serde[T], topic string, key bool, use serde.Use) (serde.Serde[T], error) {
-	b, ok := s.(serde.Binder[T])
-	if !ok {
+	if _, ok := s.(serde.Binder[T]); !ok && serde.Name(s) != "json" {
 		return s, nil
 	}
+	ctx := t.Env().Context
+	if use == serde.Reads {
+		ctx = usertopic.WithRepairs(ctx, repairsOf(t))
+	}
 	at := serde.Target{Topic: topic, Key: key, Use: use}
-	bound, err := t.Bound(at, s, func() (any, error) { return b.Bind(t.Env().Context, at) })
+	bound, err := t.Bound(at, s, func() (any, error) { return serde.Bind(ctx, s, at) })
 	if err != nil {
 		return nil, err
 	}

@@ -205,6 +205,9 @@ func JoinStreams[K comparable, V, V2, R any](
 	if own.Side == buffer.Left { // the values above are those of the right side
 		s.before, s.after = s.after, s.before
 	}
+	if own.RawKey || own.RawValue {
+		repairsOf(t).Wanted.Store(true)
+	}
 	j.sides[own.Side].node = n
 	if own.SendsUnmatched {
 		s.unmatched = call1(t, n, unmatched)
@@ -280,14 +283,14 @@ func (s *sideJoin[K, V, V2, R]) receiveNullKey(r *engine.Rec, k K, v V, isNull b
 
 // encode returns the bytes for the stores.
 func (s *sideJoin[K, V, V2, R]) encode(r *engine.Rec, k K, v V, isNull bool) (key, value []byte, err error) {
-	isRaw := r.Input >= 0 && !r.Kept
-	if key = r.RawKey; !s.own.RawKey || !isRaw {
+	key, value, hasKey, hasValue := r.Strict()
+	if !s.own.RawKey || !hasKey {
 		if s.keyBuf, err = s.Key.Encode(s.keyBuf[:0], k); err != nil {
 			return nil, nil, fmt.Errorf("encode the key for store %q: %w", s.own.Records.Name(), err)
 		}
 		key = s.keyBuf
 	}
-	if value = r.RawValue; !isNull && (!s.own.RawValue || !isRaw) {
+	if !isNull && (!s.own.RawValue || !hasValue) {
 		if s.valueBuf, err = s.own.Value.Encode(s.valueBuf[:0], v); err != nil {
 			return nil, nil, fmt.Errorf("encode the value for store %q: %w", s.own.Records.Name(), err)
 		}

@@ -44,7 +44,7 @@ func (r *Repairs) Take(raw []byte) (strict []byte, isRepaired bool) {
 	if r.last.Load() == nil {
 		return raw, false
 	}
-	if last := r.last.Swap(nil); string(last.from) == string(raw) {
+	if last := r.last.Swap(nil); last != nil && string(last.from) == string(raw) {
 		return last.to, true
 	}
 	return nil, true
