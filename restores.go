@@ -108,3 +108,6 @@ func (s *status) logRestores(since time.Time) {
 		}
 	}
 }
+
+// Replica implements report.Observer.
+func (s *status) Replica(report.Replica) {}

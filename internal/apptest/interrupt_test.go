@@ -340,6 +340,8 @@ func TestRevokeWhileEndIsUnknown(t *testing.T) {
 			if h := r.App.Health(); h.State != kolk.Running || len(h.Tasks) != 1 {
 				t.Errorf("%v, %d tasks, %v", h.State, len(h.Tasks), h.Err)
 			}
+		}
+		for _, r := range []*Instance{first, second} {
 			if err := r.Stop(); err != nil {
 				t.Error(err)
 			}

@@ -92,7 +92,7 @@ func TestMetricsFollowTheTasks(t *testing.T) {
 		}
 
 		// Another instance takes over one task. Its series move along, and say how it was restored.
-		second := w.Start(counting(), w.Config("count")).Ready()
+		second := w.Start(counting(), w.withoutWarmUps(w.Config("count"))).Ready()
 		w.Wait(2 * time.Second)
 		one, two := first.metrics(), second.metrics()
 		if one["tasks running"] != 1 || two["tasks running"] != 1 || two["rebalances_total start"] != 1 ||

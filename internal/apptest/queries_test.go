@@ -235,7 +235,7 @@ func TestEveryKindOfStoreIsReadWhereverItIs(t *testing.T) {
 		held := make(chan struct{})
 		free := sync.OnceFunc(func() { close(held) })
 		defer free()
-		c := w.Config("app")
+		c := w.withoutWarmUps(w.Config("app"))
 		c.Hooks = &kolk.Hooks{OnRestore: func(p kolk.RestoreProgress) {
 			if p.Store != "names" { // the global table is copied before the instance joins
 				<-held

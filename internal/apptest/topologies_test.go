@@ -1,7 +1,11 @@
 package apptest
 
 import (
+	"path/filepath"
+	"sync"
+
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/diskfree"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -36,4 +40,17 @@ func countingValues() *topology.Builder {
 	b := topology.New()
 	b.Stream(words).GroupBy(func(_, v string) string { return v }).Count("counts", store.FiniteKeys(1000)).To(totals)
 	return b
+}
+
+// withoutWarmUps makes the first opening of each task's directory find the disk full. So the
+// warm-ups of an instance that joins fail, and its tasks restore their state after the move.
+func (w *World) withoutWarmUps(c kolk.Config) kolk.Config {
+	var opened sync.Map
+	w.T.Cleanup(diskfree.Simulate(filepath.Join(c.StateDir, c.Application, "tasks"), func(dir string) int64 {
+		if _, isAgain := opened.LoadOrStore(dir, true); isAgain {
+			return 1 << 40
+		}
+		return 0
+	}))
+	return c
 }

@@ -195,6 +195,9 @@ func (c *Cluster) Retry(ctx context.Context, what string, f func() error) error 
 // stalled is called while a restore makes no progress. The transaction of an instance that died may
 // be open on the changelog.
 func (c *Cluster) stalled(ctx context.Context, topic string, partition int32, position, end int64) {
+	if isFollower(ctx) {
+		return
+	}
 	fenced, err := c.Fencer.Fence(ctx, []exactlyonce.TopicPartition{{Topic: topic, Partition: partition}})
 	if len(fenced) > 0 || err != nil {
 		c.Log.Info("restore waits for an open transaction", "topic", topic, "partition", partition, "position", position,

@@ -283,30 +283,34 @@ func (t *Task) expireByCommittedTime() {
 	if !t.expiresByOperator() {
 		return
 	}
-	for slot, keep := range t.keeps {
-		at, known, o := int64(-1), false, t.writers[slot]
-		take := func(m *Meta) {
-			if o == nil {
-				at, known = max(at, m.StreamTime()), true
-			} else if p, index := t.owner(o.name); p != nil {
-				if previous := m.Part(p.Name); previous != nil {
-					at, known = max(at, previous.Clocks[index]), true
-				}
-			}
-		}
-		for i := range t.env.Committed {
-			if c := &t.env.Committed[i]; c.Known && !c.Meta.Foreign {
-				take(&c.Meta)
-			}
-		}
-		if o != nil {
-			take(&t.env.Former)
-		}
-		if !known {
-			at = t.committedWatermark() // without one, entries expire by the largest time written
-		}
-		keep.Clock, keep.Committed = &at, at
+	for slot := range t.keeps {
+		t.expireByCommit(slot)
 	}
+}
+
+func (t *Task) expireByCommit(slot int) {
+	at, known, o := int64(-1), false, t.writers[slot]
+	take := func(m *Meta) {
+		if o == nil {
+			at, known = max(at, m.StreamTime()), true
+		} else if p, index := t.owner(o.name); p != nil {
+			if previous := m.Part(p.Name); previous != nil {
+				at, known = max(at, previous.Clocks[index]), true
+			}
+		}
+	}
+	for i := range t.env.Committed {
+		if c := &t.env.Committed[i]; c.Known && !c.Meta.Foreign {
+			take(&c.Meta)
+		}
+	}
+	if o != nil {
+		take(&t.env.Former)
+	}
+	if !known {
+		at = t.committedWatermark() // without one, entries expire by the largest time written
+	}
+	t.keeps[slot].Clock, t.keeps[slot].Committed = &at, at
 }
 
 // StreamTime returns the stream time, in ms, of the task that committed the offset; -1 before the

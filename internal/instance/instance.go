@@ -261,6 +261,7 @@ func (in *Instance) Stop(commit bool) error {
 		for _, t := range in.tasks.all() {
 			t.Close() // those that no worker has taken over
 		}
+		in.tasks.standbys.Wait()
 	}()
 	var late error
 	select {

@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/replica"
 	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/standby"
 	"github.com/kolkstreams/kolk/internal/worker"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -21,6 +22,7 @@ import (
 type tasks struct {
 	// reporting keeps the reports of Reopen and release in order. mu cannot: hooks may read stores.
 	reporting sync.Mutex
+	standbys  *standby.Set
 
 	mu       sync.Mutex
 	open     map[rebalance.TaskID]*worker.Task     // also those that are being opened
@@ -67,9 +69,10 @@ const revokeWithin = 30 * time.Second
 // join joins the group.
 func (in *Instance) join() error {
 	env := in.env
+	in.tasks.standbys = standby.NewSet(env, in.reportGrades)
 	cfg := rebalance.Config{
 		Process: env.Dir.Process(), Host: in.cfg.URL, Rack: in.cfg.Rack, Workers: in.cfg.Workers,
-		Positions: in.positions, Logger: in.cfg.Log,
+		Positions: in.positions, Grades: in.grades, Standbys: in.cfg.Standbys, Logger: in.cfg.Log,
 	}
 	for _, s := range env.Graph.Subs {
 		sub := rebalance.SubTopology{ID: s.ID, Fingerprint: fingerprint(s), Stateful: s.Stateful()}
@@ -208,6 +211,7 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 	for _, t := range added { // without the lock, because hooks may read stores
 		in.env.Observer.TaskState(t.TaskID().String(), t.Worker().Index(), report.TaskRestoring)
 	}
+	in.keepReplicas(assigned)
 	for _, t := range added {
 		t.Open()
 	}
@@ -243,7 +247,9 @@ func (in *Instance) replica(id rebalance.TaskID) *replica.Replica {
 
 // Revoked implements rebalance.Listener.
 func (in *Instance) Revoked(keep []rebalance.TaskID) {
-	in.release(in.tasks.giveUp(keep), true)
+	going := in.tasks.giveUp(keep)
+	in.demote(going)
+	in.release(going, true)
 }
 
 // Lost implements rebalance.Listener.

@@ -31,7 +31,7 @@ const public = "serde window store processor topology topology/topologytest "
 const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
 
 // runtime are the packages that all parts of a running instance use.
-const runtime = "internal/statedir internal/report internal/cluster internal/retention "
+const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/retention "
 
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
@@ -69,7 +69,7 @@ var rules = map[string]rule{
 		tests:      public + everyStore,
 	},
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
-	"store/badgerstore": {production: "internal/state", tests: "store/storetest store/memstore"},
+	"store/badgerstore": {production: "internal/diskfree internal/state", tests: "store/storetest store/memstore"},
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/engine", tests: public + everyStore + "internal/state"},
 	"internal/operator": {
@@ -81,11 +81,12 @@ var rules = map[string]rule{
 			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/operator",
 		tests: public + everyStore,
 	},
+	"internal/replica":   {production: "internal/state internal/engine store/memstore", tests: public},
 	"internal/upgrade":   {production: "internal/shape internal/state internal/engine"},
 	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
 	"topology/topologytest": {
 		production: "serde window store processor topology store/memstore " +
-			"internal/state internal/engine internal/span internal/upgrade internal/watermark",
+			"internal/state internal/engine internal/span internal/replica internal/upgrade internal/watermark",
 		tests: everyStore,
 	},
 	"changelog":             {},
@@ -114,12 +115,16 @@ var rules = map[string]rule{
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},
+	"internal/diskfree": {},
+	"internal/standby": {
+		production: "rebalance store/badgerstore internal/diskfree internal/state internal/engine internal/worker " + runtime,
+	},
 	"internal/globals": {
-		production: "changelog store/badgerstore store/memstore internal/state internal/engine internal/worker " + runtime,
+		production: "changelog store/memstore internal/state internal/engine internal/worker " + runtime,
 		tests:      public + "internal/report/reporttest",
 	},
 	"internal/instance": {
-		production: "changelog exactlyonce rebalance internal/state internal/engine internal/upgrade internal/worker internal/globals " + runtime,
+		production: "changelog exactlyonce rebalance internal/state internal/engine internal/upgrade internal/worker internal/standby internal/globals " + runtime,
 		tests:      public + "internal/report/reporttest",
 	},
 	"settings":            {production: ". serde/registry internal/setup"},
@@ -164,7 +169,7 @@ var foreign = map[string]rule{
 	"github.com/twmb/avro":              {production: "serde/avro"},
 	"github.com/dgraph-io":              {production: "store/badgerstore"},
 	"github.com/klauspost/compress":     {production: "store/badgerstore"},
-	"golang.org/x/sys":                  {production: "store/badgerstore"},
+	"golang.org/x/sys":                  {production: "internal/diskfree store/badgerstore"},
 	"github.com/tidwall/btree":          {production: "store store/memstore"},
 	"github.com/linkedin/goavro":        {production: "serde/avro"},
 	"google.golang.org/protobuf":        {production: "serde/protobuf store/badgerstore"}, // Badger's manifest

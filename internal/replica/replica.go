@@ -23,7 +23,8 @@ type Config struct {
 	Cluster   string // its id
 	Topics    Topics
 	Disk      Disk
-	Pending   int64 // how many bytes of restored rows may wait for a checkpoint
+	Cache     *state.Budget // of the read cache on disk
+	Pending   int64         // how many bytes of restored rows may wait for a checkpoint
 	// RemovedLife is how long the rows of a store stay that the topology no longer has.
 	RemovedLife time.Duration
 	Logger      *slog.Logger
@@ -63,6 +64,7 @@ type Replica struct {
 	log          Log
 	committed    []engine.Committed    // by input
 	task         *engine.Task          // nil before Start
+	former       *engine.Task          // that of the last user, until Start
 	disk, memory state.Backend         // nil if no store needs it
 	found        engine.CheckpointData // what the disk had when it was opened
 	locations    []engine.Location
@@ -158,6 +160,10 @@ func (r *Replica) Start(env engine.Env) (*engine.Task, error) {
 		r.task, err = engine.Open(r.Sub, r.Partition, env)
 		return err
 	})
+	if err == nil && r.former != nil {
+		r.task.Adopt(r.former)
+		r.former = nil
+	}
 	return r.task, err
 }
 
@@ -198,7 +204,7 @@ func (r *Replica) stop() {
 		r.Logger.Warn("last checkpoint of a task failed; the next start reads what it lacks from the changelog", "error", err)
 	}
 	r.task.Release()
-	r.task, r.currentAt = nil, r.date()
+	r.former, r.task, r.currentAt = r.task, nil, r.date()
 }
 
 // Close writes what is committed to disk, and closes the backends. What cannot be written is read
@@ -221,7 +227,7 @@ func (r *Replica) closeBackends(isClean bool) {
 			}
 		}
 	}
-	r.disk, r.memory, r.isFilled = nil, nil, false
+	r.disk, r.memory, r.former, r.isFilled = nil, nil, nil, false
 }
 
 func (r *Replica) saveLabel() {

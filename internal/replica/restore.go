@@ -55,7 +55,7 @@ func (r *Replica) plan() ([]Range, error) {
 		if err != nil {
 			return nil, fmt.Errorf("look up the changelog of store %q: %w", d.Name, err)
 		}
-		ranges[slot] = Range{From: -1, End: max(b.Start, r.limit(slot, b.End)), Start: b.Start}
+		ranges[slot] = Range{From: -1, End: max(b.Start, r.limit(slot, b.End, r.committed)), Start: b.Start}
 		if s, ok := r.held(slot); ok {
 			if s.Next > b.End {
 				r.log.Lost(slot, b, true)
@@ -73,10 +73,10 @@ func (r *Replica) plan() ([]Range, error) {
 
 // limit returns how far a store may read of a changelog. If that is a source topic, the records
 // past the committed offset are input yet to come.
-func (r *Replica) limit(slot int, end int64) int64 {
+func (r *Replica) limit(slot int, end int64, committed []engine.Committed) int64 {
 	for i, in := range r.Sub.Inputs {
 		if in.Full(r.App) == r.Sub.Stores[slot].Source {
-			return min(end, r.committed[i].Next)
+			return min(end, committed[i].Next)
 		}
 	}
 	return end

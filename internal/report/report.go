@@ -27,6 +27,9 @@ type Observer interface {
 	TaskState(task string, worker int, to TaskState)
 	// Task is called several times a second for each task that runs.
 	Task(Task)
+	// Replica is called at least once a second for each standby and warm-up, and at last with
+	// ReplicaClosed. It must neither block nor call hooks.
+	Replica(Replica)
 	// Count adds to the numbers of commits and of processed records.
 	Count(commits, records int64)
 	// Commit is called after each commit of a worker. The error says why nothing was committed.

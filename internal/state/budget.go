@@ -5,13 +5,27 @@ import "sync/atomic"
 // Budget counts and limits the memory of all stores of a process, in bytes. Many goroutines may use
 // it. A nil Budget has no limit.
 type Budget struct {
+	*account
+	isDenied atomic.Bool
+}
+
+type account struct {
 	limit    int64
 	used     atomic.Int64
 	reserved atomic.Int64 // by Reserve
 }
 
 // NewBudget returns a budget. A limit of 0 or less means no limit.
-func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
+func NewBudget(limit int64) *Budget { return &Budget{account: &account{limit: limit}} }
+
+// ForCache returns the same budget for the read cache of one backend, which can be denied it.
+func (b *Budget) ForCache() *Budget { return &Budget{account: b.account} }
+
+// Deny makes the read cache give its memory back at its next write, or lets it grow again.
+func (b *Budget) Deny(isDenied bool) { b.isDenied.Store(isDenied) }
+
+// IsDenied returns what Deny has set.
+func (b *Budget) IsDenied() bool { return b.isDenied.Load() }
 
 // Add adds delta to the memory that the stores use. delta may be negative.
 func (b *Budget) Add(delta int64) {

@@ -22,6 +22,8 @@ type Changelogs struct {
 	Context context.Context
 	Replica *replica.Replica
 	Subject string // who reads, for notices
+	// BeginLoad, if it is set, replaces Env.Loads.
+	BeginLoad func() (done func(), err error)
 
 	progress []*changelog.Progress // by store
 	records  int64                 // read so far
@@ -139,7 +141,11 @@ func (c *Changelogs) Load(slots []int, written func() float64, load func() error
 			all, records = append(all, p), records+s.End-s.From
 		}
 	}
-	done, err := c.Env.Loads.begin(c.Context, records)
+	begin := func() (func(), error) { return c.Env.Loads.begin(c.Context, records) }
+	if c.BeginLoad != nil && records > 0 {
+		begin = c.BeginLoad
+	}
+	done, err := begin()
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,7 +15,8 @@ import (
 
 // A task that uses a damaged store is closed and opened again, as if it had moved. The next open of
 // the store empties it, so the task restores it. Whatever error the task has is put down to the
-// damage: if there is another cause, the error comes again.
+// damage: if there is another cause, the error comes again. The same goes for a task that has
+// found the disk full, if standbys can make room.
 
 // DamageOf returns the damage that was found in a backend, or nil.
 func DamageOf(b state.Backend) error {
@@ -94,10 +96,17 @@ func (o *opener) awaitGlobals() error {
 	return nil
 }
 
-func (t *Task) isDamaged() bool { return DamageOf(t.disk) != nil || t.globals.isDamaged() }
+func (t *Task) isDamaged() bool {
+	return DamageOf(t.disk) != nil || t.globals.isDamaged() || t.awaitDisk.Load() != nil
+}
 
 // unlessDamaged returns an error of the task, or nil if the task is about to be opened again.
 func (t *Task) unlessDamaged(err error) error {
+	if errors.Is(err, badgerstore.ErrDiskFull) && !t.isDamaged() {
+		if wait := t.worker.env.Host.FreeDisk(t.created); wait != nil {
+			t.awaitDisk.Store(&wait)
+		}
+	}
 	if err != nil && t.isDamaged() {
 		t.worker.wake()
 		return nil
@@ -128,6 +137,9 @@ func (t *Task) reopen() {
 			env.Host.Fail(err)
 			return
 		}
+	}
+	if wait := t.awaitDisk.Load(); wait != nil {
+		(*wait)()
 	}
 	env.Host.Reopen(t)
 }

@@ -71,10 +71,19 @@ func (d *taskDisk) IsDamaged(b state.Backend) bool { return DamageOf(b) != nil }
 func (d *taskDisk) Explain(err error) error        { return statedir.DiskError(err) }
 func (d *taskDisk) Label() []byte                  { return statedir.Label(d.Path) }
 
+func (d *taskDisk) Discard(why string, isLastCopy bool) error {
+	defer d.setReach(0)
+	return d.Disk.Discard(why, isLastCopy)
+}
+
 func (d *taskDisk) SetLabel(data []byte, reach int64) {
 	if err := statedir.SetLabel(d.Path, data); err != nil {
 		d.log().Warn("cannot note which changelogs the local store belongs to", "error", err)
 	}
+	d.setReach(reach)
+}
+
+func (d *taskDisk) setReach(reach int64) {
 	var names []string
 	for _, s := range d.sub.Stores {
 		names = append(names, s.Full())
@@ -92,10 +101,10 @@ func (env *Env) TaskDir(sub *engine.Sub, partition int32) string {
 func (env *Env) NewReplica(sub *engine.Sub, partition int32) *replica.Replica {
 	id := sub.TaskID(partition)
 	reach, _ := env.Dir.Reach(env.Dir.Folder(sub, partition), partition)
-	disk := Disk{Env: env, Path: env.TaskDir(sub, partition), Owner: "task " + id, Budget: env.Budget,
+	disk := Disk{Env: env, Path: env.TaskDir(sub, partition), Owner: "task " + id, Budget: env.Budget.ForCache(),
 		Memtables: func() int64 { return env.memtables(sub) }}
 	return replica.New(replica.Config{App: env.Application, Sub: sub, Partition: partition,
-		Cluster: env.Cluster.ID, Topics: env.Cluster.Topics, Disk: &taskDisk{disk, sub, partition},
+		Cluster: env.Cluster.ID, Topics: env.Cluster.Topics, Disk: &taskDisk{disk, sub, partition}, Cache: disk.Budget,
 		Pending: env.Limits.Pending, RemovedLife: statedir.UnusedLife, Logger: env.Log.With("task", id)}, reach)
 }
 

@@ -85,8 +85,11 @@ type Host interface {
 	Fail(error)
 	// Go runs a function in the background. It returns false if the instance is about to stop.
 	Go(func()) bool
-	// StatefulTasks returns how many tasks with stores the instance has.
+	// StatefulTasks returns how many tasks with stores the instance has, with its standbys.
 	StatefulTasks() int
+	// FreeDisk makes the standbys delete their stores, and returns a function that waits for that. It
+	// returns nil if that frees nothing, and has freed nothing since the given time.
+	FreeDisk(since time.Time) (wait func())
 }
 
 func (env *Env) notice(subject, problem, remedy string) {

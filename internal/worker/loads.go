@@ -49,3 +49,6 @@ func (l *Loads) begin(ctx context.Context, records int64) (done func(), err erro
 		return nil, context.Cause(ctx)
 	}
 }
+
+// IsBusy reports whether a task loads.
+func (l *Loads) IsBusy() bool { return len(l.places)+len(l.small) > 0 }

@@ -23,6 +23,7 @@ func (t *Task) Open() {
 	w := t.worker
 	isOpening := w.env.Host.Go(func() {
 		isOpen := t.tryOpen()
+		t.isOpen.Store(isOpen)
 		isCancelled := t.settled.Swap(true)
 		close(t.opened)
 		if isCancelled {
@@ -39,6 +40,7 @@ func (t *Task) Open() {
 				return // it is being closed
 			}
 			w.start(t)
+			w.hurryFetch(t)
 			w.callHooks(func() { w.env.Observer.TaskState(t.id(), w.index, report.TaskRunning) })
 		})
 	})
@@ -55,7 +57,7 @@ func (t *Task) tryOpen() bool {
 	o := opener{Task: t, env: w.env}
 	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Subject: o.subject()}
 	if err := o.open(); err != nil {
-		if t.ctx.Err() == nil && !t.isDamaged() {
+		if t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
 			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
 		}
 		stop()

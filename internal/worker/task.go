@@ -52,12 +52,16 @@ type lifetime struct {
 	ctx     context.Context // ends when the task is closed, or is not to be opened any more
 	cancel  context.CancelFunc
 	opened  chan struct{} // closed when opening has ended
+	created time.Time
+	isOpen  atomic.Bool // opening has succeeded
 	closing atomic.Bool
 	isLost  atomic.Bool // other members may run the task: nothing may be committed with it
 	settled atomic.Bool // opening has ended or was cancelled, whichever came first
 	// isReleased is set when the worker has let go of the task. Like answers, it belongs to the
 	// worker.
 	isReleased bool
+	// awaitDisk is set if the task has found the disk full. It waits until standbys have made room.
+	awaitDisk atomic.Pointer[func()]
 }
 
 // NewTask returns a task of the worker that is not open yet. It takes the next lease of the task's
@@ -68,7 +72,7 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 	t := &Task{
 		taskID: id, sub: sub, worker: w, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
 		keys:     keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
-		lifetime: lifetime{ctx: ctx, cancel: cancel, opened: make(chan struct{})},
+		lifetime: lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		replica:  r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 	}
 	for i, in := range sub.Inputs {
@@ -84,6 +88,9 @@ func (t *Task) TaskID() rebalance.TaskID { return t.taskID }
 
 // Worker returns the worker of the task.
 func (t *Task) Worker() *Worker { return t.worker }
+
+// IsOpen reports whether the task has restored its stores.
+func (t *Task) IsOpen() bool { return t.isOpen.Load() }
 
 // Lose says that other members may run the task now. Nothing is committed with it any more.
 func (t *Task) Lose() { t.isLost.Store(true) }
@@ -311,21 +318,28 @@ func (t *Task) since(slot int) (at time.Time) {
 
 // engineEnv returns the environment of the engine task.
 func (t *Task) engineEnv(former engine.Meta) engine.Env {
-	env := t.worker.env
+	w := t.worker
+	e := w.env.Engine(t.ctx, t.sub, former)
+	e.Output, e.Wall, e.TransactionalID = w.sink, w.clock.wall, w.transactionalID()
+	e.Globals, e.Trace, e.Yield = t.globals.tables, t.trace(), w.yield
+	return e
+}
+
+// Engine returns the environment of an engine task that is only restored.
+func (env *Env) Engine(ctx context.Context, sub *engine.Sub, former engine.Meta) engine.Env {
 	maxIdle := env.MaxIdle.Milliseconds()
 	if env.MaxIdle < 0 {
 		maxIdle = -1
 	}
 	return engine.Env{
-		App: env.Application, Context: t.ctx, Log: env.Log, Output: t.worker.sink, Partitions: env.Cluster.Topics.Partitions,
-		Budget: env.Budget, Wall: t.worker.clock.wall,
+		App: env.Application, Context: ctx, Log: env.Log, Partitions: env.Cluster.Topics.Partitions,
+		Budget: env.Budget, Wall: func() int64 { return time.Now().UnixMilli() },
 		OnDecode: env.OnDecode, OnProcess: env.OnProcess, OnProduce: env.OnProduce, SkipRecords: env.SkipRecords,
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
-		KeepsAborted:    env.Guarantee == exactlyonce.AtLeastOnce,
-		TransactionalID: t.worker.transactionalID(), TopicID: env.Cluster.Topics.ID, Former: former,
-		Globals: t.globals.tables, Watermarks: env.Watermarks.needed[t.sub],
-		AheadRecords: env.Watermarks.aheadOf(t.sub, env.CommitEvery),
-		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered, Trace: t.trace(),
-		Yield: t.worker.yield,
+		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,
+		TopicID:      env.Cluster.Topics.ID, Former: former,
+		Globals: env.Globals.load().tables, Watermarks: env.Watermarks.needed[sub],
+		AheadRecords: env.Watermarks.aheadOf(sub, env.CommitEvery),
+		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}
 }

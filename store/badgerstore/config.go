@@ -6,6 +6,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
+	"github.com/kolkstreams/kolk/internal/diskfree"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -132,7 +133,7 @@ func (c Config) withDefaults() Config {
 		c.BootID = bootID
 	}
 	if c.free == nil {
-		c.free = freeBytes
+		c.free = diskfree.Bytes
 	}
 	if c.fault == nil {
 		c.fault = func(string) error { return nil }

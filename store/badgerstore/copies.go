@@ -94,6 +94,10 @@ func (c *copies) add(batches []state.Batch, stored map[uint16]count) {
 	if c == nil {
 		return
 	}
+	if c.budget.IsDenied() {
+		c.forget()
+		return
+	}
 	err := c.write(batches, stored)
 	if err != nil {
 		c.forget()
@@ -234,6 +238,9 @@ func (c *copies) publish() {
 		c.set(x)
 	}
 	c.ready = copied{}
+	if c.oldest == c.next { // there are no files
+		c.dropTable()
+	}
 }
 
 // forget gives up all copies. It empties the files, so that their room on the disk is free at once.
@@ -365,6 +372,10 @@ func (c *copies) close() {
 	c.forget()
 	c.finish()
 	c.publish()
+	c.dropTable()
+}
+
+func (c *copies) dropTable() {
 	c.budget.Reserve(-int64(len(c.slots)) * 8)
 	c.slots, c.used = nil, 0
 }

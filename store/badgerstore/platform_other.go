@@ -3,7 +3,6 @@
 package badgerstore
 
 import (
-	"math"
 	"os"
 	"time"
 )
@@ -12,8 +11,6 @@ import (
 // was not closed cleanly is restored from the changelog.
 
 func flock(*os.File) (bool, error) { return true, nil }
-
-func freeBytes(string) (int64, error) { return math.MaxInt64, nil }
 
 func bootID() string { return "" }
 

@@ -25,18 +25,4 @@ func flock(f *os.File) (ok bool, err error) {
 	return err == nil, err
 }
 
-// freeBytes returns how many more bytes an ordinary user can write to the file system of dir.
-func freeBytes(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	for {
-		err := syscall.Statfs(dir, &st)
-		if err == nil {
-			return int64(st.Bavail) * int64(st.Bsize), nil
-		}
-		if !errors.Is(err, syscall.EINTR) {
-			return 0, err
-		}
-	}
-}
-
 func nap() { _, _ = unix.Poll([]unix.PollFd{{Fd: -1}}, napMillis) }

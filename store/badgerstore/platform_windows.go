@@ -2,7 +2,6 @@ package badgerstore
 
 import (
 	"errors"
-	"math"
 	"os"
 
 	"golang.org/x/sys/windows"
@@ -34,17 +33,6 @@ func removeLock(f *os.File) error {
 		return err
 	}
 	return nil
-}
-
-// freeBytes returns how many more bytes this user can write to the volume of dir.
-func freeBytes(dir string) (int64, error) {
-	path, err := windows.UTF16PtrFromString(dir + `\`)
-	if err != nil {
-		return 0, err
-	}
-	var free uint64
-	err = windows.GetDiskFreeSpaceEx(path, &free, nil, nil)
-	return int64(min(free, math.MaxInt64)), err
 }
 
 // Without an id of the boot, a store that was not closed cleanly is restored from the changelog.

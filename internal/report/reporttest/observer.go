@@ -13,9 +13,10 @@ import (
 
 // Observer keeps notices and the states of tasks. The zero value is ready.
 type Observer struct {
-	mu      sync.Mutex
-	notices map[string]report.Notice
-	states  map[string]report.TaskState
+	mu       sync.Mutex
+	notices  map[string]report.Notice
+	states   map[string]report.TaskState
+	replicas sync.Map // by task
 }
 
 var _ report.Observer = (*Observer)(nil)
@@ -54,6 +55,15 @@ func (o *Observer) TaskState(task string, _ int, to report.TaskState) {
 		o.states = make(map[string]report.TaskState)
 	}
 	o.states[task] = to
+}
+
+// Replica implements report.Observer.
+func (o *Observer) Replica(r report.Replica) { o.replicas.Store(r.Task, r) }
+
+// ReplicaOf returns the last report of a task's standby or warm-up.
+func (o *Observer) ReplicaOf(task string) report.Replica {
+	r, _ := o.replicas.LoadOrStore(task, report.Replica{})
+	return r.(report.Replica)
 }
 
 // Joining implements report.Observer.

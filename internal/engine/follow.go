@@ -1,0 +1,67 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// A standby is a task that is restored again and again, and never started.
+
+// Follow makes the stores expire entries by a later commit of the task's owner.
+func (t *Task) Follow(committed []Committed) {
+	t.env.Committed = committed
+	for _, c := range committed {
+		if c.Known {
+			t.lastCommit.stream = max(t.lastCommit.stream, c.Meta.StreamTime())
+		}
+	}
+	for slot, keep := range t.keeps {
+		keep.Retention = 0
+		t.eachPart(slot, func(p *Part) {
+			keep.Retention = max(keep.Retention, p.Retention)
+			keep.Floor = max(keep.Floor, p.Clocks[slices.Index(clockSuffixes[:], floorSuffix)])
+		})
+		if keep.Held != nil {
+			*keep.Held = -1
+			for _, c := range committed {
+				if at, ok := c.Meta.Clocks[bookmarkName(t.parts[slot].Name)]; ok {
+					*keep.Held = max(*keep.Held, at)
+				}
+			}
+			*keep.CommittedHeld = *keep.Held
+		}
+		// The changelog may have rows of a later commit, whose bookmark keeps windows from expiring.
+		if t.expiresByOperator() || keep.Held != nil {
+			t.expireByCommit(slot)
+		}
+	}
+}
+
+// resident is a store that has all its rows in memory, and reads them at first use.
+type resident interface {
+	// Preload reads the rows now.
+	Preload()
+	// Adopt takes the rows from the closed store that had the backend before.
+	Adopt(former state.Live)
+}
+
+// Preload reads the rows of the stores that keep them all in memory.
+func (t *Task) Preload() (err error) {
+	defer t.recoverError("restore", &err)
+	for _, s := range t.stores {
+		if s, ok := s.(resident); ok {
+			s.Preload()
+		}
+	}
+	return nil
+}
+
+// Adopt takes over the preloaded rows of a released task, whose last checkpoint the backends have.
+func (t *Task) Adopt(former *Task) {
+	for slot, s := range t.stores {
+		if s, ok := s.(resident); ok {
+			s.Adopt(former.stores[slot])
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package report
+
+import "time"
+
+// Replica is the state of a standby or a warm-up.
+type Replica struct {
+	Task      string
+	Partition int32
+	IsWarmUp  bool // the task is to move here
+	State     ReplicaState
+	// Lag is the number of changelog offsets that the current round has still to read.
+	Lag int64
+	// CurrentAt is when the last finished round began; zero if there is none.
+	CurrentAt time.Time
+}
+
+// ReplicaState says how soon a replica could become a task.
+type ReplicaState int
+
+// The states of a replica.
+const (
+	ReplicaClosed ReplicaState = iota
+	ReplicaLoading
+	ReplicaWarm
+	ReplicaFailed
+)
