@@ -66,6 +66,7 @@ func assign(tasks []Task, members []Member, complete func(TaskID, []*Member) int
 	type placed struct{ task, index int }
 	var done []placed
 	for _, stateful := range []bool{true, false} {
+		p.expect(countFree(ts, stateful, ms))
 		for i := range ts {
 			t := &ts[i]
 			if t.Stateful != stateful {
@@ -100,6 +101,21 @@ func assign(tasks []Task, members []Member, complete func(TaskID, []*Member) int
 	slices.SortFunc(plan.Moves, func(a, b Move) int { return a.Task.Compare(b.Task) })
 	slices.SortFunc(plan.Unassigned, TaskID.Compare)
 	return plan
+}
+
+// countFree returns the number of stateful or stateless tasks, or 0 unless every member can run
+// each.
+func countFree(ts []Task, stateful bool, ms []*Member) (n int) {
+	for i := range ts {
+		if ts[i].Stateful != stateful {
+			continue
+		}
+		if len(ms) == 0 || slices.ContainsFunc(ms, func(m *Member) bool { return !m.canRun(&ts[i]) }) {
+			return 0
+		}
+		n++
+	}
+	return n
 }
 
 // furthest returns the largest position of a local state of t.

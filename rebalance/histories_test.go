@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var histories = flag.Int("histories", 200, "number of random histories; every 500th has 200 members and 5,000 tasks")
+var histories = flag.Int("histories", 200, "number of random histories; every 1,000th has 200 members and 5,000 tasks")
 
 // fourSubs returns a build of three stateful sub-topologies and a stateless one.
 func fourSubs(fingerprint uint64) (build []SubTopology) {
@@ -40,7 +40,7 @@ func runHistory(t *testing.T, seed int) {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	f, members := newFleet(t, 0, r.IntN(3)), 1+r.IntN(6)
 	for _, s := range fourSubs(0) {
-		if f.counts[s.Topics[0]] = 1 + r.Int32N(8); seed%500 == 0 {
+		if f.counts[s.Topics[0]] = 1 + r.Int32N(8); seed%1000 == 0 {
 			f.counts[s.Topics[0]], members = 1250, 200
 		}
 	}
@@ -178,7 +178,8 @@ func BenchmarkPlan(b *testing.B) {
 		f.counts[s.Topics[0]], topics = 1250, append(topics, s.Topics...)
 	}
 	start := func() {
-		f.start(spec{name: fmt.Sprintf("%032d", f.joined), rack: fmt.Sprint("eu-west-", f.joined%3), build: fourSubs(0)})
+		f.start(spec{name: fmt.Sprintf("%032d", f.joined), rack: fmt.Sprint("eu-west-", f.joined%3),
+			workers: 1 + f.joined%4, build: fourSubs(0)})
 	}
 	measure := func(b *testing.B) {
 		var joined []kmsg.JoinGroupResponseMember

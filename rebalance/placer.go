@@ -82,6 +82,7 @@ type placer struct {
 	slots     int
 	perWorker []int64 // by slot: cost byBalance of the first item
 	load      []int64 // by slot: number of items
+	floor     int64   // no item costs less byBalance; see expect
 	items     []item
 	slotOf    []int        // by item; -1 before the item is placed
 	held      [][][]int    // by group and slot: the items there
@@ -129,11 +130,27 @@ func newPlacer(workers []int, groups int) *placer {
 // counts.
 func (p *placer) fix() {
 	clear(p.rest)
+	p.floor = 0
 	for g := range p.held {
 		clear(p.held[g])
 		for i := range p.transfers[g] {
 			p.transfers[g][i].item = -1
 		}
+	}
+}
+
+// expect announces that n items will be inserted before the next fix, and that every slot can take
+// each. So it is known which places will be filled, and these can all cost the same. The final
+// placement is as cheap, but items are no longer moved to and fro to balance each one on the way.
+func (p *placer) expect(n int) {
+	next := make([]int64, p.slots) // by slot: cost of one more item
+	for i := range next {
+		next[i] = (2*p.load[i] + 1) * p.perWorker[i]
+	}
+	for range n {
+		i := slices.Index(next, slices.Min(next))
+		p.floor = next[i] - 1
+		next[i] += 2 * p.perWorker[i]
 	}
 }
 
@@ -280,7 +297,7 @@ func (p *placer) relax(node, prev, item int, c cost) {
 		p.relax(i, node, -1, c)
 		return
 	}
-	c[byBalance] += (2*p.load[i] + 1) * p.perWorker[i]
+	c[byBalance] += max((2*p.load[i]+1)*p.perWorker[i], p.floor)
 	if p.end < 0 || c.less(p.best) || c == p.best && i < p.end {
 		p.end, p.best = i, c
 	}

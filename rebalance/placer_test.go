@@ -16,11 +16,15 @@ func TestPlacerIsOptimal(t *testing.T) {
 			workers[i] = rapid.IntRange(1, 3).Draw(t, "workers")
 		}
 		p := newPlacer(workers, 2)
-		for range rapid.IntRange(1, 6).Draw(t, "items") {
+		items, isFree := rapid.IntRange(1, 6).Draw(t, "items"), rapid.Bool().Draw(t, "free")
+		if isFree {
+			p.expect(items)
+		}
+		for range items {
 			it := item{cost: make([]cost, slots), allowed: make([]bool, slots)}
 			it.group = rapid.IntRange(0, 1).Draw(t, "group")
 			for i := range slots {
-				it.allowed[i] = rapid.IntRange(0, 3).Draw(t, "allowed") > 0
+				it.allowed[i] = isFree || rapid.IntRange(0, 3).Draw(t, "allowed") > 0
 				it.cost[i][byMoves] = rapid.Int64Range(0, 1).Draw(t, "moves")
 				it.cost[i][byRestore] = rapid.Int64Range(0, 2).Draw(t, "restore")
 				it.cost[i][byLag] = rapid.Int64Range(0, 9).Draw(t, "lag")
