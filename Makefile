@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc chaos damage brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc chaos damage plans brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -85,6 +85,9 @@ cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: S
 
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
 	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500
+
+plans: ## 3,000 random histories of a group; time and size of a plan for 200 instances and 5,000 tasks
+	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn

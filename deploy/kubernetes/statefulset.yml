@@ -6,7 +6,7 @@ metadata:
   name: shop
 spec:
   clusterIP: None # each pod gets a name in DNS
-  publishNotReadyAddresses: true # a pod that restores some tasks answers for the others
+  publishNotReadyAddresses: true # a pod that warms up or drains still answers for its tasks
   selector: {app: shop}
   ports:
     - {name: http, port: 8080}
@@ -25,14 +25,19 @@ spec:
     metadata:
       labels: {app: shop}
     spec:
-      terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout
+      terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout, which includes the drain
+      topologySpreadConstraints: # a standby on the same node dies with its task
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app: shop}}
       securityContext: # lets an image that does not run as root write to the volume
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: shop
           image: example.com/shop:1
-          args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state=/state"]
+          args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state=/state", "-standbys=1"]
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -148,6 +148,7 @@ func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "answer at this `address`")
 	url := flag.String("url", "", "the `URL` at which other instances reach this one, if -listen names no host")
 	state := flag.String("state", "state", "keep the state in this `folder`; each instance needs its own")
+	standbys := flag.Int("standbys", 0, "keep the state of each task on `n` other instances too")
 	create := flag.Int("create", 0, "create missing topics with `n` partitions, for development")
 	flag.Parse()
 	log := zerolog.New(os.Stderr).Level(zerolog.InfoLevel).With().Timestamp().Logger()
@@ -159,6 +160,7 @@ func main() {
 		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
 		StateDir:    *state,
 		InstanceID:  os.Getenv("POD_NAME"),
+		Standbys:    *standbys,
 		CloseIdle:   time.Minute, // the results of a quiet hour do not wait for the next order
 		HTTP:        kolk.HTTP{Listen: *listen, URL: *url, Token: os.Getenv("TOKEN")},
 		Logger:      slog.New(zerolog.NewSlogHandler(log)),

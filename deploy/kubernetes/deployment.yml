@@ -1,0 +1,54 @@
+# The parts of a Deployment that matter to kolk. The program is examples/shop: its built-in server has the probes. A new
+# pod has an empty disk and a new name, so it sets no Config.InstanceID.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: shop
+spec:
+  replicas: 3
+  strategy:
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0} # an old pod stops when the new one has warmed up
+  progressDeadlineSeconds: 3600 # longer than a restore of all state
+  selector:
+    matchLabels: {app: shop}
+  template:
+    metadata:
+      labels: {app: shop}
+    spec:
+      terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout, which includes the drain
+      topologySpreadConstraints: # a standby on the same node dies with its task
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app: shop}}
+      containers:
+        - name: shop
+          image: example.com/shop:1
+          args: ["-listen=:8080", "-url=http://$(POD_IP):8080", "-state=/state", "-standbys=1"]
+          env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: TOKEN # also /metrics needs it: see ../prometheus/scrape.yml
+              valueFrom: {secretKeyRef: {name: shop, key: token}}
+            - {name: KAFKA, value: "kafka:9092"}
+            - {name: GOMEMLIMIT, value: 1536MiB} # three quarters of the limit
+          ports:
+            - {name: http, containerPort: 8080}
+          startupProbe:
+            httpGet: {path: /startupz, port: http}
+            periodSeconds: 5
+            failureThreshold: 60
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 20
+            failureThreshold: 3
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+          resources:
+            limits: {memory: 2Gi}
+          volumeMounts:
+            - {name: state, mountPath: /state}
+      volumes:
+        - name: state # for tasks, standbys and warm-ups
+          emptyDir: {}
