@@ -196,6 +196,7 @@ func (a *App) WaitReady(ctx context.Context) error {
 // Health returns the current state of the App, its tasks and its stores.
 func (a *App) Health() Health {
 	h, _ := a.status.snapshot()
+	a.addStandbys(&h)
 	if id := a.queries.NoAddress(); id != "" {
 		h.add("instance "+id, "queries of its state fail, because the group does not know its address",
 			"set HTTP.URL of each instance, or name a host in HTTP.Listen")
@@ -212,7 +213,8 @@ func (a *App) Metrics() metrics.Snapshot {
 func (a *App) state() figures.App {
 	h := a.Health()
 	return figures.App{State: h.State.String(), Reason: h.Reason, IsReady: h.Ready, Notices: len(h.Notices),
-		RestoreLeft: h.RestoreLeft}
+		RestoreLeft: h.RestoreLeft, Standbys: a.status.standbys(), MissingStandbys: h.MissingStandbys,
+		PlannedMoves: len(h.PlannedMoves)}
 }
 
 // Live returns the handler of a liveness probe. It answers 503 if the App has failed or stopped, or

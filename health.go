@@ -71,6 +71,13 @@ type Health struct {
 	// Records counts processed input records since the start. Records that are processed again after
 	// a failed commit count again.
 	Records int64
+	// Standbys has the standbys and warm-ups that this instance keeps for tasks of others.
+	Standbys []StandbyHealth
+	// MissingStandbys counts the standbys that the tasks of this instance lack, compared with
+	// Config.Standbys. Those that are loading or have failed show on their own instances instead.
+	MissingStandbys int
+	// PlannedMoves has the tasks that are to move to this instance.
+	PlannedMoves []PlannedMove
 }
 
 // Degraded reports whether there are notices. The App works, but somebody should look at it.

@@ -108,6 +108,3 @@ func (s *status) logRestores(since time.Time) {
 		}
 	}
 }
-
-// Replica implements report.Observer.
-func (s *status) Replica(report.Replica) {}

@@ -26,6 +26,7 @@ type status struct {
 	health       Health        // the parts that have no field below
 	isAssigned   bool          // the group has assigned tasks
 	tasks        map[string]*taskStatus
+	replicas     map[string]report.Replica
 	globals      []*report.Global
 	notices      map[string]Notice // by subject
 	hasMisplaced map[string]bool   // topics whose misplaced keys were logged
@@ -46,7 +47,7 @@ func newStatus(hooks *Hooks, log *slog.Logger) *status {
 	return &status{
 		hooks: hooks, log: log, changed: make(chan struct{}), health: Health{Since: time.Now()},
 		tasks: make(map[string]*taskStatus), notices: make(map[string]Notice), hasMisplaced: make(map[string]bool),
-		losses: report.NewLosses(),
+		losses: report.NewLosses(), replicas: make(map[string]report.Replica),
 	}
 }
 

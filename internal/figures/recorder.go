@@ -151,6 +151,10 @@ type App struct {
 	IsReady       bool
 	Notices       int
 	RestoreLeft   time.Duration
+
+	Standbys        []report.Replica
+	MissingStandbys int
+	PlannedMoves    int
 }
 
 // view returns what a snapshot or an answer is made of. It locks the recorder until done is called.

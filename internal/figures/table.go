@@ -93,6 +93,8 @@ var table = []metric{
 		func(v *view) {
 			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.Records), w.Node.Name, p) })
 		}, "operator", "partition"),
+	gauge("kolk_planned_moves", "Tasks that move to this instance when their warm-ups have caught up.",
+		func(v *view) { v.set(float64(v.app.PlannedMoves)) }),
 	counter("kolk_rebalances_total", "Assignments of tasks by the consumer group.",
 		func(v *view) {
 			for cause, n := range v.rebalances {
@@ -118,6 +120,14 @@ var table = []metric{
 		func(v *view) {
 			v.eachRestore(func(s changelog.State, store, p string) { v.set(float64(max(0, s.End-s.Position)), store, p) })
 		}, "store", "partition"),
+	gauge("kolk_standby_lag_records", "Changelog offsets that the standbys or warm-ups here have yet to read.",
+		(*view).standbyLag, "kind"),
+	gauge("kolk_standby_lag_seconds", "Largest age of a standby or warm-up here, without those in their first load.",
+		(*view).standbyAge, "kind"),
+	gauge("kolk_standbys", "Standbys and warm-ups on this instance.",
+		(*view).countStandbys, "kind", "state"),
+	gauge("kolk_standbys_missing", "Standbys of this instance's tasks for which the group has no instance.",
+		func(v *view) { v.set(float64(v.app.MissingStandbys)) }),
 	gauge("kolk_state", "1 for the state that the application is in, and 0 for all others.",
 		(*view).states, "state"),
 	gauge("kolk_store_bytes", "Size of the keys and values in a store at the last commit.",

@@ -24,3 +24,14 @@ const (
 	ReplicaWarm
 	ReplicaFailed
 )
+
+// String returns the name of the state in lower case.
+func (s ReplicaState) String() string { return [...]string{"closed", "loading", "warm", "failed"}[s] }
+
+// Age returns how stale the stores are at most; zero if that is not known.
+func (r Replica) Age() time.Duration {
+	if r.CurrentAt.IsZero() {
+		return 0
+	}
+	return time.Since(r.CurrentAt)
+}

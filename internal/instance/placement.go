@@ -1,0 +1,52 @@
+package instance
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Move is a task that is to move here, and the process that has it.
+type Move struct{ Task, From string }
+
+// PlannedMoves returns the tasks that wait for a warm-up of this instance.
+func (in *Instance) PlannedMoves() (out []Move) {
+	for _, id := range in.assignment().Incoming {
+		owner, _ := in.Owner(in.subOf(id.Sub), id.Partition)
+		out = append(out, Move{id.String(), owner.Process})
+	}
+	return out
+}
+
+// MissingStandbys returns how many standbys of this instance's tasks the group has not placed.
+func (in *Instance) MissingStandbys() (n int) {
+	for _, id := range in.assignment().Tasks {
+		if sub := in.subOf(id.Sub); in.cfg.Standbys > 0 && sub.Stateful() {
+			n += max(0, in.cfg.Standbys-len(in.Standbys(sub, id.Partition)))
+		}
+	}
+	return n
+}
+
+// Standbys returns the instances with a standby or a warm-up of a task. This one comes first.
+func (in *Instance) Standbys(sub *engine.Sub, partition int32) (out []state.Owner) {
+	for _, p := range in.assignment().Peers {
+		has := false
+		for _, input := range sub.Inputs {
+			has = has || slices.Contains(p.Standby[input.Full(in.env.Application)], partition)
+		}
+		switch o := (state.Owner{Process: p.Process, URL: p.Host, IsHere: p.Process == in.Process()}); {
+		case has && o.IsHere:
+			out = slices.Insert(out, 0, o)
+		case has:
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+func (in *Instance) subOf(id int) *engine.Sub {
+	subs := in.env.Graph.Subs
+	return subs[slices.IndexFunc(subs, func(s *engine.Sub) bool { return s.ID == id })]
+}
