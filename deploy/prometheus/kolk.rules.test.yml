@@ -203,3 +203,70 @@ tests:
             exp_annotations:
               summary: shop does not get on with the restore of totals, partition 1
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkrestorestuck
+
+  - name: a standby that stays behind is an alert, one that catches up and a warm-up are not
+    interval: 1m
+    input_series:
+      - series: kolk_standby_lag_seconds{application="shop",instance="a",kind="standby"}
+        values: 1+60x20
+      - series: kolk_standby_lag_seconds{application="shop",instance="b",kind="standby"}
+        values: 1x7 61 121 181 1x10
+      - series: kolk_standby_lag_seconds{application="shop",instance="c",kind="warmup"}
+        values: 1+60x20
+    alert_rule_test:
+      - {alertname: KolkStandbyLate, eval_time: 5m, exp_alerts: []}
+      - alertname: KolkStandbyLate
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {application: shop, instance: a, severity: warning}
+            exp_annotations:
+              summary: shop on a has a standby that is more than a minute behind
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkstandbylate
+
+  - name: standbys that have no instance or never get warm are an alert, a load of twenty minutes is not
+    interval: 1m
+    input_series:
+      - series: kolk_standbys_missing{application="shop",instance="a"}
+        values: 2x40
+      - series: kolk_standbys_missing{application="shop",instance="b"}
+        values: 0x40
+      - series: kolk_standbys{application="shop",instance="b",kind="standby",state="loading"}
+        values: 1x9 0x30
+      - series: kolk_standbys{application="shop",instance="b",kind="standby",state="failed"}
+        values: 0x9 1x30
+      - series: kolk_standbys{application="shop",instance="c",kind="standby",state="loading"}
+        values: 1x19 0x20
+      - series: kolk_standbys{application="shop",instance="c",kind="standby",state="warm"}
+        values: 0x19 1x20
+    alert_rule_test:
+      - {alertname: KolkStandbyMissing, eval_time: 29m, exp_alerts: []}
+      - alertname: KolkStandbyMissing
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {application: shop, instance: a, severity: warning}
+            exp_annotations:
+              summary: shop on a lacks standbys, or has some that are not warm
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkstandbymissing
+          - exp_labels: {application: shop, instance: b, severity: warning}
+            exp_annotations:
+              summary: shop on b lacks standbys, or has some that are not warm
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkstandbymissing
+
+  - name: planned moves are an alert only if none of them ends
+    interval: 1m
+    input_series:
+      - series: kolk_planned_moves{application="shop",instance="a"}
+        values: 2x40
+      - series: kolk_planned_moves{application="shop",instance="b"}
+        values: 3x15 2x15 1x15
+      - series: kolk_planned_moves{application="shop",instance="c"}
+        values: 0x40
+    alert_rule_test:
+      - {alertname: KolkMoveStuck, eval_time: 29m, exp_alerts: []}
+      - alertname: KolkMoveStuck
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {application: shop, instance: a, severity: warning}
+            exp_annotations:
+              summary: shop on a has waited for a warm-up for more than 30 minutes
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkmovestuck

@@ -98,6 +98,34 @@ groups:
           summary: "{{ $labels.application }} does not get on with the restore of {{ $labels.store }}, partition {{ $labels.partition }}"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkrestorestuck
 
+      - alert: KolkStandbyLate
+        expr: max by (application, instance) (kolk_standby_lag_seconds{kind="standby"}) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.application }} on {{ $labels.instance }} has a standby that is more than a minute behind"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkstandbylate
+
+      - alert: KolkStandbyMissing
+        expr: >-
+          sum by (application, instance) (kolk_standbys_missing or kolk_standbys{kind="standby",state!="warm"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.application }} on {{ $labels.instance }} lacks standbys, or has some that are not warm"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkstandbymissing
+
+      - alert: KolkMoveStuck
+        expr: kolk_planned_moves > 0 and changes(kolk_planned_moves[5m]) == 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.application }} on {{ $labels.instance }} has waited for a warm-up for more than 30 minutes"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkmovestuck
+
       - alert: KolkEvicted
         expr: sum by (application, instance) (increase(kolk_rebalances_total{cause="evicted"}[30m])) > 1
         labels:
