@@ -57,9 +57,11 @@ func buildRelease(t *testing.T, release string) string {
 	add("program/main.go", "program/main.go")
 	add(root+"/internal/everystate/topology.go", "internal/everystate/topology.go")
 	for _, r := range everystate.Releases[:slices.Index(everystate.Releases, release)+1] {
-		name := "internal/everystate/since_" + r + ".go"
-		if _, err := os.Stat(filepath.Join(root, name)); err == nil {
-			add(filepath.Join(root, name), name)
+		for from, to := range map[string]string{root + "/internal/everystate": "internal/everystate", "program": "program"} {
+			name := "/since_" + r + ".go"
+			if _, err := os.Stat(from + name); err == nil {
+				add(from+name, to+name)
+			}
 		}
 	}
 	cache, err := maven.CacheDir()

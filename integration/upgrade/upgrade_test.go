@@ -45,8 +45,16 @@ func TestUpgrade(t *testing.T) {
 		t.Run(name+map[bool]string{false: "_exactly-once", true: "_at-least-once"}[atLeastOnce], func(t *testing.T) {
 			t.Parallel()
 			r := newRun(t, kafka.Shared(t).Name(t), atLeastOnce)
+			hasRegistry := !strings.HasPrefix(name, everystate.Releases[0])
+			if hasRegistry {
+				r.useRegistry()
+			}
 			body(r)
-			if diff := cmp.Diff(strings.Split(strings.TrimSuffix(string(want), "\n"), "\n"), r.Output()); diff != "" {
+			got := r.Output()
+			if hasRegistry {
+				got = r.checkFormats(got)
+			}
+			if diff := cmp.Diff(strings.Split(strings.TrimSuffix(string(want), "\n"), "\n"), got); diff != "" {
 				t.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
 			}
 		})

@@ -15,7 +15,11 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/topology"
 )
+
+// additions extend the topology by what later releases have.
+var additions []func(b *topology.Builder, app string)
 
 func main() {
 	c := kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, CheckpointEvery: time.Second,
@@ -32,12 +36,16 @@ func main() {
 	if *atLeastOnce {
 		c.Guarantee = kolk.AtLeastOnce
 	}
-	top, err := everystate.Topology(c.Application, func(_, value string) {
+	b := everystate.Topology(c.Application, func(_, value string) {
 		if value == *hangAt {
 			fmt.Println("hangs")
 			select {}
 		}
-	}).Build()
+	})
+	for _, add := range additions {
+		add(b, c.Application)
+	}
+	top, err := b.Build()
 	if err != nil {
 		log.Fatal(err)
 	}
