@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -37,33 +36,16 @@ func (in *Instance) Drain() error {
 	return nil
 }
 
-// planObserver calls Config.Planned with each rebalance.
-type planObserver struct {
-	report.Observer
-	in *Instance
-}
-
-// Rebalanced implements report.Observer.
-func (o planObserver) Rebalanced(cause string) {
-	o.Observer.Rebalanced(cause)
-	o.in.reportPlan()
-}
-
 // reportPlan says what an assignment means for readiness. Call it before the new tasks are opened.
 func (in *Instance) reportPlan() {
-	group := in.group.Load()
-	if group == nil || in.cfg.Planned == nil {
+	if in.cfg.Planned == nil {
 		return
-	}
-	var grades map[rebalance.TaskID]rebalance.Grade
-	if in.member.Grades != nil {
-		grades = in.member.Grades()
 	}
 	isStateful := make(map[int]bool)
 	for _, s := range in.member.SubTopologies {
 		isStateful[s.ID] = s.Stateful
 	}
-	a, warm := group.Assignment(), make(map[string]bool)
+	a, grades, warm := in.assignment(), in.grades(), make(map[string]bool)
 	for _, id := range a.Tasks {
 		warm[id.String()] = !isStateful[id.Sub] || grades[id] == rebalance.Warm
 	}

@@ -76,7 +76,7 @@ type Instance struct {
 func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
-	in.env, env.Observer = env, planObserver{cfg.Observer, in}
+	in.env = env
 	env.Context, in.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, in.cancel)() // ctx only ends the start, because a drain outlives it
 	env.Context = env.ForSerdes(env.Context)

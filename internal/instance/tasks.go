@@ -191,6 +191,7 @@ func (in *Instance) Rejoin() {
 // Assigned implements rebalance.Listener. It opens the tasks that are new in the background.
 func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause) {
 	in.env.Observer.Rebalanced(string(cause))
+	in.reportPlan()
 	in.tasks.mu.Lock()
 	current := make(map[rebalance.TaskID]int)
 	for key, t := range in.tasks.open {
