@@ -53,6 +53,8 @@ type readings struct {
 	slots   [3]*Instance
 	cut     []*Instance // instances without a network that do not know yet that they were evicted
 	reads   int
+
+	standbys int
 }
 
 func (h *readings) now() int64 { return int64(time.Since(h.began)) }
@@ -131,6 +133,7 @@ func (h *readings) disturb(slot int, random *rand.Rand) {
 		table.To(totals)
 		c := h.w.Config("app")
 		c.SessionTimeout, c.TransactionTimeout, c.CloseTimeout = 6*time.Second, 5*time.Second, 10*time.Second
+		c.Standbys = h.standbys
 		counts := table.Store()
 		r = h.w.reached(b, c, 8001+slot)
 		h.mu.Lock()
@@ -145,23 +148,27 @@ func (h *readings) disturb(slot int, random *rand.Rand) {
 		r.Cable.Unplug()
 		h.w.Wait(time.Duration(random.IntN(15)) * time.Second)
 	}
-	h.mu.Lock()
-	h.slots[slot] = nil
-	h.mu.Unlock()
 	_ = r.Stop() // one without a network may say that it could not commit
+	h.mu.Lock()
+	h.slots[slot] = nil // only now, so that it is read while it drains
+	h.mu.Unlock()
 }
 
-// Three instances are started, stopped and killed, while others write, and read through all of them.
+// Three instances are started, drained and killed, with up to two standbys, while others write, and
+// read through all of them.
 // The reads of each key are linearizable: a count is never older than any that was read before. One
 // exception is documented: an instance that was evicted, and does not know it yet, answers from its
 // last commit. Its own reads do not go back either.
 func TestReadsAreLinearizable(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(2) {
+	for seed := range uint64(4) {
+		if testing.Short() && seed%2 == 1 {
+			continue
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			Run(t, map[string]int32{"words": 4, "totals": 1}, func(w *World) {
 				random := rand.New(rand.NewPCG(seed, 1))
-				h := &readings{w: w, began: time.Now()}
+				h := &readings{w: w, began: time.Now(), standbys: max(0, int(seed)-1)}
 				h.disturb(0, random)
 				h.slots[0].Ready()
 				h.disturb(1, random)

@@ -120,7 +120,10 @@ func (f *follower) has(want string) {
 	if f.replicas[firstTask].Sub.Stores[0].Segmented {
 		q = &state.Question{Op: state.OpAll, Hi: math.MaxInt64}
 	}
-	err := f.Ask(f.w.T.Context(), firstTask, 0, q, 10*time.Second, func(e state.Found) bool { got += string(e.Key); return true })
+	if age := time.Since(f.seen.ReplicaOf("0_0").CurrentAt); age > 10*time.Second {
+		f.w.T.Errorf("the last round began %v ago", age)
+	}
+	err := f.Ask(f.w.T.Context(), firstTask, 0, q, math.MaxInt64, func(e state.Found) bool { got += string(e.Key); return true })
 	if got != want || err != nil {
 		f.w.T.Errorf("the standby has the keys %q, %v; want %q\n%s", got, err, want, f.log.String())
 	}

@@ -2,10 +2,14 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 type followerKey struct{}
@@ -23,19 +27,33 @@ type Commits struct {
 	offsets *Offsets
 	ends    kadm.ListedOffsets
 	err     error
+	// These two are read first. They lack the partitions whose look-up has failed.
+	written kadm.ListedOffsets // high watermarks
+	stable  kadm.OffsetResponses
 }
+
+// marksWithin keeps a broker that is down from using up the time for the partitions of others.
+const marksWithin = 2 * time.Second
 
 // Commits reads the committed offsets, and then the last stable offsets of all changelogs. It waits
 // for no transaction.
 func (c *Cluster) Commits(ctx context.Context) (out Commits) {
-	if out.offsets, out.err = c.Offsets(ctx, false); out.err != nil {
-		return out
-	}
+	hasSource := false
 	var topics []string
 	for _, s := range c.Graph.Subs {
 		for _, d := range s.Stores {
 			topics = append(topics, engine.LogTopic(c.Application, d))
+			hasSource = hasSource || d.Source != ""
 		}
+	}
+	first, cancel := context.WithTimeout(ctx, marksWithin)
+	defer cancel()
+	if hasSource {
+		out.stable, _ = c.Admin.FetchOffsets(kadm.RequireStable(first), c.Application)
+	}
+	out.written, _ = c.Admin.ListEndOffsets(first, topics...)
+	if out.offsets, out.err = c.Offsets(ctx, false); out.err != nil {
+		return out
 	}
 	out.ends, out.err = c.Admin.ListCommittedOffsets(ctx, topics...)
 	return out
@@ -58,4 +76,24 @@ func (c Commits) Task(s *engine.Sub, partition int32) (*Offsets, []int64, error)
 	}
 	own := *c.offsets // it caches what it looks up
 	return &own, ends, nil
+}
+
+// Marks returns, by store, an offset below which the changelog has every commit that had ended when
+// Cluster.Commits was called. It is math.MaxInt64 if none is known. Task must have succeeded.
+func (c Commits) Marks(s *engine.Sub, partition int32) (marks []int64) {
+	for _, d := range s.Stores {
+		mark, err := listedOffset(c.written, nil, engine.LogTopic(c.offsets.c.Application, d), partition)
+		if d.Source != "" && c.stable != nil {
+			o, _ := c.stable.Lookup(d.Source, partition)
+			mark, err = max(0, c.offsets.At(d.Source, partition).Next), o.Err
+			if errors.Is(err, kerr.UnstableOffsetCommit) { // the next commit may have ended already
+				mark, err = mark+1, nil
+			}
+		}
+		if err != nil {
+			mark = math.MaxInt64
+		}
+		marks = append(marks, mark)
+	}
+	return marks
 }

@@ -2,8 +2,10 @@ package instance
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/stale"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -26,7 +28,19 @@ func (in *Instance) Ask(ctx context.Context, sub *engine.Sub, partition int32, s
 	if t == nil {
 		return false, nil
 	}
+	if _, isBounded := stale.MaxAge(ctx); isBounded {
+		if _, holds := in.Identity(); !holds { // another owner may have been committing for any time
+			return true, fmt.Errorf("%w: instance %s has lost contact with its group", state.ErrMoved, in.Process())
+		}
+	}
 	return true, t.Ask(ctx, slot, q, visit)
+}
+
+// AskStandby asks a store of a standby or a warm-up, if it is as recent as ctx demands.
+func (in *Instance) AskStandby(ctx context.Context, sub *engine.Sub, partition int32, slot int, q *state.Question,
+	visit func(state.Found) bool) error {
+	maxAge, _ := stale.MaxAge(ctx)
+	return in.tasks.standbys.Ask(ctx, rebalance.TaskID{Sub: sub.ID, Partition: partition}, slot, q, maxAge, visit)
 }
 
 // AskGlobal asks a global table.

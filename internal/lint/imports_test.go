@@ -37,6 +37,7 @@ const runtime = "internal/replica internal/statedir internal/report internal/clu
 var rules = map[string]rule{
 	"internal/logtest":         {},
 	"internal/connect":         {},
+	"internal/stale":           {},
 	"internal/seal":            {},
 	"internal/shape":           {},
 	"internal/usertopic":       {},
@@ -65,7 +66,7 @@ var rules = map[string]rule{
 	"serde/jsonschema":            {production: "internal/usertopic internal/lenient serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
 	"window":                      {production: "serde internal/span", tests: public},
 	"store": {
-		production: "serde window internal/seal internal/span internal/state internal/bloom internal/packed internal/segment",
+		production: "internal/stale serde window internal/seal internal/span internal/state internal/bloom internal/packed internal/segment",
 		tests:      public + everyStore,
 	},
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
@@ -117,14 +118,14 @@ var rules = map[string]rule{
 	},
 	"internal/diskfree": {},
 	"internal/standby": {
-		production: "rebalance store/badgerstore internal/diskfree internal/state internal/engine internal/worker " + runtime,
+		production: "internal/stale rebalance store/badgerstore internal/diskfree internal/state internal/engine internal/worker " + runtime,
 	},
 	"internal/globals": {
 		production: "changelog store/memstore internal/state internal/engine internal/worker " + runtime,
 		tests:      public + "internal/report/reporttest",
 	},
 	"internal/instance": {
-		production: "changelog exactlyonce rebalance internal/state internal/engine internal/upgrade internal/worker internal/standby internal/globals " + runtime,
+		production: "internal/stale changelog exactlyonce rebalance internal/state internal/engine internal/upgrade internal/worker internal/standby internal/globals " + runtime,
 		tests:      public + "internal/report/reporttest",
 	},
 	"settings":            {production: ". serde/registry internal/setup"},
@@ -135,7 +136,7 @@ var rules = map[string]rule{
 		tests:      "serde",
 	},
 	"internal/serve": {},
-	"internal/query": {production: "internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
+	"internal/query": {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
 	".": {
 		production: "changelog exactlyonce rebalance processor topology store metrics " +
 			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/worker " +

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/stale"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -73,6 +74,10 @@ func (t told) Unwrap() error { return t.cause }
 // askThere asks the instance that has a partition.
 func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at *place, partition int32,
 	q *state.Question, visit func(state.Found) bool) error {
+	if to.URL == "" {
+		s.noAddress.Store(&failure{process: to.Process, at: time.Now()})
+		return fmt.Errorf("%w: instance %s has no address: set Config.HTTP.URL there", state.ErrUnreachable, to.Process)
+	}
 	within, late := longestRange, context.DeadlineExceeded
 	if q.Op == state.OpGet { // often the machine of the instance is dead
 		within, late = getWithin, fmt.Errorf("%w within %v", state.ErrUnreachable, getWithin)
@@ -91,6 +96,9 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 		return failed(err)
 	}
 	req.Header.Set(hopHeader, from)
+	if maxAge, ok := stale.MaxAge(ctx); ok {
+		req.Header.Set(maxStaleHeader, durationText(maxAge))
+	}
 	resp, err := s.client.Do(req)
 	if err != nil {
 		return failed(fmt.Errorf("%w: %w", state.ErrUnreachable, err))
@@ -111,6 +119,9 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 			err = fmt.Errorf("%w: %w", state.ErrUnreachable, err)
 		}
 		return failed(err)
+	}
+	if age, err := time.ParseDuration(resp.Header.Get(staleHeader)); err == nil {
+		stale.Note(ctx, age)
 	}
 	if err := readEntries(resp.Body, visit); err != nil {
 		return failed(err)

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/stale"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -199,9 +200,9 @@ func (s *Service) begins() (end func(), err error) {
 	}
 }
 
-const bytesType = "application/vnd.kolk.entries"
+const bytesType, linesType = "application/vnd.kolk.entries", "application/x-ndjson"
 
-// bytes answers another instance, from the tasks of this one only.
+// bytes answers another instance, from the tasks and standbys of this one only.
 func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Instance, at *place) error {
 	if r.Header.Get(hopHeader) == "" {
 		return fmt.Errorf("%w: only instances ask with POST; use GET", state.ErrQuestion)
@@ -227,6 +228,9 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 		return fmt.Errorf("%w: the instance runs another version of the application, with the store as %q and not %q",
 			state.ErrMoved, at.format, format)
 	}
+	if ctx, err = a.allowStale(ctx, r.Header.Get(maxStaleHeader)); err != nil {
+		return err
+	}
 	if q.Op != state.OpGet {
 		end, err := s.begins()
 		if err != nil {
@@ -237,14 +241,18 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 	a.w.Header().Set("Content-Type", bytesType)
 	var head []byte
 	var failed error
-	isHere, err := s.askHere(ctx, in, at, int32(partition), &q, func(f state.Found) bool {
+	visit := func(f state.Found) bool {
 		head = appendEntry(head[:0], f)
 		if _, failed = a.Write(head); failed == nil {
 			_, failed = a.Write(f.Value)
 		}
 		a.entries++
 		return failed == nil
-	})
+	}
+	isHere, err := s.askHere(ctx, in, at, int32(partition), &q, visit)
+	if _, ok := stale.MaxAge(ctx); ok && !isHere {
+		isHere, err = true, in.AskStandby(ctx, at.sub, int32(partition), at.slot, &q, visit)
+	}
 	switch {
 	case !isHere:
 		return state.ErrMoved
@@ -275,6 +283,10 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 		}
 		limit = n
 	}
+	if ctx, err = a.allowStale(ctx, q.Get(maxStaleParameter)); err != nil {
+		return err
+	}
+	q.Del(maxStaleParameter)
 	ignored, err := checkParameters(q, at.decl.Kind)
 	if err != nil {
 		return err
@@ -294,7 +306,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	if err != nil {
 		return err
 	}
-	a.w.Header().Set("Content-Type", "application/x-ndjson")
+	a.w.Header().Set("Content-Type", linesType)
 	if single {
 		a.w.Header().Set("Content-Type", "application/json")
 	} else {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/stale"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -30,6 +31,11 @@ type Instance interface {
 	// Owner returns the instance to which the group has assigned a task. ok is false while the task is
 	// on its way.
 	Owner(sub *engine.Sub, partition int32) (o state.Owner, ok bool)
+	// Standbys returns the instances with a standby or a warm-up of a task.
+	Standbys(sub *engine.Sub, partition int32) []state.Owner
+	// AskStandby asks a store of a standby in this process, if it is as recent as ctx demands.
+	AskStandby(ctx context.Context, sub *engine.Sub, partition int32, slot int,
+		q *state.Question, visit func(state.Found) bool) error
 }
 
 // Config is what a Service needs to know.
@@ -163,17 +169,21 @@ func (v view) Ask(ctx context.Context, partition int32, q *state.Question, visit
 	if err != nil {
 		return err
 	}
+	if _, ok := stale.MaxAge(ctx); ok && v.at.sub != nil {
+		return staleQuery{v, in, partition, q, visit}.ask(ctx)
+	}
+	return v.askOwner(ctx, in, partition, q, visit)
+}
+
+func (v view) askOwner(ctx context.Context, in Instance, partition int32, q *state.Question,
+	visit func(state.Found) bool) error {
 	isHere, err := v.s.askHere(ctx, in, v.at, partition, q, visit)
 	if isHere {
 		return err
 	}
 	owner, ok := in.Owner(v.at.sub, partition)
-	switch {
-	case !ok || owner.IsHere: // if it is here, it is about to be opened
+	if !ok || owner.IsHere { // if it is here, it is about to be opened
 		return state.ErrMoved
-	case owner.URL == "":
-		v.s.noAddress.Store(&failure{process: owner.Process, at: time.Now()})
-		return fmt.Errorf("%w: instance %s has no address: set Config.HTTP.URL there", state.ErrUnreachable, owner.Process)
 	}
 	return v.s.askThere(ctx, in.Process(), owner, v.at, partition, q, visit)
 }

@@ -51,3 +51,6 @@ func (r *Replica) Drop(log Log, why string) error {
 	r.reach.Store(0)
 	return r.Disk.Discard(why, false)
 }
+
+// Positions returns the next changelog offset of each store. It is valid until the next CatchUp.
+func (r *Replica) Positions() []int64 { return r.next }

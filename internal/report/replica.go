@@ -12,6 +12,8 @@ type Replica struct {
 	Lag int64
 	// CurrentAt is when the last finished round began; zero if there is none.
 	CurrentAt time.Time
+	// CompleteAt is a time up to which the stores have all commits; zero if none is known.
+	CompleteAt time.Time
 }
 
 // ReplicaState says how soon a replica could become a task.
@@ -30,8 +32,8 @@ func (s ReplicaState) String() string { return [...]string{"closed", "loading", 
 
 // Age returns how stale the stores are at most; zero if that is not known.
 func (r Replica) Age() time.Duration {
-	if r.CurrentAt.IsZero() {
+	if r.CompleteAt.IsZero() {
 		return 0
 	}
-	return time.Since(r.CurrentAt)
+	return time.Since(r.CompleteAt)
 }

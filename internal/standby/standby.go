@@ -113,6 +113,7 @@ func (b *standby) follow(ctx context.Context) error {
 	defer context.AfterFunc(ctx, stop)()
 	logs := b.logs(ctx)
 	logs.BeginLoad = func() (func(), error) { return b.beginLoad(waits) }
+	var age ages
 	for pause := time.Duration(0); ; {
 		p, err := b.set.nextPoll(waits, pause)
 		if err := cmp.Or(ctx.Err(), err); err != nil {
@@ -129,14 +130,17 @@ func (b *standby) follow(ctx context.Context) error {
 			continue
 		}
 		if hasState {
-			if err := b.gate.write(p.began, func() (*engine.Task, error) {
+			if err := b.gate.write(func() (*engine.Task, time.Time, error) {
 				err := b.round(logs, offsets, ends, p.began)
-				return b.task, err
+				if err == nil {
+					age.advance(mark{p.began, p.Marks(b.lease.Sub, b.id.Partition)}, b.lease.Positions())
+				}
+				return b.task, age.completeAt, err
 			}); err != nil {
 				return err
 			}
 		}
-		pause = b.finished(p)
+		pause = b.finished(p, age.completeAt)
 	}
 }
 

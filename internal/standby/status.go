@@ -93,10 +93,10 @@ func (b *standby) measure() {
 }
 
 // finished is called after a round. It returns the pause before the next one.
-func (b *standby) finished(p *poll) (pause time.Duration) {
+func (b *standby) finished(p *poll, completeAt time.Time) (pause time.Duration) {
 	b.update(func() {
 		now := time.Now()
-		b.CurrentAt, b.trouble = p.began, nil
+		b.CurrentAt, b.CompleteAt, b.trouble = p.began, completeAt, nil
 		isQuick := now.Sub(p.ended) < warmWithin
 		if isQuick && b.State != report.ReplicaWarm {
 			b.State, b.hurryUntil = report.ReplicaWarm, now.Add(hurryFor)
@@ -120,7 +120,7 @@ func (b *standby) failed(err error) (pause time.Duration) {
 	b.update(func() {
 		pause = time.Second << min(b.failures, 10)
 		b.failures++
-		b.trouble, b.CurrentAt = err, time.Time{}
+		b.trouble, b.CurrentAt, b.CompleteAt = err, time.Time{}, time.Time{}
 		switch {
 		case isDiskFull(err):
 			b.State, pause = report.ReplicaFailed, 60*pause

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/stale"
+)
+
+// AllowStale returns a context with which readers turn to a standby or a warm-up while the owner of
+// a partition is dead, frozen, restoring or moving. Its result has every commit that ended more
+// than maxAge before the query. If no standby is that recent, the reader returns the owner's error.
+// A maxAge of zero or less allows no stale reads.
+//
+// Such reads can go back in time. Global tables are always read locally, whatever their age.
+func AllowStale(ctx context.Context, maxAge time.Duration) context.Context {
+	s := new(staleness)
+	return stale.Allow(context.WithValue(ctx, stalenessKey{}, s), maxAge, func(age time.Duration) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.age, s.isStale = max(s.age, age), true
+	})
+}
+
+// Staleness reports whether a standby has served any query with ctx since [AllowStale] made it. age
+// is the largest age of these results: they had every commit that was older.
+func Staleness(ctx context.Context) (age time.Duration, isStale bool) {
+	s, ok := ctx.Value(stalenessKey{}).(*staleness)
+	if !ok {
+		return 0, false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.age, s.isStale
+}
+
+type stalenessKey struct{}
+
+type staleness struct {
+	mu      sync.Mutex
+	age     time.Duration
+	isStale bool
+}
