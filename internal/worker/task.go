@@ -332,7 +332,7 @@ func (env *Env) Engine(ctx context.Context, sub *engine.Sub, former engine.Meta)
 		maxIdle = -1
 	}
 	return engine.Env{
-		App: env.Application, Context: ctx, Log: env.Log, Partitions: env.Cluster.Topics.Partitions,
+		App: env.Application, Context: env.ForSerdes(ctx), Log: env.Log, Partitions: env.Cluster.Topics.Partitions,
 		Budget: env.Budget, Wall: func() int64 { return time.Now().UnixMilli() },
 		OnDecode: env.OnDecode, OnProcess: env.OnProcess, OnProduce: env.OnProduce, SkipRecords: env.SkipRecords,
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
