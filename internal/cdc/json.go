@@ -42,11 +42,11 @@ func (s *schema) field(name string) *schema {
 
 // sample returns a value of the schema. It is null below the given depth.
 func (s *schema) sample(depth int) value {
-	if depth < 0 {
+	if depth < 0 || s.Type == "map" { // the schema does not have the keys of a map
 		return value("null")
 	}
 	switch s.Type {
-	case "struct", "map":
+	case "struct":
 		members := make(map[string]value)
 		for _, f := range s.Fields {
 			members[f.Field] = f.sample(depth - 1)
