@@ -36,6 +36,7 @@ const runtime = "internal/replica internal/statedir internal/report internal/clu
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
 	"internal/logtest":         {},
+	"internal/cdc":             {production: "internal/connect"},
 	"internal/connect":         {},
 	"internal/stale":           {},
 	"internal/seal":            {},
@@ -85,6 +86,10 @@ var rules = map[string]rule{
 	"internal/replica":   {production: "internal/state internal/engine store/memstore", tests: public},
 	"internal/upgrade":   {production: "internal/shape internal/state internal/engine"},
 	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
+	"debezium": {
+		production: "serde serde/registry processor topology internal/cdc internal/usertopic",
+		tests:      public + "serde/registry/registrytest",
+	},
 	"topology/topologytest": {
 		production: "serde window store processor topology store/memstore " +
 			"internal/state internal/engine internal/span internal/replica internal/upgrade internal/watermark",
@@ -160,11 +165,11 @@ var foreign = map[string]rule{
 	"github.com/dustin/go-humanize": {production: "internal/setup"},
 	"github.com/twmb/franz-go":      {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
-	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing"},
+	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
 	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/apptest", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
-		production: "internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
+		production: "debezium internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
 		tests:      "internal/apptest",
 	},
 	"github.com/twmb/avro":              {production: "serde/avro"},
