@@ -34,6 +34,7 @@ func suffer(t *testing.T, o chaos.Options, jobs ...string) {
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 				defer cancel()
 				o := o
+				o.Standbys = seed % 2
 				o.Job, o.Guarantee, o.Faults, o.Seed, o.Dir, o.Progress = job, guarantee, 3, uint64(1+seed), t.TempDir(), output{t}
 				o.Application = fmt.Sprintf("chaos-%s-%s-%d", job, strings.ReplaceAll(guarantee, "_", "-"), time.Now().UnixNano())
 				c, err := chaos.Run(ctx, o)

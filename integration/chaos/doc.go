@@ -1,5 +1,5 @@
 // Package chaos runs a job in several processes while faults happen to the processes and to the
-// brokers. They are killed at random moments, frozen and thawed, stopped, and added. Files are
+// brokers. They are killed at random moments, frozen and thawed, drained, and added. Files are
 // damaged, functions become slow, and partitions lose their leader. New records come all the time.
 // In the end the package compares the results with a batch computation over the same records.
 //

@@ -22,6 +22,8 @@ const (
 	Restart     Kind = "restart"      // stopped in good order and started again
 	Add         Kind = "add"          // one instance more
 	Remove      Kind = "remove"       // one instance less
+	Replace     Kind = "replace"      // a new instance starts; once it is ready, another one drains and stops
+	KillDrain   Kind = "kill-drain"   // asked to stop, killed while it drains, and started again
 	Zombie      Kind = "zombie"       // frozen for longer than the session timeout
 	Pause       Kind = "pause"        // frozen for less
 	BrokerKill  Kind = "broker-kill"  // a broker is killed and started again
@@ -33,7 +35,7 @@ const (
 )
 
 var kinds = []Kind{Kill, Kill, Kill, KillBlank, KillRestore, KillStatic, Restart, Add, Remove, Zombie, Zombie, Pause,
-	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow}
+	BrokerKill, BrokerStop, Leaderless, Damage, KillDamage, Slow, Replace, KillDrain}
 
 // Kinds returns the faults that a cluster of so many nodes survives. A single broker must not be
 // stopped in good order. While Kafka 4.3.1 stops, it marks transactions as complete although their
@@ -207,6 +209,22 @@ func (r *run) member(k Kind, m *member) (string, error) {
 		}
 		f.remove(m)
 		return "is gone", r.withLeaders(m.Quit)
+	case Replace:
+		heir, err := f.add("")
+		if err != nil {
+			return "", err
+		}
+		_, late := heir.Await(4*r.Session, Named("ready")) // other faults may hold it up
+		f.remove(m)
+		return fmt.Sprintf("is replaced by %s, which was ready: %v", heir.name, late == nil), r.withLeaders(m.Quit)
+	case KillDrain:
+		wait := r.between(0, time.Second)
+		m.expect()
+		if err := m.Signal(syscall.SIGTERM); err != nil {
+			return "", err
+		}
+		f.after(m, wait, func() error { return errors.Join(m.Kill(), f.restart(m, false)) })
+		return fmt.Sprintf("is killed in %v", wait.Round(time.Millisecond)), nil
 	case Zombie, Pause:
 		wait := r.between(r.Session/4, r.Session*3/4)
 		if k == Zombie {

@@ -34,6 +34,7 @@ type Spec struct {
 	Guarantee   string
 	InstanceID  string // of a static member; empty for a dynamic one
 	Workers     int
+	Standbys    int
 	Session     time.Duration
 	Commit      time.Duration
 	Checkpoint  time.Duration
@@ -167,7 +168,7 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 	}
 	c := kolk.Config{
 		Application: s.Application, Brokers: s.Brokers, StateDir: s.StateDir, InstanceID: s.InstanceID, Workers: s.Workers,
-		SessionTimeout: s.Session, CommitEvery: s.Commit, CheckpointEvery: s.Checkpoint,
+		SessionTimeout: s.Session, CommitEvery: s.Commit, CheckpointEvery: s.Checkpoint, Standbys: s.Standbys,
 		Memory: cmp.Or(s.Memory, 128<<20), MinFreeDisk: 1 << 20,
 		InternalTopics: kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}},
 		Logger:         slog.New(slog.NewTextHandler(os.Stderr, nil)), Hooks: r.hooks(),

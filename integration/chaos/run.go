@@ -25,6 +25,7 @@ type Options struct {
 	Application string        // a name that no other run has used
 	Job         string
 	Guarantee   string
+	Standbys    int
 	Faults      int
 	Seed        uint64
 	Kinds       []Kind        // kinds of faults; nil means all that the brokers and the guarantee allow

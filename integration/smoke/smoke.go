@@ -41,6 +41,7 @@ var files embed.FS
 type Options struct {
 	Kills    int       // how often clients are killed or restarted under each judge; the input grows with this number
 	Seed     uint64    // chooses which client is killed, how, and when
+	Standbys int       // of each task
 	Dir      string    // for logs and state
 	Progress io.Writer // gets a line for each kill and each verdict
 }
@@ -100,7 +101,7 @@ func (j judge) run(ctx context.Context, c *kafka.Cluster, classpath string, o Op
 	faults := chaos.Options{
 		Seeds: c.Seeds(), Application: "smoke-" + j.name, Job: j.name, Guarantee: chaos.ExactlyOnce,
 		Session: 3 * time.Second, Dir: filepath.Join(o.Dir, j.name), Progress: o.Progress,
-		Partitions: partitions, Faults: o.Kills, Seed: o.Seed, Kinds: kinds,
+		Partitions: partitions, Faults: o.Kills, Seed: o.Seed, Kinds: kinds, Standbys: o.Standbys,
 	}
 	began := time.Now()
 	return chaos.Harm(ctx, faults, func(ctx context.Context) error {

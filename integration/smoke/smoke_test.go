@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 func TestJudgesAccept(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)
 	defer cancel()
-	if err := smoke.Run(ctx, smoke.Options{Kills: 2, Seed: 1, Dir: t.ArtifactDir(), Progress: t.Output()}); err != nil {
+	if err := smoke.Run(ctx, smoke.Options{Kills: 2, Seed: 1, Standbys: 1, Dir: t.ArtifactDir(), Progress: t.Output()}); err != nil {
 		t.Error(err)
 	}
 }

@@ -46,6 +46,7 @@ func run(ctx context.Context, args []string) error {
 	o := chaos.Options{Progress: os.Stdout}
 	flags.IntVar(&o.Faults, "faults", 20, "faults of each run")
 	flags.Uint64Var(&o.Seed, "seed", 1, "of what happens when")
+	flags.IntVar(&o.Standbys, "standbys", 1, "of each task")
 	flags.IntVar(&o.Rate, "rate", 2000, "records a second")
 	jobs := flags.String("job", "count,flights,foreign,pairs", "jobs to run")
 	guarantees := flags.String("guarantee", chaos.ExactlyOnce+","+chaos.AtLeastOnce, "guarantees to run them under")

@@ -20,6 +20,7 @@ func main() {
 	o := smoke.Options{Progress: os.Stdout}
 	flag.IntVar(&o.Kills, "kills", 4, "how often clients are killed or restarted under each judge")
 	flag.Uint64Var(&o.Seed, "seed", 1, "chooses which client is killed, how, and when")
+	flag.IntVar(&o.Standbys, "standbys", 1, "of each task")
 	flag.Parse()
 	if err := run(ctx, o); err != nil {
 		fmt.Fprintln(os.Stderr, "smoke:", err)
