@@ -83,6 +83,8 @@ func TestUpgrade(t *testing.T) {
 			}
 			if !isFirst {
 				try(release+"_one-group", atLeastOnce, true, func(r *run) { r.oneGroup(old, main) })
+				try(release+"_leads", atLeastOnce, false, func(r *run) { r.ledBy(old, main, main) })
+				try(release+"_follows", atLeastOnce, false, func(r *run) { r.ledBy(main, old, main) })
 				try(release+"_rollback", atLeastOnce, true, func(r *run) { r.rollBack(old, main) })
 			}
 		}
@@ -122,6 +124,24 @@ func (r *run) oneGroup(old, main string) {
 	r.Output() // waits for the last results
 	third.stop()
 	second.stop()
+}
+
+// ledBy lets two builds join and leave a group that a third one leads. Builds that can do so keep
+// standbys and drain.
+func (r *run) ledBy(leader string, others ...string) {
+	first := r.start(leader, r.t.TempDir())
+	r.Process(0, 2)
+	second, third := r.start(others[0], r.t.TempDir()), r.start(others[1], r.t.TempDir())
+	r.Process(2, half)
+	third.stop()
+	r.Process(half, lastMinute)
+	second.stop()
+	r.Process(lastMinute, end)
+	r.Output() // waits for the last results
+	if plan := "INFO assigned tasks"; second.said(plan) || third.said(plan) || !first.said(plan) {
+		r.t.Error("the first instance was not the only leader")
+	}
+	first.stop()
 }
 
 func (r *run) rollBack(old, main string) {

@@ -9,6 +9,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"reflect"
 	"strings"
 	"syscall"
 	"time"
@@ -33,6 +34,9 @@ func main() {
 	hangAt := flag.String("hang-at", "", "hang at the event with this value, to be killed in a transaction")
 	flag.Parse()
 	c.Brokers = strings.Split(*brokers, ",")
+	if standbys := reflect.ValueOf(&c).Elem().FieldByName("Standbys"); standbys.IsValid() {
+		standbys.SetInt(1)
+	}
 	if *atLeastOnce {
 		c.Guarantee = kolk.AtLeastOnce
 	}
