@@ -51,7 +51,7 @@
 //	revenue-live  windows of 1 second, no grace              the same
 //
 // Package takeover starts several instances, with the further flags --session-ms N and --standbys N.
-// An instance then heartbeats twelve times in a session, and leaves the group when it ends. Twice a
+// An instance then heartbeats 24 times in a session, and leaves the group when it ends. Twice a
 // second it prints {"event":"current","tasks":n}: its tasks and standbys that have caught up.
 //
 //	tally         the store "rows" has the last value of a   key -> count, one record per input record

@@ -32,6 +32,7 @@ func config(f contract.Flags) kolk.Config {
 		Brokers:        f.Brokers,
 		StateDir:       f.StateDir,
 		Workers:        f.Threads,
+		Standbys:       f.Standbys,
 		SessionTimeout: f.Session,
 		CommitEvery:    contract.ExactlyOnceCommit,
 		Logger:         slog.New(slog.DiscardHandler),
@@ -79,6 +80,11 @@ func tellCurrent(ctx context.Context, report contract.Reporter, app *kolk.App) {
 		h := app.Health()
 		for _, t := range h.Tasks {
 			if t.State == kolk.TaskRunning {
+				n++
+			}
+		}
+		for _, s := range h.Standbys {
+			if s.State == kolk.StandbyWarm {
 				n++
 			}
 		}

@@ -48,7 +48,7 @@ func pauses(ctx context.Context, dir string, columns, with []string, rounds int)
 	fmt.Printf("\nLongest pause of a partition for a read_committed reader; medians of %d rounds; all results verified.\n"+
 		"Rows of %d bytes, %d records a second, session timeout %v.\n"+
 		"Heartbeat interval of both products: %v.\n\n", rounds, takeover.RowBytes, takeover.Rate, takeover.Session,
-		takeover.Session/12)
+		takeover.Session/24)
 	fmt.Printf("| %s |\n%s|\n| %s |\n\n", head, strings.Repeat("|---", len(trials)+1), strings.Join(rows, " |\n| "))
 	return nil
 }

@@ -36,7 +36,7 @@ public final class Main {
         if (inGroup) {
             int session = Integer.parseInt(flags.get("session-ms"));
             config.put(ConsumerConfig.SESSION_TIMEOUT_MS_CONFIG, session);
-            config.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, session / 12);
+            config.put(ConsumerConfig.HEARTBEAT_INTERVAL_MS_CONFIG, session / 24);
             config.put(StreamsConfig.NUM_STANDBY_REPLICAS_CONFIG, flags.get("standbys"));
             config.put(StreamsConfig.PROBING_REBALANCE_INTERVAL_MS_CONFIG, 60_000); // the least; the default is ten minutes
         }
