@@ -81,6 +81,25 @@ func TestInstanceWithoutBrokersKeepsTheBound(t *testing.T) {
 	})
 }
 
+func TestOwnerThatMayBeEvictedRefusesReadsWithABound(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
+		b, c := topology.New(), w.Config("app")
+		table := b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(1000))
+		table.To(totals)
+		c.SessionTimeout = 6 * time.Second
+		r := w.Start(b, c).Ready()
+		defer w.Wait(time.Minute) // for the broker
+		defer r.Stop()
+		w.Slow(kmsg.Heartbeat, 9*time.Second)
+		w.Wait(7 * time.Second)
+		_, _, err := r.App.Store(table.Store()).Get(store.AllowStale(w.T.Context(), time.Second), "a")
+		if !errors.Is(err, store.ErrMoved) {
+			w.T.Errorf("got %v, want ErrMoved", err)
+		}
+	})
+}
+
 // isWithin checks whether the standby answers a query that allows three seconds.
 func (f *follower) isWithin(want bool) {
 	f.w.T.Helper()
