@@ -146,13 +146,14 @@ func (m *Membership) connect() (err error) {
 	}
 	// Members learn of a rebalance from their heartbeats. So other members take over the tasks of a
 	// dead instance after the session timeout and one heartbeat interval, at most.
-	opts := append(slices.Clone(cfg.Client), kgo.WithHooks(m.heartbeat),
+	opts := append([]kgo.Opt{kgo.WithContext(m.open)}, cfg.Client...)
+	opts = append(opts, kgo.WithHooks(m.heartbeat),
 		kgo.ConsumerGroup(cfg.Group), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(), kgo.Balancers(m.balancer),
 		kgo.SessionTimeout(cfg.SessionTimeout), kgo.RebalanceTimeout(rebalanceTimeout),
 		kgo.HeartbeatInterval(min(500*time.Millisecond, cfg.SessionTimeout/24)),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost))
 	if cfg.InstanceID != "" {
-		opts = append([]kgo.Opt{kgo.WithContext(m.open), kgo.InstanceID(cfg.InstanceID)}, opts...)
+		opts = append(opts, kgo.InstanceID(cfg.InstanceID))
 	}
 	if m.client, err = kgo.NewClient(opts...); err != nil {
 		return fmt.Errorf("kolk: join group %s: make a Kafka client: %w; check Config.Kafka", cfg.Group, err)
@@ -169,13 +170,8 @@ func (m *Membership) Close() {
 	m.isClosed = true
 	m.mu.Unlock()
 	defer m.end()
-	// The client waits for the end of a rebalance, which waits for every static member that is away.
-	defer time.AfterFunc(time.Second, func() {
-		if m.heartbeat.isJoining() {
-			m.end()
-		}
-	}).Stop()
 	if client != nil {
+		defer time.AfterFunc(closePatience, func() { m.abandonJoin(client) }).Stop()
 		client.Close()
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A member that joins too soon after an assignment takes it from those that have not fetched it
@@ -34,7 +37,7 @@ func (m *Membership) Report() {
 
 // Drain asks the group to move the tasks of this member away, each as soon as a replica of it is
 // warm. It returns when other members own them, when nobody can take them, or when ctx ends. The
-// caller goes on processing until then, and calls Close afterwards.
+// caller goes on processing until then, closes the tasks that are left, and calls Close.
 //
 // A static member is expected back, so it hands over only to standbys that are already warm. A
 // member without [Config.Grades] does not drain.
@@ -55,6 +58,33 @@ func (m *Membership) Drain(ctx context.Context) {
 	select {
 	case <-m.drained.Done():
 	case <-ctx.Done():
+	}
+}
+
+// closePatience is how long Close waits for a rebalance, and then for the answer to LeaveGroup.
+const closePatience = time.Second
+
+// abandonJoin lets Close return. The client would wait for the end of a rebalance, and that waits
+// for the session timeout of each member that is dead or away.
+func (m *Membership) abandonJoin(client *kgo.Client) {
+	b := m.balancer
+	b.mu.Lock()
+	hasDrained := b.isLeaving
+	b.mu.Unlock()
+	if !m.heartbeat.isJoining() || !b.isStatic && !hasDrained { // its tasks may still run
+		return
+	}
+	defer m.end()
+	if b.isStatic {
+		return
+	}
+	ctx, cancel := context.WithTimeout(m.open, closePatience)
+	defer cancel()
+	id, _ := client.GroupMetadata()
+	req := kmsg.LeaveGroupRequest{Group: m.cfg.Group, MemberID: id,
+		Members: []kmsg.LeaveGroupRequestMember{{MemberID: id}}}
+	if _, err := req.RequestWith(ctx, client); err != nil {
+		m.log.Warn("cannot leave the group; it waits for the session timeout", "error", err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"strings"
@@ -140,6 +141,21 @@ func TestStaticMemberStopsWhileAnotherIsAway(t *testing.T) {
 		a.Drain(c.t.Context())
 		if a.Close(); time.Since(began) > 7*time.Second {
 			c.t.Errorf("the stop took %v", time.Since(began))
+		}
+	})
+}
+
+func TestDrainedMemberLeavesARebalanceThatWaits(t *testing.T) {
+	inBubble(t, map[string]int32{"orders": 4}, func(c *cluster) {
+		a := c.keeper("a", MembershipConfig{})
+		c.keeper("b", MembershipConfig{InstanceID: "b"}).Close()
+		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		a.Drain(ctx)
+		a.Close()
+		if took, left := time.Since(began), len(c.fake.GroupInfo("app").Members); took > 3*time.Second || left != 1 {
+			c.t.Errorf("the stop took %v, and the group has %d members", took, left)
 		}
 	})
 }

@@ -38,6 +38,31 @@ type rollout struct {
 	pause time.Duration
 }
 
+func TestScaling(t *testing.T) {
+	t.Parallel()
+	cases := []struct {
+		name     string
+		standbys int
+		body     func(*rollout)
+	}{
+		{"new instance is ready with its share", 0, (*rollout).newInstanceIsReadyWithItsShare},
+		{"draining instance processes and answers", 0, (*rollout).drainingInstanceProcessesAndAnswers},
+		{"drain ends within close timeout", 0, (*rollout).drainEndsWithinCloseTimeout},
+		{"error ends a drain", 0, (*rollout).errorEndsADrain},
+		{"instances are replaced without a pause", 1, (*rollout).instancesAreReplacedWithoutAPause},
+		{"standby takes over from a dead instance and stays ready", 1, (*rollout).standbyTakesOverFromADeadInstanceAndStaysReady},
+		{"deploy of another topology warms up", 0, (*rollout).deployOfAnotherTopologyWarmsUp},
+		{"static members with standbys restart without a pause", 1, (*rollout).staticMembersWithStandbysRestartWithoutAPause},
+		{"static member without standbys keeps its tasks", 0, (*rollout).staticMemberWithoutStandbysKeepsItsTasks},
+	}
+	if testing.Short() {
+		cases = cases[:2]
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) { runRollout(t, c.standbys, c.body) })
+	}
+}
+
 func runRollout(t *testing.T, standbys int, body func(r *rollout)) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 4, "totals": 1}, func(w *World) {
@@ -165,130 +190,112 @@ func (r *rollout) stopAll() {
 	all.Wait()
 }
 
-func TestNewInstanceIsReadyWithItsShare(t *testing.T) {
-	runRollout(t, 0, func(r *rollout) {
-		old := r.begin(r.config())[0]
-		added := r.Start(r.build(false), r.config())
-		r.Wait(coldRead / 2)
-		if h := added.App.Health(); h.Ready || !strings.Contains(h.Reason, "warming up") || !old.App.Health().Ready {
-			r.T.Errorf("during the warm-up: %+v, beside %+v", h, old.App.Health())
-		}
-		r.hasTasks(old, 4)
-		r.hasTasks(added.Ready(), 2)
-		r.hadNoPause()
-	})
+func (r *rollout) newInstanceIsReadyWithItsShare() {
+	old := r.begin(r.config())[0]
+	added := r.Start(r.build(false), r.config())
+	r.Wait(coldRead / 2)
+	if h := added.App.Health(); h.Ready || !strings.Contains(h.Reason, "warming up") || !old.App.Health().Ready {
+		r.T.Errorf("during the warm-up: %+v, beside %+v", h, old.App.Health())
+	}
+	r.hasTasks(old, 4)
+	r.hasTasks(added.Ready(), 2)
+	r.hadNoPause()
 }
 
-func TestDrainingInstanceProcessesAndAnswers(t *testing.T) {
-	runRollout(t, 0, func(r *rollout) {
-		old := r.begin(r.config())[0]
-		reader := old.App.Store(r.counts)
-		added := r.Start(r.build(false), r.config())
-		r.Wait(time.Second)
-		go old.Stop()
-		r.Wait(time.Second)
-		if h, got := old.App.Health(), all(r.T, reader); h.Ready || h.State != kolk.Stopping || len(got) != 4 {
-			r.T.Errorf("during the drain: counts %v, %+v", got, h)
+func (r *rollout) drainingInstanceProcessesAndAnswers() {
+	old := r.begin(r.config())[0]
+	reader := old.App.Store(r.counts)
+	added := r.Start(r.build(false), r.config())
+	r.Wait(time.Second)
+	go old.Stop()
+	r.Wait(time.Second)
+	if h, got := old.App.Health(), all(r.T, reader); h.Ready || h.State != kolk.Stopping || len(got) != 4 {
+		r.T.Errorf("during the drain: counts %v, %+v", got, h)
+	}
+	r.stopsWithin(19*time.Second, old)
+	r.hasTasks(added, 4)
+	r.hadNoPause()
+}
+
+func (r *rollout) drainEndsWithinCloseTimeout() {
+	c := r.config()
+	c.CloseTimeout = 1500 * time.Millisecond
+	old := r.begin(c)[0]
+	r.Start(r.build(false), r.config())
+	r.Wait(time.Second)
+	r.stopsWithin(c.CloseTimeout, old)
+	if pause := r.longestPause(); pause < time.Second {
+		r.T.Errorf("the pause was %v, so restores are too fast to show anything", pause)
+	}
+}
+
+func (r *rollout) errorEndsADrain() {
+	old := r.begin(r.config())[0]
+	r.Start(r.build(false), r.config())
+	r.Wait(time.Second)
+	time.AfterFunc(time.Second, func() { r.fails.Store(true) })
+	began := time.Now()
+	err := old.Stop()
+	if _, ok := errors.AsType[*kolk.RecordError](err); !ok || time.Since(began) > 2*time.Second {
+		r.T.Errorf("Run ended after %v with %v", time.Since(began), err)
+	}
+}
+
+func (r *rollout) instancesAreReplacedWithoutAPause() {
+	for _, old := range r.begin(r.config(), r.config()) {
+		r.Start(r.build(false), r.config()).Ready()
+		r.stopsWithin(time.Second, old)
+	}
+	r.hadNoPause()
+}
+
+func (r *rollout) standbyTakesOverFromADeadInstanceAndStaysReady() {
+	var survivor atomic.Pointer[Instance]
+	c := r.config()
+	c.Hooks = &kolk.Hooks{OnState: func(_, to kolk.State) {
+		if in := survivor.Load(); in != nil && to < kolk.Stopping && !in.App.Health().Ready {
+			r.T.Errorf("not ready during the promotion: %+v", in.App.Health())
 		}
+	}}
+	both := r.begin(r.config(), c)
+	survivor.Store(both[1])
+	r.changed.Store(time.Now().Add(c.SessionTimeout).UnixNano())
+	both[0].Cable.Unplug()
+	r.Wait(c.SessionTimeout + time.Second)
+	if pause := r.longestPause(); pause > c.SessionTimeout+time.Second {
+		r.T.Errorf("the pause was %v", pause)
+	}
+	r.hasTasks(both[1], 4)
+	both[0].Cable.Plug()
+	both[0].Stop()
+	r.Wait(c.SessionTimeout + time.Second)
+}
+
+func (r *rollout) deployOfAnotherTopologyWarmsUp() {
+	for _, old := range r.begin(r.config(), r.config()) {
+		r.Start(r.build(true), r.config()).Ready()
 		r.stopsWithin(19*time.Second, old)
-		r.hasTasks(added, 4)
-		r.hadNoPause()
-	})
+	}
+	r.hadNoPause()
 }
 
-func TestDrainEndsWithinCloseTimeout(t *testing.T) {
-	runRollout(t, 0, func(r *rollout) {
-		c := r.config()
-		c.CloseTimeout = 1500 * time.Millisecond
-		old := r.begin(c)[0]
-		r.Start(r.build(false), r.config())
-		r.Wait(time.Second)
-		r.stopsWithin(c.CloseTimeout, old)
-		if pause := r.longestPause(); pause < time.Second {
-			r.T.Errorf("the pause was %v, so restores are too fast to show anything", pause)
-		}
-	})
-}
-
-func TestErrorEndsADrain(t *testing.T) {
-	runRollout(t, 0, func(r *rollout) {
-		old := r.begin(r.config())[0]
-		r.Start(r.build(false), r.config())
-		r.Wait(time.Second)
-		time.AfterFunc(time.Second, func() { r.fails.Store(true) })
-		began := time.Now()
-		err := old.Stop()
-		if _, ok := errors.AsType[*kolk.RecordError](err); !ok || time.Since(began) > 2*time.Second {
-			r.T.Errorf("Run ended after %v with %v", time.Since(began), err)
-		}
-	})
-}
-
-func TestInstancesAreReplacedWithoutAPause(t *testing.T) {
-	runRollout(t, 1, func(r *rollout) {
-		for _, old := range r.begin(r.config(), r.config()) {
-			r.Start(r.build(false), r.config()).Ready()
-			r.stopsWithin(time.Second, old)
-		}
-		r.hadNoPause()
-	})
-}
-
-func TestStandbyTakesOverFromADeadInstanceAndStaysReady(t *testing.T) {
-	runRollout(t, 1, func(r *rollout) {
-		var survivor atomic.Pointer[Instance]
-		c := r.config()
-		c.Hooks = &kolk.Hooks{OnState: func(_, to kolk.State) {
-			if in := survivor.Load(); in != nil && to < kolk.Stopping && !in.App.Health().Ready {
-				r.T.Errorf("not ready during the promotion: %+v", in.App.Health())
-			}
-		}}
-		both := r.begin(r.config(), c)
-		survivor.Store(both[1])
-		r.changed.Store(time.Now().Add(c.SessionTimeout).UnixNano())
-		both[0].Cable.Unplug()
-		r.Wait(c.SessionTimeout + time.Second)
-		if pause := r.longestPause(); pause > c.SessionTimeout+time.Second {
-			r.T.Errorf("the pause was %v", pause)
-		}
-		r.hasTasks(both[1], 4)
-		both[0].Cable.Plug()
-		both[0].Stop()
-		r.Wait(c.SessionTimeout + time.Second)
-	})
-}
-
-func TestDeployOfAnotherTopologyWarmsUp(t *testing.T) {
-	runRollout(t, 0, func(r *rollout) {
-		for _, old := range r.begin(r.config(), r.config()) {
-			r.Start(r.build(true), r.config()).Ready()
-			r.stopsWithin(19*time.Second, old)
-		}
-		r.hadNoPause()
-	})
-}
-
-func TestStaticMembersWithStandbysRestartWithoutAPause(t *testing.T) {
-	runRollout(t, 1, func(r *rollout) {
-		configs := []kolk.Config{r.config(), r.config()}
-		configs[0].InstanceID, configs[1].InstanceID = "a", "b"
-		for i, old := range r.begin(configs...) {
-			r.stopsWithin(time.Second, old)
-			r.Wait(3 * time.Second)
-			r.hasTasks(r.Start(r.build(false), configs[i]).Ready(), 2)
-		}
-		r.hadNoPause()
-	})
-}
-
-func TestStaticMemberWithoutStandbysKeepsItsTasks(t *testing.T) {
-	runRollout(t, 0, func(r *rollout) {
-		a, b := r.config(), r.config()
-		a.InstanceID, b.InstanceID = "a", "b"
-		both := r.begin(a, b)
-		r.stopsWithin(200*time.Millisecond, both[0])
+func (r *rollout) staticMembersWithStandbysRestartWithoutAPause() {
+	configs := []kolk.Config{r.config(), r.config()}
+	configs[0].InstanceID, configs[1].InstanceID = "a", "b"
+	for i, old := range r.begin(configs...) {
+		r.stopsWithin(time.Second, old)
 		r.Wait(3 * time.Second)
-		r.hasTasks(both[1], 2)
-		r.hasTasks(r.Start(r.build(false), a).Ready(), 2)
-	})
+		r.hasTasks(r.Start(r.build(false), configs[i]).Ready(), 2)
+	}
+	r.hadNoPause()
+}
+
+func (r *rollout) staticMemberWithoutStandbysKeepsItsTasks() {
+	a, b := r.config(), r.config()
+	a.InstanceID, b.InstanceID = "a", "b"
+	both := r.begin(a, b)
+	r.stopsWithin(200*time.Millisecond, both[0])
+	r.Wait(3 * time.Second)
+	r.hasTasks(both[1], 2)
+	r.hasTasks(r.Start(r.build(false), a).Ready(), 2)
 }
