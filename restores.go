@@ -101,10 +101,10 @@ func (s *status) logRestores(since time.Time) {
 		case <-changed:
 		case <-tick.C:
 			s.mu.Lock()
-			sum := s.summary()
+			sum, reason := s.summary(), s.health.Reason
 			s.mu.Unlock()
 			s.log.Info("restoring", "tasks", sum.Tasks, "remaining_records", sum.Remaining,
-				"records_per_second", int64(sum.Rate), "left", sum.Left.Round(time.Second))
+				"records_per_second", int64(sum.Rate), "left", sum.Left.Round(time.Second), "reason", reason)
 		}
 	}
 }
