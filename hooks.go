@@ -18,12 +18,12 @@ type Hooks struct {
 	// OnTask is called when a task changes its state.
 	OnTask func(task string, from, to TaskState)
 	// OnRestore is called when the restore of a task's stores begins, about once a second, and when it
-	// ends.
+	// ends. After a warm-up, the restore is only what the task still lacks.
 	OnRestore func(RestoreProgress)
 	// OnCommit is called after each commit of a worker that had something to commit. err says why
 	// nothing was committed.
 	OnCommit func(worker int, took time.Duration, err error)
-	// OnCheckpoint is called after each checkpoint of a task.
+	// OnCheckpoint is called after each checkpoint of a task, a standby or a warm-up.
 	OnCheckpoint func(task string, rows int, took time.Duration, err error)
 	// OnDrop is called for each dropped record. If the record is processed again, OnDrop is called
 	// again.

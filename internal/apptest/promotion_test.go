@@ -65,6 +65,9 @@ func TestStandbysGiveWayOnAFullDisk(t *testing.T) {
 	const minFree = 10
 	// With three times the minimum, only the checkpoint of the task finds the disk full.
 	for _, left := range []int64{minFree, 3 * minFree} {
+		if left == minFree && testing.Short() {
+			continue
+		}
 		Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 			send := func() {
 				w.SendN(2, func(i int) *kgo.Record {
@@ -115,13 +118,17 @@ func TestStandbysGiveWayOnAFullDisk(t *testing.T) {
 }
 
 // The fetch for an idle task waits at the broker. A task that joins it on the worker must not wait
-// for its end.
+// for its end, nor for that of the commit interval.
 func TestPromotedTaskWaitsForNoTimer(t *testing.T) {
 	t.Parallel()
 	for delay := range 2 {
+		if delay > 0 && testing.Short() {
+			break
+		}
 		Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
 			c := w.Config("app")
 			c.Standbys, c.SessionTimeout = 1, 6*time.Second
+			c.CommitEvery = 2 * time.Second
 			stays := w.Start(counting(), c).Ready()
 			c.StateDir = w.T.TempDir()
 			dies := w.Start(counting(), c).Ready()
@@ -141,7 +148,7 @@ func TestPromotedTaskWaitsForNoTimer(t *testing.T) {
 					w.Wait(10 * time.Millisecond)
 				}
 			}
-			w.Wait(150 * time.Millisecond)
+			w.Wait(50 * time.Millisecond)
 			w.Same("soon after the assignment", w.Counts("totals"), map[string]int64{"0": 1, "1": 1})
 		})
 	}

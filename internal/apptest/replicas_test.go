@@ -408,6 +408,20 @@ func TestPromotionLetsTheBulkLoadEnd(t *testing.T) {
 	})
 }
 
+func TestPromotionEndsALoadThatHasStalled(t *testing.T) {
+	t.Parallel()
+	runOwner(t, countingOnDisk, nil, func(w *World, owner *Instance, f *follower) {
+		w.OK(owner.Stop())
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.NotLeaderForPartition, Count: -1})
+		f.follow()
+		w.Wait(time.Second)
+		f.Retain(nil, []rebalance.TaskID{firstTask})
+		if w.Wait(35 * time.Second); f.replicas[firstTask].IsLeased() {
+			w.T.Error("the standby keeps the stores from the task")
+		}
+	})
+}
+
 func TestStandbyThatDoesNotCatchUpHasFailed(t *testing.T) {
 	t.Parallel()
 	runOwner(t, countingOnDisk, nil, func(w *World, owner *Instance, f *follower) {
@@ -514,7 +528,11 @@ func TestPromotedStandbyEqualsAFreshRestore(t *testing.T) {
 		w.Start(build(), w.Config("app")).Ready()
 		f := w.follower(build(), w.Config("app")).follow()
 		kinds := make(map[string]bool)
-		for step := range everystate.Steps - 1 {
+		steps := everystate.Steps - 1
+		if testing.Short() {
+			steps = everystate.Half
+		}
+		for step := range steps {
 			d.Process(step, step+1)
 			if f.warm(); step%4 != 3 {
 				continue

@@ -81,6 +81,9 @@ func (b *standby) measure() {
 	b.Lag, b.share = 0, 0
 	for _, s := range report.States(b.restores) {
 		b.Lag, b.share = b.Lag+max(0, s.End-s.Position), b.share+s.Share
+		if b.wanted.Err() != nil && !s.StalledSince.IsZero() && time.Since(s.StalledSince) > coldAfter {
+			b.cancel() // the task waits, and can do more: it looks up the end again, and fences
+		}
 	}
 	if b.isGaining && b.share != was {
 		if b.progressAt = time.Now(); b.CurrentAt.IsZero() {

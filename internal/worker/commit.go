@@ -62,7 +62,7 @@ func (w *Worker) commitDue() bool {
 		return false
 	}
 	return w.commitNow || w.untilCommit() <= 0 || w.isFull() ||
-		slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.WantsCommit() })
+		slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.WantsCommit() || t.isOwedCommit && t.HasUncommitted() })
 }
 
 // untilCommit returns the rest of the commit interval. While the first record waits for the end of

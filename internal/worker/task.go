@@ -40,6 +40,9 @@ type Task struct {
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
 	// records have had one.
 	isOwedTurn bool
+	// isOwedCommit is set after a promotion. Readers have waited, so the first results are committed
+	// at once.
+	isOwedCommit bool
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
 	retryAt    time.Time
@@ -71,9 +74,9 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Task{
 		taskID: id, sub: sub, worker: w, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
-		keys:     keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
-		lifetime: lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
-		replica:  r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
+		keys:         keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
+		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
+		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
 	}
 	for i, in := range sub.Inputs {
 		if id.Partition < w.env.Cluster.Topics.Count(in.Full(w.env.Application)) {
@@ -153,6 +156,7 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 
 // offsets returns the offsets of the task's inputs for a commit.
 func (t *Task) offsets() []exactlyonce.Offset {
+	t.isOwedCommit = false
 	cuts := t.Offsets()
 	out := make([]exactlyonce.Offset, 0, len(t.inputs))
 	for _, i := range t.inputs {
