@@ -386,9 +386,10 @@ func folderName(p subTopology) string {
 
 // wire builds the operators of a task, starting from its sources.
 func wire(t *engine.Task, sources []*node) error {
-	w := &wiring{task: t, built: make(map[any]any), inputs: sources}
-	for _, n := range sources {
-		n.reader(w)
+	w := &wiring{task: t, built: make(map[any]any)}
+	for i, in := range t.Sub.Inputs {
+		w.input = i
+		sources[slices.Index(t.Sub.Inputs, cmp.Or(in.Match.Anchor, in))].reader(w)
 	}
 	// An OnCommit may send its rows to another one, or to HotKeys. So all are flushed in the order of
 	// declaration.

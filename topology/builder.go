@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 
@@ -111,6 +110,12 @@ func sourceOf[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topic
 		}
 		return src
 	}
+	src := newSource(b, t, o).repartition()
+	b.sources[t.name] = src
+	return src
+}
+
+func newSource[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topicSource[K, V] {
 	p := add[K, V](b, b.number("KSTREAM-SOURCE-", o), o)
 	p.kind, p.start, p.topic, p.hasPartitioner = source, o.start, &engine.Topic{Name: t.name}, t.partition != nil
 	p.hasOwnTime = t.timed != nil
@@ -121,13 +126,21 @@ func sourceOf[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topic
 	p.setKeys(codec[K]{s: t.key})
 	src := &topicSource[K, V]{node: p.node, topic: t, opts: o}
 	p.reader, p.binds = src.wire, tryBind(&t.key, &t.value, serde.Reads)
-	src = src.repartition()
-	b.sources[t.name] = src
 	return src
 }
 
 func (s *topicSource[K, V]) wire(w *wiring) {
-	full := cmp.Or(s.origin, s.node).topic.Full(w.task.Env().App)
+	in := w.task.Sub.Inputs[w.input]
+	if in.Pattern != nil { // an anchor has no records, but the operators are needed without any match too
+		for _, take := range s.receivers {
+			take(w, s.topic.value)
+		}
+		return
+	}
+	full := in.Name
+	if s.origin != nil {
+		full = s.origin.topic.Name
+	}
 	key, err := operator.BindSerde(w.task, s.topic.key, full, true, serde.Reads)
 	if err != nil {
 		w.fail(err)
@@ -154,7 +167,7 @@ func (s *topicSource[K, V]) wire(w *wiring) {
 	if s.opts.fillTime {
 		reader.FillTime()
 	}
-	w.read(s.node, checkKeys(w, s.node, reader, s.topic.partitionOf()))
+	w.read(checkKeys(w, s.node, reader, s.topic.partitionOf()))
 }
 
 // Stream reads a topic as a stream of records. Records with a null value are dropped and counted as
@@ -170,13 +183,17 @@ func (b *Builder) Stream[K comparable, V any](t Topic[K, V], opts ...SourceOptio
 	if src == nil {
 		return Stream[K, V]{}
 	}
-	out := &typedNode[K, V]{node: src.node}
-	counts := !src.events
-	src.events = true
-	src.receivers = append(src.receivers, func(w *wiring, value serde.Serde[V]) operator.SourceReceive[K, V] {
-		return operator.ToStream(w.task, src.run, value, counts, out.receive(w))
+	return src.stream()
+}
+
+func (s *topicSource[K, V]) stream() Stream[K, V] {
+	out := &typedNode[K, V]{node: s.node}
+	counts := !s.events
+	s.events = true
+	s.receivers = append(s.receivers, func(w *wiring, value serde.Serde[V]) operator.SourceReceive[K, V] {
+		return operator.ToStream(w.task, s.run, value, counts, out.receive(w))
 	})
-	c, v := codec[K]{s: t.key, from: src.node}, codec[V]{s: t.value, from: src.node}
+	c, v := codec[K]{s: s.topic.key, from: s.node}, codec[V]{s: s.topic.value, from: s.node}
 	return Stream[K, V]{&stream[K, V]{at: out, key: c, value: v, fromKey: &c, fromValue: &v}}
 }
 

@@ -76,7 +76,7 @@ func (c codec[T]) merge(o codec[T], n *node) codec[T] {
 // bytes that the keys have there. use is for a topic of other applications.
 func bindToSource[K comparable](w *wiring, n *node, key serde.Serde[K], use serde.Use) serde.Serde[K] {
 	source := n.sources()[0]
-	if source.topic.Repartition {
+	if source.topic.IsInternal() {
 		use, key = serde.Owns, source.keysOf(key)
 	}
 	s, err := operator.BindSerde(w.task, key, source.topic.Full(w.task.Env().App), true, use)

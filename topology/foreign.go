@@ -281,7 +281,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) readSubscriptions(w *wiring, from *node) 
 		return
 	}
 	take := operator.ReceiveSubscriptions(w.task, x.receive.run, x.joinForeign.run, rows, right, to)
-	w.read(from, checkKeys(w, from,
+	w.read(checkKeys(w, from,
 		operator.NewSource(w.task, from.run, key, operator.Subscriptions(), nil,
 			[]operator.SourceReceive[K2, operator.Subscription]{take}), nil))
 }
@@ -303,7 +303,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
 		resubscribe = subscriber.Resubscribe
 	}
 	take := operator.Resolve(w.task, x.resolver.run, x.joiner, left, digest, resubscribe, next)
-	w.read(from,
+	w.read(
 		operator.NewSource(w.task, from.run, key, operator.Responses(value), nil,
 			[]operator.SourceReceive[K, operator.Response[V2]]{take}))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/buffer"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/serde"
@@ -14,13 +15,19 @@ import (
 func checkKeys[K comparable, V any](
 	w *wiring, n *node, reader *operator.Source[K, V], partition func(K, V, int) int,
 ) *operator.Source[K, V] {
-	p := w.task.PartitionCheck(slices.Index(w.inputs, n))
+	p := w.task.PartitionCheck(w.input)
 	if p == nil {
 		return reader
 	}
 	p.Hash, p.IsInternal, p.CopiesKeys, p.With = n.hash, n.topic.Repartition, n.copiesKeys(), nil
 	for _, peer := range n.peers {
-		if peer != n {
+		if peer.topic.Pattern != nil { // its first match stands for all
+			inputs := w.task.Sub.Inputs
+			first := slices.IndexFunc(inputs, func(in *engine.Input) bool { return in.IsMatch() && in.Node == peer.run })
+			if first >= 0 && first != w.input {
+				p.With = append(p.With, inputs[first].Name)
+			}
+		} else if peer != n {
 			p.With = append(p.With, peer.topic.Full(w.task.Env().App))
 		}
 	}

@@ -26,11 +26,11 @@ func newKeyPartitioner[K comparable](src *node) state.KeyPartitioner[K] {
 			}
 			key, isGuess = bound, isUsers && !hasOneSpelling(src.keyName()) || src.copiesKeys()
 		}
-		placer := by.placerWith(key)
+		placer, topic := by.placerWith(key), by.topic.Full(v.App())
 		return func(k K) (int32, error) {
-			n := v.Partitions(at.Topic)
+			n := v.Partitions(topic)
 			if n == 0 {
-				return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", at.Topic, state.ErrRestoring)
+				return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
 			}
 			own := placer // queries run concurrently
 			return own.Partition(k, n)

@@ -82,16 +82,14 @@ type wiring struct {
 	// built is what is already built: Receives by typedNode; and by node, the CommitBuffer of an
 	// OnCommit, and the serde of a GroupedTable's keys.
 	built         map[any]any
-	inputs        []*node // the sources, by index of the input
+	input         int // the input whose reader is being built
 	commitFlushes []commitFlush
 	asSent        bool // new lookups still find an expired row until its delete has been sent
 	err           error
 }
 
-// read sets the reader of a source.
-func (w *wiring) read(n *node, r engine.Reader) {
-	w.task.Read(slices.Index(w.inputs, n), r)
-}
+// read sets the reader of the present input.
+func (w *wiring) read(r engine.Reader) { w.task.Read(w.input, r) }
 
 // records returns the variable that says how many records the present one from a source stands for.
 func (w *wiring) records(n *node) *int64 {

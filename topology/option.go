@@ -98,26 +98,42 @@ type startOption struct{ start Offset }
 
 func (startOption) source() {}
 
-// From says where to start reading a partition without a committed offset. The default is Earliest.
+// From says where to begin at the application's first start on a topic. The default is Earliest.
 // The start is committed as soon as the task runs. So records that arrive while the application is
-// down are read after the next start, even if no record was read before.
+// down are read after the next start, even if no record was read before. Partitions that are added
+// later, and topics that a pattern matches later, are read from their beginning.
 func From(o Offset) SourceOption { return startOption{o} }
 
-// Offset is a position at which From starts. It is Earliest, Latest or the result of Ago.
+// Offset is a position at which From starts. It is Earliest, Latest or the result of Ago or At.
 type Offset struct {
-	latest bool
-	back   time.Duration
+	start           engine.Start
+	problem, remedy string
 }
 
 // Earliest is the first record of a partition. Latest is its end at the moment when the task first
 // runs.
 var (
 	Earliest = Offset{}
-	Latest   = Offset{latest: true}
+	Latest   = Offset{start: engine.Start{Latest: true}}
 )
 
-// Ago returns the position of the first record that is at most d old.
-func Ago(d time.Duration) Offset { return Offset{back: d} }
+// Ago returns the position of the first record that is at most d old. Ago(0) is Latest.
+func Ago(d time.Duration) Offset {
+	if d < 0 {
+		return Offset{problem: "a record cannot be younger than now", remedy: "give Ago a duration of zero or more"}
+	}
+	return Offset{start: engine.Start{Latest: d < time.Millisecond, Back: d.Milliseconds()}}
+}
+
+// At returns the position of the first record whose timestamp is t or later, or the end of a
+// partition that has none. All records after this position are read, whatever their time. Brokers
+// know nothing of TimedBy.
+func At(t time.Time) Offset {
+	if t.IsZero() {
+		return Offset{problem: "At was given the zero time", remedy: "give a time, or use Earliest"}
+	}
+	return Offset{start: engine.Start{At: max(0, t.UnixMilli())}}
+}
 
 type fillOption struct{ tableMark }
 
@@ -312,10 +328,9 @@ func gather[O any](b *Builder, opts []O) settings {
 		case changelogOption:
 			s.sourceChangelog = true
 		case startOption:
-			if o.start.back < 0 {
-				wrong("From", "a record cannot be younger than now", "give Ago a duration of zero or more")
+			if s.start = o.start.start; o.start.problem != "" {
+				wrong("From", o.start.problem, o.start.remedy)
 			}
-			s.start = engine.Start{Latest: o.start.latest, Back: o.start.back.Milliseconds()}
 		case fillOption:
 			s.fillTime = true
 		case errorOption:

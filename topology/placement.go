@@ -130,9 +130,9 @@ func (n *node) keySerde[K comparable]() serde.Serde[K] {
 // keyTarget returns the target with which a serde encodes keys as they are in the topic of a
 // source.
 func (n *node) keyTarget(app string) serde.Target {
-	at := serde.Target{Topic: n.topic.Full(app), Key: true, Use: serde.Copies}
+	at := serde.Target{Topic: n.topic.Name, Key: true, Use: serde.Copies}
 	if n.topic.Repartition {
-		at.Use = serde.Owns
+		at.Topic, at.Use = n.topic.Full(app), serde.Owns
 	}
 	return at
 }

@@ -136,7 +136,7 @@ func fromTopic[K comparable, V any](
 			events = func(r *engine.Rec, k K, v V, _ bool) { next(r, k, v) }
 		}
 		reader := operator.NewSource(w.task, out.run, key, value, nil, []operator.SourceReceive[K, V]{events})
-		w.read(out.node, checkKeys(w, out.node, reader, nil))
+		w.read(checkKeys(w, out.node, reader, nil))
 	}
 	return out
 }

@@ -65,5 +65,6 @@ func (s *sinkOf[K, V]) target(w *wiring, fromKey unchanged[K], fromValue unchang
 	return operator.Target[K, V]{Topic: full, Key: key, Value: value, RawKey: copiesBytes(s.b, fromKey, s.t.key, key),
 		RawValue: copiesBytes(s.b, fromValue, s.t.value, value),
 		Tail:     span.TailOf(s.t.key), Partition: s.t.partitionOf(), Hash: engine.KeyHashOf(s.t.topicCodecs),
-		Choose: s.choose}
+		Choose: s.choose,
+		Check:  s.b.unmatched(w.task.Env().App)}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -61,11 +62,25 @@ func (c *Cluster) Find(ctx context.Context, names []string) (out []Found, err er
 	return out, nil
 }
 
-// Confirm returns an error for which IsGone holds unless the topic of a match still has its id.
-func (c *Cluster) Confirm(ctx context.Context, m engine.Match) error {
-	found, err := c.Find(ctx, []string{m.Topic})
-	if err == nil && (len(found) == 0 || found[0].ID != m.ID) {
-		return fmt.Errorf("look up topic %s: %w", m.Topic, kerr.UnknownTopicID)
+// Confirm returns an error for which IsGone holds unless all matches of s still have their ids.
+func (c *Cluster) Confirm(ctx context.Context, s *engine.Sub) error {
+	ids := make(map[string][16]byte)
+	for _, in := range s.Inputs {
+		if in.IsMatch() {
+			ids[in.Name] = in.Match.ID
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	found, err := c.Find(ctx, slices.Collect(maps.Keys(ids)))
+	for _, f := range found {
+		if ids[f.Name] == f.ID {
+			delete(ids, f.Name)
+		}
+	}
+	if err == nil && len(ids) > 0 {
+		return fmt.Errorf("look up the topics %v: %w", slices.Sorted(maps.Keys(ids)), kerr.UnknownTopicID)
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/globals"
+	"github.com/kolkstreams/kolk/internal/patterns"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -92,6 +93,10 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	go env.Cluster.WatchBrokers(env.Context)
+	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)
+	if err := env.Retry(env.Context, "patterns", func() error { return env.Patterns.Start(env.Context) }); err != nil {
+		return nil, err
+	}
 	env.Retention = retention.New(env.Cluster)
 	env.Watermarks = worker.NewWatermarks(env.Cluster, cfg.Config)
 	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Watermarks.Used() {
@@ -121,6 +126,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	go in.maintain()
+	go env.Patterns.Run(env.Context, in.Rejoin)
 	go in.watchWorkers()
 	go env.Cluster.WatchInputs(env.Context)
 	go env.Cluster.WatchMarkers(env.Context)
@@ -163,7 +169,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		found, err := upgrade.Compare(ctx, env.Graph, env.Application, env.Cluster.Topics.Counts(), offsets,
+		found, err := upgrade.Compare(ctx, env.Cluster.Resolved(), env.Application, env.Cluster.Topics.Counts(), offsets,
 			env.AllowMovedOffsets)
 		if err != nil {
 			return err

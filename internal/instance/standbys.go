@@ -49,7 +49,7 @@ func (in *Instance) grades() map[rebalance.TaskID]rebalance.Grade {
 	for id, t := range in.tasks.open {
 		switch {
 		case !in.replica(id).Sub.Stateful():
-		case t.IsOpen():
+		case t.IsRunning():
 			out[id] = rebalance.Running
 		default:
 			out[id] = rebalance.Loading

@@ -72,7 +72,8 @@ func (in *Instance) join() error {
 	in.tasks.standbys = standby.NewSet(env, in.reportGrades)
 	cfg := rebalance.Config{
 		Process: env.Dir.Process(), Host: in.cfg.URL, Rack: in.cfg.Rack, Workers: in.cfg.Workers,
-		Positions: in.positions, Grades: in.grades, Standbys: in.cfg.Standbys, Logger: in.cfg.Log,
+		Positions: in.positions, Grades: in.grades, Standbys: in.cfg.Standbys,
+		Matches: env.Patterns.Names, Logger: in.cfg.Log,
 	}
 	for _, s := range env.Graph.Subs {
 		sub := rebalance.SubTopology{ID: s.ID, Fingerprint: fingerprint(s), Stateful: s.Stateful()}
@@ -129,6 +130,9 @@ func fingerprint(s *engine.Sub) uint64 {
 		all = append(all, fmt.Sprint(d.Full(), " ", engine.StoreFormat(d), " ", d.Retention, d.TTL, d.Cell))
 	}
 	for _, in := range s.Inputs {
+		if in.Pattern != nil {
+			all = append(all, in.Full("")+" matches "+in.Pattern.Expr)
+		}
 		for _, slot := range in.Stores {
 			all = append(all, in.Full("")+" > "+s.Stores[slot].Full())
 		}
@@ -191,6 +195,7 @@ func (in *Instance) Rejoin() {
 // Assigned implements rebalance.Listener. It opens the tasks that are new in the background.
 func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause) {
 	in.env.Observer.Rebalanced(string(cause))
+	in.env.Patterns.Follow(in.assignment().Matches)
 	in.reportPlan()
 	in.tasks.mu.Lock()
 	current := make(map[rebalance.TaskID]int)
@@ -230,6 +235,7 @@ func (in *Instance) Reopen(old *worker.Task) {
 		return
 	}
 	t := w.NewTask(id, in.replica(id))
+	t.Replaces(old)
 	in.tasks.open[id] = t
 	in.tasks.mu.Unlock()
 	in.env.Observer.TaskState(id.String(), w.Index(), report.TaskClosed) // the new task counts from zero

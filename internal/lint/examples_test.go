@@ -33,6 +33,7 @@ var shared = map[string]map[string]string{
 		"Builder_Default": "Stream_WithKey Stream_WithValue Table_WithValue WindowStream_WithValue " +
 			"WindowTable_WithValue",
 		"Topic_PartitionedByKey": "Topic_PartitionedBy Stream_RepartitionBy",
+		"Builder_StreamMatching": "At",
 		"Topic_Record":           "Topic_Decode",
 		"Topic_TimedBy":          "FillTime From Ago",
 		"Topology_Mermaid":       "Topology_Describe Topology_DOT",

@@ -28,10 +28,10 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
+const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
 
 // runtime are the packages that all parts of a running instance use.
-const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/retention "
+const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/patterns internal/retention "
 
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
@@ -115,6 +115,7 @@ var rules = map[string]rule{
 		production: "changelog exactlyonce serde internal/markers internal/shape internal/state internal/engine internal/upgrade internal/report",
 		tests:      public + "internal/logtest",
 	},
+	"internal/patterns":  {production: "internal/engine internal/report internal/cluster"},
 	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
 		production: "internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +

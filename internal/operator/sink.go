@@ -30,6 +30,8 @@ type Target[K comparable, V any] struct {
 	Place *Placer[K]
 	// Choose returns the topic of a record.
 	Choose func(K, V) string
+	// Check returns an error if a chosen topic must not be written. It may be nil.
+	Check func(topic string) error
 }
 
 type sink[K comparable, V any] struct {
@@ -137,6 +139,11 @@ func (s *sink[K, V]) encode(
 	if s.Choose != nil {
 		if *topic = s.Choose(k, v); *topic == "" {
 			return nil, nil, 0, errors.New("the function that chooses the topic returned an empty name")
+		}
+		if s.Check != nil {
+			if err := s.Check(*topic); err != nil {
+				return nil, nil, 0, err
+			}
 		}
 		switch *count = s.task.Env().Partitions(*topic); {
 		case *count < 0:

@@ -62,6 +62,7 @@ type Replica struct {
 	formats   map[string]string // by store
 
 	log          Log
+	Resolved     *engine.Sub           // see OpenFor
 	committed    []engine.Committed    // by input
 	task         *engine.Task          // nil before Start
 	former       *engine.Task          // that of the last user, until Start
@@ -90,7 +91,12 @@ func New(cfg Config, reach int64) *Replica {
 // Open opens the backends, unless the last user has left them open, and empties them if the
 // changelogs cannot bring them up to date. committed has the offsets of the task's inputs.
 func (r *Replica) Open(log Log, committed []engine.Committed) error {
-	r.log, r.committed = log, committed
+	return r.OpenFor(r.Sub, log, committed)
+}
+
+// OpenFor is Open for a task that also reads the matches of patterns. sub has them as inputs.
+func (r *Replica) OpenFor(sub *engine.Sub, log Log, committed []engine.Committed) error {
+	r.Resolved, r.log, r.committed = sub, log, committed
 	if !r.isFilled {
 		if err := r.openBackends(); err != nil {
 			return err
@@ -157,7 +163,7 @@ func (r *Replica) Backend() state.Backend { return r.disk }
 func (r *Replica) Start(env engine.Env) (*engine.Task, error) {
 	env.Disk, env.Memory, env.Locations, env.Committed = r.disk, r.memory, r.locations, r.committed
 	err := r.log.Retry(func() (err error) {
-		r.task, err = engine.Open(r.Sub, r.Partition, env)
+		r.task, err = engine.Open(r.Resolved, r.Partition, env)
 		return err
 	})
 	if err == nil && r.former != nil {

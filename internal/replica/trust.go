@@ -72,7 +72,7 @@ func (r *Replica) staleReason() string {
 		if !ok {
 			continue
 		}
-		if s.Next > 0 && d.Source == "" && r.Sub.ClocksLost(slot, r.committed) {
+		if s.Next > 0 && d.Source == "" && r.Resolved.ClocksLost(slot, r.committed) {
 			return fmt.Sprintf("the offsets do not have the stream time of store %q, but its changelog does", d.Name)
 		}
 		if s.Next < 0 {

@@ -54,9 +54,10 @@ func (c *Changelogs) reportWait(err error) {
 func (c *Changelogs) Compare(offsets *cluster.Offsets) (former engine.Meta, err error) {
 	env, r := c.Env, c.Replica
 	err = c.wait("comparison of state and topology", func() error {
-		err := upgrade.Task(c.Context, env.Graph, r.App, r.Sub, r.Partition, offsets, r.Formats(), env.AllowMovedOffsets)
+		err := upgrade.Task(c.Context, env.Graph, r.App, r.Resolved, r.Partition, offsets, r.Formats(),
+			env.AllowMovedOffsets)
 		if err == nil {
-			former, err = upgrade.Former(c.Context, r.App, r.Sub, r.Partition, offsets)
+			former, err = upgrade.Former(c.Context, r.App, r.Resolved, r.Partition, offsets)
 		}
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/patterns"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -49,6 +50,7 @@ type Env struct {
 	Graph     *engine.Graph
 	Cluster   *cluster.Cluster
 	Dir       *statedir.Dir
+	Patterns  *patterns.Watcher
 	Retention *retention.Keeper
 	Budget    *state.Budget
 	Limits    Limits

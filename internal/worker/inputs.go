@@ -116,6 +116,7 @@ func (w *Worker) pollWait() time.Duration {
 
 // takeFetched puts fetched records into the queues of their tasks.
 func (w *Worker) takeFetched(fs kgo.Fetches) {
+	w.dropVanished(fs)
 	// Errors first: the client reports the loss of records after the records that took their offsets.
 	fs.EachError(func(topic string, partition int32, err error) {
 		if r, ok := w.inputs.routes[topic][partition]; ok {

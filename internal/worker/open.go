@@ -29,7 +29,7 @@ func (t *Task) Open() {
 		if isCancelled {
 			t.Close()
 		}
-		if !isOpen && !isCancelled && t.isDamaged() {
+		if !isOpen && !isCancelled && (t.isDamaged() || t.isOutdated()) {
 			t.reopen()
 		}
 		if !isOpen || isCancelled {
@@ -57,7 +57,7 @@ func (t *Task) tryOpen() bool {
 	o := opener{Task: t, env: w.env}
 	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Subject: o.subject()}
 	if err := o.open(); err != nil {
-		if t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
+		if !t.becomesOutdated(err) && t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
 			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
 		}
 		stop()
@@ -112,7 +112,7 @@ func (o *opener) open() error {
 // restore opens the stores, and brings them up to the ends of their changelogs.
 func (o *opener) restore() error {
 	defer func() { o.disk = o.replica.Backend() }()
-	if err := o.replica.Open(o.logs, o.committed); err != nil {
+	if err := o.replica.OpenFor(o.sub, o.logs, o.committed); err != nil {
 		return err
 	}
 	former, err := o.logs.Compare(o.offsets)
@@ -135,12 +135,14 @@ func (o *opener) restore() error {
 	return o.replica.CatchUp(ranges, time.Time{})
 }
 
-func (o *opener) wait(what string, f func() error) error { return o.logs.wait(what, f) }
-
 func (o *opener) subject() string { return "task " + o.id() }
 
 // readOffsets reads the committed offsets of the inputs.
 func (o *opener) readOffsets() (err error) {
+	// With an old topic id, the task would overwrite the offsets of a match that was made again.
+	if err := o.wait("matches", func() error { return o.env.Cluster.Confirm(o.ctx, o.sub) }); err != nil {
+		return err
+	}
 	var inputs []exactlyonce.TopicPartition
 	for _, i := range o.inputs {
 		inputs = append(inputs, exactlyonce.TopicPartition{Topic: o.topic(i), Partition: o.taskID.Partition})
@@ -174,21 +176,19 @@ func (o *opener) protectRestore() {
 
 // startInputs tells the task where its inputs go on.
 func (o *opener) startInputs() error {
+	isFirst := make(map[*engine.Input]bool)
 	for _, i := range o.inputs {
 		topic, p, c := o.topic(i), o.taskID.Partition, o.committed[i]
-		next := c.Next
 		o.epochs[i] = c.LeaderEpoch
-		if next < 0 {
-			err := o.wait("beginning of an input", func() (err error) {
-				next, err = o.env.Cluster.Beginning(o.ctx, topic, p, o.sub.Inputs[i].Start)
-				return err
-			})
-			if err != nil {
-				return err
-			}
+		var next, end int64
+		err := o.wait("beginning of an input", func() (err error) {
+			next, err = o.beginning(i, isFirst)
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		var end int64
-		err := o.wait("end of an input", func() (err error) {
+		err = o.wait("end of an input", func() (err error) {
 			end, err = o.env.Cluster.EndOf(o.ctx, topic, p)
 			return err
 		})

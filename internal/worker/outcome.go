@@ -108,6 +108,7 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 		return false
 	}
 	if isCommit {
+		w.env.Patterns.Wake() // a match may have been deleted
 		if w.backOff(); !(out.TimedOut && w.reportSlowTimer()) && w.failures >= 5 {
 			w.env.notice(w.subject(), fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),
 				"look at the brokers; nothing is lost, records are processed again")

@@ -63,6 +63,7 @@ type lifetime struct {
 	// isReleased is set when the worker has let go of the task. Like answers, it belongs to the
 	// worker.
 	isReleased bool
+	continues  bool // see IsRunning
 	// awaitDisk is set if the task has found the disk full. It waits until standbys have made room.
 	awaitDisk atomic.Pointer[func()]
 }
@@ -70,7 +71,7 @@ type lifetime struct {
 // NewTask returns a task of the worker that is not open yet. It takes the next lease of the task's
 // replica, and ends it when it is closed.
 func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
-	sub := r.Sub
+	sub := w.env.Cluster.Resolved().Sub(r.Sub.ID)
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Task{
 		taskID: id, sub: sub, worker: w, epochs: slices.Repeat([]int32{-1}, len(sub.Inputs)),
@@ -342,7 +343,7 @@ func (env *Env) Engine(ctx context.Context, sub *engine.Sub, former engine.Meta)
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
 		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,
 		TopicID:      env.Cluster.Topics.ID, Former: former,
-		Globals: env.Globals.load().tables, Watermarks: env.Watermarks.needed[sub],
+		Globals: env.Globals.load().tables, Watermarks: env.Watermarks.needed[sub.Declared()],
 		AheadRecords: env.Watermarks.aheadOf(sub, env.CommitEvery),
 		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}

@@ -71,6 +71,7 @@ func (w *Worker) run() {
 		w.clock.read()
 		w.settleCheckpoints()
 		w.dropDamaged()
+		w.reopenOutdated()
 		if slices.ContainsFunc(w.tasks, (*Task).wantsCheckpoint) {
 			w.commitNow = true // a checkpoint begins after a commit
 		}
@@ -152,7 +153,7 @@ func New(env *Env, index int) (*Worker, error) {
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,
 		Timeout: env.TransactionTimeout, Client: w.clientOptions(), Identity: w.identity, TopicID: env.Cluster.Topics.ID,
-		Logger: env.Log.With("worker", index),
+		MayVanish: w.isMatch, Logger: env.Log.With("worker", index),
 	})
 	if err != nil {
 		w.timer.Stop()
@@ -169,13 +170,18 @@ func New(env *Env, index int) (*Worker, error) {
 // clientOptions returns the options of the worker's client. Control records are kept, because they
 // move the position.
 func (w *Worker) clientOptions() []kgo.Opt {
-	return append([]kgo.Opt{
+	opts := append([]kgo.Opt{
 		kgo.FetchMaxBytes(8 << 20), kgo.FetchMaxPartitionBytes(1 << 20), kgo.FetchMaxWait(500 * time.Millisecond),
 	}, append(w.env.Cluster.Options(fmt.Sprintf("worker-%d", w.index)),
 		kgo.MetadataMinAge(20*time.Millisecond), // also the wait for markers of the last transaction
 		kgo.ProducerBatchMaxBytesFn(w.sink.batchLimit),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.KeepControlRecords())...)
+	if len(w.env.Graph.Anchors()) > 0 {
+		// In a session, the client repeats the fetch of a deleted topic without a pause or an error.
+		opts = append(opts, kgo.DisableFetchSessions())
+	}
+	return opts
 }
 
 // Index returns the number of the worker.

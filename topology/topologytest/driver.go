@@ -1,6 +1,7 @@
 package topologytest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -129,8 +130,8 @@ func (d *Driver) countPartitions() bool {
 	user := make(map[string]int32)
 	for _, s := range d.graph.Subs {
 		for _, in := range s.Inputs {
-			if !in.Repartition {
-				user[in.Name] = d.partitions(in.Name)
+			if !in.IsInternal() {
+				user[in.Name] = cmp.Or(in.Match.Partitions, d.partitions(in.Name))
 			}
 		}
 	}

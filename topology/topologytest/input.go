@@ -18,9 +18,12 @@ type Input[K comparable, V any] struct {
 }
 
 // Input returns an Input for a topic. The topology must read the topic.
+//
+// A topic that a pattern matches is created by the first call, with the partitions of the pattern
+// unless the option Topic names it. The tasks then commit, and are opened again.
 func (d *Driver) Input[K comparable, V any](topic topology.Topic[K, V]) *Input[K, V] {
 	d.t.Helper()
-	if !d.failed && !d.reads(topic.Name()) {
+	if !d.failed && !d.reads(topic.Name()) && !d.takeUp(topic.Name()) {
 		d.fail("topologytest: the topology does not read topic %q", topic.Name())
 	}
 	return &Input[K, V]{d: d, topic: topic.Name(), ends: engine.TopicCodecsOf(topic)}

@@ -37,7 +37,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	}
 	previous, count := d.graph, d.count
 	d.graph, d.count = engine.GraphOf(top), nil
-	if !d.countPartitions() {
+	if d.resolve(); d.failed || !d.countPartitions() {
 		return nil
 	}
 	found, err := upgrade.Compare(context.Background(), d.graph, Application, d.count, (*past)(d), all.allowMoved)

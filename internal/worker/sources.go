@@ -1,0 +1,156 @@
+package worker
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// beginning returns the offset at which an input goes on. isFirst has, for the declared inputs
+// before it, whether their Start holds.
+func (o *opener) beginning(input int, isFirst map[*engine.Input]bool) (int64, error) {
+	c, in, p, next := o.env.Cluster, o.sub.Inputs[input], o.taskID.Partition, o.committed[input].Next
+	if in.Start != (engine.Start{}) && !in.IsMatch() {
+		n, err := c.FirstCount(o.ctx, o.sub, in)
+		if err != nil {
+			return 0, err
+		}
+		o.SetFirstCount(input, n)
+		isFirst[in] = next < 0 && p < n
+	}
+	if next >= 0 {
+		return next, nil
+	}
+	var start engine.Start
+	if isFirst[cmp.Or(in.Match.Anchor, in)] {
+		start = in.Start
+	}
+	return c.Beginning(o.ctx, o.topic(input), p, start)
+}
+
+// The inputs of an open task never change. When a pattern matches other topics, its tasks commit,
+// and are opened again.
+
+var errOutdated = errors.New("a pattern matches other topics now")
+
+func (t *Task) isOutdated() bool { return t.worker.env.Cluster.Resolved().Sub(t.sub.ID) != t.sub }
+
+// Replaces tells a task which one it is opened in place of.
+func (t *Task) Replaces(old *Task) {
+	t.continues = old.IsRunning() && old.isOutdated() && !old.isDamaged()
+}
+
+// IsRunning reports whether the task is open, or only pauses to take up other matches. The group
+// must not move it to a standby for that.
+func (t *Task) IsRunning() bool { return t.IsOpen() || t.continues }
+
+// wait calls f until the brokers answer, or until the topic that f asks for may be gone.
+func (o *opener) wait(what string, f func() error) error {
+	return o.logs.wait(what, func() error {
+		err := f()
+		if cluster.IsGone(err) {
+			o.env.Patterns.Wake()
+		}
+		if err != nil && o.isOutdated() {
+			return errOutdated
+		}
+		return err
+	})
+}
+
+// reopenOutdated has the tasks opened again whose patterns match other topics now.
+func (w *Worker) reopenOutdated() {
+	if !slices.ContainsFunc(w.tasks, (*Task).isOutdated) {
+		return
+	}
+	if w.state == processing {
+		w.commit()
+	} else if w.hasWork() {
+		w.abort()
+	}
+	outdated := slices.DeleteFunc(slices.Clone(w.tasks), func(t *Task) bool { return !t.isOutdated() })
+	gone := make(map[string]bool)
+	for _, t := range outdated {
+		now := w.env.Cluster.Resolved().Sub(t.sub.ID).Inputs
+		for _, in := range t.sub.Inputs {
+			if !slices.ContainsFunc(now, func(x *engine.Input) bool { return x.Match == in.Match }) {
+				gone[in.Name] = true
+			}
+		}
+		w.callHooks(func() { w.env.Host.Reopen(t) }) // first, so that the stores stay open
+		w.detach(t)
+	}
+	for topic := range gone {
+		w.fetchAnew(topic)
+	}
+}
+
+// outdatedWithin is how long a task that cannot be opened waits for its pattern to give up a topic.
+const outdatedWithin = 30 * time.Second
+
+// becomesOutdated reports whether a task whose opening has failed can try again with other topics.
+func (t *Task) becomesOutdated(err error) bool {
+	patterns := t.worker.env.Patterns
+	unbound, isUnbound := errors.AsType[*state.Unbound](err)
+	if slices.ContainsFunc(t.sub.Inputs, (*engine.Input).IsMatch) &&
+		(isUnbound || cluster.IsGone(err) || cluster.IsDenied(err)) {
+		if isUnbound {
+			patterns.Doubt(unbound.Topic)
+		}
+		patterns.Wake()
+		for until := time.Now().Add(outdatedWithin); !t.isOutdated() && t.ctx.Err() == nil && time.Now().Before(until); {
+			time.Sleep(firstWait)
+		}
+	}
+	return t.isOutdated()
+}
+
+// matchOf returns the match for which the worker reads a topic; its Anchor is nil if there is none.
+func (w *Worker) matchOf(topic string) engine.Match {
+	for _, r := range w.inputs.routes[topic] {
+		return r.task.sub.Inputs[r.input].Match
+	}
+	return engine.Match{}
+}
+
+// isMatch implements exactlyonce.Config.MayVanish.
+func (w *Worker) isMatch(topic string) bool { return w.matchOf(topic).Anchor != nil }
+
+// dropVanished removes the matches from fetches that were deleted, made again, or denied.
+func (w *Worker) dropVanished(fs kgo.Fetches) {
+	vanished := make(map[string]bool)
+	for _, f := range fs {
+		for _, t := range f.Topics {
+			m := w.matchOf(t.Topic)
+			if m.Anchor != nil && (t.TopicID != [16]byte{} && t.TopicID != m.ID ||
+				slices.ContainsFunc(t.Partitions, func(p kgo.FetchPartition) bool {
+					return cluster.IsGone(p.Err) || cluster.IsDenied(p.Err)
+				})) {
+				vanished[t.Topic] = true
+			}
+		}
+	}
+	for topic := range vanished {
+		for i := range fs {
+			fs[i].Topics = slices.DeleteFunc(fs[i].Topics, func(t kgo.FetchTopic) bool { return t.Topic == topic })
+		}
+		w.env.Patterns.Wake()
+		w.fetchAnew(topic)
+	}
+}
+
+// fetchAnew makes the client forget a topic, because it would never take another id for it.
+func (w *Worker) fetchAnew(topic string) {
+	client := w.driver.Client()
+	client.PurgeTopicsFromConsuming(topic)
+	for p, r := range w.inputs.routes[topic] {
+		at := kgo.NewOffset().At(r.task.Position(r.input)).WithEpoch(r.task.epochs[r.input])
+		client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p: at}})
+	}
+}

@@ -1,0 +1,79 @@
+package topology
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// StreamMatching reads all topics whose whole name matches a regular expression, as one stream. The
+// running application takes up new topics from their beginning, and goes on without deleted ones.
+// Topics that the application names or owns never match.
+//
+// t describes the records of all these topics. Its name names the source, and need not be that of a
+// topic. The source has as many tasks as partitions says, and no topic may have more partitions. If
+// the stream meets state without a repartition topic in between, each topic must have exactly so
+// many. A topic that does not fit is not read, and Health has a notice.
+//
+// The source needs the internal topic `<application>-<name>-<partitions>-anchor`, which stays
+// empty.
+func (b *Builder) StreamMatching[K comparable, V any](
+	t Topic[K, V], expr string, partitions int, opts ...SourceOption,
+) Stream[K, V] {
+	o := gather(b, opts)
+	use(b, len(b.nodes), t, o.place)
+	src := newSource(b, t, o)
+	src.match(expr, partitions)
+	return src.repartition().stream()
+}
+
+// maxPatternTasks is the most partitions that StreamMatching accepts.
+const maxPatternTasks = 1000
+
+// match makes a source read by pattern.
+func (n *node) match(expr string, partitions int) {
+	p := &engine.Pattern{Expr: expr, Partitions: int32(partitions), Bind: n.binds}
+	_, err := regexp.Compile(expr)
+	if err == nil {
+		p.Regexp, err = regexp.Compile(`^(?:` + expr + `)$`)
+	}
+	const remedy = "give a regular expression of package regexp, such as `orders-.*`"
+	switch {
+	case err != nil:
+		n.fault(err.Error(), remedy)
+	case expr == "":
+		n.fault("the pattern is empty", remedy)
+	case partitions < 1 || partitions > maxPatternTasks:
+		n.fault(fmt.Sprintf("it was given %d partitions", partitions),
+			fmt.Sprintf("give the number of partitions of the matching topics, from 1 to %d", maxPatternTasks))
+	case slices.ContainsFunc(n.b.nodes, func(x *node) bool {
+		return x.kind == source && x.topic.Pattern != nil && (x.topic.Name == n.topic.Name || x.topic.Pattern.Expr == expr)
+	}):
+		n.fault("another StreamMatching has the same pattern, or a Topic of the same name",
+			"call it once and use its Stream twice; give other patterns a Topic of another name")
+	}
+	n.topic.Pattern, n.partitions, n.binds = p, partitions, nil
+}
+
+// unmatched returns a function that refuses topics which a pattern would read again; nil if the
+// topology has no pattern.
+func (b *Builder) unmatched(app string) func(topic string) error {
+	g := engine.GraphOf(b.built)
+	if len(g.Anchors()) == 0 {
+		return nil
+	}
+	checked := make(map[string]bool)
+	return func(topic string) error {
+		if checked[topic] {
+			return nil
+		}
+		if found := g.Matching(app, topic); len(found) > 0 {
+			return fmt.Errorf("the function chose topic %q, which matches %#q, so the application would read its own "+
+				"output; choose another name, or change the pattern", topic, found[0].Pattern.Expr)
+		}
+		checked[topic] = true
+		return nil
+	}
+}
