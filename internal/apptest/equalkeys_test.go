@@ -399,3 +399,25 @@ func TestStreamWaitsForTheRowsOfARepartitionedTable(t *testing.T) {
 		}
 	}
 }
+
+func TestDriverPartitionsInputAsTheTopicSays(t *testing.T) {
+	t.Parallel()
+	left, right := plainKeys.topic("left", nil), plainKeys.topic("right", nil).PartitionedAs(topology.Librdkafka)
+	b, _ := joinByKey("foreign", left, right)
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := topologytest.New(t, top, topologytest.Topic("right", 3))
+	for key := range keysFrom(firstKey, 1) {
+		if key < "30" {
+			d.Input(right).Send(key, key)
+		} else {
+			d.Input(right).SendBytes([]byte(key), []byte(key))
+		}
+		d.Input(left).Send(key, key)
+	}
+	if got := d.Output(texts).Map(); !maps.Equal(got, keysFrom(firstKey, 2)) {
+		t.Errorf("joined %v", got)
+	}
+}

@@ -100,7 +100,7 @@ func (in *Input[K, V]) send(r processor.Record[K, V], encode func([]byte) ([]byt
 	}
 	partition, n := int32(-1), in.d.partitions(in.topic)
 	if key != nil {
-		partition = engine.Partition(key[:max(0, len(key)-in.ends.Tail)], n)
+		partition = engine.KeyHashOf(in.ends).Partition(key[:max(0, len(key)-in.ends.Tail)], n)
 	}
 	if f := in.ends.Partition; f != nil {
 		if partition = int32(f(r.Key, r.Value, int(n))); partition < 0 || partition >= n {
@@ -118,7 +118,11 @@ func (in *Input[K, V]) SendBytes(key, value []byte) {
 	if in.d.failed {
 		return
 	}
-	in.d.send(in.topic, -1, key, value, in.d.next, nil)
+	partition := int32(-1)
+	if key != nil {
+		partition = engine.KeyHashOf(in.ends).Partition(key, in.d.partitions(in.topic))
+	}
+	in.d.send(in.topic, partition, key, value, in.d.next, nil)
 }
 
 // send writes a record to a topic and runs the tasks. If partition is negative, it is chosen by
