@@ -36,6 +36,10 @@ func (c *Config) splitBrokers(f *faults) {
 
 func (c *Config) addresses(list string) ([]string, error) {
 	addresses, demands, err := cluster.ParseBrokers(list)
+	// The program's dialer may know other addresses, such as the path of a socket.
+	if (err != nil || len(addresses) > 1 && !strings.ContainsAny(list, ":,")) && cluster.HasDialer(c.Kafka) {
+		return []string{list}, nil
+	}
 	if err != nil || demands == 0 {
 		return addresses, err
 	}

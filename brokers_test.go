@@ -27,6 +27,10 @@ func TestBrokersAsPeopleTypeThem(t *testing.T) {
 		{"SASL_SSL://a:1", "only sets up PLAINTEXT", nil}, {"b:2,SASL_SSL://a:1", "only sets up SASL_PLAINTEXT", []kgo.Opt{sasl}},
 		{"SSL://a:1", "only sets up PLAINTEXT", []kgo.Opt{tls, kgo.DialTLSConfig(nil)}},
 		{"SSL://a:1", "leave the scheme out", []kgo.Opt{dialer}}, {"a:1", `["a:1"]`, []kgo.Opt{dialer}},
+		{"/run/kafka.sock", `["/run/kafka.sock"]`, []kgo.Opt{dialer}}, {"/run/kafka.sock", "host:port", nil},
+		{"jump@a:1", `["jump@a:1"]`, []kgo.Opt{dialer}}, {"in memory", `["in memory"]`, []kgo.Opt{dialer}},
+		{"mem://a:1", `["mem://a:1"]`, []kgo.Opt{dialer}}, {"a:1 b:2", `["a:1" "b:2"]`, []kgo.Opt{dialer}},
+		{"::1%lo", `["::1%lo"]`, nil},
 		{"https://a:1", "unknown scheme", nil}, {"app:madeup@a:1", "host:port", nil}, {",", "empty address", nil},
 	} {
 		app, err := New(top, Config{Application: "a", StateDir: "x", Brokers: []string{c.typed}, Kafka: c.opts})

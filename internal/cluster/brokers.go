@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,7 +34,8 @@ var Protocols = map[string]Protocol{
 
 var (
 	listed   = regexp.MustCompile(`[^,;"'\s\pZ]+`)
-	hostPort = regexp.MustCompile(`^(([\pL\d._-]*|\[[\w:.%-]+\])(:\d{1,5})?|[[:xdigit:]]*(:[[:xdigit:].]*){2,})$`)
+	hostPort = regexp.MustCompile(
+		`^(([\pL\d._-]*|\[[\w:.%-]+\])(:\d{1,5})?|[[:xdigit:]]*(:[[:xdigit:].]*){2,}(%[\w.-]+)?)$`)
 )
 
 // ParseBrokers returns the addresses in a list as people write it, and what their schemes demand.
@@ -58,6 +60,11 @@ func ParseBrokers(list string) (addresses []string, demands Protocol, err error)
 		return nil, 0, errors.New("has an empty address; give host:port")
 	}
 	return addresses, demands, nil
+}
+
+// HasDialer reports whether the options have kgo.Dialer.
+func HasDialer(opts []kgo.Opt) bool {
+	return slices.ContainsFunc(opts, func(o kgo.Opt) bool { return optionName(o) == "Dialer" })
 }
 
 // ProtocolOf returns the protocol that clients with these options are sure to use.
