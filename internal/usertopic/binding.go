@@ -21,6 +21,7 @@ const ChooseEncoding = "give the serde registry.ConfluentEncoding if the topic i
 // Binding is what a format of a schema registry knows of its topic.
 type Binding struct {
 	Topic    *Topic // takes notices; nil if Owned
+	State    *Topic // takes notices if Owned
 	Key      bool
 	Owned    bool // a changelog or a repartition topic
 	Encoding Encoding

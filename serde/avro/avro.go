@@ -121,6 +121,9 @@ func (f typed[T]) Encoder(own, with registry.Schema) (func([]byte, T) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+	if f.losesTimes(w) {
+		o = w
+	}
 	if keepsKeys(f.at) && w.Root().Type == "union" && writable(o, w) == nil {
 		return f.encoder(o, w)
 	}
@@ -136,11 +139,24 @@ func (f typed[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error),
 	if err != nil {
 		return nil, err
 	}
+	if f.losesTimes(w) {
+		o = w
+	}
 	decode, err := decodeEvents(o, w, f.decoder)
 	if err == nil && f.isBare(w) {
 		decode = decodeBare(f.at, decode)
 	}
 	return decode, err
+}
+
+// losesTimes reports whether state has the record without fields that 96d1b14 derived from time.Time.
+func (f typed[T]) losesTimes(s *avro.Schema) bool {
+	if !f.at.Owned || f.at.Key || reflect.TypeFor[T]() != timeType || s.Root().Type != "record" {
+		return false
+	}
+	f.at.State.Notice("times", "the schema that kolk 96d1b14 registered has no fields, so every time is read as zero",
+		"start with an empty store by store.Version, or give the repartition topic another name")
+	return true
 }
 
 func (f typed[T]) isBare(s *avro.Schema) bool {

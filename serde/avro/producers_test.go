@@ -339,6 +339,7 @@ func TestFieldsInAnotherCase(t *testing.T) {
 	values[row[line]](t, record("R", field("V", record("L", field("ORDER_ID", text))))).has(row[line]{x}, 1, "x").noticed("")
 	values[line](t, record("L", field("ORDERID", text)+","+field("OrderID", text))).reads(x, 0, 1, "x").noticed("")
 	values[line](t, record("L", field("ORDERID", text)+","+field("order_id", text))).reads(line{}, 0, 0).noticed("ambiguous")
+	values[line](t, record("L", field("ORDERID", `"long"`))).reads(line{}, 7).noticed("does not fit")
 	values[row[line]](t, column(record("L", idField))).reads(row[line]{}, "x").noticed("it has id, and the Go type has OrderID")
 	generics(t, record("R", field("V", `"string"`)), registry.WithSchema(column(`"string"`))).reads(entries{"v": "x"}, "x")
 }
@@ -392,6 +393,33 @@ func TestPrimitiveSchemas(t *testing.T) {
 	keys[[]byte](t, `"bytes"`).reads(hello, hello).writes(hello, sized).noticed("ConfluentEncoding")
 	keys[[]byte](t, `"bytes"`, registry.ConfluentEncoding()).has(sized, sized).noticed("")
 	values[[]byte](t, `"bytes"`, registry.LegacyEncoding()).has(hello, sized).noticed("")
+}
+
+func TestBytesOfBothEncodingsAreNeverMisread(t *testing.T) {
+	now := values[[]byte](t, `"bytes"`).started(serde.Unsaid)
+	old := values[[]byte](t, `"bytes"`, registry.LegacyEncoding()).started(serde.Unsaid)
+	for i := range 5 * 256 {
+		v := []byte{byte(i), 0, 2, 0}[:i/256]
+		for _, writer := range []serde.Serde[[]byte]{now, old} {
+			if got, err := now.Decode(encode(t, writer, v)); err != nil || string(got) != string(v) {
+				t.Fatalf("%x is read as %x, %v", v, got, err)
+			}
+		}
+		if got, err := old.Decode(encode(t, now, v)); err == nil && string(got) != string(v) {
+			t.Fatalf("%x is %x in the legacy encoding", v, got)
+		}
+	}
+}
+
+func TestStoreThatLosesTimesHasANotice(t *testing.T) {
+	reg, _ := seed(t, "old-value", `{"type":"record","name":"Time","fields":[]}`)
+	var notices string
+	ctx := usertopic.WithNotices(t.Context(), func(_, _, remedy string) { notices += remedy })
+	_, err := serde.Bind(ctx, avro.For[time.Time](reg), serde.Target{Topic: "old", Use: serde.Owns})
+	if err != nil || !strings.Contains(notices, "store.Version") {
+		t.Errorf("%v, notices %q", err, notices)
+	}
+	keepsBytes(t, avro.For[time.Time](reg), serde.Target{Topic: "new", Use: serde.Owns}, time.UnixMilli(1), "\x02\x02")
 }
 
 func TestEventsKeepTheirType(t *testing.T) {

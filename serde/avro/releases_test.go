@@ -58,3 +58,25 @@ func TestKeysKeepTheirSchemaID(t *testing.T) {
 		record("Key", `{"name":"id","type":"string","default":null}`), record("Key", idField))
 	keepsBytes(t, avro.For[key](reg), serde.Target{Topic: "t", Key: true, Use: serde.Writes}, key{"x"}, "\x04\x02x")
 }
+
+func TestUnrelatedFieldsWithSimilarNamesAreNotRead(t *testing.T) {
+	type user struct {
+		ID     *int64 `avro:"id"`
+		UserID *int64 `avro:"userId"`
+		Rev    *int64
+		Shop   string `avro:"shop"`
+	}
+	for _, other := range []string{`"_id","type":"long"`, `"user_id","type":"long"`, `"_rev","type":"long"`, `"ID","type":"string"`} {
+		reg, _ := seed(t, "t-value", record("User", `{"name":`+other+`},`+shopField))
+		s := bind(t, avro.For[user](reg), serde.Target{Topic: "t", Use: serde.Reads})
+		if v, err := s.Decode([]byte("\x00\x00\x00\x00\x01\x00\x02x")); err != nil || v != (user{Shop: "x"}) {
+			t.Errorf("%s: %+v, %v", other, v, err)
+		}
+	}
+}
+
+// The release stored no bytes for a time. A program that only asks whether a key is there was right.
+func TestStoreOfTimesOfTheLastReleaseOpens(t *testing.T) {
+	reg, _ := seed(t, "t-value", `{"type":"record","name":"Time","fields":[]}`)
+	keepsBytes(t, avro.For[time.Time](reg), serde.Target{Topic: "t", Use: serde.Owns}, time.Time{}, "\x01")
+}

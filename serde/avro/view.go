@@ -27,6 +27,7 @@ type view struct {
 
 	at           usertopic.Binding
 	writes       bool
+	folds        bool             // names match in any letter case
 	ours, theirs map[string]*node // named types
 	records      map[meeting]*viewed
 }
@@ -52,13 +53,23 @@ func keepsKeys(at usertopic.Binding) bool { return at.Key && at.Encoding != user
 
 // viewOf returns the view for reading or for writing.
 func viewOf(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, writes bool) (*view, error) {
-	v := newView(at, t, own, registered, writes)
+	folds := !at.Owned || at.Key // only joined keys have the schema of a producer
+	v := newView(at, t, own, registered, writes, folds)
+	if !writes && !keepsKeys(at) && v.misread != nil {
+		// A field in another letter case may be unrelated. Older releases read such a schema.
+		exact := newView(usertopic.Binding{Key: at.Key, Owned: at.Owned}, t, own, registered, false, false)
+		if err := v.unreadable(); err != nil && exact.unreadable() == nil {
+			at.Topic.Notice("letter case", fmt.Sprintf("only fields with exact names are read, "+
+				"because one in another letter case does not fit: %.300v", err), "change the field so that it fits")
+			v = newView(at, t, own, registered, false, false)
+		}
+	}
 	if !keepsKeys(at) {
 		return v, v.err
 	}
 	read := v
 	if writes {
-		read = newView(usertopic.Binding{Key: true}, t, own, registered, false)
+		read = newView(usertopic.Binding{Key: true}, t, own, registered, false, true)
 	}
 	if read.misread == nil {
 		return v, v.err
@@ -74,10 +85,18 @@ func viewOf(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, 
 	return &view{own: own, registered: registered}, nil
 }
 
-func newView(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, writes bool) *view {
+func (v *view) unreadable() error {
+	if v.err != nil {
+		return v.err
+	}
+	_, err := resolve(v.own, v.registered)
+	return err
+}
+
+func newView(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, writes, folds bool) *view {
 	o, r := own.Root(), registered.Root()
 	v := &view{
-		own: own, registered: registered, at: at, writes: writes, ours: types(o), theirs: types(r),
+		own: own, registered: registered, at: at, writes: writes, folds: folds, ours: types(o), theirs: types(r),
 		records: make(map[meeting]*viewed), conversions: make(map[string]conversion),
 	}
 	a, b := v.of("", t, o, r)
@@ -164,7 +183,7 @@ func (v *view) record(path string, t reflect.Type, o, r *node) (a, b node) {
 		at := strings.TrimPrefix(path+"."+x.Name, ".")
 		j := slices.IndexFunc(r.Fields, func(f avro.SchemaField) bool { return v.isFor(*x, f) })
 		if j < 0 {
-			if j = v.otherCase(at, *x, o, r); j < 0 {
+			if j = v.otherCase(at, t, *x, o, r); j < 0 {
 				continue
 			}
 			if v.changes++; t == anyType {
@@ -195,14 +214,24 @@ func (v *view) isFor(own, registered avro.SchemaField) bool {
 }
 
 // otherCase returns the index of the field of r that only differs from x in its spelling, or -1.
-func (v *view) otherCase(path string, x avro.SchemaField, o, r *node) int {
-	if v.at.Owned && !v.at.Key { // only joined keys have the schema of a producer
+func (v *view) otherCase(path string, t reflect.Type, x avro.SchemaField, o, r *node) int {
+	if !v.folds {
 		return -1
 	}
+	field := goField(t, x.Name)
+	tag, _, _ := strings.Cut(field.Tag.Get("avro"), ",")
 	var found []int
 	for j, f := range r.Fields {
-		if alike(f.Name, x.Name) && !slices.ContainsFunc(o.Fields, func(g avro.SchemaField) bool { return v.isFor(g, f) }) {
+		switch {
+		case !alike(f.Name, x.Name) || slices.ContainsFunc(o.Fields, func(g avro.SchemaField) bool { return v.isFor(g, f) }):
+		case strings.EqualFold(f.Name, x.Name):
 			found = append(found, j)
+		case strings.HasPrefix(f.Name, "_"): // MongoDB's _id is not the id
+		case tag == "" && field.Index != nil:
+			found = append(found, j)
+		case !v.writes:
+			v.at.Topic.Notice("names", fmt.Sprintf("field %s of %s is not read, because the Go type has the name %s",
+				f.Name, fullName(r), path), "if they are the same, put the exact name into the avro tag of the field")
 		}
 	}
 	if len(found) == 0 {

@@ -1,8 +1,11 @@
 package protobuf_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -117,5 +120,36 @@ func TestLimitsOfDepth(t *testing.T) {
 	if m, ok := errors.AsType[*registry.MismatchError](err); !ok || !strings.Contains(m.Err.Error(), "depth") ||
 		!strings.HasPrefix(m.Remedy, "register a corrected") {
 		t.Errorf("a deep schema: %v", err)
+	}
+}
+
+func TestImportsAreInTheContextOfTheirSubject(t *testing.T) {
+	reg, fake := registrytest.New()
+	fake.SeedSchema("shop/customer.proto", 1, 1, sr.Schema{Schema: file("double name = 1;"), Type: sr.TypeProtobuf})
+	fake.Intercept(func(_ http.ResponseWriter, r *http.Request) bool { // the fake takes references as they are
+		if body, err := io.ReadAll(cmp.Or[io.Reader](r.Body, http.NoBody)); err == nil && strings.Contains(r.URL.Path, ":.eu:") {
+			r.Body = io.NopCloser(strings.NewReader(strings.ReplaceAll(string(body), `"subject":"shop/`, `"subject":":.eu:shop/`)))
+		}
+		return false
+	})
+	eu, want := reg.With(registry.Subject(":.eu:orders-value")), &Order{Customer: &Customer{Name: "x"}}
+	sink, err := bind[*Order](t, eu.With(registry.AutoRegister()), serde.Writes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := fake.GetSchema(":.eu:shop/customer.proto", 1); !ok {
+		t.Error("the import is not in the context")
+	}
+	order, _ := fake.GetSchema(":.eu:orders-value", 1)
+	order.References = []sr.SchemaReference{{Name: "shop/customer.proto", Subject: "shop/customer.proto", Version: 1}}
+	fake.SeedSchema(":.eu:orders-value", 2, 9, order.Schema)
+	source, err := bind[*Order](t, eu, serde.Reads)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, _ := sink.Encode(nil, want)
+	b[4] = 9
+	if got, err := source.Decode(b); err != nil || !proto.Equal(got, want) {
+		t.Errorf("%v, %v", got, err)
 	}
 }

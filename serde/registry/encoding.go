@@ -34,7 +34,7 @@ func (u unbound[T]) boundTo(at serde.Target, topic *usertopic.Topic) unbound[T] 
 	}
 	b := usertopic.Binding{Topic: topic, Key: at.Key, Encoding: u.set.encoding}
 	if at.Use == serde.Owns {
-		b.Topic, b.Owned = nil, true
+		b.Topic, b.State, b.Owned = nil, topic, true
 		if at.JoinedWith == "" || b.Encoding == usertopic.Either { // joined keys must have equal bytes
 			b.Encoding = usertopic.Legacy
 		}
