@@ -6,6 +6,7 @@ import (
 	"encoding/json/v2"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/google/jsonschema-go/jsonschema"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -17,8 +18,17 @@ import (
 // draft is the version that registries assume for a schema that does not name one.
 const draft = "http://json-schema.org/draft-07/schema#"
 
-// derive returns the schema of a Go type. With texts, a type with MarshalText is a string.
-func derive(t reflect.Type, texts bool) (out registry.Schema, err error) {
+// textForm is what the schema says of a type with MarshalText.
+type textForm uint8
+
+const (
+	asString textForm = iota
+	asFields          // as in 96d1b14
+	asEither          // true, and 96d1b14 accepts it
+)
+
+// derive returns the schema of a Go type.
+func derive(t reflect.Type, texts textForm) (out registry.Schema, err error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem() // the schema does not allow null, because a nil pointer is Kafka's null
 	}
@@ -27,9 +37,19 @@ func derive(t reflect.Type, texts bool) (out registry.Schema, err error) {
 		reflect.TypeFor[[]byte](): binary, reflect.TypeFor[[16]byte](): binary, reflect.TypeFor[jsontext.Value](): {},
 	}
 	for _, n := range shape.Of(t).Nodes {
-		if texts && isText(n.Go) {
-			known[n.Go] = &jsonschema.Schema{Type: "string"}
+		if texts == asFields || !isText(n.Go) || known[n.Go] != nil {
+			continue
 		}
+		s := &jsonschema.Schema{Type: "string"}
+		if old, err := jsonschema.ForType(n.Go, &jsonschema.ForOptions{TypeSchemas: known}); texts == asEither && err == nil {
+			if s = old; s.Type != "" && s.Type != "string" {
+				s.Type, s.Types = "", []string{s.Type}
+			}
+			if len(s.Types) > 0 && !slices.Contains(s.Types, "string") {
+				s.Types = append(s.Types, "string")
+			}
+		}
+		known[n.Go] = s
 	}
 	s, err := jsonschema.ForType(t, &jsonschema.ForOptions{TypeSchemas: known})
 	if err != nil {
@@ -82,8 +102,8 @@ func isText(t reflect.Type) bool {
 // former returns the schema that release 96d1b14 had in place of own. That release ignored
 // MarshalText. Subjects with its schema stay in use, so keys keep their ids and a rollback starts.
 func former(t reflect.Type, own registry.Schema) registry.Schema {
-	if now, _ := derive(t, true); now.Text == own.Text {
-		if old, err := derive(t, false); err == nil {
+	if now, _ := derive(t, asString); now.Text == own.Text {
+		if old, err := derive(t, asFields); err == nil {
 			return old
 		}
 	}

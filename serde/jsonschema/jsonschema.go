@@ -76,7 +76,17 @@ type format[T any] struct {
 	validates bool
 	read      json.Options
 	topic     *usertopic.Topic // nil unless it reads the records of other programs
+	isState   bool             // for the values of a changelog or a repartition topic
 }
+
+// BoundTo returns the format that knows whether it is for state.
+func (f format[T]) BoundTo(at usertopic.Binding) registry.Format[T] {
+	f.isState = at.Owned && !at.Key
+	return f
+}
+
+// Adapts is false: no version that fits is passed over.
+func (format[T]) Adapts(_, _ registry.Schema) bool { return false }
 
 // ForUserTopic returns the format that reads leniently.
 func (f format[T]) ForUserTopic(t *usertopic.Topic) registry.Format[T] {
@@ -91,10 +101,14 @@ func (format[T]) String() string { return "json schema" }
 func (format[T]) JSONType() *shape.Type { return shape.Of(reflect.TypeFor[T]()) }
 
 // Own implements registry.Format. The title of the schema is the name of the Go type.
-func (format[T]) Own(given registry.Schema) (own registry.Schema, name string, err error) {
+func (f format[T]) Own(given registry.Schema) (own registry.Schema, name string, err error) {
 	given.Type = sr.TypeJSON
 	if given.Text == "" {
-		s, err := derive(reflect.TypeFor[T](), true)
+		texts := asString
+		if _, err := derive(reflect.TypeFor[T](), asFields); err == nil && f.isState { // a rollback must start
+			texts = asEither
+		}
+		s, err := derive(reflect.TypeFor[T](), texts)
 		if err != nil {
 			return own, "", fmt.Errorf("no schema can be made from %v: %w; give one with registry.WithSchema",
 				reflect.TypeFor[T](), err)

@@ -158,3 +158,24 @@ func TestSchemaThatIgnoredMarshalTextStaysInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestLastReleaseAcceptsANewChangelogWithMarshalText(t *testing.T) {
+	type released struct{ IP *struct{} } // as it saw host
+	reg, fake := registrytest.New()
+	at := serde.Target{Topic: "log", Use: serde.Owns}
+	s, err := serde.Bind(t.Context(), jsonschema.Validated[host](reg), at)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, v := range []host{{}, {new(netip.IPv6Loopback())}} {
+		if _, err := s.Encode(nil, v); err != nil {
+			t.Error(err)
+		}
+	}
+	if _, err := serde.Bind(t.Context(), jsonschema.For[released](reg), at); err != nil {
+		t.Error(err)
+	}
+	if second, ok := fake.GetSchema("log-value", 2); ok {
+		t.Errorf("it registers %v", second)
+	}
+}
