@@ -69,7 +69,10 @@ var otherJSON = [][3]string{
 	{`{"exact":"x","loose":2.0}`, `{"Loose":2}`},
 	{`{"parts":[{"amount":1.0}],"by-name":{"amount":{"AMOUNT":2e0}},"raw":{"amount":1.0}}`,
 		`{"Parts":[{"Amount":1}],"ByName":{"amount":{"Amount":2}},"Raw":{"amount":1.0}}`},
-	{`{"amount":"x"}`, `!/Amount`},
+	{`{"amount":"x","order_id":1}`, `!/Amount`},
+	{`{"amount":"x","more":1}`, `{}`, "/Amount"},
+	{`{"_amount":5,"OrderID":1}`, `{"OrderID":1}`},
+	{`{"__amount":5,"amount":6,"_loose":7}`, `{"Amount":6,"Loose":7}`},
 	{`{"amount":"x","OrderID":1}`, `{"OrderID":1}`, "case:strict"},
 	{"\ufeff" + wrapped(`{"amount":5}`), `{"Amount":5}`},
 	{`{"payload":{"Amount":5},"schema":null}`, `{"Amount":5}`},
@@ -108,6 +111,30 @@ func TestJSONOfOtherLanguages(t *testing.T) {
 	reads(t, serde.JSON[struct{ ID, Id int }](), userValues, `{"id":1}`, `!matches both`, "")
 	deep := strings.Repeat(`{"parts":[`, 2000) + `{"amount":1.0}` + strings.Repeat(`]}`, 2000)
 	reads(t, serde.JSON[sale](), userValues, deep, `!100 levels`, "")
+}
+
+func TestTagsMatchOnlyInAnotherLetterCase(t *testing.T) {
+	type tagged struct {
+		ID   int `json:"id"`
+		User int `json:"userId"`
+	}
+	type mixed struct {
+		tagged
+		ShopID int `json:",omitzero"`
+	}
+	for _, c := range [][3]string{
+		{`{"_id":1,"userId":2}`, `{"id":0,"userId":2}`},
+		{`{"_id":{"$oid":"a"},"ID":1.0,"USERID":2}`, `{"id":1,"userId":2}`},
+		{`{"id":1,"user_id":2}`, `{"id":1,"userId":0}`, `"user_id" is not read`},
+		{`{"ID":"of another kind of record"}`, `{"id":0,"userId":0}`, "case:strict"},
+	} {
+		reads(t, serde.JSON[tagged](), userValues, c[0], c[1], c[2])
+		reads(t, serde.JSON[mixed](), userValues, c[0], c[1], c[2])
+	}
+	reads(t, serde.JSON[mixed](), userValues, `{"shop_id":3}`, `{"id":0,"userId":0,"ShopID":3}`, "")
+	for _, text := range []string{`{"_id":1,"user_id":2}`, `{"_id":1.0,"user_id":2}`} {
+		reads(t, serde.JSONWith[tagged](json.MatchCaseInsensitiveNames(true)), userValues, text, `{"id":1,"userId":2}`, "")
+	}
 }
 
 func TestSpellingsOfTimes(t *testing.T) {

@@ -41,6 +41,8 @@ type Reader struct {
 	zero    string       // the memory of the zero value; empty unless the type is a struct
 	names   *nameIndex
 
+	foldsHidden bool // folding would take _id for ID
+
 	records, zeros atomic.Uint64
 	isExact        atomic.Bool // no record has had an unknown member, so none needs a scan of its names
 }
@@ -56,25 +58,35 @@ func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repair
 	inheritsOptions := func(n shape.Node) bool {
 		return reflect.PointerTo(n.Go).Implements(reflect.TypeFor[json.UnmarshalerFrom]())
 	}
+	embedsMap := func(n shape.Node) bool { return len(n.Members) > 0 && n.Elem != 0 }
+	isPlain := !slices.ContainsFunc(r.nodes, embedsMap)
 	if r.folds {
 		r.strict = json.JoinOptions(r.strict, json.MatchCaseInsensitiveNames(false))
-		if anyCase || !lastWins && !slices.ContainsFunc(r.nodes, inheritsOptions) {
-			r.folding = json.JoinOptions(r.strict, json.MatchCaseInsensitiveNames(true))
+		folding := json.JoinOptions(r.strict, json.MatchCaseInsensitiveNames(true))
+		switch {
+		case anyCase:
+			keepsDelimiters, _ := json.GetOption(r.strict, jsonv1.MatchCaseSensitiveDelimiter)
+			r.folding, r.anyDelimiter = folding, !keepsDelimiters
+		case !isPlain || lastWins || slices.ContainsFunc(r.nodes, inheritsOptions):
+			isPlain = false
+		case !r.hasField(func(m shape.Member) bool { return m.AnyCase || !m.Tagged && !m.OneCase }):
+			r.folding = json.JoinOptions(folding, jsonv1.MatchCaseSensitiveDelimiter(true))
+		case !r.hasField(func(m shape.Member) bool { return m.Tagged && !m.AnyCase && !m.OneCase }):
+			r.folding, r.foldsHidden = folding, true
 		}
 	}
 	if len(r.nodes[0].Members) > 0 {
 		r.zero = string(make([]byte, r.nodes[0].Go.Size()))
 	}
-	embedsMap := func(n shape.Node) bool { return len(n.Members) > 0 && n.Elem != 0 }
 	r.exact = json.JoinOptions(r.strict, json.RejectUnknownMembers(true))
-	r.isExact.Store(r.folding != nil && !slices.ContainsFunc(r.nodes, embedsMap))
+	r.isExact.Store(r.folds && isPlain)
 	return r
 }
 
 // Decode decodes src into the zero value that out points to.
 func (r *Reader) Decode(src []byte, out any) error {
 	opts := r.folding
-	if opts == nil || r.repairs.IsWanted() {
+	if opts == nil || r.repairs.IsWanted() || r.foldsHidden && mayHaveHidden(src) {
 		if r.isExact.Load() {
 			if json.Unmarshal(src, out, r.exact) == nil {
 				return nil
@@ -82,7 +94,7 @@ func (r *Reader) Decode(src []byte, out any) error {
 			r.isExact.Store(false)
 			return r.decodeRepaired(src, out)
 		}
-		if opts = r.strict; r.folds && r.names.mayFold(src) {
+		if opts = r.strict; r.folds && r.mayFold(src) {
 			return r.decodeRepaired(src, out)
 		}
 	}
@@ -138,7 +150,7 @@ func (r *Reader) decodeRepaired(src []byte, out any) error {
 		return nil
 	}
 	// The member in another case may be unrelated to its field. Older releases read such a record.
-	if p.hasExact && !p.isUnwrapped && decode(src) == nil {
+	if (p.hasExact || !p.hasSuited) && !p.isUnwrapped && decode(src) == nil {
 		r.topic.Notice("letter case", fmt.Sprintf("only the members with exact names were read from a record: %.500v", err),
 			"change the field so that it fits, or give its json tag the option case:strict")
 		return nil
@@ -177,4 +189,12 @@ func (r *rules) keepCase(node int, old *shape.Type, oldNode int, seen map[[2]int
 			}
 		}
 	}
+}
+
+// Readable returns the text if a strict decoder takes it for a t, or else its repair.
+func Readable(t *shape.Type, text []byte) []byte {
+	if json.Unmarshal(text, reflect.New(t.Nodes[0].Go).Interface(), Defaults) == nil {
+		return text
+	}
+	return (&rules{nodes: t.Nodes}).repair(text, true, true).text
 }

@@ -28,6 +28,30 @@ func equalFold(a, b string) bool {
 	}
 }
 
+// matches reports whether a name is another spelling of a field's. A tag says where delimiters
+// stand. A name that is hidden, by a leading underscore as MongoDB's _id, is no part of the data.
+func (r *rules) matches(f *shape.Member, name string, isHidden bool) bool {
+	if f.AnyCase || r.anyDelimiter || !f.Tagged && !isHidden {
+		return !f.OneCase && equalFold(f.Name, name)
+	}
+	return !f.OneCase && strings.EqualFold(f.Name, name)
+}
+
+// mayHaveHidden reports whether a string of the text begins with an underscore.
+func mayHaveHidden(text []byte) bool {
+	for {
+		i := bytes.IndexByte(text, '_')
+		if i < 0 || i > 0 && text[i-1] == '"' {
+			return i > 0
+		}
+		text = text[i+1:]
+	}
+}
+
+func (r *rules) hasField(is func(shape.Member) bool) bool {
+	return slices.ContainsFunc(r.nodes, func(n shape.Node) bool { return slices.ContainsFunc(n.Members, is) })
+}
+
 func isDelimiter(c byte) bool { return c == '_' || c == '-' }
 
 func hasName(n *shape.Node, name string) bool {
@@ -51,8 +75,8 @@ func list(names []string) string {
 	return fmt.Sprintf("%.60q", names)
 }
 
-// nameIndex has the names of a type at all levels, by the sum of the weights of their bytes.
-type nameIndex [256][]string
+// nameIndex has the fields of a type at all levels, by the sum of the weights of their names.
+type nameIndex [256][]*shape.Member
 
 // weights are equal for bytes that equalFold takes as equal. Where a byte alone does not tell, the
 // weight is unclear.
@@ -72,14 +96,12 @@ const unclear = 1 << 32
 func newNameIndex(nodes []shape.Node) *nameIndex {
 	x := new(nameIndex)
 	for i := range nodes {
-		for _, name := range namesOf(&nodes[i]) {
+		for _, m := range nodes[i].Members {
 			var sum byte
-			for _, c := range []byte(strings.ToLower(strings.ToUpper(name))) { // the Kelvin sign is a k
+			for _, c := range []byte(strings.ToLower(strings.ToUpper(m.Name))) { // the Kelvin sign is a k
 				sum += byte(weights[c])
 			}
-			if !slices.Contains(x[sum], name) {
-				x[sum] = append(x[sum], name)
-			}
+			x[sum] = append(x[sum], &m)
 		}
 	}
 	return x
@@ -87,7 +109,7 @@ func newNameIndex(nodes []shape.Node) *nameIndex {
 
 // mayFold returns false only if no member of the text has a name of the type in another spelling.
 // It is much faster than a parser, because it looks only at what stands before colons.
-func (x *nameIndex) mayFold(text []byte) bool {
+func (r *Reader) mayFold(text []byte) bool {
 	for at := 0; ; at++ {
 		i := bytes.IndexByte(text[at:], ':')
 		if i < 0 {
@@ -108,8 +130,8 @@ func (x *nameIndex) mayFold(text []byte) bool {
 		if sum >= unclear {
 			return true
 		}
-		for _, own := range x[byte(sum)] {
-			if name := before[quote+1:]; own != string(name) && equalFold(own, string(name)) {
+		for _, own := range r.names[byte(sum)] {
+			if name := before[quote+1:]; own.Name != string(name) && r.matches(own, string(name), text[quote+1] == '_') {
 				return true
 			}
 		}

@@ -16,6 +16,8 @@ type rules struct {
 	nodes []shape.Node
 	isKey bool
 	folds bool // names match in any letter case
+
+	anyDelimiter bool // all names match as with case:ignore
 }
 
 // repair is the work on one text.
@@ -28,6 +30,7 @@ type repair struct {
 
 	isUnwrapped     bool
 	hasExact        bool // a member has exactly the name of its field
+	hasSuited       bool // a member in another spelling has the kind of value that its field takes
 	err             error
 	problem, remedy string // for a notice
 }
@@ -222,9 +225,15 @@ func (p *repair) rest(n *shape.Node) *shape.Node {
 // rename gives a member the name of its field, if it has one, and returns the node of its value.
 func (p *repair) rename(n *shape.Node, m member, taken []string) *shape.Node {
 	var found *shape.Member
+	isHidden := p.text[m.start+1] == '_'
 	for i := range n.Members {
 		switch f := &n.Members[i]; {
 		case f.OneCase || taken[i] == f.Name || !equalFold(f.Name, m.name):
+		case p.folds && !p.matches(f, m.name, isHidden):
+			if !isHidden && p.problem == "" {
+				p.problem = fmt.Sprintf("the member %.60q is not read, because the tag in %v has %q", m.name, n.Go, f.Name)
+				p.remedy = "put the name in the data into the json tag; if they are unrelated, give it the option case:strict"
+			}
 		case !p.folds && !f.AnyCase:
 			if p.isKey && p.problem == "" {
 				p.problem = fmt.Sprintf("a key has the member %.60q, and %v has %s: names in keys must match exactly, "+
@@ -244,6 +253,7 @@ func (p *repair) rename(n *shape.Node, m member, taken []string) *shape.Node {
 	if found == nil {
 		return p.rest(n)
 	}
+	p.hasSuited = p.hasSuited || suits(&p.nodes[found.Node], jsontext.Value(p.text[m.value:]).Kind())
 	if !found.AnyCase {
 		name, _ := jsontext.AppendQuote(nil, found.Name)
 		p.edits = append(p.edits, edit{m.start, m.end, name})

@@ -123,3 +123,20 @@ func explain(err error) error {
 	}
 	return err
 }
+
+// suits reports whether a value of this kind can be meant for a node.
+func suits(n *shape.Node, kind jsontext.Kind) bool {
+	switch n.Kind {
+	case "bool":
+		return kind == 't' || kind == 'f'
+	case "int", "uint", "float":
+		return kind == '0' || n.Quoted || n.Go == durationType
+	case "string", "bytes":
+		return kind == '"'
+	case "list":
+		return kind == '['
+	case "object":
+		return kind == '{'
+	}
+	return true
+}

@@ -52,6 +52,7 @@ type Member struct {
 	Optional bool   `json:"optional,omitzero"` // it is not always written
 	AnyCase  bool   `json:"anycase,omitzero"`  // it has the option case:ignore
 	OneCase  bool   `json:"-"`                 // it has the option case:strict
+	Tagged   bool   `json:"-"`                 // the name is from a tag
 	// IfEmpty is set for omitempty on a type whose zero value may be written, such as a time.
 	IfEmpty bool `json:"ifempty,omitzero"`
 }
@@ -222,7 +223,7 @@ func fieldsOf(t reflect.Type, outer []reflect.Type, optional bool) (all []field)
 		words := strings.Split(tag, ",")
 		has := func(option string) bool { return slices.Contains(words[1:], option) }
 		f := field{Member{Name: words[0], AnyCase: has("case:ignore")}, use{sf.Type, has("string")}, 2 * len(outer)}
-		f.Optional, f.OneCase = optional || has("omitzero"), has("case:strict")
+		f.Optional, f.OneCase, f.Tagged = optional || has("omitzero"), has("case:strict"), f.Name != ""
 		if k := f.t.Kind(); has("omitempty") && !f.Optional {
 			f.IfEmpty = k == reflect.Struct || k == reflect.Array || isCustom(f.t)
 			f.Optional = f.IfEmpty || k > reflect.Float64 // numbers and booleans are never empty
