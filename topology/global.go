@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -83,6 +84,7 @@ func (t Topic[K, V]) check(ctx context.Context) (func(engine.Record) (engine.Rec
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Err: err}
 	}
+	repairParts := partsRepairer(t.value, name)
 	respells := !hasOneSpelling(serde.Name(t.key))
 	return func(r engine.Record) (engine.Record, error) {
 		k, err := keys.Decode(r.Key)
@@ -90,11 +92,17 @@ func (t Topic[K, V]) check(ctx context.Context) (func(engine.Record) (engine.Rec
 			return r, fmt.Errorf("decode key: %w", err)
 		}
 		if r.Value != nil {
-			if _, err := values.Decode(r.Value); err != nil {
+			v, err := values.Decode(r.Value)
+			if err != nil {
 				return r, fmt.Errorf("decode value: %w", err)
 			}
-			if strict, _ := repairs.Take(r.Value); strict != nil {
+			if strict, isRepaired := repairs.Take(r.Value); isRepaired && strict != nil {
 				r.Value = strict
+			} else if strict := repairParts(r.Value); strict != nil {
+				// A validator, or the user's options, may see the repaired text differently.
+				if again, err := values.Decode(strict); err == nil && reflect.DeepEqual(v, again) {
+					r.Value = strict
+				}
 			}
 		}
 		if respells {

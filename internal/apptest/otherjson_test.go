@@ -6,9 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sr"
+
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/jsonschema"
+	"github.com/kolkstreams/kolk/serde/registry/registrytest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -78,8 +82,20 @@ func TestJSONOfOthersIsKeptAsStrictSerdesReadIt(t *testing.T) {
 // After a rollback, an older release decodes the rows on the disk.
 func TestGlobalTableKeepsJSONThatStrictSerdesRead(t *testing.T) {
 	t.Parallel()
+	keepsRows(t, serde.JSON[greeting](), greetings...)
+	const one, id = "\x01\x00\x00\x00\x01\x00\x00\x00", "\x00\x00\x00\x00\x01"
+	keepsRows(t, textIn(serde.List(serde.JSON[withText]())),
+		[3]string{"a", one + "\x0f\ufeff" + `{"Text":"x"}`, one + "\x0c" + `{"Text":"x"}`})
+	reg, fake := registrytest.New()
+	fake.SeedSchema("in-value", 1, 1, sr.Schema{Schema: `{"required":["text"]}`, Type: sr.TypeJSON})
+	keepsRows(t, jsonschema.Validated[greeting](reg),
+		[3]string{"a", id + `{"text":"a","Count":2.0,"more":1}`, id + `{"text":"a","Count":2,"more":1}`})
+}
+
+func keepsRows[V any](t *testing.T, values serde.Serde[V], rows ...[3]string) {
+	t.Helper()
 	b := topology.New()
-	b.GlobalTable("g", topology.NewTopic("in", serde.String(), serde.JSON[greeting]()), store.FiniteKeys(9))
+	b.GlobalTable("g", topology.NewTopic("in", serde.String(), values), store.FiniteKeys(9))
 	b.Stream(words).To(texts)
 	top, err := b.Build()
 	if err != nil {
@@ -89,7 +105,7 @@ func TestGlobalTableKeepsJSONThatStrictSerdesRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, g := range greetings {
+	for _, g := range rows {
 		if row, err := check(engine.Record{Key: []byte(g[0]), Value: []byte(g[1])}); err != nil || string(row.Value) != g[2] {
 			t.Errorf("%s is kept as %s, %v", g[1], row.Value, err)
 		}
