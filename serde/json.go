@@ -18,7 +18,7 @@ import (
 //
 // From your topics it also reads JSON as other languages write it: names in another letter case,
 // Kafka Connect's wrapper, a byte order mark, 1001.0 for an integer, and other spellings of times.
-// Names in keys must match exactly. See docs/json.md. Stores and repartition topics are read
+// Names in keys must match exactly. See docs/json.md. What kolk has encoded for itself is read
 // strictly, and so is what you pass to Decode without Bind.
 //
 // A start is refused if T would drop or misread what a store has: see Removed and Converted.

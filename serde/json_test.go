@@ -252,7 +252,7 @@ func FuzzLenientJSON(f *testing.F) {
 	})
 }
 
-// "bare" is encoding/json/v2 alone. "copied" is a source whose bytes go on to a repartition topic.
+// "bare" is encoding/json/v2 alone. "copied" is a source whose bytes go on to a stream join.
 func BenchmarkJSONDecode(b *testing.B) {
 	type order struct {
 		ID, Customer string

@@ -1,8 +1,11 @@
 package topology
 
 import (
+	"strings"
+
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -59,7 +62,7 @@ func repartitionWith[K comparable, V any](
 		}
 		return operator.DropNullKeys(w.task, filter.run, filter.receive(w))
 	})
-	x := &repartitionSerdes[K, V]{key: s.key, value: s.value}
+	x := &repartitionSerdes[K, V]{key: s.key, value: s.value, isUnchanged: s.fromValue != nil && combine == nil}
 	var out *typedNode[K, V]
 	b.later = append(b.later, func() {
 		x.resolve(filter.node, out.node)
@@ -73,7 +76,8 @@ func repartitionWith[K comparable, V any](
 		key, value := x.bound(w, full)
 		r, err := operator.Sink(w.task, sink.run, operator.Target[K, V]{Topic: full, Key: key, Value: value,
 			RawKey: copiesBytes(b, s.fromKey, x.ks, key), RawValue: copiesBytes(b, s.fromValue, x.vs, value),
-			Tail: span.TailOf(x.ks), Partition: partition, IsInternal: true, Place: out.placer[K](w)})
+			Tail: span.TailOf(x.ks), Partition: partition, IsInternal: true, IsLenient: x.isLenient(),
+			Place: out.placer[K](w)})
 		w.fail(err)
 		if combine != nil && w.err == nil {
 			r = operator.Sending(w.task, sink.run, operator.FormatOf(key), operator.FormatOf(value), r)
@@ -84,7 +88,7 @@ func repartitionWith[K comparable, V any](
 		return r
 	})
 
-	out = fromTopic(sink.node, name+"-repartition-source", topic, owner, partition != nil, o, x.bound)
+	out = fromTopic(sink.node, name+"-repartition-source", topic, owner, partition != nil, o, x.readers)
 	out.setKeys(s.key)
 	out.keepsKeys = s.fromKey != nil
 	return &stream[K, V]{at: out, key: s.key, value: s.value, fromKey: &x.key, fromValue: &x.value}
@@ -96,6 +100,8 @@ type repartitionSerdes[K comparable, V any] struct {
 	value codec[V]
 	ks    serde.Serde[K]
 	vs    serde.Serde[V]
+
+	isUnchanged bool // the values may have the bytes of their producer
 }
 
 // resolve sets the serdes. Faults are reported at n. source reads the topic.
@@ -109,6 +115,21 @@ func (x *repartitionSerdes[K, V]) bound(w *wiring, topic string) (serde.Serde[K]
 	key, err := operator.BindSerde(w.task, x.ks, topic, true, serde.Owns)
 	w.fail(err)
 	value, err := operator.BindSerde(w.task, x.vs, topic, false, serde.Owns)
+	w.fail(err)
+	return key, value
+}
+
+func (x *repartitionSerdes[K, V]) isLenient() bool {
+	return x.isUnchanged && len(shape.In(x.vs)) > 0 && strings.HasSuffix(strings.TrimRight(serde.Name(x.vs), ")"), "json")
+}
+
+// readers is bound for the source of the topic.
+func (x *repartitionSerdes[K, V]) readers(w *wiring, topic string) (serde.Serde[K], serde.Serde[V]) {
+	key, value := x.bound(w, topic)
+	if w.err != nil || !x.isLenient() {
+		return key, value
+	}
+	value, err := operator.BindSerde(w.task, value, topic, false, serde.Reads)
 	w.fail(err)
 	return key, value
 }

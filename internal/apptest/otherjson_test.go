@@ -42,31 +42,35 @@ func (w *World) hasValues(topic string, want ...string) {
 	}
 }
 
-func TestJSONOfOthersIsKeptAsStrictSerdesReadIt(t *testing.T) {
+func TestJSONOfOthersIsPassedOnUnlessStrictSerdesRefuseIt(t *testing.T) {
 	t.Parallel()
-	Run(t, map[string]int32{"in": 1, "copy": 1, "words": 1, "texts": 1, "lists": 1}, func(w *World) {
+	Run(t, map[string]int32{"in": 1, "copy": 1, "moved": 1, "words": 1, "texts": 1, "lists": 1}, func(w *World) {
 		b, values := topology.New(), serde.JSON[greeting]()
 		in := b.Stream(topology.NewTopic("in", serde.String(), values))
 		in.To(topology.NewTopic("copy", serde.String(), values))
-		in.Repartition("re").Peek(func(string, greeting) {})
-		in.Join("j", b.Stream(words), window.Within(time.Hour), func(g greeting, _ string) string { return g.Text }).To(texts)
+		moved := in.Repartition("re")
+		moved.To(topology.NewTopic("moved", serde.String(), values))
+		moved.Join("j", b.Stream(words), window.Within(time.Hour), func(g greeting, _ string) string { return g.Text }).To(texts)
 		b.Stream(topology.NewTopic("lists", serde.JSON[string](), textIn(serde.List(serde.JSON[withText]())))).
 			Repartition("lists").Peek(func(string, string) {})
 		r := w.Start(b, w.Config("app")).Ready()
-		var written, kept []string
+		var written []string
 		for _, g := range greetings {
 			w.Send("in", g[0]+"="+g[1])
-			w.Settled("app", "in")
+			w.Settled("app", "in", "app-re-repartition")
 			w.Send("words", g[0]+"=")
-			written, kept = append(written, g[1]), append(kept, g[2])
+			written = append(written, g[1])
 		}
 		const oneElement = "\x01\x00\x00\x00\x01\x00\x00\x00\x0c"
-		w.Send("lists", "\ufeff"+`"k"=`+oneElement+`{"TEXT":"x"}`)
+		w.Send("lists", "\ufeff"+`"k"=`+oneElement+`{"TEXT":"x"}`, `"k"=`+oneElement[:8]+"\x0f\ufeff"+`{"TEXT":"y"}`)
 		w.Settled("app", "words", "lists", "app-lists-repartition")
 		w.hasValues("copy", written...)
-		w.hasValues("app-re-repartition", kept...)
-		w.hasValues("app-lists-repartition", oneElement+`{"Text":"x"}`)
+		w.hasValues("moved", written...)
+		w.hasValues("app-lists-repartition", oneElement+`{"TEXT":"x"}`, oneElement+`{"Text":"y"}`)
 		w.hasValues("texts", "a", "b", "c", "d")
+		w.Send("in", `f={"Count":1.0,"more":1}`) // the last release could not read that
+		w.Settled("app", "in")
+		w.hasValues("app-re-repartition", append(written, `{"Count":1,"more":1}`)...)
 
 		isAboutNames := func(n kolk.Notice) bool {
 			return n.Subject == "values of topic in: names" &&

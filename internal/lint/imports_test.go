@@ -79,7 +79,7 @@ var rules = map[string]rule{
 		tests:      everyStore,
 	},
 	"topology": {
-		production: "internal/usertopic serde window store processor " +
+		production: "internal/lenient internal/usertopic serde window store processor " +
 			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/operator",
 		tests: public + everyStore,
 	},

@@ -18,8 +18,10 @@ type Target[K comparable, V any] struct {
 	// RawKey and RawValue report whether the key or value is unchanged since the source, and has
 	// the same serde. Then the source's bytes are written.
 	RawKey, RawValue bool
-	// IsInternal is set for a repartition topic, which is read strictly.
+	// IsInternal is set for a repartition topic, which older releases read strictly.
 	IsInternal bool
+	// IsLenient is set if this release reads its values like those of the source.
+	IsLenient bool
 	// Tail is the number of bytes at the end of an encoded key, its window, that do not affect the
 	// partition.
 	Tail int
@@ -49,7 +51,10 @@ func newSink[K comparable, V any](t *engine.Task, n *engine.Node, to Target[K, V
 		Target: to, task: t, node: n, isNull: IsNull[V](), guarded: t.ErrorPolicy(n, "produce").Kind != engine.Stop,
 	}
 	if to.IsInternal && (to.RawKey || to.RawValue) {
-		repairsOf(t).Wanted.Store(true)
+		repairsOf(t).WantedIfRefused.Store(true)
+		if to.RawValue && !to.IsLenient {
+			repairsOf(t).Wanted.Store(true)
+		}
 	}
 	if to.Choose != nil {
 		return s, nil
@@ -156,6 +161,11 @@ func (s *sink[K, V]) encode(
 	rawKey, rawValue, hasKey, hasValue := r.RawKey, r.RawValue, true, true
 	if s.IsInternal {
 		rawKey, rawValue, hasKey, hasValue = r.Strict()
+		if r.Repaired != nil && s.IsLenient && s.isRaw(r, s.RawValue) && !null {
+			if _, err := s.Value.Decode(r.RawValue); err == nil { // a later sink may pass these bytes on
+				rawValue, hasValue = r.RawValue, true
+			}
+		}
 	}
 	switch {
 	case s.isRaw(r, s.RawKey) && hasKey:

@@ -8,9 +8,11 @@ import (
 // Repairs tells the caller of Decode that only a lenient serde can read the bytes. They must not be
 // copied to a repartition topic or a store, which strict serdes and older releases read.
 type Repairs struct {
-	// Wanted is set if bytes are copied. Otherwise serdes need not report, which is faster.
+	// Wanted is set if a strict serde must find the same value in the copy. This is slower.
 	Wanted atomic.Bool
-	last   atomic.Pointer[repair]
+	// WantedIfRefused is set if it is enough that a strict serde does not fail.
+	WantedIfRefused atomic.Bool
+	last            atomic.Pointer[repair]
 }
 
 type repair struct{ from, to []byte }
@@ -28,12 +30,12 @@ func RepairsOf(ctx context.Context) *Repairs {
 	return r
 }
 
-// IsWanted reports whether serdes must report. r may be nil.
+// IsWanted reports whether serdes must report all repairs. r may be nil.
 func (r *Repairs) IsWanted() bool { return r != nil && r.Wanted.Load() }
 
 // Report says that from was decoded to the value that a strict serde finds in to.
 func (r *Repairs) Report(from, to []byte) {
-	if r.IsWanted() {
+	if r.IsWanted() || r != nil && r.WantedIfRefused.Load() {
 		r.last.Store(&repair{from, to})
 	}
 }

@@ -149,7 +149,7 @@ func (f typed[T]) Decoder(own, writer registry.Schema) (func([]byte) (T, error),
 	return decode, err
 }
 
-// losesTimes reports whether state has the record without fields that 96d1b14 derived from time.Time.
+// losesTimes reports whether state has the empty record that 96d1b14 derived from time.Time.
 func (f typed[T]) losesTimes(s *avro.Schema) bool {
 	if !f.at.Owned || f.at.Key || reflect.TypeFor[T]() != timeType || s.Root().Type != "record" {
 		return false
