@@ -74,3 +74,18 @@ func TestMatchesAreJoinedWithATable(t *testing.T) {
 		}
 	}
 }
+
+func TestRepartitionedMatchesMayHaveFewerPartitions(t *testing.T) {
+	b := topology.New()
+	counts := b.StreamMatching(textTopic("in").Repartitioned(), `in-.*`, 3).GroupByKey().
+		Count("counts", store.FiniteKeys(10)).Store()
+	top, err := b.Build()
+	d := topologytest.Must(top, err, topologytest.Topic("in-small", 1))
+	for key := range strings.SplitSeq("abcdef", "") {
+		d.Input(textTopic("in-small")).Send(key, "")
+		d.Input(textTopic("in-large")).Send(key, "")
+		if n, _, err := d.Store(counts).Get(t.Context(), key); n != 2 || err != nil {
+			t.Errorf("the count of %s is %d, %v", key, n, err)
+		}
+	}
+}
