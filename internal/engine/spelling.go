@@ -29,7 +29,7 @@ func (s *Spelling) Count(key, own []byte) {
 		key, own = key[frame:], own[frame:]
 	}
 	if !bytes.Equal(key, own) {
-		if bytes.Count(key, []byte{'\\'}) != bytes.Count(own, []byte{'\\'}) {
+		if HasOtherEscapes(key, own) {
 			if s.Escaped == "" {
 				s.Escaped = string(example)
 			}
@@ -38,6 +38,11 @@ func (s *Spelling) Count(key, own []byte) {
 		d |= uint64(weigh(key)-weigh(own)) | 1
 	}
 	s.add(d, example)
+}
+
+// HasOtherEscapes reports whether a key escapes more or fewer characters than kolk does.
+func HasOtherEscapes(key, own []byte) bool {
+	return bytes.Count(key, []byte{'\\'}) != bytes.Count(own, []byte{'\\'})
 }
 
 func (s *Spelling) add(difference uint64, example []byte) {

@@ -10,10 +10,12 @@ import (
 
 // latest finds the latest record of each key while partitions are copied one after the other. A key
 // with several spellings has records in several partitions. To compare their times takes memory for
-// each key, so only a topic that turns out to mix spellings is read again for this.
+// each key, so only a topic that turns out to mix spellings is read again for this. If only
+// escapes differ, only the keys that have them are compared.
 type latest struct {
 	spelling engine.Spelling
 	seed     maphash.Seed
+	escaped  map[uint64]bool    // hashes of the keys with other escapes
 	records  map[uint64]written // by hash of the key; nil in the first pass
 }
 
@@ -24,17 +26,17 @@ type written struct {
 
 // loadAll copies partitions as planned.
 func (t *table) loadAll(copies []report.Restore, loader state.Loader) error {
-	var l latest
+	l := latest{seed: maphash.MakeSeed(), escaped: make(map[uint64]bool)}
 	for {
 		for _, c := range copies {
 			if err := t.load(c.Progress, loader, &l); err != nil {
 				return err
 			}
 		}
-		if l.records != nil || len(copies) < 2 || !l.spelling.IsMixed() {
+		if l.records != nil || len(copies) < 2 || !l.spelling.IsMixed() && len(l.escaped) == 0 {
 			return nil
 		}
-		l.seed, l.records = maphash.MakeSeed(), make(map[uint64]written)
+		l.records = make(map[uint64]written)
 	}
 }
 
@@ -42,9 +44,15 @@ func (t *table) loadAll(copies []report.Restore, loader state.Loader) error {
 func (l *latest) takes(partition int32, spelled []byte, r *engine.Record) bool {
 	if l.records == nil {
 		l.spelling.Count(spelled, r.Key)
+		if l.spelling.Escaped != "" && engine.HasOtherEscapes(spelled, r.Key) {
+			l.escaped[maphash.Bytes(l.seed, r.Key)] = true
+		}
 		return true
 	}
 	key := maphash.Bytes(l.seed, r.Key)
+	if !l.spelling.IsMixed() && !l.escaped[key] {
+		return true
+	}
 	if last, ok := l.records[key]; ok && last.partition != partition && last.at > r.Time {
 		return false
 	}
