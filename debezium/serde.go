@@ -77,6 +77,9 @@ type values[Row any] struct{ events[Change[Row]] }
 func (values[Row]) Null() Change[Row]         { return Change[Row]{} }
 func (values[Row]) IsNull(c Change[Row]) bool { return c.Op == "" }
 
+// CapturesRows makes a stream that is joined with the rows wait until they are repartitioned.
+func (values[Row]) CapturesRows() {}
+
 // Bind implements serde.Binder.
 func (v values[Row]) Bind(ctx context.Context, at serde.Target) (serde.Serde[Change[Row]], error) {
 	bound, err := v.events.Bind(ctx, at)

@@ -6,7 +6,18 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
-// awaitRows makes the streams of joins wait for the rows of Repartitioned tables.
+// captured is the value serde of package debezium, which repartitions rows without being asked to.
+type captured interface{ CapturesRows() }
+
+// awaitedOrigins returns the sources before a repartition topic for whose rows a stream waits.
+func (n *node) awaitedOrigins() []*node {
+	if n.from == nil {
+		return nil
+	}
+	return slices.DeleteFunc(n.from.sources(), func(src *node) bool { return src != n.origin && !src.isCaptured })
+}
+
+// awaitRows makes the streams of joins wait for the rows of Repartitioned and Debezium tables.
 func (b *Builder) awaitRows(g *engine.Graph) {
 	inputs := make(map[*engine.Node]*engine.Input)
 	for _, s := range g.Subs {
@@ -20,14 +31,20 @@ func (b *Builder) awaitRows(g *engine.Graph) {
 		}
 		tables := n.joinedTable.sources()
 		for _, table := range tables {
+			var origins []*engine.Input
+			for _, src := range table.awaitedOrigins() {
+				origins = append(origins, inputs[src.run])
+			}
 			for _, stream := range n.sources() {
-				if table.origin != nil && !slices.Contains(tables, stream) {
-					inputs[stream.run].AwaitsRows, inputs[table.run].AwaitedOrigin = true, inputs[table.origin.run]
+				if origins != nil && !slices.Contains(tables, stream) {
+					inputs[stream.run].AwaitsRows, inputs[table.run].AwaitedOrigins = true, origins
 				}
 			}
 		}
 	}
 	for _, in := range inputs {
-		in.AwaitsRows = in.AwaitsRows && in.AwaitedOrigin == nil // it would wait for itself
+		for _, origin := range in.AwaitedOrigins {
+			in.AwaitsRows, origin.AwaitsRows = false, false // they would wait for themselves
+		}
 	}
 }

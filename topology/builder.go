@@ -119,6 +119,7 @@ func newSource[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topi
 	p := add[K, V](b, b.number("KSTREAM-SOURCE-", o), o)
 	p.kind, p.start, p.topic, p.hasPartitioner = source, o.start, &engine.Topic{Name: t.name}, t.partition != nil
 	p.hasOwnTime = t.timed != nil
+	_, p.isCaptured = t.value.(captured)
 	if t.byKey != nil {
 		p.byKey = t.byKey
 	}

@@ -51,6 +51,7 @@ type topicNode struct {
 	binds          func(ctx context.Context, topic string) error // binds the serdes
 	hasPartitioner bool                                          // partitioned by a function of the user
 	hasOwnTime     bool                                          // a function of the user gives the event times
+	isCaptured     bool                                          // see captured
 	byKey          any                                           // the function of PartitionedByKey, or nil
 	from           *node                                         // the sink that writes this repartition topic
 	// partitionsLike is set for the internal topics of a foreign-key join: they have as many

@@ -1,5 +1,10 @@
 package engine
 
+import (
+	"cmp"
+	"slices"
+)
+
 // The rows of a Repartitioned table reach a task later than the records of a stream that is joined
 // with it. So the stream waits, in rounds:
 //
@@ -49,8 +54,20 @@ func (t *Task) RowRound() *RowRound {
 	return a.open
 }
 
-// Offsets returns the committed offsets and the ends of an input, by partition.
-type Offsets func(*Input) (committed, ends []int64)
+// Offsets returns the committed offsets and the ends of all partitions of some declared inputs.
+type Offsets func(...*Input) (committed, ends []int64)
+
+// Reading returns some declared inputs, and the matches of their patterns.
+func (g *Graph) Reading(declared []*Input) (out []*Input) {
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			if slices.Contains(declared, cmp.Or(in.Match.Anchor, in)) {
+				out = append(out, in)
+			}
+		}
+	}
+	return out
+}
 
 // AdvanceRound reports whether the offsets bring a round to step 4.
 func (t *Task) AdvanceRound(r *RowRound, offsets Offsets) bool {
@@ -59,11 +76,11 @@ func (t *Task) AdvanceRound(r *RowRound, offsets Offsets) bool {
 	}
 	tables, isSent := make([]int64, len(t.queues)), true
 	for i, in := range t.Sub.Inputs {
-		if in.AwaitedOrigin == nil || !t.queues[i].started {
+		if in.AwaitedOrigins == nil || !t.queues[i].started {
 			continue
 		}
-		committed, ends := offsets(in.AwaitedOrigin)
-		if r.origins[i] == nil {
+		committed, ends := offsets(in.AwaitedOrigins...)
+		if len(r.origins[i]) != len(ends) { // the first answer, or a pattern has other matches
 			r.origins[i] = ends
 		}
 		for p, end := range r.origins[i] {

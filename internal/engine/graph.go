@@ -104,9 +104,9 @@ type Input struct {
 	// repartition topics in Sub.Outputs. Nil means all.
 	Stores, Outputs []int
 	// AwaitsRows is set for a stream that waits for the rows of a table: see RowRound. The input of
-	// that table has an AwaitedOrigin: the input from which it is repartitioned.
-	AwaitsRows    bool
-	AwaitedOrigin *Input
+	// that table has AwaitedOrigins: the inputs from which it is repartitioned.
+	AwaitsRows     bool
+	AwaitedOrigins []*Input
 	// ChecksPartitions is set if keys must be in the right partition, and may not be. A sample of
 	// the keys is then checked.
 	ChecksPartitions bool

@@ -169,7 +169,7 @@ func (p *Plan) Waits(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 // isAwaited reports whether a stream waits for the rows that a sub-topology repartitions.
 func (p *Plan) isAwaited(s *engine.Sub) bool {
 	for to := range p.after[s] {
-		if slices.ContainsFunc(p.writers[to], func(l link) bool { return l.from == s && l.input.AwaitedOrigin != nil }) {
+		if slices.ContainsFunc(p.writers[to], func(l link) bool { return l.from == s && l.input.AwaitedOrigins != nil }) {
 			return true
 		}
 	}

@@ -146,10 +146,13 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		parts[in] = out
 		return out
 	}
-	both := func(in *engine.Input) (committed, last []int64) {
-		topic := in.Full(m.cfg.Application)
-		for p := range m.c.Topics.Count(topic) {
-			committed, last = append(committed, offsets.At(topic, p).Next), append(last, ends[topic][p])
+	graph := m.graph // both is called without the lock
+	both := func(inputs ...*engine.Input) (committed, last []int64) {
+		for _, in := range graph.Reading(inputs) {
+			topic := in.Full(m.cfg.Application)
+			for p := range m.c.Topics.Count(topic) {
+				committed, last = append(committed, offsets.At(topic, p).Next), append(last, ends[topic][p])
+			}
 		}
 		return committed, last
 	}

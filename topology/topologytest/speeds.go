@@ -128,10 +128,12 @@ func (d *Driver) turn(i int) (did bool) {
 // askWatermark computes the watermark of a task from the committed offsets of the tasks before it,
 // and how far the task may be ahead of others.
 func (d *Driver) askWatermark(t *task) {
-	t.AdvanceRound(t.RowRound(), func(in *engine.Input) (committed, ends []int64) {
-		topic := in.Full(Application)
-		for p := range d.partitions(topic) {
-			committed, ends = append(committed, d.offsets[topicPartition{topic, p}].next), append(ends, d.log(topic).end(p))
+	t.AdvanceRound(t.RowRound(), func(inputs ...*engine.Input) (committed, ends []int64) {
+		for _, in := range d.graph.Reading(inputs) {
+			topic := in.Full(Application)
+			for p := range d.partitions(topic) {
+				committed, ends = append(committed, d.offsets[topicPartition{topic, p}].next), append(ends, d.log(topic).end(p))
+			}
 		}
 		return committed, ends
 	})
