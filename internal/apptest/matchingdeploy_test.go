@@ -1,9 +1,12 @@
 package apptest
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -66,5 +69,33 @@ func TestMatchesAreCountedOnceThroughAFailoverAndADeploy(t *testing.T) {
 		send("more-a")
 		w.OK(old.Stop())
 		check("the second deploy", wider, 15*time.Second)
+	})
+}
+
+func TestMatchesThatSpellKeysDifferentlyAreReported(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words-a": 2, "words-b": 2, "words-c": 2, "totals": 1}, func(w *World) {
+		want := make(map[string]int64)
+		for i := range 10 {
+			want[fmt.Sprint(i)] = 2 // the first match stays empty
+			w.Send("words-b", fmt.Sprintf(`"%d"=`, i))
+			w.Send("words-c", fmt.Sprintf(` "%d"=`, i))
+		}
+		notices := func(app string, in topology.Topic[string, string]) string {
+			b := topology.New()
+			b.StreamMatching(in, `words-.*`, 2).GroupByKey().Count("counts", store.FiniteKeys(99)).To(totals)
+			r := w.Start(b, w.Config(app)).Ready()
+			defer r.Stop()
+			w.Wait(5 * time.Second)
+			return fmt.Sprint(r.App.Health().Notices)
+		}
+		in := topology.NewTopic("words", serde.JSON[string](), serde.String())
+		if got := notices("split", in); !strings.Contains(got, "words-b and words-c") || !strings.Contains(got, "Repartitioned") {
+			w.T.Errorf("notices: %s", got)
+		}
+		if got := notices("whole", in.Repartitioned()); got != "[]" {
+			w.T.Errorf("after the remedy: %s", got)
+		}
+		w.Same("counts", w.Counts("totals"), want)
 	})
 }

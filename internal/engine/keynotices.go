@@ -28,9 +28,20 @@ func SpellingNotices(checks []PartitionCheck) (out []KeyNotice) {
 		return nil
 	}
 	topics := sumByTopic(checks)
-	for _, topic := range slices.Sorted(maps.Keys(topics)) {
+	all := slices.Sorted(maps.Keys(topics))
+	namedBy := make(map[string][]string) // the matches of a pattern name only the first one
+	for _, topic := range all {
+		for _, name := range topics[topic].With {
+			namedBy[name] = append(namedBy[name], topic)
+		}
+	}
+	for _, topic := range all {
 		var group []PartitionCheck
-		for _, name := range append([]string{topic}, topics[topic].With...) {
+		names := append([]string{topic}, topics[topic].With...)
+		for _, name := range names {
+			names = append(names, namedBy[name]...)
+		}
+		for _, name := range names {
 			if p, ok := topics[name]; ok {
 				group = append(group, p)
 				delete(topics, name)
