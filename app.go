@@ -86,7 +86,8 @@ func CreateTopics(ctx context.Context, t *topology.Topology, c Config, partition
 // comment. An App runs only once: further calls return ErrClosed.
 //
 // If other instances stay, Run drains: it processes records after ctx has ended, until they can
-// take the tasks; see Config.CloseTimeout. So functions of the topology must not depend on ctx.
+// take the tasks; see Config.CloseTimeout. So functions of the topology should not depend on ctx.
+// If a record fails then, no error policy applies: the drain ends, and the next owner processes it.
 func (a *App) Run(ctx context.Context) error {
 	if !a.ran.CompareAndSwap(false, true) {
 		return ErrClosed
@@ -122,6 +123,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	a.status.set(Joining, "connecting to the brokers")
 	settings := a.settings()
 	settings.URL = server.URL()
+	ctx, drain := a.withDrain(ctx)
 	in, err := instance.Start(ctx, settings)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -133,8 +135,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	defer a.instance.Store(nil)
 	select {
 	case <-ctx.Done():
-		a.status.set(Stopping, "draining: tasks run here until other instances can take them")
-		err = in.Drain()
+		err = drain()
 	case err = <-in.Err():
 	}
 	a.status.set(Stopping, "committing and handing tasks over")
@@ -178,7 +179,7 @@ func (a *App) WaitReady(ctx context.Context) error {
 	for {
 		h, changed := a.status.snapshot()
 		switch {
-		case h.Ready:
+		case h.Ready && h.State == Running: // a promoted standby answers no query until it runs
 			return nil
 		case h.State == Failed:
 			return fmt.Errorf("kolk: not ready: %w", h.Err)

@@ -58,7 +58,8 @@ type Health struct {
 	// they are, and while there is no estimate.
 	RestoreLeft time.Duration
 	// Ready reports whether all tasks of this instance run. A new instance also waits until all
-	// standbys and warm-ups of the group are warm. The promotion of a warm replica does not end Ready.
+	// standbys and warm-ups of the group are warm. With Config.Standbys, the promotion of a warm
+	// replica does not end Ready.
 	Ready bool
 	// Notices lists problems that do not end Run, such as lost records or commits that fail. It is
 	// empty if all is well.

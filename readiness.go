@@ -1,8 +1,9 @@
 package kolk
 
 // An instance first becomes ready when its tasks run and the group has settled. So a rolling update
-// stops the next instance only when all replicas are warm. Afterwards, replicas and promotions do
-// not count: otherwise all instances would leave their load balancer together when one dies.
+// stops the next instance only when all replicas are warm. Afterwards, replicas do not count. With
+// Config.Standbys, neither do promotions: otherwise all instances would leave their load balancer
+// together when one dies.
 
 // readiness is the part of status that decides Health.Ready.
 type readiness struct {

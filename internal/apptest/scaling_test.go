@@ -31,7 +31,6 @@ type rollout struct {
 	standbys int
 	counts   store.KeyValueHandle[string, int64]
 	changed  atomic.Int64 // when an instance last started or stopped
-	fails    atomic.Bool
 
 	mu    sync.Mutex
 	seen  map[string]time.Time
@@ -104,9 +103,6 @@ func runRollout(t *testing.T, standbys int, body func(r *rollout)) {
 func (r *rollout) build(hasSecondStore bool) *topology.Builder {
 	b := topology.New()
 	grouped := b.Stream(words).Filter(func(key, _ string) bool {
-		if r.fails.CompareAndSwap(true, false) {
-			panic("a bug")
-		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if last, ok := r.seen[key]; ok {
@@ -233,7 +229,9 @@ func (r *rollout) errorEndsADrain() {
 	old := r.begin(r.config())[0]
 	r.Start(r.build(false), r.config())
 	r.Wait(time.Second)
-	time.AfterFunc(time.Second, func() { r.fails.Store(true) })
+	time.AfterFunc(time.Second, func() {
+		r.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "totals", Count: 1, Err: kerr.InvalidRecord})
+	})
 	began := time.Now()
 	err := old.Stop()
 	if _, ok := errors.AsType[*kolk.RecordError](err); !ok || time.Since(began) > 2*time.Second {

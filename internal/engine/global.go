@@ -32,6 +32,7 @@ type GlobalTable struct {
 type Global struct {
 	Table   *GlobalTable
 	check   func(Record) (Record, error)
+	drain   EndDrain
 	version atomic.Int64 // number of the last complete batch
 
 	mu      sync.Mutex
@@ -62,6 +63,7 @@ func OpenGlobal(ctx context.Context, table *GlobalTable, env state.Env) (*Global
 	}
 	return &Global{
 		Table: table, check: check, live: live, pending: make(map[string][]change), readers: make(map[*GlobalReader]bool),
+		drain: DrainOf(ctx),
 	}, nil
 }
 
@@ -77,7 +79,7 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 		err = state.CheckRow(row.Key, row.Value)
 	}
 	if err != nil {
-		if g.Table.Node.OnError.Kind == Skip && !IsOutage(err) {
+		if err = g.drain.excuse(err); g.Table.Node.OnError.Kind == Skip && !IsOutage(err) {
 			return "skipped", nil
 		}
 		return "", fmt.Errorf("offset %d of topic %s: %w", r.Offset, g.Table.Topic, err)

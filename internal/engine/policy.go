@@ -51,7 +51,7 @@ func (t *Task) ErrorPolicy(n *Node, stage string) Policy {
 // A serde.Outage is not the fault of the record. It always ends the task's work, whatever the
 // policy. So does ErrNewer.
 func (t *Task) Fail(stage string, n *Node, r *Rec, err error) {
-	if IsOutage(err) || errors.Is(err, ErrNewer) {
+	if err = t.excuse(err); IsOutage(err) || errors.Is(err, ErrNewer) {
 		t.Fatal(t.recordError(stage, n, err))
 	}
 	p := t.ErrorPolicy(n, stage)
@@ -123,6 +123,8 @@ func (t *Task) Guard(n *Node, r *Rec, f func()) (ok bool) {
 		}
 		if r != nil {
 			t.Fail("process", n, r, panicError(p))
+		} else if end := DrainOf(t.env.Context); end != nil && end(panicError(p)) {
+			panic(p)
 		}
 	}()
 	t.SetNode(n)

@@ -208,6 +208,9 @@ func (t *Task) stop(stage string, p any, err *error) {
 	default:
 		*err = t.recordError(stage, t.node, panicError(p))
 	}
+	if _, isBroken := p.(state.Broken); !isBroken {
+		*err = t.excuse(*err)
+	}
 	decodes := t.isDecoding
 	t.isDecoding = false
 	// The record has changed nothing yet, so it can be decoded again.

@@ -276,7 +276,7 @@ func (t *Task) build() (err error) {
 	t.isPaused = true
 	defer func() { t.isPaused = false }()
 	if err := t.Sub.Build(t); err != nil {
-		t.failed = fmt.Errorf("task %s: %w", t.ID, err)
+		t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
 		return t.failed
 	}
 	t.sortEventTimers()
@@ -298,7 +298,7 @@ func (t *Task) Begin() (err error) {
 	defer func() { t.isPaused = false }()
 	for _, f := range t.begins {
 		if err := f(); err != nil {
-			t.failed = fmt.Errorf("task %s: %w", t.ID, err)
+			t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
 			return t.failed
 		}
 	}

@@ -113,6 +113,9 @@ func (g *Tables) follow() {
 				return // the instance stops
 			}
 		}
+		if g.ctx.Err() != nil && (errors.Is(err, context.Canceled) || engine.IsOutage(err)) {
+			return // closed during an outage
+		}
 		if err != nil {
 			g.env.Host.Fail(statedir.OpenError(err))
 			return

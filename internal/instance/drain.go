@@ -7,17 +7,25 @@ import (
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
+// CanDrain reports whether other instances may take the tasks before this one stops.
+func (in *Instance) CanDrain() bool {
+	return len(in.assignment().Peers) != 1 && (in.cfg.InstanceID == "" || in.cfg.Standbys > 0)
+}
+
 // Drain goes on processing until other instances have taken the tasks, for at most two thirds of
 // CloseTimeout. Stop must follow, and has the rest of that time. An error that ends the instance
 // also ends the drain, and is returned.
-func (in *Instance) Drain() error {
+func (in *Instance) Drain(ctx context.Context) error {
 	group := in.group.Load()
 	if since, _ := in.hang(); group == nil || since > in.cfg.CloseTimeout/3 {
 		return nil // a worker that hangs hands nothing over
 	}
+	for _, w := range in.workers {
+		w.CommitSoon() // at-least-once, a failure during the drain would repeat the output of a whole interval
+	}
 	began := time.Now()
 	defer func() { in.drainTook = time.Since(began) }()
-	ctx, cancel := context.WithTimeout(in.env.Context, in.cfg.CloseTimeout/3*2)
+	ctx, cancel := context.WithTimeout(ctx, in.cfg.CloseTimeout/3*2)
 	defer cancel()
 	ended := make(chan struct{})
 	go func() {
@@ -47,7 +55,7 @@ func (in *Instance) reportPlan() {
 	}
 	a, grades, warm := in.assignment(), in.grades(), make(map[string]bool)
 	for _, id := range a.Tasks {
-		warm[id.String()] = !isStateful[id.Sub] || grades[id] == rebalance.Warm
+		warm[id.String()] = in.cfg.Standbys > 0 && (!isStateful[id.Sub] || grades[id] == rebalance.Warm)
 	}
 	in.cfg.Planned(a.Settled, warm)
 }

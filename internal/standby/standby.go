@@ -57,6 +57,12 @@ func (b *standby) logs(ctx context.Context) *worker.Changelogs {
 	return &worker.Changelogs{Env: b.env, Context: ctx, Replica: b.lease.Replica, Subject: b.subject()}
 }
 
+// unreported keeps the checkpoints of a standby out of the hooks and metrics of tasks.
+type unreported struct{ replica.Log }
+
+// Checkpointed implements replica.Log.
+func (unreported) Checkpointed(int, time.Duration, error) {}
+
 // run follows the changelogs. After an error it closes the stores and begins anew, so that all
 // checks of an opening run again.
 func (b *standby) run() {
@@ -175,7 +181,7 @@ func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends 
 // open opens the stores as a task does. It records no JSON types, because it writes no changelog.
 func (b *standby) open(logs *worker.Changelogs, offsets *cluster.Offsets,
 	committed []engine.Committed) ([]replica.Range, error) {
-	if err := b.lease.Open(logs, committed); err != nil {
+	if err := b.lease.Open(unreported{logs}, committed); err != nil {
 		return nil, err
 	}
 	former, err := logs.Compare(offsets)

@@ -1,0 +1,36 @@
+package kolk
+
+import (
+	"context"
+	"sync"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// withDrain returns the context of Run for the instance, and a function that drains the instance
+// once this context has ended. A failure ends the drain, even if it comes before that call.
+func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() error) {
+	drains := sync.OnceValue(func() bool {
+		in := a.instance.Load()
+		return in != nil && in.CanDrain()
+	})
+	draining, cancel := context.WithCancelCause(context.Background())
+	end := func(cause error) bool {
+		if ctx.Err() == nil || !drains() {
+			return false
+		}
+		if draining.Err() == nil {
+			a.config.Logger.Warn("a failure ends the drain; the next owner of the task tries again", "error", cause,
+				"remedy", "if a function uses the context of Run, give it one that lasts until Run has returned")
+		}
+		cancel(cause)
+		return true
+	}
+	return engine.WithDrain(ctx, end), func() error {
+		if !drains() {
+			return nil
+		}
+		a.status.set(Stopping, "draining: tasks run here until other instances can take them")
+		return a.instance.Load().Drain(draining)
+	}
+}

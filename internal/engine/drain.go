@@ -1,0 +1,39 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// A function of the application may depend on the context of Run, which has ended during a drain.
+// Its failure then says nothing about the record. So it counts as an outage, to which no policy
+// applies, and ends the drain. The next owner of the task processes the record.
+
+// EndDrain ends the drain of the instance, and reports whether one has begun.
+type EndDrain func(cause error) bool
+
+type drainKey struct{}
+
+// WithDrain returns a context for tasks and global tables, whose failures are passed to end.
+func WithDrain(ctx context.Context, end EndDrain) context.Context {
+	return context.WithValue(ctx, drainKey{}, end)
+}
+
+// DrainOf returns what WithDrain was given, or nil. ctx may be nil.
+func DrainOf(ctx context.Context) (end EndDrain) {
+	if ctx != nil {
+		end, _ = ctx.Value(drainKey{}).(EndDrain)
+	}
+	return end
+}
+
+// excuse returns a failure as an outage if the instance drains, and else as it is.
+func (end EndDrain) excuse(err error) error {
+	if end != nil && end(err) {
+		return &serde.Outage{Err: err}
+	}
+	return err
+}
+
+func (t *Task) excuse(err error) error { return DrainOf(t.env.Context).excuse(err) }

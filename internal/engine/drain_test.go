@@ -1,0 +1,25 @@
+package engine_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+func TestNothingIsSkippedDuringADrain(t *testing.T) {
+	for value, process := range map[string]func(*world, *engine.Rec, string, string){
+		"bad":  failing,
+		"fail": failing,
+		"old":  func(w *world, _ *engine.Rec, _, _ string) { w.Guard(w.operator(), nil, func() { panic(errBad) }) },
+	} {
+		w := newWorld(t, 1, func(w *world) {
+			w.process, w.env.OnDecode.Kind, w.env.OnProcess.Kind = process, engine.Skip, engine.Skip
+			w.env.Context = engine.WithDrain(context.Background(), func(error) bool { return true })
+		})
+		w.add(0, 0, "k="+value+"@7")
+		if _, err := w.Process(0); !engine.IsOutage(err) || len(w.drops) > 0 {
+			t.Errorf("%s: %v, and drops %v; want an outage", value, err, w.drops)
+		}
+	}
+}
