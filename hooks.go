@@ -23,7 +23,7 @@ type Hooks struct {
 	// OnCommit is called after each commit of a worker that had something to commit. err says why
 	// nothing was committed.
 	OnCommit func(worker int, took time.Duration, err error)
-	// OnCheckpoint is called after each checkpoint of a task, a standby or a warm-up.
+	// OnCheckpoint is called after each checkpoint of a task, but not of a standby or a warm-up.
 	OnCheckpoint func(task string, rows int, took time.Duration, err error)
 	// OnDrop is called for each dropped record. If the record is processed again, OnDrop is called
 	// again.
