@@ -115,7 +115,7 @@ func (r *run) harm() error {
 // pause waits between two faults. Sometimes it waits for a moment only, so that the faults overlap.
 // Otherwise it waits until all tasks run again, and then for a while.
 func (r *run) pause(short bool) error {
-	if !r.Calm && (short || r.random.IntN(3) == 0) {
+	if !r.Calm && (short || r.random.Float64() < r.Overlap) {
 		time.Sleep(r.between(50*time.Millisecond, time.Second))
 		return errors.Join(r.fleet.unasked(), r.ctx.Err())
 	}

@@ -175,6 +175,10 @@ func (p *Process) Quit() error {
 	if err := p.Stop(syscall.SIGTERM, time.Minute); err != nil {
 		return err
 	}
+	if status, ok := p.State().Sys().(syscall.WaitStatus); ok && status.Signal() == syscall.SIGTERM &&
+		len(p.Events()) == 0 {
+		return nil // it had not begun to handle signals
+	}
 	if err := p.Err(); err != nil {
 		return fmt.Errorf("process %d ended badly: %w: %s", p.Pid(), err, p.failure())
 	}

@@ -30,6 +30,7 @@ type Options struct {
 	Seed        uint64
 	Kinds       []Kind        // kinds of faults; nil means all that the brokers and the guarantee allow
 	Calm        bool          // each fault waits until the group is at rest; for brokers in this process, see CalmKinds
+	Overlap     float64       // share of the faults that do not wait until the group is at rest; zero means a third
 	Rate        int           // records a second; zero means 2000
 	Session     time.Duration // zero means 6 s, the least that brokers accept by default
 	Commit      time.Duration // between two commits; at-least-once, five times as long; zero means 100 ms
@@ -41,6 +42,9 @@ type Options struct {
 }
 
 func (o *Options) fill() {
+	if o.Overlap == 0 {
+		o.Overlap = 1.0 / 3
+	}
 	if o.Rate == 0 {
 		o.Rate = 2000
 	}

@@ -4,7 +4,7 @@
 // If any run was different, the exit status is 1.
 //
 //	go run ./cmd/chaos -faults 20 -seed 1
-//	go run ./cmd/chaos -faults 60 -nodes 3 -side 8 -rate 30 -commit 2s -session 5s
+//	go run ./cmd/chaos -faults 60 -nodes 3 -side 4 -rate 30 -commit 2s -session 5s
 //	go run ./cmd/chaos -other /path/to/chaos-of-the-last-release
 //	go run ./cmd/chaos -fake -job count -guarantee exactly_once -kinds kill,zombie
 //
@@ -48,6 +48,7 @@ func run(ctx context.Context, args []string) error {
 	flags.Uint64Var(&o.Seed, "seed", 1, "of what happens when")
 	flags.IntVar(&o.Standbys, "standbys", 1, "of each task")
 	flags.IntVar(&o.Rate, "rate", 2000, "records a second")
+	flags.Float64Var(&o.Overlap, "overlap", 0.33, "share of the faults that do not wait until the group is at rest")
 	jobs := flags.String("job", "count,flights,foreign,pairs", "jobs to run")
 	guarantees := flags.String("guarantee", chaos.ExactlyOnce+","+chaos.AtLeastOnce, "guarantees to run them under")
 	nodes := flags.Int("nodes", 1, "brokers, 1 or 3")
