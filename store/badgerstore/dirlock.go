@@ -21,4 +21,4 @@ func Lock(dir string) (io.Closer, error) {
 
 type dirLock struct{ f *os.File }
 
-func (l dirLock) Close() error { return l.f.Close() }
+func (l dirLock) Close() error { return unlockDir(l.f) }

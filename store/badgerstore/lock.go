@@ -3,10 +3,13 @@ package badgerstore
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
 const lockName = "LOCK"
@@ -52,6 +55,28 @@ func lockDir(dir string) (*os.File, error) {
 			}
 		}
 		return f, nil
+	}
+}
+
+// unlockDir ends a lock. Closing the file is not enough: a child process that is being started has
+// a copy of each descriptor, and with it the lock.
+func unlockDir(f *os.File) error {
+	funlock(f)
+	return f.Close()
+}
+
+// openManaged opens a database. Badger only closes its lock, so a child process may hold it for a
+// moment.
+func openManaged(o badger.Options, log *slog.Logger) (*badger.DB, error) {
+	for naps := 0; ; naps++ {
+		db, err := badger.OpenManaged(o)
+		if err == nil || naps*napMillis >= 2000 || !strings.Contains(err.Error(), "Cannot acquire directory lock") {
+			return db, err
+		}
+		if naps == 0 {
+			log.Debug("waiting for the lock of a database", "dir", o.Dir)
+		}
+		nap()
 	}
 }
 

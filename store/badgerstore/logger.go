@@ -60,7 +60,7 @@ func openDB(o badger.Options) (db *badger.DB, err error) {
 	}
 	err = guarded(func() (err error) {
 		if err = checkFiles(o, &l.ends, l.cfg.Verify); err == nil {
-			db, err = badger.OpenManaged(o)
+			db, err = openManaged(o, l.to)
 		}
 		return err
 	})

@@ -80,7 +80,7 @@ func Open(dir string, cfg Config) (*Store, error) {
 		if s.db != nil {
 			err = errors.Join(err, s.segs.close(), closeDB(s.db))
 		}
-		lock.Close()
+		unlockDir(lock)
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	return s, nil
@@ -92,7 +92,7 @@ func Wipe(dir string) error {
 	if err != nil {
 		return fmt.Errorf("wipe store: %w", err)
 	}
-	defer lock.Close()
+	defer unlockDir(lock)
 	if err := wipe(dir, ""); err != nil {
 		return fmt.Errorf("wipe store: %w", err)
 	}
@@ -109,7 +109,7 @@ func Remove(dir string) error {
 	if err != nil {
 		return fmt.Errorf("remove store: %w", err)
 	}
-	defer lock.Close()
+	defer unlockDir(lock)
 	if err := wipe(dir, ""); err != nil {
 		return fmt.Errorf("remove store: %w", err)
 	}
@@ -343,7 +343,7 @@ func (s *Store) Close(clean bool) error {
 			err = (mark{Format: markFormat, State: "CLEAN", Memtable: s.cfg.memtable}).write(s.dir)
 		}
 	}
-	err = errors.Join(err, s.lock.Close())
+	err = errors.Join(err, unlockDir(s.lock))
 	s.failed = ErrClosed
 	if err != nil {
 		return fmt.Errorf("close store %s: %w", s.dir, err)

@@ -12,6 +12,8 @@ import (
 
 func flock(*os.File) (bool, error) { return true, nil }
 
+func funlock(*os.File) {}
+
 func bootID() string { return "" }
 
 func nap() { time.Sleep(napMillis * time.Millisecond) }

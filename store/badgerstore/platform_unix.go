@@ -25,4 +25,6 @@ func flock(f *os.File) (ok bool, err error) {
 	return err == nil, err
 }
 
+func funlock(f *os.File) { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
+
 func nap() { _, _ = unix.Poll([]unix.PollFd{{Fd: -1}}, napMillis) }

@@ -25,6 +25,9 @@ func flock(f *os.File) (ok bool, err error) {
 	return err == nil, err
 }
 
+// Child processes do not inherit the handle.
+func funlock(*os.File) {}
+
 // removeLock closes the lock file first, because Windows removes no open file. So the file stays if
 // another process has opened it in between.
 func removeLock(f *os.File) error {

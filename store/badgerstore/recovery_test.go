@@ -197,7 +197,7 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 		t.Error("a discard mark ahead of the record lost nothing: the test proves nothing")
 	}
 	db.Close()
-	s.lock.Close()
+	unlockDir(s.lock)
 }
 
 // Badger issue 2143: deleted keys came back after compactions.
