@@ -14,7 +14,7 @@ import (
 )
 
 // Standbys give way to tasks. They delete their stores when less than twice Config.MinFreeDisk is
-// free. If a task finds the disk full all the same, warm-ups do so too, and the task opens again.
+// free. If a task still finds the disk full, warm-ups do so too, and the task opens again.
 
 var (
 	errLowDisk  = fmt.Errorf("%w: less than twice Config.MinFreeDisk is free", badgerstore.ErrDiskFull)

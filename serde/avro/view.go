@@ -249,7 +249,7 @@ func (v *view) otherCase(path string, t reflect.Type, x avro.SchemaField, o, r *
 
 var separators = strings.NewReplacer("_", "", "-", "")
 
-// alike reports whether names are equal but for letter case, underscores and hyphens.
+// alike reports whether names are equal, ignoring letter case, underscores and hyphens.
 func alike(a, b string) bool { return strings.EqualFold(separators.Replace(a), separators.Replace(b)) }
 
 func fieldNames(record *node) string {

@@ -22,7 +22,7 @@ var (
 		"escape the password (%2F for /, %3F for ?, %23 for #, %2C for a comma, %25 for %) and any @ in the path (%40), " +
 		"or give the password apart from the URL")
 
-	// cutPassword matches a URL of which url.Parse would take a part of the password for the host.
+	// cutPassword matches a URL in which url.Parse would read part of the password as the host.
 	cutPassword = regexp.MustCompile(`://[^/?#]*:[^/?#]*[/?#].*@`)
 )
 
