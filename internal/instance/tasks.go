@@ -246,8 +246,7 @@ func (in *Instance) Reopen(old *worker.Task) {
 // replica returns the replica of a task. Once the instance has joined, tasks.mu must be held.
 func (in *Instance) replica(id rebalance.TaskID) *replica.Replica {
 	if in.tasks.replicas[id] == nil {
-		i := slices.IndexFunc(in.env.Graph.Subs, func(s *engine.Sub) bool { return s.ID == id.Sub })
-		in.tasks.replicas[id] = in.env.NewReplica(in.env.Graph.Subs[i], id.Partition)
+		in.tasks.replicas[id] = in.env.NewReplica(in.subOf(id.Sub), id.Partition)
 	}
 	return in.tasks.replicas[id]
 }
