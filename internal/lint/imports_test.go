@@ -39,6 +39,7 @@ var rules = map[string]rule{
 	"internal/cdc":             {production: "internal/connect"},
 	"internal/connect":         {},
 	"internal/stale":           {},
+	"internal/page":            {},
 	"internal/seal":            {},
 	"internal/shape":           {},
 	"internal/usertopic":       {},

@@ -74,7 +74,7 @@ func sources(t *testing.T) (all []source) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (d.Name() == "testdata" || (strings.HasPrefix(d.Name(), ".") && name != ".")) {
+		if d.IsDir() && (d.Name() == "testdata" || (strings.ContainsAny(d.Name()[:1], "._") && name != ".")) {
 			return fs.SkipDir
 		}
 		if d.IsDir() || filepath.Ext(name) != ".go" {
