@@ -47,6 +47,8 @@ var rules = map[string]rule{
 	"internal/state":           {},
 	"internal/span":            {production: "internal/state"},
 	"internal/bloom":           {production: "internal/state"},
+	"internal/extsort":         {},
+	"internal/diff":            {production: "internal/extsort"},
 	"internal/packed":          {},
 	"internal/segment":         {production: "internal/state", tests: "store/memstore"},
 	"internal/state/statetest": {production: "internal/state store/memstore store/badgerstore"},
@@ -72,7 +74,7 @@ var rules = map[string]rule{
 		tests:      public + everyStore,
 	},
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
-	"store/badgerstore": {production: "internal/diskfree internal/state", tests: "store/storetest store/memstore"},
+	"store/badgerstore": {production: "internal/diskfree internal/extsort internal/state", tests: "store/storetest store/memstore"},
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/engine", tests: public + everyStore + "internal/state"},
 	"internal/operator": {

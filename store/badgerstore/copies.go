@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/kolkstreams/kolk/internal/extsort"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -165,7 +166,7 @@ func (w *copyWriter) put(key, value []byte) uint64 {
 	size := &w.sizes[len(w.sizes)-1]
 	place := uint64(w.number-1)%copyFiles<<copyBits | uint64(*size/copyUnit)
 	before := len(w.block)
-	w.block = encodeRow(w.block, nil, key, value)
+	w.block = extsort.AppendRow(w.block, nil, key, value)
 	w.block = binary.BigEndian.AppendUint32(w.block, checksum(w.block[before:]))
 	for len(w.block)%copyUnit != 0 {
 		w.block = append(w.block, 0)
@@ -347,21 +348,21 @@ func (c *copies) get(slot uint16, key, dst []byte) ([]byte, bool) {
 	}
 	f, at := c.files[uint32(x)>>copyBits], int64(x&(1<<copyBits-1))*copyUnit
 	n, _ := f.ReadAt(c.buf[:], at) // the file may end before
-	row := encodedRow(c.buf[:n])
-	if n < lengthsSize || row.size() > lengthsSize+len(c.key)+mostCopied {
+	row := extsort.Row(c.buf[:n])
+	if n < extsort.LengthsSize || row.Size() > extsort.LengthsSize+len(c.key)+mostCopied {
 		return dst, false
 	}
-	if size := row.size() + crc32.Size; size > n {
+	if size := row.Size() + crc32.Size; size > n {
 		row = make([]byte, size)
 		if _, err := f.ReadAt(row, at); err != nil {
 			return dst, false
 		}
 	}
-	row, sum := row[:row.size()], row[row.size():]
-	if checksum(row) != binary.BigEndian.Uint32(sum) || !bytes.Equal(row.key(), c.key) {
+	row, sum := row[:row.Size()], row[row.Size():]
+	if checksum(row) != binary.BigEndian.Uint32(sum) || !bytes.Equal(row.Key(), c.key) {
 		return dst, false
 	}
-	return append(dst, row.value()...), true
+	return append(dst, row.Value()...), true
 }
 
 // close removes the copies.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/kolkstreams/kolk/internal/extsort"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -13,7 +14,7 @@ import (
 // five times.
 type loader struct {
 	store  *Store
-	sorter sorter
+	sorter extsort.Sorter
 	prefix []byte
 	ended  bool
 	failed error
@@ -32,8 +33,14 @@ func (s *Store) Load() (state.Loader, error) {
 	}
 	s.views.current.Store(&view{rec: &record{}})
 	s.copies.forget()
-	return &loader{store: s, sorter: sorter{
-		dir: filepath.Join(s.dir, runsName), limit: min(s.cfg.LoadMemory, mostLoadMemory), room: s.room, fault: s.cfg.fault,
+	return &loader{store: s, sorter: extsort.Sorter{
+		Dir: filepath.Join(s.dir, runsName), Memory: s.cfg.LoadMemory,
+		BeforeRun: func(bytes int64) error {
+			if err := s.room(bytes); err != nil {
+				return err
+			}
+			return s.cfg.fault("run")
+		},
 	}}, nil
 }
 
@@ -53,7 +60,7 @@ func (l *loader) put(key, value []byte) error {
 		err = state.CheckRow(key, value)
 	}
 	if err == nil {
-		err = l.sorter.add(l.prefix, key, value)
+		err = l.sorter.Add(l.prefix, key, value)
 	}
 	if err != nil {
 		return l.fail(err)
@@ -72,13 +79,16 @@ func (l *loader) usable() error {
 }
 
 func (l *loader) fail(err error) error {
+	if errors.Is(err, extsort.ErrDamaged) {
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
 	err = writeError(l.store.cfg.verdict.note(err))
 	l.failed = err
 	l.store.failed = fmt.Errorf("a load failed, the store must be opened again: %w", err)
 	return fmt.Errorf("load rows into %s: %w", l.store.dir, err)
 }
 
-func (l *loader) Written() float64 { return l.sorter.merge.part() }
+func (l *loader) Written() float64 { return l.sorter.Progress() }
 
 func (l *loader) Abort() error {
 	if l.ended {
@@ -88,7 +98,7 @@ func (l *loader) Abort() error {
 	if l.failed == nil {
 		l.store.views.current.Store(newView(l.store.db, l.store.rec))
 	}
-	if err := l.sorter.discard(); err != nil {
+	if err := l.sorter.Discard(); err != nil {
 		return fmt.Errorf("abort a load into %s: %w", l.store.dir, err)
 	}
 	return nil
@@ -108,11 +118,12 @@ func (l *loader) Finish(data []byte) error {
 
 func (l *loader) finish(data []byte) error {
 	s := l.store
-	if err := l.sorter.wait(); err != nil {
+	size, err := l.sorter.Size()
+	if err != nil {
 		return err
 	}
 	rec := (&record{}).next(s.last+1, data)
-	if size := l.sorter.bytes + int64(len(l.sorter.arena)); s.last > 0 || size > 0 {
+	if s.last > 0 || size > 0 {
 		if err := l.write(rec, size); err != nil {
 			return err
 		}
@@ -142,19 +153,19 @@ func (l *loader) write(rec *record, size int64) error {
 	if err := s.empty(runsName); err != nil {
 		return err
 	}
-	rows, err := l.sorter.rows()
+	rows, err := l.sorter.Rows()
 	if err != nil {
 		return err
 	}
 	w := &loadWriter{s: s, rec: rec, task: newTableWriter(s, s.cfg.badgerOptions(s.rowsDir(), s.cfg.memtable),
 		loadedTable(size), rec.number)}
-	if err := errors.Join(w.write(&rows), rows.close()); err != nil {
+	if err := errors.Join(w.write(&rows), rows.Close()); err != nil {
 		w.cancel()
 		return err
 	}
 	// The files of the sorter may take as much space as the new databases. To open the databases,
 	// there must be some free space.
-	if err := l.sorter.discard(); err != nil {
+	if err := l.sorter.Discard(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -172,20 +183,20 @@ type loadWriter struct {
 	plain count  // rows of slot outside of segments, so far
 
 	segment segmentInfo  // segment of the current row; without rows if the row is in no segment
-	held    batch        // rows of segment, while it is small
+	held    []byte       // rows of segment, while it is small
 	own     *tableWriter // writes the segment's own database; nil if it has none
 }
 
-func (w *loadWriter) write(rows source) error {
+func (w *loadWriter) write(rows *extsort.Merged) error {
 	for {
-		row, err := rows.next()
+		row, err := rows.Next()
 		if err != nil {
 			return err
 		}
 		if row == nil {
 			break
 		}
-		key, value := row.key(), row.value()
+		key, value := row.Key(), row.Value()
 		if value == nil {
 			continue
 		}
@@ -234,7 +245,7 @@ func (w *loadWriter) segmentRow(seg state.Segment, key, value []byte, size int64
 	if w.own != nil {
 		return w.own.put(key, value)
 	}
-	w.held.add(nil, key, value)
+	w.held = extsort.AppendRow(w.held, nil, key, value)
 	if w.segment.rows < w.s.cfg.segmentRows && w.segment.bytes < w.s.cfg.segmentBytes {
 		return nil
 	}
@@ -249,13 +260,13 @@ func (w *loadWriter) segmentRow(seg state.Segment, key, value []byte, size int64
 
 // release writes the rows that were held back.
 func (w *loadWriter) release(to *tableWriter) error {
-	for _, it := range w.held.items {
-		row := w.held.row(it)
-		if err := to.put(row.key(), row.value()); err != nil {
+	for rest := extsort.Row(w.held); len(rest) > 0; rest = rest[rest.Size():] {
+		row := rest[:rest.Size()]
+		if err := to.put(row.Key(), row.Value()); err != nil {
 			return err
 		}
 	}
-	w.held.empty()
+	w.held = w.held[:0]
 	return nil
 }
 

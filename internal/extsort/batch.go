@@ -1,4 +1,4 @@
-package badgerstore
+package extsort
 
 import (
 	"bytes"
@@ -7,13 +7,15 @@ import (
 	"slices"
 )
 
-// encodedRow is a row in memory or in a run: the length of the key (2 bytes), the length of the
+// Row is a row in memory or in a run: the length of the key (2 bytes), the length of the
 // value plus one (4 bytes), the key, and the value. If the second number is 0, the row is a delete.
-type encodedRow []byte
+type Row []byte
 
-const lengthsSize = 6
+// LengthsSize is the size of the two lengths of a Row.
+const LengthsSize = 6
 
-func encodeRow(dst, prefix, key, value []byte) []byte {
+// AppendRow appends a row whose key is prefix followed by key.
+func AppendRow(dst, prefix, key, value []byte) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(prefix)+len(key)))
 	if value == nil {
 		dst = binary.BigEndian.AppendUint32(dst, 0)
@@ -23,23 +25,24 @@ func encodeRow(dst, prefix, key, value []byte) []byte {
 	return append(append(append(dst, prefix...), key...), value...)
 }
 
-// size returns the length of the whole row. Only its two lengths must be there.
-func (r encodedRow) size() int {
-	n := lengthsSize + int(binary.BigEndian.Uint16(r))
+// Size returns the length of the whole row. Only its two lengths must be there.
+func (r Row) Size() int {
+	n := LengthsSize + int(binary.BigEndian.Uint16(r))
 	if value := int(binary.BigEndian.Uint32(r[2:])); value > 0 {
 		n += value - 1
 	}
 	return n
 }
 
-func (r encodedRow) key() []byte { return r[lengthsSize:][:binary.BigEndian.Uint16(r)] }
+// Key returns the key.
+func (r Row) Key() []byte { return r[LengthsSize:][:binary.BigEndian.Uint16(r)] }
 
-// value returns nil for a delete.
-func (r encodedRow) value() []byte {
+// Value returns nil for a delete.
+func (r Row) Value() []byte {
 	if binary.BigEndian.Uint32(r[2:]) == 0 {
 		return nil
 	}
-	return r[lengthsSize+int(binary.BigEndian.Uint16(r)):]
+	return r[LengthsSize+int(binary.BigEndian.Uint16(r)):]
 }
 
 // batch has rows in memory.
@@ -55,20 +58,20 @@ type sortItem struct {
 }
 
 const (
-	itemSize       = 24      // 16, and the share of the memory that sortedByHead takes
-	mostLoadMemory = 4 << 30 // the arena gets at most half of it, and one row more
+	itemSize   = 24      // 16, and the share of the memory that sortedByHead takes
+	mostMemory = 4 << 30 // the arena gets at most half of it, and one row more
 )
 
-func (b *batch) row(i sortItem) encodedRow {
-	r := encodedRow(b.arena[i.at:])
-	n := r.size()
+func (b *batch) row(i sortItem) Row {
+	r := Row(b.arena[i.at:])
+	n := r.Size()
 	return r[:n:n]
 }
 
 // add adds a row. Its key is prefix followed by key. A nil value is a delete.
 func (b *batch) add(prefix, key, value []byte) {
 	b.items = append(b.items, sortItem{at: uint32(len(b.arena))})
-	b.arena = encodeRow(b.arena, prefix, key, value)
+	b.arena = AppendRow(b.arena, prefix, key, value)
 }
 
 func (b *batch) empty() { b.arena, b.items = b.arena[:0], b.items[:0] }
@@ -78,15 +81,15 @@ func (b *batch) sort() {
 	if len(b.items) == 0 {
 		return
 	}
-	common := b.row(b.items[0]).key()
+	common := b.row(b.items[0]).Key()
 	for _, it := range b.items {
-		for !bytes.HasPrefix(b.row(it).key(), common) {
+		for !bytes.HasPrefix(b.row(it).Key(), common) {
 			common = common[:len(common)-1]
 		}
 	}
 	for i := range b.items {
 		var head [8]byte
-		copy(head[:], b.row(b.items[i]).key()[len(common):])
+		copy(head[:], b.row(b.items[i]).Key()[len(common):])
 		b.items[i].head = binary.BigEndian.Uint64(head[:])
 	}
 	b.items = sortedByHead(b.items)
@@ -95,7 +98,7 @@ func (b *batch) sort() {
 		}
 		if last-first > 1 {
 			slices.SortFunc(b.items[first:last], func(x, y sortItem) int {
-				return cmp.Or(bytes.Compare(b.row(x).key(), b.row(y).key()), cmp.Compare(x.at, y.at))
+				return cmp.Or(bytes.Compare(b.row(x).Key(), b.row(y).Key()), cmp.Compare(x.at, y.at))
 			})
 		}
 	}
@@ -133,7 +136,7 @@ type memoryRun struct {
 	i int
 }
 
-func (r *memoryRun) next() (encodedRow, error) {
+func (r *memoryRun) Next() (Row, error) {
 	if r.i == len(r.items) {
 		return nil, nil
 	}
@@ -141,7 +144,7 @@ func (r *memoryRun) next() (encodedRow, error) {
 	row := r.row(it)
 	for r.i++; r.i < len(r.items) && r.items[r.i].head == it.head; r.i++ {
 		later := r.row(r.items[r.i])
-		if !bytes.Equal(later.key(), row.key()) {
+		if !bytes.Equal(later.Key(), row.Key()) {
 			break
 		}
 		row = later

@@ -1,12 +1,16 @@
-package badgerstore
+package extsort
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
-
-	"github.com/dgraph-io/badger/v4/y"
 )
+
+// ErrDamaged means that a run does not have the bytes that were written.
+var ErrDamaged = errors.New("a temporary file is damaged")
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const runChunk = 16 << 10
 
@@ -24,7 +28,7 @@ func (r *runSums) Write(p []byte) (int, error) {
 			r.sums = append(r.sums, 0)
 		}
 		n, sum := min(len(rest), runChunk-at), &r.sums[len(r.sums)-1]
-		*sum = crc32.Update(*sum, y.CastagnoliCrcTable, rest[:n])
+		*sum = crc32.Update(*sum, castagnoli, rest[:n])
 		rest, r.size = rest[n:], r.size+int64(n)
 	}
 	return len(p), nil
@@ -45,10 +49,10 @@ func (r *runReader) Read(p []byte) (int, error) {
 		}
 		chunk := r.chunk[:min(runChunk, r.left.size)]
 		if _, err := io.ReadFull(r.from, chunk); err != nil {
-			return 0, fmt.Errorf("%w: %w", ErrCorrupt, err)
+			return 0, fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
-		if checksum(chunk) != r.left.sums[0] {
-			return 0, fmt.Errorf("%w: the file has a wrong checksum", ErrCorrupt)
+		if crc32.Checksum(chunk, castagnoli) != r.left.sums[0] {
+			return 0, fmt.Errorf("%w: the file has a wrong checksum", ErrDamaged)
 		}
 		r.checked, r.left = chunk, runSums{r.left.sums[1:], r.left.size - int64(len(chunk))}
 	}

@@ -1,4 +1,5 @@
-package badgerstore
+// Package extsort sorts more rows than fit into memory.
+package extsort
 
 import (
 	"bufio"
@@ -7,20 +8,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 )
 
-// sorter sorts more rows than fit into memory. It writes sorted runs to files, and merges them at
+// Sorter sorts more rows than fit into memory. It writes sorted runs to files, and merges them at
 // the end. While it writes one run, it takes the rows of the next. If a key is added several times,
 // the last row wins.
-type sorter struct {
-	dir   string
-	limit int64 // memory for the rows
-	room  func(bytes int64) error
-	fault func(step string) error
+type Sorter struct {
+	Dir    string // for the runs; it is created if needed
+	Memory int64  // for the rows
+	// BeforeRun, if set, can refuse to write a run of about this size.
+	BeforeRun func(bytes int64) error
 
 	batch            // takes the rows
 	full  batch      // is being written
@@ -35,9 +37,9 @@ type sorter struct {
 // mergeProgress says how far the merge at the end is. Any goroutine may use it.
 type mergeProgress struct{ taken, all atomic.Int64 }
 
-// part returns the part of the rows that were taken, from 0 to 1.
-func (p *mergeProgress) part() float64 {
-	return float64(p.taken.Load()) / float64(max(p.all.Load(), 1))
+// Progress returns the part of Rows that was taken, from 0 to 1. Any goroutine may call it.
+func (s *Sorter) Progress() float64 {
+	return float64(s.merge.taken.Load()) / float64(max(s.merge.all.Load(), 1))
 }
 
 // run is a sorted file. Once there are mergeRuns runs of one level, they are merged into one run of
@@ -51,10 +53,14 @@ type run struct {
 
 const mergeRuns = 64
 
-// add adds a row. Its key is prefix followed by key. A nil value is a delete.
-func (s *sorter) add(prefix, key, value []byte) error {
-	n := lengthsSize + len(prefix) + len(key) + len(value)
-	if used := int64(len(s.arena) + len(s.items)*itemSize); used > 0 && used+int64(n+itemSize) > s.limit/2 {
+// Add adds a row. Its key is prefix followed by key. A nil value is a delete.
+func (s *Sorter) Add(prefix, key, value []byte) error {
+	if n := len(prefix) + len(key); n > math.MaxUint16 {
+		return fmt.Errorf("sort rows: a key has %d bytes, at most %d are possible", n, math.MaxUint16)
+	}
+	n := LengthsSize + len(prefix) + len(key) + len(value)
+	used := int64(len(s.arena) + len(s.items)*itemSize)
+	if used > 0 && used+int64(n+itemSize) > min(s.Memory, mostMemory)/2 {
 		if err := s.flush(); err != nil {
 			return err
 		}
@@ -64,7 +70,7 @@ func (s *sorter) add(prefix, key, value []byte) error {
 }
 
 // flush begins to write the rows in memory to a new run.
-func (s *sorter) flush() error {
+func (s *Sorter) flush() error {
 	if err := s.wait(); err != nil {
 		return err
 	}
@@ -83,7 +89,7 @@ func (s *sorter) flush() error {
 }
 
 // wait waits for the end of the last flush.
-func (s *sorter) wait() error {
+func (s *Sorter) wait() error {
 	if s.done == nil {
 		return nil
 	}
@@ -93,7 +99,7 @@ func (s *sorter) wait() error {
 }
 
 // writeFull writes a run, and merges runs if there are too many.
-func (s *sorter) writeFull() error {
+func (s *Sorter) writeFull() error {
 	s.full.sort()
 	if err := s.write(0, &memoryRun{batch: &s.full}, int64(len(s.full.arena))); err != nil {
 		return err
@@ -115,7 +121,7 @@ func (s *sorter) writeFull() error {
 }
 
 // mergeInto merges the runs from index first on into one run of the given level.
-func (s *sorter) mergeInto(first, level int) error {
+func (s *Sorter) mergeInto(first, level int) error {
 	old := slices.Clone(s.runs[first:])
 	m, err := openRuns(old)
 	if err != nil {
@@ -126,11 +132,11 @@ func (s *sorter) mergeInto(first, level int) error {
 	for _, r := range old {
 		info, err := os.Stat(r.path)
 		if err != nil {
-			return errors.Join(err, m.close())
+			return errors.Join(err, m.Close())
 		}
 		size += info.Size()
 	}
-	if err := errors.Join(s.write(level, &m, size), m.close()); err != nil {
+	if err := errors.Join(s.write(level, &m, size), m.Close()); err != nil {
 		return err
 	}
 	for _, r := range old {
@@ -145,22 +151,21 @@ func (s *sorter) mergeInto(first, level int) error {
 // source returns rows in ascending order of key, each key once. After the last row it returns nil.
 // A row is valid until the next call.
 type source interface {
-	next() (encodedRow, error)
+	Next() (Row, error)
 }
 
 // write writes the rows of a source to a new run. size is their approximate size in bytes.
-func (s *sorter) write(level int, from source, size int64) error {
-	if err := s.room(size); err != nil {
-		return err
+func (s *Sorter) write(level int, from source, size int64) error {
+	if s.BeforeRun != nil {
+		if err := s.BeforeRun(size); err != nil {
+			return err
+		}
 	}
-	if err := s.fault("run"); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(s.dir, 0o777); err != nil {
+	if err := os.MkdirAll(s.Dir, 0o777); err != nil {
 		return fmt.Errorf("sort rows: %w", err)
 	}
 	s.made++
-	path := filepath.Join(s.dir, fmt.Sprintf("run%06d", s.made))
+	path := filepath.Join(s.Dir, fmt.Sprintf("run%06d", s.made))
 	f, err := os.Create(path)
 	if err != nil {
 		return fmt.Errorf("sort rows: %w", err)
@@ -169,8 +174,8 @@ func (s *sorter) write(level int, from source, size int64) error {
 	w := bufio.NewWriterSize(io.MultiWriter(f, &sums), 256<<10)
 	var rows int64
 	for {
-		var row encodedRow
-		if row, err = from.next(); row == nil || err != nil {
+		var row Row
+		if row, err = from.Next(); row == nil || err != nil {
 			break
 		}
 		if _, err = w.Write(row); err != nil {
@@ -186,10 +191,16 @@ func (s *sorter) write(level int, from source, size int64) error {
 	return nil
 }
 
-// rows returns all rows in ascending order of key. A delete is a row with a nil value.
-func (s *sorter) rows() (merged, error) {
+// Size returns the approximate size of the rows in bytes.
+func (s *Sorter) Size() (int64, error) {
+	err := s.wait()
+	return s.bytes + int64(len(s.arena)), err
+}
+
+// Rows returns all rows in ascending order of key. A delete is a row with a nil value.
+func (s *Sorter) Rows() (Merged, error) {
 	if err := s.wait(); err != nil {
-		return merged{}, err
+		return Merged{}, err
 	}
 	s.full = batch{}
 	s.sort()
@@ -198,7 +209,7 @@ func (s *sorter) rows() (merged, error) {
 		return m, err
 	}
 	if err := m.add(&memoryRun{batch: &s.batch}); err != nil {
-		return m, errors.Join(err, m.close())
+		return m, errors.Join(err, m.Close())
 	}
 	all := int64(len(s.items))
 	for _, r := range s.runs {
@@ -209,11 +220,11 @@ func (s *sorter) rows() (merged, error) {
 	return m, nil
 }
 
-// discard removes the files and the rows in memory.
-func (s *sorter) discard() error {
+// Discard removes the files and the rows in memory.
+func (s *Sorter) Discard() error {
 	_ = s.wait() // the rows are not needed any more
 	s.batch, s.full, s.runs = batch{}, batch{}, nil
-	return os.RemoveAll(s.dir)
+	return os.RemoveAll(s.Dir)
 }
 
 // fileRun returns the rows of a run. A merge has a row of each run in memory, so next leaves out
@@ -225,7 +236,7 @@ type fileRun struct {
 	long []byte // a row that is longer than the buffer, without its value
 }
 
-func (r *fileRun) next() (encodedRow, error) {
+func (r *fileRun) Next() (Row, error) {
 	row, err := r.read()
 	if err != nil {
 		return nil, fmt.Errorf("sort rows: read %s: %w", r.f.Name(), err)
@@ -233,21 +244,21 @@ func (r *fileRun) next() (encodedRow, error) {
 	return row, nil
 }
 
-func (r *fileRun) read() (encodedRow, error) {
+func (r *fileRun) read() (Row, error) {
 	if _, err := r.r.Discard(r.rest); err != nil {
 		return nil, err
 	}
 	r.rest = 0
-	lengths, err := r.r.Peek(lengthsSize)
+	lengths, err := r.r.Peek(LengthsSize)
 	if err == io.EOF && len(lengths) == 0 {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	n := encodedRow(lengths).size()
+	n := Row(lengths).Size()
 	if n > r.r.Size() {
-		begin := lengthsSize + int(binary.BigEndian.Uint16(lengths))
+		begin := LengthsSize + int(binary.BigEndian.Uint16(lengths))
 		r.long, r.rest = slices.Grow(r.long[:0], begin)[:begin], n-begin
 		_, err := io.ReadFull(r.r, r.long)
 		return r.long, err
@@ -258,8 +269,8 @@ func (r *fileRun) read() (encodedRow, error) {
 }
 
 // whole returns the last row with its value. It uses the buffer if next has left out the value.
-func (r *fileRun) whole(row encodedRow, buffer *[]byte) (encodedRow, error) {
-	n := row.size()
+func (r *fileRun) whole(row Row, buffer *[]byte) (Row, error) {
+	n := row.Size()
 	if len(row) == n {
 		return row, nil
 	}
@@ -271,8 +282,8 @@ func (r *fileRun) whole(row encodedRow, buffer *[]byte) (encodedRow, error) {
 	return *buffer, nil
 }
 
-// merged merges sources. If several of them have a key, the source that was added last wins.
-type merged struct {
+// Merged merges sources. If several of them have a key, the source that was added last wins.
+type Merged struct {
 	heap  []*head // a heap with the smallest key on top; if keys are equal, the latest source
 	files []*os.File
 	last  []byte // key of the row that next has returned last
@@ -286,22 +297,22 @@ type merged struct {
 type head struct {
 	from  source
 	order int
-	row   encodedRow
+	row   Row
 	key   []byte
 }
 
 // advance moves to the next row. It returns false if there is none.
 func (h *head) advance() (bool, error) {
 	var err error
-	if h.row, err = h.from.next(); h.row == nil || err != nil {
+	if h.row, err = h.from.Next(); h.row == nil || err != nil {
 		return false, err
 	}
-	h.key = h.row.key()
+	h.key = h.row.Key()
 	return true, nil
 }
 
-func openRuns(runs []run) (merged, error) {
-	var m merged
+func openRuns(runs []run) (Merged, error) {
+	var m Merged
 	buffer := min(256<<10, max(32<<10, (8<<20)/max(len(runs), 1)))
 	for _, r := range runs {
 		f, err := os.Open(r.path)
@@ -310,14 +321,14 @@ func openRuns(runs []run) (merged, error) {
 			err = m.add(&fileRun{f: f, r: bufio.NewReaderSize(&runReader{from: f, left: r.sums}, buffer)})
 		}
 		if err != nil {
-			return m, errors.Join(fmt.Errorf("sort rows: %w", err), m.close())
+			return m, errors.Join(fmt.Errorf("sort rows: %w", err), m.Close())
 		}
 	}
 	return m, nil
 }
 
 // add adds a source. Its rows win over those of earlier sources.
-func (m *merged) add(from source) error {
+func (m *Merged) add(from source) error {
 	h := &head{from: from, order: len(m.heap)}
 	for _, o := range m.heap {
 		h.order = max(h.order, o.order+1)
@@ -337,7 +348,7 @@ func (m *merged) add(from source) error {
 	return nil
 }
 
-func (m *merged) less(a, b int) bool {
+func (m *Merged) less(a, b int) bool {
 	if c := bytes.Compare(m.heap[a].key, m.heap[b].key); c != 0 {
 		return c < 0
 	}
@@ -345,7 +356,7 @@ func (m *merged) less(a, b int) bool {
 }
 
 // advance moves the source on top to its next row, and restores the order of the heap.
-func (m *merged) advance() error {
+func (m *Merged) advance() error {
 	if m.taken++; m.taken%1024 == 0 && m.progress != nil {
 		m.progress.taken.Store(m.taken)
 	}
@@ -373,7 +384,8 @@ func (m *merged) advance() error {
 	}
 }
 
-func (m *merged) next() (encodedRow, error) {
+// Next returns the next row, which is valid until the next call; nil after the last one.
+func (m *Merged) Next() (Row, error) {
 	// Skip the row that was returned last, and the older rows of its key.
 	for m.given && len(m.heap) > 0 && bytes.Equal(m.heap[0].key, m.last) {
 		if err := m.advance(); err != nil {
@@ -391,7 +403,8 @@ func (m *merged) next() (encodedRow, error) {
 	return m.heap[0].row, nil
 }
 
-func (m *merged) close() error {
+// Close closes the files.
+func (m *Merged) Close() error {
 	var err error
 	for _, f := range m.files {
 		err = errors.Join(err, f.Close())

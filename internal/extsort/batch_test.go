@@ -1,4 +1,4 @@
-package badgerstore
+package extsort
 
 import (
 	"bytes"
@@ -25,17 +25,17 @@ func TestBatchIsSortedByKeyAndTheLastRowOfAKeyWins(t *testing.T) {
 		b.sort()
 		var got []string
 		for rows := (&memoryRun{batch: &b}); ; {
-			row, err := rows.next()
+			row, err := rows.Next()
 			if err != nil {
 				t.Fatal(err)
 			}
 			if row == nil {
 				break
 			}
-			key := string(row.key())
+			key := string(row.Key())
 			got = append(got, key)
-			if string(row.value()) != last[key] {
-				t.Fatalf("key %q has value %s, want %s", key, row.value(), last[key])
+			if string(row.Value()) != last[key] {
+				t.Fatalf("key %q has value %s, want %s", key, row.Value(), last[key])
 			}
 		}
 		if len(got) != len(last) || !slices.IsSorted(got) {
