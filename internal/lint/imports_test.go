@@ -144,8 +144,9 @@ var rules = map[string]rule{
 		production: ". changelog topology serde/registry internal/cluster internal/properties internal/keystore",
 		tests:      "serde",
 	},
-	"internal/serve": {},
-	"internal/query": {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
+	"internal/serve":    {},
+	"internal/overview": {},
+	"internal/query":    {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
 	".": {
 		production: "changelog exactlyonce rebalance processor topology store metrics " +
 			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/worker " +
