@@ -251,7 +251,8 @@ func (a *App) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health", a.healthHandler())
 	mux.Handle("/", a.queries.Handler())
-	return serve.Config(a.config.HTTP).Guard(mux, false, a.config.Logger)
+	access := serve.Config(a.config.HTTP)
+	return access.WithAdded(access.Guard(mux, false, a.config.Logger), a.routes, a.config.Logger)
 }
 
 // running returns the instance that answers queries.

@@ -248,6 +248,12 @@ type HTTP struct {
 	Transport http.RoundTripper
 	// LogKeys adds the keys to the line that Logger gets for each query.
 	LogKeys bool
+	// MetricsToken is a bearer token that reads /metrics of the built-in server, and nothing else.
+	// Authorize is not called for it. Empty means that /metrics needs the credentials of a query.
+	MetricsToken string
+	// WriteToken allows requests that change state. They need it in the header "Kolk-Write-Token",
+	// beside the credentials of a query, and are logged. Empty means that they are refused.
+	WriteToken string
 }
 
 // fill sets the defaults.

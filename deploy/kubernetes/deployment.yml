@@ -28,7 +28,9 @@ spec:
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - name: TOKEN # also /metrics needs it: see ../prometheus/scrape.yml
+            - name: KOLK_HTTP_METRICS_TOKEN # see ../prometheus/scrape.yml
+              valueFrom: {secretKeyRef: {name: shop-metrics, key: token}}
+            - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KAFKA, value: "kafka:9092"}
             - {name: GOMEMLIMIT, value: 1536MiB} # three quarters of the limit

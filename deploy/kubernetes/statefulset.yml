@@ -41,7 +41,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: TOKEN # also /metrics needs it: see ../prometheus/scrape.yml
+            - name: KOLK_HTTP_METRICS_TOKEN # see ../prometheus/scrape.yml
+              valueFrom: {secretKeyRef: {name: shop-metrics, key: token}}
+            - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KAFKA, value: "kafka:9092"}
             - {name: GOMEMLIMIT, value: 1536MiB} # three quarters of the limit

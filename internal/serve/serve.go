@@ -4,7 +4,6 @@ package serve
 
 import (
 	"cmp"
-	"crypto/subtle"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"net/netip"
 	"net/url"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 )
@@ -27,6 +27,8 @@ type Config struct {
 	Authorize func(*http.Request) error
 	Transport http.RoundTripper
 	LogKeys   bool
+
+	MetricsToken, WriteToken string
 }
 
 // Validate returns what is wrong with the configuration. The error begins with the name of the
@@ -36,9 +38,8 @@ func (c Config) Validate() error {
 		return fmt.Errorf("Listen is %q, which other machines can reach, but HTTP has no Token and no Authorize; "+
 			"set one of them, or listen on 127.0.0.1", c.Listen)
 	}
-	if strings.ContainsFunc(c.Token, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return fmt.Errorf("%s has a character that a header cannot have, such as a space or a line break; "+
-			"take it out, often it is at the end", "Token")
+	if err := c.validateTokens(); err != nil {
+		return err
 	}
 	if u, err := url.Parse(c.URL); c.URL != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" ||
 		u.Host == "") {
@@ -53,16 +54,19 @@ func (c Config) Validate() error {
 
 // Client returns what sends requests to other instances.
 func (c Config) Client() http.RoundTripper {
-	client := c.Transport
-	if client == nil {
-		client = &http.Transport{
-			TLSClientConfig: c.TLS, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
-		}
-	}
 	if c.Token != "" {
-		client = withToken{client, "Bearer " + c.Token}
+		return withToken{c.transport(), "Bearer " + c.Token}
 	}
-	return client
+	return c.transport()
+}
+
+func (c Config) transport() http.RoundTripper {
+	if c.Transport != nil {
+		return c.Transport
+	}
+	return &http.Transport{ // it changes its TLS configuration
+		TLSClientConfig: c.TLS.Clone(), ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute,
+	}
 }
 
 // withToken adds a token to each request.
@@ -78,19 +82,6 @@ func (t withToken) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.RoundTripper.RoundTrip(r)
 }
 
-// authorize returns an error if the token is wrong, or if Authorize refuses the request.
-func (c Config) authorize(r *http.Request) error {
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	hasToken := strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare([]byte(token), []byte(c.Token)) == 1
-	if c.Token != "" && !hasToken {
-		return errors.New("the request does not have the token: send the header Authorization: Bearer")
-	}
-	if c.Authorize == nil {
-		return nil
-	}
-	return c.Authorize(r)
-}
-
 // Guard returns a handler that refuses requests with status 403 if they are not authorized, or if
 // they name a foreign host. An open handler needs no authorization, as probes of Kubernetes.
 //
@@ -98,32 +89,13 @@ func (c Config) authorize(r *http.Request) error {
 // attacker can make its own name point to 127.0.0.1. Then the browser lets the page read what the
 // server answers. But the requests still name the attacker's host.
 func (c Config) Guard(h http.Handler, open bool, log *slog.Logger) http.Handler {
-	known := ""
-	if u, err := url.Parse(c.URL); err == nil {
-		known = hostname(u.Host)
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Cache-Control", "no-store")
-		refuse := func(reason, text string) { // the path and the text may have keys or secrets
-			log.Info("request refused", "pattern", r.Pattern, "from", r.RemoteAddr, "status", http.StatusForbidden,
-				"reason", reason)
-			http.Error(w, text, http.StatusForbidden)
-		}
-		addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-		isKnown := isLoopback(r.Host) || known != "" && strings.EqualFold(hostname(r.Host), known)
-		if ok && isLoopback(addr.String()) && !isKnown {
-			refuse("foreign host", fmt.Sprintf("host %q is not this server; ask localhost, or set Config.HTTP.URL", r.Host))
-			return
-		}
-		if !open {
-			if err := c.authorize(r); err != nil {
-				refuse("not authorized", "not authorized: "+err.Error())
-				return
-			}
-		}
-		h.ServeHTTP(w, r)
-	})
+	return c.guard(Route{Handler: h, Open: open}, log)
+}
+
+func isForeignHost(r *http.Request, known string) bool {
+	addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	isKnown := isLoopback(r.Host) || known != "" && strings.EqualFold(hostname(r.Host), known)
+	return ok && isLoopback(addr.String()) && !isKnown
 }
 
 // Logged returns a handler that logs a line for each request. The line has no status: h must get
@@ -159,6 +131,11 @@ type Route struct {
 	Pattern string
 	Handler http.Handler
 	Open    bool // see Config.Guard
+	// Added marks a route whose pattern users were free to take: see Config.WithAdded. Unless it is
+	// open, it refuses other origins.
+	Added bool
+	// Writes marks a route that needs Config.WriteToken too.
+	Writes bool
 }
 
 // Server is a running server, or none.
@@ -197,16 +174,19 @@ func (c Config) handler(routes []Route, log *slog.Logger) (h http.Handler, err e
 		}
 	}()
 	mux := http.NewServeMux()
-	for _, r := range routes {
+	routes = slices.Clone(routes)
+	for i, r := range routes {
 		switch {
 		case r.Handler == nil:
 			return nil, fmt.Errorf("the handler of %q is nil", r.Pattern)
 		case !r.Open:
-			r.Handler = unlimited(r.Handler)
+			routes[i].Handler = unlimited(r.Handler)
 		}
-		mux.Handle(r.Pattern, c.Guard(r.Handler, r.Open, log))
+		if !r.Added {
+			mux.Handle(r.Pattern, c.guard(routes[i], log))
+		}
 	}
-	return mux, nil
+	return c.WithAdded(mux, routes, log), nil
 }
 
 // unlimited returns a handler that takes the limit of strangers from a request.

@@ -338,3 +338,20 @@ func TestRegistryGetsItsCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestHTTPGetsTLSUnlessTheProgramHasItsOwn(t *testing.T) {
+	p := newPKI(t)
+	ca := "KOLK_HTTP_SSL_CA_PEM=" + p.files["ca.pem"]
+	of := func(own *tls.Config, environ ...string) *tls.Config {
+		c, _, err := Load(kolk.Config{HTTP: kolk.HTTP{TLS: own}}, Sources{Environ: environ})
+		return must(c, err).HTTP.TLS
+	}
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: of(nil, ca)}}
+	must(client.Get(p.web(t, http.NotFound))).Body.Close()
+	if own := p.server(tls.RequireAndVerifyClientCert); of(own, ca) != own {
+		t.Error("the program's configuration was replaced")
+	}
+	if of(nil, "KOLK_HTTP_TOKEN=madeup") != nil {
+		t.Error("a token turns TLS on")
+	}
+}

@@ -72,6 +72,9 @@ func Load(c kolk.Config, from Sources) (kolk.Config, *registry.Registry, error) 
 		}
 	}
 	l.secure(&c)
+	if c.HTTP.TLS == nil && len(l.unused(ofHTTP)) > 0 { // the program's own may demand client certificates
+		c.HTTP.TLS = l.tls(ofHTTP)
+	}
 	reg := l.registry()
 	if err := errors.Join(l.faults...); err != nil {
 		return kolk.Config{}, nil, err

@@ -29,11 +29,13 @@ const (
 	ofRegistry = "schema.registry."
 	ofOAuth    = "sasl.oauthbearer."
 	ofBearer   = "bearer.auth."
+
+	ofHTTP = "http." // the built-in server, and requests to it
 )
 
 // Table has every setting.
 var Table = slices.Concat(configRows, clientRows, tlsRows, saslRows, registryRows,
-	prefixed(ofRegistry, tlsRows), prefixed(ofOAuth, tlsRows))
+	prefixed(ofRegistry, tlsRows), prefixed(ofOAuth, tlsRows), prefixed(ofHTTP, tlsRows))
 
 var configRows = []Setting{
 	field("Application", "application application.id", "name of the application"),
@@ -66,6 +68,8 @@ var configRows = []Setting{
 	field("HTTP.Listen", "http.listen", "address of the built-in server"),
 	field("HTTP.URL", "http.url", "where other instances reach this one"),
 	field("HTTP.Token", "http.token", "token of the built-in server").secret(),
+	field("HTTP.MetricsToken", "http.metrics.token", "token that reads only /metrics").secret(),
+	field("HTTP.WriteToken", "http.write.token", "token that allows changes of state over HTTP").secret(),
 	field("HTTP.LogKeys", "http.log.keys", "true logs the keys of queries"),
 }
 
