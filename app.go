@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/figures"
+	"github.com/kolkstreams/kolk/internal/host"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/query"
 	"github.com/kolkstreams/kolk/internal/serve"
@@ -24,6 +25,7 @@ import (
 
 // App runs a topology in this process. Its methods are safe for concurrent use, except for Handle.
 type App struct {
+	hosted
 	graph  *engine.Graph
 	config Config
 	status *status
@@ -35,6 +37,8 @@ type App struct {
 	queries  *query.Service
 	routes   []serve.Route // what Handle has added
 }
+
+type hosted = host.Field
 
 // New returns an App. It checks the configuration, and does no I/O. The error joins everything that
 // is wrong.
@@ -53,6 +57,10 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
+	})
+	host.Set(a, &host.Inside{
+		Settings: a.settings,
+		Instance: a.instance.Load,
 	})
 	return a, nil
 }

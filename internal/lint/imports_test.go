@@ -28,7 +28,8 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest"
+const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
+	" internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
 const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/patterns internal/retention "
@@ -150,12 +151,21 @@ var rules = map[string]rule{
 	".": {
 		production: "changelog exactlyonce rebalance processor topology store metrics " +
 			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/worker " +
-			"internal/instance internal/report internal/figures internal/hotkeys internal/query internal/serve",
+			"internal/host internal/instance internal/report internal/figures internal/hotkeys internal/query internal/serve",
 		tests: public + "internal/apptest internal/logtest",
 	},
 	"internal/apptest":    {production: ". topology", tests: "*"},
 	"internal/everystate": {production: "serde window store processor topology"},
 	"internal/lint":       {},
+
+	"internal/shell":         {},
+	"internal/output":        {production: "internal/shell"},
+	"internal/host":          {production: "internal/instance"},
+	"internal/verbs":         {production: "*"},
+	"cli":                    {production: ". topology serde/registry internal/verbs", tests: public},
+	"cmd/kolk":               {production: "internal/verbs"},
+	"internal/shoptest":      {production: public},
+	"internal/shoptest/shop": {production: public + ". cli internal/shoptest"},
 }
 
 // foreign says who may import a module of somebody else, in production code and, further ones, in
@@ -167,7 +177,13 @@ var foreign = map[string]rule{
 	"github.com/youmark/pkcs8":                {production: "internal/keystore", tests: "internal/setup"},
 	"golang.org/x/oauth2":                     {production: "internal/setup"},
 
-	"github.com/dustin/go-humanize": {production: "internal/setup"},
+	// Only programs that import package cli link these.
+	"github.com/spf13":             {production: "cli internal/verbs"},
+	"github.com/rs/zerolog":        {production: "internal/output internal/verbs"},
+	"github.com/jedib0t/go-pretty": {production: "internal/output"},
+	"golang.org/x/term":            {production: "internal/output"},
+
+	"github.com/dustin/go-humanize": {production: "*"},
 	"github.com/twmb/franz-go":      {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},

@@ -1,0 +1,86 @@
+// Package cli is the main function of a service. It reads the settings, handles signals, logs with
+// zerolog, and serves probes, metrics and the web page. It also gives the binary the verbs that
+// operators need, such as status, plan and reset. docs/cli.md lists them.
+package cli
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// Service describes an application.
+type Service struct {
+	// Config has the defaults. Files, variables and flags override them. If Config.Logger is set, it
+	// replaces the log of this package.
+	Config kolk.Config
+
+	// Topology builds the topology. Most verbs call it, after the flags have been parsed.
+	Topology func() (*topology.Topology, error)
+	// TopologyWithRegistry takes the place of Topology if serdes need the schema registry of the
+	// settings.
+	TopologyWithRegistry func(*registry.Registry) (*topology.Topology, error)
+
+	// Setup is called before an instance runs, as to add handlers. Only the verbs run and dev call
+	// it. ctx ends when the instance is told to stop. Setup may be nil.
+	Setup func(ctx context.Context, app *kolk.App) error
+
+	// NoSideEffects declares that the functions of the topology change nothing outside kolk: they send
+	// no mail, for example. The verbs reconcile, explain and dualrun need it, because they call the
+	// functions again for the same records.
+	NoSideEffects bool
+}
+
+// Main runs the verb that the arguments name, or else an instance. If that fails, Main ends the
+// process with an exit code. Otherwise it returns.
+//
+// Main also parses the flags that the program has declared with package flag. Do not call
+// flag.Parse.
+func Main(s Service) {
+	e := s.env()
+	root := e.Root(verbs.ProgramName())
+	verbs.AddGoFlags(root, flag.CommandLine)
+	if code := e.Execute(context.Background(), root, os.Args[1:]); code != 0 {
+		os.Exit(code)
+	}
+}
+
+// Commands returns the verbs, to be added to a cobra command of yours.
+func Commands(s Service) []*cobra.Command { return s.env().Commands() }
+
+// ExitCode returns the documented exit code for the error of one of Commands. It is 0 for nil.
+func ExitCode(err error) int { return verbs.ExitCode(err) }
+
+func (s Service) env() *verbs.Env {
+	return &verbs.Env{Signals: true, Service: verbs.Service{
+		Config:        s.Config,
+		Topology:      s.build,
+		Setup:         s.Setup,
+		NoSideEffects: s.NoSideEffects,
+	}}
+}
+
+func (s Service) build(reg *registry.Registry) (top *topology.Topology, err error) {
+	switch {
+	case (s.Topology == nil) == (s.TopologyWithRegistry == nil):
+		err = errors.New("cli.Service needs either Topology or TopologyWithRegistry; set one of them")
+	case s.Topology != nil:
+		top, err = s.Topology()
+	case reg == nil:
+		err = errors.New("the topology needs a schema registry; set KOLK_SCHEMA_REGISTRY_URL")
+	default:
+		top, err = s.TopologyWithRegistry(reg)
+	}
+	if top == nil && err == nil {
+		err = errors.New("the topology of cli.Service is nil; return the error of Build")
+	}
+	return top, err
+}

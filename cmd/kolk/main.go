@@ -1,0 +1,14 @@
+// Command kolk has the verbs of package cli that need only Kafka, or the address of an instance.
+package main
+
+import (
+	"context"
+	"os"
+
+	"github.com/kolkstreams/kolk/internal/verbs"
+)
+
+func main() {
+	e := &verbs.Env{Signals: true}
+	os.Exit(e.Execute(context.Background(), e.Root("kolk"), os.Args[1:]))
+}

@@ -1,0 +1,26 @@
+// Package host lets the verbs reach the inside of a kolk.App, which users cannot.
+package host
+
+import "github.com/kolkstreams/kolk/internal/instance"
+
+// Inside is what an App shares with other packages of kolk.
+type Inside struct {
+	// Settings returns the checked configuration, with its defaults.
+	Settings func() instance.Config
+	// Instance returns nil unless the App runs.
+	Instance func() *instance.Instance
+}
+
+// Field is embedded in kolk.App, under an unexported alias. The pointer is set by Set.
+type Field struct{ inside *Inside }
+
+func (f *Field) field() *Field { return f }
+
+// App is a *kolk.App.
+type App interface{ field() *Field }
+
+// Set is called by kolk.New.
+func Set(a App, in *Inside) { a.field().inside = in }
+
+// Of returns the inside of an App.
+func Of(a App) *Inside { return a.field().inside }

@@ -1,0 +1,56 @@
+package verbs
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func runCommand(e *Env) *cobra.Command {
+	var create int
+	cmd := &cobra.Command{
+		Use: "run", Short: "Run an instance until SIGINT or SIGTERM", Annotations: needsTopology,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx := cmd.Context()
+			t, err := e.Target()
+			if err != nil {
+				return err
+			}
+			if create != 0 {
+				if err := kolk.CreateTopics(ctx, t.Topology, t.Given, create); err != nil {
+					return err
+				}
+			}
+			app, err := e.instance(ctx, t.Topology, t.Given)
+			if err != nil {
+				return err
+			}
+			return app.Run(ctx)
+		},
+	}
+	f := cmd.Flags()
+	f.Var(setting{e, "http-listen"}, "listen", "serve the page, probes, metrics and queries at this `address`")
+	f.Var(setting{e, "http-url"}, "url", "the `URL` at which other instances reach this one, if --listen names no host")
+	f.Var(setting{e, "skip-records"}, "skip", "pass this poison `record`, as its error names it; may be repeated")
+	f.VarPF(setting{e, "state-dir"}, "state", "", "").Hidden = true
+	f.IntVar(&create, "create", 0, "create missing topics with `n` partitions, for development")
+	return cmd
+}
+
+// instance returns an App with all its routes, ready to run.
+func (e *Env) instance(ctx context.Context, top *topology.Topology, c kolk.Config) (*kolk.App, error) {
+	app, err := newApp(top, c)
+	if err != nil {
+		return nil, err
+	}
+	if e.Setup != nil {
+		if err := e.Setup(ctx, app); err != nil {
+			return nil, fmt.Errorf("set the service up: %w", err)
+		}
+	}
+	return app, nil
+}
