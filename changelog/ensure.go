@@ -70,9 +70,19 @@ const (
 // returns another error if the cluster cannot be reached, if ctx ends, or if the topics are not
 // ready within a minute.
 func Ensure(ctx context.Context, adm *kadm.Client, specs []Spec) (Topics, error) {
+	return (&ensurer{adm: adm}).run(ctx, specs)
+}
+
+// Check is like Ensure, but changes nothing and waits for no leader. The result lacks the topics
+// that Ensure would create, and has a note for each limit that Ensure would raise.
+func Check(ctx context.Context, adm *kadm.Client, specs []Spec) (Topics, error) {
+	return (&ensurer{adm: adm, isReadOnly: true}).run(ctx, specs)
+}
+
+func (e *ensurer) run(ctx context.Context, specs []Spec) (Topics, error) {
 	ctx, cancel := context.WithTimeout(ctx, ensureWithin)
 	defer cancel()
-	e := ensurer{adm: adm, wanted: map[string]wanted{}, broker: "BROKER:9092"}
+	e.wanted, e.broker = map[string]wanted{}, "BROKER:9092"
 	if err := e.plan(specs); err != nil {
 		return nil, err
 	}
@@ -104,6 +114,8 @@ type ensurer struct {
 	names  []string // sorted
 	wanted map[string]wanted
 	broker string // address of a broker, for the commands in remedies
+
+	isReadOnly bool
 }
 
 // plan checks the specs without asking a broker.
@@ -176,6 +188,10 @@ func (e *ensurer) round(ctx context.Context) (topics Topics, waiting string, err
 	}
 	if err := errors.Join(faults...); err != nil {
 		return nil, "", err
+	}
+	if e.isReadOnly {
+		e.names = slices.DeleteFunc(e.names, func(name string) bool { return slices.Contains(missing, name) })
+		return e.check(ctx, meta.Topics)
 	}
 	if len(missing) > 0 {
 		return nil, missing[0] + " is not visible yet", e.create(ctx, missing)
@@ -258,14 +274,21 @@ func (e *ensurer) check(ctx context.Context, found kadm.TopicDetails) (Topics, s
 				config[c.Key] = *c.Value
 			}
 		}
-		if keys := e.wanted[name].short(config); len(keys) > 0 {
+		keys := e.wanted[name].short(config)
+		if len(keys) > 0 && !e.isReadOnly {
 			short[name] = keys
 			continue
+		}
+		var raises []string
+		for _, key := range keys {
+			raises = append(raises, fmt.Sprintf("%s is %s: the next start sets it to %s, for which it needs ALTER_CONFIGS",
+				key, config[key], e.wanted[name].value(key)))
+			config[key] = e.wanted[name].value(key)
 		}
 		detail := found[name]
 		notes, wrong := e.verify(e.wanted[name], int32(len(detail.Partitions)), config)
 		faults = append(faults, wrong...)
-		topic := Topic{ID: detail.ID, Partitions: int32(len(detail.Partitions)), Notes: notes}
+		topic := Topic{ID: detail.ID, Partitions: int32(len(detail.Partitions)), Notes: append(notes, raises...)}
 		if ms, err := strconv.ParseInt(config[deleteRetention], 10, 64); err == nil {
 			topic.TombstoneRetention = millis(ms)
 		}

@@ -38,6 +38,8 @@ type Config struct {
 	Notice                          func(report.Notice)
 	Log                             *slog.Logger
 	KafkaLog                        *slog.Logger // for the messages of clients; nil for warnings in Log
+	// IsReadOnly makes a Cluster that creates and alters no topic, and has no Fencer.
+	IsReadOnly bool
 }
 
 // InternalTopics is how changelogs and repartition topics are created.
@@ -55,6 +57,8 @@ type Cluster struct {
 	Topics     *Topics
 	Changelogs *changelog.Reader
 	Fencer     *exactlyonce.Fencer
+	// TopicFaults says why a start would refuse the topics. Only a read-only Cluster opens with them.
+	TopicFaults error
 	// Members returns the ids of the processes in the group. It is set before tasks open.
 	Members func() []string
 
@@ -88,13 +92,18 @@ func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		return nil, err
 	}
 	err = c.Retry(ctx, "topics", func() (err error) {
+		if c.IsReadOnly {
+			return c.inspectTopics(ctx)
+		}
 		c.Topics, err = c.findTopics(ctx)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	c.Fencer = &exactlyonce.Fencer{Client: c.Client, Prefix: cfg.Application + "-", Timeout: cfg.TransactionTimeout}
+	if !c.IsReadOnly {
+		c.Fencer = &exactlyonce.Fencer{Client: c.Client, Prefix: cfg.Application + "-", Timeout: cfg.TransactionTimeout}
+	}
 	c.Changelogs, err = changelog.NewReader(changelog.Config{Opts: c.Options("restore"), Stalled: c.stalled})
 	if err != nil {
 		return nil, err
@@ -195,7 +204,7 @@ func (c *Cluster) Retry(ctx context.Context, what string, f func() error) error 
 // stalled is called while a restore makes no progress. The transaction of an instance that died may
 // be open on the changelog.
 func (c *Cluster) stalled(ctx context.Context, topic string, partition int32, position, end int64) {
-	if isFollower(ctx) {
+	if c.IsReadOnly || isFollower(ctx) {
 		return
 	}
 	fenced, err := c.Fencer.Fence(ctx, []exactlyonce.TopicPartition{{Topic: topic, Partition: partition}})

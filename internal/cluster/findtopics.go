@@ -22,6 +22,7 @@ import (
 // the others. Its error joins everything that is wrong.
 func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 	t := newTopics(c.Admin, c.Application)
+	t.isImpatient = c.IsReadOnly
 	if err := t.findUserTopics(ctx, c.Graph); err != nil {
 		return nil, err
 	}
@@ -35,7 +36,7 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 	}
 	t.counts = counts
 	specs, stores := c.internalTopics(counts)
-	found, err := changelog.Ensure(ctx, c.Admin, specs)
+	found, err := c.ensure(ctx, specs)
 	if err = errors.Join(err, t.checkSources(ctx, c.Graph)); err != nil {
 		return nil, err
 	}
@@ -45,7 +46,11 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 			t.logs[name] = Changelog{Store: d, Topic: topic}
 		}
 		for _, note := range topic.Notes {
-			c.Log.Warn("internal topic differs from what kolk would create", "topic", name, "difference", note)
+			if c.IsReadOnly {
+				c.Notice(report.Notice{Subject: "topic " + name, Problem: note})
+			} else {
+				c.Log.Warn("internal topic differs from what kolk would create", "topic", name, "difference", note)
+			}
 		}
 	}
 	t.declared = slices.Sorted(maps.Keys(t.counts))
@@ -161,7 +166,7 @@ func (t *Topics) list(ctx context.Context, names []string) (kadm.TopicDetails, e
 		for _, d := range found {
 			missing = missing || errors.Is(d.Err, kerr.UnknownTopicOrPartition)
 		}
-		if err != nil || !missing || time.Now().After(until) {
+		if err != nil || !missing || t.isImpatient || time.Now().After(until) {
 			return found, err
 		}
 		select {

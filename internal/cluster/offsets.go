@@ -34,6 +34,9 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 	for _, s := range c.Resolved().Subs {
 		for _, i := range s.Inputs {
 			topic := i.Full(c.Application)
+			if c.Topics.IsMissing(topic) {
+				continue
+			}
 			for p := range c.Topics.Count(topic) {
 				parts = append(parts, exactlyonce.TopicPartition{Topic: topic, Partition: p})
 			}
@@ -67,6 +70,9 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]engine.Committed, len(offsets))}
 	for tp, c := range offsets {
 		if o.by[tp] = committedOf(c); o.by[tp].Known {
+			if err := lockError(o.by[tp].Meta); err != nil && !o.c.IsReadOnly {
+				return nil, err
+			}
 			if m := o.by[tp].Meta; m.IsOfFormerTopic(o.c.Topics.ID(tp.Topic)) {
 				o.by[tp] = committedOf(exactlyonce.CommittedOffset{Offset: -1, LeaderEpoch: -1})
 			}

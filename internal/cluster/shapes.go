@@ -60,6 +60,34 @@ func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32
 	return nil
 }
 
+// StoredShapes returns the JSON types with which rows of a store were written. Where none are
+// recorded, it samples the rows, as a task does when it opens. Call it after CompareShapes.
+func (c *Cluster) StoredShapes(ctx context.Context, s *engine.Sub, d *state.Decl) (all []upgrade.Shape, err error) {
+	topic := engine.LogTopic(c.Application, d)
+	if c.Topics.shapes == nil || c.Topics.IsMissing(topic) {
+		return nil, nil
+	}
+	for partition := range min(c.Topics.Tasks(s), c.Topics.Count(topic)) {
+		log := shapeLog{c: c, topic: topic, partition: partition}
+		if len(log.Shapes()) == 0 {
+			if err := log.sample(ctx, d); err != nil {
+				return nil, err
+			}
+		}
+		for _, stored := range log.Shapes() {
+			if slices.ContainsFunc(all, func(x upgrade.Shape) bool { return x.ID() == stored.ID() }) {
+				continue
+			}
+			if written, err := log.Written(ctx, stored.From); err != nil {
+				return nil, err
+			} else if written {
+				all = append(all, stored)
+			}
+		}
+	}
+	return all, nil
+}
+
 // shapeLog implements upgrade.ShapeLog.
 type shapeLog struct {
 	c         *Cluster

@@ -25,6 +25,9 @@ const timeoutsLate = 15 * time.Second
 // offset.
 func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 	changelogs []exactlyonce.TopicPartition) (*Offsets, error) {
+	if c.IsReadOnly {
+		return c.Offsets(ctx, true)
+	}
 	c.sweep()
 	began, logged := time.Now(), false
 	subject := "inputs of task " + task

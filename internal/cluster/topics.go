@@ -29,6 +29,10 @@ type Topics struct {
 	logs     map[string]Changelog // changelogs of stores, by topic
 	shapes   *shapesTopic         // set by CompareShapes if a store has JSON types
 
+	// Only a read-only Cluster sets these two.
+	isImpatient bool // a missing topic is not waited for
+	missing     []string
+
 	mu         sync.Mutex
 	counts     map[string]int32
 	written    map[string]bool // topics that may get more partitions

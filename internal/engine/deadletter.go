@@ -70,6 +70,7 @@ func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *
 	if n != nil {
 		name = n.Name
 	}
+	add("kolk.application", t.env.App)
 	add("kolk.node", name)
 	add("kolk.reason", reason)
 	partition := int32(-1)

@@ -47,6 +47,9 @@ func (m *Meta) IsOfFormerTopic(id [16]byte) bool {
 	return was != 0 && is != 0 && was != is
 }
 
+// IsOfAnchor reports whether the offset is that of an anchor.
+func (m *Meta) IsOfAnchor() bool { return m.Sent[anchorEntry] != 0 }
+
 // Anchors returns the inputs that have a pattern.
 func (g *Graph) Anchors() (out []*Input) {
 	for _, s := range g.Subs {
@@ -62,7 +65,8 @@ func (g *Graph) Anchors() (out []*Input) {
 // internalName matches what follows the name of an application in its internal topics, also in
 // those of other versions.
 var internalName = regexp.MustCompile(
-	`(-changelog|-repartition|-subscription-(registration|response)-topic|^json-shapes-topic|-[0-9]+-anchor)$`)
+	`(-changelog|-repartition|-subscription-(registration|response)-topic|-[0-9]+-anchor|` +
+		`^(json-shapes|control|replayed)-topic)$`)
 
 // Matching returns the anchors whose patterns match a topic. Topics that the graph names, and
 // internal topics of the application and of Kafka, match none.

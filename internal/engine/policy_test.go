@@ -159,7 +159,8 @@ func TestDeadLetterHeaders(t *testing.T) {
 		got = append(got, h.Key+"="+string(h.Value))
 	}
 	equal(t, "headers", got, []string{"mine=1", "__streams.errors.exception=*errors.errorString", "__streams.errors.message=cannot be decoded",
-		"__streams.errors.topic=topic0", "__streams.errors.partition=3", "__streams.errors.offset=12", "kolk.node=operator", "kolk.reason=skipped"})
+		"__streams.errors.topic=topic0", "__streams.errors.partition=3", "__streams.errors.offset=12",
+		"kolk.application=app", "kolk.node=operator", "kolk.reason=skipped"})
 	equal(t, "told", told, []string{"operator: cannot be decoded"})
 }
 

@@ -22,7 +22,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/statedir"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 	"github.com/kolkstreams/kolk/internal/worker"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -156,50 +155,22 @@ func (in *Instance) shareMemory() {
 	}
 }
 
-// checkState refuses a start with state that does not fit the topology, or with offsets that do not
-// fit the state. It looks at all tasks before the instance joins the group. Each task is compared
-// again when it is opened, because another version of the application may have run meanwhile.
+// checkState looks at all tasks before the instance joins the group. Each task is compared again
+// when it is opened, because another version of the application may have run meanwhile.
 func (in *Instance) checkState(ctx context.Context) error {
 	env := in.env
-	var faults []error
-	for _, stable := range []bool{false, true} {
-		// The second look waits for open transactions: another instance may have committed for the first
-		// time just now.
-		offsets, err := env.Cluster.Offsets(ctx, stable)
-		if err != nil {
-			return err
-		}
-		found, err := upgrade.Compare(ctx, env.Cluster.Resolved(), env.Application, env.Cluster.Topics.Counts(), offsets,
-			env.AllowMovedOffsets)
-		if err != nil {
-			return err
-		}
-		faults = found.Faults
-		if env.AllowMovedOffsets {
-			if env.Moved, err = offsets.Accept(ctx, found.Since); err != nil {
-				return err
-			}
-			if len(env.Moved) > 0 && !stable {
-				continue
-			}
-		} else {
-			fault, err := offsets.Moved(ctx)
-			if err != nil {
-				return err
-			}
-			if fault != nil {
-				faults = append(faults, fault)
-			}
-		}
-		if len(faults) == 0 {
-			env.Since = found.Since
-			for _, n := range found.Notices {
-				env.Observer.Notice(report.Notice(n))
-			}
-			return nil
-		}
+	found, err := env.Cluster.CheckState(ctx, env.AllowMovedOffsets)
+	if err != nil {
+		return err
 	}
-	return errors.Join(faults...)
+	if len(found.Faults) > 0 {
+		return errors.Join(found.Faults...)
+	}
+	env.Moved, env.Since = found.Moved, found.Since
+	for _, n := range found.Notices {
+		env.Observer.Notice(report.Notice(n))
+	}
+	return nil
 }
 
 // bindSerdes prepares all serdes. If one fails, the instance does not join the group: a task that

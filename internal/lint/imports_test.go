@@ -28,7 +28,7 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
+const client = ". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
 	" internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
@@ -119,8 +119,12 @@ var rules = map[string]rule{
 		production: "changelog exactlyonce serde internal/markers internal/shape internal/state internal/engine internal/upgrade internal/report",
 		tests:      public + "internal/logtest",
 	},
-	"internal/patterns":  {production: "internal/engine internal/report internal/cluster"},
-	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},
+	"internal/admin": {
+		production: "changelog exactlyonce rebalance internal/engine internal/report internal/cluster internal/patterns",
+	},
+	"internal/admin/admintest": {},
+	"internal/patterns":        {production: "internal/engine internal/report internal/cluster"},
+	"internal/retention":       {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
 		production: "internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
@@ -187,7 +191,7 @@ var foreign = map[string]rule{
 	"github.com/twmb/franz-go":      {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
-	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/apptest", tests: client},
+	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/admin/admintest internal/apptest", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
 		production: "debezium internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",

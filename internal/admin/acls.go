@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// Role is what a principal does with an application.
+type Role string
+
+// The roles.
+const (
+	Runs   Role = "run"   // its instances
+	Reads  Role = "read"  // verbs that change nothing
+	Writes Role = "write" // all verbs
+)
+
+// ACL is what a role must be allowed to do with a resource.
+type ACL struct {
+	Resource   string // topic, group or transactional-id
+	Name       string
+	IsPrefix   bool `json:",omitzero"`
+	Operations []string
+	Why        string
+	IsOptional bool `json:",omitzero"` // only some features need it
+}
+
+// ACLs returns the ACLs of a role. Topics that records choose are missing, and so are those that
+// patterns match, unless the graph is resolved.
+func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []ACL) {
+	const configs = "DESCRIBE_CONFIGS"
+	add := func(why string, isOptional bool, topics []string, runs, writes []string) {
+		operations := map[Role][]string{Runs: runs, Reads: {"READ", configs}, Writes: writes}[role]
+		for _, topic := range names(topics) {
+			all = append(all, ACL{"topic", topic, false, operations, why, isOptional})
+		}
+	}
+	inputs, outputs := g.UserTopics()
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			if in.IsMatch() {
+				inputs = append(inputs, in.Name)
+			}
+		}
+	}
+	both := []string{"READ", "WRITE", configs}
+	owner := []string{"CREATE", "READ", "WRITE", "DELETE", configs, "ALTER_CONFIGS"}
+	add("input", false, inputs, []string{"READ", configs}, both)
+	add("output", false, slices.Concat(outputs, deadLetters), []string{"WRITE", configs}, both)
+	add("internal", false, InternalTopics(g, app), owner, owner)
+	add(Control, true, []string{app + "-control-topic"}, both, owner)
+	if len(names(deadLetters, g.DeadLetters)) > 0 {
+		add(Replayed, true, []string{ReplayedTopic(app)}, []string{"READ"}, owner)
+	}
+	group := map[Role][]string{Runs: {"READ"}, Reads: {"DESCRIBE"}, Writes: {"READ", "DELETE"}}
+	ids := map[Role][]string{Runs: {"WRITE"}, Reads: {"DESCRIBE"}, Writes: {"WRITE"}}
+	return append(all, ACL{"group", app, false, group[role], "offsets and members", false},
+		ACL{"transactional-id", app + "-", true, ids[role], "transactions", false})
+}

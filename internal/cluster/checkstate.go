@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/upgrade"
+)
+
+// StateCheck is the result of CheckState.
+type StateCheck struct {
+	upgrade.Result
+	Moved map[exactlyonce.TopicPartition]engine.Gap // see Offsets.Accept
+}
+
+// CheckState finds state that does not fit the topology, and offsets that do not fit the state.
+func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateCheck, err error) {
+	all, err := (&Offsets{c: c}).All(ctx) // another version may have other inputs
+	if err != nil {
+		return out, err
+	}
+	for _, o := range all {
+		if err := lockError(o.Meta); err != nil {
+			return out, err
+		}
+	}
+	if out, err = c.checkState(ctx, allowMoved, false); err != nil || len(out.Faults)+len(out.Moved) == 0 {
+		return out, err
+	}
+	// The second look waits for open transactions: another instance may have committed for the first
+	// time just now.
+	return c.checkState(ctx, allowMoved, true)
+}
+
+func (c *Cluster) checkState(ctx context.Context, allowMoved, stable bool) (out StateCheck, err error) {
+	offsets, err := c.Offsets(ctx, stable)
+	if err != nil {
+		return out, err
+	}
+	found, err := upgrade.Compare(ctx, c.Resolved(), c.Application, c.Topics.Counts(), offsets, allowMoved)
+	if err != nil {
+		return out, err
+	}
+	if out.Result = *found; allowMoved {
+		out.Moved, err = offsets.Accept(ctx, out.Since)
+		return out, err
+	}
+	fault, err := offsets.Moved(ctx)
+	if fault != nil {
+		out.Faults = append(out.Faults, fault)
+	}
+	return out, err
+}
+
+// lockClock begins the name of a clock that is a lock. Long metadata never leaves clocks out.
+const lockClock = "/lock:"
+
+// Lock makes every start fail while the group has an offset with this metadata. It is for a verb
+// that needs several steps to change offsets and state.
+func Lock(m *engine.Meta, verb string) {
+	if m.Clocks == nil {
+		m.Clocks = make(map[string]int64)
+	}
+	m.Clocks[lockClock+verb] = 0
+}
+
+// LockOf returns the verb that has locked an offset; empty if none has.
+func LockOf(m *engine.Meta) string {
+	for name := range m.Clocks {
+		if verb, ok := strings.CutPrefix(name, lockClock); ok {
+			return verb
+		}
+	}
+	return ""
+}
+
+func lockError(m engine.Meta) error {
+	if verb := LockOf(&m); verb != "" {
+		return fmt.Errorf("%w: `%s` has not finished, so the state is incomplete; if it was interrupted, run it again",
+			upgrade.ErrIncompatible, verb)
+	}
+	return nil
+}
