@@ -124,10 +124,16 @@ func newSource[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topi
 		p.byKey = t.byKey
 	}
 	p.hash = engine.KeyHashOf(t.topicCodecs)
+	p.run.Serdes = t.serdes()
 	p.setKeys(codec[K]{s: t.key})
 	src := &topicSource[K, V]{node: p.node, topic: t, opts: o}
 	p.reader, p.binds = src.wire, tryBind(&t.key, &t.value, serde.Reads)
 	return src
+}
+
+func (t Topic[K, V]) serdes() *engine.Serdes {
+	return &engine.Serdes{Key: &t.key, Value: &t.value, Partition: t.topicCodecs.Partition,
+		Hash: engine.KeyHashOf(t.topicCodecs)}
 }
 
 func (s *topicSource[K, V]) wire(w *wiring) {

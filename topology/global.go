@@ -51,6 +51,7 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	in := add[K, V](b, b.number("KSTREAM-SOURCE-", forSource), forSource)
 	in.kind, in.topic = source, &engine.Topic{Name: t.name}
 	out := add[K, V](b, b.number("KTABLE-SOURCE-", o), o, in.node)
+	out.run.Serdes = t.serdes()
 	if o.onError.Kind == engine.DeadLetter {
 		out.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
 			"use OnError(Skip), or leave OnError out")

@@ -61,6 +61,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 	sink := add[K, operator.Change[V]](b, b.number("KSTREAM-SINK-", o), o, g.at.node)
 	x := &repartitionSerdes[K, V]{key: g.key, value: g.value}
 	sink.kind, sink.topic, sink.binds = sinkNode, topic, tryBind(&x.ks, &x.vs, serde.Owns)
+	sink.run.Serdes = &engine.Serdes{Key: &x.ks}
 	var out *typedNode[K, operator.Change[V]]
 	b.later = append(b.later, func() { x.resolve(sink.node, out.node) })
 	serdes := func(w *wiring, topic string) (serde.Serde[K], serde.Serde[operator.Change[V]]) {

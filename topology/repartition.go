@@ -71,6 +71,7 @@ func repartitionWith[K comparable, V any](
 
 	sink := add[K, V](b, name+"-repartition-sink", o, filter.node)
 	sink.kind, sink.topic, sink.binds = sinkNode, topic, tryBind(&x.ks, &x.vs, serde.Owns)
+	sink.run.Serdes = &engine.Serdes{Key: &x.ks, Value: &x.vs}
 	filter.attach(sink.node, func(w *wiring) engine.Receive[K, V] {
 		full := topic.Full(w.task.Env().App)
 		key, value := x.bound(w, full)

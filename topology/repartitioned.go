@@ -57,6 +57,7 @@ func (s *topicSource[K, V]) repartition() *topicSource[K, V] {
 	topic := &engine.Topic{Name: name, Repartition: true}
 	sink := add[K, V](b, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
 	sink.kind, sink.topic = sinkNode, topic
+	sink.run.Serdes = &engine.Serdes{Key: &s.topic.key, Value: &s.topic.value, Origin: s.topic.name}
 	out := &topicSource[K, V]{node: fromTopic[K, V](sink.node, name+"-repartition-source", topic, nil, false, o, nil).node,
 		topic: s.topic, opts: s.opts}
 	out.topic.timed, out.topic.partition = nil, nil

@@ -52,7 +52,7 @@ func writer[K comparable, V any](from *node, t Topic[K, V], choose func(K, V) st
 	use(b, len(b.nodes), t, o.place)
 	p := add[K, V](b, b.number("KSTREAM-SINK-", o), o, from)
 	p.kind, p.topic, p.dynamic = sinkNode, &engine.Topic{Name: t.name}, choose != nil
-	p.binds = tryBind(&t.key, &t.value, serde.Writes)
+	p.binds, p.run.Serdes = tryBind(&t.key, &t.value, serde.Writes), t.serdes()
 	return &sinkOf[K, V]{p.node, t, choose}
 }
 

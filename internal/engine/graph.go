@@ -147,6 +147,18 @@ type Node struct {
 	// Earliest returns the earliest event time that the node may still send once its inputs have
 	// reached the time at, both in ms. It is nil for nodes that hold nothing back.
 	Earliest func(at int64) int64
+	// Serdes is set for the sources of users' topics, for global tables, and for most sinks.
+	Serdes *Serdes
+}
+
+// Serdes describes the records of a topic to tools, which do not know their types.
+type Serdes struct {
+	// Key and Value are of type *serde.Serde[T], because Build may set the serdes late. Value is nil
+	// for a layout of kolk's own.
+	Key, Value any
+	Partition  any // TopicCodecs.Partition, or nil
+	Hash       KeyHash
+	Origin     string // the user's topic whose bytes the records have; else empty
 }
 
 // UserTopics returns the names of the topics that the graph reads and writes, without internal

@@ -130,6 +130,10 @@ var rules = map[string]rule{
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},
+	"internal/text": {
+		production: "serde window internal/engine internal/state internal/span internal/shape internal/lenient internal/usertopic",
+		tests:      public + "debezium serde/avro serde/protobuf serde/registry serde/registry/registrytest internal/everystate",
+	},
 	"internal/diskfree": {},
 	"internal/standby": {
 		production: "internal/stale rebalance store/badgerstore internal/diskfree internal/state internal/engine internal/worker " + runtime,
@@ -188,7 +192,9 @@ var foreign = map[string]rule{
 	"golang.org/x/term":            {production: "internal/output"},
 
 	"github.com/dustin/go-humanize": {production: "*"},
-	"github.com/twmb/franz-go":      {production: client},
+	"golang.org/x/text":             {production: "internal/text"}, // UTF-16
+
+	"github.com/twmb/franz-go": {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
 	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/admin/admintest internal/apptest", tests: client},
@@ -203,7 +209,7 @@ var foreign = map[string]rule{
 	"golang.org/x/sys":                  {production: "internal/diskfree store/badgerstore"},
 	"github.com/tidwall/btree":          {production: "store store/memstore"},
 	"github.com/linkedin/goavro":        {production: "serde/avro"},
-	"google.golang.org/protobuf":        {production: "serde/protobuf store/badgerstore"}, // Badger's manifest
+	"google.golang.org/protobuf":        {production: "serde/protobuf internal/text store/badgerstore"}, // Badger's manifest
 	"github.com/google/jsonschema-go":   {production: "serde/jsonschema"},
 	"github.com/santhosh-tekuri":        {production: "serde/jsonschema"}, // validates
 	"github.com/bufbuild/protocompile":  {production: "serde/protobuf"},   // reads schemas

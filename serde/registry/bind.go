@@ -62,6 +62,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 		serde any
 		at    serde.Target
 	}
+	u.client, u.set = forTools(ctx, u.client, u.set)
 	c := u.client
 	if c == nil {
 		return nil, errNoRegistry
@@ -192,7 +193,7 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 	if err == nil {
 		err = b.writeWith(ctx, s, with)
 	}
-	mayOnlyDecode := b.at.Use == serde.Unsaid || b.at.Use == serde.Copies && !b.at.Key
+	mayOnlyDecode := b.set.isReadOnly || b.at.Use == serde.Unsaid || b.at.Use == serde.Copies && !b.at.Key
 	if m, ok := errors.AsType[*MismatchError](err); ok && mayOnlyDecode {
 		s.encodeErr, err = m, nil // the serde can still decode; Encode returns the error
 	}

@@ -1,0 +1,21 @@
+package usertopic
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+type readOnlyKey struct{}
+
+// ReadOnly returns a context with which Bind registers no schema. A serde whose schema is missing
+// can then only decode.
+func ReadOnly(ctx context.Context) context.Context {
+	return context.WithValue(ctx, readOnlyKey{}, true)
+}
+
+// IsReadOnly reports whether a context comes from ReadOnly.
+func IsReadOnly(ctx context.Context) bool { return ctx.Value(readOnlyKey{}) != nil }
+
+// StandIn may point to a *registry.Registry. It then replaces every other one in the process, and
+// takes all schemas. A context could not do this, because Topic.Record binds without one.
+var StandIn atomic.Pointer[any]
