@@ -28,7 +28,8 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = ". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
+const client = "internal/savepoint " +
+	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
 	" internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
@@ -53,6 +54,10 @@ var rules = map[string]rule{
 	"internal/packed":          {},
 	"internal/segment":         {production: "internal/state", tests: "store/memstore"},
 	"internal/state/statetest": {production: "internal/state store/memstore store/badgerstore"},
+	"internal/savepoint": {
+		production: "changelog store/badgerstore internal/admin internal/cluster internal/diskfree internal/engine " +
+			"internal/retention internal/shape internal/shell internal/state internal/upgrade",
+	},
 	"internal/seen": {
 		production: "internal/state internal/bloom internal/segment",
 		tests:      "internal/state/statetest",
@@ -205,7 +210,7 @@ var foreign = map[string]rule{
 	},
 	"github.com/twmb/avro":              {production: "serde/avro"},
 	"github.com/dgraph-io":              {production: "store/badgerstore"},
-	"github.com/klauspost/compress":     {production: "store/badgerstore"},
+	"github.com/klauspost/compress":     {production: "internal/savepoint store/badgerstore"},
 	"golang.org/x/sys":                  {production: "internal/diskfree store/badgerstore"},
 	"github.com/tidwall/btree":          {production: "store store/memstore"},
 	"github.com/linkedin/goavro":        {production: "serde/avro"},

@@ -1,0 +1,162 @@
+package savepoint
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// From replaces the saved offsets of inputs.
+type From struct {
+	Topic   string       // empty for all inputs that the savepoint has no offsets for
+	Start   engine.Start // unless one of the following is set
+	IsSaved bool         // the saved offsets hold, although it is another topic
+	// IsOffset says that only one partition is meant.
+	IsOffset  bool
+	Partition int32
+	Offset    int64
+}
+
+// Position says where an input goes on.
+type Position struct {
+	Topic           string
+	Was, Partitions int32   // Was is 0 for a new input
+	Offsets         []int64 // by partition; nil for topics that the restore writes
+	Unread          int64   // offsets from there to the ends
+
+	Saved *Topic        `json:"-"` // may be nil
+	Sub   *engine.Sub   `json:"-"`
+	Input *engine.Input `json:"-"`
+}
+
+// Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
+// and so its clocks, from one old partition.
+func (x *Position) Committed(partition int32) engine.Committed {
+	c := x.Saved.Committed(partition % max(x.Was, 1))
+	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
+	return c
+}
+
+// Feeders returns the inputs whose records change the store of a Fill.
+func (p *Plan) Feeders(f *Fill) []*Position {
+	return slices.DeleteFunc(slices.Clone(p.Positions), func(x *Position) bool {
+		return x.Sub != f.Sub || !slices.Contains(x.Input.Stores, slices.Index(f.Sub.Stores, f.Decl))
+	})
+}
+
+// isSame reports whether offsets mean in a topic what they meant in the savepoint.
+func (p *Plan) isSame(topic string, saved *Topic) bool {
+	return saved != nil && p.Client.ID == p.Savepoint.Cluster && saved.Name == topic &&
+		saved.ID == p.Client.Topics.HexID(topic)
+}
+
+func (p *Plan) findOffsets(ctx context.Context) error {
+	var faults []error
+	for _, from := range p.o.From {
+		if from.Topic != "" && !slices.ContainsFunc(p.Positions, func(x *Position) bool {
+			return x.Topic == from.Topic && !x.Input.IsInternal() && from.Partition < x.Partitions
+		}) {
+			return Refuse("--from names %s/%d, which is no input of the topology; `topics` lists them", from.Topic,
+				from.Partition)
+		}
+	}
+	for _, x := range p.Positions {
+		if !slices.ContainsFunc(p.Fills, func(f *Fill) bool { return f.Input == x }) {
+			faults = append(faults, p.position(ctx, x))
+		}
+	}
+	if err := errors.Join(faults...); err != nil {
+		return err
+	}
+	return p.noteOutputs(ctx)
+}
+
+func (p *Plan) position(ctx context.Context, x *Position) error {
+	var lost int64
+	for _, r := range p.ranges[x.Topic] {
+		next, err := p.offset(ctx, x, r)
+		if err != nil {
+			return err
+		}
+		if next < r.From || next > r.End {
+			return Refuse("%s would go on at offset %d, but has the offsets %d to %d now; use a newer savepoint, or, at the "+
+				"cost of the records in between, give --from %[1]s@%[5]d", r, next, r.From, r.End, min(max(next, r.From), r.End))
+		}
+		x.Offsets, x.Unread = append(x.Offsets, next), x.Unread+r.End-next
+	}
+	for i := range x.Saved.Count() {
+		saved := x.Saved.Partitions[i]
+		lost += saved.End - max(saved.Next, saved.Start)
+	}
+	if x.Saved != nil && !p.isSame(x.Topic, x.Saved) {
+		p.Note("%s is not the topic of the savepoint, where %d offsets were unread. It must continue with the first "+
+			"record that is not in the state.", x.Topic, lost)
+	}
+	return nil
+}
+
+// from returns the option that applies to a partition, or nil.
+func (p *Plan) from(x *Position, partition int32) (found *From) {
+	for _, f := range slices.Backward(p.o.From) {
+		switch {
+		case f.Topic == x.Topic && (!f.IsOffset || f.Partition == partition):
+			return &f
+		case f.Topic == "" && found == nil && !(x.Was > 0 && p.isSame(x.Topic, x.Saved)):
+			found = &f
+		}
+	}
+	return found
+}
+
+func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int64, error) {
+	switch from := p.from(x, r.Partition); {
+	case from != nil && from.IsOffset:
+		return from.Offset, nil
+	case from != nil && !from.IsSaved:
+		return p.beginning(ctx, r, from.Start)
+	case x.Was == 0 && p.Savepoint.ID != "" && !x.Input.IsMatch(): // this build adds the input
+		return p.beginning(ctx, r, x.Input.Start)
+	case x.Saved == nil && p.Savepoint.ID != "":
+		return r.From, nil
+	case x.Saved != nil && (from != nil || p.isSame(x.Topic, x.Saved)):
+		if r.Partition >= x.Saved.Count() {
+			return 0, nil
+		}
+		if saved := x.Saved.Partitions[r.Partition]; saved.Next >= 0 {
+			return saved.Next, nil
+		}
+		return x.Saved.Partitions[r.Partition].Start, nil
+	case r.From == r.End:
+		return r.End, nil
+	}
+	return 0, Refuse("input %s has records, but there are no offsets for this very topic; say where the records begin "+
+		"that are not in the state: --from %[1]s=earliest, =latest, =TIME, or =saved if a mirror has kept the offsets",
+		x.Topic)
+}
+
+func (p *Plan) beginning(ctx context.Context, r changelog.Range, at engine.Start) (int64, error) {
+	next, err := p.Client.Beginning(ctx, r.Topic, r.Partition, at)
+	return min(next, r.End), err
+}
+
+func (p *Plan) noteOutputs(ctx context.Context) error {
+	for _, t := range p.Savepoint.Topics {
+		if t.Role != Output || !p.isSame(t.Name, t) {
+			continue
+		}
+		ranges, err := p.Client.Ranges(ctx, admin.Written, t.Name)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(ranges, func(r changelog.Range) bool {
+			return r.End > 0 && (r.Partition >= t.Count() || r.End > t.Partitions[r.Partition].End+1) // a late marker
+		}) {
+			p.Note("%s has results from after the savepoint. They stay, and are sent again.", t.Name)
+		}
+	}
+	return nil
+}
