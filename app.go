@@ -61,6 +61,8 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	host.Set(a, &host.Inside{
 		Settings: a.settings,
 		Instance: a.instance.Load,
+		Work:     a.figures.Work,
+		Mount:    func(r ...serve.Route) { a.routes = append(a.routes, r...) },
 	})
 	return a, nil
 }
@@ -123,6 +125,11 @@ func (a *App) run(ctx context.Context) (err error) {
 		return fmt.Errorf("kolk: start the HTTP server: %w", err)
 	}
 	defer server.Close()
+	beside, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	for _, f := range host.Of(a).Beside {
+		go f(beside)
+	}
 	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*engine.Sub).Stateful) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+
 			"if there are others, set HTTP.URL", "listen", a.config.HTTP.Listen)

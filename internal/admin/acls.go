@@ -50,6 +50,7 @@ func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []A
 	add("output", false, slices.Concat(outputs, deadLetters), []string{"WRITE", configs}, both)
 	add("internal", false, InternalTopics(g, app), owner, owner)
 	add(Control, true, []string{app + "-control-topic"}, both, owner)
+	add("failures", true, []string{FailuresTopic(app)}, owner, owner)
 	if len(names(deadLetters, g.DeadLetters)) > 0 {
 		add(Replayed, true, []string{ReplayedTopic(app)}, []string{"READ"}, owner)
 	}

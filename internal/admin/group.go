@@ -90,11 +90,16 @@ const rebalanceWithin = 5 * time.Second
 
 // Group describes the group. A static member stays in it for its session timeout after a stop.
 func (c *Client) Group(ctx context.Context) (Group, error) {
+	return c.GroupWithin(ctx, rebalanceWithin)
+}
+
+// GroupWithin is Group with another time to wait for the end of a rebalance.
+func (c *Client) GroupWithin(ctx context.Context, patience time.Duration) (Group, error) {
 	var found kadm.DescribedGroup
 	began := time.Now()
 	err := c.Retry(ctx, "members", func() error {
 		all, err := c.Admin.DescribeGroups(ctx, c.Application)
-		if found = all[c.Application]; strings.HasSuffix(found.State, "Rebalance") && time.Since(began) < rebalanceWithin {
+		if found = all[c.Application]; strings.HasSuffix(found.State, "Rebalance") && time.Since(began) < patience {
 			return kerr.CoordinatorLoadInProgress // any error that Retry repeats
 		}
 		return cmp.Or(err, found.Err)

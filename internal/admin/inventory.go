@@ -31,6 +31,7 @@ const (
 // fixedTopics has the kinds of the topics whose names follow from that of the application alone.
 var fixedTopics = map[string]string{
 	engine.ShapesTopic(""): "JSON types",
+	FailuresTopic(""):      "failures",
 	"-control-topic":       Control,
 	ReplayedTopic(""):      Replayed,
 }
@@ -196,3 +197,7 @@ func isGone(app string, offsets []Offset, p engine.Part) bool {
 		return o.Partition == 0 && Topic{Name: o.Topic}.PartName(app) == p.Name
 	})
 }
+
+// FailuresTopic has the last failure of each task. No instance depends on it, unlike on the control
+// topic, so a failure may create it.
+func FailuresTopic(app string) string { return app + "-failures-topic" }

@@ -1,7 +1,13 @@
 // Package host lets the verbs reach the inside of a kolk.App, which users cannot.
 package host
 
-import "github.com/kolkstreams/kolk/internal/instance"
+import (
+	"context"
+
+	"github.com/kolkstreams/kolk/internal/figures"
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/serve"
+)
 
 // Inside is what an App shares with other packages of kolk.
 type Inside struct {
@@ -9,6 +15,12 @@ type Inside struct {
 	Settings func() instance.Config
 	// Instance returns nil unless the App runs.
 	Instance func() *instance.Instance
+	// Work returns the counts of the tasks.
+	Work func() figures.Work
+	// Mount adds routes to the built-in server and to App.Handler, before either is made.
+	Mount func(...serve.Route)
+	// Beside has functions that run as long as Run does, a drain included.
+	Beside []func(context.Context)
 }
 
 // Field is embedded in kolk.App, under an unexported alias. The pointer is set by Set.

@@ -30,7 +30,7 @@ const public = "serde window store processor topology topology/topologytest "
 // client are the packages that know of Kafka's client.
 const client = "internal/savepoint " +
 	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
-	" internal/shoptest internal/verbs"
+	" internal/overview internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
 const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/patterns internal/retention "
@@ -158,9 +158,14 @@ var rules = map[string]rule{
 		production: ". changelog topology serde/registry internal/cluster internal/properties internal/keystore",
 		tests:      "serde",
 	},
-	"internal/serve":    {},
-	"internal/overview": {},
-	"internal/query":    {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
+	"internal/serve": {},
+	"internal/overview": {
+		production: ". changelog metrics processor rebalance topology internal/admin internal/cluster internal/dlq " +
+			"internal/engine internal/figures internal/host internal/instance internal/pause internal/report " +
+			"internal/serve internal/state internal/text",
+		tests: "internal/everystate",
+	},
+	"internal/query": {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
 	".": {
 		production: "changelog exactlyonce rebalance processor topology store metrics " +
 			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/worker " +
@@ -173,7 +178,7 @@ var rules = map[string]rule{
 
 	"internal/shell":         {},
 	"internal/output":        {production: "internal/shell"},
-	"internal/host":          {production: "internal/instance"},
+	"internal/host":          {production: "internal/figures internal/instance internal/serve"},
 	"internal/verbs":         {production: "*"},
 	"cli":                    {production: ". topology serde/registry internal/verbs", tests: public},
 	"cmd/kolk":               {production: "internal/verbs"},
@@ -219,7 +224,7 @@ var foreign = map[string]rule{
 	"github.com/santhosh-tekuri":        {production: "serde/jsonschema"}, // validates
 	"github.com/bufbuild/protocompile":  {production: "serde/protobuf"},   // reads schemas
 	"github.com/jhump/protoreflect":     {production: "serde/protobuf"},   // prints them
-	"github.com/prometheus":             {production: "metrics/promcollector", tests: "internal/apptest"},
+	"github.com/prometheus":             {production: "metrics/promcollector internal/verbs", tests: "internal/apptest"},
 	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/apptest"},
 	"github.com/twmb/franz-go/plugin":   {production: "tracing"},
 	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},

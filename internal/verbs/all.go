@@ -20,6 +20,7 @@ const (
 func all() []verb {
 	return []verb{
 		{running, runCommand},
+		{reading, statusCommand},
 	}
 }
 

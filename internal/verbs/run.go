@@ -29,7 +29,7 @@ func runCommand(e *Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return app.Run(ctx)
+			return e.recorded(ctx, t, app.Run(ctx))
 		},
 	}
 	f := cmd.Flags()
@@ -47,6 +47,7 @@ func (e *Env) instance(ctx context.Context, top *topology.Topology, c kolk.Confi
 	if err != nil {
 		return nil, err
 	}
+	e.mount(app, top, c.HTTP)
 	if e.Setup != nil {
 		if err := e.Setup(ctx, app); err != nil {
 			return nil, fmt.Errorf("set the service up: %w", err)
