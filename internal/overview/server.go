@@ -38,7 +38,7 @@ func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func
 	s := &server{app: app, inside: host.Of(app), meter: newMeter(), samples: make(map[string][]sample)}
 	s.settings = s.inside.Settings()
 	s.Reader = Reader{s.settings.Application, serve.NewClient(serve.Config(access)), command, 2 * time.Second}
-	s.topology = topologyOf(top, s.Application)
+	s.topology = TopologyOf(top, s.Application)
 	s.inside.Beside = append(s.inside.Beside, s.run)
 	for path, answer := range map[string]func(context.Context) (any, error){
 		"status":           func(ctx context.Context) (any, error) { return s.status(ctx), nil },

@@ -23,7 +23,8 @@ type drawing struct {
 	has map[any]bool
 }
 
-func topologyOf(t *topology.Topology, app string) Topology {
+// TopologyOf returns the nodes and edges of a topology.
+func TopologyOf(t *topology.Topology, app string) Topology {
 	g, text := engine.GraphOf(t), t.Describe()
 	sum := sha256.Sum256([]byte(text + t.Fingerprint()))
 	d := drawing{Topology{ID: hex.EncodeToString(sum[:4])}, app, make(map[any]bool)}
