@@ -41,7 +41,7 @@ var rules = map[string]rule{
 	"internal/cdc":             {production: "internal/connect"},
 	"internal/connect":         {},
 	"internal/stale":           {},
-	"internal/page":            {},
+	"internal/page":            {tests: "internal/overview"},
 	"internal/seal":            {},
 	"internal/shape":           {},
 	"internal/usertopic":       {},

@@ -1,0 +1,98 @@
+import type { Node, Status, Topology } from "../api";
+import { byReason, bytes, count, duration, sum, rate } from "../format";
+import { link, route, setParam } from "../route";
+import { Card, Facts, matcher } from "../ui/parts";
+import { Table } from "../ui/Table";
+import { label } from "./layout";
+
+type Props = { status: Status; topology: Topology };
+
+export const statsOf = (status: Status, node: Node) =>
+  node.id.startsWith("node:") ? status.nodes[node.name] : undefined;
+
+export const storeOf = (status: Status, node: Node) => status.stores.find(({ name }) => `store:${name}` === node.id);
+
+export const matches = (node: Node) => matcher()(node.name, label(node), node.kind);
+
+export const nodeLink = (node: Node) => link("topology", { ...route().params, node: node.id });
+
+const busyShare = (share?: number | null) => (share == null ? "" : `${(share * 100).toFixed(1)}%`);
+
+export function Details({ status, topology, node }: Props & { node: Node }) {
+  const stats = statsOf(status, node);
+  const store = storeOf(status, node);
+  const inputs = status.tasks.flatMap((task) => task.inputs).filter(({ topic }) => `topic:${topic}` === node.id);
+  function neighbours(here: "from" | "to", there: "from" | "to") {
+    const ids = new Set(topology.edges.filter((edge) => edge[here] === node.id).map((edge) => edge[there]));
+    const nodes = topology.nodes.filter(({ id }) => ids.has(id));
+    return (
+      nodes.length > 0 && (
+        <ul>
+          {nodes.map((each) => (
+            <li>
+              <a href={nodeLink(each)}>{label(each)}</a>
+            </li>
+          ))}
+        </ul>
+      )
+    );
+  }
+  return (
+    <Card title={node.name} tools={<button onClick={() => setParam("node", "")}>Close</button>}>
+      <div class="body">
+        <Facts
+          facts={{
+            Kind: `${node.internal ? "internal" : (node.store_kind ?? "")} ${node.kind}`,
+            "Declared at": node.place && <code>{node.place}</code>,
+            Rate: stats && rate(stats.rate),
+            Records: stats && count(stats.records),
+            Busy: busyShare(stats?.busy),
+            Dropped: stats && byReason(stats.dropped),
+            "Dead letters": stats?.dead_letters && <a href={link("dead-letters")}>{count(stats.dead_letters)}</a>,
+            Lag: inputs.length && count(sum(inputs, (input) => input.lag)),
+            Entries: store && count(store.entries),
+            Size: store && bytes(store.bytes),
+            Retention: node.retention_seconds && duration(node.retention_seconds),
+          }}
+        />
+        <Facts facts={{ Upstream: neighbours("to", "from"), Downstream: neighbours("from", "to") }} />
+        {node.queryable && <a href={link("query", { store: node.name })}>Query this store</a>}
+      </div>
+    </Card>
+  );
+}
+
+/** Lists what the search finds, or else the nodes that take most time. */
+export function NodeList({ status, topology }: Props) {
+  const searching = route().params.find;
+
+  const busy = (node: Node) => statsOf(status, node)?.busy;
+  const rows = searching
+    ? topology.nodes.filter(matches)
+    : topology.nodes
+        .filter(busy)
+        .sort((a, b) => busy(b)! - busy(a)!)
+        .slice(0, 5);
+  return (
+    <Card title={searching ? "Found" : "Busiest nodes"}>
+      <Table
+        name="nodes"
+        rows={rows}
+        limit={10}
+        empty={searching ? "Nothing matches." : "No node is busy."}
+        columns={[
+          {
+            title: "Node",
+            cell: (node) => (
+              <>
+                <a href={nodeLink(node)}>{label(node)}</a> {searching && <span class="muted">{node.kind}</span>}
+              </>
+            ),
+            wrap: true,
+          },
+          { title: "Busy", value: busy, format: busyShare },
+        ]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,115 @@
+// Each sub-topology is a picture of its own, and a topic between two is in both. So layouts stay quick, and the
+// pictures wrap to any width.
+import { graphlib, layout as dagre } from "@dagrejs/dagre";
+import type { Node, Topology } from "../api";
+
+export const nodeHeight = 42;
+
+/** Shortens generated names such as KSTREAM-MAP-0000000004, and long ones, which often differ at their ends. */
+export function label({ name }: Node) {
+  const [, operator, number] = /^K(?:STREAM|TABLE)-([A-Z-]+)-(\d{10})$/.exec(name) ?? [];
+  if (operator) return `${operator.toLowerCase()} ${Number(number)}`;
+  return name.length > 44 ? `${name.slice(0, 20)}…${name.slice(-22)}` : name;
+}
+
+const ruler = document.createElement("canvas").getContext("2d")!;
+
+function size(node: Node) {
+  ruler.font = `12.5px ${getComputedStyle(document.body).fontFamily}`;
+  return { width: Math.max(140, 32 + ruler.measureText(label(node)).width), height: nodeHeight };
+}
+
+interface Point {
+  x: number;
+  y: number;
+}
+
+export interface Placed extends Point {
+  node: Node;
+  width: number;
+  /** The other sub-topologies that write and read a topic. */
+  writers: number[];
+  readers: number[];
+}
+
+export interface Layout {
+  /** Missing for the picture of the global tables. */
+  sub?: number;
+  width: number;
+  height: number;
+  nodes: Placed[];
+  edges: { path: string; store: boolean }[];
+}
+
+type Edge = { from: Node; to: Node; sub?: number };
+
+let last: { id: string; layouts: Layout[] } | undefined;
+
+export function layOut(topology: Topology): Layout[] {
+  if (last?.id === topology.id) return last.layouts;
+  const byID = new Map(topology.nodes.map((node) => [node.id, node]));
+  const edges = topology.edges.map((edge) => {
+    const [from, to] = [byID.get(edge.from)!, byID.get(edge.to)!];
+    return { from, to, sub: from.sub ?? to.sub ?? undefined };
+  });
+  const subs = [...new Set(edges.map(({ sub }) => sub))].sort((a, b) => a! - b!); // sort puts undefined last
+  last = { id: topology.id, layouts: upstreamFirst(subs.map((sub) => layOutSub(sub, edges, byID))) };
+  return last.layouts;
+}
+
+function upstreamFirst(layouts: Layout[]) {
+  const left = new Map(layouts.map((layout) => [layout.sub, layout]));
+  function take(sub?: number): Layout[] {
+    const layout = left.get(sub);
+    left.delete(sub);
+    return layout ? [...layout.nodes.flatMap((node) => node.writers).flatMap(take), layout] : [];
+  }
+  return layouts.flatMap(({ sub }) => take(sub));
+}
+
+function layOutSub(sub: number | undefined, all: Edge[], byID: Map<string, Node>): Layout {
+  const edges = all.filter((edge) => edge.sub === sub);
+  const ofStore = ({ from, to }: Edge) => from.kind === "store" || to.kind === "store";
+  const g = new graphlib.Graph().setGraph({ nodesep: 14, ranksep: 28, edgesep: 10, marginx: 12, marginy: 10 });
+  for (const edge of edges) {
+    g.setNode(edge.from.id, size(edge.from)).setNode(edge.to.id, size(edge.to));
+    g.setEdge(edge.from.id, edge.to.id, { weight: ofStore(edge) ? 1 : 3 });
+  }
+  dagre(g);
+
+  const others = (end: "from" | "to", id: string) => [
+    ...new Set(all.filter((edge) => edge[end].id === id && edge.sub !== sub).flatMap((edge) => edge.sub ?? [])),
+  ];
+  const nodes = g.nodes().map((id) => {
+    const { x, y, width } = g.node(id);
+    return { node: byID.get(id)!, x, y, width, writers: others("to", id), readers: others("from", id) };
+  });
+  return {
+    sub,
+    width: g.graph().width,
+    height: g.graph().height,
+    nodes: nodes.sort((a, b) => a.y - b.y || a.x - b.x), // the order of the Tab key
+    edges: edges.map((edge) => ({
+      path: curve(g.node(edge.from.id), g.node(edge.to.id), g.edge(edge.from.id, edge.to.id).points),
+      store: ofStore(edge),
+    })),
+  };
+}
+
+/** Leads an edge straight through the rows of nodes, and sideways only between them. So it crosses no node. */
+function curve(from: Point, to: Point, points: Point[]) {
+  const down = Math.sign(to.y - from.y);
+  const half = (down * nodeHeight) / 2;
+  const rows = points.slice(0, -1).filter((_, i) => i > 0 && i % 2 === 0); // dagre's other points lie between rows
+  // Each end leans to the other, so that the arrows of a node do not coincide.
+  const lean = (at: Point, other: Point) => ({ x: at.x + Math.max(-36, Math.min(36, (other.x - at.x) / 3)), y: at.y });
+  const [first, ...rest] = [lean(from, rows[0] ?? to), ...rows, lean(to, rows.at(-1) ?? from)];
+  let path = `M${first.x} ${first.y + half}`;
+  let before = first;
+  for (const { x, y } of rest) {
+    const middle = (before.y + y) / 2 - 3 * down;
+    path += `V${before.y + half}C${before.x} ${middle + 6 * down} ${x} ${middle - 6 * down} ${x} ${y - half - 6 * down}V${y - half}`;
+    before = { x, y };
+  }
+  return path;
+}

@@ -1,0 +1,91 @@
+import type { DeadLetters as List, Status } from "../api";
+import { clock, count, natural, visible } from "../format";
+import { usePoll } from "../server";
+import { Command } from "../ui/Command";
+import { Card, Data } from "../ui/parts";
+import { Table } from "../ui/Table";
+import { incomplete, NodeLink, Pending, State, type ViewProps } from "./common";
+
+export const DeadLetters = ({ status }: ViewProps) => (
+  <>
+    <Letters />
+    <Dropped status={status} />
+  </>
+);
+
+function Letters() {
+  const polled = usePoll<List>("dead-letters", 10);
+  if (!polled.data) return <Pending title="Dead letters" polled={polled} />;
+  const { topics, command, letters } = polled.data;
+  return (
+    <Card
+      title="Dead letters"
+      note={topics.length > 0 && `the newest in ${topics.join(", ")}, read at ${clock(polled.at!)}`}
+    >
+      {polled.failure && <p class="body error">This list is stale: {polled.failure.text}.</p>}
+      {letters.some((letter) => !letter.replayed) && (
+        <div class="body">
+          <p>Fix the cause first. Then this command prints the plan of a replay:</p>
+          <Command text={command} />
+        </div>
+      )}
+      <Table
+        name="letters"
+        rows={letters}
+        limit={10}
+        empty={
+          topics.length
+            ? "There are no dead letters."
+            : "The application has no dead-letter topic. KOLK_ON_PROCESS_ERROR=dead-letter:TOPIC sets one."
+        }
+        columns={[
+          {
+            title: "Letter",
+            value: (l) => Date.parse(l.at),
+            cell: (l) => (
+              <>
+                {new Date(l.at).toLocaleString("sv")}
+                <p class="muted">{l.letter}</p>
+                {l.replayed && <State state="replayed" />}
+              </>
+            ),
+          },
+          {
+            title: "Failed at",
+            value: (l) => l.node,
+            cell: (l) => (
+              <>
+                <NodeLink name={l.node} />
+                <p class="muted">{visible(l.origin)}</p>
+              </>
+            ),
+          },
+          { title: "Error", value: (l) => visible(l.error), wrap: true },
+          { title: "Key", value: (l) => l.key, cell: (l) => <Data text={l.key} />, wrap: true },
+          { title: "Value", cell: (l) => <Data text={l.value} />, wrap: true },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Dropped({ status }: { status: Status }) {
+  const rows = Object.entries(status.nodes)
+    .flatMap(([node, { dropped }]) => Object.entries(dropped).map(([reason, records]) => ({ node, reason, records })))
+    .filter(({ records }) => records > 0)
+    .sort((a, b) => natural(a.node + a.reason, b.node + b.reason));
+  return (
+    <Card title="Dropped records" note={incomplete(status) ?? "as counted by the instances that run now"}>
+      <Table
+        name="drops"
+        rows={rows}
+        empty="No record was dropped."
+        columns={[
+          { title: "Node", value: (r) => r.node, cell: (r) => <NodeLink name={r.node} /> },
+          { title: "Reason", value: (r) => r.reason },
+          { title: "Records", value: (r) => r.records, format: count },
+        ]}
+      />
+    </Card>
+  );
+}

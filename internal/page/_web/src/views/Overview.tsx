@@ -1,0 +1,69 @@
+import type { ComponentChildren } from "preact";
+import type { Status } from "../api";
+import { bytes, compact, count, duration, rate, sum } from "../format";
+import { link } from "../route";
+import { Attention } from "./Attention";
+import { incomplete, runs, type ViewProps } from "./common";
+import { Instances } from "./Instances";
+import { LagPlot, RatePlot } from "./Plots";
+import { Restores } from "./Restores";
+
+export const Overview = ({ status, history }: ViewProps) => (
+  <>
+    <Attention status={status} />
+    <Tiles status={status} />
+    <Restores status={status} tasks={status.tasks} />
+    {history.data && (
+      <div class="pair">
+        <RatePlot history={history.data} />
+        <LagPlot history={history.data} />
+      </div>
+    )}
+    <Instances status={status} />
+  </>
+);
+
+const Tile = (props: { title: string; value: string; href: string; children: ComponentChildren }) => (
+  <a class="card" href={props.href}>
+    {props.title} <b>{props.value}</b> <span>{props.children}</span>
+  </a>
+);
+
+function Tiles({ status }: { status: Status }) {
+  const { tasks, stores } = status;
+  const nodes = Object.values(status.nodes);
+  const standbys = tasks.flatMap((task) => task.standbys);
+  const running = tasks.filter(runs).length;
+  const warm = standbys.filter(({ state }) => state === "warm").length;
+  const gap = incomplete(status);
+  return (
+    <div class="tiles">
+      <Tile title="Throughput" value={rate(status.rate)} href={link("topology")}>
+        {gap ?? "records, in all tasks"}
+      </Tile>
+      <Tile title="Lag" value={compact(status.lag)} href={link("tasks", { tasks: "-Lag" })}>
+        records, in all tasks
+      </Tile>
+      <Tile
+        title="Event-time lag"
+        value={duration(status.lag_seconds)}
+        href={link("tasks", { tasks: "-Event-time lag" })}
+      >
+        {gap ?? "of the slowest task"}
+      </Tile>
+      <Tile title="Tasks running" value={`${count(running)} of ${count(tasks.length)}`} href={link("tasks")}>
+        {standbys.length ? `${warm} of ${standbys.length} standbys warm` : "no standbys"}
+      </Tile>
+      <Tile title="State" value={bytes(sum(stores, (store) => store.bytes))} href={link("stores")}>
+        {gap ?? `${compact(sum(stores, (store) => store.entries))} entries`}
+      </Tile>
+      <Tile
+        title="Failed records"
+        value={compact(sum(nodes, (node) => node.recent_failures))}
+        href={link("dead-letters")}
+      >
+        {gap ?? "in the last ten minutes"}
+      </Tile>
+    </div>
+  );
+}

@@ -1,0 +1,154 @@
+import type { Status, Task } from "../api";
+import { byReason, bytes, count, duration, rate, sum, visible } from "../format";
+import { route, setParam } from "../route";
+import { Card, Facts, matcher, Search } from "../ui/parts";
+import { Table } from "../ui/Table";
+import { instanceName, runs, State, taskColumns, TaskLink, type ViewProps } from "./common";
+import { Instances } from "./Instances";
+import { Restores } from "./Restores";
+
+type Props = { status: Status; tasks: Task[] };
+
+const inputs = (task: Task) => task.inputs.map(({ topic, partition }) => `${topic}/${partition}`).join(", ");
+
+export function Tasks({ status }: ViewProps) {
+  const { instance, task: id } = route().params;
+  const chosen = status.tasks.find((task) => task.id === id);
+  if (chosen) return <TaskDetails status={status} task={chosen} />;
+
+  const matches = matcher();
+  const found = status.tasks.filter((task) =>
+    matches(task.id, task.state, instanceName(status, task.instance), inputs(task)),
+  );
+  const owned = found.filter((task) => !instance || task.instance === instance);
+  return (
+    <>
+      <Instances status={status} />
+      <Restores status={status} tasks={owned} />
+      <Card
+        title={instance ? `Tasks of ${instanceName(status, instance)}` : "Tasks"}
+        tools={
+          <>
+            {instance && <button onClick={() => setParam("instance", "")}>All instances</button>}
+            <Search label="Find task, state or topic" />
+          </>
+        }
+      >
+        <TaskTable status={status} tasks={owned} />
+      </Card>
+      <Standbys status={status} tasks={found} instance={instance} />
+    </>
+  );
+}
+
+const TaskTable = ({ status, tasks }: Props) => (
+  <Table<{ task: Task }>
+    name="tasks"
+    // Those that do not run come first, so that they are never below the fold.
+    rows={tasks.toSorted((a, b) => Number(runs(a)) - Number(runs(b))).map((task) => ({ task }))}
+    empty={status.tasks.length ? "No task matches." : "The group has assigned no tasks yet."}
+    columns={[
+      ...taskColumns(status),
+      { title: "State", value: ({ task }) => task.state, cell: ({ task }) => <State state={task.state} /> },
+      { title: "Rate", value: ({ task }) => (runs(task) ? task.rate : null), format: rate },
+      { title: "Lag", value: ({ task }) => task.lag, format: count },
+      {
+        title: "Event-time lag",
+        value: ({ task }) => (runs(task) ? task.lag_seconds : null),
+        format: duration,
+      },
+      {
+        title: "Size",
+        value: ({ task }) => (runs(task) ? sum(task.stores, (store) => store.bytes) : null),
+        format: bytes,
+      },
+      {
+        title: "Inputs",
+        wrap: true,
+        cell: ({ task }) => (
+          <>
+            <span class="muted">{inputs(task)}</span>
+            {task.waiting && <p>Waiting: {visible(task.waiting)}</p>}
+          </>
+        ),
+      },
+    ]}
+  />
+);
+
+function Standbys({ status, tasks, instance }: Props & { instance?: string }) {
+  const rows = tasks
+    .flatMap((task) => task.standbys.map((standby) => ({ ...standby, task: task.id })))
+    .filter((standby) => !instance || standby.instance === instance);
+  return (
+    <Card title={instance ? `Standbys on ${instanceName(status, instance)}` : "Standbys"}>
+      <Table
+        name="standbys"
+        rows={rows}
+        limit={20}
+        empty="None. With Config.Standbys, another instance can take a task over without a restore."
+        columns={[
+          { title: "Task", value: (s) => s.task, cell: (s) => <TaskLink id={s.task} /> },
+          { title: "Instance", value: (s) => instanceName(status, s.instance) },
+          { title: "State", value: (s) => s.state, cell: (s) => <State state={s.state} /> },
+          { title: "Role", value: (s) => (s.warm_up ? "warm-up for a move" : "standby") },
+          { title: "Changelog lag", value: (s) => s.lag, format: count },
+          { title: "Age", value: (s) => s.age_seconds, format: duration },
+        ]}
+      />
+    </Card>
+  );
+}
+
+const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
+  <>
+    <Card
+      title={`Task ${task.id}`}
+      note={`sub-topology ${task.sub}, partition ${task.partition}`}
+      tools={<a href="#/tasks">All tasks</a>}
+    >
+      <div class="body">
+        <Facts
+          facts={{
+            State: <State state={task.state} />,
+            Instance: instanceName(status, task.instance),
+            Rate: runs(task) && rate(task.rate),
+            Lag: count(task.lag) + (task.lag_growth ? `, grows by ${rate(task.lag_growth)}` : ""),
+            "Event-time lag": runs(task) && duration(task.lag_seconds),
+            "Stream time": task.stream_time,
+            Waiting: visible(task.waiting ?? ""),
+            Dropped: byReason(task.dropped),
+          }}
+        />
+      </div>
+    </Card>
+    <Restores status={status} tasks={[task]} />
+    <div class="pair">
+      <Card title="Inputs">
+        <Table
+          name="inputs"
+          rows={task.inputs}
+          empty="No input is known."
+          columns={[
+            { title: "Partition", value: (input) => `${input.topic}/${input.partition}` },
+            { title: "Committed offset", value: (input) => input.committed, format: count },
+            { title: "Lag", value: (input) => input.lag, format: count },
+          ]}
+        />
+      </Card>
+      <Card title="Stores">
+        <Table
+          name="stores"
+          rows={task.stores}
+          empty="The task reports no stores."
+          columns={[
+            { title: "Store", value: (store) => store.name },
+            { title: "Entries", value: (store) => store.entries, format: count },
+            { title: "Size", value: (store) => store.bytes, format: bytes },
+          ]}
+        />
+      </Card>
+    </div>
+    <Standbys status={status} tasks={[task]} />
+  </>
+);

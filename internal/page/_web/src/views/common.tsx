@@ -1,0 +1,59 @@
+import type { History, Instance, Status, Task, Topology } from "../api";
+import { link } from "../route";
+import type { Polled } from "../server";
+import { Badge, Card, Empty, type Tone } from "../ui/parts";
+import type { Column } from "../ui/Table";
+
+export interface ViewProps {
+  status: Status;
+  history: Polled<History>;
+  topology: Polled<Topology>;
+}
+
+const states: [Tone, string[]][] = [
+  ["good", ["running", "warm", "replayed"]],
+  ["busy", ["joining", "restoring", "rebalancing", "stopping", "loading"]],
+  ["warning", ["warning", "paused", "unknown"]],
+  ["bad", ["critical", "degraded", "down", "failed", "unreachable", "unowned", "no contact"]],
+];
+
+export const toneOf = (state: string) => states.find(([, words]) => words.includes(state))?.[0] ?? "quiet";
+
+export const State = ({ state }: { state: string }) => <Badge tone={toneOf(state)}>{state}</Badge>;
+
+export const answers = (instance: Instance) => instance.detail !== "none";
+
+/** Rates and sizes of a task that does not run are zero in the JSON, but not known. */
+export const runs = (task: Task) => task.state === "running";
+
+export const instanceName = (status: Status, id?: string) =>
+  status.instances.find((each) => each.id === id)?.name ?? id;
+
+/** The current view on another instance. Its URL comes from the group, so the scheme is checked. */
+export const pageOf = ({ url = "", detail }: Instance) =>
+  detail === "full" && /^https?:\/\//.test(url) ? `${url.replace(/\/$/, "")}/kolk/${location.hash}` : undefined;
+
+export const TaskLink = ({ id }: { id: string }) => <a href={link("tasks", { task: id })}>{id}</a>;
+
+export const NodeLink = ({ name }: { name: string }) => <a href={link("topology", { node: `node:${name}` })}>{name}</a>;
+
+export const taskColumns = (status: Status): Column<{ task: Task }>[] => [
+  { title: "Task", value: ({ task }) => task.id, cell: ({ task }) => <TaskLink id={task.id} /> },
+  { title: "Instance", value: ({ task }) => instanceName(status, task.instance) },
+];
+
+/** Says that sums lack the tasks that do not run. */
+export function incomplete({ tasks }: Status) {
+  const missing = tasks.filter((task) => !runs(task)).length;
+  return missing ? (
+    <Badge tone="warning">
+      without {missing} of {tasks.length} tasks
+    </Badge>
+  ) : undefined;
+}
+
+export const Pending = ({ title, polled: { failure } }: { title: string; polled: Polled<unknown> }) => (
+  <Card title={title}>
+    <Empty>{failure ? `Cannot load this: ${failure.text}. Trying again.` : "Loading…"}</Empty>
+  </Card>
+);

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { members, readResult } from "../src/entries";
+import { bytes, duration, percent, rate, visible } from "../src/format";
+
+test("the members of random JSON objects keep their text", () => {
+  let seed = 1;
+  const random = (n: number) => (seed = (seed * 48271) % 2147483647) % n;
+  const some = <T>(make: () => T) => Array.from({ length: random(4) }, make);
+  const text = () => some(() => '"\\{}[],: \né'[random(11)]).join("");
+  const fields = (depth: number) => some(() => [text(), value(depth)] as const);
+  const object = (all: ReturnType<typeof fields>) => `{${all.map(([k, v]) => `${JSON.stringify(k)}: ${v}`)}}`;
+  function value(depth: number): string {
+    const kind = random(depth ? 4 : 2);
+    if (kind < 2) return kind ? JSON.stringify(text()) : `-922337203685477580${random(9)}`;
+    return kind === 2 ? `[${some(() => value(depth - 1))}]` : object(fields(depth - 1));
+  }
+  for (let i = 0; i < 5000; i++) {
+    const want = fields(3);
+    const json = object(want);
+    assert.deepEqual(members(json), Object.fromEntries(want), json);
+    assert.throws(() => members(json.slice(0, random(json.length))));
+  }
+});
+
+test("a range keeps its rows, the age of a standby and an error at its end", async () => {
+  const body = '{"stale":"1.2s"}\n{"key":"error","value":{"more":true}}\n{"error":"moved"}\n';
+  const result = await readResult(new Response(body, { headers: { "Content-Type": "application/x-ndjson" } }));
+  assert.deepEqual(result, { entries: [{ key: '"error"', value: '{"more":true}' }], stale: "1.2s", error: "moved" });
+});
+
+test("rounding hides neither a trickle nor unfinished work", () => {
+  assert.deepEqual([rate(0.01), rate(0), rate(null), rate(12_345)], ["<0.1/s", "0/s", "–", "12.3K/s"]);
+  assert.deepEqual([percent(0.999), percent(0.29), bytes(1536), duration(90)], ["99%", "29%", "1.5 KiB", "1.5 min"]);
+  assert.equal(visible("a\u202e\n😀"), "a\\u202e\\u000a😀");
+});
