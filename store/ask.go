@@ -184,7 +184,7 @@ func (s *versioned[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer
 	s.check()
 	a := s.latest.answer(room)
 	if q.Op != state.OpGet {
-		a.visit = notAnswered
+		s.askMany(a, q)
 		return a
 	}
 	grave := graveName(nil, q.Key)
@@ -205,7 +205,7 @@ func (s *versioned[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer
 			return err
 		}
 		if latest != nil && timeOf(latest) <= q.Lo {
-			visit(state.Found{Key: q.Key, Value: latest[timeSize:], Lo: timeOf(latest), Hi: math.MaxInt64})
+			visit(newestVersion(q.Key, latest))
 			return nil
 		}
 		if row, err := a.get(1, grave); err != nil || row != nil && timeOf(row) <= q.Lo {

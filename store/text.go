@@ -117,14 +117,29 @@ func (r windowReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[a
 	return entries(r.Fetch(ctx, key, from, to), entry), false, err
 }
 
-// Text answers "key" with the newest value, or with that of the time "at".
+// Text answers "key" with the newest value, or with that of the time "at". Without both, it
+// answers with the newest values of all keys.
 func (r versionedReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
 	at, err := timeIn(q, "at", math.MaxInt64)
 	if err != nil {
 		return nil, false, err
 	}
+	if !q.Has("key") && !q.Has("at") {
+		return iterate(func(visit func(any) error) error {
+			return r.askAll(ctx, state.Question{Op: state.OpRange}, func(c *codec[K, V], f state.Found) (err error) {
+				e := textEntry[K, V]{From: utc(time.UnixMilli(f.Lo))}
+				if e.Key, err = c.key.Decode(f.Key); err == nil {
+					e.Value, err = c.value.Decode(f.Value)
+				}
+				if err != nil {
+					return fmt.Errorf("decode the entry of key %x: %w", f.Key, err)
+				}
+				return visit(e)
+			})
+		}), false, nil
+	}
 	if !q.Has("key") {
-		return nil, false, fmt.Errorf("%w: give a key: this store has no ranges", state.ErrQuestion)
+		return nil, false, fmt.Errorf("%w: give a key: only the newest values can be listed", state.ErrQuestion)
 	}
 	key, err := keyOf[K](q, "key")
 	return single(func() (any, bool, error) {

@@ -305,7 +305,8 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 	for n, i := range input {
 		sources[i] = n
 	}
-	s.Build = func(t *engine.Task) error { return wire(t, sources) }
+	tables := b.storedTables(s)
+	s.Build = func(t *engine.Task) error { return wire(t, sources, tables) }
 	return s
 }
 
@@ -385,7 +386,7 @@ func folderName(p subTopology) string {
 }
 
 // wire builds the operators of a task, starting from its sources.
-func wire(t *engine.Task, sources []*node) error {
+func wire(t *engine.Task, sources []*node, tables map[string]*tableInfo) error {
 	w := &wiring{task: t, built: make(map[any]any)}
 	for i, in := range t.Sub.Inputs {
 		w.input = i
@@ -397,6 +398,7 @@ func wire(t *engine.Task, sources []*node) error {
 	for _, h := range w.commitFlushes {
 		t.BeforeCommit(h.flush)
 	}
+	t.OnEdited(func(store string, e state.Edit) { tables[store].sendEdit(w, e) })
 	return w.err
 }
 

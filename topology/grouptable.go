@@ -95,6 +95,7 @@ func aggregateTable[K comparable, V, A any](
 	}
 	rows.setOwner(out.node, g.key, value)
 	t := storedTable(out, g.key, value, rows)
+	t.info.regroups = true
 	in.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		table, next := t.open(w), out.receive(w)
 		if table == nil {

@@ -1,6 +1,10 @@
 package topology
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
 
 // tableInfo has the facts from which Build decides whether a table is stored, and whether it sends
 // the old values of its rows.
@@ -19,6 +23,9 @@ type tableInfo struct {
 	sides     []*tableInfo     // the two tables of a join
 	boundedBy []*tableInfo     // the tables that together have at least as many rows, if there is no parent
 	addStore  func() *storeRef // declares a store if one is needed; may be nil
+
+	regroups bool // it is an aggregate of a grouped table
+	sendEdit func(*wiring, state.Edit)
 
 	tableNeeds
 	sendsOld bool // the table sends old values

@@ -25,6 +25,7 @@ type Sub struct {
 	ID     int
 	Inputs []*Input
 	Stores []*state.Decl
+	Tables map[string]Table // by name of the store
 	// Rounds says, by index of the store, in which round of a commit its changes are written; nil
 	// means all in one round. A store comes after the stores downstream of it. At-least-once, each
 	// round waits for the one before. Suppose a suppression sends a row to a count. If a crash came

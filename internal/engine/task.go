@@ -144,6 +144,7 @@ type operators struct {
 	beforeCommit []func()
 	closers      []func() error
 	globals      []*GlobalReader
+	edited       func(store string, e state.Edit)
 }
 
 // counts has what is counted and measured, by node.

@@ -22,9 +22,7 @@ func (in *Instance) Partitions(topic string) int32 { return in.env.Cluster.Topic
 // if this instance does not have the task; then visit was not called.
 func (in *Instance) Ask(ctx context.Context, sub *engine.Sub, partition int32, slot int, q *state.Question,
 	visit func(state.Found) bool) (isHere bool, err error) {
-	in.tasks.mu.Lock()
-	t := in.tasks.open[rebalance.TaskID{Sub: sub.ID, Partition: partition}]
-	in.tasks.mu.Unlock()
+	t := in.TaskAt(sub, partition)
 	if t == nil {
 		return false, nil
 	}

@@ -269,17 +269,20 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	if r.Header.Get(hopHeader) != "" {
 		return errLoop
 	}
-	ctx, cancel := context.WithTimeout(ctx, textWithin)
-	defer cancel()
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil { // a key that is not escaped must not become a question about all keys
 		return fmt.Errorf("%w: %w", state.ErrQuestion, err)
 	}
-	limit := usualEntries
-	if q.Has("limit") {
+	limit, isAll := usualEntries, q.Get("limit") == "all"
+	if !isAll { // else each partition has its time limit
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, textWithin)
+		defer cancel()
+	}
+	if q.Has("limit") && !isAll {
 		n, err := strconv.Atoi(q.Get("limit"))
 		if err != nil || n < 1 || n > mostEntries {
-			return fmt.Errorf("%w: limit: write a number from 1 to %d", state.ErrQuestion, mostEntries)
+			return fmt.Errorf("%w: limit: write a number from 1 to %d, or all", state.ErrQuestion, mostEntries)
 		}
 		limit = n
 	}
@@ -320,7 +323,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 		if err != nil {
 			return err
 		}
-		if a.entries == limit || a.bytes > mostText {
+		if !isAll && (a.entries == limit || a.bytes > mostText) {
 			more := `{"more":true}`
 			if q.Has("cursor") { // other clients may compare the line as text
 				more = fmt.Sprintf(`{"more":true,"cursor":"%v"}`, p.last)

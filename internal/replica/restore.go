@@ -196,16 +196,22 @@ func (r *Replica) restoreRecord(slot, source int, loader state.Loader, rec *engi
 			return err
 		}
 	}
-	if d := r.Sub.Stores[slot]; d.Upgrade != nil && rec.Value != nil {
-		if rec.Value, err = d.Upgrade(state.Logged{Value: rec.Value, Version: version(rec.Headers), At: rec.Time,
-			Offset: rec.Offset, Topic: r.Topic(slot), Partition: r.Partition}); err != nil {
-			return fmt.Errorf("offset %d: %w", rec.Offset, err)
-		}
+	if err := Upgrade(r.App, r.Sub.Stores[slot], r.Partition, rec); err != nil {
+		return fmt.Errorf("offset %d: %w", rec.Offset, err)
 	}
 	if loader != nil {
 		return r.task.Load(loader, slot, rec.Key, rec.Value, rec.Time)
 	}
 	return r.task.Restore(slot, rec.Key, rec.Value, rec.Time)
+}
+
+// Upgrade converts the value of a changelog record to the present layout of its store.
+func Upgrade(app string, d *state.Decl, partition int32, rec *engine.Record) (err error) {
+	if d.Upgrade != nil && rec.Value != nil {
+		rec.Value, err = d.Upgrade(state.Logged{Value: rec.Value, Version: version(rec.Headers), At: rec.Time,
+			Offset: rec.Offset, Topic: engine.LogTopic(app, d), Partition: partition})
+	}
+	return err
 }
 
 // decodeSource makes a row of a record of the user's topic. It reports whether the record is a row.

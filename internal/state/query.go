@@ -25,10 +25,12 @@ const (
 	// In a session store, it is the session from Lo to Hi. In a versioned store, it is the version
 	// that was valid at Lo.
 	OpGet Op = iota + 1
-	// OpRange asks for the entries of a key-value store with From <= key < To, ascending.
+	// OpRange asks for the entries of a key-value store with From <= key < To, ascending. In a
+	// versioned store, it asks for the newest versions.
 	OpRange
 	// OpFetch asks for the windows of Key that start in [Lo, Hi], ordered by start. In a session
 	// store, it asks for the sessions of Key that overlap [Lo, Hi], ordered by end, then by start.
+	// In a versioned store, it asks for all values of Key in the history, the oldest first.
 	OpFetch
 	// OpAll asks for the windows of all keys that start in [Lo, Hi], or for the sessions that end
 	// there, in no fixed order.

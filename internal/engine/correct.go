@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Table describes the table whose rows a store has.
+type Table struct {
+	Node     *Node // sends the updates
+	SendsOld bool
+	// IsDerived is set if the rows are computed from those of other tables.
+	IsDerived bool
+}
+
+// OnEdited registers the function that sends a corrected row of a table downstream.
+func (t *Task) OnEdited(f func(store string, e state.Edit)) { t.edited = f }
+
+// Correct gives entries of a store another value, or deletes them if value is nil, the last entry
+// first. A table sends each change downstream as an update. Call Correct between two records, and
+// not between two steps. After an error the task must be rolled back.
+func (t *Task) Correct(slot int, entries []state.Found, value []byte) error {
+	before := t.skipped()
+	err := t.edit(slot, entries, value)
+	if err == nil {
+		err = t.Prepare()
+	}
+	if err == nil && t.skipped() > before {
+		return errors.New("an operator downstream fails for the row, and its policy would skip the update")
+	}
+	return err
+}
+
+func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
+	defer t.recoverError("process", &err)
+	t.pin()
+	t.beginStep(t.steps.from)
+	t.hasUncommitted, t.steps.finishing = true, true // all is done in one transaction
+	defer func() { t.steps.finishing = false }()
+	d := t.Sub.Stores[slot]
+	table, isTable := t.Sub.Tables[d.Name]
+	for _, f := range slices.Backward(entries) {
+		t.setTimerRec(max(f.At, 0))
+		t.SetNode(table.Node)
+		e := t.stores[slot].(state.Editor).Edit(f, value)
+		if !isTable || e.IsHistory {
+			continue
+		}
+		if !table.SendsOld {
+			e.Old = nil
+		} else if e.OldErr != nil {
+			return fmt.Errorf("operators downstream need the old value, which cannot be decoded: %w", e.OldErr)
+		}
+		if d.Ends != nil {
+			e.End = d.Ends(e.Start)
+		}
+		t.setTimerRec(max(e.At, 0))
+		t.edited(d.Name, e)
+	}
+	return nil
+}
+
+func (t *Task) skipped() (n int64) {
+	for _, c := range t.counters {
+		if c.Reason == "skipped" {
+			n += c.Count()
+		}
+	}
+	return n
+}
+
+// Horizon returns the earliest time whose entries have not expired in a store, if its latest entry
+// has the time observed.
+func (t *Task) Horizon(slot int, observed int64) int64 {
+	d := t.Sub.Stores[slot]
+	return t.keeps[slot].Horizon(observed, d.Retention+d.Beyond)
+}
