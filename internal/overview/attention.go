@@ -187,6 +187,9 @@ func (t *triage) checkInstances() {
 				"if only you cannot reach it, use status --instance URL"
 		case in.State == "failed":
 			a.Severity, a.Problem, a.Remedy = Critical, "it has failed: "+in.Reason, "correct the cause, and start it again"
+		case in.ID == notStarted:
+			a.Severity, a.Problem = Warning, "it has not joined the group, so it shows only itself: "+in.Reason
+			a.Remedy, a.Command = "if this lasts, read its log; ask Kafka or another instance", t.command("status")
 		case in.State == "joining" && time.Since(in.Since) > time.Minute:
 			a.Severity, a.Problem = Warning, "it has been joining for more than a minute: "+in.Reason
 			a.Remedy, a.Command = "read its log, and check the cluster", t.command("doctor")
@@ -230,9 +233,10 @@ func (t *triage) checkTasks() {
 			t.addOf(task, "", Attention{Severity: Critical, Kind: "unowned", Problem: "no instance runs it",
 				Remedy:  "a move takes seconds; if this lasts, look for missing topics and for instances of different builds",
 				Command: t.command("doctor")})
+		case slices.ContainsFunc(task.Restores, func(r Restore) bool { return r.StalledSeconds > 0 }): // it has a notice
 		case task.State == "restoring":
 			t.addOf(task, "", Attention{Severity: Info, Kind: "restore", Problem: "it is being restored" + Progress(task),
-				Remedy: "wait; with --standbys, the next failover needs no restore"})
+				Remedy: "wait; a restart would not be faster"})
 		case isSlipping[task.ID]:
 			a := Attention{Severity: Warning, Kind: "lag",
 				Problem: fmt.Sprintf("its lag has been growing for a minute, and is %d records", task.Lag),

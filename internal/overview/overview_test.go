@@ -66,7 +66,7 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 		},
 		"degraded; critical restore task 0_0 (and 499 more): doctor; warning bound store sums": func(f *facts, _, _ *member) {
 			eachTask(f, func(r *instanceReport, t *Task) {
-				t.Stores[0].Entries = 5
+				t.Stores[0].Entries, t.State, t.Restores = 5, "restoring", []Restore{{StalledSeconds: 40}}
 				r.Notices = append(r.Notices,
 					kolk.Notice{Subject: "task " + t.ID, Problem: "the restore of store sums stands still"})
 			})

@@ -146,6 +146,9 @@ func (s *server) kafka() *admin.Client {
 	return nil
 }
 
+// notStarted stands for the id of an instance that has none yet.
+const notStarted = "starting"
+
 func (s *server) status(ctx context.Context) *Status {
 	f, c := &facts{application: s.Application}, s.kafka()
 	if c != nil {
@@ -157,7 +160,7 @@ func (s *server) status(ctx context.Context) *Status {
 	own := s.report()
 	i := slices.IndexFunc(f.members, func(m member) bool { return m.id() == own.Instance.ID })
 	if i < 0 {
-		i, f.members = len(f.members), append(f.members, member{Member: admin.Member{ID: "starting",
+		i, f.members = len(f.members), append(f.members, member{Member: admin.Member{ID: notStarted,
 			Description: rebalance.Description{Process: own.Instance.ID, Host: own.Instance.URL}}})
 	}
 	f.members[i].report = own

@@ -162,3 +162,17 @@ func TestStatusWithoutBrokersAndBesideAProgramWithoutVerbs(t *testing.T) {
 		shop.exits(verbs.CannotTell, "status", "--timeout", "1s").says("no broker answers", "--instance URL")
 	})
 }
+
+func TestStatusOfAnInstanceThatHasNeverReachedABroker(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, nil, func(w *apptest.World) {
+		shop, server := binaryOf(w, "shop", shoptest.Shop{}.Builder).servingAt(w, 8001)
+		defer server.Close()
+		w.Fake.Close()
+		ended := make(chan outcome, 1)
+		go func() { ended <- shop.call(w.T.Context()) }()
+		w.Wait(10 * time.Second)
+		shop.exits(verbs.Negative, "status", "--instance", ":8001").says("shows only itself: connecting to the brokers")
+		(<-ended).says("no broker answers")
+	})
+}
