@@ -188,5 +188,6 @@ func (t *Topology) Mermaid() string {
 
 // mermaidText escapes characters that Mermaid interprets.
 func mermaidText(s string) string {
-	return strings.NewReplacer("<", "&lt;", ">", "&gt;", `"`, "#quot;").Replace(s)
+	return strings.NewReplacer("<", "&lt;", ">", "&gt;", `"`, "#quot;", "&", "#38;", "#", "#35;", "`", "#96;",
+		"%", "#37;", "$", "#36;", "*", "#42;", `\`, "#92;", "\n", "#92;n", "\r", "#92;r").Replace(s)
 }

@@ -54,8 +54,7 @@ func (c *Cluster) openShapesTopic(ctx context.Context) (*shapesTopic, error) {
 	t := &shapesTopic{c: c, name: engine.ShapesTopic(c.Application), turn: make(chan struct{}, 1),
 		next: changelog.FromStart, shapes: make(map[string]map[string]shapeRecord)}
 	err := t.try(ctx, func(ctx context.Context) error {
-		found, err := c.ensure(ctx, []changelog.Spec{{Name: t.name, Kind: changelog.KeyValue, Partitions: 1,
-			Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "the JSON types"}})
+		found, err := c.ensure(ctx, []changelog.Spec{c.shapesSpec()})
 		if t.id = found[t.name].ID; err == nil && len(found) > 0 {
 			err = t.read(ctx)
 		}

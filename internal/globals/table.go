@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -38,6 +39,7 @@ type table struct {
 	currentAt time.Time
 	// hasLostRows is set when the topic has lost records whose rows are in the table.
 	hasLostRows bool
+	visible     atomic.Pointer[[]int64] // next, as far as tasks see the records; nil before the first fetch
 }
 
 // open opens the table and fills it. A store on disk that does not fit the topic is removed.
@@ -330,6 +332,7 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 	if err != nil {
 		return err
 	}
+	t.visible.Store(new(slices.Clone(t.next)))
 	if t.Pending() == 0 {
 		t.settled = slices.Clone(t.next)
 	}
@@ -337,6 +340,14 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 		return t.save()
 	}
 	return nil
+}
+
+// Has reports whether all tables of a topic have taken a record.
+func (g *Tables) Has(topic string, partition int32, offset int64) bool {
+	return g == nil || !slices.ContainsFunc(g.tables, func(t *table) bool {
+		next := t.visible.Load()
+		return t.Table.Topic == topic && (next == nil || int(partition) >= len(*next) || (*next)[partition] <= offset)
+	})
 }
 
 // lostRows goes on with the new records of a topic that has lost records. The copy has rows that

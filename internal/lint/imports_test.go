@@ -30,7 +30,7 @@ const public = "serde window store processor topology topology/topologytest "
 // client are the packages that know of Kafka's client.
 const client = "internal/savepoint " +
 	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
-	" internal/overview internal/shoptest internal/verbs"
+	" internal/overview internal/dev sqlsink internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
 const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/patterns internal/retention "
@@ -135,6 +135,10 @@ var rules = map[string]rule{
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},
+	"internal/dev": {
+		production: ". changelog topology serde serde/registry serde/registry/registrytest " +
+			"internal/engine internal/host internal/instance internal/text internal/usertopic",
+	},
 	"internal/text": {
 		production: "serde window internal/engine internal/state internal/span internal/shape internal/lenient internal/usertopic",
 		tests:      public + "debezium serde/avro serde/protobuf serde/registry serde/registry/registrytest internal/everystate",
@@ -207,10 +211,10 @@ var foreign = map[string]rule{
 	"github.com/twmb/franz-go": {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
-	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/admin/admintest internal/apptest", tests: client},
+	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/dev internal/admin/admintest internal/apptest", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
-		production: "debezium internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
+		production: "debezium internal/dev internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
 		tests:      "internal/apptest",
 	},
 	"github.com/twmb/avro":              {production: "serde/avro"},

@@ -50,12 +50,16 @@ type loader struct {
 	faulty  map[[2]string]bool
 }
 
-// Load applies the settings to c. The error joins everything that is wrong.
-func Load(c kolk.Config, from Sources) (kolk.Config, *registry.Registry, error) {
-	l := &loader{
-		log: cmp.Or(c.Logger, slog.Default()), values: map[string]value{}, used: map[string]bool{},
+func newLoader(log *slog.Logger) *loader {
+	return &loader{
+		log: log, values: map[string]value{}, used: map[string]bool{},
 		topic: map[string]string{}, faulty: map[[2]string]bool{},
 	}
+}
+
+// Load applies the settings to c. The error joins everything that is wrong.
+func Load(c kolk.Config, from Sources) (kolk.Config, *registry.Registry, error) {
+	l := newLoader(cmp.Or(c.Logger, slog.Default()))
 	maps.Copy(l.topic, c.InternalTopics.Config)
 	_, l.schemes, _ = cluster.ParseBrokers(strings.Join(c.Brokers, ","))
 	l.read(from)

@@ -59,6 +59,9 @@ var timeShape = shape.Of(reflect.TypeFor[time.Time]())
 // ParseTime reads a time of ISO 8601 with a zone, or ms since 1970.
 func ParseTime(s string) (t time.Time, err error) {
 	if ms, err := strconv.ParseInt(s, 10, 64); err == nil && 0 <= ms && ms <= lastTime {
+		if ms >= 1e9 && ms < 1e10 {
+			return t, fmt.Errorf("the time %d looks like seconds: write it in ms, or as 2026-01-31T12:00:00Z", ms)
+		}
 		return Time(ms), nil
 	}
 	if t, err = time.Parse(time.RFC3339, s); err != nil {

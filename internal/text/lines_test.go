@@ -41,7 +41,8 @@ func TestBadLinesAreNamed(t *testing.T) {
 	for line, want := range map[string]string{
 		`[{}]`: "it begins an array", `a b`: `"a b" is no JSON object`, `{`: "it ends before",
 		"{\"key\":\"\xe4\"}": "it is not UTF-8", "{\x00}\x00": "it is not UTF-8", `{},`: "invalid JSON at byte 3",
-		`{"kye":1}`: `"kye": unknown`, `{"time":"2026-01-01"}`: `"time": "2026-01-01" is no time with a zone`,
+		`{"time":1772388000}`: `"time": the time 1772388000 looks like seconds`,
+		`{"kye":1}`:           `"kye": unknown`, `{"time":"2026-01-01"}`: `"time": "2026-01-01" is no time with a zone`,
 		strings.Repeat("x", MaxLine+1): "it is longer than 16 MiB", strings.Repeat("x", MaxLine): `"xxx`,
 	} {
 		if got := readRows(strings.NewReader("\ufeff\r\n" + line + "\r\n")); !strings.HasPrefix(got, "line 2: "+want) {

@@ -21,6 +21,8 @@ func all() []verb {
 	return []verb{
 		{running, runCommand},
 		{reading, statusCommand},
+		{running, devCommand},
+		{reading, topicsCommand},
 	}
 }
 

@@ -1,0 +1,124 @@
+package dev
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+)
+
+type partition struct {
+	topic string
+	index int32
+}
+
+type position struct {
+	partition
+	offset int64
+}
+
+func positionOf(r *kgo.Record) position { return position{partition{r.Topic, r.Partition}, r.Offset} }
+
+// cause is the line that a record was made of, or else the record that it follows from.
+type cause struct {
+	line   int
+	record position
+}
+
+func withCause(ctx context.Context, c cause) context.Context {
+	return context.WithValue(ctx, cause{}, c)
+}
+
+func causeOf(r *kgo.Record) cause {
+	c, _ := r.Context.Value(cause{}).(cause)
+	return c
+}
+
+// Drop is a dropped record.
+type Drop struct {
+	kolk.Drop
+	Prefix string // such as "line 7: "; empty if the record follows from no single line
+}
+
+// lineage finds the line of a record, also downstream of repartition topics. It uses the hooks for
+// tracing, so the records need no header.
+type lineage struct {
+	mu     sync.Mutex
+	causes map[position]cause
+	drops  []kolk.Drop
+}
+
+// watch adds hooks to those of the service.
+func (l *lineage) watch(c *kolk.Config) {
+	own := cmp.Or(c.Hooks, new(kolk.Hooks))
+	l.causes, c.Hooks, c.Kafka = make(map[position]cause), new(*own), []kgo.Opt{kgo.WithHooks(l)}
+	c.Hooks.OnProcess = func(r *kgo.Record, hasState bool) (context.Context, func(error)) {
+		ctx, done := context.Background(), func(error) {}
+		if own.OnProcess != nil {
+			ctx, done = own.OnProcess(r, hasState)
+		}
+		return withCause(cmp.Or(ctx, context.Background()), cause{record: positionOf(r)}), done
+	}
+	c.Hooks.OnDrop = func(d kolk.Drop) {
+		if own.OnDrop != nil {
+			own.OnDrop(d)
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.drops = append(l.drops, d)
+	}
+}
+
+// OnProduceRecordUnbuffered implements kgo.HookProduceRecordUnbuffered.
+func (l *lineage) OnProduceRecordUnbuffered(r *kgo.Record, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := causeOf(r); err == nil && c != (cause{}) {
+		l.causes[positionOf(r)] = c
+	}
+}
+
+// prefix returns Drop.Prefix for a record.
+func (l *lineage) prefix(p position) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c, ok := l.causes[p]; ok; c, ok = l.causes[c.record] {
+		if c.line > 0 {
+			return fmt.Sprintf("line %d: ", c.line)
+		}
+	}
+	return ""
+}
+
+// forget is called when all records are processed and shown.
+func (l *lineage) forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.causes)
+}
+
+func (l *lineage) takeDrops() (out []Drop) {
+	l.mu.Lock()
+	drops := l.drops
+	l.drops = nil
+	l.mu.Unlock()
+	for _, d := range drops {
+		out = append(out, Drop{d, l.prefix(position{partition{d.Source.Topic, d.Source.Partition}, d.Source.Offset})})
+	}
+	return out
+}
+
+// explain names the line of a failed record, in place of the remedies for production.
+func (l *lineage) explain(err error) error {
+	e, ok := errors.AsType[*kolk.RecordError](err)
+	if !ok || e.Topic == "" {
+		return err
+	}
+	return fmt.Errorf("%snode %s failed to %s: %w; correct it, or try a policy such as --on-%s-error skip\n%s",
+		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), e.Node, e.Stage, e.Err, e.Stage, e.Stack)
+}

@@ -1,0 +1,28 @@
+package instance
+
+import (
+	"context"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// CatchUp is Worker.CatchUp for an instance that is alone, and has one worker.
+func (in *Instance) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) (map[string]int64, bool) {
+	return in.workers[0].CatchUp(ctx, stable)
+}
+
+// HasCopied reports whether all global tables of a topic have a record.
+func (in *Instance) HasCopied(topic string, partition int32, offset int64) bool {
+	return in.globals.Has(topic, partition, offset)
+}
+
+// HasMatched reports whether a pattern has found a topic. If not, the instance looks again soon.
+func (in *Instance) HasMatched(topic string) bool {
+	g := in.env.Cluster.Resolved()
+	if slices.ContainsFunc(g.Reading(g.Anchors()), func(i *engine.Input) bool { return i.Match.Topic == topic }) {
+		return true
+	}
+	in.env.Patterns.Wake()
+	return false
+}
