@@ -22,6 +22,7 @@ func all() []verb {
 		{running, runCommand},
 		{reading, statusCommand},
 		{running, devCommand},
+		{reading, describeCommand},
 		{reading, topicsCommand},
 	}
 }

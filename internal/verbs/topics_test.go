@@ -27,7 +27,9 @@ func TestTopicsAreThoseThatAStartCreates(t *testing.T) {
 	var listed struct{ Topics []admin.Declared }
 	offlineBinary(t, shop.Builder).ok("topics", "--partitions", "2", "-o", "json").decode(&listed)
 	apptest.Run(t, shop.Topics(2), func(w *apptest.World) {
-		w.Start(shop.Builder(), w.Config("shop")).Ready()
+		c := w.Config("shop")
+		c.InternalTopics.Config = nil
+		w.Start(shop.Builder(), c).Ready()
 		found, err := w.Admin.ListTopics(w.T.Context())
 		w.OK(err)
 		var names []string
