@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc chaos damage plans brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc sink chaos damage plans brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -82,6 +82,10 @@ upgrade: ## upgrades from each release, a rolling deploy and a rollback on a rea
 cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode
 	@.ci/tools java javac mvn initdb
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v ./cdc -seed $(SEED) $(ARGS)
+
+sink: ## the SQL sink on PostgreSQL, while instances and the database are killed or frozen: ROUNDS=10 SEED=1
+	@.ci/tools java javac mvn initdb
+	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./sqlsink -rounds $(ROUNDS) -seed $(SEED)
 
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
 	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500

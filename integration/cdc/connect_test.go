@@ -5,6 +5,7 @@ package cdc
 import (
 	"embed"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -20,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/maven"
+	"github.com/kolkstreams/kolk/integration/postgres"
 	"github.com/kolkstreams/kolk/integration/registry"
 )
 
@@ -28,7 +30,7 @@ var pom embed.FS
 
 // servers is all that runs beside kolk.
 type servers struct {
-	db       *postgres
+	db       *postgres.Server
 	kafka    *kafka.Cluster
 	registry *registry.Registry
 	serial   string // URL of the registry for Connect
@@ -48,7 +50,7 @@ func startServers(t *testing.T) servers {
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(serial.Close)
-	return servers{startPostgres(t), kafka.Start(t, 1), reg, serial.URL + "/apis/registry/v2"}
+	return servers{postgres.Start(t), kafka.Start(t, 1), reg, serial.URL + "/apis/registry/v2"}
 }
 
 // formats are JSON with Connect's schemas, JSON without them, and Avro.
@@ -85,16 +87,16 @@ func (s servers) connect(t *testing.T, connectors []connector) process {
 		cmd.Args = append(cmd.Args, name+".properties")
 	}
 	add("worker", "schemas", "bootstrap.servers="+s.kafka.Seeds()[0], "listeners=http://127.0.0.1:0 offset.storage.file.filename=offsets")
-	s.db.sql("CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+	s.db.SQL("CREATE PUBLICATION dbz_publication FOR ALL TABLES")
 	for _, c := range connectors {
 		add(c.name, c.format, "name="+c.name, "topic.prefix="+c.name, "slot.name="+c.name,
 			"connector.class=io.debezium.connector.postgresql.PostgresConnector plugin.name=pgoutput skipped.operations=none",
 			"database.hostname=127.0.0.1 database.user=postgres database.dbname=postgres",
-			"database.port="+s.db.port, "database.password="+s.db.password, c.settings)
+			"database.port="+s.db.Port, "database.password="+s.db.Password, c.settings)
 	}
 	p := start(t, cmd, os.Kill)
 	await(t, "Debezium's snapshots", func() error {
-		if n := len(s.db.sql("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'")); n < len(connectors) {
+		if n := len(s.db.SQL("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'")); n < len(connectors) {
 			return fmt.Errorf("%d of %d connectors stream changes", n, len(connectors))
 		}
 		return nil
@@ -161,4 +163,11 @@ func check(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func freePort(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	defer l.Close()
+	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 }

@@ -39,10 +39,10 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
 	s, shop := startServers(t), shop{rand: rand.New(rand.NewPCG(*seed, 0)), exists: map[string]bool{}}
-	s.db.sql("CREATE TABLE customers (id int PRIMARY KEY, country text NOT NULL, note text)",
+	s.db.SQL("CREATE TABLE customers (id int PRIMARY KEY, country text NOT NULL, note text)",
 		`CREATE TABLE orders (id bigint PRIMARY KEY, customer_id int NOT NULL, amount numeric(12, 2) NOT NULL,
 			placed_at timestamp NOT NULL)`)
-	s.db.sql(shop.changes(1000)...) // for the snapshot
+	s.db.SQL(shop.changes(1000)...) // for the snapshot
 
 	var connectors []connector
 	var apps []*app
@@ -65,7 +65,7 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 		}
 		for _, a := range apps {
 			for _, store := range []string{"sales", "revenue"} {
-				want := s.db.sql(queries[store])
+				want := s.db.SQL(queries[store])
 				await(t, a.format+": store "+store, func() error { return a.compare(store, want) }, a.process, connect)
 				t.Logf("%s, format %s: store %s equals SQL: %d rows", when, a.format, store, len(want))
 			}
@@ -74,19 +74,19 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 	startAndCompare("after the snapshot")
 
 	// Each program is killed when it has committed some changes, and more have just been made.
-	changes, before := shop.changes(10_000), s.db.sql(queries["revenue"])
+	changes, before := shop.changes(10_000), s.db.SQL(queries["revenue"])
 	for i, a := range apps {
-		s.db.sql(changes[2000*i:][:1000]...)
+		s.db.SQL(changes[2000*i:][:1000]...)
 		await(t, a.format+": a commit", func() error {
 			if err := a.compare("revenue", before); !errors.Is(err, errDiffers) {
 				return errors.Join(errors.New("no change was seen"), err)
 			}
 			return nil
 		}, a.process, connect)
-		s.db.sql(changes[2000*i+1000:][:1000]...)
+		s.db.SQL(changes[2000*i+1000:][:1000]...)
 		check(t, a.Kill())
 	}
-	s.db.sql(changes[2000*len(apps):]...)
+	s.db.SQL(changes[2000*len(apps):]...)
 	startAndCompare(fmt.Sprintf("after %d changes and a kill", len(changes)))
 }
 

@@ -49,9 +49,9 @@ func TestEveryTypeInEveryMode(t *testing.T) {
 	}
 	topics := slices.Sorted(maps.Keys(counts))
 	check(t, s.kafka.CreateTopics(t.Context(), 1, topics...))
-	s.db.sql(`\i testdata/tables.sql`)
+	s.db.SQL(`\i testdata/tables.sql`)
 	connect := s.connect(t, connectors)
-	s.db.sql(`\i testdata/changes.sql`)
+	s.db.SQL(`\i testdata/changes.sql`)
 
 	var all struct {
 		Schemas []sr.SubjectSchema

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -119,6 +120,10 @@ func (l *lineage) explain(err error) error {
 	if !ok || e.Topic == "" {
 		return err
 	}
+	// The log has the whole stack.
+	_, frames, _ := strings.Cut(e.Stack, "runtime/panic.go")
+	_, frames, _ = strings.Cut(frames, "\n")
+	frames, _, _ = strings.Cut(frames, "\ngithub.com/kolkstreams/kolk/internal/operator.")
 	return fmt.Errorf("%snode %s failed to %s: %w; correct it, or try a policy such as --on-%s-error skip\n%s",
-		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), e.Node, e.Stage, e.Err, e.Stage, e.Stack)
+		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), e.Node, e.Stage, e.Err, e.Stage, frames)
 }

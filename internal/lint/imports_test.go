@@ -139,6 +139,11 @@ var rules = map[string]rule{
 		production: ". changelog topology serde serde/registry serde/registry/registrytest " +
 			"internal/engine internal/host internal/instance internal/text internal/usertopic",
 	},
+	"sqlsink": {
+		production: ". processor topology " +
+			"internal/cluster internal/engine internal/host internal/instance internal/report internal/state",
+		tests: "serde",
+	},
 	"internal/text": {
 		production: "serde window internal/engine internal/state internal/span internal/shape internal/lenient internal/usertopic",
 		tests:      public + "debezium serde/avro serde/protobuf serde/registry serde/registry/registrytest internal/everystate",

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kolkstreams/kolk/debezium"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 func TestEveryTopicAndStoreOfARelease(t *testing.T) {
@@ -56,6 +58,31 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 					t.Fatalf("%s: %q is shown as %s, %v", name, r.Value, shown, err)
 				}
 			}
+		}
+	}
+}
+
+func TestDebeziumTopicWithAPartitioner(t *testing.T) {
+	b := topology.New()
+	b.Stream(debezium.JSON[int64, order]("orders").PartitionedByKey(func(id int64, _ int) int { return int(id) }))
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic, _ := New(t.Context(), engine.GraphOf(top), "app").Topic("orders")
+	const change = `{"op":"c","before":null,"after":{"ID":2,"Price":3},"time":"1970-01-01T00:00:01Z"}`
+	for k, v := range map[string]string{`2`: change,
+		`{"id":2}`: `{"op":"c","before":null,"after":{"id":2,"price":3},"source":{"ts_ms":1000},"ts_ms":1000}`} {
+		key, _ := topic.Key.Parse([]byte(k))
+		value, err := topic.Value.Parse([]byte(v))
+		if got, _ := topic.Value.JSON(value); string(got) != change {
+			t.Errorf("%s is read as %s, %v", v, got, err)
+		}
+		if p, err := topic.Partition(key, value, 3); p != 2 {
+			t.Errorf("key %s is in partition %d, %v", k, p, err)
+		}
+		if _, err := topic.Partition(key, nil, 2); err == nil {
+			t.Error("partition 2 of 2 is accepted")
 		}
 	}
 }

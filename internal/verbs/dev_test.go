@@ -5,6 +5,7 @@ package verbs_test
 import (
 	"context"
 	"crypto/tls"
+	"database/sql"
 	"fmt"
 	"io"
 	"net"
@@ -22,9 +23,11 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/shoptest"
 	"github.com/kolkstreams/kolk/internal/verbs"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/sqlsink"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -152,16 +155,32 @@ func TestDevTouchesNothingThatIsConfigured(t *testing.T) {
 	b.Config.Brokers, b.Config.StateDir, b.Config.Kafka = []string{address}, missing, []kgo.Opt{kgo.DialTLS()}
 	b.Config.HTTP = kolk.HTTP{Listen: address, URL: server.URL, Token: "secret", TLS: new(tls.Config)}
 	b.Config.InternalTopics.Replicas = 3
-	b.Setup = func(context.Context, *kolk.App) error {
-		_, err := topology.NewTopic("other", value, value).Record("k", "v")
+	b.Setup = func(_ context.Context, app *kolk.App) error {
+		sink, err := sqlsink.New(new(sql.DB), topology.NewTopic("out", value, value), sqlsink.Config[string, string]{
+			Name: "rows", Statement: "INSERT", Args: func(processor.Record[string, string]) []any { return nil }})
+		if err != nil {
+			return err
+		}
+		sink.Attach(app)
+		_, err = topology.NewTopic("other", value, value).Record("k", "v")
 		return err
 	}
 	b.stdin = `{"key":"k","value":"v"}`
-	devPrints(b.ok("dev", "--state-dir", missing), `out  "k"  "v"`)
+	devPrints(b.ok("dev", "--state-dir", missing).says("a SQL sink does not run under dev"), `out  "k"  "v"`)
 	if left, _ := os.ReadDir(dir); len(left) > 0 {
 		t.Errorf("dev has left %v", left)
 	}
 	b.exits(verbs.Usage, "dev", "--listen", "0.0.0.0:0").says("dev serves only this machine")
+}
+
+func TestDevTakesSchemasFromFiles(t *testing.T) {
+	b := devCopy(t, avro.For[string](nil))
+	file := filepath.Join(t.TempDir(), "in.avsc")
+	b.exits(verbs.Usage, "dev", "--schema", "in-value="+file).says("schema of subject in-value")
+	if err := os.WriteFile(file, []byte("\ufeff"+`{"type":"long"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.exits(verbs.Failed, "dev", "--schema", "in-value="+file).says(`registered schema: {"type":"long"}`)
 }
 
 func TestDevServesAfterTheInput(t *testing.T) {
@@ -172,7 +191,7 @@ func TestDevServesAfterTheInput(t *testing.T) {
 	}
 	app, stop := b.start("dev", "--serve")
 	defer stop()
-	for path, want := range map[string]string{"/own": "mine"} {
+	for path, want := range map[string]string{"/own": "mine", "/kolk/": "<html", "/kolk/api/v1/topology": "out-sink"} {
 		resp, err := http.Get(app.Health().URL + path)
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,136 @@
+// Package sqlsink writes a topic to a database of database/sql, exactly once.
+//
+// Rows and offsets are written in one transaction of the database. It moves the offset only from
+// the value that its writer has read, which fences zombies. Records of aborted Kafka transactions
+// are not read. See docs/sql-sink.md.
+package sqlsink
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/host"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// Config says how records become rows. Its functions are called by many goroutines, and may be
+// called again for a record.
+type Config[K comparable, V any] struct {
+	// Name identifies the sink's offsets in the database. It is required. Under another name, the
+	// topic is written again from its beginning.
+	Name string
+
+	// Statement is executed for each record, with the placeholders of your driver. It is required.
+	Statement string
+	// Args returns the parameters of Statement, or nil to leave the record out. It is required.
+	Args func(processor.Record[K, V]) []any
+
+	// Delete is executed for each tombstone. Without it, Args gets the tombstone if the topic's serde
+	// is serde.Optional. Otherwise a tombstone is a failed record.
+	Delete string
+	// DeleteArgs returns the parameters of Delete, or nil to leave the tombstone out.
+	DeleteArgs func(K) []any
+
+	// OffsetsTable is created if it is missing. Sinks can share it. Empty means kolk_sink_offsets.
+	OffsetsTable string
+	// Timeout limits a transaction. In PostgreSQL, it also limits how long a frozen process keeps its
+	// locks. Zero means 15 s.
+	Timeout time.Duration
+}
+
+// Sink copies one topic. Several processes may run the same Sink: they share its partitions.
+type Sink struct {
+	db                 *sql.DB
+	name, topic, table string
+	timeout            time.Duration
+	statement          func(*kgo.Record) (query string, args []any, err error)
+}
+
+var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
+
+// New checks the configuration, and does no I/O.
+func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]) (*Sink, error) {
+	s := &Sink{db: db, name: c.Name, topic: t.Name(), table: cmp.Or(c.OffsetsTable, "kolk_sink_offsets"),
+		timeout: cmp.Or(c.Timeout, 15*time.Second)}
+	s.statement = func(r *kgo.Record) (string, []any, error) { return c.statement(t, r) }
+	var faults []error
+	refuse := func(isWrong bool, problem string) {
+		if isWrong {
+			faults = append(faults, errors.New("sqlsink: "+problem))
+		}
+	}
+	const letters = "; use letters, digits, '.', '_' and '-'"
+	badName, badTopic := state.BadName(s.name, 100), state.BadName(s.topic, 249)
+	refuse(db == nil, "the database is nil; give one from sql.Open")
+	refuse(badName != "", "Config.Name: "+badName+letters+", at most 100")
+	refuse(badTopic != "", "the topic: "+badTopic+letters)
+	refuse(c.Statement == "" || c.Args == nil, "Config.Statement or Config.Args is missing; give both")
+	refuse((c.Delete == "") != (c.DeleteArgs == nil), "Config.Delete and Config.DeleteArgs go together; give both")
+	refuse(!tableName.MatchString(s.table), "Config.OffsetsTable is no plain name; give one such as shop.offsets")
+	refuse(s.timeout < time.Second || s.timeout > time.Hour, "Config.Timeout is out of range; give 1s to 1h")
+	if len(faults) > 0 {
+		return nil, errors.Join(faults...)
+	}
+	return s, nil
+}
+
+func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string, []any, error) {
+	key, value, err := t.Decode(r)
+	isNull := errors.Is(err, topology.ErrNullValue)
+	switch {
+	case err != nil && !isNull:
+		return "", nil, err
+	case r.Value == nil && c.Delete != "" && r.Key == nil:
+		return "", nil, errors.New("it is a tombstone without a key")
+	case r.Value == nil && c.Delete != "":
+		return c.Delete, c.DeleteArgs(key), nil
+	case isNull:
+		return "", nil, errors.New("it is a tombstone, and the sink has no Config.Delete")
+	}
+	record := processor.Record[K, V]{Key: key, Value: value, Time: r.Timestamp.UTC(), NullKey: r.Key == nil}
+	var headers []engine.Header
+	for _, h := range r.Headers {
+		headers = append(headers, engine.Header(h))
+	}
+	engine.SetHeaders(&record.Headers, headers)
+	return c.Statement, c.Args(record), nil
+}
+
+// Attach makes the sink run as long as app.Run does, with the brokers and the log of app. Call it
+// before Run, as in cli.Service.Setup. Problems become notices of app.Health, and never end the
+// App.
+//
+// The sink writes nothing under the verb dev, nor in a dual run before its cut-over.
+func (s *Sink) Attach(app *kolk.App) {
+	inside := host.Of(app)
+	inside.Beside = append(inside.Beside, newMember(s, inside.Settings(), func() bool {
+		in := inside.Instance()
+		return in != nil && !strings.Contains(inside.Settings().Application, "-dualrun-")
+	}).run)
+}
+
+// Run runs the sink without an App until ctx ends. Of c it uses Application, Brokers, Kafka, Rack,
+// SessionTimeout and the loggers. It returns an error only if c is wrong: problems are logged.
+func (s *Sink) Run(ctx context.Context, c kolk.Config) error {
+	empty := new(topology.Topology)
+	engine.SetGraph(empty, new(engine.Graph))
+	c.SkipRecords, c.HTTP = nil, kolk.HTTP{}
+	app, err := kolk.New(empty, c)
+	if err != nil {
+		return fmt.Errorf("sqlsink: %w", err)
+	}
+	newMember(s, host.Of(app).Settings(), func() bool { return true }).run(ctx)
+	return nil
+}
