@@ -79,6 +79,15 @@ func (x *spans) closing() int64 {
 	return x.w.Grace()
 }
 
+// isLate reports whether the first window of a record is closed.
+func (x *spans) isLate(at, streamTime int64) bool {
+	if !x.session && x.w.Kind() != span.Sliding {
+		first, _, _ := x.w.Starts(at)
+		at = x.w.End(first)
+	}
+	return span.Add(at, x.closing()) <= streamTime
+}
+
 // earliest returns the earliest event time that a final result can still have when stream time is
 // at, in ms.
 func (x *spans) earliest(at int64) int64 {

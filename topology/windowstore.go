@@ -49,6 +49,7 @@ func (r *windowStore[K, V]) setOwner(n *node, key codec[K], value codec[V]) {
 			fresh.Faults = nil // follow from the faults of the windows, which are already reported
 		}
 		r.setKeys(ks)
+		fresh.IsLate = r.spans.isLate
 		fresh.KeyPartitioner = keyPartitionerOf[K](n)
 		r.set(n, fresh, r.o)
 		*state.Of(r.windows) = *fresh

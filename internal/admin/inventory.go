@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -52,8 +53,18 @@ type Topic struct {
 	IsFormer   bool   `json:",omitzero"`  // the topology does not have it
 	Other      string `json:",omitempty"` // another application that has it, or may have it
 
-	id [16]byte
+	ID [16]byte `json:"-"`
 }
+
+// Collision returns the notice for a topic of Inventory.Shared.
+func (t Topic) Collision() report.Notice {
+	return report.Notice{Subject: "topic " + t.Name,
+		Problem: "application " + t.Other + " may use the same name, and their state would mix",
+		Remedy:  "give the store or operator another name in one of the two"}
+}
+
+// ResetLock is the cluster.Lock of a reset. Its metadata lists the topics to delete.
+const ResetLock = "reset"
 
 // PartName returns the name under which the offsets of an application list the topic.
 func (t Topic) PartName(app string) uint32 {
@@ -99,7 +110,7 @@ func (c *Client) Inventory(ctx context.Context) (inv Inventory, err error) {
 	slices.SortFunc(found, func(a, b cluster.Found) int { return cmp.Compare(a.Name, b.Name) })
 	declared, users := InternalTopics(c.Graph, c.Application), names(names(c.Graph.UserTopics()), c.DeadLetters)
 	for _, f := range found {
-		t := Topic{Name: f.Name, Kind: kindOf(c.Application, f.Name), Partitions: f.Partitions, id: f.ID}
+		t := Topic{Name: f.Name, Kind: kindOf(c.Application, f.Name), Partitions: f.Partitions, ID: f.ID}
 		if t.Kind == "" || slices.Contains(users, t.Name) {
 			continue
 		}
@@ -169,6 +180,9 @@ const (
 
 // claimOf says whether a topic is an internal one of an application, by the offsets of its group.
 func claimOf(app string, offsets []Offset, t Topic) (c claim) {
+	if i := slices.IndexFunc(offsets, func(o Offset) bool { return cluster.LockOf(&o.Meta) == ResetLock }); i >= 0 {
+		offsets = []Offset{{Committed: offsets[i].Committed}} // the others are partly deleted
+	}
 	isRead := slices.ContainsFunc(offsets, func(o Offset) bool { return o.Topic == t.Name })
 	switch {
 	case kindOf(app, t.Name) == "", t.Kind == Changelog && isRead: // a source can serve as a changelog
@@ -180,7 +194,7 @@ func claimOf(app string, offsets []Offset, t Topic) (c claim) {
 	}
 	for _, o := range offsets {
 		switch p := o.Meta.Part(t.PartName(app)); {
-		case p != nil && (p.Log == 0 || p.Log == engine.LogHash(t.id)), o.Topic == t.Name && o.Meta.IsOfAnchor():
+		case p != nil && (p.Log == 0 || p.Log == engine.LogHash(t.ID)), o.Topic == t.Name && o.Meta.IsOfAnchor():
 			return yes
 		case p != nil || !o.Known || o.Meta.Foreign || o.Meta.Forgot:
 			c = maybe

@@ -28,3 +28,6 @@ func (c *Committed) Since(name uint32, own bool) int64 {
 	// The part is new, or another version of the application read on without it.
 	return c.Meta.PartitionTime
 }
+
+// StreamTime returns the committed stream time of a windowed aggregation or a deduplication.
+func (p *Part) StreamTime() int64 { return p.Clocks[timeClock] }

@@ -164,22 +164,33 @@ func (b Brokers) describeProducers(ctx context.Context, leader int32, parts []pa
 	}
 }
 
-// isAborted reports whether readers skip a record. It returns an error while they cannot reach it.
-func (b Brokers) isAborted(ctx context.Context, p partition, v *view, r record) (bool, error) {
+// The isolation levels of a fetch.
+const readUncommitted, readCommitted = 0, 1
+
+func (b Brokers) fetchBatch(ctx context.Context, p partition, v *view, offset int64, isolation int8) (
+	*kmsg.FetchResponseTopicPartition, error) {
 	from := kmsg.NewFetchRequestTopicPartition()
-	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.Index, r.Offset, 1 // one batch
+	from.Partition, from.FetchOffset, from.PartitionMaxBytes = p.Index, offset, 1 // one batch
 	req := kmsg.NewPtrFetchRequest()
-	req.IsolationLevel = 1 // read committed
+	req.IsolationLevel = isolation
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: p.Topic, TopicID: v.topicID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
 	resp, err := req.RequestWith(ctx, b.Client.Broker(int(v.leader)))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return false, errNoAnswer
+		return nil, errNoAnswer
 	}
-	got := &resp.Topics[0].Partitions[0]
+	return &resp.Topics[0].Partitions[0], nil
+}
+
+// isAborted reports whether readers skip a record. It returns an error while they cannot reach it.
+func (b Brokers) isAborted(ctx context.Context, p partition, v *view, r record) (bool, error) {
+	got, err := b.fetchBatch(ctx, p, v, r.Offset, readCommitted)
+	if err != nil {
+		return false, err
+	}
 	if got.ErrorCode == 0 && got.LastStableOffset <= r.Offset {
 		return false, kerr.OffsetNotAvailable
 	}

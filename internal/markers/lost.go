@@ -61,7 +61,8 @@ func (l *lost) remedy() string {
 	if l.outcome == aborted {
 		cost = "an abort loses nothing"
 	}
-	return fmt.Sprintf("%s; to abort, run kafka-transactions.sh --bootstrap-server BROKER:9092 abort --topic %s "+
+	return fmt.Sprintf("the verb `doctor` shows the repair; %s; "+
+		"to abort, run kafka-transactions.sh --bootstrap-server BROKER:9092 abort --topic %s "+
 		"--partition %d --start-offset %d", cost, l.partition.Topic, l.partition.Index, l.open.CurrentTxnStartOffset)
 }
 

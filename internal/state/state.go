@@ -48,6 +48,9 @@ type Decl struct {
 	// Ends returns the end of the window that starts at start, both in ms. Only window stores have
 	// it.
 	Ends func(start int64) int64
+	// IsLate reports whether a record misses a window, or the horizon, at a stream time of the
+	// store's operator. Only windowed aggregations and deduplications have it.
+	IsLate func(at, streamTime int64) bool
 	// NoLoad says that the store cannot be restored by a bulk load, but only with Restore. It is
 	// set if restoring a record needs the records before it.
 	NoLoad   bool

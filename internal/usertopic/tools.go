@@ -16,6 +16,14 @@ func ReadOnly(ctx context.Context) context.Context {
 // IsReadOnly reports whether a context comes from ReadOnly.
 func IsReadOnly(ctx context.Context) bool { return ctx.Value(readOnlyKey{}) != nil }
 
+type dryRunKey struct{}
+
+// DryRun returns a context with which Bind fails as at a start, but registers no schema.
+func DryRun(ctx context.Context) context.Context { return context.WithValue(ctx, dryRunKey{}, true) }
+
+// IsDryRun reports whether a context comes from DryRun.
+func IsDryRun(ctx context.Context) bool { return ctx.Value(dryRunKey{}) != nil }
+
 // StandIn may point to a *registry.Registry. It then replaces every other one in the process, and
 // takes all schemas. A context could not do this, because Topic.Record binds without one.
 var StandIn atomic.Pointer[any]

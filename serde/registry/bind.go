@@ -194,7 +194,7 @@ func (b *binder[T]) bind(ctx context.Context) (*bound[T], error) {
 		err = b.writeWith(ctx, s, with)
 	}
 	mayOnlyDecode := b.set.isReadOnly || b.at.Use == serde.Unsaid || b.at.Use == serde.Copies && !b.at.Key
-	if m, ok := errors.AsType[*MismatchError](err); ok && mayOnlyDecode {
+	if m, ok := errors.AsType[*MismatchError](err); ok && mayOnlyDecode || errors.Is(err, errDryRun) {
 		s.encodeErr, err = m, nil // the serde can still decode; Encode returns the error
 	}
 	return s, err
@@ -421,9 +421,9 @@ func (b *binder[T]) howToRegister() string {
 // registerSchema registers a schema and returns it with its id. If the registry refuses the schema,
 // the error names the field that does not fit the latest version, where possible.
 func (b *binder[T]) registerSchema(ctx context.Context, subject string, s Schema) (sr.SubjectSchema, error) {
-	id, err := b.client.sr.RegisterSchema(ctx, subject, s.wire(), -1, -1)
-	if err == nil {
-		return sr.SubjectSchema{Subject: subject, ID: id, Schema: s.wire()}, nil
+	id, err := b.register(ctx, subject, s)
+	if err == nil || errors.Is(err, errDryRun) {
+		return sr.SubjectSchema{Subject: subject, ID: id, Schema: s.wire()}, err
 	}
 	if err = requestError("register a schema in subject "+subject, err); !isRefused(err) {
 		return sr.SubjectSchema{}, err

@@ -87,6 +87,7 @@ type settings struct {
 	version    int // 0: the version that has the schema
 	register   register
 	encoding   usertopic.Encoding
+	isDryRun   bool // see usertopic.DryRun
 	isReadOnly bool // see usertopic.ReadOnly
 }
 
