@@ -16,8 +16,9 @@ import (
 type Builder struct {
 	nodes    []*node
 	names    map[string]*node
-	numbered map[string]bool // the names that number has made
-	count    int             // next number for the name of a node
+	numbered map[string]bool   // the names that number has made
+	prefixes map[string]string // what number was given, by name
+	count    int               // next number for the name of a node
 	version  int
 	defaults map[reflect.Type]registered
 	topics   map[string]*topicUse
@@ -41,6 +42,7 @@ func New() *Builder {
 	return &Builder{
 		names: make(map[string]*node), numbered: make(map[string]bool), defaults: make(map[reflect.Type]registered),
 		topics: make(map[string]*topicUse), sources: make(map[string]any), checked: make(map[*state.Decl]bool),
+		prefixes: make(map[string]string),
 	}
 }
 

@@ -120,10 +120,11 @@ func (b *Builder) number(prefix string, o settings) string {
 	n := b.count
 	b.count++
 	if o.named {
+		b.prefixes[o.name] = prefix
 		return o.name
 	}
 	name := fmt.Sprintf("%s%010d", prefix, n)
-	b.numbered[name] = true
+	b.numbered[name], b.prefixes[name] = true, prefix
 	return name
 }
 
@@ -180,7 +181,7 @@ func (b *Builder) numberPart(prefix, ending string, o settings) string {
 // add adds a node to the graph.
 func add[K comparable, V any](b *Builder, name string, o settings, parents ...*node) *typedNode[K, V] {
 	p := &typedNode[K, V]{node: &node{b: b, id: len(b.nodes), parents: parents,
-		run: &engine.Node{Name: name, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}}
+		run: &engine.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}}
 	if b.built != nil {
 		b.faults.add(p.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}

@@ -58,7 +58,7 @@ func stage[K comparable, V any](from *node, name string, given bool, o settings)
 	b.count++
 	out := add[K, V](b, name, o, from)
 	out.needs(given)
-	out.outputs = make(map[string]any)
+	out.outputs, out.run.Operator = make(map[string]any), engine.ProcessorOperator
 	for _, h := range o.handles {
 		d := state.Of(h)
 		if d == nil {

@@ -56,12 +56,12 @@ func windowTableOf[K comparable, V any](
 	at *typedNode[window.Key[K], operator.Change[V]], key codec[K], value codec[V], rows *windowStore[K, V],
 ) *windowTable[K, V] {
 	t := newWindowTable(at, key, value, rows.spans, tableInfo{rows: rows.storeRef, isAlwaysStored: true})
-	t.kept.rows = rows
+	t.kept.rows, at.run.Grace = rows, rows.spans.w.Grace()+rows.spans.s.Gap()+rows.spans.s.Grace()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {
 			o := gather(at.b, []NodeOption(nil))
 			t.kept.final = add[window.Key[K], V](at.b, at.b.number("KTABLE-TOSTREAM-", o), o, at.node)
-			t.kept.final.run.Earliest = rows.spans.earliest
+			t.kept.final.run.Earliest, t.kept.final.run.Operator = rows.spans.earliest, engine.FinalOperator
 			t.kept.final.formats, t.kept.final.partOf = at.formats, at.node
 			rows.final = true
 		}

@@ -57,6 +57,12 @@ type Row struct {
 
 const unknown = "unknown"
 
+// Add counts a row that its caller has judged and decoded. show is as in Options.
+func (r *Report) Add(row Row, v Verdict, show int) {
+	_ = r.add(Options{Show: show, Judge: func(_, _, _ []byte) (Verdict, error) { return v, nil },
+		Row: func(_, _, _ []byte) Row { return row }}, nil, row.Want, row.Got)
+}
+
 // add counts a row whose bytes differ.
 func (r *Report) add(o Options, key, want, got []byte) (err error) {
 	v := Different

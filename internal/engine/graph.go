@@ -133,6 +133,11 @@ type Output struct {
 type Node struct {
 	Name  string
 	Place string // file:line of the declaration
+	// Operator is the prefix with which Kafka Streams numbers such a node, as "KSTREAM-MAP-". It is
+	// empty for buffers, and for the inner nodes of repartitions and foreign-key joins.
+	Operator string
+	// Grace is how long after its end a window or session of the node's store closes, in ms.
+	Grace int64
 	// Parents are the nodes of the same sub-topology that send records to this node.
 	Parents []*Node
 	// OnError is the policy for records that fail here. The zero Policy means the application's.

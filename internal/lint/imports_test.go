@@ -95,13 +95,14 @@ var rules = map[string]rule{
 	"internal/replica":   {production: "internal/state internal/engine store/memstore", tests: public},
 	"internal/upgrade":   {production: "internal/shape internal/state internal/engine"},
 	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
+	"internal/local":     {production: "internal/state internal/engine internal/replica internal/watermark", tests: public + everyStore},
 	"debezium": {
 		production: "serde serde/registry processor topology internal/cdc internal/usertopic",
 		tests:      public + "serde/registry/registrytest",
 	},
 	"topology/topologytest": {
 		production: "serde window store processor topology store/memstore " +
-			"internal/state internal/engine internal/span internal/replica internal/upgrade internal/watermark",
+			"internal/state internal/engine internal/span internal/local internal/replica internal/upgrade internal/watermark",
 		tests: everyStore,
 	},
 	"changelog":             {},

@@ -1,8 +1,6 @@
 package topologytest
 
 import (
-	"slices"
-
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -61,27 +59,22 @@ func (d *Driver) commit(acknowledged bool) {
 // the test's record with the number cause. commitTask returns false if it fails.
 func (d *Driver) commitTask(t *task, cause int, acknowledged bool) bool {
 	d.t.Helper()
-	err := t.Flush(func(decl *state.Decl, key, value []byte, at int64) error {
+	err := d.group.Commit(&t.Task, func(decl *state.Decl, key, value []byte, at int64) error {
 		if decl.Source == "" {
 			l, _ := d.changelog(decl, t.Partition)
 			l.append(t.Partition, key, value, at, engine.LogHeaders(decl, value), cause)
 		}
 		return nil
-	})
-	if err == nil {
-		for _, x := range t.sent {
-			d.log(x.topic).add(x.entry)
-		}
-		t.sent = nil
-		d.commitOffsets(t)
-		if !acknowledged {
-			return true
-		}
-		err = t.Committed()
-	}
+	}, acknowledged)
 	if err != nil {
 		d.fail("topologytest: %v", err)
 		return false
+	}
+	for _, x := range t.sent {
+		d.log(x.topic).add(x.entry)
+	}
+	if t.sent = nil; !acknowledged {
+		return true
 	}
 	if t.commits++; t.commits%checkpointEvery == 0 {
 		d.checkpoint(t)
@@ -89,22 +82,13 @@ func (d *Driver) commitTask(t *task, cause int, acknowledged bool) bool {
 	return true
 }
 
-func (d *Driver) commitOffsets(t *task) {
-	for _, c := range t.Offsets() {
-		if slices.Contains(t.inputs, c.Input) {
-			at := topicPartition{t.Sub.Inputs[c.Input].Full(Application), t.Partition}
-			d.offsets[at] = committedOffset{c.Next, c.Metadata}
-		}
-	}
-}
-
 func (d *Driver) checkpoint(t *task) {
 	d.t.Helper()
 	for slot, decl := range t.Sub.Stores {
 		_, end := d.changelog(decl, t.Partition)
-		t.replica.Advance(slot, end)
+		t.Replica.Advance(slot, end)
 	}
-	if err := t.replica.Checkpoint(); err != nil {
+	if err := t.Replica.Checkpoint(); err != nil {
 		d.fail("topologytest: %v", err)
 	}
 }
@@ -128,7 +112,7 @@ func (d *Driver) Abort() {
 		d.running = t
 		err := t.Rollback()
 		if err == nil {
-			err = d.begin(t) // also resets the end of each input
+			err = d.group.Seek(&t.Task) // also resets the end of each input
 		}
 		if err != nil {
 			d.fail("topologytest: %v", err)

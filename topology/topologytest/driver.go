@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -47,8 +48,8 @@ type Driver struct {
 type topics struct {
 	count      map[string]int32 // number of partitions
 	logs       map[string]*log
-	changelogs map[string]*log                    // by full name of the store
-	offsets    map[topicPartition]committedOffset // committed offsets
+	changelogs map[string]*log // by full name of the store
+	group      local.Group
 }
 
 // transaction says which records the test has sent, and what the tasks have done with them.
@@ -63,24 +64,13 @@ type transaction struct {
 	aborts  int
 }
 
-// topicPartition is a partition of a topic.
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
-// committedOffset is a committed offset with its metadata.
-type committedOffset struct {
-	next     int64
-	metadata string
-}
-
 // New returns a driver that runs top until the end of the test. It fails the test if the topics do
 // not fit together, for example if joined topics have different numbers of partitions.
 func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 	t.Helper()
-	d := &Driver{t: t, topics: topics{logs: make(map[string]*log), changelogs: make(map[string]*log),
-		offsets: make(map[topicPartition]committedOffset)}}
+	d := &Driver{t: t, topics: topics{logs: make(map[string]*log), changelogs: make(map[string]*log)}}
+	d.group = local.Group{App: Application, Count: d.partitions, Offsets: make(map[local.Partition]local.Offset),
+		End: func(p local.Partition) int64 { return d.log(p.Topic).end(p.Number) }}
 	d.opts = options{partitions: 1, start: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	for _, o := range opts {
 		o.set(&d.opts)

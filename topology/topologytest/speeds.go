@@ -23,11 +23,10 @@ func RandomSpeeds(seed uint64) Option {
 type speeds struct {
 	*rand.Rand
 	plan  *watermark.Plan
-	speed map[*engine.Sub][]int          // by partition: largest number of records that a task reads in one turn
-	known map[string]watermark.Partition // decoded metadata of offsets
-	asks  bool                           // every task asks for its watermark in this round
-	idle  bool                           // no task has anything left to read
-	ahead int64                          // engine.Env.AheadRecords of tasks that wait for others
+	speed map[*engine.Sub][]int // by partition: largest number of records that a task reads in one turn
+	asks  bool                  // every task asks for its watermark in this round
+	idle  bool                  // no task has anything left to read
+	ahead int64                 // engine.Env.AheadRecords of tasks that wait for others
 }
 
 // sentRecord is a record that the open transaction has written.
@@ -39,7 +38,6 @@ type sentRecord struct {
 func newSpeeds(d *Driver) *speeds {
 	s := &speeds{
 		Rand: rand.New(rand.NewPCG(d.opts.seed, 0)), plan: watermark.New(d.graph), speed: make(map[*engine.Sub][]int),
-		known: make(map[string]watermark.Partition),
 	}
 	s.ahead = 1 << s.IntN(5)
 	return s
@@ -74,7 +72,6 @@ func (d *Driver) catchUp(speed func() int) {
 			}
 		}
 	}
-	clear(d.speeds.known)
 	d.pending, d.kept, d.settled = nil, len(d.drops), d.sends
 }
 
@@ -86,7 +83,7 @@ func (d *Driver) turn(i int) (did bool) {
 	d.running, t.Env().Yield = t, d.opts.yield
 	r := d.speeds
 	speed := r.speed[t.Sub][t.Partition]
-	for _, in := range t.inputs {
+	for _, in := range t.Inputs {
 		l, pos := d.log(t.Sub.Inputs[in].Full(Application)), t.Position(in)
 		if end := l.end(t.Partition); pos < end {
 			to := min(end, pos+1+int64(r.IntN(speed)))
@@ -96,19 +93,13 @@ func (d *Driver) turn(i int) (did bool) {
 	if r.asks || r.IntN(2) == 0 {
 		d.askWatermark(t)
 	}
-	for range 1 + r.IntN(speed) {
-		more, err := t.Process(d.wall)
-		if err != nil {
-			d.fail("topologytest: %v", err)
-			return false
-		}
-		if !more {
-			break
-		}
-		did = true
+	n, err := t.Run(1 + r.IntN(speed))
+	if err != nil {
+		d.fail("topologytest: %v", err)
+		return false
 	}
 	if !t.HasUncommitted() {
-		return did
+		return n > 0
 	}
 	switch chance := r.IntN(40); {
 	case chance == 0:
@@ -132,57 +123,22 @@ func (d *Driver) askWatermark(t *task) {
 		for _, in := range d.graph.Reading(inputs) {
 			topic := in.Full(Application)
 			for p := range d.partitions(topic) {
-				committed, ends = append(committed, d.offsets[topicPartition{topic, p}].next), append(ends, d.log(topic).end(p))
+				committed, ends = append(committed, d.committed(topic, p)), append(ends, d.log(topic).end(p))
 			}
 		}
 		return committed, ends
 	})
-	if t.Env().AheadRecords > 0 {
-		t.SetAheadLimit(d.speeds.plan.Limits(t.Sub, d.committedTimes)[t.Partition])
-	}
-	if !t.Env().Watermarks {
+	times, err := d.group.Times(t.Env(), d.speeds.idle)
+	if err != nil {
+		d.fail("topologytest: %v", err)
 		return
 	}
-	at, by := d.speeds.plan.Watermark(t.Sub, d.committedTimes)
-	ends := make([]int64, len(t.Sub.Inputs))
-	for _, i := range t.inputs {
-		if in := t.Sub.Inputs[i]; in.HasUpstream() {
-			ends[i] = d.log(in.Full(Application)).end(t.Partition)
-		}
+	if t.Env().AheadRecords > 0 {
+		t.SetAheadLimit(d.speeds.plan.Limits(t.Sub, times)[t.Partition])
 	}
-	t.AddWatermark(engine.Watermark{At: at, Ends: ends, Idle: by.Input == nil})
-}
-
-// committedTimes implements watermark.Look.
-func (d *Driver) committedTimes(in *engine.Input) (out []watermark.Partition) {
-	topic := in.Full(Application)
-	l := d.log(topic)
-	for p := range int32(len(l.parts)) {
-		c := d.offsets[topicPartition{topic, p}]
-		x := d.speeds.partition(d, c.metadata)
-		// While there are other records to read, the partition does not count as read: the next
-		// record of an internal topic may make a task send what it holds back.
-		x.Read = c.next >= l.end(p) && (d.speeds.idle || !in.HasUpstream() || x.Time < 0)
-		out = append(out, x)
+	if t.Env().Watermarks {
+		t.AddWatermark(d.group.Watermark(&t.Task, d.speeds.plan, times))
 	}
-	return out
-}
-
-// partition decodes the metadata of a committed offset.
-func (s *speeds) partition(d *Driver, metadata string) watermark.Partition {
-	x, ok := s.known[metadata]
-	if !ok {
-		x = watermark.Partition{Time: -1, Clock: -1, Sent: -1}
-		if metadata != "" {
-			m, err := engine.DecodeMeta(metadata)
-			if err != nil {
-				d.fail("topologytest: metadata of an offset: %v", err)
-			}
-			x = watermark.PartitionOf(&m, d.wall, d.opts.maxAhead)
-		}
-		s.known[metadata] = x
-	}
-	return x
 }
 
 // commitAlone commits the transaction of one task.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/replica"
+	"github.com/kolkstreams/kolk/internal/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/upgrade"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -12,11 +12,9 @@ import (
 
 // task is a task of the engine, with its disk and other things that survive a restart.
 type task struct {
-	*engine.Task
+	local.Task
 	disk    *memstore.Disk
-	inputs  []int // the inputs that have this partition
 	commits int
-	replica *replica.Replica
 	sent    []sentRecord // records of the open transaction, with RandomSpeeds
 }
 
@@ -90,45 +88,12 @@ func (d *Driver) open(t *task, sub *engine.Sub, partition int32) (err error) {
 			env.AheadRecords = d.speeds.ahead
 		}
 	}
-	if err := d.restore(t, sub, partition, env); err != nil {
-		return err
-	}
-	for i, in := range sub.Inputs {
-		if partition < d.partitions(in.Full(Application)) {
-			t.inputs = append(t.inputs, i)
-		}
-	}
-	if err := d.begin(t); err != nil {
-		return err
-	}
-	return t.Begin()
+	return d.group.Open(&t.Task, sub, partition, env, host{d, t})
 }
 
-// committed returns the committed offsets of a task's inputs.
-func (d *Driver) committed(sub *engine.Sub, partition int32) []engine.Committed {
-	out := make([]engine.Committed, len(sub.Inputs))
-	for i, in := range sub.Inputs {
-		out[i] = engine.Committed{Next: -1, Meta: engine.Meta{PartitionTime: -1}}
-		if c, ok := d.offsets[topicPartition{in.Full(Application), partition}]; ok {
-			m, err := engine.DecodeMeta(c.metadata)
-			if err != nil {
-				d.fail("topologytest: offset of input %s: %v", in.Name, err)
-			}
-			out[i] = engine.Committed{Next: c.next, Known: true, Meta: m}
-		}
-	}
-	return out
-}
-
-// begin starts the inputs of a task at their committed offsets. As in an application, it first
-// commits a list of the task's stores.
-func (d *Driver) begin(t *task) (err error) {
-	previous := d.committed(t.Sub, t.Partition)
-	for _, i := range t.inputs {
-		t.Start(i, max(0, previous[i].Next), max(0, previous[i].Next), previous[i].Meta)
-	}
-	d.commitOffsets(t)
-	return nil
+// committed returns the committed offset of a partition; 0 if there is none.
+func (d *Driver) committed(topic string, partition int32) int64 {
+	return d.group.Offsets[local.Partition{Topic: topic, Number: partition}].Next
 }
 
 // changelog returns the changelog of a store and the end of its committed part.
@@ -145,7 +110,7 @@ func (d *Driver) changelog(decl *state.Decl, partition int32) (l *log, end int64
 		return l, l.end(partition)
 	}
 	l = d.log(decl.Source)
-	return l, d.offsets[topicPartition{decl.Source, partition}].next
+	return l, d.committed(decl.Source, partition)
 }
 
 // compacts reports whether the changelog of a store is compacted. The changelogs of joins of
@@ -160,7 +125,7 @@ func compacts(decl *state.Decl) bool {
 
 // feed gives a task the new records of its inputs that it may read.
 func (d *Driver) feed(t *task) {
-	for _, i := range t.inputs {
+	for _, i := range t.Inputs {
 		l := d.log(t.Sub.Inputs[i].Full(Application))
 		pos, end := t.Position(i), l.end(t.Partition)
 		for at := pos; at < end; at++ {
@@ -190,20 +155,15 @@ func (d *Driver) run() (didWork bool) {
 		progress := false
 		for _, t := range d.tasks {
 			d.running = t
-			for {
-				did, err := t.Process(d.wall)
-				if err != nil {
-					d.fail("topologytest: %v", err)
-					return false
-				}
-				if !did {
-					break
-				}
-				progress, didWork = true, true
-				if n++; n > maxRecords {
-					d.fail("topologytest: more than %d records follow from one: does a topic lead back to itself?", maxRecords)
-					return false
-				}
+			did, err := t.Run(maxRecords + 1 - n)
+			if err != nil {
+				d.fail("topologytest: %v", err)
+				return false
+			}
+			progress, didWork = progress || did > 0, didWork || did > 0
+			if n += did; n > maxRecords {
+				d.fail("topologytest: more than %d records follow from one: does a topic lead back to itself?", maxRecords)
+				return false
 			}
 		}
 		if !progress && !d.fresh {

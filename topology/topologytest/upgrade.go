@@ -74,17 +74,21 @@ type past Driver
 
 // Task implements upgrade.Past.
 func (p *past) Task(s *engine.Sub, partition int32) []engine.Committed {
-	return (*Driver)(p).committed(s, partition)
+	committed, err := p.group.Committed(s, partition)
+	if err != nil {
+		(*Driver)(p).fail("topologytest: %v", err)
+	}
+	return committed
 }
 
 // All implements upgrade.Past.
 func (p *past) All(context.Context) (out []engine.Committed, err error) {
-	for _, c := range p.offsets {
-		m, err := engine.DecodeMeta(c.metadata)
+	for _, c := range p.group.Offsets {
+		m, err := engine.DecodeMeta(c.Metadata)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, engine.Committed{Next: c.next, Known: true, Meta: m})
+		out = append(out, engine.Committed{Next: c.Next, Known: true, Meta: m})
 	}
 	return out, nil
 }
@@ -92,12 +96,12 @@ func (p *past) All(context.Context) (out []engine.Committed, err error) {
 // Parts implements upgrade.Past.
 func (p *past) Parts(_ context.Context, s *engine.Sub, partition int32, asked func(name uint32) bool) (
 	out []engine.Part, err error) {
-	for at, c := range p.offsets {
-		if at.partition != partition ||
-			slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(Application) == at.topic }) {
+	for at, c := range p.group.Offsets {
+		if at.Number != partition ||
+			slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(Application) == at.Topic }) {
 			continue
 		}
-		m, err := engine.DecodeMeta(c.metadata)
+		m, err := engine.DecodeMeta(c.Metadata)
 		if err != nil {
 			return nil, err
 		}
@@ -127,18 +131,18 @@ func (p *past) Used(_ context.Context, o *engine.Output) (bool, error) {
 
 // Unread implements upgrade.Past.
 func (p *past) Unread(context.Context) (out []upgrade.Unread, err error) {
-	for at, c := range p.offsets {
+	for at, c := range p.group.Offsets {
 		reads := slices.ContainsFunc(p.graph.Subs, func(s *engine.Sub) bool {
-			return slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(Application) == at.topic })
+			return slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(Application) == at.Topic })
 		})
-		if l := p.logs[at.topic]; reads || l == nil || l.end(at.partition) <= c.next {
+		if l := p.logs[at.Topic]; reads || l == nil || l.end(at.Number) <= c.Next {
 			continue
 		}
-		m, err := engine.DecodeMeta(c.metadata)
+		m, err := engine.DecodeMeta(c.Metadata)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, upgrade.Unread{Topic: at.topic, Meta: m})
+		out = append(out, upgrade.Unread{Topic: at.Topic, Meta: m})
 	}
 	return out, nil
 }

@@ -1,0 +1,215 @@
+package local
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// Origin is the record of a user's topic from which a record follows.
+type Origin struct {
+	*Partition // nil if time has caused the record, or if it was on its way at the savepoint
+	Offset     int64
+	// Due is the event time that the partition had reached, in ms. No watermark was later.
+	Due int64
+	// IsKept is set if the record has waited in an operator, and the one at Offset has released it.
+	IsKept bool
+}
+
+// running is a task of a Replay.
+type running struct {
+	Task
+	replay                     *Replay
+	byInput, sources, internal []*queue
+	last                       Origin     // of the present step, with Hooks.Step
+	lastRec                    engine.Rec // its record; Input is -1 without one
+	isReady                    bool       // it is in Replay.ready
+	head                       int64      // event time of the next record of its sources
+}
+
+// queue is an input of a task.
+type queue struct {
+	Partition
+	task  *running
+	input int
+	rank  int // see Order
+
+	limit    int64 // of a source: how far it is read now
+	disorder int64 // of a source: see Replay.Disorder
+
+	origins []Origin // of a repartition topic, by offset
+	first   int64    // the offset of origins[0]
+}
+
+// sent is a record on its way to a repartition topic.
+type sent struct {
+	engine.Record
+	to   *queue
+	from Origin
+}
+
+// outbox has the records on their way. The garbage collector frees a chunk when all are processed.
+type outbox struct {
+	list  []sent
+	bytes int64
+	chunk []byte
+}
+
+func (o *outbox) keep(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	if o.chunk == nil || cap(o.chunk)-len(o.chunk) < len(b) {
+		o.chunk = make([]byte, 0, max(64<<10, len(b)))
+	}
+	at := len(o.chunk)
+	o.chunk, o.bytes = append(o.chunk, b...), o.bytes+int64(len(b))
+	return slices.Clip(o.chunk[at:])
+}
+
+// origin returns that of the record that the task is processing.
+func (t *running) origin() (o Origin) {
+	if t.Task.Task == nil || t.IsPaused() {
+		return o
+	}
+	rec := t.Rec()
+	if rec.Input < 0 {
+		o = t.last
+		o.Due, o.IsKept = t.StreamTime(), o.IsKept || !t.replay.isPreparing
+		return o
+	}
+	q := t.byInput[rec.Input]
+	if !t.Sub.Inputs[rec.Input].Repartition {
+		o = Origin{Partition: &q.Partition, Offset: rec.Offset, Due: t.PartitionTime(rec.Input)}
+	} else if i := rec.Offset - q.first; i >= 0 && i < int64(len(q.origins)) {
+		o = q.origins[i]
+	}
+	o.IsKept = o.IsKept || rec.Kept
+	return o
+}
+
+// Emit implements engine.Sink.
+func (t *running) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
+	r, rec := t.replay, engine.Record{Key: key, Value: value, Time: at, Headers: headers}
+	if to := r.queues[topic]; to != nil {
+		if partition < 0 {
+			partition = t.Partition % int32(len(to))
+		}
+		r.send(to[partition], rec, t.origin())
+	} else if r.Output != nil {
+		if err := r.Output(topic, rec); err != nil {
+			t.Fatal(err) // no policy may skip the record for this
+		}
+	}
+	return nil
+}
+
+func (r *Replay) send(to *queue, rec engine.Record, from Origin) {
+	if r.Sent != nil {
+		r.Sent(to.task.Sub.Inputs[to.input], rec, from)
+	}
+	o := &r.outbox
+	rec.Key, rec.Value, rec.Headers = o.keep(rec.Key), o.keep(rec.Value), slices.Clone(rec.Headers)
+	for i := range rec.Headers {
+		rec.Headers[i].Value = o.keep(rec.Headers[i].Value)
+	}
+	o.list, o.bytes = append(o.list, sent{rec, to, from}), o.bytes+150
+}
+
+// deliver gives a record to its task.
+func (r *Replay) deliver(s *sent) {
+	q, t := s.to, s.to.task
+	s.Offset = t.Position(q.input)
+	if t.Buffered(q.input) == 0 {
+		q.origins, q.first = q.origins[:0], s.Offset
+	}
+	q.origins = append(q.origins, s.from)
+	t.Add(q.input, []engine.Record{s.Record}, s.Offset+1, -1)
+	r.wake(t)
+}
+
+// post delivers the outbox, unless the order makes it wait and there is room.
+func (r *Replay) post() error {
+	o := &r.outbox
+	if r.Order.Rank == nil {
+		for i := range o.list {
+			r.deliver(&o.list[i])
+		}
+		o.list = o.list[:0]
+	} else if o.bytes > r.Memory/32 && !r.isFlushing {
+		return r.flush()
+	}
+	return nil
+}
+
+// flush processes all that is on its way.
+func (r *Replay) flush() error {
+	waiting := r.ready // their steps would fill the outbox again
+	r.isFlushing, r.ready = true, nil
+	defer func() { r.isFlushing, r.ready = false, waiting }()
+	for o := &r.outbox; len(o.list) > 0; {
+		batch := o.list
+		o.list, o.bytes = nil, 0
+		slices.SortStableFunc(batch, func(a, b sent) int { return cmp.Compare(a.to.rank, b.to.rank) })
+		for i := range batch {
+			r.deliver(&batch[i])
+			if err := r.drain(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// next fills the queues of a task's sources, and returns the one with the earliest record, or nil.
+// It sets t.head.
+func (t *running) next() (first *queue, _ error) {
+	for _, q := range t.sources {
+		at, ok, err := t.NextTime(q.input)
+		for err == nil && !ok && t.Position(q.input) < q.limit {
+			recs, next, fetchErr := t.replay.Fetch(q.Partition, Range{t.Position(q.input), q.limit})
+			if fetchErr != nil {
+				return nil, fetchErr
+			}
+			t.Add(q.input, recs, next, -1)
+			at, ok, err = t.NextTime(q.input)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if ok && (first == nil || at < t.head) {
+			first, t.head = q, at
+		}
+	}
+	return first, nil
+}
+
+// hasWork reports whether a task can go on without a record of its sources.
+func (t *running) hasWork() (bool, error) {
+	if t.Advancing() {
+		return true, nil
+	}
+	for _, q := range t.internal {
+		if t.Buffered(q.input) > 0 {
+			if _, ok, err := t.NextTime(q.input); ok || err != nil {
+				return ok, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// byHead is a heap of tasks.
+type byHead []*running
+
+func (h byHead) Len() int           { return len(h) }
+func (h byHead) Less(i, j int) bool { return h[i].head < h[j].head }
+func (h byHead) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *byHead) Push(t any)        { *h = append(*h, t.(*running)) }
+
+func (h *byHead) Pop() any {
+	t := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return t
+}
