@@ -213,6 +213,7 @@ func (a *App) WaitReady(ctx context.Context) error {
 func (a *App) Health() Health {
 	h, _ := a.status.snapshot()
 	a.addStandbys(&h)
+	a.addPauses(&h)
 	if id := a.queries.NoAddress(); id != "" {
 		h.add("instance "+id, "queries of its state fail, because the group does not know its address",
 			"set HTTP.URL of each instance, or name a host in HTTP.Listen")
@@ -230,7 +231,7 @@ func (a *App) state() figures.App {
 	h := a.Health()
 	return figures.App{State: h.State.String(), Reason: h.Reason, IsReady: h.Ready, Notices: len(h.Notices),
 		RestoreLeft: h.RestoreLeft, Standbys: a.status.standbys(), MissingStandbys: h.MissingStandbys,
-		PlannedMoves: len(h.PlannedMoves)}
+		PlannedMoves: len(h.PlannedMoves), IsPaused: a.isPaused()}
 }
 
 // Live returns the handler of a liveness probe. It answers 503 if the App has failed or stopped, or

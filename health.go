@@ -79,6 +79,8 @@ type Health struct {
 	MissingStandbys int
 	// PlannedMoves has the tasks that are to move to this instance.
 	PlannedMoves []PlannedMove
+	// Pauses has the pauses of the application. They change neither State nor Ready.
+	Pauses []PauseHealth
 }
 
 // Degraded reports whether there are notices. The App works, but somebody should look at it.

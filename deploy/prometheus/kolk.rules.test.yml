@@ -270,3 +270,26 @@ tests:
             exp_annotations:
               summary: shop on a has waited for a warm-up for more than 30 minutes
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkmovestuck
+
+  - name: a pause is neither stuck nor late, and is not forgotten
+    interval: 1m
+    input_series:
+      - series: kolk_paused{application="shop",instance="a"}
+        values: 1x70
+      - series: kolk_input_lag_records{application="shop",instance="a",topic="orders",partition="0"}
+        values: 5x70
+      - series: kolk_input_records_total{application="shop",instance="a",topic="orders",partition="0"}
+        values: 9x70
+      - series: kolk_input_lag_seconds{application="shop",instance="a",topic="orders",partition="0"}
+        values: 900x70
+    alert_rule_test:
+      - {alertname: KolkInputStuck, eval_time: 30m, exp_alerts: []}
+      - {alertname: KolkInputLate, eval_time: 30m, exp_alerts: []}
+      - {alertname: KolkPaused, eval_time: 30m, exp_alerts: []}
+      - alertname: KolkPaused
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {application: shop, severity: warning}
+            exp_annotations:
+              summary: shop has been paused for an hour
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkpaused

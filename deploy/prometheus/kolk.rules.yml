@@ -43,7 +43,10 @@ groups:
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolknotrunning
 
       - alert: KolkInputStuck
-        expr: kolk_input_lag_records > 0 and rate(kolk_input_records_total[5m]) == 0
+        # The short pause of a savepoint does not end an alert.
+        expr: >-
+          kolk_input_lag_records > 0 and rate(kolk_input_records_total[5m]) == 0
+          unless on (application) min_over_time(kolk_paused[2m]) == 1
         for: 10m
         labels:
           severity: critical
@@ -52,13 +55,24 @@ groups:
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkinputstuck
 
       - alert: KolkInputLate
-        expr: max by (application, topic) (kolk_input_lag_seconds) > 300
+        expr: >-
+          max by (application, topic) (kolk_input_lag_seconds) > 300
+          unless on (application) min_over_time(kolk_paused[2m]) == 1
         for: 10m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.application }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkinputlate
+
+      - alert: KolkPaused
+        expr: max by (application) (kolk_paused) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.application }} has been paused for an hour"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkpaused
 
       - alert: KolkRecordsDropped
         expr: sum by (application, operator) (rate(kolk_dropped_records_total{reason!~"duplicate|unmatched|stale"}[10m])) / sum by (application, operator) (rate(kolk_operator_records_total[10m])) > 0.01

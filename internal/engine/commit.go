@@ -9,7 +9,7 @@ import (
 // HasUncommitted reports whether there is anything to commit. This is so if, since the last commit,
 // records were taken, dropped or sent, control records were passed, or a timer has fired. It is
 // also so before the first commit after CommitFirst, and if Begin has written to a store.
-func (t *Task) HasUncommitted() bool { return t.hasUncommitted || t.commitFirst }
+func (t *Task) HasUncommitted() bool { return (t.hasUncommitted || t.commitFirst) && !t.halt.IsFrozen }
 
 // Prepare lets operators send what they hold back until a commit. Call it before Flush.
 func (t *Task) Prepare() (err error) {

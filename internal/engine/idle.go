@@ -144,7 +144,7 @@ func (t *Task) IdleDue(now int64) (due int64, err error) {
 }
 
 func (t *Task) idleDue(now int64) int64 {
-	if t.steps.isUnfinished {
+	if t.steps.isUnfinished || t.halt.Rests {
 		return noTimer
 	}
 	if t.streamTime < 0 || t.streamTime < t.newest || !t.caughtUp() {

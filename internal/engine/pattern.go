@@ -66,7 +66,14 @@ func (g *Graph) Anchors() (out []*Input) {
 // those of other versions.
 var internalName = regexp.MustCompile(
 	`(-changelog|-repartition|-subscription-(registration|response)-topic|-[0-9]+-anchor|` +
-		`^(json-shapes|control|replayed)-topic)$`)
+		trialSuffix + `|^(dualrun-.+-)?(json-shapes|control|replayed|failures)-topic)$`)
+
+// IsInternalName reports whether a topic is named like an internal topic of an application, or of
+// another version in a dual run.
+func IsInternalName(app, topic string) bool {
+	rest, hasPrefix := strings.CutPrefix(topic, firstName(app)+"-")
+	return hasPrefix && internalName.MatchString(rest)
+}
 
 // Matching returns the anchors whose patterns match a topic. Topics that the graph names, and
 // internal topics of the application and of Kafka, match none.
@@ -76,8 +83,7 @@ func (g *Graph) Matching(app, topic string) []*Input {
 		return nil
 	}
 	inputs, outputs := g.UserTopics()
-	rest, hasPrefix := strings.CutPrefix(topic, app+"-")
-	if hasPrefix && internalName.MatchString(rest) || slices.Contains(inputs, topic) || slices.Contains(outputs, topic) {
+	if IsInternalName(app, topic) || slices.Contains(inputs, topic) || slices.Contains(outputs, topic) {
 		return nil
 	}
 	return found

@@ -70,7 +70,7 @@ type unwind struct{ err error }
 // After an error, Failed reports whether the task must be rolled back or closed. If not, Process
 // may be called again later.
 func (t *Task) Process(now int64) (did bool, err error) {
-	if t.failed != nil || t.commitFirst {
+	if t.failed != nil || t.commitFirst || t.halt.IsFrozen {
 		return false, t.failed
 	}
 	defer t.recoverError("process", &err)
@@ -81,6 +81,9 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	}
 	if t.env.Watermarks && t.advance() {
 		return true, nil
+	}
+	if t.halt.isStrict && !t.mayTake(now) {
+		return false, nil
 	}
 	if t.timing.left == 0 {
 		t.SetWeight(timedEvery)

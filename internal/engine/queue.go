@@ -114,6 +114,7 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 	if t.Sub.Inputs[input].Pattern != nil {
 		recs = nil // an anchor has no reader
 	}
+	recs, position = t.withinLimit(input, recs, position)
 	for len(recs) > 0 && recs[0].Offset < q.position {
 		recs = recs[1:]
 	}
@@ -203,7 +204,7 @@ func (t *Task) choose(now int64) int {
 		case isHeld:
 		case !q.known:
 			// waitsFor comes first, so that the task begins to wait for every empty queue at once.
-			waits = q.started && t.waitsFor(q, now) || waits
+			waits = q.started && !t.AtLimit(i) && t.waitsFor(q, now) || waits
 		case best < 0 || q.time < t.queues[best].time:
 			best = i
 		}

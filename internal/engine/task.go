@@ -118,6 +118,7 @@ type taskInputs struct {
 	inputParts      []inputParts
 	partitionChecks []*PartitionCheck
 	awaited         awaitedRows
+	halt            halt
 }
 
 // taskTimes has the event times of a task, in ms.

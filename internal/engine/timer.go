@@ -118,7 +118,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 // interval at the latest.
 func (t *Task) NextWall(wall int64) int64 {
 	next := int64(noTimer)
-	if t.steps.isUnfinished {
+	if t.steps.isUnfinished || t.halt.Rests {
 		return next
 	}
 	for _, tm := range t.timers {

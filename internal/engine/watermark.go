@@ -127,7 +127,7 @@ func (t *Task) AddWatermark(w Watermark) bool {
 			w.At = max(w.At, t.queues[i].partitionTime)
 		}
 	}
-	if w.At <= m.goal || len(m.next) > 0 && w.At <= m.next[len(m.next)-1].At {
+	if t.halt.Rests || w.At <= m.goal || len(m.next) > 0 && w.At <= m.next[len(m.next)-1].At {
 		return false
 	}
 	if m.next = append(m.next, w); len(m.next) > maxWatermarks {
@@ -229,7 +229,7 @@ func (t *Task) dueAfter(at int64) (operators, timers int64) {
 // whether something is due at that later time, for instance the result of a window.
 func (t *Task) NeedsWatermark() (needs, waits bool, err error) {
 	m := &t.watermarks
-	if !t.env.Watermarks || t.failed != nil || t.newest <= m.goal {
+	if !t.env.Watermarks || t.failed != nil || t.newest <= m.goal || t.halt.Rests {
 		return false, false, t.failed
 	}
 	known := m.goal
@@ -250,6 +250,9 @@ func (t *Task) HeldBack() int64 { return t.newest - t.streamTime }
 // another step, even without a record.
 func (t *Task) Advancing() bool {
 	m := &t.watermarks
+	if t.halt.IsFrozen {
+		return false
+	}
 	return t.steps.isUnfinished || t.env.Watermarks && m.limit < m.goal || len(m.next) > 0 && t.reached(&m.next[0])
 }
 

@@ -155,6 +155,7 @@ type App struct {
 	Standbys        []report.Replica
 	MissingStandbys int
 	PlannedMoves    int
+	IsPaused        bool
 }
 
 // view returns what a snapshot or an answer is made of. It locks the recorder until done is called.

@@ -93,6 +93,14 @@ var table = []metric{
 		func(v *view) {
 			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.Records), w.Node.Name, p) })
 		}, "operator", "partition"),
+	gauge("kolk_paused", "1 while a pause keeps the application from reading its inputs, else 0.",
+		func(v *view) {
+			if v.app.IsPaused {
+				v.set(1)
+			} else {
+				v.set(0)
+			}
+		}),
 	gauge("kolk_planned_moves", "Tasks that move to this instance when their warm-ups have caught up.",
 		func(v *view) { v.set(float64(v.app.PlannedMoves)) }),
 	counter("kolk_rebalances_total", "Assignments of tasks by the consumer group.",

@@ -68,6 +68,7 @@ type Instance struct {
 	member  rebalance.MembershipConfig
 	background
 	tasks tasks
+	agent sync.WaitGroup // of env.Pauses
 
 	drainTook time.Duration // of CloseTimeout
 }
@@ -101,6 +102,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Watermarks.Used() {
 		env.CommitEvery = min(env.CommitEvery, time.Second) // tasks behind a repartition topic wait for commits
 	}
+	env.Pauses = in.newAgent()
+	env.Watermarks.Pauses = env.Pauses
 	in.shareMemory()
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {
 		return nil, err
@@ -121,6 +124,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if err := in.bindSerdes(); err != nil {
 		return nil, err
 	}
+	in.agent.Go(func() { env.Pauses.Run(env.Context) })
 	if err := in.join(); err != nil {
 		return nil, err
 	}
@@ -282,6 +286,7 @@ func (in *Instance) close() {
 	if in.env.Cluster != nil {
 		in.env.Cluster.Close()
 	}
+	in.agent.Wait()
 	if in.env.Dir != nil {
 		in.env.Dir.Close()
 	}

@@ -28,12 +28,12 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = "internal/savepoint " +
+const client = "internal/control internal/pause internal/savepoint " +
 	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
 	" internal/overview internal/dev sqlsink internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
-const runtime = "internal/replica internal/statedir internal/report internal/cluster internal/patterns internal/retention "
+const runtime = "internal/pause internal/replica internal/statedir internal/report internal/cluster internal/patterns internal/retention "
 
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
@@ -122,13 +122,15 @@ var rules = map[string]rule{
 	"internal/report/reporttest": {production: "changelog internal/engine internal/report"},
 	"internal/cluster": {
 		// serde for serde.Outage
-		production: "changelog exactlyonce serde internal/markers internal/shape internal/state internal/engine internal/upgrade internal/report",
+		production: "changelog exactlyonce serde internal/control internal/markers internal/shape internal/state internal/engine internal/upgrade internal/report",
 		tests:      public + "internal/logtest",
 	},
 	"internal/admin": {
 		production: "changelog exactlyonce rebalance internal/engine internal/report internal/cluster internal/patterns",
 	},
 	"internal/admin/admintest": {},
+	"internal/control":         {production: "changelog"},
+	"internal/pause":           {production: "internal/control internal/cluster internal/engine internal/report"},
 	"internal/patterns":        {production: "internal/engine internal/report internal/cluster"},
 	"internal/retention":       {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
@@ -178,7 +180,7 @@ var rules = map[string]rule{
 	"internal/query": {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
 	".": {
 		production: "changelog exactlyonce rebalance processor topology store metrics " +
-			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/worker " +
+			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/pause internal/worker " +
 			"internal/host internal/instance internal/report internal/figures internal/hotkeys internal/query internal/serve",
 		tests: public + "internal/apptest internal/logtest",
 	},

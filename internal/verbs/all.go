@@ -24,6 +24,8 @@ func all() []verb {
 		{running, devCommand},
 		{reading, describeCommand},
 		{reading, topicsCommand},
+		{changing, pauseCommand},
+		{changing, resumeCommand},
 	}
 }
 

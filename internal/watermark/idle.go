@@ -32,6 +32,13 @@ type progress struct {
 	heldBack bool
 }
 
+// Resume forgets for how long event times have stood still, because the application was paused.
+func (s *Idle) Resume(now time.Time) {
+	for _, p := range s.seen {
+		p.changedAt, p.movedAt = now, now
+	}
+}
+
 // quiet is how long a partition must be at its end without new records to count as paused. If
 // MaxIdle is longer, MaxIdle counts.
 const quiet = Stalled / 2

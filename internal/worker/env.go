@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/patterns"
+	"github.com/kolkstreams/kolk/internal/pause"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -62,6 +63,7 @@ type Env struct {
 	// were always complete are missing.
 	Since      map[string]int64
 	Watermarks *Watermarks
+	Pauses     *pause.Agent
 	Host       Host
 	Observer   report.Observer
 	Log        *slog.Logger

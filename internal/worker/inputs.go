@@ -103,7 +103,7 @@ func (w *Worker) pollWait() time.Duration {
 			continue
 		}
 		for _, i := range t.inputs {
-			if t.Buffered(i) > 0 {
+			if t.Buffered(i) > 0 && !t.IsStopped(i) {
 				if !w.inputs.isStuck {
 					return 0
 				}
@@ -143,7 +143,8 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		w.inputs.isStuck = false
 		clear(recs)
 		w.inputs.buffer = recs
-		if r.task.Buffered(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most {
+		if r.task.Buffered(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most ||
+			r.task.AtLimit(r.input) {
 			w.driver.Client().PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
 			w.inputs.paused[r] = true
 		}
@@ -207,7 +208,7 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 // resumeFetching fetches again what was paused, once the queue of the task has become short.
 func (w *Worker) resumeFetching(t *Task) {
 	for _, i := range t.inputs {
-		if t.Buffered(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2 {
+		if t.Buffered(i) < pauseAbove/2 && t.BufferedBytes(i) < w.inputs.most/2 && !t.AtLimit(i) {
 			w.unpause(route{t, i})
 		}
 	}

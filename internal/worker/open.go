@@ -82,6 +82,9 @@ func (o *opener) open() error {
 	if err := o.replica.Wait(o.ctx); err != nil {
 		return err
 	}
+	if err := o.env.Pauses.Await(o.ctx); err != nil {
+		return err
+	}
 	if err := o.awaitGlobals(); err != nil {
 		return err
 	}

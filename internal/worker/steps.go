@@ -53,7 +53,7 @@ func halfTime(ctx context.Context) time.Time {
 func (w *Worker) finishSteps(ctx context.Context, tasks []*Task, until time.Time) {
 	for _, t := range tasks {
 		for w.state == processing && slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() &&
-			time.Now().Before(until) {
+			!w.isFrozen() && time.Now().Before(until) {
 			w.interrupt.Store(false)
 			if _, err := t.Process(w.clock.uptime()); err != nil {
 				w.failed(t, err)

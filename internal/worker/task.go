@@ -36,6 +36,7 @@ type Task struct {
 	answers    answers
 	slow       slowInput
 	wait       wait
+	acked      acknowledged
 	closedIdle time.Time // when the wall clock last moved stream time
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
 	// records have had one.
@@ -284,7 +285,7 @@ func (t *Task) report() report.Task {
 		ClosedIdle: t.closedIdle, Slowest: t.slow.report(t.HeldBack()),
 		Dropped: make(map[string]int64), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
 	for _, i := range t.inputs {
-		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.Lag(i)}
+		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i)}
 		if at := t.PartitionTime(i); at >= 0 {
 			in.Time = time.UnixMilli(at)
 		}

@@ -66,6 +66,8 @@ func (t *Task) waitsFor() (reason, remedy string) {
 	switch _, isAhead := t.Ahead(); {
 	case t.worker.state == waitingForGroup:
 		return "the group has refused a commit, and must assign the tasks again", ""
+	case t.waitsForResume():
+		return "the application is paused", ""
 	case !t.retryAt.IsZero():
 		return "a serde or a function has reported an outage", ""
 	case t.Unfinished():

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/pause"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/watermark"
 )
@@ -29,7 +30,10 @@ type Watermarks struct {
 	// they need to be.
 	slack map[*engine.Sub]int64
 
+	Pauses *pause.Agent // is set before tasks run
+
 	mu      sync.Mutex
+	order   *pause.Order  // at the last question
 	graph   *engine.Graph // as it was resolved at the last question
 	plan    *watermark.Plan
 	inputs  []*engine.Input // of the sub-topologies in needed and feeds
@@ -122,6 +126,11 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 	}
 	now := time.Now()
 	m.resolve()
+	order := m.Pauses.Order()
+	if order != m.order {
+		m.order = order
+		m.idle.Resume(now)
+	}
 	// The order matters: a committed offset that is at an end which was read later proves that
 	// nothing is left.
 	offsets, err := m.c.Offsets(ctx, false)
@@ -142,6 +151,9 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		for p := range m.c.Topics.Count(topic) {
 			tp := exactlyonce.TopicPartition{Topic: topic, Partition: p}
 			out = append(out, m.partition(in, tp, offsets.At(topic, p), ends[topic][p], now))
+			if offsets.At(topic, p).Next >= m.limit(order, in, p) {
+				out[p].Still = math.MaxInt64 // other sources must not wait for it on the way to their offsets
+			}
 		}
 		parts[in] = out
 		return out
@@ -151,7 +163,8 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		for _, in := range graph.Reading(inputs) {
 			topic := in.Full(m.cfg.Application)
 			for p := range m.c.Topics.Count(topic) {
-				committed, last = append(committed, offsets.At(topic, p).Next), append(last, ends[topic][p])
+				committed = append(committed, offsets.At(topic, p).Next)
+				last = append(last, min(ends[topic][p], m.limit(order, in, p)))
 			}
 		}
 		return committed, last

@@ -36,6 +36,7 @@ type Worker struct {
 	commits
 	brokerRequests
 	reports reports
+	pausing pausing
 }
 
 // brokerRequests are what the worker asks the brokers.
@@ -69,6 +70,7 @@ func (w *Worker) run() {
 			return
 		}
 		w.clock.read()
+		w.followOrder()
 		w.settleCheckpoints()
 		w.dropDamaged()
 		w.reopenOutdated()
@@ -83,6 +85,7 @@ func (w *Worker) run() {
 		} else if w.driver.Waited() > 0 {
 			w.timer.Reset(w.untilCommit())
 		}
+		w.acknowledge()
 		w.askGroup()
 		w.report(false)
 		w.clock.rest()
@@ -264,6 +267,8 @@ func (w *Worker) endSerdeWait(t *Task) {
 
 // start takes over a task that was opened.
 func (w *Worker) start(t *Task) {
+	w.followOrder()
+	t.followOrder()
 	w.tasks = append(w.tasks, t)
 	t.answers.isOpen = true
 	w.inputs.add(t)

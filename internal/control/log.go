@@ -1,0 +1,285 @@
+package control
+
+import (
+	"context"
+	"encoding/json/v2"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	requestWithin = 20 * time.Second
+	retryFor      = time.Minute
+	// goneAfter is how long a known topic must be missing to count as deleted. A broker that has just
+	// started may not know all topics yet.
+	goneAfter = 15 * time.Second
+)
+
+// Log follows the topic once Sync has found it. It is safe for concurrent use.
+type Log struct {
+	client    *kgo.Client
+	conn      Conn
+	topic     string
+	prefixes  []string
+	isolation kgo.IsolationLevel
+
+	turn    chan struct{} // has an element during a Sync, which owns the next two fields
+	synced  time.Time     // when the last Sync began that has succeeded
+	missing time.Time     // since when a known topic is not found
+
+	mu       sync.Mutex
+	reader   *reader          // nil while there is no topic
+	entries  map[string]Entry // is replaced, never changed
+	changed  chan struct{}
+	isClosed bool
+}
+
+// reader reads one topic id from its beginning.
+type reader struct {
+	*kgo.Client
+	id   [16]byte
+	next int64
+	err  error // of the last fetch
+}
+
+// NewLog returns a log of the keys with these prefixes. They must not be written in transactions,
+// which the log does not wait for. The client is used for metadata.
+func NewLog(client *kgo.Client, c Conn, prefixes ...string) *Log {
+	return &Log{client: client, conn: c, topic: Topic(c.Application), prefixes: prefixes,
+		turn: make(chan struct{}, 1), changed: make(chan struct{})}
+}
+
+// Close ends the reading.
+func (l *Log) Close() {
+	l.mu.Lock()
+	l.isClosed = true
+	l.mu.Unlock()
+	l.replace(nil)
+}
+
+// Exists reports whether Sync has found the topic.
+func (l *Log) Exists() bool { return l.current().Client != nil }
+
+func (l *Log) current() reader {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reader == nil {
+		return reader{}
+	}
+	return *l.reader
+}
+
+// Entries returns what was read, and a channel that is closed when there is more.
+func (l *Log) Entries() (map[string]Entry, <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries, l.changed
+}
+
+// Sync returns when Entries has all that was written before the call.
+func (l *Log) Sync(ctx context.Context) error {
+	called := time.Now()
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if l.synced.After(called) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+	defer cancel()
+	began := time.Now()
+	err := l.sync(ctx)
+	if err == nil {
+		l.synced = began
+	}
+	return topicError("read", l.topic, err)
+}
+
+// Retry is Sync that tries again for a minute, unless access is denied.
+func (l *Log) Retry(ctx context.Context) error {
+	for until := time.Now().Add(retryFor); ; {
+		err := l.Sync(ctx)
+		if err == nil || errors.Is(err, kerr.TopicAuthorizationFailed) || time.Now().After(until) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+func (l *Log) sync(ctx context.Context) error {
+	before := l.current()
+	id, exists, err := find(ctx, l.client, l.topic)
+	switch {
+	case err != nil || !exists && before.Client == nil:
+		return err
+	case !exists:
+		return l.forget()
+	}
+	l.missing = time.Time{}
+	ends, err := kadm.NewClient(l.client).ListEndOffsets(ctx, l.topic)
+	if err = errors.Join(err, ends.Error()); err != nil {
+		return err
+	}
+	end, ok := ends.Lookup(l.topic, 0)
+	if !ok {
+		return kerr.UnknownTopicOrPartition
+	}
+	if before.Client == nil || before.id != id || before.next > end.Offset {
+		if err := l.open(id, end.Offset); err != nil {
+			return err
+		}
+	}
+	return l.reach(ctx, end.Offset)
+}
+
+func (l *Log) forget() error {
+	if l.missing.IsZero() {
+		l.missing = time.Now()
+	}
+	if time.Since(l.missing) < goneAfter {
+		return kerr.UnknownTopicOrPartition
+	}
+	l.replace(nil)
+	l.change(nil, func() { l.entries = nil })
+	return nil
+}
+
+// reach waits until Entries has the records before an offset.
+func (l *Log) reach(ctx context.Context, end int64) error {
+	for {
+		_, changed := l.Entries()
+		r := l.current()
+		switch {
+		case r.next >= end:
+			return nil
+		case errors.Is(r.err, kerr.TopicAuthorizationFailed):
+			return r.err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return errors.Join(r.err, ctx.Err())
+		}
+	}
+}
+
+func (l *Log) open(id [16]byte, end int64) error {
+	client, err := kgo.NewClient(append(slices.Clone(l.conn.Options),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {0: kgo.NewOffset().AtStart()}}),
+		kgo.FetchIsolationLevel(l.isolation), kgo.KeepControlRecords(), kgo.FetchMinBytes(1),
+		kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	if err != nil {
+		return err
+	}
+	r := &reader{Client: client, id: id}
+	if l.replace(r); end == 0 {
+		l.change(r, func() { l.entries = nil })
+	}
+	go l.follow(r, end)
+	return nil
+}
+
+func (l *Log) replace(r *reader) {
+	l.mu.Lock()
+	if !l.isClosed || r == nil {
+		l.reader, r = r, l.reader
+	}
+	l.mu.Unlock()
+	if r != nil {
+		r.Close()
+	}
+}
+
+// change calls f under the lock, unless the reader was replaced.
+func (l *Log) change(r *reader, f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reader == r && !l.isClosed {
+		f()
+		close(l.changed)
+		l.changed = make(chan struct{})
+	}
+}
+
+// follow shows nothing before it has come to end, so that nobody acts on the past.
+func (l *Log) follow(r *reader, end int64) {
+	entries, next := make(map[string]Entry), int64(0)
+	for {
+		fetches := r.PollFetches(context.Background())
+		if fetches.IsClientClosed() {
+			return
+		}
+		fetches.EachRecord(func(k *kgo.Record) {
+			key := string(k.Key)
+			switch next = k.Offset + 1; {
+			case k.Attrs.IsControl():
+			case k.Value == nil:
+				delete(entries, key)
+			case slices.ContainsFunc(l.prefixes, func(p string) bool { return strings.HasPrefix(key, p) }):
+				entries[key] = Entry{slices.Clone(k.Value), k.Timestamp, k.Offset}
+			}
+		})
+		l.change(r, func() {
+			if r.err = fetches.Err(); next >= end {
+				r.next, l.entries = next, maps.Clone(entries)
+			}
+		})
+		if fetches.NumRecords() == 0 {
+			select {
+			case <-r.Context().Done():
+			case <-time.After(time.Second):
+			}
+		}
+	}
+}
+
+// Put writes values as JSON, in the order of their keys, and waits until Entries has them. A nil
+// value deletes its key. After an error they may still be written.
+func (l *Log) Put(ctx context.Context, values map[string]any) (err error) {
+	defer func() { err = topicError("write to", l.topic, err) }()
+	if len(values) == 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	r := l.current()
+	if r.Client == nil {
+		return kerr.UnknownTopicOrPartition
+	}
+	var records []*kgo.Record
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		k := &kgo.Record{Topic: l.topic, Key: []byte(key)}
+		if v := values[key]; v != nil {
+			if k.Value, err = json.Marshal(v, json.Deterministic(true), json.FormatNilMapAsNull(true)); err != nil {
+				return err
+			}
+		}
+		records = append(records, k)
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+	defer cancel()
+	done := make(chan error, 1) // the client ignores the context once a record is on its way
+	go func() { done <- r.ProduceSync(ctx, records...).FirstErr() }()
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return err
+	}
+	return l.reach(ctx, records[len(records)-1].Offset+1)
+}

@@ -1,0 +1,176 @@
+package engine
+
+import (
+	"math"
+	"slices"
+)
+
+// Halt is what a pause of the application asks of a task. The zero Halt asks nothing.
+type Halt struct {
+	// Limits has, by input, the first offset that is not taken. The other inputs do not wait for one
+	// that is at its limit. Nil means NoLimit for all.
+	Limits []int64
+	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
+	// next one, so the order is the same as without a pause. It may be nil.
+	Stopped []bool
+	// Rests stops wall timers, CloseIdle and new watermarks. Their time does not count afterwards.
+	Rests bool
+	// IsFrozen makes the task do nothing, and have nothing to commit. Commit before setting it.
+	IsFrozen bool
+}
+
+// NoLimit is the limit of an input that has none.
+const NoLimit = math.MaxInt64
+
+type halt struct {
+	Halt
+	isStrict  bool  // Process must ask mayTake
+	restSince int64 // wall clock, ms
+}
+
+// SetHalt replaces the last Halt. Records past a limit are dropped from the queues, so mustFetch
+// says that an input has to be fetched again from its Position.
+func (t *Task) SetHalt(h Halt) (mustFetch bool) {
+	if !slices.Equal(h.Limits, t.halt.Limits) {
+		t.awaited = awaitedRows{} // a round takes the limits of tables for their ends
+	}
+	for i := range t.queues {
+		q := &t.queues[i]
+		limit := int64(NoLimit)
+		if h.Limits != nil {
+			limit = h.Limits[i]
+		}
+		mustFetch = mustFetch || t.AtLimit(i) && limit > q.position
+		end := q.end
+		t.Truncate(i, max(limit, q.next))
+		q.end = end
+	}
+	if now := t.env.Wall(); !t.halt.Rests {
+		t.halt.restSince = now
+	} else if !h.Rests {
+		t.postpone(max(0, now-t.halt.restSince))
+	}
+	t.halt.Halt, t.halt.isStrict = h, slices.Contains(h.Stopped, true)
+	return mustFetch
+}
+
+// postpone makes all that goes by the wall clock due later, by some ms.
+func (t *Task) postpone(by int64) {
+	for _, tm := range t.timers {
+		if tm.kind == WallClock {
+			tm.due = saturate(tm.due, by)
+		}
+	}
+	if t.idle.since >= 0 {
+		t.idle.since += by
+	}
+}
+
+// AtLimit reports whether an input was fetched up to its limit.
+func (t *Task) AtLimit(input int) bool {
+	return t.halt.Limits != nil && t.queues[input].position >= t.halt.Limits[input]
+}
+
+// IsStopped reports whether the records in the queue of an input wait for the end of a pause.
+func (t *Task) IsStopped(input int) bool {
+	return t.halt.IsFrozen || t.halt.isStrict && t.halt.Stopped[input]
+}
+
+// withinLimit cuts the arguments of Add.
+func (t *Task) withinLimit(input int, recs []Record, position int64) ([]Record, int64) {
+	if t.halt.Limits == nil {
+		return recs, position
+	}
+	limit := t.halt.Limits[input]
+	for len(recs) > 0 && recs[len(recs)-1].Offset >= limit {
+		recs = recs[:len(recs)-1]
+	}
+	return recs, min(position, limit)
+}
+
+// mayTake reports whether the next record is of an input that is not stopped.
+func (t *Task) mayTake(now int64) bool {
+	for i := range t.queues {
+		if !t.IsStopped(i) && t.queues[i].len() > 0 { // else nothing is decoded, which could drop records
+			next := t.choose(now)
+			return next >= 0 && !t.IsStopped(next)
+		}
+	}
+	return false
+}
+
+// WaitsBehindStopped reports whether the earliest decoded record is of a stopped input.
+func (t *Task) WaitsBehindStopped() bool {
+	best := -1
+	for i := range t.queues {
+		q := &t.queues[i]
+		if q.len() > 0 && !q.known {
+			return false
+		}
+		if isHeld, _ := t.holds(i); q.known && !isHeld && (best < 0 || q.time < t.queues[best].time) {
+			best = i
+		}
+	}
+	return best >= 0 && t.IsStopped(best)
+}
+
+// ForceWatermark gives a resting task a watermark that holds at once.
+func (t *Task) ForceWatermark(at int64) { t.watermarks.goal = max(t.watermarks.goal, at) }
+
+// StoreClock is the stream time of a store's operator, and when it next has something to send.
+// Delay is how long after its end a window closes.
+type StoreClock struct{ Now, Due, Delay int64 }
+
+// Owes reports whether the operator has yet to send what another one has passed.
+func (c StoreClock) Owes(other StoreClock) bool {
+	return c.Due != noTimer && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
+}
+
+// StoreClocks returns the clocks by the names of their stores.
+func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
+	if t.failed != nil {
+		return nil, t.failed
+	}
+	defer t.recoverError("process", &err)
+	t.pin()
+	clocks = make(map[string]StoreClock)
+	for slot, d := range t.Sub.Stores {
+		c := StoreClock{t.streamTime, t.due, 0} // a processor goes by the timers of the task
+		for _, x := range t.expiry {
+			if x.slot == slot && t.expired[slot] != nil {
+				c.Due = min(c.Due, x.next)
+			}
+		}
+		if o := t.writers[slot]; o != nil {
+			c = StoreClock{o.Now(), noTimer, t.restored[slot].delay}
+		}
+		for _, w := range t.eventTimers {
+			if w.Time == t.writers[slot] && w.Due != nil && w.Time.Received() >= 0 {
+				c.Due = min(c.Due, w.Due())
+			}
+		}
+		clocks[d.Name] = c
+	}
+	return clocks, nil
+}
+
+// IsSource reports whether only others write the topic of an input.
+func (g *Graph) IsSource(in *Input) bool { return !in.IsInternal() && len(outputsTo(in, g.Subs)) == 0 }
+
+// UpstreamFirst returns the sub-topologies, each before those that it feeds, except in loops.
+func (g *Graph) UpstreamFirst() []*Sub {
+	below := make(map[*Sub]int)
+	for _, s := range g.Subs {
+		subs := []*Sub{s}
+		for i := 0; i < len(subs); i++ {
+			isFed := func(in *Input) bool { return len(outputsTo(in, subs[i:i+1])) > 0 }
+			for _, to := range g.Subs {
+				if !slices.Contains(subs, to) && slices.ContainsFunc(to.Inputs, isFed) {
+					subs = append(subs, to)
+				}
+			}
+		}
+		below[s] = len(subs)
+	}
+	return slices.SortedStableFunc(slices.Values(g.Subs), func(a, b *Sub) int { return below[b] - below[a] })
+}

@@ -1,0 +1,27 @@
+package instance
+
+import (
+	"github.com/kolkstreams/kolk/internal/pause"
+	"github.com/kolkstreams/kolk/rebalance"
+)
+
+// Pauses returns what the pauses of the application ask of this instance.
+func (in *Instance) Pauses() *pause.Order { return in.env.Pauses.Order() }
+
+// newAgent returns the agent for pauses. It must not run before all workers exist.
+func (in *Instance) newAgent() *pause.Agent {
+	return pause.NewAgent(in.env.Cluster, pause.Host{
+		Watermarks: in.env.Watermarks.Present,
+		Changed: func() {
+			for _, w := range in.workers {
+				w.Wake()
+			}
+		},
+		Leads: func() bool {
+			subs := in.env.Graph.Subs
+			in.tasks.mu.Lock()
+			defer in.tasks.mu.Unlock()
+			return len(subs) == 0 || in.tasks.open[rebalance.TaskID{Sub: subs[0].ID}] != nil
+		},
+	})
+}

@@ -1,0 +1,151 @@
+package pause
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// round is one look of the coordinator at the acknowledgements of an order.
+type round struct {
+	*Agent
+	order   *Order
+	graph   *engine.Graph
+	acks    map[string]Ack
+	missing []string // tasks
+}
+
+// coordinate moves a pause to its next stage, if all tasks are ready for that.
+func (a *Agent) coordinate(ctx context.Context, o *Order) error {
+	r := round{Agent: a, order: o, graph: a.c.Resolved(), acks: make(map[string]Ack)}
+	entries, _ := a.log.Entries()
+	processes := a.c.Members()
+	for _, s := range r.graph.Subs {
+		for partition := range a.c.Topics.Tasks(s) {
+			task := s.TaskID(partition)
+			if ack, ok := ackOf(entries, task); ok && ack.Epoch == o.Epoch && slices.Contains(processes, ack.Process) {
+				r.acks[task] = ack
+			} else {
+				r.missing = append(r.missing, task)
+			}
+		}
+	}
+	a.mu.Lock()
+	tells := time.Since(a.since) >= tellAfter
+	if tells {
+		a.since = time.Now()
+	}
+	a.mu.Unlock()
+	for _, p := range o.Pauses {
+		if p.Stage == Paused {
+			continue
+		}
+		stage, n, err := r.next(ctx, &p)
+		n.ID = p.ID
+		isTold := func(x Pause) bool { return x.ID == p.ID && x.Waits == n.Waits }
+		switch {
+		case err != nil:
+			return err
+		case stage != None:
+			return a.log.Put(ctx, map[string]any{p.key(stage): n})
+		case tells && !slices.ContainsFunc(parse(entries), isTold):
+			return a.log.Put(ctx, map[string]any{p.key(waitsNote): n})
+		}
+	}
+	return nil
+}
+
+// next returns the note to write for a pause. The stage is None if the pause must wait.
+func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error) {
+	if len(r.missing) > 0 {
+		return None, note{Waits: fmt.Sprintf("%d of %d tasks still work, restore or have no instance, such as %s",
+			len(r.missing), len(r.missing)+len(r.acks), r.missing[0])}, nil
+	}
+	r.eachInput(func(ack Ack, in *engine.Input, topic string) {
+		limit := p.limit(topic, ack.Partition, r.graph.IsSource(in))
+		if limit != engine.NoLimit && ack.Next[topic] < limit && p.Stage < Stopping {
+			n.Waits = fmt.Sprintf("%s/%d has not come to offset %d", topic, ack.Partition, limit)
+		}
+	})
+	switch {
+	case n.Waits != "":
+		return None, n, nil
+	case p.Stage == Approaching:
+		return Draining, n, nil
+	}
+	// The order matters: a task that rested at an end which was read later has got nothing since.
+	ends, err := r.c.Ends(ctx, slices.DeleteFunc(r.written(), r.graph.IsSource))
+	if err != nil {
+		return None, n, err
+	}
+	r.eachInput(func(ack Ack, _ *engine.Input, topic string) {
+		left := max(0, min(ends[topic][ack.Partition], r.order.Limit(topic, ack.Partition, false))-ack.Next[topic])
+		if n.Unread += left; left > 0 && (!ack.IsBlocked || len(p.At)+len(p.Others) > 0) {
+			n.Waits = fmt.Sprintf("%s/%d is not drained", topic, ack.Partition)
+		}
+	})
+	switch {
+	case p.Stage == Stopping:
+		return Paused, note{Unread: n.Unread, Tasks: slices.Sorted(maps.Keys(r.acks))}, nil
+	case n.Waits != "":
+		return None, n, nil
+	case p.At != nil && n.Unread == 0 && r.order.Stage == Draining:
+		if n.Watermarks, err = r.watermarks(ctx, p); n.Watermarks != nil {
+			return Draining, n, nil
+		}
+	}
+	return Stopping, note{}, err
+}
+
+// written returns the inputs so that Cluster.Ends gives their high watermarks: the markers of the
+// last commit may still be on their way.
+func (r *round) written() (all []*engine.Input) {
+	for _, in := range inputsOf(r.graph) {
+		all = append(all, &engine.Input{Topic: in.Topic, Linked: true})
+	}
+	return all
+}
+
+func (r *round) eachInput(visit func(ack Ack, in *engine.Input, topic string)) {
+	for _, s := range r.graph.Subs {
+		for _, in := range s.Inputs {
+			topic := in.Full(r.c.Application)
+			for partition := range r.c.Topics.Count(topic) {
+				if ack, ok := r.acks[s.TaskID(partition)]; ok {
+					visit(ack, in, topic)
+				}
+			}
+		}
+	}
+}
+
+// watermarks returns those of a drained pause with later ones for one sub-topology; nil if none
+// would move a clock. Its results must arrive before the clocks downstream move.
+func (r *round) watermarks(ctx context.Context, p *Pause) (map[string]int64, error) {
+	present, err := r.host.Watermarks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	before := p.notes[Draining].Watermarks
+	after := make(map[string]int64)
+	maps.Copy(after, before)
+	for _, s := range r.graph.UpstreamFirst() {
+		for partition := range r.c.Topics.Tasks(s) {
+			task, at := s.TaskID(partition), present[s.ID]
+			for _, d := range s.Stores {
+				at = max(at, p.Clocks[d.Name][partition])
+			}
+			if ack := r.acks[task]; ack.HeldBack > 0 && at > max(ack.Time, before[task]) {
+				after[task] = at
+			}
+		}
+		if !maps.Equal(after, before) {
+			return after, nil
+		}
+	}
+	return nil, nil
+}

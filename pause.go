@@ -1,0 +1,89 @@
+package kolk
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/pause"
+)
+
+// PauseHealth describes a pause of the application.
+type PauseHealth struct {
+	Holder string // "operator" for App.Pause and the verb pause; else the verb that needs the pause
+	Reason string
+	Since  time.Time
+	// Stage is "approaching" on the way to given offsets, then "draining" and "stopping", and "paused"
+	// once every task has acknowledged the pause.
+	Stage string
+}
+
+// Pause pauses all instances of the application, and returns when every task has acknowledged that.
+// Nothing is processed or written then, and queries go on. The pause is stored in Kafka until
+// Resume, also if ctx ends first. This App need not run.
+//
+// Do not wait for Pause in a function of the topology or in a hook: their task could not stop.
+func (a *App) Pause(ctx context.Context, reason string) error {
+	return a.pause(ctx, pause.Request{Reason: reason})
+}
+
+// PauseAt is Pause at offsets, by topic and partition: the first ones that are not processed. Input
+// partitions that are not named pause where they end now. Offsets that have passed are an error.
+// A paused application goes on up to the new offsets.
+func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map[int32]int64) error {
+	if offsets == nil {
+		offsets = make(pause.Offsets)
+	}
+	return a.pause(ctx, pause.Request{Reason: reason, At: offsets})
+}
+
+// Resume ends the pause of Pause, PauseAt or the verb pause, if there is one.
+func (a *App) Resume(ctx context.Context) error {
+	return a.withPauses("resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
+}
+
+func (a *App) pause(ctx context.Context, r pause.Request) error {
+	return a.withPauses("pause", func(c *pause.Client) error {
+		r, err := c.Plan(ctx, a.graph, r)
+		if err != nil {
+			return err
+		}
+		p, err := c.Store(ctx, r)
+		if err == nil {
+			_, err = c.Confirm(ctx, p)
+		}
+		return err
+	})
+}
+
+func (a *App) withPauses(doing string, f func(*pause.Client) error) error {
+	settings := a.settings()
+	c, err := pause.Open((&cluster.Cluster{Config: settings.Cluster(doing)}).Control())
+	if err == nil {
+		defer c.Close()
+		err = f(c)
+	}
+	if err != nil {
+		return fmt.Errorf("kolk: %s: %w", doing, public(err))
+	}
+	return nil
+}
+
+func (a *App) addPauses(h *Health) {
+	for _, p := range a.pauses().Pauses {
+		h.Pauses = append(h.Pauses, PauseHealth{p.Holder, p.Reason, p.Since, p.Stage.String()})
+	}
+	if h.State == Running && a.isPaused() {
+		h.Reason += "; the application is paused" // probes show this to everybody, so without its reason
+	}
+}
+
+func (a *App) isPaused() bool { return a.pauses().Stage >= pause.Draining }
+
+func (a *App) pauses() *pause.Order {
+	if in := a.instance.Load(); in != nil {
+		return in.Pauses()
+	}
+	return new(pause.Order)
+}
