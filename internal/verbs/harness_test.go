@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
@@ -51,7 +52,7 @@ func (b binary) call(ctx context.Context, args ...string) outcome {
 	root := e.Root("shop")
 	root.SetIn(strings.NewReader(b.stdin))
 	root.SetOut(&stdout)
-	root.SetErr(&stderr)
+	root.SetErr(zerolog.SyncWriter(&stderr)) // the log and the verb share it
 	code := e.Execute(ctx, root, args)
 	return outcome{b.t, args, code, stdout.String(), stderr.String()}
 }
