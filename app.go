@@ -125,11 +125,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		return fmt.Errorf("kolk: start the HTTP server: %w", err)
 	}
 	defer server.Close()
-	beside, end := context.WithCancel(context.WithoutCancel(ctx))
-	defer end()
-	for _, f := range host.Of(a).Beside {
-		go f(beside)
-	}
+	defer host.Of(a).StartBeside(ctx)()
 	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*engine.Sub).Stateful) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+
 			"if there are others, set HTTP.URL", "listen", a.config.HTTP.Listen)

@@ -128,6 +128,9 @@ func retention(w *world) {
 	_, stop := w.start(inserts())
 	w.hasRows("a=1")
 	stop()
+	if group := w.name + "-sqlsink-rows"; len(must(w.admin.DescribeGroups(w.Context(), group))[group].Members) > 0 {
+		w.Error("Run has returned before the sink has left its group")
+	}
 	w.send(0, "b=2", "c=3", "d=4")
 	w.ok(must(w.admin.DeleteRecords(w.Context(), kadm.OffsetsList{{Topic: w.out, At: 3}}.Offsets())).Error())
 	app, _ := w.start(inserts())
