@@ -106,8 +106,9 @@ func (e *ensurer) partitionRemedy(w wanted, partitions int32) string {
 	return fmt.Sprintf("rows are placed by the number of partitions, so it cannot be changed in place: "+
 		"to keep the state of a stream whose topic has grown, give topology.Partitions(%d) to its GroupBy, or to a "+
 		"Repartition after its source (docs/recovery.md); or, at the cost of all state that the inputs no longer retain, "+
-		"stop all instances, reset the application and run kafka-topics.sh --bootstrap-server %s --delete --topic %s "+
-		"(at once if it is empty, for instance because the broker created it by itself)", partitions, e.broker,
+		"stop all instances and reset the application with the verb `reset`, which also deletes this topic; "+
+		"to delete only the topic, run kafka-topics.sh --bootstrap-server %s --delete --topic %s "+
+		"(safe if it is empty, for instance because the broker created it by itself)", partitions, e.broker,
 		strings.ReplaceAll(w.Name, ".", "'[.]'")) // --topic takes a regular expression
 }
 

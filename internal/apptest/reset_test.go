@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// The steps of docs/reset.md.
+// A reset by hand, with Kafka's own tools.
 func TestApplicationCountsAnewAfterReset(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 3, "totals": 2}, func(w *World) {

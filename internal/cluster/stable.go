@@ -39,7 +39,8 @@ func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 				// Neither a fence nor the timeout has ended it. More fences would only hit producers that have
 				// gone on.
 				c.Notice(report.Notice{Subject: subject, Problem: "a transaction that does not end holds their offsets",
-					Remedy: "look for a hanging transaction on __consumer_offsets with kafka-transactions.sh find-hanging; " +
+					Remedy: "look for a hanging transaction on __consumer_offsets with the verb `doctor`, " +
+						"which can end it by its true outcome, or with kafka-transactions.sh find-hanging; " +
 						"if the brokers lost its commit marker (KAFKA-20734), an abort makes its records count twice " +
 						"until the application is reset; the task starts after kafka-transactions.sh abort"})
 				return nil

@@ -125,6 +125,15 @@ var rules = map[string]rule{
 		production: "changelog exactlyonce serde internal/control internal/markers internal/shape internal/state internal/engine internal/upgrade internal/report",
 		tests:      public + "internal/logtest",
 	},
+	"internal/plan": {
+		production: "changelog internal/admin internal/cluster internal/engine internal/report internal/state " +
+			"internal/text internal/upgrade internal/usertopic",
+	},
+	"internal/doctor": {production: "internal/admin internal/cluster internal/markers internal/report"},
+	"internal/reset":  {production: "changelog internal/admin internal/cluster internal/dlq internal/engine"},
+	"internal/dlq": {
+		production: "changelog internal/admin internal/cluster internal/engine internal/state internal/text",
+	},
 	"internal/admin": {
 		production: "changelog exactlyonce rebalance internal/engine internal/report internal/cluster internal/patterns",
 	},

@@ -26,6 +26,10 @@ func all() []verb {
 		{reading, topicsCommand},
 		{changing, pauseCommand},
 		{changing, resumeCommand},
+		{reading, planCommand},
+		{changing, doctorCommand},
+		{changing, dlqCommand},
+		{changing, resetCommand},
 	}
 }
 
