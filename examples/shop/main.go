@@ -6,7 +6,8 @@
 // system to run, and after a crash it would differ from what was processed.
 //
 // The totals are in the state of the application. Each of its instances has a part of the state,
-// and answers for all customers: it asks the instance that has the customer.
+// and answers for all customers: it asks the instance that has the customer. With CloseIdle, the
+// results of a quiet hour do not wait for the next order.
 //
 // These commands start three instances, in three terminals, and ask one of them:
 //
@@ -15,32 +16,25 @@
 //	go run ./shop -listen 127.0.0.1:8091 -state state-3
 //	curl localhost:8090/customers/anna/total
 //
-// The same server has all stores at /stores, the state of the instance and its problems at /health,
-// the metrics at /metrics, and the probes at /livez, /readyz and /startupz. deploy/kubernetes runs
-// the program in a cluster. There it needs a TOKEN, since other machines can reach it.
+// The same server has the web page at /, all stores at /stores, the metrics at /metrics, and the
+// probes at /livez, /readyz and /startupz. deploy/kubernetes runs the program in a cluster. There
+// it needs a TOKEN, since other machines can reach it.
 package main
 
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/metrics/promcollector"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"github.com/rs/zerolog"
 )
 
 type (
@@ -122,53 +116,18 @@ func total(totals store.KeyValueReader[string, int64]) http.HandlerFunc {
 	}
 }
 
-// newApp returns an instance. It creates missing topics if partitions is not 0.
-func newApp(ctx context.Context, c kolk.Config, partitions int) (*kolk.App, error) {
+func service() cli.Service {
 	top, totals, err := shop()
-	if err != nil {
-		return nil, err
-	}
-	if partitions > 0 {
-		if err := kolk.CreateTopics(ctx, top, c, partitions); err != nil {
-			return nil, err
-		}
-	}
-	app, err := kolk.New(top, c)
-	if err != nil {
-		return nil, err
-	}
-	metrics := prometheus.NewRegistry()
-	metrics.MustRegister(promcollector.New(app))
-	app.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
-	app.Handle("GET /customers/{id}/total", total(app.Store(totals)))
-	return app, nil
-}
-
-func main() {
-	listen := flag.String("listen", "127.0.0.1:8080", "answer at this `address`")
-	url := flag.String("url", "", "the `URL` at which other instances reach this one, if -listen names no host")
-	state := flag.String("state", "state", "keep the state in this `folder`; each instance needs its own")
-	standbys := flag.Int("standbys", 0, "keep the state of each task on `n` other instances too")
-	create := flag.Int("create", 0, "create missing topics with `n` partitions, for development")
-	flag.Parse()
-	log := zerolog.New(os.Stderr).Level(zerolog.InfoLevel).With().Timestamp().Logger()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-
-	app, err := newApp(ctx, kolk.Config{
-		Application: "shop",
-		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
-		StateDir:    *state,
-		InstanceID:  os.Getenv("POD_NAME"),
-		Standbys:    *standbys,
-		CloseIdle:   time.Minute, // the results of a quiet hour do not wait for the next order
-		HTTP:        kolk.HTTP{Listen: *listen, URL: *url, Token: os.Getenv("TOKEN")},
-		Logger:      slog.New(zerolog.NewSlogHandler(log)),
-	}, *create)
-	if err == nil {
-		err = app.Run(ctx)
-	}
-	if err != nil {
-		log.Fatal().Err(err).Msg("the shop has stopped")
+	return cli.Service{NoSideEffects: true, Topology: func() (*topology.Topology, error) { return top, err },
+		Config: kolk.Config{Application: "shop", StateDir: "state", CloseIdle: time.Minute,
+			Brokers: []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")}, InstanceID: os.Getenv("POD_NAME"),
+			HTTP: kolk.HTTP{Listen: "127.0.0.1:8080", Token: os.Getenv("TOKEN")},
+		},
+		Setup: func(_ context.Context, app *kolk.App) error {
+			app.Handle("GET /customers/{id}/total", total(app.Store(totals)))
+			return nil
+		},
 	}
 }
+
+func main() { cli.Main(service()) }

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -57,20 +59,31 @@ func TestShop(t *testing.T) {
 // start runs an instance until the end of the test.
 func start(t *testing.T, c kolk.Config) *kolk.App {
 	t.Helper()
-	c.StateDir = t.TempDir()
-	app, err := newApp(t.Context(), c, 3)
-	if err != nil {
-		t.Fatal(err)
+	s, apps := service(), make(chan *kolk.App, 1)
+	setUp := s.Setup
+	s.Config, s.Setup = c, func(ctx context.Context, app *kolk.App) error {
+		apps <- app
+		return setUp(ctx, app)
 	}
+	root := new(cobra.Command)
+	root.AddCommand(cli.Commands(s)...)
+	root.SetArgs([]string{"run", "--create", "3", "--state", t.TempDir()})
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- app.Run(ctx) }()
+	go func() {
+		ended <- root.ExecuteContext(ctx)
+		close(apps)
+	}()
 	t.Cleanup(func() {
 		stop()
 		if err := <-ended; err != nil {
 			t.Errorf("an instance ended with %v", err)
 		}
 	})
+	app := <-apps
+	if app == nil {
+		t.FailNow()
+	}
 	if err := app.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}

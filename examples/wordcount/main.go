@@ -2,14 +2,10 @@
 package main
 
 import (
-	"context"
-	"log"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -31,21 +27,8 @@ func wordCount() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := wordCount()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "word-count",
-		Brokers:     []string{"localhost:9092"},
-		StateDir:    "state",
+	cli.Main(cli.Service{
+		Topology: wordCount,
+		Config:   kolk.Config{Application: "word-count", Brokers: []string{"localhost:9092"}, StateDir: "state"},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }
