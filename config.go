@@ -158,11 +158,11 @@ type Config struct {
 
 	// SkipRecords names poison records, as "topic/partition@offset". A RecordError prints the name.
 	// These records are dropped before they are decoded, logged, and counted as "skipped". No other
-	// record is affected. Fill the field from a flag, so that a skip needs no new build.
+	// record is affected. With package cli, the flag --skip fills the field.
 	//
-	// Remove a name when its record has passed: a topic that is created again uses the offset for
-	// another record. With topology.SourceIsChangelog, keep it until the key has a newer record,
-	// because restores read the record again.
+	// Remove a name when its record has passed. The printed name ends in a hash of the topic's id, so
+	// it skips nothing in a topic that is created again. With topology.SourceIsChangelog, keep it
+	// until the key has a newer record, because restores read the record again.
 	SkipRecords []string
 
 	// MinFreeDisk is how many bytes must stay free on the disk of StateDir. With less, Run ends with

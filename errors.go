@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -67,15 +68,17 @@ func recordError(e *engine.RecordError) *RecordError {
 		Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err)}
 	setting := cmp.Or(map[string]string{"decode": "OnDecodeError", "produce": "OnProduceError"}[e.Stage], "OnProcessError")
 	byPolicy := "correct the cause, or set Config." + setting +
-		" to topology.DeadLetter (or topology.OnError, if the operator has that option)"
+		" to topology.DeadLetter (or topology.OnError, if the operator has that option), as `run --on-" +
+		strings.ToLower(setting[len("On"):len(setting)-len("Error")]) + "-error dead-letter:TOPIC` does"
 	switch {
 	case e.Kept:
 		out.remedy = "; what failed had waited in a store upstream, so skipping an input record does not help: " + byPolicy
 	case e.Topic == "" && e.Stage == "process":
 		out.remedy = "; there is no input record to skip: " + byPolicy + "; a timer that itself fails is then skipped"
 	case e.Topic != "" && e.Offset >= 0:
-		out.Skip = engine.RecordName(e.Topic, e.Partition, e.Offset)
-		out.remedy = fmt.Sprintf("; correct the cause, or lose this one record: add %q to Config.SkipRecords", out.Skip)
+		out.Skip = e.SkipName()
+		out.remedy = fmt.Sprintf("; correct the cause, or lose this one record: add %q to Config.SkipRecords, "+
+			"as `run --skip %[1]s` does", out.Skip)
 		if e.Node == "" { // a timeout: nobody knows which operator was slow
 			out.remedy += " (that does not help if the time goes into waiting records or windows that it releases)"
 		}

@@ -310,7 +310,7 @@ func TestInputRecordWhoseLetterIsTooLargeIsNamed(t *testing.T) {
 		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
 		w.Send("words", strings.Repeat("k", 30_000)+"=bad")
 		err := w.Start(b, c).Failed()
-		if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Skip != "words/0@0" {
+		if e, ok := errors.AsType[*kolk.RecordError](err); !ok || !strings.HasPrefix(e.Skip, "words/0@0:") {
 			t.Fatalf("got %v", err)
 		}
 		c.SkipRecords = []string{"words/0@0"}

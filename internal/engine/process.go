@@ -17,7 +17,8 @@ type RecordError struct {
 	Topic     string // empty in a timer
 	Partition int32
 	Offset    int64
-	Kept      bool // what failed had waited in an operator; the record at Offset only released it
+	TopicID   [16]byte // zero if it is not known
+	Kept      bool     // what failed had waited in an operator; the record at Offset only released it
 	Err       error
 }
 
@@ -254,6 +255,7 @@ func (t *Task) recordError(stage string, n *Node, err error) error {
 	}
 	if t.rec.Input >= 0 {
 		e.Topic = t.Sub.Inputs[t.rec.Input].Full(t.env.App)
+		e.TopicID = t.topicID(e.Topic)
 	}
 	return e
 }

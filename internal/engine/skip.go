@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,9 +13,31 @@ func RecordName(topic string, partition int32, offset int64) string {
 	return fmt.Sprintf("%s/%d@%d", topic, partition, offset)
 }
 
-// ParseRecordName reads what RecordName returns.
+// SkipName returns the entry of Env.SkipRecords for the record. It ends in a hash of the topic's
+// id, so that it skips nothing in a topic that was created again.
+func (e *RecordError) SkipName() string {
+	return RecordName(e.Topic, e.Partition, e.Offset) + topicMark(e.TopicID)
+}
+
+func topicMark(id [16]byte) string {
+	if id == [16]byte{} {
+		return ""
+	}
+	return fmt.Sprintf(":%04x", LogHash(id))
+}
+
+func (t *Task) topicID(topic string) (id [16]byte) {
+	if t.env.TopicID != nil {
+		id = t.env.TopicID(topic)
+	}
+	return id
+}
+
+var marked = regexp.MustCompile(`:[0-9a-f]{4}$`)
+
+// ParseRecordName reads what RecordName or SkipName returns.
 func ParseRecordName(name string) (topic string, partition int32, offset int64, ok bool) {
-	topic, rest, _ := strings.Cut(name, "/")
+	topic, rest, _ := strings.Cut(marked.ReplaceAllString(name, ""), "/")
 	first, second, _ := strings.Cut(rest, "@")
 	p, errPartition := strconv.ParseUint(first, 10, 31)
 	o, errOffset := strconv.ParseUint(second, 10, 63)
@@ -32,7 +55,11 @@ func (g *Graph) Reads(app, topic string) bool {
 func (t *Task) skipping(input int, r Reader) Reader {
 	var offsets []int64
 	for _, name := range t.env.SkipRecords {
-		if topic, partition, offset, _ := ParseRecordName(name); topic == t.inputs[input] && partition == t.Partition {
+		switch topic, partition, offset, _ := ParseRecordName(name); {
+		case topic != t.inputs[input] || partition != t.Partition:
+		case marked.MatchString(name) && !strings.HasSuffix(name, topicMark(t.topicID(topic))):
+			t.env.Log.Warn("a skip is for a former topic of this name; remove it", "Config.SkipRecords", name)
+		default:
 			offsets = append(offsets, offset)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 func runCommand(e *Env) *cobra.Command {
 	var create int
+	var from []string
 	cmd := &cobra.Command{
 		Use: "run", Short: "Run an instance until SIGINT or SIGTERM", Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -25,6 +26,9 @@ func runCommand(e *Env) *cobra.Command {
 					return err
 				}
 			}
+			if err := e.startFrom(ctx, t, from); err != nil {
+				return err
+			}
 			app, err := e.instance(ctx, t.Topology, t.Given)
 			if err != nil {
 				return err
@@ -37,6 +41,8 @@ func runCommand(e *Env) *cobra.Command {
 	f.Var(setting{e, "http-url"}, "url", "the `URL` at which other instances reach this one, if --listen names no host")
 	f.Var(setting{e, "skip-records"}, "skip", "pass this poison `record`, as its error names it; may be repeated")
 	f.VarPF(setting{e, "state-dir"}, "state", "", "").Hidden = true
+	f.StringArrayVar(&from, "from", nil,
+		"first start of streams, as `[topic=]position`: earliest, latest, an age such as 2h, or a time")
 	f.IntVar(&create, "create", 0, "create missing topics with `n` partitions, for development")
 	return cmd
 }

@@ -165,7 +165,7 @@ func (w *Worker) countTimeout() bool {
 		return false
 	}
 	w.fail(&engine.RecordError{Stage: "process", Task: w.slow.task.String(), Topic: w.slow.topic,
-		Partition: w.slow.task.Partition, Offset: w.slow.offset,
+		Partition: w.slow.task.Partition, Offset: w.slow.offset, TopicID: w.env.Cluster.Topics.ID(w.slow.topic),
 		Err: fmt.Errorf("its processing took so long that the transaction timed out, twice; make it faster, "+
 			"or raise Config.TransactionTimeout above %v", w.env.TransactionTimeout)})
 	return true
