@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc sink chaos damage plans brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc sink chaos damage verify plans brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -89,6 +89,10 @@ sink: ## the SQL sink on PostgreSQL, while instances and the database are killed
 
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
 	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500
+
+verify: ## time and memory of "state verify" for 5 million rows, beside an instance and after its kill (Linux)
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -count 1 -timeout 30m -v ./verify -rows 5000000
 
 plans: ## 3,000 random histories of a group; time and size of a plan for 200 instances and 5,000 tasks
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000

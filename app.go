@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/correction"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/figures"
 	"github.com/kolkstreams/kolk/internal/host"
@@ -58,6 +59,10 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
 	})
+	if c.HTTP.WriteToken != "" {
+		a.routes = append(a.routes, correction.Server{Instance: a.instance.Load, View: a.queries.View,
+			IsAtLeastOnce: c.Guarantee == AtLeastOnce, Log: c.Logger}.Route())
+	}
 	host.Set(a, &host.Inside{
 		Settings: a.settings,
 		Instance: a.instance.Load,

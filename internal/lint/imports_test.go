@@ -37,18 +37,27 @@ const runtime = "internal/pause internal/replica internal/statedir internal/repo
 
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
-	"internal/logtest":         {},
-	"internal/cdc":             {production: "internal/connect"},
-	"internal/connect":         {},
-	"internal/stale":           {},
-	"internal/page":            {tests: "internal/overview"},
-	"internal/seal":            {},
-	"internal/shape":           {},
-	"internal/usertopic":       {},
-	"internal/lenient":         {production: "internal/shape internal/usertopic"},
-	"internal/state":           {},
-	"internal/span":            {production: "internal/state"},
-	"internal/bloom":           {production: "internal/state"},
+	"internal/logtest":   {},
+	"internal/cdc":       {production: "internal/connect"},
+	"internal/connect":   {},
+	"internal/stale":     {},
+	"internal/page":      {tests: "internal/overview"},
+	"internal/seal":      {},
+	"internal/shape":     {},
+	"internal/usertopic": {},
+	"internal/lenient":   {production: "internal/shape internal/usertopic"},
+	"internal/state":     {},
+	"internal/span":      {production: "internal/state"},
+	"internal/bloom":     {production: "internal/state"},
+	"internal/inspect": {
+		production: "changelog store/badgerstore store/memstore internal/admin internal/buffer internal/diff " +
+			"internal/engine internal/extsort internal/serve internal/shell internal/state internal/text " +
+			"internal/watermark " + runtime,
+	},
+	"internal/correction": {
+		production: "internal/cluster internal/control internal/engine internal/instance internal/serve internal/state " +
+			"internal/text internal/worker",
+	},
 	"internal/extsort":         {},
 	"internal/diff":            {production: "internal/extsort"},
 	"internal/packed":          {},
@@ -143,7 +152,7 @@ var rules = map[string]rule{
 	"internal/patterns":        {production: "internal/engine internal/report internal/cluster"},
 	"internal/retention":       {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
-		production: "internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
+		production: "internal/control internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},
@@ -188,7 +197,7 @@ var rules = map[string]rule{
 	},
 	"internal/query": {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},
 	".": {
-		production: "changelog exactlyonce rebalance processor topology store metrics " +
+		production: "internal/correction changelog exactlyonce rebalance processor topology store metrics " +
 			"internal/state internal/engine internal/upgrade internal/statedir internal/cluster internal/pause internal/worker " +
 			"internal/host internal/instance internal/report internal/figures internal/hotkeys internal/query internal/serve",
 		tests: public + "internal/apptest internal/logtest",

@@ -21,6 +21,7 @@ func all() []verb {
 	return []verb{
 		{running, runCommand},
 		{reading, statusCommand},
+		{reading, stateCommand},
 		{running, devCommand},
 		{reading, describeCommand},
 		{reading, topicsCommand},
