@@ -6,6 +6,7 @@
 //
 //	go run ./flights                          # starts a broker as a second process
 //	go run ./flights -kafka localhost:9092    # uses a cluster, and deletes its topics at the end unless -keep is set
+//	go run ./flights -live localhost:8080     # keeps running, and serves the web page
 package main
 
 import (
@@ -26,6 +27,7 @@ import (
 // options configure the demo.
 type options struct {
 	kafka   string // host:port; empty starts a broker
+	live    string // host:port of the web page; empty runs the job once
 	keep    bool
 	flights int // how many of the flights
 	log     *slog.Logger
@@ -38,6 +40,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.kafka, "kafka", os.Getenv("KAFKA"),
 		"use the cluster at this `host:port` instead of a broker of one's own")
+	flag.StringVar(&o.live, "live", "", "keep running, and serve the web page at this `host:port`")
 	flag.BoolVar(&o.keep, "keep", false, "leave topics, data and state in place")
 	flag.IntVar(&o.flights, "flights", 20_000, "take only the first `n` flights")
 	level := flag.String("log", "warn", "what kolk logs to standard error: debug, info, warn, error or disabled")

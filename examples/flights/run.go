@@ -79,6 +79,12 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 		defer func() { err = errors.Join(err, c.cleanUp(out)) }()
 	}
 	topics := job.NewTopics(application)
+	if o.live != "" {
+		if err := c.fill(ctx, client, topics, nil, airports); err != nil {
+			return err
+		}
+		return live(ctx, o, c, client, flights, filepath.Join(dir, "state"), out)
+	}
 	if err := c.fill(ctx, client, topics, flights, airports); err != nil {
 		return err
 	}
