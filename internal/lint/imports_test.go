@@ -192,7 +192,7 @@ var rules = map[string]rule{
 	"internal/overview": {
 		production: ". changelog metrics processor rebalance topology internal/admin internal/cluster internal/dlq " +
 			"internal/engine internal/figures internal/host internal/instance internal/pause internal/report " +
-			"internal/serve internal/state internal/text",
+			"internal/control internal/serve internal/state internal/text",
 		tests: "internal/everystate",
 	},
 	"internal/query": {production: "internal/stale internal/state internal/engine", tests: public + everyStore + "internal/logtest"},

@@ -162,10 +162,14 @@ func (t *triage) checkGroup() {
 			Problem: "lag and tasks may be incomplete: " + t.offsetsErr.Error(),
 			Remedy:  "check that the topics exist and have leaders, and the ACLs"})
 	}
+	if t.kafkaErr == nil && t.pauseErr != nil {
+		t.add("unread", Attention{Severity: Info, Kind: "pause", Subject: app, Command: t.command("doctor"),
+			Problem: "a pause may not show: " + t.pauseErr.Error(), Remedy: "check the topic's leader, and the ACLs"})
+	}
 	if p := t.s.Pause; p != nil {
 		a := Attention{Severity: Warning, Kind: "pause", Subject: app, Problem: "it is paused",
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
-		if !p.Holds {
+		if !p.Holds && len(t.members) > 0 {
 			a.Problem = "a pause was requested, and does not hold yet"
 		}
 		a.Problem = strings.TrimSuffix(a.Problem+": "+p.Reason, ": ")
@@ -282,10 +286,19 @@ func (t *triage) checkRecords() {
 			Problem: fmt.Sprintf("records have failed or were skipped: %d in the last ten minutes", n.RecentFailures),
 			Remedy:  `the log has the errors, on lines with "records skipped"; a dead letter topic would keep the records`}
 		if n.DeadLetters > 0 {
-			a.Remedy, a.Command = "read the dead letters, correct the cause, and replay them", t.command("dlq", "list")
+			a.Remedy, a.Command = "read the dead letters, correct the cause, and replay them", t.dlqCommand()
 		}
 		t.add(name, a)
 	}
+}
+
+// dlqCommand names the topics, because only the instances may have them in their settings.
+func (t *triage) dlqCommand() string {
+	var topics []string
+	for _, m := range t.members {
+		topics = union(topics, m.report.DeadLetters...)
+	}
+	return t.command(dlqWords("list", topics)...)
 }
 
 func (t *triage) checkStores() {

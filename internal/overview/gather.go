@@ -26,7 +26,14 @@ type Reader struct {
 // FromKafka reads the group and its offsets, and asks each member.
 func (r *Reader) FromKafka(ctx context.Context, c *admin.Client) *Status {
 	f := &facts{application: r.Application}
+	var beside sync.WaitGroup
+	beside.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, r.Within)
+		defer cancel()
+		f.pause, f.pauseErr = readPause(ctx, c)
+	})
 	f.readGroup(ctx, c, r.Within/2, r.Within)
+	beside.Wait()
 	return r.finish(ctx, f, c)
 }
 

@@ -25,6 +25,7 @@ type facts struct {
 	failures      map[string]failure        // by task
 	failuresErr   error
 	pause         *Pause
+	pauseErr      error
 }
 
 // member is a member of the group with its report. Its Description may be empty.

@@ -27,7 +27,8 @@ type instanceReport struct {
 	Nodes           map[string]NodeStats `json:"nodes"`
 	Notices         []kolk.Notice        `json:"notices"`
 	Pause           *Pause               `json:"pause"`
-	Slipping        []string             `json:"slipping"` // tasks whose lag grows, in records or in time
+	Slipping        []string             `json:"slipping"`     // tasks whose lag grows, in records or in time
+	DeadLetters     []string             `json:"dead_letters"` // topics
 	Gone            []Instance           `json:"gone"`
 }
 
@@ -42,6 +43,7 @@ func reportOf(h kolk.Health) instanceReport {
 		Instance: Instance{URL: h.URL, State: h.State.String(), Reason: h.Reason, Since: h.Since, Detail: "health",
 			RestoreLeftSeconds: h.RestoreLeft.Seconds()},
 		Standbys: make(map[string]Standby), MissingStandbys: h.MissingStandbys, Notices: h.Notices,
+		Pause: pauseOf(h.Pauses),
 	}
 	for _, t := range h.Tasks {
 		r.Tasks = append(r.Tasks, taskOf(t))

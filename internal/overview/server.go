@@ -49,6 +49,8 @@ func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func
 	} {
 		s.inside.Mount(serve.Route{Pattern: "GET " + api + path, Handler: cached(time.Second, answer), Added: true})
 	}
+	s.inside.Mount(serve.Route{Pattern: "GET " + api + "dead-letters", Handler: cached(4*time.Second, s.letters),
+		Added: true})
 }
 
 // cached returns a handler whose requests share one answer for a while.
@@ -134,6 +136,9 @@ func (s *server) report() instanceReport {
 	s.meter.complete(&r, s.inside.Work)
 	r.Instance.ID = s.id()
 	r.Instance.Name, r.Instance.Version, r.Instance.Topology = s.settings.InstanceID, version(), s.topology.ID
+	if c := s.kafka(); c != nil {
+		r.DeadLetters = c.DeadLetters
+	}
 	_, r.Gone = s.group()
 	return r
 }

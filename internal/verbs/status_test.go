@@ -176,3 +176,36 @@ func TestStatusOfAnInstanceThatHasNeverReachedABroker(t *testing.T) {
 		(<-ended).says("no broker answers")
 	})
 }
+
+func TestStatusShowsFailedRecordsAndAPause(t *testing.T) {
+	t.Parallel()
+	var s shoptest.Shop
+	apptest.Run(t, s.Topics(2), func(w *apptest.World) {
+		w.Create("dead", 1)
+		shop, server := binaryOf(w, "shop", s.Builder).servingAt(w, 8001)
+		defer server.Close()
+		app, stop := shop.start("--on-process-error", "dead-letter:dead")
+		defer stop()
+		refund := s.Record(shoptest.Event{ID: "refund", Customer: "c1", Cents: -1}, shoptest.At(0))
+		totalsBecome(w, s, produce(w, s.Plans(), []*kgo.Record{refund}, s.Events(0, 50)))
+		first := shop.status(verbs.Negative).Attention[0]
+		shop.ok(strings.Fields(first.Command)[1:]...).says("refunds have no price")
+		var got overview.DeadLetters
+		client := serve.NewClient(serve.Config(shop.Config.HTTP))
+		w.OK(client.JSON(w.T.Context(), shop.Config.HTTP.URL, "/kolk/api/v1/dead-letters", &got))
+		if len(got.Letters) != 1 || got.Letters[0].Key != "c1" || got.Letters[0].Node != first.Node {
+			t.Errorf("dead letters: %+v", got)
+		}
+
+		w.OK(app.Pause(w.T.Context(), "audit\x1b[2J"))
+		produce(w, s.Events(50, 57))
+		w.Wait(2 * time.Second)
+		shop.exits(verbs.Negative, "status", "--instance", ":8001").says("shop: paused", "lag 7", `paused: audit\x1b[2J`)
+		stop()
+		down := shop.status(verbs.Negative)
+		shop.ok(append(strings.Fields(down.Attention[1].Command)[1:], "--execute")...)
+		if after := shop.status(verbs.Negative); down.Pause == nil || after.Pause != nil {
+			t.Errorf("without instances: pause %+v, and after its remedy %+v", down.Pause, after.Pause)
+		}
+	})
+}
