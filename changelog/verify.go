@@ -104,6 +104,7 @@ func millis(ms int64) time.Duration {
 
 func (e *ensurer) partitionRemedy(w wanted, partitions int32) string {
 	return fmt.Sprintf("rows are placed by the number of partitions, so it cannot be changed in place: "+
+		"`savepoint create` and `savepoint restore` move them to a multiple of it (docs/savepoints.md); or, "+
 		"to keep the state of a stream whose topic has grown, give topology.Partitions(%d) to its GroupBy, or to a "+
 		"Repartition after its source (docs/recovery.md); or, at the cost of all state that the inputs no longer retain, "+
 		"stop all instances and reset the application with the verb `reset`, which also deletes this topic; "+

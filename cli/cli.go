@@ -29,14 +29,17 @@ type Service struct {
 	// settings.
 	TopologyWithRegistry func(*registry.Registry) (*topology.Topology, error)
 
-	// Setup is called before an instance runs, as to add handlers. Only the verbs run and dev call
-	// it. ctx ends when the instance is told to stop. Setup may be nil.
+	// Setup is called before an instance runs, as to add handlers. Only the verbs run, dev and
+	// savepoint catch-up call it. ctx ends when the instance is told to stop. Setup may be nil.
 	Setup func(ctx context.Context, app *kolk.App) error
 
 	// NoSideEffects declares that the functions of the topology change nothing outside kolk: they send
 	// no mail, for example. The verbs reconcile, explain and dualrun need it, because they call the
 	// functions again for the same records.
 	NoSideEffects bool
+
+	// Migrations are the functions that `savepoint restore` may need.
+	Migrations []Migration
 }
 
 // Main runs the verb that the arguments name, or else an instance. If that fails, Main ends the
@@ -65,6 +68,7 @@ func (s Service) env() *verbs.Env {
 		Topology:      s.build,
 		Setup:         s.Setup,
 		NoSideEffects: s.NoSideEffects,
+		Migrations:    funcsOf(s.Migrations),
 	}}
 }
 

@@ -82,6 +82,9 @@ func (b *Builder) placeKeys() {
 		return free
 	}
 	for _, n := range b.nodes {
+		if n.kind == source {
+			n.run.Placing = n.placing
+		}
 		if n.leader = nil; n.keyType == nil {
 			continue
 		}
@@ -154,6 +157,17 @@ func (n *node) placer[K comparable](w *wiring) *operator.Placer[K] {
 	bound, err := operator.BindSerde(w.task, n.leader.keySerde[K](), at.Topic, true, at.Use)
 	w.fail(err)
 	return new(n.leader.placerWith(bound))
+}
+
+// placing returns what placerWith uses, without types.
+func (n *node) placing(app string) engine.Placing {
+	by := n.placedBy()
+	p := engine.Placing{Own: n.root().keys(), Key: by.keys(), At: by.keyTarget(app), Hash: by.hash, ByKey: by.byKey,
+		IsByValue: by.hasPartitioner && by.byKey == nil}
+	if with := by.joinedWith(); with != nil && by.topic.Repartition && by.leader == nil && span.TailOf(p.Key) == 0 {
+		p.At.JoinedWith = with.topic.Name
+	}
+	return p
 }
 
 // placement returns state.Decl.Placement for a store.

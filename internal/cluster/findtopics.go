@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,7 +150,7 @@ func (t *Topics) findUserTopics(ctx context.Context, g *engine.Graph) error {
 				Remedy: "create it, with as many partitions as it needs, before the application starts"})
 			continue
 		}
-		t.counts[name], t.ids[name] = int32(len(d.Partitions)), d.ID
+		t.counts[name], t.ids[name] = cmp.Or(Pinned(ctx, name), int32(len(d.Partitions))), d.ID
 		if strings.HasPrefix(uses[name], "written") {
 			t.written[name] = true
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -54,7 +55,8 @@ func (c *Cluster) Find(ctx context.Context, names []string) (out []Found, err er
 	lacksLeader := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }
 	for _, t := range resp.Topics {
 		if t.Topic != nil && len(t.Partitions) > 0 {
-			out = append(out, Found{Name: *t.Topic, ID: t.TopicID, Partitions: int32(len(t.Partitions)),
+			out = append(out, Found{Name: *t.Topic, ID: t.TopicID,
+				Partitions: cmp.Or(Pinned(ctx, *t.Topic), int32(len(t.Partitions))),
 				HasLeaders: !slices.ContainsFunc(t.Partitions, lacksLeader),
 				IsDenied:   t.AuthorizedOperations&(describe|read) == describe})
 		}

@@ -15,7 +15,12 @@ import (
 
 // Driver feeds the application and reads what it has written, on a real or an in-process broker.
 type Driver struct {
-	App    string
+	App string
+	// Group is App, unless the state was restored under a name that begins with App.
+	Group string
+	// Ignores leaves records out of Output; it may be nil.
+	Ignores func(*kgo.Record) bool
+
 	t      testing.TB
 	ctx    context.Context
 	opts   []kgo.Opt
@@ -25,7 +30,7 @@ type Driver struct {
 
 // NewDriver connects to a broker. All waiting fails the test when ctx ends.
 func NewDriver(ctx context.Context, t testing.TB, app string, opts ...kgo.Opt) *Driver {
-	d := &Driver{App: app, t: t, ctx: ctx, opts: append(opts, kgo.MetadataMinAge(50*time.Millisecond))}
+	d := &Driver{App: app, Group: app, t: t, ctx: ctx, opts: append(opts, kgo.MetadataMinAge(50*time.Millisecond))}
 	d.client = d.connect(kgo.UnknownTopicRetries(-1)) // a broker learns of new topics late
 	d.admin = kadm.NewClient(d.client)
 	t.Cleanup(d.client.Close)
@@ -107,11 +112,11 @@ var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repar
 func (d *Driver) Settle() {
 	d.t.Helper()
 	inputs := slices.DeleteFunc(d.topics().Names(), func(name string) bool {
-		return !consumed.MatchString(name[len(d.App):])
+		return !consumed.MatchString(name[len(d.App):]) || name[len(d.App)] != '.' && !strings.HasPrefix(name, d.Group+"-")
 	})
 	d.Until("all input is committed", func() bool {
 		// In this order, no record can be on its way between two tasks.
-		committed, fetchErr := d.admin.FetchOffsets(d.ctx, d.App)
+		committed, fetchErr := d.admin.FetchOffsets(d.ctx, d.Group)
 		ends, err := d.admin.ListEndOffsets(d.ctx, inputs...)
 		settled := fetchErr == nil && err == nil
 		ends.Each(func(end kadm.ListedOffset) {
@@ -159,6 +164,9 @@ func (d *Driver) Output() (lines []string) {
 		lines = nil
 		last := make(map[string]string)
 		records, _ := d.read(d.App + ".out")
+		if d.Ignores != nil {
+			records = slices.DeleteFunc(records, d.Ignores)
+		}
 		for _, r := range records {
 			if line := string(r.Key) + " " + string(r.Value); strings.HasPrefix(line, "last-") {
 				last[string(r.Key)] = line

@@ -205,6 +205,9 @@ func (in *Instance) Fail(err error) {
 		return
 	}
 	if grown, ok := errors.AsType[*rebalance.GrownError](err); ok {
+		if cluster.Pinned(in.env.Context, grown.Topic) > 0 {
+			return
+		}
 		err = &changelog.TopicError{Topic: grown.Topic,
 			Problem: fmt.Sprintf("it has more partitions now than the %d that it had at the start: "+
 				"keys lie elsewhere than their state", grown.Partitions),

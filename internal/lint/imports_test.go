@@ -65,7 +65,11 @@ var rules = map[string]rule{
 	"internal/state/statetest": {production: "internal/state store/memstore store/badgerstore"},
 	"internal/savepoint": {
 		production: "changelog store/badgerstore internal/admin internal/cluster internal/diskfree internal/engine " +
-			"internal/retention internal/shape internal/shell internal/state internal/upgrade",
+			"internal/retention internal/state internal/text internal/upgrade internal/usertopic",
+	},
+	"internal/migrate": {
+		production: "changelog serde serde/registry internal/admin internal/buffer internal/engine internal/extsort " +
+			"internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
 	"internal/seen": {
 		production: "internal/state internal/bloom internal/segment",
@@ -210,7 +214,7 @@ var rules = map[string]rule{
 	"internal/output":        {production: "internal/shell"},
 	"internal/host":          {production: "internal/figures internal/instance internal/serve"},
 	"internal/verbs":         {production: "*"},
-	"cli":                    {production: ". topology serde/registry internal/verbs", tests: public},
+	"cli":                    {production: ". topology serde serde/registry internal/migrate internal/verbs", tests: public},
 	"cmd/kolk":               {production: "internal/verbs"},
 	"internal/shoptest":      {production: public},
 	"internal/shoptest/shop": {production: public + ". cli internal/shoptest"},

@@ -63,6 +63,11 @@ func (r *Replica) plan() ([]Range, error) {
 			if why := b.Stale(r.Topic(slot), r.Partition, s.Next); why != "" {
 				return nil, &StaleError{why}
 			}
+			if s.Next > ranges[slot].End && slices.ContainsFunc(r.committed, func(c engine.Committed) bool {
+				return c.Meta.Clocks[engine.RestoredClock] > 0
+			}) {
+				return nil, &StaleError{fmt.Sprintf("table %q has rows from after the savepoint that was restored", d.Name)}
+			}
 			ranges[slot].From = max(s.Next, b.Start)
 		} else if b.Start > 0 && d.Source == "" && !b.Expires {
 			r.log.Lost(slot, b, false)

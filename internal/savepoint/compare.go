@@ -56,14 +56,11 @@ func (p *Plan) checkRenamed(gone *Topic, added []*state.Decl) error {
 	}) {
 		return nil
 	}
-	for _, t := range p.Savepoint.Topics {
-		m := t.Committed(0).Meta
-		for _, d := range added {
-			part := m.Part(engine.NameHash(gone.Store))
-			if part != nil && !d.Fresh && engine.SameFormat(part.Format, engine.FormatHash(engine.StoreFormat(d))) {
-				return Refuse("store %s is new, and store %s of the same format is gone; declare store.Renamed(%q) if it is "+
-					"the same store, or store.Renamed(\"\"); or %s", d.Name, gone.Store, base, sameBuild)
-			}
+	format, ok := p.Savepoint.formatOf(gone.Store)
+	for _, d := range added {
+		if ok && !d.Fresh && engine.SameFormat(format, engine.FormatHash(engine.StoreFormat(d))) {
+			return Refuse("store %s is new, and store %s of the same format is gone; declare store.Renamed(%q) if it is "+
+				"the same store, or store.Renamed(\"\"); or %s", d.Name, gone.Store, base, sameBuild)
 		}
 	}
 	return nil
@@ -97,4 +94,29 @@ func (p *Plan) compareStore(f *Fill) error {
 		return Refuse("the JSON types of store %s would drop or misread what is saved: %s; %s", d.Name, lost, remedy)
 	}
 	return nil
+}
+
+// Readable returns the topic with the rows of a store, if its serdes can read them.
+func (m *Manifest) Readable(d *state.Decl) (*Topic, error) {
+	t, format := m.Log(d), engine.StoreFormat(d)
+	if t == nil {
+		return nil, Refuse("the savepoint has no store %s; use the build that has written the state", d.Name)
+	}
+	diff := upgrade.Losses(d, t.Shapes)
+	if was, ok := m.formatOf(d.Full()); ok && d.Cell == 0 && !engine.SameFormat(was, engine.FormatHash(format)) {
+		diff = engine.FormatDiff("", was, format)
+	}
+	if diff != "" {
+		return nil, Refuse("store %s has other types: %s; use the build that has written the state", d.Name, diff)
+	}
+	return t, nil
+}
+
+func (m *Manifest) formatOf(store string) (hash uint64, ok bool) {
+	for _, t := range m.Topics {
+		if part := new(t.Committed(0).Meta).Part(engine.NameHash(store)); part != nil {
+			return part.Format, true
+		}
+	}
+	return 0, false
 }

@@ -23,13 +23,10 @@ type CreateOptions struct {
 	Progress    func(done, total int64) // in offsets; may be nil
 }
 
-// Check refuses an application that has no consistent state to copy.
-func (o *CreateOptions) Check(m *Manifest) error {
-	switch {
-	case m.WasRunning && o.AtLeastOnce:
+// CheckGuarantee refuses an application that has no consistent state to copy.
+func (m *Manifest) CheckGuarantee(atLeastOnce bool) error {
+	if m.WasRunning && atLeastOnce {
 		return Refuse("under at-least-once, changelogs and offsets agree only after a clean stop; stop all instances first")
-	case m.WasRunning && o.Pause == nil:
-		return Refuse("instances of %s run; stop them first", m.Application)
 	}
 	return nil
 }
@@ -53,8 +50,11 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 	if err != nil {
 		return nil, err
 	}
-	if err := o.Check(m); err != nil {
+	if err := m.CheckGuarantee(o.AtLeastOnce); err != nil {
 		return nil, err
+	}
+	if m.WasRunning && o.Pause == nil {
+		return nil, Refuse("instances of %s run; stop them first", m.Application)
 	}
 	m.AtLeastOnce = o.AtLeastOnce
 	x := &copier{Savepoint: &Savepoint{Manifest: *m, Dir: dir}, c: c, o: o, located: began}

@@ -24,6 +24,8 @@ type RestoreOptions struct {
 	Renamed map[string]string
 	// Migrate may change the Fills of a plan. It must move the rows if partition counts differ.
 	Migrate func(context.Context, *Plan) error
+	// Assumed, unless it is 0, replaces the partition counts of the inputs. Execute then refuses.
+	Assumed int32
 	// Variant tells apart restores that differ only in Migrate.
 	Variant  string
 	Progress func(done, total int64) // of Execute, in records
@@ -99,7 +101,11 @@ func (p *Plan) findTopics(context.Context) error {
 	if len(faults) > 0 {
 		return errors.Join(faults...)
 	}
-	counts, misfits := engine.PartitionCounts(c.Graph, app, c.Topics.Counts())
+	counts := c.Topics.Counts()
+	for name, n := range counts {
+		counts[name] = cmp.Or(p.o.Assumed, n)
+	}
+	counts, misfits := engine.PartitionCounts(c.Graph, app, counts)
 	for _, m := range misfits {
 		faults = append(faults, Refuse("topic %s: %s; %s", m.Topic, m.Problem, m.Remedy))
 	}

@@ -3,11 +3,15 @@ package savepoint
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/text"
 )
 
 // From replaces the saved offsets of inputs.
@@ -19,6 +23,35 @@ type From struct {
 	IsOffset  bool
 	Partition int32
 	Offset    int64
+}
+
+var recordName = regexp.MustCompile(`^(.+)/([0-9]{1,9})@([0-9]{1,18})$`)
+
+// ParseFrom reads the flag --from.
+func ParseFrom(s string) (f From, err error) {
+	if m := recordName.FindStringSubmatch(strings.TrimSpace(s)); m != nil {
+		partition, _ := strconv.Atoi(m[2])
+		offset, _ := strconv.ParseInt(m[3], 10, 64)
+		return From{Topic: m[1], IsOffset: true, Partition: int32(partition), Offset: offset}, nil
+	}
+	if topic, rest, ok := strings.Cut(s, "="); ok {
+		f.Topic, s = strings.TrimSpace(topic), rest
+	}
+	switch s = strings.TrimSpace(s); strings.ToLower(s) {
+	case "earliest":
+	case "latest":
+		f.Start.Latest = true
+	case "saved":
+		f.IsSaved = true
+	default:
+		if strings.Trim(s, "-0123456789") == "" && strings.LastIndex(s, "-") <= 0 {
+			return f, errors.New("a number alone could be an offset or a time")
+		}
+		at, err := text.ParseTime(s)
+		f.Start.At = max(0, at.UnixMilli())
+		return f, err
+	}
+	return f, nil
 }
 
 // Position says where an input goes on.
@@ -65,7 +98,7 @@ func (p *Plan) findOffsets(ctx context.Context) error {
 		}
 	}
 	for _, x := range p.Positions {
-		if !slices.ContainsFunc(p.Fills, func(f *Fill) bool { return f.Input == x }) {
+		if p.o.Assumed == 0 && !slices.ContainsFunc(p.Fills, func(f *Fill) bool { return f.Input == x }) {
 			faults = append(faults, p.position(ctx, x))
 		}
 	}

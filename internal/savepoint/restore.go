@@ -35,6 +35,9 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	if p.IsDone {
 		return nil
 	}
+	if p.o.Assumed != 0 {
+		return Refuse("the partition counts are only assumed; grow the inputs, and leave --assume-partitions out")
+	}
 	if err := p.bindSerdes(ctx); err != nil {
 		return err
 	}

@@ -4,64 +4,46 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
+	"maps"
 	"slices"
+	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/usertopic"
 )
 
-// registry is a serde of a schema registry.
-type registry interface {
-	EachSchema(ctx context.Context, topic string, key bool, visit func(id int, text string)) error
-	SchemaText(ctx context.Context, id int) (string, error)
+// registries returns the schema registry of a topic, or nil if the topology has none. Buffers bind
+// their serdes only in a task, so they get the registry of another topic.
+func registries(ctx context.Context, c *admin.Client) func(topic string) usertopic.Schemas {
+	found := make(map[string]usertopic.Schemas)
+	for _, bind := range c.Graph.Bind {
+		_ = bind(usertopic.CollectSchemas(usertopic.ReadOnly(ctx), found), c.Application) // it may not fit the state
+	}
+	var other usertopic.Schemas
+	for _, topic := range slices.Sorted(maps.Keys(found)) {
+		other = cmp.Or(other, found[topic])
+	}
+	return func(topic string) usertopic.Schemas {
+		if strings.HasPrefix(topic, c.Application+"-") {
+			return cmp.Or(found[topic], other)
+		}
+		return found[topic]
+	}
 }
 
-// registryIn returns the first serde that has a registry, or nil.
-func registryIn(serdes ...any) registry {
-	for _, s := range serdes {
-		if w, ok := s.(shape.Wrapper); ok {
-			s = registryIn(w.WrappedSerde())
-		}
-		if r, ok := s.(registry); ok {
-			return r
-		}
-	}
-	return nil
-}
-
-// registries returns the registry of each topic whose records a savepoint may have.
-func registries(g *engine.Graph, app string) map[string]registry {
-	out := make(map[string]registry)
-	for _, t := range g.Globals {
-		out[t.Topic] = registryIn(slices.Concat(t.Store.KeySerdes, t.Store.ValueSerdes)...)
-	}
-	for _, s := range g.Subs {
-		for _, d := range s.Stores {
-			out[engine.LogTopic(app, d)] = registryIn(slices.Concat(d.KeySerdes, d.ValueSerdes)...)
-		}
-		for _, o := range s.Outputs {
-			if x := o.Node.Serdes; o.Repartition && x != nil {
-				out[o.Full(app)] = registryIn(reflect.ValueOf(x.Key).Elem().Interface(),
-					reflect.ValueOf(cmp.Or(x.Value, x.Key)).Elem().Interface())
-			}
-		}
-	}
-	return out
-}
-
-func schemasOf(ctx context.Context, r registry, topic string, key bool) (all []Schema, err error) {
-	err = r.EachSchema(ctx, topic, key, func(id int, text string) { all = append(all, Schema{id, text}) })
+func schemasOf(ctx context.Context, r usertopic.Schemas, topic string, key bool) (all []Schema, err error) {
+	err = r.Each(ctx, topic, key, func(id int, text string) { all = append(all, Schema{id, text}) })
 	return all, err
 }
 
 func (x *copier) saveSchemas(ctx context.Context) (err error) {
-	for name, r := range registries(x.c.Graph, x.Application) {
-		if t := x.Topic(name); t != nil && r != nil {
-			if t.KeySchemas, err = schemasOf(ctx, r, name, true); err != nil {
+	all := registries(ctx, x.c)
+	for _, t := range x.Topics {
+		if r := all(t.Name); r != nil && (t.Records() > 0 || t.Role == Internal) {
+			if t.KeySchemas, err = schemasOf(ctx, r, t.Name, true); err != nil {
 				return err
 			}
-			if t.ValueSchemas, err = schemasOf(ctx, r, name, false); err != nil {
+			if t.ValueSchemas, err = schemasOf(ctx, r, t.Name, false); err != nil {
 				return err
 			}
 		}
@@ -71,14 +53,14 @@ func (x *copier) saveSchemas(ctx context.Context) (err error) {
 
 // checkSchemas refuses a registry in which the ids in the rows mean something else.
 func (p *Plan) checkSchemas(ctx context.Context) error {
-	all := registries(p.Client.Graph, p.Application)
+	all := registries(ctx, p.Client)
 	for _, f := range p.Fills {
-		r := all[f.Topic]
+		r := all(f.Topic)
 		if r == nil || f.Saved == nil {
 			continue
 		}
 		for _, s := range slices.Concat(f.Saved.KeySchemas, f.Saved.ValueSchemas) {
-			if text, err := r.SchemaText(ctx, s.ID); err != nil {
+			if text, err := r.Text(ctx, s.ID); err != nil {
 				return err
 			} else if text != s.Text {
 				return Refuse("the records of %s name their schema by the id %d, which has another schema or none in this "+
@@ -98,12 +80,12 @@ func (p *Plan) bindSerdes(ctx context.Context) error {
 			return fmt.Errorf("prepare the serdes: %w", err)
 		}
 	}
-	all := registries(p.Client.Graph, p.Application)
+	all := registries(ctx, p.Client)
 	for _, f := range p.Fills {
-		if all[f.Topic] == nil || f.Saved == nil || len(f.Saved.KeySchemas) == 0 || f.Saved.Role == Input {
+		if all(f.Topic) == nil || f.Saved == nil || len(f.Saved.KeySchemas) == 0 || f.Saved.Role == Input {
 			continue
 		}
-		now, err := schemasOf(ctx, all[f.Topic], f.Topic, true)
+		now, err := schemasOf(ctx, all(f.Topic), f.Topic, true)
 		if err != nil {
 			return err
 		}

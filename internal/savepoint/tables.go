@@ -61,7 +61,8 @@ func (p *Plan) isBlank(ctx context.Context, f *Fill) (isBlank bool, err error) {
 
 // checkTable refuses a source topic from which tasks would not get the saved rows.
 func (p *Plan) checkTable(ctx context.Context, f *Fill) error {
-	const remedy = "restore with a build that leaves topology.SourceIsChangelog out, and the rows go to a changelog"
+	const remedy = "restore with a build that leaves topology.SourceIsChangelog out, and the rows go to a changelog; " +
+		"or, at the cost of its unread records, replace the topic by an empty one, and the rows go there"
 	switch {
 	case f.Saved.Records() == 0:
 		return nil

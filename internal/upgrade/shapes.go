@@ -199,6 +199,7 @@ func (l losses) err(app string, d *state.Decl) error {
 			"stop all instances and delete the topic %s; ", strings.Join(dropped, ", "), engine.ShapesTopic(app))
 	}
 	return fmt.Errorf("%w: store %q: the JSON type of its values would drop or misread what is stored: %s; "+
-		"go back to the build that wrote the rows; or keep the state with serde.Converted; %s%s",
+		"go back to the build that wrote the rows; or keep the state with serde.Converted; "+
+		"or convert it with `savepoint restore --convert`; %s%s",
 		ErrIncompatible, d.Name, texts(l.values), remove, anew)
 }

@@ -284,7 +284,8 @@ func (f *finding) err(allow bool) error {
 			"PartitionedAs, and its rows do not move (%s); go back; or run this version as another application; or, %s",
 			ErrIncompatible, f.store.Name, f.diff, Reset)
 	case f.kind == formatChanged:
-		return fmt.Errorf("%w: store %q: %s; go back, or %s, with which the store starts empty", ErrIncompatible,
+		return fmt.Errorf("%w: store %q: %s; go back, or %s, with which the store starts empty; "+
+			"`savepoint restore --convert` keeps the rows if only the values differ (docs/savepoints.md)", ErrIncompatible,
 			f.store.Name, f.diff, f.anew())
 	case f.kind == isNew || allow:
 		return nil

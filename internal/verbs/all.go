@@ -31,6 +31,7 @@ func all() []verb {
 		{changing, doctorCommand},
 		{changing, dlqCommand},
 		{changing, resetCommand},
+		{changing, savepointCommand},
 	}
 }
 

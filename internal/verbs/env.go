@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/host"
 	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/migrate"
 	"github.com/kolkstreams/kolk/internal/output"
 	"github.com/kolkstreams/kolk/internal/setup"
 	"github.com/kolkstreams/kolk/internal/shell"
@@ -26,6 +27,7 @@ type Service struct {
 	Topology      func(*registry.Registry) (*topology.Topology, error)
 	Setup         func(context.Context, *kolk.App) error
 	NoSideEffects bool
+	Migrations    []migrate.Func
 }
 
 // Env is what all verbs share. Out, In, Log and Program are set once a verb runs.

@@ -67,6 +67,7 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	if c == nil {
 		return nil, errNoRegistry
 	}
+	usertopic.NoteSchemas(ctx, at.Topic, c)
 	c.mu.Lock()
 	c.clock++
 	called := c.clock

@@ -5,26 +5,18 @@ import (
 	"fmt"
 )
 
-// Rows name their schemas by id. With these methods, savepoints check that ids keep their meaning.
-
-// EachSchema calls visit for the versions of a topic's subject, the oldest first.
-func (u unbound[T]) EachSchema(ctx context.Context, topic string, key bool, visit func(id int, text string)) error {
-	if u.client == nil {
-		return errNoRegistry
-	}
-	all, err := (&binder[T]{unbound: u, subject: topicSubject(topic, key)}).versions(ctx)
+// Each implements usertopic.Schemas.
+func (c *client) Each(ctx context.Context, topic string, key bool, visit func(id int, text string)) error {
+	all, err := (&binder[any]{unbound: unbound[any]{client: c}, subject: topicSubject(topic, key)}).versions(ctx)
 	for _, s := range all {
 		visit(s.ID, s.Schema.Schema)
 	}
 	return err
 }
 
-// SchemaText returns the schema with an id; empty if there is none.
-func (u unbound[T]) SchemaText(ctx context.Context, id int) (string, error) {
-	if u.client == nil {
-		return "", errNoRegistry
-	}
-	s, err := u.client.byID(ctx, id)
+// Text implements usertopic.Schemas.
+func (c *client) Text(ctx context.Context, id int) (string, error) {
+	s, err := c.byID(ctx, id)
 	if err != nil && !isMissing(err) {
 		return "", requestError(fmt.Sprint("schema ", id), err)
 	}

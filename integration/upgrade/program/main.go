@@ -22,7 +22,14 @@ import (
 // additions extend the topology by what later releases have.
 var additions []func(b *topology.Builder, app string)
 
+// verbs is the main function if the arguments begin with a verb.
+var verbs func()
+
 func main() {
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
+		verbs()
+		return
+	}
 	c := kolk.Config{Workers: 1, Memory: 64 << 20, MinFreeDisk: 1, CheckpointEvery: time.Second,
 		CommitEvery: 100 * time.Millisecond, SessionTimeout: time.Minute,
 		InternalTopics: kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}}}
