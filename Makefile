@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo parity bench benchpage contender cdc sink chaos damage verify plans brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos damage verify plans brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -52,6 +52,15 @@ fuzz: ## every fuzz target for FUZZTIME=10s
 
 demo: ## the flights job with an embedded broker (KAFKA=host:port: on that cluster)
 	@cd examples && go run ./flights
+
+live: ## the demo with its web page, until Ctrl-C: LISTEN=localhost:8080
+	@cd examples && go run ./flights -live '$(or $(LISTEN),localhost:8080)'
+
+bundle: ## format and build the web page, after a change of its sources
+	@.ci/page bundle
+
+page: ## the web page in Chromium, against three instances; leaves screenshots in internal/page/_web/build/shots
+	@.ci/page test
 
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity

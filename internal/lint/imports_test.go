@@ -28,7 +28,7 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = "internal/control internal/pause internal/savepoint " +
+const client = "internal/page/testbroker internal/control internal/pause internal/savepoint " +
 	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
 	" internal/overview internal/dev sqlsink internal/shoptest internal/verbs"
 
@@ -37,18 +37,19 @@ const runtime = "internal/pause internal/replica internal/statedir internal/repo
 
 // rules has every package of the library. The root is ".".
 var rules = map[string]rule{
-	"internal/logtest":   {},
-	"internal/cdc":       {production: "internal/connect"},
-	"internal/connect":   {},
-	"internal/stale":     {},
-	"internal/page":      {tests: "internal/overview"},
-	"internal/seal":      {},
-	"internal/shape":     {},
-	"internal/usertopic": {},
-	"internal/lenient":   {production: "internal/shape internal/usertopic"},
-	"internal/state":     {},
-	"internal/span":      {production: "internal/state"},
-	"internal/bloom":     {production: "internal/state"},
+	"internal/logtest":         {},
+	"internal/cdc":             {production: "internal/connect"},
+	"internal/connect":         {},
+	"internal/stale":           {},
+	"internal/page/testbroker": {},
+	"internal/page":            {tests: "internal/overview"},
+	"internal/seal":            {},
+	"internal/shape":           {},
+	"internal/usertopic":       {},
+	"internal/lenient":         {production: "internal/shape internal/usertopic"},
+	"internal/state":           {},
+	"internal/span":            {production: "internal/state"},
+	"internal/bloom":           {production: "internal/state"},
 	"internal/inspect": {
 		production: "changelog store/badgerstore store/memstore internal/admin internal/buffer internal/diff " +
 			"internal/engine internal/extsort internal/serve internal/shell internal/state internal/text " +
@@ -241,7 +242,7 @@ var foreign = map[string]rule{
 	"github.com/twmb/franz-go": {production: client},
 	// About topology, see TestTopologyOnlyKnowsRecords.
 	"github.com/twmb/franz-go/pkg/kgo":   {production: client + " topology tracing", tests: "debezium"},
-	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/dev internal/admin/admintest internal/apptest", tests: client},
+	"github.com/twmb/franz-go/pkg/kfake": {production: "internal/dev internal/page/testbroker internal/admin/admintest internal/apptest", tests: client},
 	// This module does not contain the Kafka client.
 	"github.com/twmb/franz-go/pkg/sr": {
 		production: "debezium internal/dev internal/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
