@@ -54,3 +54,12 @@ func (c *Cluster) inspectTopics(ctx context.Context) error {
 // IsMissing reports whether a read-only Cluster has not found a topic of the graph. If the topic is
 // internal, Count is the number of partitions that a start would give it.
 func (t *Topics) IsMissing(topic string) bool { return slices.Contains(t.missing, topic) }
+
+// LacksShapes reports whether CompareShapes had to do without the recorded JSON types.
+func (c *Cluster) LacksShapes() bool {
+	if c.Topics.shapes == nil {
+		return false
+	}
+	defer c.Topics.shapes.lock()()
+	return c.Topics.shapes.isOff
+}

@@ -40,6 +40,8 @@ type Plan struct {
 	Stores   []Store
 	Refusals []string
 	Notices  []report.Notice
+	// Doubt says why a start may be refused although there are no Refusals.
+	Doubt string `json:",omitempty"`
 }
 
 type planner struct {
@@ -153,6 +155,10 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 		p.refuse(err)
 	} else if err != nil {
 		return err
+	}
+	if c.LacksShapes() {
+		p.Doubt = "the JSON types were not compared; grant READ and DESCRIBE_CONFIGS on topic " +
+			engine.ShapesTopic(c.Application) + ", and see that it has a leader"
 	}
 	for _, bind := range c.Graph.Bind {
 		err := bind(usertopic.DryRun(ctx), c.Application)

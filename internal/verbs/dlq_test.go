@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/text"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func dlqBinary(w *apptest.World, app string, declare func() *topology.Builder) binary {
@@ -112,7 +114,9 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 		`waiting; dropped as a duplicate by "seen"`: func(s stream) {
 			fail(s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k }))
 		},
-		`risky; may replace a newer row of "rows"`: func(s stream) { fail(s.ToTable("rows", store.FiniteKeys(9)).Stream()) },
+		`risky; may replace a newer row of "rows"`: func(s stream) {
+			fail(s.ToTable("rows", store.FiniteKeys(9)).Stream())
+		},
 	} {
 		apptest.Run(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
 			b := dlqBinary(w, "shop", func() *topology.Builder {
@@ -128,6 +132,59 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDLQNamesExactlyTheLettersThatWindowsWillDrop(t *testing.T) {
+	t.Parallel()
+	const ms, start = time.Millisecond, 1_700_000_000_000
+	apptest.Run(t, map[string]int32{"in": 1, "rows": 1, "dead": 1}, func(w *apptest.World) {
+		var isFixed atomic.Bool
+		passes := func(_, v string) bool {
+			if v == "bad" && !isFixed.Load() {
+				panic("no")
+			}
+			return true
+		}
+		last := func(_, v string) string { return v }
+		b := dlqBinary(w, "shop", func() *topology.Builder {
+			b := topology.New()
+			s := b.Stream(tallyTopic("in")).Filter(passes)
+			s.Deduplicate("seen", 7*ms, func(k, _ string) string { return k })
+			s.GroupByKey().Windowed(window.Hopping(10*ms, 5*ms).Grace(2*ms)).Reduce("hopping", last)
+			s.GroupByKey().Windowed(window.Sliding(4*ms).Grace(ms)).Reduce("sliding", last)
+			s.GroupByKey().Sessions(window.Sessions(6*ms).Grace(3*ms)).Reduce("session", last)
+			s.Repartition("moved").GroupByKey().Windowed(window.Tumbling(10*ms).Grace(2*ms)).Reduce("far", last).Final().
+				Filter(func(window.Key[string], string) bool { panic("no") })
+			b.Table("rows", tallyTopic("rows"), store.FiniteKeys(9)).Stream().Filter(passes)
+			return b
+		})
+		w.SendN(23, func(i int) *kgo.Record {
+			return &kgo.Record{Topic: "in", Key: fmt.Append(nil, i), Timestamp: time.UnixMilli(start + int64(i)),
+				Value: []byte(map[bool]string{true: "good", false: "bad"}[i%22 == 0])}
+		})
+		w.Send("rows", "k=bad")
+		dlqRun(w, b)
+		b.ok("dlq", "list").says("21 waiting", "1 no-source", "1 risky", `may replace a newer row of "rows"`)
+		var letters []dlq.Letter
+		b.ok("dlq", "list", "--state", "waiting", "-o", "json").decode(&letters)
+		var said, dropped []string
+		for _, l := range letters {
+			for _, warning := range l.Warnings {
+				said = append(said, fmt.Sprint(l.Time.UnixMilli()-start, " ", warning))
+			}
+		}
+		isFixed.Store(true)
+		b.Config.Hooks = &kolk.Hooks{OnDrop: func(d kolk.Drop) {
+			dropped = append(dropped, fmt.Sprintf("%d %s for %q", d.Time.UnixMilli()-start, d.Reason, d.Node))
+		}}
+		b.ok("dlq", "replay", "--execute")
+		dlqRun(w, b)
+		slices.Sort(said)
+		slices.Sort(dropped)
+		if diff := cmp.Diff(said, slices.Compact(dropped)); diff != "" || len(said) == 0 {
+			w.T.Errorf("(-said +dropped):\n%s", diff)
+		}
+	})
 }
 
 // dlqWorld has the application shop, which has read the topic "in". body gets cmd/kolk.
@@ -186,7 +243,7 @@ func TestDLQLettersFromBeforeAResetAreNotReplayed(t *testing.T) {
 func TestDLQReplaysEachLetterOnceUnderKillsAndRivals(t *testing.T) {
 	t.Parallel()
 	const letters = 600 // two transactions
-	for n, isKilled := 1, true; isKilled; n++ {
+	for n, isKilled := 1, true; isKilled; n += killStride() {
 		dlqWorld(t, func(w *apptest.World, b binary) {
 			w.SendN(letters, func(i int) *kgo.Record { return dlqLetter("shop", i, fmt.Sprint(i)) })
 			isKilled = b.diesAfter(w, n, "dlq", "replay", "--execute")

@@ -1,7 +1,7 @@
 package verbs_test
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -128,11 +128,15 @@ func TestEachRoleHasTheACLsForPlanDoctorDLQAndReset(t *testing.T) {
 			}
 		}
 		opts = append(opts, kfake.User("PLAIN", string(role), "secret", all...))
+		if role == admin.Reads {
+			all = slices.DeleteFunc(slices.Clone(all), func(a kfake.ACL) bool { return a.Name == engine.ShapesTopic("shop") })
+			opts = append(opts, kfake.User("PLAIN", "no types", "secret", all...))
+		}
 	}
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "bad": 1, "dead": 1}, func(w *apptest.World) {
 		as := func(role admin.Role) binary {
 			b := dlqBinary(w, "shop", shop)
-			b.Config.Kafka = append(b.Config.Kafka, kgo.SASL(plain.Auth{User: fmt.Sprint(role), Pass: "secret"}.AsMechanism()))
+			b.Config.Kafka = append(b.Config.Kafka, kgo.SASL(plain.Auth{User: string(role), Pass: "secret"}.AsMechanism()))
 			return b
 		}
 		reader, writer := as(admin.Reads).provenReadOnly(), as(admin.Writes)
@@ -146,6 +150,7 @@ func TestEachRoleHasTheACLsForPlanDoctorDLQAndReset(t *testing.T) {
 		dlqRun(w, as(admin.Runs))
 		as(admin.Runs).ok("doctor", "--role", "run").says("ACLs ok")
 		reader.ok("plan").says("a kept")
+		as("no types").exits(4, "plan").says("the JSON types were not compared")
 		reader.ok("doctor").says("ACLs warning")
 		reader.ok("doctor", "--role", "read").says("ACLs ok")
 		reader.exits(3, "doctor", "--role", "run").says("WRITE on topic out", "READ on group shop")

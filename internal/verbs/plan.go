@@ -22,6 +22,8 @@ func planCommand(e *Env) *cobra.Command {
 			}
 			if err = e.Out.Result(p, func() { e.showPlan(p) }); err == nil && len(p.Refusals) > 0 {
 				return exit(Negative, "this build would be refused")
+			} else if err == nil && p.Doubt != "" {
+				return exit(CannotTell, "cannot tell: %s", p.Doubt)
 			}
 			return err
 		},
@@ -42,7 +44,7 @@ func (e *Env) showPlan(p *plan.Plan) {
 	for _, why := range p.Refusals {
 		e.Out.Say("\nRefused: %s", why)
 	}
-	if len(p.Refusals) == 0 {
+	if len(p.Refusals) == 0 && p.Doubt == "" {
 		e.Out.Say("\nThis build can start.")
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/admin/admintest"
 	"github.com/kolkstreams/kolk/internal/apptest"
+	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/internal/plan"
+	"github.com/kolkstreams/kolk/internal/reset"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -49,6 +52,14 @@ func (b binary) diesAfter(w *apptest.World, n int, args ...string) bool {
 		w.T.Fatalf("%q with %d requests: exit code %d: %s", args, n, o.code, o.stderr)
 	}
 	return left.Load() < 0
+}
+
+// killStride says at every how many requests a verb is killed.
+func killStride() int {
+	if testing.Short() {
+		return 4
+	}
+	return 1
 }
 
 func resetLeaves(w *apptest.World, want ...string) {
@@ -147,7 +158,7 @@ func TestResetThatWasKilledCannotStartAndCanBeRepeated(t *testing.T) {
 		apptest.Run(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 			w.Send("in", "k=1", "k=2")
 			b := binaryOf(w, "shop", declare)
-			for n := 1; ; n++ {
+			for n := 1; ; n += killStride() {
 				w.OK(tallyRun(w, w.Config("shop"), shop))
 				if tallyIs(w, "out", "||"); !b.diesAfter(w, n, "reset", "--execute") {
 					return
@@ -175,6 +186,36 @@ func TestResetClearsTheJournalAndKeepsPauses(t *testing.T) {
 		resetLeaves(w, "shop-control-topic", "shop-failures-topic")
 		if all := w.Read("shop-control-topic"); len(all) != 3 || string(all[2].Key) != "journal/1" || all[2].Value != nil {
 			w.T.Errorf("the control topic: %v", all)
+		}
+	})
+}
+
+func TestPlanAndResetKnowEveryKindOfState(t *testing.T) {
+	t.Parallel()
+	declare := func() *topology.Builder { return everystate.Topology("shop", func(_, _ string) {}) }
+	apptest.Run(t, nil, func(w *apptest.World) {
+		d := everystate.NewDriver(w.T.Context(), w.T, "shop", kgo.SeedBrokers(w.Fake.ListenAddrs()...),
+			kgo.Dialer(w.Net.DialContext))
+		d.CreateTopics()
+		d.FillGlobal()
+		r := w.Start(declare(), w.Config("shop")).Ready()
+		d.Process(0, 2)
+		var before plan.Plan
+		o := binaryOf(w, "shop", declare).provenReadOnly().ok("plan", "-o", "json")
+		o.decode(&before)
+		if slices.ContainsFunc(before.Stores, func(s plan.Store) bool { return s.Verdict != plan.Kept }) {
+			w.T.Error(o.stdout)
+		}
+		w.OK(r.Stop())
+		var done struct{ Plan reset.Plan }
+		binaryOf(w, "shop", nil).ok("reset", "--execute", "-o", "json").decode(&done)
+		var deleted []string
+		for _, topic := range done.Plan.Delete {
+			deleted = append(deleted, topic.Name)
+		}
+		top, err := declare().Build()
+		if w.OK(err); !slices.Equal(deleted, top.Topics("shop").Internal) {
+			w.T.Errorf("deleted %q, want %q", deleted, top.Topics("shop").Internal)
 		}
 	})
 }
