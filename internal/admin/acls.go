@@ -18,12 +18,12 @@ const (
 
 // ACL is what a role must be allowed to do with a resource.
 type ACL struct {
-	Resource   string // topic, group or transactional-id
-	Name       string
-	IsPrefix   bool `json:",omitzero"`
-	Operations []string
-	Why        string
-	IsOptional bool `json:",omitzero"` // only some features need it
+	Resource   string   `json:"resource"` // topic, group or transactional-id
+	Name       string   `json:"name"`
+	IsPrefix   bool     `json:"prefix,omitzero"`
+	Operations []string `json:"operations"`
+	Why        string   `json:"why"`
+	IsOptional bool     `json:"optional,omitzero"` // only some features need it
 }
 
 // ACLs returns the ACLs of a role. Topics that records choose are missing, and so are those that

@@ -43,17 +43,19 @@ const sourceHeaders = "__streams.errors."
 
 // Letter is a record of a dead letter topic.
 type Letter struct {
-	ID           string    // topic/partition@offset
-	Time         time.Time // event time
-	Application  string    `json:",omitempty"`
-	Source       string    `json:",omitempty"` // where the task has read the record, like ID
-	Sender       string    `json:",omitempty"` // the operator in which the record has waited
-	Node, Reason string
-	Error        string `json:",omitempty"`
-	Key, Value   jsontext.Value
-	ReplayOf     string `json:",omitempty"` // the letter whose replay has failed again
-	State        string
-	Warnings     []string `json:",omitempty"` // what a replay would do
+	ID          string         `json:"id"`   // topic/partition@offset
+	Time        time.Time      `json:"time"` // event time
+	Application string         `json:"application,omitempty"`
+	Source      string         `json:"source,omitempty"` // where the task has read the record, like ID
+	Sender      string         `json:"sender,omitempty"` // the operator in which the record has waited
+	Node        string         `json:"node"`
+	Reason      string         `json:"reason"`
+	Error       string         `json:"error,omitempty"`
+	Key         jsontext.Value `json:"key"`
+	Value       jsontext.Value `json:"value"`
+	ReplayOf    string         `json:"replay_of,omitempty"` // the letter whose replay has failed again
+	State       string         `json:"state"`
+	Warnings    []string       `json:"warnings"` // what a replay would do
 
 	record    changelog.Record
 	at        position
@@ -113,7 +115,7 @@ func (l *Letter) decoded(catalog *text.Catalog) Letter {
 	}
 	out := *l
 	out.Key, out.Value = decode(topic.Key, l.record.Key), decode(topic.Value, l.record.Value)
-	out.record = changelog.Record{}
+	out.record, out.Warnings = changelog.Record{}, append([]string{}, l.Warnings...)
 	return out
 }
 

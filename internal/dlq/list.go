@@ -26,11 +26,11 @@ type Options struct {
 
 // Listing describes the selected letters.
 type Listing struct {
-	Letters  []Letter
-	Selected int
-	Sources  map[string]int // of the selected letters, by topic
-	Warnings map[string]int // of the selected letters
-	States   map[string]int // also of the letters that are left out for their state
+	Letters  []Letter       `json:"letters"`
+	Selected int            `json:"selected"`
+	Sources  map[string]int `json:"sources"`  // of the selected letters, by topic
+	Warnings map[string]int `json:"warnings"` // of the selected letters
+	States   map[string]int `json:"states"`   // also of the letters that are left out for their state
 
 	scanner *scanner
 }

@@ -26,10 +26,11 @@ const (
 
 // Finding is a result of a check.
 type Finding struct {
-	Check, Level string
-	Subjects     []string `json:",omitempty"`
-	Text         string
-	Remedy       string `json:",omitempty"`
+	Check    string   `json:"check"`
+	Level    string   `json:"level"`
+	Subjects []string `json:"subjects"`
+	Text     string   `json:"text"`
+	Remedy   string   `json:"remedy,omitempty"`
 }
 
 // Options say what the application needs.
@@ -41,8 +42,8 @@ type Options struct {
 
 // Report has the findings of all checks.
 type Report struct {
-	Findings     []Finding
-	Transactions []markers.Transaction `json:",omitempty"`
+	Findings     []Finding             `json:"findings"`
+	Transactions []markers.Transaction `json:"transactions"`
 }
 
 // Problems returns the number of findings of that level.
@@ -67,6 +68,7 @@ type examiner struct {
 // Examine runs all checks. It changes nothing. A check that fails is a finding.
 func Examine(ctx context.Context, c *admin.Client, o Options) *Report {
 	x := &examiner{Options: o, c: c, configs: make(map[string]settings)}
+	x.Transactions = []markers.Transaction{}
 	for _, check := range []struct {
 		name, ok string
 		run      func(context.Context) error
@@ -94,7 +96,7 @@ func (x *examiner) add(level, subject, text, remedy string) {
 		return f.Check == x.check && f.Text == text && f.Remedy == remedy
 	})
 	if i < 0 {
-		i, x.Findings = len(x.Findings), append(x.Findings, Finding{x.check, level, nil, text, remedy})
+		i, x.Findings = len(x.Findings), append(x.Findings, Finding{x.check, level, []string{}, text, remedy})
 	}
 	if f := &x.Findings[i]; subject != "" && !slices.Contains(f.Subjects, subject) {
 		f.Subjects = append(f.Subjects, subject)

@@ -23,9 +23,9 @@ const (
 
 // Transaction is a transaction that stays open in a partition.
 type Transaction struct {
-	At              string // topic/partition@first offset
-	TransactionalID string `json:",omitempty"`
-	Outcome         string
+	At              string `json:"at"` // topic/partition@first offset
+	TransactionalID string `json:"transactional_id,omitempty"`
+	Outcome         string `json:"outcome"`
 
 	partition partition
 	leader    int32

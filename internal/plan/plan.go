@@ -33,15 +33,26 @@ const (
 )
 
 // Store is a store with what becomes of it.
-type Store struct{ Name, Verdict, Topic string }
+type Store struct {
+	Name    string `json:"name"`
+	Verdict string `json:"verdict"`
+	Topic   string `json:"topic"`
+}
+
+// Notice is a notice that the instances would have.
+type Notice struct {
+	Subject string `json:"subject"`
+	Problem string `json:"problem"`
+	Remedy  string `json:"remedy"`
+}
 
 // Plan is what a start would do.
 type Plan struct {
-	Stores   []Store
-	Refusals []string
-	Notices  []report.Notice
+	Stores   []Store  `json:"stores"`
+	Refusals []string `json:"refusals"`
+	Notices  []Notice `json:"notices"`
 	// Doubt says why a start may be refused although there are no Refusals.
-	Doubt string `json:",omitempty"`
+	Doubt string `json:"doubt,omitempty"`
 }
 
 type planner struct {
@@ -55,6 +66,7 @@ type planner struct {
 // Make returns the plan. allowMoved is Config.AllowMovedOffsets.
 func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err error) {
 	p := &planner{catalog: text.New(ctx, cfg.Graph, cfg.Application)}
+	p.Plan = Plan{Stores: []Store{}, Refusals: []string{}, Notices: []Notice{}}
 	cfg.Notice = p.notice
 	if p.c, err = admin.Open(ctx, cfg); err != nil {
 		return nil, err
@@ -85,8 +97,8 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err 
 }
 
 func (p *planner) notice(n report.Notice) {
-	if n.Problem != "" && !slices.Contains(p.Notices, n) {
-		p.Notices = append(p.Notices, n)
+	if n.Problem != "" && !slices.Contains(p.Notices, Notice(n)) {
+		p.Notices = append(p.Notices, Notice(n))
 	}
 }
 

@@ -36,12 +36,13 @@ type Options struct {
 
 // Plan is what a reset does.
 type Plan struct {
-	Groups       []string
-	Delete, Keep []admin.Topic
+	Groups []string      `json:"groups"`
+	Delete []admin.Topic `json:"delete"`
+	Keep   []admin.Topic `json:"keep"`
 	// Truncated are the inputs that have lost their first records, which the new state will lack.
-	Truncated []string
+	Truncated []string `json:"truncated"`
 	// Corrections is the number of those in the journal. The reset undoes them.
-	Corrections int
+	Corrections int `json:"corrections"`
 
 	c          *admin.Client
 	inputs     []string
@@ -61,7 +62,8 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{c: c, Groups: inv.Groups}
+	p := &Plan{c: c, Groups: append([]string{}, inv.Groups...), Delete: []admin.Topic{}, Keep: []admin.Topic{},
+		Truncated: []string{}}
 	if err := p.choose(ctx, inv, o); err != nil {
 		return nil, err
 	}

@@ -119,8 +119,8 @@ func (e *Env) showLetterCounts(x *dlq.Listing) {
 func (e *Env) replayLetters(ctx context.Context, x *dlq.Listing) error {
 	p := struct {
 		*dlq.Listing
-		OtherReaders map[string][]string
-		Sent         int
+		OtherReaders map[string][]string `json:"other_readers"`
+		Sent         int                 `json:"sent"`
 	}{Listing: x, OtherReaders: x.OtherReaders(ctx)}
 	show := func() {
 		e.showLetters(x)
