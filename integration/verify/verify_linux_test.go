@@ -93,7 +93,7 @@ func TestVerifyStaysWithinMemory(t *testing.T) {
 			t.Fatal("the instance has ended:", instance.Err())
 		case <-giveUp:
 			t.Fatal("the store does not get all rows")
-		case <-time.After(time.Second):
+		case <-time.After(time.Second + time.Duration(*rows)*5*time.Microsecond):
 		}
 	}
 	ok(instance.Kill())

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/admin"
 	"github.com/kolkstreams/kolk/internal/diff"
@@ -120,7 +121,10 @@ func (x *comparison) judge(key, want, got []byte) (diff.Verdict, error) {
 	}
 	switch {
 	case tag[0] == tagLater:
-		x.isLater = true
+		const note = "the changelog goes on after the checkpoint; later changes were not compared"
+		if x.isLater = true; !slices.Contains(x.report.Notes, note) {
+			x.report.Notes = append(x.report.Notes, note)
+		}
 	case tag[0] == tagPartition:
 		x.partitions++
 	case x.hasExpired(name):

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/serve"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/text"
 )
 
 // Instance reads state through the HTTP API of an instance, which may be of an earlier release.
@@ -160,10 +161,11 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 			var sub, partition int32
 			_, _ = fmt.Sscanf(task.Task, "%d_%d", &sub, &partition) // all releases name tasks so
 			for _, h := range task.HotKeys {
-				h.Partition = partition
+				h.Partition, h.Key = partition, unquoted(h.Key)
 				t.Hot = append(t.Hot, h)
 			}
 			for _, l := range task.LargeEntries {
+				l.Key, _ = jsontext.AppendQuote(nil, unquoted(text.Plain(l.Key))) // invalid UTF-8 is replaced
 				if l.Partition = partition; store == "" || l.Store == store {
 					t.Large = append(t.Large, l)
 				}
@@ -175,6 +177,14 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 	}
 	t.Missing = missing
 	return nil
+}
+
+// unquoted returns a key of Health as `state get` takes it.
+func unquoted(key string) string {
+	if s, err := strconv.Unquote(key); err == nil {
+		return s
+	}
+	return key
 }
 
 // Keep sorts both lists, and keeps the first n of each.

@@ -11,6 +11,11 @@ import (
 // that are not equal.
 func printReports(e *Env, reports []diff.Report) error {
 	verdict := diff.Overall(reports)
+	for i := range reports { // JSON has no null for a list
+		r := &reports[i]
+		r.Rows = append([]diff.Row{}, r.Rows...)
+		r.Doubts, r.Notes = append([]string{}, r.Doubts...), append([]string{}, r.Notes...)
+	}
 	err := e.Out.Result(struct {
 		Verdict diff.Verdict
 		Reports []diff.Report

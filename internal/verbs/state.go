@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"runtime/debug"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -61,10 +62,17 @@ func (e *Env) withChangelogs(ctx context.Context, names []string,
 		stores := slices.DeleteFunc(slices.Clone(catalog.Stores()), func(s *text.Store) bool {
 			return len(names) > 0 && !slices.Contains(names, s.Decl.Name)
 		})
+		if e.Signals { // the process is the verb's own, so the collector may go by Memory
+			defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), max(t.Memory, 128<<20)/4*3)))
+		}
 		progress := e.Out.Progress("changelog records")
 		defer progress.End()
-		return f(t, &inspect.Changelogs{Client: c, Memory: t.Memory, MaxAhead: t.MaxAhead, SkipRecords: t.SkipRecords,
-			IsAtLeastOnce: t.Given.Guarantee == kolk.AtLeastOnce, Progress: progress}, stores)
+		logs := &inspect.Changelogs{Client: c, Memory: t.Memory, MaxAhead: t.MaxAhead, SkipRecords: t.SkipRecords,
+			IsAtLeastOnce: t.Given.Guarantee == kolk.AtLeastOnce, Progress: progress}
+		if err := logs.LimitFetches(); err != nil {
+			return err
+		}
+		return f(t, logs, stores)
 	})
 }
 

@@ -183,9 +183,12 @@ func TestStateOfEveryKindIsReadAndVerified(t *testing.T) {
 				t.Errorf("%s: %d entries (-instance +changelog):\n%s", query, len(online), diff)
 			}
 		}
+		r.verify(0) // while the instance runs
+		if testing.Short() {
+			return
+		}
 		killed := t.TempDir()
 		w.OK(statedir.Copy(w.T.Context(), r.Config.StateDir, killed))
-		r.verify(0) // while the instance runs
 		w.OK(in.Stop())
 
 		dirs, _ := filepath.Glob(r.Config.StateDir + "/shop/*/*/rows")
@@ -230,7 +233,7 @@ func TestStateVerifyTellsFaultsFromCompaction(t *testing.T) {
 		in = r.run("b")
 		totalsBecome(w, s, append(input, produce(w, s.Events(100, 110))...))
 		w.OK(in.Stop())
-		if got := r.verify(0, "totals")[0]; got.Equal != shoptest.Customers {
+		if got := r.verify(0, "totals")[0]; got.Equal != shoptest.Customers || len(got.Notes) != 1 {
 			t.Errorf("%+v", got)
 		}
 		w.Fake.Compact()
@@ -281,10 +284,10 @@ func TestStateIsListedWithAndWithoutInstances(t *testing.T) {
 			b.exits(2, "state", "get", "plan", "k7").says("plans")
 			b.exits(2, "state", "get", "plans", "k7", "--at", "1").says("--at")
 			b.exits(2, "state", "scan", "hourly", "--from", "soon").says("--from")
-			b.ok("state", "top", "plans", "--limit", "1").says("large plans", "3007")
+			b.ok("state", "top", "plans", "--limit", "1").says("large plans", ` =1&\x1b[2J 3007`)
 		}
 		check(tool)
-		tool.ok("state", "top").says("hot plans", "k7")
+		tool.ok("state", "top").says("hot plans", " k7 ")
 		r.tamper = func(req *http.Request, serve func()) error { // an earlier release
 			req.URL.RawQuery = strings.Replace(req.URL.RawQuery, "limit=all", "limit=unknown", 1)
 			serve()

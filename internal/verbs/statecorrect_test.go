@@ -158,7 +158,9 @@ func TestStateOfEveryKindIsCorrected(t *testing.T) {
 			r.ok("state", "get", "rates", "B").says("corrected")
 			r.ok("state", "get", "rates", "new").says("corrected")
 		}
-		check()
+		if check(); testing.Short() {
+			return
+		}
 		r.w.OK(in.Stop())
 		r.verify(0, "rates", "session", "closed-store", "owners")
 		r.run("b")
@@ -243,7 +245,8 @@ func TestStateCorrectionIsCommittedOnceOrRefused(t *testing.T) {
 		for _, rec := range w.Read("out") {
 			got = append(got, string(rec.Value))
 		}
-		if want := strings.Fields("idle aborted lost lost+ moved resumed"); !slices.Equal(got, want) || len(r.journal()) != 5 {
+		want := strings.Fields("idle aborted lost lost+ moved resumed")
+		if !slices.Equal(got, want) || len(r.journal()) != 5 {
 			t.Errorf("output %q, want %q; journal: %+v", got, want, r.journal())
 		}
 	})
