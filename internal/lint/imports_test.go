@@ -29,7 +29,7 @@ const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
 const client = "internal/page/testbroker internal/control internal/pause internal/savepoint " +
-	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
+	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/reconcile internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
 	" internal/overview internal/dev sqlsink internal/shoptest internal/verbs"
 
 // runtime are the packages that all parts of a running instance use.
@@ -110,6 +110,11 @@ var rules = map[string]rule{
 	"internal/upgrade":   {production: "internal/shape internal/state internal/engine"},
 	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
 	"internal/local":     {production: "internal/state internal/engine internal/replica internal/watermark", tests: public + everyStore},
+	"internal/sheet":     {production: "internal/text"},
+	"internal/reconcile": {
+		production: "changelog store/badgerstore internal/state internal/span internal/engine internal/local internal/text " +
+			"internal/sheet internal/diff internal/extsort internal/cluster internal/admin internal/savepoint internal/correction",
+	},
 	"debezium": {
 		production: "serde serde/registry processor topology internal/cdc internal/usertopic",
 		tests:      public + "serde/registry/registrytest",

@@ -21,6 +21,8 @@ func all() []verb {
 	return []verb{
 		{running, runCommand},
 		{reading, statusCommand},
+		{reading, reconcileCommand},
+		{reading, explainCommand},
 		{reading, stateCommand},
 		{running, devCommand},
 		{reading, describeCommand},
