@@ -47,7 +47,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	if t == nil {
 		return nil, errors.New("kolk: the topology is nil; check the error of Build")
 	}
-	g := engine.GraphOf(t)
+	g := engine.GraphOf(t).For(c.Application)
 	c.fill()
 	if err := c.validate(g); err != nil {
 		return nil, err

@@ -74,6 +74,9 @@ func (a *App) addPauses(h *Health) {
 	for _, p := range a.pauses().Pauses {
 		h.Pauses = append(h.Pauses, PauseHealth{p.Holder, p.Reason, p.Since, p.Stage.String()})
 	}
+	if in := a.instance.Load(); h.State == Running && in != nil && in.IsTrial() {
+		h.Reason += "; another version writes the real outputs"
+	}
 	if h.State == Running && a.isPaused() {
 		h.Reason += "; the application is paused" // probes show this to everybody, so without its reason
 	}

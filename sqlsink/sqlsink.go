@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -117,7 +116,7 @@ func (s *Sink) Attach(app *kolk.App) {
 	inside := host.Of(app)
 	inside.Beside = append(inside.Beside, newMember(s, inside.Settings(), func() bool {
 		in := inside.Instance()
-		return in != nil && !strings.Contains(inside.Settings().Application, "-dualrun-")
+		return in != nil && !in.IsTrial()
 	}).run)
 }
 

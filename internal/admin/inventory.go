@@ -26,6 +26,7 @@ const (
 	Repartition = "repartition"
 	Anchor      = "anchor"
 	Control     = "pause and corrections"
+	Trial       = "output of a dual run"
 	Replayed    = "replayed dead letters"
 )
 
@@ -121,7 +122,8 @@ func (c *Client) Inventory(ctx context.Context) (inv Inventory, err error) {
 			}
 		}
 		isDeclared := slices.Contains(declared, t.Name)
-		t.IsFormer = c.HasTopology() && !isDeclared && fixedTopics[t.Name[len(c.Application):]] == ""
+		t.IsFormer = c.HasTopology() && !isDeclared && t.Kind != Trial &&
+			fixedTopics[t.Name[len(c.Application):]] == ""
 		switch {
 		case own == yes && other < yes, isDeclared && other == no:
 			t.Other = ""
@@ -166,6 +168,8 @@ func kindOf(app, topic string) string {
 		return Repartition
 	case anchorName.MatchString(rest):
 		return Anchor
+	case engine.IsDual(app) && engine.RealTopic(app, topic) != topic:
+		return Trial
 	}
 	return fixedTopics[topic[len(app):]]
 }
@@ -187,7 +191,7 @@ func claimOf(app string, offsets []Offset, t Topic) (c claim) {
 	switch {
 	case kindOf(app, t.Name) == "", t.Kind == Changelog && isRead: // a source can serve as a changelog
 		return no
-	case fixedTopics[t.Name[len(app):]] != "":
+	case fixedTopics[t.Name[len(app):]] != "" || t.Kind == Trial:
 		return yes
 	case len(offsets) == 0 || isRead:
 		c = maybe

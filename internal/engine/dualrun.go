@@ -73,10 +73,10 @@ func (g *Graph) For(app string) *Graph {
 				in.Name, in.Start = TrialTopic(app, in.Name), Start{}
 			}
 		}
-		for _, o := range s.Outputs {
+		for i, o := range s.Outputs {
 			if !o.Dynamic && isBetween(o.Topic) {
-				own := &Output{Topic: Topic{Name: TrialTopic(app, o.Name)}, Node: o.Node, Linked: o.Linked}
-				sub.Outputs[slices.Index(s.Outputs, o)], sub.Outputs = own, append(sub.Outputs, o)
+				sub.Outputs[i] = &Output{Topic: Topic{Name: TrialTopic(app, o.Name)}, Node: o.Node, Linked: o.Linked}
+				sub.Outputs = append(sub.Outputs, o)
 			}
 		}
 		out.Subs = append(out.Subs, &sub)

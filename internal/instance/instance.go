@@ -125,6 +125,11 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	in.agent.Go(func() { env.Pauses.Run(env.Context) })
+	if env.IsTrial() { // a refused member would take tasks away, and keep a restore from beginning
+		if _, err := env.AwaitRole(env.Context); err != nil {
+			return nil, err
+		}
+	}
 	if err := in.join(); err != nil {
 		return nil, err
 	}

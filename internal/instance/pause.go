@@ -8,6 +8,9 @@ import (
 // Pauses returns what the pauses of the application ask of this instance.
 func (in *Instance) Pauses() *pause.Order { return in.env.Pauses.Order() }
 
+// IsTrial reports whether another version of a dual run writes the real outputs.
+func (in *Instance) IsTrial() bool { return in.env.IsTrial() }
+
 // newAgent returns the agent for pauses. It must not run before all workers exist.
 func (in *Instance) newAgent() *pause.Agent {
 	return pause.NewAgent(in.env.Cluster, pause.Host{

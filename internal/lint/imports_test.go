@@ -28,7 +28,7 @@ const everyStore = "store/memstore store/badgerstore store/storetest "
 const public = "serde window store processor topology topology/topologytest "
 
 // client are the packages that know of Kafka's client.
-const client = "internal/page/testbroker internal/control internal/pause internal/savepoint " +
+const client = "internal/page/testbroker internal/control internal/dualrun internal/pause internal/savepoint " +
 	". internal/admin internal/admin/admintest internal/dlq internal/doctor internal/reset internal/setup changelog exactlyonce rebalance internal/markers internal/cluster internal/patterns internal/reconcile internal/retention internal/worker internal/globals internal/instance internal/everystate internal/apptest" +
 	" internal/overview internal/dev sqlsink internal/shoptest internal/verbs"
 
@@ -159,10 +159,14 @@ var rules = map[string]rule{
 	"internal/admin/admintest": {},
 	"internal/control":         {production: "changelog"},
 	"internal/pause":           {production: "internal/control internal/cluster internal/engine internal/report"},
-	"internal/patterns":        {production: "internal/engine internal/report internal/cluster"},
-	"internal/retention":       {production: "changelog internal/state internal/report internal/cluster"},
+	"internal/dualrun": {
+		production: "changelog internal/admin internal/cluster internal/diff internal/engine internal/extsort " +
+			"internal/pause internal/savepoint internal/text internal/usertopic",
+	},
+	"internal/patterns":  {production: "internal/engine internal/report internal/cluster"},
+	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},
 	"internal/worker": {
-		production: "internal/control internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
+		production: "serde internal/control internal/control internal/usertopic changelog exactlyonce rebalance store/badgerstore store/memstore internal/markers " +
 			"internal/state internal/engine internal/hotkeys internal/upgrade internal/watermark " + runtime,
 		tests: public,
 	},

@@ -56,9 +56,9 @@ var noOrder = new(Order)
 
 // NewAgent returns an agent that has sent no request yet.
 func NewAgent(c *cluster.Cluster, host Host) *Agent {
-	a := &Agent{c: c, host: host, log: control.NewLog(c.Client, c.Control(), pausePrefix, ackPrefix),
+	a := &Agent{c: c, host: host, log: control.NewLog(c.Client, c.Control(), prefixes...),
 		wake: make(chan struct{}, 1), acks: make(map[string]any)}
-	a.order.Store(noOrder)
+	a.order.Store(orderOf(roleOf(nil, c.Application), nil))
 	return a
 }
 
@@ -117,7 +117,7 @@ func (a *Agent) refresh() (expired map[string]any) {
 	entries, _ := a.log.Entries()
 	leases := make(map[string]renewal)
 	expired = make(map[string]any)
-	o := orderOf(slices.DeleteFunc(parse(entries), func(p Pause) bool {
+	o := orderOf(roleOf(entries, a.c.Application), slices.DeleteFunc(parse(entries), func(p Pause) bool {
 		r, known := a.leases[p.ID]
 		isOver := known && p.Lease > 0 && time.Since(r.at) >= p.lease()
 		if isOver {
@@ -137,6 +137,9 @@ func (a *Agent) refresh() (expired map[string]any) {
 	a.mu.Unlock()
 	if o.Stage != before.Stage {
 		a.c.Log.Info("pause changed", "from", before.Stage.String(), "to", o.Stage.String())
+	}
+	if o.Role.Generation != before.Role.Generation {
+		a.c.Log.Info("role in a dual run", "writes_real_outputs", o.Role.IsLive)
 	}
 	if o.Epoch != before.Epoch {
 		a.host.Changed()

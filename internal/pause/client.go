@@ -38,7 +38,7 @@ func Open(c control.Conn) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{c, client, kadm.NewClient(client), control.NewLog(client, c, pausePrefix, ackPrefix)}, nil
+	return &Client{c, client, kadm.NewClient(client), control.NewLog(client, c, prefixes...)}, nil
 }
 
 // Close closes the connections. Pauses stay.

@@ -86,9 +86,12 @@ type note struct {
 const (
 	pausePrefix = "pause/"
 	ackPrefix   = "ack/"
+	rolePrefix  = "role/"
 	leaseNote   = "lease"
 	waitsNote   = "waits"
 )
+
+var prefixes = []string{pausePrefix, ackPrefix, rolePrefix}
 
 // Pause is a request, and how far it has come.
 type Pause struct {
@@ -166,7 +169,8 @@ func parse(entries map[string]control.Entry) (all []Pause) {
 // Order is what all pauses together ask of the tasks. It is never changed.
 type Order struct {
 	Pauses []Pause
-	// Epoch is equal in all instances that have read the same requests and stages; 0 without any.
+	Role   Role
+	// Epoch is equal in all instances that have read the same role, requests and stages.
 	Epoch      uint64
 	Stage      Stage // the latest
 	IsNow      bool  // a pause has no offsets
@@ -174,14 +178,15 @@ type Order struct {
 	Watermarks map[string]int64 // by task
 }
 
-func orderOf(pauses []Pause) *Order {
-	o, h := &Order{Pauses: pauses, Watermarks: make(map[string]int64)}, fnv.New64a()
+func orderOf(role Role, pauses []Pause) *Order {
+	o, h := &Order{Pauses: pauses, Role: role, Watermarks: make(map[string]int64)}, fnv.New64a()
 	for _, p := range pauses {
 		o.Stage, o.IsNow, o.WantsAcks = max(o.Stage, p.Stage), o.IsNow || p.At == nil, o.WantsAcks || p.Stage < Paused
 		maps.Copy(o.Watermarks, p.notes[Draining].Watermarks)
 		fmt.Fprintln(h, p.ID, p.Stage, p.notes[Draining].Watermarks)
-		o.Epoch = h.Sum64()
 	}
+	fmt.Fprint(h, role.key)
+	o.Epoch = h.Sum64()
 	return o
 }
 
@@ -205,6 +210,7 @@ type Ack struct {
 	Time      int64                        // stream time
 	HeldBack  int64                        `json:",omitzero"` // ms, by the watermark
 	Clocks    map[string]engine.StoreClock `json:",omitzero"`
+	Between   []string                     `json:",omitzero"` // see engine.Graph.Between
 }
 
 func ackOf(entries map[string]control.Entry, task string) (a Ack, ok bool) {

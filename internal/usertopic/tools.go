@@ -24,6 +24,20 @@ func DryRun(ctx context.Context) context.Context { return context.WithValue(ctx,
 // IsDryRun reports whether a context comes from DryRun.
 func IsDryRun(ctx context.Context) bool { return ctx.Value(dryRunKey{}) != nil }
 
+type trialKey struct{}
+
+// Trial returns a context with which Bind adds no version to a user's subject. It registers such a
+// schema in a subject of the application.
+func Trial(ctx context.Context, app string) context.Context {
+	return context.WithValue(ctx, trialKey{}, app)
+}
+
+// TrialOf returns the application that Trial was given; empty for other contexts.
+func TrialOf(ctx context.Context) string {
+	app, _ := ctx.Value(trialKey{}).(string)
+	return app
+}
+
 // StandIn may point to a *registry.Registry. It then replaces every other one in the process, and
 // takes all schemas. A context could not do this, because Topic.Record binds without one.
 var StandIn atomic.Pointer[any]

@@ -29,6 +29,7 @@ func all() []verb {
 		{reading, topicsCommand},
 		{changing, pauseCommand},
 		{changing, resumeCommand},
+		{changing, dualrunCommand},
 		{reading, planCommand},
 		{changing, doctorCommand},
 		{changing, dlqCommand},

@@ -90,8 +90,10 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		return err
 	}
 	plan := struct {
-		At, Others, PausedAt pause.Offsets
-		Unread               int64
+		At       pause.Offsets `json:"at,omitempty"`
+		Others   pause.Offsets `json:"others,omitempty"`
+		PausedAt pause.Offsets `json:"paused_at,omitempty"`
+		Unread   int64         `json:"unread"`
 	}{At: r.At, Others: r.Others, PausedAt: make(pause.Offsets)}
 	return e.Apply(&plan, func() {
 		if r.At == nil {
@@ -149,7 +151,12 @@ func resumeCommand(e *Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return e.Apply(all, func() {
+				plan := []map[string]any{}
+				for _, p := range all {
+					plan = append(plan, map[string]any{"holder": p.Holder, "reason": p.Reason, "since": p.Since,
+						"stage": p.Stage, "ends": p.Name == pause.Operator})
+				}
+				return e.Apply(map[string]any{"pauses": plan}, func() {
 					if len(all) == 0 {
 						e.Out.Say("%s is not paused.", t.Application)
 					}

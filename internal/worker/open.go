@@ -82,9 +82,11 @@ func (o *opener) open() error {
 	if err := o.replica.Wait(o.ctx); err != nil {
 		return err
 	}
-	if err := o.env.Pauses.Await(o.ctx); err != nil {
+	role, err := o.env.AwaitRole(o.ctx)
+	if err != nil {
 		return err
 	}
+	o.role.Store(role)
 	if err := o.awaitGlobals(); err != nil {
 		return err
 	}

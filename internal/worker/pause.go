@@ -153,6 +153,7 @@ func (t *Task) acknowledge() (err error) {
 		return nil
 	}
 	if w.isFrozen() {
+		ack.Between = w.env.Graph.Between()
 		if ack.Clocks, err = t.StoreClocks(); err != nil {
 			return err
 		}

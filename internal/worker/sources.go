@@ -39,7 +39,9 @@ func (o *opener) beginning(input int, isFirst map[*engine.Input]bool) (int64, er
 
 var errOutdated = errors.New("a pattern matches other topics now")
 
-func (t *Task) isOutdated() bool { return t.worker.env.Cluster.Resolved().Sub(t.sub.ID) != t.sub }
+func (t *Task) isOutdated() bool {
+	return t.worker.env.Cluster.Resolved().Sub(t.sub.ID) != t.sub || t.hasOtherRole()
+}
 
 // Replaces tells a task which one it is opened in place of.
 func (t *Task) Replaces(old *Task) {

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/hotkeys"
+	"github.com/kolkstreams/kolk/internal/pause"
 	"github.com/kolkstreams/kolk/internal/replica"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/retention"
@@ -36,6 +37,7 @@ type Task struct {
 	answers    answers
 	slow       slowInput
 	wait       wait
+	role       atomic.Pointer[pause.Role] // with which it opens; nil before
 	acked      acknowledged
 	closedIdle time.Time // when the wall clock last moved stream time
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
@@ -326,7 +328,7 @@ func (t *Task) since(slot int) (at time.Time) {
 func (t *Task) engineEnv(former engine.Meta) engine.Env {
 	w := t.worker
 	e := w.env.Engine(t.ctx, t.sub, former)
-	e.Output, e.Wall, e.TransactionalID = w.sink, w.clock.wall, w.transactionalID()
+	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
 	e.Globals, e.Trace, e.Yield = t.globals.tables, t.trace(), w.yield
 	return e
 }

@@ -106,40 +106,6 @@ func (u unbound[T]) Bind(ctx context.Context, at serde.Target) (serde.Serde[T], 
 	return s, nil
 }
 
-// MismatchError means that a schema in the registry does not fit a serde.
-type MismatchError struct {
-	Topic      string
-	Key        bool
-	Type       string // the Go type
-	Subject    string
-	Version    int    // 0 if the subject has no schema
-	Registered string // text of that version
-	Own        string // text of the schema of the Go type
-	Err        error  // the reason, which names the field
-	Remedy     string
-}
-
-// Error returns all fields as one message.
-func (e *MismatchError) Error() string {
-	what := "values"
-	if e.Key {
-		what = "keys"
-	}
-	at := "subject " + e.Subject
-	if e.Version > 0 {
-		at = fmt.Sprintf("version %d of subject %s", e.Version, e.Subject)
-	}
-	s := fmt.Sprintf("schema of the %s of topic %s, type %s: %s: %v: %s; schema of the type: %s",
-		what, e.Topic, e.Type, at, e.Err, e.Remedy, e.Own)
-	if e.Registered != "" {
-		s += "; registered schema: " + e.Registered
-	}
-	return s
-}
-
-// Unwrap returns the reason.
-func (e *MismatchError) Unwrap() error { return e.Err }
-
 // binder binds one serde to one topic.
 type binder[T any] struct {
 	unbound[T]
@@ -352,6 +318,9 @@ func (b *binder[T]) writer(ctx context.Context) (s sr.SubjectSchema, err error) 
 		return s, err
 	}
 	if b.set.register == registerAll || owned && b.set.register != registerNone {
+		if b.set.trial != "" && !owned {
+			b.subject += "-" + b.set.trial
+		}
 		if err := b.setVersions(ctx, b.own.References, true); err != nil {
 			return s, err
 		}
@@ -463,7 +432,7 @@ func (b *binder[T]) setVersions(ctx context.Context, refs []Reference, registers
 		}
 		s, err := b.client.sr.LookupSchema(ctx, b.client.qualify(r.Subject), r.Schema.wire())
 		if isMissing(err) && registers {
-			if b.set.register != registerAll {
+			if b.set.register != registerAll || b.set.trial != "" {
 				// Use a subject of this application, because r.Subject belongs to the owner of the
 				// file.
 				r.Subject = b.subject + "/" + r.Name

@@ -87,8 +87,9 @@ type settings struct {
 	version    int // 0: the version that has the schema
 	register   register
 	encoding   usertopic.Encoding
-	isDryRun   bool // see usertopic.DryRun
-	isReadOnly bool // see usertopic.ReadOnly
+	isDryRun   bool   // see usertopic.DryRun
+	isReadOnly bool   // see usertopic.ReadOnly
+	trial      string // see usertopic.Trial
 }
 
 type register uint8

@@ -19,6 +19,7 @@ func forTools(ctx context.Context, c *client, set settings) (*client, settings) 
 		set.register, set.isReadOnly = registerNone, true
 	}
 	set.isDryRun = usertopic.IsDryRun(ctx)
+	set.trial = usertopic.TrialOf(ctx)
 	return c, set
 }
 

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// copiedSetting matches the settings that say which records a topic accepts and keeps.
+var copiedSetting = regexp.MustCompile(
+	`^(cleanup\.policy|retention\..*|max\.message\.bytes|message\.timestamp\..*|min\.insync\.replicas)$`)
+
+// EnsureTrial creates the application's copy of a user's topic unless it exists, and returns its
+// number of partitions.
+func (c *Cluster) EnsureTrial(ctx context.Context, topic string) (n int32, err error) {
+	name := engine.TrialTopic(c.Application, topic)
+	if n, err = c.Topics.ask(ctx, name); n == 0 && err == nil {
+		err = c.createLike(ctx, name, topic)
+	}
+	for n == 0 && err == nil {
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-time.After(50 * time.Millisecond):
+			n, err = c.Topics.ask(ctx, name)
+		}
+	}
+	if err != nil {
+		return 0, fmt.Errorf("create topic %s like %s for a dual run: %w; check that %[2]s exists, and the ACLs of both",
+			name, topic, err)
+	}
+	return n, nil
+}
+
+func (c *Cluster) createLike(ctx context.Context, name, model string) error {
+	found, err := c.Admin.ListTopics(ctx, model)
+	if err = cmp.Or(err, found.Error()); err != nil {
+		return err
+	}
+	described, err := c.Admin.DescribeTopicConfigs(ctx, model)
+	configs := make(map[string]*string)
+	for _, d := range described {
+		err = cmp.Or(err, d.Err)
+		for _, kv := range d.Configs {
+			if kv.Source == kmsg.ConfigSourceDynamicTopicConfig && copiedSetting.MatchString(kv.Key) {
+				configs[kv.Key] = kv.Value
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	partitions := found[model].Partitions
+	_, err = c.Admin.CreateTopic(ctx, int32(len(partitions)), int16(partitions.NumReplicas()), configs, name)
+	if errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil
+	}
+	return err
+}
