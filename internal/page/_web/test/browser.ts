@@ -72,6 +72,7 @@ export async function audit(page: Page, name: string) {
     ["phone", "dark", { width: 360, height: 740 }],
     ["light", "light", desktop],
   ] as const;
+  await page.mouse.move(0, 0);
   const faults: string[] = [];
   for (const [look, colorScheme, viewport] of short ? looks.slice(0, 1) : looks) {
     await page.setViewportSize(viewport);

@@ -1,6 +1,5 @@
 // One story on three instances. Each test goes on where the one before it has ended.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { after, test } from "node:test";
 import type { Page } from "playwright-core";
 import {
@@ -85,8 +84,7 @@ test("a query keeps a hostile key as text and an int64 exact, also in the copied
   await press(result, "Copy");
   await says(result, "Copied");
   const command = await page.evaluate(() => navigator.clipboard.readText());
-  const env = { PATH: process.env.PATH, KOLK_HTTP_TOKEN: token };
-  assert.equal(JSON.parse(execFileSync("sh", ["-c", command], { env, stdio: "pipe", encoding: "utf8" })).key, hostile);
+  assert.equal(JSON.parse(await shop.paste(command)).key, hostile);
   await page.reload();
   await says(result, row);
 });
@@ -106,6 +104,7 @@ long("queries read pages and windows, and say what is missing or wrong", async (
 test("a record that fails shows with its remedy and its dead letter", async () => {
   await show(page, "Overview");
   await says(attention, "price", "What to do:", /shop dlq list/);
+  assert.match(await shop.paste(await words(attention.getByText("shop dlq list"))), /refunds have no price/);
   await attention.getByText("Show records").click();
   await says(card(page, "Dead letters"), "refunds have no price", markup, "shop dlq replay");
   assert.equal(await main.locator("img").count(), 0);
@@ -173,6 +172,14 @@ long("a frozen page stands still while another goes on", async () => {
   assert.equal(await words(main), before);
   await press(page, "Unfreeze");
   await eventually(async () => assert.notEqual(await words(main), before));
+});
+
+long("a pause shows with the command that ends it", async () => {
+  await show(page, "Overview");
+  await shop.paste("shop pause --execute");
+  await says(header, "paused");
+  await shop.paste(`${await words(attention.getByText("shop resume"))} --execute`);
+  await says(header, "running");
 });
 
 test("a killed instance is named, and its own page says that it is stale", async () => {

@@ -155,6 +155,17 @@ for (const subs of [20, 1]) {
   });
 }
 
+test("a loop through topics and a global table are drawn", async () => {
+  const paths = ["topic:a node:0 topic:b node:1 topic:a", "topic:g store:g node:1"].map((path) => path.split(" "));
+  const nodes = [...new Set(paths.flat())].map((id) => {
+    const [kind = "", name = ""] = id.split(":");
+    return kind === "node" ? { id, name, kind: "operator", sub: Number(name) } : { id, name, kind };
+  });
+  const edges = paths.flatMap((path) => path.slice(1).map((to, i) => ({ from: path[i]!, to })));
+  routes = application({ id: "loop", nodes, edges }, 500);
+  await says(card(page, "Topology"), "a from sub-topology 1", "a to sub-topology 0", "Global tables g topic g store");
+});
+
 test("sums say that a task is missing, and a store that it exceeds its bound", async () => {
   await show(page, "Stores");
   await says(page.locator("main"), "without 1 of 500 tasks", "190% of 1,000,000 exceeded", "the 5 highest of 20");

@@ -1,11 +1,12 @@
 // The service of internal/shoptest as processes, with a broker and steady input.
-import { spawn, type ChildProcess } from "node:child_process";
+import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, openSync, rmSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
+import { promisify } from "node:util";
 
 export const token = "s3cret-token";
 
@@ -64,6 +65,13 @@ export class Shop {
     const child = spawn("build/shop", { env, stdio: ["ignore", log, log] });
     this.processes.push(child);
     return { name: host, url: `http://${host}`, process: child };
+  }
+
+  /** Runs a command as an operator would paste it into a shell, and returns its output. */
+  async paste(command: string) {
+    const [brokers] = await this.address;
+    const env = { PATH: `${process.cwd()}/build:${process.env.PATH}`, KOLK_BROKERS: brokers, KOLK_HTTP_TOKEN: token };
+    return (await promisify(execFile)("sh", ["-c", command], { env })).stdout;
   }
 
   enrol(customer: string) {

@@ -14,7 +14,7 @@ export function Picture({ status, layout, zoom }: { status: Status; layout: Layo
         <b>{title}</b>{" "}
         {tasks.length > 0 && (
           <span class="muted">
-            {plural(tasks.length, "task")}, lag {compact(sum(tasks, (task) => task.lag))}
+            · {plural(tasks.length, "task")}, lag {compact(sum(tasks, (task) => task.lag))}
           </span>
         )}
       </figcaption>

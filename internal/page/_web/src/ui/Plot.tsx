@@ -99,7 +99,7 @@ function options(element: HTMLElement, lines: Line[], format: Props["format"]): 
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
     scales: {
-      x: { range: (_, from, to) => [Math.min(from, to - 60), to] },
+      x: { range: timeRange },
       y: { range: (_, low, high) => [Math.min(0, low), Math.max(0, high * 1.1) || 4] },
     },
     axes: [
@@ -117,6 +117,12 @@ function options(element: HTMLElement, lines: Line[], format: Props["format"]): 
       })),
     ],
   };
+}
+
+/** At least a minute. By itself, uPlot spreads a single sample over years. */
+function timeRange({ data: [times] }: uPlot): [number, number] {
+  const last = times.at(-1) ?? 0;
+  return [Math.min(times[0] ?? 0, last - 60), last];
 }
 
 /** A value between two gaps has no line, so it gets a dot. */

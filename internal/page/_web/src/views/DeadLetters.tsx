@@ -20,7 +20,7 @@ function Letters() {
   return (
     <Card
       title="Dead letters"
-      note={topics.length > 0 && `the newest in ${topics.join(", ")}, read at ${clock(polled.at!)}`}
+      note={topics.length > 0 && `the newest in topic ${topics.join(", ")}, read at ${clock(polled.at!)}`}
     >
       {polled.failure && <p class="body error">This list is stale: {polled.failure.text}.</p>}
       {letters.some((letter) => !letter.replayed) && (
@@ -50,6 +50,7 @@ function Letters() {
               </>
             ),
           },
+          { title: "Error", value: (l) => visible(l.error), wrap: true },
           {
             title: "Failed at",
             value: (l) => l.node,
@@ -60,7 +61,6 @@ function Letters() {
               </>
             ),
           },
-          { title: "Error", value: (l) => visible(l.error), wrap: true },
           { title: "Key", value: (l) => l.key, cell: (l) => <Data text={l.key} />, wrap: true },
           { title: "Value", cell: (l) => <Data text={l.value} />, wrap: true },
         ]}

@@ -49,7 +49,7 @@ function Tiles({ status }: { status: Status }) {
         value={duration(status.lag_seconds)}
         href={link("tasks", { tasks: "-Event-time lag" })}
       >
-        {gap ?? "of the slowest task"}
+        of the slowest task
       </Tile>
       <Tile title="Tasks running" value={`${count(running)} of ${count(tasks.length)}`} href={link("tasks")}>
         {standbys.length ? `${warm} of ${standbys.length} standbys warm` : "no standbys"}
@@ -62,7 +62,7 @@ function Tiles({ status }: { status: Status }) {
         value={compact(sum(nodes, (node) => node.recent_failures))}
         href={link("dead-letters")}
       >
-        {gap ?? "in the last ten minutes"}
+        {gap ?? "in ten minutes, on live instances"}
       </Tile>
     </div>
   );

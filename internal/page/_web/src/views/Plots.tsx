@@ -16,7 +16,7 @@ export const RatePlot = ({ history: h }: { history: History }) => (
 export const LagPlot = ({ history: h }: { history: History }) => (
   <Plot
     title="Lag"
-    note="records that wait in Kafka"
+    note="records that wait for running tasks"
     times={h.times}
     format={compact}
     lines={[{ name: "running tasks", values: h.lag }]}

@@ -9,6 +9,8 @@ import { Restores } from "./Restores";
 
 type Props = { status: Status; tasks: Task[] };
 
+const timeLag = (task: Task) => task.lag_seconds || (runs(task) ? 0 : null);
+
 const inputs = (task: Task) => task.inputs.map(({ topic, partition }) => `${topic}/${partition}`).join(", ");
 
 export function Tasks({ status }: ViewProps) {
@@ -54,7 +56,7 @@ const TaskTable = ({ status, tasks }: Props) => (
       { title: "Lag", value: ({ task }) => task.lag, format: count },
       {
         title: "Event-time lag",
-        value: ({ task }) => (runs(task) ? task.lag_seconds : null),
+        value: ({ task }) => timeLag(task),
         format: duration,
       },
       {
@@ -114,7 +116,7 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
             Instance: instanceName(status, task.instance),
             Rate: runs(task) && rate(task.rate),
             Lag: count(task.lag) + (task.lag_growth ? `, grows by ${rate(task.lag_growth)}` : ""),
-            "Event-time lag": runs(task) && duration(task.lag_seconds),
+            "Event-time lag": duration(timeLag(task)),
             "Stream time": task.stream_time,
             Waiting: visible(task.waiting ?? ""),
             Dropped: byReason(task.dropped),
