@@ -19,7 +19,8 @@ export function Header({ status, polled, view, actions }: Props & { view: { titl
   const theme = useContext(Theme);
   const state = polled.failure ? "no contact" : status.state;
   const problems = status.attention.filter(({ severity }) => severity !== "info").length;
-  const title = `${problems ? `(${problems}) ` : ""}${status.application}: ${frozen ? "frozen" : state} · ${view.title}`;
+  const mark = problems ? `(${problems}) ` : "";
+  const title = `${mark}${status.application}: ${frozen ? "frozen" : state} · ${view.title}`;
   useEffect(() => void (document.title = title), [title]);
   return (
     <header class="top">

@@ -135,7 +135,7 @@ long("topology, stores and plots have live numbers", async () => {
   await says(card(page, "Event-time lag"), /slowest task [\d.]+ m?s/);
 });
 
-for (const view of views) {
+for (const view of short ? views.slice(0, 3) : views) {
   test(`axe-core finds nothing in ${view}`, async () => {
     await show(page, view);
     await audit(page, view);

@@ -107,8 +107,8 @@ function curve(from: Point, to: Point, points: Point[]) {
   let path = `M${first.x} ${first.y + half}`;
   let before = first;
   for (const { x, y } of rest) {
-    const middle = (before.y + y) / 2 - 3 * down;
-    path += `V${before.y + half}C${before.x} ${middle + 6 * down} ${x} ${middle - 6 * down} ${x} ${y - half - 6 * down}V${y - half}`;
+    const [start, end] = [before.y + half, y - half - 6 * down]; // the arrowhead needs a straight piece
+    path += `V${start}C${before.x} ${end - 5 * down} ${x} ${start + 5 * down} ${x} ${end}V${y - half}`;
     before = { x, y };
   }
   return path;

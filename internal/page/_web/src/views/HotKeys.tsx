@@ -21,8 +21,8 @@ export const HotKeys = ({ status }: ViewProps) => (
 
 function FrequentKeys({ status }: { status: Status }) {
   const rows = status.tasks
-    .flatMap((task) => task.hot_keys.map((hot) => ({ ...hot, task, rate: hot.share * task.rate })))
-    .sort((a, b) => b.rate - a.rate || b.share - a.share);
+    .flatMap((task) => task.hot_keys.map((hot) => ({ ...hot, task })))
+    .sort((a, b) => b.share * b.task.rate - a.share * a.task.rate || b.share - a.share);
   return (
     <Card title="Hot keys" note={incomplete(status) ?? "estimated from a sample of the last two minutes"}>
       <Table
@@ -33,7 +33,7 @@ function FrequentKeys({ status }: { status: Status }) {
         columns={[
           key,
           { title: "Share of its task", value: (r) => r.share, cell: (r) => <Meter share={r.share} /> },
-          { title: "Rate", value: (r) => r.rate, format: rate },
+          { title: "Rate of the task", value: (r) => r.task.rate, format: rate },
           { title: "Topic", value: (r) => r.topic },
           ...taskColumns(status),
         ]}
