@@ -48,11 +48,11 @@ var (
 
 // Topic is an existing topic with the name of an internal one.
 type Topic struct {
-	Name       string
-	Kind       string
-	Partitions int32
-	IsFormer   bool   `json:",omitzero"`  // the topology does not have it
-	Other      string `json:",omitempty"` // another application that has it, or may have it
+	Name       string `json:"name"`
+	Kind       string `json:"kind"`
+	Partitions int32  `json:"partitions"`
+	IsFormer   bool   `json:"former,omitzero"` // the topology does not have it
+	Other      string `json:"other,omitempty"` // another application that has it, or may have it
 
 	ID [16]byte `json:"-"`
 }
