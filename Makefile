@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos damage verify plans brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos reconcile statebench damage verify plans brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -95,6 +95,15 @@ cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: S
 sink: ## the SQL sink on PostgreSQL, while instances and the database are killed or frozen: ROUNDS=10 SEED=1
 	@.ci/tools java javac mvn initdb
 	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./sqlsink -rounds $(ROUNDS) -seed $(SEED)
+
+reconcile: ## reconcile finds planted faults in 3 million records, and a wrong function against PostgreSQL; 200 random topologies
+	@.ci/tools java javac mvn initdb
+	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v -skip Costs ./reconcile -records 3000000 $(ARGS)
+	go test -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/verbs -topologies 200
+
+statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -count 1 -timeout 2h -v -run Costs ./reconcile -keys 1000000,10000000 $(ARGS)
 
 damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were stopped or were killed
 	go test -count=1 -timeout 30m -run TestRandomDamage ./store/badgerstore -damage 500

@@ -136,7 +136,7 @@ func (r *Replay) openBackend(name string) (state.Backend, error) {
 			shares += int64(r.tasksOf(sub))
 		}
 	}
-	b, err := r.Disk(name, min(r.Memory/8/shares, 16<<20), r.Env.Budget.ForCache())
+	b, err := r.Disk(name, min(r.Memory/16/shares, 16<<20), r.Env.Budget.ForCache())
 	if err == nil {
 		r.backends = append(r.backends, b)
 	}

@@ -254,7 +254,7 @@ func (r *Replay) commitTasks() error {
 		_, _, n := t.UnwrittenBytes()
 		held += n
 	}
-	if held > r.Env.Budget.Limit()/2 {
+	if b := r.Env.Budget; b.Over() > 0 && held > b.Limit()/2 {
 		for _, t := range r.tasks {
 			if err := t.Replica.Checkpoint(); err != nil {
 				return err

@@ -39,7 +39,7 @@ var null = []byte("\x00kolk: null")
 
 func (j *job) newLedger() (*ledger, error) {
 	dir, err := os.MkdirTemp(j.dir, "rows")
-	return &ledger{Sorter: extsort.Sorter{Dir: dir, Memory: min(j.Memory/8, 32<<20)}}, err
+	return &ledger{Sorter: extsort.Sorter{Dir: dir, Memory: min(j.Memory/16, 32<<20)}}, err
 }
 
 // put adds a row. It replaces the one with the same id, side and place. Each event has a new place.

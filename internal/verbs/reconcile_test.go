@@ -3,6 +3,7 @@ package verbs_test
 import (
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -193,6 +194,27 @@ func TestReconcileClosesWindowsAsTheApplicationDid(t *testing.T) {
 	})
 }
 
+func TestReconcileNeedsASavepointBeyondRetention(t *testing.T) {
+	withAudited(t, func(a *audited) {
+		first, second := filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
+		a.process()
+		a.ok("savepoint", "create", first, "--execute")
+		ends, err := a.w.Admin.ListEndOffsets(a.w.T.Context(), "events")
+		a.w.OK(err)
+		_, err = a.w.Admin.DeleteRecords(a.w.T.Context(), ends.Offsets())
+		a.w.OK(err)
+		a.process(a.Events(390, 500)) // begins with duplicates
+		a.exits(4, "reconcile").says("retention has removed records of events; give --start a later savepoint")
+		a.ok("savepoint", "create", second, "--execute")
+		a.process(a.Events(500, 620))
+		a.plant("c1", 0, a.total("c1", 1))
+		a.ok("reconcile", "--start", first, "--end", second).says("topic hourly equal 40", "from 110 input records")
+		a.exits(3, "reconcile", "--start", first, "-o", "json").finds("store totals c1 different")
+		a.exits(2, "reconcile", "--start", second, "--end", first).says("later than the end")
+		a.ok("explain", "totals", "c2", "--start", first).says("the same value")
+	})
+}
+
 func TestReconcileKnowsSkippedRecords(t *testing.T) {
 	withAudited(t, func(a *audited) {
 		a.process()
@@ -217,6 +239,19 @@ func TestReconcileKnowsDeadLettersOfAnEarlierBuild(t *testing.T) {
 		a.ok("dlq", "replay", "--execute")
 		a.process()
 		a.ok("reconcile")
+	})
+}
+
+func TestReconcileKnowsRestores(t *testing.T) {
+	withAudited(t, func(a *audited) {
+		dir := filepath.Join(t.TempDir(), "a")
+		a.process()
+		a.plant("initial", 0, a.total("c1", 0))
+		a.ok("savepoint", "create", dir, "--execute")
+		a.Config.Application = "copy"
+		a.ok("savepoint", "restore", dir, "--execute")
+		a.exits(4, "reconcile").says("was restored")
+		a.ok("reconcile", "--start", dir).says("store totals equal 41")
 	})
 }
 
