@@ -49,7 +49,11 @@ func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []A
 	add("input", false, inputs, []string{"READ", configs}, both)
 	add("output", false, slices.Concat(outputs, deadLetters), []string{"WRITE", configs}, both)
 	add("internal", false, InternalTopics(g, app), owner, owner)
-	add(Control, true, []string{app + "-control-topic"}, both, owner)
+	if engine.IsDual(app) { // a prefix, because the copies of ToEach have no names yet
+		operations := map[Role][]string{Runs: owner, Reads: {"READ", configs}, Writes: owner}[role]
+		all = append(all, ACL{"topic", app + "-", true, operations, Trial, true})
+	}
+	add(Control, !engine.IsDual(app), []string{app + "-control-topic"}, owner, owner)
 	add("failures", true, []string{FailuresTopic(app)}, owner, owner)
 	if len(names(deadLetters, g.DeadLetters)) > 0 {
 		add(Replayed, true, []string{ReplayedTopic(app)}, []string{"READ"}, owner)

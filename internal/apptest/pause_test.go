@@ -88,7 +88,9 @@ func (w *World) pauseResults(input []*kgo.Record, closed int) {
 }
 
 func (r *Instance) pauseNotice(text string) bool {
-	return slices.ContainsFunc(r.App.Health().Notices, func(n kolk.Notice) bool { return strings.Contains(n.Problem, text) })
+	return slices.ContainsFunc(r.App.Health().Notices, func(n kolk.Notice) bool {
+		return strings.Contains(n.Problem, text)
+	})
 }
 
 func TestPauseHoldsThroughRestartsAndMoves(t *testing.T) {
@@ -317,7 +319,8 @@ func TestPauseOfPatternsAndAwaitedRows(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words-a": 1, "rows": 1, "texts": 1}, func(w *World) {
 		b := topology.New()
-		rows := b.Table("rows", topology.NewTopic("rows", serde.String(), serde.String()).Repartitioned(), store.FiniteKeys(9))
+		text := serde.String()
+		rows := b.Table("rows", topology.NewTopic("rows", text, text).Repartitioned(), store.FiniteKeys(9))
 		b.StreamMatching(words, "words-.*", 1).JoinTable(rows, func(v, row string) string { return v + row }).To(texts)
 		r := w.Start(b, w.Config("app")).Ready()
 		w.OK(r.App.Pause(w.pauseContext(), ""))

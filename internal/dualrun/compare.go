@@ -2,6 +2,7 @@ package dualrun
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/admin"
@@ -106,6 +108,7 @@ type output struct {
 	hasStart bool          // it is known where the real topic was at the start
 	next     pause.Offsets // to read
 	lost     string        // why differences prove nothing
+	mu       sync.Mutex    // for put
 	logs     *diff.Logs
 	streams  [2]extsort.Sorter // records that all count, before equal ones are numbered
 	count    uint64
@@ -151,25 +154,40 @@ func (x *output) close() {
 
 func (x *output) log(side int) *diff.Log { return []*diff.Log{&x.logs.Want, &x.logs.Got}[side] }
 
+// readersAtOnce is how many partitions are read at a time, since the application may be waiting.
+const readersAtOnce = 8
+
 func (x *output) read(ctx context.Context, c *admin.Client, end admin.End) error {
 	ranges, err := c.Ranges(ctx, end, x.names[:]...)
-	for _, r := range ranges {
+	if err != nil {
+		return err
+	}
+	var readers sync.WaitGroup
+	errs, turns := make([]error, len(ranges)), make(chan struct{}, readersAtOnce)
+	for i, r := range ranges {
 		side, next := slices.Index(x.names[:], r.Topic), x.next[r.Topic][r.Partition]
 		if next < r.From && (side == 1 || x.hasStart) {
 			x.lost = fmt.Sprintf("retention has deleted records of %s since the start", r.Topic)
 		}
-		if r.From = max(r.From, next); err == nil && r.From < r.End {
-			err = c.Read(ctx, r, func(k changelog.Record) error { return x.put(side, k) })
+		if r.From = max(r.From, next); r.From < r.End {
 			x.next.Raise(r.Topic, r.Partition, r.End)
+			turns <- struct{}{}
+			readers.Go(func() {
+				errs[i] = c.Read(ctx, r, func(k changelog.Record) error { return x.put(side, k) })
+				<-turns
+			})
 		}
 	}
-	return err
+	readers.Wait()
+	return cmp.Or(errs...)
 }
 
 // put adds a row whose value is the JSON of key and value, with a zero byte in between.
 func (x *output) put(side int, k changelog.Record) error {
 	key, value := jsonOf(x.topic.Key, k.Key), jsonOf(x.topic.Value, k.Value)
 	row := slices.Concat(key, []byte{0}, value)
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	if !x.isStream && k.Key != nil {
 		return x.log(side).Put(shortened(key), row)
 	}

@@ -102,6 +102,10 @@ func (v *Version) pause(ctx context.Context, name string) (*pause.Pause, error) 
 // checkRuns refuses a version that cannot go on to given offsets.
 func (v *Version) checkRuns(ctx context.Context) error {
 	n, err := v.Pauses.Members(ctx)
+	for tries := 0; err == nil && n == 0 && tries < 10; tries++ { // it may have been started just now
+		sleep(ctx, time.Second)
+		n, err = v.Pauses.Members(ctx)
+	}
 	p, listErr := v.pause(ctx, pause.Operator)
 	switch err = errors.Join(err, listErr); {
 	case err != nil:

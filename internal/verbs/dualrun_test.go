@@ -175,7 +175,7 @@ func TestCutoverEqualizesWatermarks(t *testing.T) {
 		s.run("shop", shop)
 		s.ok("dualrun", "start", "v2", "--execute")
 		c := s.World.Config(dualrunName)
-		c.MaxIdle = 10 * time.Second
+		c.MaxIdle = 40 * time.Second // longer than the attempts of a cut-over
 		s.Start(shop.Builder(), c).Ready()
 		s.ok("pause", "--application", dualrunName, "--execute")
 		s.exits(verbs.Negative, "dualrun", "cutover", "v2").says("resume --application " + dualrunName)
@@ -389,7 +389,8 @@ func TestDualRunAddsNoSchemaToARealSubject(t *testing.T) {
 		w.Start(next(), w.Config(dualrunName)).Ready()
 		w.Send("in", "k=v")
 		b.exits(verbs.Negative, "dualrun", "compare", "v2")
-		if b.ok("dualrun", "cutover", "v2"); fake.SubjectExists("out-value") || !fake.SubjectExists("out-value-"+dualrunName) {
+		b.ok("dualrun", "cutover", "v2")
+		if fake.SubjectExists("out-value") || !fake.SubjectExists("out-value-"+dualrunName) {
 			t.Error("before the cut-over, the schema is not in the subject of the dual run alone")
 		}
 		if b.ok("dualrun", "cutover", "v2", "--execute"); !fake.SubjectExists("out-value") {
