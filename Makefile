@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos reconcile statebench damage verify plans brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos reconcile statebench damage verify plans cutovers brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -114,6 +114,9 @@ verify: ## time and memory of "state verify" for 5 million rows, beside an insta
 
 plans: ## 3,000 random histories of a group; time and size of a plan for 200 instances and 5,000 tasks
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
+
+cutovers: ## pause, resume, dualrun start and cutover, killed at each of their requests and run again
+	go test -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/verbs -dualrun.stride 1
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn
