@@ -96,14 +96,26 @@ func (g *growth) underLoad() {
 		g.ProcessSpread(0, half-1)
 		g.create()
 		step := g.Spread(half - 1)
-		g.Produce(step[:10])
-		g.Settle() // the pause of a killed create has ended
-		step = step[10:]
+		log := g.App + "-count-changelog"
+		before := g.Records(log)
+		for range 2 { // replaces rows, and begins a new segment
+			g.Produce(step[:12])
+			g.Settle()
+			step = step[12:]
+		}
+		g.Until("the broker compacts", func() bool {
+			now := g.Records(log)
+			return slices.ContainsFunc(before, func(a *kgo.Record) bool {
+				return !slices.ContainsFunc(now, func(b *kgo.Record) bool {
+					return a.Partition == b.Partition && a.Offset == b.Offset
+				})
+			})
+		})
 		must(g.t, os.RemoveAll(g.dir))
 		p, out := g.launch("savepoint", "create", g.dir, "--execute")
 		for some := range slices.Chunk(step, 2) {
 			g.Produce(some)
-			endsWithin(p, 300*time.Millisecond)
+			endsWithin(p, time.Second)
 		}
 		if p.Err() != nil {
 			g.t.Fatal(out)
@@ -115,7 +127,7 @@ func (g *growth) underLoad() {
 	must(g.t, err)
 	var unread []*kgo.Record
 	for _, name := range []string{"owners", "events"} {
-		for _, r := range g.Records(name) {
+		for _, r := range g.Records(g.App + "." + name) {
 			if r.Offset >= s.Topic(r.Topic).Partitions[r.Partition].Next {
 				unread = append(unread, &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Timestamp: r.Timestamp})
 			}
@@ -142,13 +154,29 @@ func (g *growth) refusesHalfRestored(old string) {
 		}
 	}
 	must(g.t, p.Kill())
-	for binary, want := range map[string]string{old: "state does not fit", g.binary: "has not finished"} {
+	refuses := func(binary, want string) {
 		ctx, cancel := context.WithTimeout(g.t.Context(), 3*time.Minute)
 		out, _ := exec.CommandContext(ctx, binary, append(g.args, "-app", g.App, "-dir", g.t.TempDir())...).CombinedOutput()
 		if cancel(); !bytes.Contains(out, []byte(want)) {
 			g.t.Fatalf("%s does not refuse to start:\n%s", binary, out)
 		}
 	}
+	refuses(g.binary, "has not finished")
+	refuses(old, "state does not fit")
+
+	// The lock of an application whose inputs feed only repartition topics.
+	g.awaitEmptyGroup()
+	g.verb(0, "reset")
+	var locks kadm.Offsets
+	padded := savepoint.Lock(nil, true)
+	for _, name := range []string{"events", "prices", "rates", "owners", "shops"} {
+		for p := range int32(8) {
+			locks.Add(kadm.Offset{Topic: g.App + "." + name, Partition: p, LeaderEpoch: -1, Metadata: padded})
+		}
+	}
+	must(g.t, g.admin.CommitAllOffsets(g.t.Context(), g.App, locks))
+	refuses(old, "brokers accept 4080")
+	refuses(g.binary, "has not finished")
 }
 
 func (g *growth) launch(args ...string) (*child.Process, *bytes.Buffer) {

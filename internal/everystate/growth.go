@@ -54,6 +54,8 @@ func (d *Driver) Spread(step int) (out []*kgo.Record) {
 		switch {
 		case step < 0:
 			add("names", key, "n"+key, 0)
+		case step == Half && i%2 == 0: // responds to subscriptions from before the savepoint
+			add("shops", key, "s4", -6)
 		case step == Steps-1 || step > 1 && (i+step/2)%2 == 0:
 		case step%2 == 0:
 			for _, topic := range []string{"prices", "rates", "shops"} {
@@ -103,9 +105,9 @@ func (d *Driver) SpreadOutput() []string {
 	})
 }
 
-// Records returns the committed records of a topic of the user.
-func (d *Driver) Records(name string) []*kgo.Record {
-	records, _ := d.read(d.App + "." + name)
+// Records returns the committed records of a topic.
+func (d *Driver) Records(topic string) []*kgo.Record {
+	records, _ := d.read(topic)
 	return records
 }
 

@@ -21,10 +21,11 @@ const catchUp = "stop the application of the savepoint, run `savepoint catch-up`
 
 // Backlog has the unread records of a partition whose keys have their state elsewhere now.
 type Backlog struct {
-	Topic       string
-	Partition   int32
-	Records     int64
-	First, Last int64 // offsets
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Records   int64  `json:"records"`
+	First     int64  `json:"first_offset"`
+	Last      int64  `json:"last_offset"`
 
 	newest int64 // timestamp
 }
@@ -146,9 +147,9 @@ func (m *migration) noteLate(in *savepoint.Position) error {
 
 // CatchUp says how far an application must run with its old partition counts.
 type CatchUp struct {
-	Backlog []Backlog
-	Counts  map[string]int32           // of the inputs that have grown
-	Until   map[string]map[int32]int64 // the first offsets that stay unread
+	Backlog []Backlog                  `json:"backlog"`
+	Counts  map[string]int32           `json:"counts"` // of the inputs that have grown
+	Until   map[string]map[int32]int64 `json:"until"`  // the first offsets that stay unread
 }
 
 // PlanCatchUp finds the backlog of a stopped application. All inputs go on to the time of its last
@@ -163,7 +164,7 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 		return nil, savepoint.Refuse("instances of %s run; stop them, and wait for the session timeout of killed ones",
 			c.Application)
 	}
-	out := &CatchUp{Counts: make(map[string]int32), Until: make(map[string]map[int32]int64)}
+	out := &CatchUp{Backlog: []Backlog{}, Counts: make(map[string]int32), Until: make(map[string]map[int32]int64)}
 	catalog := text.New(ctx, c.Graph, c.Application)
 	for _, in := range inputsOf(c.Graph, m) {
 		out.Until[in.Topic] = make(map[int32]int64)

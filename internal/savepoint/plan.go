@@ -33,12 +33,12 @@ type RestoreOptions struct {
 
 // Plan is a restore that has passed all checks.
 type Plan struct {
-	Application string
-	Positions   []*Position
-	Fills       []*Fill
-	Notes       []string
-	IsDone      bool // the same restore has finished, and nothing was committed since
-	IsRepeated  bool // the changelogs of an interrupted restore are deleted first
+	Application string      `json:"application"`
+	Positions   []*Position `json:"positions"`
+	Fills       []*Fill     `json:"fills"`
+	Notes       []string    `json:"notes"`
+	IsDone      bool        `json:"is_done"`     // the same restore has finished, and nothing was committed since
+	IsRepeated  bool        `json:"is_repeated"` // the changelogs of an interrupted restore are deleted first
 
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`
@@ -50,10 +50,11 @@ type Plan struct {
 
 // Fill is what a restore writes to one topic.
 type Fill struct {
-	Topic           string
-	Was, Partitions int32 // in the savepoint, and now
-	Records         int64
-	Changes         []string // what a migration does
+	Topic      string   `json:"topic"`
+	Was        int32    `json:"saved_partitions"`
+	Partitions int32    `json:"partitions"`
+	Records    int64    `json:"records"`
+	Changes    []string `json:"changes"` // what a migration does
 
 	Saved *Topic      `json:"-"` // nil if no rows come from the savepoint
 	Sub   *engine.Sub `json:"-"` // nil for a global table
@@ -75,14 +76,15 @@ func (p *Plan) Note(format string, args ...any) {
 // Prepare plans the restore of a savepoint as the application of c. It writes nothing, and reads
 // every row as Execute will.
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
-	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o}
+	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
 	for _, step := range []func(context.Context) error{s.Verify, p.findTopics, p.checkTarget, p.findTables,
 		p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}
 		if p.IsDone {
-			return &Plan{Application: p.Application, IsDone: true}, nil
+			p.Positions, p.Fills = []*Position{}, []*Fill{}
+			break
 		}
 	}
 	return p, nil
@@ -273,7 +275,7 @@ func (p *Plan) migrate(ctx context.Context) error {
 func (p *Plan) count(ctx context.Context) error {
 	var faults []error
 	for _, f := range p.Fills {
-		f.newest = make(map[int32]int64)
+		f.newest, f.Changes = make(map[int32]int64), append([]string{}, f.Changes...)
 		err := f.Rows(ctx, func(partition int32, r *engine.Record) error {
 			f.Records++
 			f.newest[partition] = max(f.newest[partition], r.Time)

@@ -56,10 +56,11 @@ func ParseFrom(s string) (f From, err error) {
 
 // Position says where an input goes on.
 type Position struct {
-	Topic           string
-	Was, Partitions int32   // Was is 0 for a new input
-	Offsets         []int64 // by partition; nil for topics that the restore writes
-	Unread          int64   // offsets from there to the ends
+	Topic      string  `json:"topic"`
+	Was        int32   `json:"saved_partitions"` // 0 for a new input
+	Partitions int32   `json:"partitions"`
+	Offsets    []int64 `json:"offsets,omitempty"` // by partition; nil for topics that the restore writes
+	Unread     int64   `json:"unread"`            // offsets from there to the ends
 
 	Saved *Topic        `json:"-"` // may be nil
 	Sub   *engine.Sub   `json:"-"`

@@ -64,28 +64,37 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	return nil
 }
 
+// Lock returns offset metadata at which no release starts. 96d1b14 knows no locks, but refuses
+// stores with an unknown format. Where users' topics feed no store, the metadata must be padded:
+// a task does not open if there is no room for its own.
+func Lock(stores []string, isPadded bool) string {
+	m := engine.Meta{PartitionTime: -1}
+	cluster.Lock(&m, lockVerb)
+	for _, name := range stores {
+		m.Parts = append(m.Parts, engine.Part{Name: engine.NameHash(name), Format: engine.FormatHash("kind=restoring"),
+			Since: -1, Left: -1})
+	}
+	if isPadded {
+		const overhead = 10 // of a clock
+		m.Clocks[strings.Repeat("/", (engine.MaxMeta-len(m.Encode()))/4*3-overhead)] = 0
+	}
+	return m.Encode()
+}
+
 // lock commits a lock for each input that exists.
-//
-// Release 96d1b14 knows no locks. It refuses a store with an unknown format. If the user's topics
-// feed no store, it refuses metadata that leaves no room for its own.
 func (x *restore) lock(ctx context.Context) error {
 	feedsStore := slices.ContainsFunc(x.Positions, func(in *Position) bool {
 		return !in.Input.IsInternal() && len(in.Input.Stores) > 0
 	})
 	var offsets []kadm.Offset
 	for _, in := range x.Positions {
-		m := engine.Meta{PartitionTime: -1}
-		cluster.Lock(&m, lockVerb)
+		var stores []string
 		for _, slot := range in.Input.Stores {
-			m.Parts = append(m.Parts, engine.Part{Name: engine.NameHash(in.Sub.Stores[slot].Full()),
-				Format: engine.FormatHash("kind=restoring"), Since: -1, Left: -1})
+			stores = append(stores, in.Sub.Stores[slot].Full())
 		}
-		if !feedsStore && !in.Input.IsInternal() {
-			const overhead = 10 // of a clock
-			m.Clocks[strings.Repeat("/", (engine.MaxMeta-len(m.Encode()))/4*3-overhead)] = 0
-		}
+		lock := Lock(stores, !feedsStore && !in.Input.IsInternal())
 		for _, r := range x.ranges[in.Topic] {
-			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: m.Encode()})
+			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: lock})
 		}
 	}
 	return x.commit(ctx, offsets, x.topicID)

@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 type migrateStream = topology.Stream[string, string]
@@ -154,6 +155,60 @@ func TestMigrateAsksWhereOldPartitionsProveNothing(t *testing.T) {
 		in = in.PartitionedAs(topology.Librdkafka)
 		b.restore(0, dir, "--by-key", "rows")
 		migrateGives(w, b, "ab")
+	})
+}
+
+func TestMigrateBetweenTwoStepsSendsEachFinalOnce(t *testing.T) {
+	t.Parallel()
+	declare := func(b *topology.Builder) migrateStream {
+		return b.Stream(migrateTopic("in")).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).
+			Reduce("rows", migrateJoin).Final().
+			ByKey(func(_ window.Key[string], v string) string { <-time.After(200 * time.Millisecond); return v })
+	}
+	for _, grows := range []bool{false, true} {
+		savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+			old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
+			migrateSend(w, "in", "a", 1, engine.Partition)
+			w.Wait(time.Minute)
+			produce(w, []*kgo.Record{{Topic: "in", Key: []byte("later"), Value: []byte("b")}})
+			old.Config.CloseTimeout = 4 * time.Second // too short for the rest
+			old.whileRunning(func() { w.Wait(2 * time.Second) })
+			if grows {
+				savepointGrow(w, 2, "in")
+				b.restore(verbs.Negative, old.savepoint()).says("only some of the results", "savepoint catch-up")
+				old.ok("savepoint", "catch-up", "--execute")
+			}
+			b.restore(0, old.savepoint())
+			b.whileRunning(func() { w.Wait(10 * time.Second) })
+			got, want := make(map[string]int64), make(map[string]int64)
+			for _, r := range w.Read("out") {
+				got[string(r.Key)]++
+			}
+			for i := range migrateKeys {
+				want[fmt.Sprint(i)] = 1
+			}
+			w.Same("finals", got, want)
+		})
+	}
+}
+
+func TestMigrateConvertsWhatWaitsInABuffer(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		as := func(app string, s serde.Serde[string]) binary {
+			return migrateBinary(w, app, func(b *topology.Builder) migrateStream {
+				return b.Stream(migrateTopic("in")).WithValue(s).InOrder("rows", time.Minute)
+			})
+		}
+		old, b := as("old", serde.String()), as("new", serde.JSON[string]())
+		migrateSend(w, "in", "a", 1, engine.Partition)
+		old.whileRunning(func() { w.Wait(time.Second) })
+		b.Migrations = []migrate.Func{{Store: "rows", Old: serde.String(),
+			Convert: func(s string) (string, error) { return s + "!", nil }}}
+		b.restore(0, as("old", serde.JSON[string]()).savepoint(), "--convert=rows") // the new build takes the savepoint
+		w.Wait(time.Minute)
+		produce(w, []*kgo.Record{{Topic: "in", Key: []byte("later"), Value: []byte("b")}})
+		migrateGives(w, b, "a!")
 	})
 }
 

@@ -97,22 +97,27 @@ func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, d
 
 // savepointSummary is the JSON of create and inspect.
 type savepointSummary struct {
-	Dir, ID, Application, Cluster string
-	Format                        int
-	Created                       time.Time
-	WasRunning                    bool
-	PausedSeconds                 float64
-	Records, Bytes                int64
-	Topics                        []savedTopic
+	Dir           string       `json:"dir"`
+	ID            string       `json:"id"`
+	Application   string       `json:"application"`
+	Cluster       string       `json:"cluster"`
+	Format        int          `json:"format"`
+	Created       time.Time    `json:"created"`
+	WasRunning    bool         `json:"was_running"`
+	PausedSeconds float64      `json:"paused_seconds"`
+	Records       int64        `json:"records"`
+	Bytes         int64        `json:"bytes"`
+	Topics        []savedTopic `json:"topics"`
 }
 
 type savedTopic struct {
-	Name           string
-	Role           savepoint.Role
-	Partitions     int32
-	Records, Bytes int64
-	Offsets        []int64   `json:",omitempty"` // of an input
-	EventTime      time.Time `json:",omitzero"`  // the latest
+	Name       string         `json:"name"`
+	Role       savepoint.Role `json:"role"`
+	Partitions int32          `json:"partitions"`
+	Records    int64          `json:"records"`
+	Bytes      int64          `json:"bytes"`
+	Offsets    []int64        `json:"offsets,omitempty"`   // of an input
+	EventTime  time.Time      `json:"event_time,omitzero"` // the latest
 }
 
 func summaryOf(s *savepoint.Savepoint) savepointSummary {

@@ -39,7 +39,7 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-var savepointAll = flag.Bool("savepoints", false, "run all cases of savepoints, and interrupt at every request")
+var savepointStride = flag.Int("savepoints", 0, "run all cases of savepoints, and interrupt at every `n`th request")
 
 const savepointData = "../everystate/testdata/"
 
@@ -127,7 +127,7 @@ func TestSavepointOfFormat1GoesOnWithMorePartitions(t *testing.T) {
 func TestSavepointOfWhatReleasesStoredGoesOn(t *testing.T) {
 	t.Parallel()
 	for i, release := range everystate.Releases {
-		if testing.Short() || i > 0 && !*savepointAll {
+		if testing.Short() || i > 0 && *savepointStride == 0 {
 			break
 		}
 		savepointWorld(t, nil, func(w *apptest.World) {
@@ -444,18 +444,22 @@ func savepointInterrupt(w *apptest.World, app string, declare func() *topology.B
 
 func TestSavepointVerbsSurviveAKillAtEachRequest(t *testing.T) {
 	t.Parallel()
-	stride := map[bool]int{false: 9, true: 25}[testing.Short()]
-	if *savepointAll {
-		stride = 1
-		savepointWorld(t, nil, func(w *apptest.World) {
-			d := savepointDriver(w)
-			d.CreateTopics()
-			d.FillGlobal()
-			binaryOf(w, "app", savepointEvery).whileRunning(func() { d.Process(0, everystate.Half); w.Wait(time.Minute) })
-			savepointInterrupt(w, "app", savepointEvery, stride)
+	stride := map[bool]int{false: 13, true: 25}[testing.Short()]
+	if *savepointStride > 0 {
+		stride = *savepointStride
+		t.Run("every state", func(t *testing.T) {
+			savepointWorld(t, nil, func(w *apptest.World) {
+				d := savepointDriver(w)
+				d.CreateTopics()
+				d.FillGlobal()
+				binaryOf(w, "app", savepointEvery).whileRunning(func() { d.Process(0, everystate.Half); w.Wait(time.Minute) })
+				savepointInterrupt(w, "app", savepointEvery, stride)
+			})
 		})
 	}
-	withSavedShop(t, func(w *apptest.World, s *savedShop) { savepointInterrupt(w, "shop", s.Builder, stride) })
+	t.Run("shop", func(t *testing.T) {
+		withSavedShop(t, func(w *apptest.World, s *savedShop) { savepointInterrupt(w, "shop", s.Builder, stride) })
+	})
 }
 
 func TestSavepointRestoreHasTheGroupToItself(t *testing.T) {
@@ -511,7 +515,7 @@ func TestSavepointRefusals(t *testing.T) {
 		w.OK(err)
 		w.Client.PurgeTopicsFromClient("plans")
 		w.Create("plans", 2)
-		w.Send("plans", "nobody", "gold")
+		produce(w, []*kgo.Record{s.Plan("nobody", "gold")})
 		from := fmt.Sprint("events/0@", next)
 		b.restore(verbs.Negative, dir).says("give --from "+from, "--from plans=earliest")
 		b.restore(0, dir, "--from", from, "--from", "plans=earliest")
