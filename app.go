@@ -86,7 +86,8 @@ func CreateTopics(ctx context.Context, t *topology.Topology, c Config, partition
 		return fmt.Errorf("kolk: CreateTopics was given %d partitions; give at least 1", partitions)
 	}
 	settings := a.settings()
-	err = public(cluster.CreateTopics(ctx, settings.Cluster("setup"), int32(partitions)))
+	err = public(cluster.CreateTopics(ctx, settings.Cluster("setup"), int32(partitions),
+		settings.OnDecode.Topic, settings.OnProcess.Topic, settings.OnProduce.Topic))
 	switch {
 	case err == nil || ctx.Err() == nil:
 		return err

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,9 @@ import (
 
 // CreateTopics creates the topics of the graph that do not exist yet. Then it checks all topics, as
 // Open does. partitions is for topics that need not have as many partitions as another one.
-func CreateTopics(ctx context.Context, cfg Config, partitions int32) (err error) {
+// deadLetters are the topics of the error policies, which a start does not need; names may be
+// empty.
+func CreateTopics(ctx context.Context, cfg Config, partitions int32, deadLetters ...string) (err error) {
 	c := &Cluster{Config: cfg}
 	if c.Client, err = kgo.NewClient(c.Options("create")...); err != nil {
 		return fmt.Errorf("kolk: make a client: %w", err)
@@ -26,7 +29,7 @@ func CreateTopics(ctx context.Context, cfg Config, partitions int32) (err error)
 		return err
 	}
 	return c.Retry(ctx, "topics", func() error {
-		if err := c.createUserTopics(ctx, partitions); err != nil {
+		if err := c.createUserTopics(ctx, partitions, deadLetters); err != nil {
 			return err
 		}
 		_, err := c.findTopics(ctx)
@@ -36,12 +39,13 @@ func CreateTopics(ctx context.Context, cfg Config, partitions int32) (err error)
 
 // createUserTopics creates the missing topics of the user. They keep records of any age, because
 // event times may be old.
-func (c *Cluster) createUserTopics(ctx context.Context, partitions int32) error {
+func (c *Cluster) createUserTopics(ctx context.Context, partitions int32, deadLetters []string) error {
 	inputs, outputs := c.Graph.UserTopics()
-	names := slices.Concat(inputs, outputs)
-	found, err := c.Admin.ListTopics(ctx, names...)
+	needed := slices.Concat(inputs, outputs)
+	names := slices.Concat(needed, deadLetters)
+	found, err := c.Admin.ListTopics(ctx, needed...)
 	if err != nil {
-		return lookUpError("topics", "READ or WRITE", names, err)
+		return lookUpError("topics", "READ or WRITE", needed, err)
 	}
 	counts := make(map[string]int32)
 	for name, d := range found {
@@ -53,18 +57,20 @@ func (c *Cluster) createUserTopics(ctx context.Context, partitions int32) error 
 	slices.Sort(names)
 	var faults []error
 	for _, name := range slices.Compact(names) {
-		if counts[name] > 0 {
+		if counts[name] > 0 || name == "" {
 			continue
 		}
 		config := map[string]*string{"retention.ms": kadm.StringPtr("-1")}
 		if c.mustCompact(name) {
 			config["cleanup.policy"] = kadm.StringPtr("compact")
 		}
-		_, err := c.Admin.CreateTopic(ctx, wanted[name], -1, config, name)
+		_, err := c.Admin.CreateTopic(ctx, cmp.Or(wanted[name], partitions), -1, config, name)
 		switch {
 		case err == nil || errors.Is(err, kerr.TopicAlreadyExists):
 		case IsTemporary(err):
 			return fmt.Errorf("create topic %s: %w", name, err)
+		case !slices.Contains(needed, name):
+			c.Log.Warn("a dead letter topic cannot be created; create it unless it exists", "topic", name, "error", err)
 		default:
 			faults = append(faults, &changelog.TopicError{
 				Topic:   name,

@@ -152,8 +152,8 @@ func (e *Env) Apply(plan any, show func(), do func() error) error {
 		return err
 	}
 	return e.Out.Result(struct {
-		Executed bool
-		Plan     any
+		Executed bool `json:"executed"`
+		Plan     any  `json:"plan"`
 	}{e.execute, plan}, func() {})
 }
 

@@ -28,9 +28,14 @@ func TestAServiceRunsWithoutAVerbAndLogsJSON(t *testing.T) {
 		var s shoptest.Shop
 		shop := binaryOf(w, "", s.Builder)
 		shop.Config.Logger, shop.Config.StateDir = nil, ""
-		_, stop := shop.start("-application", "shop", "-create=2", "-state", w.T.TempDir())
+		_, stop := shop.start("-application", "shop", "-create=2", "-state", w.T.TempDir(),
+			"-on-decode-error", "dead-letter:dead")
 		defer stop()
+		w.Send("events", "e=no JSON")
 		totalsBecome(w, s, append(produce(w, s.Plans()), produce(w, s.Events(0, 300))...))
+		if letters := w.Read("dead"); len(letters) != 1 {
+			t.Errorf("%d dead letters, want 1", len(letters))
+		}
 		o := stop().says(`{"level":"info","application":"shop"`)
 		for line := range strings.Lines(o.stderr) {
 			if !json.Valid([]byte(line)) || o.code != 0 {
