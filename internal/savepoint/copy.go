@@ -22,7 +22,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/diskfree"
 )
 
-const copiesAtOnce = 4
+const (
+	copiesAtOnce = 4
+	fetchBytes   = 2 << 20 // small records take thirty times as much once they are decoded
+)
 
 // copier is a running Create.
 type copier struct {
@@ -30,6 +33,7 @@ type copier struct {
 	c       *admin.Client
 	o       CreateOptions
 	logs    []*logCopy
+	reader  *changelog.Reader
 	zip     *zstd.Encoder
 	located time.Time // the ends in the manifest are not older
 
@@ -183,15 +187,19 @@ func (x *copier) extend(ctx context.Context, l *logCopy) error {
 		}
 		return appendFile(x.path(l.topic, l.number), packed, false)
 	}
-	err := x.c.Read(ctx, r, func(r changelog.Record) error {
-		plain, l.offset, l.at = appendRecord(plain, &r, l.offset, l.at), r.Offset, r.Timestamp
-		if l.Records++; len(plain) < window {
-			return nil
+	var diskErr error
+	_, err := x.reader.Restore(ctx, r, func(records []changelog.Record) error {
+		for i := 0; i < len(records) && diskErr == nil; i++ {
+			r := &records[i]
+			plain, l.offset, l.at = appendRecord(plain, r, l.offset, l.at), r.Offset, r.Timestamp
+			if l.Records++; len(plain) >= window {
+				diskErr = flush(r.Offset + 1)
+			}
 		}
-		return flush(r.Offset + 1)
-	})
+		return diskErr
+	}, nil)
 	if err != nil {
-		return err
+		return cmp.Or(diskErr, fmt.Errorf("read %s: %w", r, errors.Unwrap(err)))
 	}
 	return flush(r.End)
 }

@@ -58,6 +58,10 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 	}
 	m.AtLeastOnce = o.AtLeastOnce
 	x := &copier{Savepoint: &Savepoint{Manifest: *m, Dir: dir}, c: c, o: o, located: began}
+	if x.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("copy"), FetchBytes: fetchBytes}); err != nil {
+		return nil, err
+	}
+	defer x.reader.Close()
 	release, err := claimDir(dir)
 	if err != nil {
 		return nil, err
