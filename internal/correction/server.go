@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/control"
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -112,7 +113,7 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 	}
 	journal, err := openJournal(ctx, x.in.Cluster())
 	if err != nil {
-		if cluster.IsDenied(err) {
+		if cluster.IsDenied(err) || errors.As(err, new(*changelog.TopicError)) {
 			return err
 		}
 		return fmt.Errorf("%w: %w", worker.ErrTryAgain, err)

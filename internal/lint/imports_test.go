@@ -57,7 +57,7 @@ var rules = map[string]rule{
 	},
 	"internal/correction": {
 		production: "internal/cluster internal/control internal/engine internal/instance internal/serve internal/state " +
-			"internal/text internal/worker",
+			"internal/text internal/worker changelog",
 	},
 	"internal/extsort":         {},
 	"internal/diff":            {production: "internal/extsort"},
