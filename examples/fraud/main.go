@@ -17,6 +17,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"os"
@@ -84,7 +85,11 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	app, err := kolk.New(top, kolk.Config{Application: "fraud", Brokers: []string{"localhost:9092"}})
+	app, err := kolk.New(top, kolk.Config{
+		Application: "fraud",
+		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
+		StateDir:    "state",
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

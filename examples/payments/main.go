@@ -19,6 +19,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"log"
 	"os"
@@ -73,7 +74,11 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	app, err := kolk.New(top, kolk.Config{Application: "payments", Brokers: []string{"localhost:9092"}})
+	app, err := kolk.New(top, kolk.Config{
+		Application: "payments",
+		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
+		StateDir:    "state",
+	})
 	if err != nil {
 		log.Fatal(err)
 	}
