@@ -4,7 +4,6 @@ export GOTOOLCHAIN := go1.27.3
 export KAFKA
 
 FAULTS ?= 20
-KILLS ?= 4
 SEED ?= 1
 NODES ?= 1
 VERSIONS ?= 3.4.1,3.9.1,4.2.2,4.4.0
@@ -15,7 +14,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos reconcile statebench damage verify plans cutovers brokers upgrade smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -80,6 +79,14 @@ chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(JOB),-job $(JOB)) $(ARGS)
 
+drills: ## an operator's tasks with the commands of docs/, compared with a batch: DRILLS=a,b selects; KILLS=20 SEED=1 kills the verbs that write (ARGS=-v: transcripts)
+	@.ci/tools java javac mvn
+	@cd integration/drills && go test -tags drills -vet=off -timeout 3h -run TestDrills -drills '$(DRILLS)' -kills $(or $(KILLS),0) -seed $(SEED) $(ARGS)
+
+examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, on a real broker
+	@.ci/tools java javac mvn
+	@cd integration && go test -tags drills -vet=off -count 1 -run TestExamples ./drills
+
 brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0
 	@.ci/tools java javac mvn
 	@cd integration && go test -tags brokers -vet=off -count 1 -v -timeout 3h ./versions -versions '$(VERSIONS)' -leaderless '$(LEADERLESS)' -rounds $(ROUNDS)
@@ -120,7 +127,7 @@ cutovers: ## pause, resume, dualrun start and cutover, killed at each of their r
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/smoke -kills $(KILLS) -seed $(SEED)
+	@cd integration && go run ./cmd/smoke -kills $(or $(KILLS),4) -seed $(SEED)
 
 history: ## final results of two hours of orders, by kolk and Kafka Streams, compared with a batch: MODE=cases, years or delay measures more (ARGS=-h: more)
 	@.ci/tools java javac mvn

@@ -35,6 +35,9 @@ type Shop struct {
 	Refunds bool        // without it, the node "price" panics at negative cents
 	Cap     int64       // the highest price; 0 means none
 	Peek    func(Event) // is called by the node "price"; may be nil
+
+	// Totals declares the store "totals" in another way. It may be nil.
+	Totals func(prices topology.Grouped[string, int64], customers store.Bound) topology.Table[string, Total]
 }
 
 // Price returns what an event costs. The plan "gold" halves it.
@@ -60,6 +63,10 @@ func (s Shop) price(e Event, plan string) int64 {
 
 func add(_ string, cents int64, t Total) Total { return Total{t.Events + 1, t.Cents + cents} }
 
+func totals(prices topology.Grouped[string, int64], customers store.Bound) topology.Table[string, Total] {
+	return prices.Aggregate("totals", serde.JSON[Total](), customers, add)
+}
+
 // Builder declares the topology.
 func (s Shop) Builder() *topology.Builder {
 	b := topology.New()
@@ -71,8 +78,10 @@ func (s Shop) Builder() *topology.Builder {
 		Repartition("by-customer").
 		JoinTable(plans, s.price, topology.Named("price")).
 		GroupByKey()
-	prices.Aggregate("totals", serde.JSON[Total](), customers, add).
-		To(topology.NewTopic(s.Prefix+"totals", text, serde.JSON[Total]()))
+	if s.Totals == nil {
+		s.Totals = totals
+	}
+	s.Totals(prices, customers).To(topology.NewTopic(s.Prefix+"totals", text, serde.JSON[Total]()))
 	prices.Windowed(Hours).
 		Reduce("hourly", func(sum, cents int64) int64 { return sum + cents }).
 		Final().

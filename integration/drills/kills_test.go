@@ -1,0 +1,70 @@
+//go:build drills
+
+package drills
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/admin"
+)
+
+// killer counts the kills in all rounds of a drill.
+type killer struct {
+	sync.Mutex
+	verbs map[string]*victim // by the command of the page
+}
+
+type victim struct {
+	took        time.Duration // by the whole runs together
+	runs, kills int
+}
+
+// missing returns the number of kills that the least killed command lacks.
+func (k *killer) missing() (n int) {
+	for _, v := range k.verbs {
+		n = max(n, *kills-v.kills)
+	}
+	return n
+}
+
+func (k *killer) String() (s string) {
+	for _, line := range slices.Sorted(maps.Keys(k.verbs)) {
+		s += fmt.Sprintf("%15d kills of: %s\n", k.verbs[line].kills, line)
+	}
+	return s
+}
+
+// interrupt kills a command at a random part of its mean time, and starts it again. The first round
+// only measures that time.
+func (d *drill) interrupt(documented, line string) *process {
+	k, moment := d.killer, patience
+	k.Lock()
+	v := k.verbs[documented]
+	if v == nil {
+		v = new(victim)
+		k.verbs[documented] = v
+	} else {
+		moment = time.Duration(d.random.Float64() * float64(v.took) / float64(max(v.runs, 1)))
+	}
+	k.Unlock()
+
+	p, began := d.spawn(admin.Writes, line), time.Now()
+	select {
+	case <-p.Done():
+	case <-time.After(moment):
+		d.ok(p.Kill())
+	}
+	k.Lock()
+	defer k.Unlock()
+	if p.State().Exited() {
+		v.took, v.runs = v.took+time.Since(began), v.runs+1
+		return p
+	}
+	v.kills++
+	d.Logf("killed after %v: %s\n%s", moment, line, p.output())
+	return d.spawn(admin.Writes, line)
+}

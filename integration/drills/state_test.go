@@ -1,0 +1,230 @@
+//go:build drills
+
+package drills
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/shoptest"
+)
+
+// differing matches the key of a row in a comparison.
+const differing = `  (?:different|missing|extra|unknown) .*?\b(c\d+)\b`
+
+func totalJSON(t shoptest.Total) string {
+	return fmt.Sprintf(`{"events":%d,"cents":%d}`, t.Events, t.Cents)
+}
+
+func reconcile(d *drill) {
+	d.running(1)
+	d.open("reconcile.md", "Recompute")
+	d.underLoad(func() { d.do(0, "shop reconcile --since 2023-11-14 --until 2023-11-15").says(`-hourly +equal +[1-9]`) })
+	d.settle()
+
+	want, file := d.batch(), "customer,hour,sum\n"
+	for h, cents := range want.Hourly {
+		file += fmt.Sprintf("%s,%s+00,%d\n", h.Customer, time.UnixMilli(h.Start).UTC().Format(time.DateTime), cents)
+	}
+	d.ok(os.WriteFile(filepath.Join(d.dir, "hourly.csv"), []byte(file), 0o600))
+	d.open("reconcile.md", "Compare with a batch job")
+	d.do(0, "shop reconcile --topic hourly --file hourly.csv").says(fmt.Sprintf(`equal +%d `, len(want.Hourly)))
+
+	d.stop()
+	right := want.Totals["c7"]
+	lost := totalJSON(shoptest.Total{Events: right.Events - 1, Cents: right.Cents - 137})
+	d.ok(d.client.ProduceSync(d.Context(), &kgo.Record{Topic: d.app + "-totals-changelog", Key: []byte("c7"),
+		Value: []byte(lost), Timestamp: shoptest.At(d.next - 1)}).FirstErr())
+	d.start("shop")
+	d.joined()
+	d.open("reconcile.md", "Recompute")
+	d.do(negative, "shop reconcile").lists(differing, "c7").says(totalJSON(right) + " +" + lost)
+	d.open("state.md", "Correct a key")
+	const example = `{"events": 3, "cents": 1200}`
+	d.do(0, "shop state set totals c7 '"+example+"' --execute", example, totalJSON(right))
+}
+
+func explain(d *drill) {
+	d.running(1)
+	var counted, dropped []string
+	seen := make(map[string]bool)
+	for _, r := range d.input {
+		switch place := fmt.Sprintf("%s/%d@%d", r.Topic, r.Partition, r.Offset); {
+		case !strings.Contains(string(r.Value), `"c21"`):
+		case seen[string(r.Key)]:
+			dropped = append(dropped, place)
+		default:
+			counted, seen[string(r.Key)] = append(counted, place), true
+		}
+	}
+	d.open("reconcile.md", "Why this value?")
+	d.do(0, "shop explain totals c21").says(totalJSON(d.batch().Totals["c21"]), "duplicate", "has the same value").
+		lists(`^(\S+@\d+) .*{"events"`, counted...).lists(`^(\S+@\d+) .*duplicate at seen`, dropped...)
+}
+
+func reprocess(d *drill) {
+	d.settings = []string{"KOLK_ON_PROCESS_ERROR=skip"} // the mistake: refunds are lost
+	d.running(1)
+	d.open("savepoints.md", "Create")
+	d.do(0, "shop savepoint create sp --execute")
+	d.do(0, "shop savepoint inspect sp").says("totals")
+	earlier := d.batch().Hourly
+	for _, customer := range []string{"c1", "c2"} {
+		d.event(customer, -50)
+		d.hours(1)
+	}
+	d.settle()
+	d.stop()
+
+	d.build.Refunds = true
+	d.grant(d.app + "2")
+	d.open("savepoints.md", "Reprocess since a savepoint")
+	clear(d.output) // exactly the results since the savepoint come again
+	d.announced = func(r shoptest.Results) {
+		maps.DeleteFunc(r.Hourly, func(h shoptest.Hour, _ int64) bool { return earlier[h] != 0 })
+	}
+	d.do(0, "shop savepoint restore sp --application shop2 --execute").says("are sent again").
+		follow("shop run --application shop2")
+}
+
+// onlyState leaves a stopped application whose inputs are deleted, and ACLs for its successor.
+func (d *drill) onlyState() {
+	d.running(1)
+	d.stop()
+	ends, err := d.adm.ListEndOffsets(d.Context(), d.topic("events"), d.topic("plans"))
+	d.ok(errors.Join(err, ends.Error()))
+	deleted, err := d.adm.DeleteRecords(d.Context(), ends.Offsets())
+	d.ok(errors.Join(err, deleted.Error()))
+	d.grant(d.app + "2")
+}
+
+func grow(d *drill) {
+	d.onlyState()
+	d.hours(1) // a backlog, placed by the old count
+	grown, err := d.adm.UpdatePartitions(d.Context(), 8, d.topic("events"), d.topic("plans"))
+	d.ok(errors.Join(err, grown.Error()))
+	d.until(func() error {
+		ends, err := d.adm.ListEndOffsets(d.Context(), d.topic("events"))
+		return errors.Join(err, ends.Error(), unless(len(ends[d.topic("events")]) == 8, "the input has not grown"))
+	})
+	d.client.PurgeTopicsFromProducing(d.topic("events"))
+	d.hours(1)
+	isNew := func(r *kgo.Record) bool { return r.Partition >= 4 }
+	d.ok(unless(slices.ContainsFunc(d.input, isNew), "the producer still uses 4 partitions"))
+
+	d.open("savepoints.md", "More partitions")
+	d.do(0, "shop savepoint catch-up --execute")
+	d.do(0, "shop savepoint create sp --execute")
+	d.do(0, "shop savepoint restore sp --application shop2 --execute").follow("shop run --application shop2")
+}
+
+func convert(d *drill) {
+	d.onlyState()
+	d.hours(1)
+	d.hasAccounts = true
+	d.open("savepoints.md", "Convert values")
+	d.do(0, "shop savepoint create sp --execute")
+	d.do(0, "shop savepoint restore sp --application shop2 --convert totals --execute").
+		follow("shop run --application shop2")
+}
+
+func exportAndLoad(d *drill) {
+	d.onlyState()
+	d.open("savepoints.md", "Create")
+	d.do(0, "shop savepoint create sp --execute")
+	d.open("savepoints.md", "Rows as JSON Lines")
+	d.do(0, "shop savepoint inspect sp --rows totals > totals.jsonl")
+
+	path, rows := filepath.Join(d.dir, "totals.jsonl"), make(map[string]shoptest.Total)
+	file, err := os.ReadFile(path)
+	d.ok(err)
+	for line := range strings.Lines(string(file)) {
+		var row struct {
+			Key   string
+			Value shoptest.Total
+		}
+		d.ok(json.Unmarshal([]byte(line), &row))
+		rows[row.Key] = row.Value
+	}
+	d.ok(difference("the export", rows, d.batch().Totals))
+
+	// One row changes, to show that the state comes from the file.
+	more := func(t shoptest.Total) shoptest.Total { return shoptest.Total{Events: t.Events, Cents: t.Cents + 1000} }
+	d.ok(os.WriteFile(path, fmt.Appendf(file, `{"key": "c7", "value": %s}`, totalJSON(more(rows["c7"]))), 0o600))
+	d.announced = func(r shoptest.Results) { r.Totals["c7"] = more(r.Totals["c7"]) }
+	restored := d.do(0, "shop savepoint restore sp --application shop2 --rows totals=totals.jsonl --execute")
+	d.open("savepoints.md", "Reprocess since a savepoint")
+	restored.follow("shop run --application shop2")
+}
+
+func pause(d *drill) {
+	d.running(2)
+	d.underLoad(func() {
+		d.open("pause.md", "Pause")
+		d.do(0, "shop pause --reason 'database upgrade' --execute")
+		before := d.read()
+		sent, err := shoptest.Decode(d.output[d.topic("totals")], nil)
+		d.ok(err)
+
+		d.stop()
+		d.start("shop")
+		d.joined()
+		d.open("state.md", "Read")
+		d.do(0, "shop state get totals c7").says(totalJSON(sent.Totals["c7"])).lists(`changelog`)
+		d.open("health.md", "The whole application")
+		d.do(negative, "shop status").says(`database upgrade`, `, lag [1-9]`, `^ +shop resume$`)
+		d.taken++ // the printed remedy only plans
+		d.exits(d.spawn(admin.Reads, "shop resume"), 0).says("Add --execute")
+		d.ok(unless(d.read() == before, "results were sent during the pause"))
+
+		d.open("pause.md", "Pause")
+		d.do(0, "shop resume --execute")
+	})
+}
+
+func dualRun(d *drill) {
+	const limit, over = 5000, 2000 // only the new version limits a price
+	d.running(1)
+	d.grant(d.app + "-dualrun-v2")
+	d.build.Cap = limit
+	d.open("dual-run.md", "Dual run")
+	d.underLoad(func() { d.do(0, "shop dualrun start v2 --execute").follow("shop run --application shop-dualrun-v2") })
+	d.restored()
+	first, second := d.event("c1", limit+over), d.event("c2", limit+over)
+	d.hours(1)
+	d.underLoad(func() {
+		d.do(negative, "shop dualrun compare v2").lists(differing, "c1", "c1", "c2", "c2") // in both outputs
+		d.do(0, "shop dualrun cutover v2 --execute")
+	})
+	d.announced = func(r shoptest.Results) { // the old version has sent these
+		r.Hourly[first] += over
+		r.Hourly[second] += over
+	}
+	d.hours(1)
+	d.settle()
+
+	d.open("dual-run.md", "The way back")
+	d.underLoad(func() { d.do(0, "shop dualrun cutover v2 --back --execute") })
+	d.build.Cap, d.announced = 0, nil
+	d.hours(1)
+	d.settle()
+
+	// The last total of a key would hide an update that was lost or doubled.
+	updates := make(map[string]int64)
+	for _, r := range d.output[d.topic("totals")] {
+		var t shoptest.Total
+		d.ok(json.Unmarshal(r.Value, &t))
+		updates[string(r.Key)]++
+		d.ok(unless(t.Events == updates[string(r.Key)], "update %d of %s is %s", updates[string(r.Key)], r.Key, r.Value))
+	}
+}
