@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -40,6 +41,9 @@ type Sheet struct {
 
 const sampleRows, sampleBytes = 1000, 256 << 10
 
+// startsJSON also matches an array, and objects after a comment, so that the error is about JSON.
+var startsJSON = regexp.MustCompile(`^([#/\x60].*\n)*[\[\s]*\{`)
+
 var otherFormats = map[string]string{
 	"PK\x03\x04": "a workbook or a zip archive", "\xd0\xcf\x11\xe0": "an Excel workbook",
 	"\x1f\x8b": "compressed with gzip", "PAR1": "Parquet", "PGCOPY\n": "in PostgreSQL's binary format",
@@ -60,10 +64,10 @@ func Open(r io.Reader, header []string, f Format) (*Sheet, error) {
 	}
 	s := &Sheet{Format: f, Columns: header}
 	var rows iter.Seq2[Row, error]
-	switch start := bytes.TrimLeft(head, "[ \t\r\n"); {
+	switch {
 	case bytes.IndexByte(head, 0) >= 0:
 		return nil, errors.New("it is binary, or UTF-16 without a byte order mark; save it as UTF-8")
-	case bytes.HasPrefix(start, []byte("{")):
+	case startsJSON.Match(head):
 		rows = s.jsonRows(in)
 	default:
 		if rows, err = s.csvRows(in, head); err != nil {

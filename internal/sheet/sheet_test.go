@@ -83,6 +83,7 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 		{file: clean + "eve,2026-02", says: "line 4 has 2 cells"},
 		{file: "sum,sum\n1,2", says: "two columns are named"},
 		{file: `[{"name":"a"}]`, says: "one object on each line"},
+		{file: "# sums\n" + `{"name":"a","sum":1}`, says: "line 1: it is not one JSON object"},
 		{file: "PK\x03\x04", says: "workbook"},
 		{file: clean + `"` + strings.Repeat("x", 17<<20), says: "longer than 16 MiB"},
 	} {
