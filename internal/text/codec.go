@@ -24,13 +24,14 @@ import (
 
 // Codec converts the keys or the values of one topic or store. A nil slice is Kafka's null.
 type Codec struct {
-	ctx     context.Context
-	serde   any
-	at      serde.Target
-	goType  reflect.Type
-	format  string // the serde's name, without "optional"
-	opts    json.Options
-	lenient *lenient.Reader // replaces serde.JSON, which only generic code can bind
+	ctx       context.Context
+	serde     any
+	at        serde.Target
+	goType    reflect.Type
+	format    string // the serde's name, without "optional"
+	opts      json.Options
+	lenient   *lenient.Reader // replaces serde.JSON, which only generic code can bind
+	isUntyped bool            // see encodeUntyped
 
 	reader, writer atomic.Pointer[binding]
 }
@@ -59,6 +60,9 @@ func NewCodec(ctx context.Context, s any, at serde.Target) *Codec {
 	if inner, ok := strings.CutPrefix(c.format, "optional("); ok {
 		c.format = strings.TrimSuffix(inner, ")")
 	}
+	c.isUntyped = ofAvro.MatchString(c.format) && slices.ContainsFunc(shape.Of(c.goType).Nodes, func(n shape.Node) bool {
+		return n.Go != nil && n.Go.Kind() == reflect.Interface
+	})
 	if c.opts = optionsFor(c.format); at.Use != serde.Owns {
 		c.readLeniently()
 	}
@@ -260,6 +264,9 @@ func (c *Codec) Parse(src []byte) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, c.wrap("read", err)
+	}
+	if c.isUntyped {
+		return c.encodeUntyped(v)
 	}
 	return c.Encode(v)
 }

@@ -22,6 +22,12 @@ type order struct {
 	Price float64
 }
 
+// account has fields that JSON hides. Avro stores the first.
+type account struct {
+	Limit int64 `json:"-"`
+	Cache int64 `json:"-" avro:"-"`
+}
+
 type pair struct{ A, b byte }
 
 var (
@@ -71,6 +77,37 @@ func TestJSONBecomesBytesAndTheSameJSON(t *testing.T) {
 		v, _ := codec.Decode(b)
 		if got, err := codec.Marshal(v); err != nil || string(got) != c.json {
 			t.Errorf("%s: Marshal gives %s, %v; want %s", codec.Name(), got, err, c.json)
+		}
+	}
+}
+
+func TestAvroKeepsWhatJSONDoesNotKnow(t *testing.T) {
+	const schema = `{"type":"record","name":"r","fields":[{"name":"b","type":"bytes"},` +
+		`{"name":"l","type":{"type":"array","items":["bytes","string"]},"default":[]},` +
+		`{"name":"t","type":["null",{"type":"int","logicalType":"time-millis"}],"default":null}]}`
+	reg, _ := registrytest.New()
+	other, _ := registrytest.New()
+	generic := avro.Generic(reg, registry.WithSchema(schema))
+	for _, c := range []struct {
+		serde             any
+		json, ends, fault string
+	}{
+		{generic, `{"b":"/w==","l":[{"bytes":"/g=="},{"string":"/g=="}],"t":null}`,
+			"\x02\xff\x04\x00\x02\xfe\x02\x08/g==\x00\x00", ""},
+		{serde.Optional(generic), `{"b":"/w==","l":[],"t":null}`, "\x02\xff\x00\x00", ""},
+		{generic, `{"b":"a text"}`, "", `member "b": it has bytes`},
+		{generic, `{"b":"","L":[]}`, "", `no member "L"`},
+		{generic, `{"b":"","t":{"int.time-millis":5000000}}`, "", "ambiguous"},
+		{avro.For[account](other), `{"Limit":3}`, "\x06", ""},
+	} {
+		codec := owned(c.serde)
+		b, err := codec.Parse([]byte(c.json))
+		if c.fault != "" {
+			if err == nil || !strings.Contains(err.Error(), c.fault) {
+				t.Errorf("%s is %q, %v", c.json, b, err)
+			}
+		} else if got, _ := codec.JSON(b); !bytes.HasSuffix(b, []byte(c.ends)) || string(got) != c.json {
+			t.Errorf("%s is %q, %v, and is shown as %s", c.json, b, err, got)
 		}
 	}
 }

@@ -84,22 +84,35 @@ func (m *millis) UnmarshalJSON(src []byte) error {
 	return err
 }
 
-// ofExported matches the names of the serdes that store only exported fields.
-var ofExported = regexp.MustCompile(`(^|\()(json|json schema|avro[\w-]*|protobuf|debezium)($|[,)])`)
+// These match the names of the serdes that store only exported fields.
+var (
+	ofJSON = regexp.MustCompile(`(^|\()(json|json schema|protobuf|debezium)($|[,)])`)
+	ofAvro = regexp.MustCompile(`(^|\()avro[\w-]*($|[,)])`)
+)
 
-var exportedOptions, allOptions = new(dialect).options(), (&dialect{hasUnexported: true}).options()
+var (
+	jsonOptions = (&dialect{stores: func(reflect.StructField) bool { return false }}).options()
+	allOptions  = (&dialect{stores: func(reflect.StructField) bool { return true }}).options()
+	avroOptions = (&dialect{stores: func(f reflect.StructField) bool {
+		return f.IsExported() && f.Tag.Get("avro") != "-"
+	}}).options()
+)
 
 func optionsFor(format string) json.Options {
-	if ofExported.MatchString(format) {
-		return exportedOptions
+	switch {
+	case ofJSON.MatchString(format):
+		return jsonOptions
+	case ofAvro.MatchString(format):
+		return avroOptions
 	}
 	return allOptions
 }
 
-// dialect adds what encoding/json lacks: Protobuf, NaN, windows, and unexported fields.
+// dialect adds what encoding/json lacks: Protobuf, NaN, windows, and hidden fields.
 type dialect struct {
-	hasUnexported bool // a serde of the user's may store them, so they must be shown and compared
-	mirrors       sync.Map
+	// stores reports whether the serde may store a field that JSON hides. It is shown then.
+	stores  func(reflect.StructField) bool
+	mirrors sync.Map
 }
 
 func (d *dialect) options() json.Options {
@@ -178,14 +191,18 @@ func (d *dialect) mirror(v reflect.Value) any {
 
 func (d *dialect) mirrorType(t reflect.Type) reflect.Type {
 	fields := slices.Collect(t.Fields())
-	isHidden := func(f reflect.StructField) bool { return !f.IsExported() }
+	isHidden := func(f reflect.StructField) bool { return !f.IsExported() || f.Tag.Get("json") == "-" }
+	isMissed := func(f reflect.StructField) bool { return isHidden(f) && d.stores(f) }
 	if t.PkgPath() == reflect.TypeFor[window.Spec]().PkgPath() && strings.HasPrefix(t.Name(), "Key[") {
 		fields[0].Name, fields[1].Type, fields[2].Type = "key", reflect.TypeFor[millis](), reflect.TypeFor[millis]()
-	} else if !d.hasUnexported || hasOwnJSON(t) || !slices.ContainsFunc(fields, isHidden) {
+		isHidden = func(reflect.StructField) bool { return false }
+	} else if hasOwnJSON(t) || !slices.ContainsFunc(fields, isMissed) {
 		return nil
 	}
 	for i, f := range fields {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name == "" || name == "-" {
+		if isHidden(f) && !d.stores(f) && !f.Anonymous {
+			f.Tag = `json:"-" avro:"-"` // so the mirror needs none itself
+		} else if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name == "" || name == "-" {
 			f.Tag = reflect.StructTag(fmt.Sprintf("json:%q", f.Name))
 		}
 		fields[i] = reflect.StructField{Name: "F" + strconv.Itoa(i), Type: f.Type, Tag: f.Tag}
