@@ -72,7 +72,8 @@ type route struct {
 func (f *forecast) warn(l *Letter) (isRisky bool) {
 	in, key := f.inputs[l.topic], [3]string{l.topic, l.Node, l.Reason}
 	if in.sub == nil {
-		return false
+		l.Warnings = []string{"may count twice: only the application's own binary can tell"}
+		return true
 	}
 	if f.routes[key] == nil {
 		f.routes[key] = f.routeOf(in, l)
@@ -138,9 +139,10 @@ func tookBefore(s *engine.Sub, source *engine.Node, l *Letter) []*engine.Node {
 	var took []*engine.Node
 	for _, n := range reach(s, source, hasFailed) {
 		d := storeOf(s, n)
-		isProcessor := n.Operator == engine.ProcessorOperator && (!hasFailed(n) || d.Name != "")
+		// These may also fail themselves after their first results.
+		sendsSeveral := n.Operator == engine.ProcessorOperator || strings.Contains(n.Operator, "FLATMAP")
 		isPartlyLate := hasFailed(n) && l.Reason == "late" && d.Cell == 0 // other windows may have been open
-		if isProcessor || isPartlyLate || strings.Contains(n.Operator, "FLATMAP") && !hasFailed(n) {
+		if sendsSeveral || isPartlyLate {
 			took = append(took, reach(s, n, nil)...) // its other results went on
 		} else if !hasFailed(n) || l.Reason == "duplicate" {
 			took = append(took, n)

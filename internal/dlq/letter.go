@@ -71,15 +71,12 @@ type position struct {
 
 func logOf(r changelog.Range) string { return fmt.Sprintf("%s.%x.%d", r.Topic, r.ID, r.Partition) }
 
-// lastTime is the last one that JSON can hold, in ms.
-const lastTime = 253402300799999
-
 func parse(in changelog.Range, r changelog.Record) *Letter {
 	h := make(map[string]string)
 	for _, x := range r.Headers { // the last one counts: a letter that was replayed by hand keeps its old ones
 		h[x.Key] = strings.ToValidUTF8(string(x.Value), "\uFFFD")
 	}
-	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: time.UnixMilli(min(max(r.Timestamp, 0), lastTime)).UTC(),
+	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: text.Time(max(r.Timestamp, 0)),
 		Application: h["kolk.application"], Node: h["kolk.node"], Reason: h["kolk.reason"],
 		Error: h[sourceHeaders+"message"], ReplayOf: h[ReplayHeader], record: r, at: position{logOf(in), r.Offset}}
 	partition, err := strconv.ParseUint(h[sourceHeaders+"partition"], 10, 31)

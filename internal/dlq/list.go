@@ -186,8 +186,10 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	isRisky := s.warn(l)
 	if l.Application == "" && !in.isInternal && !id.isBeforeReset {
 		// It may be the letter of another application, which must not hide ours for the same record.
-		seen[id] = slices.Contains(s.States, Unnamed)
-		return Unnamed
+		// To claim it is not to accept its risk.
+		if seen[id] = slices.Contains(s.States, Unnamed); !seen[id] || !isRisky {
+			return Unnamed
+		}
 	}
 	switch seen[id] = true; {
 	case id.isBeforeReset:

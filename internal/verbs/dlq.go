@@ -93,7 +93,7 @@ func (e *Env) showLetters(x *dlq.Listing) {
 
 var letterStates = map[string]string{
 	dlq.Waiting:     "`dlq replay` sends them",
-	dlq.Risky:       "a replay can make right results wrong; it needs --state risky",
+	dlq.Risky:       "a replay can make right results wrong; to send them, add --state risky",
 	dlq.Unnamed:     "they name no application; if no other one uses the topic, replay with --state unnamed",
 	dlq.BeforeReset: "their records are read again since the reset",
 	dlq.Replayed:    "they are not sent again",

@@ -2,6 +2,7 @@ package verbs_test
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -111,6 +112,11 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 		"waiting":                              fail,
 		`risky; may count twice in "out"`:      func(s stream) { s.To(tallyTopic("out")); fail(s) },
 		`risky; may count twice in "out"|twin`: func(s stream) { fail(s.FlatMapValues(strings.FieldsSeq)) },
+		`risky; may count twice in "parts"`: func(s stream) {
+			s.FlatMapValues(func(v string) iter.Seq[string] {
+				return func(yield func(string) bool) { yield(v); panic("no") }
+			}).To(tallyTopic("parts"))
+		},
 		`waiting; dropped as a duplicate by "seen"`: func(s stream) {
 			fail(s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k }))
 		},
@@ -118,7 +124,7 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 			fail(s.ToTable("rows", store.FiniteKeys(9)).Stream())
 		},
 	} {
-		apptest.Run(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		apptest.Run(t, map[string]int32{"in": 1, "out": 1, "parts": 1, "dead": 1}, func(w *apptest.World) {
 			b := dlqBinary(w, "shop", func() *topology.Builder {
 				b := topology.New()
 				declare(b.Stream(tallyTopic("in")))
@@ -127,6 +133,7 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 			w.Send("in", "k=a b")
 			dlqRun(w, b)
 			if dlqHas(b, strings.Split(want, "|")...)[0].State == dlq.Risky {
+				dlqBinary(w, "shop", nil).ok("dlq", "replay", "--execute").says("sent: 0.", "--state risky", "own binary")
 				b.ok("dlq", "replay", "--execute").says("sent: 0.", "--state risky")
 				b.ok("dlq", "replay", "--execute", "--state", "risky").says("sent: 1.")
 			}
@@ -187,6 +194,8 @@ func TestDLQNamesExactlyTheLettersThatWindowsWillDrop(t *testing.T) {
 	})
 }
 
+const dlqUnjudged = "; may count twice: only the application's own binary can tell"
+
 // dlqWorld has the application shop, which has read the topic "in". body gets cmd/kolk.
 func dlqWorld(t *testing.T, body func(*apptest.World, binary)) {
 	apptest.Run(t, map[string]int32{"in": 2, "out": 1, "dead": 1}, func(w *apptest.World) {
@@ -205,17 +214,20 @@ func TestDLQReplaysOnlyItsOwnLettersAsTheyWereRead(t *testing.T) {
 			dlqLetter("shop", 3, "c", "__streams.errors.topic", "out"),
 			dlqLetter("shop", 4, "d", "__streams.errors.topic", "", "kolk.sender", "hourly"),
 			dlqLetter("shop", 5, "e", "__streams.errors.partition", "2"), {Topic: "dead"}})
-		dlqHas(b, "waiting", "foreign", "unnamed", "no-source", "no-source", "no-source", "foreign")
+		dlqHas(b, "risky"+dlqUnjudged, "foreign", "unnamed"+dlqUnjudged, "no-source", "no-source",
+			"no-source", "foreign")
 		b.exits(2, "dlq", "replay", "--state", "foreign")
 		b.exits(3, "dlq", "replay", "dead/0@99").says("no such dead letter")
-		b.ok("dlq", "replay", "--except", "dead/0@0", "--state=", "--execute").says("sent: 0.")
-		b.ok("dlq", "replay", "--execute").says("sent: 1.", `read them again too: ["audit"]`)
+		b.ok("dlq", "replay", "--state=", "--execute").says("sent: 0.")
+		b.ok("dlq", "replay", "--except", "dead/0@0", "--state=risky", "--execute").says("sent: 0.")
+		b.ok("dlq", "replay", "--state=risky", "--execute").says("sent: 1.", `read them again too: ["audit"]`)
 		r := w.Read("in")[0]
 		got := fmt.Sprintf("%d %#v %#v %d %s", r.Partition, r.Key, r.Value, r.Timestamp.UnixMilli(), r.Headers)
 		if got != "1 []byte{} []byte(nil) 1700000000123 [{trace 7} {kolk.combined \x02} {kolk.replay dead/0@0}]" {
 			w.T.Errorf("the replayed record: %q", got)
 		}
-		b.ok("dlq", "replay", "--state", "unnamed", "--execute").says("sent: 1.")
+		b.ok("dlq", "replay", "--state", "unnamed", "--execute").says("sent: 0.", "add --state risky")
+		b.ok("dlq", "replay", "--state", "unnamed", "--state", "risky", "--execute").says("sent: 1.")
 
 		c, err := admin.Open(w.T.Context(), admin.Config{DeadLetters: []string{"dead", "missing"}, Config: cluster.Config{
 			Application: "shop", Brokers: b.Config.Brokers, Kafka: b.provenReadOnly().Config.Kafka}})
@@ -232,29 +244,30 @@ func TestDLQLettersFromBeforeAResetAreNotReplayed(t *testing.T) {
 	t.Parallel()
 	dlqWorld(t, func(w *apptest.World, b binary) {
 		produce(w, []*kgo.Record{dlqLetter("shop", 0, "a"), dlqLetter("shop", 1, "b")})
-		b.ok("dlq", "replay", "dead/0@0", "--execute")
+		b.ok("dlq", "replay", "dead/0@0", "--state=risky", "--execute")
 		binaryOf(w, "shop", nil).ok("reset", "--execute", "--dead-letters", "dead").says("keep shop-replayed-topic")
 		w.OK(tallyRun(w, w.Config("shop"), tally{}.declare))
 		produce(w, []*kgo.Record{dlqLetter("shop", 1, "b")})
-		dlqHas(b, "replayed", "before-reset", "waiting")
+		dlqHas(b, "replayed", "before-reset"+dlqUnjudged, "risky"+dlqUnjudged)
 	})
 }
 
 func TestDLQReplaysEachLetterOnceUnderKillsAndRivals(t *testing.T) {
 	t.Parallel()
 	const letters = 600 // two transactions
+	replay := []string{"dlq", "replay", "--state=risky", "--execute"}
 	for n, isKilled := 1, true; isKilled; n += killStride() {
 		dlqWorld(t, func(w *apptest.World, b binary) {
 			w.SendN(letters, func(i int) *kgo.Record { return dlqLetter("shop", i, fmt.Sprint(i)) })
-			isKilled = b.diesAfter(w, n, "dlq", "replay", "--execute")
+			isKilled = b.diesAfter(w, n, replay...)
 			w.Slow(kmsg.EndTxn, 300*time.Millisecond)
 			var rivals sync.WaitGroup
 			for range 2 {
-				rivals.Go(func() { b.call(w.T.Context(), "dlq", "replay", "--execute") })
+				rivals.Go(func() { b.call(w.T.Context(), replay...) })
 				w.Wait(time.Duration(n-1) * 150 * time.Millisecond)
 			}
 			rivals.Wait()
-			b.ok("dlq", "replay", "--execute")
+			b.ok(replay...)
 			all := w.Read("in")
 			for i := range letters {
 				if len(all) != letters || string(all[i].Value) != fmt.Sprint(i) {
