@@ -22,6 +22,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/everystate"
 	"github.com/kolkstreams/kolk/internal/savepoint"
 )
@@ -168,7 +169,7 @@ func (g *growth) refusesHalfRestored(old string) {
 	g.awaitEmptyGroup()
 	g.verb(0, "reset")
 	var locks kadm.Offsets
-	padded := savepoint.Lock(nil, true)
+	padded := cluster.Lock("savepoint restore", nil)
 	for _, name := range []string{"events", "prices", "rates", "owners", "shops"} {
 		for p := range int32(8) {
 			locks.Add(kadm.Offset{Topic: g.App + "." + name, Partition: p, LeaderEpoch: -1, Metadata: padded})

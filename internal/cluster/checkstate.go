@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sort"
 	"strings"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -58,14 +59,29 @@ func (c *Cluster) checkState(ctx context.Context, allowMoved, stable bool) (out 
 // lockClock begins the name of a clock that is a lock. Long metadata never leaves clocks out.
 const lockClock = "/lock:"
 
-// Lock makes every start fail while the group has an offset with this metadata. It is for a verb
-// that needs several steps to change offsets and state.
-func Lock(m *engine.Meta, verb string) {
-	if m.Clocks == nil {
-		m.Clocks = make(map[string]int64)
+// Lock returns offset metadata at which no release starts, for all partitions of all inputs. It is
+// for a verb that needs several steps to change offsets and state. parts are names for Meta.Parts.
+//
+// Release 96d1b14 knows no locks. It refuses a store with an unknown format. And no task opens if
+// the clocks that it must commit again leave no room for its own metadata.
+func Lock(verb string, parts []uint32) string {
+	m, part := engine.Meta{PartitionTime: -1}, engine.Part{Format: engine.FormatHash("kind=locked"), Since: -1, Left: -1}
+	for i := range part.Clocks {
+		part.Clocks[i] = -1
 	}
-	m.Clocks[lockClock+verb] = 0
+	for _, part.Name = range parts {
+		m.Parts = append(m.Parts, part)
+	}
+	padded := func(n int) string {
+		m.Clocks = map[string]int64{lockClock + verb: 0, strings.Repeat("/", n): 0}
+		return m.Encode()
+	}
+	// Encode leaves fields out to make room, so the length cannot be computed.
+	return padded(sort.Search(engine.MaxMeta, func(n int) bool { return len(padded(n+1)) > engine.MaxMeta }))
 }
+
+// LocksInCommit is how many locks fit into one batch of __consumer_offsets.
+const LocksInCommit = 200
 
 // LockOf returns the verb that has locked an offset; empty if none has.
 func LockOf(m *engine.Meta) string {

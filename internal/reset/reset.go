@@ -17,7 +17,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/admin"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/dlq"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -203,45 +202,62 @@ func (p *Plan) checkACLs(ctx context.Context) error {
 	return err
 }
 
-// unknownFormat is that of no store. Release 96d1b14, which knows no locks, refuses it.
-const unknownFormat = 0xdead << 48
+// locks returns a lock for each partition that a task reads.
+func (p *Plan) locks(ctx context.Context, offsets []admin.Offset) (locks kadm.OffsetsList, err error) {
+	var parts []uint32
+	topics := slices.Clone(p.inputs)
+	for _, t := range p.Delete {
+		if parts = append(parts, t.PartName(p.c.Application)); t.Kind == admin.Repartition || len(p.inputs) == 0 {
+			topics = append(topics, t.Name) // without inputs, the lock lasts until the last topic is gone
+		}
+	}
+	if len(topics) == 0 { // Find would return all
+		return nil, nil
+	}
+	var committed kadm.Offsets
+	for _, o := range offsets {
+		committed.AddOffset(o.Topic, o.Partition, o.Next, -1)
+		for _, part := range o.Meta.Parts { // a refused start creates again what an earlier attempt has deleted
+			if cluster.LockOf(&o.Meta) == admin.ResetLock && !slices.Contains(parts, part.Name) {
+				parts = append(parts, part.Name)
+			}
+		}
+	}
+	var found []cluster.Found
+	err = p.c.Retry(ctx, "topics", func() (err error) {
+		if found, err = p.c.Find(ctx, topics); err == nil && len(found) < len(topics) {
+			return fmt.Errorf("one of %q: %w", topics, kerr.UnknownTopicOrPartition)
+		}
+		return err
+	})
+	lock := cluster.Lock(admin.ResetLock, parts)
+	for _, f := range found {
+		for i := range f.Partitions {
+			locks = append(locks,
+				kadm.Offset{Topic: f.Name, Partition: i, At: committed[f.Name][i].At, LeaderEpoch: -1, Metadata: lock})
+		}
+	}
+	return locks, err
+}
 
 // lock fails if an instance has joined meanwhile: brokers take offsets from outside only for an
 // empty group.
 func (p *Plan) lock(ctx context.Context, offsets []admin.Offset) error {
-	c, m, topics := p.c, engine.Meta{PartitionTime: -1}, slices.Clone(p.inputs)
-	cluster.Lock(&m, admin.ResetLock)
-	for _, t := range p.Delete {
-		part := engine.Part{Name: t.PartName(c.Application), Format: unknownFormat, Since: -1, Left: -1}
-		for i := range part.Clocks {
-			part.Clocks[i] = -1
-		}
-		if m.Parts = append(m.Parts, part); t.Kind == admin.Repartition || len(p.inputs) == 0 {
-			topics = append(topics, t.Name) // without inputs, the lock lasts until the last topic is gone
-		}
+	c := p.c
+	locks, err := p.locks(ctx, offsets)
+	if err != nil {
+		return fmt.Errorf("reset: find the partitions of the inputs: %w; run `reset` again", err)
 	}
-	at := make(map[string]int64)
-	for _, o := range offsets {
-		if o.Partition == 0 {
-			at[o.Topic] = o.Next
-		}
-		for _, part := range o.Meta.Parts { // a refused start creates again what an earlier attempt has deleted
-			if cluster.LockOf(&o.Meta) == admin.ResetLock && m.Part(part.Name) == nil {
-				m.Parts = append(m.Parts, part)
-			}
-		}
-	}
-	for _, topic := range topics {
+	for some := range slices.Chunk(locks, cluster.LocksInCommit) {
 		err := c.Retry(ctx, "lock", func() error {
-			done, err := c.Admin.CommitOffsets(ctx, c.Application,
-				kadm.Offsets{topic: {0: {Topic: topic, At: at[topic], LeaderEpoch: -1, Metadata: m.Encode()}}})
+			done, err := c.Admin.CommitOffsets(ctx, c.Application, some.Offsets())
 			return cmp.Or(err, done.Error())
 		})
 		if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
 			return fmt.Errorf("reset: an instance has joined group %s; stop it, and run `reset` again", c.Application)
 		} else if err != nil {
-			return fmt.Errorf("reset: lock the offset of %s/0, which needs READ on topic and group: %w; run `reset` again",
-				topic, err)
+			return fmt.Errorf("reset: lock the offsets of %q, which needs READ on topics and group, and "+
+				"offset.metadata.max.bytes of 4096: %w; run `reset` again", some.Offsets().TopicsSet().Topics(), err)
 		}
 	}
 	return nil

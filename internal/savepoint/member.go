@@ -113,7 +113,7 @@ func (m *member) heartbeat(ctx context.Context) error {
 
 // commit commits offsets in groups that fit into one batch of __consumer_offsets.
 func (m *member) commit(ctx context.Context, offsets []kadm.Offset, topicID func(string) [16]byte) error {
-	for some := range slices.Chunk(offsets, 200) {
+	for some := range slices.Chunk(offsets, cluster.LocksInCommit) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.MemberID, req.Generation = m.c.Application, m.id, m.generation
 		for i, o := range some {

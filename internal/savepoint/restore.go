@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -64,35 +63,15 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	return nil
 }
 
-// Lock returns offset metadata at which no release starts. 96d1b14 knows no locks, but refuses
-// stores with an unknown format. Where users' topics feed no store, the metadata must be padded:
-// a task does not open if there is no room for its own.
-func Lock(stores []string, isPadded bool) string {
-	m := engine.Meta{PartitionTime: -1}
-	cluster.Lock(&m, lockVerb)
-	for _, name := range stores {
-		m.Parts = append(m.Parts, engine.Part{Name: engine.NameHash(name), Format: engine.FormatHash("kind=restoring"),
-			Since: -1, Left: -1})
-	}
-	if isPadded {
-		const overhead = 10 // of a clock
-		m.Clocks[strings.Repeat("/", (engine.MaxMeta-len(m.Encode()))/4*3-overhead)] = 0
-	}
-	return m.Encode()
-}
-
 // lock commits a lock for each input that exists.
 func (x *restore) lock(ctx context.Context) error {
-	feedsStore := slices.ContainsFunc(x.Positions, func(in *Position) bool {
-		return !in.Input.IsInternal() && len(in.Input.Stores) > 0
-	})
 	var offsets []kadm.Offset
 	for _, in := range x.Positions {
-		var stores []string
+		var stores []uint32
 		for _, slot := range in.Input.Stores {
-			stores = append(stores, in.Sub.Stores[slot].Full())
+			stores = append(stores, engine.NameHash(in.Sub.Stores[slot].Full()))
 		}
-		lock := Lock(stores, !feedsStore && !in.Input.IsInternal())
+		lock := cluster.Lock(lockVerb, stores)
 		for _, r := range x.ranges[in.Topic] {
 			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: lock})
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/admin/admintest"
 	"github.com/kolkstreams/kolk/internal/apptest"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/everystate"
 	"github.com/kolkstreams/kolk/internal/plan"
 	"github.com/kolkstreams/kolk/internal/reset"
@@ -151,6 +152,19 @@ func TestResetIsRefusedWhileInstancesRun(t *testing.T) {
 	})
 }
 
+// resetLeavesNoRoom checks what stops each task of release 96d1b14, which knows no locks: the
+// metadata is too long once the task has added its inputs.
+func resetLeavesNoRoom(w *apptest.World) {
+	offsets, err := w.Admin.FetchOffsets(w.T.Context(), "shop")
+	w.OK(err)
+	for partition := range int32(2) {
+		m, err := engine.DecodeMeta(offsets["in"][partition].Metadata)
+		if m.Inputs = []uint32{1}; err != nil || len(m.Encode()) <= engine.MaxMeta {
+			w.T.Errorf("the task of in/%d would open: %d bytes, %v", partition, len(m.Encode()), err)
+		}
+	}
+}
+
 func TestResetThatWasKilledCannotStartAndCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	shop := tally{name: "a", values: planOld, repartitions: true}.declare
@@ -169,6 +183,7 @@ func TestResetThatWasKilledCannotStartAndCanBeRepeated(t *testing.T) {
 					w.T.Fatalf("a start after %d requests: %v", n, err)
 				}
 				binaryOf(w, "shop", shop).exits(3, "plan").says("`reset` has not finished")
+				resetLeavesNoRoom(w)
 				b.ok("reset", "--execute")
 				resetLeaves(w)
 			}
