@@ -335,7 +335,7 @@ func (s *status) snapshot() (Health, <-chan struct{}) {
 		th.Restores = t.restores.progress()
 		for _, p := range th.Restores {
 			if p.Stalled > 0 {
-				h.add("task "+id, "the restore of store "+p.Store+" stands still",
+				h.add("task "+id, report.StalledRestore+" "+p.Store+" stands still",
 					"check whether the changelog's leader answers, and for transactions of a dead instance")
 			}
 		}
@@ -352,7 +352,7 @@ func (s *status) snapshot() (Health, <-chan struct{}) {
 		for _, p := range gh.Restores {
 			if p.Stalled > 0 {
 				h.add("global table "+gh.Store.Name,
-					fmt.Sprintf("the copy of partition %d of topic %s stands still", p.Partition, p.Topic),
+					fmt.Sprintf(report.StalledCopy+" %d of topic %s stands still", p.Partition, p.Topic),
 					"check whether the topic's leader answers, and for transactions that nobody ends")
 			}
 		}
@@ -374,7 +374,7 @@ func (h *Health) add(subject, problem, remedy string) {
 // checkBound adds a notice if a store has many more entries than it was declared to have.
 func (h *Health) checkBound(subject string, st StoreHealth, remedy string) {
 	if st.Expected > 0 && st.Entries > 2*st.Expected {
-		h.add(subject, fmt.Sprintf("it has more than twice the %d entries that it was declared with", st.Expected),
+		h.add(subject, fmt.Sprintf(report.OverBound+" %d entries that it was declared with", st.Expected),
 			"check whether its keys grow with time; "+remedy)
 	}
 }

@@ -35,7 +35,7 @@ func (in *Instance) watchWorkers() {
 		case <-time.After(hangLook):
 		}
 		since, err := in.hang()
-		n := report.Notice{Subject: "functions of the topology"}
+		n := report.Notice{Subject: report.Functions}
 		if since >= time.Minute {
 			n.Problem = err.Error()
 			n.Remedy = "restart the process, and give the function's calls a timeout and Context.Context; nothing is lost"

@@ -90,7 +90,7 @@ func union(set []string, more ...string) []string {
 
 var (
 	taskIn   = regexp.MustCompile(`\btask (\d+_\d+)`)
-	nodeIn   = regexp.MustCompile(`^operator (\S+)`)
+	nodeIn   = regexp.MustCompile("^" + report.Operator + `(\S+)`)
 	storeIn  = regexp.MustCompile(`\b(?:store|global table) ([\w.-]+)`)
 	position = regexp.MustCompile(`(task |worker |partition |offset |/)[\d_]+`)
 	amount   = regexp.MustCompile(`\d[\d.hms]*`)
@@ -117,19 +117,19 @@ func (t *triage) notice(m *member, n kolk.Notice) {
 	}
 	key := position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
 	switch {
-	case strings.HasPrefix(n.Problem, "it has more than twice the"):
+	case strings.HasPrefix(n.Problem, report.OverBound):
 		return // checkStores has the sum of all tasks
 	case n.Subject == report.Brokers:
 		a.Severity, a.Kind, key = Critical, "brokers", ""
-	case strings.Contains(n.Problem, "of its records have the key"):
+	case strings.Contains(n.Problem, report.HaveHotKey):
 		a.Kind, a.Command, key = "hot-key", t.command("state", "top"), id
-	case strings.HasPrefix(n.Problem, "the restore of store"), strings.HasPrefix(n.Problem, "the copy of partition"):
+	case strings.HasPrefix(n.Problem, report.StalledRestore), strings.HasPrefix(n.Problem, report.StalledCopy):
 		a.Severity, a.Kind, a.Command = Critical, "restore", t.command("doctor")
-	case strings.HasSuffix(n.Subject, "reason skipped") && t.s.Nodes[a.Node].RecentFailures > 0:
+	case strings.HasSuffix(n.Subject, report.Reason+"skipped") && t.s.Nodes[a.Node].RecentFailures > 0:
 		return // checkRecords has it
 	case a.Node != "":
 		a.Kind, key = "records", n.Subject
-	case strings.HasPrefix(n.Subject, "serdes of "), n.Subject == "functions of the topology":
+	case strings.HasPrefix(n.Subject, report.SerdesOf), n.Subject == report.Functions:
 		a.Severity = Critical
 	case strings.Contains(n.Subject+n.Problem, "transaction"):
 		a.Command = t.command("doctor")

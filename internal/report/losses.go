@@ -110,7 +110,7 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 // lossNotice returns the notice for an operator. It has no problem if the loss does not matter.
 func lossNotice(k lossKey, c lossCount, hasNotice bool) Notice {
 	reason := processor.Reason(k.reason)
-	n := Notice{Subject: fmt.Sprintf("%s, reason %s", operatorName(k.node), reason)}
+	n := Notice{Subject: operatorName(k.node) + Reason + k.reason}
 	why, isLoss := lossReasons[reason]
 	if !isLoss || !c.matters(k.goesOn, hasNotice) {
 		return n
@@ -131,7 +131,7 @@ func operatorName(n *engine.Node) string {
 	if n.WrittenStore != "" && n.WrittenStore != n.Name {
 		at = fmt.Sprintf("store %s, %s", n.WrittenStore, at)
 	}
-	return fmt.Sprintf("operator %s (%s)", n.Name, at)
+	return fmt.Sprintf(Operator+"%s (%s)", n.Name, at)
 }
 
 // percent formats a share. It never rounds a part to 0 % or 100 %.

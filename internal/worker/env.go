@@ -126,7 +126,7 @@ const (
 
 // outage sets the notice of an outage that serdes meet, or ends the notice if err is nil.
 func (env *Env) outage(subject string, err error) {
-	n := report.Notice{Subject: "serdes of " + subject}
+	n := report.Notice{Subject: report.SerdesOf + subject}
 	if err != nil {
 		n.Problem = err.Error()
 		n.Remedy = "check whether the server of this error answers, and accepts the application: a schema registry, " +
