@@ -2,6 +2,7 @@ package overview
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"time"
@@ -11,6 +12,13 @@ import (
 )
 
 const lettersShown = 50
+
+// DeadLetters has the newest dead letters, as `dlq list` prints them.
+type DeadLetters struct {
+	Topics  []string     `json:"topics"`
+	Command string       `json:"command"` // that replays them
+	Letters []dlq.Letter `json:"letters"`
+}
 
 func (s *server) letters(ctx context.Context) (any, error) {
 	c := s.kafka()
@@ -23,16 +31,18 @@ func (s *server) letters(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the dead letters: %w; or use %s", err, s.Command("dlq", "list"))
 	}
-	out := DeadLetters{Topics: c.DeadLetters, Command: s.Command(dlqWords("replay", c.DeadLetters)...)}
-	for _, l := range all {
-		if l.Error == "" { // it was dropped
-			l.Error = l.Reason
-		}
-		out.Letters = append(out.Letters, Letter{At: printable(l.Time), Letter: l.ID, Origin: l.Source, Node: l.Node,
-			Error: cut(l.Error), Key: cut(text.Plain(l.Key)), Value: cut(text.Plain(l.Value)),
-			Replayed: l.State == dlq.Replayed})
+	for i, l := range all {
+		all[i].Error, all[i].Key, all[i].Value = cut(l.Error), cutJSON(l.Key), cutJSON(l.Value)
 	}
-	return out, nil
+	return DeadLetters{c.DeadLetters, s.Command(dlqWords("replay", c.DeadLetters)...), all}, nil
+}
+
+// cutJSON replaces a long value by a string with its beginning.
+func cutJSON(v jsontext.Value) jsontext.Value {
+	if plain := text.Plain(v); cut(plain) != plain {
+		v, _ = jsontext.AppendQuote(nil, cut(plain)) // it is valid UTF-8
+	}
+	return v
 }
 
 func dlqWords(verb string, topics []string) []string {

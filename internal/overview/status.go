@@ -201,22 +201,3 @@ type Edge struct {
 	From string `json:"from"`
 	To   string `json:"to"`
 }
-
-// DeadLetters has the newest dead letters.
-type DeadLetters struct {
-	Topics  []string `json:"topics"`
-	Command string   `json:"command"` // that replays them
-	Letters []Letter `json:"letters"`
-}
-
-// Letter is a dead letter, as text.
-type Letter struct {
-	At       time.Time `json:"at"`
-	Letter   string    `json:"letter"` // topic/partition@offset
-	Origin   string    `json:"origin"`
-	Node     string    `json:"node"`
-	Error    string    `json:"error"`
-	Key      string    `json:"key"`
-	Value    string    `json:"value"`
-	Replayed bool      `json:"replayed"`
-}

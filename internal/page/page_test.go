@@ -1,6 +1,7 @@
 package page
 
 import (
+	"encoding/json/jsontext"
 	"flag"
 	"fmt"
 	"net/http"
@@ -94,6 +95,9 @@ type structs []reflect.Type
 func (s *structs) typeScript(t reflect.Type) string {
 	if t == reflect.TypeFor[time.Time]() {
 		return "string"
+	}
+	if t == reflect.TypeFor[jsontext.Value]() {
+		return "unknown"
 	}
 	switch t.Kind() {
 	case reflect.String:

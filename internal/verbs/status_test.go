@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -193,8 +194,16 @@ func TestStatusShowsFailedRecordsAndAPause(t *testing.T) {
 		var got overview.DeadLetters
 		client := serve.NewClient(serve.Config(shop.Config.HTTP))
 		w.OK(client.JSON(w.T.Context(), shop.Config.HTTP.URL, "/kolk/api/v1/dead-letters", &got))
-		if len(got.Letters) != 1 || got.Letters[0].Key != "c1" || got.Letters[0].Node != first.Node {
+		if len(got.Letters) != 1 || string(got.Letters[0].Key) != `"c1"` || got.Letters[0].Node != first.Node {
 			t.Errorf("dead letters: %+v", got)
+		}
+		var served, printed struct {
+			Letters any `json:"letters"`
+		}
+		w.OK(client.JSON(w.T.Context(), shop.Config.HTTP.URL, "/kolk/api/v1/dead-letters", &served))
+		shop.ok("dlq", "list", "--topic", "dead", "-o", "json").decode(&printed.Letters)
+		if !reflect.DeepEqual(served, printed) {
+			t.Errorf("the page gets %v, and the verb prints %v", served, printed)
 		}
 
 		w.OK(app.Pause(w.T.Context(), "audit\x1b[2J"))

@@ -136,14 +136,19 @@ export interface Edge {
 }
 
 export interface Letter {
-  at: string;
-  letter: string;
-  origin: string;
+  id: string;
+  time: string;
+  application?: string;
+  source?: string;
+  sender?: string;
   node: string;
-  error: string;
-  key: string;
-  value: string;
-  replayed: boolean;
+  reason: string;
+  error?: string;
+  key: unknown;
+  value: unknown;
+  replay_of?: string;
+  state: string;
+  warnings: Array<string>;
 }
 
 export interface Input {

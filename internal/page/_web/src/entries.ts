@@ -1,26 +1,28 @@
 /** The members of a JSON object, each as the JSON that was sent. */
 export type Entry = Record<string, string>;
 
-/** Splits a JSON object into its members. JSON.parse alone would round integers above 2^53. */
-export function members(json: string): Entry {
+/** Splits a JSON array into elements, or an object into names and values. JSON.parse would round large integers. */
+export function parts(json: string): string[] {
   JSON.parse(json); // what follows relies on valid JSON
-  const found: [string, string][] = [];
-  let [depth, start, colon, quoted] = [0, 0, 0, false];
+  const found: string[] = [];
+  let [depth, start, quoted] = [0, 0, false];
   for (let i = 0; i < json.length; i++) {
-    const c = json[i];
+    const c = json.charAt(i);
     if (c === "\\") i++;
     if (c === '"') quoted = !quoted;
     if (quoted) continue;
-    if (depth === 1 && c === ":") colon = i;
-    if (depth === 1 && colon > start && (c === "," || c === "}")) {
-      found.push([JSON.parse(json.slice(start + 1, colon)), json.slice(colon + 1, i).trim()]);
+    if (depth === 1 && ":,}]".includes(c)) {
+      found.push(json.slice(start + 1, i).trim());
       start = i;
     }
     if ((c === "{" || c === "[") && depth++ === 0) start = i;
     if (c === "}" || c === "]") depth--;
   }
-  return Object.fromEntries(found);
+  return found.filter(Boolean);
 }
+
+export const members = (json: string): Entry =>
+  Object.fromEntries(parts(json).flatMap((part, i, all) => (i % 2 ? [] : [[JSON.parse(part), all[i + 1]]])));
 
 /** Returns a JSON string without its quotes, and other JSON as it is. The query routes take keys so. */
 export const unquoted = (json = ""): string => (json.startsWith('"') ? JSON.parse(json) : json);

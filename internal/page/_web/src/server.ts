@@ -21,6 +21,7 @@ export function request(url: string, signal: AbortSignal) {
 export interface Polled<T> {
   /** The last response that succeeded, and when it came. A failure leaves both. */
   data?: T;
+  json?: string;
   at?: number;
   failure?: { status?: number; text: string };
 }
@@ -31,7 +32,10 @@ export async function get<T>(name: string, timeout = timeoutSeconds): Promise<Po
   const signal = AbortSignal.timeout(timeout * 1000);
   try {
     const response = await request(`api/v1/${name}`, signal);
-    if (response.ok) return { data: await response.json(), at: Date.now(), failure: undefined };
+    if (response.ok) {
+      const json = await response.text();
+      return { data: JSON.parse(json), json, at: Date.now(), failure: undefined };
+    }
     const plain = response.headers.get("Content-Type")?.startsWith("text/plain");
     const text = plain ? (await response.text()).trim() : "";
     return { failure: { status: response.status, text: text || `status ${response.status}` } };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { members, readResult } from "../src/entries";
+import { members, parts, readResult } from "../src/entries";
 import { bytes, duration, percent, rate, visible } from "../src/format";
 
 test("the members of random JSON objects keep their text", () => {
@@ -19,6 +19,8 @@ test("the members of random JSON objects keep their text", () => {
     const want = fields(3);
     const json = object(want);
     assert.deepEqual(members(json), Object.fromEntries(want), json);
+    const values = want.map(([, v]) => v);
+    assert.deepEqual(parts(`[${values}]`), values);
     assert.throws(() => members(json.slice(0, random(json.length))));
   }
 });

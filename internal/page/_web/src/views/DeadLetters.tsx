@@ -1,4 +1,5 @@
 import type { DeadLetters as List, Status } from "../api";
+import { members, parts, unquoted } from "../entries";
 import { clock, count, natural, visible } from "../format";
 import { usePoll } from "../server";
 import { Command } from "../ui/Command";
@@ -16,14 +17,20 @@ export const DeadLetters = ({ status }: ViewProps) => (
 function Letters() {
   const polled = usePoll<List>("dead-letters", 10);
   if (!polled.data) return <Pending title="Dead letters" polled={polled} />;
-  const { topics, command, letters } = polled.data;
+  const { topics, command } = polled.data;
+  const exact = parts(members(polled.json!).letters!).map(members);
+  const letters = polled.data.letters.map((l, i) => ({
+    ...l,
+    key: unquoted(exact[i]!.key),
+    value: unquoted(exact[i]!.value),
+  }));
   return (
     <Card
       title="Dead letters"
       note={topics.length > 0 && `the newest in topic ${topics.join(", ")}, read at ${clock(polled.at!)}`}
     >
       {polled.failure && <p class="body error">This list is stale: {polled.failure.text}.</p>}
-      {letters.some((letter) => !letter.replayed) && (
+      {letters.some((letter) => letter.state !== "replayed") && (
         <div class="body">
           <p>Fix the cause first. Then this command prints the plan of a replay:</p>
           <Command text={command} />
@@ -41,23 +48,33 @@ function Letters() {
         columns={[
           {
             title: "Letter",
-            value: (l) => Date.parse(l.at),
+            value: (l) => Date.parse(l.time),
             cell: (l) => (
               <>
-                {new Date(l.at).toLocaleString("sv")}
-                <p class="muted">{l.letter}</p>
-                {l.replayed && <State state="replayed" />}
+                {new Date(l.time).toLocaleString("sv")}
+                <p class="muted">{l.id}</p>
+                <State state={l.state} />
               </>
             ),
           },
-          { title: "Error", value: (l) => visible(l.error), wrap: true },
+          {
+            title: "Error",
+            value: (l) => l.error ?? l.reason,
+            cell: (l) => (
+              <>
+                {visible(l.error ?? l.reason)}
+                {l.warnings.length > 0 && <p class="muted">If replayed: {visible(l.warnings.join("; "))}</p>}
+              </>
+            ),
+            wrap: true,
+          },
           {
             title: "Failed at",
             value: (l) => l.node,
             cell: (l) => (
               <>
                 <NodeLink name={l.node} />
-                <p class="muted">{visible(l.origin)}</p>
+                <p class="muted">{visible(l.source ?? l.sender ?? "")}</p>
               </>
             ),
           },
