@@ -41,18 +41,20 @@ type Request struct {
 
 // Plan is the response to a Request.
 type Plan struct {
-	Op, Store, Task string
-	Owner           string         `json:",omitzero"` // URL of the instance to ask instead
-	Value           jsontext.Value `json:",omitzero"`
-	Entries         int            // that the key has before the correction
-	Before          []text.Row     // the first of them
-	Digest          string         // of all of them
-	Downstream      []string       // stores and topics that get the update
-	Warnings        []string
-	Remains         []Remainder `json:",omitzero"`
-	IsWritten       bool
+	Op         string         `json:"op"`
+	Store      string         `json:"store"`
+	Task       string         `json:"task"`
+	Owner      string         `json:"owner,omitzero"` // URL of the instance to ask instead
+	Value      jsontext.Value `json:"value,omitzero"`
+	Entries    int            `json:"entries"`    // that the key has before the correction
+	Before     []text.Row     `json:"before"`     // the first of them
+	Digest     string         `json:"digest"`     // of all of them
+	Downstream []string       `json:"downstream"` // stores and topics that get the update
+	Warnings   []string       `json:"warnings"`
+	Remains    []Remainder    `json:"remains,omitzero"`
+	IsWritten  bool           `json:"written"`
 	// Conflict says why the correction needs to be confirmed with Digest.
-	Conflict string `json:",omitzero"`
+	Conflict string `json:"conflict,omitzero"`
 }
 
 // ErrUnsupported means that an instance has no route for corrections.

@@ -9,7 +9,10 @@ import (
 )
 
 // Remainder is a place that may keep the data of an erased key.
-type Remainder struct{ Place, Until string }
+type Remainder struct {
+	Place string `json:"place"`
+	Until string `json:"until"`
+}
 
 // describe completes the plan.
 func (x *correction) describe() {

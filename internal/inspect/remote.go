@@ -122,17 +122,17 @@ func (in Instance) read(ctx context.Context, path string, visit func(Row, error)
 
 // Hot is a frequent key of a task's input.
 type Hot struct {
-	Topic     string
-	Partition int32
-	Key       string
-	Share     float64 // of the task's records
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Key       string  `json:"key"`
+	Share     float64 `json:"share"` // of the task's records
 }
 
 // Top has the hottest keys and the largest entries.
 type Top struct {
-	Hot     []Hot
-	Large   []Large
-	Missing []string `json:",omitzero"` // the errors of instances that do not answer
+	Hot     []Hot    `json:"hot"`
+	Large   []Large  `json:"large"`
+	Missing []string `json:"missing,omitzero"` // the errors of instances that do not answer
 }
 
 // Ask adds what the tasks with a store report, or all tasks if store is empty.

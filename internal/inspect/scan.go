@@ -159,10 +159,10 @@ func (r *reader) scan(ctx context.Context, x *selection, visit func(entry) error
 
 // Large is one of the largest entries of a store.
 type Large struct {
-	Store     string
-	Partition int32
-	Key       jsontext.Value
-	Bytes     int64 // of key and value
+	Store     string         `json:"store"`
+	Partition int32          `json:"partition"`
+	Key       jsontext.Value `json:"key"`
+	Bytes     int64          `json:"bytes"` // of key and value
 }
 
 // Largest returns the n largest entries of a store, the largest first.
