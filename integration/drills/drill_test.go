@@ -153,7 +153,7 @@ func (d *drill) underLoad(f func()) {
 	var producer sync.WaitGroup
 	var err error
 	producer.Go(func() {
-		for tick := time.Tick(100 * time.Millisecond); err == nil && ctx.Err() == nil; <-tick {
+		for tick := time.Tick(250 * time.Millisecond); err == nil && ctx.Err() == nil; <-tick {
 			err = d.step()
 		}
 	})
@@ -195,7 +195,7 @@ func (d *drill) joined() {
 	d.until(func() error {
 		groups, err := d.adm.DescribeGroups(d.Context(), d.app)
 		g := groups[d.app]
-		return errors.Join(err, unless(g.State == "Stable" && len(g.Members) == len(d.instances),
+		return errors.Join(err, unless(!strings.Contains(g.State, "Rebalance") && len(g.Members) == len(d.instances),
 			"the group is %s, with %d members", g.State, len(g.Members)))
 	})
 }

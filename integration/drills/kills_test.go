@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -59,12 +60,16 @@ func (d *drill) interrupt(documented, line string) *process {
 		d.ok(p.Kill())
 	}
 	k.Lock()
-	defer k.Unlock()
 	if p.State().Exited() {
 		v.took, v.runs = v.took+time.Since(began), v.runs+1
+		k.Unlock()
 		return p
 	}
 	v.kills++
+	k.Unlock()
 	d.Logf("killed after %v: %s\n%s", moment, line, p.output())
+	if strings.Contains(line, "catch-up") { // its instance stays a member for the session timeout
+		d.joined()
+	}
 	return d.spawn(admin.Writes, line)
 }

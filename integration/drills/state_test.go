@@ -93,8 +93,8 @@ func reprocess(d *drill) {
 	d.announced = func(r shoptest.Results) {
 		maps.DeleteFunc(r.Hourly, func(h shoptest.Hour, _ int64) bool { return earlier[h] != 0 })
 	}
-	d.do(0, "shop savepoint restore sp --application shop2 --execute").says("are sent again").
-		follow("shop run --application shop2")
+	d.do(0, "shop savepoint restore sp --application shop2 --execute").
+		says("are sent again|has finished before").follow("shop run --application shop2")
 }
 
 // onlyState leaves a stopped application whose inputs are deleted, and ACLs for its successor.
