@@ -32,18 +32,24 @@ func (c *Cluster) CompareShapes(ctx context.Context) error {
 }
 
 // OpenShapes compares and records the JSON types of a task's stores. The offsets of the task's
-// inputs must be stable.
-func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32) error {
-	if c.Topics.shapes == nil || !slices.ContainsFunc(s.Stores, engine.HasShape) {
-		return nil
-	}
+// inputs must be stable. onDisk has the formats of the local stores, by full name.
+func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32, onDisk map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin) // so that the caller can say what it waits for
 	defer cancel()
-	if err := c.Topics.shapes.refresh(ctx); err != nil {
-		return err
+	hasShapes := c.Topics.shapes != nil && slices.ContainsFunc(s.Stores, engine.HasShape)
+	if hasShapes {
+		if err := c.Topics.shapes.refresh(ctx); err != nil {
+			return err
+		}
 	}
 	for _, d := range s.Stores {
 		log := shapeLog{c: c, topic: engine.LogTopic(c.Application, d), partition: partition, isOwner: true}
+		if err := log.compareFormat(ctx, d, onDisk[d.Full()]); err != nil {
+			return err
+		}
+		if !hasShapes {
+			continue
+		}
 		if len(log.Shapes()) == 0 {
 			if err := log.sample(ctx, d); err != nil {
 				return err
@@ -69,6 +75,9 @@ func (c *Cluster) StoredShapes(ctx context.Context, s *engine.Sub, d *state.Decl
 	}
 	for partition := range min(c.Topics.Tasks(s), c.Topics.Count(topic)) {
 		log := shapeLog{c: c, topic: topic, partition: partition}
+		if err := log.compareFormat(ctx, d, ""); err != nil {
+			return nil, err
+		}
 		if len(log.Shapes()) == 0 {
 			if err := log.sample(ctx, d); err != nil {
 				return nil, err
@@ -99,6 +108,9 @@ type shapeLog struct {
 func (l shapeLog) prefix() string { return fmt.Sprintf("%s/%d/", l.topic, l.partition) }
 
 func (l shapeLog) Shapes() []upgrade.Shape {
+	if l.c.Topics.shapes == nil {
+		return nil
+	}
 	return l.c.Topics.shapes.recorded(l.prefix(), l.c.Topics.HexID(l.topic))
 }
 
@@ -119,11 +131,17 @@ func (l shapeLog) End(ctx context.Context) (int64, error) {
 	return end, err
 }
 
-func (l shapeLog) Written(ctx context.Context, from int64) (bool, error) {
-	_, end, err := l.c.Changelogs.End(ctx, l.topic, l.partition)
+// readable returns the offsets that a scan may cover.
+func (l shapeLog) readable(ctx context.Context) (start, end int64, err error) {
+	start, end, err = l.c.Changelogs.End(ctx, l.topic, l.partition)
 	if err == nil && !l.isOwner { // a read that waits for an open transaction would fence the owner
 		end, err = l.c.EndOf(ctx, l.topic, l.partition)
 	}
+	return start, end, err
+}
+
+func (l shapeLog) Written(ctx context.Context, from int64) (bool, error) {
+	_, end, err := l.readable(ctx)
 	if err != nil || end <= from {
 		return false, err
 	}
@@ -133,6 +151,30 @@ func (l shapeLog) Written(ctx context.Context, from int64) (bool, error) {
 		return true, nil
 	}
 	return false, err
+}
+
+func (l shapeLog) Newest(ctx context.Context, visit func(key, value []byte)) error {
+	start, end, err := l.readable(ctx)
+	if err != nil || start >= end {
+		return err
+	}
+	last := changelog.Range{Topic: l.topic, Partition: l.partition, From: max(start, end-sampleSize), End: end}
+	_, err = l.c.scan(ctx, last, func(r changelog.Record) error {
+		visit(r.Key, r.Value)
+		return nil
+	})
+	if errors.Is(err, changelog.ErrTruncated) { // the rows have expired meanwhile
+		return nil
+	}
+	return err
+}
+
+func (l shapeLog) compareFormat(ctx context.Context, d *state.Decl, onDisk string) error {
+	notice, err := upgrade.CompareFormat(ctx, l.c.Application, d, l, onDisk)
+	if notice != nil {
+		l.c.Notice(report.Notice(*notice))
+	}
+	return err
 }
 
 const (

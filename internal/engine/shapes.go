@@ -2,18 +2,23 @@ package engine
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
 )
 
 // ShapesTopic returns the name of the topic that has the JSON types of an application's stores.
 func ShapesTopic(app string) string { return app + "-json-shapes-topic" }
 
-// HasShape reports whether a store has JSON types to record. A store that restores from its source
-// topic has none: no type changes the records of that topic.
+// HasShape reports whether a store has JSON types to record, or a serde whose name FormatHash cuts
+// short. A store that restores from its source topic has none: no type changes the records of that
+// topic.
 func HasShape(d *state.Decl) bool {
-	return d.Source == "" && len(shape.In(slices.Concat(d.KeySerdes, d.ValueSerdes)...)) > 0
+	return d.Source == "" && slices.ContainsFunc(slices.Concat(d.KeySerdes, d.ValueSerdes), func(s any) bool {
+		return len(shape.In(s)) > 0 || strings.Contains(serde.Name(s), " ")
+	})
 }
 
 // SourceShape identifies the JSON types of a store that restores from its source topic. Its local

@@ -107,7 +107,7 @@ var rules = map[string]rule{
 		tests: public + everyStore,
 	},
 	"internal/replica":   {production: "internal/state internal/engine store/memstore", tests: public},
-	"internal/upgrade":   {production: "internal/shape internal/state internal/engine"},
+	"internal/upgrade":   {production: "serde internal/shape internal/state internal/engine internal/text"},
 	"internal/watermark": {production: "internal/engine", tests: "internal/state"},
 	"internal/local":     {production: "internal/state internal/engine internal/replica internal/watermark", tests: public + everyStore},
 	"internal/sheet":     {production: "internal/text"},

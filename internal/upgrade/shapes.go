@@ -24,11 +24,13 @@ type Shape struct {
 	From   int64         `json:"from"`
 	Keys   []*shape.Type `json:"keys,omitempty"`
 	Values []*shape.Type `json:"values,omitempty"`
+	// Format is the engine.StoreFormat of the last build that has opened the partition.
+	Format string `json:"format,omitempty"`
 }
 
 // ShapeOf returns the JSON types of a store; ok is false if there are none to record.
 func ShapeOf(d *state.Decl) (s Shape, ok bool) {
-	s = Shape{Keys: shape.In(d.KeySerdes...), Values: shape.In(d.ValueSerdes...)}
+	s = Shape{Keys: shape.In(d.KeySerdes...), Values: shape.In(d.ValueSerdes...), Format: engine.StoreFormat(d)}
 	return s, engine.HasShape(d)
 }
 
@@ -39,16 +41,18 @@ func (s Shape) ID() string { return shape.ID(s.Keys, s.Values) }
 type ShapeLog interface {
 	// Shapes returns the shapes that are recorded.
 	Shapes() []Shape
-	// Record adds a shape, and Forget removes one.
+	// Record adds or replaces a shape, and Forget removes one.
 	Record(ctx context.Context, s Shape) error
 	Forget(ctx context.Context, s Shape) error
 	// End returns the end of the changelog's partition.
 	End(ctx context.Context) (int64, error)
 	// Written reports whether the partition ever had a committed record at an offset or later.
 	Written(ctx context.Context, from int64) (bool, error)
+	// Newest visits the last committed records of the partition, in their order.
+	Newest(ctx context.Context, visit func(key, value []byte)) error
 }
 
-// CompareShapes returns an error that wraps ErrIncompatible if the JSON types of a topology would
+// CompareShapes returns an error that wraps ErrIncompatible if the serdes of a topology would
 // drop or misread what its stores have. It records nothing.
 func CompareShapes(ctx context.Context, g *engine.Graph, app string, counts map[string]int32,
 	logOf func(d *state.Decl, partition int32) ShapeLog) error {
@@ -60,8 +64,16 @@ func CompareShapes(ctx context.Context, g *engine.Graph, app string, counts map[
 				continue
 			}
 			var all losses
+			var misfit error
 			for partition := range sub.Tasks(app, counts) {
 				log := logOf(d, partition)
+				if misfit == nil && isHidden(recordedFormat(d, log.Shapes()), d) {
+					if _, err := CompareFormat(ctx, app, d, log, ""); errors.Is(err, ErrIncompatible) {
+						misfit = err
+					} else if err != nil && !engine.IsOutage(err) { // the task waits for the registry, and compares
+						return err
+					}
+				}
 				for _, stored := range log.Shapes() {
 					more := all.with(own, stored)
 					if more.count() == all.count() {
@@ -74,7 +86,7 @@ func CompareShapes(ctx context.Context, g *engine.Graph, app string, counts map[
 					}
 				}
 			}
-			faults = append(faults, all.err(app, d))
+			faults = append(faults, misfit, all.err(app, d))
 		}
 	}
 	return errors.Join(faults...)
@@ -108,6 +120,14 @@ func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (n
 	}
 	if err := refused.err(app, d); err != nil {
 		return nil, err
+	}
+	for _, s := range recorded {
+		if s.Format != own.Format {
+			s.Format = own.Format
+			if err := log.Record(ctx, s); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if id := own.ID(); !slices.ContainsFunc(recorded, func(s Shape) bool { return s.ID() == id }) {
 		if len(recorded) > 0 { // else the rows that are there count as rows of these types
@@ -173,15 +193,19 @@ func texts(all []shape.Loss) string {
 	return strings.Join(out, ", ")
 }
 
+func startEmpty(d *state.Decl) string {
+	if d.Derived {
+		return "or lose the store's state: give its operator another name, and start once with Config.AllowMovedOffsets"
+	}
+	return "or lose the store's state: declare store.Version with a number that was not used yet"
+}
+
 // err returns the refusal of a store, or nil if nothing is lost.
 func (l losses) err(app string, d *state.Decl) error {
 	if l.count() == 0 {
 		return nil
 	}
-	anew := "or lose the store's state: declare store.Version with a number that was not used yet"
-	if d.Derived {
-		anew = "or lose the store's state: give its operator another name, and start once with Config.AllowMovedOffsets"
-	}
+	anew := startEmpty(d)
 	if len(l.keys) > 0 {
 		return fmt.Errorf("%w: store %q: the JSON type of its keys has changed, so stored rows would not be found: %s; "+
 			"go back, or keep the JSON of the keys with field tags; %s", ErrIncompatible, d.Name, texts(l.keys), anew)

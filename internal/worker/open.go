@@ -161,7 +161,11 @@ func (o *opener) readOffsets() (err error) {
 
 // openShapes compares and records the JSON types of the stores, before the task can write a row.
 func (o *opener) openShapes() error {
-	return o.wait("JSON types", func() error { return o.env.Cluster.OpenShapes(o.ctx, o.sub, o.taskID.Partition) })
+	return o.logs.Retry(func() error {
+		return o.wait("JSON types", func() error {
+			return o.env.Cluster.OpenShapes(o.ctx, o.sub, o.taskID.Partition, o.replica.Formats())
+		})
+	})
 }
 
 // protectRestore makes brokers keep what is to be restored: the application may have stood still

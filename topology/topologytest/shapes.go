@@ -43,15 +43,16 @@ func (l shapeLog) Shapes() []upgrade.Shape {
 	if l.changelog == nil {
 		return nil
 	}
-	return l.changelog.shapes[l.partition]
+	return slices.Clone(l.changelog.shapes[l.partition])
 }
 
-func (l shapeLog) Record(_ context.Context, s upgrade.Shape) error {
+func (l shapeLog) Record(ctx context.Context, s upgrade.Shape) error {
 	if l.changelog.shapes == nil {
 		l.changelog.shapes = make(map[int32][]upgrade.Shape)
 	}
+	err := l.Forget(ctx, s)
 	l.changelog.shapes[l.partition] = append(l.Shapes(), s)
-	return nil
+	return err
 }
 
 func (l shapeLog) Forget(_ context.Context, s upgrade.Shape) error {
@@ -60,6 +61,15 @@ func (l shapeLog) Forget(_ context.Context, s upgrade.Shape) error {
 }
 
 func (l shapeLog) End(context.Context) (int64, error) { return l.changelog.end(l.partition), nil }
+
+func (l shapeLog) Newest(_ context.Context, visit func(key, value []byte)) error {
+	for _, e := range l.changelog.parts[l.partition] {
+		if !e.aborted {
+			visit(e.Key, e.Value)
+		}
+	}
+	return nil
+}
 
 func (l shapeLog) Written(_ context.Context, from int64) (bool, error) {
 	return l.changelog.end(l.partition) > from, nil
