@@ -27,9 +27,11 @@ import (
 // App runs a topology in this process. Its methods are safe for concurrent use, except for Handle.
 type App struct {
 	hosted
-	graph  *engine.Graph
-	config Config
-	status *status
+	graph *engine.Graph
+	// declared is graph without the changes for a dual run.
+	declared *engine.Graph
+	config   Config
+	status   *status
 	// figures records what the instance reports, and passes the reports on to status.
 	figures *figures.Recorder
 	ran     atomic.Bool
@@ -54,7 +56,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	}
 	c.Logger = c.Logger.With("application", c.Application)
 	s := newStatus(c.Hooks, c.Logger)
-	a := &App{graph: g, config: c, status: s, figures: figures.New(c.Application, s)}
+	a := &App{graph: g, declared: engine.GraphOf(t), config: c, status: s, figures: figures.New(c.Application, s)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
@@ -183,7 +185,7 @@ func (a *App) settings() instance.Config {
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},
-		Graph: a.graph, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
+		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
 		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, Planned: a.status.planned,
 		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.figures, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}

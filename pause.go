@@ -20,7 +20,7 @@ type PauseHealth struct {
 }
 
 // Pause pauses all instances of the application, and returns when every task has acknowledged that.
-// Nothing is processed or written then, and queries go on. The pause is stored in Kafka until
+// No task processes or writes then. Queries and SQL sinks go on. The pause is stored in Kafka until
 // Resume, also if ctx ends first. This App need not run.
 //
 // Do not wait for Pause in a function of the topology or in a hook: their task could not stop.

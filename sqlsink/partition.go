@@ -77,6 +77,9 @@ func (p *partition) follow(ctx context.Context) error {
 	for {
 		p.publish(ctx, cl)
 		records, err := p.poll(ctx, cl)
+		for !p.mayWrite() && ctx.Err() == nil { // the records may be those of another version
+			wait(ctx, time.Second)
+		}
 		if was := p.at; err == nil && len(records) == 0 {
 			if err = p.locate(ctx, cl); err == nil && p.at != was {
 				err = errAgain

@@ -116,7 +116,7 @@ func (s *Sink) Attach(app *kolk.App) {
 	inside := host.Of(app)
 	inside.Beside = append(inside.Beside, newMember(s, inside.Settings(), func() bool {
 		in := inside.Instance()
-		return in != nil && !in.IsTrial()
+		return in != nil && in.Pauses().OwnsOutputs()
 	}).run)
 }
 

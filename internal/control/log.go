@@ -140,7 +140,7 @@ func (l *Log) sync(ctx context.Context) error {
 		return kerr.UnknownTopicOrPartition
 	}
 	if before.Client == nil || before.id != id || before.next > end.Offset {
-		if err := l.open(id, end.Offset); err != nil {
+		if err := l.open(ctx, id, end.Offset); err != nil {
 			return err
 		}
 	}
@@ -178,7 +178,11 @@ func (l *Log) reach(ctx context.Context, end int64) error {
 	}
 }
 
-func (l *Log) open(id [16]byte, end int64) error {
+func (l *Log) open(ctx context.Context, id [16]byte, end int64) error {
+	starts, err := kadm.NewClient(l.client).ListStartOffsets(ctx, l.topic)
+	if err = errors.Join(err, starts.Error()); err != nil {
+		return err
+	}
 	client, err := kgo.NewClient(append(slices.Clone(l.conn.Options),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {0: kgo.NewOffset().AtStart()}}),
 		kgo.FetchIsolationLevel(l.isolation), kgo.KeepControlRecords(), kgo.FetchMinBytes(1),
@@ -187,8 +191,8 @@ func (l *Log) open(id [16]byte, end int64) error {
 		return err
 	}
 	r := &reader{Client: client, id: id}
-	if l.replace(r); end == 0 {
-		l.change(r, func() { l.entries = nil })
+	if l.replace(r); starts[l.topic][0].Offset >= end { // no record would bring the reader there
+		l.change(r, func() { r.next, l.entries = end, nil })
 	}
 	go l.follow(r, end)
 	return nil

@@ -97,7 +97,7 @@ func (r *Run) checkCompare(ctx context.Context) error {
 	if p, err := r.New.pause(ctx, holder); err == nil && p != nil {
 		return refuse("a cut-over is under way or was interrupted; run it again, or take it back with --back")
 	}
-	return errors.Join(r.Old.checkRuns(ctx), r.New.checkRuns(ctx))
+	return errors.Join(r.checkOrigin(ctx), r.Old.checkRuns(ctx), r.New.checkRuns(ctx))
 }
 
 // output is the comparison of a real topic, side 0, with its copy.

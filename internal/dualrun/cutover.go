@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/correction"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/pause"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,6 +31,8 @@ type Cutover struct {
 	// Resends says that the old version goes on where it stopped, without a cut.
 	Resends       bool    `json:"resends"`
 	PausedSeconds float64 `json:"paused_seconds"`
+	// Undone has the corrections of the giver's state that the heir lacks.
+	Undone []correction.Entry `json:"undone,omitempty"`
 
 	r        *Run
 	from, to *Version
@@ -51,14 +54,42 @@ func (r *Run) PlanCutover(ctx context.Context, back, resend bool) (*Cutover, err
 	} else if !from.Role.IsLive {
 		return nil, from.notLive()
 	}
-	if err := p.checkHeir(ctx); err != nil || resend {
-		return p, err
+	if err := p.check(ctx); err != nil {
+		if left, _ := from.pause(ctx, holder); left != nil {
+			err = fmt.Errorf("%w; an earlier attempt has left %s paused, which this command ends with --back=%t",
+				err, p.From, !back)
+		}
+		return nil, err
 	}
-	err := errors.Join(from.checkRuns(ctx), to.checkRuns(ctx))
-	if err != nil && back {
+	return p, p.findUndone(ctx)
+}
+
+func (p *Cutover) check(ctx context.Context) error {
+	if err := errors.Join(p.r.checkOrigin(ctx), p.checkHeir(ctx)); err != nil || p.Resends {
+		return err
+	}
+	err := errors.Join(p.from.checkRuns(ctx), p.to.checkRuns(ctx))
+	if err != nil && p.to == p.r.Old {
 		err = fmt.Errorf("%w; if %s cannot run, --resend goes back without it, and repeats results", err, p.From)
 	}
-	return p, err
+	return err
+}
+
+// findUndone goes by the numbers of corrections in each store, because journals do not tell keys.
+func (p *Cutover) findUndone(ctx context.Context) error {
+	given, err := correction.Journal(ctx, p.from)
+	taken, takenErr := correction.Journal(ctx, p.to)
+	isShared := func(e correction.Entry) bool { return e.Time.Before(p.r.New.Role.Copied) }
+	given = slices.DeleteFunc(given, isShared)
+	lacks := make(map[[2]string]int)
+	for _, e := range given {
+		lacks[[2]string{e.Op, e.Store}]++
+	}
+	for _, e := range slices.DeleteFunc(taken, isShared) {
+		lacks[[2]string{e.Op, e.Store}]--
+	}
+	p.Undone = slices.DeleteFunc(given, func(e correction.Entry) bool { return lacks[[2]string{e.Op, e.Store}] <= 0 })
+	return cmp.Or(err, takenErr)
 }
 
 func (v *Version) handsTo(heir *Version) bool {
@@ -193,7 +224,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		return err
 	}
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
-		Pause: stopped.ID}
+		Pause: stopped.ID, Copied: p.from.Role.Copied}
 	for _, ack := range held.Acks {
 		if !engine.IsDual(p.From) {
 			role.Between = ack.Between
@@ -218,7 +249,8 @@ func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.
 
 // finish is step 4. If the heir is live already, it takes back an interrupted cut-over from there.
 func (p *Cutover) finish(ctx context.Context) error {
-	if err := p.to.setRole(ctx, pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of}); err != nil {
+	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied}
+	if err := p.to.setRole(ctx, live); err != nil {
 		return err
 	}
 	if err := p.to.Pauses.Remove(ctx, holder); err != nil || p.from.Role.Heir != "" {

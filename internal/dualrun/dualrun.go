@@ -15,7 +15,7 @@ import (
 )
 
 // holder is the holder of all pauses of this package, and the name of the one without a lease.
-const holder = "dualrun"
+const holder = pause.Cutover
 
 // Version is one of the two applications.
 type Version struct {
@@ -123,6 +123,19 @@ func (r *Run) checkStarted() error {
 		return refuse("there is no dual run %s; check the label, or run `dualrun start` to its end", r.New.Application)
 	}
 	return nil
+}
+
+// checkOrigin refuses a trial that no longer has the state which its start has checked.
+func (r *Run) checkOrigin(ctx context.Context) error {
+	if r.New.Role.IsLive || r.New.Role.Heir != "" {
+		return nil
+	}
+	ran, err := pause.RanWithoutRestore(ctx, r.New.Cluster)
+	if ran {
+		return refuse("%s has begun with empty state, as after a reset; start a dual run with another label",
+			r.New.Application)
+	}
+	return err
 }
 
 // outputs returns the real topics that the new version is known to write. Those of ToEach are known

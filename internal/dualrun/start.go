@@ -46,6 +46,9 @@ func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
 	if _, err := r.Old.Pauses.Members(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.checkOrigin(ctx); err != nil {
+		return nil, err
+	}
 	outputs, err := r.outputs(ctx)
 	if err != nil {
 		return nil, err
@@ -128,7 +131,7 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 	r := p.r
 	ctx = usertopic.Trial(ctx, p.Application)
 	isWhole := s.ID == "" && !slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic != "" })
-	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets)}
+	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets), Copied: s.Created}
 	for name, own := range p.Outputs {
 		var ranges []changelog.Range
 		err := r.New.Retry(ctx, "topics", func() (err error) {

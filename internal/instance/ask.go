@@ -16,7 +16,12 @@ import (
 func (in *Instance) Process() string { return in.env.Dir.Process() }
 
 // Partitions returns the number of partitions of a topic; 0 if the topic is not known.
-func (in *Instance) Partitions(topic string) int32 { return in.env.Cluster.Topics.Count(topic) }
+func (in *Instance) Partitions(topic string) int32 {
+	if n := in.env.Cluster.Topics.Count(topic); n > 0 {
+		return n
+	}
+	return in.env.Cluster.Topics.Count(engine.RealTopic(in.env.Application, topic)) // see Config.Declared
+}
 
 // Ask asks a store of a task about the last commit. slot is the index of the store. isHere is false
 // if this instance does not have the task; then visit was not called.
@@ -54,7 +59,7 @@ func (in *Instance) Owner(sub *engine.Sub, partition int32) (o state.Owner, ok b
 		return o, false
 	}
 	a := group.Assignment()
-	for _, input := range sub.Inputs {
+	for _, input := range in.env.Graph.Sub(sub.ID).Inputs {
 		if p, ok := a.Owner(input.Full(in.env.Application), partition); ok {
 			return state.Owner{Process: p.Process, URL: p.Host, IsHere: p.Process == in.Process()}, true
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/globals"
 	"github.com/kolkstreams/kolk/internal/patterns"
+	"github.com/kolkstreams/kolk/internal/pause"
 	"github.com/kolkstreams/kolk/internal/report"
 	"github.com/kolkstreams/kolk/internal/retention"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -31,6 +32,7 @@ import (
 type Config struct {
 	worker.Config
 	Graph        *engine.Graph
+	Declared     *engine.Graph // from which engine.Graph.For has made Graph
 	Brokers      []string
 	StateDir     string
 	Rack         string
@@ -75,6 +77,12 @@ type Instance struct {
 
 // Start connects to the brokers, compares state and offsets with the topology, and joins the group.
 func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
+	isDual, err := pause.IsDual(ctx, cfg.Cluster("role"))
+	if err != nil {
+		return nil, err
+	} else if !isDual && engine.IsDual(cfg.Application) {
+		cfg.Graph = cfg.Declared
+	}
 	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
 	in.env = env
@@ -102,7 +110,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Watermarks.Used() {
 		env.CommitEvery = min(env.CommitEvery, time.Second) // tasks behind a repartition topic wait for commits
 	}
-	env.Pauses = in.newAgent()
+	env.Pauses = in.newAgent(isDual)
 	env.Watermarks.Pauses = env.Pauses
 	in.shareMemory()
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {
@@ -121,14 +129,12 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if err := env.Cluster.CompareShapes(env.Context); err != nil {
 		return nil, err
 	}
-	if err := in.bindSerdes(); err != nil {
+	in.agent.Go(func() { env.Pauses.Run(env.Context) })
+	if _, err := env.AwaitRole(env.Context); err != nil { // a member that opens no task would take tasks away
 		return nil, err
 	}
-	in.agent.Go(func() { env.Pauses.Run(env.Context) })
-	if env.IsTrial() { // a refused member would take tasks away, and keep a restore from beginning
-		if _, err := env.AwaitRole(env.Context); err != nil {
-			return nil, err
-		}
+	if err := in.bindSerdes(); err != nil {
+		return nil, err
 	}
 	if err := in.join(); err != nil {
 		return nil, err
@@ -193,7 +199,7 @@ func (in *Instance) bindSerdes() error {
 	return env.Retry(env.Context, "the topology", func() error {
 		var errs []error
 		waiting = slices.DeleteFunc(waiting, func(bind func(context.Context, string) error) bool {
-			err := bind(env.Context, env.Application)
+			err := bind(env.ForSerdes(env.Context), env.Application)
 			errs = append(errs, err)
 			return err == nil
 		})

@@ -161,7 +161,7 @@ var rules = map[string]rule{
 	"internal/pause":           {production: "internal/control internal/cluster internal/engine internal/report"},
 	"internal/dualrun": {
 		production: "changelog internal/admin internal/cluster internal/diff internal/engine internal/extsort " +
-			"internal/pause internal/savepoint internal/text internal/usertopic",
+			"internal/correction internal/pause internal/savepoint internal/text internal/usertopic",
 	},
 	"internal/patterns":  {production: "internal/engine internal/report internal/cluster"},
 	"internal/retention": {production: "changelog internal/state internal/report internal/cluster"},

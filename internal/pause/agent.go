@@ -23,6 +23,7 @@ const (
 
 // Host is the instance, as its agent uses it.
 type Host struct {
+	IsDual bool // see the function
 	// Changed is called when there is another order.
 	Changed func()
 	// Leads reports whether the instance has the first task.
@@ -58,7 +59,7 @@ var noOrder = new(Order)
 func NewAgent(c *cluster.Cluster, host Host) *Agent {
 	a := &Agent{c: c, host: host, log: control.NewLog(c.Client, c.Control(), prefixes...),
 		wake: make(chan struct{}, 1), acks: make(map[string]any)}
-	a.order.Store(orderOf(roleOf(nil, c.Application), nil))
+	a.order.Store(orderOf(roleOf(nil, host.IsDual), nil))
 	return a
 }
 
@@ -91,6 +92,9 @@ func (a *Agent) Await(ctx context.Context) error {
 
 // sync reports whether tasks may open. It sets a notice if it has failed for long since began.
 func (a *Agent) sync(ctx context.Context, began time.Time) (ok bool) {
+	if usesControlTopic(a.c.Graph, a.c.Application) {
+		return true
+	}
 	n := report.Notice{Subject: "topic " + control.Topic(a.c.Application)}
 	err := a.log.Sync(ctx)
 	a.refresh()
@@ -117,7 +121,7 @@ func (a *Agent) refresh() (expired map[string]any) {
 	entries, _ := a.log.Entries()
 	leases := make(map[string]renewal)
 	expired = make(map[string]any)
-	o := orderOf(roleOf(entries, a.c.Application), slices.DeleteFunc(parse(entries), func(p Pause) bool {
+	o := orderOf(roleOf(entries, a.host.IsDual), slices.DeleteFunc(parse(entries), func(p Pause) bool {
 		r, known := a.leases[p.ID]
 		isOver := known && p.Lease > 0 && time.Since(r.at) >= p.lease()
 		if isOver {
@@ -242,6 +246,11 @@ func (a *Agent) watch(ctx context.Context) {
 		}
 	}
 	a.c.Notice(n)
+}
+
+// usesControlTopic reports whether one of the user's topics has the name of the control topic.
+func usesControlTopic(g *engine.Graph, app string) bool {
+	return slices.Contains(slices.Concat(g.UserTopics()), control.Topic(app))
 }
 
 func inputsOf(g *engine.Graph) (all []*engine.Input) {

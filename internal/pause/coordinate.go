@@ -23,8 +23,8 @@ type round struct {
 func (a *Agent) coordinate(ctx context.Context, o *Order) error {
 	r := round{Agent: a, order: o, graph: a.c.Resolved(), acks: make(map[string]Ack)}
 	entries, _ := a.log.Entries()
-	processes := a.c.Members()
 	for _, s := range r.graph.Subs {
+		processes := a.c.Members() // an instance without tasks leads before this is set
 		for partition := range a.c.Topics.Tasks(s) {
 			task := s.TaskID(partition)
 			if ack, ok := ackOf(entries, task); ok && ack.Epoch == o.Epoch && slices.Contains(processes, ack.Process) {

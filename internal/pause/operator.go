@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -24,7 +25,7 @@ func (c *Client) Plan(ctx context.Context, g *engine.Graph, r Request) (Request,
 	if len(r.Reason) > longestReason {
 		return r, fmt.Errorf("the reason has %d bytes; shorten it to %d", len(r.Reason), longestReason)
 	}
-	if _, err := c.Members(ctx); err != nil || r.At == nil {
+	if err := c.mayPause(ctx, g); err != nil || r.At == nil {
 		return r, err
 	}
 	committed, err := c.Committed(ctx)
@@ -66,6 +67,19 @@ func (c *Client) Plan(ctx context.Context, g *engine.Graph, r Request) (Request,
 		return r, fmt.Errorf("%w; give later offsets, or pause without any", err)
 	}
 	return r, nil
+}
+
+func (c *Client) mayPause(ctx context.Context, g *engine.Graph) error {
+	app := c.conn.Application
+	if usesControlTopic(g, app) {
+		return fmt.Errorf("pauses are stored in topic %s, which the topology uses; give yours another name",
+			control.Topic(app))
+	}
+	if _, err := c.Members(ctx); err != nil {
+		return err
+	}
+	role, err := c.Role(ctx)
+	return cmp.Or(err, role.Retired(app))
 }
 
 // Ends returns the last stable offsets of at least one topic.

@@ -21,6 +21,9 @@ import (
 // Operator is the holder of the pause of the verb and of App.Pause.
 const Operator = "operator"
 
+// Cutover is the name of the pause in which the real outputs change hands.
+const Cutover = "dualrun"
+
 // Stage says how far a pause has come.
 type Stage int
 
@@ -188,6 +191,11 @@ func orderOf(role Role, pauses []Pause) *Order {
 	fmt.Fprint(h, role.key)
 	o.Epoch = h.Sum64()
 	return o
+}
+
+// OwnsOutputs reports whether no other version of a dual run can be writing the real outputs.
+func (o *Order) OwnsOutputs() bool {
+	return o.Role.IsLive && !slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Name == Cutover })
 }
 
 // Limit returns the first offset of an input that is not processed, or engine.NoLimit.

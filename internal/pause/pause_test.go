@@ -27,7 +27,7 @@ func entriesOf(text string) map[string]control.Entry {
 }
 
 func orderIn(text string) *Order {
-	return orderOf(roleOf(entriesOf(text), "app"), parse(entriesOf(text)))
+	return orderOf(roleOf(entriesOf(text), false), parse(entriesOf(text)))
 }
 
 func TestRecordsKeepTheirMeaning(t *testing.T) {

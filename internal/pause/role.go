@@ -4,9 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json/v2"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 )
@@ -27,11 +31,13 @@ type Role struct {
 	Between        []string `json:",omitzero"` // the real outputs that it reads
 	// Starts has the offsets of outputs from which on both versions can be compared.
 	Starts Offsets `json:",omitzero"`
+	// Copied is the time of the savepoint from which a dual run was started.
+	Copied time.Time `json:",omitzero"`
 
 	key string
 }
 
-func roleOf(entries map[string]control.Entry, app string) Role {
+func roleOf(entries map[string]control.Entry, isDual bool) Role {
 	var r Role
 	for key, e := range entries {
 		var n int
@@ -44,7 +50,7 @@ func roleOf(entries map[string]control.Entry, app string) Role {
 		}
 	}
 	if r.Generation == 0 {
-		r.IsLive, r.IsStarted = !engine.IsDual(app), !engine.IsDual(app)
+		r.IsLive, r.IsStarted = !isDual, !isDual
 	} else if json.Unmarshal(entries[r.key].Value, &r) != nil {
 		r.IsLive, r.IsStarted = false, false
 	}
@@ -55,7 +61,7 @@ func roleOf(entries map[string]control.Entry, app string) Role {
 func (c *Client) Role(ctx context.Context) (Role, error) {
 	err := c.log.Retry(ctx)
 	entries, _ := c.log.Entries()
-	return roleOf(entries, c.conn.Application), err
+	return roleOf(entries, engine.IsDual(c.conn.Application)), err
 }
 
 // SetRole replaces the role of a generation. It fails if another client has done so first.
@@ -65,9 +71,63 @@ func (c *Client) SetRole(ctx context.Context, generation int, r Role) (Role, err
 		return r, err
 	}
 	entries, _ := c.log.Entries()
-	if r = roleOf(entries, c.conn.Application); r.key != key {
+	if r = roleOf(entries, engine.IsDual(c.conn.Application)); r.key != key {
 		return r, fmt.Errorf("another dualrun command has changed %s meanwhile; let it end, and run this one again",
 			c.conn.Application)
 	}
 	return r, nil
+}
+
+// ErrRetired means that an application has given the real outputs to another version.
+var ErrRetired = errors.New("was cut over to another version")
+
+// Retired returns ErrRetired with its remedy, or nil.
+func (r *Role) Retired(app string) error {
+	if r.Heir == "" {
+		return nil
+	}
+	return fmt.Errorf("%s %w; for the real outputs and the present state, give --application %s", app, ErrRetired, r.Heir)
+}
+
+// RoleIn reads the role of an application once.
+func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
+	log := control.NewLog(c.Client, c.Control(), rolePrefix)
+	defer log.Close()
+	err := log.Retry(ctx)
+	entries, _ := log.Entries()
+	return roleOf(entries, engine.IsDual(c.Application)), err
+}
+
+// RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
+// with which every dual run begins.
+func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
+	offsets, err := c.Offsets(ctx, false)
+	if err != nil {
+		return false, err
+	}
+	all, err := offsets.All(ctx)
+	return len(all) > 0 && !slices.ContainsFunc(all, func(o engine.Committed) bool {
+		return o.Meta.Clocks[engine.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
+	}), err
+}
+
+// IsDual is engine.IsDual, except for an application that has its name from an earlier release.
+func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
+	if !engine.IsDual(cfg.Application) {
+		return false, nil
+	}
+	cfg.IsReadOnly, cfg.Graph = true, new(engine.Graph)
+	c, err := cluster.Open(ctx, cfg)
+	if err != nil {
+		return true, err
+	}
+	defer c.Close()
+	if ran, err := RanWithoutRestore(ctx, c); err != nil || !ran {
+		return true, err
+	}
+	r, err := RoleIn(ctx, c)
+	if errors.Is(err, control.ErrHidden) {
+		err = nil
+	}
+	return r.Generation > 0, err
 }

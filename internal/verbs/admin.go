@@ -2,8 +2,10 @@ package verbs
 
 import (
 	"context"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/pause"
 )
 
 // Admin returns how to read the application in Kafka.
@@ -24,5 +26,16 @@ func (e *Env) withAdmin(ctx context.Context, f func(*Target, *admin.Client) erro
 		return err
 	}
 	defer c.Close()
+	e.noteRetired(ctx, c)
 	return f(t, c)
+}
+
+// noteRetired warns of a name that a cut-over has outdated. No verb fails for lack of the answer.
+func (e *Env) noteRetired(ctx context.Context, c *admin.Client) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	role, _ := pause.RoleIn(ctx, c.Cluster)
+	if err := role.Retired(c.Application); err != nil {
+		e.Out.Note("%s", err.Error())
+	}
 }

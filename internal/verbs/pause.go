@@ -26,7 +26,8 @@ func (e *Env) withPauses(f func(*Target, *pause.Client) error) error {
 		return err
 	}
 	defer c.Close()
-	if err = f(t, c); errors.Is(err, pause.ErrOldMember) || errors.Is(err, pause.ErrOffsets) {
+	err = f(t, c)
+	if errors.Is(err, pause.ErrRetired) || errors.Is(err, pause.ErrOldMember) || errors.Is(err, pause.ErrOffsets) {
 		return exitError{err, Negative}
 	}
 	return err

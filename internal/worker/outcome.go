@@ -216,14 +216,14 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 // their size.
 func (w *Worker) dropsLarge(e *exactlyonce.ProduceError) bool {
 	var sink *engine.Node
-	declared := engine.RealTopic(w.env.Application, e.Topic)
+	names := []string{e.Topic, engine.RealTopic(w.env.Application, e.Topic)}
 	for _, t := range w.tasks {
 		isLog := func(tp exactlyonce.TopicPartition) bool { return tp.Topic == e.Topic }
 		if slices.ContainsFunc(t.changelogs(), isLog) {
 			return false
 		}
 		for _, o := range t.sub.Outputs {
-			isNamed := o.Full(w.env.Application) == declared
+			isNamed := slices.Contains(names, o.Full(w.env.Application))
 			if isNamed && o.Repartition {
 				return false
 			}
@@ -233,7 +233,7 @@ func (w *Worker) dropsLarge(e *exactlyonce.ProduceError) bool {
 		}
 	}
 	if sink == nil {
-		if !w.env.isDeadLetterTopic(declared) {
+		if !slices.ContainsFunc(names, w.env.isDeadLetterTopic) {
 			return false
 		}
 		w.sink.tooLarge[e.Topic] = e.RecordSize // the task decides when it sends the letter again

@@ -10,8 +10,10 @@ import (
 // ForSerdes returns a context for Bind, through which serdes set notices until ctx ends. Failures
 // under it end a drain.
 func (env *Env) ForSerdes(ctx context.Context) context.Context {
+	trial := "" // ctx may be from before the role was known
 	if env.IsTrial() {
-		ctx = usertopic.Trial(ctx, env.Application)
+		trial = env.Application
 	}
+	ctx = usertopic.Trial(ctx, trial)
 	return usertopic.WithNotices(engine.WithDrain(ctx, engine.DrainOf(env.Context)), env.notice)
 }

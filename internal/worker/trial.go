@@ -26,7 +26,8 @@ func (env *Env) AwaitRole(ctx context.Context) (*pause.Role, error) {
 	r := &env.Pauses.Order().Role
 	if err == nil && !r.IsStarted {
 		err = fmt.Errorf("%w: %s is part of a dual run, and topic %s does not say that it may start; "+
-			"run `dualrun start` to its end, and grant READ and WRITE on the topic",
+			"run `dualrun start` to its end, and grant READ and WRITE on the topic; "+
+			"if it is to run alone, choose a name without -dualrun-",
 			upgrade.ErrIncompatible, env.Application, control.Topic(env.Application))
 	}
 	return r, err
