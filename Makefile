@@ -128,7 +128,8 @@ plans: ## 3,000 random histories of a group; time and size of a plan for 200 ins
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
 
 cutovers: ## pause, resume, dualrun start and cutover, killed at each of their requests and run again
-	go test -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/verbs -dualrun.stride 1
+	go test -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/verbs -dualrun.stride 1 \
+		-dualrun.seeds 30
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1
 	@.ci/tools java javac mvn

@@ -126,13 +126,14 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 type scanner struct {
 	Options
 	*forecast
-	ranges []changelog.Range
-	passed func(id string) // is called for each letter, selected or not
+	ranges   []changelog.Range
+	passed   func(id string) // is called for each letter, selected or not
+	versions []string        // see versionWarnings
 }
 
 func newScanner(ctx context.Context, c *admin.Client, ranges []changelog.Range, o Options) (*scanner, error) {
 	f, err := newForecast(ctx, c)
-	return &scanner{o, f, ranges, func(string) {}}, err
+	return &scanner{o, f, ranges, func(string) {}, versionWarnings(ctx, c)}, err
 }
 
 // scan visits the letters with the selected IDs. entries is the range of the ledger.
@@ -183,7 +184,8 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	case ok || seen[id]:
 		return Twin
 	}
-	isRisky := s.warn(l)
+	isRisky := s.warn(l) || len(s.versions) > 0
+	l.Warnings = append(l.Warnings, s.versions...)
 	if l.Application == "" && !in.isInternal && !id.isBeforeReset {
 		// It may be the letter of another application, which must not hide ours for the same record.
 		// To claim it is not to accept its risk.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -12,6 +13,8 @@ import (
 // versionWarnings returns a warning for each other version of a dual run whose group is visible.
 // Versions fail at different records, and share their inputs, but no repartition topic.
 func versionWarnings(ctx context.Context, c *admin.Client) (all []string) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
 	groups, _ := c.Admin.ListGroups(ctx) // the brokers that answer
 	prefix := engine.DualName(c.Application, "")
 	for _, g := range groups.Groups() {

@@ -29,10 +29,12 @@ func (p pair) each(f func(i int, v *Version) error) error {
 func (r *Run) catchUp(ctx context.Context, p pair) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
-	for {
+	for last := r.Wait; ; {
 		began := time.Now()
 		err := p.each(func(_ int, v *Version) error { return v.reachEnds(ctx) })
-		if err != nil || time.Since(began) < 2*(time.Second+r.config.CommitEvery) {
+		took := time.Since(began)
+		isSteady := took >= last && took < r.MaxPause/4 // a slow application gets no closer
+		if last = took; err != nil || isSteady || took < 2*(time.Second+r.config.CommitEvery) {
 			return err
 		}
 	}

@@ -116,6 +116,8 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 		if p.Name == Operator && (isSame || r.At == nil && p.Stage >= Stopping) {
 			p.At = r.At // for Confirm
 			return p, nil
+		} else if p.Name == Operator {
+			r.Reason = cmp.Or(r.Reason, p.Reason)
 		}
 	}
 	return c.Set(ctx, Operator, r)

@@ -184,6 +184,7 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 	cmd := e.dualrunVerb("compare", "Show the keys whose results differ; both versions pause for a moment", true,
 		func(ctx context.Context, t *Target, r *dualrun.Run) error {
 			o.Memory = t.Memory
+			e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
 			reports, err := r.Compare(ctx, o)
 			if err != nil {
 				return err
@@ -224,6 +225,9 @@ func cutoverCommand(e *Env) *cobra.Command {
 						c.Time.Format(time.RFC3339))
 				}
 			}, func() error {
+				if !p.IsDecided && !resend {
+					e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
+				}
 				if err := p.Execute(ctx); err != nil {
 					return err
 				}

@@ -168,7 +168,13 @@ func resumeCommand(e *Env) *cobra.Command {
 						}
 						e.Out.Say("%s, which began at %s. Its reason: %q", what, p.Since.Format(time.RFC3339), p.Reason)
 					}
-				}, func() error { return c.Remove(cmd.Context(), pause.Operator) })
+				}, func() error {
+					err := c.Remove(cmd.Context(), pause.Operator)
+					if err == nil && len(all) == 1 && all[0].Name == pause.Operator {
+						e.Out.Say("%s is resumed.", t.Application)
+					}
+					return err
+				})
 			})
 		},
 	})

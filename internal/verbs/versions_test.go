@@ -122,7 +122,9 @@ func TestVerbsSayThatAnApplicationWasCutOver(t *testing.T) {
 		b.ok("dualrun", "cutover", "v2", "--execute")
 		b.ok("savepoint", "create", filepath.Join(w.T.TempDir(), "s"), "--execute").says("--application " + dualrunName)
 		b.exits(verbs.Negative, "pause", "--execute").says("--application " + dualrunName)
-		b.ok("pause", "--application", dualrunName, "--execute")
+		b.ok("pause", "--application", dualrunName, "--reason=upgrade", "--execute")
+		b.ok("pause", "--application", dualrunName, "--at=end", "--execute")
+		b.ok("resume", "--application", dualrunName, "--execute").says("upgrade", "is resumed")
 	})
 }
 
