@@ -169,7 +169,11 @@ func (g *growth) refusesHalfRestored(old string) {
 	g.awaitEmptyGroup()
 	g.verb(0, "reset")
 	var locks kadm.Offsets
-	padded := cluster.Lock("savepoint restore", nil)
+	var behind []uint32 // a reset lists the stores of other tasks too
+	for name := range uint32(40) {
+		behind = append(behind, name)
+	}
+	padded := cluster.Lock("savepoint restore", behind)
 	for _, name := range []string{"events", "prices", "rates", "owners", "shops"} {
 		for p := range int32(8) {
 			locks.Add(kadm.Offset{Topic: g.App + "." + name, Partition: p, LeaderEpoch: -1, Metadata: padded})
