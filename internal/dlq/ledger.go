@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -38,7 +39,11 @@ func (g *ledger) identity(origin [16]byte, at position) identity {
 }
 
 func ledgerRanges(ctx context.Context, c *admin.Client) ([]changelog.Range, error) {
-	ranges, err := c.Ranges(ctx, admin.Stable, admin.ReplayedTopic(c.Application))
+	return ledgerOf(ctx, c, c.Application)
+}
+
+func ledgerOf(ctx context.Context, c *admin.Client, app string) ([]changelog.Range, error) {
+	ranges, err := c.Ranges(ctx, admin.Stable, admin.ReplayedTopic(app))
 	if cluster.IsGone(err) {
 		return nil, nil
 	}
@@ -46,10 +51,18 @@ func ledgerRanges(ctx context.Context, c *admin.Client) ([]changelog.Range, erro
 }
 
 func readLedger(ctx context.Context, c *admin.Client, ranges []changelog.Range) (*ledger, error) {
+	return readLedgerUntil(ctx, c, ranges, math.MaxInt64)
+}
+
+// readLedgerUntil reads the entries that were written before a time, in ms.
+func readLedgerUntil(ctx context.Context, c *admin.Client, ranges []changelog.Range, until int64) (*ledger, error) {
 	g := &ledger{resets: make(map[string]int64), replayed: make(map[identity]position)}
 	origins := make(map[position][16]byte)
 	for _, in := range ranges {
 		err := c.Read(ctx, in, func(r changelog.Record) error {
+			if r.Timestamp >= until {
+				return nil
+			}
 			var at position
 			var origin []byte
 			key := string(r.Key)

@@ -75,7 +75,8 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 	return x.Savepoint, nil
 }
 
-// approach copies until what is left is soon copied, or gets no smaller.
+// approach copies until what is left is soon copied, or gets no smaller. The topics of global
+// tables change even while no instance runs.
 func (x *copier) approach(ctx context.Context) error {
 	for last := time.Duration(0); ; {
 		began := time.Now()
@@ -83,7 +84,7 @@ func (x *copier) approach(ctx context.Context) error {
 			return err
 		}
 		took := time.Since(began)
-		if !x.WasRunning || took < 100*time.Millisecond || last > 0 && took > last*3/4 {
+		if took < 100*time.Millisecond || last > 0 && took > last*3/4 {
 			return nil
 		}
 		last = took

@@ -186,6 +186,9 @@ const stampEntry = "/restore"
 // checkTarget refuses an application that has instances, offsets or state.
 func (p *Plan) checkTarget(ctx context.Context) error {
 	const remedy = "restore under a new name with --application, or stop all instances and run `reset` first"
+	if p.o.Assumed != 0 { // nothing will be written
+		return p.findRanges(ctx)
+	}
 	c := p.Client
 	offsets, err := c.Committed(ctx, false)
 	if err != nil {

@@ -1,6 +1,7 @@
 package savepoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/text"
 )
@@ -100,9 +102,10 @@ func (p *Plan) findOffsets(ctx context.Context) error {
 	}
 	for _, x := range p.Positions {
 		if p.o.Assumed == 0 && !slices.ContainsFunc(p.Fills, func(f *Fill) bool { return f.Input == x }) {
-			faults = append(faults, p.position(ctx, x))
+			faults = append(faults, p.position(ctx, x), p.checkResults(ctx, x))
 		}
 	}
+	faults = append(faults, p.checkLeftOut(ctx))
 	if err := errors.Join(faults...); err != nil {
 		return err
 	}
@@ -129,6 +132,73 @@ func (p *Plan) position(ctx context.Context, x *Position) error {
 	if x.Saved != nil && !p.isSame(x.Topic, x.Saved) {
 		p.Note("%s is not the topic of the savepoint, where %d offsets were unread. It must continue with the first "+
 			"record that is not in the state.", x.Topic, lost)
+	} else if x.Was > 0 {
+		p.noteMoves(x)
+	}
+	return nil
+}
+
+// noteMoves says what --from does to an input whose saved offsets are valid.
+func (p *Plan) noteMoves(x *Position) {
+	var back, ahead int64
+	for i, next := range x.Offsets {
+		saved := max(0, x.Saved.Committed(int32(i)).Next)
+		if p.from(x, int32(i)) != nil {
+			back, ahead = back+max(0, saved-next), ahead+max(0, next-saved)
+		}
+	}
+	if back > 0 {
+		p.Note("%s goes back by %d offsets. Their records are in the state, and count twice.", x.Topic, back)
+	}
+	if ahead > 0 {
+		p.Note("%s skips %d offsets, whose records are not in the state.", x.Topic, ahead)
+	}
+	if p.from(x, 0) == nil && slices.ContainsFunc(p.o.From, func(f From) bool { return f.Topic == "" && !f.IsSaved }) {
+		p.Note("--from without a topic has no effect on %s, which has saved offsets.", x.Topic)
+	}
+}
+
+// checkResults refuses an input in which the application has left results since the savepoint.
+func (p *Plan) checkResults(ctx context.Context, x *Position) error {
+	_, outputs := p.Client.Graph.UserTopics()
+	if !slices.Contains(outputs, x.Topic) || !p.isSame(x.Topic, x.Saved) {
+		return nil
+	}
+	for _, r := range p.ranges[x.Topic] {
+		if r.Partition < x.Saved.Count() {
+			r.From = max(r.From, x.Saved.Partitions[r.Partition].End)
+		}
+		if p.from(x, r.Partition) != nil || r.From >= r.End {
+			continue
+		}
+		if err := p.Client.Read(ctx, r, func(first changelog.Record) error {
+			return Refuse("the topology writes and reads %s, which has records from after the savepoint, such as %s@%d; "+
+				"they are sent again, and would count twice; stop %s and give --from %[1]s=latest, at the cost of what was "+
+				"unread at the savepoint; or give --from %[1]s=saved if other producers have sent them",
+				x.Topic, r, first.Offset, p.Savepoint.Application)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLeftOut finds saved offsets that the restore would drop. A pattern would read such a topic
+// from its beginning as soon as it fits.
+func (p *Plan) checkLeftOut(ctx context.Context) error {
+	for _, t := range p.Savepoint.Topics {
+		if t.Role != Input || !slices.ContainsFunc(t.Partitions, func(x Partition) bool { return x.Next > 0 }) ||
+			p.o.Assumed != 0 || slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Saved == t }) {
+			continue
+		}
+		if anchors := p.Client.Graph.Matching(p.Application, t.Name); len(anchors) > 0 {
+			if _, err := p.Client.Ranges(ctx, admin.Written, t.Name); !cluster.IsGone(err) {
+				return cmp.Or(err, Refuse("%s matches a pattern but cannot be read now, so it would lose its offsets, and "+
+					"count twice later; give it %d partitions (docs/sources.md has other causes), or take it out of the pattern",
+					t.Name, anchors[0].Pattern.Partitions))
+			}
+		}
+		p.Note("The saved offsets of %s are left out, because it is not read now.", t.Name)
 	}
 	return nil
 }

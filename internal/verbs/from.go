@@ -80,7 +80,11 @@ func feeds(g *engine.Graph, from *engine.Node, operator string) bool {
 	if from.Operator == operator || from.WrittenStore != "" {
 		return from.Operator == operator
 	}
-	var next []*engine.Node
+	return slices.ContainsFunc(receivers(g, from), func(n *engine.Node) bool { return feeds(g, n, operator) })
+}
+
+// receivers returns the nodes that get the records of a node, also through a repartition topic.
+func receivers(g *engine.Graph, from *engine.Node) (next []*engine.Node) {
 	for _, s := range g.Subs {
 		for _, n := range s.Nodes {
 			if slices.Contains(n.Parents, from) {
@@ -93,7 +97,7 @@ func feeds(g *engine.Graph, from *engine.Node, operator string) bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(next, func(n *engine.Node) bool { return feeds(g, n, operator) })
+	return next
 }
 
 func sourcesOf(g *engine.Graph, topic engine.Topic) (nodes []*engine.Node) {

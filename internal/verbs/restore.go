@@ -1,12 +1,16 @@
 package verbs
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/dlq"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/migrate"
 	"github.com/kolkstreams/kolk/internal/savepoint"
 )
@@ -35,10 +39,13 @@ func restoreCommand(e *Env) *cobra.Command {
 			return savepointExit(e.withAdmin(ctx, func(_ *Target, c *admin.Client) error {
 				bar := e.Out.Progress("restoring")
 				o.Progress, o.Assumed = bar.Set, int32(assumed)
+				notes := readTablesWhole(c.Resolved(), s, rows, &o)
 				plan, err := savepoint.Prepare(ctx, c, s, o)
 				if err != nil {
 					return err
 				}
+				plan.Notes = append(plan.Notes, notes...)
+				noteLetters(ctx, plan)
 				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
 					err := plan.Execute(ctx)
 					if bar.End(); err == nil {
@@ -76,6 +83,55 @@ func restoreOptions(m migrate.Options, from, rows []string) (o savepoint.Restore
 	}
 	o.Migrate, o.Variant = m.Apply, m.Variant()
 	return o, nil
+}
+
+// readTablesWhole keeps a --from without a topic away from the tables that would stay empty.
+func readTablesWhole(g *engine.Graph, s *savepoint.Savepoint, rows []string, o *savepoint.RestoreOptions) (
+	notes []string) {
+	var isLoaded func(*engine.Node) bool // a file has its results
+	isLoaded = func(n *engine.Node) bool {
+		return slices.ContainsFunc(rows, func(arg string) bool { return strings.HasPrefix(arg, n.WrittenStore+"=") }) ||
+			slices.ContainsFunc(receivers(g, n), isLoaded)
+	}
+	names := func(topic string) bool {
+		return slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic == topic && !f.IsOffset })
+	}
+	for _, sub := range g.Subs {
+		for _, in := range sub.Inputs {
+			if _, was := s.Source(sub, in); was == 0 && !in.IsInternal() && names("") && !names(in.Name) &&
+				(feeds(g, in.Node, "KTABLE-SOURCE-") || feeds(g, in.Node, "KSTREAM-TOTABLE-")) && !isLoaded(in.Node) {
+				o.From = append([]savepoint.From{{Topic: in.Name}}, o.From...)
+				notes = append(notes, in.Name+" fills a table that gets no rows, so it is read from its beginning.")
+			}
+		}
+	}
+	return notes
+}
+
+// noteLetters adds to a plan the dead letters whose records would be missing, or count twice.
+func noteLetters(ctx context.Context, p *savepoint.Plan) {
+	s, ends := p.Savepoint, make(map[string][]int64)
+	for _, name := range p.Client.DeadLetters {
+		for t, i := s.Topic(name), int32(0); i < t.Count(); i++ {
+			ends[t.ID] = append(ends[t.ID], t.Partitions[i].End)
+		}
+	}
+	if len(ends) == 0 || p.IsDone {
+		return
+	}
+	isInput := func(topic string) bool { return s.Topic(topic) != nil && s.Topic(topic).Role == savepoint.Input }
+	lacking, doubled, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput)
+	if err != nil {
+		p.Note("The dead letters are not checked: %v.", err)
+	}
+	if n := len(lacking); n > 0 {
+		p.Note("The savepoint lacks the records of %d dead letters, such as %s, and they are not read again. Use a "+
+			"savepoint of %s from after their replay, or produce them again.", n, lacking[0], s.Application)
+	}
+	if len(doubled) > 0 {
+		p.Note("The inputs have %d records from after the savepoint, and their copies from `dlq replay`. Unless they "+
+			"still fail, they count twice. To leave them out, run with --skip %s", len(doubled), strings.Join(doubled, ","))
+	}
 }
 
 const restoreFromForms = "[TOPIC=]earliest, latest, saved or a time, or TOPIC/PARTITION@OFFSET"
