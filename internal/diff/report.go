@@ -29,30 +29,30 @@ func (v Verdict) MarshalText() ([]byte, error) { return []byte(v.String()), nil 
 
 // Report is the comparison of one store or topic.
 type Report struct {
-	Name string
+	Name string `json:"name"`
 	// Want and Got name the two sides.
-	Want      string
-	Got       string
-	Equal     int64
-	Missing   int64 // keys that only Want has
-	Extra     int64 // keys that only Got has
-	Different int64
-	Unknown   int64    // keys whose difference proves nothing
-	Rows      []Row    // the first keys that are not equal; proven differences come first
-	Doubts    []string // reasons for CannotTell
-	Notes     []string
+	Want      string   `json:"want"`
+	Got       string   `json:"got"`
+	Equal     int64    `json:"equal"`
+	Missing   int64    `json:"missing"` // keys that only Want has
+	Extra     int64    `json:"extra"`   // keys that only Got has
+	Different int64    `json:"different"`
+	Unknown   int64    `json:"unknown"` // keys whose difference proves nothing
+	Rows      []Row    `json:"rows"`    // the first keys that are not equal; proven differences come first
+	Doubts    []string `json:"doubts"`  // reasons for CannotTell
+	Notes     []string `json:"notes"`
 }
 
 // Row is a key that is not equal.
 type Row struct {
-	Kind      string // missing, extra, different or unknown
-	Partition *int32 `json:",omitzero"`
-	Key       jsontext.Value
-	Start     time.Time      `json:",omitzero"`
-	End       time.Time      `json:",omitzero"`
-	Want      jsontext.Value `json:",omitzero"`
-	Got       jsontext.Value `json:",omitzero"`
-	Note      string         `json:",omitzero"`
+	Kind      string         `json:"kind"` // missing, extra, different or unknown
+	Partition *int32         `json:"partition,omitzero"`
+	Key       jsontext.Value `json:"key"`
+	Start     time.Time      `json:"start,omitzero"`
+	End       time.Time      `json:"end,omitzero"`
+	Want      jsontext.Value `json:"want,omitzero"`
+	Got       jsontext.Value `json:"got,omitzero"`
+	Note      string         `json:"note,omitzero"`
 }
 
 const unknown = "unknown"

@@ -18,14 +18,17 @@ type field struct {
 	path   string
 	kind   byte   // as jsontext.Kind, or a kind below; 'n' while only nulls were seen
 	column string // of the file; empty if it has none
-	isID   bool   // it says which row this is
 }
 
-const timeKind, boolKind = 'T', 't'
+// decimalKind is a number in a string, as decimal types and Protobuf write it.
+const timeKind, boolKind, decimalKind = 'T', 't', 'D'
 
 func kindOf(c sheet.Cell) byte {
 	if _, err := time.Parse(time.RFC3339, c.Text); err == nil {
 		return timeKind
+	}
+	if v := jsontext.Value(c.Text); c.Kind == '"' && v.Kind() == '0' && v.IsValid() {
+		return decimalKind
 	}
 	if c.Kind == 'f' {
 		return boolKind
@@ -35,6 +38,13 @@ func kindOf(c sheet.Cell) byte {
 
 func (f *field) isValue() bool  { return strings.HasPrefix(f.path, "value") }
 func (f *field) isNeeded() bool { return !f.isValue() && f.path != "end" }
+
+func (f *field) kindInFile() byte {
+	if f.kind == decimalKind {
+		return '0'
+	}
+	return f.kind
+}
 
 func (f *field) isNamed(name string) bool {
 	_, member, isMember := strings.Cut(f.path, ".")
@@ -46,9 +56,9 @@ func (f *field) isNamed(name string) bool {
 func (f *field) canonical(c sheet.Cell, format *sheet.Format) (string, error) {
 	s := c.Text
 	switch {
-	case c.IsNull() && (f.kind != '"' || !f.isID || c.Kind == 'n' || s == ""):
+	case c.IsNull() && (f.kind != '"' || c.Kind == 'n' || s == ""):
 		return "null", nil
-	case f.kind == '0':
+	case f.kindInFile() == '0':
 		return format.Number(c)
 	case f.kind == boolKind:
 		is, err := c.Bool()
@@ -95,6 +105,11 @@ func (m *mapping) open(is func(*field) bool) fields {
 	return m.where(func(f *field) bool { return f.column == "" && is(f) })
 }
 
+// hasMembers reports whether values are objects. These may leave out members that are empty.
+func (m *mapping) hasMembers() bool {
+	return !slices.ContainsFunc(m.fields, func(f *field) bool { return f.path == "value" && f.kind != 'n' })
+}
+
 // byName maps the columns that the user names, and those that are named like a field.
 func (m *mapping) byName(given map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
@@ -105,6 +120,10 @@ func (m *mapping) byName(given map[string]string) error {
 			return fmt.Errorf("it has no column %q, only %q", name, m.sheet.Columns)
 		case given[name] == "":
 			m.assign(new(field), m.free[i])
+		case len(to) == 0 && m.hasMembers() && strings.HasPrefix(given[name], "value."):
+			f := &field{path: given[name], kind: m.kindOf(m.free[i])}
+			m.fields = append(m.fields, f)
+			m.assign(f, m.free[i])
 		case len(to) == 0:
 			return fmt.Errorf("--column %s: the rows have no free field %q; they have %v", name, given[name], m.fields)
 		default:
@@ -147,9 +166,9 @@ func (m *mapping) byKind() {
 				if slices.Contains(timeNames, sheet.Name(column)) {
 					return f.kind != timeKind
 				}
-				return m.kindOf(column) != f.kind
+				return m.kindOf(column) != f.kindInFile()
 			})
-			rivals := m.open(func(other *field) bool { return nameless(other) && other.kind == f.kind })
+			rivals := m.open(func(other *field) bool { return nameless(other) && other.kindInFile() == f.kindInFile() })
 			if len(fit) == 1 && len(rivals) == 1 {
 				m.assign(f, fit[0])
 			} else if len(m.free) == 1 && len(m.open(nameless)) == 1 {
@@ -168,6 +187,10 @@ func (m *mapping) check() error {
 	if len(missing) > 0 {
 		return fmt.Errorf("it is not clear which of its columns %q has %v; give --column NAME=%s, "+
 			"or --column NAME= to leave a column out", m.sheet.Columns, missing, missing[0].path)
+	}
+	if len(m.free) > 0 && m.hasMembers() {
+		return fmt.Errorf("the first rows of the application have no field for its columns %q; give --column "+
+			"NAME=value.MEMBER if values omit that member while it is empty, or --column NAME= to leave a column out", m.free)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func (j *job) doubtHistory(v *view) {
 			v.doubts.add(in.Node, "the application may not have begun at the first record of %s; %s", p.Topic, useSavepoint)
 		}
 		if c.Meta.Clocks[engine.RestoredClock] != start.Meta.Clocks[engine.RestoredClock] {
-			v.doubts.add(in.Node, "the application was restored from a savepoint; give --start that one, or a later one")
+			v.doubts.add(in.Node, "the application was restored from a savepoint; give --start one from after the restore")
 		}
 		lacks := func(name string) bool {
 			since := c.Since(engine.NameHash(name), false)

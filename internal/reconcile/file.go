@@ -123,8 +123,10 @@ func (f *fileJob) findFields() (all fields, _ error) {
 				x = &field{path: path, kind: kind}
 				all, byPath[path] = append(all, x), x
 			}
-			if x.kind == 'n' || kind == '0' || x.kind == timeKind && kind == '"' {
+			if x.kind == 'n' || kind == '0' {
 				x.kind = kind
+			} else if (x.kind == timeKind || x.kind == decimalKind) && c.Kind == '"' && kind != x.kind {
+				x.kind = '"'
 			}
 		})
 	})
@@ -134,6 +136,9 @@ func (f *fileJob) findFields() (all fields, _ error) {
 	case rows == 0:
 		return nil, cannotTell("%s has no rows yet", f.t.name)
 	}
+	for _, x := range all.where(func(x *field) bool { return x.kind == decimalKind && !x.isValue() }) {
+		x.kind = '"'
+	}
 	return all, nil
 }
 
@@ -142,7 +147,7 @@ func (f *fileJob) findFields() (all fields, _ error) {
 func (f *fileJob) use(all fields) {
 	for _, x := range all.where(func(x *field) bool { return x.column != "" }) {
 		for _, row := range f.sheet.Sample {
-			if x.kind == '0' || x.kind == timeKind {
+			if x.kindInFile() == '0' || x.kind == timeKind {
 				f.sheet.Learn(row.Cells[x.column])
 			}
 		}
@@ -152,7 +157,7 @@ func (f *fileJob) use(all fields) {
 		case x.isValue() || x.path == "end":
 			f.values = append(f.values, x)
 		default:
-			x.isID, f.ids = true, append(f.ids, x)
+			f.ids = append(f.ids, x)
 		}
 	}
 }
@@ -173,7 +178,7 @@ func (f *fileJob) encode(cell func(*field) (sheet.Cell, bool), format *sheet.For
 	for i, list := range []fields{f.ids, f.values} {
 		for _, x := range list {
 			s := ""
-			if c, ok := cell(x); ok || x.isID {
+			if c, ok := cell(x); ok || i == 0 {
 				if s, err = x.canonical(c, format); err != nil {
 					return 0, nil, nil, wrap(x, err)
 				}
@@ -231,11 +236,26 @@ func (f *fileJob) readApplication(v *view) error {
 	})
 }
 
-func (f *fileJob) same(file, own []byte) bool {
-	return slices.EqualFunc(strings.Split(string(file), "\n"), strings.Split(string(own), "\n"), func(a, b string) bool {
-		isOmitted := b == "" && slices.Contains([]string{"null", "0", "false", "[]"}, a)
-		return isOmitted || diff.EqualJSON([]byte(a), []byte(b), f.Tolerance)
+// isNull reports whether canonical cells of the file may all be NULL. "NA" may be a text too.
+func isNull(cells string) bool {
+	return !slices.ContainsFunc(strings.Split(cells, "\n"), func(s string) bool {
+		return !sheet.Cell{Text: text.Plain([]byte(s))}.IsNull()
 	})
+}
+
+func (f *fileJob) same(file, own []byte) bool {
+	wants, gots := strings.Split(string(file), "\n"), strings.Split(string(own), "\n")
+	for i, x := range f.values {
+		a, b, tolerance := wants[i], gots[i], f.Tolerance
+		if x.kind == decimalKind { // it is not rounded
+			tolerance = 0
+		}
+		isOmitted := b == "" && slices.Contains([]string{"0", "false", `"false"`, "[]"}, a)
+		if !isOmitted && !(cmp.Or(b, "null") == "null" && isNull(a)) && !diff.EqualJSON([]byte(a), []byte(b), tolerance) {
+			return false
+		}
+	}
+	return true
 }
 
 // show returns canonical cells as one JSON value.
@@ -282,7 +302,7 @@ func (f *fileJob) closed(v *view) func(start int64) bool {
 	for _, n := range f.writers[d.Name] {
 		grace = max(grace, n.Grace)
 	}
-	earliest, _ := v.before.clocks(d)
+	earliest, _ := v.before.clocks(d, nil)
 	return func(start int64) bool { return d.Ends(max(start, 0))+grace < earliest }
 }
 
@@ -313,10 +333,14 @@ func (f *fileJob) compare() (*tally, error) {
 			switch isAbsent := row.Got == nil; {
 			case at < f.first && f.Since.IsZero() || at > f.last && f.Until.IsZero():
 				t.ignored["they are earlier or later than all rows of the file; give --since and --until to compare them"]++
-			case isAbsent && len(f.values) > 0 && string(p.want.value) == strings.Repeat("null\n", len(f.values)):
+			case isAbsent && len(f.values) > 0 && isNull(string(p.want.value)):
 				t.ignored["the file has only NULL for them, and the application no row"]++
 			case isClosed != nil && !isClosed(at) && (hasFinals && isAbsent || !hasFinals && isBehind):
-				t.ignored["their windows are still open in some task"]++
+				if f.Until.IsZero() {
+					t.ignored["their windows are still open in some task"]++
+				} else {
+					t.count(row, "windows of the period are still open in some task; wait, or give an earlier --until")
+				}
 			case isClosed == nil && isBehind:
 				t.count(row, "the application is not at rest at the end of its input; "+
 					"give --end a savepoint, and let the batch job stop at its offsets")
@@ -342,6 +366,8 @@ func (f *fileJob) excuse(v *view, g *group, row diff.Row) string {
 	switch {
 	case len(g.cells[want]) > 1 && (!f.t.hasEvents || f.t.hasWindows()):
 		return "the file has several rows for one key and window; keep one of each"
+	case f.t.store == nil && !f.t.hasEvents && g.places[got] > 1 && f.t.tail <= 8: // sessions share their starts
+		return scattered
 	case row.Got != nil:
 		return ""
 	case totalRow.Match(row.Key):

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -77,6 +78,7 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 	wall := time.Now().UnixMilli()
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
 	j.Env.Partitions, j.Env.Wall = c.Topics.Partitions, func() int64 { return wall }
+	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
 			j.inputs[in.Full(c.Application)] = in
@@ -97,6 +99,18 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 	}
 	defer os.RemoveAll(j.dir)
 	return f(j)
+}
+
+// skipsOf returns the skips that hold for the present topics, as engine.RecordName writes them.
+func skipsOf(c *admin.Client, names []string) (valid []string) {
+	for _, name := range names {
+		var e engine.RecordError
+		e.Topic, e.Partition, e.Offset, _ = engine.ParseRecordName(name)
+		if e.TopicID = c.Topics.ID(e.Topic); !strings.Contains(name, ":") || name == e.SkipName() {
+			valid = append(valid, engine.RecordName(e.Topic, e.Partition, e.Offset))
+		}
+	}
+	return valid
 }
 
 // setting returns a configuration of a user's topic; empty if the brokers do not tell.

@@ -222,6 +222,8 @@ func (j *job) between(r *changelog.Range) (isWhole bool) {
 	isWhole = from <= r.End
 	if t := j.saved(j.End, r.Topic); r.Partition < t.Count() {
 		r.End = min(r.End, t.Partitions[r.Partition].End)
+	} else if t != nil { // the partition was added later
+		r.End = 0
 	}
 	isWhole, r.From = isWhole && r.From <= from, min(max(r.From, from), r.End)
 	return isWhole
@@ -234,6 +236,11 @@ func (j *job) readTarget(v *view, t *target, visit visitor) error {
 	}
 	if j.c.Topics.IsMissing(t.log) {
 		return cannotTell("%s does not exist; use the build that the application runs", t.log)
+	}
+	for _, s := range []*savepoint.Savepoint{j.Start, j.End} {
+		if saved := j.saved(s, t.log); t.store == nil && saved != nil && saved.ID != j.c.Topics.HexID(t.log) {
+			return cannotTell("%s is another topic than in the savepoint %s; use a later one", t.log, s.Dir)
+		}
 	}
 	ranges, err := j.c.Ranges(j.ctx, admin.Written, t.log)
 	if err != nil {

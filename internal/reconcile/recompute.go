@@ -163,6 +163,8 @@ const (
 	expired = "their windows have expired"
 )
 
+const scattered = "keys are in several partitions of the topic, so their last record is not known"
+
 func (j *job) judge(v *view, t *tally, g *group) {
 	if g.places[later] > 0 {
 		t.ignored[moved]++
@@ -198,7 +200,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		case row.Got == nil && v.incomplete[t.target] != "":
 			excuse = v.incomplete[t.target]
 		case t.store == nil && !t.hasEvents && g.places[got] > 1:
-			excuse = "keys are in several partitions of the topic, so their last record is not known"
+			excuse = scattered
 		case t.store != nil && (len(rest) > 1 || equal > 0):
 			row.Note = "the key is in another partition too, or instead"
 		case equal > 0 && row.Want == nil:
@@ -218,12 +220,12 @@ func (j *job) hasOnePlace(t *target) bool {
 }
 
 // clocks returns the earliest and the latest stream time of a store's operator in the tasks that
-// have had records; -1 if none has.
-func (at position) clocks(d *state.Decl) (earliest, latest int64) {
+// have had records; -1 if none has. partition, unless it is nil, chooses one task.
+func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int64) {
 	earliest, latest = math.MaxInt64, -1
 	name := engine.NameHash(d.Full())
-	for _, c := range at {
-		if now := c.Meta.StoreTime(name); now >= 0 {
+	for p, c := range at {
+		if now := c.Meta.StoreTime(name); now >= 0 && (partition == nil || p.Number == *partition) {
 			earliest, latest = min(earliest, now), max(latest, now)
 		}
 	}
@@ -239,7 +241,7 @@ func (j *job) hasExpired(v *view, t *target, row diff.Row) bool {
 	if d.Kind == "session" {
 		at = row.End
 	}
-	_, latest := v.after.clocks(d)
+	_, latest := v.after.clocks(d, row.Partition)
 	return at.UnixMilli() <= latest-d.Retention
 }
 
@@ -258,7 +260,7 @@ func (j *job) hasMoved(v *view) bool {
 func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
 	return !t.hasEvents && j.hasMoved(v) && t.upstream.has(func(n *engine.Node) bool {
 		d := j.storeOf(n)
-		earliest, _ := v.before.clocks(d)
+		earliest, _ := v.before.clocks(d, nil)
 		return d.Kind == "session" && row.End.UnixMilli() >= earliest-n.Grace
 	})
 }

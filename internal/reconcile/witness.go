@@ -123,6 +123,7 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 	if before, ok := w.oldest[p.Topic]; !ok || oldest < before {
 		w.oldest[p.Topic] = oldest
 	}
+	w.doubtReplays(p.Topic, recs)
 	for i := 0; t != nil && i < len(recs); i++ {
 		r := &recs[i]
 		if t.newest = max(t.newest, r.Time); t.values == nil {
@@ -140,6 +141,17 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Name)
 				w.doubtKey(d, p.Topic, r.Key, -1)
 			}
+		}
+	}
+}
+
+// doubtReplays finds the copies that `dlq replay` has sent. The settings may no longer name the
+// topic of their letters.
+func (w *witness) doubtReplays(topic string, recs []engine.Record) {
+	for i, in := 0, w.inputs[topic]; in != nil && i < len(recs); i++ {
+		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == "kolk.replay" }) {
+			d := w.v.doubts.add(in.Node, "%s has replayed dead letters, whose originals may pass now; %s", topic, useSavepoint)
+			w.doubtKey(d, topic, recs[i].Key, -1)
 		}
 	}
 }

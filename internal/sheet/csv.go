@@ -74,7 +74,11 @@ func sniff(head []byte) (comma rune, best []record) {
 		}
 		// A decimal comma or a comma in a title must not outweigh a rarer separator.
 		all = slices.DeleteFunc(all, func(r record) bool { return len(r.cells) < usual })
-		if len(all) > len(best)*2 {
+		// But a sign that begins only after the header is a part of cells, as in the key "eu|7".
+		isInCells := len(best) > 0 && len(all) > len(best) && isNames(all[0]) &&
+			strings.ContainsAny(strings.Join(best[0].cells, ""), "0123456789") &&
+			slices.IndexFunc(all, func(r record) bool { return r.line == best[0].line }) > 0
+		if len(all) > len(best)*2 || isInCells {
 			comma, best = c, all
 		}
 	}

@@ -64,6 +64,15 @@ func TestAllSpellingsGiveTheSameRows(t *testing.T) {
 	}
 }
 
+func TestKeysMayHaveOtherSeparators(t *testing.T) {
+	for _, sign := range []string{"|", ";"} {
+		keys := strings.NewReplacer("ann", "eu"+sign+"ann", "bob", "us"+sign+"bob")
+		if got, err := read(keys.Replace(clean), nil, Format{}); got != keys.Replace(want) {
+			t.Errorf("%s: %q, %v", sign, got, err)
+		}
+	}
+}
+
 func TestAmbiguousFilesNameTheCause(t *testing.T) {
 	const h = "name;day;sum\n"
 	for _, c := range []struct {

@@ -17,8 +17,8 @@ func printReports(e *Env, reports []diff.Report) error {
 		r.Doubts, r.Notes = append([]string{}, r.Doubts...), append([]string{}, r.Notes...)
 	}
 	err := e.Out.Result(struct {
-		Verdict diff.Verdict
-		Reports []diff.Report
+		Verdict diff.Verdict  `json:"verdict"`
+		Reports []diff.Report `json:"reports"`
 	}{verdict, reports}, func() { showReports(&e.Out, reports) })
 	switch {
 	case err != nil:
