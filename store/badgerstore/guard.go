@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
@@ -88,6 +89,7 @@ func (g *guard) of(t *table.Table) *tableSums {
 func (g *guard) beginCheck(flushing int) (finish func()) {
 	levels, all := g.db.Levels(), g.pin(nil, 0)
 	g.picking.Lock()
+	keepApart(all[0])
 	return func() {
 		defer all.release()
 		defer g.picking.Unlock()
@@ -99,6 +101,15 @@ func (g *guard) beginCheck(flushing int) (finish func()) {
 				}
 			}
 		})
+	}
+}
+
+// keepApart keeps Badger from merging tables of the first level with one another, as it does while
+// the next level is busy. That allocates 256 MiB whatever their size, and the database keeps them
+// as long as it is written. Badger spares new tables, and reads their age with picking held.
+func keepApart(tables []*table.Table) {
+	for _, t := range tables {
+		t.CreatedAt = time.Now().AddDate(100, 0, 0)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -25,6 +26,32 @@ func fillFirstLevel(t *testing.T, s *Store, rows int) int {
 		synctest.Wait()
 	}
 	return rows
+}
+
+// Badger would allocate 256 MiB to merge the tables with one another.
+func TestFirstLevelWaitsWhileTheNextIsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		<-time.After(99 * 365 * 24 * time.Hour) // the clock begins in 2000, and files must look old
+		s := open(t, t.TempDir(), smallFiles())
+		defer closeStore(t, s, true)
+		g := guardOf(s.db)
+		busy := field(field(g.internals.db, "lc", "cstatus", "levels").Index(len(g.levels)-1), "ranges")
+		setBusy := func(ranges int) { // an empty range overlaps all others
+			g.picking.Lock()
+			defer g.picking.Unlock()
+			busy.Set(reflect.MakeSlice(busy.Type(), ranges, ranges))
+		}
+		setBusy(1)
+		rows := fillFirstLevel(t, s, 0)
+		<-time.After(20 * time.Second)
+		waiting := s.db.Levels()[0].NumTables
+		setBusy(0)
+		<-time.After(2 * time.Second)
+		if left := s.db.Levels()[0].NumTables; waiting < taskRuns || left >= taskRuns {
+			t.Errorf("the first level has %d tables while the next is busy, and then %d", waiting, left)
+		}
+		wantValues(t, s, map[string]int{wideValue: rows})
+	})
 }
 
 // blockNextTable makes the creation of the next table fail, as a lack of file descriptors would.
