@@ -61,6 +61,7 @@ var rules = map[string]rule{
 	},
 	"internal/extsort":         {},
 	"internal/diff":            {production: "internal/extsort"},
+	"internal/scratch":         {production: "internal/extsort internal/state", tests: "store/memstore"},
 	"internal/packed":          {},
 	"internal/segment":         {production: "internal/state", tests: "store/memstore"},
 	"internal/state/statetest": {production: "internal/state store/memstore store/badgerstore"},
@@ -112,7 +113,7 @@ var rules = map[string]rule{
 	"internal/local":     {production: "internal/state internal/engine internal/replica internal/watermark", tests: public + everyStore},
 	"internal/sheet":     {production: "internal/text"},
 	"internal/reconcile": {
-		production: "changelog store/badgerstore internal/state internal/span internal/engine internal/local internal/text " +
+		production: "changelog internal/scratch internal/state internal/span internal/engine internal/local internal/text " +
 			"internal/sheet internal/diff internal/extsort internal/cluster internal/admin internal/savepoint internal/correction",
 	},
 	"debezium": {
@@ -258,7 +259,7 @@ var foreign = map[string]rule{
 		tests:      "internal/apptest",
 	},
 	"github.com/twmb/avro":              {production: "serde/avro"},
-	"github.com/dgraph-io":              {production: "store/badgerstore"},
+	"github.com/dgraph-io":              {production: "internal/scratch store/badgerstore"},
 	"github.com/klauspost/compress":     {production: "internal/savepoint store/badgerstore"},
 	"golang.org/x/sys":                  {production: "internal/diskfree store/badgerstore"},
 	"github.com/tidwall/btree":          {production: "store store/memstore"},

@@ -22,7 +22,7 @@ type Config struct {
 	Env    engine.Env
 	Memory int64
 	// Disk opens an empty backend.
-	Disk func(name string, memtables int64, cache *state.Budget) (state.Backend, error)
+	Disk func() (state.Backend, error)
 	// Ranges says what is read of users' topics, those of global tables included.
 	Ranges map[Partition]Range
 	// Fetch returns the first records of a range, and the offset after them.
@@ -65,6 +65,8 @@ func Open(c Config) (*Replay, error) {
 	r.group = Group{App: c.Env.App, Count: c.Env.Partitions, End: r.end, Offsets: make(map[Partition]Offset)}
 	maps.Copy(r.group.Offsets, c.Offsets)
 	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*engine.Global)
+	// This leaves no room for Bloom filters, which would come on top of Memory.
+	r.Env.Budget.Reserve(r.Env.Budget.Limit() * 3 / 2)
 	r.Env.MaxIdle, r.Env.CloseIdle = -1, 1 // the replay decides what comes next, and when a task is idle
 	r.Env.Yield = func(items int, _ bool) bool { return items >= checkEvery }
 	if err := r.open(); err != nil {
@@ -129,14 +131,8 @@ func (r *Replay) openTask(sub *engine.Sub, partition int32) error {
 	return nil
 }
 
-func (r *Replay) openBackend(name string) (state.Backend, error) {
-	shares := int64(len(r.Graph.Globals))
-	for _, sub := range r.Graph.Subs {
-		if sub.Stateful() {
-			shares += int64(r.tasksOf(sub))
-		}
-	}
-	b, err := r.Disk(name, min(r.Memory/16/shares, 16<<20), r.Env.Budget.ForCache())
+func (r *Replay) openBackend() (state.Backend, error) {
+	b, err := r.Disk()
 	if err == nil {
 		r.backends = append(r.backends, b)
 	}
@@ -144,7 +140,7 @@ func (r *Replay) openBackend(name string) (state.Backend, error) {
 }
 
 func (r *Replay) loadGlobal(table *engine.GlobalTable) error {
-	backend, err := r.openBackend("global-" + table.Store.Name)
+	backend, err := r.openBackend()
 	if err != nil {
 		return err
 	}
@@ -191,7 +187,7 @@ type storage struct {
 }
 
 func (s storage) Open(func(string) error) (state.Backend, error) {
-	return s.openBackend(s.sub.TaskID(s.partition))
+	return s.openBackend()
 }
 
 func (storage) Discard(why string, _ bool) error { return errors.New(why) }

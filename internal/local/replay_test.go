@@ -33,7 +33,7 @@ func config(t *testing.T) (local.Config, local.Goal) {
 		Graph: engine.GraphOf(top), Memory: memory,
 		Env: engine.Env{App: "app", Context: t.Context(), Log: slog.New(slog.DiscardHandler),
 			Partitions: func(string) int32 { return 2 }, Wall: func() int64 { return 1 << 40 }},
-		Disk:   func(string, int64, *state.Budget) (state.Backend, error) { return memstore.New(), nil },
+		Disk:   func() (state.Backend, error) { return memstore.New(), nil },
 		Ranges: map[local.Partition]local.Range{first: {End: keys}, second: {End: keys}},
 		Fetch: func(p local.Partition, r local.Range) (recs []engine.Record, next int64, _ error) {
 			for next = r.From; next < min(r.End, r.From+100); next++ {

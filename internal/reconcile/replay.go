@@ -2,16 +2,15 @@ package reconcile
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/local"
+	"github.com/kolkstreams/kolk/internal/scratch"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/store/badgerstore"
 )
 
 // isAhead reports whether the application's rows may have records that it has not committed.
@@ -68,12 +67,26 @@ func (j *job) fetch(recs []engine.Record, p local.Partition, r local.Range, room
 				Headers: headersOf(b)})
 			room -= int64(len(b.Key) + len(b.Value) + 100)
 		}
+		if len(recs) < len(batch)/2 {
+			detach(recs)
+		}
 		return admin.ErrStop
 	}, nil)
 	if errors.Is(err, admin.ErrStop) {
 		return recs, recs[len(recs)-1].Offset + 1, nil
 	}
 	return nil, next, unlessDeleted(err)
+}
+
+// detach copies the bytes of records, so that each of many partitions does not hold a whole fetch.
+func detach(recs []engine.Record) {
+	for i := range recs {
+		r := &recs[i]
+		r.Key, r.Value = slices.Clone(r.Key), slices.Clone(r.Value)
+		for n, h := range r.Headers {
+			r.Headers[n] = engine.Header{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)}
+		}
+	}
 }
 
 func headersOf(r *changelog.Record) (all []engine.Header) {
@@ -105,13 +118,8 @@ func (j *job) env() engine.Env {
 
 // replay opens a recomputation, and calls run. w may be nil.
 func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func(*local.Replay) error) error {
-	dir := filepath.Join(j.dir, "state")
-	defer os.RemoveAll(dir)
 	c := local.Config{Graph: j.graph, Env: j.env(), Memory: j.Memory, Ranges: v.ranges, Order: o, Hooks: h}
-	c.Disk = func(name string, memtables int64, cache *state.Budget) (state.Backend, error) {
-		return badgerstore.Open(filepath.Join(dir, name),
-			badgerstore.Config{Memory: memtables, LoadMemory: j.Memory / 8, Budget: cache, Logger: j.Env.Log})
-	}
+	c.Disk = func() (state.Backend, error) { return scratch.New(j.dir, j.Memory/8) }
 	var done, total int64
 	var recs []engine.Record
 	for _, r := range v.ranges {
