@@ -3,6 +3,7 @@ package changelog
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -151,7 +152,7 @@ func (s *restore) retry(ctx context.Context, f func() error) error {
 
 // take applies the records of a fetch and moves the position.
 func (s *restore) take(got fetched, apply func([]Record) error) error {
-	s.batch = s.batch[:0]
+	s.batch = slices.Grow(s.batch[:0], len(got.records))
 	var bytes int64
 	for _, rec := range got.records {
 		if rec.Offset >= s.logRange.End {

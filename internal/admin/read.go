@@ -98,3 +98,14 @@ func withGrant(err error) error {
 	}
 	return err
 }
+
+// LimitFetches makes the fetches of Read fit into memory. A small record takes many times its size
+// there. No Read may be under way.
+func (c *Client) LimitFetches(memory int64) error {
+	r, err := changelog.NewReader(changelog.Config{Opts: c.Options("read"), FetchBytes: int(min(memory/128, 8<<20))})
+	if err == nil {
+		c.Changelogs.Close()
+		c.Changelogs = r
+	}
+	return err
+}

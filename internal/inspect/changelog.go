@@ -40,17 +40,6 @@ type Changelogs struct {
 	records int64
 }
 
-// LimitFetches makes the client's fetches fit into Memory. A small record takes many times its
-// size there.
-func (c *Changelogs) LimitFetches() error {
-	r, err := changelog.NewReader(changelog.Config{Opts: c.Options("inspect"), FetchBytes: int(min(c.Memory/128, 8<<20))})
-	if err == nil {
-		c.Changelogs.Close()
-		c.Changelogs = r
-	}
-	return err
-}
-
 // entry is a row of a store, or its tombstone. Its bytes are valid only during a visit.
 type entry struct {
 	name, value []byte

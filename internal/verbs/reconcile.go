@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -72,8 +71,9 @@ func (p *period) run(ctx context.Context, e *Env, f func(*admin.Client) error) e
 		return err
 	}
 	err := e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
-		if e.Signals { // the process is the verb's own, so the collector may go by Memory
-			defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), max(t.Memory, 128<<20)/16*15)))
+		defer e.limitMemory(t.Memory)()
+		if err := c.LimitFetches(t.Memory); err != nil {
+			return err
 		}
 		bar := e.Out.Progress("recomputing")
 		defer bar.End()

@@ -81,6 +81,7 @@ func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, d
 	if err != nil {
 		return nil, err
 	}
+	defer e.limitMemory(t.Memory)()
 	bar := e.Out.Progress("copying")
 	defer bar.End()
 	return savepoint.Create(ctx, c, dir, savepoint.CreateOptions{

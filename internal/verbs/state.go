@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"runtime/debug"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -62,14 +61,12 @@ func (e *Env) withChangelogs(ctx context.Context, names []string,
 		stores := slices.DeleteFunc(slices.Clone(catalog.Stores()), func(s *text.Store) bool {
 			return len(names) > 0 && !slices.Contains(names, s.Decl.Name)
 		})
-		if e.Signals { // the process is the verb's own, so the collector may go by Memory
-			defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), max(t.Memory, 128<<20)/4*3)))
-		}
+		defer e.limitMemory(t.Memory)()
 		progress := e.Out.Progress("changelog records")
 		defer progress.End()
 		logs := &inspect.Changelogs{Client: c, Memory: t.Memory, MaxAhead: t.MaxAhead, SkipRecords: t.SkipRecords,
 			IsAtLeastOnce: t.Given.Guarantee == kolk.AtLeastOnce, Progress: progress}
-		if err := logs.LimitFetches(); err != nil {
+		if err := c.LimitFetches(t.Memory); err != nil {
 			return err
 		}
 		return f(t, logs, stores)
