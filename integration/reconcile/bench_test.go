@@ -32,10 +32,11 @@ func TestCosts(t *testing.T) {
 					Value: []byte("v")}
 			})
 			show := func(what string, r *run) {
-				t.Logf("%-12s %6.2f CPU seconds per million records, %4d of %d MiB", what,
-					r.cpu.Seconds()*1e6/float64(2*keys), r.memory, *memory)
+				t.Logf("%-12s %6.2f CPU seconds per million records, %4d of %d MiB, %4d with mapped files", what,
+					r.cpu.Seconds()*1e6/float64(2*keys), r.memory, *memory, r.withFiles)
 			}
-			show("application", p.process(func() bool { return true }, p.name+".events"))
+			processed := p.process(func() bool { return true }, p.name+".events")
+			show("application", processed)
 			app := p.start("run")
 			p.await(app, func() bool { return len(app.output()) > 0 })
 			restore, err := time.ParseDuration(strings.TrimSpace(string(app.output())))
@@ -53,6 +54,15 @@ func TestCosts(t *testing.T) {
 			show("savepoint", created)
 			t.Logf("reconcile takes %.1f s, a restore %.1f s, a savepoint %.1f s with a pause of %d ms",
 				r.took.Seconds(), restore.Seconds(), created.took.Seconds(), s.Paused)
+			if keys < 1_000_000 {
+				return // the start of a process outweighs the work
+			}
+			if max(r.memory, created.memory) > *memory {
+				t.Error("a verb exceeds Memory")
+			}
+			if r.cpu > processed.cpu {
+				t.Error("reconcile takes more CPU time than the application")
+			}
 		})
 	}
 }

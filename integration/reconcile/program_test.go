@@ -103,7 +103,9 @@ type run struct {
 	stdout    string // a file
 	stderr    bytes.Buffer
 	took, cpu time.Duration
-	memory    int64 // the most that was resident and no file, in MiB; 0 except on Linux
+	// The most that was resident, in MiB; 0 except on Linux. memory is sampled. It lacks the mapped
+	// files of a disk, which the kernel takes back when memory is short.
+	memory, withFiles int64
 }
 
 func (r *run) output() []byte { b, _ := os.ReadFile(r.stdout); return b }
@@ -126,17 +128,19 @@ func (p *program) start(args ...string) *run {
 
 // watch measures a process until it ends, or until isDone. It reports whether it has ended.
 func (r *run) watch(isDone func() bool) bool {
-	for began := time.Now(); !isDone(); {
+	for began, n := time.Now(), 0; n%10 > 0 || !isDone(); n++ {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.Pid()))
-		_, rest, _ := strings.Cut(string(status), "RssAnon:")
-		var kib int64
-		_, _ = fmt.Sscan(rest, &kib)
+		mib := func(name string) (kib int64) {
+			_, rest, _ := strings.Cut(string(status), name+":")
+			_, _ = fmt.Sscan(rest, &kib)
+			return kib >> 10
+		}
+		r.memory, r.withFiles = max(r.memory, mib("RssAnon")+mib("RssShmem")+mib("VmSwap")), max(r.withFiles, mib("VmHWM"))
 		select {
 		case <-r.Done():
 			r.took, r.cpu = time.Since(began), r.State().UserTime()+r.State().SystemTime()
 			return true
-		case <-time.After(100 * time.Millisecond):
-			r.memory = max(r.memory, kib>>10)
+		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	return false
