@@ -82,6 +82,7 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 	processor.Late: {"came when their time was over",
 		"check whether event times are right; give the operator a longer Grace, or a Deduplicate a longer horizon; " +
 			"raise Config.MaxIdle if one input is read before another; " +
+			"if a stream is split and meets itself again, also end each path with Repartition; " +
 			"set Config.MaxAhead if some records have times in the future"},
 	processor.Expired: {"are older than what the store keeps",
 		"check whether event times are right; give the windows a longer Grace, or the table a longer history or TTL"},

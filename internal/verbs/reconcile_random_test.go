@@ -26,9 +26,10 @@ var reconcileSeeds = flag.Int("topologies", 4, "how many topologies TestReconcil
 type lottery struct {
 	*rand.Rand
 	*topology.Builder
-	isRacy bool
-	names  int
-	topics map[string]int32 // the inputs
+	isRacy     bool
+	names      int
+	partitions int32
+	topics     map[string]int32 // the inputs
 }
 
 type lotteryStream = topology.Stream[string, string]
@@ -41,17 +42,31 @@ func (l *lottery) topic(name string) topology.Topic[string, string] {
 
 func (l *lottery) name() string { l.names++; return fmt.Sprint("s", l.names) }
 
-// input returns a new topic. A racy topology may read a stream twice, which can form a cycle.
+// input returns a new topic, or the first stream again.
 func (l *lottery) input(kind string) topology.Topic[string, string] {
 	name := fmt.Sprint(kind, len(l.topics))
-	if kind == "stream" && l.draw(2, 3) == 2 {
+	if kind == "stream" && l.IntN(3) == 2 {
 		name = "stream0"
 	}
-	l.topics[name] = 0
+	l.topics[name] = l.partitions
 	return l.topic(name)
 }
 
 func (l *lottery) stream() lotteryStream { return l.Stream(l.input("stream")) }
+
+// paths returns s and a stream to meet it. Where no watermark would cover them, it follows "Paths meet"
+// in docs/event-time.md. A racy topology keeps its cycles, which reconcile must doubt.
+func (l *lottery) paths(s lotteryStream) (_, other lotteryStream) {
+	known := len(l.topics)
+	other = l.stream()
+	switch isSplit := len(l.topics) == known; {
+	case isSplit && l.isRacy, !isSplit && l.partitions > 1:
+		return s, other
+	case isSplit && l.partitions == 1:
+		other = other.Repartition(l.name())
+	}
+	return s.Repartition(l.name()), other.Repartition(l.name())
+}
 
 func (l *lottery) table() topology.Table[string, string] {
 	return l.Table(l.name(), l.input("table"), lotteryKeys)
@@ -97,11 +112,13 @@ func (l *lottery) step(s lotteryStream) lotteryStream {
 	case 1, 2:
 		return s.SelectKey(l.key()).Repartition(l.name())
 	case 3:
-		return s.Merge(l.stream())
+		s, other := l.paths(s)
+		return s.Merge(other)
 	case 4:
 		return s.JoinTable(l.table(), l.fold())
 	case 5:
-		return s.Join(l.name(), l.stream(), window.Within(9*time.Second).Grace(time.Hour), l.fold())
+		s, other := l.paths(s)
+		return s.Join(l.name(), other, window.Within(9*time.Second).Grace(time.Hour), l.fold())
 	case 6:
 		return s.Deduplicate(l.name(), 30*time.Second, l.key())
 	case 7:
@@ -137,7 +154,7 @@ func (l *lottery) aggregate(s lotteryStream) topology.Table[string, string] {
 
 func drawTopology(seed uint64) *lottery {
 	l := &lottery{Rand: rand.New(rand.NewPCG(seed, 1)), Builder: topology.New(), isRacy: seed%2 == 1}
-	l.topics = make(map[string]int32)
+	l.topics, l.partitions = make(map[string]int32), 1+int32((seed+1)%3)
 	s := l.stream()
 	for range 1 + l.IntN(3) {
 		s = l.step(s)
@@ -162,10 +179,7 @@ func TestReconcileRandomTopologies(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			topics := map[string]int32{"events": 2, "updates": 2, "finals": 2}
-			for name := range drawTopology(seed).topics {
-				// Without a second partition there is no watermark, and a merge makes records late.
-				topics[name] = 2 + int32(seed/4%2-seed%2*(seed/8%2))
-			}
+			maps.Copy(topics, drawTopology(seed).topics)
 			apptest.RunAt(t, shoptest.At(5000), topics, func(w *apptest.World) { reconcileRandom(w, seed) })
 		})
 	}

@@ -83,6 +83,11 @@ type link struct {
 	input  *engine.Input
 }
 
+// carries reports whether records of an input of l.from can reach the topic.
+func (l link) carries(in *engine.Input) bool {
+	return in.Outputs == nil || slices.Contains(in.Outputs, l.output)
+}
+
 // New returns the plan of a graph.
 func New(g *engine.Graph) *Plan {
 	p := &Plan{writers: make(map[*engine.Sub][]link), after: make(map[*engine.Sub]map[*engine.Sub]bool),
@@ -121,6 +126,9 @@ func New(g *engine.Graph) *Plan {
 // Needed reports whether a sub-topology needs a watermark: its repartition topics, or others
 // upstream, bring together the records of several tasks, or a stream waits for rows. tasks returns
 // the number of tasks of a sub-topology.
+//
+// A single writer whose records meet another input would need one too. But 96d1b14 has none there.
+// If it took over such a task, it would expire the windows that were held back, unsent.
 func (p *Plan) Needed(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 	return p.needed(s, tasks, nil)
 }
@@ -294,7 +302,8 @@ type finder struct {
 	look Look
 	of   *engine.Sub
 	path []*engine.Sub
-	sent int64 // largest event time that was sent
+	via  *engine.Input // the input of the sub-topology at which the path begins
+	sent int64         // largest event time that was sent
 }
 
 // find returns the watermark of a sub-topology; the largest time if no record is on its way to it.
@@ -306,11 +315,14 @@ func (f *finder) find(s *engine.Sub) (at int64, by Holder) {
 	f.path = append(f.path, s)
 	defer func() { f.path = f.path[:len(f.path)-1] }()
 	for _, l := range f.plan.writers[s] {
+		if s == f.of {
+			f.via = l.input
+		}
 		low, holder := f.lowest(l)
 		if low == math.MaxInt64 {
 			continue
 		}
-		if low = earliest(l.from.Outputs[l.output].Node, low, make(map[*engine.Node]int64)); low < at {
+		if low = l.earliest(low); low < at {
 			at, by = low, holder
 		}
 	}
@@ -327,18 +339,22 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 		}
 	}
 	// In a cycle, the records of f.of come back to it through l.from. If each of the two waited for
-	// the other's clock, both clocks would stand still.
+	// the other's clock, both clocks would stand still. One of them may wait, if it has a reason.
 	isCycle := f.plan.after[f.of][l.from]
+	mayWait := !isCycle || f.of.GoesByTime(f.via) && !f.plan.follows(l.from, f.of, make(map[*engine.Sub]bool))
 	internal := false
 	for _, in := range l.from.Inputs {
-		if in.Outputs != nil && !slices.Contains(in.Outputs, l.output) {
+		if !l.carries(in) {
 			continue
 		}
 		internal = internal || in.HasUpstream()
 		for i, x := range f.look(in) {
 			f.sent = max(f.sent, x.Sent)
+			if !in.HasUpstream() && !isCycle && x.Clock < x.Time && l.earliest(x.Time) < x.Time {
+				take(x.Clock, Holder{in, i}) // the task's own watermark holds results of this input back
+			}
 			switch {
-			case in.HasUpstream() && isCycle:
+			case in.HasUpstream() && !mayWait:
 			case x.IsUnfinished:
 				take(min(x.From, x.Time), Holder{in, i})
 			case in.HasUpstream() && (!x.Read || x.Clock < x.Time):
@@ -353,6 +369,20 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 		take(f.find(l.from))
 	}
 	return at, by
+}
+
+// follows reports whether the clock of s may depend on that of another sub-topology.
+func (p *Plan) follows(s, other *engine.Sub, seen map[*engine.Sub]bool) bool {
+	seen[s] = true
+	return s == other || slices.ContainsFunc(p.writers[s], func(l link) bool {
+		isRelayed := func(in *engine.Input) bool { return in.HasUpstream() && l.carries(in) }
+		return !seen[l.from] && slices.ContainsFunc(l.from.Inputs, isRelayed) && p.follows(l.from, other, seen)
+	})
+}
+
+// earliest returns the earliest event time that the topic may still get once l.from has reached at.
+func (l link) earliest(at int64) int64 {
+	return earliest(l.from.Outputs[l.output].Node, at, make(map[*engine.Node]int64))
 }
 
 // earliest returns the earliest event time that a node may still send once the inputs of its

@@ -106,6 +106,30 @@ func TestWatermark(t *testing.T) {
 	}
 }
 
+func TestWatermarkWherePathsMeet(t *testing.T) {
+	check := func(what string, g *engine.Graph, of int, input partitions, want int64) {
+		look := func(in *engine.Input) []watermark.Partition { return input[in.Name] }
+		if at, _ := watermark.New(g).Watermark(g.Subs[of], look); at != want {
+			t.Errorf("%s: %d, want %d", what, at, want)
+		}
+	}
+	input := partitions{"orders": {ended(100)}, "regions": {ended(100)}, "visits": {held(500, 200)}}
+	check("results of a direct input wait", graph("orders -> regions", "regions, visits -> ~sums", "sums"), 2, input, 190)
+	check("nothing waits", graph("orders -> regions", "regions, visits -> sums", "sums"), 2, input, 500)
+
+	g := graph("orders, back -> out", "out -> back")
+	input = partitions{"orders": {held(500, 50)}, "out": {reads(100)}, "back": {held(100, 50)}}
+	for _, s := range g.Subs {
+		s.Stores = []*state.Decl{{Retention: 100}}
+	}
+	check("a loop", g, 0, input, 500)
+	g.Subs[0].Inputs[1].Outputs = []int{}
+	check("the end of a detour", g, 0, input, 100)
+	check("within a detour", g, 1, input, 500)
+	g.Subs[0].Stores = nil
+	check("a detour to no window", g, 0, input, 500)
+}
+
 // If only one task writes a topic, its records cannot overtake each other. Then the largest event
 // time received is as good as a watermark.
 func TestNeeded(t *testing.T) {
