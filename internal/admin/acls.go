@@ -52,6 +52,10 @@ func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []A
 	if engine.IsDual(app) { // a prefix, because the copies of ToEach have no names yet
 		operations := map[Role][]string{Runs: owner, Reads: {"READ", configs}, Writes: owner}[role]
 		all = append(all, ACL{"topic", app + "-", true, operations, Trial, true})
+	} else {
+		for _, topic := range names(outputs, deadLetters) {
+			add("way back from a dual run", true, []string{engine.TrialTopic(app, topic)}, owner, owner)
+		}
 	}
 	add(Control, !engine.IsDual(app), []string{app + "-control-topic"}, owner, owner)
 	add("failures", true, []string{FailuresTopic(app)}, owner, owner)
