@@ -31,6 +31,24 @@ func TestStoreOverTwiceItsBoundDegradesHealth(t *testing.T) {
 	})
 }
 
+func TestShortTTLShowsAsExpiredEntriesAndMisses(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "users": 1, "painted": 1}, func(w *World) {
+		b := topology.New()
+		users := b.Table("users", usersTopic, store.TTL(3*time.Second))
+		b.Stream(words).JoinTable(users, func(v, u string) string { return v + u }).To(painted)
+		r := w.Start(b, w.Config("app")).Ready()
+		w.Send("users", "a=A", "b=B", "b=B", "b=B", "b=B", "b=B") // a second apart
+		w.Wait(2 * time.Second)
+		w.Send("words", "a=late")
+		w.Wait(2 * time.Second)
+		r.expect(map[string]float64{"store_expired_entries_total 0 users": 1, "store_entries 0 users": 1})
+		if misses := total(r.metrics(), "join_misses_total"); misses != 1 {
+			w.T.Errorf("%v misses, want 1", misses)
+		}
+	})
+}
+
 func TestAnotherWindowIsRefusedUntilAVersionStartsEmpty(t *testing.T) {
 	t.Parallel()
 	job := func(size time.Duration, opts ...topology.StateOption) *topology.Builder {

@@ -146,6 +146,14 @@ var table = []metric{
 		func(v *view) {
 			v.eachStore(func(store, p string, entries, _ int64) { v.set(float64(entries), store, p) })
 		}, "store", "partition"),
+	counter("kolk_store_expired_entries_total", "Entries that a store has removed for their age.",
+		func(v *view) {
+			v.eachTask(func(t *task, p string) {
+				for slot, n := range t.Expired {
+					v.set(float64(n), t.Stores[slot].Name, p)
+				}
+			})
+		}, "store", "partition"),
 	gauge("kolk_store_largest_entry_bytes",
 		"Size of the largest entry that was written in the last ten minutes, or 0 if it has less than a kilobyte.",
 		(*view).largestEntries, "store", "partition"),

@@ -84,6 +84,7 @@ type Task struct {
 	ClosedIdle      time.Time // when the wall clock last moved stream time; zero if it has not
 	Slowest         *Slow     // the partition for which stream time waits; nil if it waits for none
 	Stores          []Store
+	Expired         []int64          // entries, by index of Stores
 	Dropped         map[string]int64 // records, by reason
 	Misses          []engine.MissCount
 	PartitionChecks []engine.PartitionCheck

@@ -40,6 +40,7 @@ type Task struct {
 	role       atomic.Pointer[pause.Role] // with which it opens; nil before
 	acked      acknowledged
 	closedIdle time.Time // when the wall clock last moved stream time
+	expired    []int64   // of the last report
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
 	// records have had one.
 	isOwedTurn bool
@@ -301,7 +302,11 @@ func (t *Task) report() report.Task {
 		st, d := s.Stats(), t.sub.Stores[slot]
 		r.Stores = append(r.Stores, report.Store{Name: d.Name, Entries: st.Entries, Bytes: st.Bytes, Pending: st.Pending,
 			Expected: d.Expected, Since: t.since(slot)})
+		if r.Expired = append(r.Expired, st.Expired); t.expired != nil {
+			r.Expired[slot] = max(st.Expired, t.expired[slot]) // an abort must not lower a counter
+		}
 	}
+	t.expired = r.Expired
 	for _, c := range t.Counters() {
 		r.Dropped[c.Reason] += c.Count()
 	}
