@@ -1,12 +1,15 @@
 package verbs_test
 
 import (
+	"context"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/apptest"
@@ -118,6 +121,16 @@ func TestRestoreNamesTheRecordsThatAReplayHasDoubled(t *testing.T) {
 	})
 }
 
+// lateFetches holds each fetch back for four seconds.
+type lateFetches struct{ net.Conn }
+
+func (c lateFetches) Write(request []byte) (int, error) {
+	if kmsg.Key(request[5]) == kmsg.Fetch {
+		<-time.After(4 * time.Second)
+	}
+	return c.Conn.Write(request)
+}
+
 func TestSavepointHasGlobalRowsThatAreReplacedDuringTheCopy(t *testing.T) {
 	t.Parallel()
 	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
@@ -129,7 +142,10 @@ func TestSavepointHasGlobalRowsThatAreReplacedDuringTheCopy(t *testing.T) {
 		migrateSend(w, "table", "1", 1, engine.Partition)
 		migrateSend(w, "in", "a", 1, engine.Partition)
 		migrateGives(w, b, "a1")
-		w.Slow(kmsg.Fetch, 4*time.Second)
+		b.Config.Kafka = []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := w.Net.DialContext(ctx, network, addr)
+			return lateFetches{c}, err
+		})}
 		dir, done := w.T.TempDir(), make(chan outcome)
 		go func() { done <- b.call(w.T.Context(), "savepoint", "create", dir, "--execute") }()
 		w.Wait(time.Second)
@@ -137,6 +153,7 @@ func TestSavepointHasGlobalRowsThatAreReplacedDuringTheCopy(t *testing.T) {
 		migrateSend(w, "table", "2", 1, engine.Partition)
 		w.Fake.Compact()
 		(<-done).says("No instance was running")
+		w.Wait(5 * time.Second) // for the last fetch
 		if rows := b.ok("savepoint", "inspect", dir, "--rows", "rows").stdout; strings.Count(rows, "\n") != migrateKeys {
 			t.Errorf("want %d rows:\n%s", migrateKeys, rows)
 		}
