@@ -39,37 +39,47 @@ func (k *killer) String() (s string) {
 	return s
 }
 
-// interrupt kills a command at a random part of its mean time, and starts it again. The first round
+// killsInARow is how often a round kills a command at most. So repeated runs are killed too.
+const killsInARow = 7
+
+// interrupt kills a command at random parts of its mean time, and starts it again. The first round
 // only measures that time.
 func (d *drill) interrupt(documented, line string) *process {
-	k, moment := d.killer, patience
+	k := d.killer
 	k.Lock()
 	v := k.verbs[documented]
+	moments := []time.Duration{patience}
 	if v == nil {
 		v = new(victim)
 		k.verbs[documented] = v
 	} else {
-		moment = time.Duration(d.random.Float64() * float64(v.took) / float64(max(v.runs, 1)))
+		moments = make([]time.Duration, min(*kills, killsInARow))
+		for i := range moments {
+			moments[i] = time.Duration(d.random.Float64() * float64(v.took) / float64(max(v.runs, 1)))
+		}
+		slices.Sort(moments) // after a late kill, little is left to interrupt
 	}
 	k.Unlock()
 
-	p, began := d.spawn(admin.Writes, line), time.Now()
-	select {
-	case <-p.Done():
-	case <-time.After(moment):
-		d.ok(p.Kill())
-	}
-	k.Lock()
-	if p.State().Exited() {
-		v.took, v.runs = v.took+time.Since(began), v.runs+1
+	for _, moment := range moments {
+		p, began := d.spawn(admin.Writes, line), time.Now()
+		select {
+		case <-p.Done():
+		case <-time.After(moment):
+			d.ok(p.Kill())
+		}
+		k.Lock()
+		if p.State().Exited() {
+			v.took, v.runs = v.took+time.Since(began), v.runs+1
+			k.Unlock()
+			return p
+		}
+		v.kills++
 		k.Unlock()
-		return p
-	}
-	v.kills++
-	k.Unlock()
-	d.Logf("killed after %v: %s\n%s", moment, line, p.output())
-	if strings.Contains(line, "catch-up") { // its instance stays a member for the session timeout
-		d.joined()
+		d.Logf("killed after %v: %s\n%s", moment, line, p.output())
+		if strings.Contains(line, "catch-up") { // its instance stays a member for the session timeout
+			d.joined()
+		}
 	}
 	return d.spawn(admin.Writes, line)
 }

@@ -93,10 +93,9 @@ func choose(t *testing.T) (chosen []task) {
 	return chosen
 }
 
-// repeat runs a drill once, and then until there were enough kills. Each round has a new application,
-// so that a kill never meets work that is done already.
+// repeat runs a drill once, and then until there were enough kills. Each round has a new application.
 func (s *site) repeat(t *testing.T, task task, k *killer) bool {
-	for first, n := 0, 1; n > 0; first, n = first+n, min(k.missing(), cap(s.slots)) {
+	for first, n := 0, 1; n > 0; first, n = first+n, (k.missing()+killsInARow-1)/killsInARow {
 		var rounds sync.WaitGroup
 		passed := make([]bool, n)
 		for i := range n {
