@@ -11,12 +11,12 @@ import (
 
 // Declared is a topic that an application needs.
 type Declared struct {
-	Name       string
-	Use        string
-	IsInternal bool              // a start creates it
-	Partitions int32             `json:",omitzero"` // 0 if the user's topics decide
-	Replicas   int16             `json:",omitzero"`
-	Config     map[string]string `json:",omitempty"`
+	Name       string            `json:"name"`
+	Use        string            `json:"use"`
+	IsInternal bool              `json:"internal"`            // a start creates it
+	Partitions int32             `json:"partitions,omitzero"` // 0 if the user's topics decide
+	Replicas   int16             `json:"replicas,omitzero"`
+	Config     map[string]string `json:"config,omitempty"`
 }
 
 // The uses of entries whose Name is no topic.

@@ -57,7 +57,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 		if out.States[l.State]++; !o.selects(l) {
 			return nil
 		}
-		if out.Selected++; o.Limit == 0 || out.Selected <= o.Limit {
+		if out.Selected++; o.Limit <= 0 || out.Selected <= o.Limit {
 			out.Letters = append(out.Letters, l.decoded(catalog))
 		}
 		out.Sources[l.topic]++

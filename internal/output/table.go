@@ -20,6 +20,8 @@ var (
 	// Spreadsheets of some locales also begin a cell after a semicolon.
 	formula = regexp.MustCompile(`(^|;)([\s"]*[-+=@])`)
 	number  = regexp.MustCompile(`^-[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]+)?$`)
+
+	snakeCase = strings.NewReplacer(" ", "_", "-", "_", "/s", "_per_second")
 )
 
 // Table prints rows in columns, or as CSV.
@@ -33,7 +35,9 @@ type Table struct {
 func (p *Printer) Table(header ...string) *Table {
 	t := &Table{p: p, rows: [][]string{nil}}
 	for _, name := range header {
-		if p.Format != CSV {
+		if p.Format == CSV {
+			name = snakeCase.Replace(strings.ToLower(name))
+		} else {
 			name = strings.ToUpper(name)
 		}
 		t.rows[0] = append(t.rows[0], t.cell(name))

@@ -169,6 +169,9 @@ func (t *triage) checkGroup() {
 	if p := t.s.Pause; p != nil {
 		a := Attention{Severity: Warning, Kind: "pause", Subject: app, Problem: "it is paused",
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
+		if strings.HasPrefix(p.Reason, byVerb) {
+			a.Remedy, a.Command = "wait for the verb; after a cut-over, give the other version as --application", ""
+		}
 		if !p.Holds && len(t.members) > 0 {
 			a.Problem = "a pause was requested, and does not hold yet"
 		}

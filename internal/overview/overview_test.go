@@ -82,6 +82,9 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 		"paused; warning pause application shop: resume": func(_ *facts, a, _ *member) {
 			a.report.Pause, a.report.Slipping = &Pause{Holds: true}, []string{"0_0"}
 		},
+		"paused; warning pause application shop": func(_ *facts, a, _ *member) {
+			a.report.Pause = pauseOf([]kolk.PauseHealth{{Holder: "dualrun", Stage: "paused"}})
+		},
 		"running; warning records operator price: dlq list": func(_ *facts, a, b *member) {
 			a.report.Nodes = map[string]NodeStats{"price": {RecentFailures: 1, DeadLetters: 1}}
 			b.report.Notices = []kolk.Notice{{Subject: "operator price (main.go:1), reason skipped"}}

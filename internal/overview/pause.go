@@ -11,6 +11,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/pause"
 )
 
+// byVerb begins the reason of a pause that resume does not end.
+const byVerb = "by the verb "
+
 // pauseOf returns the operator's pause, which lasts longest, or else that of a verb.
 func pauseOf(all []kolk.PauseHealth) (out *Pause) {
 	for _, p := range all {
@@ -18,7 +21,7 @@ func pauseOf(all []kolk.PauseHealth) (out *Pause) {
 		if p.Holder == pause.Operator {
 			break
 		}
-		out.Reason = strings.TrimSuffix("until the verb "+p.Holder+" has finished; "+p.Reason, "; ")
+		out.Reason = strings.TrimSuffix(byVerb+p.Holder+"; "+p.Reason, "; ")
 	}
 	return out
 }

@@ -184,7 +184,8 @@ func (x *explainer) step(t *local.Task, rec *engine.Rec, from local.Origin) erro
 	if t.StoreNamed(x.Store) == nil {
 		return nil
 	}
-	return t.Flush(func(d *state.Decl, id, value []byte, _ int64) error {
+	var steps []Step
+	err := t.Flush(func(d *state.Decl, id, value []byte, _ int64) error {
 		if d != x.target.store.Decl || !x.isOwn(id) {
 			return nil
 		}
@@ -195,13 +196,34 @@ func (x *explainer) step(t *local.Task, rec *engine.Rec, from local.Origin) erro
 			x.moved[p] = true
 		}
 		if x.target.hasWindows() || x.inPeriod(rec.Time) {
-			x.Changes++
-			topic := t.Topic(rec)
-			from.IsKept = from.IsKept || x.isKeyed[topic] && !x.hasKey(topic, rec.RawKey, rec.Headers)
-			x.add(s, from, topic, rec.RawValue, rec.Headers)
+			steps = append(steps, s)
 		}
 		return nil
 	})
+	if x.target.store.Decl.Kind == "session" {
+		steps = withGrownSession(steps)
+	}
+	for _, s := range steps {
+		x.Changes++
+		topic := t.Topic(rec)
+		from.IsKept = from.IsKept || x.isKeyed[topic] && !x.hasKey(topic, rec.RawKey, rec.Headers)
+		x.add(s, from, topic, rec.RawValue, rec.Headers)
+	}
+	return err
+}
+
+// withGrownSession makes one step of a session that a record deletes and writes again with other
+// bounds. Further sessions that it takes in stay steps of their own.
+func withGrownSession(steps []Step) []Step {
+	to := slices.IndexFunc(steps, func(s Step) bool { return s.Old == nil && s.New != nil })
+	from := slices.IndexFunc(steps, func(s Step) bool {
+		return to >= 0 && s.New == nil && !s.Start.Before(steps[to].Start) && !s.End.After(steps[to].End)
+	})
+	if from < 0 {
+		return steps
+	}
+	steps[to].Old = steps[from].Old
+	return slices.Delete(steps, from, from+1)
 }
 
 func (x *explainer) hasKey(topic string, key []byte, headers []engine.Header) bool {

@@ -288,12 +288,14 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 	return len(ranges) > 0 || f.hasMoved(v), err
 }
 
-// closed returns a function that tells whether all tasks have closed the window with a start. It
-// returns nil for rows without windows.
-func (f *fileJob) closed(v *view) func(start int64) bool {
+// closed returns a function that tells whether all tasks have closed the window of a row, given its
+// start and its cells on both sides. It returns nil for rows without windows, and for sessions
+// without a column for their ends.
+func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
+	column := slices.IndexFunc(f.values, func(x *field) bool { return x.path == "end" })
 	i := slices.IndexFunc(f.all, func(n *engine.Node) bool {
 		d := f.storeOf(n)
-		return f.t.upstream[n] && d.Ends != nil && d.Cell == 0 && !isProcessor(n)
+		return f.t.upstream[n] && (d.Ends != nil || d.Kind == "session" && column >= 0) && d.Cell == 0 && !isProcessor(n)
 	})
 	if i < 0 || f.clock == nil {
 		return nil
@@ -303,7 +305,16 @@ func (f *fileJob) closed(v *view) func(start int64) bool {
 		grace = max(grace, n.Grace)
 	}
 	earliest, _ := v.before.clocks(d, nil)
-	return func(start int64) bool { return d.Ends(max(start, 0))+grace < earliest }
+	return func(start int64, sides ...[]byte) bool {
+		if d.Ends != nil {
+			return d.Ends(max(start, 0))+grace < earliest
+		}
+		return !slices.ContainsFunc(sides, func(cells []byte) bool {
+			var end time.Time
+			return cells != nil && end.UnmarshalJSON([]byte(strings.Split(string(cells), "\n")[column])) == nil &&
+				end.UnixMilli()+grace >= earliest
+		})
+	}
 }
 
 var totalRow = regexp.MustCompile(`(?i)^"(grand |sub)?(totals?|sum|summe|gesamt|all):?"$|^null$`)
@@ -335,7 +346,8 @@ func (f *fileJob) compare() (*tally, error) {
 				t.ignored["they are earlier or later than all rows of the file; give --since and --until to compare them"]++
 			case isAbsent && len(f.values) > 0 && isNull(string(p.want.value)):
 				t.ignored["the file has only NULL for them, and the application no row"]++
-			case isClosed != nil && !isClosed(at) && (hasFinals && isAbsent || !hasFinals && isBehind):
+			case isClosed != nil && !isClosed(at, p.want.value, p.got.value) &&
+				(hasFinals && isAbsent || !hasFinals && isBehind):
 				if f.Until.IsZero() {
 					t.ignored["their windows are still open in some task"]++
 				} else {

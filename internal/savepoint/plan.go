@@ -37,8 +37,8 @@ type Plan struct {
 	Positions   []*Position `json:"positions"`
 	Fills       []*Fill     `json:"fills"`
 	Notes       []string    `json:"notes"`
-	IsDone      bool        `json:"is_done"`     // the same restore has finished, and nothing was committed since
-	IsRepeated  bool        `json:"is_repeated"` // the changelogs of an interrupted restore are deleted first
+	IsDone      bool        `json:"done"`     // the same restore has finished, and nothing was committed since
+	IsRepeated  bool        `json:"repeated"` // the changelogs of an interrupted restore are deleted first
 
 	Savepoint *Savepoint    `json:"-"`
 	Client    *admin.Client `json:"-"`

@@ -38,7 +38,7 @@ func (e *Env) selectsLetters(cmd *cobra.Command, states, usual []string,
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
 	cmd.Flags().StringSliceVar(&o.States, "state", usual, "only letters in these `states`: "+strings.Join(states, ", "))
 	cmd.Flags().StringSliceVar(&o.Except, "except", nil, "leave out the letter with this `ID`")
-	cmd.Flags().IntVar(&o.Limit, "show", 100, "print at most this `number` of letters; 0 prints all")
+	showFlag(cmd, &o.Limit, 100, "letters")
 	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {

@@ -194,8 +194,8 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 		})
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Streams, "stream", nil, "compare every record of this `topic`, and not the last of each key")
-	f.IntVar(&o.Show, "show", 20, "print `n` keys of each output; -1 for all")
-	f.Float64Var(&o.Tolerance, "tolerance", 0, "numbers are equal if they differ by at most this `fraction`")
+	showFlag(cmd, &o.Show, 20, "differences of each output")
+	toleranceFlag(cmd, &o.Tolerance)
 	return cmd
 }
 

@@ -45,7 +45,8 @@ func explainCommand(e *Env) *cobra.Command {
 		},
 	}
 	p.addFlags(cmd)
-	cmd.Flags().IntVar(&p.Show, "show", 1000, "how many of the last `records` are shown; -1 for all")
+	showFlag(cmd, &p.Show, 1000, "of the last records")
+	cmd.ValidArgsFunction = e.completeStateStore
 	return cmd
 }
 
@@ -68,7 +69,7 @@ func showExplanation(e *Env, x reconcile.Explanation) {
 	t.End()
 	e.Out.Say("%d changes, %d dropped records", x.Changes, x.Drops)
 	if hidden := x.Changes + x.Drops - int64(len(x.Steps)); hidden > 0 {
-		e.Out.Say("The first %d are not shown: give --show -1, or --until.", hidden)
+		e.Out.Say("The first %d are not shown: give --show 0, or --until.", hidden)
 	}
 	for _, r := range x.Differences {
 		window := ""

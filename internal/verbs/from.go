@@ -22,11 +22,11 @@ func (e *Env) startFrom(ctx context.Context, t *Target, values []string) error {
 		if !isNamed {
 			topic, position = "", v
 		}
-		start, err := parseStart(position)
+		start, err := parseStart(strings.TrimSpace(position))
 		if err != nil {
 			return err
 		}
-		starts[topic] = start
+		starts[strings.TrimSpace(topic)] = start
 	}
 	changed, err := e.setStarts(t.Graph, starts)
 	if err != nil {

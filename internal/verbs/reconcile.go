@@ -33,7 +33,7 @@ func (p *period) addFlags(cmd *cobra.Command) {
 	f.StringVar(&p.since, "since", "", "only windows and events that begin at this `time` or later")
 	f.StringVar(&p.until, "until", "", "only windows and events that begin before this `time`")
 	f.StringVar(&p.zone, "zone", "", "the time `zone` of times without one, as Europe/Berlin (default UTC)")
-	f.Float64Var(&p.Tolerance, "tolerance", 1e-9, "the `part` by which numbers with a fraction may differ")
+	toleranceFlag(cmd, &p.Tolerance)
 }
 
 func (p *period) parse() (err error) {
@@ -53,16 +53,13 @@ func (p *period) parse() (err error) {
 	if p.until != "" && !p.Since.Before(p.Until) {
 		return exit(Usage, "--until must be later than --since")
 	}
-	if !(p.Tolerance >= 0 && p.Tolerance < 1) {
-		return exit(Usage, "--tolerance is a part of the number: give 0 to 1, as 0.001")
-	}
 	if p.start != "" {
 		p.Start, err = savepoint.Open(p.start)
 	}
 	if p.end != "" && err == nil {
 		p.End, err = savepoint.Open(p.end)
 	}
-	return err
+	return savepointExit(err)
 }
 
 // run completes the options, and calls f.
@@ -113,7 +110,7 @@ func reconcileCommand(e *Env) *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVar(&v.Stores, "store", nil, "compare the stores with these `names`, and not everything")
 	f.StringSliceVar(&v.Topics, "topic", nil, "compare the output topics with these `names`, and not everything")
-	f.IntVar(&v.Show, "show", 20, "how many `rows` that differ are shown for each store and topic; -1 for all")
+	showFlag(cmd, &v.Show, 20, "differences of each store and topic")
 	f.StringVar(&v.file.Name, "file", "", "compare with the CSV or JSON Lines at this `path`; - is standard input")
 	f.StringArrayVar(&v.columns, "column", nil, "what a column has, as `NAME=FIELD`: key, start, value or a member")
 	f.StringSliceVar(&v.file.Header, "header", nil, "the `names` of the columns, if the file has no header")

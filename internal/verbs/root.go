@@ -24,6 +24,9 @@ Each setting of docs/settings.md that is no secret has a flag: state.dir is --st
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 different, refused or in need of attention, 4 cannot tell.`
 
+const aboutKeys = `Write strings as they are, and other types as JSON.
+If one begins with a dash, put the flags first, and then --.`
+
 // ProgramName returns the name of this process's binary.
 func ProgramName() string { return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe") }
 
@@ -101,10 +104,17 @@ func (e *Env) prepare(top, cmd *cobra.Command) {
 	if check == nil {
 		check = noArguments
 	}
+	if strings.Contains(cmd.Use, " KEY") {
+		cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + "\n\n" + aboutKeys
+	}
 	cmd.SilenceUsage = true
-	cmd.SetFlagErrorFunc(usage)
+	cmd.SetFlagErrorFunc(wrongFlag)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		return usage(cmd, cmp.Or(check(cmd, args), cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups()))
+		err := check(cmd, args)
+		if _, names, ok := strings.Cut(cmd.Use, " "); ok && err != nil { // cobra's error names no argument
+			err = fmt.Errorf("%s takes %s, and got %d; quote an argument that has spaces", cmd.Name(), names, len(args))
+		}
+		return usage(cmd, cmp.Or(err, cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups()))
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if run == nil {
@@ -156,6 +166,14 @@ func noArguments(cmd *cobra.Command, args []string) error {
 		return fmt.Errorf("there is no verb %q, but there is %q", args[0], like[0])
 	}
 	return fmt.Errorf("there is no verb %q", args[0])
+}
+
+// wrongFlag allows for keys and negative numbers, which look like shorthand flags.
+func wrongFlag(cmd *cobra.Command, err error) error {
+	if strings.Contains(cmd.Use, " ") && strings.HasPrefix(err.Error(), "unknown shorthand") {
+		err = fmt.Errorf("%w; if that is an argument, put the flags first, and then --", err)
+	}
+	return usage(cmd, err)
 }
 
 func usage(cmd *cobra.Command, err error) error {

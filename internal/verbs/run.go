@@ -41,7 +41,7 @@ func runCommand(e *Env) *cobra.Command {
 	f.Var(setting{e, "http-url"}, "url", "the `URL` at which other instances reach this one, if --listen names no host")
 	f.Var(setting{e, "skip-records"}, "skip", "pass this poison `record`, as its error names it; may be repeated")
 	f.VarPF(setting{e, "state-dir"}, "state", "", "").Hidden = true
-	f.StringArrayVar(&from, "from", nil,
+	f.StringSliceVar(&from, "from", nil,
 		"first start of streams, as `[topic=]position`: earliest, latest, an age such as 2h, or a time")
 	f.IntVar(&create, "create", 0, "create missing topics with `n` partitions, for development")
 	return cmd

@@ -67,7 +67,8 @@ func TestWrongUsageSaysWhatToDo(t *testing.T) {
 func TestFromMovesStreamsButNoTables(t *testing.T) {
 	t.Parallel()
 	var s shoptest.Shop
-	for position, first := range map[string]int{"latest": 110, "11m": 88, "events=2023-11-14T01:22:00+01:00": 44} {
+	for position, first := range map[string]int{"latest": 110, "11m": 88, "earliest, events = 11m": 88,
+		"events=2023-11-14T01:22:00+01:00": 44} {
 		apptest.RunAt(t, shoptest.At(110).Add(-15*time.Second), s.Topics(2), func(w *apptest.World) {
 			shop := binaryOf(w, "shop", s.Builder)
 			shop.Config.Logger = nil

@@ -78,14 +78,14 @@ type stateReader struct {
 	*Env
 	instances func(context.Context, *Env) ([]string, error)
 	changelog bool
-	limit     uint
-	rows      uint // printed so far
+	limit     int
+	rows      int // printed so far
 }
 
-func newStateReader(e *Env, cmd *cobra.Command, limit uint) *stateReader {
-	r := &stateReader{Env: e, instances: instanceFlag(cmd).urls}
+func newStateReader(e *Env, cmd *cobra.Command, limit int) *stateReader {
+	r := &stateReader{Env: e, instances: instanceFlag(cmd).urls, limit: limit}
 	cmd.Flags().BoolVar(&r.changelog, "changelog", false, "read the changelog, also if an instance would answer")
-	cmd.Flags().UintVar(&r.limit, "limit", limit, "print at most `n` entries; 0 means all")
+	cmd.Flags().Var(atMost{n: &r.limit}, "limit", "stop after `n` entries; 0 prints all")
 	cmd.MarkFlagsMutuallyExclusive("changelog", "instance")
 	return r
 }
@@ -239,14 +239,14 @@ func stateTopCommand(e *Env) *cobra.Command {
 			return top.Ask(cmd.Context(), c, urls, cmp.Or(args...))
 		}, func(c *inspect.Changelogs, s *text.Store) error {
 			scope = "Only running instances know the hottest keys."
-			large, err := c.Largest(cmd.Context(), s, int(r.limit))
+			large, err := c.Largest(cmd.Context(), s, r.limit)
 			top.Large = append(top.Large, large...)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		top.Keep(int(r.limit))
+		top.Keep(r.limit)
 		return e.Out.Result(top, func() {
 			t := e.Out.Table("kind", "topic or store", "partition", "key", "share of task", "bytes")
 			for _, h := range top.Hot {
@@ -268,13 +268,14 @@ func stateTopCommand(e *Env) *cobra.Command {
 func stateVerifyCommand(e *Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "verify [STORE...]", Short: "Compare the stores in --state-dir with their changelogs",
 		Args: cobra.ArbitraryArgs, Annotations: needsTopology}
-	show := cmd.Flags().Int("show", 20, "print up to `n` differences of each store; -1 means all")
+	var show int
+	showFlag(cmd, &show, 20, "differences of each store")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return e.withChangelogs(cmd.Context(), args, func(t *Target, c *inspect.Changelogs, stores []*text.Store) error {
 			if t.StateDir == "" {
 				return exit(Usage, "no state directory is set; give that of an instance with --state-dir")
 			}
-			reports, err := c.Verify(cmd.Context(), t.StateDir, stores, *show)
+			reports, err := c.Verify(cmd.Context(), t.StateDir, stores, show)
 			if err != nil {
 				return err
 			}

@@ -26,12 +26,10 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 		cmd = &cobra.Command{Use: "erase STORE KEY", Args: cobra.ExactArgs(2),
 			Short: "Delete a key with all its windows and versions, and list where its data remains"}
 	}
-	cmd.Long = cmd.Short + ".\n\nWrite strings as they are, and other types as JSON. " +
-		"If one begins with a dash, put the flags first, and then --."
 	at, f, r := instanceFlag(cmd), cmd.Flags(), correction.Request{Op: op}
 	window := f.String("window", "", "only the window or session that starts at this `time`")
 	partition := f.Int32("partition", 0, "the key's partition, if the topology does not say it")
-	timeout := f.Duration("timeout", 2*time.Minute, "how long to wait for the owner")
+	wait := f.Duration("wait", 2*time.Minute, "how long to wait for the owner")
 	f.StringVar(&r.Expect, "expect", "", "write only if the key has the `digest` that the plan printed; or \"any\"")
 	f.StringVar(&r.Reason, "reason", "", "`text` for the journal and the log")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -57,7 +55,7 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 		client := serve.NewClient(serve.Config(config.HTTP))
 		defer client.Close()
 		return e.correct(cmd, args, func(execute bool) (correction.Plan, error) {
-			ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
+			ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
 			defer cancel()
 			r.Execute = execute
 			p, err := correction.Send(ctx, client, func() ([]string, error) { return at.urls(ctx, e) }, r)

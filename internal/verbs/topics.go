@@ -16,8 +16,8 @@ import (
 
 // topicList is the result of topics.
 type topicList struct {
-	Topics []admin.Declared
-	ACLs   map[admin.Role][]admin.ACL
+	Topics []admin.Declared           `json:"topics"`
+	ACLs   map[admin.Role][]admin.ACL `json:"acls"`
 }
 
 func topicsCommand(e *Env) *cobra.Command {
