@@ -91,13 +91,12 @@ func (d *drill) take(line string, values ...string) string {
 	return strings.NewReplacer(append(names, values...)...).Replace(line)
 }
 
-// do runs a command of the open section to its end. It gets write ACLs only for --execute, or for
-// the pause of a comparison.
+// do runs a command of the open section to its end. It gets write ACLs only for --execute.
 func (d *drill) do(code int, documented string, values ...string) printout {
 	d.Helper()
 	line := d.take(documented, values...)
 	var p *process
-	switch writes := strings.Contains(line, " --execute") || strings.HasPrefix(line, "shop dualrun compare"); {
+	switch writes := strings.Contains(line, " --execute"); {
 	case !writes:
 		p = d.spawn(admin.Reads, line)
 	case *kills > 0 && code == 0:

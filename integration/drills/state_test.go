@@ -203,7 +203,7 @@ func dualRun(d *drill) {
 	first, second := d.event("c1", limit+over), d.event("c2", limit+over)
 	d.hours(1)
 	d.underLoad(func() {
-		d.do(negative, "shop dualrun compare v2").lists(differing, "c1", "c1", "c2", "c2") // in both outputs
+		d.do(negative, "shop dualrun compare v2 --execute").lists(differing, "c1", "c1", "c2", "c2") // in both outputs
 		d.do(0, "shop dualrun cutover v2 --execute")
 	})
 	d.announced = func(r shoptest.Results) { // the old version has sent these

@@ -183,6 +183,10 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 	var o dualrun.CompareOptions
 	cmd := e.dualrunVerb("compare", "Show the keys whose results differ; both versions pause for a moment", true,
 		func(ctx context.Context, t *Target, r *dualrun.Run) error {
+			if !e.execute {
+				return exit(CannotTell, "compare pauses both versions for up to %v; nothing was compared: add --execute",
+					r.MaxPause)
+			}
 			o.Memory = t.Memory
 			e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
 			reports, err := r.Compare(ctx, o)
@@ -196,7 +200,7 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 	f.StringSliceVar(&o.Streams, "stream", nil, "compare every record of this `topic`, and not the last of each key")
 	showFlag(cmd, &o.Show, 20, "differences of each output")
 	toleranceFlag(cmd, &o.Tolerance)
-	return cmd
+	return e.writes(cmd)
 }
 
 func cutoverCommand(e *Env) *cobra.Command {

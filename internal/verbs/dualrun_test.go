@@ -113,7 +113,8 @@ func dualrunKeys(b binary, code int, args ...string) map[string][]string {
 			}
 		}
 	}
-	b.exits(code, append([]string{"dualrun", "compare", "v2", "--show=-1", "-o", "json"}, args...)...).decode(&result)
+	b.exits(code, append([]string{"dualrun", "compare", "v2", "--execute", "--show=-1", "-o", "json"}, args...)...).
+		decode(&result)
 	keys := make(map[string][]string)
 	for _, r := range result.Reports {
 		for _, row := range r.Rows {
@@ -129,9 +130,10 @@ func TestDualRunShowsExactlyTheKeysThatDiffer(t *testing.T) {
 		s.run("shop", shoptest.Shop{})
 		s.ok("dualrun", "start", "v2", "--execute").says("shop run --application " + dualrunName)
 		s.OK(s.run(dualrunName, capped).Stop())
-		s.exits(verbs.Negative, "dualrun", "compare", "v2").says("no instance of " + dualrunName)
+		s.exits(verbs.CannotTell, "dualrun", "compare", "v2").says("nothing was compared: add --execute")
+		s.exits(verbs.Negative, "dualrun", "compare", "v2", "--execute").says("no instance of " + dualrunName)
 		s.run(dualrunName, capped)
-		s.underLoad(40*time.Millisecond, func() { s.ok("dualrun", "compare", "v2") })
+		s.underLoad(40*time.Millisecond, func() { s.ok("dualrun", "compare", "v2", "--execute") })
 		s.hasEachResultOnce()
 		at := s.input[len(s.input)-1].Timestamp
 		for _, customer := range []string{"c1", "c3", "c4"} { // c3 pays half
@@ -153,7 +155,7 @@ func TestCutoverAndTheWayBackSendEachResultOnce(t *testing.T) {
 		old := s.run("shop", shop)
 		s.ok("dualrun", "start", "v2", "--from", "earliest", "--execute")
 		s.run(dualrunName, shop)
-		s.ok("dualrun", "compare", "v2")
+		s.ok("dualrun", "compare", "v2", "--execute")
 		s.underLoad(40*time.Millisecond, func() { s.ok("dualrun", "cutover", "v2", "--execute") })
 		s.OK(old.Stop())
 		s.hasEachResultOnce()
@@ -345,7 +347,7 @@ func TestDualRunStartSurvivesAKillAtEachRequest(t *testing.T) {
 			s.ok("dualrun", "start", label, "--execute")
 			s.send(40)
 			r := s.run("shop-dualrun-"+label, shoptest.Shop{})
-			s.ok("dualrun", "compare", label)
+			s.ok("dualrun", "compare", label, "--execute")
 			s.OK(r.Stop())
 			return wasKilled
 		})
@@ -388,7 +390,7 @@ func TestDualRunAddsNoSchemaToARealSubject(t *testing.T) {
 		b.ok("dualrun", "start", "v2", "--execute")
 		w.Start(next(), w.Config(dualrunName)).Ready()
 		w.Send("in", "k=v")
-		b.exits(verbs.Negative, "dualrun", "compare", "v2")
+		b.exits(verbs.Negative, "dualrun", "compare", "v2", "--execute")
 		b.ok("dualrun", "cutover", "v2")
 		if fake.SubjectExists("out-value") || !fake.SubjectExists("out-value-"+dualrunName) {
 			t.Error("before the cut-over, the schema is not in the subject of the dual run alone")

@@ -136,7 +136,7 @@ func TestDualRunThatWasResetTakesNoOutputs(t *testing.T) {
 		w.Start(versionOf("in", "out"), w.Config(dualrunName)).Ready()
 		w.Wait(2 * time.Second)
 		for _, verb := range []string{"cutover", "compare", "start"} {
-			b.exits(verbs.Negative, "dualrun", verb, "v2").says("another label")
+			b.exits(verbs.Negative, "dualrun", verb, "v2", "--execute").says("another label")
 		}
 		b.ok("dualrun", "start", "v3", "--execute")
 	})
