@@ -65,7 +65,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		a.routes = append(a.routes, correction.Server{Instance: a.instance.Load, View: a.queries.View,
 			IsAtLeastOnce: c.Guarantee == AtLeastOnce, Log: c.Logger}.Route())
 	}
-	host.Set(a, &host.Inside{
+	host.Set(&a.hosted, &host.Inside{
 		Settings: a.settings,
 		Instance: a.instance.Load,
 		Work:     a.figures.Work,

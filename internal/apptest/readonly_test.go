@@ -35,7 +35,7 @@ func TestReadOnlyClientSeesAnApplicationAndChangesNothing(t *testing.T) {
 	Run(t, map[string]int32{"words": 2, "totals": 1, "app-mine-changelog": 1}, func(w *World) {
 		ctx := w.T.Context()
 		same := func(want string, got ...any) {
-			if w.T.Helper(); fmt.Sprint(got) != "["+want+"]" {
+			if w.T.Helper(); fmt.Sprintln(got...) != want+"\n" {
 				w.T.Errorf("got %v, want %s", got, want)
 			}
 		}
