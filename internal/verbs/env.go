@@ -151,10 +151,13 @@ func (e *Env) Apply(plan any, show func(), do func() error) error {
 	} else if err := do(); err != nil {
 		return err
 	}
-	return e.Out.Result(struct {
-		Executed bool `json:"executed"`
-		Plan     any  `json:"plan"`
-	}{e.execute, plan}, func() {})
+	return e.Out.Result(applied{e.execute, plan}, func() {})
+}
+
+// applied is the JSON of a verb that writes.
+type applied struct {
+	Executed bool `json:"executed"`
+	Plan     any  `json:"plan"`
 }
 
 // mayRepeat refuses a verb that calls the functions of the topology again, unless the service

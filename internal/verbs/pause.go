@@ -123,7 +123,10 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		if plan.Unread = h.Unread; h.Unread > 0 {
 			e.Out.Say("%d offsets between sub-topologies stay unread.", h.Unread)
 		}
-		if h.IsStopped {
+		if h.IsStopped && len(h.Offsets) == 0 {
+			return exit(CannotTell, "%s has neither instances nor offsets, so check its name and the brokers; "+
+				"the pause is stored for its first start, and ends with: %s", t.Application, e.Command("resume", "--execute"))
+		} else if h.IsStopped {
 			e.Out.Say("No instance ran. Brokers delete the offsets of an empty group, by default after 7 days.")
 		}
 		e.Out.Say("%s is paused, also after restarts. To go on: %s", t.Application, e.Command("resume", "--execute"))

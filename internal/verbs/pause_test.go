@@ -16,6 +16,9 @@ func TestPauseAndResumeWithoutATopology(t *testing.T) {
 		r, kolk := w.Start(s.Builder(), w.Config("shop")).Ready(), binaryOf(w, "shop", nil)
 		kolk.ok("pause").says("Nothing was changed")
 		kolk.ok("resume", "--execute").says("not paused")
+		kolk.exits(verbs.CannotTell, "pause", "--application", "shpo", "--execute").
+			says("check its name", "shop --application shpo resume --execute")
+		kolk.ok("--application", "shpo", "resume", "--execute")
 		input := produce(w, s.Plans(), s.Events(0, 20))
 		totalsBecome(w, s, input)
 

@@ -46,6 +46,12 @@ func restoreCommand(e *Env) *cobra.Command {
 				}
 				plan.Notes = append(plan.Notes, notes...)
 				noteLetters(ctx, plan)
+				if assumed > 0 && !e.execute {
+					return e.Out.Result(applied{Plan: plan}, func() {
+						e.showRestore(plan)
+						e.Out.Say("Nothing was changed. Grow the inputs, and restore without --assume-partitions.")
+					})
+				}
 				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
 					err := plan.Execute(ctx)
 					if bar.End(); err == nil {

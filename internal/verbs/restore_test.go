@@ -113,7 +113,7 @@ func TestRestoreNamesTheRecordsThatAReplayHasDoubled(t *testing.T) {
 		plain.Config.OnProcessError = w.Config("app").OnProcessError
 		plain.whileRunning(func() { w.Wait(2 * time.Second) })
 		plain.exits(verbs.CannotTell, "reconcile").says("in has replayed dead letters")
-		b.ok("savepoint", "restore", dir, "--assume-partitions=2").says("1 to 2")
+		b.ok("savepoint", "restore", dir, "--assume-partitions=2").says("1 to 2", "without --assume-partitions")
 		b.ok("reset", "--execute")
 		b.restore(0, dir).says("count twice", "--skip in/0@47")
 		b.Config.SkipRecords = []string{"in/0@47"}
