@@ -70,3 +70,15 @@ func TestAnotherWindowIsRefusedUntilAVersionStartsEmpty(t *testing.T) {
 		w.Same("with only another version", w.Counts("totals"), map[string]int64{"a": 1})
 	})
 }
+
+func TestProgramWithoutVerbsMayBeNamedLikeADualRun(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
+		b := topology.New()
+		b.Stream(words).GroupByKey().Count("counts", store.FiniteKeys(2)).To(totals)
+		w.Start(b, w.Config("app-dualrun-b")).Ready()
+		w.Send("words", "a=x")
+		w.Settled("app-dualrun-b", "words")
+		w.Same("the real output", w.Counts("totals"), map[string]int64{"a": 1})
+	})
+}

@@ -160,3 +160,5 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 	return ctx.Err()
 }
+
+func init() { pause.ReservesNames = true }

@@ -101,15 +101,25 @@ func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
 // RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
 // with which every dual run begins.
 func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
+	all, err := allOffsets(ctx, c)
+	return len(all) > 0 && !slices.ContainsFunc(all, isRestored), err
+}
+
+func allOffsets(ctx context.Context, c *cluster.Cluster) ([]engine.Committed, error) {
 	offsets, err := c.Offsets(ctx, false)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	all, err := offsets.All(ctx)
-	return len(all) > 0 && !slices.ContainsFunc(all, func(o engine.Committed) bool {
-		return o.Meta.Clocks[engine.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
-	}), err
+	return offsets.All(ctx)
 }
+
+func isRestored(o engine.Committed) bool {
+	return o.Meta.Clocks[engine.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
+}
+
+// ReservesNames is set in programs that have the verb dualrun. There, a first start under the name
+// of a dual run has come too early. Other programs may have such a name by chance.
+var ReservesNames bool
 
 // IsDual is engine.IsDual, except for an application that has its name from an earlier release.
 func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
@@ -122,7 +132,8 @@ func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
 		return true, err
 	}
 	defer c.Close()
-	if ran, err := RanWithoutRestore(ctx, c); err != nil || !ran {
+	all, err := allOffsets(ctx, c)
+	if err != nil || len(all) == 0 && ReservesNames || slices.ContainsFunc(all, isRestored) {
 		return true, err
 	}
 	r, err := RoleIn(ctx, c)
