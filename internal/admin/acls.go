@@ -48,6 +48,9 @@ func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []A
 	owner := []string{"CREATE", "READ", "WRITE", "DELETE", configs, "ALTER_CONFIGS"}
 	add("input", false, inputs, []string{"READ", configs}, both)
 	add("output", false, slices.Concat(outputs, deadLetters), []string{"WRITE", configs}, both)
+	if role == Runs {
+		add("lost markers of Kafka 4.3 and 4.4", true, slices.Concat(outputs, deadLetters), []string{"READ"}, nil)
+	}
 	add("internal", false, InternalTopics(g, app), owner, owner)
 	if engine.IsDual(app) { // a prefix, because the copies of ToEach have no names yet
 		operations := map[Role][]string{Runs: owner, Reads: {"READ", configs}, Writes: owner}[role]
