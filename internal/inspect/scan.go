@@ -80,6 +80,9 @@ func selectionOf(s *text.Store, q url.Values) (x selection, err error) {
 }
 
 func (x *selection) has(r *reader, e entry) bool {
+	if r.Decl.IsAuxiliary(e.name) {
+		return false
+	}
 	key, start, _, _ := r.Split(e.name)
 	place := r.place(e.name)
 	if x.key == nil { // the sessions of one key need only overlap the times

@@ -47,7 +47,8 @@ var rules = map[string]rule{
 	"internal/shape":           {},
 	"internal/usertopic":       {},
 	"internal/lenient":         {production: "internal/shape internal/usertopic"},
-	"internal/state":           {},
+	"internal/element":         {},
+	"internal/state":           {production: "internal/element"},
 	"internal/span":            {production: "internal/state"},
 	"internal/bloom":           {production: "internal/state"},
 	"internal/inspect": {
@@ -71,7 +72,7 @@ var rules = map[string]rule{
 	},
 	"internal/migrate": {
 		production: "changelog serde serde/registry internal/admin internal/buffer internal/engine internal/extsort " +
-			"internal/savepoint internal/shape internal/span internal/state internal/text",
+			"internal/element internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
 	"internal/seen": {
 		production: "internal/state internal/bloom internal/segment",
@@ -181,7 +182,7 @@ var rules = map[string]rule{
 		tests: "serde",
 	},
 	"internal/text": {
-		production: "serde window internal/engine internal/state internal/span internal/shape internal/lenient internal/usertopic",
+		production: "serde window internal/element internal/engine internal/state internal/span internal/shape internal/lenient internal/usertopic",
 		tests:      public + "debezium serde/avro serde/protobuf serde/registry serde/registry/registrytest internal/everystate",
 	},
 	"internal/diskfree": {},

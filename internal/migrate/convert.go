@@ -23,7 +23,8 @@ func (m *migration) convert(f *savepoint.Fill) error {
 		return savepoint.Refuse("this build has no cli.ConvertValues for store %s; add one to Service.Migrations", d.Name)
 	case f.Saved == nil || f.Saved.Role != savepoint.Changelog:
 		return savepoint.Refuse("the savepoint has no changelog of store %s; keep the name and the store.Version", d.Name)
-	case d.Cell > 0 || d.Kind == buffer.UnmatchedKind || isSequence(d) || isSubscriptions(d):
+	case d.Cell > 0 || d.Kind == buffer.UnmatchedKind || isSequence(d) || isSubscriptions(d) ||
+		d.Elements != nil && d.Elements.Serde == nil:
 		return savepoint.Refuse("store %s has a layout of its operator, which cannot be converted; use serde.Converted, "+
 			"or give the operator another name and lose its state", d.Name)
 	}
@@ -56,7 +57,7 @@ func (m *migration) convert(f *savepoint.Fill) error {
 			v, parseErr := buffer.ParseValue(r.Value)
 			err = cmp.Or(parseErr, convert(&v.Prior), convert(&v.Old), convert(&v.New))
 			r.Value = v.Append(nil)
-		} else {
+		} else if !d.IsAuxiliary(r.Key) {
 			err = convert(&r.Value)
 		}
 		if err != nil {
@@ -73,7 +74,7 @@ func (m *migration) convert(f *savepoint.Fill) error {
 func decodeFirst(f *savepoint.Fill, store *text.Store) {
 	isRead := store.IsInternal
 	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) error {
-		if !isRead && r.Value != nil {
+		if !isRead && r.Value != nil && !f.Decl.IsAuxiliary(r.Key) {
 			if _, err := store.Row(r.Key, r.Value, r.Time); err != nil {
 				return savepoint.Refuse("%w; restore with the serdes that have written the rows, or declare "+
 					"cli.ConvertValues and give --convert %s", err, f.Decl.Name)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/buffer"
+	"github.com/kolkstreams/kolk/internal/element"
 	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -37,6 +38,13 @@ func unbuffered(s any) any {
 func keyCutter(d *state.Decl) func(name []byte) ([]byte, error) {
 	var head, tail int
 	switch {
+	case d.Elements != nil:
+		return func(name []byte) ([]byte, error) {
+			if key, _, ok := element.Cut(name); ok {
+				return key, nil
+			}
+			return nil, errLayout
+		}
 	case isSubscriptions(d): // length | foreign key | key
 		return func(name []byte) ([]byte, error) {
 			if len(name) < 4 {

@@ -101,6 +101,9 @@ func Export(ctx context.Context, s *savepoint.Savepoint, store *text.Store, memo
 		if r.Key == nil || len(r.Key) > state.MaxKey { // only in a source topic; it has left no row
 			return nil
 		}
+		if store.Decl.IsAuxiliary(r.Key) {
+			return nil
+		}
 		if be.PutUint32(prefix[:], uint32(p)); isVersioned {
 			be.PutUint64(prefix[4:], uint64(r.Time))
 		}

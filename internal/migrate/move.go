@@ -39,7 +39,7 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 	}
 	f.Changes = append(f.Changes, "moved")
 	given := m.funcOf(f.Decl.Name)
-	mayWander := (given.Key != nil || given.Partition != nil) && !store.IsInternal
+	mayWander := (given.Key != nil || given.Partition != nil) && placesByValue(store)
 	f.Rows = f.Rows.Through(func(old int32, r *engine.Record, emit savepoint.Emit) error {
 		to, err := place(r, old)
 		if err != nil {
@@ -57,6 +57,10 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 	})
 	return nil
 }
+
+// placesByValue reports whether a function of the user gets the values of rows. The elements of a key
+// must stay together, so it gets none of theirs.
+func placesByValue(s *text.Store) bool { return !s.IsInternal && s.Decl.Elements == nil }
 
 // place returns the new partition of a row. old is -1 if it had none.
 type place func(r *engine.Record, old int32) (int32, error)
@@ -105,7 +109,7 @@ func placeWith(given Func, store *text.Store, router *router) place {
 		if err == nil {
 			key, err = router.from.Decode(b)
 		}
-		if err == nil && !store.IsInternal {
+		if err == nil && placesByValue(store) {
 			value, err = store.Value.Decode(r.Value)
 		}
 		if err != nil {

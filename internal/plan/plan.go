@@ -260,7 +260,7 @@ func (p *planner) sample(ctx context.Context, d *state.Decl, r changelog.Range) 
 	faults := make(map[string]error) // by key
 	r.From = max(r.From, r.End-sampleSize)
 	err = p.c.Read(ctx, r, func(row changelog.Record) error {
-		if delete(faults, string(row.Key)); row.Value == nil {
+		if delete(faults, string(row.Key)); row.Value == nil || d.IsAuxiliary(row.Key) {
 			return nil
 		}
 		if _, err := store.Value.Decode(row.Value); engine.IsOutage(err) {

@@ -35,6 +35,8 @@ type Decl struct {
 	Expected int64  // number of entries, from FiniteKeys or Expect; 0 if unknown
 	// KeySerdes and ValueSerdes are the serdes whose bytes are in the rows, for their JSON types.
 	KeySerdes, ValueSerdes []any
+	// Elements is set if the store has many rows for each key.
+	Elements *Elements
 	// Retention is how long state is needed, in ms of event time. For a versioned store it is the
 	// history, for a window the time after its start, and for a session the time after its end.
 	// Other kinds of stores have 0.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/element"
 	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -22,6 +23,8 @@ type Store struct {
 	Changelog string // the user's topic, if the store is restored from it
 	// Key is for keys without their window.
 	Key, Value *Codec
+	// Element is nil unless the store has many rows for each key.
+	Element *Codec
 	// IsInternal is set if the rows have a layout of their operator. Keys or values may then be raw.
 	IsInternal bool
 
@@ -30,11 +33,12 @@ type Store struct {
 
 // Row is a changelog record, with the members that the HTTP API gives an entry.
 type Row struct {
-	Key   jsontext.Value `json:"key"`
-	Start time.Time      `json:"start,omitzero"` // of a window or session
-	End   time.Time      `json:"end,omitzero"`
-	Value jsontext.Value `json:"value"`
-	Time  time.Time      `json:"time,omitzero"`
+	Key     jsontext.Value `json:"key"`
+	Element jsontext.Value `json:"element,omitzero"` // of a map or list
+	Start   time.Time      `json:"start,omitzero"`   // of a window or session
+	End     time.Time      `json:"end,omitzero"`
+	Value   jsontext.Value `json:"value"`
+	Time    time.Time      `json:"time,omitzero"`
 }
 
 const (
@@ -50,7 +54,7 @@ func newStore(ctx context.Context, d *state.Decl, at serde.Target) *Store {
 	case len(d.KeySerdes) != 1: // subscriptions
 	case d.Kind == "join":
 		key, value = d.KeySerdes[0].(shape.Wrapper).WrappedSerde(), d.ValueSerdes[0].(shape.Wrapper).WrappedSerde()
-	case d.Kind == "suppress" || d.Cell > 0:
+	case d.Kind == "suppress" || d.Cell > 0 || d.Elements != nil && d.Elements.Serde == nil:
 		key = d.KeySerdes[0]
 	case strings.HasPrefix(d.Key, "buffer(") || d.Value != serde.Name(d.ValueSerdes[0]): // waiting records, sequences
 	default:
@@ -59,6 +63,9 @@ func newStore(ctx context.Context, d *state.Decl, at serde.Target) *Store {
 	s.Value = NewCodec(ctx, value, at)
 	at.Key = true
 	s.Key = NewCodec(ctx, key, at)
+	if d.Elements != nil {
+		s.Element = NewCodec(ctx, d.Elements.Serde, at)
+	}
 	if d.Source != "" {
 		s.Key.readLeniently()
 		s.Value.readLeniently()
@@ -74,7 +81,7 @@ func (s *Store) Split(name []byte) (key []byte, start, end int64, err error) {
 	n := len(name) - s.tail
 	switch {
 	case s.tail == 0:
-		return name, 0, 0, nil
+		return s.Decl.RecordKey(name), 0, 0, nil
 	case n < 0:
 		return name, 0, 0, fmt.Errorf("the key %x is too short to have a window", name)
 	}
@@ -88,7 +95,7 @@ func (s *Store) Split(name []byte) (key []byte, start, end int64, err error) {
 	if s.Decl.Ends != nil {
 		end = s.Decl.Ends(start)
 	}
-	return name[:n:n], start, end, nil
+	return s.Decl.RecordKey(name[:n:n]), start, end, nil
 }
 
 // Join returns the changelog key. Only sessions use end.
@@ -114,6 +121,14 @@ func (s *Store) Row(name, value []byte, at int64) (r Row, err error) {
 		r.Key = Raw(name)
 	} else if r.Key, keyErr = s.Key.JSON(key); s.IsWindowed() {
 		r.Start, r.End = Time(start), Time(end)
+	}
+	if s.Decl.IsAuxiliary(name) {
+		r.Value = Raw(value)
+		return r, s.wrap(keyErr)
+	}
+	if _, e, ok := element.Cut(name[:max(0, len(name)-s.tail)]); ok && s.Element != nil {
+		r.Element, err = s.Element.JSON(e)
+		keyErr = cmp.Or(keyErr, err)
 	}
 	r.Value, err = s.Value.JSON(value)
 	return r, s.wrap(cmp.Or(keyErr, err))
@@ -142,8 +157,10 @@ func (s *Store) Record(r Row) (key, value []byte, at int64, err error) {
 func (s *Store) check(r Row) error {
 	isEarly := func(t time.Time) bool { return !t.IsZero() && t.UnixMilli() < 0 }
 	switch {
-	case s.IsInternal:
+	case s.IsInternal || s.Element != nil:
 		return errors.New("only its operator can write its rows: send records to the input instead")
+	case len(r.Element) > 0:
+		return errors.New(`it has one row for each key: leave "element" out`)
 	case len(r.Key) == 0 || len(r.Value) == 0:
 		return errors.New(`a row needs "key" and "value"`)
 	case isEarly(r.Start) || isEarly(r.Time):

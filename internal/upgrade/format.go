@@ -107,6 +107,9 @@ func countMisfits(ctx context.Context, app string, d *state.Decl, rows map[strin
 	zero, err := store.Key.Encode(reflect.Zero(store.Key.Type()).Interface())
 	isOneWay := err == nil && checkKey(store.Key, zero) != nil
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		if d.IsAuxiliary([]byte(name)) {
+			continue
+		}
 		_, err := store.Value.Decode(rows[name])
 		if key, _, _, _ := store.Split([]byte(name)); err == nil && !isOneWay {
 			err = checkKey(store.Key, key)

@@ -53,7 +53,8 @@ func (t *Task) reportKeys(r *report.Task, now time.Time) {
 	for slot, d := range t.sub.Stores {
 		t.keys.stores[slot].Tick(now)
 		limit := int64(0)
-		for _, e := range t.keys.stores[slot].Top(func(key []byte) string { return hotkeys.Text(d.DecodeKey, key) }) {
+		text := func(name []byte) string { return hotkeys.Text(d.DecodeKey, d.RecordKey(name)) }
+		for _, e := range t.keys.stores[slot].Top(text) {
 			r.LargeEntries = append(r.LargeEntries, report.LargeEntry{Store: d.Name, Key: e.Key, Bytes: e.Bytes})
 			if limit == 0 { // this is the largest
 				if limit = int64(t.worker.env.Cluster.Topics.BatchLimit(t.logTopic(d))); e.Bytes > limit/2 && d.Source == "" {
