@@ -87,7 +87,8 @@ func (b *Builder) open(method string) {
 
 // topicSource is the source of a topic. All streams and tables of the topic share it.
 type topicSource[K comparable, V any] struct {
-	*node
+	*fields
+	node      *node
 	topic     Topic[K, V]
 	opts      settings
 	receivers []func(*wiring, serde.Serde[V]) operator.SourceReceive[K, V]
@@ -126,14 +127,14 @@ func newSource[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topi
 		p.byKey = t.byKey
 	}
 	p.hash = engine.KeyHashOf(t.topicCodecs)
-	p.run.Serdes = t.serdes()
-	p.setKeys(codec[K]{s: t.key})
-	src := &topicSource[K, V]{node: p.node, topic: t, opts: o}
+	p.run.Serdes = serdesOf(t)
+	p.node.setKeys(codec[K]{s: t.key})
+	src := &topicSource[K, V]{fields: p.fields, node: p.node, topic: t, opts: o}
 	p.reader, p.binds = src.wire, tryBind(&t.key, &t.value, serde.Reads)
 	return src
 }
 
-func (t Topic[K, V]) serdes() *engine.Serdes {
+func serdesOf[K comparable, V any](t Topic[K, V]) *engine.Serdes {
 	return &engine.Serdes{Key: &t.key, Value: &t.value, Partition: t.topicCodecs.Partition,
 		Hash: engine.KeyHashOf(t.topicCodecs)}
 }
@@ -196,7 +197,7 @@ func (b *Builder) Stream[K comparable, V any](t Topic[K, V], opts ...SourceOptio
 }
 
 func (s *topicSource[K, V]) stream() Stream[K, V] {
-	out := &typedNode[K, V]{node: s.node}
+	out := &typedNode[K, V]{fields: s.fields, node: s.node}
 	counts := !s.events
 	s.events = true
 	s.receivers = append(s.receivers, func(w *wiring, value serde.Serde[V]) operator.SourceReceive[K, V] {

@@ -156,7 +156,7 @@ func (b *Builder) badForeignName(name string) (problem, remedy string) {
 
 // findPartitioner sets partition. It reports a fault if rows cannot be found by their keys alone.
 func (x *foreignJoin[K, V, K2, V2, R]) findPartitioner() {
-	for _, src := range x.right.at.sources() {
+	for _, src := range x.right.at.node.sources() {
 		if f, ok := src.byKey.(func(K2, int) int); ok {
 			x.partition = f
 		} else if src.hasPartitioner {
@@ -190,8 +190,8 @@ func (x *foreignJoin[K, V, K2, V2, R]) addNodes(name string, o settings) (regist
 	read := func(n, sink, like *node) {
 		n.kind, n.topic, n.from, n.partitionsLike, n.hasPartitioner = source, sink.topic, sink, like, like.hasPartitioner
 	}
-	read(registrationSource, x.registrationSink, x.right.at.sources()[0])
-	read(responseSource, x.responseSink, x.left.at.sources()[0])
+	read(registrationSource, x.registrationSink, x.right.at.node.sources()[0])
+	read(responseSource, x.responseSink, x.left.at.node.sources()[0])
 	return registrationSource, responseSource
 }
 

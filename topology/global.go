@@ -51,7 +51,7 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	in := add[K, V](b, b.number("KSTREAM-SOURCE-", forSource), forSource)
 	in.kind, in.topic = source, &engine.Topic{Name: t.name}
 	out := add[K, V](b, b.number("KTABLE-SOURCE-", o), o, in.node)
-	out.run.Serdes = t.serdes()
+	out.run.Serdes = serdesOf(t)
 	if o.onError.Kind == engine.DeadLetter {
 		out.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
 			"use OnError(Skip), or leave OnError out")
@@ -68,12 +68,17 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	ref := addDeclaredStore(out.node, d, o)
 	ref.isUsed = true
 	out.stores = append(out.stores, d)
-	b.globals = append(b.globals, &global{source: in.node, decl: d, check: t.check})
+	check := func(ctx context.Context) (func(engine.Record) (engine.Record, error), error) {
+		return checkRows(ctx, t)
+	}
+	b.globals = append(b.globals, &global{source: in.node, decl: d, check: check})
 	return GlobalTable[K, V]{&globalTable[K, V]{b, t, h}}
 }
 
-// check implements engine.GlobalTable.Check.
-func (t Topic[K, V]) check(ctx context.Context) (func(engine.Record) (engine.Record, error), error) {
+// checkRows implements engine.GlobalTable.Check.
+func checkRows[K comparable, V any](
+	ctx context.Context, t Topic[K, V],
+) (func(engine.Record) (engine.Record, error), error) {
 	keys, err := serde.Bind(ctx, t.key, serde.Target{Topic: t.name, Key: true, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Key: true, Err: err}

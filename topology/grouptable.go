@@ -77,7 +77,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 		return r
 	})
 	out = fromTopic(sink.node, b.number("KSTREAM-SOURCE-", o), topic, owner, false, o, serdes)
-	out.setKeys(g.key)
+	out.node.setKeys(g.key)
 	return out
 }
 

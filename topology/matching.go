@@ -25,7 +25,7 @@ func (b *Builder) StreamMatching[K comparable, V any](
 	o := gather(b, opts)
 	use(b, len(b.nodes), t, o.place)
 	src := newSource(b, t, o)
-	src.match(expr, partitions)
+	src.node.match(expr, partitions)
 	return src.repartition().stream()
 }
 

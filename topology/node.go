@@ -65,11 +65,21 @@ type topicNode struct {
 	counted  bool          // only a Count reads the topic, which may have combined records
 }
 
+// fields is a node without its methods. Generic types embed it: Go would compile a wrapper of each
+// promoted method for each of their instances.
+type fields node
+
 // typedNode is a node with the types of the keys and values that it sends.
 type typedNode[K comparable, V any] struct {
-	*node
+	*fields
+	node     *node
 	children []child[K, V]
 }
+
+func (p *typedNode[K, V]) fault(problem, remedy string) { p.node.fault(problem, remedy) }
+func (p *typedNode[K, V]) needs(given bool)             { p.node.needs(given) }
+func (p *typedNode[K, V]) uses(d *state.Decl)           { p.node.uses(d) }
+func (p *typedNode[K, V]) reads(d *state.Decl)          { p.node.reads(d) }
 
 // child is a node that gets the records of a typedNode. build returns its operator for a task.
 type child[K comparable, V any] struct {
@@ -180,23 +190,28 @@ func (b *Builder) numberPart(prefix, ending string, o settings) string {
 
 // add adds a node to the graph.
 func add[K comparable, V any](b *Builder, name string, o settings, parents ...*node) *typedNode[K, V] {
-	p := &typedNode[K, V]{node: &node{b: b, id: len(b.nodes), parents: parents,
-		run: &engine.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}}
+	n := b.add(name, o, parents...)
+	if problem, remedy := state.BadKey[K](); problem != "" {
+		n.fault(problem, remedy)
+	}
+	return &typedNode[K, V]{fields: (*fields)(n), node: n}
+}
+
+func (b *Builder) add(name string, o settings, parents ...*node) *node {
+	n := &node{b: b, id: len(b.nodes), parents: parents,
+		run: &engine.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
 	if b.built != nil {
-		b.faults.add(p.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
+		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}
 	if problem := badName(name); problem != "" {
-		p.fault(problem, nameRemedy)
+		n.fault(problem, nameRemedy)
 	} else if first := b.names[name]; first != nil && !o.derived {
-		p.fault("the name is taken by the node at "+first.run.Place, "give one of them another name")
+		n.fault("the name is taken by the node at "+first.run.Place, "give one of them another name")
 	} else {
-		b.names[name] = p.node
+		b.names[name] = n
 	}
-	if problem, remedy := state.BadKey[K](); problem != "" {
-		p.fault(problem, remedy)
-	}
-	b.nodes = append(b.nodes, p.node)
-	return p
+	b.nodes = append(b.nodes, n)
+	return n
 }
 
 func (n *node) fault(problem, remedy string) {

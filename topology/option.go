@@ -308,7 +308,10 @@ type settings struct {
 }
 
 // gather combines options. It reports mistakes as faults of the next node.
-func gather[O any](b *Builder, opts []O) settings {
+func gather[O any](b *Builder, opts []O) settings { return b.gather(opts) }
+
+// gather takes a slice of any kind of option.
+func (b *Builder) gather(options any) settings {
 	s := settings{place: caller()}
 	wrong := func(node, problem, remedy string) { b.faults.add(len(b.nodes), node, problem, remedy, s.place) }
 	policy := func(p engine.Policy) {
@@ -319,8 +322,8 @@ func gather[O any](b *Builder, opts []O) settings {
 			}
 		}
 	}
-	for _, o := range opts {
-		switch o := any(o).(type) {
+	for _, o := range reflect.ValueOf(options).Seq2() {
+		switch o := o.Interface().(type) {
 		case nil:
 			wrong("option", "an option is nil", "leave it out")
 		case nameOption:

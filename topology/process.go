@@ -27,7 +27,7 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 	}
 	out := stage[K2, V2](s.s.at.node, name, newProcessor != nil, gather(s.s.at.b, opts))
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		r, err := operator.Process(w.task, out.run, newProcessor, out.receive(w), out.named(w))
+		r, err := operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
 		w.fail(err)
 		return r
 	})
@@ -43,7 +43,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 	}
 	out := stage[K, V2](s.s.at.node, name, newProcessor != nil, gather(s.s.at.b, opts))
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		r, err := operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.named(w))
+		r, err := operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.node.named(w))
 		w.fail(err)
 		return r
 	})
@@ -111,7 +111,7 @@ func (p *typedNode[K, V]) receiver(w *wiring) any { return p.receive(w) }
 // nil if the partition of a key cannot be computed.
 func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 	key, ok := s.key.find(s.at.b)
-	sources := s.at.sources()
+	sources := s.at.node.sources()
 	if !ok || s.rekeyedBy != nil {
 		return nil
 	}

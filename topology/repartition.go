@@ -66,7 +66,7 @@ func repartitionWith[K comparable, V any](
 	var out *typedNode[K, V]
 	b.later = append(b.later, func() {
 		x.resolve(filter.node, out.node)
-		filter.passNulls = filter.nullKeysWanted()
+		filter.passNulls = filter.node.nullKeysWanted()
 	})
 
 	sink := add[K, V](b, name+"-repartition-sink", o, filter.node)
@@ -78,7 +78,7 @@ func repartitionWith[K comparable, V any](
 		r, err := operator.Sink(w.task, sink.run, operator.Target[K, V]{Topic: full, Key: key, Value: value,
 			RawKey: copiesBytes(b, s.fromKey, x.ks, key), RawValue: copiesBytes(b, s.fromValue, x.vs, value),
 			Tail: span.TailOf(x.ks), Partition: partition, IsInternal: true, IsLenient: x.isLenient(),
-			Place: out.placer[K](w)})
+			Place: out.node.placer[K](w)})
 		w.fail(err)
 		if combine != nil && w.err == nil {
 			r = operator.Sending(w.task, sink.run, operator.FormatOf(key), operator.FormatOf(value), r)
@@ -90,7 +90,7 @@ func repartitionWith[K comparable, V any](
 	})
 
 	out = fromTopic(sink.node, name+"-repartition-source", topic, owner, partition != nil, o, x.readers)
-	out.setKeys(s.key)
+	out.node.setKeys(s.key)
 	out.keepsKeys = s.fromKey != nil
 	return &stream[K, V]{at: out, key: s.key, value: s.value, fromKey: &x.key, fromValue: &x.value}
 }

@@ -58,11 +58,11 @@ func (s *topicSource[K, V]) repartition() *topicSource[K, V] {
 	sink := add[K, V](b, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
 	sink.kind, sink.topic = sinkNode, topic
 	sink.run.Serdes = &engine.Serdes{Key: &s.topic.key, Value: &s.topic.value, Origin: s.topic.name}
-	out := &topicSource[K, V]{node: fromTopic[K, V](sink.node, name+"-repartition-source", topic, nil, false, o, nil).node,
-		topic: s.topic, opts: s.opts}
+	source := fromTopic[K, V](sink.node, name+"-repartition-source", topic, nil, false, o, nil)
+	out := &topicSource[K, V]{fields: source.fields, node: source.node, topic: s.topic, opts: s.opts}
 	out.topic.timed, out.topic.partition = nil, nil
 	out.origin, out.reader = s.node, out.wire
-	out.setKeys(codec[K]{s: s.topic.key})
+	out.node.setKeys(codec[K]{s: s.topic.key})
 	sink.binds = func(ctx context.Context, full string) error {
 		at := out.leader.keyTarget(full[:len(full)-len(topic.Full(""))])
 		if _, err := serde.Bind(ctx, out.leader.keySerde[K](), at); err != nil {
@@ -72,7 +72,7 @@ func (s *topicSource[K, V]) repartition() *topicSource[K, V] {
 	}
 	s.receivers = append(s.receivers, func(w *wiring, _ serde.Serde[V]) operator.SourceReceive[K, V] {
 		send, err := operator.Sink(w.task, sink.run, operator.Target[K, struct{}]{
-			Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.placer[K](w)})
+			Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.node.placer[K](w)})
 		w.fail(err)
 		return func(r *engine.Rec, k K, _ V, _ bool) { send(r, k, struct{}{}) }
 	})

@@ -42,7 +42,8 @@ func sinkTo[K comparable, V any](s *stream[K, V], t Topic[K, V], choose func(K, 
 
 // sinkOf is a sink that writes a topic of the user.
 type sinkOf[K comparable, V any] struct {
-	*node
+	*fields
+	node   *node
 	t      Topic[K, V]
 	choose func(K, V) string
 }
@@ -52,8 +53,8 @@ func writer[K comparable, V any](from *node, t Topic[K, V], choose func(K, V) st
 	use(b, len(b.nodes), t, o.place)
 	p := add[K, V](b, b.number("KSTREAM-SINK-", o), o, from)
 	p.kind, p.topic, p.dynamic = sinkNode, &engine.Topic{Name: t.name}, choose != nil
-	p.binds, p.run.Serdes = tryBind(&t.key, &t.value, serde.Writes), t.serdes()
-	return &sinkOf[K, V]{p.node, t, choose}
+	p.binds, p.run.Serdes = tryBind(&t.key, &t.value, serde.Writes), serdesOf(t)
+	return &sinkOf[K, V]{p.fields, p.node, t, choose}
 }
 
 func (s *sinkOf[K, V]) target(w *wiring, fromKey unchanged[K], fromValue unchanged[V]) operator.Target[K, V] {

@@ -201,7 +201,7 @@ func (s Stream[K, V]) WithKey(key serde.Serde[K]) Stream[K, V] {
 	}
 	out := *s.s
 	out.key = codec[K]{s: key, from: s.s.at.node}
-	out.at.checkSerde(key != nil, "WithKey")
+	out.at.node.checkSerde(key != nil, "WithKey")
 	if out.at.formats != nil {
 		sendingOwn(&out)
 	}
@@ -215,7 +215,7 @@ func (s Stream[K, V]) WithValue(value serde.Serde[V]) Stream[K, V] {
 	}
 	out := *s.s
 	out.value = codec[V]{s: value, from: s.s.at.node}
-	out.at.checkSerde(value != nil, "WithValue")
+	out.at.node.checkSerde(value != nil, "WithValue")
 	if out.at.formats != nil {
 		sendingOwn(&out)
 	}

@@ -352,7 +352,7 @@ func joinSide[K comparable, V any](
 	w.fail(err)
 	boundValue := bind(w, value, ref, false)
 	return operator.JoinSide[V]{Side: side, Records: records, Value: boundValue, SendsUnmatched: sendsUnmatched,
-		RawKey:   copiesBytes(from.at.b, from.fromKey, key, bound) && !from.at.isRepartitioned(),
+		RawKey:   copiesBytes(from.at.b, from.fromKey, key, bound) && !from.at.node.isRepartitioned(),
 		RawValue: copiesBytes(from.at.b, from.fromValue, value, boundValue)}
 }
 

@@ -316,6 +316,6 @@ func (t Table[K, V]) WithValue(value serde.Serde[V]) Table[K, V] {
 	}
 	out := *t.t
 	out.value = codec[V]{s: value, from: t.t.at.node}
-	out.at.checkSerde(value != nil, "WithValue")
+	out.at.node.checkSerde(value != nil, "WithValue")
 	return Table[K, V]{&out}
 }

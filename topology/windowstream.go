@@ -154,7 +154,7 @@ func (s WindowStream[K, V]) WithValue(value serde.Serde[V]) WindowStream[K, V] {
 	}
 	out := *s.s
 	out.value = codec[V]{s: value, from: s.s.at.node}
-	out.at.checkSerde(value != nil, "WithValue")
+	out.at.node.checkSerde(value != nil, "WithValue")
 	return WindowStream[K, V]{&out}
 }
 

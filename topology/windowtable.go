@@ -285,6 +285,6 @@ func (t WindowTable[K, V]) WithValue(value serde.Serde[V]) WindowTable[K, V] {
 	}
 	out := *t.t
 	out.value = codec[V]{s: value, from: t.t.at.node}
-	out.at.checkSerde(value != nil, "WithValue")
+	out.at.node.checkSerde(value != nil, "WithValue")
 	return WindowTable[K, V]{&out}
 }
