@@ -64,9 +64,9 @@ page: ## the web page in Chromium, against three instances; leaves screenshots i
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity
 
-bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
+bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
 	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
+	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
 
 benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchmarks.md and README.md: RUNS=3
 	@.ci/tools java javac mvn

@@ -87,6 +87,7 @@ var scenarios = []string{Count, Steady, CountCached, Window, Join, StreamJoin, D
 type Options struct {
 	Contenders []string  // some of Kolk, Streams, Raw, RawChangelog
 	With       []string  // further contenders, as name=command
+	Base       string    // if set, kolk at this commit is a further contender
 	Scenarios  []string  // some of the scenarios above
 	Guarantees []string  // some of contract.ExactlyOnce, contract.AtLeastOnce
 	Runs       int       // counted runs of each contender
@@ -138,6 +139,13 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	contenders, err := Build(ctx, programs, o.Contenders, o.With)
 	if err != nil {
 		return nil, err
+	}
+	if o.Base != "" {
+		base, err := buildBase(ctx, ".", o.Base, programs)
+		if err != nil {
+			return nil, err
+		}
+		contenders = append(contenders, base)
 	}
 	cluster, err := kafka.LaunchOrConnect(ctx, kafka.Config{Nodes: o.Nodes})
 	if err != nil {

@@ -152,7 +152,7 @@ func (r *Report) row(g group, all []Result) []string {
 }
 
 // ratios returns a line for each contender that is compared with kolk. It uses medians. The
-// deduplication of kolk is compared with its count, because no other contender has one.
+// deduplication of kolk is also compared with its count, because Kafka Streams has none.
 func ratios(order []group, runs map[group][]Result) (lines []string) {
 	for _, g := range order {
 		if g.scenario == Dedup {
@@ -163,7 +163,6 @@ func ratios(order []group, runs map[group][]Result) (lines []string) {
 					1e-9))
 			}
 			lines = append(lines, line)
-			continue
 		}
 		ours := runs[group{g.scenario, g.guarantee, Kolk}]
 		if g.contender == Kolk || len(ours) == 0 || ours[0].Records == 0 || runs[g][0].Records == 0 {

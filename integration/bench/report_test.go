@@ -56,6 +56,21 @@ func TestPrintDedup(t *testing.T) {
 	}
 }
 
+func TestPrintComparesDedupWithBase(t *testing.T) {
+	r := sample()
+	for contender, cpu := range map[string]float64{Kolk: 3, Base: 4} {
+		r.Results = append(r.Results, Result{Contender: contender, Scenario: Dedup, Guarantee: contract.ExactlyOnce,
+			Records: 1_000_000, CPU: cpu, WallS: 2, PeakRSS: 100})
+	}
+	var b strings.Builder
+	if err := r.Print(&b); err != nil {
+		t.Fatal(err)
+	}
+	if want := "dedup exactly_once kolk:base  records/s 1.00  CPU s/M 0.750"; !strings.Contains(b.String(), want) {
+		t.Errorf("%q is not in\n%s", want, b.String())
+	}
+}
+
 func TestSave(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "results.json")
 	if err := sample().Save(path); err != nil {

@@ -6,6 +6,7 @@
 //	go run ./cmd/bench -scenarios steady                         # updates of 5 million keys
 //	go run ./cmd/bench -scenarios window,join,ssjoin -runs 5
 //	go run ./cmd/bench -scenarios restore -dist each -records 5000000 -keys 5000000
+//	go run ./cmd/bench -against HEAD~1                           # kolk against itself at another commit
 //	go run ./cmd/bench -with other="/path/to/contender --flag"   # any program that follows the contract
 //
 // It needs Linux, Java 17 or later and Maven. KAFKA=host:port uses a cluster that runs already. The
@@ -51,6 +52,7 @@ func run(ctx context.Context) error {
 		o.With = append(o.With, s)
 		return nil
 	})
+	flag.StringVar(&o.Base, "against", "", "`commit` of kolk to compare with; the default of -contenders is then kolk")
 	flag.IntVar(&o.Runs, "runs", 0, "runs of each that count; default 3, or 1 of steady or dedup alone")
 	flag.IntVar(&o.WarmUp, "warm-up", -1, "runs of each that come before and do not count; default 1, "+
 		"or none of steady or dedup alone")
@@ -71,6 +73,11 @@ func run(ctx context.Context) error {
 	root := flag.String("pages", "", "run the fixed set of docs/benchmarks.md, and rewrite the tables in this "+
 		"`checkout`; of the other flags only -runs and -out apply")
 	flag.Parse()
+	hasContenders := false
+	flag.Visit(func(f *flag.Flag) { hasContenders = hasContenders || f.Name == "contenders" })
+	if o.Base != "" && !hasContenders {
+		o.Contenders = []string{bench.Kolk}
+	}
 	defaults(&o)
 	var pages bench.Pages
 	if *root != "" {
