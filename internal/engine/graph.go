@@ -153,6 +153,8 @@ type Node struct {
 	// Earliest returns the earliest event time that the node may still send once its inputs have
 	// reached the time at, both in ms. It is nil for nodes that hold nothing back.
 	Earliest func(at int64) int64
+	// Regroups is set if the node sends final results to be aggregated in the same windows again.
+	Regroups bool
 	// Placing is set for sources.
 	Placing func(app string) Placing
 	// Serdes is set for the sources of users' topics, for global tables, and for most sinks.

@@ -79,6 +79,9 @@ type Life struct {
 // entry has expired.
 func (l Life) place(at int64) (first int64, windows int, due int64) {
 	switch {
+	case l.Windows.IsRegrouped(): // the watermark keeps the window open until the commit
+		first, _, windows = l.Windows.Starts(at)
+		return first, windows, math.MaxInt64
 	case l.Windows.Kind() != span.Undeclared:
 		first, _, windows = l.Windows.Starts(at)
 		return first, windows, span.Add(l.Windows.End(first), l.Windows.Grace())

@@ -78,7 +78,7 @@ func (j *job) reach(source *engine.Node, t *target) (ms int64, ok bool) {
 // graceOf returns by how many ms a record may be behind at a node, if the node goes by event time.
 func (j *job) graceOf(n *engine.Node) (ms int64, ok bool) {
 	d := j.storeOf(n)
-	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Earliest != nil && !isFinal(n)
+	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Earliest != nil && !isFinal(n) && !n.Regroups
 }
 
 // doubtOperators finds the operators whose results depend on more than other orders can show.
@@ -89,7 +89,7 @@ func (j *job) doubtOperators(v *view) {
 		_, isTimed := j.graceOf(n)
 		switch {
 		case isProcessor(n) && (isRacy || len(j.sub[n].Inputs) > 1),
-			isRacy && n.Earliest != nil && !isFinal(n) && !is(n, "KSTREAM-INORDER"):
+			isRacy && n.Earliest != nil && !isFinal(n) && !n.Regroups && !is(n, "KSTREAM-INORDER"):
 			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
 		case slices.ContainsFunc(n.Parents, sendsUpdates) && seesCommits:
 			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)

@@ -37,6 +37,7 @@ func (k unhandled) Error() string {
 type Windows struct {
 	kind     Kind
 	retains  bool // Retain was called
+	isAgain  bool // see Regrouped
 	calendar *Calendar
 	size     time.Duration
 	advance  time.Duration
@@ -62,6 +63,15 @@ func (w Windows) WithGrace(d time.Duration) Windows { w.grace = d; return w }
 
 // WithRetention returns a copy with another retention.
 func (w Windows) WithRetention(d time.Duration) Windows { w.retain, w.retains = d, true; return w }
+
+// Regrouped returns the windows in which the results of w are aggregated again. Each result has the
+// last millisecond of its window as event time, and is only in that window. The window closes when
+// stream time has reached this millisecond, so the grace is -1. A watermark must hold stream time
+// back until all results have come.
+func (w Windows) Regrouped() Windows { w.grace, w.isAgain = 0, true; return w }
+
+// IsRegrouped reports whether the windows are a result of Regrouped.
+func (w Windows) IsRegrouped() bool { return w.isAgain }
 
 // Kind returns the way in which the windows lie in time.
 func (w Windows) Kind() Kind { return w.kind }
@@ -90,7 +100,12 @@ func (w Windows) Size() int64 {
 }
 
 // Grace returns how far stream time may pass a window's end before the window is closed, in ms.
-func (w Windows) Grace() int64 { return w.grace.Milliseconds() }
+func (w Windows) Grace() int64 {
+	if w.isAgain {
+		return -1
+	}
+	return w.grace.Milliseconds()
+}
 
 // Retention returns how long a window is kept after its start, in ms.
 func (w Windows) Retention() int64 {
@@ -105,7 +120,7 @@ func (w Windows) Retention() int64 {
 func (w Windows) least() int64 {
 	switch w.kind {
 	case Undeclared, Aligned, Dated:
-		return w.Size() + w.Grace()
+		return w.Size() + w.grace.Milliseconds()
 	case Sliding:
 		return 2*w.Size() + w.Grace()
 	}
@@ -131,6 +146,9 @@ func (w Windows) Starts(t int64) (first, step int64, n int) {
 		return t - t%size, advance, 1
 	}
 	first = max(0, t-size+advance) / advance * advance
+	if w.isAgain {
+		return first, advance, 1
+	}
 	return first, advance, int((t-first)/advance) + 1
 }
 
@@ -247,6 +265,6 @@ func trimmings(shape string, grace, retain time.Duration, retains bool) string {
 // Bare returns the windows without grace and retention. If two results are equal, the windows have
 // the same starts and ends.
 func (w Windows) Bare() Windows {
-	w.grace, w.retain, w.retains = 0, 0, false
+	w.grace, w.retain, w.retains, w.isAgain = 0, 0, false, false
 	return w
 }

@@ -43,6 +43,7 @@ type Partition struct {
 	// IsUnfinished is set if the task has not yet sent all that became due after the event time From.
 	IsUnfinished bool
 	From         int64
+	Clocks       map[string]int64 // of the metadata, for engine.Node.DueClock
 }
 
 // PartitionOf returns what the metadata of a committed offset says. wall and maxAhead are as for
@@ -51,6 +52,7 @@ func PartitionOf(m *engine.Meta, wall, maxAhead int64) Partition {
 	trusted, sent := m.Trusted(wall, maxAhead)
 	p := Partition{Time: m.PartitionTime, Untrusted: m.PartitionTime - trusted, Clock: m.StreamTime(), Sent: sent}
 	p.From, p.IsUnfinished = m.Unfinished()
+	p.Clocks = m.Clocks
 	return p
 }
 
@@ -81,6 +83,7 @@ type link struct {
 	from   *engine.Sub
 	output int // index into from.Outputs
 	input  *engine.Input
+	due    string // see engine.Node.DueClock
 }
 
 // carries reports whether records of an input of l.from can reach the topic.
@@ -97,7 +100,7 @@ func New(g *engine.Graph) *Plan {
 			for _, from := range g.Subs {
 				for i, out := range from.Outputs {
 					if out.Feeds(in) {
-						p.writers[to] = append(p.writers[to], link{from, i, in})
+						p.writers[to] = append(p.writers[to], link{from, i, in, out.Node.DueClock()})
 					}
 				}
 			}
@@ -124,8 +127,8 @@ func New(g *engine.Graph) *Plan {
 }
 
 // Needed reports whether a sub-topology needs a watermark: its repartition topics, or others
-// upstream, bring together the records of several tasks, or a stream waits for rows. tasks returns
-// the number of tasks of a sub-topology.
+// upstream, bring together the records of several tasks, or a stream waits for rows, or results of
+// windows are aggregated again. tasks returns the number of tasks of a sub-topology.
 //
 // A single writer whose records meet another input would need one too. But 96d1b14 has none there.
 // If it took over such a task, it would expire the windows that were held back, unsent.
@@ -140,6 +143,9 @@ func (p *Plan) needed(s *engine.Sub, tasks func(*engine.Sub) int32, path []*engi
 	var from []*engine.Sub
 	n := int32(0)
 	for _, l := range p.writers[s] {
+		if l.due != "" {
+			return true
+		}
 		if !slices.Contains(from, l.from) {
 			from = append(from, l.from)
 			n += tasks(l.from)
@@ -350,6 +356,9 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 		internal = internal || in.HasUpstream()
 		for i, x := range f.look(in) {
 			f.sent = max(f.sent, x.Sent)
+			if due, ok := x.Clocks[l.due]; ok {
+				take(due, Holder{in, i}) // the task has open windows, whether or not it has records left
+			}
 			if !in.HasUpstream() && !isCycle && x.Clock < x.Time && l.earliest(x.Time) < x.Time {
 				take(x.Clock, Holder{in, i}) // the task's own watermark holds results of this input back
 			}

@@ -3,6 +3,7 @@ package topologytest
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/watermark"
 )
 
 // settle runs the tasks until they have nothing to do, and then commits, unless the driver has
@@ -53,6 +54,31 @@ func (d *Driver) commit(acknowledged bool) {
 		}
 	}
 	d.pending, d.kept, d.settled = nil, len(d.drops), d.sends
+	if acknowledged && d.speeds == nil && d.closeRegrouped() {
+		d.commit(true)
+	}
+}
+
+// closeRegrouped gives the tasks behind a Regroup their watermarks, which follow from the commit. It
+// reports whether they had anything to do.
+func (d *Driver) closeRegrouped() bool {
+	d.t.Helper()
+	var plan *watermark.Plan
+	for _, t := range d.tasks {
+		if !t.Env().Watermarks {
+			continue
+		}
+		times, err := d.group.Times(t.Env(), true)
+		if err != nil {
+			d.fail("topologytest: %v", err)
+			return false
+		}
+		if plan == nil {
+			plan = watermark.New(d.graph)
+		}
+		t.AddWatermark(d.group.Watermark(&t.Task, plan, times))
+	}
+	return plan != nil && d.run()
 }
 
 // commitTask commits what a task has done since its last commit. Its changelog records follow from

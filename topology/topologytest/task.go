@@ -81,6 +81,7 @@ func (d *Driver) open(t *task, sub *engine.Sub, partition int32) (err error) {
 	if env.Former, err = upgrade.Former(env.Context, Application, sub, partition, (*past)(d)); err != nil {
 		return err
 	}
+	env.Watermarks = d.graph.GetsRegrouped(sub)
 	if d.speeds != nil {
 		tasks := func(s *engine.Sub) int32 { return s.Tasks(Application, d.count) }
 		env.Watermarks = d.speeds.plan.Needed(sub, tasks)
