@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+	"unsafe"
 
+	"github.com/kolkstreams/kolk/internal/jsonplan"
 	"github.com/kolkstreams/kolk/internal/lenient"
 	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/usertopic"
@@ -22,7 +24,7 @@ import (
 // strictly, and so is what you pass to Decode without Bind.
 //
 // A start is refused if T would drop or misread what a store has: see Removed and Converted.
-func JSON[T any]() Serde[T] { return jsons[T]{} }
+func JSON[T any]() Serde[T] { return jsons[T]{jsonplan.Of(reflect.TypeFor[T]())} }
 
 // JSONWith is JSON with options of encoding/json/v2, or TimesIn, for reading and writing your
 // topics. Stores and repartition topics do not use them, so the options may change while state
@@ -46,13 +48,31 @@ func TimesIn(zone *time.Location) json.Options { return lenient.TimesIn(zone) }
 
 // jsons is no Binder, although Bind knows it: topologies assume that the bytes of a Binder depend
 // on the topic.
-type jsons[T any] struct{}
+type jsons[T any] struct{ plan *jsonplan.Plan }
 
 // String does not name the Go type. So the type may be renamed, and may get new members, while its
 // stored values stay valid.
-func (jsons[T]) String() string                         { return "json" }
-func (jsons[T]) Encode(dst []byte, v T) ([]byte, error) { return encodeJSON(dst, v, lenient.Defaults) }
-func (jsons[T]) Decode(src []byte) (T, error)           { return decodeJSON[T](src, lenient.Defaults) }
+func (jsons[T]) String() string { return "json" }
+
+func (j jsons[T]) Encode(dst []byte, v T) ([]byte, error) {
+	if IsNil(v) {
+		return nil, nil
+	}
+	dst, err := j.plan.Append(dst, unsafe.Pointer(&v))
+	return dst, jsonError(err)
+}
+
+func (j jsons[T]) Decode(src []byte) (v T, err error) {
+	err = j.plan.Decode(src, unsafe.Pointer(&v), jsonplan.Strict)
+	return v, jsonError(err)
+}
+
+func jsonError(err error) error {
+	if err != nil {
+		return fmt.Errorf("serde: %w", err)
+	}
+	return nil
+}
 
 type jsonWith[T any] struct{ opts json.Options }
 
@@ -64,7 +84,7 @@ func (j *jsonWith[T]) Decode(src []byte) (T, error)           { return decodeJSO
 // Bind implements Binder.
 func (j *jsonWith[T]) Bind(ctx context.Context, at Target) (Serde[T], error) {
 	if at.Use == Owns {
-		return jsons[T]{}, nil
+		return JSON[T](), nil
 	}
 	return bindJSON[T](ctx, j, at, nil, j.opts), nil // its bytes are never copied to state
 }
@@ -75,16 +95,14 @@ func encodeJSON[T any](dst []byte, v T, opts json.Options) ([]byte, error) {
 	}
 	b, err := json.Marshal(v, opts)
 	if err != nil {
-		return dst, fmt.Errorf("serde: %w", err)
+		return dst, jsonError(err)
 	}
 	return append(nonNil(dst), b...), nil
 }
 
 func decodeJSON[T any](src []byte, opts json.Options) (v T, err error) {
-	if err = json.Unmarshal(src, &v, opts); err != nil {
-		return v, fmt.Errorf("serde: %w", err)
-	}
-	return v, nil
+	err = json.Unmarshal(src, &v, opts)
+	return v, jsonError(err)
 }
 
 // readsOthers reports whether the serde decodes what other programs have written.

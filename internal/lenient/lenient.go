@@ -1,7 +1,7 @@
 // Package lenient reads JSON as other languages write it.
 //
-// encoding/json/v2 does all decoding. A text that it would refuse or misread is first repaired: the
-// shape of the Go type says which names, numbers and times to rewrite.
+// All decoding is that of encoding/json/v2, through package jsonplan. A text that it would refuse or
+// misread is first repaired: the shape of the Go type says which names, numbers and times to rewrite.
 package lenient
 
 import (
@@ -17,12 +17,13 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/kolkstreams/kolk/internal/jsonplan"
 	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/usertopic"
 )
 
 // Defaults are the options of all JSON serdes, also of strict ones.
-var Defaults = json.JoinOptions(json.Deterministic(true), jsonv1.FormatDurationAsNano(true))
+var Defaults = jsonplan.Defaults
 
 // ErrNull is the error for a tombstone in Connect's wrapper, if the type has no value for it.
 var ErrNull = errors.New("the payload in Kafka Connect's wrapper is null; use serde.Optional to read it as nil")
@@ -35,13 +36,16 @@ type Reader struct {
 	rules
 	topic   *usertopic.Topic
 	repairs *usertopic.Repairs
-	strict  json.Options
-	folding json.Options // nil if the decoder's own matching in any case would differ from a repair
-	exact   json.Options // refuses unknown members
-	zero    string       // the memory of the zero value; empty unless the type is a struct
+	typ     reflect.Type
+	plan    *jsonplan.Plan
+	strict  *jsonplan.Mode
+	folding *jsonplan.Mode // nil if the decoder's own matching in any case would differ from a repair
+	exact   *jsonplan.Mode // refuses unknown members
+	zero    string         // the memory of the zero value; empty unless the type is a struct
 	names   *nameIndex
 
 	foldsHidden bool // folding would take _id for ID
+	hasOwn      bool // the options have unmarshalers
 
 	records, zeros atomic.Uint64
 	isExact        atomic.Bool // no record has had an unknown member, so none needs a scan of its names
@@ -49,62 +53,66 @@ type Reader struct {
 
 // NewReader returns a Reader for a Go type. repairs and opts may be nil.
 func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repairs, opts json.Options) *Reader {
-	r := &Reader{topic: topic, repairs: repairs, strict: json.JoinOptions(Defaults, opts)}
-	anyCase, isSet := json.GetOption(r.strict, json.MatchCaseInsensitiveNames)
+	r := &Reader{topic: topic, repairs: repairs, typ: t, plan: jsonplan.Of(t)}
+	strict := json.JoinOptions(Defaults, opts)
+	own, _ := json.GetOption(strict, json.WithUnmarshalers)
+	r.hasOwn = own != nil
+	anyCase, isSet := json.GetOption(strict, json.MatchCaseInsensitiveNames)
 	// A key must keep the value that older releases read: state is stored under it.
 	r.rules = rules{nodes: shape.Of(t).Nodes, isKey: topic.Key, folds: anyCase || !isSet && !topic.Key}
 	r.names = newNameIndex(r.nodes)
-	lastWins, _ := json.GetOption(r.strict, jsontext.AllowDuplicateNames)
+	lastWins, _ := json.GetOption(strict, jsontext.AllowDuplicateNames)
 	inheritsOptions := func(n shape.Node) bool {
 		return reflect.PointerTo(n.Go).Implements(reflect.TypeFor[json.UnmarshalerFrom]())
 	}
 	embedsMap := func(n shape.Node) bool { return len(n.Members) > 0 && n.Elem != 0 }
 	isPlain := !slices.ContainsFunc(r.nodes, embedsMap)
 	if r.folds {
-		r.strict = json.JoinOptions(r.strict, json.MatchCaseInsensitiveNames(false))
-		folding := json.JoinOptions(r.strict, json.MatchCaseInsensitiveNames(true))
+		strict = json.JoinOptions(strict, json.MatchCaseInsensitiveNames(false))
+		folding := json.JoinOptions(strict, json.MatchCaseInsensitiveNames(true))
 		switch {
 		case anyCase:
-			keepsDelimiters, _ := json.GetOption(r.strict, jsonv1.MatchCaseSensitiveDelimiter)
-			r.folding, r.anyDelimiter = folding, !keepsDelimiters
+			keepsDelimiters, _ := json.GetOption(strict, jsonv1.MatchCaseSensitiveDelimiter)
+			r.folding, r.anyDelimiter = jsonplan.NewMode(folding), !keepsDelimiters
 		case !isPlain || lastWins || slices.ContainsFunc(r.nodes, inheritsOptions):
 			isPlain = false
 		case !r.hasField(func(m shape.Member) bool { return m.AnyCase || !m.Tagged && !m.OneCase }):
-			r.folding = json.JoinOptions(folding, jsonv1.MatchCaseSensitiveDelimiter(true))
+			r.folding = jsonplan.NewMode(json.JoinOptions(folding, jsonv1.MatchCaseSensitiveDelimiter(true)))
 		case !r.hasField(func(m shape.Member) bool { return m.Tagged && !m.AnyCase && !m.OneCase }):
-			r.folding, r.foldsHidden = folding, true
+			r.folding, r.foldsHidden = jsonplan.NewMode(folding), true
 		}
 	}
 	if len(r.nodes[0].Members) > 0 {
 		r.zero = string(make([]byte, r.nodes[0].Go.Size()))
 	}
-	r.exact = json.JoinOptions(r.strict, json.RejectUnknownMembers(true))
+	r.strict = jsonplan.NewMode(strict)
+	r.exact = jsonplan.NewMode(json.JoinOptions(strict, json.RejectUnknownMembers(true)))
 	r.isExact.Store(r.folds && isPlain)
 	return r
 }
 
 // Decode decodes src into the zero value that out points to.
 func (r *Reader) Decode(src []byte, out any) error {
-	opts := r.folding
+	v, opts := reflect.ValueOf(out), r.folding
 	if opts == nil || r.repairs.IsWanted() || r.foldsHidden && mayHaveHidden(src) {
 		if r.isExact.Load() {
-			if json.Unmarshal(src, out, r.exact) == nil {
+			if r.plan.Decode(src, v.UnsafePointer(), r.exact) == nil {
 				return nil
 			}
 			r.isExact.Store(false)
-			return r.decodeRepaired(src, out)
+			return r.decodeRepaired(src, v.UnsafePointer())
 		}
 		if opts = r.strict; r.folds && r.mayFold(src) {
-			return r.decodeRepaired(src, out)
+			return r.decodeRepaired(src, v.UnsafePointer())
 		}
 	}
-	if json.Unmarshal(src, out, opts) != nil {
-		return r.decodeRepaired(src, out)
+	if r.plan.Decode(src, v.UnsafePointer(), opts) != nil {
+		return r.decodeRepaired(src, v.UnsafePointer())
 	}
 	count := &r.records
-	if r.zero != "" && r.isZero(out) {
+	if r.zero != "" && r.isZero(v) {
 		if !r.isKey && mayBeWrapped(src) {
-			return r.decodeRepaired(src, out)
+			return r.decodeRepaired(src, v.UnsafePointer())
 		}
 		count = &r.zeros
 	}
@@ -117,8 +125,7 @@ func (r *Reader) Decode(src []byte, out any) error {
 
 // isZero reports whether nothing was decoded into a struct. reflect's IsZero would cost several
 // percent of a small record.
-func (r *Reader) isZero(out any) bool {
-	v := reflect.ValueOf(out)
+func (r *Reader) isZero(v reflect.Value) bool {
 	for e := v.Elem(); e.Kind() == reflect.Pointer; e = v.Elem() {
 		v = e
 	}
@@ -126,15 +133,14 @@ func (r *Reader) isZero(out any) bool {
 	return p != nil && unsafe.String(p, len(r.zero)) == r.zero
 }
 
-func (r *Reader) decodeRepaired(src []byte, out any) error {
-	v := reflect.ValueOf(out).Elem()
+func (r *Reader) decodeRepaired(src []byte, out unsafe.Pointer) error {
+	v := reflect.NewAt(r.typ, out).Elem()
 	decode := func(text []byte) error {
 		v.SetZero()
-		return json.Unmarshal(text, out, r.strict)
+		return r.plan.Decode(text, out, r.strict)
 	}
 	// A user's unmarshaler sees numbers and times as they were written, unless it refuses them.
-	own, _ := json.GetOption(r.strict, json.WithUnmarshalers)
-	p := r.repair(src, own == nil, false)
+	p := r.repair(src, !r.hasOwn, false)
 	err := decode(p.text)
 	if err != nil {
 		p = r.repair(src, true, true)

@@ -1,0 +1,152 @@
+// Package jsonplan gives the values, bytes and errors of encoding/json/v2 at a fraction of its cost.
+//
+// A Plan is compiled once for a Go type. It reads and writes ordinary values itself. A part whose
+// type is unusual, such as one with a marshaler, goes to json/v2. At anything else that is unusual
+// or wrong the plan declines, and json/v2 does the whole value again. So the plan has no errors of
+// its own, and declining is always right.
+//
+// Values are passed as pointers that do not escape, so they can stay on the caller's stack.
+package jsonplan
+
+import (
+	jsonv1 "encoding/json"
+	"encoding/json/v2"
+	"reflect"
+	"sync"
+	"unsafe"
+)
+
+// Defaults are the options with which a Plan writes.
+var Defaults = json.JoinOptions(json.Deterministic(true), jsonv1.FormatDurationAsNano(true))
+
+// Strict reads with Defaults.
+var Strict = NewMode(Defaults)
+
+// Mode is a set of options for reading.
+type Mode struct {
+	opts    json.Options
+	isKnown bool // the plan implements all options
+
+	folds, keepsDelimiters, rejectsUnknown bool
+}
+
+// NewMode returns the Mode of some options. Only Defaults and options about names are fast.
+func NewMode(opts json.Options) *Mode {
+	m := &Mode{opts: opts}
+	m.folds, _ = json.GetOption(opts, json.MatchCaseInsensitiveNames)
+	m.keepsDelimiters, _ = json.GetOption(opts, jsonv1.MatchCaseSensitiveDelimiter)
+	m.rejectsUnknown, _ = json.GetOption(opts, json.RejectUnknownMembers)
+	names := json.JoinOptions(json.MatchCaseInsensitiveNames(false), jsonv1.MatchCaseSensitiveDelimiter(false),
+		json.RejectUnknownMembers(false))
+	m.isKnown = reflect.DeepEqual(json.JoinOptions(opts, names), json.JoinOptions(Defaults, names))
+	return m
+}
+
+// Plan encodes and decodes the values of one Go type. Many goroutines may use it.
+type Plan struct {
+	typ        reflect.Type
+	root       *node // nil if all is left to json/v2
+	hasForeign bool  // code of others gets pointers into the value, so it must be on the heap
+}
+
+var plans sync.Map // by reflect.Type
+
+// Of returns the plan of a type, always the same one.
+func Of(t reflect.Type) *Plan {
+	p, ok := plans.Load(t)
+	if !ok {
+		p, _ = plans.LoadOrStore(t, compile(t))
+	}
+	return p.(*Plan)
+}
+
+// Append appends what json.Marshal returns with Defaults. v points to a value of the plan's type.
+// After an error it returns dst.
+func (p *Plan) Append(dst []byte, v unsafe.Pointer) ([]byte, error) {
+	if out := p.tryAppend(dst, v); out != nil {
+		return out, nil
+	}
+	text, err := json.Marshal(p.clone(v).Interface(), Defaults)
+	if err != nil {
+		return dst, err
+	}
+	return append(dst, text...), nil
+}
+
+// tryAppend returns nil if the plan declines.
+func (p *Plan) tryAppend(dst []byte, v unsafe.Pointer) []byte {
+	if p.root == nil {
+		return nil
+	}
+	if p.hasForeign {
+		v = p.clone(v).UnsafePointer()
+	}
+	if len(dst) < cap(dst) {
+		return p.root.encode(dst, v, 0)
+	}
+	// Growing step by step would allocate often, and leave spare room in bytes that may be kept.
+	s := scratches.Get().(*scratch)
+	defer s.release()
+	text := p.root.encode(s.text[:0], v, 0)
+	if text == nil {
+		return nil
+	}
+	s.text = text
+	return append(dst, text...)
+}
+
+// Decode is json.Unmarshal. v points to a zero value of the plan's type. It keeps no part of src.
+func (p *Plan) Decode(src []byte, v unsafe.Pointer, m *Mode) error {
+	if p.tryDecode(src, v, m) {
+		return nil
+	}
+	fresh := reflect.New(p.typ)
+	err := json.Unmarshal(src, fresh.Interface(), m.opts)
+	at(p.typ, v).Set(fresh.Elem())
+	return err
+}
+
+// tryDecode returns false if the plan declines. It may have changed the value even so.
+func (p *Plan) tryDecode(src []byte, v unsafe.Pointer, m *Mode) bool {
+	if p.root == nil || !m.isKnown {
+		return false
+	}
+	into := v
+	if p.hasForeign {
+		into = reflect.New(p.typ).UnsafePointer()
+	}
+	d := decoder{src: src, mode: m}
+	if end := d.value(p.root, into, 0); end < 0 || d.space(end) < len(src) {
+		return false
+	}
+	if p.hasForeign {
+		at(p.typ, v).Set(at(p.typ, into))
+	}
+	return true
+}
+
+// clone returns a pointer to a shallow copy on the heap.
+func (p *Plan) clone(v unsafe.Pointer) reflect.Value {
+	if escape.never {
+		escape.to = *(*unsafe.Pointer)(v) // tells the compiler that what the value refers to escapes
+	}
+	c := reflect.New(p.typ)
+	c.Elem().Set(at(p.typ, v))
+	return c
+}
+
+var escape struct {
+	never bool
+	to    unsafe.Pointer
+}
+
+// at returns the value at v, and hides this from escape analysis. Unless v is on the heap, the
+// result is only for methods of reflect.Value that do not keep it.
+func at(t reflect.Type, v unsafe.Pointer) reflect.Value { return reflect.NewAt(t, hide(v)).Elem() }
+
+//go:nosplit
+//go:norace
+func hide(v unsafe.Pointer) unsafe.Pointer {
+	address := uintptr(v)
+	return *(*unsafe.Pointer)(unsafe.Pointer(&address))
+}
