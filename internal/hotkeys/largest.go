@@ -30,11 +30,14 @@ type entry struct {
 	at   time.Time
 }
 
-// Wrote takes an entry that was written.
-func (s *Store) Wrote(key, value []byte) {
-	if size := len(key) + len(value); size > max(large, s.least) {
-		s.remember(key, size)
+// Wrote takes an entry that was written, and reports whether it is one of the largest.
+func (s *Store) Wrote(key, value []byte) bool {
+	size := len(key) + len(value)
+	if size <= max(large, s.least) {
+		return false
 	}
+	s.remember(key, size)
+	return true
 }
 
 func (s *Store) remember(key []byte, size int) {

@@ -12,8 +12,9 @@ import (
 
 // keys watches the keys of a task: which of them most records have, and which have large entries.
 type keys struct {
-	inputs []hotkeys.Input // by input
-	stores []hotkeys.Store // by slot
+	inputs []hotkeys.Input   // by input
+	stores []hotkeys.Store   // by slot
+	warned map[int]time.Time // by slot: when a large entry was last logged
 }
 
 const (
@@ -53,12 +54,11 @@ func (t *Task) reportKeys(r *report.Task, now time.Time) {
 	for slot, d := range t.sub.Stores {
 		t.keys.stores[slot].Tick(now)
 		limit := int64(0)
-		text := func(name []byte) string { return hotkeys.Text(d.DecodeKey, d.RecordKey(name)) }
-		for _, e := range t.keys.stores[slot].Top(text) {
+		for _, e := range t.largest(slot) {
 			r.LargeEntries = append(r.LargeEntries, report.LargeEntry{Store: d.Name, Key: e.Key, Bytes: e.Bytes})
 			if limit == 0 { // this is the largest
 				if limit = int64(t.worker.env.Cluster.Topics.BatchLimit(t.logTopic(d))); e.Bytes > limit/2 && d.Source == "" {
-					r.LargeEntry = largeNotice(r.ID, d.Name, e, limit)
+					r.LargeEntry = t.largeNotice(d, "the entry of key "+e.Key, e.Bytes, limit)
 				}
 			}
 		}
@@ -87,14 +87,4 @@ func hotNotice(task string, k report.HotKey, isInternal bool) report.Notice {
 			"with the option topology.HotKeys; do not write the key if nobody needs it"
 	}
 	return n
-}
-
-// largeNotice says that an entry will soon be too large for its changelog.
-func largeNotice(task, store string, e hotkeys.Entry, limit int64) report.Notice {
-	return report.Notice{
-		Subject: fmt.Sprintf("store %s of task %s", store, task),
-		Problem: fmt.Sprintf("the entry of key %s has %d bytes; its changelog takes records of up to %d bytes, "+
-			"and Run ends when an entry is larger", e.Key, e.Bytes, limit),
-		Remedy: "keep less in one entry, such as a sum and not a list, or raise the changelog's max.message.bytes",
-	}
 }

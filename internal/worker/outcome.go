@@ -197,9 +197,12 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 			"message.timestamp.before.max.ms; before Kafka 3.6, both are message.timestamp.difference.max.ms", e)
 	}
 	for _, t := range w.tasks {
-		for _, d := range t.sub.Stores {
-			if t.logTopic(d) == e.Topic {
-				r.Task, r.Node = t.id(), d.Name
+		for slot, d := range t.sub.Stores {
+			if t.logTopic(d) != e.Topic || t.Partition != e.Partition {
+				continue
+			}
+			if r.Task, r.Node = t.id(), d.Name; exactlyonce.IsTooLarge(e) && d.Source == "" {
+				r.Err = t.tooLarge(slot, e)
 			}
 		}
 		for _, o := range t.sub.Outputs {

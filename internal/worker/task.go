@@ -148,7 +148,9 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		if d != current {
 			current, slot, topic = d, slices.Index(t.sub.Stores, d), t.logTopic(d)
 		}
-		t.keys.stores[slot].Wrote(key, value)
+		if t.keys.stores[slot].Wrote(key, value) && d.Source == "" {
+			t.warnOfLarge(slot, topic, int64(len(key)+len(value)))
+		}
 		if d.Source != "" {
 			return nil // the source topic has the records already
 		}
