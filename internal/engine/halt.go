@@ -135,7 +135,7 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	t.pin()
 	clocks = make(map[string]StoreClock)
 	for slot, d := range t.Sub.Stores {
-		c := StoreClock{t.streamTime, t.due, 0} // a processor goes by the timers of the task
+		c := StoreClock{t.streamTime, min(t.due, t.scheduled(StreamClock)), 0} // a processor goes by the timers of the task
 		for _, x := range t.expiry {
 			if x.slot == slot && t.expired[slot] != nil {
 				c.Due = min(c.Due, x.next)

@@ -163,7 +163,7 @@ func (t *Task) idleDue(now int64) int64 {
 			due = min(due, saturate(passed, max(0, when-clock)))
 		}
 	}
-	at(t.idle.passed, t.streamTime, t.due)
+	at(t.idle.passed, t.streamTime, min(t.due, t.scheduled(StreamClock)))
 	for _, x := range t.expiry {
 		if t.stores[x.slot].Stats().Entries > 0 {
 			at(t.idle.passed, t.streamTime, x.next)

@@ -80,7 +80,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.resume()
 		return true, nil
 	}
-	if t.env.Watermarks && t.advance() {
+	if t.schedules != nil && t.reachScheduled(t.streamTime, t.streamTime) || t.env.Watermarks && t.advance() {
 		return true, nil
 	}
 	if t.halt.isStrict && !t.mayTake(now) {
@@ -99,6 +99,9 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		return false, nil
 	}
 	q := &t.queues[i]
+	if t.schedules != nil && t.reachScheduled(min(q.time, t.watermarks.limit), min(t.streamTime, t.trustedTime(i))) {
+		return true, nil
+	}
 	if most := t.env.AheadRecords; most > 0 && !t.Sub.Inputs[i].HasUpstream() && !t.ahead.take(q.time, most) {
 		return false, nil
 	}
@@ -140,6 +143,9 @@ func (t *Task) Processed() int64 { return t.processed }
 // timers.
 func (t *Task) expireAndFire() {
 	s := &t.steps
+	if t.schedules != nil {
+		t.fireScheduled(StreamClock, t.streamTime)
+	}
 	for i := range t.expiry {
 		if x := &t.expiry[i]; t.streamTime >= x.next && !s.isUnfinished {
 			t.expire(x)

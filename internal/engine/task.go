@@ -141,6 +141,7 @@ type operators struct {
 	lastTimer    int64 // number of the timer that was started last
 	due          int64 // earliest stream time at which a timer is due
 	eventTimers  []*Work
+	schedules    []Schedule
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error

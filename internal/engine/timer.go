@@ -127,7 +127,7 @@ func (t *Task) NextWall(wall int64) int64 {
 			next = min(next, tm.due)
 		}
 	}
-	return next
+	return min(next, t.scheduled(WallClock))
 }
 
 // firing is a loop over the timers, which may take several steps.
@@ -141,6 +141,9 @@ type firing struct {
 // loop. So a timer that replaces itself cannot run for ever.
 func (t *Task) fire(kind ClockKind, now int64) {
 	t.steps.firing = firing{kind, now, t.timers}
+	if t.timers == nil {
+		t.steps.firing.rest = []*Timer{} // there may be schedules
+	}
 	t.fireRest()
 }
 
@@ -168,6 +171,9 @@ func (t *Task) fireRest() {
 		t.hasUncommitted = true
 		t.setTimerRec(now)
 		t.call(tm, now)
+	}
+	if kind == WallClock {
+		t.fireScheduled(kind, now)
 	}
 	if !s.isUnfinished {
 		s.firing.rest = nil

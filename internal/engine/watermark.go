@@ -216,6 +216,9 @@ func (t *Task) dueAfter(at int64) (operators, timers int64) {
 			}
 		}
 	}
+	if due := t.scheduled(StreamClock); due > at && due <= t.newest {
+		operators = min(operators, due)
+	}
 	for _, x := range t.expiry {
 		timers = min(timers, x.next)
 	}
@@ -252,6 +255,9 @@ func (t *Task) Advancing() bool {
 	m := &t.watermarks
 	if t.halt.IsFrozen {
 		return false
+	}
+	if s, due := t.nextScheduled(StreamClock); s != nil && due <= t.streamTime {
+		return true
 	}
 	return t.steps.isUnfinished || t.env.Watermarks && m.limit < m.goal || len(m.next) > 0 && t.reached(&m.next[0])
 }

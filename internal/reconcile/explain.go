@@ -74,6 +74,9 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 		if s.IsInternal || len(x.target.upstream) == 0 {
 			return misuse("%s is a global table, or an operator's own; explain a store downstream", x.target.name)
 		}
+		if s.Element != nil {
+			return misuse("%s has many rows for each key; explain a store downstream, or use `state get`", x.target.name)
+		}
 		if x.key, err = s.Key.ParseText(key); err != nil {
 			return misuse("read the key %q: %w", key, err)
 		}

@@ -66,6 +66,8 @@ func (j *job) allTargets() (all []*target) {
 		switch {
 		case s.IsInternal:
 			t.unfit = "its rows are an operator's own, and show in the results downstream"
+		case s.Element != nil:
+			t.unfit = "it has many rows for each key, which show in the results downstream"
 		case s.Decl.Source != "":
 			t.unfit = "its input is its changelog"
 		case s.Decl.Kind == "versioned":

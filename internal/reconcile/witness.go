@@ -331,7 +331,7 @@ func (w *witness) doubtTasks(r *local.Replay) {
 		}
 		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
 		for _, n := range t.Sub.Nodes {
-			if isProcessor(n) && t.NextWall(w.Env.Wall()) != math.MaxInt64 {
+			if isProcessor(n) && t.NextWall(w.Env.Wall()) != math.MaxInt64 || t.HasSchedule(n, engine.WallClock) {
 				w.v.doubts.add(n, "%q may have a timer of the wall clock", n.Name)
 			}
 			if ttl := w.storeOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, t.StreamTime()-ttl)) {
