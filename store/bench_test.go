@@ -14,7 +14,7 @@ import (
 // openAt opens a store on a backend, without a task.
 func openAt[K comparable, V any](h store.KeyValueHandle[K, V], backend state.Backend) (store.KeyValue[K, V], state.Live) {
 	live := state.Of(h).Open(state.Env{Backend: backend, Now: func() int64 { return 1000 }, StreamTime: func() int64 { return 1000 }})
-	return live.(store.KeyValue[K, V]), live
+	return state.Typed(live).(store.KeyValue[K, V]), live
 }
 
 // BenchmarkCount measures a count: one update for each record, and a flush and a commit every

@@ -100,7 +100,7 @@ func TestRestoreAndLoad(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kv := loaded.(store.KeyValue[string, string])
+	kv := state.Typed(loaded).(store.KeyValue[string, string])
 	e, ok = kv.Entry("a")
 	if !ok || e.Value != "" || e.Time.UnixMilli() != 7 || kv.Len() != 1 {
 		t.Errorf("loaded %+v, %v, %d", e, ok, kv.Len())

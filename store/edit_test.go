@@ -30,7 +30,7 @@ func TestErasedVersionsStayAwayAfterARestore(t *testing.T) {
 			live.Committed()
 		}
 		for i := range int64(12) {
-			live.(state.Versions[string, int64]).Write("ab"[:1+rng.IntN(2)], i, rng.IntN(4) > 0, 6*i+rng.Int64N(15))
+			state.Typed(live).(state.Versions[string, int64]).Write("ab"[:1+rng.IntN(2)], i, rng.IntN(4) > 0, 6*i+rng.Int64N(15))
 		}
 		commit(func([]byte) {})
 		var found []state.Found
@@ -51,7 +51,7 @@ func TestErasedVersionsStayAwayAfterARestore(t *testing.T) {
 		})
 		for i, s := range []state.Live{live, restored} {
 			for at := range int64(100) {
-				if v, _, ok := s.(state.Versions[string, int64]).At("a", at); ok {
+				if v, _, ok := state.Typed(s).(state.Versions[string, int64]).At("a", at); ok {
 					t.Fatalf("seed %d: store %d has %d at %d", seed, i, v, at)
 				}
 			}

@@ -57,7 +57,7 @@ func newFixtureOn[K comparable, V any](
 		Now: func() int64 { return w.time }, StreamTime: func() int64 { return w.stream },
 		Deleted: func(key []byte) { w.deleted = append(w.deleted, string(key)) },
 	})
-	w.kv, w.table = w.live.(store.KeyValue[K, V]), w.live.(state.Table[K, V])
+	w.kv, w.table = state.Typed(w.live).(store.KeyValue[K, V]), state.Typed(w.live).(state.Table[K, V])
 	return w
 }
 

@@ -2,7 +2,9 @@ package store
 
 import (
 	"fmt"
+	"reflect"
 	"runtime"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/seal"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -71,20 +73,7 @@ func NewKeyValue[K comparable, V any](
 	name string, key serde.Serde[K], value serde.Serde[V], bound Bound, opts ...Option,
 ) KeyValueHandle[K, V] {
 	d := &state.Decl{Name: name, Kind: "keyvalue"}
-	if _, file, line, ok := runtime.Caller(1); ok {
-		d.Place = fmt.Sprintf("%s:%d", file, line)
-	}
-	describe(d, key, value)
-	bound.declare(d)
-	for _, o := range opts {
-		if o != nil {
-			o.declare(d)
-		}
-	}
-	opens(d, key, value, func(env state.Env, key serde.Serde[K], value serde.Serde[V]) state.Live {
-		return openKeyValue(d, env, key, value)
-	})
-	reads(d, key, value, func(r *reader[K, V]) any { return KeyValueReader[K, V](keyValueReader[K, V]{r}) })
+	declare(d, codecOf(key), codecOf(value), &bound, opts, openKeyValue[K, V], readKeyValue[K, V])
 	return KeyValueHandle[K, V]{base{hook: state.HookOf(d)}}
 }
 
@@ -95,17 +84,43 @@ func (h KeyValueHandle[K, V]) reads() KeyValueReader[K, V] { return nil }
 func (h KeyValueHandle[K, V]) keys(K)                      {}
 
 func (h KeyValueHandle[K, V]) readNone(v state.View) any {
-	return KeyValueReader[K, V](keyValueReader[K, V]{unnamed[K, V](v)})
+	return readKeyValue[K, V](unnamed(v))
+}
+
+// declare completes a declaration, and adds a fault for each mistake in it. bound is nil for stores
+// that have a retention instead. The user must have called the caller of declare, because the
+// declaration's place is taken from there.
+func declare(d *state.Decl, key, value *codec, bound *Bound, opts []Option, open opener, read func(*reader) any) {
+	if _, file, line, ok := runtime.Caller(2); ok {
+		d.Place = fmt.Sprintf("%s:%d", file, line)
+	}
+	describe(d, key.typ, key.serde, value.serde)
+	switch {
+	case d.Kind == "versioned":
+		declareHistory(d, *bound)
+	case bound != nil:
+		bound.declare(d)
+	case d.Retention < 1:
+		addFault(d, fmt.Sprintf("with a retention of %v nothing is kept", time.Duration(d.Retention)*time.Millisecond),
+			"give the time for which "+d.Kind+"s are needed, at least one millisecond")
+		d.Retention = 0
+	}
+	for _, o := range opts {
+		if o != nil {
+			o.declare(d)
+		}
+	}
+	opens(d, key, value, open, read)
 }
 
 // describe sets the names of the serdes. It adds a fault for each mistake in the store's name, the
 // type of the keys, and the serdes.
-func describe[K comparable, V any](d *state.Decl, key serde.Serde[K], value serde.Serde[V]) {
+func describe(d *state.Decl, keyType reflect.Type, key, value any) {
 	if problem := illegal(d.Name); problem != "" {
 		addFault(d, problem,
 			"a store's name is part of a topic's name: letters, digits, '.', '_' and '-', at most 200 of them")
 	}
-	if problem, remedy := state.BadKey[K](); problem != "" {
+	if problem, remedy := state.BadKeyType(keyType); problem != "" {
 		addFault(d, problem, remedy)
 	}
 	d.KeySerdes, d.ValueSerdes = []any{key}, []any{value}

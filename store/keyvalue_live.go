@@ -5,169 +5,114 @@ import (
 	"iter"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/packed"
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// keyValue is a task's key-value store. Processors use it as a KeyValue, operators as a
-// state.Table, and the commit cycle as a state.Live.
+// keyValue is the front of a key-value store. Processors use it as a KeyValue, and operators as a
+// state.Table.
 type keyValue[K comparable, V any] struct {
-	valued[V]
-	keySerde serde.Serde[K]
-	rows     *part
+	rows   *rows.Table
+	keys   keys[K]
+	values values[V]
 }
 
 var (
 	_ KeyValue[string, int]    = (*keyValue[string, int])(nil)
-	_ state.Live               = (*keyValue[string, int])(nil)
 	_ state.Table[string, int] = (*keyValue[string, int])(nil)
 	_ state.Encoder[string]    = (*keyValue[string, int])(nil)
 )
 
-func openKeyValue[K comparable, V any](
-	d *state.Decl, env state.Env, key serde.Serde[K], value serde.Serde[V],
-) *keyValue[K, V] {
-	s := &keyValue[K, V]{keySerde: key}
-	s.valued.init(d, env, value)
-	n, _ := env.Backend.Count(env.Slot)
-	s.rows = s.addPart(0, n > 0)
-	return s
-}
-
-// encodeKey returns the encoded key. The bytes lie in s.kb, which the next call overwrites.
-func (s *keyValue[K, V]) encodeKey(key K) []byte {
-	s.check()
-	b, err := s.keySerde.Encode(s.kb[:0], key)
-	switch {
-	case err != nil:
-		s.refuse("encode key %v: %w", key, err)
-	case b == nil:
-		s.refuse("the serde encodes key %v as null, and a store has no null keys", key)
-	case len(b) > s.maxKey():
-		s.refuse("%w: a key of %d bytes, at most %d are possible", state.ErrTooLarge, len(b), s.maxKey())
-	}
-	s.kb = b
-	return b
-}
-
-// entry returns the row of a key for a write.
-func (s *keyValue[K, V]) entry(key K, isBlind bool) packed.Ref {
-	return s.find(s.rows, s.encodeKey(key), isBlind)
+func openKeyValue[K comparable, V any](d *state.Decl, env state.Env, key, value *codec) state.Live {
+	t := rows.NewTable(d, env)
+	s := &keyValue[K, V]{rows: t, keys: keys[K]{serde: key.serde.(serde.Serde[K]), m: &t.Memory}}
+	s.values.init(&t.Memory, value)
+	t.Types = rows.Types{Fronts: state.Fronts{Processor: s, Operator: s}, Key: key, Value: value}
+	return t
 }
 
 // Get returns the value and whether there is one.
-func (s *keyValue[K, V]) Get(key K) (value V, ok bool) {
-	v, at, ok := s.get(s.look(s.rows, s.encodeKey(key)))
-	if !ok || s.gone(at) {
-		return value, false
-	}
-	return v, true
+func (s *keyValue[K, V]) Get(key K) (V, bool) {
+	name := s.keys.encode(key)
+	value, cell, at, ok := s.rows.Last(name)
+	ok = ok && !s.rows.Gone(at)
+	return s.values.get(name, value, cell, ok), ok
 }
 
 // Entry returns the value together with the time of its last write.
 func (s *keyValue[K, V]) Entry(key K) (Entry[K, V], bool) {
-	v, at, ok := s.get(s.look(s.rows, s.encodeKey(key)))
-	if !ok || s.gone(at) {
+	v, at, ok := s.Last(key)
+	if !ok || s.rows.Gone(at) {
 		return Entry[K, V]{}, false
 	}
 	return Entry[K, V]{Key: key, Value: v, Time: time.UnixMilli(at)}, true
 }
 
 // Put sets the value.
-func (s *keyValue[K, V]) Put(key K, value V) {
-	s.overwrite(s.rows, s.encodeKey(key), value, s.env.Now())
-}
+func (s *keyValue[K, V]) Put(key K, value V) { s.put(key, value, s.rows.Env().Now()) }
 
 // PutAt sets the value and its time.
-func (s *keyValue[K, V]) PutAt(key K, value V, at time.Time) {
-	s.overwrite(s.rows, s.encodeKey(key), value, at.UnixMilli())
+func (s *keyValue[K, V]) PutAt(key K, value V, at time.Time) { s.put(key, value, at.UnixMilli()) }
+
+// put encodes the value before it looks for the row: Blind may add a row without value, which must
+// not stay if the serde fails.
+func (s *keyValue[K, V]) put(key K, value V, at int64) {
+	var e rows.Entry
+	name := s.keys.encode(key)
+	b := s.values.prepare(name, value)
+	s.rows.Blind(&e, name)
+	s.values.put(&e, value, b, at)
 }
 
 // Delete removes the entry.
-func (s *keyValue[K, V]) Delete(key K) {
-	s.delete(s.rows, s.entry(key, true), s.env.Now())
-}
+func (s *keyValue[K, V]) Delete(key K) { s.rows.Set(s.keys.encode(key), nil, s.rows.Env().Now()) }
 
-// Update replaces the value by the result of f.
+// Update replaces the value by the result of f, which may use the store.
 func (s *keyValue[K, V]) Update(key K, f func(old V, ok bool) (V, bool)) {
-	ref, moves := s.entry(key, false), s.moves
-	old, at, ok := s.get(s.rows.Row(ref))
-	if ok && s.gone(at) {
-		var zero V
-		old, ok = zero, false
-	}
-	value, keep := f(old, ok)
-	s.replace(key, ref, moves, value, s.env.Now(), keep, false)
-}
-
-// replace writes the result of the function that was passed to Update or Modify. The function may
-// have used the store, so the row may have moved. If always is true, a delete is written even if
-// there was no entry.
-func (s *keyValue[K, V]) replace(key K, ref packed.Ref, moves uint64, value V, at int64, keep, always bool) {
-	s.check()
-	if s.moves != moves {
-		ref = s.entry(key, false)
-	}
-	if keep {
-		s.put(s.rows, ref, value, at)
-		return
-	}
-	if _, has := s.timeNow(s.rows.Row(ref)); has || always {
-		s.delete(s.rows, ref, at)
+	var e rows.Entry
+	value, cell, at, ok := s.rows.Open(&e, s.keys.encode(key))
+	ok = ok && !s.rows.Gone(at)
+	if v, keep := f(s.values.get(e.Name(), value, cell, ok), ok); keep {
+		s.values.put(&e, v, s.values.prepare(e.Name(), v), s.rows.Env().Now())
+	} else if _, _, _, has := s.rows.Read(&e); has {
+		s.rows.Write(&e, nil, s.rows.Env().Now())
 	}
 }
 
 // Lookup returns the value and its time. It also returns the expired entry for which Env.Deleted is
 // being called.
-func (s *keyValue[K, V]) Lookup(key K) (value V, at int64, ok bool) {
-	v, at, ok := s.get(s.look(s.rows, s.encodeKey(key)))
-	if !ok || s.gone(at) && !(s.ages.shows && s.ages.shown == string(s.kb)) {
-		return value, 0, false
+func (s *keyValue[K, V]) Lookup(key K) (v V, at int64, ok bool) {
+	name := s.keys.encode(key)
+	value, cell, at, ok := s.rows.Last(name)
+	if !ok || s.rows.Gone(at) && !s.rows.IsShown(name) {
+		return v, 0, false
 	}
-	return v, at, true
+	return s.values.get(name, value, cell, true), at, true
 }
 
 // Last returns the value and its time, even if the entry has expired.
-func (s *keyValue[K, V]) Last(key K) (value V, at int64, ok bool) {
-	return s.get(s.look(s.rows, s.encodeKey(key)))
+func (s *keyValue[K, V]) Last(key K) (V, int64, bool) {
+	name := s.keys.encode(key)
+	value, cell, at, ok := s.rows.Last(name)
+	return s.values.get(name, value, cell, ok), at, ok
 }
 
 // Encoded returns the encoded value.
 func (s *keyValue[K, V]) Encoded(key K) (value []byte, ok bool) {
-	row := s.look(s.rows, s.encodeKey(key))
-	at, ok := s.timeNow(row)
-	switch {
-	case !ok || s.gone(at):
-		return nil, false
-	case !row.Has(open):
-		return row.Value()[s.lead()+timeSize:], true
-	case s.values == nil:
-		return s.open.list[row.Link()].value[timeSize:], true
-	}
-	value, err := s.values.encoded(row.Link())
-	if err != nil {
-		s.refuse("encode the value of key %x: %w", row.Key(), err)
-	}
-	return value, true
+	value, _, ok = s.rows.Get(s.keys.encode(key))
+	return value, ok
 }
 
 // Modify replaces the value by the result of f. An entry that has expired is removed first.
 func (s *keyValue[K, V]) Modify(key K, f func(old V, at int64, ok bool) (V, int64, bool)) {
-	ref := s.entry(key, false)
-	old, at, ok := s.get(s.rows.Row(ref))
-	if ok && s.gone(at) {
-		s.expel(bytes.Clone(s.kb))
-		ref = s.entry(key, false)
-		old, at, ok = s.get(s.rows.Row(ref))
-	}
-	moves := s.moves
-	value, newAt, keep := f(old, at, ok)
-	s.replace(key, ref, moves, value, newAt, keep, true)
+	var e rows.Entry
+	value, cell, at, ok := s.rows.Renew(&e, s.keys.encode(key))
+	s.values.modify(&e, value, cell, at, ok, f)
 }
 
 // DecodeKey decodes a key.
-func (s *keyValue[K, V]) DecodeKey(name []byte) (K, error) { return s.keySerde.Decode(name) }
+func (s *keyValue[K, V]) DecodeKey(name []byte) (K, error) { return s.keys.serde.Decode(name) }
 
 // Range visits keys in ascending order.
 func (s *keyValue[K, V]) Range(from, to K) iter.Seq2[K, V] { return s.between(from, to, false) }
@@ -177,38 +122,24 @@ func (s *keyValue[K, V]) RangeBackward(from, to K) iter.Seq2[K, V] { return s.be
 
 func (s *keyValue[K, V]) between(from, to K, reverse bool) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		first, end := s.bounds(from, to)
-		s.each(first, end, reverse, yield)
+		first := bytes.Clone(s.keys.encode(from))
+		s.each(first, append(bytes.Clone(s.keys.encode(to)), 0), reverse, yield)
 	}
-}
-
-// bounds returns the range of encoded keys from from to to, both included.
-func (s *keyValue[K, V]) bounds(from, to K) (first, end []byte) {
-	first = bytes.Clone(s.encodeKey(from))
-	return first, append(bytes.Clone(s.encodeKey(to)), 0)
 }
 
 // Prefix visits the keys whose encoded form starts with prefix.
 func (s *keyValue[K, V]) Prefix(prefix []byte) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { s.each(prefix, after(prefix), false, yield) }
+	return func(yield func(K, V) bool) { s.each(prefix, rows.After(prefix), false, yield) }
 }
 
 // All visits all entries.
-func (s *keyValue[K, V]) All() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { s.each(nil, nil, false, yield) }
-}
+func (s *keyValue[K, V]) All() iter.Seq2[K, V] { return s.Prefix(nil) }
 
 func (s *keyValue[K, V]) each(from, to []byte, reverse bool, yield func(K, V) bool) {
-	s.scan(from, to, reverse, func(f found) bool { return yield(s.keyOf(f.name), s.valueOf(f)) })
-}
-
-func (s *keyValue[K, V]) keyOf(name []byte) K {
-	key, err := s.keySerde.Decode(name)
-	if err != nil {
-		s.fail("decode key %x: %w", name, err)
-	}
-	return key
+	s.rows.Scan(from, to, reverse, func(f rows.Found) bool {
+		return yield(s.keys.decode(f.Name), s.values.get(f.Name, f.Value, f.Cell, true))
+	})
 }
 
 // Len returns the exact number of entries.
-func (s *keyValue[K, V]) Len() int64 { return s.count() }
+func (s *keyValue[K, V]) Len() int64 { return s.rows.Len() }

@@ -208,7 +208,7 @@ func TestBroken(t *testing.T) {
 		},
 	} {
 		w.kv = nil
-		w.kv, _ = w.live.(store.KeyValue[string, int64])
+		w.kv, _ = state.Typed(w.live).(store.KeyValue[string, int64])
 		p, ok := caught(func() { w.kv.Get("b"); f() }).(state.Broken)
 		if !ok || p.Store != "counts" || !errors.Is(p, w.backend.err) {
 			t.Errorf("%s: panic %v", name, p)

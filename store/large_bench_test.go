@@ -41,7 +41,7 @@ func countOnDisk(b *testing.B, keys int, isFull bool) {
 	live := state.Of(h).Open(state.Env{Backend: disk, Budget: budget, Now: now, StreamTime: now})
 	defer live.Close()
 	t := &cycle{b: b, disk: disk, live: live, budget: budget, began: time.Now()}
-	table := live.(state.Table[string, int64])
+	table := state.Typed(live).(state.Table[string, int64])
 	add := func(old, at int64, _ bool) (int64, int64, bool) { return old + 1, at, true }
 	key := []byte("key-\x00\x00\x00\x00\x00\x00\x00\x00")
 	count := func(i int) {

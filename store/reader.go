@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Errors of readers for a partition that cannot answer now. Wait a little, and ask again.
@@ -55,26 +55,28 @@ type KeyValueReader[K comparable, V any] interface {
 }
 
 // reader is the common part of all readers.
-type reader[K comparable, V any] struct {
-	decl  *state.Decl
-	view  state.View
-	key   serde.Serde[K]
-	value serde.Serde[V]
-	codec atomic.Pointer[codec[K, V]] // nil before the first call
+type reader struct {
+	decl       *state.Decl
+	view       state.View
+	key, value *codec
+	bound      atomic.Pointer[bound] // nil before the first call
 }
 
-// codec has the serdes of a store, bound to their topic.
-type codec[K comparable, V any] struct {
-	key         serde.Serde[K]
-	value       serde.Serde[V]
-	partitionOf func(K) (int32, error) // returns the partition of a key; nil if only the tasks know it
-	isGuess     bool                   // the key may be in another partition
+// bound has the serdes of a store, bound to their topic.
+type bound struct {
+	key, value  *codec
+	partitionOf func(key any) (int32, error) // nil if only the tasks know the partition of a key
+	isGuess     bool                         // the key may be in another partition
 }
 
-// reads sets how a declared store is read.
-func reads[K comparable, V any](d *state.Decl, key serde.Serde[K], value serde.Serde[V], open func(*reader[K, V]) any) {
-	d.Read = func(v state.View) any { return open(&reader[K, V]{decl: d, view: v, key: key, value: value}) }
+// result is an entry that a query has found.
+type result struct {
+	key, value any
+	at, lo, hi int64 // as in state.Found
 }
+
+// results are the entries that a query finds. The query ends with the first error of visit.
+type results func(visit func(result) error) error
 
 func init() {
 	state.ReadNone = func(h state.Declared, v state.View) any {
@@ -83,48 +85,41 @@ func init() {
 }
 
 // unnamed returns the reader of a handle that names no store.
-func unnamed[K comparable, V any](v state.View) *reader[K, V] {
-	return &reader[K, V]{decl: new(state.Decl), view: v}
-}
+func unnamed(v state.View) *reader { return &reader{decl: new(state.Decl), view: v} }
 
-// bind returns the codec. It may ask a server about the serdes at its first call.
-func (r *reader[K, V]) bind(ctx context.Context) (*codec[K, V], error) {
+// bind returns the serdes. It may ask a server about them at its first call.
+func (r *reader) bind(ctx context.Context) (*bound, error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, r.failed(err)
 	}
 	if err := r.view.Err(); err != nil {
 		return nil, r.failed(err)
 	}
-	if c := r.codec.Load(); c != nil {
+	if c := r.bound.Load(); c != nil {
 		return c, nil
 	}
-	c, topic, use := new(codec[K, V]), r.view.Topic(), serde.Owns
-	if topic == r.decl.Source {
-		use = serde.Copies
+	key, value, unbound := bindBoth(ctx, r.decl, r.view.Topic(), r.key, r.value)
+	if unbound != nil {
+		return nil, r.failed(unbound.Err)
 	}
-	var err error
-	if c.key, err = serde.Bind(ctx, r.key, serde.Target{Topic: topic, Key: true, Use: use}); err != nil {
-		return nil, r.failed(err)
-	}
-	if c.value, err = serde.Bind(ctx, r.value, serde.Target{Topic: topic, Use: use}); err != nil {
-		return nil, r.failed(err)
-	}
-	if partitioner, ok := r.decl.KeyPartitioner.(state.KeyPartitioner[K]); ok {
-		if c.partitionOf, c.isGuess, err = partitioner(ctx, r.view); err != nil {
+	c := &bound{key: key, value: value}
+	if p, ok := r.decl.KeyPartitioner.(state.AnyPartitioner); ok {
+		var err error
+		if c.partitionOf, c.isGuess, err = p.OfAny(ctx, r.view, key.typ); err != nil {
 			return nil, r.failed(err)
 		}
 	}
-	r.codec.Store(c)
+	r.bound.Store(c)
 	return c, nil
 }
 
-func (r *reader[K, V]) failed(err error) error {
+func (r *reader) failed(err error) error {
 	return fmt.Errorf("read store %q: %w", r.decl.Name, err)
 }
 
 // tasks returns the number of tasks that have the store. If the application has just stopped, tasks
 // returns an error, so that the store does not look empty.
-func (r *reader[K, V]) tasks() (int32, error) {
+func (r *reader) tasks() (int32, error) {
 	n := r.view.Tasks()
 	if err := r.view.Err(); n == 0 && err != nil {
 		return 0, r.failed(err)
@@ -134,13 +129,13 @@ func (r *reader[K, V]) tasks() (int32, error) {
 
 // ask asks the partition of a key. If only the tasks know their keys, ask asks one after the other
 // until one of them has an entry. So it does after a wrong guess.
-func (r *reader[K, V]) ask(ctx context.Context, key K, q state.Question,
-	visit func(*codec[K, V], state.Found) error) error {
+func (r *reader) ask(ctx context.Context, key any, q state.Question,
+	visit func(result) error) error {
 	c, err := r.bind(ctx)
 	if err != nil {
 		return err
 	}
-	if q.Key, err = c.key.Encode(nil, key); err != nil {
+	if q.Key, err = c.key.encode(key); err != nil {
 		return r.failed(fmt.Errorf("encode key %v: %w", key, err))
 	}
 	if q.Key == nil || len(q.Key) > state.MaxKey {
@@ -174,8 +169,8 @@ func (r *reader[K, V]) ask(ctx context.Context, key K, q state.Question,
 }
 
 // askAll asks one partition after the other.
-func (r *reader[K, V]) askAll(
-	ctx context.Context, q state.Question, visit func(*codec[K, V], state.Found) error,
+func (r *reader) askAll(
+	ctx context.Context, q state.Question, visit func(result) error,
 ) error {
 	c, err := r.bind(ctx)
 	if err != nil {
@@ -194,13 +189,13 @@ func (r *reader[K, V]) askAll(
 }
 
 // askOne asks one partition. It ends with the first error of visit.
-func (r *reader[K, V]) askOne(ctx context.Context, c *codec[K, V], partition int32, q *state.Question,
-	visit func(*codec[K, V], state.Found) error) (found bool, err error) {
+func (r *reader) askOne(ctx context.Context, c *bound, partition int32, q *state.Question,
+	visit func(result) error) (found bool, err error) {
 	var inside error
 	err = r.view.Ask(ctx, partition, q, func(f state.Found) bool {
 		found = true
 		if inside = context.Cause(ctx); inside == nil {
-			inside = visit(c, f)
+			inside = r.decode(c, f, q.Op == state.OpGet, visit)
 		}
 		return inside == nil
 	})
@@ -216,16 +211,99 @@ func (r *reader[K, V]) askOne(ctx context.Context, c *codec[K, V], partition int
 // errStop is the error with which a loop ends early.
 var errStop = errors.New("stop")
 
-// iterate returns the iterator for what each visits.
-func iterate[E any](each func(visit func(E) error) error) iter.Seq2[E, error] {
-	return func(yield func(E, error) bool) {
-		err := each(func(e E) error {
-			if !yield(e, nil) {
-				return errStop
+// decode passes an entry to visit. The caller of a query for one entry knows its key.
+func (r *reader) decode(c *bound, f state.Found, hasKey bool, visit func(result) error) (err error) {
+	e := result{at: f.At, lo: f.Lo, hi: f.Hi}
+	if r.decl.Ends != nil {
+		e.hi = r.decl.Ends(f.Lo)
+	}
+	if hasKey {
+		e.value, err = c.value.decode(f.Value)
+	} else if e.key, err = c.key.decode(f.Key); err != nil {
+		err = fmt.Errorf("decode key %x: %w", f.Key, err)
+	} else if e.value, err = c.value.decode(f.Value); err != nil {
+		err = fmt.Errorf("decode the value of key %x: %w", f.Key, err)
+	}
+	if err != nil {
+		return err
+	}
+	return visit(e)
+}
+
+// one returns the entry of a key for a question with OpGet.
+func (r *reader) one(ctx context.Context, key any, lo, hi int64) (e result, ok bool, err error) {
+	err = r.ask(ctx, key, state.Question{Op: state.OpGet, Lo: lo, Hi: hi}, func(found result) error {
+		e, ok = found, true
+		return nil
+	})
+	if err != nil {
+		return result{}, false, err
+	}
+	e.key = key
+	return e, ok, nil
+}
+
+// all returns what all partitions answer.
+func (r *reader) all(ctx context.Context, q state.Question) results {
+	return func(visit func(result) error) error { return r.askAll(ctx, q, visit) }
+}
+
+// prefix returns the entries whose encoded keys start with prefix.
+func (r *reader) prefix(ctx context.Context, prefix []byte) results {
+	return r.all(ctx, state.Question{Op: state.OpRange, From: prefix, To: rows.After(prefix)})
+}
+
+// between returns the entries between two keys, both included. A nil key is the end of the store.
+func (r *reader) between(ctx context.Context, from, to any) results {
+	return func(visit func(result) error) error {
+		c, err := r.bind(ctx)
+		if err != nil {
+			return err
+		}
+		q := state.Question{Op: state.OpRange}
+		if from != nil {
+			if q.From, err = c.key.encode(from); err != nil {
+				return r.failed(fmt.Errorf("%w: encode key %v: %w", state.ErrQuestion, from, err))
 			}
-			return nil
-		})
-		if err != nil && !errors.Is(err, errStop) {
+		}
+		if to != nil {
+			if q.To, err = c.key.encode(to); err != nil {
+				return r.failed(fmt.Errorf("%w: encode key %v: %w", state.ErrQuestion, to, err))
+			}
+			q.To = append(q.To, 0)
+		}
+		return r.askAll(ctx, q, visit)
+	}
+}
+
+// during returns the windows or sessions of a time. If key is nil, they are those of all keys.
+func (r *reader) during(ctx context.Context, key any, from, to time.Time) results {
+	q := state.Question{Op: state.OpAll, Lo: from.UnixMilli(), Hi: to.UnixMilli()}
+	if key == nil {
+		return r.all(ctx, q)
+	}
+	q.Op = state.OpFetch
+	return func(visit func(result) error) error { return r.ask(ctx, key, q, visit) }
+}
+
+// each passes the results to yield until it returns false.
+func (rs results) each(yield func(result) bool) error {
+	err := rs(func(e result) error {
+		if !yield(e) {
+			return errStop
+		}
+		return nil
+	})
+	if errors.Is(err, errStop) {
+		return nil
+	}
+	return err
+}
+
+// iterate returns the iterator over results.
+func iterate[E any](rs results, typed func(result) E) iter.Seq2[E, error] {
+	return func(yield func(E, error) bool) {
+		if err := rs.each(func(e result) bool { return yield(typed(e), nil) }); err != nil {
 			var none E
 			yield(none, err)
 		}
@@ -233,7 +311,7 @@ func iterate[E any](each func(visit func(E) error) error) iter.Seq2[E, error] {
 }
 
 // owner returns the instance that has a key.
-func (r *reader[K, V]) owner(ctx context.Context, key K) (Owner, error) {
+func (r *reader) owner(ctx context.Context, key any) (Owner, error) {
 	c, err := r.bind(ctx)
 	if err != nil {
 		return Owner{}, err
@@ -253,74 +331,4 @@ func (r *reader[K, V]) owner(ctx context.Context, key K) (Owner, error) {
 		return Owner{}, fmt.Errorf("read store %q, partition %d: %w", r.decl.Name, p, err)
 	}
 	return Owner{Partition: p, Instance: o.Process, URL: o.URL, IsHere: o.IsHere}, nil
-}
-
-// keyValueReader reads a key-value store.
-type keyValueReader[K comparable, V any] struct{ *reader[K, V] }
-
-// Get returns the value and whether there is one.
-func (r keyValueReader[K, V]) Get(ctx context.Context, key K) (V, bool, error) {
-	e, ok, err := r.Entry(ctx, key)
-	return e.Value, ok, err
-}
-
-// Entry returns the value together with the time of its last write.
-func (r keyValueReader[K, V]) Entry(ctx context.Context, key K) (e Entry[K, V], ok bool, err error) {
-	err = r.ask(ctx, key, state.Question{Op: state.OpGet}, func(c *codec[K, V], f state.Found) (err error) {
-		e.Key, e.Time, ok = key, time.UnixMilli(f.At), true
-		e.Value, err = c.value.Decode(f.Value)
-		return err
-	})
-	if err != nil {
-		return Entry[K, V]{}, false, err
-	}
-	return e, ok, nil
-}
-
-// Range visits the keys between from and to.
-func (r keyValueReader[K, V]) Range(ctx context.Context, from, to K) iter.Seq2[Entry[K, V], error] {
-	return iterate(func(visit func(Entry[K, V]) error) error {
-		c, err := r.bind(ctx)
-		if err != nil {
-			return err
-		}
-		first, err := c.key.Encode(nil, from)
-		if err != nil {
-			return r.failed(fmt.Errorf("encode key %v: %w", from, err))
-		}
-		last, err := c.key.Encode(nil, to)
-		if err != nil {
-			return r.failed(fmt.Errorf("encode key %v: %w", to, err))
-		}
-		return r.between(ctx, first, append(last, 0), visit)
-	})
-}
-
-// Prefix visits the keys whose encoded form starts with prefix.
-func (r keyValueReader[K, V]) Prefix(ctx context.Context, prefix []byte) iter.Seq2[Entry[K, V], error] {
-	return iterate(func(visit func(Entry[K, V]) error) error { return r.between(ctx, prefix, after(prefix), visit) })
-}
-
-// All visits all keys.
-func (r keyValueReader[K, V]) All(ctx context.Context) iter.Seq2[Entry[K, V], error] {
-	return r.Prefix(ctx, nil)
-}
-
-func (r keyValueReader[K, V]) between(ctx context.Context, from, to []byte, visit func(Entry[K, V]) error) error {
-	return r.askAll(ctx, state.Question{Op: state.OpRange, From: from, To: to}, func(c *codec[K, V], f state.Found) error {
-		key, err := c.key.Decode(f.Key)
-		if err != nil {
-			return fmt.Errorf("decode key %x: %w", f.Key, err)
-		}
-		value, err := c.value.Decode(f.Value)
-		if err != nil {
-			return fmt.Errorf("decode the value of key %x: %w", f.Key, err)
-		}
-		return visit(Entry[K, V]{key, value, time.UnixMilli(f.At)})
-	})
-}
-
-// Owner returns the instance that has a key.
-func (r keyValueReader[K, V]) Owner(ctx context.Context, key K) (Owner, error) {
-	return r.owner(ctx, key)
 }

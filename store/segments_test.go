@@ -19,7 +19,7 @@ func TestManySmallSegments(t *testing.T) {
 	now := func() int64 { return 0 }
 	live := state.Of(h).Open(state.Env{Segment: 60_000, Backend: memstore.New(), Budget: budget, Now: now,
 		StreamTime: now})
-	windows := live.(state.Windows[string, int64])
+	windows := state.Typed(live).(state.Windows[string, int64])
 	for i := range int64(segments) {
 		windows.Modify("key", i*60_000, func(int64, int64, bool) (int64, int64, bool) { return i, 0, true })
 	}
@@ -46,7 +46,7 @@ func TestExpiredSegmentsLeaveMemoryBeforeTheCheckpoint(t *testing.T) {
 	budget := state.NewBudget(1 << 30)
 	f := newTimed(store.NewWindow("short", serde.String(), serde.Int64(), time.Second, 2*time.Minute), memstore.NewDisk(),
 		budget)
-	windows := f.live.(state.Windows[string, int64])
+	windows := state.Typed(f.live).(state.Windows[string, int64])
 	for i := range int64(segments) {
 		windows.Modify("key", i*60_000, func(int64, int64, bool) (int64, int64, bool) { return i, 0, true })
 		f.commit(t)
@@ -72,7 +72,7 @@ func TestManySegmentsAreAsFastAsFew(t *testing.T) {
 		took := func(segments int64) time.Duration {
 			live := state.Of(h).Open(state.Env{Segment: 60_000, Backend: memstore.New(), Budget: state.NewBudget(limit), Now: now,
 				StreamTime: now})
-			windows := live.(state.Windows[string, int64])
+			windows := state.Typed(live).(state.Windows[string, int64])
 			began := time.Now()
 			for i := range int64(writes) {
 				windows.Modify("key", i%segments*60_000, func(int64, int64, bool) (int64, int64, bool) { return i, 0, true })

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -39,106 +39,102 @@ type Session[K comparable, V any] interface {
 	Len() int64
 }
 
-// sessions is a task's session store.
-type sessions[K comparable, V any] struct{ timed[K, V] }
+// sessions is the front of a session store for operators.
+type sessions[K comparable, V any] timed[K, V]
 
-var (
-	_ state.Sessions[string, int] = (*sessions[string, int])(nil)
-	_ state.SegmentedLive         = (*sessions[string, int])(nil)
-	_ state.Opener                = (*sessions[string, int])(nil)
-)
+var _ state.Sessions[string, int] = (*sessions[string, int])(nil)
 
-func openSession[K comparable, V any](
-	d *state.Decl, env state.Env, key serde.Serde[K], value serde.Serde[V],
-) *sessions[K, V] {
-	s := &sessions[K, V]{}
-	s.setUp(d, env, key, value, sessionTail)
-	return s
-}
-
-func session[K comparable](key K, start, end int64) placed[K] {
-	return placed[K]{key, place{at: end, from: start}}
+func openSession[K comparable, V any](d *state.Decl, env state.Env, key, value *codec) state.Live {
+	s := openTimed[K, V](d, env, key, value)
+	s.rows.Fronts = state.Fronts{Operator: (*sessions[K, V])(s), Processor: Session[K, V]((*sessionView[K, V])(s))}
+	return s.rows
 }
 
 // Lookup returns the value of exactly this session.
 func (s *sessions[K, V]) Lookup(key K, start, end int64) (V, bool) {
-	value, _, ok := s.lookup(session(key, start, end))
+	value, _, ok := (*timed[K, V])(s).lookup(key, rows.Place{At: end, From: start})
 	return value, ok
 }
 
 // Find visits one key's sessions.
 func (s *sessions[K, V]) Find(key K, from, to int64, visit func(start, end int64, value V) bool) {
-	q := query[K]{key: key, one: true, lo: from, hi: math.MaxInt64, until: to}
-	s.each(q, func(p placed[K], value V, _ int64) bool { return visit(p.from, p.at, value) })
+	s.rows.Each(rows.Query{Key: s.keys.encode(key), Lo: from, Hi: math.MaxInt64, Until: to}, func(f rows.Found) bool {
+		_, p := s.rows.Split(f.Name)
+		return visit(p.From, p.At, s.values.get(f.Name, f.Value, f.Cell, true))
+	})
 }
 
 // Put sets the value of a session. It returns false if the session has expired.
 func (s *sessions[K, V]) Put(key K, start, end int64, value V) bool {
 	if start > end {
-		s.refuse("a session from %d to %d ends before it starts", start, end)
+		s.rows.Refuse("a session from %d to %d ends before it starts", start, end)
 	}
-	return s.set(session(key, start, end), value, s.env.Now())
+	return (*timed[K, V])(s).set(key, rows.Place{At: end, From: start}, value)
 }
 
 // Remove deletes exactly this session.
-func (s *sessions[K, V]) Remove(key K, start, end int64) { s.unset(session(key, start, end)) }
+func (s *sessions[K, V]) Remove(key K, start, end int64) {
+	unset(s.rows, s.keys.encode(key), rows.Place{At: end, From: start})
+}
 
 // Ending visits the sessions of all keys.
 func (s *sessions[K, V]) Ending(from, to int64, visit func(key K, start, end int64, value V) bool) {
-	s.each(query[K]{lo: from, hi: to, until: math.MaxInt64}, func(p placed[K], value V, _ int64) bool {
-		return visit(p.key, p.from, p.at, value)
+	s.rows.Each(rows.Query{Lo: from, Hi: to, Until: math.MaxInt64}, func(f rows.Found) bool {
+		key, p := s.rows.Split(f.Name)
+		return visit(s.keys.decode(key), p.From, p.At, s.values.get(f.Name, f.Value, f.Cell, true))
 	})
 }
 
 // First returns the earliest end of a session that is not before from.
-func (s *sessions[K, V]) First(from int64) (end int64, ok bool) { return s.first(from) }
+func (s *sessions[K, V]) First(from int64) (end int64, ok bool) { return s.rows.First(from) }
 
-// Opened returns the store for processors.
-func (s *sessions[K, V]) Opened() any {
-	return Session[K, V](sessionView[K, V]{timedView[K, V]{&s.timed, sessionKey[K]}, s})
+// Cursor returns a cursor without entries.
+func (s *sessions[K, V]) Cursor() state.Cursor[K, V] {
+	return &cursor[K, V]{(*timed[K, V])(s), s.rows.Cursor()}
 }
 
-// sessionView is a session store for processors.
-type sessionView[K comparable, V any] struct {
-	timedView[K, V]
-	sessions *sessions[K, V]
-}
-
-func sessionOf[K comparable](k window.Key[K]) placed[K] {
-	return session(k.Key, k.Start().UnixMilli(), k.End().UnixMilli())
-}
-
-func sessionKey[K comparable](p placed[K]) window.Key[K] {
-	return window.Of(p.key, time.UnixMilli(p.from), time.UnixMilli(p.at))
-}
+// sessionView is the front of a session store for processors.
+type sessionView[K comparable, V any] timed[K, V]
 
 // Get returns the value.
-func (v sessionView[K, V]) Get(key window.Key[K]) (V, bool) {
-	value, _, ok := v.s.lookup(sessionOf(key))
-	return value, ok
+func (v *sessionView[K, V]) Get(k window.Key[K]) (V, bool) {
+	return (*sessions[K, V])(v).Lookup(k.Key, k.Start().UnixMilli(), k.End().UnixMilli())
 }
 
 // Put sets the value.
-func (v sessionView[K, V]) Put(key window.Key[K], value V) {
-	if p := sessionOf(key); !v.sessions.Put(p.key, p.from, p.at, value) {
-		v.s.env.Drop(expired)
-	}
+func (v *sessionView[K, V]) Put(k window.Key[K], value V) {
+	countExpired(v.rows, (*sessions[K, V])(v).Put(k.Key, k.Start().UnixMilli(), k.End().UnixMilli(), value))
 }
 
 // Delete removes the session.
-func (v sessionView[K, V]) Delete(key window.Key[K]) {
-	if !v.s.unset(sessionOf(key)) {
-		v.s.env.Drop(expired)
-	}
+func (v *sessionView[K, V]) Delete(k window.Key[K]) {
+	p := rows.Place{At: k.End().UnixMilli(), From: k.Start().UnixMilli()}
+	countExpired(v.rows, unset(v.rows, v.keys.encode(k.Key), p))
 }
 
 // Find visits one key's sessions.
-func (v sessionView[K, V]) Find(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
-	return v.find(query[K]{key: key, one: true, lo: from.UnixMilli(), hi: math.MaxInt64, until: to.UnixMilli()})
+func (v *sessionView[K, V]) Find(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(overlapping(from, to, false), &key, nil)
 }
 
 // FindBackward visits one key's sessions in descending order.
-func (v sessionView[K, V]) FindBackward(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
-	return v.find(query[K]{key: key, one: true, lo: from.UnixMilli(), hi: math.MaxInt64, until: to.UnixMilli(),
-		backward: true})
+func (v *sessionView[K, V]) FindBackward(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(overlapping(from, to, true), &key, nil)
+}
+
+// Range visits the sessions of some keys.
+func (v *sessionView[K, V]) Range(first, last K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(during(from, to, false), &first, &last)
+}
+
+// All visits the sessions of all keys.
+func (v *sessionView[K, V]) All(from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(during(from, to, false), nil, nil)
+}
+
+// Len returns the number of sessions.
+func (v *sessionView[K, V]) Len() int64 { return v.rows.Len() }
+
+func overlapping(from, to time.Time, backward bool) rows.Query {
+	return rows.Query{Lo: from.UnixMilli(), Hi: math.MaxInt64, Until: to.UnixMilli(), Backward: backward}
 }

@@ -12,24 +12,23 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/window"
 )
 
 // A reader also answers questions of people: the parameters of a URL. The entries can be written as
 // JSON. See docs/queries.md for the parameters.
 
 var (
-	_ state.Texts = keyValueReader[string, int]{}
-	_ state.Texts = windowReader[string, int]{}
-	_ state.Texts = versionedReader[string, int]{}
+	_ state.Texts = (*keyValueReader[string, int])(nil)
+	_ state.Texts = (*windowReader[string, int])(nil)
+	_ state.Texts = (*versionedReader[string, int])(nil)
 )
 
 // textEntry is an entry for people.
-type textEntry[K comparable, V any] struct {
-	Key   K          `json:"key"`
+type textEntry struct {
+	Key   any        `json:"key"`
 	Start *time.Time `json:"start,omitzero"` // of a window or session
 	End   *time.Time `json:"end,omitzero"`
-	Value V          `json:"value"`
+	Value any        `json:"value"`
 	Time  *time.Time `json:"time,omitzero"` // of the last write
 	From  *time.Time `json:"from,omitzero"` // the value is valid from then on
 	To    *time.Time `json:"to,omitzero"`
@@ -44,55 +43,32 @@ func utc(t time.Time) *time.Time {
 	return &t
 }
 
-// Text answers "key" with one entry, and "from", "to" or "prefix" with a range.
-func (r keyValueReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
-	entry := func(e Entry[K, V]) any { return textEntry[K, V]{Key: e.Key, Value: e.Value, Time: utc(e.Time)} }
+// keyValueText answers "key" with one entry, and "from", "to" or "prefix" with a range.
+func (r *reader) keyValueText(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
+	entry := func(e result) any { return textEntry{Key: e.key, Value: e.value, Time: utc(time.UnixMilli(e.at))} }
 	if q.Has("key") {
-		key, err := keyOf[K](q, "key")
-		return single(func() (any, bool, error) {
-			e, ok, err := r.Entry(ctx, key)
-			return entry(e), ok, err
-		}), true, err
+		key, err := r.keyIn(q, "key")
+		return iterate(r.single(ctx, key, 0), entry), true, err
 	}
 	if q.Has("prefix") {
-		return entries(r.Prefix(ctx, []byte(q.Get("prefix"))), entry), false, nil
+		return iterate(r.prefix(ctx, []byte(q.Get("prefix"))), entry), false, nil
 	}
-	return entries(iterate(func(visit func(Entry[K, V]) error) error {
-		from, to, err := r.bounds(ctx, q)
+	return iterate(func(visit func(result) error) error {
+		from, err := r.keyIn(q, "from")
 		if err != nil {
 			return err
 		}
-		return r.between(ctx, from, to, visit)
-	}), entry), false, nil
-}
-
-// bounds returns the encoded bounds of a range. Each may be missing.
-func (r keyValueReader[K, V]) bounds(ctx context.Context, q url.Values) (from, to []byte, err error) {
-	c, err := r.bind(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	for name, b := range map[string]*[]byte{"from": &from, "to": &to} {
-		if !q.Has(name) {
-			continue
-		}
-		key, err := keyOf[K](q, name)
+		to, err := r.keyIn(q, "to")
 		if err != nil {
-			return nil, nil, err
+			return err
 		}
-		if *b, err = c.key.Encode(nil, key); err != nil {
-			return nil, nil, fmt.Errorf("%w: %s: %w", state.ErrQuestion, name, err)
-		}
-	}
-	if to != nil {
-		to = append(to, 0)
-	}
-	return from, to, nil
+		return r.between(ctx, from, to)(visit)
+	}, entry), false, nil
 }
 
-// Text answers with the windows or sessions between the times "from" and "to": those of "key", or
-// of all keys.
-func (r windowReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
+// windowText answers with the windows or sessions between the times "from" and "to": those of
+// "key", or of all keys.
+func (r *reader) windowText(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
 	from, err := timeIn(q, "from", 0)
 	if err != nil {
 		return nil, false, err
@@ -101,86 +77,59 @@ func (r windowReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[a
 	if err != nil {
 		return nil, false, err
 	}
-	entry := func(e Entry[window.Key[K], V]) any {
-		return textEntry[K, V]{
-			Key:   e.Key.Key,
-			Start: utc(e.Key.Start()),
-			End:   utc(e.Key.End()),
-			Value: e.Value,
-			Time:  utc(e.Time),
-		}
-	}
-	if !q.Has("key") {
-		return entries(r.All(ctx, from, to), entry), false, nil
-	}
-	key, err := keyOf[K](q, "key")
-	return entries(r.Fetch(ctx, key, from, to), entry), false, err
+	key, err := r.keyIn(q, "key")
+	return iterate(r.during(ctx, key, from, to), func(e result) any {
+		return textEntry{Key: e.key, Start: utc(time.UnixMilli(e.lo)), End: utc(time.UnixMilli(e.hi)), Value: e.value,
+			Time: utc(time.UnixMilli(e.at))}
+	}), false, err
 }
 
-// Text answers "key" with the newest value, or with that of the time "at". Without both, it
-// answers with the newest values of all keys.
-func (r versionedReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
+// versionedText answers "key" with the newest value, or with that of the time "at". Without both,
+// it answers with the newest values of all keys.
+func (r *reader) versionedText(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
 	at, err := timeIn(q, "at", math.MaxInt64)
 	if err != nil {
 		return nil, false, err
 	}
+	entry := func(e result) any {
+		from, to := e.validity()
+		return textEntry{Key: e.key, Value: e.value, From: utc(from), To: utc(to)}
+	}
 	if !q.Has("key") && !q.Has("at") {
-		return iterate(func(visit func(any) error) error {
-			return r.askAll(ctx, state.Question{Op: state.OpRange}, func(c *codec[K, V], f state.Found) (err error) {
-				e := textEntry[K, V]{From: utc(time.UnixMilli(f.Lo))}
-				if e.Key, err = c.key.Decode(f.Key); err == nil {
-					e.Value, err = c.value.Decode(f.Value)
-				}
-				if err != nil {
-					return fmt.Errorf("decode the entry of key %x: %w", f.Key, err)
-				}
-				return visit(e)
-			})
-		}), false, nil
+		return iterate(r.prefix(ctx, nil), entry), false, nil
 	}
 	if !q.Has("key") {
 		return nil, false, fmt.Errorf("%w: give a key: only the newest values can be listed", state.ErrQuestion)
 	}
-	key, err := keyOf[K](q, "key")
-	return single(func() (any, bool, error) {
-		v, ok, err := r.AsOf(ctx, key, at)
-		return textEntry[K, V]{Key: key, Value: v.Value, From: utc(v.From), To: utc(v.To)}, ok, err
-	}), true, err
+	key, err := r.keyIn(q, "key")
+	return iterate(r.single(ctx, key, at.UnixMilli()), entry), true, err
 }
 
-// single returns an iterator over one entry, or none.
-func single(get func() (any, bool, error)) iter.Seq2[any, error] {
-	return func(yield func(any, error) bool) {
-		if e, ok, err := get(); ok || err != nil {
-			yield(e, err)
+// single returns one entry, or none.
+func (r *reader) single(ctx context.Context, key any, at int64) results {
+	return func(visit func(result) error) error {
+		e, ok, err := r.one(ctx, key, at, 0)
+		if !ok {
+			return err
 		}
+		return visit(e)
 	}
 }
 
-func entries[E any](from iter.Seq2[E, error], entry func(E) any) iter.Seq2[any, error] {
-	return func(yield func(any, error) bool) {
-		for e, err := range from {
-			if !yield(entry(e), err) {
-				return
-			}
-		}
+// keyIn reads a key from a parameter; nil if the parameter is missing. A string is written as it
+// is, and other types as JSON.
+func (r *reader) keyIn(q url.Values, name string) (_ any, err error) {
+	if !q.Has(name) {
+		return nil, nil
 	}
-}
-
-// keyOf reads a key from a parameter. A string is written as it is, and other types as JSON.
-func keyOf[K comparable](q url.Values, name string) (key K, err error) {
-	text := q.Get(name)
-	if v := reflect.ValueOf(&key).Elem(); v.Kind() == reflect.String {
-		v.SetString(text)
-		return key, nil
+	text, key := q.Get(name), reflect.New(r.key.typ)
+	if r.key.typ.Kind() == reflect.String {
+		key.Elem().SetString(text)
+	} else if err = json.Unmarshal([]byte(text), key.Interface()); err != nil &&
+		json.Unmarshal([]byte(strconv.Quote(text)), key.Interface()) != nil { // a time is a string in JSON
+		return nil, fmt.Errorf("%w: %s: write a key of type %v as JSON: %w", state.ErrQuestion, name, r.key.typ, err)
 	}
-	if err = json.Unmarshal([]byte(text), &key); err == nil {
-		return key, nil
-	}
-	if json.Unmarshal([]byte(strconv.Quote(text)), &key) == nil {
-		return key, nil // a type that is a string in JSON, such as a time
-	}
-	return key, fmt.Errorf("%w: %s: write a key of type %T as JSON: %w", state.ErrQuestion, name, key, err)
+	return key.Elem().Interface(), nil
 }
 
 // timeIn reads a time from a parameter: as RFC 3339 or in ms since 1970.

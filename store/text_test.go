@@ -51,7 +51,7 @@ func TestTextQuestions(t *testing.T) {
 	numbers := store.NewKeyValue("numbers", serde.Int64(), serde.String(), store.FiniteKeys(9))
 	rows := state.Of(numbers).Open(env)
 	for k, v := range []string{"zero", "one", "two"} {
-		rows.(store.KeyValue[int64, string]).Put(int64(k), v)
+		state.Typed(rows).(store.KeyValue[int64, string]).Put(int64(k), v)
 	}
 	env.Slot = 2
 	windows := store.NewWindow("windows", serde.String(), serde.Int64(), 10*time.Millisecond, time.Hour)
@@ -63,8 +63,8 @@ func TestTextQuestions(t *testing.T) {
 	env.Slot = 4
 	prices := store.NewVersioned("prices", serde.String(), serde.Int64(), store.FiniteKeys(9), time.Hour)
 	history := state.Of(prices).Open(env)
-	history.(store.Versioned[string, int64]).Put("a", 1, time.UnixMilli(10))
-	history.(store.Versioned[string, int64]).Put("a", 2, time.UnixMilli(20))
+	state.Typed(history).(store.Versioned[string, int64]).Put("a", 1, time.UnixMilli(10))
+	state.Typed(history).(store.Versioned[string, int64]).Put("a", 2, time.UnixMilli(20))
 	for _, c := range []struct {
 		h           state.Declared
 		live        state.Live
@@ -108,7 +108,7 @@ func TestKeyThatIsTextInJSON(t *testing.T) {
 	live := state.Of(days).Open(state.Env{Backend: memstore.New(), Now: func() int64 { return 7 },
 		StreamTime: func() int64 { return 7 }})
 	day := time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC)
-	live.(store.KeyValue[time.Time, int64]).Put(day, 5)
+	state.Typed(live).(store.KeyValue[time.Time, int64]).Put(day, 5)
 	if got, err := asked(t, days, live, "key=2026-01-31T00:00:00Z"); !strings.Contains(got, `"value":5`) || err != nil {
 		t.Errorf("%s, %v", got, err)
 	}

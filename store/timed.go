@@ -1,209 +1,125 @@
 package store
 
 import (
-	"encoding/binary"
-	"fmt"
+	"bytes"
 	"iter"
 	"math"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/packed"
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
 )
 
-// timed is the common part of window stores and session stores. An entry has a key and a place in
-// time. The place decides in which segment the entry lies, and when it expires.
-//
-// The first query in order builds trees of the rows in memory. So a query reads a segment without
-// the backend if memory has all its rows.
+// timed is what the fronts of window stores and session stores have in common. They are other types
+// of the same struct: if they embedded it, Go would compile its methods for each of them.
 type timed[K comparable, V any] struct {
-	valued[V]
-	segmented
-	keySerde serde.Serde[K]
-	items    []timedItem // scratch
+	rows   *rows.Timed
+	keys   keys[K]
+	values values[V]
+	ends   func(start int64) int64 // nil for sessions
 }
 
-// placed is a key with a place in time.
-type placed[K comparable] struct {
-	key K
-	place
-}
-
-// place is an entry's place in time. The entry expires by the time in at.
-type place struct {
-	at   int64 // a window's start, or a session's end
-	from int64 // a session's start; 0 for windows
-}
-
-// A name is the encoded key followed by the place, as in Kafka Streams. A window's place is its
-// start and a sequence number, which is always 0 here. A session's place is its end and its start.
-const (
-	windowTail  = 12
-	sessionTail = 16
-)
-
-func (s *timed[K, V]) setUp(d *state.Decl, env state.Env, key serde.Serde[K], value serde.Serde[V], tail int) {
-	s.keySerde = key
-	s.valued.init(d, env, value)
-	s.segmented.init(&s.memory, d.Retention+d.Beyond, tail)
-}
-
-// encodeName returns the name of an entry. The bytes lie in s.kb, which the next call overwrites.
-func (s *timed[K, V]) encodeName(p placed[K]) []byte {
-	b, err := s.keySerde.Encode(s.kb[:0], p.key)
-	switch {
-	case err != nil:
-		s.refuse("encode key %v: %w", p.key, err)
-	case b == nil:
-		s.refuse("the serde encodes key %v as null, and a store has no null keys", p.key)
-	case len(b)+s.tail > state.MaxKey:
-		s.refuse("%w: a key of %d bytes, at most %d are possible", state.ErrTooLarge, len(b), state.MaxKey-s.tail)
-	}
-	s.kb = appendPlace(b, p.place, s.tail)
-	return s.kb
-}
-
-func appendPlace(b []byte, p place, tail int) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(p.at))
-	if tail == windowTail {
-		return append(b, 0, 0, 0, 0)
-	}
-	return binary.BigEndian.AppendUint64(b, uint64(p.from))
-}
-
-func placeOf(name []byte, tail int) (p place) {
-	n := len(name) - tail
-	p.at = int64(binary.BigEndian.Uint64(name[n:]))
-	if tail == sessionTail {
-		p.from = int64(binary.BigEndian.Uint64(name[n+8:]))
-	}
-	return p
-}
-
-// readName splits a name into key and place. It returns an error for a name that this store would
-// not have written.
-func (s *timed[K, V]) readName(name []byte) (p placed[K], err error) {
-	n := len(name) - s.tail
-	if n < 0 {
-		return p, fmt.Errorf("a key of %d bytes, at least %d are needed for its place in time", len(name), s.tail)
-	}
-	p.place = placeOf(name, s.tail)
-	if p.at < 0 || p.from < 0 {
-		return p, fmt.Errorf("key %x lies before 1970", name)
-	}
-	if s.tail == windowTail && name[n+8]|name[n+9]|name[n+10]|name[n+11] != 0 {
-		return p, fmt.Errorf("key %x has a sequence number, as in a store that keeps duplicates", name)
-	}
-	if p.key, err = s.keySerde.Decode(name[:n]); err != nil {
-		return p, fmt.Errorf("decode the key: %w", err)
-	}
-	return p, nil
-}
-
-// entry returns the part and the row of an entry for a write.
-func (s *timed[K, V]) entry(p placed[K], isBlind bool) (*part, packed.Ref) {
-	in := s.part(p.at)
-	return in, s.find(in, s.encodeName(p), isBlind)
+func openTimed[K comparable, V any](d *state.Decl, env state.Env, key, value *codec) *timed[K, V] {
+	t := rows.NewTimed(d, env)
+	s := &timed[K, V]{rows: t, keys: keys[K]{serde: key.serde.(serde.Serde[K]), m: &t.Memory}, ends: d.Ends}
+	s.values.init(&t.Memory, value)
+	t.Key, t.Value, t.CheckKey = key, value, s.keys.check
+	return s
 }
 
 // lookup returns the value at a place and the time of its last write.
-func (s *timed[K, V]) lookup(p placed[K]) (value V, at int64, ok bool) {
-	s.check()
-	if s.before(p.at) {
-		return value, 0, false
-	}
-	return s.get(s.look(s.part(p.at), s.encodeName(p)))
-}
-
-// modify replaces the value at a place by the result of f. It returns false if the place has
-// expired.
-func (s *timed[K, V]) modify(p placed[K], f func(old V, at int64, ok bool) (V, int64, bool)) bool {
-	s.check()
-	if !s.admits(p.place) {
-		return false
-	}
-	in, ref := s.entry(p, false)
-	moves := s.moves
-	value, newAt, keep := f(s.get(in.Row(ref)))
-	s.check()
-	if s.moves != moves {
-		in, ref = s.entry(p, false)
-	}
-	if keep {
-		s.put(in, ref, value, newAt)
-	} else {
-		s.delete(in, ref, newAt)
-	}
-	s.clock.Observe(p.at)
-	return true
+func (s *timed[K, V]) lookup(key K, p rows.Place) (V, int64, bool) {
+	b := s.keys.encode(key)
+	value, cell, at, ok := s.rows.Get(b, p)
+	return s.values.get(b, value, cell, ok), at, ok
 }
 
 // set sets the value at a place. It returns false if the place has expired.
-func (s *timed[K, V]) set(p placed[K], value V, at int64) bool {
-	s.check()
-	if !s.admits(p.place) {
+func (s *timed[K, V]) set(key K, p rows.Place, value V) bool {
+	if !s.rows.Admits(p) {
 		return false
 	}
-	s.overwrite(s.part(p.at), s.encodeName(p), value, at)
-	s.clock.Observe(p.at)
+	var e rows.Entry
+	name := s.keys.encode(key)
+	b := s.values.prepare(name, value)
+	s.rows.Blind(&e, name, p)
+	s.values.put(&e, value, b, s.rows.Env().Now())
 	return true
 }
 
-// unset deletes the entry at a place, and returns false if the place has expired. It does not look
-// whether there is an entry, so the changelog always gets a delete.
-func (s *timed[K, V]) unset(p placed[K]) bool {
-	s.check()
-	if !s.admits(p.place) {
-		return false
+// unset deletes the entry at a place, and returns false if the place has expired.
+func unset(t *rows.Timed, key []byte, p rows.Place) bool { return t.Set(key, p, nil, t.Env().Now()) }
+
+func countExpired(t *rows.Timed, isWritten bool) {
+	if !isWritten {
+		t.Env().Drop(rows.Expired)
 	}
-	in, ref := s.entry(p, true)
-	s.delete(in, ref, s.env.Now())
-	s.clock.Observe(p.at)
-	return true
 }
 
-// admits reports whether a place may be written to, which is so until it expires. A time before
-// 1970 is a mistake of the caller: as unsigned bytes, it would sort after all other times.
-func (s *timed[K, V]) admits(p place) bool {
-	if p.at < 0 || p.from < 0 {
-		s.refuse("windows do not start before 1970: a time of %d ms", min(p.at, p.from))
-	}
-	return !s.before(p.at)
+func during(from, to time.Time, backward bool) rows.Query {
+	return rows.Query{Lo: from.UnixMilli(), Hi: to.UnixMilli(), Until: math.MaxInt64, Backward: backward}
 }
 
-// timedView has what window and session stores for processors have in common.
-type timedView[K comparable, V any] struct {
-	s *timed[K, V]
-	// key returns a key with its window or session.
-	key func(placed[K]) window.Key[K]
-}
-
-// All visits the entries of all keys.
-func (v timedView[K, V]) All(from, to time.Time) iter.Seq2[window.Key[K], V] {
-	return v.find(query[K]{lo: from.UnixMilli(), hi: to.UnixMilli(), until: math.MaxInt64})
-}
-
-// Range visits the entries of some keys.
-func (v timedView[K, V]) Range(first, last K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+// find visits the entries of all keys, those of the key first, or those from first to last.
+func (s *timed[K, V]) find(q rows.Query, first, last *K) iter.Seq2[window.Key[K], V] {
 	return func(yield func(window.Key[K], V) bool) {
-		v.s.check()
-		wants := v.s.keysBetween(first, last)
-		v.All(from, to)(func(k window.Key[K], value V) bool { return !wants(k.Key) || yield(k, value) })
-	}
-}
-
-func (v timedView[K, V]) find(q query[K]) iter.Seq2[window.Key[K], V] {
-	return func(yield func(window.Key[K], V) bool) {
-		v.s.each(q, func(p placed[K], value V, _ int64) bool {
-			if q.one {
-				p.key = q.key // not a copy that was decoded
+		var from, to []byte
+		q := q
+		if last != nil {
+			from = bytes.Clone(s.keys.encode(*first))
+			to = bytes.Clone(s.keys.encode(*last))
+		} else if first != nil {
+			q.Key = s.keys.encode(*first)
+		}
+		eachBetween(s.rows, q, from, to, s.ends, func(f rows.Found, name []byte, start, end time.Time) bool {
+			var key K
+			if q.Key != nil {
+				key = *first // not a copy that was decoded
+			} else {
+				key = s.keys.decode(name)
 			}
-			return yield(v.key(p), value)
+			return yield(window.Of(key, start, end), s.values.get(f.Name, f.Value, f.Cell, true))
 		})
 	}
 }
 
-// Len returns the number of entries.
-func (v timedView[K, V]) Len() int64 { return v.s.count() }
+// eachBetween visits the entries of a query whose encoded keys lie in [from, to], or all of them if
+// to is nil.
+func eachBetween(t *rows.Timed, q rows.Query, from, to []byte, ends func(int64) int64,
+	visit func(f rows.Found, key []byte, start, end time.Time) bool) {
+	t.Each(q, func(f rows.Found) bool {
+		key, p := t.Split(f.Name)
+		if to != nil && (bytes.Compare(key, from) < 0 || bytes.Compare(key, to) > 0) {
+			return true
+		}
+		if ends != nil {
+			p = rows.Place{From: p.At, At: ends(p.At)}
+		}
+		return visit(f, key, time.UnixMilli(p.From), time.UnixMilli(p.At))
+	})
+}
+
+// cursor implements state.Cursor.
+type cursor[K comparable, V any] struct {
+	s    *timed[K, V]
+	rows *rows.Cursor
+}
+
+// Select implements state.Cursor.
+func (c *cursor[K, V]) Select(from, to int64) { c.rows.Select(from, to) }
+
+// Peek implements state.Cursor.
+func (c *cursor[K, V]) Peek() (at int64, ok bool) { return c.rows.Peek() }
+
+// Skip implements state.Cursor.
+func (c *cursor[K, V]) Skip() { c.rows.Skip() }
+
+// Take implements state.Cursor.
+func (c *cursor[K, V]) Take() (state.Timed[K, V], bool) {
+	f, ok := c.rows.Take()
+	key, p := c.s.rows.Split(f.Name)
+	value := c.s.values.get(f.Name, f.Value, f.Cell, ok)
+	return state.Timed[K, V]{Key: c.s.keys.decode(key), Value: value, At: p.At, From: p.From, Written: f.At}, ok
+}

@@ -26,7 +26,7 @@ func BenchmarkWindowCount(b *testing.B) {
 func countWindows(b *testing.B, keys []string) {
 	h := store.NewWindow("count", serde.String(), serde.Int64(), time.Minute, time.Hour)
 	live := state.Of(h).Open(state.Env{Backend: memstore.New(), Now: func() int64 { return 1000 }, StreamTime: func() int64 { return 1000 }})
-	s := live.(state.Windows[string, int64])
+	s := state.Typed(live).(state.Windows[string, int64])
 	order := make([]string, 1<<20)
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range order {
@@ -60,7 +60,7 @@ func countWindows(b *testing.B, keys []string) {
 func BenchmarkFetch(b *testing.B) {
 	h := store.NewWindow("fetch", serde.String(), serde.Int64(), time.Minute, time.Hour)
 	live := state.Of(h).Open(state.Env{Backend: memstore.New(), Now: func() int64 { return 1000 }, StreamTime: func() int64 { return 1000 }})
-	s := live.(state.Windows[string, int64])
+	s := state.Typed(live).(state.Windows[string, int64])
 	keys := make([]string, 100_000)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("customer-%07d", i)

@@ -20,7 +20,7 @@ func TestCursorReadsInPages(t *testing.T) {
 	for _, memory := range []int64{64 << 10, 1 << 30} {
 		f := newTimed(store.NewWindow("w", serde.String(), serde.Int64(), time.Second, 4*time.Minute), memstore.NewDisk(),
 			state.NewBudget(memory))
-		windows, r := f.live.(state.Windows[string, int64]), rand.New(rand.NewPCG(1, 2))
+		windows, r := state.Typed(f.live).(state.Windows[string, int64]), rand.New(rand.NewPCG(1, 2))
 		for i := range int64(9000) {
 			n := r.IntN(3000)
 			// The backend has a key after those that go on with zeros.

@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"runtime"
 	"time"
 
 	spans "github.com/kolkstreams/kolk/internal/span"
@@ -23,9 +22,15 @@ type WindowHandle[K comparable, V any] struct{ base }
 func NewWindow[K comparable, V any](
 	name string, key serde.Serde[K], value serde.Serde[V], size, retention time.Duration, opts ...Option,
 ) WindowHandle[K, V] {
-	d := declareTimed("window", name, key, value, retention, opts)
+	d := &state.Decl{Name: name, Kind: "window", Retention: retention.Milliseconds(), Segmented: true}
+	declare(d, codecOf(key), codecOf(value), nil, opts, openWindow[K, V], readWindows[K, V])
+	declareSize(d, size, retention)
+	return WindowHandle[K, V]{base{hook: state.HookOf(d)}}
+}
+
+func declareSize(d *state.Decl, size, retention time.Duration) {
 	length := size.Milliseconds()
-	if key != nil {
+	if d.KeySerdes[0] != nil {
 		d.Key = fmt.Sprintf("windowed(%s,%v)", d.Key, size)
 	}
 	switch {
@@ -36,11 +41,6 @@ func NewWindow[K comparable, V any](
 			"give a retention of at least the size, and what records may be late by")
 	}
 	d.Ends = func(start int64) int64 { return spans.Add(start, length) }
-	opens(d, key, value, func(env state.Env, key serde.Serde[K], value serde.Serde[V]) state.Live {
-		return openWindow(d, env, key, value)
-	})
-	reads(d, key, value, func(r *reader[K, V]) any { return WindowReader[K, V](windowReader[K, V]{r}) })
-	return WindowHandle[K, V]{base{hook: state.HookOf(d)}}
 }
 
 // These methods are never called. Their types tell handles apart, and let the compiler infer the
@@ -50,7 +50,7 @@ func (h WindowHandle[K, V]) reads() WindowReader[K, V] { return nil }
 func (h WindowHandle[K, V]) keys(K)                    {}
 
 func (h WindowHandle[K, V]) readNone(v state.View) any {
-	return WindowReader[K, V](windowReader[K, V]{unnamed[K, V](v)})
+	return readWindows[K, V](unnamed(v))
 }
 
 // SessionHandle declares a session store, or names one that is declared elsewhere. Many goroutines
@@ -64,11 +64,8 @@ type SessionHandle[K comparable, V any] struct{ base }
 func NewSession[K comparable, V any](
 	name string, key serde.Serde[K], value serde.Serde[V], retention time.Duration, opts ...Option,
 ) SessionHandle[K, V] {
-	d := declareTimed("session", name, key, value, retention, opts)
-	opens(d, key, value, func(env state.Env, key serde.Serde[K], value serde.Serde[V]) state.Live {
-		return openSession(d, env, key, value)
-	})
-	reads(d, key, value, func(r *reader[K, V]) any { return WindowReader[K, V](windowReader[K, V]{r}) })
+	d := &state.Decl{Name: name, Kind: "session", Retention: retention.Milliseconds(), Segmented: true}
+	declare(d, codecOf(key), codecOf(value), nil, opts, openSession[K, V], readWindows[K, V])
 	return SessionHandle[K, V]{base{hook: state.HookOf(d)}}
 }
 
@@ -77,28 +74,5 @@ func (h SessionHandle[K, V]) reads() WindowReader[K, V] { return nil }
 func (h SessionHandle[K, V]) keys(K)                    {}
 
 func (h SessionHandle[K, V]) readNone(v state.View) any {
-	return WindowReader[K, V](windowReader[K, V]{unnamed[K, V](v)})
-}
-
-// declareTimed makes the common part of the declaration of a window or session store. The user must
-// have called the caller of declareTimed, because the declaration's place is taken from there.
-func declareTimed[K comparable, V any](
-	kind, name string, key serde.Serde[K], value serde.Serde[V], retention time.Duration, opts []Option,
-) *state.Decl {
-	d := &state.Decl{Name: name, Kind: kind, Retention: retention.Milliseconds(), Segmented: true}
-	if _, file, line, ok := runtime.Caller(2); ok {
-		d.Place = fmt.Sprintf("%s:%d", file, line)
-	}
-	describe(d, key, value)
-	if d.Retention < 1 {
-		addFault(d, fmt.Sprintf("with a retention of %v nothing is kept", retention),
-			"give the time for which "+kind+"s are needed, at least one millisecond")
-		d.Retention = 0
-	}
-	for _, o := range opts {
-		if o != nil {
-			o.declare(d)
-		}
-	}
-	return d
+	return readWindows[K, V](unnamed(v))
 }

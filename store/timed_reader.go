@@ -2,11 +2,10 @@ package store
 
 import (
 	"context"
-	"fmt"
 	"iter"
+	"net/url"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -27,54 +26,43 @@ type WindowReader[K comparable, V any] interface {
 }
 
 // windowReader reads a window or session store.
-type windowReader[K comparable, V any] struct{ *reader[K, V] }
+type windowReader[K comparable, V any] reader
+
+func readWindows[K comparable, V any](r *reader) any {
+	return WindowReader[K, V]((*windowReader[K, V])(r))
+}
 
 // Get returns the value of one window or session.
-func (r windowReader[K, V]) Get(ctx context.Context, key window.Key[K]) (value V, ok bool, err error) {
-	q := state.Question{Op: state.OpGet, Lo: key.Start().UnixMilli(), Hi: key.End().UnixMilli()}
-	err = r.ask(ctx, key.Key, q, func(c *codec[K, V], f state.Found) (err error) {
-		value, err = c.value.Decode(f.Value)
-		ok = err == nil
-		return err
-	})
+func (r *windowReader[K, V]) Get(ctx context.Context, key window.Key[K]) (V, bool, error) {
+	e, ok, err := (*reader)(r).one(ctx, key.Key, key.Start().UnixMilli(), key.End().UnixMilli())
+	value, _ := e.value.(V)
 	return value, ok, err
 }
 
 // Fetch visits one key's entries.
-func (r windowReader[K, V]) Fetch(
+func (r *windowReader[K, V]) Fetch(
 	ctx context.Context, key K, from, to time.Time,
 ) iter.Seq2[Entry[window.Key[K], V], error] {
-	return iterate(func(visit func(Entry[window.Key[K], V]) error) error {
-		return r.ask(ctx, key, state.Question{Op: state.OpFetch, Lo: from.UnixMilli(), Hi: to.UnixMilli()}, r.entries(visit))
-	})
+	return iterate((*reader)(r).during(ctx, key, from, to), windowOf[K, V])
 }
 
 // All visits the entries of all keys.
-func (r windowReader[K, V]) All(ctx context.Context, from, to time.Time) iter.Seq2[Entry[window.Key[K], V], error] {
-	return iterate(func(visit func(Entry[window.Key[K], V]) error) error {
-		return r.askAll(ctx, state.Question{Op: state.OpAll, Lo: from.UnixMilli(), Hi: to.UnixMilli()}, r.entries(visit))
-	})
+func (r *windowReader[K, V]) All(ctx context.Context, from, to time.Time) iter.Seq2[Entry[window.Key[K], V], error] {
+	return iterate((*reader)(r).during(ctx, nil, from, to), windowOf[K, V])
 }
 
-func (r windowReader[K, V]) entries(visit func(Entry[window.Key[K], V]) error) func(*codec[K, V], state.Found) error {
-	return func(c *codec[K, V], f state.Found) error {
-		key, err := c.key.Decode(f.Key)
-		if err != nil {
-			return fmt.Errorf("decode key %x: %w", f.Key, err)
-		}
-		value, err := c.value.Decode(f.Value)
-		if err != nil {
-			return fmt.Errorf("decode the value of key %x: %w", f.Key, err)
-		}
-		if r.decl.Ends != nil {
-			f.Hi = r.decl.Ends(f.Lo)
-		}
-		place := window.Of(key, time.UnixMilli(f.Lo), time.UnixMilli(f.Hi))
-		return visit(Entry[window.Key[K], V]{place, value, time.UnixMilli(f.At)})
-	}
+func windowOf[K comparable, V any](e result) Entry[window.Key[K], V] {
+	value, _ := e.value.(V)
+	key := window.Of(e.key.(K), time.UnixMilli(e.lo), time.UnixMilli(e.hi))
+	return Entry[window.Key[K], V]{key, value, time.UnixMilli(e.at)}
 }
 
 // Owner returns the instance that has a key.
-func (r windowReader[K, V]) Owner(ctx context.Context, key K) (Owner, error) {
-	return r.owner(ctx, key)
+func (r *windowReader[K, V]) Owner(ctx context.Context, key K) (Owner, error) {
+	return (*reader)(r).owner(ctx, key)
+}
+
+// Text implements state.Texts.
+func (r *windowReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
+	return (*reader)(r).windowText(ctx, q)
 }

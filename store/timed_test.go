@@ -91,7 +91,7 @@ func windowOf(f *timedFixture) store.Window[string, string] {
 func TestTimedChangelogBytes(t *testing.T) {
 	f := newTimed(timedCounts, memstore.NewDisk(), nil)
 	windowOf(f).Put("k", ms(1), "v")
-	f.live.(state.Windows[string, string]).Modify("k", 2, func(string, int64, bool) (string, int64, bool) { return "w", 99, true })
+	state.Typed(f.live).(state.Windows[string, string]).Modify("k", 2, func(string, int64, bool) (string, int64, bool) { return "w", 99, true })
 	if got := f.commit(t); !slices.Equal(got, []string{"6b000000000000000100000000=v@7", "6b000000000000000200000000=w@99"}) {
 		t.Error(got)
 	}
@@ -111,7 +111,7 @@ func TestUnknownKeysSpareTheBackend(t *testing.T) {
 	key := func(i int) string { return fmt.Sprintf("id-%06d", i) }
 	seen := func(f *timedFixture, from, to int) (found int) {
 		t.Helper()
-		s := f.live.(state.Windows[string, string])
+		s := state.Typed(f.live).(state.Windows[string, string])
 		for i := from; i < to; i++ {
 			if _, _, ok := s.Lookup(key(i), 10); ok {
 				found++
@@ -184,7 +184,7 @@ func TestUnknownKeysSpareTheBackend(t *testing.T) {
 // for each id in two windows, and writes it to only one of them.
 func TestLookupOfNothingKeepsNothing(t *testing.T) {
 	f := newTimed(timedCounts, memstore.NewDisk(), nil)
-	s := f.live.(state.Windows[string, string])
+	s := state.Typed(f.live).(state.Windows[string, string])
 	s.Modify("there", 10, func(string, int64, bool) (string, int64, bool) { return "v", 1, true })
 	before := f.live.Stats().Memory
 	for i := range 1000 {
@@ -207,7 +207,7 @@ func TestLookupOfNothingKeepsNothing(t *testing.T) {
 // not read the disk.
 func TestWindowsInMemory(t *testing.T) {
 	f := newTimed(timedCounts, memstore.NewDisk(), nil)
-	s := f.live.(state.Windows[string, string])
+	s := state.Typed(f.live).(state.Windows[string, string])
 	for i := range int64(50) {
 		s.Modify(fmt.Sprint(i%5), i*10_000, func(string, int64, bool) (string, int64, bool) { return "v", 1, true })
 		f.commit(t)

@@ -1,128 +1,105 @@
 package store
 
 import (
-	"errors"
 	"reflect"
+	"unsafe"
 
-	"github.com/kolkstreams/kolk/internal/packed"
-	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// valued is the part of a store that knows the type of its values, but not that of its keys.
-type valued[V any] struct {
-	memory
-	valueSerde serde.Serde[V]
-	values     *decoded[V] // the same as memory.cells
+// values encodes and decodes the values of an open store, and has its cells.
+type values[V any] struct {
+	serde   serde.Serde[V]
+	m       *rows.Memory
+	cells   []V
+	isPlain bool // each write goes into a cell: see keepsDecoded
+	buf     []byte
 }
 
-func (s *valued[V]) init(d *state.Decl, env state.Env, value serde.Serde[V]) {
-	s.valueSerde = value
-	if keepsDecoded(value) {
-		s.values = &decoded[V]{serde: value}
-		s.cells = s.values
-	}
-	s.memory.init(d.Name, env, d.TTL)
+func (c *values[V]) init(m *rows.Memory, value *codec) {
+	c.serde, c.m = value.serde.(serde.Serde[V]), m
+	c.isPlain = keepsDecoded(c.serde)
+	m.SetCells(c)
 }
 
-// get returns an entry's value and the time of its last write. row may be nil.
-func (s *valued[V]) get(row packed.Row) (value V, at int64, ok bool) {
+// get returns the value that a read of the store has found.
+func (c *values[V]) get(name, value []byte, cell int32, ok bool) (v V) {
 	switch {
-	case row == nil:
-		return value, 0, false
-	case row.Has(open):
-		i := row.Link()
-		switch c := &s.open.list[i]; {
-		case !c.has:
-			return value, 0, false
-		case s.values != nil:
-			return s.values.list[i], c.at, true
-		default:
-			return s.decode(row.Key(), c.value[timeSize:]), c.at, true
-		}
-	case !row.Has(present):
-		return value, 0, false
-	}
-	b := row.Value()[s.lead():]
-	return s.decode(row.Key(), b[timeSize:]), timeOf(b), true
-}
-
-// valueOf returns the value of an entry that a range has found.
-func (s *valued[V]) valueOf(f found) V {
-	if f.change != noChange && s.values != nil {
-		return s.values.list[f.change]
-	}
-	return s.decode(f.name, f.value)
-}
-
-func (s *valued[V]) decode(name, value []byte) V {
-	v, err := s.valueSerde.Decode(value)
-	if err == nil {
+	case !ok:
 		return v
+	case cell != rows.NoCell:
+		return c.cells[cell]
 	}
-	if _, ok := errors.AsType[*serde.Outage](err); ok {
-		// The store is intact, so the record can be processed again later.
-		s.refuse("decode the value of key %x: %w", name, err)
+	v, err := c.serde.Decode(value)
+	if err != nil {
+		c.m.FailValue(name, err)
 	}
-	s.fail("decode the value of key %x: %w", name, err)
 	return v
 }
 
-// put sets the value of an entry as part of the open transaction.
-func (s *valued[V]) put(p *part, ref packed.Ref, value V, at int64) {
-	s.putEncoded(p, ref, value, s.prepare(p.Row(ref).Key(), value), at)
-}
-
-// overwrite is like put, but does not read the entry. It encodes the value before it looks for the
-// row: find may add a row without value, which must not stay if the serde fails.
-func (s *valued[V]) overwrite(p *part, name []byte, value V, at int64) {
-	b := s.prepare(name, value)
-	s.putEncoded(p, s.find(p, name, true), value, b, at)
-}
-
-// prepare returns the encoded value. It returns nil if the serde writes the value as null, or if
-// the open transaction keeps the value decoded.
-func (s *valued[V]) prepare(name []byte, value V) []byte {
-	if s.values != nil && !s.encodes {
-		return nil
+// encode returns the encoded value, or nil if the serde writes it as null. The next call overwrites
+// it.
+func (c *values[V]) encode(name []byte, v V) []byte {
+	b, err := c.serde.Encode(c.buf[:0], v)
+	if c.m.CheckValue(name, b, err); b != nil {
+		c.buf = b
 	}
-	return s.encodeValue(name, value)
-}
-
-func (s *valued[V]) putEncoded(p *part, ref packed.Ref, value V, b []byte, at int64) {
-	if s.values != nil {
-		i := s.change(p, ref)
-		s.values.list[i] = value
-		s.open.list[i].value = nil
-		s.wrote(i, at, true)
-		return
-	}
-	if b == nil {
-		s.delete(p, ref, at)
-		return
-	}
-	i := s.change(p, ref)
-	s.keep(i, b, at)
-	s.wrote(i, at, true)
-}
-
-// encodeValue returns the encoded value, or nil if the serde writes it as null. The bytes lie in
-// s.vb.
-func (s *valued[V]) encodeValue(name []byte, value V) []byte {
-	b, err := s.valueSerde.Encode(s.vb[:0], value)
-	if err != nil {
-		s.refuse("encode the value of key %x: %w", name, err)
-	}
-	if b == nil {
-		return nil
-	}
-	if len(b) > state.MaxValue-timeSize {
-		s.refuse("%w: key %x has a value of %d bytes, at most %d are possible",
-			state.ErrTooLarge, name, len(b), state.MaxValue-timeSize)
-	}
-	s.vb = b[:0]
 	return b
 }
+
+// prepare does the part of a write that can fail, and returns the argument for put.
+func (c *values[V]) prepare(name []byte, v V) []byte {
+	if c.isPlain && !c.m.Encodes() {
+		return nil
+	}
+	return c.encode(name, v)
+}
+
+// put sets the value of an entry as part of the open transaction.
+func (c *values[V]) put(e *rows.Entry, v V, prepared []byte, at int64) {
+	if !c.isPlain {
+		c.m.Write(e, prepared, at)
+	} else if i := c.m.WriteCell(e, at); int(i) < len(c.cells) {
+		c.cells[i] = v
+	} else {
+		c.cells = append(c.cells, v)
+	}
+}
+
+// modify replaces the value that Open has read by the result of f.
+func (c *values[V]) modify(
+	e *rows.Entry, value []byte, cell int32, at int64, ok bool, f func(old V, at int64, ok bool) (V, int64, bool),
+) {
+	v, at, keep := f(c.get(e.Name(), value, cell, ok), at, ok)
+	if !keep {
+		c.m.Write(e, nil, at)
+		return
+	}
+	c.put(e, v, c.prepare(e.Name(), v), at)
+}
+
+// Encoded implements rows.Cells.
+func (c *values[V]) Encoded(cell int32) ([]byte, error) {
+	b, err := c.serde.Encode(c.buf[:0], c.cells[cell])
+	if b != nil {
+		c.buf = b
+	}
+	return b, err
+}
+
+// Reset implements rows.Cells.
+func (c *values[V]) Reset() {
+	if c.cells = rows.Emptied(c.cells); cap(c.buf) > mostScratch {
+		c.buf = nil
+	}
+}
+
+// mostScratch is the space for a value that a store keeps for the next transaction.
+const mostScratch = 1 << 20
+
+// Held implements rows.Cells.
+func (c *values[V]) Held() int64 { return int64(cap(c.cells)) * int64(unsafe.Sizeof(*new(V))) }
 
 // keepsDecoded reports whether the open transaction keeps values of the type decoded. It does so
 // only for types without pointers. Through a pointer, map or slice, a caller could change the value

@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"runtime"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -57,12 +56,13 @@ func NewVersioned[K comparable, V any](
 	name string, key serde.Serde[K], value serde.Serde[V], bound Bound, history time.Duration, opts ...Option,
 ) VersionedHandle[K, V] {
 	d := &state.Decl{Name: name, Kind: "versioned", Retention: history.Milliseconds(), Beyond: 1, NoLoad: true}
-	if _, file, line, ok := runtime.Caller(1); ok {
-		d.Place = fmt.Sprintf("%s:%d", file, line)
-	}
-	describe(d, key, value)
-	if history < time.Millisecond {
-		addFault(d, fmt.Sprintf("a history of %v remembers nothing", history),
+	declare(d, codecOf(key), codecOf(value), &bound, opts, openVersioned[K, V], readVersioned[K, V])
+	return VersionedHandle[K, V]{base{hook: state.HookOf(d)}}
+}
+
+func declareHistory(d *state.Decl, bound Bound) {
+	if d.Retention < 1 {
+		addFault(d, fmt.Sprintf("a history of %v remembers nothing", time.Duration(d.Retention)*time.Millisecond),
 			"give the time for which older values are needed, at least one millisecond, or use NewKeyValue")
 	}
 	bound.declare(d)
@@ -70,16 +70,6 @@ func NewVersioned[K comparable, V any](
 		addFault(d, "a versioned store has no TTL", "give store.FiniteKeys, and delete what is not needed any more")
 		d.TTL = 0
 	}
-	for _, o := range opts {
-		if o != nil {
-			o.declare(d)
-		}
-	}
-	opens(d, key, value, func(env state.Env, key serde.Serde[K], value serde.Serde[V]) state.Live {
-		return openVersioned(d, env, key, value)
-	})
-	reads(d, key, value, func(r *reader[K, V]) any { return VersionedReader[K, V](versionedReader[K, V]{r}) })
-	return VersionedHandle[K, V]{base{hook: state.HookOf(d)}}
 }
 
 func (h VersionedHandle[K, V]) opens() Versioned[K, V]       { return nil }
@@ -87,5 +77,5 @@ func (h VersionedHandle[K, V]) reads() VersionedReader[K, V] { return nil }
 func (h VersionedHandle[K, V]) keys(K)                       {}
 
 func (h VersionedHandle[K, V]) readNone(v state.View) any {
-	return VersionedReader[K, V](versionedReader[K, V]{unnamed[K, V](v)})
+	return readVersioned[K, V](unnamed(v))
 }

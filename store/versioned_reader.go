@@ -2,10 +2,10 @@ package store
 
 import (
 	"context"
+	"iter"
 	"math"
+	"net/url"
 	"time"
-
-	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // VersionedReader reads the state of a versioned store from outside of the topology. In everything
@@ -20,34 +20,41 @@ type VersionedReader[K comparable, V any] interface {
 }
 
 // versionedReader reads a versioned store.
-type versionedReader[K comparable, V any] struct{ *reader[K, V] }
+type versionedReader[K comparable, V any] reader
+
+func readVersioned[K comparable, V any](r *reader) any {
+	return VersionedReader[K, V]((*versionedReader[K, V])(r))
+}
 
 // Get returns the newest value.
-func (r versionedReader[K, V]) Get(ctx context.Context, key K) (VersionedValue[V], bool, error) {
-	return r.at(ctx, key, math.MaxInt64)
+func (r *versionedReader[K, V]) Get(ctx context.Context, key K) (VersionedValue[V], bool, error) {
+	return r.AsOf(ctx, key, time.UnixMilli(math.MaxInt64))
 }
 
 // AsOf returns the value that was valid at t.
-func (r versionedReader[K, V]) AsOf(ctx context.Context, key K, t time.Time) (VersionedValue[V], bool, error) {
-	return r.at(ctx, key, t.UnixMilli())
+func (r *versionedReader[K, V]) AsOf(ctx context.Context, key K, t time.Time) (v VersionedValue[V], ok bool, err error) {
+	e, ok, err := (*reader)(r).one(ctx, key, t.UnixMilli(), 0)
+	if ok {
+		v.Value, _ = e.value.(V)
+		v.From, v.To = e.validity()
+	}
+	return v, ok, err
 }
 
-func (r versionedReader[K, V]) at(ctx context.Context, key K, t int64) (v VersionedValue[V], ok bool, err error) {
-	err = r.ask(ctx, key, state.Question{Op: state.OpGet, Lo: t}, func(c *codec[K, V], f state.Found) (err error) {
-		v.From, ok = time.UnixMilli(f.Lo), true
-		if f.Hi != math.MaxInt64 {
-			v.To = time.UnixMilli(f.Hi)
-		}
-		v.Value, err = c.value.Decode(f.Value)
-		return err
-	})
-	if err != nil {
-		return VersionedValue[V]{}, false, err
+// validity returns the times of a version, as VersionedValue has them.
+func (e result) validity() (from, to time.Time) {
+	if e.hi != math.MaxInt64 {
+		to = time.UnixMilli(e.hi)
 	}
-	return v, ok, nil
+	return time.UnixMilli(e.lo), to
 }
 
 // Owner returns the instance that has a key.
-func (r versionedReader[K, V]) Owner(ctx context.Context, key K) (Owner, error) {
-	return r.owner(ctx, key)
+func (r *versionedReader[K, V]) Owner(ctx context.Context, key K) (Owner, error) {
+	return (*reader)(r).owner(ctx, key)
+}
+
+// Text implements state.Texts.
+func (r *versionedReader[K, V]) Text(ctx context.Context, q url.Values) (iter.Seq2[any, error], bool, error) {
+	return (*reader)(r).versionedText(ctx, q)
 }

@@ -51,7 +51,7 @@ func newVersionedFixture(t *testing.T, history time.Duration) *versionedFixture 
 	}
 	w := &versionedFixture{backend: memstore.New()}
 	w.live = state.Of(h).Open(state.Env{Backend: w.backend, Now: func() int64 { return 0 }, StreamTime: func() int64 { return 0 }, Drop: func(string) { w.dropped++ }})
-	w.Versioned = w.live.(store.Versioned[string, string])
+	w.Versioned = state.Typed(w.live).(store.Versioned[string, string])
 	return w
 }
 

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -39,96 +39,99 @@ type Window[K comparable, V any] interface {
 	Len() int64
 }
 
-// windows is a task's window store.
-type windows[K comparable, V any] struct {
-	timed[K, V]
-	ends func(start int64) int64
+// windows is the front of a window store for operators.
+type windows[K comparable, V any] timed[K, V]
+
+var _ state.Windows[string, int] = (*windows[string, int])(nil)
+
+func openWindow[K comparable, V any](d *state.Decl, env state.Env, key, value *codec) state.Live {
+	s := openTimed[K, V](d, env, key, value)
+	s.rows.Fronts = state.Fronts{Operator: (*windows[K, V])(s), Processor: Window[K, V]((*windowView[K, V])(s))}
+	return s.rows
 }
-
-var (
-	_ state.Windows[string, int] = (*windows[string, int])(nil)
-	_ state.SegmentedLive        = (*windows[string, int])(nil)
-	_ state.Opener               = (*windows[string, int])(nil)
-)
-
-func openWindow[K comparable, V any](
-	d *state.Decl, env state.Env, key serde.Serde[K], value serde.Serde[V],
-) *windows[K, V] {
-	s := &windows[K, V]{ends: d.Ends}
-	s.setUp(d, env, key, value, windowTail)
-	return s
-}
-
-func at[K comparable](key K, start int64) placed[K] { return placed[K]{key, place{at: start}} }
 
 // Lookup returns the value of a window and the time of its last write.
-func (s *windows[K, V]) Lookup(key K, start int64) (V, int64, bool) { return s.lookup(at(key, start)) }
+func (s *windows[K, V]) Lookup(key K, start int64) (V, int64, bool) {
+	return (*timed[K, V])(s).lookup(key, rows.Place{At: start})
+}
 
 // Modify replaces the value of a window by the result of f.
 func (s *windows[K, V]) Modify(key K, start int64, f func(old V, at int64, ok bool) (V, int64, bool)) bool {
-	return s.modify(at(key, start), f)
+	p := rows.Place{At: start}
+	if !s.rows.Admits(p) {
+		return false
+	}
+	var e rows.Entry
+	value, cell, at, ok := s.rows.Open(&e, s.keys.encode(key), p)
+	s.values.modify(&e, value, cell, at, ok, f)
+	return true
 }
 
 // Fetch visits one key's windows.
 func (s *windows[K, V]) Fetch(key K, from, to int64, backward bool, visit func(start int64, value V, at int64) bool) {
-	q := query[K]{key: key, one: true, lo: from, hi: to, until: math.MaxInt64, backward: backward}
-	s.each(q, func(p placed[K], value V, at int64) bool {
-		return visit(p.at, value, at)
+	q := rows.Query{Key: s.keys.encode(key), Lo: from, Hi: to, Until: math.MaxInt64, Backward: backward}
+	s.rows.Each(q, func(f rows.Found) bool {
+		_, p := s.rows.Split(f.Name)
+		return visit(p.At, s.values.get(f.Name, f.Value, f.Cell, true), f.At)
 	})
 }
 
 // Starting visits the windows of all keys.
 func (s *windows[K, V]) Starting(from, to int64, visit func(key K, start int64, value V, at int64) bool) {
-	s.each(query[K]{lo: from, hi: to, until: math.MaxInt64}, func(p placed[K], value V, at int64) bool {
-		return visit(p.key, p.at, value, at)
+	s.rows.Each(rows.Query{Lo: from, Hi: to, Until: math.MaxInt64}, func(f rows.Found) bool {
+		key, p := s.rows.Split(f.Name)
+		return visit(s.keys.decode(key), p.At, s.values.get(f.Name, f.Value, f.Cell, true), f.At)
 	})
 }
 
 // First returns the earliest start of a window that is not before from.
-func (s *windows[K, V]) First(from int64) (start int64, ok bool) { return s.first(from) }
+func (s *windows[K, V]) First(from int64) (start int64, ok bool) { return s.rows.First(from) }
 
-func (s *windows[K, V]) key(p placed[K]) window.Key[K] {
-	return window.Of(p.key, time.UnixMilli(p.at), time.UnixMilli(s.ends(p.at)))
+// Cursor returns a cursor without entries.
+func (s *windows[K, V]) Cursor() state.Cursor[K, V] {
+	return &cursor[K, V]{(*timed[K, V])(s), s.rows.Cursor()}
 }
 
-// Opened returns the store for processors.
-func (s *windows[K, V]) Opened() any {
-	return Window[K, V](windowView[K, V]{timedView[K, V]{&s.timed, s.key}})
-}
-
-// windowView is a window store for processors.
-type windowView[K comparable, V any] struct{ timedView[K, V] }
+// windowView is the front of a window store for processors.
+type windowView[K comparable, V any] timed[K, V]
 
 // Get returns the value.
-func (v windowView[K, V]) Get(key K, start time.Time) (V, bool) {
-	value, _, ok := v.s.lookup(at(key, start.UnixMilli()))
+func (v *windowView[K, V]) Get(key K, start time.Time) (V, bool) {
+	value, _, ok := (*timed[K, V])(v).lookup(key, startsAt(start))
 	return value, ok
 }
 
 // Put sets the value.
-func (v windowView[K, V]) Put(key K, start time.Time, value V) {
-	if !v.s.set(at(key, start.UnixMilli()), value, v.s.env.Now()) {
-		v.s.env.Drop(expired)
-	}
+func (v *windowView[K, V]) Put(key K, start time.Time, value V) {
+	countExpired(v.rows, (*timed[K, V])(v).set(key, startsAt(start), value))
 }
 
 // Delete removes the value.
-func (v windowView[K, V]) Delete(key K, start time.Time) {
-	if !v.s.unset(at(key, start.UnixMilli())) {
-		v.s.env.Drop(expired)
-	}
+func (v *windowView[K, V]) Delete(key K, start time.Time) {
+	countExpired(v.rows, unset(v.rows, v.keys.encode(key), startsAt(start)))
 }
 
 // Fetch visits one key's windows.
-func (v windowView[K, V]) Fetch(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
-	return v.find(query[K]{key: key, one: true, lo: from.UnixMilli(), hi: to.UnixMilli(), until: math.MaxInt64})
+func (v *windowView[K, V]) Fetch(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(during(from, to, false), &key, nil)
 }
 
 // FetchBackward visits one key's windows in descending order.
-func (v windowView[K, V]) FetchBackward(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
-	return v.find(query[K]{key: key, one: true, lo: from.UnixMilli(), hi: to.UnixMilli(), until: math.MaxInt64,
-		backward: true})
+func (v *windowView[K, V]) FetchBackward(key K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(during(from, to, true), &key, nil)
 }
 
-// expired is the reason under which refused writes are counted.
-const expired = "expired"
+// Range visits the windows of some keys.
+func (v *windowView[K, V]) Range(first, last K, from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(during(from, to, false), &first, &last)
+}
+
+// All visits the windows of all keys.
+func (v *windowView[K, V]) All(from, to time.Time) iter.Seq2[window.Key[K], V] {
+	return (*timed[K, V])(v).find(during(from, to, false), nil, nil)
+}
+
+// Len returns the number of windows.
+func (v *windowView[K, V]) Len() int64 { return v.rows.Len() }
+
+func startsAt(start time.Time) rows.Place { return rows.Place{At: start.UnixMilli()} }

@@ -74,6 +74,10 @@ var rules = map[string]rule{
 		production: "changelog serde serde/registry internal/admin internal/buffer internal/engine internal/extsort " +
 			"internal/element internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
+	"internal/rows": {
+		production: "serde internal/bloom internal/packed internal/segment internal/state",
+		tests:      "store/memstore",
+	},
 	"internal/seen": {
 		production: "internal/state internal/bloom internal/segment",
 		tests:      "internal/state/statetest",
@@ -92,7 +96,7 @@ var rules = map[string]rule{
 	"serde/jsonschema":            {production: "internal/usertopic internal/lenient serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
 	"window":                      {production: "serde internal/span", tests: public},
 	"store": {
-		production: "internal/stale serde window internal/seal internal/span internal/state internal/bloom internal/packed internal/segment",
+		production: "internal/stale serde window internal/seal internal/span internal/state internal/rows",
 		tests:      public + everyStore,
 	},
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
@@ -100,7 +104,7 @@ var rules = map[string]rule{
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/engine", tests: public + everyStore + "internal/state"},
 	"internal/operator": {
-		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/buffer",
+		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/rows internal/buffer",
 		tests:      everyStore,
 	},
 	"topology": {

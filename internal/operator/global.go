@@ -40,7 +40,7 @@ func Global[K comparable, V any](
 			v, err = value.Decode(b)
 		}
 	}
-	useStore := func(live state.Live) { v, at, ok = live.(state.Table[K, V]).Lookup(k) }
+	useStore := func(live state.Live) { v, at, ok = state.Typed(live).(state.Table[K, V]).Lookup(k) }
 	return func(_ *engine.Rec, key K) (V, int64, bool, bool) {
 		var none V
 		k, v, ok, err = key, none, false, nil

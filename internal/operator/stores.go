@@ -5,11 +5,15 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Store returns a store of the task. S is the type that the operator needs.
 func Store[S any](t *engine.Task, name string) (S, error) {
 	s, ok := t.StoreNamed(name).(S)
+	if !ok {
+		s, ok = state.Typed(t.StoreNamed(name)).(S)
+	}
 	if !ok {
 		return s, fmt.Errorf("open store %q: it is a %T, and the operator needs a %v",
 			name, t.StoreNamed(name), reflect.TypeFor[S]())

@@ -16,7 +16,7 @@ func TestPagesHaveEachEntryOnce(t *testing.T) {
 	for partition, f := range []*fake{w.a, w.b} {
 		live := f.stores[int32(partition)]
 		for i := range 3 {
-			live.(store.KeyValue[string, int64]).Put(fmt.Sprint("k", 2*i+partition), 1)
+			state.Typed(live).(store.KeyValue[string, int64]).Put(fmt.Sprint("k", 2*i+partition), 1)
 		}
 		if err := live.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {
 			t.Fatal(err)

@@ -95,7 +95,7 @@ func newBed(t *testing.T) *bed {
 	for partition, f := range []*fake{w.a, w.b} {
 		live := state.Of(counts).Open(state.Env{Backend: memstore.New(), Now: func() int64 { return 5 },
 			StreamTime: func() int64 { return 5 }})
-		live.(store.KeyValue[string, int64]).Put(*keys[int32(partition)], int64(partition)+10)
+		state.Typed(live).(store.KeyValue[string, int64]).Put(*keys[int32(partition)], int64(partition)+10)
 		if err := live.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {
 			t.Fatal(err)
 		}

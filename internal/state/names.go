@@ -26,8 +26,10 @@ func BadName(name string, most int) string {
 }
 
 // BadKey returns why K cannot be a type of keys, and what to use instead. Both are "" if K is fine.
-func BadKey[K comparable]() (problem, remedy string) {
-	t := reflect.TypeFor[K]()
+func BadKey[K comparable]() (problem, remedy string) { return BadKeyType(reflect.TypeFor[K]()) }
+
+// BadKeyType is BadKey for a type.
+func BadKeyType(t reflect.Type) (problem, remedy string) {
 	switch t.Kind() {
 	case reflect.Pointer, reflect.UnsafePointer:
 		problem, remedy = "pointers are equal only if they point to the same variable",

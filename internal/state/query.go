@@ -6,6 +6,7 @@ import (
 	"iter"
 	"math"
 	"net/url"
+	"reflect"
 )
 
 // Question asks for committed entries of one store, in encoded form.
@@ -207,3 +208,21 @@ type Owner struct {
 // that the topic in front of the store has for the key. isGuess is set if producers may encode the
 // key in another way, and so put it elsewhere.
 type KeyPartitioner[K any] func(ctx context.Context, v View) (of func(key K) (int32, error), isGuess bool, err error)
+
+// AnyPartitioner is a KeyPartitioner without its type.
+type AnyPartitioner interface {
+	// OfAny returns no function if the keys are of another type than t.
+	OfAny(ctx context.Context, v View, t reflect.Type) (of func(key any) (int32, error), isGuess bool, err error)
+}
+
+// OfAny implements AnyPartitioner.
+func (p KeyPartitioner[K]) OfAny(ctx context.Context, v View, t reflect.Type) (func(any) (int32, error), bool, error) {
+	if t != reflect.TypeFor[K]() {
+		return nil, false, nil
+	}
+	of, isGuess, err := p(ctx, v)
+	if of == nil {
+		return nil, false, err
+	}
+	return func(key any) (int32, error) { return of(key.(K)) }, isGuess, err
+}

@@ -33,7 +33,7 @@ func counted(t *testing.T) (*Worker, *Task) {
 func TestTaskGoesOnWhileARangeCollectsRows(t *testing.T) {
 	w, task0 := counted(t)
 	rows := task0.Stores()[0]
-	counts := rows.(store.KeyValue[string, int64])
+	counts := state.Typed(rows).(store.KeyValue[string, int64])
 	commit := func() {
 		if err := rows.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {
 			t.Fatal(err)

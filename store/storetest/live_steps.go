@@ -266,7 +266,7 @@ func (w *liveWorld[K, V]) rangeOnce(inside func()) {
 
 // readCommitted reads from outside.
 func (w *liveWorld[K, V]) readCommitted() {
-	reader := state.Of(w.handle).Read(View{[]state.Live{w.store}, w.stream}).(store.KeyValueReader[K, V])
+	reader := state.Of(w.handle).Read(View{[]state.Live{w.store.Live}, w.stream}).(store.KeyValueReader[K, V])
 	ctx := context.Background()
 	k, name := w.key()
 	e, ok, err := reader.Entry(ctx, k)
@@ -311,7 +311,7 @@ type answer struct {
 
 // ask begins to read all entries. The answer must not change while the store goes on.
 func (w *liveWorld[K, V]) ask() {
-	a, complete, err := state.Begin(w.store, &state.Question{Op: state.OpRange}, w.stream, math.MaxInt)
+	a, complete, err := state.Begin(w.store.Live, &state.Question{Op: state.OpRange}, w.stream, math.MaxInt)
 	if err != nil || !complete {
 		w.t.Fatalf("complete %v, error %v", complete, err)
 	}
@@ -324,7 +324,7 @@ func (w *liveWorld[K, V]) collect() {
 	if w.collected.Answer == nil {
 		w.collected.want = w.settled()
 	}
-	a, p, err := state.Continue(w.collected.Answer, 1, w.store, &state.Question{Op: state.OpRange}, w.stream, math.MaxInt)
+	a, p, err := state.Continue(w.collected.Answer, 1, w.store.Live, &state.Question{Op: state.OpRange}, w.stream, math.MaxInt)
 	if err != nil || p == state.TooLarge {
 		w.t.Fatalf("progress %v, error %v", p, err)
 	}

@@ -33,7 +33,7 @@ type logged struct {
 }
 
 // live is what a key-value store is to the test.
-type live[K comparable, V any] interface {
+type live[K comparable, V any] struct {
 	store.KeyValue[K, V]
 	state.Live
 	state.Table[K, V]
@@ -87,7 +87,7 @@ func (w *liveWorld[K, V]) open() {
 	}
 	w.backend, w.budget = b, state.NewBudget(w.limit)
 	w.budget.Add(w.others)
-	w.store = state.Of(w.handle).Open(state.Env{
+	opened := state.Of(w.handle).Open(state.Env{
 		Slot: liveSlot, Backend: b, Budget: w.budget,
 		Now:        func() int64 { return w.time },
 		StreamTime: func() int64 { return w.stream },
@@ -99,7 +99,9 @@ func (w *liveWorld[K, V]) open() {
 			value, at, ok := w.store.Lookup(k)
 			w.deleted = append(w.deleted, fmt.Sprintf("%q=%q@%d %v", key, w.bytes(value), at, ok))
 		},
-	}).(live[K, V])
+	})
+	front := state.Typed(opened)
+	w.store = live[K, V]{front.(store.KeyValue[K, V]), opened, front.(state.Table[K, V])}
 }
 
 // key is a key of the test and its bytes.
@@ -217,7 +219,7 @@ func (w *liveWorld[K, V]) freeze() {
 	if w.hasFrozen {
 		return
 	}
-	a := w.store.(state.Queried).Ask(&state.Question{Op: state.OpRange}, w.stream, 0)
+	a := w.store.Live.(state.Queried).Ask(&state.Question{Op: state.OpRange}, w.stream, 0)
 	complete := a.Collect(math.MaxInt) == state.Complete
 	w.askedFrozen = answer{a, w.settled()}
 	w.frozen, w.frozenTo, w.hasFrozen = slices.Clone(w.store.Freeze()), len(w.log), true

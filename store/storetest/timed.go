@@ -23,7 +23,7 @@ func Window(t *testing.T, open OpenBackend) {
 		w.tail = func(b []byte, p spot) []byte {
 			return append(binary.BigEndian.AppendUint64(b, uint64(p.at)), 0, 0, 0, 0)
 		}
-		w.opened = func(live state.Live) { w.store = windowStore{live.(state.Windows[string, string]), w} }
+		w.opened = func(live state.Live) { w.store = windowStore{state.Typed(live).(state.Windows[string, string]), w} }
 		return state.Of(h)
 	})
 }
@@ -38,7 +38,7 @@ func Session(t *testing.T, open OpenBackend) {
 			return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(p.at)), uint64(p.from))
 		}
 		w.opened = func(live state.Live) {
-			w.store = sessionStore{live.(state.Sessions[string, string])}
+			w.store = sessionStore{state.Typed(live).(state.Sessions[string, string])}
 		}
 		return state.Of(h)
 	})

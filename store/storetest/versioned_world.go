@@ -18,7 +18,7 @@ import (
 )
 
 // liveVersioned is what a versioned store is to the test.
-type liveVersioned interface {
+type liveVersioned struct {
 	store.Versioned[string, []byte]
 	state.Live
 	state.Versions[string, []byte]
@@ -64,7 +64,7 @@ func (w *versionedWorld) open() {
 }
 
 func (w *versionedWorld) make(b state.Backend, budget *state.Budget) liveVersioned {
-	return state.Of(w.handle).Open(state.Env{
+	opened := state.Of(w.handle).Open(state.Env{
 		Slot: liveSlot, Backend: b, Budget: budget,
 		Now: func() int64 { return 0 }, StreamTime: func() int64 { return 0 },
 		Drop: func(reason string) {
@@ -73,7 +73,9 @@ func (w *versionedWorld) make(b state.Backend, budget *state.Budget) liveVersion
 			}
 			w.drops++
 		},
-	}).(liveVersioned)
+	})
+	front := state.Typed(opened)
+	return liveVersioned{front.(store.Versioned[string, []byte]), opened, front.(state.Versions[string, []byte])}
 }
 
 // step does one random thing and checks what can be seen of it.
@@ -206,7 +208,7 @@ func (w *versionedWorld) same(what string, v store.VersionedValue[[]byte], ok bo
 }
 
 func (w *versionedWorld) readCommitted() {
-	reader := state.Of(w.handle).Read(View{Stores: []state.Live{w.store}}).(store.VersionedReader[string, []byte])
+	reader := state.Of(w.handle).Read(View{Stores: []state.Live{w.store.Live}}).(store.VersionedReader[string, []byte])
 	key, at := w.key(), w.time()
 	v, ok, err := reader.AsOf(context.Background(), key, time.UnixMilli(at))
 	if err != nil {

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -29,12 +29,12 @@ type recentRow struct {
 	value []byte // the row, with its time; nil is a delete
 }
 
-func (m *memory) answer(room int) *answer {
+func (m *Memory) answer(room int) *answer {
 	return &answer{backend: m.env.Backend, slot: m.env.Slot, room: room}
 }
 
 // take copies the recent row of a name, if there is one.
-func (a *answer) take(slot int, m *memory, p *part, name []byte) {
+func (a *answer) take(slot int, m *Memory, p *part, name []byte) {
 	if row, ok := m.recent(p, name); ok {
 		a.add(slot, name, row)
 	}
@@ -44,7 +44,7 @@ func (a *answer) take(slot int, m *memory, p *part, name []byte) {
 // which wants returns true.
 type collection struct {
 	slot     int
-	m        *memory
+	m        *Memory
 	part     *part
 	from, to []byte
 	wants    func(name []byte) bool // nil wants all rows
@@ -57,7 +57,7 @@ const smallPart = 20_000
 
 // takeAll copies the recent rows with from <= name < to for which wants returns true. If there is
 // no tree to find them, takeAll leaves the rows to Collect.
-func (a *answer) takeAll(slot int, m *memory, p *part, from, to []byte, wants func(name []byte) bool) {
+func (a *answer) takeAll(slot int, m *Memory, p *part, from, to []byte, wants func(name []byte) bool) {
 	c := collection{slot: slot, m: m, part: p, from: from, to: to, wants: wants, state: m.epoch + m.moves}
 	if from == nil && to == nil || p.byKey == nil && p.Count() > smallPart {
 		a.parts = append(a.parts, c)
@@ -95,7 +95,7 @@ func (a *answer) Collect(looks int) state.Progress {
 			return state.Partial
 		}
 		c := &a.parts[0]
-		c.m.check()
+		c.m.Check()
 		if c.m.epoch+c.m.moves != c.state {
 			return state.Changed
 		}
@@ -272,7 +272,7 @@ func (p *pager) fill() error {
 
 // recent returns the committed row of a name if memory has it. A delete is nil. ok is false if the
 // backend shows the row.
-func (m *memory) recent(p *part, name []byte) (row []byte, ok bool) {
+func (m *Memory) recent(p *part, name []byte) (row []byte, ok bool) {
 	ref := p.Find(packed.Hash(name), name)
 	if ref == 0 || p.Row(ref).Has(blank) {
 		return nil, false
@@ -281,7 +281,7 @@ func (m *memory) recent(p *part, name []byte) (row []byte, ok bool) {
 }
 
 // committed returns the committed row as the backend gets it; nil for a delete.
-func (m *memory) committed(row packed.Row) []byte {
+func (m *Memory) committed(row packed.Row) []byte {
 	if !row.Has(present) {
 		return nil
 	}

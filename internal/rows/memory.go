@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"encoding/binary"
@@ -7,21 +7,24 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/bloom"
 	"github.com/kolkstreams/kolk/internal/packed"
+	"github.com/kolkstreams/kolk/internal/segment"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// memory has what a store keeps in memory over its backend: committed rows, and the changes of the
+// Memory has what a store keeps in memory over its backend: committed rows, and the changes of the
 // open transaction. It does not know the types of keys and values.
 //
 // There is one row for each entry, with its committed value. Until a checkpoint has written the
 // value, the row stays in memory. Then it stays as long as there is room, so that reads find it.
-type memory struct {
+type Memory struct {
 	name     string
 	env      state.Env
 	segments state.SegmentedBackend // where the parts are; nil if the store has only one part
 	parts    []*part                // ascending by number
 	open     changes
-	cells    cells // nil if writes encode their values at once
+	cells    Cells          // nil if writes encode their values at once
+	observes *segment.Clock // is moved by each write; nil if the store has only one part
+	mostKey  int            // length of the longest key
 	ages     ages
 	size     sizes
 	frozen   []frozenRows // of the running checkpoint
@@ -56,46 +59,43 @@ const (
 
 func timeOf(row []byte) int64 { return int64(binary.BigEndian.Uint64(row)) }
 
-func (m *memory) init(name string, env state.Env, ttl int64) {
+func (m *Memory) init(name string, env state.Env, ttl int64) {
 	m.name, m.env = name, env
 	m.ages.init(ttl)
+	m.mostKey = state.MaxKey - m.lead() // the index of a TTL has longer keys
 	m.size.usual = m.lead() + timeSize
 }
 
 // lead returns the length of what a row in memory has before the backend's value: in stores with a
 // TTL the time of the backend's row.
-func (m *memory) lead() int {
+func (m *Memory) lead() int {
 	if m.ages.ttl > 0 {
 		return timeSize
 	}
 	return 0
 }
 
-// maxKey returns the length of the longest key. In stores with a TTL, the index has longer keys
-// than the store.
-func (m *memory) maxKey() int { return state.MaxKey - m.lead() }
-
-// check panics if the store has failed.
-func (m *memory) check() {
+// Check panics if the store has failed.
+func (m *Memory) Check() {
 	if m.broken != nil {
 		panic(*m.broken)
 	}
 }
 
-// fail panics, and so does every later call of the store, because memory may hold wrong values.
-func (m *memory) fail(format string, args ...any) {
+// Fail panics, and so does every later call of the store, because memory may hold wrong values.
+func (m *Memory) Fail(format string, args ...any) {
 	m.broken = &state.Broken{Store: m.name, Err: fmt.Errorf(format, args...)}
 	panic(*m.broken)
 }
 
-// refuse panics because the store cannot do what the caller asked for. The store stays as it was.
-func (m *memory) refuse(format string, args ...any) {
+// Refuse panics because the store cannot do what the caller asked for. The store stays as it was.
+func (m *Memory) Refuse(format string, args ...any) {
 	panic(state.Failed{Store: m.name, Err: fmt.Errorf(format, args...)})
 }
 
 // look returns the row of an entry for a read, or nil if there is no entry. The row is valid until
 // the next commit.
-func (m *memory) look(p *part, name []byte) packed.Row {
+func (m *Memory) look(p *part, name []byte) packed.Row {
 	hash := packed.Hash(name)
 	if ref := p.Find(hash, name); ref != 0 {
 		row := p.Row(ref)
@@ -103,7 +103,7 @@ func (m *memory) look(p *part, name []byte) packed.Row {
 			row.Set(touched)
 		}
 		if row.Has(blank) && !row.Has(open) {
-			m.fail("read key %x: the row has no value", name)
+			m.Fail("read key %x: the row has no value", name)
 		}
 		return row
 	}
@@ -117,7 +117,7 @@ func (m *memory) look(p *part, name []byte) packed.Row {
 // find returns the row of an entry for a write. If there is no entry, find adds a row without
 // value. If isBlind is true, find does not read the backend. The caller must then write the entry
 // at once: only open rows may be blank.
-func (m *memory) find(p *part, name []byte, isBlind bool) packed.Ref {
+func (m *Memory) find(p *part, name []byte, isBlind bool) packed.Ref {
 	hash := packed.Hash(name)
 	if ref := p.Find(hash, name); ref != 0 {
 		if row := p.Row(ref); !row.Has(touched) {
@@ -137,7 +137,7 @@ func (m *memory) find(p *part, name []byte, isBlind bool) packed.Ref {
 
 // enter adds a row for a name that is not in memory. stored is the backend's row, or nil. With the
 // mark blank, it is not known whether the backend has a row.
-func (m *memory) enter(p *part, hash uint64, name, stored []byte, mark packed.Marks) packed.Ref {
+func (m *Memory) enter(p *part, hash uint64, name, stored []byte, mark packed.Marks) packed.Ref {
 	if n := p.Count(); n&63 == 0 || n < 64 && len(m.parts) == 1 || len(stored) > longRow {
 		m.account()
 		m.evict(2) // a long row that was used lately stays the first time
@@ -168,7 +168,7 @@ func (m *memory) enter(p *part, hash uint64, name, stored []byte, mark packed.Ma
 
 // fetch returns the backend's row of a name that is not in memory. It reads the backend only if the
 // row may exist. The next read overwrites the row.
-func (m *memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
+func (m *Memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
 	if p.rest.Lacks(hash) {
 		return nil, false
 	}
@@ -180,7 +180,7 @@ func (m *memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
 			})
 		})
 		if err != nil {
-			m.fail("read keys: %w", err)
+			m.Fail("read keys: %w", err)
 		}
 	}
 	return row, ok
@@ -188,7 +188,7 @@ func (m *memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
 
 // stored returns the backend's row of a name, whatever memory has. The next read overwrites the
 // row.
-func (m *memory) stored(p *part, name []byte) (row []byte, ok bool) {
+func (m *Memory) stored(p *part, name []byte) (row []byte, ok bool) {
 	var err error
 	if m.segments != nil {
 		row, ok, err = m.segments.GetSegment(m.segment(p), name, m.vb[:0])
@@ -196,7 +196,7 @@ func (m *memory) stored(p *part, name []byte) (row []byte, ok bool) {
 		row, ok, err = m.env.Backend.Get(m.env.Slot, name, m.vb[:0])
 	}
 	if err != nil {
-		m.fail("read key %x: %w", name, err)
+		m.Fail("read key %x: %w", name, err)
 	}
 	m.vb = row[:0]
 	if !ok {
@@ -206,18 +206,18 @@ func (m *memory) stored(p *part, name []byte) (row []byte, ok bool) {
 }
 
 // checked returns a row of the backend if the row has a time, as all rows have.
-func (m *memory) checked(name, row []byte) []byte {
+func (m *Memory) checked(name, row []byte) []byte {
 	if len(row) < timeSize {
-		m.fail("read key %x: a row of %d bytes has no time", name, len(row))
+		m.Fail("read key %x: a row of %d bytes has no time", name, len(row))
 	}
 	return row
 }
 
-func (m *memory) segment(p *part) state.Segment {
+func (m *Memory) segment(p *part) state.Segment {
 	return state.Segment{Slot: m.env.Slot, Number: p.number}
 }
 
-func (m *memory) scanStored(p *part, from, to []byte, reverse bool, visit func(name, row []byte) bool) error {
+func (m *Memory) scanStored(p *part, from, to []byte, reverse bool, visit func(name, row []byte) bool) error {
 	if m.segments != nil {
 		return m.segments.ScanSegment(m.segment(p), from, to, reverse, visit)
 	}
@@ -225,14 +225,14 @@ func (m *memory) scanStored(p *part, from, to []byte, reverse bool, visit func(n
 }
 
 // was returns the length of the backend's row, or noRow, or unknown.
-func (m *memory) was(row packed.Row) int32 {
+func (m *Memory) was(row packed.Row) int32 {
 	if row.Has(open) {
 		return m.open.list[row.Link()].was
 	}
 	return row.Link()
 }
 
-func (m *memory) setWas(row packed.Row, n int32) {
+func (m *Memory) setWas(row packed.Row, n int32) {
 	if row.Has(open) {
 		m.open.list[row.Link()].was = n
 		return
@@ -241,7 +241,7 @@ func (m *memory) setWas(row packed.Row, n int32) {
 }
 
 // learn reads the backend's row of an entry if it is not known whether there is one.
-func (m *memory) learn(p *part, row packed.Row) {
+func (m *Memory) learn(p *part, row packed.Row) {
 	if m.was(row) != unknown {
 		return
 	}
@@ -251,7 +251,7 @@ func (m *memory) learn(p *part, row packed.Row) {
 }
 
 // teach sets what the backend has for an entry: a row, or nil.
-func (m *memory) teach(row packed.Row, stored []byte) {
+func (m *Memory) teach(row packed.Row, stored []byte) {
 	if stored == nil {
 		m.setWas(row, noRow)
 		return
@@ -276,7 +276,7 @@ func rowSize(name []byte, length int) int64 {
 }
 
 // committedSize returns what an entry adds to Stats.Bytes.
-func (m *memory) committedSize(row packed.Row) int64 {
+func (m *Memory) committedSize(row packed.Row) int64 {
 	switch {
 	case row.Has(present):
 		return rowSize(row.Key(), len(row.Value())-m.lead())
@@ -287,19 +287,19 @@ func (m *memory) committedSize(row packed.Row) int64 {
 }
 
 // held returns the store's memory in bytes.
-func (m *memory) held() int64 {
+func (m *Memory) held() int64 {
 	n := m.size.tables + int64(cap(m.open.list))*changeSize + m.open.arena.held + m.size.frozen
 	if m.cells != nil {
-		n += m.cells.held()
+		n += m.cells.Held()
 	}
 	return n
 }
 
 // account reports the store's memory to the budget.
-func (m *memory) account() { m.size.share.Hold(m.env.Budget, m.held()) }
+func (m *Memory) account() { m.size.share.Hold(m.env.Budget, m.held()) }
 
 // Close gives the store's memory back to the budget. Every later call panics.
-func (m *memory) Close() {
+func (m *Memory) Close() {
 	m.size.share.Hold(m.env.Budget, 0)
 	for _, p := range m.parts {
 		p.rest.Close()
@@ -308,7 +308,7 @@ func (m *memory) Close() {
 }
 
 // Stats returns the size of the store after the last write.
-func (m *memory) Stats() state.Stats {
+func (m *Memory) Stats() state.Stats {
 	rows, bytes := m.env.Backend.Count(m.env.Slot)
 	pending := m.size.waiting + m.size.frozen
 	return state.Stats{
@@ -322,9 +322,9 @@ func (m *memory) Stats() state.Stats {
 	}
 }
 
-// count returns the exact number of entries.
-func (m *memory) count() int64 {
-	m.check()
+// Len returns the exact number of entries.
+func (m *Memory) Len() int64 {
+	m.Check()
 	for _, p := range m.parts {
 		p.Each(true, func(_ packed.Ref, row packed.Row) { m.learn(p, row) })
 	}

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -12,15 +12,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/packed"
 )
 
-// query selects the entries to visit, by key and place.
-type query[K comparable] struct {
-	key K
-	// one selects the entries of key only, ordered by place. Otherwise the query visits all keys,
+// Query selects entries of a Timed store.
+type Query struct {
+	// Key selects the entries of one key, ordered by place. If it is nil, the query visits all keys,
 	// ordered by place, then by encoded key.
-	one      bool
-	lo, hi   int64 // bounds of place.at, inclusive
-	until    int64 // upper bound of place.from, inclusive
-	backward bool  // descending order; only with one
+	Key      []byte
+	Lo, Hi   int64 // bounds of Place.At, inclusive
+	Until    int64 // upper bound of Place.From, inclusive
+	Backward bool  // descending order; only with Key
 }
 
 // timedItem is an entry that a query has found, either in memory or as a row of the backend.
@@ -32,7 +31,7 @@ type timedItem struct {
 // compareTimes orders names by their place in time, then by key.
 func (g *segmented) compareTimes(a, b []byte) int {
 	p, q := placeOf(a, g.tail), placeOf(b, g.tail)
-	if c := cmp.Or(cmp.Compare(p.at, q.at), cmp.Compare(p.from, q.from)); c != 0 {
+	if c := cmp.Or(cmp.Compare(p.At, q.At), cmp.Compare(p.From, q.From)); c != 0 {
 		return c
 	}
 	return bytes.Compare(a[:len(a)-g.tail], b[:len(b)-g.tail])
@@ -46,19 +45,19 @@ func (g *segmented) inTimeOrder(p *part) *btree.BTreeG[packed.Ref] {
 	return p.byTime
 }
 
-// each visits the entries of a query until visit returns false. The query sees the store as it was
-// when each was called, so visit may write to the store.
-func (s *timed[K, V]) each(q query[K], visit func(p placed[K], value V, at int64) bool) {
-	s.check()
+// Each visits the entries of a query until visit returns false. The query sees the store as it was
+// when Each was called, so visit may write to the store.
+func (s *Timed) Each(q Query, visit func(Found) bool) {
+	s.Check()
 	s.readClock()
-	q.lo = max(q.lo, s.clock.Horizon(), 0)
-	if q.lo > q.hi {
+	q.Lo = max(q.Lo, s.clock.Horizon(), 0)
+	if q.Lo > q.Hi {
 		return
 	}
-	w := walk[K, V]{s: s, q: q, view: s.begin(), epoch: s.epoch, visit: visit, items: s.items[:0]}
+	w := walk{s: s, q: q, view: s.begin(), epoch: s.epoch, visit: visit, items: s.items[:0]}
 	s.items = nil
 	defer w.end()
-	if q.one {
+	if q.Key != nil {
 		w.key()
 	} else {
 		w.all()
@@ -66,18 +65,18 @@ func (s *timed[K, V]) each(q query[K], visit func(p placed[K], value V, at int64
 }
 
 // walk is a running query.
-type walk[K comparable, V any] struct {
-	s     *timed[K, V]
-	q     query[K]
+type walk struct {
+	s     *Timed
+	q     Query
 	view  view
 	epoch uint64
-	visit func(p placed[K], value V, at int64) bool
+	visit func(Found) bool
 	items []timedItem
 	buf   []byte
 }
 
-func (w *walk[K, V]) end() {
-	w.s.memory.end()
+func (w *walk) end() {
+	w.s.Memory.end()
 	clear(w.items)
 	if cap(w.items) <= lastPage {
 		w.s.items = w.items[:0]
@@ -85,17 +84,17 @@ func (w *walk[K, V]) end() {
 }
 
 // key visits the entries of one key.
-func (w *walk[K, V]) key() {
+func (w *walk) key() {
 	s, q := w.s, &w.q
-	name := s.encodeName(placed[K]{key: q.key})
-	key := bytes.Clone(name[:len(name)-s.tail])
-	first := appendPlace(bytes.Clone(key), place{at: q.lo}, s.tail)
-	last := appendPlace(bytes.Clone(key), place{at: q.hi, from: math.MaxInt64}, s.tail)
+	s.nb = appendPlace(append(s.nb[:0], q.Key...), Place{At: q.Lo}, s.tail)
+	n := len(s.nb)
+	s.nb = append(appendPlace(append(s.nb, q.Key...), Place{At: q.Hi, From: math.MaxInt64}, s.tail), 0)
+	key, first, last, end := s.nb[:n-s.tail], s.nb[:n], s.nb[n:2*n], s.nb[n:]
 	// Between first and last there are also names of longer keys that begin with the same bytes.
 	wants := func(name []byte) bool {
-		return len(name) == len(first) && bytes.HasPrefix(name, key) && placeOf(name, s.tail).from <= q.until
+		return len(name) == len(first) && bytes.HasPrefix(name, key) && placeOf(name, s.tail).From <= q.Until
 	}
-	for _, p := range s.between(q.lo, q.hi) {
+	for _, p := range s.between(q.Lo, q.Hi) {
 		begin := len(w.items)
 		tree := p.inKeyOrder()
 		p.pivot = first
@@ -109,11 +108,11 @@ func (w *walk[K, V]) key() {
 			}
 			return true
 		})
-		if w.stored(p, first, append(last[:len(last):len(last)], 0), wants) {
+		if w.stored(p, first, end, wants) {
 			w.sort(begin, bytes.Compare)
 		}
 	}
-	if q.backward {
+	if q.Backward {
 		slices.Reverse(w.items)
 	}
 	w.show()
@@ -121,28 +120,28 @@ func (w *walk[K, V]) key() {
 
 // all visits the entries of all keys, segment by segment. It loads each segment into memory first,
 // if there is room.
-func (w *walk[K, V]) all() {
+func (w *walk) all() {
 	s, q := w.s, &w.q
-	for _, p := range s.between(q.lo, q.hi) {
+	for _, p := range s.between(q.Lo, q.Hi) {
 		s.bring(p)
 		w.items, w.buf = w.items[:0], w.buf[:0]
-		lo, hi := s.within(p, q.lo, q.hi)
+		lo, hi := s.within(p, q.Lo, q.Hi)
 		tree := s.inTimeOrder(p)
-		p.pivot = appendPlace(nil, place{at: lo}, s.tail)
+		p.pivot = appendPlace(nil, Place{At: lo}, s.tail)
 		tree.Ascend(0, func(ref packed.Ref) bool {
 			row := p.Row(ref)
 			at := placeOf(row.Key(), s.tail)
-			if at.at > hi {
+			if at.At > hi {
 				return false
 			}
-			if at.from <= q.until {
+			if at.From <= q.Until {
 				w.items = append(w.items, timedItem{item: s.itemOf(row)})
 			}
 			return true
 		})
 		if w.stored(p, nil, nil, func(name []byte) bool {
 			at := placeOf(name, s.tail)
-			return at.at >= lo && at.at <= hi && at.from <= q.until
+			return at.At >= lo && at.At <= hi && at.From <= q.Until
 		}) {
 			w.sort(0, s.compareTimes)
 		}
@@ -152,16 +151,16 @@ func (w *walk[K, V]) all() {
 	}
 }
 
-// first returns the time of the earliest entry at from or later.
-func (s *timed[K, V]) first(from int64) (at int64, ok bool) {
-	s.check()
+// First returns the time of the earliest entry at from or later.
+func (s *Timed) First(from int64) (at int64, ok bool) {
+	s.Check()
 	s.readClock()
 	from = max(from, s.clock.Horizon(), 0)
 	for n, more := s.next(s.clock.Number(from)); more; n, more = s.next(n + 1) {
 		start, _ := s.clock.Bounds(n)
 		p := s.part(max(from, start))
 		s.bring(p)
-		s.ascend(p, appendPlace(nil, place{at: from}, s.tail), func(_ []byte, found int64) bool {
+		s.ascend(p, appendPlace(nil, Place{At: from}, s.tail), func(_ []byte, found int64) bool {
 			at, ok = found, true
 			return false
 		})
@@ -179,14 +178,14 @@ func (s *timed[K, V]) first(from int64) (at int64, ok bool) {
 }
 
 // within returns what of the range [lo, hi] lies in a part.
-func (s *timed[K, V]) within(p *part, lo, hi int64) (int64, int64) {
+func (s *Timed) within(p *part, lo, hi int64) (int64, int64) {
 	first, last := s.clock.Bounds(p.number)
 	return max(lo, first), min(hi, last)
 }
 
 // between returns the parts between two times, ascending. It leaves out those that have neither
 // rows in memory nor in the backend.
-func (s *timed[K, V]) between(lo, hi int64) (all []*part) {
+func (s *Timed) between(lo, hi int64) (all []*part) {
 	last := s.clock.Number(hi)
 	for n, ok := s.next(s.clock.Number(lo)); ok && n <= last; n, ok = s.next(n + 1) {
 		start, _ := s.clock.Bounds(n)
@@ -197,7 +196,7 @@ func (s *timed[K, V]) between(lo, hi int64) (all []*part) {
 
 // stored adds the backend's rows that are not in memory and for which wants returns true. It
 // reports whether there are any.
-func (w *walk[K, V]) stored(p *part, from, to []byte, wants func(name []byte) bool) bool {
+func (w *walk) stored(p *part, from, to []byte, wants func(name []byte) bool) bool {
 	if p.rest.IsEmpty() {
 		return false
 	}
@@ -212,12 +211,12 @@ func (w *walk[K, V]) stored(p *part, from, to []byte, wants func(name []byte) bo
 		return true
 	})
 	if err != nil {
-		s.fail("read segment %d: %w", p.number, err)
+		s.Fail("read segment %d: %w", p.number, err)
 	}
 	return len(w.items) > n
 }
 
-func (w *walk[K, V]) sort(from int, compare func(a, b []byte) int) {
+func (w *walk) sort(from int, compare func(a, b []byte) int) {
 	name := func(it timedItem) []byte {
 		if it.item.row == nil {
 			return w.buf[it.row.start:it.row.key]
@@ -229,7 +228,7 @@ func (w *walk[K, V]) sort(from int, compare func(a, b []byte) int) {
 
 // bring reads all rows of a part into memory, if the budget has room for them. Later queries then
 // do not read the segment from the backend.
-func (s *timed[K, V]) bring(p *part) {
+func (s *Timed) bring(p *part) {
 	if p.rest.IsEmpty() {
 		return
 	}
@@ -245,7 +244,7 @@ func (s *timed[K, V]) bring(p *part) {
 		return complete
 	})
 	if err != nil {
-		s.fail("read segment %d: %w", p.number, err)
+		s.Fail("read segment %d: %w", p.number, err)
 	}
 	if !complete {
 		return
@@ -267,60 +266,38 @@ func (s *timed[K, V]) bring(p *part) {
 }
 
 // show visits the items in order. It returns false if visit did.
-func (w *walk[K, V]) show() bool {
+func (w *walk) show() bool {
 	s := w.s
 	for i := range w.items {
 		f, has := w.read(&w.items[i])
 		if !has {
 			continue
 		}
-		if !w.visit(s.placedOf(f.name), s.valueOf(f), f.at) {
+		if !w.visit(f) {
 			return false
 		}
-		s.check()
+		s.Check()
 		if s.epoch != w.epoch {
-			s.fail("a range went on after a commit: a loop over a store must end in the call that began it")
+			s.Fail("a range went on after a commit: a loop over a store must end in the call that began it")
 		}
 	}
 	return true
 }
 
 // read returns the entry of an item as the query sees it. has is false if the entry is a delete.
-func (w *walk[K, V]) read(it *timedItem) (f found, has bool) {
+func (w *walk) read(it *timedItem) (f Found, has bool) {
 	s := w.s
 	if it.item.row == nil {
 		name, row := w.buf[it.row.start:it.row.key], w.buf[it.row.key:it.row.end]
-		return found{name: name, at: timeOf(row), value: row[timeSize:], change: noChange}, true
+		return encoded(name, row), true
 	}
 	f, isStored, has := s.seen(w.view, it.item)
 	if !isStored {
 		return f, has
 	}
-	row, has := s.memory.stored(s.part(placeOf(f.name, s.tail).at), f.name)
+	row, has := s.Memory.stored(s.part(placeOf(f.Name, s.tail).At), f.Name)
 	if has {
-		f.at, f.value = timeOf(row), row[timeSize:]
+		f.At, f.Value = timeOf(row), row[timeSize:]
 	}
 	return f, has
-}
-
-func (s *timed[K, V]) placedOf(name []byte) placed[K] {
-	p, err := s.readName(name)
-	if err != nil {
-		s.fail("%w", err)
-	}
-	return p
-}
-
-// keysBetween returns a function that reports whether the encoded form of a key lies in [first,
-// last].
-func (s *timed[K, V]) keysBetween(first, last K) func(K) bool {
-	encode := func(key K) []byte {
-		b := s.encodeName(placed[K]{key: key})
-		return b[:len(b)-s.tail]
-	}
-	from, to := bytes.Clone(encode(first)), bytes.Clone(encode(last))
-	return func(key K) bool {
-		k := encode(key)
-		return bytes.Compare(from, k) <= 0 && bytes.Compare(k, to) <= 0
-	}
 }

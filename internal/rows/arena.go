@@ -1,4 +1,4 @@
-package store
+package rows
 
 // arena allocates many small byte slices that are freed together. A slice stays valid, and is not
 // moved, until reset.

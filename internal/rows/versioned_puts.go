@@ -1,4 +1,4 @@
-package store
+package rows
 
 // puts holds the changelog records of the open transaction, in order.
 type puts struct {

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -7,14 +7,11 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 
-func openBlobs(b state.Backend) *keyValue[string, []byte] {
-	h := NewKeyValue("blobs", serde.String(), serde.Bytes(), FiniteKeys(10))
-	zero := func() int64 { return 0 }
-	return state.Of(h).Open(state.Env{Backend: b, Now: zero, StreamTime: zero}).(*keyValue[string, []byte])
+func openBlobs(b state.Backend) *Table {
+	return NewTable(&state.Decl{Name: "blobs"}, state.Env{Backend: b})
 }
 
 func commitAll(t *testing.T, s state.Live) {
@@ -30,13 +27,13 @@ func commitAll(t *testing.T, s state.Live) {
 func TestRowsLeaveMemoryWhenItHasNoNumbersLeft(t *testing.T) {
 	b := memstore.New()
 	s := openBlobs(b)
-	s.rows.Most = 700
+	s.all.Most = 700
 	const rounds, rows = 8, 60
 	key := func(i, round int) string { return fmt.Sprint(i, "-", round) }
 	value := func(i, round int) []byte { return bytes.Repeat([]byte{byte(i), byte(round)}, 35_000) }
 	for round := range rounds {
 		for i := range rows {
-			s.Put(key(i, round), value(i, round))
+			s.Set([]byte(key(i, round)), value(i, round), 0)
 		}
 		commitAll(t, s)
 		if err := b.Apply(s.Freeze(), nil); err != nil {
@@ -47,12 +44,12 @@ func TestRowsLeaveMemoryWhenItHasNoNumbersLeft(t *testing.T) {
 	}
 	for round := range rounds {
 		for i := range rows {
-			if v, _ := s.Get(key(i, round)); !bytes.Equal(v, value(i, round)) {
+			if v, _, _ := s.Get([]byte(key(i, round))); !bytes.Equal(v, value(i, round)) {
 				t.Fatalf("row %s has a value of %d bytes", key(i, round), len(v))
 			}
 		}
 	}
-	if n := s.rows.Count(); n > 200 {
+	if n := s.all.Count(); n > 200 {
 		t.Errorf("%d rows are in memory", n)
 	}
 }
@@ -62,11 +59,9 @@ func TestRangeSeesTheTransactionAfterBillionsOfRanges(t *testing.T) {
 	s := openBlobs(memstore.New())
 	s.open.tick = math.MaxUint32
 	commitAll(t, s)
-	s.Put("a", []byte("new"))
+	s.Set([]byte("a"), []byte("new"), 0)
 	n := 0
-	for range s.All() {
-		n++
-	}
+	s.Scan(nil, nil, false, func(Found) bool { n++; return true })
 	if n != 1 {
 		t.Errorf("the range has %d entries, not the one that was written", n)
 	}

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 // A checkpoint drops a segment once all its entries have expired. An entry that expires before its
 // first checkpoint never reaches the backend.
 type segmented struct {
-	m       *memory
+	m       *Memory
 	tail    int // length of the place at the end of a name, in bytes
 	clock   segment.Clock
 	onDisk  []int64 // numbers of the backend's segments, ascending; nil if not read yet
@@ -26,15 +26,16 @@ type segmented struct {
 	lost    int64 // entries that expired before they reached the backend
 }
 
-func (g *segmented) init(m *memory, retention int64, tail int) {
+func (g *segmented) init(m *Memory, retention int64, tail int) {
 	g.m, g.tail, g.clock = m, tail, segment.NewClock(m.env, retention)
+	m.observes, m.mostKey = &g.clock, state.MaxKey-tail
 	m.segments, _ = m.env.Backend.(state.SegmentedBackend)
 }
 
 // readClock reads the clock's time at its first call, because opening a store does no I/O.
 func (g *segmented) readClock() {
 	if err := g.clock.Read(); err != nil {
-		g.m.fail("%w", err)
+		g.m.Fail("%w", err)
 	}
 }
 
@@ -133,7 +134,7 @@ func (g *segmented) forget(first int64) {
 			return false
 		}
 		p.Each(true, func(ref packed.Ref, row packed.Row) {
-			if row.Has(waits) && placeOf(row.Key(), g.tail).at < first {
+			if row.Has(waits) && placeOf(row.Key(), g.tail).At < first {
 				g.discard(p, ref, row)
 			}
 		})
@@ -194,7 +195,7 @@ func (g *segmented) load(to state.Loader, name, value []byte, at int64) error {
 	if !ok {
 		return fmt.Errorf("the bulk loader %T has no segments", to)
 	}
-	t := placeOf(name, g.tail).at
+	t := placeOf(name, g.tail).At
 	if t < g.clock.Horizon() {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ type frozenRows struct {
 }
 
 // commit sets the committed value of an entry, with its time. A nil value is a delete.
-func (m *memory) commit(p *part, ref packed.Ref, value []byte) {
+func (m *Memory) commit(p *part, ref packed.Ref, value []byte) {
 	row, lead := p.Row(ref), m.lead()
 	if value != nil && row.Has(present) && row.Has(waits) && !row.Has(fixed) {
 		if old := row.Value(); len(old) == lead+len(value) { // the usual case: nothing changes but the value
@@ -55,8 +55,8 @@ func (m *memory) commit(p *part, ref packed.Ref, value []byte) {
 }
 
 // Freeze returns the rows that wait for a checkpoint.
-func (m *memory) Freeze() []state.Batch {
-	m.check()
+func (m *Memory) Freeze() []state.Batch {
+	m.Check()
 	m.epoch++
 	if len(m.frozen) > 0 {
 		return nil
@@ -114,7 +114,7 @@ func waitingRows(p *part) []sortKey {
 
 // freeze returns the rows of a part that wait for a checkpoint. The checkpoint reads their bytes
 // from memory, so these must not change until Applied.
-func (m *memory) freeze(p *part) []state.Row {
+func (m *Memory) freeze(p *part) []state.Row {
 	list := waitingRows(p)
 	if len(list) == 0 {
 		return nil
@@ -156,8 +156,8 @@ func (m *memory) freeze(p *part) []state.Row {
 }
 
 // Applied ends a checkpoint: the backend shows its rows now.
-func (m *memory) Applied() {
-	m.check()
+func (m *Memory) Applied() {
+	m.Check()
 	m.epoch++
 	for _, f := range m.frozen {
 		for _, r := range f.rows {
@@ -169,7 +169,7 @@ func (m *memory) Applied() {
 	m.trim()
 }
 
-func (m *memory) applied(p *part, r state.Row) {
+func (m *Memory) applied(p *part, r state.Row) {
 	ref := p.Find(packed.Hash(r.Key), r.Key)
 	row := p.Row(ref)
 	if was := m.was(row); was >= 0 {
@@ -191,20 +191,20 @@ func (m *memory) applied(p *part, r state.Row) {
 }
 
 // Restore adds a committed changelog record to the committed rows.
-func (m *memory) Restore(key, value []byte, at int64) error {
-	m.check()
+func (m *Memory) Restore(key, value []byte, at int64) error {
+	m.Check()
 	return m.restore(m.parts[0], key, value, at)
 }
 
-func (m *memory) restore(p *part, key, value []byte, at int64) error {
-	if err := fits(key, value, m.maxKey(), state.MaxValue-timeSize); err != nil {
+func (m *Memory) restore(p *part, key, value []byte, at int64) error {
+	if err := fits(key, value, m.mostKey, state.MaxValue-timeSize); err != nil {
 		return err
 	}
 	m.makeRoom(p)
 	ref := m.find(p, key, true)
 	row := p.Row(ref)
 	if row.Has(open) {
-		m.fail("restore key %x: the open transaction has written it", key)
+		m.Fail("restore key %x: the open transaction has written it", key)
 	}
 	if row.Has(present) {
 		m.size.rows--
@@ -233,9 +233,9 @@ func fits(key, value []byte, maxKey, maxValue int) error {
 }
 
 // Load passes a committed changelog record to the bulk loader.
-func (m *memory) Load(to state.Loader, key, value []byte, at int64) error {
-	m.check()
-	if err := fits(key, value, m.maxKey(), state.MaxValue-timeSize); err != nil {
+func (m *Memory) Load(to state.Loader, key, value []byte, at int64) error {
+	m.Check()
+	if err := fits(key, value, m.mostKey, state.MaxValue-timeSize); err != nil {
 		return err
 	}
 	if value == nil {

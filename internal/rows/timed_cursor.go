@@ -1,36 +1,34 @@
-package store
+package rows
 
 import (
 	"bytes"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/packed"
-	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// cursor implements state.Cursor. It holds one page of encoded keys, and no values.
-type cursor[K comparable, V any] struct {
-	s *timed[K, V]
+// Cursor reads a Timed store in the order of time: see state.Cursor. It holds one page of encoded
+// keys, and no values.
+type Cursor struct {
+	s *Timed
 	keyPage
 }
 
 // Cursor returns a cursor without entries.
-func (s *timed[K, V]) Cursor() state.Cursor[K, V] {
-	return &cursor[K, V]{s, keyPage{g: &s.segmented, isLast: true}}
-}
+func (s *Timed) Cursor() *Cursor { return &Cursor{s, keyPage{g: &s.segmented, isLast: true}} }
 
-// Select implements state.Cursor.
-func (c *cursor[K, V]) Select(from, to int64) {
-	c.s.check()
+// Select begins anew, with the entries whose Place.At is in [from, to].
+func (c *Cursor) Select(from, to int64) {
+	c.s.Check()
 	c.g.readClock()
 	from = max(from, c.g.clock.Horizon(), 0)
-	c.from, c.to, c.isLast = appendPlace(c.from[:0], place{at: from}, c.g.tail), to, from > to
+	c.from, c.to, c.isLast = appendPlace(c.from[:0], Place{At: from}, c.g.tail), to, from > to
 	c.isInWindow = false
 	c.empty()
 }
 
-// Peek implements state.Cursor.
-func (c *cursor[K, V]) Peek() (at int64, ok bool) {
+// Peek returns Place.At of the next entry, and whether there is one.
+func (c *Cursor) Peek() (at int64, ok bool) {
 	for c.i == len(c.names) {
 		p := c.nextPart()
 		if p == nil {
@@ -39,20 +37,18 @@ func (c *cursor[K, V]) Peek() (at int64, ok bool) {
 		c.s.bring(p)
 		c.fill(p)
 	}
-	return placeOf(c.names[c.i], c.g.tail).at, true
+	return placeOf(c.names[c.i], c.g.tail).At, true
 }
 
-// Skip implements state.Cursor.
-func (c *cursor[K, V]) Skip() { c.i++ }
+// Skip moves past the entry that Peek has found.
+func (c *Cursor) Skip() { c.i++ }
 
-// Take implements state.Cursor.
-func (c *cursor[K, V]) Take() (e state.Timed[K, V], ok bool) {
-	name := c.names[c.i]
+// Take is like Skip, and returns the entry. If the entry is gone, only its Name is set.
+func (c *Cursor) Take() (f Found, ok bool) {
+	f.Name = c.names[c.i]
 	c.i++
-	p := c.s.placedOf(name)
-	e.Key, e.At, e.From = p.key, p.at, p.from
-	e.Value, e.Written, ok = c.s.get(c.s.look(c.s.part(p.at), name))
-	return e, ok
+	f.Value, f.Cell, f.At, ok = c.s.read(c.s.look(c.s.part(placeOf(f.Name, c.g.tail).At), f.Name))
+	return f, ok
 }
 
 // keyPage has the next encoded keys of a store in the order of time.
@@ -88,7 +84,7 @@ func (k *keyPage) nextPart() *part {
 		return nil
 	}
 	g := k.g
-	n, ok := g.next(g.clock.Number(placeOf(k.from, g.tail).at))
+	n, ok := g.next(g.clock.Number(placeOf(k.from, g.tail).At))
 	if !ok || n > g.clock.Number(k.to) {
 		return nil
 	}
@@ -112,7 +108,7 @@ func (k *keyPage) fill(p *part) {
 	most := max(leastPageSize, g.m.env.Budget.Limit()/4)
 	var next []byte // the first name that the page has no room for
 	if k.isInWindow {
-		next = appendPlace(nil, place{at: placeOf(k.from, g.tail).at + 1}, g.tail)
+		next = appendPlace(nil, Place{At: placeOf(k.from, g.tail).At + 1}, g.tail)
 	}
 	g.ascend(p, k.from, func(name []byte, at int64) bool {
 		switch {
@@ -131,11 +127,11 @@ func (k *keyPage) fill(p *part) {
 	}
 	if next == nil {
 		_, last := g.clock.Bounds(p.number)
-		next = appendPlace(k.from[:0], place{at: last + 1}, g.tail)
+		next = appendPlace(k.from[:0], Place{At: last + 1}, g.tail)
 	}
-	at := placeOf(next, g.tail).at
+	at := placeOf(next, g.tail).At
 	k.from, k.isLast = next, at > k.to || at < 0 // negative after the largest time
-	k.isInWindow = g.tail == windowTail && len(k.names) > 0 && placeOf(k.names[0], g.tail).at == at
+	k.isInWindow = g.tail == windowTail && len(k.names) > 0 && placeOf(k.names[0], g.tail).At == at
 }
 
 // addStored adds the names before next that only the backend has. It returns an earlier next if
@@ -191,7 +187,7 @@ func (g *segmented) ascend(p *part, from []byte, visit func(name []byte, at int6
 	tree.Ascend(0, func(ref packed.Ref) bool {
 		row := p.Row(ref)
 		_, has := g.m.timeNow(row)
-		return !has || visit(row.Key(), placeOf(row.Key(), g.tail).at)
+		return !has || visit(row.Key(), placeOf(row.Key(), g.tail).At)
 	})
 }
 
@@ -202,9 +198,9 @@ func (g *segmented) onlyStored(p *part, from []byte, visit func(name []byte, at 
 		return
 	}
 	err := g.m.scanStored(p, from, nil, false, func(name, _ []byte) bool {
-		return p.Find(packed.Hash(name), name) != 0 || visit(name, placeOf(name, g.tail).at)
+		return p.Find(packed.Hash(name), name) != 0 || visit(name, placeOf(name, g.tail).At)
 	})
 	if err != nil {
-		g.m.fail("read segment %d: %w", p.number, err)
+		g.m.Fail("read segment %d: %w", p.number, err)
 	}
 }

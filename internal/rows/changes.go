@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"encoding/binary"
@@ -6,7 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/kolkstreams/kolk/internal/packed"
-	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // changes has what the open transaction has written. The committed rows stay as they are until the
@@ -18,6 +18,7 @@ type changes struct {
 	bytes   int64    // memory of the changes
 	expired int64    // number of expired entries that were removed
 	arena   arena    // has the encoded values
+	cells   int32    // number of cells
 	loops   int      // number of running ranges
 	tick    uint32   // counts the ranges of the transaction
 }
@@ -31,59 +32,36 @@ type change struct {
 	ref   packed.Ref
 	was   int32  // the row's link before the transaction
 	older int32  // number of the change that this one replaces, or noChange
+	cell  int32  // has the value, unless it is NoCell
 	tick  uint32 // changes.tick at the write
 	has   bool   // the entry has a value
 	isOld bool   // another change replaces this one
 }
 
 const (
+	// NoCell is the cell of a value that is encoded.
+	NoCell = -1
+
 	noChange   = -1
 	changeSize = int64(unsafe.Sizeof(change{}))
 
 	mostScratch = 1 << 20 // scratch space that a store keeps for the next transaction
 )
 
-// cells has the values of the changes in their Go type, by number of the change. So a value that is
-// written often in one transaction is encoded only once.
-type cells interface {
-	// add adds the cell of the next change. Its value is that of another change, or the zero value.
-	add(from int32)
-	// encoded returns the encoded value, or nil if the serde writes it as null. It is valid until
+// Cells has values of the open transaction in their Go type. So a value that is written often in
+// one transaction is encoded only once. Cells are numbered from 0, in the order of WriteCell.
+type Cells interface {
+	// Encoded returns the encoded value, or nil if the serde writes it as null. It is valid until
 	// the next call.
-	encoded(change int32) ([]byte, error)
-	// reset removes all cells.
-	reset()
-	held() int64
+	Encoded(cell int32) ([]byte, error)
+	// Reset removes all cells.
+	Reset()
+	// Held returns the memory of the cells, in bytes.
+	Held() int64
 }
 
-// decoded implements cells.
-type decoded[V any] struct {
-	serde   serde.Serde[V]
-	list    []V
-	scratch []byte
-}
-
-func (c *decoded[V]) held() int64 { return int64(cap(c.list)) * int64(unsafe.Sizeof(*new(V))) }
-func (c *decoded[V]) reset()      { c.list = emptied(c.list) }
-
-func (c *decoded[V]) add(from int32) {
-	var v V
-	if from != noChange {
-		v = c.list[from]
-	}
-	c.list = append(c.list, v)
-}
-
-func (c *decoded[V]) encoded(i int32) ([]byte, error) {
-	b, err := c.serde.Encode(c.scratch[:0], c.list[i])
-	if b != nil {
-		c.scratch = b
-	}
-	return b, err
-}
-
-// emptied returns the empty list, without its memory if the last transaction needed much less.
-func emptied[T any](list []T) []T {
+// Emptied returns the empty list, without its memory if the last transaction needed much less.
+func Emptied[T any](list []T) []T {
 	clear(list)
 	if cap(list) > 1024 && len(list) < cap(list)/8 {
 		return nil
@@ -92,12 +70,12 @@ func emptied[T any](list []T) []T {
 }
 
 // change returns the number of the change with which the open transaction writes an entry.
-func (m *memory) change(p *part, ref packed.Ref) int32 {
+func (m *Memory) change(p *part, ref packed.Ref) int32 {
 	row, t := p.Row(ref), &m.open
 	if !row.Has(open) {
 		t.bytes += int64(len(row.Key())) + changeSize
-		c := change{part: p, ref: ref, was: row.Link(), older: noChange, tick: t.tick, has: row.Has(present)}
-		n := m.addChange(c, noChange)
+		c := change{part: p, ref: ref, was: row.Link(), older: noChange, cell: NoCell, tick: t.tick, has: row.Has(present)}
+		n := m.addChange(c)
 		p.Mark(ref, open, 0)
 		row.SetLink(n)
 		return n
@@ -107,37 +85,34 @@ func (m *memory) change(p *part, ref packed.Ref) int32 {
 	switch {
 	case int(i) < t.sent: // the next flush must pass the entry on once more
 		t.list[i].isOld = true
-		now.older, now.tick, now.value = i, t.tick, nil
-		i = m.addChange(now, i)
+		now.older, now.tick, now.value, now.cell = i, t.tick, nil, NoCell
+		i = m.addChange(now)
 		row.SetLink(i)
 	case t.loops > 0 && now.tick < t.tick: // a range still needs the value
 		now.isOld = true
-		old := m.addChange(now, i)
+		old := m.addChange(now)
 		c := &t.list[i]
-		c.older, c.tick, c.value = old, t.tick, nil
+		c.older, c.tick, c.value, c.cell = old, t.tick, nil, NoCell
 	}
 	return i
 }
 
-func (m *memory) addChange(c change, from int32) int32 {
+func (m *Memory) addChange(c change) int32 {
 	m.open.list = append(m.open.list, c)
-	if m.cells != nil {
-		m.cells.add(from)
-	}
 	return int32(len(m.open.list) - 1)
 }
 
 // wrote sets the time of a change, and whether the entry has a value now.
-func (m *memory) wrote(i int32, at int64, has bool) {
+func (m *Memory) wrote(i int32, at int64, has bool) {
 	c := &m.open.list[i]
 	m.setHas(c, has)
 	c.at = at
-	if has {
+	if has && m.ages.ttl > 0 {
 		m.track(c.part.Row(c.ref).Key(), at)
 	}
 }
 
-func (m *memory) setHas(c *change, has bool) {
+func (m *Memory) setHas(c *change, has bool) {
 	if has == c.has {
 		return
 	}
@@ -148,7 +123,7 @@ func (m *memory) setHas(c *change, has bool) {
 }
 
 // keep sets the encoded value of a change.
-func (m *memory) keep(i int32, value []byte, at int64) {
+func (m *Memory) keep(i int32, value []byte, at int64) {
 	c, n := &m.open.list[i], timeSize+len(value)
 	if had := cap(c.value); had < n {
 		room := max(n, 2*had) // so that a value that grows with each record does not fill the arena
@@ -161,17 +136,17 @@ func (m *memory) keep(i int32, value []byte, at int64) {
 }
 
 // delete removes an entry as part of the open transaction.
-func (m *memory) delete(p *part, ref packed.Ref, at int64) {
+func (m *Memory) delete(p *part, ref packed.Ref, at int64) {
 	i := m.change(p, ref)
-	m.open.list[i].value = nil
+	m.open.list[i].value, m.open.list[i].cell = nil, NoCell
 	m.wrote(i, at, false)
 }
 
 // Flush calls write for each entry that was written since the last flush. If a value cannot be
 // encoded, the caller rolls back and writes again. The write of that value then panics with a
 // state.Failed.
-func (m *memory) Flush(write func(key, value []byte, at int64) error) error {
-	m.check()
+func (m *Memory) Flush(write func(key, value []byte, at int64) error) error {
+	m.Check()
 	m.epoch++
 	for t := &m.open; t.sent < len(t.list); t.sent++ {
 		c := &t.list[t.sent]
@@ -196,10 +171,13 @@ func (m *memory) Flush(write func(key, value []byte, at int64) error) error {
 	return nil
 }
 
-func (m *memory) encodeCell(i int32, c *change) error {
+func (m *Memory) encodeCell(i int32, c *change) error {
 	before := m.encodes
 	m.encodes = true // remains true if the serde fails or panics
-	value, err := m.cells.encoded(i)
+	value, err := m.cells.Encoded(c.cell)
+	if err == nil && len(value) > mostValue {
+		err = state.ErrTooLarge
+	}
 	if err != nil {
 		return err
 	}
@@ -215,12 +193,12 @@ func (m *memory) encodeCell(i int32, c *change) error {
 }
 
 // Committed makes the flushed entries committed.
-func (m *memory) Committed() {
-	m.check()
+func (m *Memory) Committed() {
+	m.Check()
 	m.epoch++
 	t := &m.open
 	if n := len(t.list) - t.sent; n > 0 {
-		m.fail("commit: %d entries were written after the last flush", n)
+		m.Fail("commit: %d entries were written after the last flush", n)
 	}
 	for i := range t.list {
 		c := &t.list[i]
@@ -241,8 +219,8 @@ func (m *memory) Committed() {
 }
 
 // Rollback undoes the writes of the open transaction.
-func (m *memory) Rollback() {
-	m.check()
+func (m *Memory) Rollback() {
+	m.Check()
 	m.epoch++
 	for _, c := range m.open.list {
 		if c.isOld {
@@ -262,16 +240,16 @@ func (m *memory) Rollback() {
 	m.endTransaction()
 }
 
-func (m *memory) endTransaction() {
+func (m *Memory) endTransaction() {
 	t := &m.open
-	t.list = emptied(t.list)
+	t.list = Emptied(t.list)
 	t.arena.reset()
-	t.sent, t.rows, t.bytes, t.expired, t.tick = 0, 0, 0, 0, 0
+	t.sent, t.rows, t.bytes, t.expired, t.tick, t.cells = 0, 0, 0, 0, 0, 0
 	if cap(m.vb) > mostScratch {
 		m.vb = nil
 	}
 	if m.cells != nil {
-		m.cells.reset()
+		m.cells.Reset()
 	}
 	m.trim()
 }

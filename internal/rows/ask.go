@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -10,20 +10,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-var (
-	_ state.Queried = (*keyValue[string, int])(nil)
-	_ state.Queried = (*timed[string, int])(nil)
-	_ state.Queried = (*versioned[string, int])(nil)
-)
-
 // Ask begins to answer a question about the last commit.
-func (s *keyValue[K, V]) Ask(q *state.Question, streamTime int64, room int) state.Answer {
-	s.check()
-	a := s.memory.answer(room)
+func (s *Table) Ask(q *state.Question, streamTime int64, room int) state.Answer {
+	s.Check()
+	a := s.Memory.answer(room)
 	expired := func(row []byte) bool { return s.hasExpired(timeOf(row), streamTime) }
 	switch q.Op {
 	case state.OpGet:
-		a.take(0, &s.memory, s.rows, q.Key)
+		a.take(0, &s.Memory, s.all, q.Key)
 		a.visit = func(visit func(state.Found) bool) error {
 			row, err := a.get(0, q.Key)
 			if err == nil && row != nil && !expired(row) {
@@ -32,7 +26,7 @@ func (s *keyValue[K, V]) Ask(q *state.Question, streamTime int64, room int) stat
 			return err
 		}
 	case state.OpRange:
-		a.takeAll(0, &s.memory, s.rows, q.From, q.To, nil)
+		a.takeAll(0, &s.Memory, s.all, q.From, q.To, nil)
 		a.visit = func(visit func(state.Found) bool) error {
 			_, err := merge(a.recent[0], a.scanSlot(0), q.From, q.To, nil, func(name, row []byte) bool {
 				return expired(row) || visit(state.Found{Key: name, Value: row[timeSize:], At: timeOf(row)})
@@ -48,24 +42,24 @@ func (s *keyValue[K, V]) Ask(q *state.Question, streamTime int64, room int) stat
 func notAnswered(func(state.Found) bool) error { return state.ErrQuestion }
 
 // Ask begins to answer a question about the last commit.
-func (s *timed[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer {
-	s.check()
+func (s *Timed) Ask(q *state.Question, _ int64, room int) state.Answer {
+	s.Check()
 	s.readClock()
-	a := timedAnswer{answer: s.memory.answer(room), tail: s.tail, clock: s.clock}
+	a := timedAnswer{answer: s.Memory.answer(room), tail: s.tail, clock: s.clock}
 	first := max(s.clock.CommittedHorizon(), 0)
 	switch q.Op {
 	case state.OpGet:
-		p := place{at: q.Lo}
+		p := Place{At: q.Lo}
 		if s.tail == sessionTail {
-			p = place{at: q.Hi, from: q.Lo}
+			p = Place{At: q.Hi, From: q.Lo}
 		}
-		if p.at < first || p.from < 0 {
+		if p.At < first || p.From < 0 {
 			a.visit = func(func(state.Found) bool) error { return nil }
 			break
 		}
 		name := appendPlace(bytes.Clone(q.Key), p, s.tail)
-		if i, ok := s.search(s.clock.Number(p.at)); ok {
-			a.take(0, &s.memory, s.parts[i], name)
+		if i, ok := s.search(s.clock.Number(p.At)); ok {
+			a.take(0, &s.Memory, s.parts[i], name)
 		}
 		a.visit = func(visit func(state.Found) bool) error { return a.one(name, visit) }
 	case state.OpFetch:
@@ -73,8 +67,8 @@ func (s *timed[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer {
 		if s.tail == sessionTail {
 			a.hi, a.until = math.MaxInt64, q.Hi
 		}
-		a.from = appendPlace(bytes.Clone(q.Key), place{at: a.lo}, s.tail)
-		a.to = append(appendPlace(bytes.Clone(q.Key), place{at: max(a.hi, 0), from: math.MaxInt64}, s.tail), 0)
+		a.from = appendPlace(bytes.Clone(q.Key), Place{At: a.lo}, s.tail)
+		a.to = append(appendPlace(bytes.Clone(q.Key), Place{At: max(a.hi, 0), From: math.MaxInt64}, s.tail), 0)
 		s.takeParts(&a)
 		a.visit = a.every
 	case state.OpAll:
@@ -88,10 +82,10 @@ func (s *timed[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer {
 }
 
 // takeParts copies the recent rows of the segments that the answer needs.
-func (s *timed[K, V]) takeParts(a *timedAnswer) {
+func (s *Timed) takeParts(a *timedAnswer) {
 	for _, p := range s.parts {
 		if a.lo <= a.hi && p.number >= s.clock.Number(a.lo) && p.number <= s.clock.Number(a.hi) {
-			a.takeAll(0, &s.memory, p, a.from, a.to, a.wants)
+			a.takeAll(0, &s.Memory, p, a.from, a.to, a.wants)
 		}
 	}
 }
@@ -102,8 +96,8 @@ type timedAnswer struct {
 	tail     int
 	clock    segment.Clock // of the last commit
 	from, to []byte        // bounds of the names; both are nil for the entries of all keys
-	lo, hi   int64         // bounds of place.at, inclusive
-	until    int64         // upper bound of place.from, inclusive
+	lo, hi   int64         // bounds of Place.At, inclusive
+	until    int64         // upper bound of Place.From, inclusive
 }
 
 // wants reports whether a name belongs to the answer. Between the bounds there are also names of
@@ -113,14 +107,14 @@ func (a *timedAnswer) wants(name []byte) bool {
 		return false
 	}
 	p := placeOf(name, a.tail)
-	return p.at >= a.lo && p.at <= a.hi && p.from <= a.until
+	return p.At >= a.lo && p.At <= a.hi && p.From <= a.until
 }
 
 func (a *timedAnswer) found(name, row []byte) state.Found {
 	p := placeOf(name, a.tail)
-	f := state.Found{Key: name[:len(name)-a.tail], Value: row[timeSize:], At: timeOf(row), Lo: p.at}
+	f := state.Found{Key: name[:len(name)-a.tail], Value: row[timeSize:], At: timeOf(row), Lo: p.At}
 	if a.tail == sessionTail {
-		f.Lo, f.Hi = p.from, p.at
+		f.Lo, f.Hi = p.From, p.At
 	}
 	return f
 }
@@ -132,7 +126,7 @@ func (a *timedAnswer) segment(number int64) state.Segment {
 func (a *timedAnswer) one(name []byte, visit func(state.Found) bool) error {
 	row, ok := a.known(0, name)
 	if !ok {
-		value, ok, err := a.rows.GetSegment(a.segment(a.clock.Number(placeOf(name, a.tail).at)), name, nil)
+		value, ok, err := a.rows.GetSegment(a.segment(a.clock.Number(placeOf(name, a.tail).At)), name, nil)
 		if row, err = checkedRow(name, value, ok, err); err != nil {
 			return err
 		}
@@ -149,7 +143,7 @@ func (a *timedAnswer) every(visit func(state.Found) bool) error {
 	if a.lo > a.hi {
 		return nil
 	}
-	number := func(r recentRow) int64 { return a.clock.Number(placeOf(r.name, a.tail).at) }
+	number := func(r recentRow) int64 { return a.clock.Number(placeOf(r.name, a.tail).At) }
 	recent := a.recent[0]
 	slices.SortStableFunc(recent, func(x, y recentRow) int { return cmp.Compare(number(x), number(y)) })
 	numbers := a.rows.Segments(a.slot)
@@ -180,8 +174,8 @@ func (a *timedAnswer) every(visit func(state.Found) bool) error {
 }
 
 // Ask begins to answer a question about the last commit.
-func (s *versioned[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer {
-	s.check()
+func (s *Versioned) Ask(q *state.Question, _ int64, room int) state.Answer {
+	s.Check()
 	a := s.latest.answer(room)
 	if q.Op != state.OpGet {
 		s.askMany(a, q)
@@ -189,11 +183,11 @@ func (s *versioned[K, V]) Ask(q *state.Question, _ int64, room int) state.Answer
 	}
 	grave := graveName(nil, q.Key)
 	from, to := endedName(nil, q.Key, 0), append(endedName(nil, q.Key, max(q.Lo, 0)), 0)
-	a.take(0, &s.latest.memory, s.latest.all, q.Key)
-	a.take(1, &s.past.memory, s.past.all, grave)
-	a.take(1, &s.past.memory, s.past.all, []byte{clock})
-	a.takeAll(1, &s.past.memory, s.past.all, from, to, nil)
-	keep := s.env.Keep
+	a.take(0, &s.latest.Memory, s.latest.all, q.Key)
+	a.take(1, &s.past.Memory, s.past.all, grave)
+	a.take(1, &s.past.Memory, s.past.all, []byte{clock})
+	a.takeAll(1, &s.past.Memory, s.past.all, from, to, nil)
+	keep := s.latest.env.Keep
 	if keep != nil {
 		now := *keep // the engine changes it
 		keep = &now

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"encoding/binary"
@@ -25,7 +25,7 @@ import (
 // it. A delete is kept as long as an earlier value may still be put, because the delete ends that
 // value.
 type history struct {
-	latest, past rows
+	latest, past Table
 	keep         int64 // how far back reads and puts reach, in ms
 
 	observed  int64 // largest time that was put; none before the first put
@@ -54,8 +54,10 @@ const (
 )
 
 func (h *history) init(name string, env state.Env, keep int64) {
-	h.latest.init(name, env, env.Slot)
-	h.past.init(name, env, env.Slot+1)
+	h.latest.setUp(name, env, 0)
+	env.Slot++
+	h.past.setUp(name, env, 0)
+	h.latest.mostKey = maxVersionedKey
 	h.keep = keep
 	h.forget()
 }
@@ -63,16 +65,16 @@ func (h *history) init(name string, env state.Env, keep int64) {
 // forget makes the history read its times from past again.
 func (h *history) forget() { h.looked, h.due = false, none }
 
-func (h *history) check() {
-	h.latest.check()
-	h.past.check()
+func (h *history) Check() {
+	h.latest.Check()
+	h.past.Check()
 }
 
 // oldest returns the oldest time that can be read or put. Only the newest value of a key can be
 // read at older times.
 func (h *history) oldest() int64 {
 	if !h.looked {
-		_, at, ok := h.past.get([]byte{clock})
+		_, at, ok := h.past.Get([]byte{clock})
 		if !ok {
 			at = none
 		}
@@ -81,19 +83,19 @@ func (h *history) oldest() int64 {
 	return h.latest.env.Keep.Horizon(h.observed, h.keep)
 }
 
-func (h *history) set(r *rows, name, value []byte, at int64) {
+func (h *history) set(r *Table, name, value []byte, at int64) {
 	if !h.restoring {
-		r.set(name, value, at)
+		r.Set(name, value, at)
 	} else if err := r.Restore(name, value, at); err != nil {
-		r.fail("restore: %w", err)
+		r.Fail("restore: %w", err)
 	}
 }
 
-func (h *history) del(r *rows, name []byte) {
+func (h *history) del(r *Table, name []byte) {
 	if !h.restoring {
-		r.del(name, 0)
+		r.Set(name, nil, 0)
 	} else if err := r.Restore(name, nil, 0); err != nil {
-		r.fail("restore: %w", err)
+		r.Fail("restore: %w", err)
 	}
 }
 
@@ -116,11 +118,11 @@ func endingName(dst, key []byte, from, to int64) []byte {
 // newest returns the newest version of a key. there is false if the key has no version. ok is false
 // if the newest version is a delete.
 func (h *history) newest(key []byte) (value []byte, from int64, ok, there bool) {
-	if value, from, ok = h.latest.get(key); ok {
+	if value, from, ok = h.latest.Get(key); ok {
 		return value, from, true, true
 	}
 	h.a = graveName(h.a, key)
-	_, from, there = h.past.get(h.a)
+	_, from, there = h.past.Get(h.a)
 	return nil, from, false, there
 }
 
@@ -135,7 +137,7 @@ type old struct {
 func (h *history) under(key []byte, t int64) (v old, ok bool) {
 	from := endedName(nil, key, 0)
 	to := append(endedName(nil, key, t), 0)
-	h.past.scan(from, to, true, func(f found) bool {
+	h.past.Scan(from, to, true, func(f Found) bool {
 		v, ok = h.read(f), true
 		return false
 	})
@@ -146,21 +148,21 @@ func (h *history) under(key []byte, t int64) (v old, ok bool) {
 func (h *history) over(key []byte, t int64) (v old, ok bool) {
 	from := append(endedName(nil, key, t), 0)
 	to := append(endedName(nil, key, math.MaxInt64), 0)
-	h.past.scan(from, to, false, func(f found) bool {
+	h.past.Scan(from, to, false, func(f Found) bool {
 		v, ok = h.read(f), true
 		return false
 	})
 	return v, ok
 }
 
-func (h *history) read(f found) old {
-	value := f.value
-	if len(f.name) < 8 || len(value) == 0 {
-		h.past.fail("read version %x: a row of %d bytes", f.name, len(value))
+func (h *history) read(f Found) old {
+	value := f.Value
+	if len(f.Name) < 8 || len(value) == 0 {
+		h.past.Fail("read version %x: a row of %d bytes", f.Name, len(value))
 	}
 	return old{
-		from:  timeOf(f.name[len(f.name)-8:]),
-		to:    f.at,
+		from:  timeOf(f.Name[len(f.Name)-8:]),
+		to:    f.At,
 		has:   value[0] == hasValue,
 		value: append([]byte(nil), value[1:]...),
 	}
@@ -301,15 +303,15 @@ func (h *history) prune() (n int64) {
 	if h.due != none {
 		from = appendTime(from, h.due)
 	}
-	h.past.scan(from, []byte{ending + 1}, false, func(f found) bool {
-		if len(f.name) < 17 {
-			h.past.fail("read the end of a version: a name of %d bytes", len(f.name))
+	h.past.Scan(from, []byte{ending + 1}, false, func(f Found) bool {
+		if len(f.Name) < 17 {
+			h.past.Fail("read the end of a version: a name of %d bytes", len(f.Name))
 		}
-		if to := timeOf(f.name[1:]); to > oldest || len(out) == most {
+		if to := timeOf(f.Name[1:]); to > oldest || len(out) == most {
 			next = to
 			return false
 		}
-		out = append(out, append([]byte(nil), f.name...))
+		out = append(out, append([]byte(nil), f.Name...))
 		return true
 	})
 	for _, name := range out {
@@ -325,7 +327,7 @@ func (h *history) reap(name []byte) {
 	size, n := binary.Uvarint(name[9:])
 	key := name[9+max(n, 0) : len(name)-8]
 	if n <= 0 || uint64(len(key)) != size {
-		h.past.fail("read the end of a version: %x is no name", name)
+		h.past.Fail("read the end of a version: %x is no name", name)
 	}
 	if from == to {
 		h.unbury(key, from)

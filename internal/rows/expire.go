@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -81,12 +81,12 @@ func (a *ages) expiry(at int64) int64 {
 
 func (a *ages) bucket(at int64) int64 { return segment.Floor(a.expiry(at), a.width) }
 
-func (m *memory) hasExpired(at, streamTime int64) bool {
+func (m *Memory) hasExpired(at, streamTime int64) bool {
 	return m.ages.ttl > 0 && streamTime >= m.ages.expiry(at)
 }
 
 // gone reports whether an entry with the given time has expired.
-func (m *memory) gone(at int64) bool { return m.ages.ttl > 0 && m.hasExpired(at, m.env.StreamTime()) }
+func (m *Memory) gone(at int64) bool { return m.ages.ttl > 0 && m.hasExpired(at, m.env.StreamTime()) }
 
 // indexKey returns the key of an index row: the bucket and the entry's key. The sign bit is flipped
 // so that negative buckets sort first.
@@ -95,15 +95,15 @@ func indexKey(dst []byte, bucket int64, name []byte) []byte {
 }
 
 // track puts an entry into the queue if its bucket has passed before the entry was written.
-func (m *memory) track(name []byte, at int64) {
+func (m *Memory) track(name []byte, at int64) {
 	if a := &m.ages; a.ttl > 0 && a.bucket(at) <= a.passed {
 		a.queue.Set(aging{a.expiry(at), string(name)})
 	}
 }
 
 // Expire removes up to limit entries whose bucket has passed. It reports whether there may be more.
-func (m *memory) Expire(streamTime int64, limit int) (more bool) {
-	m.check()
+func (m *Memory) Expire(streamTime int64, limit int) (more bool) {
+	m.Check()
 	a := &m.ages
 	if a.ttl == 0 {
 		return false
@@ -135,7 +135,7 @@ func (m *memory) Expire(streamTime int64, limit int) (more bool) {
 }
 
 // timeNow returns the time of an entry's last write, and whether the entry has a value.
-func (m *memory) timeNow(row packed.Row) (at int64, ok bool) {
+func (m *Memory) timeNow(row packed.Row) (at int64, ok bool) {
 	switch {
 	case row == nil:
 		return 0, false
@@ -150,7 +150,7 @@ func (m *memory) timeNow(row packed.Row) (at int64, ok bool) {
 
 // expel removes an expired entry. Before, it calls Env.Deleted. During the call, Lookup still
 // returns the entry.
-func (m *memory) expel(name []byte) {
+func (m *Memory) expel(name []byte) {
 	if m.env.Deleted != nil {
 		func() {
 			m.ages.shown, m.ages.shows = string(name), true
@@ -167,7 +167,7 @@ func (m *memory) expel(name []byte) {
 
 // collect puts the entries of all buckets up to passed into the queue: those in memory, and the
 // first page of the index.
-func (m *memory) collect(passed int64) {
+func (m *Memory) collect(passed int64) {
 	a, p := &m.ages, m.parts[0]
 	p.Each(true, func(_ packed.Ref, row packed.Row) {
 		if at, ok := m.timeNow(row); ok && a.bucket(at) <= passed {
@@ -187,7 +187,7 @@ const (
 )
 
 // readIndex puts the entries of the next page of the index into the queue.
-func (m *memory) readIndex() {
+func (m *Memory) readIndex() {
 	a, p := &m.ages, m.parts[0]
 	var rows []aged
 	from, size := a.unread, 0
@@ -203,7 +203,7 @@ func (m *memory) readIndex() {
 		return true
 	})
 	if err != nil {
-		m.fail("look for expired entries: %w", err)
+		m.Fail("look for expired entries: %w", err)
 	}
 	// The backend reads rows fastest in the order of their keys.
 	slices.SortFunc(rows, func(a, b aged) int { return strings.Compare(a.name, b.name) })
@@ -214,7 +214,7 @@ func (m *memory) readIndex() {
 
 // candidate puts the entry of an index row into the queue. If the entry does not expire in the
 // row's bucket any more, the row is stale.
-func (m *memory) candidate(p *part, r aged, passed int64) {
+func (m *Memory) candidate(p *part, r aged, passed int64) {
 	a := &m.ages
 	m.kb = append(m.kb[:0], r.name...)
 	hash := packed.Hash(m.kb)
@@ -257,7 +257,7 @@ func (a *ages) move(row packed.Row, was int32, r state.Row) {
 }
 
 // indexRows returns the changes of the index that belong to the checkpoint.
-func (m *memory) indexRows() []state.Row {
+func (m *Memory) indexRows() []state.Row {
 	a := &m.ages
 	for _, s := range a.stale {
 		row, ok := m.stored(m.parts[0], []byte(s.name))

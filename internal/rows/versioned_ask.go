@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"math"
@@ -14,7 +14,7 @@ func newestVersion(key, row []byte) state.Found {
 func (h *history) askMany(a *answer, q *state.Question) {
 	switch q.Op {
 	case state.OpRange:
-		a.takeAll(0, &h.latest.memory, h.latest.all, q.From, q.To, nil)
+		a.takeAll(0, &h.latest.Memory, h.latest.all, q.From, q.To, nil)
 		a.visit = func(visit func(state.Found) bool) error {
 			_, err := merge(a.recent[0], a.scanSlot(0), q.From, q.To, nil, func(name, row []byte) bool {
 				return visit(newestVersion(name, row))
@@ -24,8 +24,8 @@ func (h *history) askMany(a *answer, q *state.Question) {
 	case state.OpFetch:
 		oldest := h.oldest()
 		from, to := endedName(nil, q.Key, 0), endedName(nil, q.Key, math.MaxInt64)
-		a.take(0, &h.latest.memory, h.latest.all, q.Key)
-		a.takeAll(1, &h.past.memory, h.past.all, from, to, nil)
+		a.take(0, &h.latest.Memory, h.latest.all, q.Key)
+		a.takeAll(1, &h.past.Memory, h.past.all, from, to, nil)
 		a.visit = func(visit func(state.Found) bool) error {
 			goes, err := merge(a.recent[1], a.scanSlot(1), from, to, nil, func(name, row []byte) bool {
 				return timeOf(row) <= oldest || len(row) == timeSize || row[timeSize] != hasValue ||

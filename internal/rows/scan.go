@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -6,21 +6,13 @@ import (
 	"github.com/kolkstreams/kolk/internal/packed"
 )
 
-// found is an entry that a range visits. Its bytes are valid only during the visit.
-type found struct {
-	name   []byte
-	at     int64
-	value  []byte
-	change int32 // has the value instead if it is not noChange, and the store has cells
-}
-
 // item is a row in memory, and the number of its change when the range came to the row.
 type item struct {
 	row    packed.Row
 	change int32
 }
 
-func (m *memory) itemOf(row packed.Row) item {
+func (m *Memory) itemOf(row packed.Row) item {
 	if row.Has(open) {
 		return item{row, row.Link()}
 	}
@@ -32,24 +24,24 @@ func (m *memory) itemOf(row packed.Row) item {
 type view uint32
 
 // begin begins a range, and must be followed by a call of end.
-func (m *memory) begin() view {
+func (m *Memory) begin() view {
 	m.open.loops++
 	m.open.tick++
 	return view(m.open.tick)
 }
 
-func (m *memory) end() { m.open.loops-- }
+func (m *Memory) end() { m.open.loops-- }
 
 // seen returns an entry as a range sees it. isStored says that the entry is what the backend has,
 // and not in memory. has is false if there is no entry.
-func (m *memory) seen(v view, it item) (f found, isStored, has bool) {
-	f.name, f.change = it.row.Key(), noChange
+func (m *Memory) seen(v view, it item) (f Found, isStored, has bool) {
+	f.Name, f.Cell = it.row.Key(), NoCell
 	for i := it.change; i != noChange; {
 		c := &m.open.list[i]
 		if c.tick < uint32(v) {
-			f.at, f.change = c.at, i
+			f.At, f.Cell = c.at, c.cell
 			if c.value != nil {
-				f.value = c.value[timeSize:]
+				f.Value = c.value[timeSize:]
 			}
 			return f, false, c.has
 		}
@@ -62,14 +54,15 @@ func (m *memory) seen(v view, it item) (f found, isStored, has bool) {
 		return f, false, false
 	}
 	value := it.row.Value()[m.lead():]
-	f.at, f.value = timeOf(value), value[timeSize:]
+	f.At, f.Value = timeOf(value), value[timeSize:]
 	return f, false, true
 }
 
-// scan visits the entries with from <= key < to, in order of key. A nil bound means the end of the
+// Scan visits the entries with from <= key < to, in order of key. A nil bound means the end of the
 // store.
-func (m *memory) scan(from, to []byte, reverse bool, visit func(found) bool) {
-	m.check()
+func (t *Table) Scan(from, to []byte, reverse bool, visit func(Found) bool) {
+	m := &t.Memory
+	m.Check()
 	if to != nil && bytes.Compare(from, to) >= 0 {
 		return
 	}
@@ -86,7 +79,7 @@ func (m *memory) scan(from, to []byte, reverse bool, visit func(found) bool) {
 		a, inMemory, has := over.head()
 		b, isStored := under.head()
 		if inMemory && isStored {
-			c := bytes.Compare(a.name, b.name)
+			c := bytes.Compare(a.Name, b.Name)
 			if reverse {
 				c = -c
 			}
@@ -98,7 +91,7 @@ func (m *memory) scan(from, to []byte, reverse bool, visit func(found) bool) {
 		switch {
 		case inMemory:
 			over.i++
-			under.pass(a.name)
+			under.pass(a.Name)
 			if !has {
 				continue
 			}
@@ -108,15 +101,15 @@ func (m *memory) scan(from, to []byte, reverse bool, visit func(found) bool) {
 		default:
 			return
 		}
-		if m.hasExpired(a.at, streamTime) {
+		if m.hasExpired(a.At, streamTime) {
 			continue
 		}
 		if !visit(a) {
 			return
 		}
-		m.check()
+		m.Check()
 		if m.epoch != epoch {
-			m.fail("a range went on after a commit: a loop over a store must end in the call that began it")
+			m.Fail("a range went on after a commit: a loop over a store must end in the call that began it")
 		}
 	}
 }
@@ -129,7 +122,7 @@ const (
 // overlay reads the rows in memory page by page, so that visit may change the tree between two
 // pages.
 type overlay struct {
-	m        *memory
+	m        *Memory
 	p        *part
 	view     view
 	from, to []byte
@@ -140,10 +133,10 @@ type overlay struct {
 }
 
 // head returns the entry at the cursor. has is false if the entry is a delete.
-func (o *overlay) head() (f found, ok, has bool) {
+func (o *overlay) head() (f Found, ok, has bool) {
 	for {
 		if o.i == len(o.page) && (o.done || !o.fill()) {
-			return found{}, false, false
+			return Found{}, false, false
 		}
 		f, isStored, has := o.m.seen(o.view, o.page[o.i])
 		if !isStored {
@@ -198,7 +191,7 @@ func (o *overlay) fill() bool {
 // backing reads the backend page by page, so that visit is not called during a read of the backend.
 // It does not read the backend as long as memory has all rows.
 type backing struct {
-	m        *memory
+	m        *Memory
 	p        *part
 	from, to []byte
 	reverse  bool
@@ -212,13 +205,13 @@ type backing struct {
 // value ends.
 type span struct{ start, key, end int }
 
-func (b *backing) head() (found, bool) {
+func (b *backing) head() (Found, bool) {
 	if b.i == len(b.page) && (b.done || b.p.rest.IsEmpty() || !b.fill()) {
-		return found{}, false
+		return Found{}, false
 	}
 	s := b.page[b.i]
 	row := b.buf[s.key:s.end]
-	return found{name: b.buf[s.start:s.key:s.key], at: timeOf(row), value: row[timeSize:], change: noChange}, true
+	return encoded(b.buf[s.start:s.key:s.key], row), true
 }
 
 // pass is called for each entry in memory that the range has passed. If rows leave memory later,
@@ -248,7 +241,7 @@ func (b *backing) fill() bool {
 		return len(b.page) < b.size && len(b.buf) < 1<<20
 	})
 	if err != nil {
-		b.m.fail("read a range: %w", err)
+		b.m.Fail("read a range: %w", err)
 	}
 	if len(b.page) < b.size && len(b.buf) < 1<<20 {
 		b.done = true
@@ -264,8 +257,8 @@ func (b *backing) fill() bool {
 	return true
 }
 
-// after returns the smallest key after all keys that start with prefix, or nil if there is none.
-func after(prefix []byte) []byte {
+// After returns the smallest key after all keys that start with prefix, or nil if there is none.
+func After(prefix []byte) []byte {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] < 0xff {
 			end := bytes.Clone(prefix[:i+1])

@@ -1,4 +1,4 @@
-package store
+package rows
 
 import (
 	"bytes"
@@ -43,7 +43,7 @@ const (
 )
 
 // addPart adds a part. hasRows says that the backend has rows of it.
-func (m *memory) addPart(number int64, hasRows bool) *part {
+func (m *Memory) addPart(number int64, hasRows bool) *part {
 	p := &part{number: number, rest: bloom.NewRest(m.env.Budget, hasRows)}
 	p.Pins = waits | frozen | open
 	p.Moved = func(to packed.Ref, row packed.Row) {
@@ -59,7 +59,7 @@ func (m *memory) addPart(number int64, hasRows bool) *part {
 }
 
 // search returns the position of a part.
-func (m *memory) search(number int64) (int, bool) {
+func (m *Memory) search(number int64) (int, bool) {
 	return slices.BinarySearchFunc(m.parts, number, func(p *part, n int64) int { return cmp.Compare(p.number, n) })
 }
 
@@ -115,7 +115,7 @@ func (p *part) tree(compare func(a, b []byte) int) *btree.BTreeG[packed.Ref] {
 
 // measure brings the store's sizes up to date with a part. A store can have thousands of parts, so
 // nothing that is done for each record may add them up.
-func (m *memory) measure(p *part) {
+func (m *Memory) measure(p *part) {
 	tables, filter := p.Held(), p.rest.Held()
 	if p.byKey != nil {
 		tables += int64(p.byKey.Len()) * 8
@@ -131,7 +131,7 @@ func (m *memory) measure(p *part) {
 // evict gives up the oldest rows while the process uses too much memory. It looks at no more than
 // the given number of chunks or parts, and the next call goes on from there. Rows that were used
 // lately stay, if as many others go.
-func (m *memory) evict(looks int) {
+func (m *Memory) evict(looks int) {
 	var p *part
 	var keep func(uint64, packed.Row) bool
 	for ; looks > 0 && len(m.parts) > 0 && m.env.Budget.Over() > 0; looks-- {
@@ -150,7 +150,7 @@ func (m *memory) evict(looks int) {
 }
 
 // keeper returns the function that says which clean rows stay when their chunk is given up.
-func (m *memory) keeper(p *part) func(hash uint64, row packed.Row) bool {
+func (m *Memory) keeper(p *part) func(hash uint64, row packed.Row) bool {
 	kept, gone := 0, 0
 	return func(hash uint64, row packed.Row) bool {
 		if row.Has(touched) && kept <= gone {
@@ -171,19 +171,19 @@ func (m *memory) keeper(p *part) func(hash uint64, row packed.Row) bool {
 
 // makeRoom gives up rows if the part has so many chunks that no Ref could name another one, however
 // much memory there is. This takes at least 4 GiB.
-func (m *memory) makeRoom(p *part) {
+func (m *Memory) makeRoom(p *part) {
 	if !p.IsFull() {
 		return
 	}
 	for keep := m.keeper(p); p.IsFull(); {
 		if !p.Evict(keep) {
-			m.fail("memory has no place for another row: %d bytes wait for a checkpoint", m.size.waiting+m.size.frozen)
+			m.Fail("memory has no place for another row: %d bytes wait for a checkpoint", m.size.waiting+m.size.frozen)
 		}
 	}
 }
 
 // trim frees memory after a commit, an abort or a checkpoint.
-func (m *memory) trim() {
+func (m *Memory) trim() {
 	looks := 2 + len(m.parts)
 	for _, p := range m.parts {
 		p.Compact()
