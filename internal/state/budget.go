@@ -13,6 +13,7 @@ type account struct {
 	limit    int64
 	used     atomic.Int64
 	reserved atomic.Int64 // by Reserve
+	borrowed atomic.Int64 // by Borrow
 }
 
 // NewBudget returns a budget. A limit of 0 or less means no limit.
@@ -46,6 +47,21 @@ func (b *Budget) Reserve(delta int64) bool {
 		b.reserved.Add(-delta)
 		return false
 	}
+	return true
+}
+
+// Borrow takes memory for what an operator keeps decoded beside its store. It counts as used, so the
+// stores make room. All operators together get at most a quarter of the limit. If not enough is left,
+// Borrow returns false and takes nothing. A negative delta gives memory back.
+func (b *Budget) Borrow(delta int64) bool {
+	if b == nil {
+		return true
+	}
+	if now := b.borrowed.Add(delta); delta > 0 && b.limit > 0 && now > b.limit/4 {
+		b.borrowed.Add(-delta)
+		return false
+	}
+	b.used.Add(delta)
 	return true
 }
 
