@@ -101,7 +101,10 @@ func addAsOfJoin[K comparable, V, V2, R any](
 		case waits:
 			out.fault("it waits twice", "give one WaitFor")
 		default:
-			waits, at = true, delayBefore(s, out.node, o, false)
+			hold := flowOf(s).delayBefore(out.node, o, false)
+			waits, at = true, func(w *wiring, join engine.Receive[K, V]) engine.Receive[K, V] {
+				return hold(w, join).(engine.Receive[K, V])
+			}
 			switch {
 			case o.d < time.Millisecond:
 				b.faults.add(out.id, o.name, fmt.Sprintf("it waits for %v", o.d),
@@ -119,9 +122,7 @@ func addAsOfJoin[K comparable, V, V2, R any](
 
 // delayBefore returns a function that puts a delay before the operator of n. Records wait in a
 // store until stream time is o.d past them. Records with a null value wait only if nulls is set.
-func delayBefore[K comparable, V any](
-	s *stream[K, V], n *node, o waitOption, nulls bool,
-) func(*wiring, engine.Receive[K, V]) engine.Receive[K, V] {
+func (f *flow) delayBefore(n *node, o waitOption, nulls bool) func(w *wiring, next any) any {
 	b := n.b
 	if problem := badName(o.name); problem != "" {
 		b.faults.add(n.id, o.name, problem, nameRemedy, o.place)
@@ -134,32 +135,31 @@ func delayBefore[K comparable, V any](
 	}
 	ref := &storeRef{decl: declare(nil, nil), node: n}
 	b.stores = append(b.stores, ref)
-	var ks serde.Serde[K]
-	var vs serde.Serde[V]
+	var x serdes
 	b.later = append(b.later, func() {
 		n.uses(ref.decl)
 		ref.isUsed = true
 	})
 	ref.complete = func() {
-		var ok, ok2 bool
-		ks, ok = s.key.require(n, "key")
-		vs, ok2 = s.value.require(n, "value")
-		if !ok || !ok2 {
+		if x = (serdes{f.key, f.value}); !x.require(n) {
 			return
 		}
-		d := declare(ks, vs)
+		d := declare(x.key.s, x.value.s)
 		d.Version = b.version
 		*ref.decl = *d
 	}
-	return func(w *wiring, join engine.Receive[K, V]) engine.Receive[K, V] {
-		key, value := bind(w, ks, ref, true), bind(w, vs, ref, false)
+	return func(w *wiring, next any) any {
+		key, value := x.bind(w, engine.Changelog(w.task.Env().App, ref.decl), serde.Owns)
 		if w.err != nil {
-			return join
+			return next
 		}
+		newPort := f.at.types.newPort
 		r, err := operator.Delay(w.task, n.run,
-			operator.DelayOptions[K, V]{Store: ref.decl.Name, Wait: o.d.Milliseconds(), Nulls: nulls, Key: key, Value: value},
-			operator.Sending(w.task, n.run, operator.FormatOf(key), operator.FormatOf(value), join))
-		w.fail(err)
+			operator.DelayOptions{Store: ref.decl.Name, Wait: o.d.Milliseconds(), Nulls: nulls, Key: key, Value: value},
+			newPort, newPort().Sending(w.task, n.run, x.key.typ.Format(key.Serde), x.value.typ.Format(value.Serde), next))
+		if w.fail(err); err != nil {
+			return next
+		}
 		return r
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Build checks the topology. If there are mistakes, the error is of type Faults and has all of
@@ -85,22 +84,6 @@ func (b *Builder) binds() (all []func(context.Context, string) error) {
 // when it is opened.
 func (b *Builder) globalStore(d *state.Decl) bool {
 	return slices.ContainsFunc(b.globals, func(g *global) bool { return g.decl == d })
-}
-
-// tryBind returns a function that binds the serdes of a topic. They are passed as pointers, because
-// Build may set them later.
-func tryBind[K comparable, V any](
-	key *serde.Serde[K], value *serde.Serde[V], use serde.Use,
-) func(context.Context, string) error {
-	return func(ctx context.Context, topic string) error {
-		if _, err := serde.Bind(ctx, *key, serde.Target{Topic: topic, Key: true, Use: use}); err != nil {
-			return &state.Unbound{Topic: topic, Key: true, Err: err}
-		}
-		if _, err := serde.Bind(ctx, *value, serde.Target{Topic: topic, Use: use}); err != nil {
-			return &state.Unbound{Topic: topic, Err: err}
-		}
-		return nil
-	}
 }
 
 // checkInternalTopics sets the names and versions of repartition topics, and reports names that are

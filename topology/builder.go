@@ -22,7 +22,7 @@ type Builder struct {
 	version  int
 	defaults map[reflect.Type]registered
 	topics   map[string]*topicUse
-	sources  map[string]any // *origin by topic
+	sources  map[string]*topicSource
 	tables   []*tableInfo
 	stores   []*storeRef
 	globals  []*global
@@ -41,7 +41,7 @@ type registered struct {
 func New() *Builder {
 	return &Builder{
 		names: make(map[string]*node), numbered: make(map[string]bool), defaults: make(map[reflect.Type]registered),
-		topics: make(map[string]*topicUse), sources: make(map[string]any), checked: make(map[*state.Decl]bool),
+		topics: make(map[string]*topicUse), sources: make(map[string]*topicSource), checked: make(map[*state.Decl]bool),
 		prefixes: make(map[string]string),
 	}
 }
@@ -86,64 +86,63 @@ func (b *Builder) open(method string) {
 }
 
 // topicSource is the source of a topic. All streams and tables of the topic share it.
-type topicSource[K comparable, V any] struct {
-	*fields
-	node      *node
-	topic     Topic[K, V]
+type topicSource struct {
+	*node
+	topic     *topicSpec
 	opts      settings
-	receivers []func(*wiring, serde.Serde[V]) operator.SourceReceive[K, V]
+	receivers []func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver
 	events    bool // a stream already reads the topic
+}
+
+// addReceiver adds an operator that gets all records of s, also those with a null value.
+func (s *topicSource) addReceiver[K comparable, V any](build func(*wiring) operator.SourceReceive[K, V]) {
+	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, _ operator.Codec) operator.Receiver {
+		return operator.Taking(p, build(w))
+	})
 }
 
 // sourceOf returns the source of a topic. The first call for a topic creates it. The result is nil,
 // and Build reports a fault, if the topic is already read with other types.
-func sourceOf[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topicSource[K, V] {
+func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 	at := len(b.nodes)
-	use(b, at, t, o.place)
-	if previous, ok := b.sources[t.name]; ok {
+	b.useTopic(t, o.place)
+	if src := b.sources[t.name]; src != nil {
 		b.count++
-		src, ok := previous.(*topicSource[K, V])
-		if ok && !src.opts.same(o) {
+		if src.topic.key.typ.Of != t.key.typ.Of || src.topic.value.typ.Of != t.value.typ.Of {
+			return nil
+		}
+		if !src.opts.same(o) {
 			b.faults.add(at, t.name, "the topic is read with other options than at "+src.run.Place,
 				"it is read once for all its readers: give all of them the same From, FillTime, OnError, OnDrop and Named", o.place)
 		}
-		if ok && !reflect.DeepEqual(src.topic.repartitioned, t.repartitioned) {
+		if !reflect.DeepEqual(src.topic.repartitioned, t.repartitioned) {
 			b.faults.add(at, t.name, "the topic is read with another Repartitioned than at "+src.run.Place,
 				"declare the Topic once, in a variable, and use it in both places", o.place)
 		}
 		return src
 	}
-	src := newSource(b, t, o).repartition()
+	src := b.newSource(t, o).repartition()
 	b.sources[t.name] = src
 	return src
 }
 
-func newSource[K comparable, V any](b *Builder, t Topic[K, V], o settings) *topicSource[K, V] {
-	p := add[K, V](b, b.number("KSTREAM-SOURCE-", o), o)
-	p.kind, p.start, p.topic, p.hasPartitioner = source, o.start, &engine.Topic{Name: t.name}, t.partition != nil
-	p.hasOwnTime = t.timed != nil
-	_, p.isCaptured = t.value.(captured)
-	if t.byKey != nil {
-		p.byKey = t.byKey
-	}
-	p.hash = engine.KeyHashOf(t.topicCodecs)
-	p.run.Serdes = serdesOf(t)
-	p.node.setKeys(codec[K]{s: t.key})
-	src := &topicSource[K, V]{fields: p.fields, node: p.node, topic: t, opts: o}
-	p.reader, p.binds = src.wire, tryBind(&t.key, &t.value, serde.Reads)
+func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
+	n := b.addOutlet(t.types, b.number("KSTREAM-SOURCE-", o), o).node
+	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &engine.Topic{Name: t.name}, t.partition != nil
+	n.hasOwnTime = t.timed != nil
+	_, n.isCaptured = t.value.s.(captured)
+	n.byKey, n.placeKey, n.hash, n.run.Serdes = t.byKey, t.placeKey, t.hash, t.forTools()
+	n.setKeys(t.key)
+	src := &topicSource{node: n, topic: t, opts: o}
+	n.reader, n.binds = src.wire, t.binds(serde.Reads)
 	return src
 }
 
-func serdesOf[K comparable, V any](t Topic[K, V]) *engine.Serdes {
-	return &engine.Serdes{Key: &t.key, Value: &t.value, Partition: t.topicCodecs.Partition,
-		Hash: engine.KeyHashOf(t.topicCodecs)}
-}
-
-func (s *topicSource[K, V]) wire(w *wiring) {
-	in := w.task.Sub.Inputs[w.input]
+func (s *topicSource) wire(w *wiring) {
+	in, port := w.task.Sub.Inputs[w.input], s.topic.types.newPort()
 	if in.Pattern != nil { // an anchor has no records, but the operators are needed without any match too
 		for _, take := range s.receivers {
-			take(w, s.topic.value)
+			take(w, port, s.topic.value.typ.Codec(s.topic.value.s))
 		}
 		return
 	}
@@ -151,28 +150,17 @@ func (s *topicSource[K, V]) wire(w *wiring) {
 	if s.origin != nil {
 		full = s.origin.topic.Name
 	}
-	key, err := operator.BindSerde(w.task, s.topic.key, full, true, serde.Reads)
-	if err != nil {
-		w.fail(err)
+	key, value := s.topic.bind(w, full, serde.Reads)
+	if value.Serde == nil {
 		return
 	}
-	value, err := operator.BindSerde(w.task, s.topic.value, full, false, serde.Reads)
-	if err != nil {
-		w.fail(err)
-		return
-	}
-	receivers := make([]operator.SourceReceive[K, V], len(s.receivers))
+	receivers := make([]operator.Receiver, len(s.receivers))
 	for i, take := range s.receivers {
-		receivers[i] = take(w, value)
+		receivers[i] = take(w, port, value)
 	}
-	reader := operator.NewSource(w.task, s.run, key, value, s.topic.timeOf(), receivers)
+	reader := operator.NewSource(w.task, s.run, port, key, value, s.topic.timeOf(), receivers...)
 	if len(s.tables) > 0 {
-		log := engine.Changelog(w.task.Env().App, s.tables[0])
-		key, err := operator.BindSerde(w.task, s.topic.key, log, true, serde.Owns)
-		w.fail(err)
-		value, err := operator.BindSerde(w.task, s.topic.value, log, false, serde.Owns)
-		w.fail(err)
-		reader.WriteRows(key, value)
+		reader.WriteRows(s.topic.bind(w, engine.Changelog(w.task.Env().App, s.tables[0]), serde.Owns))
 	}
 	if s.opts.fillTime {
 		reader.FillTime()
@@ -189,22 +177,23 @@ func (s *topicSource[K, V]) wire(w *wiring) {
 // topic, declare the table first: then each record finds its own row. A null value deletes the row
 // of the table and does not reach the stream. Build reports a fault if the options differ.
 func (b *Builder) Stream[K comparable, V any](t Topic[K, V], opts ...SourceOption) Stream[K, V] {
-	src := sourceOf(b, t, gather(b, opts))
-	if src == nil {
-		return Stream[K, V]{}
-	}
-	return src.stream()
+	return streamOf[K, V](b.sourceOf(specOf[K, V](t.spec), gather(b, opts)).stream())
 }
 
-func (s *topicSource[K, V]) stream() Stream[K, V] {
-	out := &typedNode[K, V]{fields: s.fields, node: s.node}
+// stream returns a new stream of s, or nil if s is nil.
+func (s *topicSource) stream() *flow {
+	if s == nil {
+		return nil
+	}
+	out := &outlet{fields: (*fields)(s.node), node: s.node, types: s.topic.types}
 	counts := !s.events
 	s.events = true
-	s.receivers = append(s.receivers, func(w *wiring, value serde.Serde[V]) operator.SourceReceive[K, V] {
-		return operator.ToStream(w.task, s.run, value, counts, out.receive(w))
+	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver {
+		return operator.ToStream(w.task, s.run, value, counts, p.To(out.receive(w)))
 	})
-	c, v := codec[K]{s: s.topic.key, from: s.node}, codec[V]{s: s.topic.value, from: s.node}
-	return Stream[K, V]{&stream[K, V]{at: out, key: c, value: v, fromKey: &c, fromValue: &v}}
+	key, value := s.topic.key, s.topic.value
+	key.from, value.from = s.node, s.node
+	return &flow{at: out, key: key, value: value, fromKey: &key, fromValue: &value}
 }
 
 // Table reads a topic as a table with the latest value of each key. A null value deletes the row.
@@ -219,12 +208,12 @@ func (b *Builder) Table[K comparable, V any](
 	o := gather(b, opts)
 	forSource := o
 	forSource.name, forSource.named = "", false // the name is for the table's node
-	src := sourceOf(b, t, forSource)
+	src := b.sourceOf(specOf[K, V](t.spec), forSource)
 	if src == nil {
 		return Table[K, V]{}
 	}
 	out := add[K, operator.Change[V]](b, b.number("KTABLE-SOURCE-", o), o, src.node)
-	key, value := codec[K]{s: t.key, from: src.node}, codec[V]{s: t.value, from: src.node}
+	key, value := codec[K]{s: src.topic.key.s, from: src.node}, codec[V]{s: src.topic.value.s, from: src.node}
 	rows := declare[K, V](b, name, bound, o)
 	rows.setOwner(out.node, key, value)
 	if o.sourceChangelog {
@@ -235,7 +224,7 @@ func (b *Builder) Table[K comparable, V any](
 		}
 	}
 	tab := sourceTable(out, key, value, rows)
-	src.receivers = append(src.receivers, func(w *wiring, _ serde.Serde[V]) operator.SourceReceive[K, V] {
+	src.addReceiver(func(w *wiring) operator.SourceReceive[K, V] {
 		return tab.take(w)
 	})
 	tab.fromKey, tab.fromValue = &key, &value

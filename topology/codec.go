@@ -1,19 +1,46 @@
 package topology
 
 import (
+	"context"
 	"fmt"
-	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// codec is what is known about the serde of keys or values at a place in the graph.
-type codec[T any] struct {
-	s        serde.Serde[T] // nil: the default serde of the type
+// anyCodec is what is known about the serde of keys or values at a place in the graph.
+type anyCodec struct {
+	s        any            // nil: the default serde of the type
 	from     *node          // the node that introduced the type
 	conflict *node          // the Merge of streams with different serdes, or nil
+	typ      *operator.Type // set by erase
+	// joined returns a joinedKeys. It is set by eraseKey.
+	joined func(s any, with string) any
+}
+
+// codec is an anyCodec whose serde is a serde.Serde[T].
+type codec[T any] anyCodec
+
+//go:noinline
+func erase[T any](c codec[T]) anyCodec {
+	c.typ = operator.TypeOf[T]()
+	return anyCodec(c)
+}
+
+//go:noinline
+func eraseKey[K comparable](c codec[K]) anyCodec {
+	c.joined = func(s any, with string) any { return joinedKeys[K]{s.(serde.Serde[K]), with} }
+	return erase(c)
+}
+
+// typed returns s, which may be nil, with its type.
+//
+//go:noinline
+func typed[T any](s any) serde.Serde[T] {
+	out, _ := s.(serde.Serde[T])
+	return out
 }
 
 // inherit keeps the serde if T and T2 are the same type. Otherwise n is the node that introduced
@@ -25,31 +52,79 @@ func inherit[T, T2 any](c codec[T], n *node) codec[T2] {
 	return codec[T2]{from: n}
 }
 
-// find returns the serde, if there is one.
-func (c codec[T]) find(b *Builder) (serde.Serde[T], bool) {
+// find returns the serde, or nil if there is none.
+func (c anyCodec) find(b *Builder) any {
 	if c.s != nil {
-		return c.s, true
+		return c.s
 	}
-	if d, ok := b.defaults[reflect.TypeFor[T]()]; ok {
-		return d.serde.(serde.Serde[T]), true
+	if d, ok := b.defaults[c.typ.Of]; ok {
+		return d.serde
 	}
-	return serde.Builtin[T]()
+	return c.typ.Builtin
 }
 
-// require returns the serde. If there is none, it reports a fault at n. what is "key" or "value".
-func (c codec[T]) require(n *node, what string) (serde.Serde[T], bool) {
+//go:noinline
+func (c codec[T]) find(b *Builder) (serde.Serde[T], bool) {
+	s := typed[T](erase(c).find(b))
+	return s, s != nil
+}
+
+// require returns the serde. If there is none, it reports a fault at n and returns nil. what is
+// "key" or "value".
+func (c anyCodec) require(n *node, what string) any {
 	if c.conflict != nil {
 		n.fault(fmt.Sprintf("the serde of the %s is not clear: %s merges streams with different ones", what,
 			c.conflict.run.Name), fmt.Sprintf("settle it with %s after Merge", with(what)))
-		return nil, false
+		return nil
 	}
-	s, ok := c.find(n.b)
-	if !ok {
-		n.fault(fmt.Sprintf("no serde is known for its %s, the type %v that %s makes", what, reflect.TypeFor[T](),
-			c.from.run.Name),
+	s := c.find(n.b)
+	if s == nil {
+		n.fault(fmt.Sprintf("no serde is known for its %s, the type %v that %s makes", what, c.typ.Of, c.from.run.Name),
 			fmt.Sprintf("register one with Builder.Default, or give one with %s", with(what)))
 	}
-	return s, ok
+	return s
+}
+
+//go:noinline
+func (c codec[T]) require(n *node, what string) (serde.Serde[T], bool) {
+	s := typed[T](erase(c).require(n, what))
+	return s, s != nil
+}
+
+// bind returns the serde of c for a topic. After an error, which it keeps in w, there is none.
+func (c anyCodec) bind(w *wiring, topic string, key bool, use serde.Use) operator.Codec {
+	s, err := c.typ.BindIn(w.task, c.s, topic, key, use)
+	w.fail(err)
+	return c.typ.Codec(s)
+}
+
+// serdes are those of the keys and values in a topic or store.
+type serdes struct{ key, value anyCodec }
+
+// require sets the serdes that are not given, and reports whether both are known.
+func (x *serdes) require(n *node) bool {
+	x.key.s, x.value.s = x.key.require(n, "key"), x.value.require(n, "value")
+	return x.key.s != nil && x.value.s != nil
+}
+
+func (x *serdes) bind(w *wiring, topic string, use serde.Use) (key, value operator.Codec) {
+	if key = x.key.bind(w, topic, true, use); key.Serde != nil {
+		value = x.value.bind(w, topic, false, use)
+	}
+	return key, value
+}
+
+// binds returns the function for node.binds. Build may set the serdes later.
+func (x *serdes) binds(use serde.Use) func(context.Context, string) error {
+	return func(ctx context.Context, topic string) error {
+		if _, err := x.key.typ.Bind(ctx, x.key.s, serde.Target{Topic: topic, Key: true, Use: use}); err != nil {
+			return &state.Unbound{Topic: topic, Key: true, Err: err}
+		}
+		if _, err := x.value.typ.Bind(ctx, x.value.s, serde.Target{Topic: topic, Use: use}); err != nil {
+			return &state.Unbound{Topic: topic, Err: err}
+		}
+		return nil
+	}
 }
 
 func with(what string) string {
@@ -60,14 +135,14 @@ func with(what string) string {
 }
 
 // merge returns the serde of a stream that n merges from two.
-func (c codec[T]) merge(o codec[T], n *node) codec[T] {
+func (c anyCodec) merge(o anyCodec, n *node) anyCodec {
 	switch {
 	case c.conflict != nil || o.s == nil && o.conflict == nil:
 		return c
 	case o.conflict != nil || c.s == nil:
 		return o
 	case !serde.Same(c.s, o.s):
-		return codec[T]{conflict: n}
+		c.s, c.from, c.conflict = nil, nil, n
 	}
 	return c
 }
@@ -77,7 +152,7 @@ func (c codec[T]) merge(o codec[T], n *node) codec[T] {
 func bindToSource[K comparable](w *wiring, n *node, key serde.Serde[K], use serde.Use) serde.Serde[K] {
 	source := n.sources()[0]
 	if source.topic.IsInternal() {
-		use, key = serde.Owns, source.keysOf(key)
+		use, key = serde.Owns, typed[K](source.keysOf(eraseKey(codec[K]{s: key})))
 	}
 	s, err := operator.BindSerde(w.task, key, source.topic.Full(w.task.Env().App), true, use)
 	w.fail(err)
@@ -101,15 +176,16 @@ func rowKeys[K comparable](w *wiring, rows *tableInfo, key codec[K]) serde.Serde
 // them. Otherwise it is nil.
 type unchanged[T any] = *codec[T]
 
-// bothUnchanged returns the unchanged that holds for a stream merged from two.
-func bothUnchanged[T any](a, b unchanged[T]) unchanged[T] {
-	switch {
-	case a == nil || b == nil:
-		return nil
-	case a.s == nil && b.s == nil || a.s != nil && b.s != nil && serde.Same(a.s, b.s):
-		return a
+// and returns the unchanged that holds for a stream merged from two. Both may be nil.
+func (c *anyCodec) and(o *anyCodec) *anyCodec {
+	if c != nil && o != nil && serde.Same(c.s, o.s) {
+		return c
 	}
 	return nil
+}
+
+func bothUnchanged[T any](a, b unchanged[T]) unchanged[T] {
+	return (*codec[T])((*anyCodec)(a).and((*anyCodec)(b)))
 }
 
 // encodesAlike reports whether binding has left the bytes of a serde as they were. A JSON serde
@@ -125,13 +201,13 @@ func encodesAlike(declared, bound any) bool {
 	return encodesAlike(declared, w.WrappedSerde())
 }
 
-// copiesBytes reports whether a sink with the serde s can write the bytes that were read with u,
-// without encoding again. bound is s after it was bound to the topic. If binding has changed the
+// copiesBytes reports whether a sink with the serde c can write the bytes that were read with u,
+// without encoding again. bound is c after it was bound to the topic. If binding has changed the
 // serde, it may write other bytes for this topic, as serdes of a schema registry do.
+func (b *Builder) copiesBytes(u *anyCodec, c anyCodec, bound any) bool {
+	return u != nil && c.s != nil && serde.Same(c.s, bound) && serde.Same(anyCodec{s: u.s, typ: c.typ}.find(b), c.s)
+}
+
 func copiesBytes[T any](b *Builder, u unchanged[T], s, bound serde.Serde[T]) bool {
-	if u == nil || !serde.Same(s, bound) {
-		return false
-	}
-	previous, ok := u.find(b)
-	return ok && serde.Same(previous, s)
+	return b.copiesBytes((*anyCodec)(u), erase(codec[T]{s: s}), bound)
 }

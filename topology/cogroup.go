@@ -121,7 +121,7 @@ func cogroup[K comparable, A any, K2 comparable](
 func sameKeys[K comparable, A any](n *node, streams []joined[K, A]) codec[K] {
 	key := streams[0].key
 	for _, s := range streams[1:] {
-		key = key.merge(s.key, n)
+		key = codec[K](anyCodec(key).merge(anyCodec(s.key), n))
 	}
 	return key
 }

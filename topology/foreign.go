@@ -122,7 +122,7 @@ func joinForeign[K comparable, V any, K2 comparable, V2, R any](
 		return rows.storeRef
 	}
 	x.subscribed = registrationSource
-	x.subscribed.setKeys(right.key)
+	x.subscribed.setKeys(eraseKey(right.key))
 	registrationSource.reader = func(w *wiring) { x.readSubscriptions(w, registrationSource) }
 	responseSource.reader = func(w *wiring) {
 		x.readResponses(w, responseSource, operator.StoreRows(w.task, out.run, to.of(w), out.receive(w)))
@@ -244,7 +244,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) subscriber(w *wiring, at *node) *operator
 		operator.SubscriptionOptions[K, V, K2]{Topic: x.registrationTopic.Full(w.task.Env().App),
 			Sink: x.registrationSink.run, Key: x.primary(w),
 			ForeignSerde: x.foreign(w), Tail: span.TailOf(x.foreignSerde), Partition: x.partition, Hash: x.digest(w),
-			ForeignKey: x.key, IsLeftJoin: x.joiner.KeepLeft, Place: x.subscribed.placer[K2](w)})
+			ForeignKey: x.key, IsLeftJoin: x.joiner.KeepLeft, Place: x.subscribed.placer(w)})
 	w.fail(err)
 	return s
 }
@@ -281,9 +281,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) readSubscriptions(w *wiring, from *node) 
 		return
 	}
 	take := operator.ReceiveSubscriptions(w.task, x.receive.run, x.joinForeign.run, rows, right, to)
-	w.read(checkKeys(w, from,
-		operator.NewSource(w.task, from.run, key, operator.Subscriptions(), nil,
-			[]operator.SourceReceive[K2, operator.Subscription]{take}), nil))
+	w.read(checkKeys(w, from, operator.SourceFor(w.task, from.run, key, operator.Subscriptions(), take), nil))
 }
 
 func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
@@ -303,7 +301,5 @@ func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
 		resubscribe = subscriber.Resubscribe
 	}
 	take := operator.Resolve(w.task, x.resolver.run, x.joiner, left, digest, resubscribe, next)
-	w.read(
-		operator.NewSource(w.task, from.run, key, operator.Responses(value), nil,
-			[]operator.SourceReceive[K, operator.Response[V2]]{take}))
+	w.read(operator.SourceFor(w.task, from.run, key, operator.Responses(value), take))
 }

@@ -20,7 +20,7 @@ type GlobalTable[K comparable, V any] struct{ g *globalTable[K, V] }
 
 type globalTable[K comparable, V any] struct {
 	b      *Builder
-	topic  Topic[K, V]
+	topic  *topicSpec
 	handle store.KeyValueHandle[K, V]
 }
 
@@ -45,13 +45,13 @@ type global struct {
 func (b *Builder) GlobalTable[K comparable, V any](
 	name string, t Topic[K, V], bound store.Bound, opts ...TableOption,
 ) GlobalTable[K, V] {
-	o := gather(b, opts)
-	use(b, len(b.nodes), t, o.place)
+	o, spec := gather(b, opts), specOf[K, V](t.spec)
+	b.useTopic(spec, o.place)
 	forSource := settings{place: o.place, onError: o.onError}
 	in := add[K, V](b, b.number("KSTREAM-SOURCE-", forSource), forSource)
-	in.kind, in.topic = source, &engine.Topic{Name: t.name}
+	in.kind, in.topic = source, &engine.Topic{Name: spec.name}
 	out := add[K, V](b, b.number("KTABLE-SOURCE-", o), o, in.node)
-	out.run.Serdes = serdesOf(t)
+	out.run.Serdes = spec.forTools()
 	if o.onError.Kind == engine.DeadLetter {
 		out.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
 			"use OnError(Skip), or leave OnError out")
@@ -59,39 +59,41 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	if o.sourceChangelog {
 		out.fault("a global table is restored from its topic in any case", "leave SourceIsChangelog out")
 	}
-	h := store.NewKeyValue(name, t.key, t.value, bound, o.store...)
+	h := store.NewKeyValue(name, typed[K](spec.key.s), typed[V](spec.value.s), bound, o.store...)
 	d := state.Of(h)
 	if d.TTL > 0 {
 		out.fault("a global table has no TTL: its rows are those of the topic", "use store.FiniteKeys")
 	}
-	d.Source = t.name
+	d.Source = spec.name
 	ref := addDeclaredStore(out.node, d, o)
 	ref.isUsed = true
 	out.stores = append(out.stores, d)
 	check := func(ctx context.Context) (func(engine.Record) (engine.Record, error), error) {
-		return checkRows(ctx, t)
+		return checkRows[K, V](ctx, spec)
 	}
 	b.globals = append(b.globals, &global{source: in.node, decl: d, check: check})
-	return GlobalTable[K, V]{&globalTable[K, V]{b, t, h}}
+	return GlobalTable[K, V]{&globalTable[K, V]{b, spec, h}}
 }
 
 // checkRows implements engine.GlobalTable.Check.
 func checkRows[K comparable, V any](
-	ctx context.Context, t Topic[K, V],
+	ctx context.Context, t *topicSpec,
 ) (func(engine.Record) (engine.Record, error), error) {
-	keys, err := serde.Bind(ctx, t.key, serde.Target{Topic: t.name, Key: true, Use: serde.Copies})
+	keys, err := serde.Bind(ctx, typed[K](t.key.s), serde.Target{Topic: t.name, Key: true, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Key: true, Err: err}
 	}
 	// Other serdes may need what a repair removes, such as the schema in Connect's wrapper.
-	repairs, name := new(usertopic.Repairs), serde.Name(t.value)
+	repairs, name := new(usertopic.Repairs), serde.Name(t.value.s)
 	repairs.Wanted.Store(name == "json" || name == "optional(json)")
-	values, err := serde.Bind(usertopic.WithRepairs(ctx, repairs), t.value, serde.Target{Topic: t.name, Use: serde.Copies})
+	values, err := serde.Bind(usertopic.WithRepairs(ctx, repairs), typed[V](t.value.s),
+		serde.Target{Topic: t.name, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Err: err}
 	}
-	repairParts := partsRepairer(t.value, name)
-	respells := !hasOneSpelling(serde.Name(t.key))
+	repairParts := partsRepairer(typed[V](t.value.s), name)
+	respells := !hasOneSpelling(serde.Name(t.key.s))
+	respelled := t.key.typ.Codec(keys)
 	return func(r engine.Record) (engine.Record, error) {
 		k, err := keys.Decode(r.Key)
 		if err != nil {
@@ -112,7 +114,7 @@ func checkRows[K comparable, V any](
 			}
 		}
 		if respells {
-			if own := operator.TryEncode(keys, nil, k); own != nil {
+			if own := operator.TryEncode(respelled, nil, new(k)); own != nil {
 				r.Key = own
 			}
 		}
@@ -172,9 +174,9 @@ func joinGlobal[K comparable, V any, K2 comparable, V2, R any](
 }
 
 func (g *globalTable[K, V]) lookup(w *wiring) operator.Lookup[K, V] {
-	key, err := operator.BindSerde(w.task, g.topic.key, g.topic.name, true, serde.Copies)
+	key, err := operator.BindSerde(w.task, typed[K](g.topic.key.s), g.topic.name, true, serde.Copies)
 	w.fail(err)
-	value, err := operator.BindSerde(w.task, g.topic.value, g.topic.name, false, serde.Copies)
+	value, err := operator.BindSerde(w.task, typed[V](g.topic.value.s), g.topic.name, false, serde.Copies)
 	w.fail(err)
 	l, err := operator.Global(w.task, state.Of(g.handle).Name, key, value)
 	w.fail(err)

@@ -15,11 +15,13 @@ type Grouped[K comparable, V any] struct{ g *grouped[K, V] }
 type grouped[K comparable, V any] struct {
 	s      *stream[K, V]
 	o      settings
-	shared *stream[K, V] // behind the repartition topic of Shared
+	shared *flow // behind the repartition topic of Shared
 }
 
 // GroupByKey groups the records by their key. If the key was changed before, the records go through
 // a repartition topic named after the aggregation's store.
+//
+//go:noinline
 func (s Stream[K, V]) GroupByKey(opts ...GroupOption) Grouped[K, V] {
 	if s.s == nil {
 		return Grouped[K, V]{}
@@ -38,7 +40,7 @@ func (s Stream[K, V]) GroupBy[K2 comparable](key func(K, V) K2, opts ...GroupOpt
 }
 
 // valueCodec returns what is known about the serde of the values. g may be nil.
-func (g *grouped[K, V]) valueCodec() (c codec[V]) {
+func valueCodec[K comparable, V any](g *grouped[K, V]) (c codec[V]) {
 	if g != nil {
 		c = g.s.value
 	}
@@ -47,23 +49,28 @@ func (g *grouped[K, V]) valueCodec() (c codec[V]) {
 
 // at returns the stream, partitioned by its key. If it needs a repartition topic, the topic belongs
 // to the store rows. combine is for HotKeys; it is nil if the aggregation does not support them.
-func (g *grouped[K, V]) at(name string, rows *state.Decl, combine combiner[K, V]) *stream[K, V] {
+func (g *grouped[K, V]) at(name string, rows *state.Decl, combine combiner) *stream[K, V] {
+	return streamOf[K, V](flowOf(g.s).byKey(name, rows, &g.o, &g.shared, combine)).s
+}
+
+// byKey is grouped.at without types.
+func (f *flow) byKey(name string, rows *state.Decl, o *settings, shared **flow, combine combiner) *flow {
 	switch {
-	case g.s.rekeyedBy == nil:
-		return g.s
-	case g.o.hotKeys && combine == nil:
-		g.s.at.b.faults.add(len(g.s.at.b.nodes), name,
+	case f.rekeyedBy == nil:
+		return f
+	case o.hotKeys && combine == nil:
+		f.at.b.faults.add(len(f.at.b.nodes), name,
 			"HotKeys is for Count and Reduce, but not in sliding windows and sessions",
-			"leave HotKeys out, or make a sum of each record with MapValues and add the sums with Reduce", g.o.place)
-		return repartition(g.s, name, nil, rows, g.o)
-	case g.o.hotKeys:
-		return repartitionWith(g.s, name, nil, rows, g.o, combine)
-	case g.o.shared == "":
-		return repartition(g.s, name, nil, rows, g.o)
-	case g.shared == nil:
-		g.shared = repartition(g.s, g.o.shared, nil, nil, g.o)
+			"leave HotKeys out, or make a sum of each record with MapValues and add the sums with Reduce", o.place)
+		return f.repartition(name, nil, rows, *o, nil)
+	case o.hotKeys:
+		return f.repartition(name, nil, rows, *o, combine)
+	case o.shared == "":
+		return f.repartition(name, nil, rows, *o, nil)
+	case *shared == nil:
+		*shared = f.repartition(o.shared, nil, nil, *o, nil)
 	}
-	return g.shared
+	return *shared
 }
 
 // merging says how HotKeys combines the records of a Count, or of a Reduce with the function sum.
@@ -71,17 +78,16 @@ type merging[V any] struct{ sum func(sum, v V) V }
 
 // combined is at for an aggregation that may combine its records. life is called when the tasks are
 // built. If m is nil, the aggregation does not support HotKeys.
-func (g *grouped[K, V]) combined(
-	name string, rows *state.Decl, m *merging[V], life func() operator.Life,
+func combined[K comparable, V any](
+	g *grouped[K, V], name string, rows *state.Decl, m *merging[V], life func() operator.Life,
 ) *stream[K, V] {
 	if m == nil {
 		return g.at(name, rows, nil)
 	}
-	s := g.at(name, rows,
-		func(t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[V],
-			next engine.Receive[K, V]) *operator.Combiner[K, V] {
-			return operator.NewCombiner(t, n, key, value, m.sum, life(), next)
-		})
+	s := g.at(name, rows, func(t *engine.Task, n *engine.Node, key, value, next any) (any, func()) {
+		c := operator.NewCombiner(t, n, typed[K](key), typed[V](value), m.sum, life(), next.(engine.Receive[K, V]))
+		return engine.Receive[K, V](c.Receive), c.Flush
+	})
 	s.at.counted = s.at.counted || m.sum == nil
 	return s
 }
@@ -99,7 +105,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, va
 	o := gather(b, opts)
 	nodeName := b.number(prefix, o)
 	rows := declare[K, A](b, name, bound, o)
-	s := g.combined(name, rows.decl, m, func() operator.Life { return operator.Life{TTL: rows.decl.TTL} })
+	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{TTL: rows.decl.TTL} })
 	out := add[K, operator.Change[A]](b, nodeName, o, s.at.node)
 	out.needs(given)
 	if value.from == nil {
@@ -132,7 +138,7 @@ func (g Grouped[K, V]) Count[B bounds](name string, bound B, opts ...StateOption
 
 // Reduce combines the values of each key. The first value is taken as it is.
 func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V, opts ...StateOption) Table[K, V] {
-	return aggregate(g.g, "KSTREAM-REDUCE-", name, g.g.valueCodec(), store.Bound(bound), opts, f != nil, &merging[V]{f},
+	return aggregate(g.g, "KSTREAM-REDUCE-", name, valueCodec(g.g), store.Bound(bound), opts, f != nil, &merging[V]{f},
 		folding(operator.Fold[K, V, V]{First: func(v V) V { return v }, Add: func(_ K, v, sum V) V { return f(sum, v) }}))
 }
 

@@ -59,26 +59,27 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 	topic := &engine.Topic{Name: name, Repartition: true}
 	o := settings{place: g.o.place, partitions: g.o.partitions}
 	sink := add[K, operator.Change[V]](b, b.number("KSTREAM-SINK-", o), o, g.at.node)
-	x := &repartitionSerdes[K, V]{key: g.key, value: g.value}
-	sink.kind, sink.topic, sink.binds = sinkNode, topic, tryBind(&x.ks, &x.vs, serde.Owns)
-	sink.run.Serdes = &engine.Serdes{Key: &x.ks}
-	var out *typedNode[K, operator.Change[V]]
-	b.later = append(b.later, func() { x.resolve(sink.node, out.node) })
-	serdes := func(w *wiring, topic string) (serde.Serde[K], serde.Serde[operator.Change[V]]) {
-		key, value := x.bound(w, topic)
-		return key, operator.Changes(value)
+	x := &repartitionSerdes{declared: serdes{eraseKey(g.key), erase(g.value)}}
+	sink.kind, sink.topic, sink.binds, sink.run.Serdes = sinkNode, topic, x.binds(serde.Owns), &x.forTools
+	serdes := func(w *wiring, topic string) (key, value operator.Codec) {
+		key, value = x.bind(w, topic, serde.Owns)
+		return key, operator.TypeOf[operator.Change[V]]().Codec(operator.Changes(typed[V](value.Serde)))
 	}
-	g.at.attach(sink.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		full := topic.Full(w.task.Env().App)
+	(*outlet)(g.at).attach(sink.node, func(w *wiring) any {
+		full, port := topic.Full(w.task.Env().App), sink.types.newPort()
 		key, value := serdes(w, full)
-		w.built[g.at.node] = key
-		r, err := operator.Sink(w.task, sink.run, operator.Target[K, operator.Change[V]]{Topic: full, Key: key, Value: value})
+		w.built[g.at.node] = key.Serde
+		send, err := operator.Sink(w.task, sink.run, operator.Target{Topic: full, Key: key, Value: value}, port)
 		w.fail(err)
-		return r
+		return port.Receive(send)
 	})
-	out = fromTopic(sink.node, b.number("KSTREAM-SOURCE-", o), topic, owner, false, o, serdes)
-	out.node.setKeys(g.key)
-	return out
+	out := fromTopic((*outlet)(sink), b.number("KSTREAM-SOURCE-", o), topic, owner, false, o, serdes)
+	out.node.setKeys(x.declared.key)
+	b.later = append(b.later, func() {
+		x.resolve(sink.node, out.node)
+		x.forTools.Value = nil // changes are a layout of kolk's own
+	})
+	return (*typedNode[K, operator.Change[V]])(out)
 }
 
 func aggregateTable[K comparable, V, A any](

@@ -3,8 +3,6 @@ package topology
 import (
 	"fmt"
 	"time"
-
-	"github.com/kolkstreams/kolk/internal/engine"
 )
 
 // InOrder sorts the records of a stream by event time. Use it before operators whose results depend
@@ -25,21 +23,23 @@ import (
 // The records that wait are kept in a store called name. A stream whose keys were changed goes
 // through a repartition topic of the same name.
 func (s Stream[K, V]) InOrder(name string, wait time.Duration, opts ...NodeOption) Stream[K, V] {
-	if s.s == nil {
-		return s
+	return streamOf[K, V](flowOf(s.s).inOrder(name, wait, opts))
+}
+
+func (f *flow) inOrder(name string, wait time.Duration, opts []NodeOption) *flow {
+	if f == nil {
+		return nil
 	}
-	b := s.s.at.b
-	o := gather(b, opts)
-	nodeName := b.number("KSTREAM-INORDER-", o)
-	in := s.s
-	if in.rekeyedBy != nil {
-		in = repartition(in, name, nil, nil, settings{place: o.place})
+	o := f.at.b.gather(opts)
+	nodeName := f.at.b.number("KSTREAM-INORDER-", o)
+	if f.rekeyedBy != nil {
+		f = f.repartition(name, nil, nil, settings{place: o.place}, nil)
 	}
-	out := add[K, V](b, nodeName, o, in.at.node)
+	out := f.addNode(nodeName, o)
 	if wait < 0 {
-		out.fault(fmt.Sprintf("records wait for %v", wait), "give zero or more")
+		out.node.fault(fmt.Sprintf("records wait for %v", wait), "give zero or more")
 	}
-	hold := delayBefore(in, out.node, waitOption{name: name, d: wait, place: o.place}, true)
-	in.at.attach(out.node, func(w *wiring) engine.Receive[K, V] { return hold(w, out.receive(w)) })
-	return Stream[K, V]{withNewNode(in, out)}
+	hold := f.delayBefore(out.node, waitOption{name: name, d: wait, place: o.place}, true)
+	f.at.attach(out.node, func(w *wiring) any { return hold(w, out.receive(w)) })
+	return f.behind(out)
 }

@@ -25,16 +25,16 @@ func (s joinedKeys[K]) Bind(ctx context.Context, at serde.Target) (serde.Serde[K
 	return serde.Bind(ctx, s.Serde, at)
 }
 
-// keysOf returns the serde with which the keys of a repartition topic are written. s is the
+// keysOf returns the serde with which the keys of a repartition topic are written. key has the
 // declared one.
-func (n *node) keysOf[K comparable](s serde.Serde[K]) serde.Serde[K] {
-	if _, ok := s.(serde.Binder[K]); !ok || span.TailOf(s) > 0 || n.hasPartitioner || n.root().leader != nil {
-		return s
+func (n *node) keysOf(key anyCodec) any {
+	if !key.typ.IsBinder(key.s) || span.TailOf(key.s) > 0 || n.hasPartitioner || n.root().leader != nil {
+		return key.s
 	}
 	if with := n.joinedWith(); with != nil {
-		return joinedKeys[K]{s, with.topic.Name}
+		return key.joined(key.s, with.topic.Name)
 	}
-	return s
+	return key.s
 }
 
 // joinedWith returns the source of a topic of other applications that must be co-partitioned with

@@ -12,9 +12,7 @@ import (
 
 // checkKeys makes the reader of a source check a sample of its keys. partition is the function of
 // PartitionedBy, or nil.
-func checkKeys[K comparable, V any](
-	w *wiring, n *node, reader *operator.Source[K, V], partition func(K, V, int) int,
-) *operator.Source[K, V] {
+func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v any, n int) int) *operator.Source {
 	p := w.task.PartitionCheck(w.input)
 	if p == nil {
 		return reader
@@ -35,9 +33,10 @@ func checkKeys[K comparable, V any](
 		p.Origins = n.origins()
 	}
 	p.JoinsByBytes = n.joinsByBytes()
-	reader.CheckPartitions(p, span.TailOf(n.keySerde[K]()), partition)
+	reader.CheckPartitions(p, span.TailOf(n.keySerde().s), partition)
 	if s := n.spellingStore(); s != nil {
-		reader.CheckSpelling(bind(w, s.keys.(serde.Serde[K]), s, true), n.placer[K](w))
+		own := anyCodec{s: s.keys, typ: n.key.typ}
+		reader.CheckSpelling(own.bind(w, engine.Changelog(w.task.Env().App, s.decl), true, serde.Owns), n.placer(w))
 	}
 	return reader
 }

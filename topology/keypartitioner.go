@@ -9,32 +9,41 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// newKeyPartitioner returns the function that computes the partition of a key in the topic of a
-// source.
-func newKeyPartitioner[K comparable](src *node) state.KeyPartitioner[K] {
-	return func(ctx context.Context, v state.View) (_ func(K) (int32, error), isGuess bool, err error) {
-		by := src.placedBy()
-		key, at := by.keySerde[K](), by.keyTarget(v.App())
-		if by.byKey == nil {
-			isUsers := !src.topic.Repartition
-			if isUsers {
-				at.Use = serde.Reads
-			}
-			bound, err := serde.Bind(ctx, key, at)
-			if err != nil || isUsers && src.keyName() != "json" && !encodesAlike(key, bound) {
-				return nil, false, err // the serde of a source need not encode
-			}
-			key, isGuess = bound, isUsers && !hasOneSpelling(src.keyName()) || src.copiesKeys()
+// partitionOfKeys returns the function that computes the partition of a key in the topic of a
+// source. It gets a pointer to the key. See state.KeyPartitioner.
+func (n *node) partitionOfKeys(ctx context.Context, v state.View) (_ func(any) (int32, error), isGuess bool, err error) {
+	by := n.placedBy()
+	key, at := by.keySerde(), by.keyTarget(v.App())
+	if by.byKey == nil {
+		isUsers := !n.topic.Repartition
+		if isUsers {
+			at.Use = serde.Reads
 		}
-		placer, topic := by.placerWith(key), by.topic.Full(v.App())
-		return func(k K) (int32, error) {
-			n := v.Partitions(topic)
-			if n == 0 {
-				return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
-			}
-			own := placer // queries run concurrently
-			return own.Partition(k, n)
-		}, isGuess, nil
+		bound, err := key.typ.Bind(ctx, key.s, at)
+		if err != nil || isUsers && n.keyName() != "json" && !encodesAlike(key.s, bound) {
+			return nil, false, err // the serde of a source need not encode
+		}
+		key.s, isGuess = bound, isUsers && !hasOneSpelling(n.keyName()) || n.copiesKeys()
+	}
+	placer, topic := by.placerWith(key.typ.Codec(key.s)), by.topic.Full(v.App())
+	return func(k any) (int32, error) {
+		count := v.Partitions(topic)
+		if count == 0 {
+			return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
+		}
+		own := placer // queries run concurrently
+		return own.Partition(k, count)
+	}, isGuess, nil
+}
+
+//go:noinline
+func newKeyPartitioner[K comparable](src *node) state.KeyPartitioner[K] {
+	return func(ctx context.Context, v state.View) (func(K) (int32, error), bool, error) {
+		of, isGuess, err := src.partitionOfKeys(ctx, v)
+		if of == nil {
+			return nil, false, err
+		}
+		return func(k K) (int32, error) { return of(&k) }, isGuess, nil
 	}
 }
 

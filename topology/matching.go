@@ -22,11 +22,11 @@ import (
 func (b *Builder) StreamMatching[K comparable, V any](
 	t Topic[K, V], expr string, partitions int, opts ...SourceOption,
 ) Stream[K, V] {
-	o := gather(b, opts)
-	use(b, len(b.nodes), t, o.place)
-	src := newSource(b, t, o)
-	src.node.match(expr, partitions)
-	return src.repartition().stream()
+	o, spec := gather(b, opts), specOf[K, V](t.spec)
+	b.useTopic(spec, o.place)
+	src := b.newSource(spec, o)
+	src.match(expr, partitions)
+	return streamOf[K, V](src.repartition().stream())
 }
 
 // maxPatternTasks is the most partitions that StreamMatching accepts.

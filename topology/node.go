@@ -20,7 +20,7 @@ const (
 	sinkNode
 )
 
-// node is a node of the graph, without its types. A typedNode adds the types.
+// node is a node of the graph, without its types. An outlet adds its children.
 type node struct {
 	b       *Builder
 	id      int // index in Builder.nodes, in the order of declaration
@@ -31,14 +31,14 @@ type node struct {
 	lookups []*state.Decl // the stores that the node only reads
 	topicNode
 	sourceKeys
-	joinedTable   *node          // the table of a join with a stream, or nil
-	lookupTables  []*tableInfo   // tables whose rows the node reads
-	copartitioned [][]*node      // groups whose topics must be co-partitioned
-	nullKeys      bool           // records with a null key must reach the node
-	passNulls     bool           // this filter must not drop null keys; set by Build
-	outputs       map[string]any // typedNodes of a processor's named outputs
-	formats       formats        // see sendsOwn; nil for most nodes
-	partOf        *node          // the operator whose results the node sends, or nil
+	joinedTable   *node             // the table of a join with a stream, or nil
+	lookupTables  []*tableInfo      // tables whose rows the node reads
+	copartitioned [][]*node         // groups whose topics must be co-partitioned
+	nullKeys      bool              // records with a null key must reach the node
+	passNulls     bool              // this filter must not drop null keys; set by Build
+	outputs       map[string]output // of a processor, by name
+	formats       formats           // see sendsOwn; nil for most nodes
+	partOf        *node             // the operator whose results the node sends, or nil
 }
 
 // topicNode has what is set only for sources and sinks.
@@ -52,6 +52,7 @@ type topicNode struct {
 	hasPartitioner bool                                          // partitioned by a function of the user
 	hasOwnTime     bool                                          // a function of the user gives the event times
 	isCaptured     bool                                          // see captured
+	placeKey       func(k any, n int) int                        // byKey for a pointer to the key
 	byKey          any                                           // the function of PartitionedByKey, or nil
 	from           *node                                         // the sink that writes this repartition topic
 	// partitionsLike is set for the internal topics of a foreign-key join: they have as many
@@ -69,11 +70,27 @@ type topicNode struct {
 // promoted method for each of their instances.
 type fields node
 
-// typedNode is a node with the types of the keys and values that it sends.
-type typedNode[K comparable, V any] struct {
+// outlet is a node with the operators that get its records.
+type outlet struct {
 	*fields
 	node     *node
-	children []child[K, V]
+	types    types
+	children []child
+}
+
+// typedNode is an outlet with the types of the keys and values that it sends.
+type typedNode[K comparable, V any] outlet
+
+// types stands for the types of keys and values.
+type types struct {
+	newPort         func() *operator.Port
+	problem, remedy string // if the type of the keys is refused
+}
+
+//go:noinline
+func typesOf[K comparable, V any]() types {
+	problem, remedy := state.BadKey[K]()
+	return types{operator.NewPort[K, V], problem, remedy}
 }
 
 func (p *typedNode[K, V]) fault(problem, remedy string) { p.node.fault(problem, remedy) }
@@ -81,16 +98,16 @@ func (p *typedNode[K, V]) needs(given bool)             { p.node.needs(given) }
 func (p *typedNode[K, V]) uses(d *state.Decl)           { p.node.uses(d) }
 func (p *typedNode[K, V]) reads(d *state.Decl)          { p.node.reads(d) }
 
-// child is a node that gets the records of a typedNode. build returns its operator for a task.
-type child[K comparable, V any] struct {
+// child is a node that gets the records of an outlet. build returns its engine.Receive for a task.
+type child struct {
 	node  *node
-	build func(*wiring) engine.Receive[K, V]
+	build func(*wiring) any
 }
 
 // wiring holds what is needed while the operators of one task are built.
 type wiring struct {
 	task *engine.Task
-	// built is what is already built: Receives by typedNode; and by node, the CommitBuffer of an
+	// built is what is already built: Receives by outlet; and by node, the CommitBuffer of an
 	// OnCommit, and the serde of a GroupedTable's keys.
 	built         map[any]any
 	input         int // the input whose reader is being built
@@ -189,15 +206,13 @@ func (b *Builder) numberPart(prefix, ending string, o settings) string {
 }
 
 // add adds a node to the graph.
+//
+//go:noinline
 func add[K comparable, V any](b *Builder, name string, o settings, parents ...*node) *typedNode[K, V] {
-	n := b.add(name, o, parents...)
-	if problem, remedy := state.BadKey[K](); problem != "" {
-		n.fault(problem, remedy)
-	}
-	return &typedNode[K, V]{fields: (*fields)(n), node: n}
+	return (*typedNode[K, V])(b.addOutlet(typesOf[K, V](), name, o, parents...))
 }
 
-func (b *Builder) add(name string, o settings, parents ...*node) *node {
+func (b *Builder) addOutlet(t types, name string, o settings, parents ...*node) *outlet {
 	n := &node{b: b, id: len(b.nodes), parents: parents,
 		run: &engine.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
 	if b.built != nil {
@@ -210,15 +225,21 @@ func (b *Builder) add(name string, o settings, parents ...*node) *node {
 	} else {
 		b.names[name] = n
 	}
+	if t.problem != "" {
+		n.fault(t.problem, t.remedy)
+	}
 	b.nodes = append(b.nodes, n)
-	return n
+	return &outlet{fields: (*fields)(n), node: n, types: t}
 }
 
+//go:noinline
 func (n *node) fault(problem, remedy string) {
 	n.b.faults.add(n.id, n.run.Name, problem, remedy, n.run.Place)
 }
 
 // needs reports a fault if the user passed no function.
+//
+//go:noinline
 func (n *node) needs(given bool) {
 	if !given {
 		n.fault("the function is nil", "give a function")
@@ -226,38 +247,43 @@ func (n *node) needs(given bool) {
 }
 
 // attach adds a child to p. build builds the child's operator, once per task.
-func (p *typedNode[K, V]) attach(n *node, build func(*wiring) engine.Receive[K, V]) {
+//
+//go:noinline
+func (p *outlet) attach(n *node, build func(*wiring) any) {
 	if p.b.built == nil {
-		p.children = append(p.children, child[K, V]{n, build})
+		p.children = append(p.children, child{n, build})
 	}
 }
 
-// counted returns next with a counter of records in front, if the node can drop records.
-func counted[K comparable, V any](t *engine.Task, n *engine.Node, next engine.Receive[K, V]) engine.Receive[K, V] {
-	taken := t.RecordsIn(n)
-	if taken == nil {
-		return next
-	}
-	return func(r *engine.Rec, k K, v V) { *taken++; next(r, k, v) }
+//go:noinline
+func (p *typedNode[K, V]) attach(n *node, build func(*wiring) engine.Receive[K, V]) {
+	(*outlet)(p).attach(n, func(w *wiring) any { return build(w) })
 }
 
 // receive returns the function to which the operator of p passes its results. The function calls
 // the children of p. It is built once per task, because merged streams share it.
-func (p *typedNode[K, V]) receive(w *wiring) engine.Receive[K, V] {
+func (p *outlet) receive(w *wiring) any {
 	if r, ok := w.built[p]; ok {
-		return r.(engine.Receive[K, V])
+		return r
 	}
-	kids := make([]engine.Receive[K, V], len(p.children))
+	children := make([]operator.Child, len(p.children))
 	for i, child := range p.children {
-		kids[i] = counted(w.task, child.node.run, child.build(w))
+		children[i].Receive = child.build(w)
+		children[i].RecordsIn = w.task.RecordsIn(child.node.run)
 	}
-	r := engine.FanOut(kids)
+	port := p.types.newPort()
+	r := port.FanOut(children)
 	if p.formats != nil {
 		key, value := p.formats()
-		r = operator.Sending(w.task, cmp.Or(p.partOf, p.node).run, key, value, r)
+		r = port.Sending(w.task, cmp.Or(p.partOf, p.node).run, key, value, r)
 	}
 	w.built[p] = r
 	return r
+}
+
+//go:noinline
+func (p *typedNode[K, V]) receive(w *wiring) engine.Receive[K, V] {
+	return (*outlet)(p).receive(w).(engine.Receive[K, V])
 }
 
 // addOperator adds an operator without state. build makes the operator from f, the user's function.
@@ -277,6 +303,8 @@ func (n *node) isAfter(o *node) bool {
 }
 
 // reads connects a store that n only reads.
+//
+//go:noinline
 func (n *node) reads(d *state.Decl) {
 	if !slices.Contains(n.stores, d) {
 		n.stores, n.lookups = append(n.stores, d), append(n.lookups, d)
@@ -284,6 +312,8 @@ func (n *node) reads(d *state.Decl) {
 }
 
 // uses connects a store that n writes.
+//
+//go:noinline
 func (n *node) uses(d *state.Decl) {
 	for _, previous := range n.stores {
 		if previous == d {

@@ -21,7 +21,7 @@ import (
 // sourceKeys describes the keys in the topic of a source.
 type sourceKeys struct {
 	keyType reflect.Type // nil for the responses of a foreign-key join
-	keys    func() any   // returns the declared serde, or nil
+	key     anyCodec
 	hash    engine.KeyHash
 	origin  *node // for the repartition topic of Topic.Repartitioned: the source of that topic
 	// keepsKeys is set for a repartition topic if no function has changed the keys since their source.
@@ -31,13 +31,10 @@ type sourceKeys struct {
 	leader *node   // nil if the bytes of the topic's own keys decide
 }
 
-func (n *node) setKeys[K comparable](key codec[K]) {
-	n.keyType = reflect.TypeFor[K]()
-	n.keys = func() any {
-		s, _ := key.find(n.b)
-		return s
-	}
-}
+func (n *node) setKeys(key anyCodec) { n.key, n.keyType = key, key.typ.Of }
+
+// keys returns the declared serde of a source's keys, or nil.
+func (n *node) keys() any { return n.key.find(n.b) }
 
 func (n *node) keyName() string { return serde.Name(n.keys()) }
 
@@ -123,11 +120,12 @@ func (n *node) root() *node {
 func (n *node) placedBy() *node { return cmp.Or(n.root().leader, n.root()) }
 
 // keySerde returns the serde of a source's keys, to be bound to keyTarget.
-func (n *node) keySerde[K comparable]() serde.Serde[K] {
-	if n.topic.Repartition {
-		return n.keysOf(n.keys().(serde.Serde[K]))
+func (n *node) keySerde() anyCodec {
+	key := n.key
+	if key.s = n.keys(); n.topic.Repartition {
+		key.s = n.keysOf(key)
 	}
-	return n.keys().(serde.Serde[K])
+	return key
 }
 
 // keyTarget returns the target with which a serde encodes keys as they are in the topic of a
@@ -141,22 +139,19 @@ func (n *node) keyTarget(app string) serde.Target {
 }
 
 // placerWith returns the Placer for the topic of a source, whose serde is bound.
-func (n *node) placerWith[K comparable](bound serde.Serde[K]) operator.Placer[K] {
-	byKey, _ := n.byKey.(func(K, int) int)
-	return operator.Placer[K]{Topic: n.topic.Name, Key: bound, Tail: span.TailOf(n.keySerde[K]()), Hash: n.hash,
-		ByKey: byKey}
+func (n *node) placerWith(bound operator.Codec) operator.Placer {
+	return operator.Placer{Topic: n.topic.Name, Key: bound, Tail: span.TailOf(n.keySerde().s), Hash: n.hash,
+		ByKey: n.placeKey}
 }
 
 // placer returns the Placer of a source's leader, or nil if it needs none.
-func (n *node) placer[K comparable](w *wiring) *operator.Placer[K] {
+func (n *node) placer(w *wiring) *operator.Placer {
 	env := w.task.Env()
 	if n.leader == nil || env.Partitions(n.topic.Full(env.App)) == 1 {
 		return nil
 	}
 	at := n.leader.keyTarget(env.App)
-	bound, err := operator.BindSerde(w.task, n.leader.keySerde[K](), at.Topic, true, at.Use)
-	w.fail(err)
-	return new(n.leader.placerWith(bound))
+	return new(n.leader.placerWith(n.leader.keySerde().bind(w, at.Topic, true, at.Use)))
 }
 
 // placing returns what placerWith uses, without types.

@@ -58,7 +58,7 @@ func stage[K comparable, V any](from *node, name string, given bool, o settings)
 	b.count++
 	out := add[K, V](b, name, o, from)
 	out.needs(given)
-	out.outputs, out.run.Operator = make(map[string]any), engine.ProcessorOperator
+	out.outputs, out.run.Operator = make(map[string]output), engine.ProcessorOperator
 	for _, h := range o.handles {
 		d := state.Of(h)
 		if d == nil {
@@ -97,15 +97,16 @@ func (n *node) named(w *wiring) map[string]any {
 	out := make(map[string]any, len(n.outputs))
 	// The names are sorted, so that timers behind the outputs always fire in the same order.
 	for _, name := range slices.Sorted(maps.Keys(n.outputs)) {
-		out[name] = n.outputs[name].(output).receiver(w)
+		out[name] = n.outputs[name].at.receive(w)
 	}
 	return out
 }
 
-// output is the typedNode of a named output, without its types.
-type output interface{ receiver(*wiring) any }
-
-func (p *typedNode[K, V]) receiver(w *wiring) any { return p.receive(w) }
+// output is a named output of a processor.
+type output struct {
+	at    *outlet
+	typed any // at as a typedNode
+}
 
 // check returns a function that reports an error for keys that belong to another task. It returns
 // nil if the partition of a key cannot be computed.
@@ -161,7 +162,7 @@ func (p Processed[K, V]) Output[K2 comparable, V2 any](out processor.Output[K2, 
 	}
 	n, o := p.s.at.node, gather(p.s.at.b, []NodeOption(nil))
 	if previous, ok := n.outputs[out.Name()]; ok {
-		if at, ok := previous.(*typedNode[K2, V2]); ok {
+		if at, ok := previous.typed.(*typedNode[K2, V2]); ok {
 			return Stream[K2, V2]{&stream[K2, V2]{
 				at: at, key: codec[K2]{from: at.node}, value: codec[V2]{from: at.node}, rekeyedBy: at.node,
 			}}
@@ -176,7 +177,7 @@ func (p Processed[K, V]) Output[K2 comparable, V2 any](out processor.Output[K2, 
 		at.fault("the output has no name", "make outputs with processor.NewOutput, and name them")
 	}
 	if n.b.built == nil {
-		n.outputs[out.Name()] = at
+		n.outputs[out.Name()] = output{(*outlet)(at), at}
 	}
 	return Stream[K2, V2]{&stream[K2, V2]{
 		at: at, key: codec[K2]{from: at.node}, value: codec[V2]{from: at.node}, rekeyedBy: at.node,

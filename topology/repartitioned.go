@@ -7,7 +7,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Partitioner is the default partitioner of a Kafka client. The zero Partitioner is that of Java.
@@ -22,9 +21,10 @@ var (
 
 // PartitionedAs says which client partitions the topic by the bytes of its keys. Sinks, queries and
 // JoinForeign then choose partitions as that client does. It replaces PartitionedBy.
+//
+//go:noinline
 func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
-	t = t.PartitionedBy(nil)
-	engine.SetKeyHash(&t.topicCodecs, p.hash)
+	setPartitioner(&t, nil, p.hash)
 	return t
 }
 
@@ -36,7 +36,15 @@ func (t Topic[K, V]) PartitionedAs(p Partitioner) Topic[K, V] {
 //
 // Stored rows do not move: App.Run refuses to start if Repartitioned is added or removed upstream
 // of a store with state. See docs/keys.md.
+//
+//go:noinline
 func (t Topic[K, V]) Repartitioned(opts ...GroupOption) Topic[K, V] {
+	t.spec = specOf[K, V](t.spec).withRepartition(opts)
+	return t
+}
+
+//go:noinline
+func (t *topicSpec) withRepartition(opts []GroupOption) *topicSpec {
 	t.repartitioned = append([]GroupOption{}, opts...)
 	return t
 }
@@ -47,7 +55,7 @@ func (n *node) isRepartitioned() bool {
 }
 
 // repartition returns the source from which streams and tables get the records of s.
-func (s *topicSource[K, V]) repartition() *topicSource[K, V] {
+func (s *topicSource) repartition() *topicSource {
 	if s.topic.repartitioned == nil {
 		return s
 	}
@@ -55,26 +63,27 @@ func (s *topicSource[K, V]) repartition() *topicSource[K, V] {
 	o := settings{place: s.opts.place, derived: true, onError: s.opts.onError, onDrop: s.opts.onDrop,
 		partitions: gather(b, s.topic.repartitioned).partitions}
 	topic := &engine.Topic{Name: name, Repartition: true}
-	sink := add[K, V](b, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
+	sink := b.addOutlet(s.topic.types, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
 	sink.kind, sink.topic = sinkNode, topic
-	sink.run.Serdes = &engine.Serdes{Key: &s.topic.key, Value: &s.topic.value, Origin: s.topic.name}
-	source := fromTopic[K, V](sink.node, name+"-repartition-source", topic, nil, false, o, nil)
-	out := &topicSource[K, V]{fields: source.fields, node: source.node, topic: s.topic, opts: s.opts}
+	described := s.topic.forTools()
+	sink.run.Serdes = &engine.Serdes{Key: described.Key, Value: described.Value, Origin: s.topic.name}
+	out := &topicSource{node: fromTopic(sink, name+"-repartition-source", topic, nil, false, o, nil).node,
+		topic: new(*s.topic), opts: s.opts}
 	out.topic.timed, out.topic.partition = nil, nil
 	out.origin, out.reader = s.node, out.wire
-	out.node.setKeys(codec[K]{s: s.topic.key})
+	out.setKeys(s.topic.key)
 	sink.binds = func(ctx context.Context, full string) error {
-		at := out.leader.keyTarget(full[:len(full)-len(topic.Full(""))])
-		if _, err := serde.Bind(ctx, out.leader.keySerde[K](), at); err != nil {
+		key, at := out.leader.keySerde(), out.leader.keyTarget(full[:len(full)-len(topic.Full(""))])
+		if _, err := key.typ.Bind(ctx, key.s, at); err != nil {
 			return &state.Unbound{Topic: at.Topic, Key: true, Err: err}
 		}
 		return nil
 	}
-	s.receivers = append(s.receivers, func(w *wiring, _ serde.Serde[V]) operator.SourceReceive[K, V] {
-		send, err := operator.Sink(w.task, sink.run, operator.Target[K, struct{}]{
-			Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.node.placer[K](w)})
+	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, _ operator.Codec) operator.Receiver {
+		to := operator.Target{Topic: topic.Full(w.task.Env().App), RawKey: true, RawValue: true, Place: out.placer(w)}
+		send, err := operator.Sink(w.task, sink.run, to, &operator.Port{Key: p.Key, Value: new(struct{})})
 		w.fail(err)
-		return func(r *engine.Rec, k K, _ V, _ bool) { send(r, k, struct{}{}) }
+		return operator.Receiver{Take: send, TakesNull: true}
 	})
 	return out
 }

@@ -64,19 +64,3 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 	})
 	return out
 }
-
-// addTableSink adds the nodes that write the updates of a table to a topic. It returns the sink.
-func addTableSink[K comparable, V any](
-	from *typedNode[K, operator.Change[V]], topic Topic[K, V], o settings, key unchanged[K], value unchanged[V],
-) *node {
-	b, through := from.b, settings{place: o.place}
-	mid := add[K, operator.Change[V]](b, b.number("KTABLE-TOSTREAM-", through), through, from.node)
-	from.attach(mid.node, func(w *wiring) engine.Receive[K, operator.Change[V]] { return mid.receive(w) })
-	to := writer(mid.node, topic, nil, o)
-	mid.attach(to.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		r, err := operator.TableSink(w.task, to.run, to.target(w, key, value))
-		w.fail(err)
-		return r
-	})
-	return to.node
-}

@@ -57,21 +57,39 @@ func apply[K comparable, V any, K2 comparable, V2, F, O any](
 	return Stream[K2, V2]{derive(s.s, addOperator(s.s.at, prefix, gather(s.s.at.b, opts), given, f, build))}
 }
 
+// keeping adds an operator that keeps the records for which keep returns true.
+//
+//go:noinline
+func keeping[K comparable, V any](
+	s Stream[K, V], prefix string, opts []NodeOption, given bool, keep func(*engine.Rec, K, V) bool,
+) Stream[K, V] {
+	return streamOf[K, V](flowOf(s.s).then(prefix, opts, given, func(t *engine.Task, n *engine.Node, next any) any {
+		return operator.Keep(t, n, keep, next.(engine.Receive[K, V]))
+	}))
+}
+
 // Filter keeps the records for which keep returns true.
+//
+//go:noinline
 func (s Stream[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Stream[K, V] {
-	return apply(s, "KSTREAM-FILTER-", opts, keep != nil, keep, operator.Filter, withNewNode)
+	return keeping(s, "KSTREAM-FILTER-", opts, keep != nil, func(_ *engine.Rec, k K, v V) bool { return keep(k, v) })
 }
 
 // FilterValues is Filter with a function of the value only. A method expression such as Order.Paid
 // fits.
+//
+//go:noinline
 func (s Stream[K, V]) FilterValues(keep func(V) bool, opts ...NodeOption) Stream[K, V] {
-	return apply(s, "KSTREAM-FILTER-", opts, keep != nil, keep, operator.FilterValues, withNewNode)
+	return keeping(s, "KSTREAM-FILTER-", opts, keep != nil, func(_ *engine.Rec, _ K, v V) bool { return keep(v) })
 }
 
 // FilterRecord is Filter with a function of the whole record: it sees null keys, the time and the
 // headers.
+//
+//go:noinline
 func (s Stream[K, V]) FilterRecord(keep func(processor.Record[K, V]) bool, opts ...NodeOption) Stream[K, V] {
-	return apply(s, "KSTREAM-FILTER-", opts, keep != nil, keep, operator.FilterRecord, withNewNode)
+	return keeping(s, "KSTREAM-FILTER-", opts, keep != nil,
+		func(r *engine.Rec, k K, v V) bool { return keep(operator.RecordOf(r, k, v)) })
 }
 
 // Map turns each record into one record with a new key and value. If the result is grouped or
@@ -141,8 +159,10 @@ func selectKey[K comparable, V any, K2 comparable](s *stream[K, V], key func(K, 
 
 // Peek calls f for each record and passes the record on unchanged. After a failure f may be called
 // again for the same record.
+//
+//go:noinline
 func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
-	return apply(s, "KSTREAM-PEEK-", opts, f != nil, f, operator.Peek, withNewNode)
+	return keeping(s, "KSTREAM-PEEK-", opts, f != nil, func(_ *engine.Rec, k K, v V) bool { f(k, v); return true })
 }
 
 // Merge combines streams of the same types into one. The records of one partition keep their order.
@@ -152,31 +172,11 @@ func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
 // others. If the serdes differ, Build reports a fault where one is needed. WithKey or WithValue
 // after Merge settles it.
 func (s Stream[K, V]) Merge(others ...Stream[K, V]) Stream[K, V] {
-	if s.s == nil {
-		return s
+	flows := make([]*flow, len(others))
+	for i, other := range others {
+		flows[i] = flowOf(other.s)
 	}
-	b := s.s.at.b
-	o := gather(b, []NodeOption(nil))
-	out := add[K, V](b, b.number("KSTREAM-MERGE-", o), o)
-	merged := *s.s
-	merged.at = out
-	for i, in := range append([]Stream[K, V]{s}, others...) {
-		if !sameBuilder(out.node, in.s != nil, func() *Builder { return in.s.at.b }, "stream") {
-			continue
-		}
-		out.parents = append(out.parents, in.s.at.node)
-		in.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] { return out.receive(w) })
-		if i == 0 {
-			continue
-		}
-		merged.key, merged.value = merged.key.merge(in.s.key, out.node), merged.value.merge(in.s.value, out.node)
-		merged.fromKey, merged.fromValue = bothUnchanged(merged.fromKey, in.s.fromKey),
-			bothUnchanged(merged.fromValue, in.s.fromValue)
-		if merged.rekeyedBy == nil {
-			merged.rekeyedBy = in.s.rekeyedBy
-		}
-	}
-	return Stream[K, V]{&merged}
+	return streamOf[K, V](flowOf(s.s).merge(flows))
 }
 
 // sameBuilder reports whether a stream or table that was passed to n belongs to the same Builder.
@@ -196,30 +196,12 @@ func sameBuilder(n *node, known bool, builderOf func() *Builder, what string) bo
 
 // WithKey sets the serde of the key for the operators that follow.
 func (s Stream[K, V]) WithKey(key serde.Serde[K]) Stream[K, V] {
-	if s.s == nil {
-		return s
-	}
-	out := *s.s
-	out.key = codec[K]{s: key, from: s.s.at.node}
-	out.at.node.checkSerde(key != nil, "WithKey")
-	if out.at.formats != nil {
-		sendingOwn(&out)
-	}
-	return Stream[K, V]{&out}
+	return streamOf[K, V](flowOf(s.s).withSerde("key", key))
 }
 
 // WithValue sets the serde of the value for the operators that follow.
 func (s Stream[K, V]) WithValue(value serde.Serde[V]) Stream[K, V] {
-	if s.s == nil {
-		return s
-	}
-	out := *s.s
-	out.value = codec[V]{s: value, from: s.s.at.node}
-	out.at.node.checkSerde(value != nil, "WithValue")
-	if out.at.formats != nil {
-		sendingOwn(&out)
-	}
-	return Stream[K, V]{&out}
+	return streamOf[K, V](flowOf(s.s).withSerde("value", value))
 }
 
 func (n *node) checkSerde(given bool, method string) {

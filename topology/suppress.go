@@ -307,7 +307,8 @@ func (s *suppression[K, V]) attach(
 
 func (s *suppression[K, V]) running(w *wiring) operator.Suppression[K, V] {
 	return operator.Suppression[K, V]{
-		Store: s.ref.decl.Name, Key: bind(w, s.key.s, s.ref, true), Value: bind(w, s.value.s, s.ref, false),
-		Wait: s.u.limit.Milliseconds(), MaxRecords: s.o.maxRecords, MaxBytes: s.o.maxBytes, StopFull: s.o.stopFull,
+		Store: s.ref.decl.Name, Key: bind(w, typed[K](s.key.s), s.ref, true),
+		Value: bind(w, typed[V](s.value.s), s.ref, false),
+		Wait:  s.u.limit.Milliseconds(), MaxRecords: s.o.maxRecords, MaxBytes: s.o.maxBytes, StopFull: s.o.stopFull,
 	}
 }

@@ -222,7 +222,8 @@ func (t Table[K, V]) To(topic Topic[K, V], opts ...SinkOption) {
 	if t.t == nil {
 		return
 	}
-	addTableSink(t.t.at, topic, gather(t.t.at.b, opts), t.t.fromKey, t.t.fromValue)
+	updates := &flow{at: (*outlet)(t.t.at), fromKey: (*anyCodec)(t.t.fromKey), fromValue: (*anyCodec)(t.t.fromValue)}
+	updates.toTable(specOf[K, V](topic.spec), opts)
 }
 
 // OnCommit sends updates only at commits: for each row that changed since the last commit, the last

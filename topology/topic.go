@@ -12,16 +12,39 @@ import (
 // variable, and use this value to read, write and test. A Topic is safe for concurrent use.
 type Topic[K comparable, V any] struct {
 	topicCodecs[K, V]
+	spec *topicSpec // nil for the zero Topic
+}
+
+// topicSpec is a Topic without its types. It does not change once a Topic has it.
+type topicSpec struct {
 	name  string
-	key   serde.Serde[K]
-	value serde.Serde[V]
+	types types
+	serdes
 	// timed and partition are pointers, so that two Topics can be compared.
-	timed     *func(K, V) time.Time
-	partition *func(k K, v V, n int) int
-	byKey     func(k K, n int) int // the function of PartitionedByKey, or nil
-	outside   *outside[K, V]
+	timed     *func(k, v any) time.Time
+	partition *func(k, v any, n int) int
+	hash      engine.KeyHash
+	placeKey  func(k any, n int) int
+	// partitionFunc and byKey are partition and placeKey as the user gave them.
+	partitionFunc, byKey     any
+	outsideKey, outsideValue *onDemand // nil if a serde is missing
 	// repartitioned has the options of Repartitioned; nil without it.
 	repartitioned []GroupOption
+}
+
+// specOf returns a copy of a Topic's spec.
+//
+//go:noinline
+func specOf[K comparable, V any](of *topicSpec) *topicSpec {
+	return newSpec(of, typesOf[K, V](), eraseKey(codec[K]{}), erase(codec[V]{}))
+}
+
+//go:noinline
+func newSpec(of *topicSpec, t types, key, value anyCodec) *topicSpec {
+	if of != nil {
+		return new(*of)
+	}
+	return &topicSpec{types: t, serdes: serdes{key, value}}
 }
 
 type topicCodecs[K comparable, V any] = engine.TopicCodecs[K, V]
@@ -33,23 +56,37 @@ type topicCodecs[K comparable, V any] = engine.TopicCodecs[K, V]
 // be equal. Otherwise Build reports a fault. Two serdes are equal if the same constructor of
 // package serde made them with equal arguments. Functions, and serdes made with serde.Func, are
 // equal only if they are the same value. So keep a Topic in a variable.
-func NewTopic[K comparable, V any](name string, key serde.Serde[K], value serde.Serde[V]) Topic[K, V] {
-	t := Topic[K, V]{name: name, key: key, value: value}
-	if key != nil && value != nil { // otherwise Build reports a fault
-		t.outside = &outside[K, V]{
-			key:   newOnDemand(key, serde.Target{Topic: name, Key: true}),
-			value: newOnDemand(value, serde.Target{Topic: name}),
-		}
-		t.topicCodecs = engine.TopicCodecs[K, V]{Key: &t.outside.key, Value: &t.outside.value, Tail: span.TailOf(key)}
+//
+//go:noinline
+func NewTopic[K comparable, V any](name string, key serde.Serde[K], value serde.Serde[V]) (t Topic[K, V]) {
+	t.spec = specOf[K, V](nil)
+	if t.spec.describe(name, key, value) {
+		t.Key, t.Value = (*outside[K])(t.spec.outsideKey), (*outside[V])(t.spec.outsideValue)
+		t.Tail = span.TailOf(key)
 	}
 	return t
+}
+
+// describe returns false if a serde is missing. Then Build reports a fault.
+func (t *topicSpec) describe(name string, key, value any) bool {
+	if t.name, t.key.s, t.value.s = name, key, value; key == nil || value == nil {
+		return false
+	}
+	t.outsideKey = newOnDemand(t.key, serde.Target{Topic: name, Key: true})
+	t.outsideValue = newOnDemand(t.value, serde.Target{Topic: name})
+	return true
 }
 
 // TimedBy takes the event time from f instead of the record's timestamp. If f returns a time before
 // 1970, the record is dropped and counted as "no_time", unless FillTime is set. If the value is
 // null and the serde is not serde.Optional, f is not called and the record keeps its timestamp.
+//
+//go:noinline
 func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {
-	t.timed = &f
+	t.spec = specOf[K, V](t.spec)
+	if t.spec.timed = new(func(k, v any) time.Time); f != nil {
+		*t.spec.timed = func(k, v any) time.Time { return f(*k.(*K), *v.(*V)) }
+	}
 	return t
 }
 
@@ -61,41 +98,76 @@ func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {
 //
 // A join needs topics that are partitioned in the same way. Build checks that either all or none of
 // them are PartitionedBy a function. It cannot check that the functions agree.
+//
+//go:noinline
 func (t Topic[K, V]) PartitionedBy(f func(k K, v V, n int) int) Topic[K, V] {
-	t.partition, t.byKey, t.topicCodecs.Partition = nil, nil, f
-	engine.SetKeyHash(&t.topicCodecs, engine.Java)
-	if f != nil {
-		t.partition = &f
-	}
+	setPartitioner(&t, f, engine.Java)
 	return t
+}
+
+//go:noinline
+func setPartitioner[K comparable, V any](t *Topic[K, V], f func(k K, v V, n int) int, hash engine.KeyHash) {
+	t.spec, t.Partition = specOf[K, V](t.spec), f
+	t.spec.setPartitioner(partitioning(f), f, hash)
+	engine.SetKeyHash(&t.topicCodecs, hash)
+}
+
+//go:noinline
+func (t *topicSpec) setPartitioner(f func(k, v any, n int) int, given any, hash engine.KeyHash) {
+	t.partition, t.partitionFunc, t.placeKey, t.byKey, t.hash = nil, nil, nil, nil, hash
+	if f != nil {
+		t.partition, t.partitionFunc = &f, given
+	}
+}
+
+// partitioning returns f for pointers to key and value, or nil if f is nil.
+//
+//go:noinline
+func partitioning[K comparable, V any](f func(k K, v V, n int) int) func(k, v any, n int) int {
+	if f == nil {
+		return nil
+	}
+	return func(k, v any, n int) int { return f(*k.(*K), *v.(*V), n) }
 }
 
 // PartitionedByKey is PartitionedBy with a function of the key only. JoinForeign needs it to find
 // the rows of a table that is read from the topic, because it knows only their keys.
+//
+//go:noinline
 func (t Topic[K, V]) PartitionedByKey(f func(k K, n int) int) Topic[K, V] {
-	if f == nil {
-		return t.PartitionedBy(nil)
+	if setPartitioner(&t, nil, engine.Java); f != nil {
+		setPartitioner(&t, func(k K, _ V, n int) int { return f(k, n) }, engine.Java)
+		t.spec.byKey, t.spec.placeKey = f, func(k any, n int) int { return f(*k.(*K), n) }
 	}
-	t = t.PartitionedBy(func(k K, _ V, n int) int { return f(k, n) })
-	t.byKey = f
 	return t
 }
 
 // Name returns the name of the topic.
-func (t Topic[K, V]) Name() string { return t.name }
+func (t Topic[K, V]) Name() string {
+	if t.spec == nil {
+		return ""
+	}
+	return t.spec.name
+}
 
-func (t Topic[K, V]) timeOf() func(K, V) time.Time {
+func (t *topicSpec) timeOf() func(k, v any) time.Time {
 	if t.timed == nil {
 		return nil
 	}
 	return *t.timed
 }
 
-func (t Topic[K, V]) partitionOf() func(K, V, int) int {
+func (t *topicSpec) partitionOf() func(k, v any, n int) int {
 	if t.partition == nil {
 		return nil
 	}
 	return *t.partition
+}
+
+// forTools describes the records of the topic.
+func (t *topicSpec) forTools() *engine.Serdes {
+	return &engine.Serdes{Key: t.key.typ.PointerTo(t.key.s), Value: t.value.typ.PointerTo(t.value.s),
+		Partition: t.partitionFunc, Hash: t.hash}
 }
 
 // topicUse is the description of a topic at its first use.
@@ -106,7 +178,9 @@ type topicUse struct {
 }
 
 // useTopic reports a fault if a topic is described differently than at its first use.
-func (b *Builder) useTopic(at int, name string, key, value, timed, partition any, place string) {
+func (b *Builder) useTopic(t *topicSpec, place string) {
+	at, name, key, value := len(b.nodes), t.name, t.key.s, t.value.s
+	timed, partition := t.timed, [2]any{t.partition, t.hash}
 	if problem := badTopic(name); problem != "" {
 		b.faults.add(at, name, problem, "name the topic as it is named on the broker", place)
 		return
@@ -142,15 +216,4 @@ func (k *topicUse) differs(key, value, timed, partition any) string {
 		return "PartitionedBy or PartitionedAs"
 	}
 	return ""
-}
-
-func use[K comparable, V any](b *Builder, at int, t Topic[K, V], place string) {
-	var key, value any
-	if t.key != nil {
-		key = t.key
-	}
-	if t.value != nil {
-		value = t.value
-	}
-	b.useTopic(at, t.name, key, value, t.timed, [2]any{t.partition, engine.KeyHashOf(t.topicCodecs)}, place)
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 )
 
@@ -42,7 +41,7 @@ func (b *Builder) VersionedTable[K comparable, V any](
 	o := gather(b, opts)
 	forSource := o
 	forSource.name, forSource.named = "", false // the name is for the table's node
-	src := sourceOf(b, t, forSource)
+	src := b.sourceOf(specOf[K, V](t.spec), forSource)
 	if src == nil {
 		return VersionedTable[K, V]{}
 	}
@@ -51,11 +50,12 @@ func (b *Builder) VersionedTable[K comparable, V any](
 		out.fault("a table with history cannot be restored from its source topic, where compaction leaves one record of "+
 			"each key", "leave SourceIsChangelog out")
 	}
-	rows := &versions[K, V]{handle: store.NewVersioned(name, t.key, t.value, bound, history, o.store...), history: history}
+	ks, vs := typed[K](src.topic.key.s), typed[V](src.topic.value.s)
+	rows := &versions[K, V]{handle: store.NewVersioned(name, ks, vs, bound, history, o.store...), history: history}
 	rows.storeRef = addDeclaredStore(out.node, state.Of(rows.handle), o)
-	rows.setKeys(t.key)
+	rows.setKeys(ks)
 	rows.decl.KeyPartitioner = keyPartitionerOf[K](out.node)
-	key, value := codec[K]{s: t.key, from: src.node}, codec[V]{s: t.value, from: src.node}
+	key, value := codec[K]{s: src.topic.key.s, from: src.node}, codec[V]{s: src.topic.value.s, from: src.node}
 	tab := newTable(out, key, value, tableInfo{rows: rows.storeRef, isAlwaysStored: true})
 	tab.fromKey, tab.fromValue = &key, &value
 	tab.kept.lookup = func(w *wiring) operator.Lookup[K, V] {
@@ -64,7 +64,7 @@ func (b *Builder) VersionedTable[K comparable, V any](
 		}
 		return nil
 	}
-	src.receivers = append(src.receivers, func(w *wiring, _ serde.Serde[V]) operator.SourceReceive[K, V] {
+	src.addReceiver(func(w *wiring) operator.SourceReceive[K, V] {
 		return operator.VersionedTable(w.task, out.run, rows.open(w), tab.info.sendsOld, out.receive(w))
 	})
 	return VersionedTable[K, V]{Table[K, V]{tab}, rows}

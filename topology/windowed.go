@@ -38,7 +38,7 @@ func (w Windowed[K, V]) Count(name string, opts ...StateOption) WindowTable[K, i
 
 // Reduce combines the values of each key and window. The first value is taken as it is.
 func (w Windowed[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) WindowTable[K, V] {
-	return aggregateWindows(w.spans, "KSTREAM-REDUCE-", name, w.g.valueCodec(), opts, f != nil, w.g,
+	return aggregateWindows(w.spans, "KSTREAM-REDUCE-", name, valueCodec(w.g), opts, f != nil, w.g,
 		reducing[K](f), nil, &merging[V]{f})
 }
 
@@ -105,7 +105,7 @@ func (s Sessions[K, V]) Count(name string, opts ...StateOption) WindowTable[K, i
 // Reduce combines the values of each session. The first value is taken as it is. When a record
 // merges sessions, f combines their results too.
 func (s Sessions[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) WindowTable[K, V] {
-	return aggregateWindows(s.spans, "KSTREAM-REDUCE-", name, s.g.valueCodec(), opts, f != nil, s.g,
+	return aggregateWindows(s.spans, "KSTREAM-REDUCE-", name, valueCodec(s.g), opts, f != nil, s.g,
 		reducing[K](f), func(_ K, earlier, later V) V { return f(earlier, later) }, nil)
 }
 
@@ -142,7 +142,7 @@ func aggregateWindows[K comparable, V, A any](
 	if x.w.Kind() == span.Sliding {
 		m = nil
 	}
-	s := g.combined(name, rows.decl, m, func() operator.Life { return operator.Life{Windows: x.w} })
+	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{Windows: x.w} })
 	out := add[window.Key[K], operator.Change[A]](b, nodeName, o, s.at.node)
 	out.needs(given)
 	x.check(out.node)

@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
@@ -138,13 +137,8 @@ func (s WindowStream[K, V]) To(topic Topic[window.Key[K], V], opts ...SinkOption
 	if s.s == nil {
 		return
 	}
-	to := writer(s.s.at.node, topic, nil, gather(s.s.at.b, opts))
-	s.s.spans.fits(to.node, topic.key)
-	s.s.at.attach(to.node, func(w *wiring) engine.Receive[window.Key[K], V] {
-		r, err := operator.Sink(w.task, to.run, to.target(w, nil, nil))
-		w.fail(err)
-		return r
-	})
+	records, spec := &flow{at: (*outlet)(s.s.at)}, specOf[window.Key[K], V](topic.spec)
+	s.s.spans.fits(records.to(spec, nil, true, opts), spec.key.s)
 }
 
 // WithValue sets the serde of the value for the operators that follow.

@@ -44,7 +44,7 @@ func newWindowTable[K comparable, V any](
 	info.node = at.node
 	info.sendEdit = func(w *wiring, e state.Edit) { sendEdit(w, at, operator.InWindow(e.Key.(K), e.Start, e.End), e) }
 	at.formats = func() (_, _ operator.Format) {
-		return formatOf(at.b, windowCodec(at.node, key, x)), formatOf(at.b, value)
+		return erase(windowCodec(at.node, key, x)).format(at.b), erase(value).format(at.b)
 	}
 	t := &windowTable[K, V]{at: at, key: key, value: value, spans: x, info: &info, kept: &windowRows[K, V]{}}
 	at.b.tables = append(at.b.tables, t.info)
@@ -217,8 +217,8 @@ func (t WindowTable[K, V]) To(topic Topic[window.Key[K], V], opts ...SinkOption)
 	if t.t == nil {
 		return
 	}
-	to := addTableSink(t.t.at, topic, gather(t.t.at.b, opts), nil, nil)
-	t.t.spans.fits(to, topic.key)
+	updates, spec := &flow{at: (*outlet)(t.t.at)}, specOf[window.Key[K], V](topic.spec)
+	t.t.spans.fits(updates.toTable(spec, opts), spec.key.s)
 }
 
 // Stored keeps the rows in a store called name, as long as the windows that they are computed from.

@@ -247,13 +247,12 @@ func (c *Combiner[K, V]) send(row *combined[K, V]) {
 // Separate returns the function that receives the records of a repartition topic. It sets records
 // to the number of records that the present one stands for, for the Count that follows. records is
 // nil if something else follows, to which such a record would count as one.
-func Separate[K comparable, V any](t *engine.Task, n *engine.Node, records *int64,
-	next engine.Receive[K, V]) engine.Receive[K, V] {
-	return func(r *engine.Rec, k K, v V) {
+func Separate(t *engine.Task, n *engine.Node, records *int64, next func(*engine.Rec)) func(*engine.Rec) {
+	return func(r *engine.Rec) {
 		// The record may have other headers too: hooks of the Kafka client add them, as for a trace.
 		i := slices.IndexFunc(r.Headers, engine.IsCombined)
 		if i < 0 {
-			next(r, k, v)
+			next(r)
 			return
 		}
 		number, size := binary.Uvarint(r.Headers[i].Value)
@@ -263,7 +262,7 @@ func Separate[K comparable, V any](t *engine.Task, n *engine.Node, records *int6
 		}
 		headers := r.Headers
 		*records, r.Headers = int64(number), nil
-		next(r, k, v)
+		next(r)
 		*records, r.Headers = 1, headers
 	}
 }

@@ -10,18 +10,16 @@ import (
 	"github.com/kolkstreams/kolk/internal/buffer"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/span"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 )
 
 // DelayOptions describes how long the records of a WaitFor or InOrder wait, and where they are
 // kept.
-type DelayOptions[K comparable, V any] struct {
-	Store string
-	Wait  int64 // in ms
-	Nulls bool  // records with a null value wait too
-	Key   serde.Serde[K]
-	Value serde.Serde[V]
+type DelayOptions struct {
+	Store      string
+	Wait       int64 // in ms
+	Nulls      bool  // records with a null value wait too
+	Key, Value Codec
 }
 
 // delayer holds records back until stream time has passed them by Wait. They are kept in a store,
@@ -33,14 +31,16 @@ type DelayOptions[K comparable, V any] struct {
 // Numbers distinguish records with the same key and time, and keep them in the order of arrival.
 // They continue after a restart. But the committed number may be too small: another version of the
 // application may have given numbers to records of other inputs.
-type delayer[K comparable, V any] struct {
-	DelayOptions[K, V]
+type delayer struct {
+	DelayOptions
 	task   *engine.Task
 	node   *engine.Node
 	work   *engine.Work
 	rows   store.KeyValue[string, []byte]
-	isNull func(V) bool
-	next   engine.Receive[K, V]
+	isNull func() bool
+	// in has the record that has arrived, and out one that has waited. pass and send send them.
+	in, out    *Port
+	pass, send func(*engine.Rec)
 
 	time             *engine.OperatorTime
 	number           *int64 // number of the last record that was held back
@@ -53,26 +53,25 @@ type delayer[K comparable, V any] struct {
 // stream time less Wait goes on at once. So does a record without a key, and without Nulls one
 // without a value. Such a record does not change stream time either. As in Kafka Streams, a record
 // releases others only after it has begun to wait itself.
-func Delay[K comparable, V any](
-	t *engine.Task, n *engine.Node, d DelayOptions[K, V], next engine.Receive[K, V],
-) (engine.Receive[K, V], error) {
+func Delay(t *engine.Task, n *engine.Node, d DelayOptions, newPort func() *Port, next any) (any, error) {
 	rows, err := Store[store.KeyValue[string, []byte]](t, d.Store)
 	if err != nil {
 		return nil, err
 	}
 	// Names of stores have no slash, so these names cannot collide with that of another store.
-	w := &delayer[K, V]{
-		DelayOptions: d, task: t, node: n, rows: rows, isNull: IsNull[V](), next: next, time: t.Time(d.Store, "/time"),
+	w := &delayer{
+		DelayOptions: d, task: t, node: n, rows: rows, in: newPort(), out: newPort(), time: t.Time(d.Store, "/time"),
 		number: t.Clock(d.Store + "/number"),
 	}
+	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
 	w.work = t.AddEventTimer(engine.EventTimer{
 		Node: n, Time: w.time, Due: w.due, Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 	})
-	return w.receive, nil
+	return w.in.Receive(w.receive), nil
 }
 
 // due returns the stream time at which the oldest record has waited long enough.
-func (w *delayer[K, V]) due() int64 {
+func (w *delayer) due() int64 {
 	if w.oldest == 0 { // 0: not determined since the start
 		w.oldest = never
 		for key, value := range w.rows.Range("\x00", "\x01") {
@@ -83,19 +82,19 @@ func (w *delayer[K, V]) due() int64 {
 	return span.Add(w.oldest, w.Wait)
 }
 
-func (w *delayer[K, V]) timeOf(key string, value []byte) int64 {
-	_, row, err := w.parse(key, value)
+func (w *delayer) timeOf(key string, value []byte) int64 {
+	row, err := w.parse(key, value)
 	if err != nil {
 		fatalUnreadable(w.task, w.Store, key, err)
 	}
 	return row.Time
 }
 
-func (w *delayer[K, V]) receive(r *engine.Rec, k K, v V) {
-	null := w.isNull != nil && w.isNull(v)
+func (w *delayer) receive(r *engine.Rec) {
+	null := w.isNull != nil && w.isNull()
 	if r.NullKey || null && !w.Nulls {
 		w.work.Finish()
-		w.next(r, k, v)
+		w.pass(r)
 		return
 	}
 	if r.Time <= w.time.Now()-w.Wait {
@@ -104,7 +103,7 @@ func (w *delayer[K, V]) receive(r *engine.Rec, k K, v V) {
 	w.time.Observe(r.Time)
 	dueUpTo := w.time.Now() - w.Wait
 	if r.Time < dueUpTo {
-		w.next(r, k, v)
+		w.pass(r)
 		return
 	}
 	w.task.SetNode(w.node)
@@ -115,7 +114,7 @@ func (w *delayer[K, V]) receive(r *engine.Rec, k K, v V) {
 			break
 		}
 	}
-	key, value, err := w.encode(r, k, v, null)
+	key, value, err := w.encode(r, null)
 	if err != nil {
 		w.task.Fail("process", w.node, r, err)
 		return
@@ -125,10 +124,10 @@ func (w *delayer[K, V]) receive(r *engine.Rec, k K, v V) {
 	w.release(r, dueUpTo)
 }
 
-func (w *delayer[K, V]) encode(r *engine.Rec, k K, v V, null bool) (key, value []byte, err error) {
+func (w *delayer) encode(r *engine.Rec, null bool) (key, value []byte, err error) {
 	number := max(*w.number, 0) + 1
 	key = binary.BigEndian.AppendUint64(append(w.keyBuf[:0], 0), uint64(r.Time))
-	if key, err = w.Key.Encode(key, k); err != nil {
+	if key, err = w.Key.Encode(key, w.in.Key); err != nil {
 		return nil, nil, fmt.Errorf("encode the key for store %q: %w", w.Store, err)
 	}
 	if r.Time <= w.before {
@@ -138,7 +137,7 @@ func (w *delayer[K, V]) encode(r *engine.Rec, k K, v V, null bool) (key, value [
 	w.keyBuf = key
 	row := bufferedValue(w.task, r)
 	if !null {
-		if row.New, err = w.Value.Encode(w.valueBuf[:0], v); err != nil {
+		if row.New, err = w.Value.Encode(w.valueBuf[:0], w.in.Value); err != nil {
 			return nil, nil, fmt.Errorf("encode the value for store %q: %w", w.Store, err)
 		}
 		w.valueBuf = row.New
@@ -149,7 +148,7 @@ func (w *delayer[K, V]) encode(r *engine.Rec, k K, v V, null bool) (key, value [
 
 // lastNumber returns the largest number of the records that wait with a time and a key; 0 if none
 // waits. place is the beginning of their rows' keys.
-func (w *delayer[K, V]) lastNumber(place string) int64 {
+func (w *delayer) lastNumber(place string) int64 {
 	for key := range w.rows.RangeBackward(place, place+"\xff") {
 		if number := key[len(place):]; len(number) == 4 { // else the record's key is longer
 			return int64(binary.BigEndian.Uint32([]byte(number)))
@@ -159,14 +158,14 @@ func (w *delayer[K, V]) lastNumber(place string) int64 {
 }
 
 // release sends the records that have waited long enough, ordered by time.
-func (w *delayer[K, V]) release(r *engine.Rec, dueUpTo int64) {
+func (w *delayer) release(r *engine.Rec, dueUpTo int64) {
 	if w.oldest > dueUpTo {
 		return
 	}
 	from := binary.BigEndian.AppendUint64([]byte{0}, uint64(max(w.oldest, 0)))
 	w.oldest = math.MaxInt64
 	for key, value := range w.rows.Range(string(from), "\x01") {
-		k, row, err := w.parse(key, value)
+		row, err := w.parse(key, value)
 		if err != nil {
 			fatalUnreadable(w.task, w.Store, key, err)
 		}
@@ -174,33 +173,33 @@ func (w *delayer[K, V]) release(r *engine.Rec, dueUpTo int64) {
 			w.oldest = row.Time
 			return
 		}
-		var v V
-		if row.New != nil {
-			if v, err = w.Value.Decode(row.New); err != nil {
-				fatalUnreadable(w.task, w.Store, key, fmt.Errorf("decode the value: %w", err))
-			}
+		if row.New == nil {
+			pointee(w.out.Value).SetZero()
+		} else if err := w.Value.Decode(row.New, w.out.Value); err != nil {
+			fatalUnreadable(w.task, w.Store, key, fmt.Errorf("decode the value: %w", err))
 		}
 		w.rows.Delete(key)
 		saved := r.Keep(row.Time, row.Headers)
-		w.next(r, k, v)
+		w.send(r)
 		*r = saved
 	}
 }
 
-func (w *delayer[K, V]) parse(key string, value []byte) (k K, row buffer.Value, err error) {
+// parse decodes the key into out.
+func (w *delayer) parse(key string, value []byte) (row buffer.Value, err error) {
 	const shortest = 1 + 8 + 4
 	if len(key) < shortest || key[0] != 0 {
-		return k, row, errors.New("the key is not that of a waiting record")
+		return row, errors.New("the key is not that of a waiting record")
 	}
 	if row, err = buffer.ParseValue(value); err != nil {
-		return k, row, err
+		return row, err
 	}
 	if row.New == nil && !w.Nulls {
-		return k, row, errors.New("the waiting record has no value")
+		return row, errors.New("the waiting record has no value")
 	}
 	row.Time = int64(binary.BigEndian.Uint64([]byte(key[1:9])))
-	if k, err = w.Key.Decode([]byte(key[9 : len(key)-4])); err != nil {
-		return k, row, fmt.Errorf("decode the key: %w", err)
+	if err = w.Key.Decode([]byte(key[9:len(key)-4]), w.out.Key); err != nil {
+		return row, fmt.Errorf("decode the key: %w", err)
 	}
-	return k, row, nil
+	return row, nil
 }

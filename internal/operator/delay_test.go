@@ -11,10 +11,11 @@ import (
 func TestDelayedRow(t *testing.T) {
 	number := int64(-1)
 	task := &engine.Task{Partition: 3}
-	options := DelayOptions[string, string]{Store: "b", Key: serde.String(), Value: serde.String()}
-	w := &delayer[string, string]{DelayOptions: options, task: task, number: &number}
+	text, k := TypeOf[string]().Codec(serde.String()), ""
+	w := &delayer{DelayOptions: DelayOptions{Store: "b", Key: text, Value: text}, task: task, number: &number,
+		in: &Port{Key: new("c"), Value: new("1")}, out: &Port{Key: &k}}
 	r := &engine.Rec{Time: 5131, Offset: 1, Input: -1, Headers: []engine.Header{{Key: "h", Value: []byte("x")}}}
-	key, value, err := w.encode(r, "c", "1", false)
+	key, value, err := w.encode(r, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,15 +26,15 @@ func TestDelayedRow(t *testing.T) {
 		"\xff\xff\xff\xff\xff\xff\xff\xff\x00\x00\x00\x011\x00\x00\x00\x00\x00\x00\x00\x00"; string(value) != want {
 		t.Errorf("value %q, want %q", value, want)
 	}
-	k, row, err := w.parse(string(key), value)
+	row, err := w.parse(string(key), value)
 	if err != nil || k != "c" || string(row.New) != "1" || row.Time != 5131 || len(row.Headers) != 1 {
 		t.Errorf("read back as %q, %+v, %v", k, row, err)
 	}
-	if key, _, _ = w.encode(r, "c", "1", false); key[len(key)-1] != 2 || number != 2 {
+	if key, _, _ = w.encode(r, false); key[len(key)-1] != 2 || number != 2 {
 		t.Errorf("the second row of one key and time has the key %q", key)
 	}
 	for what, x := range map[string][2]string{"short key": {"\x00", string(value)}, "damaged value": {string(key), string(value[:9])}, "other key": {"\x01" + string(key[1:]), string(value)}} {
-		if _, _, err := w.parse(x[0], []byte(x[1])); err == nil {
+		if _, err := w.parse(x[0], []byte(x[1])); err == nil {
 			t.Errorf("%s: it is read", what)
 		}
 	}

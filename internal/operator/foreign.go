@@ -44,7 +44,7 @@ type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
 	// an encoded key, which are its window.
 	Partition  func(key K2, n int) int
 	Tail       int
-	Place      *Placer[K2]           // replaces both, unless it is nil
+	Place      *Placer               // replaces both, unless it is nil
 	ForeignKey func(K, V) (K2, bool) // returns the row's foreign key; false if it has none
 	IsLeftJoin bool                  // left join: rows without a partner have a result
 }
@@ -96,6 +96,7 @@ type foreignKey struct {
 // Subscriber sends the subscriptions of a left table's rows.
 type Subscriber[K comparable, V any, K2 comparable] struct {
 	SubscriptionOptions[K, V, K2]
+	placed               K2 // the key that Place is asked for
 	task                 *engine.Task
 	node                 *engine.Node
 	count                int32
@@ -184,7 +185,8 @@ func (s *Subscriber[K, V, K2]) encode(key K2, buf *[]byte) (f foreignKey, err er
 	*buf = b
 	f = foreignKey{bytes: b, has: true}
 	if s.Place != nil {
-		f.partition, err = s.Place.Partition(key, s.count)
+		s.placed = key
+		f.partition, err = s.Place.Partition(&s.placed, s.count)
 		return f, err
 	}
 	if s.Partition == nil {

@@ -44,8 +44,7 @@ func start(t *testing.T, policy engine.PolicyKind, wire func(b *bench) operator.
 	sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}, Node: source}}, Nodes: []*engine.Node{source, b.node}, Stores: []*state.Decl{state.Of(rows)}}
 	sub.Build = func(task *engine.Task) error {
 		b.Task = task
-		task.Read(0, operator.NewSource(task, source, serde.String(), serde.String(), nil,
-			[]operator.SourceReceive[string, string]{wire(b)}))
+		task.Read(0, operator.SourceFor(task, source, serde.String(), serde.String(), wire(b)))
 		return nil
 	}
 	task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: b, Partitions: func(string) int32 { return 3 },
@@ -103,10 +102,11 @@ func TestGuard(t *testing.T) {
 func TestSequenceBlame(t *testing.T) {
 	child := &engine.Node{Name: "child"}
 	b := start(t, engine.Skip, func(b *bench) operator.SourceReceive[string, string] {
-		last := operator.Peek(b.Task, child, func(_, v string) {
+		last := operator.Filter(b.Task, child, func(_, v string) bool {
 			if v == "child" {
 				panic(v)
 			}
+			return true
 		}, func(_ *engine.Rec, _, v string) { b.sent = append(b.sent, v) })
 		return events(operator.FlatMapValues(b.Task, b.node, func(v string) iter.Seq[string] {
 			return func(yield func(string) bool) {
@@ -147,7 +147,11 @@ func TestRecordIsPutBack(t *testing.T) {
 		one := int64(1)
 		count := operator.Count[string, string](b.Task, b.node, table, &one,
 			func(r *engine.Rec, k string, c operator.Change[int64]) {})
-		return events(engine.FanOut([]engine.Receive[string, string]{later, look, count, look, operator.SelectKey(b.Task, b.node, func(_, v string) string { return v }, nowhere), look}))
+		var children []operator.Child
+		for _, r := range []engine.Receive[string, string]{later, look, count, look, operator.SelectKey(b.Task, b.node, func(_, v string) string { return v }, nowhere), look} {
+			children = append(children, operator.Child{Receive: r})
+		}
+		return events(operator.NewPort[string, string]().FanOut(children).(engine.Receive[string, string]))
 	})
 	if err := b.send("k=v"); err != nil {
 		t.Fatal(err)

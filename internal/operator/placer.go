@@ -4,21 +4,20 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Placer computes the partition that a key has in a topic. It is for one goroutine.
-type Placer[K comparable] struct {
+type Placer struct {
 	Topic string
-	Key   serde.Serde[K]
+	Key   Codec
 	Tail  int // see Target
 	Hash  engine.KeyHash
-	ByKey func(k K, n int) int // replaces the hash, unless it is nil
+	ByKey func(k any, n int) int // replaces the hash, unless it is nil
 	buf   []byte
 }
 
-// Partition returns one of n partitions.
-func (p *Placer[K]) Partition(k K, n int32) (_ int32, err error) {
+// Partition returns one of n partitions. k points to the key.
+func (p *Placer) Partition(k any, n int32) (_ int32, err error) {
 	if p.ByKey != nil {
 		at := p.ByKey(k, int(n))
 		if at < 0 || at >= int(n) {
@@ -34,7 +33,7 @@ func (p *Placer[K]) Partition(k K, n int32) (_ int32, err error) {
 
 // TryEncode returns the bytes of a key, or nil if the serde fails or panics. It is for keys that
 // the program may never encode itself.
-func TryEncode[K any](s serde.Serde[K], dst []byte, k K) (b []byte) {
+func TryEncode(s Codec, dst []byte, k any) (b []byte) {
 	if recoverIf(true, func() (err error) { b, err = s.Encode(dst, k); return err }) != nil {
 		return nil
 	}
@@ -43,14 +42,14 @@ func TryEncode[K any](s serde.Serde[K], dst []byte, k K) (b []byte) {
 
 // CheckSpelling adds a comparison to CheckPartitions: of the bytes that have decided the partition
 // of a key, with those of own. by is the Placer with which the topic is written, or nil.
-func (s *Source[K, V]) CheckSpelling(own serde.Serde[K], by *Placer[K]) {
+func (s *Source) CheckSpelling(own Codec, by *Placer) {
 	var buf []byte
 	s.checkSpelling = func(key []byte) {
 		if by != nil {
-			by.buf = TryEncode(by.Key, by.buf[:0], s.k)
+			by.buf = TryEncode(by.Key, by.buf[:0], s.port.Key)
 			key = by.buf
 		}
-		if buf = TryEncode(own, buf[:0], s.k); buf != nil && key != nil {
+		if buf = TryEncode(own, buf[:0], s.port.Key); buf != nil && key != nil {
 			s.check.Spelling.Count(key, buf)
 		}
 	}

@@ -21,7 +21,7 @@ func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 compar
 		}
 		return p, nil
 	})
-	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, record(r, k, v)) }), nil
+	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, RecordOf(r, k, v)) }), nil
 }
 
 // ProcessValues returns the function that calls a user's processor that cannot change keys. check

@@ -4,6 +4,7 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
@@ -15,44 +16,53 @@ type Format struct {
 	encode func(any) ([]byte, error)
 }
 
-// FormatOf returns the Format of a serde, which may be nil.
-func FormatOf[T any](s serde.Serde[T]) Format {
+// Format returns the Format of a serde, which may be nil.
+func (t *Type) Format(s any) Format {
 	if s == nil {
 		return Format{}
 	}
 	return Format{serde.Name(s), func(x any) ([]byte, error) {
-		v, _ := x.(T) // x is nil for the zero value of an interface
-		return s.Encode([]byte{}, v)
+		p := reflect.New(t.Of)
+		if x != nil && reflect.TypeOf(x).AssignableTo(t.Of) { // x is nil for the zero value of an interface
+			p.Elem().Set(reflect.ValueOf(x))
+		}
+		return t.codec(s).Encode([]byte{}, p.Interface())
 	}}
 }
+
+// FormatOf is Type.Format with types.
+func FormatOf[T any](s serde.Serde[T]) Format { return TypeOf[T]().Format(s) }
 
 var jsonFormat = Format{"json", func(v any) ([]byte, error) { return json.Marshal(v, json.Deterministic(true)) }}
 
 // Sending makes n the engine.Sender of the records that it passes to next, unless they are input
 // records or have a sender. Nothing is encoded until a dead letter is needed.
-func Sending[K comparable, V any](
-	t *engine.Task, n *engine.Node, key, value Format, next engine.Receive[K, V],
-) engine.Receive[K, V] {
+func (p *Port) Sending(t *engine.Task, n *engine.Node, key, value Format, next any) any {
 	if !t.SendsDeadLetters() {
 		return next
 	}
-	var now struct {
-		k       K
-		v       V
-		nullKey bool
-	}
-	s := &engine.Sender{Node: n, Encode: func() engine.Letter { return letter(t, key, value, now.k, now.v, now.nullKey) }}
-	return func(r *engine.Rec, k K, v V) {
+	send, nullKey := p.To(next), false
+	s := &engine.Sender{Node: n, Encode: func() engine.Letter {
+		return letter(t, key, value, pointee(p.Key).Interface(), pointee(p.Value).Interface(), nullKey)
+	}}
+	return p.Receive(func(r *engine.Rec) {
 		if r.IsInput() || r.Sender != nil {
-			next(r, k, v)
+			send(r)
 			return
 		}
-		outer := now // a lookup downstream can make n send the delete of an expired row
-		now.k, now.v, now.nullKey, r.Sender = k, v, r.NullKey, s
+		outer := nullKey // see NewPort
+		nullKey, r.Sender = r.NullKey, s
 		s.Number++
-		next(r, k, v)
-		now, r.Sender = outer, nil
-	}
+		send(r)
+		nullKey, r.Sender = outer, nil
+	})
+}
+
+// Sending is Port.Sending with types.
+func Sending[K comparable, V any](
+	t *engine.Task, n *engine.Node, key, value Format, next engine.Receive[K, V],
+) engine.Receive[K, V] {
+	return NewPort[K, V]().Sending(t, n, key, value, next).(engine.Receive[K, V])
 }
 
 // letter encodes a record. An update of a table becomes the new row, or a tombstone.

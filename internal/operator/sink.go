@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime/debug"
 	"slices"
 
@@ -11,10 +12,9 @@ import (
 )
 
 // Target describes where and how a sink writes.
-type Target[K comparable, V any] struct {
-	Topic string // full name; empty if Choose returns the topic
-	Key   serde.Serde[K]
-	Value serde.Serde[V]
+type Target struct {
+	Topic      string // full name; empty if Choose returns the topic
+	Key, Value Codec
 	// RawKey and RawValue report whether the key or value is unchanged since the source, and has
 	// the same serde. Then the source's bytes are written.
 	RawKey, RawValue bool
@@ -26,30 +26,30 @@ type Target[K comparable, V any] struct {
 	// partition.
 	Tail int
 	// Partition returns a partition from 0 to n-1. If it is nil, the key's hash decides.
-	Partition func(k K, v V, n int) int
+	Partition func(k, v any, n int) int
 	Hash      engine.KeyHash
 	// Place replaces the hash of the written key, unless it is nil.
-	Place *Placer[K]
+	Place *Placer
 	// Choose returns the topic of a record.
-	Choose func(K, V) string
+	Choose func(k, v any) string
 	// Check returns an error if a chosen topic must not be written. It may be nil.
 	Check func(topic string) error
 }
 
-type sink[K comparable, V any] struct {
-	Target[K, V]
+type sink struct {
+	Target
+	k, v             any // pointers to the present key and value
+	decoded          any // a second variable for values
 	task             *engine.Task
 	node             *engine.Node
 	partitions       int32
-	isNull           func(V) bool
 	guarded          bool
 	keyBuf, valueBuf []byte
 }
 
-func newSink[K comparable, V any](t *engine.Task, n *engine.Node, to Target[K, V]) (*sink[K, V], error) {
-	s := &sink[K, V]{
-		Target: to, task: t, node: n, isNull: IsNull[V](), guarded: t.ErrorPolicy(n, "produce").Kind != engine.Stop,
-	}
+func newSink(t *engine.Task, n *engine.Node, to Target, k, v any) (*sink, error) {
+	s := &sink{Target: to, k: k, v: v, decoded: reflect.New(pointee(v).Type()).Interface(), task: t, node: n,
+		guarded: t.ErrorPolicy(n, "produce").Kind != engine.Stop}
 	if to.IsInternal && (to.RawKey || to.RawValue) {
 		repairsOf(t).WantedIfRefused.Store(true)
 		if to.RawValue && !to.IsLenient {
@@ -65,54 +65,47 @@ func newSink[K comparable, V any](t *engine.Task, n *engine.Node, to Target[K, V
 	return s, nil
 }
 
-// Sink returns the function that writes a stream.
-func Sink[K comparable, V any](t *engine.Task, n *engine.Node, to Target[K, V]) (engine.Receive[K, V], error) {
-	s, err := newSink(t, n, to)
+// Sink returns the function that writes the present record of p.
+func Sink(t *engine.Task, n *engine.Node, to Target, p *Port) (func(*engine.Rec), error) {
+	s, err := newSink(t, n, to, p.Key, p.Value)
 	if err != nil {
 		return nil, err
 	}
-	recordsIn := t.OwnRecordsIn(n)
-	return func(r *engine.Rec, k K, v V) {
+	recordsIn, isNull := t.OwnRecordsIn(n), isNil(p.Value)
+	return func(r *engine.Rec) {
 		*recordsIn++
-		s.send(r, k, v, s.isNull != nil && s.isNull(v))
+		s.send(r, isNull != nil && isNull())
 	}, nil
 }
 
-// TableSink returns the function that writes the updates of a table. A delete is written as a null.
-func TableSink[K comparable, V any](
-	t *engine.Task, n *engine.Node, to Target[K, V],
-) (engine.Receive[K, Change[V]], error) {
-	s, err := newSink(t, n, to)
+// TableSink is Sink for a Port whose values are Changes. A delete is written as a null.
+func TableSink(t *engine.Task, n *engine.Node, to Target, p *Port) (func(*engine.Rec), error) {
+	field := func(name string) any { return pointee(p.Value).FieldByName(name).Addr().Interface() }
+	s, err := newSink(t, n, to, p.Key, field("New"))
 	if err != nil {
 		return nil, err
 	}
-	recordsIn := t.OwnRecordsIn(n)
-	return func(r *engine.Rec, k K, c Change[V]) {
+	recordsIn, hasNew := t.OwnRecordsIn(n), field("HasNew").(*bool)
+	return func(r *engine.Rec) {
 		*recordsIn++
-		s.send(r, k, c.New, !c.HasNew)
+		s.send(r, !*hasNew)
 	}, nil
 }
 
-func (s *sink[K, V]) send(r *engine.Rec, k K, v V, null bool) {
+func (s *sink) send(r *engine.Rec, null bool) {
 	s.task.SetNode(s.node)
-	if err := s.write(r, k, v, null); err != nil {
-		s.task.Fail("produce", s.node, r, err)
-	}
-}
-
-func (s *sink[K, V]) write(r *engine.Rec, k K, v V, null bool) error {
 	topic, count := s.Topic, s.partitions
-	key, value, partition, err := s.encode(r, k, v, null, &topic, &count)
+	key, value, partition, err := s.encode(r, null, &topic, &count)
 	if err != nil {
-		return err
+		s.task.Fail("produce", s.node, r, err)
+		return
 	}
 	s.task.Emit(topic, partition, key, value, r.Time,
 		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue)))
-	return nil
 }
 
 // isRaw reports whether the sink writes the bytes of the source. unchanged is RawKey or RawValue.
-func (s *sink[K, V]) isRaw(r *engine.Rec, unchanged bool) bool {
+func (s *sink) isRaw(r *engine.Rec, unchanged bool) bool {
 	return unchanged && r.Input >= 0 && !r.Kept
 }
 
@@ -131,8 +124,8 @@ func headersFor(headers []engine.Header, newKey, newValue bool) []engine.Header 
 
 // encode calls all user code of the sink: the choice of topic and partition, and the serdes. No
 // other operator runs inside encode, so a panic comes from that code.
-func (s *sink[K, V]) encode(
-	r *engine.Rec, k K, v V, null bool, topic *string, count *int32,
+func (s *sink) encode(
+	r *engine.Rec, null bool, topic *string, count *int32,
 ) (key, value []byte, partition int32, err error) {
 	if s.guarded {
 		defer func() {
@@ -142,7 +135,7 @@ func (s *sink[K, V]) encode(
 		}()
 	}
 	if s.Choose != nil {
-		if *topic = s.Choose(k, v); *topic == "" {
+		if *topic = s.Choose(s.k, s.v); *topic == "" {
 			return nil, nil, 0, errors.New("the function that chooses the topic returned an empty name")
 		}
 		if s.Check != nil {
@@ -162,7 +155,7 @@ func (s *sink[K, V]) encode(
 	if s.IsInternal {
 		rawKey, rawValue, hasKey, hasValue = r.Strict()
 		if r.Repaired != nil && s.IsLenient && s.isRaw(r, s.RawValue) && !null {
-			if _, err := s.Value.Decode(r.RawValue); err == nil { // a later sink may pass these bytes on
+			if s.Value.Decode(r.RawValue, s.decoded) == nil { // a later sink may pass these bytes on
 				rawValue, hasValue = r.RawValue, true
 			}
 		}
@@ -171,7 +164,7 @@ func (s *sink[K, V]) encode(
 	case s.isRaw(r, s.RawKey) && hasKey:
 		key = rawKey
 	case !r.NullKey:
-		if key, err = s.Key.Encode(s.keyBuf[:0], k); err != nil {
+		if key, err = s.Key.Encode(s.keyBuf[:0], s.k); err != nil {
 			return nil, nil, 0, fmt.Errorf("encode key for topic %q: %w", *topic, err)
 		}
 		if key != nil {
@@ -183,7 +176,7 @@ func (s *sink[K, V]) encode(
 	case s.isRaw(r, s.RawValue) && hasValue:
 		value = rawValue
 	default:
-		if value, err = s.Value.Encode(s.valueBuf[:0], v); err != nil {
+		if value, err = s.Value.Encode(s.valueBuf[:0], s.v); err != nil {
 			return nil, nil, 0, fmt.Errorf("encode value for topic %q: %w", *topic, err)
 		}
 		if value != nil {
@@ -192,7 +185,7 @@ func (s *sink[K, V]) encode(
 	}
 	switch {
 	case s.Partition != nil:
-		p := s.Partition(k, v, int(*count))
+		p := s.Partition(s.k, s.v, int(*count))
 		if p < 0 || p >= int(*count) {
 			return nil, nil, 0, fmt.Errorf("the partitioner chose partition %d of topic %q; it has partitions 0 to %d",
 				p, *topic, *count-1)
@@ -201,7 +194,7 @@ func (s *sink[K, V]) encode(
 	case key == nil:
 		partition = -1
 	case s.Place != nil:
-		partition, err = s.Place.Partition(k, *count)
+		partition, err = s.Place.Partition(s.k, *count)
 	default:
 		partition = s.Hash.Partition(key[:max(0, len(key)-s.Tail)], *count)
 	}

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"time"
@@ -16,70 +17,89 @@ import (
 // serde's value for null, or the zero V.
 type SourceReceive[K comparable, V any] func(r *engine.Rec, k K, v V, null bool)
 
-// Source decodes the records of a topic and passes each to all readers of the topic, in order.
-type Source[K comparable, V any] struct {
+// Receiver is a stream or table that gets the records of a Source, through its Port.
+type Receiver struct {
+	Take      func(*engine.Rec)
+	TakesNull bool            // it also gets records with a null value
+	nulls     *engine.Counter // counts those that it does not get; may be nil
+}
+
+// ToStream returns the Receiver of a stream. Records with a null value are left out if the serde
+// has no value for null. counts reports whether they are counted as dropped; only one of a source's
+// receivers does that.
+func ToStream(t *engine.Task, n *engine.Node, value Codec, counts bool, next func(*engine.Rec)) Receiver {
+	to := Receiver{Take: next, TakesNull: value.SetNull != nil}
+	if !to.TakesNull {
+		if nulls := t.Counter(n, string(processor.NullValue)); counts {
+			to.nulls = nulls
+		}
+	}
+	return to
+}
+
+// Taking returns the Receiver that passes all records to take.
+//
+//go:noinline
+func Taking[K comparable, V any](p *Port, take SourceReceive[K, V]) Receiver {
+	k, v := p.Key.(*K), p.Value.(*V)
+	return Receiver{TakesNull: true, Take: func(r *engine.Rec) { take(r, *k, *v, p.isNull) }}
+}
+
+// Source decodes the records of a topic and passes each to all its receivers, in order.
+type Source struct {
 	task      *engine.Task
 	node      *engine.Node
-	receivers []SourceReceive[K, V]
-	timeOf    func(K, V) time.Time
+	receivers []Receiver
+	timeOf    func(k, v any) time.Time
 	extract   func(*engine.Rec) bool // calls timeOf in a guard
 	noTime    *engine.Counter
 	fillsTime bool // a record without a time gets the partition's stream time
 	guarded   bool // a panic of a serde fails the record, not the task
-	sourceSerdes[K, V]
-	decodedRecord[K, V]
-	partitionCheck[K, V]
-	rowEncoder[K, V]
+	sourceSerdes
+	decodedRecord
+	partitionCheck
+	rowEncoder
 }
 
 // sourceSerdes decode the records of a source.
-type sourceSerdes[K comparable, V any] struct {
-	key       serde.Serde[K]
-	value     serde.Serde[V]
-	null      serde.Nullable[V] // nil if the value's serde has no value for null
-	keyWith   serde.Headed[K]   // nil if the serde does not use headers
-	valueWith serde.Headed[V]
-	header    func(name string) []byte // returns a header of the present record
-	repairs   *usertopic.Repairs
+type sourceSerdes struct {
+	key, value Codec
+	header     func(name string) []byte // returns a header of the present record
+	repairs    *usertopic.Repairs
 }
 
 // decodedRecord is the present record of a source.
-type decodedRecord[K comparable, V any] struct {
-	k        K
-	v        V
-	isNull   bool
+type decodedRecord struct {
+	port     *Port
+	k, v     reflect.Value // the variables of port
 	at       int64
 	repaired *engine.Repaired
 }
 
 // partitionCheck checks the partitions of keys; see CheckPartitions.
-type partitionCheck[K comparable, V any] struct {
+type partitionCheck struct {
 	check         *engine.PartitionCheck // nil if nothing is checked
 	partitions    int32
 	tail          int
-	partition     func(K, V, int) int
+	partition     func(k, v any, n int) int
 	checkSpelling func(key []byte) // may be nil
 }
 
 // rowEncoder encodes rows of the table that is restored from the topic.
-type rowEncoder[K comparable, V any] struct {
-	rowKey           serde.Serde[K]
-	rowValue         serde.Serde[V]
-	isDelete         func(V) bool // reports whether a value deletes the row; nil if only null does
+type rowEncoder struct {
+	rowKey, rowValue Codec
+	isDelete         func() bool // reports whether the value deletes the row; nil if only null does
 	keyBuf, valueBuf []byte
 }
 
-// NewSource returns a Source. timeOf may be nil.
-func NewSource[K comparable, V any](
-	t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[V], timeOf func(K, V) time.Time,
-	receivers []SourceReceive[K, V],
-) *Source[K, V] {
-	s := &Source[K, V]{task: t, node: n, timeOf: timeOf, receivers: receivers,
+// NewSource returns a Source that decodes into p. timeOf may be nil.
+func NewSource(
+	t *engine.Task, n *engine.Node, p *Port, key, value Codec, timeOf func(k, v any) time.Time, receivers ...Receiver,
+) *Source {
+	s := &Source{task: t, node: n, timeOf: timeOf, receivers: receivers,
 		noTime: t.Counter(n, string(processor.NoTime)), guarded: t.ErrorPolicy(n, "decode").Kind != engine.Stop}
 	s.key, s.value, s.rowKey, s.rowValue = key, value, key, value
-	s.null, _ = value.(serde.Nullable[V])
-	s.keyWith, _ = key.(serde.Headed[K])
-	s.valueWith, _ = value.(serde.Headed[V])
+	s.port, s.k, s.v = p, pointee(p.Key), pointee(p.Value)
 	s.header = func(name string) []byte {
 		for _, h := range slices.Backward(t.Rec().Headers) {
 			if h.Key == name {
@@ -88,15 +108,23 @@ func NewSource[K comparable, V any](
 		}
 		return nil
 	}
-	s.isDelete, s.repairs = IsNull[V](), repairsOf(t)
-	s.extract = guarded(t, n, func() { s.at = s.timeOf(s.k, s.v).UnixMilli() })
+	s.isDelete, s.repairs = isNil(p.Value), repairsOf(t)
+	s.extract = guarded(t, n, func() { s.at = timeOf(p.Key, p.Value).UnixMilli() })
 	return s
+}
+
+// SourceFor returns the Source of an internal topic that one operator reads.
+func SourceFor[K comparable, V any](
+	t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[V], take SourceReceive[K, V],
+) *Source {
+	p := NewPort[K, V]()
+	return NewSource(t, n, p, TypeOf[K]().Codec(key), TypeOf[V]().Codec(value), nil, Taking(p, take))
 }
 
 // CheckPartitions makes the source check, for a sample of the records, that keys lie in the
 // partitions that the topic's partitioner chooses. See Target for tail and partition. If p is nil,
 // nothing is checked.
-func (s *Source[K, V]) CheckPartitions(p *engine.PartitionCheck, tail int, partition func(K, V, int) int) {
+func (s *Source) CheckPartitions(p *engine.PartitionCheck, tail int, partition func(k, v any, n int) int) {
 	if p == nil {
 		return
 	}
@@ -107,7 +135,7 @@ func (s *Source[K, V]) CheckPartitions(p *engine.PartitionCheck, tail int, parti
 
 // checkRecord compares the partition of a record with that of the partitioner. If the partitioner
 // panics, the record is still processed, and the checks stop.
-func (s *Source[K, V]) checkRecord(r *engine.Record) {
+func (s *Source) checkRecord(r *engine.Record) {
 	if s.checkSpelling != nil {
 		s.checkSpelling(r.Key)
 	}
@@ -116,7 +144,7 @@ func (s *Source[K, V]) checkRecord(r *engine.Record) {
 	if s.partition == nil {
 		expected = s.check.Hash.Partition(hashed, s.partitions)
 	} else {
-		if s.isNull && s.null == nil {
+		if s.port.isNull && s.value.SetNull == nil {
 			return // there is no value for the partitioner
 		}
 		defer func() {
@@ -126,23 +154,23 @@ func (s *Source[K, V]) checkRecord(r *engine.Record) {
 					"task", s.task.ID, "topic", s.check.Topic, "panic", fmt.Sprint(p))
 			}
 		}()
-		expected = int32(s.partition(s.k, s.v, int(s.partitions)))
+		expected = int32(s.partition(s.port.Key, s.port.Value, int(s.partitions)))
 	}
 	s.check.Count(hashed, s.partitions, s.task.Partition, expected, r.Offset, func() string {
-		return engine.Readable(s.k)
+		return engine.Readable(s.k.Interface())
 	})
 }
 
 // WriteRows sets the serdes with which Row encodes. They are those of the table's store.
-func (s *Source[K, V]) WriteRows(key serde.Serde[K], value serde.Serde[V]) {
+func (s *Source) WriteRows(key, value Codec) {
 	s.rowKey, s.rowValue = key, value
 }
 
 // FillTime gives records without a usable time the stream time of their partition.
-func (s *Source[K, V]) FillTime() { s.fillsTime = true }
+func (s *Source) FillTime() { s.fillsTime = true }
 
 // Decode implements engine.Reader.
-func (s *Source[K, V]) Decode(r *engine.Record) (at int64, ok bool) {
+func (s *Source) Decode(r *engine.Record) (at int64, ok bool) {
 	rec := s.task.Rec()
 	if err := s.decode(r); err != nil {
 		s.task.Fail("decode", s.node, rec, err)
@@ -152,7 +180,7 @@ func (s *Source[K, V]) Decode(r *engine.Record) (at int64, ok bool) {
 		s.checkRecord(r)
 	}
 	s.at = r.Time
-	if s.timeOf != nil && (!s.isNull || s.null != nil) && !s.extract(rec) {
+	if s.timeOf != nil && (!s.port.isNull || s.value.SetNull != nil) && !s.extract(rec) {
 		return 0, false
 	}
 	if s.at < 0 && s.fillsTime {
@@ -165,7 +193,7 @@ func (s *Source[K, V]) Decode(r *engine.Record) (at int64, ok bool) {
 	return s.at, true
 }
 
-func (s *Source[K, V]) decode(r *engine.Record) (err error) {
+func (s *Source) decode(r *engine.Record) (err error) {
 	if s.guarded {
 		defer func() {
 			if p := recover(); p != nil {
@@ -173,35 +201,33 @@ func (s *Source[K, V]) decode(r *engine.Record) (err error) {
 			}
 		}()
 	}
-	var (
-		noKey   K
-		noValue V
-	)
-	s.k, s.v, s.isNull = noKey, noValue, r.Value == nil
+	p := s.port
+	p.isNull = r.Value == nil
 	s.repairs.Take(nil) // of an earlier record, if it failed
-	if r.Key != nil {
-		if s.keyWith != nil && len(r.Headers) > 0 {
-			s.k, err = s.keyWith.DecodeWith(r.Key, s.header)
-		} else {
-			s.k, err = s.key.Decode(r.Key)
-		}
-		if err != nil {
-			return fmt.Errorf("decode key: %w", err)
-		}
+	switch {
+	case r.Key == nil:
+		s.k.SetZero()
+	case s.key.DecodeWith != nil && len(r.Headers) > 0:
+		err = s.key.DecodeWith(r.Key, s.header, p.Key)
+	default:
+		err = s.key.Decode(r.Key, p.Key)
+	}
+	if err != nil {
+		return fmt.Errorf("decode key: %w", err)
 	}
 	key, isNewKey := s.repairs.Take(r.Key)
 	switch {
-	case !s.isNull:
-		if s.valueWith != nil && len(r.Headers) > 0 {
-			s.v, err = s.valueWith.DecodeWith(r.Value, s.header)
-		} else {
-			s.v, err = s.value.Decode(r.Value)
-		}
-		if err != nil {
-			return fmt.Errorf("decode value: %w", err)
-		}
-	case s.null != nil:
-		s.v = s.null.Null()
+	case p.isNull && s.value.SetNull != nil:
+		s.value.SetNull(p.Value)
+	case p.isNull:
+		s.v.SetZero()
+	case s.value.DecodeWith != nil && len(r.Headers) > 0:
+		err = s.value.DecodeWith(r.Value, s.header, p.Value)
+	default:
+		err = s.value.Decode(r.Value, p.Value)
+	}
+	if err != nil {
+		return fmt.Errorf("decode value: %w", err)
 	}
 	s.repaired = nil
 	if value, isNewValue := s.repairs.Take(r.Value); isNewKey || isNewValue {
@@ -212,15 +238,15 @@ func (s *Source[K, V]) decode(r *engine.Record) (err error) {
 
 // Row implements engine.Reader. It encodes the record again, because rows are looked up by the
 // bytes of their keys. A producer may have encoded the same key differently.
-func (s *Source[K, V]) Row() (key, value []byte, err error) {
-	if key, err = s.rowKey.Encode(s.keyBuf[:0], s.k); err != nil {
+func (s *Source) Row() (key, value []byte, err error) {
+	if key, err = s.rowKey.Encode(s.keyBuf[:0], s.port.Key); err != nil {
 		return nil, nil, fmt.Errorf("encode key: %w", err)
 	}
 	s.keyBuf = key
-	if s.isNull || s.isDelete != nil && s.isDelete(s.v) {
+	if s.port.isNull || s.isDelete != nil && s.isDelete() {
 		return key, nil, nil
 	}
-	if value, err = s.rowValue.Encode(s.valueBuf[:0], s.v); err != nil {
+	if value, err = s.rowValue.Encode(s.valueBuf[:0], s.port.Value); err != nil {
 		return nil, nil, fmt.Errorf("encode value: %w", err)
 	}
 	s.valueBuf = value
@@ -228,49 +254,21 @@ func (s *Source[K, V]) Row() (key, value []byte, err error) {
 }
 
 // DecodeKey implements engine.Reader.
-func (s *Source[K, V]) DecodeKey(key []byte) (any, error) { return s.key.Decode(key) }
+func (s *Source) DecodeKey(key []byte) (any, error) {
+	k := reflect.New(s.k.Type())
+	err := s.key.Decode(key, k.Interface())
+	return k.Elem().Interface(), err
+}
 
 // Process implements engine.Reader.
-func (s *Source[K, V]) Process(r *engine.Rec) {
+func (s *Source) Process(r *engine.Rec) {
 	r.Repaired = s.repaired
-	for _, take := range s.receivers {
-		take(r, s.k, s.v, s.isNull)
-	}
-}
-
-// ToStream returns the SourceReceive that passes a source's records to a stream. Records with a
-// null value are left out if the serde has no value for null. counts reports whether this
-// SourceReceive counts them as dropped; only one of a source's readers does.
-func ToStream[K comparable, V any](
-	t *engine.Task, n *engine.Node, value serde.Serde[V], counts bool, next engine.Receive[K, V],
-) SourceReceive[K, V] {
-	if _, ok := value.(serde.Nullable[V]); ok {
-		return func(r *engine.Rec, k K, v V, _ bool) { next(r, k, v) }
-	}
-	nulls := t.Counter(n, string(processor.NullValue))
-	return func(r *engine.Rec, k K, v V, null bool) {
+	for _, to := range s.receivers {
 		switch {
-		case !null:
-			next(r, k, v)
-		case counts:
-			t.Drop(nulls, r)
+		case !s.port.isNull || to.TakesNull:
+			to.Take(r)
+		case to.nulls != nil:
+			s.task.Drop(to.nulls, r)
 		}
 	}
-}
-
-// BindSerde returns s bound to a topic, as serde.Bind does.
-func BindSerde[T any](t *engine.Task, s serde.Serde[T], topic string, key bool, use serde.Use) (serde.Serde[T], error) {
-	if _, ok := s.(serde.Binder[T]); !ok && serde.Name(s) != "json" {
-		return s, nil
-	}
-	ctx := t.Env().Context
-	if use == serde.Reads {
-		ctx = usertopic.WithRepairs(ctx, repairsOf(t))
-	}
-	at := serde.Target{Topic: topic, Key: key, Use: use}
-	bound, err := t.Bound(at, s, func() (any, error) { return serde.Bind(ctx, s, at) })
-	if err != nil {
-		return nil, err
-	}
-	return bound.(serde.Serde[T]), nil
 }

@@ -10,42 +10,35 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 )
 
-// Filter passes on the records for which keep returns true.
+// Keep passes on the records for which keep returns true.
+//
+//go:noinline
+func Keep[K comparable, V any](
+	t *engine.Task, n *engine.Node, keep func(*engine.Rec, K, V) bool, next engine.Receive[K, V],
+) engine.Receive[K, V] {
+	isGuarded, recordsIn := t.Guarded(n), t.OwnRecordsIn(n)
+	return func(r *engine.Rec, k K, v V) {
+		*recordsIn++
+		kept := false
+		if isGuarded {
+			t.Guard(n, r, func() { kept = keep(r, k, v) })
+		} else {
+			t.SetNode(n)
+			kept = keep(r, k, v)
+		}
+		if kept {
+			next(r, k, v)
+		}
+	}
+}
+
+// Filter is Keep with a function of key and value.
+//
+//go:noinline
 func Filter[K comparable, V any](
 	t *engine.Task, n *engine.Node, keep func(K, V) bool, next engine.Receive[K, V],
 ) engine.Receive[K, V] {
-	call, recordsIn := call2(t, n, keep), t.OwnRecordsIn(n)
-	return func(r *engine.Rec, k K, v V) {
-		*recordsIn++
-		if keep, done := call(r, k, v); keep && done {
-			next(r, k, v)
-		}
-	}
-}
-
-// FilterValues is Filter with a function of the value.
-func FilterValues[K comparable, V any](
-	t *engine.Task, n *engine.Node, keep func(V) bool, next engine.Receive[K, V],
-) engine.Receive[K, V] {
-	call, recordsIn := call1(t, n, keep), t.OwnRecordsIn(n)
-	return func(r *engine.Rec, k K, v V) {
-		*recordsIn++
-		if keep, done := call(r, v); keep && done {
-			next(r, k, v)
-		}
-	}
-}
-
-// FilterRecord is Filter with a function of the whole record.
-func FilterRecord[K comparable, V any](
-	t *engine.Task, n *engine.Node, keep func(processor.Record[K, V]) bool, next engine.Receive[K, V],
-) engine.Receive[K, V] {
-	call := call1(t, n, keep)
-	return func(r *engine.Rec, k K, v V) {
-		if keep, done := call(r, record(r, k, v)); keep && done {
-			next(r, k, v)
-		}
-	}
+	return Keep(t, n, func(_ *engine.Rec, k K, v V) bool { return keep(k, v) }, next)
 }
 
 // MapValues replaces the value by the result of f.
@@ -143,7 +136,7 @@ func MapRecord[K comparable, V any, K2 comparable, V2 any](
 ) engine.Receive[K, V] {
 	call := call1(t, n, f)
 	return func(r *engine.Rec, k K, v V) {
-		x, done := call(r, record(r, k, v))
+		x, done := call(r, RecordOf(r, k, v))
 		if !done {
 			return
 		}
@@ -242,73 +235,69 @@ func FlatMapValues[K comparable, V, V2 any](
 	}
 }
 
-// Peek calls f and passes the record on.
-func Peek[K comparable, V any](
-	t *engine.Task, n *engine.Node, f func(K, V), next engine.Receive[K, V],
-) engine.Receive[K, V] {
-	call := call2(t, n, func(k K, v V) struct{} { f(k, v); return struct{}{} })
-	return func(r *engine.Rec, k K, v V) {
-		if _, done := call(r, k, v); done {
-			next(r, k, v)
-		}
-	}
-}
-
 // Branch is one output of Split.
-type Branch[K comparable, V any] struct {
+type Branch struct {
 	Node *engine.Node
-	Take func(K, V) bool // if nil, the branch takes the records that no other branch takes
-	Next engine.Receive[K, V]
+	Take func(k, v any) bool // if nil, the branch takes the records that no other branch takes
+	Next any
 }
 
-// Split passes each record to the first branch that takes it.
-func Split[K comparable, V any](t *engine.Task, n *engine.Node, branches []Branch[K, V]) engine.Receive[K, V] {
+// Split passes the present record of p to the first branch that takes it.
+func Split(t *engine.Task, n *engine.Node, p *Port, branches []Branch) func(*engine.Rec) {
 	type branch struct {
-		take func(*engine.Rec, K, V) (bool, bool)
-		next engine.Receive[K, V]
+		Branch
+		send      func(*engine.Rec)
+		recordsIn *int64
+		isGuarded bool
 	}
 	var conditional []branch
-	var rest engine.Receive[K, V]
+	var rest func(*engine.Rec)
 	for _, b := range branches {
-		recordsIn := t.OwnRecordsIn(b.Node)
-		next := func(r *engine.Rec, k K, v V) { *recordsIn++; b.Next(r, k, v) }
+		send, recordsIn := p.To(b.Next), t.OwnRecordsIn(b.Node)
 		if b.Take == nil {
-			rest = next
+			rest = func(r *engine.Rec) { *recordsIn++; send(r) }
 		} else {
-			conditional = append(conditional, branch{call2(t, b.Node, b.Take), next})
+			conditional = append(conditional, branch{b, send, recordsIn, t.Guarded(b.Node)})
 		}
 	}
 	if rest == nil {
 		unmatched := t.Counter(n, string(processor.Unmatched))
-		rest = func(r *engine.Rec, _ K, _ V) { t.Drop(unmatched, r) }
+		rest = func(r *engine.Rec) { t.Drop(unmatched, r) }
 	}
-	return func(r *engine.Rec, k K, v V) {
+	return func(r *engine.Rec) {
 		for i := range conditional {
-			switch take, done := conditional[i].take(r, k, v); {
-			case !done:
+			b, takes := &conditional[i], false
+			if !b.isGuarded {
+				t.SetNode(b.Node)
+				takes = b.Take(p.Key, p.Value)
+			} else if !t.Guard(b.Node, r, func() { takes = b.Take(p.Key, p.Value) }) {
 				return
-			case take:
-				conditional[i].next(r, k, v)
+			}
+			if takes {
+				*b.recordsIn++
+				b.send(r)
 				return
 			}
 		}
-		rest(r, k, v)
+		rest(r)
 	}
 }
 
 // DropNullKeys drops records without a key.
-func DropNullKeys[K comparable, V any](t *engine.Task, n *engine.Node, next engine.Receive[K, V]) engine.Receive[K, V] {
-	nulls := t.Counter(n, string(processor.NullKey))
-	return func(r *engine.Rec, k K, v V) {
+func DropNullKeys(t *engine.Task, n *engine.Node, next func(*engine.Rec)) func(*engine.Rec) {
+	nulls, recordsIn := t.Counter(n, string(processor.NullKey)), t.OwnRecordsIn(n)
+	return func(r *engine.Rec) {
+		*recordsIn++
 		if r.NullKey {
 			t.Drop(nulls, r)
 			return
 		}
-		next(r, k, v)
+		next(r)
 	}
 }
 
-func record[K comparable, V any](r *engine.Rec, k K, v V) processor.Record[K, V] {
+// RecordOf returns a record as the functions of users get it.
+func RecordOf[K comparable, V any](r *engine.Rec, k K, v V) processor.Record[K, V] {
 	x := processor.Record[K, V]{Key: k, Value: v, Time: instant(r.Time), NullKey: r.NullKey}
 	if r.Headers != nil {
 		engine.SetHeaders(&x.Headers, r.Headers)
