@@ -14,7 +14,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage nexmark growth contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -71,6 +71,14 @@ bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,
 benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchmarks.md and README.md: RUNS=3
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench -pages .. $(if $(RUNS),-runs $(RUNS))
+
+nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=300000 events RUNS=3; PAGES=1 rewrites the tables (ARGS=-kolk: without Flink; ARGS=-h: more)
+	@.ci/tools java javac mvn python3
+	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
+
+growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3; PAGES=1 rewrites the table
+	@.ci/tools java javac mvn python3
+	@cd integration && go run ./cmd/nexmark -growth -events $(or $(N),100000) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
 
 contender: ## build kolk's program for the benchmark at OUT=path
 	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender
