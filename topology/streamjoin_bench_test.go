@@ -2,6 +2,7 @@ package topology_test
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -24,7 +25,6 @@ func joinTask(tb testing.TB, keys int, declare func(b *topology.Builder)) (send 
 	value := make([]byte, 100)
 	var recs [1]engine.Record
 	n := int64(0)
-	write := func(*state.Decl, []byte, []byte, int64) error { return nil }
 	return func() {
 		for input := range 2 {
 			recs[0] = engine.Record{Key: names[n%int64(keys)], Value: value, Time: 1_000_000 + n, Offset: n}
@@ -34,17 +34,21 @@ func joinTask(tb testing.TB, keys int, declare func(b *topology.Builder)) (send 
 			}
 		}
 		if n++; n%1000 == 0 {
-			err := p.task.Prepare()
-			if err == nil {
-				err = p.task.Flush(write)
-			}
-			if err == nil {
-				err = p.task.Committed()
-			}
-			if err != nil {
-				tb.Fatal(err)
-			}
+			commitJoin(tb, p)
 		}
+	}
+}
+
+func commitJoin(tb testing.TB, p *pipe) {
+	err := p.task.Prepare()
+	if err == nil {
+		err = p.task.Flush(func(*state.Decl, []byte, []byte, int64) error { return nil })
+	}
+	if err == nil {
+		err = p.task.Committed()
+	}
+	if err != nil {
+		tb.Fatal(err)
 	}
 }
 
@@ -93,5 +97,42 @@ func BenchmarkStreamJoin(b *testing.B) {
 				send()
 			}
 		})
+	}
+}
+
+type lot struct {
+	ID, Seller, Price int64
+	Name, Description string
+	Expires           time.Time
+}
+
+// BenchmarkStreamJoinOfJSON joins each of many short records with one of a few long ones, as bids
+// with their auctions.
+func BenchmarkStreamJoinOfJSON(b *testing.B) {
+	lots := topology.NewTopic("lots", serde.String(), serde.JSON[lot]())
+	p := newPipe(b, engine.Policy{}, func(b *topology.Builder) {
+		b.Stream(lots).Join("j", b.Stream(numbersRight), window.Within(10*time.Second).Grace(time.Second),
+			func(_ lot, bid []byte) []byte { return bid[:8] }).To(numbersBoth)
+	})
+	p.task.Start(1, 0, 0, engine.Meta{PartitionTime: -1})
+	values := [2][]byte{fmt.Appendf(nil, `{"ID":1,"Seller":2,"Price":3,"Name":"lamp","Description":"%0400d",`+
+		`"Expires":"2020-01-01T00:00:00Z"}`, 0), make([]byte, 100)}
+	var recs [1]engine.Record
+	var key []byte
+	b.ReportAllocs()
+	for n := int64(0); b.Loop(); n++ {
+		input, id := 1, n/16-n*7%100
+		if n%16 == 0 {
+			input, id = 0, n/16
+		}
+		key = strconv.AppendInt(key[:0], id, 10)
+		recs[0] = engine.Record{Key: key, Value: values[input], Time: 1_000_000 + n, Offset: n}
+		p.task.Add(input, recs[:], n+1, n+1)
+		if _, err := p.task.Process(0); err != nil {
+			b.Fatal(err)
+		}
+		if n%2000 == 1999 {
+			commitJoin(b, p)
+		}
 	}
 }
