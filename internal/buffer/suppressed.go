@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Suppressed is the store of a suppression. It has one row for each key with an update that waits.
 // All rows are in memory, because few are expected to wait. Suppressed implements state.Live.
 type Suppressed struct {
-	ordered
+	*rows.Ordered
 	priors map[string][]byte // during a bulk load: prior values of the rows in old formats
 	buf    []byte
 }
@@ -25,90 +26,75 @@ const SuppressKind = "suppress"
 func DeclareSuppressed(d *state.Decl) {
 	d.Kind, d.Format, d.Upgrade = SuppressKind, valueVersion, upgradeValue
 	d.Open = func(env state.Env) state.Live {
-		return &Suppressed{ordered: newOrdered(d, env, layout{
-			verify: func(_, value []byte) error { _, err := ParseValue(value); return err },
-			place: func(_ string, value []byte) (uint8, int64) {
+		return &Suppressed{Ordered: rows.NewOrdered(d.Name, env, rows.Layout{
+			Verify: func(_, value []byte) error { _, err := ParseValue(value); return err },
+			Place: func(_, value []byte) (uint8, int64) {
 				return 0, int64(binary.BigEndian.Uint64(value[len(value)-8:])) // Since
 			},
-			allDeletes: true, // as Kafka Streams does
+			AllDeletes: true, // as Kafka Streams does
 		})}
 	}
 }
 
-// Find returns the update that waits under a key.
+// Find returns the update that waits under a key. It is valid until the next Put or commit.
 func (s *Suppressed) Find(key []byte) (v Value, ok bool) {
-	r := s.find(key)
-	if r == nil {
+	value := s.Get(key)
+	if value == nil {
 		return v, false
 	}
-	return s.parse(r), true
-}
-
-func (s *Suppressed) parse(r *Row) Value {
-	v, err := ParseValue(r.value)
+	v, err := ParseValue(value)
 	if err != nil {
-		s.Fail("key %x: %w", r.name, err)
+		s.Fail("key %x: %w", key, err)
 	}
-	return v
+	return v, true
 }
 
 // Put replaces the update that waits under a key.
 func (s *Suppressed) Put(key []byte, v *Value) {
-	s.load()
 	s.priors = nil
 	s.buf = v.Append(s.buf[:0])
 	if err := state.CheckRow(key, s.buf); err != nil {
-		panic(state.Failed{Store: s.name, Err: err})
+		s.Refuse("%w", err)
 	}
-	r := s.rows[string(key)]
-	if r == nil {
-		r = s.add(key)
-	}
-	s.change(r, s.memory.clone(s.buf), state.NoTime)
+	s.Set(key, s.buf, state.NoTime)
 }
 
-// First returns the row that must be sent first; nil if no row waits. Its Time is the Since of its
-// value.
-func (s *Suppressed) First() *Row { return s.first(0) }
+// First returns the row that must be sent first. Its Time is the Since of its value, its Name the
+// key.
+func (s *Suppressed) First() (row rows.Waiting, ok bool) { return s.Ordered.First(0) }
 
-// Take deletes a row and returns its update.
-func (s *Suppressed) Take(r *Row) Value {
-	v := s.parse(r)
-	s.change(r, nil, state.NoTime)
+// Take deletes a row and returns its update. The headers stay valid, the rest until the next commit.
+func (s *Suppressed) Take(key []byte) Value {
+	v, _ := s.Find(key)
+	for i, h := range v.Headers {
+		v.Headers[i].Value = slices.Clone(h.Value)
+	}
+	s.Set(key, nil, state.NoTime)
 	return v
 }
 
-// Size returns the number of rows, and the bytes of their keys and values.
-func (s *Suppressed) Size() (rows, bytes int64) { return s.stats.Entries, s.stats.Bytes }
-
 // Restore implements state.Live.
-func (s *Suppressed) Restore(key, value []byte, _ int64) error {
+func (s *Suppressed) Restore(key, value []byte, at int64) error {
 	if value != nil {
-		var prior []byte
-		r := s.find(key)
-		if r != nil {
-			prior = s.parse(r).Prior
-		}
+		earlier, replaces := s.Find(key)
 		var err error
-		if value, _, _, err = withPrior(value, prior, r != nil); err != nil {
-			return fmt.Errorf("store %q: key %x: %w", s.name, key, err)
+		if value, _, _, err = withPrior(value, earlier.Prior, replaces); err != nil {
+			return fmt.Errorf("store %q: key %x: %w", s.Name(), key, err)
 		}
 	}
-	s.restore(key, value)
-	return nil
+	return s.Ordered.Restore(key, value, at)
 }
 
 // Load implements state.Live.
-func (s *Suppressed) Load(to state.Loader, key, value []byte, _ int64) error {
-	s.check()
+func (s *Suppressed) Load(to state.Loader, key, value []byte, at int64) error {
 	if value == nil {
 		delete(s.priors, string(key))
-		return to.Put(s.env.Slot, key, nil)
+		return s.Ordered.Load(to, key, nil, at)
 	}
 	prior, replaces := s.priors[string(key)]
 	value, v, isOld, err := withPrior(value, prior, replaces)
 	if err != nil {
-		return fmt.Errorf("store %q: key %x: %w", s.name, key, err)
+		return fmt.Errorf("store %q: key %x: %w", s.Name(), key, err)
 	}
 	if isOld {
 		if s.priors == nil {
@@ -116,7 +102,7 @@ func (s *Suppressed) Load(to state.Loader, key, value []byte, _ int64) error {
 		}
 		s.priors[string(key)] = slices.Clone(v.Prior)
 	}
-	return to.Put(s.env.Slot, key, value)
+	return s.Ordered.Load(to, key, value, at)
 }
 
 // withPrior fills in the prior value of a row from an old format, and reports with isOld that it

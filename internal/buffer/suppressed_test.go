@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
@@ -27,11 +28,15 @@ func (f suppressedFixture) add(key string, since int64, value string) {
 	f.Put([]byte(key), &Value{Since: since, New: []byte(value)})
 }
 
+func (f suppressedFixture) takeFirst() Value {
+	r, _ := f.First()
+	return f.Take(r.Name)
+}
+
 func (f suppressedFixture) order() string {
 	var out []string
-	for f.First() != nil {
-		r := f.First()
-		out = append(out, string(r.Key())+string(f.Take(r).New))
+	for r, ok := f.First(); ok; r, ok = f.First() {
+		out = append(out, string(r.Name)+string(f.Take(r.Name).New))
 	}
 	f.Rollback()
 	return strings.Join(out, " ")
@@ -81,9 +86,9 @@ func TestSuppressedRowsSurviveCommitsAndCheckpoints(t *testing.T) {
 		t.Errorf("stats %+v", s)
 	}
 	f.Rollback()
-	f.Take(f.First())
+	f.takeFirst()
 	f.add("d", 0, "1")
-	f.Take(f.First()) // d was never committed; its delete is written nevertheless, as in Kafka Streams
+	f.takeFirst() // d was never committed; its delete is written nevertheless, as in Kafka Streams
 	if got := f.flushed(t); got != "c false -1, d false -1" {
 		t.Errorf("flushed %s", got)
 	}
@@ -126,6 +131,62 @@ func TestOldRowGetsPriorValueOfRowThatItReplaces(t *testing.T) {
 		if v, ok := loaded.Find([]byte("k")); !ok || string(v.Prior) != string(prior) ||
 			(v.Prior == nil) != (prior == nil) || string(v.New) != "2" {
 			t.Errorf("loaded %+v, prior %q", v, prior)
+		}
+	}
+}
+
+// Operators downstream may keep the headers of an update, while the store uses its memory again.
+func TestHeadersOfATakenUpdateDoNotChange(t *testing.T) {
+	f := openSuppressed(memstore.NewDisk())
+	var taken []Value
+	for _, value := range []string{"1", "2"} {
+		f.Put([]byte("k"), &Value{Headers: []engine.Header{{Key: "h", Value: []byte(value)}}})
+		taken = append(taken, f.takeFirst())
+		f.flushed(t)
+		f.Committed()
+	}
+	if got := string(taken[0].Headers[0].Value); got != "1" {
+		t.Errorf("the first header has become %s", got)
+	}
+}
+
+// A row whose time changes has one turn, at its present time.
+func TestSuppressedRowMovesWithItsTime(t *testing.T) {
+	f := openSuppressed(memstore.NewDisk())
+	f.add("a", 1, "1")
+	f.add("b", 5, "1")
+	f.add("c", 7, "1")
+	f.add("a", 6, "2")
+	f.add("c", 2, "2")
+	f.flushed(t)
+	f.Committed()
+	f.add("b", 0, "2")
+	if got := f.order(); got != "b2 c2 a2" {
+		t.Errorf("order %s", got)
+	}
+	if got := f.order(); got != "c2 b1 a2" {
+		t.Errorf("order after an abort %s", got)
+	}
+}
+
+// A promoted standby passes its rows on if the backend has the same. They stay in memory, however
+// small the budget is.
+func TestAdoptedRowsAreNotReadAgain(t *testing.T) {
+	for isSaved, want := range map[bool]string{true: "b1 a1", false: ""} {
+		former := openSuppressed(memstore.NewDisk())
+		former.Env().Budget = state.NewBudget(1)
+		former.add("a", 2, "1")
+		former.add("b", 1, "1")
+		former.flushed(t)
+		if former.Committed(); isSaved {
+			former.Freeze()
+			former.Applied()
+		}
+		former.Close()
+		f := openSuppressed(memstore.NewDisk()) // so rows can only come from former
+		f.Adopt(former.Suppressed)
+		if got, used := f.order(), f.Env().Budget.Used(); got != want || used != f.Stats().Memory {
+			t.Errorf("saved %t: order %q, want %q; %d bytes in the budget, %+v", isSaved, got, want, used, f.Stats())
 		}
 	}
 }

@@ -1,12 +1,14 @@
 package buffer
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -22,8 +24,8 @@ import (
 //
 // All rows are in memory, because each of them is soon sent or deleted.
 type Unmatched struct {
-	ordered
-	nameBuf []byte
+	*rows.Ordered
+	nameBuf, valueBuf []byte
 }
 
 var _ state.Live = (*Unmatched)(nil)
@@ -47,10 +49,8 @@ const UnmatchedKind = "unmatched"
 func DeclareUnmatched(d *state.Decl) {
 	d.Kind, d.Expected, d.Read = UnmatchedKind, 0, nil
 	d.Open = func(env state.Env) state.Live {
-		return &Unmatched{ordered: newOrdered(d, env, layout{verify: verifyUnmatched, keyAt: unmatchedPrefix,
-			place: func(name string, _ []byte) (uint8, int64) {
-				return name[8], int64(binary.BigEndian.Uint64(nameBytes(name)))
-			}})}
+		return &Unmatched{Ordered: rows.NewOrdered(d.Name, env, rows.Layout{Verify: verifyUnmatched,
+			Place: func(name, _ []byte) (uint8, int64) { return name[8], int64(binary.BigEndian.Uint64(name)) }})}
 	}
 }
 
@@ -111,75 +111,83 @@ func (s *Unmatched) rowName(at int64, side Side, key []byte) []byte {
 
 // Add stores an unmatched record. now is the time of the record being processed.
 func (s *Unmatched) Add(at int64, side Side, key, value []byte, now int64) {
-	s.load()
 	name := s.rowName(at, side, key)
-	r := s.rows[string(name)]
 	count, earlier := uint32(0), []byte(nil)
-	if r != nil && r.value != nil {
-		count, earlier = binary.BigEndian.Uint32(r.value[1:]), r.value[5:]
+	if list := s.Get(name); list != nil {
+		count, earlier = binary.BigEndian.Uint32(list[1:]), list[5:]
 	}
-	size := 5 + len(earlier) + 5 + len(value)
-	if len(name) > state.MaxKey || size > state.MaxValue {
-		panic(state.Failed{
-			Store: s.name,
-			Err:   fmt.Errorf("%w: %d unmatched records of one key and time, %d bytes", state.ErrTooLarge, count+1, size),
-		})
+	if size := 5 + len(earlier) + 5 + len(value); len(name) > state.MaxKey || size > state.MaxValue {
+		s.Refuse("%w: %d unmatched records of one key and time, %d bytes", state.ErrTooLarge, count+1, size)
 	}
-	if r == nil {
-		r = s.add(name)
-	}
-	list := append(s.memory.alloc(size), 1)
-	list = binary.BigEndian.AppendUint32(list, count+1)
-	list = append(list, earlier...)
-	list = binary.BigEndian.AppendUint32(list, uint32(len(value)+1))
+	list := binary.BigEndian.AppendUint32(append(s.valueBuf[:0], 1), count+1)
+	list = binary.BigEndian.AppendUint32(append(list, earlier...), uint32(len(value)+1))
 	list = append(append(list, byte(side)), value...)
-	s.change(r, list, now)
+	if s.Set(name, list, now); cap(list) <= mostScratch {
+		s.valueBuf = list
+	}
 }
+
+// mostScratch is the largest buffer that a store keeps for the next row.
+const mostScratch = 1 << 20
 
 // Remove deletes the records of one time, side and key, because they have found a partner.
 func (s *Unmatched) Remove(at int64, side Side, key []byte, now int64) {
-	if r := s.find(s.rowName(at, side, key)); r != nil {
-		s.change(r, nil, now)
+	if name := s.rowName(at, side, key); s.Get(name) != nil {
+		s.Set(name, nil, now)
 	}
 }
 
-// First returns the earliest row of a side; nil if the side has none.
-func (s *Unmatched) First(side Side) *Row { return s.first(uint8(side)) }
+// Row identifies a row of unmatched records.
+type Row rows.Waiting
+
+// Side returns the side of the records.
+func (r Row) Side() Side { return Side(r.Name[8]) }
+
+// Key returns the encoded key of the records.
+func (r Row) Key() []byte { return r.Name[unmatchedPrefix:] }
+
+// First returns the earliest row of a side.
+func (s *Unmatched) First(side Side) (row Row, ok bool) {
+	w, ok := s.Ordered.First(uint8(side))
+	return Row(w), ok
+}
 
 // Sorted returns all rows, ordered by time, then side, then key.
-func (s *Unmatched) Sorted() []*Row {
-	s.load()
-	all := slices.Concat(s.heaps[Right], s.heaps[Left])
-	sortByName(all)
+func (s *Unmatched) Sorted() (all []Row) {
+	for _, w := range s.All() {
+		all = append(all, Row(w))
+	}
+	slices.SortFunc(all, func(a, b Row) int { return bytes.Compare(a.Name, b.Name) })
 	return all
 }
 
-// Take deletes a row and returns the values of its records. now is as in Add.
-func (s *Unmatched) Take(r *Row, now int64) iter.Seq2[[]byte, error] {
-	values := unmatchedValues(r.value)
-	s.change(r, nil, now)
-	return values
+// Take deletes a row and returns the values of its records, which are valid until the next commit.
+// now is as in Add.
+func (s *Unmatched) Take(r Row, now int64) iter.Seq2[[]byte, error] {
+	return unmatchedValues(s.take(r, now))
 }
 
-// Side returns the side of unmatched records.
-func (r *Row) Side() Side { return Side(r.heap) }
+// take is apart, so that Take is inlined and its iterator needs no memory.
+func (s *Unmatched) take(r Row, now int64) []byte {
+	list := s.Get(r.Name)
+	s.Set(r.Name, nil, now)
+	return list
+}
 
 // Restore implements state.Live.
-func (s *Unmatched) Restore(name, value []byte, _ int64) error {
+func (s *Unmatched) Restore(name, value []byte, at int64) error {
 	if err := s.verifyLogged(name, value); err != nil {
 		return err
 	}
-	s.restore(name, value)
-	return nil
+	return s.Ordered.Restore(name, value, at)
 }
 
 // Load implements state.Live.
-func (s *Unmatched) Load(to state.Loader, name, value []byte, _ int64) error {
-	s.check()
+func (s *Unmatched) Load(to state.Loader, name, value []byte, at int64) error {
 	if err := s.verifyLogged(name, value); err != nil {
 		return err
 	}
-	return to.Put(s.env.Slot, name, value)
+	return s.Ordered.Load(to, name, value, at)
 }
 
 // verifyLogged returns an error if a changelog record is damaged.
@@ -188,7 +196,7 @@ func (s *Unmatched) verifyLogged(name, value []byte) error {
 		return nil
 	}
 	if err := verifyUnmatched(name, value); err != nil {
-		return fmt.Errorf("store %q: key %x: %w", s.name, name, err)
+		return fmt.Errorf("store %q: key %x: %w", s.Name(), name, err)
 	}
 	return nil
 }

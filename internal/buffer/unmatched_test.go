@@ -86,7 +86,7 @@ func (f *unmatchedFixture) there() []string {
 	out := []string{}
 	for _, r := range f.rows.Sorted() {
 		text := fmt.Sprint(r.Time, " ", r.Side(), " ", string(r.Key()))
-		for v, err := range unmatchedValues(r.value) {
+		for v, err := range unmatchedValues(f.rows.Get(r.Name)) {
 			if err != nil {
 				f.t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func (f *unmatchedFixture) there() []string {
 }
 
 // After any sequence of steps, the store has the same rows as a simple model. The values are large,
-// so that compact runs often.
+// so that rows move often.
 func TestUnmatchedAgainstModel(t *testing.T) {
 	type row struct {
 		at   int64
@@ -109,6 +109,20 @@ func TestUnmatchedAgainstModel(t *testing.T) {
 		f := newUnmatchedFixture(t)
 		now, committed := map[row]string{}, map[row]string{}
 		same := func(what string) {
+			for side := range Side(2) { // before Sorted, which tidies the queues
+				var first []byte
+				for r := range now {
+					if name := f.rows.rowName(r.at, side, []byte(r.key)); r.side == side && (first == nil || bytes.Compare(name, first) < 0) {
+						first = bytes.Clone(name)
+					}
+				}
+				if got, _ := f.rows.First(side); !bytes.Equal(got.Name, first) {
+					rt.Fatalf("%s: the first row of side %d is %x, want %x", what, side, got.Name, first)
+				}
+			}
+			if !rapid.Bool().Draw(rt, "all rows") {
+				return
+			}
 			want := []string{}
 			for r, values := range now {
 				want = append(want, fmt.Sprint(r.at, " ", r.side, " ", r.key, values))
@@ -118,17 +132,6 @@ func TestUnmatchedAgainstModel(t *testing.T) {
 			slices.Sort(got)
 			if diff := cmp.Diff(want, got); diff != "" {
 				rt.Fatalf("%s: model (-), store (+):\n%s", what, diff)
-			}
-			for side := range Side(2) {
-				var first *Row
-				for _, r := range f.rows.heaps[side] {
-					if first == nil || isBefore(r, first) {
-						first = r
-					}
-				}
-				if got := f.rows.First(side); got != first {
-					rt.Fatalf("%s: the first row of side %d is %v, want %v", what, side, got, first)
-				}
 			}
 		}
 		for range rapid.IntRange(1, 60).Draw(rt, "steps") {
@@ -230,6 +233,7 @@ func TestAbortedTransactionIsNotWrittenAgain(t *testing.T) {
 func TestUnmatchedMemory(t *testing.T) {
 	f := newUnmatchedFixture(t)
 	const rows, size = 200_000, 100
+	const maxUnused, maxUnusedRows, rowSize = 1 << 20, 4096, 192
 	value := make([]byte, size)
 	waits := 0
 	for i := range rows {

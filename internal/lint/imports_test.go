@@ -76,7 +76,7 @@ var rules = map[string]rule{
 	},
 	"internal/rows": {
 		production: "serde internal/bloom internal/packed internal/segment internal/state",
-		tests:      "store/memstore",
+		tests:      "store/memstore internal/state/statetest",
 	},
 	"internal/seen": {
 		production: "internal/state internal/bloom internal/segment",
@@ -84,8 +84,8 @@ var rules = map[string]rule{
 	},
 	"internal/engine": {production: "internal/usertopic internal/shape internal/state serde", tests: "store/memstore"}, // serde.Outage
 	"internal/buffer": {
-		production: "serde internal/state internal/engine internal/packed internal/segment",
-		tests:      "store/memstore internal/state/statetest",
+		production: "serde internal/state internal/engine internal/rows",
+		tests:      "store/memstore",
 	},
 	"internal/hotkeys":            {production: "internal/engine"},
 	"serde":                       {production: "internal/usertopic internal/lenient internal/shape", tests: public},

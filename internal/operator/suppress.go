@@ -131,7 +131,7 @@ func (s *suppressor[K, V]) bytes(v V, has bool) []byte {
 
 // due returns the stream time at which the oldest row has waited long enough.
 func (s *suppressor[K, V]) due() int64 {
-	if row := s.rows.First(); row != nil {
+	if row, ok := s.rows.First(); ok {
 		return span.Add(row.Time, s.Wait)
 	}
 	return never
@@ -144,16 +144,17 @@ func (s *suppressor[K, V]) release(r *engine.Rec) {
 	}
 	before := s.task.SetWeight(1)
 	for s.isDue() && !s.work.Pause() {
-		s.send(r, s.rows.First())
+		row, _ := s.rows.First()
+		s.send(r, row.Name)
 	}
 	s.task.SetWeight(before)
 }
 
 // isDue reports whether the oldest row must be sent.
 func (s *suppressor[K, V]) isDue() bool {
-	row := s.rows.First()
+	row, ok := s.rows.First()
 	switch {
-	case row == nil:
+	case !ok:
 		return false
 	case row.Time <= span.Sub(s.time.Now(), s.Wait): // Time+Wait could exceed the largest time
 		return true
@@ -184,19 +185,19 @@ func (s *suppressor[K, V]) limits() string {
 }
 
 // send removes a row from the buffer and sends it, with the time and headers of its last update.
-func (s *suppressor[K, V]) send(r *engine.Rec, row *buffer.Row) {
-	update := s.rows.Take(row)
+func (s *suppressor[K, V]) send(r *engine.Rec, key []byte) {
+	update := s.rows.Take(key)
 	if update.New == nil && !s.SendsDeletes {
 		return
 	}
-	k, err := s.Key.Decode(row.Key())
+	k, err := s.Key.Decode(key)
 	if err != nil {
-		s.rows.Fail("decode key %x: %w", row.Key(), err)
+		s.rows.Fail("decode key %x: %w", key, err)
 	}
 	var c Change[V]
-	c.New, c.HasNew = s.value(row, update.New)
+	c.New, c.HasNew = s.value(key, update.New)
 	if s.SendsOld {
-		c.Old, c.HasOld = s.value(row, update.Prior)
+		c.Old, c.HasOld = s.value(key, update.Prior)
 	}
 	saved := r.Keep(update.Time, update.Headers)
 	s.next(r, k, c)
@@ -204,13 +205,13 @@ func (s *suppressor[K, V]) send(r *engine.Rec, row *buffer.Row) {
 	s.task.SetNode(s.node)
 }
 
-func (s *suppressor[K, V]) value(row *buffer.Row, b []byte) (v V, has bool) {
+func (s *suppressor[K, V]) value(key, b []byte) (v V, has bool) {
 	if b == nil {
 		return v, false
 	}
 	v, err := s.Value.Decode(b)
 	if err != nil {
-		s.rows.Fail("decode the value of key %x: %w", row.Key(), err)
+		s.rows.Fail("decode the value of key %x: %w", key, err)
 	}
 	return v, true
 }

@@ -47,22 +47,22 @@ func (t *Table) Compact() {
 
 // sweep gives up a chunk. The chunk must not be in the queue, nor be the one that is being filled.
 func (t *Table) sweep(n uint32, keep func(hash uint64, row Row) bool) {
-	data := t.chunks[n].data
-	for at := 0; at < len(data); {
+	data, lead := t.chunks[n].data, t.lead()
+	for at := lead; at < len(data); {
 		row := Row(data[at:])
 		ref := Ref(n)<<refBits | Ref(at/unit)
 		size := row.Size()
-		at += size
+		at += size + lead
 		if row.Has(dead) {
 			continue
 		}
-		hash := Hash(row.Key())
+		hash := t.HashOf(row.Key())
 		isPinned := row.Has(t.Pins)
 		if !isPinned && !keep(hash, row) {
-			t.erase(t.slotOf(uint32(hash>>32), ref))
+			t.redirect(hash, ref, 0)
 			continue
 		}
-		if size > ownChunk { // the row is alone
+		if lead+size > ownChunk { // the row is alone
 			t.queue = append(t.queue, n)
 			return
 		}
@@ -71,7 +71,7 @@ func (t *Table) sweep(n uint32, keep func(hash uint64, row Row) bool) {
 		if isPinned {
 			t.chunks[to>>refBits].pinned++
 		}
-		t.slots[t.slotOf(uint32(hash>>32), ref)] = hash&^(1<<32-1) | uint64(to)
+		t.redirect(hash, ref, to)
 		if t.Moved != nil {
 			t.Moved(to, place)
 		}

@@ -1,77 +1,130 @@
 package packed
 
-// AddToList adds a row for a key that may have rows already, with space for n bytes of value. The
-// rows of a key form a list. Each row's link is the Ref of the next row, or 0. Find returns the
-// first row. The new row comes behind the first rows for which goesFirst returns true.
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// In a table with a Tail, the rows whose keys differ only in the tail form a list, descending by
+// tail. Only the first row of a list has a slot. In the chunk, each row comes after the Refs of its
+// neighbours in the list, so it is moved or removed without a search.
+const (
+	linksSize = 8
+	// Where the Refs are in the links.
+	previous, following = 0, 4
+	// soughtKeys is for how many lists, at most, a table knows where the last search ended.
+	soughtKeys = 16
+)
+
+// lead returns how many bytes come before each row.
+func (t *Table) lead() int {
+	if t.Tail > 0 {
+		return linksSize
+	}
+	return 0
+}
+
+func (t *Table) links(ref Ref) []byte {
+	return t.chunks[ref>>refBits].data[ref&(1<<refBits-1)*unit-linksSize:]
+}
+
+func (t *Table) neighbour(ref Ref, side int) Ref {
+	return Ref(binary.LittleEndian.Uint32(t.links(ref)[side:]))
+}
+
+// Next returns the row that follows in the list, or 0. Find returns the first one.
+func (t *Table) Next(ref Ref) Ref { return t.neighbour(ref, following) }
+
+// chain makes two rows neighbours. One of them may be 0.
+func (t *Table) chain(before, after Ref) {
+	if before != 0 {
+		binary.LittleEndian.PutUint32(t.links(before)[following:], uint32(after))
+	}
+	if after != 0 {
+		binary.LittleEndian.PutUint32(t.links(after)[previous:], uint32(before))
+	}
+}
+
+// HashOf returns the Hash of a row's key without its tail.
+func (t *Table) HashOf(key []byte) uint64 { return Hash(key[:len(key)-t.Tail]) }
+
+// Lookup returns the row of a key with its tail, or 0 if there is none.
 //
-// A table with lists can remove rows only with RemoveFromList, and cannot move rows.
-func (t *Table) AddToList(hash uint64, key []byte, n int, goesFirst func(Row) bool) (Ref, Row) {
-	before, after := t.seek(hash, key, goesFirst)
-	if before == 0 && after == 0 {
-		return t.Insert(hash, key, n)
+// To look for many rows of a list, begin with the first one. Then each search begins where the last
+// one ended.
+func (t *Table) Lookup(key []byte) Ref {
+	if t.Tail == 0 {
+		return t.Find(Hash(key), key)
 	}
-	ref, row := t.Add(key, n)
-	row.SetLink(int32(after))
-	if before == 0 {
-		t.setFirst(hash, after, ref)
-	} else {
-		t.Row(before).SetLink(int32(ref))
+	if _, ref := t.seek(t.HashOf(key), key); ref != 0 && string(t.Row(ref).Key()) == string(key) {
+		return ref
 	}
-	return ref, row
+	return 0
 }
 
-// FindInList returns the first row of a key for which goesFirst returns false, or 0 if there is
-// none.
-func (t *Table) FindInList(hash uint64, key []byte, goesFirst func(Row) bool) Ref {
-	_, after := t.seek(hash, key, goesFirst)
-	return after
-}
-
-// RemoveFromList removes the row that FindInList returns.
-//
-// To remove many rows of a key, begin with the first one in the list. Then each search begins where
-// the last one ended.
-func (t *Table) RemoveFromList(hash uint64, key []byte, goesFirst func(Row) bool) {
-	before, ref := t.seek(hash, key, goesFirst)
-	row := t.Row(ref)
-	switch next := row.Link(); {
-	case before != 0:
-		t.Row(before).SetLink(next)
-	case next != 0:
-		t.setFirst(hash, ref, Ref(next))
-	default:
-		t.erase(t.slotOf(uint32(hash>>32), ref))
-	}
-	t.sought[hash%soughtKeys] = before
-	t.bury(ref, row)
-}
-
-// soughtKeys is for how many keys, at most, a table knows where the last search ended.
-const soughtKeys = 16
-
-// seek returns the last row for which goesFirst returns true, and the next one.
+// seek returns the last row in a key's list that has a larger tail, and the next one.
 //
 // Many rows in ascending order may belong behind the same million of other rows. So seek tries to
 // start at the row where it ended before.
-func (t *Table) seek(hash uint64, key []byte, goesFirst func(Row) bool) (before, after Ref) {
-	after = t.Find(hash, key)
-	if after == 0 || !goesFirst(t.Row(after)) {
+func (t *Table) seek(hash uint64, key []byte) (before, after Ref) {
+	n := len(key) - t.Tail
+	goesFirst := func(ref Ref) bool { return ref != 0 && bytes.Compare(t.Row(ref).Key()[n:], key[n:]) > 0 }
+	if after = t.Find(hash, key[:n]); !goesFirst(after) {
 		return 0, after
 	}
 	last := &t.sought[hash%soughtKeys]
 	if *last != 0 {
-		if row := t.Row(*last); string(row.Key()) == string(key) && goesFirst(row) {
+		if other := t.Row(*last).Key(); len(other) == len(key) && bytes.HasPrefix(other, key[:n]) && goesFirst(*last) {
 			after = *last
 		}
 	}
-	for after != 0 && goesFirst(t.Row(after)) {
-		before, after = after, Ref(t.Row(after).Link())
+	for goesFirst(after) {
+		before, after = after, t.Next(after)
+		t.steps++
 	}
 	*last = before
 	return before, after
 }
 
-// setFirst replaces the first row of a list.
-func (t *Table) setFirst(hash uint64, old, now Ref) {
-	t.slots[t.slotOf(uint32(hash>>32), old)] = hash&^(1<<32-1) | uint64(now)
+// enlist puts a new row into the list of its key. It returns false if there is no such list.
+func (t *Table) enlist(hash uint64, key []byte, ref Ref) bool {
+	before, after := t.seek(hash, key)
+	if before == 0 && after == 0 {
+		return false
+	}
+	t.chain(before, ref)
+	t.chain(ref, after)
+	if before == 0 {
+		t.setSlot(hash, after, ref)
+	}
+	return true
+}
+
+// redirect makes all that refers to a row refer to its new place. If that is 0, the row is not
+// found any more.
+func (t *Table) redirect(hash uint64, ref, to Ref) {
+	if t.Tail > 0 {
+		before, after := t.neighbour(ref, previous), t.Next(ref)
+		if last := &t.sought[hash%soughtKeys]; *last == ref {
+			*last = before
+		}
+		if to == 0 {
+			to = after
+		} else {
+			t.chain(to, after)
+		}
+		if t.chain(before, to); before != 0 {
+			return
+		}
+	}
+	t.setSlot(hash, ref, to)
+}
+
+// setSlot replaces the row of a slot, or empties the slot.
+func (t *Table) setSlot(hash uint64, old, now Ref) {
+	if i := t.slotOf(uint32(hash>>32), old); now == 0 {
+		t.erase(i)
+	} else {
+		t.slots[i] = hash&^(1<<32-1) | uint64(now)
+	}
 }

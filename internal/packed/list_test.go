@@ -9,103 +9,97 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The rows of a key stay in order, whatever is added or removed, and removed rows do not fill the
-// memory.
+func withTail(key string, tail int) []byte {
+	return binary.BigEndian.AppendUint16([]byte(key), uint16(tail))
+}
+
+func tailOf(row Row) int { return int(binary.BigEndian.Uint16(row.Key()[len(row.Key())-2:])) }
+
+// tailsOf returns the tails of a list in its order.
+func tailsOf(table *Table, key string) (tails []int) {
+	for ref := table.Find(Hash([]byte(key)), []byte(key)); ref != 0; ref = table.Next(ref) {
+		tails = append(tails, tailOf(table.Row(ref)))
+	}
+	return tails
+}
+
+// The rows of a list stay in order and keep their values, whatever is added, moved or removed.
 func TestListsAgainstModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		var table Table
-		want := map[string][]int{} // by key: the last byte of each row's value, descending
-		size := rapid.SampledFrom([]int{1, 300, 30_000, 70_000}).Draw(rt, "size")
-		rowsOf := func(key string) (values []int) {
-			for ref := table.Find(Hash([]byte(key)), []byte(key)); ref != 0; ref = Ref(table.Row(ref).Link()) {
-				row := table.Row(ref)
-				if string(row.Content()) != key+string(row.Value()) || len(row.Value()) != size {
-					rt.Fatalf("key %s has the row %q", key, row.Content())
-				}
-				values = append(values, int(row.Value()[size-1]))
-			}
-			return values
-		}
+		table := Table{Tail: 2}
+		want := map[string]bool{}
+		size := rapid.SampledFrom([]int{1, 300, 30_000, ownChunk - 20, 70_000}).Draw(rt, "size")
 		for range rapid.IntRange(1, 200).Draw(rt, "steps") {
-			key := fmt.Sprint("key-", rapid.IntRange(0, 30).Draw(rt, "key"))
-			if values := want[key]; len(values) > 0 && rapid.Bool().Draw(rt, "remove") {
-				x := rapid.SampledFrom(values).Draw(rt, "row")
-				table.RemoveFromList(Hash([]byte(key)), []byte(key), func(other Row) bool {
-					return int(other.Value()[size-1]) > x
+			x := rapid.IntRange(0, 9).Draw(rt, "tail")
+			key := withTail(fmt.Sprint("key-", rapid.IntRange(0, 30).Draw(rt, "key")), x)
+			ref := table.Lookup(key)
+			if (ref != 0) != want[string(key)] || ref != 0 && table.Row(ref).Value()[size-1] != byte(x) {
+				rt.Fatalf("key %q is at %d, and should exist: %t", key, ref, want[string(key)])
+			}
+			switch step := rapid.IntRange(0, 9).Draw(rt, "step"); {
+			case step == 9:
+				table.Evict(func(_ uint64, row Row) bool {
+					want[string(row.Key())] = tailOf(row)%2 == 0
+					return want[string(row.Key())]
 				})
-				i := slices.Index(values, x)
-				want[key] = slices.Delete(values, i, i+1)
-				continue
+			case ref == 0:
+				_, row := table.Insert(table.HashOf(key), key, size)
+				row.Value()[size-1], want[string(key)] = byte(x), true
+			case step%2 == 0:
+				_, row := table.Replace(ref, size)
+				row.Value()[size-1] = byte(x)
+			default:
+				table.Remove(ref)
+				delete(want, string(key))
+				table.Compact()
 			}
-			x := rapid.IntRange(0, 9).Draw(rt, "value")
-			i := 0
-			for i < len(want[key]) && want[key][i] >= x {
-				i++
-			}
-			want[key] = slices.Insert(want[key], i, x)
-			_, row := table.AddToList(Hash([]byte(key)), []byte(key), size, func(other Row) bool {
-				return int(other.Value()[size-1]) >= x
-			})
-			row.Value()[size-1] = byte(x)
 		}
 		keys, rows := 0, 0
-		for key, values := range want {
-			if got := rowsOf(key); !slices.Equal(got, values) {
-				rt.Fatalf("key %s has %v, want %v", key, got, values)
+		for i := range 31 {
+			key := fmt.Sprint("key-", i)
+			var tails []int
+			for x := 9; x >= 0; x-- {
+				if want[string(withTail(key, x))] {
+					tails = append(tails, x)
+				}
 			}
-			if rows += len(values); len(values) > 0 {
-				keys++
+			if got := tailsOf(&table, key); !slices.Equal(got, tails) {
+				rt.Fatalf("key %s has %v, want %v", key, got, tails)
 			}
+			keys, rows = keys+min(len(tails), 1), rows+len(tails)
 		}
-		table.Each(false, func(Ref, Row) { rows-- })
-		if table.Count() != keys || rows != 0 {
-			rt.Fatalf("%d keys, want %d; %d rows too few", table.Count(), keys, rows)
+		visited := 0
+		table.Each(false, func(Ref, Row) { visited++ })
+		if table.Count() != keys || table.Rows() != rows || visited != rows {
+			rt.Fatalf("%d keys, want %d; %d rows and %d visited, want %d", table.Count(), keys, table.Rows(), visited, rows)
 		}
 	})
 }
 
-// A key may have a million rows. After a restart, earlier ones are added in ascending order. An
-// abort removes them in descending order. Neither walks through all later rows each time.
+// A key may have a million rows. After a restart, earlier ones are added in ascending order. A
+// checkpoint looks for them in descending order. Neither walks through all later rows each time.
 func TestManyRowsBehindManyOthers(t *testing.T) {
-	var table Table
+	table := Table{Tail: 2}
 	const rows = 1000
-	key, calls := []byte("key"), 0
-	goesFirst := func(x int) func(Row) bool {
-		return func(other Row) bool {
-			calls++
-			return int(binary.BigEndian.Uint16(other.Value())) > x
-		}
-	}
-	add := func(x int) {
-		_, row := table.AddToList(Hash(key), key, 2, goesFirst(x))
-		binary.BigEndian.PutUint16(row.Value(), uint16(x))
-	}
 	check := func(first int) {
 		t.Helper()
-		if calls > 10*rows {
-			t.Errorf("%d comparisons for %d rows", calls, rows)
+		if table.steps > 5*rows {
+			t.Errorf("%d steps for %d rows", table.steps, rows)
 		}
-		calls = 0
-		next := 2 * rows
-		for ref := table.Find(Hash(key), key); ref != 0; ref = Ref(table.Row(ref).Link()) {
-			next--
-			if got := int(binary.BigEndian.Uint16(table.Row(ref).Value())); got != next {
-				t.Fatalf("found row %d, want %d", got, next)
-			}
-		}
-		if next != first {
-			t.Errorf("the last row is %d, want %d", next, first)
+		table.steps = 0
+		tails := tailsOf(&table, "key")
+		slices.Reverse(tails)
+		if len(tails) != 2*rows-first || tails[0] != first || !slices.IsSorted(tails) {
+			t.Errorf("the rows are %v, want %d to %d", tails, first, 2*rows-1)
 		}
 	}
-	for x := range rows {
-		add(rows + x)
-	}
-	for x := range rows {
-		add(x)
+	for x := range 2 * rows {
+		key := withTail("key", (rows+x)%(2*rows))
+		table.Insert(table.HashOf(key), key, 0)
 	}
 	check(0)
 	for x := range rows {
-		table.RemoveFromList(Hash(key), key, goesFirst(rows-1-x))
+		table.Remove(table.Lookup(withTail("key", rows-1-x)))
 	}
 	check(rows)
 }

@@ -19,6 +19,8 @@ type Table struct {
 	Moved func(to Ref, row Row)
 	// Most is how many chunks the table may have. 0 is as many as a Ref can name.
 	Most int
+	// Tail, if set, is the length of the end of each key that orders the rows of a list.
+	Tail int
 
 	// slots is a hash table with linear probing. A slot has 32 bits of the key's hash and the row's
 	// Ref. The order of the slots is that of the hashes, so the table can grow without looking at
@@ -32,6 +34,7 @@ type Table struct {
 	bytes  int64           // size of all chunks
 	dead   int64           // size of all dead rows
 	sought [soughtKeys]Ref // with lists: by hash of the key, the row behind which the last search ended
+	steps  int             // with lists: rows that searches have passed
 }
 
 type chunk struct {
@@ -54,8 +57,16 @@ var seed = maphash.MakeSeed()
 // Hash returns the hash of a key, as the methods of Table want it.
 func Hash(key []byte) uint64 { return maphash.Bytes(seed, key) }
 
-// Count returns the number of keys.
+// Count returns the number of keys, or of lists.
 func (t *Table) Count() int { return t.count }
+
+// Rows returns the number of rows.
+func (t *Table) Rows() (n int) {
+	for _, c := range t.chunks {
+		n += int(c.rows)
+	}
+	return n
+}
 
 // Pinned returns the number of pinned rows.
 func (t *Table) Pinned() (n int) {
@@ -71,7 +82,7 @@ func (t *Table) Held() int64 { return t.bytes + int64(len(t.slots))*8 }
 // Row returns the row at a place.
 func (t *Table) Row(ref Ref) Row { return Row(t.chunks[ref>>refBits].data[ref&(1<<refBits-1)*unit:]) }
 
-// Find returns the row of a key, or 0 if there is none.
+// Find returns the row of a key, or 0 if there is none. With lists, key has no tail.
 func (t *Table) Find(hash uint64, key []byte) Ref {
 	if t.count == 0 {
 		return 0
@@ -83,7 +94,7 @@ func (t *Table) Find(hash uint64, key []byte) Ref {
 			return 0
 		}
 		if uint32(x>>32) == h {
-			if r := t.Row(Ref(x)); string(r.Key()) == string(key) {
+			if k := t.Row(Ref(x)).Key(); string(k[:len(k)-t.Tail]) == string(key) {
 				return Ref(x)
 			}
 		}
@@ -110,9 +121,13 @@ func (t *Table) slotOf(h uint32, ref Ref) int {
 // call Evict before the next Insert or Replace.
 func (t *Table) IsFull() bool { return len(t.chunks)-len(t.free) >= cmp.Or(t.Most, mostChunks)-spare }
 
-// Insert adds a row for a key that the table does not have, with space for n bytes of value.
+// Insert adds a row for a key that the table does not have, with space for n bytes of value. hash
+// is the HashOf the key.
 func (t *Table) Insert(hash uint64, key []byte, n int) (Ref, Row) {
 	ref, row := t.Add(key, n)
+	if t.Tail > 0 && t.enlist(hash, key, ref) {
+		return ref, row
+	}
 	if 5*(t.count+1) > 4*len(t.slots) {
 		t.resize(len(t.slots)*5/4 + 16)
 	}
@@ -154,8 +169,8 @@ func (t *Table) alloc(size int) (Ref, Row) {
 	if t.chunks == nil {
 		t.chunks = make([]chunk, 1, 4)
 	}
-	n := t.head
-	if size > ownChunk {
+	n, lead := t.head, t.lead()
+	if size += lead; size > ownChunk {
 		n = t.grow(size)
 		t.queue = append(t.queue, n)
 	} else if c := &t.chunks[n]; cap(c.data)-len(c.data) < size {
@@ -170,8 +185,8 @@ func (t *Table) alloc(size int) (Ref, Row) {
 		t.head = n
 	}
 	c := &t.chunks[n]
-	at := len(c.data)
-	c.data = c.data[:at+size]
+	at := len(c.data) + lead
+	c.data = c.data[:len(c.data)+size]
 	c.rows++
 	return Ref(n)<<refBits | Ref(at/unit), Row(c.data[at:])
 }
@@ -224,8 +239,7 @@ func (t *Table) Replace(ref Ref, n int) (Ref, Row) {
 	if row.Has(t.Pins) {
 		t.chunks[to>>refBits].pinned++
 	}
-	h := uint32(Hash(key) >> 32)
-	t.slots[t.slotOf(h, ref)] = uint64(h)<<32 | uint64(to)
+	t.redirect(t.HashOf(key), ref, to)
 	if t.Moved != nil {
 		t.Moved(to, row)
 	}
@@ -236,7 +250,7 @@ func (t *Table) Replace(ref Ref, n int) (Ref, Row) {
 // Remove removes a row.
 func (t *Table) Remove(ref Ref) {
 	row := t.Row(ref)
-	t.erase(t.slotOf(uint32(Hash(row.Key())>>32), ref))
+	t.redirect(t.HashOf(row.Key()), ref, 0)
 	t.bury(ref, row)
 }
 
@@ -246,7 +260,7 @@ func (t *Table) bury(ref Ref, row Row) {
 		c.pinned--
 	}
 	row[0] = byte(dead)
-	size := int64(row.Size())
+	size := int64(t.lead() + row.Size())
 	c.rows--
 	c.dead += size
 	t.dead += size
@@ -311,10 +325,11 @@ func (t *Table) eachIn(n int, pinned bool, visit func(Ref, Row)) {
 	if c.rows == 0 || pinned && c.pinned == 0 {
 		return
 	}
-	for at := 0; at < len(c.data); {
+	lead := t.lead()
+	for at := lead; at < len(c.data); {
 		row := Row(c.data[at:])
 		ref := Ref(n)<<refBits | Ref(at/unit)
-		at += row.Size()
+		at += row.Size() + lead
 		if !row.Has(dead) && (!pinned || row.Has(t.Pins)) {
 			visit(ref, row)
 		}

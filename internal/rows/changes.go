@@ -26,16 +26,17 @@ type changes struct {
 // change is the newest value of an entry that was written since the last flush. If a range is
 // running, or the entry was flushed before, the change is followed by older ones.
 type change struct {
-	part  *part
-	value []byte // time and encoded value; nil for a delete, and for a value in a cell that was not flushed
-	at    int64
-	ref   packed.Ref
-	was   int32  // the row's link before the transaction
-	older int32  // number of the change that this one replaces, or noChange
-	cell  int32  // has the value, unless it is NoCell
-	tick  uint32 // changes.tick at the write
-	has   bool   // the entry has a value
-	isOld bool   // another change replaces this one
+	part     *part
+	value    []byte // time and encoded value; nil for a delete, and for a value in a cell that was not flushed
+	at       int64
+	ref      packed.Ref
+	was      int32  // the row's link before the transaction
+	older    int32  // number of the change that this one replaces, or noChange
+	cell     int32  // has the value, unless it is NoCell
+	tick     uint32 // changes.tick at the write
+	has      bool   // the entry has a value
+	isLogged bool   // in an Ordered: a flush of this transaction has written the entry
+	isOld    bool   // another change replaces this one
 }
 
 const (
@@ -124,15 +125,16 @@ func (m *Memory) setHas(c *change, has bool) {
 
 // keep sets the encoded value of a change.
 func (m *Memory) keep(i int32, value []byte, at int64) {
-	c, n := &m.open.list[i], timeSize+len(value)
+	c, n := &m.open.list[i], m.stamp+len(value)
 	if had := cap(c.value); had < n {
 		room := max(n, 2*had) // so that a value that grows with each record does not fill the arena
 		m.open.bytes += int64(room)
 		c.value = m.open.arena.alloc(room)
 	}
-	c.value = c.value[:n]
-	binary.BigEndian.PutUint64(c.value, uint64(at))
-	copy(c.value[timeSize:], value)
+	if c.value = c.value[:n]; m.stamp > 0 {
+		binary.BigEndian.PutUint64(c.value, uint64(at))
+	}
+	copy(c.value[m.stamp:], value)
 }
 
 // delete removes an entry as part of the open transaction.
@@ -161,7 +163,7 @@ func (m *Memory) Flush(write func(key, value []byte, at int64) error) error {
 		}
 		var value []byte
 		if c.has {
-			value = c.value[timeSize:]
+			value = c.value[m.stamp:]
 		}
 		if err := write(key, value, c.at); err != nil {
 			return err

@@ -160,7 +160,7 @@ func (m *Memory) Applied() {
 	m.Check()
 	m.epoch++
 	for _, f := range m.frozen {
-		for _, r := range f.rows {
+		for _, r := range slices.Backward(f.rows) { // the order of lists
 			m.applied(f.part, r)
 		}
 	}
@@ -170,17 +170,17 @@ func (m *Memory) Applied() {
 }
 
 func (m *Memory) applied(p *part, r state.Row) {
-	ref := p.Find(packed.Hash(r.Key), r.Key)
+	ref := p.Lookup(r.Key)
 	row := p.Row(ref)
 	if was := m.was(row); was >= 0 {
 		m.size.rows++
-		m.size.bytes += rowSize(r.Key, int(was))
+		m.size.bytes += m.rowSize(r.Key, int(was))
 	}
 	was := int32(noRow)
 	if r.Value != nil {
 		was = int32(len(r.Value))
 		m.size.rows--
-		m.size.bytes -= rowSize(r.Key, len(r.Value))
+		m.size.bytes -= m.rowSize(r.Key, len(r.Value))
 		copy(row.Value()[:m.lead()], r.Value)
 	}
 	m.setWas(row, was)
@@ -197,12 +197,17 @@ func (m *Memory) Restore(key, value []byte, at int64) error {
 }
 
 func (m *Memory) restore(p *part, key, value []byte, at int64) error {
-	if err := fits(key, value, m.mostKey, state.MaxValue-timeSize); err != nil {
+	if err := fits(key, value, m.mostKey, state.MaxValue-m.stamp); err != nil {
 		return err
 	}
 	m.makeRoom(p)
-	ref := m.find(p, key, true)
+	m.restoreRow(p, m.find(p, key, true), value, at)
+	return nil
+}
+
+func (m *Memory) restoreRow(p *part, ref packed.Ref, value []byte, at int64) {
 	row := p.Row(ref)
+	key := row.Key()
 	if row.Has(open) {
 		m.Fail("restore key %x: the open transaction has written it", key)
 	}
@@ -211,15 +216,17 @@ func (m *Memory) restore(p *part, key, value []byte, at int64) error {
 	}
 	if value == nil {
 		m.commit(p, ref, nil)
-		return nil
+		return
 	}
-	m.vb = appendRow(m.vb[:0], value, at)
-	m.commit(p, ref, m.vb)
+	if m.stamp > 0 {
+		m.vb = appendRow(m.vb[:0], value, at)
+		value = m.vb
+	}
+	m.commit(p, ref, value)
 	m.size.rows++
 	m.track(key, at)
 	p.Compact() // there is no end of a transaction that would do it
 	m.measure(p)
-	return nil
 }
 
 // fits returns an error, which wraps state.ErrTooLarge, for a changelog record that the store would

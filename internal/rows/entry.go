@@ -75,11 +75,14 @@ func (m *Memory) read(row packed.Row) (value []byte, cell int32, at int64, ok bo
 		case c.cell != NoCell:
 			return nil, c.cell, c.at, true
 		default:
-			return c.value[timeSize:], NoCell, c.at, true
+			return c.value[m.stamp:], NoCell, c.at, true
 		}
 	case row.Has(present):
 		b := row.Value()[m.lead():]
-		return b[timeSize:], NoCell, timeOf(b), true
+		if m.stamp > 0 {
+			at = timeOf(b)
+		}
+		return b[m.stamp:], NoCell, at, true
 	}
 	return nil, NoCell, 0, false
 }

@@ -24,6 +24,8 @@ type Memory struct {
 	open     changes
 	cells    Cells          // nil if writes encode their values at once
 	observes *segment.Clock // is moved by each write; nil if the store has only one part
+	stamp    int            // length of the time before each value: timeSize, or 0 if rows have none
+	keepsAll bool           // rows stay in memory, whatever the budget
 	mostKey  int            // length of the longest key
 	ages     ages
 	size     sizes
@@ -60,7 +62,7 @@ const (
 func timeOf(row []byte) int64 { return int64(binary.BigEndian.Uint64(row)) }
 
 func (m *Memory) init(name string, env state.Env, ttl int64) {
-	m.name, m.env = name, env
+	m.name, m.env, m.stamp = name, env, timeSize
 	m.ages.init(ttl)
 	m.mostKey = state.MaxKey - m.lead() // the index of a TTL has longer keys
 	m.size.usual = m.lead() + timeSize
@@ -74,6 +76,9 @@ func (m *Memory) lead() int {
 	}
 	return 0
 }
+
+// Name returns the name of the store.
+func (m *Memory) Name() string { return m.name }
 
 // Check panics if the store has failed.
 func (m *Memory) Check() {
@@ -205,9 +210,9 @@ func (m *Memory) stored(p *part, name []byte) (row []byte, ok bool) {
 	return m.checked(name, row), true
 }
 
-// checked returns a row of the backend if the row has a time, as all rows have.
+// checked returns a row of the backend if the row is long enough for its time.
 func (m *Memory) checked(name, row []byte) []byte {
-	if len(row) < timeSize {
+	if len(row) < m.stamp {
 		m.Fail("read key %x: a row of %d bytes has no time", name, len(row))
 	}
 	return row
@@ -263,25 +268,25 @@ func (m *Memory) teach(row packed.Row, stored []byte) {
 		return
 	}
 	m.size.rows--
-	m.size.bytes -= rowSize(row.Key(), len(stored))
+	m.size.bytes -= m.rowSize(row.Key(), len(stored))
 }
 
 // rowSize returns what a row with the given length adds to Stats.Bytes. The length is negative if
 // there is no row.
-func rowSize(name []byte, length int) int64 {
+func (m *Memory) rowSize(name []byte, length int) int64 {
 	if length < 0 {
 		return 0
 	}
-	return int64(len(name) + length - timeSize)
+	return int64(len(name) + length - m.stamp)
 }
 
 // committedSize returns what an entry adds to Stats.Bytes.
 func (m *Memory) committedSize(row packed.Row) int64 {
 	switch {
 	case row.Has(present):
-		return rowSize(row.Key(), len(row.Value())-m.lead())
+		return m.rowSize(row.Key(), len(row.Value())-m.lead())
 	case row.Has(blank):
-		return rowSize(row.Key(), int(m.was(row)))
+		return m.rowSize(row.Key(), int(m.was(row)))
 	}
 	return 0
 }
@@ -313,7 +318,7 @@ func (m *Memory) Stats() state.Stats {
 	pending := m.size.waiting + m.size.frozen
 	return state.Stats{
 		Entries: rows + m.size.rows + m.open.rows,
-		Bytes:   bytes - rows*timeSize + m.size.bytes,
+		Bytes:   bytes - rows*int64(m.stamp) + m.size.bytes,
 		Dirty:   m.open.bytes,
 		Pending: pending,
 		Held:    pending + pending/4, // and the place in the table

@@ -134,7 +134,7 @@ func (m *Memory) measure(p *part) {
 func (m *Memory) evict(looks int) {
 	var p *part
 	var keep func(uint64, packed.Row) bool
-	for ; looks > 0 && len(m.parts) > 0 && m.env.Budget.Over() > 0; looks-- {
+	for ; looks > 0 && !m.keepsAll && len(m.parts) > 0 && m.env.Budget.Over() > 0; looks-- {
 		if p == nil {
 			m.size.next %= len(m.parts)
 			p = m.parts[m.size.next]
@@ -170,9 +170,9 @@ func (m *Memory) keeper(p *part) func(hash uint64, row packed.Row) bool {
 }
 
 // makeRoom gives up rows if the part has so many chunks that no Ref could name another one, however
-// much memory there is. This takes at least 4 GiB.
+// much memory there is. This takes at least 4 GiB. A Join begins another part instead.
 func (m *Memory) makeRoom(p *part) {
-	if !p.IsFull() {
+	if !p.IsFull() || p.Tail > 0 {
 		return
 	}
 	for keep := m.keeper(p); p.IsFull(); {

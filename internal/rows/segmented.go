@@ -163,7 +163,7 @@ func (g *segmented) discard(p *part, ref packed.Ref, row packed.Row) {
 	}
 	if was >= 0 {
 		delta++
-		m.size.bytes += rowSize(row.Key(), int(was))
+		m.size.bytes += m.rowSize(row.Key(), int(was))
 		p.rest.Add(packed.Hash(row.Key()))
 	}
 	m.size.rows += delta

@@ -1,4 +1,4 @@
-package buffer
+package rows
 
 import (
 	"encoding/binary"
@@ -23,7 +23,7 @@ func benchmarkJoin(b *testing.B, commits int) {
 	var sides [2]*statetest.Fixture[*Join]
 	for i := range sides {
 		sides[i] = statetest.New(b, budget, statetest.OnDisk(b), func(env state.Env) *Join {
-			return openJoin(&state.Decl{Name: "rows", Retention: 50_000, Beyond: 1}, env)
+			return NewJoin(&state.Decl{Name: "rows", Retention: 50_000, Beyond: 1}, env)
 		})
 	}
 	r := rand.New(rand.NewPCG(1, 2))

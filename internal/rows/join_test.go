@@ -1,4 +1,4 @@
-package buffer
+package rows
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ const joinRetention = 100_000
 
 func newJoinFixture(t rapid.TB, open statetest.Open, budget *state.Budget) *statetest.Fixture[*Join] {
 	return statetest.New(t, budget, open, func(env state.Env) *Join {
-		return openJoin(&state.Decl{Name: "rows", Retention: joinRetention, Beyond: 1}, env)
+		return NewJoin(&state.Decl{Name: "rows", Retention: joinRetention, Beyond: 1}, env)
 	})
 }
 
@@ -130,7 +130,8 @@ func checkJoin(rt *rapid.T, open statetest.Open) {
 		m.Finish()
 	}
 	m.Checkpoint()
-	if st := m.Store.Stats(); len(m.Store.parts) != 1 || st.Memory > 2000 || st.Dirty != 0 || st.Pending != 0 {
+	st, list := m.Store.Stats(), int64(cap(m.Store.open.list))*changeSize
+	if len(m.Store.parts) != 1 || st.Memory > 2000+list || st.Dirty != 0 || st.Pending != 0 {
 		rt.Fatalf("%d parts for one record: %+v", len(m.Store.parts), st)
 	}
 }
@@ -162,7 +163,7 @@ func newJoinModel(rt *rapid.T, open statetest.Open) *joinModel {
 	budget := state.NewBudget(rapid.SampledFrom([]int64{0, 1, 200_000, 400_000}).Draw(rt, "budget"))
 	m.Fixture = statetest.New(rt, budget, open, func(env state.Env) *Join {
 		env.Keep = m.keep
-		return openJoin(&state.Decl{Name: "rows", Retention: joinRetention, Beyond: 1}, env)
+		return NewJoin(&state.Decl{Name: "rows", Retention: joinRetention, Beyond: 1}, env)
 	})
 	return m
 }
@@ -272,19 +273,24 @@ func (m *joinModel) forget() {
 
 // checkJoinSizes fails the test if the store counts other rows as unsaved than it has.
 func checkJoinSizes(rt *rapid.T, s *Join) {
-	var want joinSizes
+	var dirty, rows, waiting int64
 	for _, p := range s.parts {
 		p.Each(false, func(_ packed.Ref, row packed.Row) {
-			if row.Has(unsavedRow) {
-				want.rows++
+			if row.Has(open) {
+				dirty++
+			} else if row.Link() < 0 {
+				rows++
 			}
-			if row.Has(pendingRow | frozenRow) {
-				want.bytes += int64(row.Size())
+			if row.Has(waits) {
+				waiting += int64(row.Size())
 			}
 		})
 	}
-	if s.unsaved != want {
-		rt.Fatalf("%+v rows are counted as unsaved, and %+v are", s.unsaved, want)
+	if s.open.rows != dirty {
+		rt.Fatalf("%d rows are counted as dirty, and %d are", s.open.rows, dirty)
+	}
+	if s.size.rows != rows || s.size.waiting != waiting {
+		rt.Fatalf("%d rows and %d bytes are counted as unsaved, and %d and %d are", s.size.rows, s.size.waiting, rows, waiting)
 	}
 }
 
@@ -345,7 +351,7 @@ func TestExpiredRowsOfAJoinAreNotWritten(t *testing.T) {
 	keep := &state.Keep{Floor: -1, Clock: new(int64)}
 	f := statetest.New(t, nil, statetest.InMemory(), func(env state.Env) *Join {
 		env.Keep = keep
-		return openJoin(&state.Decl{Name: "rows", Retention: joinRetention, Beyond: 1}, env)
+		return NewJoin(&state.Decl{Name: "rows", Retention: joinRetention, Beyond: 1}, env)
 	})
 	f.Store.Put([]byte("k"), []byte("old"), 0)
 	f.Store.Put([]byte("k"), []byte("new"), 500_000)

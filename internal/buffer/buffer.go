@@ -1,0 +1,26 @@
+// Package buffer implements stores in which operators keep records back.
+//
+//   - Join has the records of one side of a join of two streams, for their future partners.
+//   - Unmatched has the records of a left or outer join that have found no partner yet.
+//   - Suppressed has the updates of a table that a Suppress or Throttle holds back.
+//
+// Their rows have the formats of Kafka Streams, on disk and in the changelog. Package rows keeps
+// them.
+//
+// The records that operator.Delay holds back are in a key-value store instead.
+package buffer
+
+import "github.com/kolkstreams/kolk/serde"
+
+// Serde returns a serde for keys or values of a store's rows, which are bytes already. of is the
+// serde of the records' keys or values; its name is part of the store's format.
+func Serde[T string | []byte](of any) serde.Serde[T] { return rawSerde[T]{of} }
+
+type rawSerde[T string | []byte] struct{ of any }
+
+// WrappedSerde implements shape.Wrapper.
+func (s rawSerde[T]) WrappedSerde() any { return s.of }
+
+func (s rawSerde[T]) String() string                         { return "buffer(" + serde.Name(s.of) + ")" }
+func (s rawSerde[T]) Encode(dst []byte, v T) ([]byte, error) { return append(dst, v...), nil }
+func (s rawSerde[T]) Decode(src []byte) (T, error)           { return T(append([]byte{}, src...)), nil }
