@@ -40,15 +40,14 @@ type node struct {
 	typ       reflect.Type
 	key, elem *node
 
-	fields   []field
-	byName   map[string]int
-	byFolded map[string]int // nil if two fields differ only in case and delimiters
+	fields []field
+	hashes []uint32 // of the names of the fields
 }
 
 type field struct {
 	*node
 	offset              uintptr
-	name, folded        string
+	name                string
 	prefix              string // ,"name":
 	omitZero, omitEmpty bool
 }
@@ -145,12 +144,8 @@ func (c compiler) node(t reflect.Type) *node {
 			n.kind, n.elem = kindMap, c.node(t.Elem())
 		}
 	case k == reflect.Struct:
-		n.byName, n.byFolded = map[string]int{}, map[string]int{}
 		if c.addFields(n, t, 0) && len(n.fields) <= maxFields {
 			n.kind = kindStruct
-		}
-		if len(n.byFolded) < len(n.fields) {
-			n.byFolded = nil
 		}
 	}
 	return n
@@ -171,12 +166,11 @@ func (c compiler) addFields(n *node, t reflect.Type, offset uintptr) bool {
 			}
 		default:
 			f, ok := parseField(sf, tag)
-			if _, isTaken := n.byName[f.name]; !ok || isTaken {
+			if !ok || slices.ContainsFunc(n.fields, func(g field) bool { return g.name == f.name }) {
 				return false
 			}
 			f.node, f.offset = c.node(sf.Type), offset+sf.Offset
-			n.byName[f.name], n.byFolded[f.folded] = len(n.fields), len(n.fields)
-			n.fields = append(n.fields, f)
+			n.fields, n.hashes = append(n.fields, f), append(n.hashes, hashOf([]byte(f.name)))
 		}
 		isUsable = true
 	}
@@ -200,20 +194,7 @@ func parseField(sf reflect.StructField, tag string) (f field, isOrdinary bool) {
 	}
 	isOdd := func(r rune) bool { return r < ' ' || r > '~' || strings.ContainsRune("\\'\"`", r) }
 	isTime := sf.Type == timeType || sf.Type == reflect.PointerTo(timeType)
-	f.prefix, f.folded = `,"`+f.name+`":`, string(appendFolded(nil, []byte(f.name)))
+	f.prefix = `,"` + f.name + `":`
 	return f, sf.IsExported() && (!sf.Anonymous || words[0] != "") && f.name != "-" &&
 		!strings.ContainsFunc(f.name, isOdd) && (!f.omitZero || isTime || !implements(sf.Type, zeroerType))
-}
-
-// appendFolded appends an ASCII name in lower case, without dashes and underscores.
-func appendFolded(dst, name []byte) []byte {
-	for _, c := range name {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if c != '_' && c != '-' {
-			dst = append(dst, c)
-		}
-	}
-	return dst
 }

@@ -1,11 +1,11 @@
 package jsonplan
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json/v2"
 	"reflect"
 	"strconv"
-	"strings"
 	"time"
 	"unsafe"
 )
@@ -38,7 +38,7 @@ func (d *decoder) value(n *node, v unsafe.Pointer, i int) int {
 		}
 		return end
 	case kindBytes:
-		return d.bytes((*[]byte)(v), i)
+		return d.binary((*[]byte)(v), i)
 	case kindTime:
 		return d.time((*time.Time)(v), i)
 	}
@@ -67,7 +67,10 @@ func (d *decoder) value(n *node, v unsafe.Pointer, i int) int {
 
 func (d *decoder) foreign(n *node, v unsafe.Pointer, i int) int {
 	end := d.skip(i)
-	if end < 0 || json.Unmarshal(d.src[i:end], reflect.NewAt(n.typ, hide(v)).Interface(), d.mode.opts) != nil {
+	if end < 0 || d.isWary && bytes.IndexByte(d.src[i:end], '{') >= 0 {
+		return declined
+	}
+	if json.Unmarshal(d.src[i:end], reflect.NewAt(n.typ, hide(v)).Interface(), d.mode.opts) != nil {
 		return declined
 	}
 	return end
@@ -127,7 +130,7 @@ func (d *decoder) float(n *node, v unsafe.Pointer, i int) int {
 	return end
 }
 
-func (d *decoder) bytes(v *[]byte, i int) int {
+func (d *decoder) binary(v *[]byte, i int) int {
 	s, _, end := d.text(i)
 	b, err := base64.StdEncoding.AppendDecode([]byte{}, s)
 	if err != nil || len(s) != base64.StdEncoding.EncodedLen(len(b)) { // base64 ignores line breaks
@@ -150,73 +153,6 @@ func (d *decoder) time(v *time.Time, i int) int {
 		return declined
 	}
 	return end
-}
-
-func (d *decoder) object(n *node, v unsafe.Pointer, i int) int {
-	var seen [maxFields / 64]uint64
-	first, expected := d.count, 0
-	i, hasMore := d.open(i, '{', '}')
-	for hasMore {
-		// Most texts have the members in the order of the fields.
-		index, end := expected, declined
-		if index < len(n.fields) {
-			end = d.word(i, n.fields[index].prefix[1:])
-		}
-		if end < 0 {
-			var name []byte
-			name, _, end = d.text(i)
-			index, end = d.find(n, name, expected), d.colon(end)
-			if index == unknown && !d.mode.rejectsUnknown {
-				i, hasMore = d.next(d.skipMember(name, first, end), '}')
-				continue
-			}
-		}
-		if index < 0 || seen[uint(index)/64]&(1<<(uint(index)%64)) != 0 {
-			return declined
-		}
-		seen[uint(index)/64] |= 1 << (uint(index) % 64)
-		f := &n.fields[index]
-		i, expected = d.value(f.node, unsafe.Add(v, f.offset), end), index+1
-		if d.peek(i) == ',' && d.peek(i+1) == '"' {
-			i++
-		} else {
-			i, hasMore = d.next(i, '}')
-		}
-	}
-	d.count = first
-	return i
-}
-
-const unknown = -2
-
-// find returns the index of the field for a name, or unknown, or declined.
-func (d *decoder) find(n *node, name []byte, expected int) int {
-	if len(n.fields) > 12 {
-		if index, ok := n.byName[string(name)]; ok {
-			return index
-		}
-	} else {
-		for index := range n.fields {
-			if n.fields[index].name == string(name) {
-				return index
-			}
-		}
-	}
-	if !d.mode.folds {
-		return unknown
-	}
-	if n.byFolded == nil || plainUntil(name, 0) < len(name) {
-		return declined
-	}
-	folded := appendFolded(make([]byte, 0, 64), name)
-	index, ok := expected, expected < len(n.fields) && n.fields[expected].folded == string(folded)
-	if !ok {
-		index, ok = n.byFolded[string(folded)]
-	}
-	if !ok || d.mode.keepsDelimiters && !strings.EqualFold(n.fields[index].name, view(name)) {
-		return unknown
-	}
-	return index
 }
 
 func (d *decoder) slice(n *node, v unsafe.Pointer, i int) int {

@@ -97,7 +97,7 @@ func (p *Plan) tryAppend(dst []byte, v unsafe.Pointer) []byte {
 
 // Decode is json.Unmarshal. v points to a zero value of the plan's type. It keeps no part of src.
 func (p *Plan) Decode(src []byte, v unsafe.Pointer, m *Mode) error {
-	if p.tryDecode(src, v, m) {
+	if p.tryDecode(src, v, m, false) {
 		return nil
 	}
 	fresh := reflect.New(p.typ)
@@ -106,8 +106,19 @@ func (p *Plan) Decode(src []byte, v unsafe.Pointer, m *Mode) error {
 	return err
 }
 
+// DecodeIfExact is Decode for a valid text in which no name differs from that of a field only in
+// letter case, dashes and underscores. For any other, and whenever the plan declines, it returns
+// false and leaves the value zero.
+func (p *Plan) DecodeIfExact(src []byte, v unsafe.Pointer, m *Mode) bool {
+	ok := p.tryDecode(src, v, m, true)
+	if !ok {
+		at(p.typ, v).SetZero()
+	}
+	return ok
+}
+
 // tryDecode returns false if the plan declines. It may have changed the value even so.
-func (p *Plan) tryDecode(src []byte, v unsafe.Pointer, m *Mode) bool {
+func (p *Plan) tryDecode(src []byte, v unsafe.Pointer, m *Mode, isWary bool) bool {
 	if p.root == nil || !m.isKnown {
 		return false
 	}
@@ -115,7 +126,7 @@ func (p *Plan) tryDecode(src []byte, v unsafe.Pointer, m *Mode) bool {
 	if p.hasForeign {
 		into = reflect.New(p.typ).UnsafePointer()
 	}
-	d := decoder{src: src, mode: m}
+	d := decoder{src: src, mode: m, isWary: isWary}
 	if end := d.value(p.root, into, 0); end < 0 || d.space(end) < len(src) {
 		return false
 	}

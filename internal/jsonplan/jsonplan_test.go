@@ -60,7 +60,16 @@ func sameDecoding(t *testing.T, typ reflect.Type, text []byte, m *Mode) (isValid
 		err == nil && !bytes.Equal(gotText, wantText) {
 		t.Fatalf("%q with %+v:\ngot  %#v, %v\nwant %#v, %v", text, *m, got.Elem(), problem, want.Elem(), wantErr)
 	}
-	return err == nil, Of(typ).tryDecode(text, reflect.New(typ).UnsafePointer(), m)
+	exact, folded := reflect.New(typ), reflect.New(typ)
+	if !Of(typ).DecodeIfExact(text, exact.UnsafePointer(), m) {
+		want = folded
+	} else if err := json.Unmarshal(text, folded.Interface(), modes[2].opts); err != nil || wantErr != nil {
+		t.Fatalf("%q was taken as exact for %v: %v, %v", text, typ, err, wantErr)
+	}
+	if e := exact.Interface(); !reflect.DeepEqual(e, folded.Interface()) || !reflect.DeepEqual(e, want.Interface()) {
+		t.Fatalf("%q, if exact:\ngot  %#v\nwant %#v", text, exact.Elem(), folded.Elem())
+	}
+	return err == nil, Of(typ).tryDecode(text, reflect.New(typ).UnsafePointer(), m, false)
 }
 
 func TestRandomTypesValuesAndTextsGiveTheResultsOfJSONv2(t *testing.T) {

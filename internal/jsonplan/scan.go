@@ -15,6 +15,8 @@ type decoder struct {
 	src   []byte
 	mode  *Mode
 	depth int
+	// isWary declines where matching names in any case could give another result.
+	isWary bool
 
 	// skipped has hashes of the names that were skipped in the open objects, to find duplicates.
 	skipped [96]uint32
@@ -191,7 +193,7 @@ func (d *decoder) skip(i int) int {
 		first := d.count
 		for i, hasMore = d.open(i, '{', '}'); hasMore; {
 			name, _, end := d.text(i)
-			i, hasMore = d.next(d.skipMember(name, first, d.colon(end)), '}')
+			i, hasMore = d.next(d.skipMember(hashOf(name), first, d.colon(end)), '}')
 		}
 		d.count = first
 	}
@@ -199,12 +201,8 @@ func (d *decoder) skip(i int) int {
 	return i
 }
 
-// skipMember skips the value of a name. The hashes of its object begin at first.
-func (d *decoder) skipMember(name []byte, first, i int) int {
-	hash := uint32(2166136261) // FNV-1a
-	for _, c := range name {
-		hash = (hash ^ uint32(c)) * 16777619
-	}
+// skipMember skips the value of the name with a hash. The hashes of its object begin at first.
+func (d *decoder) skipMember(hash uint32, first, i int) int {
 	if d.count == len(d.skipped) || slices.Contains(d.skipped[first:d.count], hash) {
 		return declined
 	}

@@ -93,7 +93,7 @@ func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repair
 
 // Decode decodes src into the zero value that out points to.
 func (r *Reader) Decode(src []byte, out any) error {
-	v, opts := reflect.ValueOf(out), r.folding
+	v, opts, isDone := reflect.ValueOf(out), r.folding, false
 	if opts == nil || r.repairs.IsWanted() || r.foldsHidden && mayHaveHidden(src) {
 		if r.isExact.Load() {
 			if r.plan.Decode(src, v.UnsafePointer(), r.exact) == nil {
@@ -102,11 +102,12 @@ func (r *Reader) Decode(src []byte, out any) error {
 			r.isExact.Store(false)
 			return r.decodeRepaired(src, v.UnsafePointer())
 		}
-		if opts = r.strict; r.folds && r.mayFold(src) {
+		opts, isDone = r.strict, r.folds && r.plan.DecodeIfExact(src, v.UnsafePointer(), r.strict)
+		if r.folds && !isDone && r.mayFold(src) {
 			return r.decodeRepaired(src, v.UnsafePointer())
 		}
 	}
-	if r.plan.Decode(src, v.UnsafePointer(), opts) != nil {
+	if !isDone && r.plan.Decode(src, v.UnsafePointer(), opts) != nil {
 		return r.decodeRepaired(src, v.UnsafePointer())
 	}
 	count := &r.records
