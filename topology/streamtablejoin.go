@@ -10,8 +10,7 @@ import (
 // dropped and counted as "null_key" and "null_value". Updates of the table send nothing. A stream
 // whose keys were changed must go through Repartition first.
 //
-// If the row may come after the record, use a processor that keeps the record, such as the one in
-// examples/orders.
+// If the row may come after the record, use JoinTableWithin.
 func (s Stream[K, V]) JoinTable[V2, R any](t Table[K, V2], f func(V, V2) R, opts ...LookupOption) Stream[K, R] {
 	if s.s == nil {
 		return Stream[K, R]{}

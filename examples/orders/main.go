@@ -4,12 +4,9 @@
 // comes an hour before the customer. A join of a stream with a table looks for the customer only
 // once, when the order comes. Then the order would be dropped.
 //
-// Here a processor keeps such an order in a store, and sends it when the customer comes. So the
-// processor has two inputs: orders, and the customers that come. Merge needs streams of one type,
-// so an order without a number stands for a customer. The processor finds the customer itself in
-// the table, whose store it opens too.
-//
-// An order is sent once. If no customer has come after a day of event time, the order is deleted.
+// Here JoinTableWithin keeps such an order in a store, and sends it when the customer comes. An
+// order is sent once. If no customer has come after a day of event time, the order is dropped and
+// counted.
 //
 // The example needs the topics orders, customers and known-orders. orders and customers need equal
 // numbers of partitions.
@@ -24,7 +21,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -33,7 +29,7 @@ import (
 type (
 	order    struct{ Number, Customer, Item string }
 	customer struct{ Name, City string }
-	known    struct{ Item, Name, City string }
+	known    struct{ Number, Item, Name, City string }
 )
 
 var (
@@ -42,48 +38,16 @@ var (
 	knownOrders = topology.NewTopic("known-orders", serde.String(), serde.JSON[known]()) // by order number
 )
 
-// waiting has the orders whose customer is not known yet, by customer number.
-var waiting = store.NewKeyValue("waiting-orders", serde.String(), serde.JSON[[]order](), store.TTL(24*time.Hour))
-
-type matcher struct {
-	table     store.KeyValueHandle[string, customer]
-	customers store.KeyValue[string, customer]
-	waiting   store.KeyValue[string, []order]
-}
-
-func (m *matcher) Init(ctx *processor.Context[string, known]) error {
-	m.customers, m.waiting = ctx.Store(m.table), ctx.Store(waiting)
-	return nil
-}
-
-// Process gets orders and the news of customers, both by customer number.
-func (m *matcher) Process(ctx *processor.Context[string, known], r processor.Record[string, order]) error {
-	c, isKnown := m.customers.Get(r.Key)
-	send := func(o order) { ctx.Forward(r.WithKey(o.Number).WithValue(known{o.Item, c.Name, c.City})) }
-	switch {
-	case r.Value.Number == "": // the customer has come, or has changed
-		orders, _ := m.waiting.Get(r.Key)
-		for _, o := range orders {
-			send(o)
-		}
-		m.waiting.Delete(r.Key)
-	case isKnown:
-		send(r.Value)
-	default:
-		m.waiting.Update(r.Key, func(orders []order, _ bool) ([]order, bool) { return append(orders, r.Value), true })
-	}
-	return nil
-}
-
 func withCustomers() (*topology.Topology, error) {
 	b := topology.New()
-	table := b.Table("customers", customers, store.FiniteKeys(100_000)).Store()
-	come := b.Stream(customers).MapValues(func(customer) order { return order{} })
+	table := b.Table("customers", customers, store.FiniteKeys(100_000))
 	b.Stream(orders).
 		SelectKey(func(_ string, o order) string { return o.Customer }).
 		Repartition("orders-by-customer").
-		Merge(come).
-		Process("match", func() *matcher { return &matcher{table: table} }, table, waiting).
+		JoinTableWithin("early-orders", table, 24*time.Hour, func(o order, c customer) known {
+			return known{o.Number, o.Item, c.Name, c.City}
+		}).
+		SelectKey(func(_ string, k known) string { return k.Number }).
 		To(knownOrders)
 	return b.Build()
 }

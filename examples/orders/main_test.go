@@ -19,13 +19,13 @@ func TestOrderWaitsForItsCustomer(t *testing.T) {
 
 	people.SendAt(at(0), "7", customer{"Ada", "London"})
 	in.SendAt(at(1), "o1", order{"o1", "7", "engine"})
-	out.Next("o1", known{"engine", "Ada", "London"})
+	out.Next("o1", known{"o1", "engine", "Ada", "London"})
 	in.SendAt(at(2), "o2", order{"o2", "8", "compiler"}) // nobody knows 8
 	out.None()
 
 	d.Restart() // the disk is lost: the order that waits comes back from the changelog
 	people.SendAt(at(62), "8", customer{"Grace", "New York"})
-	out.Next("o2", known{"compiler", "Grace", "New York"})
+	out.Next("o2", known{"o2", "compiler", "Grace", "New York"})
 	people.SendAt(at(63), "8", customer{"Grace", "Arlington"}) // the order was sent
 	out.None()
 }

@@ -12,7 +12,7 @@ func (s *Sub) isApart(n *Node) bool {
 			continue
 		}
 		for other := range reached {
-			if slices.ContainsFunc(n.Lookups, other.writes) {
+			if !n.GetsUpdates && slices.ContainsFunc(n.Lookups, other.writes) {
 				return false
 			}
 			// Each branch counts alone: the updates of windows do not wait for their final results.

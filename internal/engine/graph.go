@@ -148,6 +148,8 @@ type Node struct {
 	Stores []string
 	// Lookups are the names of the stores that the node only reads.
 	Lookups []string
+	// GetsUpdates is set if the node learns of the changes of Lookups, and sees to their order itself.
+	GetsUpdates bool
 	// WrittenStore is the name of the first store that the node writes; empty if there is none.
 	WrittenStore string
 	// Earliest returns the earliest event time that the node may still send once its inputs have

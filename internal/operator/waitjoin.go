@@ -1,0 +1,93 @@
+package operator
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/processor"
+)
+
+// WaitJoin describes a join whose records wait for their rows.
+type WaitJoin struct {
+	Wait   int64 // in ms
+	IsLeft bool
+	// RowsComeEarly is set if a record may find a row before the join has got its update.
+	RowsComeEarly bool
+}
+
+// JoinWithin returns the functions for the records and for the updates of the table. f gets nil for a
+// record of a left join that has no row. The row is valid only during the call.
+func JoinWithin[K comparable, V, V2, R any](
+	t *engine.Task, n *engine.Node, in Waiting[K, V], o WaitJoin, lookup Lookup[K, V2], f func(V, *V2) R,
+	next engine.Receive[K, R],
+) (engine.Receive[K, V], engine.Receive[K, Change[V2]], error) {
+	isNull, nulls, recordsIn := IsNull[V](), t.Counter(n, string(processor.NullValue)), t.OwnRecordsIn(n)
+	nullKeys, noRow := newMisses(t, n, processor.NullKey, !o.IsLeft), newMisses(t, n, processor.NoRow, !o.IsLeft)
+	call, found := call2(t, n, f), new(V2)
+	join := func(r *engine.Rec, k K, v V, row *V2) {
+		if result, done := call(r, v, row); done {
+			next(r, k, result)
+		}
+	}
+	miss := func(r *engine.Rec, k K, v V, cause *engine.Misses) {
+		if t.Miss(cause, r); o.IsLeft {
+			join(r, k, v, nil)
+		}
+	}
+	key, value := FormatOf(in.Key), FormatOf(in.Value)
+	sendFound := Sending(t, n, key, value, func(r *engine.Rec, k K, v V) { join(r, k, v, found) })
+	sendAlone := Sending(t, n, key, value, func(r *engine.Rec, k K, v V) { miss(r, k, v, noRow) })
+	w, err := newWaitList(t, n, in.Store, o, func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error) {
+		k, v, err := decodeRecord(&in, key, value)
+		if err != nil {
+			return false, err
+		}
+		if isOver {
+			sendAlone(r, k, v)
+		} else if *found, _, ok, _ = lookup(nil, k); ok {
+			sendFound(r, k, v)
+		}
+		return ok, nil
+	})
+	release := func(r *engine.Rec, k K) {
+		var none V
+		if key, _, err := encodeRecord(&in, k, none, false, true); err == nil {
+			w.release(r, key)
+		} else if engine.IsOutage(err) { // else no record can wait with this key
+			t.Fail("process", n, r, err)
+		}
+	}
+	records := func(r *engine.Rec, k K, v V) {
+		*recordsIn++
+		switch {
+		case isNull != nil && isNull(v) && (o.IsLeft || !r.NullKey):
+			t.Drop(nulls, r)
+			return
+		case r.NullKey:
+			w.work.Finish()
+			miss(r, k, v, nullKeys)
+			return
+		}
+		if w.observe(r); o.RowsComeEarly && w.mayHaveRecords() {
+			release(r, k)
+		}
+		t.SetNode(n)
+		row, _, ok, done := lookup(r, k)
+		if ok && done && !w.work.IsPaused() {
+			*found = row
+			join(r, k, v, found)
+		} else if done {
+			if key, value, err := encodeRecord(&in, k, v, false, false); w.accepts(r, key, err) {
+				w.add(r, key, value, ok)
+			}
+		}
+	}
+	updates := func(r *engine.Rec, k K, c Change[V2]) {
+		if !c.HasNew {
+			return // the lookup for a record that is being sent may cause the delete of an expired row
+		}
+		if w.observe(r); w.mayHaveRecords() {
+			t.SetNode(n)
+			release(r, k)
+		}
+	}
+	return records, updates, err
+}

@@ -1,0 +1,216 @@
+package operator
+
+import (
+	"encoding/binary"
+	"errors"
+	"iter"
+	"math"
+
+	"github.com/kolkstreams/kolk/internal/buffer"
+	"github.com/kolkstreams/kolk/internal/element"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/span"
+)
+
+// waitList has the records that wait for a row, in the layout of package element:
+//
+//	element      key | number (8)     the record, as a row of a suppression that has only a new value
+//	header       key                  the next number (8); so a row for which nothing waits costs no range
+//	deadlines    since | element      a zero byte
+//	releases     0 | key              the number (8) at which a step has ended, after the row had come
+//
+// Numbers are in the order of arrival. A record waits since its own time, or since the stream time
+// at which it came if that is later. So records run out of time in the order of arrival, unless a
+// watermark holds stream time back.
+type waitList struct {
+	waitingRows
+	WaitJoin
+	work *engine.Work
+	time *engine.OperatorTime
+	// resend passes a record on: without a row if its time is over. ok is false if it has no row.
+	resend func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error)
+
+	oldest      int64 // no record waits since earlier
+	isExact     bool  // and one waits since then, or none if oldest is never
+	mayHaveMark bool  // there may be a row in releases
+	isDirect    bool  // the task has called run, outside of a record
+}
+
+// The queues of the store.
+const deadlines, releases = 0, 1
+
+var errNoWaitRow = errors.New("the row is not that of a join whose records wait")
+
+func newWaitList(
+	t *engine.Task, n *engine.Node, store string, o WaitJoin, resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
+) (w *waitList, err error) {
+	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true}
+	if w.waitingRows, err = openWaitingRows(t, n, store); err != nil {
+		return nil, err
+	}
+	w.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: w.time, Due: w.due, Run: w.run})
+	return w, nil
+}
+
+func (w *waitList) mayHaveRecords() bool { return w.oldest != never }
+
+// observe moves stream time to a record or an update, and does what is due then.
+func (w *waitList) observe(r *engine.Rec) {
+	w.work.Finish()
+	if w.time.Observe(r.Time); w.oldest < w.time.Now()-w.Wait {
+		w.expire(r)
+	}
+}
+
+// pause reports whether the step ends. If the rest of a record may change rows, it cannot end within one.
+func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Pause() }
+
+func (w *waitList) due() int64 {
+	if !w.isExact {
+		from := w.oldest
+		w.oldest, w.isExact = never, true
+		for name := range w.queue(deadlines, from) {
+			w.oldest, _, _ = w.cutIndex(name)
+			break
+		}
+	}
+	return span.Add(span.Add(w.oldest, w.Wait), 1)
+}
+
+func (w *waitList) queue(which int, from int64) iter.Seq2[string, []byte] {
+	return w.rows.Range(string(element.Index(nil, which, from)), string(element.Index(nil, which+1, 0)[:1]))
+}
+
+func (w *waitList) cutIndex(name string) (at int64, key, rest []byte) {
+	b := []byte(name)
+	at, _, _ = element.CutIndex(b)
+	key, rest, ok := element.Cut(b)
+	if !ok {
+		w.must(b, errNoWaitRow)
+	}
+	return at, key, rest
+}
+
+func (w *waitList) run(r *engine.Rec) {
+	defer func(was bool) { w.isDirect = was }(w.isDirect)
+	if w.isDirect = true; w.oldest < w.time.Now()-w.Wait {
+		w.expire(r)
+	}
+	if !w.mayHaveMark || w.work.IsPaused() {
+		return
+	}
+	w.mayHaveMark = false
+	for name, from := range w.queue(releases, 0) {
+		_, key, _ := w.cutIndex(name)
+		w.rows.Delete(name)
+		w.releaseFrom(r, key, w.number(key, from))
+	}
+}
+
+// expire sends or drops the records whose time is over.
+func (w *waitList) expire(r *engine.Rec) {
+	w.task.SetNode(w.node)
+	for index := range w.queue(deadlines, w.oldest) {
+		since, key, rest := w.cutIndex(index)
+		if w.oldest, w.isExact = since, true; since >= w.time.Now()-w.Wait || w.pause() {
+			return
+		}
+		number := w.number(key, rest)
+		name := waitName(key, number)
+		// Under at-least-once, a crash may have left only some rows of a commit.
+		if value, ok := w.rows.Get(name); ok && w.parse(name, value).Since == since {
+			w.send(r, key, name, value, true)
+		} else {
+			w.rows.Delete(index)
+		}
+		if number+1 >= w.next(key) {
+			w.renumber(key, number)
+		}
+	}
+	w.oldest, w.isExact = never, true
+}
+
+// release sends the records of a key whose row has come.
+func (w *waitList) release(r *engine.Rec, key []byte) {
+	if w.next(key) > 0 {
+		w.releaseFrom(r, key, 0)
+	}
+}
+
+func (w *waitList) releaseFrom(r *engine.Rec, key []byte, from uint64) {
+	for name, value := range w.rows.Range(waitName(key, from), waitName(key, math.MaxUint64)) {
+		if w.work.IsPaused() || w.pause() {
+			w.put(element.Prefix(element.Index(nil, releases, 0), key), []byte(name[len(name)-8:]), r.Time)
+			w.mayHaveMark = true
+			return
+		}
+		if !w.send(r, key, name, value, false) {
+			return
+		}
+	}
+	w.rows.Delete(string(element.Header(nil, key)))
+}
+
+// send passes a record on and deletes it, unless it has time left and still finds no row.
+func (w *waitList) send(r *engine.Rec, key []byte, name string, value []byte, isOver bool) bool {
+	row := w.parse(name, value)
+	saved := r.Keep(row.Time, row.Headers)
+	isSent, err := w.resend(r, key, row.New, isOver)
+	*r = saved
+	w.task.SetNode(w.node)
+	if w.must([]byte(name), err); !isSent && !isOver {
+		return false
+	}
+	w.rows.Delete(name)
+	w.rows.Delete(string(element.Index(nil, deadlines, row.Since)) + name)
+	w.isExact = w.isExact && row.Since > w.oldest
+	return true
+}
+
+// add lets a record wait. With hasRow, it only waits for what a step has left.
+func (w *waitList) add(r *engine.Rec, key, value []byte, hasRow bool) {
+	number, row := w.next(key), bufferedValue(w.task, r)
+	row.New, row.Since = value, max(r.Time, w.time.Now())
+	name := waitName(key, number)
+	w.put(append(element.Index(nil, deadlines, row.Since), name...), []byte{0}, r.Time)
+	w.put([]byte(name), row.Append(nil), r.Time)
+	w.put(element.Header(nil, key), binary.BigEndian.AppendUint64(nil, number+1), r.Time)
+	if w.oldest = min(w.oldest, row.Since); hasRow {
+		w.release(r, key)
+	}
+}
+
+// next returns the number for the next record of a key; 0 if none waits.
+func (w *waitList) next(key []byte) uint64 {
+	if b, ok := w.rows.Get(string(element.Header(nil, key))); ok {
+		return w.number(key, b)
+	}
+	return 0
+}
+
+// renumber sets the header of a key whose last record has left.
+func (w *waitList) renumber(key []byte, last uint64) {
+	header := string(element.Header(nil, key))
+	for name := range w.rows.RangeBackward(waitName(key, 0), waitName(key, last)) {
+		w.rows.Put(header, binary.BigEndian.AppendUint64(nil, w.number(key, []byte(name[len(name)-8:]))+1))
+		return
+	}
+	w.rows.Delete(header)
+}
+
+func waitName(key []byte, number uint64) string {
+	return string(binary.BigEndian.AppendUint64(element.Prefix(make([]byte, 0, len(key)+10), key), number))
+}
+
+func (w *waitList) number(key, b []byte) uint64 {
+	if len(b) != 8 {
+		w.must(key, errNoWaitRow)
+	}
+	return binary.BigEndian.Uint64(b)
+}
+
+func (w *waitList) parse(name string, value []byte) buffer.Value {
+	row, err := buffer.ParseValue(value)
+	w.must([]byte(name), err)
+	return row
+}
