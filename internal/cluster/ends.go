@@ -161,7 +161,8 @@ func (c *Cluster) isBehind(ctx context.Context, ends Ends, committed kadm.Offset
 				return false, fmt.Errorf("read the committed offset of %s/%d: %w", topic, p, o.Err)
 			case ok && o.At >= 0:
 				m, _ := engine.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no steps
-				if _, isUnfinished := m.Unfinished(); o.At < end || isUnfinished {
+				_, owes := m.Owed()
+				if _, isUnfinished := m.Unfinished(); o.At < end || isUnfinished || owes {
 					return true, nil
 				}
 			case end > 0: // no task has read the partition yet, or all of its records were deleted

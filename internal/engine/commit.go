@@ -26,6 +26,7 @@ func (t *Task) Prepare() (err error) {
 		t.setTimerRec(max(t.streamTime, 0))
 		f()
 	}
+	t.saveCalls()
 	return nil
 }
 

@@ -119,11 +119,14 @@ func (t *Task) ForceWatermark(at int64) { t.watermarks.goal = max(t.watermarks.g
 
 // StoreClock is the stream time of a store's operator, and when it next has something to send.
 // Delay is how long after its end a window closes.
-type StoreClock struct{ Now, Due, Delay int64 }
+type StoreClock struct {
+	Now, Due, Delay int64
+	HasCalls        bool `json:",omitzero"` // results of records that the task has taken are not sent yet
+}
 
 // Owes reports whether the operator has yet to send what another one has passed.
 func (c StoreClock) Owes(other StoreClock) bool {
-	return c.Due != noTimer && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
+	return c.HasCalls || c.Due != noTimer && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
 }
 
 // StoreClocks returns the clocks by the names of their stores.
@@ -135,19 +138,23 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	t.pin()
 	clocks = make(map[string]StoreClock)
 	for slot, d := range t.Sub.Stores {
-		c := StoreClock{t.streamTime, min(t.due, t.scheduled(StreamClock)), 0} // a processor goes by the timers of the task
+		// A processor goes by the timers of the task.
+		c := StoreClock{Now: t.streamTime, Due: min(t.due, t.scheduled(StreamClock))}
 		for _, x := range t.expiry {
 			if x.slot == slot && t.expired[slot] != nil {
 				c.Due = min(c.Due, x.next)
 			}
 		}
 		if o := t.writers[slot]; o != nil {
-			c = StoreClock{o.Now(), noTimer, t.restored[slot].delay}
+			c = StoreClock{Now: o.Now(), Due: noTimer, Delay: t.restored[slot].delay}
 		}
 		for _, w := range t.eventTimers {
 			if w.Time == t.writers[slot] && w.Due != nil && w.Time.Received() >= 0 {
 				c.Due = min(c.Due, w.Due())
 			}
+		}
+		if slices.ContainsFunc(t.callers, func(x caller) bool { return x.node.WrittenStore == d.Name && !x.IsEmpty() }) {
+			c.Due, c.HasCalls = c.Now, true
 		}
 		clocks[d.Name] = c
 	}

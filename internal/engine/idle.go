@@ -147,7 +147,7 @@ func (t *Task) idleDue(now int64) int64 {
 	if t.steps.isUnfinished || t.halt.Rests {
 		return noTimer
 	}
-	if t.streamTime < 0 || t.streamTime < t.newest || !t.caughtUp() {
+	if t.streamTime < 0 || t.streamTime < t.newest || !t.caughtUp() || t.HasCalls() {
 		t.idle.since = -1
 		return noTimer
 	}

@@ -164,6 +164,7 @@ func (t *Task) addSource(input int, m *Meta) {
 		m.Sent[topicEntry] = shortID(in.Match.ID)
 		// The task may go on without the topic for a while, so only the anchor says where a step is.
 		maps.DeleteFunc(m.Clocks, func(name string, _ int64) bool { return strings.HasPrefix(name, bookmarkPrefix) })
+		delete(m.Clocks, owedClock)
 	}
 	if n := t.inputParts[input].firstCount; n > 0 {
 		m.Sent[firstCountEntry] = int64(n)

@@ -80,6 +80,9 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.resume()
 		return true, nil
 	}
+	if t.callers != nil && (t.serveCallers() || t.awaitsCalls) {
+		return !t.awaitsCalls, nil
+	}
 	if t.schedules != nil && t.reachScheduled(t.streamTime, t.streamTime) || t.env.Watermarks && t.advance() {
 		return true, nil
 	}
@@ -96,6 +99,9 @@ func (t *Task) Process(now int64) (did bool, err error) {
 			return false, nil
 		}
 	} else if i = t.choose(now); i < 0 {
+		return false, nil
+	}
+	if t.callers != nil && t.overtakesCalls(i) {
 		return false, nil
 	}
 	q := &t.queues[i]

@@ -34,6 +34,9 @@ type Rec struct {
 	// being processed. Input and Offset are those of the later record. A kept record has no raw
 	// bytes.
 	Kept bool
+	// IsRestored is set if an operator has read the input record from its store. Other records that
+	// follow from this input record may have gone ahead before a restart.
+	IsRestored bool
 	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.
 	Sender *Sender
 }

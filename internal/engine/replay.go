@@ -2,6 +2,7 @@ package engine
 
 // Operators that Kafka Streams names otherwise: see Node.Operator.
 const (
+	AsyncOperator     = "LOOKUP-"
 	FinalOperator     = "FINAL-"
 	ProcessorOperator = "PROCESSOR-"
 )

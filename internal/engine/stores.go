@@ -21,7 +21,7 @@ func (t *Task) openStore(slot int, d *state.Decl) error {
 	at := t.env.Locations[slot]
 	live, err := d.OpenAt(t.env.Context, Changelog(t.env.App, d), state.Env{
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: keep, Backend: backend, Budget: t.env.Budget,
-		Now: t.now, StreamTime: t.StreamTime, KeepsAborted: t.env.KeepsAborted,
+		Now: t.now, StreamTime: t.TimeForTTL, KeepsAborted: t.env.KeepsAborted,
 		Drop: func(reason string) { t.Drop(t.Counter(t.node, reason), &t.rec) },
 		Deleted: func(key []byte) {
 			if f := t.expired[slot]; f != nil {

@@ -71,6 +71,8 @@ type Env struct {
 	// step ends there. items counts the calls in this step. isResumed is set from the second step on.
 	// If Yield is nil, everything is done in one step.
 	Yield func(items int, isResumed bool) bool
+	// Wake tells the task's goroutine that a call has ended: see Caller. If it is nil, calls block.
+	Wake func()
 	// DeadLettered is called for every record sent to a dead letter topic; may be nil.
 	DeadLettered func(node string, err error)
 }
@@ -96,6 +98,7 @@ type Task struct {
 	operators
 	counts
 	progress
+	calling
 }
 
 // taskStores are the stores of a task, by slot.
@@ -141,6 +144,7 @@ type operators struct {
 	lastTimer    int64 // number of the timer that was started last
 	due          int64 // earliest stream time at which a timer is due
 	eventTimers  []*Work
+	callers      []caller
 	schedules    []Schedule
 	begins       []func() error
 	beforeCommit []func()
@@ -305,7 +309,7 @@ func (t *Task) Begin() (err error) {
 			return t.failed
 		}
 	}
-	if dirty, _, _ := t.UnwrittenBytes(); dirty > 0 {
+	if dirty, _, _ := t.UnwrittenBytes(); dirty > 0 || t.owesNothingMore() {
 		t.hasUncommitted = true
 	}
 	return nil

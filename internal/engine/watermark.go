@@ -249,17 +249,20 @@ func (t *Task) NeedsWatermark() (needs, waits bool, err error) {
 // ms. Only a watermark can hold it back.
 func (t *Task) HeldBack() int64 { return t.newest - t.streamTime }
 
-// Advancing reports whether Process can move the task's clocks towards a watermark, or take
-// another step, even without a record.
+// Advancing reports whether Process can move the task's clocks towards a watermark, take
+// another step, or send the result of a call, even without a record.
 func (t *Task) Advancing() bool {
-	m := &t.watermarks
 	if t.halt.IsFrozen {
 		return false
 	}
-	if s, due := t.nextScheduled(StreamClock); s != nil && due <= t.streamTime {
-		return true
-	}
-	return t.steps.isUnfinished || t.env.Watermarks && m.limit < m.goal || len(m.next) > 0 && t.reached(&m.next[0])
+	s, due := t.nextScheduled(StreamClock)
+	return t.steps.isUnfinished || t.callerCanGoOn() ||
+		(s != nil && due <= t.streamTime || t.hasWatermarkToFollow()) && !t.heldByCalls()
+}
+
+func (t *Task) hasWatermarkToFollow() bool {
+	m := &t.watermarks
+	return t.env.Watermarks && m.limit < m.goal || len(m.next) > 0 && t.reached(&m.next[0])
 }
 
 // expiresByOperator reports whether stores expire entries by the stream time of their operators.

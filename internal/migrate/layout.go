@@ -19,12 +19,17 @@ var errLayout = errors.New("it does not have the layout of its store")
 
 func isBuffer(d *state.Decl) bool { return strings.HasPrefix(serde.Name(d.KeySerdes[0]), "buffer(") }
 
-// isWaiting reports whether it is the store of a WaitFor or InOrder.
+// isWaiting reports whether it is the store of a WaitFor, InOrder or LookUpAsync.
 func isWaiting(d *state.Decl) bool { return d.Kind == "keyvalue" && isBuffer(d) }
+
+// staysInPartition reports whether a row is that of a LookUpAsync whose key is null or was changed.
+func staysInPartition(d *state.Decl, name []byte) bool {
+	return d.Own && strings.HasPrefix(d.Key, "calls(") && len(name) >= 4 && name[len(name)-4]&0x80 != 0
+}
 
 func isSequence(d *state.Decl) bool { return d.Own && strings.HasPrefix(d.Key, "sequence(") }
 
-func isSubscriptions(d *state.Decl) bool { return len(d.KeySerdes) == 2 }
+func isSubscriptions(d *state.Decl) bool { return len(d.KeySerdes) == 2 && d.Elements == nil }
 
 // unbuffered returns the serde of the user, if s is that of a buffer.
 func unbuffered(s any) any {

@@ -41,6 +41,9 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 	given := m.funcOf(f.Decl.Name)
 	mayWander := (given.Key != nil || given.Partition != nil) && placesByValue(store)
 	f.Rows = f.Rows.Through(func(old int32, r *engine.Record, emit savepoint.Emit) error {
+		if staysInPartition(f.Decl, r.Key) {
+			return emit(old, r)
+		}
 		to, err := place(r, old)
 		if err != nil {
 			return savepoint.Refuse("store %s cannot move to %d partitions: row %.80q: %w; %s", f.Decl.Name, in.Partitions,

@@ -79,7 +79,7 @@ type dedup[ID comparable] struct {
 
 // markOf returns the mark of a record.
 func (d *dedup[ID]) markOf(r *engine.Rec) mark {
-	if r.Input < 0 || r.Kept {
+	if r.Input < 0 || r.Kept || r.IsRestored {
 		return mark{} // after a restart the record may come with another input record
 	}
 	if r.Input != d.input || r.Offset != d.offset {

@@ -88,6 +88,8 @@ func (j *job) doubtOperators(v *view) {
 		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
 		_, isTimed := j.graceOf(n)
 		switch {
+		case n.Operator == engine.AsyncOperator:
+			v.doubts.add(n, "%q calls a service, whose answers may have changed", n.Name)
 		case isProcessor(n) && (isRacy || len(j.sub[n].Inputs) > 1),
 			isRacy && n.Earliest != nil && !isFinal(n) && !n.Regroups && !is(n, "KSTREAM-INORDER"):
 			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)

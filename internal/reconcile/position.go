@@ -101,6 +101,10 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 		if _, is := after.Meta.Unfinished(); was || is {
 			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s was in the middle of what is due; try again", p.Topic)
 		}
+		_, owed := before.Meta.Owed()
+		if _, owes := after.Meta.Owed(); owed || owes {
+			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s had calls under way; try again", p.Topic)
+		}
 	}
 	return v, nil
 }

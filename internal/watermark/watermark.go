@@ -43,7 +43,10 @@ type Partition struct {
 	// IsUnfinished is set if the task has not yet sent all that became due after the event time From.
 	IsUnfinished bool
 	From         int64
-	Clocks       map[string]int64 // of the metadata, for engine.Node.DueClock
+	// Owes is set if calls are under way for records that were processed after the event time OwedFrom.
+	Owes     bool
+	OwedFrom int64
+	Clocks   map[string]int64 // of the metadata, for engine.Node.DueClock
 }
 
 // PartitionOf returns what the metadata of a committed offset says. wall and maxAhead are as for
@@ -52,6 +55,7 @@ func PartitionOf(m *engine.Meta, wall, maxAhead int64) Partition {
 	trusted, sent := m.Trusted(wall, maxAhead)
 	p := Partition{Time: m.PartitionTime, Untrusted: m.PartitionTime - trusted, Clock: m.StreamTime(), Sent: sent}
 	p.From, p.IsUnfinished = m.Unfinished()
+	p.OwedFrom, p.Owes = m.Owed()
 	p.Clocks = m.Clocks
 	return p
 }
@@ -361,6 +365,9 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 			}
 			if !in.HasUpstream() && !isCycle && x.Clock < x.Time && l.earliest(x.Time) < x.Time {
 				take(x.Clock, Holder{in, i}) // the task's own watermark holds results of this input back
+			}
+			if x.Owes && (mayWait || !in.HasUpstream()) {
+				take(x.OwedFrom, Holder{in, i})
 			}
 			switch {
 			case in.HasUpstream() && !mayWait:

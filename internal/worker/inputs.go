@@ -95,8 +95,8 @@ func (w *Worker) pollWait() time.Duration {
 		if next := t.NextWall(now); next < now+wait.Milliseconds() {
 			wait = time.Duration(next-now) * time.Millisecond
 		}
-		if _, waits := t.Ahead(); waits {
-			continue // until the other sources have come as far
+		if _, waits := t.Ahead(); waits || t.AwaitsCalls() {
+			continue // until the other sources have come as far, or a call wakes the worker
 		}
 		if left := time.Until(t.retryAt); left > 0 {
 			wait = min(wait, left)

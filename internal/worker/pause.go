@@ -15,6 +15,8 @@ const (
 	// loopFor is how long a pause without offsets drains users' topics between sub-topologies. Other
 	// producers may write them too, or they may form a loop.
 	loopFor = 5 * time.Second
+	// callsFor is how long a pause waits for calls in the background. Then their records stay stored.
+	callsFor = 10 * time.Second
 )
 
 // pausing is the order that a worker follows.
@@ -118,7 +120,8 @@ func (t *Task) isBusy() bool {
 	if at, ok := w.pausing.order.Watermarks[t.id()]; ok && !w.isFrozen() {
 		t.ForceWatermark(at) // each time, because an abort takes it back
 	}
-	if t.Advancing() && t.retryAt.IsZero() {
+	mayCall := !w.isFrozen() && time.Since(w.pausing.since) < callsFor
+	if (t.Advancing() || t.HasCalls() && mayCall) && t.retryAt.IsZero() {
 		return true
 	}
 	hasRecords := slices.ContainsFunc(t.inputs, func(i int) bool {

@@ -336,7 +336,7 @@ func (t *Task) engineEnv(former engine.Meta) engine.Env {
 	w := t.worker
 	e := w.env.Engine(t.ctx, t.sub, former)
 	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
-	e.Globals, e.Trace, e.Yield = t.globals.tables, t.trace(), w.yield
+	e.Globals, e.Trace, e.Yield, e.Wake = t.globals.tables, t.trace(), w.yield, w.wake
 	return e
 }
 

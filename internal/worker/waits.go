@@ -36,6 +36,10 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
 		r.Notices = append(r.Notices, report.Notice{Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 	}
+	t.CallTroubles(func(n *engine.Node, problem, remedy string) {
+		r.Notices = append(r.Notices,
+			report.Notice{Subject: fmt.Sprintf("calls of %s, task %s", n.Name, t.id()), Problem: problem, Remedy: remedy})
+	})
 	for n, i := range t.inputs {
 		if t.IsMisled(i) {
 			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.PartitionTime(i)))
@@ -72,6 +76,8 @@ func (t *Task) waitsFor() (reason, remedy string) {
 		return "a serde or a function has reported an outage", ""
 	case t.Unfinished():
 		return "the task first sends the results that are due", ""
+	case t.AwaitsCalls():
+		return "the task waits for the calls of a LookUpAsync", ""
 	case t.RowRound() != nil:
 		return "a stream waits until the rows of a Repartitioned table have passed their repartition topic",
 			"check whether the tasks that read the table's topic run, or have much lag"

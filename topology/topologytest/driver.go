@@ -176,7 +176,7 @@ func (d *Driver) env() engine.Env {
 		Output: (*sink)(d), Partitions: d.partitions,
 		Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
 		CloseIdle:       d.opts.closeIdle,
-		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped}
+		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped, Wake: d.opts.wake}
 }
 
 // sink receives the records that the tasks write.

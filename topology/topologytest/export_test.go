@@ -26,3 +26,19 @@ func (d *Driver) CatchUpAt(speed int) {
 func InSteps(yield func(items int, isResumed bool) bool) Option {
 	return option(func(o *options) { o.yield = yield })
 }
+
+// InBackground makes calls run beside their tasks, as in an application.
+func InBackground() Option { return option(func(o *options) { o.wake = func() {} }) }
+
+// CatchUpWithCalls is CatchUp for a driver with InBackground. wait lets time pass between two turns.
+func (d *Driver) CatchUpWithCalls(wait func()) {
+	d.t.Helper()
+	for hasCalls := true; hasCalls && !d.failed; {
+		d.catchUp(func() int { return 1 << d.speeds.IntN(8) })
+		wait()
+		hasCalls = false
+		for _, t := range d.tasks {
+			hasCalls = hasCalls || t.HasCalls()
+		}
+	}
+}

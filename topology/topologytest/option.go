@@ -19,6 +19,7 @@ type options struct {
 	random            bool // set by RandomSpeeds
 	seed              uint64
 	yield             func(items int, isResumed bool) bool // see engine.Env.Yield
+	wake              func()                               // see engine.Env.Wake
 	fault             string
 }
 

@@ -1,0 +1,227 @@
+package engine
+
+import (
+	"math"
+	"slices"
+)
+
+// An operator that calls a service in the background takes a record now and sends its result later.
+// Commits do not wait: before each one the operator stores the records that are still under way, and
+// the offsets say from which event time on results are owed.
+//
+// State downstream must not notice the delay. So the results then keep the order of their records,
+// and the task lets the calls end before it does what would overtake them: following a watermark,
+// firing timers of stream time, expiring entries, or taking a record that meets the results.
+
+// Caller is such an operator.
+type Caller interface {
+	// IsEmpty reports whether all results were sent.
+	IsEmpty() bool
+	// IsFull reports whether the task must take no more records.
+	IsFull() bool
+	// CanGoOn reports whether GoOn has something to do. Env.Wake is called when it may become true.
+	CanGoOn() bool
+	// GoOn starts the calls for stored records, and sends at most one result.
+	GoOn()
+	// Save stores the records whose results were not sent. It returns the earliest time that
+	// Task.OwedSince has given for them, or the largest time if there are none.
+	Save() (from int64)
+	// Trouble says why calls do not end. problem is empty if nothing is wrong.
+	Trouble() (problem, remedy string)
+}
+
+// calling is what a task knows of calls, beside its callers.
+type calling struct {
+	lasting     map[*Node]any
+	inputFrom   int64 // event time of the present record's input before this record
+	lag         int64 // by how much stream time has moved since the record whose result is being sent
+	awaitsCalls bool
+}
+
+// caller is a Caller that is registered with a task.
+type caller struct {
+	Caller
+	node       *Node
+	stateful   []*Node // downstream
+	feedsState bool
+	rivals     []bool // by input: its records meet the results in state, without passing the node
+}
+
+// owedClock has one more than the event time from which on results are owed, as that may be -1.
+const owedClock = ":owed"
+
+// Owed reports whether results of records before the offset were not sent yet. Downstream tasks must
+// then take the input to be no further than the event time from.
+func (m *Meta) Owed() (from int64, is bool) {
+	at, is := m.Clocks[owedClock]
+	return at - 1, is
+}
+
+// AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep the
+// order of their records.
+func (t *Task) AddCaller(n *Node, c Caller) (feedsState bool) {
+	s := t.Sub
+	branch := s.downstream(n)
+	delete(branch, n)
+	x := caller{Caller: c, node: n}
+	stateful := slices.DeleteFunc(slices.Clone(s.Nodes), func(m *Node) bool { return !branch[m] || !s.keepsState(m) })
+	for _, in := range s.Inputs {
+		isRival := false
+		for other := range s.reachedBeside(in.Node, n) {
+			isRival = isRival || slices.ContainsFunc(stateful, func(m *Node) bool {
+				return m == other || m.dependsOn(other) || other.dependsOn(m)
+			})
+		}
+		x.rivals = append(x.rivals, isRival)
+	}
+	x.stateful, x.feedsState = stateful, len(stateful) > 0
+	t.callers = append(t.callers, x)
+	return x.feedsState
+}
+
+// keepsState reports whether a node uses state, or writes a topic behind which the graph may.
+func (s *Sub) keepsState(n *Node) bool {
+	return n.WrittenStore != "" || len(n.Lookups)+len(n.Stores) > 0 || n.Operator == ProcessorOperator ||
+		slices.ContainsFunc(s.Outputs, func(o *Output) bool { return o.Node == n && (o.Repartition || o.Linked) })
+}
+
+// reachedBeside returns the nodes that records of a source reach without passing a node.
+func (s *Sub) reachedBeside(source, n *Node) map[*Node]bool {
+	all := map[*Node]bool{source: true}
+	for _, x := range s.Nodes {
+		if x != n && slices.ContainsFunc(x.Parents, func(parent *Node) bool { return all[parent] }) {
+			all[x] = true
+		}
+	}
+	return all
+}
+
+// Lasting returns what create has returned for a node. Unlike operators, it outlives a Rollback.
+func (t *Task) Lasting(n *Node, create func() any) any {
+	if t.lasting == nil {
+		t.lasting = make(map[*Node]any)
+	}
+	if t.lasting[n] == nil {
+		t.lasting[n] = create()
+	}
+	return t.lasting[n]
+}
+
+// OwedSince returns the event time at which downstream tasks must stay until the result of a record
+// is sent. r is nil for the records of the last commit.
+func (t *Task) OwedSince(r *Rec) int64 {
+	if r == nil {
+		return max(*t.Clock(owedClock), 0) - 1
+	}
+	if r.Input < 0 {
+		return min(t.steps.from, r.Time)
+	}
+	// Not stream time: in a cycle of topics, the watermark would then hold itself back.
+	return min(t.inputFrom, r.Time)
+}
+
+// BeginResult is called in Caller.GoOn before a result is sent as the record r. from is what
+// OwedSince has returned for it, and streamTime what TimeForTTL has.
+func (t *Task) BeginResult(r *Rec, from, streamTime int64) {
+	t.lag = max(0, t.streamTime-streamTime)
+	t.beginStep(from)
+	t.doing.set(r)
+	t.hasUncommitted, t.inputFrom = true, from
+}
+
+// TimeForTTL returns the stream time by which entries count as expired.
+func (t *Task) TimeForTTL() int64 { return t.streamTime - t.lag }
+
+// Origin returns the input with this topic, or -1. isSkipped is set if Env.SkipRecords names the record.
+func (t *Task) Origin(topic string, offset int64) (input int, isSkipped bool) {
+	if input = slices.Index(t.inputs, topic); input < 0 {
+		return -1, false
+	}
+	s, ok := t.queues[input].reader.(*skipper)
+	return input, ok && slices.Contains(s.offsets, offset)
+}
+
+// serveCallers lets a caller go on, and reports whether one could. If not, it sets awaitsCalls.
+func (t *Task) serveCallers() bool {
+	for i := range t.callers {
+		if c := &t.callers[i]; c.CanGoOn() {
+			t.goOn(c)
+			return true
+		}
+	}
+	t.awaitsCalls = t.heldByCalls()
+	return false
+}
+
+func (t *Task) goOn(c *caller) {
+	defer func() { t.lag = 0 }()
+	t.awaitsCalls = false
+	c.GoOn()
+	t.settle()
+}
+
+func (t *Task) callerCanGoOn() bool { return slices.ContainsFunc(t.callers, caller.CanGoOn) }
+
+// heldByCalls reports whether the task may neither take a record nor move its clocks.
+func (t *Task) heldByCalls() bool {
+	return slices.ContainsFunc(t.callers, func(c caller) bool {
+		return c.IsFull() || c.feedsState && !c.IsEmpty() && t.hasWatermarkToFollow()
+	})
+}
+
+// overtakesCalls reports whether the next record of an input must wait for results.
+func (t *Task) overtakesCalls(input int) bool {
+	t.inputFrom = t.trustedTime(input)
+	at := min(t.queues[input].time, t.watermarks.limit)
+	isDue := at >= t.due || slices.ContainsFunc(t.expiry, func(x expiry) bool { return at >= x.next })
+	t.awaitsCalls = slices.ContainsFunc(t.callers, func(c caller) bool {
+		if !c.feedsState || c.IsEmpty() {
+			return false
+		}
+		// Any result may set a timer that is due before the next one.
+		setsTimers := func(n *Node) bool { return t.HasSchedule(n, StreamClock) }
+		return isDue || c.rivals[input] || at > t.streamTime && slices.ContainsFunc(c.stateful, setsTimers)
+	})
+	return t.awaitsCalls
+}
+
+// HasCalls reports whether results of calls have not been sent yet.
+func (t *Task) HasCalls() bool {
+	return slices.ContainsFunc(t.callers, func(c caller) bool { return !c.IsEmpty() })
+}
+
+// AwaitsCalls reports whether the last Process did nothing because calls have to end first.
+func (t *Task) AwaitsCalls() bool { return t.awaitsCalls }
+
+// CallTroubles visits the operators whose calls do not end.
+func (t *Task) CallTroubles(visit func(n *Node, problem, remedy string)) {
+	for _, c := range t.callers {
+		if problem, remedy := c.Trouble(); problem != "" {
+			visit(c.node, problem, remedy)
+		}
+	}
+}
+
+// saveCalls is the last thing before a commit. It also ends a hold that a former owner has left.
+func (t *Task) saveCalls() {
+	if t.callers == nil && t.clocks[owedClock] == nil {
+		return
+	}
+	from := int64(math.MaxInt64)
+	for _, c := range t.callers {
+		t.SetNode(c.node)
+		from = min(from, c.Save())
+	}
+	if owed := t.Clock(owedClock); from == math.MaxInt64 {
+		*owed = -1
+	} else {
+		*owed = max(from, -1) + 1
+	}
+}
+
+// owesNothingMore reports whether the last commit holds downstream tasks back for records that the
+// task does not have, as after a restore to more partitions.
+func (t *Task) owesNothingMore() bool {
+	c := t.clocks[owedClock]
+	return c != nil && *c.at >= 0 && !t.HasCalls()
+}

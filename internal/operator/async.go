@@ -1,0 +1,49 @@
+package operator
+
+import (
+	"context"
+
+	"github.com/kolkstreams/kolk/internal/calls"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// AsyncOptions describes a look-up in the background.
+type AsyncOptions struct {
+	calls.Limits
+	// IsRekeyed is set if the keys do not say to which partition the records belong.
+	IsRekeyed bool
+}
+
+// LookUpAsync returns the function that calls f for each record in the background. next gets the
+// results on the task's goroutine.
+func LookUpAsync[K comparable, V, R any](
+	t *engine.Task, n *engine.Node, in Waiting[K, V], o AsyncOptions, f func(context.Context, K, V) (R, error),
+	next engine.Receive[K, R],
+) (engine.Receive[K, V], error) {
+	var failure error
+	fail := Sending(t, n, FormatOf(in.Key), FormatOf(in.Value), func(r *engine.Rec, _ K, _ V) {
+		t.Fail("process", n, r, failure)
+	})
+	// f gets a copy, which other branches cannot change, and which is the same after a restart.
+	q, err := newCallQueue(t, n, in.Store, o, func(c *pendingCall) error {
+		k, v, err := decodeRecord(&in, c.key, c.row.New)
+		c.Do = func(ctx context.Context) (any, error) { return f(ctx, k, v) }
+		c.send = func(r *engine.Rec) {
+			if failure = c.Err; failure != nil {
+				fail(r, k, v)
+				return
+			}
+			result, _ := c.Result.(R) // nil for the zero value of an interface
+			next(r, k, result)
+		}
+		return err
+	})
+	isNull, recordsIn := IsNull[V](), t.OwnRecordsIn(n)
+	return func(r *engine.Rec, k K, v V) {
+		*recordsIn++
+		t.SetNode(n)
+		if key, value, err := encodeRecord(&in, k, v, r.NullKey, isNull != nil && isNull(v)); q.accepts(r, key, err) {
+			q.add(r, key, value)
+		}
+	}, err
+}

@@ -1,0 +1,222 @@
+package operator
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/calls"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/processor"
+)
+
+const (
+	// recordsPerCall is how many records memory has for each call that may run. The further ones keep
+	// the calls busy during a commit, and behind a slow one.
+	recordsPerCall = 4
+	// callBytes bounds the memory of these records.
+	callBytes = 32 << 20
+)
+
+// callQueue has the records of a look-up whose results were not sent, and implements engine.Caller.
+//
+// The oldest ones are in memory, and their calls are under way. They are stored only if a commit comes
+// first. The backlog is only in the store: what a former owner has left, and what one input record or
+// one step has made too much.
+type callQueue struct {
+	waitingRows
+	AsyncOptions
+	pool    *calls.Pool
+	prepare func(*pendingCall) error // sets Do and send
+	skipped *engine.Counter
+	// isBlocking is set in tests and recomputations, whose results must not depend on the speed of calls.
+	isBlocking bool
+	inOrder    bool // all results keep their order, not only those of one key
+
+	inMemory map[uint64]*pendingCall
+	bytes    int
+	last     map[string]*pendingCall // by lane
+	ready    []*pendingCall          // whose results can be sent
+	// The backlog has the numbers from loaded to before next. Its results are owed since backlogFrom.
+	loaded, next uint64
+	backlogFrom  int64
+}
+
+func newCallQueue(
+	t *engine.Task, n *engine.Node, store string, o AsyncOptions, prepare func(*pendingCall) error,
+) (q *callQueue, err error) {
+	env := t.Env()
+	q = &callQueue{AsyncOptions: o, prepare: prepare, isBlocking: env.Wake == nil,
+		skipped:  t.Counter(n, string(processor.Skipped)),
+		inMemory: make(map[uint64]*pendingCall), last: make(map[string]*pendingCall)}
+	if q.waitingRows, err = openWaitingRows(t, n, store); err != nil {
+		return nil, err
+	}
+	// Calls that an abort has left behind still count against the limit.
+	q.pool = t.Lasting(n, func() any { return calls.New(env.Context, o.Limits, env.Wake) }).(*calls.Pool)
+	q.inOrder = t.AddCaller(n, q)
+	t.OnBegin(q.begin)
+	t.OnClose(func() error {
+		q.pool.Cancel()
+		return nil
+	})
+	return q, nil
+}
+
+func (q *callQueue) begin() error {
+	for name, value := range q.rows.RangeBackward("\x00", "\x01") {
+		q.next, q.backlogFrom = q.parse(name, value).number+1, q.task.OwedSince(nil)
+		break
+	}
+	return nil
+}
+
+func (q *callQueue) parse(name string, value []byte) *pendingCall {
+	c, err := parsePendingCall([]byte(name), value)
+	q.must([]byte(name), err)
+	return c
+}
+
+func (q *callQueue) hasBacklog() bool { return q.loaded < q.next }
+
+func (q *callQueue) hasRoom() bool {
+	return len(q.inMemory)/recordsPerCall < q.AtOnce && q.bytes < callBytes
+}
+
+func (q *callQueue) IsEmpty() bool { return len(q.inMemory) == 0 && !q.hasBacklog() }
+func (q *callQueue) IsFull() bool  { return q.hasBacklog() || !q.hasRoom() }
+
+func (q *callQueue) CanGoOn() bool {
+	return len(q.ready) > 0 || q.pool.HasEnded() || q.hasBacklog() && q.hasRoom()
+}
+
+func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble() }
+
+// add takes a record.
+func (q *callQueue) add(r *engine.Rec, key, value []byte) {
+	c := newPendingCall(q.task, r, key, value, q.IsRekeyed)
+	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
+		return
+	}
+	if c.number = q.next; q.IsFull() {
+		if !q.hasBacklog() || c.from < q.backlogFrom {
+			q.backlogFrom = c.from
+		}
+		q.next++
+		q.put(c.name(), c.value(), c.row.Time)
+		return
+	}
+	q.next, q.loaded = q.next+1, q.next+1
+	for q.start(c); q.isBlocking && len(q.ready) > 0; {
+		saved := *r
+		*r = q.ready[0].rec()
+		q.sendFirst(r)
+		*r = saved
+	}
+}
+
+// laneOf returns what the records have in common whose results keep their order.
+func (q *callQueue) laneOf(c *pendingCall) (lane []byte, ok bool) {
+	if q.inOrder {
+		return nil, true
+	}
+	return c.key, c.key != nil
+}
+
+func (q *callQueue) start(c *pendingCall) {
+	q.inMemory[c.number], q.bytes, c.Owner = c, q.bytes+c.size(), c
+	if lane, ok := q.laneOf(c); ok {
+		if before := q.last[string(lane)]; before != nil {
+			before.behind, c.follows = c, true
+		}
+		q.last[string(lane)] = c
+	}
+	if !q.isBlocking {
+		q.pool.Start(&c.Call)
+		return
+	}
+	q.pool.Run(&c.Call)
+	q.end(c)
+}
+
+func (q *callQueue) end(c *pendingCall) {
+	if c.hasEnded = true; !c.follows {
+		q.ready = append(q.ready, c)
+	}
+}
+
+func (q *callQueue) GoOn() {
+	if q.pool.HasEnded() {
+		for _, c := range q.pool.Take() {
+			q.end(c.Owner.(*pendingCall))
+		}
+	}
+	r := q.task.Rec()
+	if len(q.ready) == 0 { // so the backlog is read in runs
+		q.load(r)
+		return
+	}
+	*r = q.ready[0].rec()
+	q.task.BeginResult(r, q.ready[0].from, q.ready[0].row.Since)
+	q.sendFirst(r)
+}
+
+// load starts the calls of the backlog for which there is room.
+func (q *callQueue) load(r *engine.Rec) {
+	if !q.hasBacklog() || !q.hasRoom() {
+		return
+	}
+	*r = engine.Rec{Input: -1}
+	q.task.SetNode(q.node)
+	for name, value := range q.rows.Range(string(callPrefix(q.loaded)), "\x01") {
+		c, isSkipped := q.parse(name, value), false
+		q.loaded, c.from, c.input = c.number+1, q.backlogFrom, -1
+		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
+			c.input, isSkipped = q.task.Origin(c.row.Topic, c.row.Offset)
+		}
+		if *r = c.rec(); isSkipped && !r.Kept {
+			q.task.BeginResult(r, c.from, c.row.Since)
+			q.rows.Delete(name)
+			q.task.Drop(q.skipped, r)
+			return
+		}
+		q.must([]byte(name), q.prepare(c))
+		if q.start(c); !q.hasRoom() || !q.hasBacklog() || q.isBlocking {
+			return
+		}
+	}
+	q.loaded = q.next
+}
+
+// sendFirst sends the first result that is ready. r is its context.
+func (q *callQueue) sendFirst(r *engine.Rec) {
+	c := q.ready[0]
+	q.ready[0], q.ready = nil, q.ready[1:]
+	delete(q.inMemory, c.number)
+	q.bytes -= c.size()
+	if next := c.behind; next != nil {
+		if next.follows, c.behind = false, nil; next.hasEnded {
+			q.ready = append(q.ready, next)
+		}
+	} else if lane, ok := q.laneOf(c); ok {
+		delete(q.last, string(lane))
+	}
+	if q.task.SetNode(q.node); c.isStored {
+		q.rows.Delete(string(c.name()))
+	}
+	c.send(r)
+}
+
+func (q *callQueue) Save() (from int64) {
+	if from = math.MaxInt64; q.hasBacklog() {
+		from = q.backlogFrom
+	}
+	for _, number := range slices.Sorted(maps.Keys(q.inMemory)) {
+		c := q.inMemory[number]
+		if from = min(from, c.from); !c.isStored {
+			q.put(c.name(), c.value(), c.row.Time)
+			c.isStored = true
+		}
+	}
+	return from
+}
