@@ -25,7 +25,7 @@ func (n *Node) DueClock() string {
 func (t *Task) NoteDue(n *Node) func() {
 	clock, upstream := t.Clock(n.DueClock()), make(map[*Node]bool)
 	n.addUpstream(upstream)
-	return func() {
+	note := func() {
 		due := int64(noTimer)
 		for _, p := range t.eventTimers {
 			if upstream[p.Node] && p.Due != nil && p.Time.Received() >= 0 {
@@ -36,6 +36,15 @@ func (t *Task) NoteDue(n *Node) func() {
 			*clock = -1
 		}
 	}
+	// A partition that a savepoint has added has the clocks of another one, and maybe none of its windows.
+	t.OnBegin(func() error {
+		committed := *clock
+		if note(); *clock != committed {
+			t.hasUncommitted = true
+		}
+		return nil
+	})
+	return note
 }
 
 // GetsRegrouped reports whether a sub-topology reads the results of a node with Regroups. Its tasks

@@ -67,6 +67,8 @@ type WindowAggregate[K comparable, A any] struct {
 	WindowOutput[K, A]
 	Rows state.Windows[K, A]
 	Spec span.Windows
+
+	folding *int64 // start of the window whose aggregate the last stream's functions get
 }
 
 // NewWindowAggregate prepares w for a task.
@@ -244,6 +246,7 @@ func newWindowUpdate[K comparable, V, A any](
 		windowStep: newWindowStep(fold, w.Old), w: w, node: n, late: t.Counter(n, string(processor.Late)),
 		expired: t.Counter(n, string(processor.Expired)),
 	}
+	w.folding = &u.windowStart
 	modify := u.windowStep.update
 	if u.continues = t.Guarded(n); u.continues {
 		modify = u.applyPlanned

@@ -37,6 +37,8 @@ type Decl struct {
 	KeySerdes, ValueSerdes []any
 	// Elements is set if the store has many rows for each key.
 	Elements *Elements
+	// IsIndexed says that another store describes the rows, so only their operator may write them.
+	IsIndexed bool
 	// Retention is how long state is needed, in ms of event time. For a versioned store it is the
 	// history, for a window the time after its start, and for a session the time after its end.
 	// Other kinds of stores have 0.

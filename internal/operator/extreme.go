@@ -1,0 +1,99 @@
+package operator
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/kolkstreams/kolk/internal/element"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/rank"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Extreme describes the minimum or maximum of each group of a table.
+type Extreme[K comparable, V any, S cmp.Ordered] struct {
+	Store   string // name of the store of the scores
+	Key     serde.Serde[K]
+	Score   func(V) S
+	IsMax   bool
+	Results state.Table[K, S]
+	Next    engine.Receive[K, Change[S]]
+}
+
+// Extremes returns the function that keeps the best score of each group. It sends an update only if
+// that changes. As in AggregateTable, the old row is removed even if the new one fails. A row whose
+// score fails was never added, so that failure is not reported again.
+func Extremes[K comparable, V any, S cmp.Ordered](
+	t *engine.Task, n *engine.Node, x Extreme[K, V, S],
+) engine.Receive[K, Change[V]] {
+	var (
+		key                        K
+		row                        V
+		s                          S
+		encoded, name, best, spare []byte
+		c                          Change[S]
+		at                         int64
+	)
+	score, scores := rank.ScoreAt(&s, x.IsMax), &rank.Scores{Rows: rank.RowsOf(t.StoreNamed(x.Store))}
+	step := func(S, int64, bool) (S, int64, bool) { return c.New, at, c.HasNew }
+	// settle updates the result after a score was added, one is gone, or both. They are names or nil.
+	settle := func(r *engine.Rec, k K, added, gone []byte) {
+		c = Change[S]{}
+		if c.Old, at, c.HasOld = x.Results.Lookup(k); c.HasOld {
+			s = c.Old
+			best = score.Append(best[:0])
+		}
+		_, order, _ := element.Cut(added)
+		_, lost, _ := element.Cut(gone)
+		switch {
+		case added != nil && (!c.HasOld || bytes.Compare(order, best) < 0):
+			c.HasNew = true
+		case gone != nil && c.HasOld && bytes.Equal(lost, best) && !bytes.Equal(added, gone):
+			order, c.HasNew = scores.From(gone)
+		default:
+			return
+		}
+		if c.HasNew {
+			score.Set(order)
+			c.New = s
+		}
+		now := r.Time
+		at = max(at, now)
+		x.Results.Modify(k, step)
+		r.Time = at
+		x.Next(r, k, c)
+		r.Time = now
+	}
+	onMemberExpired(t, n, x.Store, x.Key, func(r *engine.Rec, k K, name []byte) { settle(r, k, nil, name) })
+	run := guarded(t, n, func() {
+		s = x.Score(row)
+		if name = score.Append(element.Prefix(name[:0], encoded)); !scores.TakesKey(name, nil) {
+			scores.RefuseKey(key, name, nil)
+		}
+	})
+	encode := guarded(t, n, func() { encoded = encodeKey(encoded, x.Key, key, scores.Rows) })
+	noKeys, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Expired))
+	return func(r *engine.Rec, k K, in Change[V]) {
+		if r.NullKey {
+			t.Drop(noKeys, r)
+			return
+		}
+		if key = k; !encode(r) {
+			return
+		}
+		var added, gone []byte
+		if row = in.Old; in.HasOld && run(nil) && scores.Remove(name) {
+			gone, name, spare = name, spare, name
+		}
+		if row = in.New; in.HasNew && scores.Gone(r.Time) {
+			t.Drop(expired, r)
+		} else if in.HasNew && run(r) {
+			added = name
+			scores.Add(added, r.Time)
+		}
+		t.SetNode(n)
+		settle(r, k, added, gone)
+	}
+}
