@@ -27,8 +27,8 @@ var (
 func openKeyValue[K comparable, V any](d *state.Decl, env state.Env, key, value *codec) state.Live {
 	t := rows.NewTable(d, env)
 	s := &keyValue[K, V]{rows: t, keys: keys[K]{serde: key.serde.(serde.Serde[K]), m: &t.Memory}}
-	s.values.init(&t.Memory, value)
 	t.Types = rows.Types{Fronts: state.Fronts{Processor: s, Operator: s}, Key: key, Value: value}
+	s.values.init(&t.Memory, &t.Types, value)
 	return t
 }
 

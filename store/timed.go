@@ -24,7 +24,7 @@ type timed[K comparable, V any] struct {
 func openTimed[K comparable, V any](d *state.Decl, env state.Env, key, value *codec) *timed[K, V] {
 	t := rows.NewTimed(d, env)
 	s := &timed[K, V]{rows: t, keys: keys[K]{serde: key.serde.(serde.Serde[K]), m: &t.Memory}, ends: d.Ends}
-	s.values.init(&t.Memory, value)
+	s.values.init(&t.Memory, &t.Types, value)
 	t.Key, t.Value, t.CheckKey = key, value, s.keys.check
 	return s
 }
@@ -43,6 +43,13 @@ func (s *timed[K, V]) set(key K, p rows.Place, value V) bool {
 	}
 	var e rows.Entry
 	name := s.keys.encode(key)
+	if c := &s.values; c.kept != nil && s.ends == nil {
+		if c.now = value; c.kept.TakesMoved() {
+			s.rows.Blind(&e, name, p)
+			c.kept.Wrote(c.putCell(&e, c.now, s.rows.Env().Now()))
+			return true
+		}
+	}
 	b := s.values.prepare(name, value)
 	s.rows.Blind(&e, name, p)
 	s.values.put(&e, value, b, s.rows.Env().Now())

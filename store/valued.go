@@ -15,16 +15,36 @@ type values[V any] struct {
 	cells   []V
 	isPlain bool // each write goes into a cell: see keepsDecoded
 	buf     []byte
+	// kept is set for the store of an aggregation whose values are not plain. It works on now and before.
+	kept        *rows.Keeper
+	now, before V
 }
 
-func (c *values[V]) init(m *rows.Memory, value *codec) {
+func (c *values[V]) init(m *rows.Memory, t *rows.Types, value *codec) {
 	c.serde, c.m = value.serde.(serde.Serde[V]), m
 	c.isPlain = keepsDecoded(c.serde)
 	m.SetCells(c)
+	t.NewKeeper = func() *rows.Keeper {
+		if !c.isPlain {
+			c.kept = rows.NewKeeper(m, value, &c.now, &c.before)
+		}
+		return c.kept
+	}
 }
 
-// get returns the value that a read of the store has found.
-func (c *values[V]) get(name, value []byte, cell int32, ok bool) (v V) {
+// get returns the value that a read of the store has found, as a copy.
+func (c *values[V]) get(name, value []byte, cell int32, ok bool) V {
+	if c.kept == nil {
+		return c.read(name, value, cell, ok)
+	}
+	if c.now = c.read(name, value, cell, ok); !ok {
+		value, cell = nil, rows.NoCell
+	}
+	c.kept.Read(cell, len(value))
+	return c.now
+}
+
+func (c *values[V]) read(name, value []byte, cell int32, ok bool) (v V) {
 	switch {
 	case !ok:
 		return v
@@ -58,29 +78,55 @@ func (c *values[V]) prepare(name []byte, v V) []byte {
 
 // put sets the value of an entry as part of the open transaction.
 func (c *values[V]) put(e *rows.Entry, v V, prepared []byte, at int64) {
-	if !c.isPlain {
+	if c.isPlain {
+		c.putCell(e, v, at)
+	} else {
 		c.m.Write(e, prepared, at)
-	} else if i := c.m.WriteCell(e, at); int(i) < len(c.cells) {
+	}
+}
+
+func (c *values[V]) putCell(e *rows.Entry, v V, at int64) int32 {
+	i := c.m.WriteCell(e, at)
+	if int(i) < len(c.cells) {
 		c.cells[i] = v
 	} else {
 		c.cells = append(c.cells, v)
 	}
+	return i
 }
 
 // modify replaces the value that Open has read by the result of f.
 func (c *values[V]) modify(
 	e *rows.Entry, value []byte, cell int32, at int64, ok bool, f func(old V, at int64, ok bool) (V, int64, bool),
 ) {
-	v, at, keep := f(c.get(e.Name(), value, cell, ok), at, ok)
-	if !keep {
-		c.m.Write(e, nil, at)
-		return
+	v, k := c.read(e.Name(), value, cell, ok), c.kept
+	if k != nil {
+		c.now = v
+		k.Lend(cell, len(value))
+		v, c.before = c.now, c.now
 	}
-	c.put(e, v, c.prepare(e.Name(), v), at)
+	v, at, keep := f(v, at, ok)
+	if cell = rows.NoCell; k != nil {
+		c.now = v
+	}
+	switch {
+	case !keep:
+		c.m.Write(e, nil, at)
+	case k != nil && k.Takes(e, ok):
+		cell = c.putCell(e, c.now, at)
+	default:
+		c.put(e, v, c.prepare(e.Name(), v), at)
+	}
+	if k != nil {
+		k.Wrote(cell)
+	}
 }
 
 // Encoded implements rows.Cells.
 func (c *values[V]) Encoded(cell int32) ([]byte, error) {
+	if err := c.kept.Err(); err != nil {
+		return nil, err
+	}
 	b, err := c.serde.Encode(c.buf[:0], c.cells[cell])
 	if b != nil {
 		c.buf = b
@@ -88,8 +134,17 @@ func (c *values[V]) Encoded(cell int32) ([]byte, error) {
 	return b, err
 }
 
+// Drop implements rows.Cells.
+func (c *values[V]) Drop(cell int32) {
+	clear(c.cells[cell : cell+1])
+	c.kept.Drop(cell)
+}
+
 // Reset implements rows.Cells.
 func (c *values[V]) Reset() {
+	var zero V
+	c.now, c.before = zero, zero
+	c.kept.Reset()
 	if c.cells = rows.Emptied(c.cells); cap(c.buf) > mostScratch {
 		c.buf = nil
 	}
@@ -99,7 +154,9 @@ func (c *values[V]) Reset() {
 const mostScratch = 1 << 20
 
 // Held implements rows.Cells.
-func (c *values[V]) Held() int64 { return int64(cap(c.cells)) * int64(unsafe.Sizeof(*new(V))) }
+func (c *values[V]) Held() int64 {
+	return int64(cap(c.cells))*int64(unsafe.Sizeof(c.now)) + c.kept.Held()
+}
 
 // keepsDecoded reports whether the open transaction keeps values of the type decoded. It does so
 // only for types without pointers. Through a pointer, map or slice, a caller could change the value

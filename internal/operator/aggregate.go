@@ -65,7 +65,8 @@ func Aggregate[K comparable, V, A any](
 	t *engine.Task, n *engine.Node, rows state.Table[K, A], fold Fold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, V] {
-	in, isNull := newInputFilter[K, V](t, n), IsNull[A]()
+	in, isNull, kept := newInputFilter[K, V](t, n), IsNull[A](), keep(t, n, rows, false)
+	fold.Add = ownValues(kept, fold.Add)
 	var (
 		key    K
 		value  V
@@ -101,6 +102,7 @@ func Aggregate[K comparable, V, A any](
 		}
 		key, value, ts, c = k, v, r.Time, Change[A]{}
 		if readsOld {
+			kept.SkipOld()
 			c.Old, _, c.HasOld = rows.Lookup(k)
 		}
 		if !run(r) {

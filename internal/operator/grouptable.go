@@ -79,7 +79,8 @@ func AggregateTable[K comparable, V, A any](
 	t *engine.Task, n *engine.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, Change[V]] {
-	noKeys, isNull := t.Counter(n, string(processor.NullKey)), IsNull[A]()
+	noKeys, isNull, kept := t.Counter(n, string(processor.NullKey)), IsNull[A](), keep(t, n, rows, false)
+	fold.Add, fold.Remove = ownValues(kept, fold.Add), ownValues(kept, fold.Remove)
 	var (
 		key    K
 		change Change[V]
@@ -141,6 +142,7 @@ func AggregateTable[K comparable, V, A any](
 		now := r.Time
 		key, ts, c = k, now, Change[A]{}
 		if readsOld {
+			kept.SkipOld()
 			c.Old, _, c.HasOld = rows.Lookup(k)
 		}
 		if !apply(r, in) {

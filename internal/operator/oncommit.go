@@ -108,6 +108,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 // Flush sends the held updates, in the order in which the rows first changed. The updates have no
 // headers. With skipsAbsent, a row that was added and deleted since the last commit is left out.
 func (h *CommitBuffer[K, V]) Flush() {
+	settle(h.task)
 	r := h.task.Rec()
 	previous := *r
 	for i := range h.rows {

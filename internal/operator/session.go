@@ -63,6 +63,7 @@ func AggregateSessions[K comparable, V, A any](
 	t := s.task
 	noKeys, late, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
 		t.Counter(n, string(processor.Expired))
+	keep(t, n, s.Rows, true)
 	cut := t.Misses(n, string(processor.Cut), "")
 	m := &merger[K, V, A]{fold: fold, isNull: IsNull[A]()}
 	m.limit, m.limited = s.Spec.Limit()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store"
 )
 

@@ -55,6 +55,8 @@ type Cells interface {
 	// Encoded returns the encoded value, or nil if the serde writes it as null. It is valid until
 	// the next call.
 	Encoded(cell int32) ([]byte, error)
+	// Drop lets go of the value of a cell that is no longer needed.
+	Drop(cell int32)
 	// Reset removes all cells.
 	Reset()
 	// Held returns the memory of the cells, in bytes.

@@ -16,6 +16,9 @@ type Codec interface {
 type Types struct {
 	state.Fronts
 	Key, Value Codec
+	// NewKeeper makes the front keep aggregates decoded. It returns nil if the front does so anyway.
+	NewKeeper func() *Keeper
+	keeper    *Keeper
 }
 
 // decodeEdit decodes a correction. An old value that cannot be decoded may be the reason for it.

@@ -91,8 +91,12 @@ func (m *Memory) read(row packed.Row) (value []byte, cell int32, at int64, ok bo
 // the changelog gets even if there was no entry.
 func (m *Memory) Write(e *Entry, value []byte, at int64) {
 	i := m.write(e, at, value != nil)
-	if m.open.list[i].cell = NoCell; value == nil {
-		m.open.list[i].value = nil
+	c := &m.open.list[i]
+	if c.cell != NoCell {
+		m.cells.Drop(c.cell)
+	}
+	if c.cell = NoCell; value == nil {
+		c.value = nil
 		return
 	}
 	m.keep(i, value, at)

@@ -21,6 +21,13 @@ func WithNotices(ctx context.Context, notice func(subject, problem, remedy strin
 	return context.WithValue(ctx, listenerKey{}, &listener{ctx, notice})
 }
 
+// Notice sets a notice in the application of ctx, if there is one, until it stops.
+func Notice(ctx context.Context, subject, problem, remedy string) {
+	if l, ok := ctx.Value(listenerKey{}).(*listener); ok {
+		l.notice(subject, problem, remedy)
+	}
+}
+
 // Topic stands for the keys or the values of a user's topic. Many goroutines may use it.
 type Topic struct {
 	Name string
