@@ -100,24 +100,33 @@ func (c *base) ForwardTo[K3 comparable, V3 any](out Output[K3, V3], r Record[K3,
 // Store opens a store whose handle was passed to Stream.Process. Call it in Init. If the handle was
 // not passed, the task ends with an error.
 func (c *base) Store[W any](h store.Handle[W]) W {
+	s, ok := c.connected(h.Name()).Opened(h).(W)
+	if !ok {
+		c.failTypes(h.Name())
+	}
+	return s
+}
+
+// connected returns the task if the processor may open a store, and else ends it.
+func (c *base) connected(name string) *engine.Task {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
-	if h.Name() == "" {
+	if name == "" {
 		t.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store", n.Name))
 	}
-	if !slices.Contains(n.Stores, h.Name()) {
+	if !slices.Contains(n.Stores, name) {
 		has := "none"
 		if len(n.Stores) > 0 {
 			has = strings.Join(n.Stores, ", ")
 		}
 		t.Fatal(fmt.Errorf("processor %q (%s) opens store %q, which is not connected to it (it has %s): hand the store to "+
-			"Process", n.Name, n.Place, h.Name(), has))
+			"Process", n.Name, n.Place, name, has))
 	}
-	s, ok := t.Opened(h).(W)
-	if !ok {
-		t.Fatal(fmt.Errorf("processor %q opens store %q with other types than it was declared with: use the same handle "+
-			"in both places", n.Name, h.Name()))
-	}
-	return s
+	return t
+}
+
+func (c *base) failTypes(name string) {
+	engine.TaskOf(&c.contextNode).Fatal(fmt.Errorf("processor %q opens store %q with other types than it was declared "+
+		"with: use the same handle in both places", engine.NodeOf(&c.contextNode).Name, name))
 }
 
 // Every calls f at intervals of d until the timer is stopped or the processor is closed. d is in

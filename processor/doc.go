@@ -31,6 +31,9 @@
 // is aborted, the task makes new processors. So nothing that a processor remembered from undone
 // records stays. Whatever must survive belongs in a store.
 //
+// For state that grows with the records of a key, use store.NewMap or store.NewList. For a deadline
+// of each key, use store.NewTimers and Context.Timers.
+//
 // A FixedKeyProcessor cannot change the keys of its records. So the operators behind it need no
 // repartition topic.
 package processor

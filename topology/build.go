@@ -329,9 +329,14 @@ func (p *subTopology) rounds() []int {
 	for _, n := range slices.Backward(p.nodes) { // a node is declared after its parents
 		after := first[n]
 		for i, d := range p.stores {
-			if n.changes(d) {
-				out[i], after = max(out[i], first[n]), first[n]+1
+			if !n.changes(d) {
+				continue
 			}
+			round := first[n]
+			if d.Kind == "timers" { // a timer may be gone only when what it has written is there
+				round++
+			}
+			out[i], after = max(out[i], round), max(after, round+1)
 		}
 		for _, parent := range n.parents {
 			first[parent] = max(first[parent], after)

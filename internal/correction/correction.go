@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/element"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -61,6 +62,8 @@ func (x *correction) parse(ctx context.Context) (err error) {
 			"produce the row, or a tombstone, to that topic", d.Name, x.store.Changelog)
 	case x.store.IsInternal || d.Derived || d.Read == nil:
 		return fmt.Errorf("only its operator can write store %q; its entries expire, or follow the table upstream", d.Name)
+	case d.Elements != nil && x.Op == Set:
+		return fmt.Errorf("only its processor can set the elements of store %q; `state erase` deletes all of a key", d.Name)
 	case !x.Window.IsZero() && !x.store.IsWindowed():
 		return invalid{fmt.Errorf("store %q has no windows; leave --window out", d.Name)}
 	case x.Window.IsZero() && x.store.IsWindowed() && x.Op == Set:
@@ -173,6 +176,10 @@ func (x *correction) look(ask func(*state.Question, visitor) error) (found []sta
 	if x.store.IsWindowed() || x.store.Decl.Kind == "versioned" && x.Op == Erase {
 		q = state.Question{Op: state.OpFetch, Key: x.key, Hi: math.MaxInt64}
 	}
+	hasElements := x.store.Element != nil
+	if prefix := element.Prefix(nil, x.key); hasElements {
+		q = state.Question{Op: state.OpRange, From: prefix, To: element.After(prefix)}
+	}
 	if !x.Window.IsZero() {
 		q.Lo, q.Hi = x.Window.UnixMilli(), x.Window.UnixMilli()
 	}
@@ -180,14 +187,18 @@ func (x *correction) look(ask func(*state.Question, visitor) error) (found []sta
 	fits := func() bool { return len(found) <= mostEntries && size <= mostBytes }
 	err = ask(&q, func(f state.Found) bool {
 		if x.Window.IsZero() || f.Lo == q.Lo {
-			f.Key, f.Value = x.key, append([]byte{}, f.Value...)
+			name := x.key
+			if hasElements {
+				name = bytes.Clone(f.Key)
+			}
+			f.Key, f.Value = name, append([]byte{}, f.Value...)
 			found, size = append(found, f), size+len(f.Key)+len(f.Value)
 		}
 		return fits()
 	})
 	if !fits() {
 		return nil, fmt.Errorf("the key has more than %d entries or %d MiB, too much for one transaction; "+
-			"erase single ones with --window, or let them expire", mostEntries, mostBytes>>20)
+			"let them expire, or erase single windows with --window", mostEntries, mostBytes>>20)
 	}
 	return found, err
 }
@@ -208,7 +219,9 @@ func (x *correction) digest() string {
 	h := sha256.New()
 	for _, f := range x.found {
 		fmt.Fprintln(h, f.At, f.Lo, f.Hi, len(f.Value))
-		h.Write(f.Value)
+		if h.Write(f.Value); x.store.Element != nil {
+			h.Write(f.Key)
+		}
 	}
 	return fmt.Sprintf("%.8x", h.Sum(nil))
 }

@@ -47,7 +47,8 @@ func CutIndex(name []byte) (at int64, rest []byte, ok bool) {
 	return int64(binary.BigEndian.Uint64(name[1:]) ^ flippedSign), name[indexHead:], true
 }
 
-// IsAuxiliary reports whether a name is that of a header or an index row. People are not shown these.
+// IsAuxiliary reports whether a name is that of a header or an index row. People are not shown
+// these.
 func IsAuxiliary(name []byte) bool { return len(name) > 0 && name[0] >= header }
 
 // End returns a name after those of all elements, and before all auxiliary rows.

@@ -2,12 +2,12 @@ package engine
 
 import "slices"
 
-// A Schedule is a set of timers that a store keeps. A timer is deleted in the transaction in which it
-// fires, so the store says what is left after a step, an abort or a move.
+// A Schedule is a set of timers that a store keeps. A timer is deleted in the transaction in which
+// it fires, so the store says what is left after a step, an abort or a move.
 //
 // Stream time does not jump over such a timer. Before a record moves it, it goes to each timer in
-// between. So timers and records come in the order of their times, and a timer finds the entries that
-// had not expired at its time.
+// between. So timers and records come in the order of their times, and a timer finds the entries
+// that had not expired at its time.
 type Schedule struct {
 	Store string
 	Kind  ClockKind
@@ -63,8 +63,8 @@ func (t *Task) fireScheduled(kind ClockKind, now int64) {
 	}
 }
 
-// reachScheduled moves stream time to the first timer, if that is due by a time, and does what is due
-// then. from is as for beginStep.
+// reachScheduled moves stream time to the first timer, if that is due by a time, and does what is
+// due then. from is as for beginStep.
 func (t *Task) reachScheduled(by, from int64) bool {
 	s, due := t.nextScheduled(StreamClock)
 	if s == nil || due > by {

@@ -35,6 +35,8 @@ func parameters(kind string) (names []string, isTime bool) {
 		return []string{"key", "from", "to"}, true
 	case "versioned":
 		return []string{"key", "at"}, true
+	case "map", "list", "timers":
+		return []string{"key"}, false
 	}
 	return []string{"key", "from", "to", "prefix"}, false
 }

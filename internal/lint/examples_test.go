@@ -20,6 +20,9 @@ var shared = map[string]map[string]string{
 	"store": {
 		"NewKeyValue":  "Bound_Expect InMemory Changelog",
 		"NewVersioned": "FiniteKeys",
+		"NewMap":       "Map_Get Map_Put Map_Delete Map_Len Map_All Map_Clear",
+		"NewList":      "List_Append List_At List_RemoveFirst List_RemoveLast List_Len List_All List_Backward List_Clear",
+		"NewTimers":    "Timers_Set Timers_Get Timers_Cancel",
 	},
 	"processor": {
 		"": "Context_Forward Timer_Stop Record_WithValue",

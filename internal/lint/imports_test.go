@@ -58,7 +58,7 @@ var rules = map[string]rule{
 	},
 	"internal/correction": {
 		production: "internal/cluster internal/control internal/engine internal/instance internal/serve internal/state " +
-			"internal/text internal/worker changelog",
+			"internal/element internal/text internal/worker changelog",
 	},
 	"internal/extsort":         {},
 	"internal/diff":            {production: "internal/extsort"},
@@ -74,6 +74,7 @@ var rules = map[string]rule{
 		production: "changelog serde serde/registry internal/admin internal/buffer internal/engine internal/extsort " +
 			"internal/element internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
+	"internal/collection": {production: "internal/element internal/rows internal/state"},
 	"internal/rows": {
 		production: "serde internal/bloom internal/packed internal/segment internal/state",
 		tests:      "store/memstore internal/state/statetest",
@@ -96,13 +97,14 @@ var rules = map[string]rule{
 	"serde/jsonschema":            {production: "internal/usertopic internal/lenient serde serde/registry internal/shape", tests: public + "serde/registry/registrytest"},
 	"window":                      {production: "serde internal/span", tests: public},
 	"store": {
-		production: "internal/stale serde window internal/seal internal/span internal/state internal/rows",
-		tests:      public + everyStore,
+		production: "internal/stale serde window internal/seal internal/span internal/state internal/rows " +
+			"internal/collection internal/element",
+		tests: public + everyStore + "internal/state/statetest",
 	},
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
 	"store/badgerstore": {production: "internal/diskfree internal/extsort internal/state", tests: "store/storetest store/memstore"},
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
-	"processor":         {production: "serde window store internal/engine", tests: public + everyStore + "internal/state"},
+	"processor":         {production: "serde window store internal/collection internal/engine internal/state", tests: public + everyStore},
 	"internal/operator": {
 		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/rows internal/buffer",
 		tests:      everyStore,

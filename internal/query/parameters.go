@@ -20,6 +20,8 @@ func parametersOf(kind string) []string {
 		return []string{"key", "from", "to", "limit"}
 	case "versioned":
 		return []string{"key", "at", "limit"}
+	case "map", "list", "timers":
+		return []string{"key", "element", "limit", "cursor"}
 	}
 	return []string{"key", "from", "to", "prefix", "limit", "cursor"}
 }
@@ -28,12 +30,15 @@ func parametersOf(kind string) []string {
 // ones, and those of other kinds of stores. It returns the names of all other unknown parameters.
 // They pass, because they may be for a proxy or for Authorize.
 func checkParameters(q url.Values, kind string) (ignored []string, err error) {
-	known := parametersOf(kind)
+	known, selectors := parametersOf(kind), []string{"key", "from", "to", "prefix", "at", "cursor"}
+	if slices.Contains(known, "element") {
+		selectors = append(selectors, "element")
+	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		if slices.Contains(known, name) {
 			continue
 		}
-		for _, meant := range []string{"key", "from", "to", "prefix", "at", "cursor"} {
+		for _, meant := range selectors {
 			if letters(name) == letters(meant) {
 				return nil, fmt.Errorf("%w: there is no parameter %q; this store takes %s", state.ErrQuestion, name,
 					strings.Join(known, ", "))

@@ -5,8 +5,9 @@ import "github.com/kolkstreams/kolk/internal/element"
 // Elements describes a store with many rows for each key, named as package element says. The key
 // serde and DecodeKey of its Decl are those of the record's key alone.
 type Elements struct {
-	// Serde is the serde of the elements, and the value serde of the Decl is that of their values. If
-	// it is nil, only the operator understands them: people see bytes, and nothing converts them.
+	// Serde is the serde of the elements, and the value serde of the Decl is that of their values.
+	// If it is nil, only the operator understands them: people see bytes, and nothing converts
+	// them.
 	Serde any
 }
 
@@ -18,5 +19,6 @@ func (d *Decl) RecordKey(name []byte) []byte {
 	return name
 }
 
-// IsAuxiliary reports whether a row is a header or an index, which has no value of the store's serde.
+// IsAuxiliary reports whether a row is a header or an index, which has no value of the store's
+// serde.
 func (d *Decl) IsAuxiliary(name []byte) bool { return d.Elements != nil && element.IsAuxiliary(name) }

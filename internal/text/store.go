@@ -51,7 +51,7 @@ func newStore(ctx context.Context, d *state.Decl, at serde.Target) *Store {
 		tail: map[string]int{"window": windowTail, "join": windowTail, "session": sessionTail}[d.Kind]}
 	var key, value any
 	switch {
-	case len(d.KeySerdes) != 1: // subscriptions
+	case len(d.KeySerdes) != 1 && d.Elements == nil: // subscriptions
 	case d.Kind == "join":
 		key, value = d.KeySerdes[0].(shape.Wrapper).WrappedSerde(), d.ValueSerdes[0].(shape.Wrapper).WrappedSerde()
 	case d.Kind == "suppress" || d.Cell > 0 || d.Elements != nil && d.Elements.Serde == nil:

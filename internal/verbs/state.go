@@ -122,7 +122,7 @@ func (r *stateReader) read(cmd *cobra.Command, stores []string, online func(*ser
 }
 
 func stateGetCommand(e *Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "get STORE KEY", Short: "Print the entry of a key, or its windows",
+	cmd := &cobra.Command{Use: "get STORE KEY", Short: "Print the entry of a key, or its windows or elements",
 		Args: cobra.ExactArgs(2)}
 	r := newStateReader(e, cmd, 0)
 	cmd.Flags().String("from", "", "only windows that start at this `time` or later")
@@ -165,6 +165,9 @@ func entryTable(out *output.Printer, kind string) (*output.Table, func(inspect.R
 	case "window", "session", "join":
 		t := out.Table("key", "start", "end", "value", "time")
 		return t, func(r inspect.Row) { t.Row(r.Key, r.Start, r.End, r.Value, r.Time) }
+	case "map", "list", "timers":
+		t := out.Table("key", "element", "value", "time")
+		return t, func(r inspect.Row) { t.Row(r.Key, r.Element, r.Value, r.Time) }
 	case "versioned":
 		t := out.Table("key", "value", "from", "to")
 		return t, func(r inspect.Row) { t.Row(r.Key, r.Value, r.From, r.To) }

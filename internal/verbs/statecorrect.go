@@ -129,6 +129,8 @@ func showCorrected(out *output.Printer, p *correction.Plan) {
 		out.Say("no entry of this key")
 	} else if !p.Before[0].Start.IsZero() {
 		kind = "window"
+	} else if p.Before[0].Element != nil {
+		kind = "map"
 	}
 	t, add := entryTable(out, kind)
 	for _, row := range p.Before {

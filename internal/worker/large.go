@@ -58,8 +58,8 @@ func (t *Task) tooLarge(slot int, e *exactlyonce.ProduceError) error {
 		t.largeRemedy(d, int64(e.RecordSize)))
 }
 
-// largeRemedy returns what to do about an entry that outgrows a size. Clients read the limit of a topic
-// when they start.
+// largeRemedy returns what to do about an entry that outgrows a size. Clients read the limit of a
+// topic when they start.
 func (t *Task) largeRemedy(d *state.Decl, size int64) string {
 	const less = "keep less in one entry, such as a sum and not a list, or a row for each element with " +
 		"store.NewMap or store.NewList"

@@ -121,7 +121,7 @@ func compacts(decl *state.Decl) bool {
 	case "keyvalue", "window", "session", "suppress", "unmatched":
 		return true
 	}
-	return false
+	return decl.Elements != nil
 }
 
 // feed gives a task the new records of its inputs that it may read.

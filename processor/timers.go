@@ -1,0 +1,52 @@
+package processor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/collection"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/store"
+)
+
+// Timers opens a store of timers whose handle was passed to Stream.Process, and calls f for each
+// timer when the clock reaches its time. Call it in Init, once for a handle. Otherwise the task
+// ends with an error.
+//
+// These timers are state: they survive aborts, crashes and moves, and fire in the transaction that
+// deletes them. They fire in the order of their times. With StreamTime, a timer fires before the
+// record that moves stream time to it or past it. Behind a repartition topic stream time follows a
+// watermark, so later records may come first. If f fails, the policy of the processor decides, and
+// Skip drops the timer.
+func (c *base) Timers[K comparable](
+	h store.TimersHandle[K], clock Clock, f func(key K, name string, at time.Time) error,
+) *store.Timers[K] {
+	t := c.connected(h.Name())
+	timers, ok := t.Opened(h).(*store.Timers[K])
+	if !ok {
+		c.failTypes(h.Name())
+	}
+	keyOf := state.Typed(t.Store(h)).(func([]byte) K)
+	c.schedule(h.Name(), clock, func(key, name []byte, at int64) error { return f(keyOf(key), string(name), instant(at)) })
+	return timers
+}
+
+// schedule lets the task fire the timers of a store.
+func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at int64) error) {
+	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
+	timers := t.StoreNamed(name).(*collection.Timers)
+	s := engine.Schedule{Store: name, Node: n, Due: &timers.Due, Fire: func() error { return timers.Fire(f) }}
+	if clock == WallTime {
+		s.Kind = engine.WallClock
+	}
+	switch {
+	case !t.IsPaused():
+		t.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
+			"open them in Init", n.Name, name))
+	case !t.AddSchedule(s):
+		t.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
+			"function", n.Name, name))
+	}
+	timers.Start()
+}
