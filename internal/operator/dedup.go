@@ -94,18 +94,18 @@ func (d *dedup[ID]) markOf(r *engine.Rec) mark {
 func (d *dedup[ID]) isDuplicate(id ID, at int64, m mark) bool {
 	cell := at - at%d.width
 	d.rows.seek(id)
-	if _, value, ok := d.rows.Find(cell); ok {
+	if _, value, ok := d.rows.set.Find(cell); ok {
 		// Without transactions, the entry can survive a crash in which the record's output is lost.
 		// So the record that the entry names passes again.
 		return m == mark{} || d.rows.mark(value) != m
 	}
 	if cell > 0 {
-		if first, _, ok := d.rows.Find(cell - d.width); ok && first >= at-d.horizon {
+		if first, _, ok := d.rows.set.Find(cell - d.width); ok && first >= at-d.horizon {
 			return true
 		}
 	}
 	if later := span.Add(cell, d.width); later <= d.clock.Received() {
-		if first, _, ok := d.rows.Find(later); ok && first <= span.Add(at, d.horizon) {
+		if first, _, ok := d.rows.set.Find(later); ok && first <= span.Add(at, d.horizon) {
 			return true
 		}
 	}
@@ -113,33 +113,30 @@ func (d *dedup[ID]) isDuplicate(id ID, at int64, m mark) bool {
 	// expired only after a crash without transactions, if the store is ahead of the clock. The
 	// output of such a record may have been lost. So the record passes without an entry.
 	d.value = m.append(d.value[:0])
-	d.rows.Add(cell, at, d.value)
+	d.rows.set.Add(cell, at, d.value)
 	return false
 }
 
 // ids is the store of a task. It encodes the ids.
 type ids[ID comparable] struct {
-	*seen.Set
+	set     *seen.Set
 	serde   serde.Serde[ID]
 	scratch []byte
 }
 
 func (s *ids[ID]) seek(id ID) {
 	b, err := s.serde.Encode(s.scratch[:0], id)
-	switch {
-	case err != nil:
-		s.Refuse("encode key %v: %w", id, err)
-	case b == nil:
-		s.Refuse("key %v is null to its serde, and a store has no null keys", id)
+	if !s.set.Rows.TakesKey(b, err) {
+		s.set.Rows.RefuseKey(id, b, err)
 	}
 	s.scratch = b
-	s.Seek(b)
+	s.set.Seek(b)
 }
 
 func (s *ids[ID]) mark(value []byte) mark {
 	m, err := parseMark(value)
 	if err != nil {
-		s.Fail("decode the value of key %x: %w", s.scratch, err)
+		s.set.Rows.Fail("decode the value of key %x: %w", s.scratch, err)
 	}
 	return m
 }
@@ -206,7 +203,9 @@ func DedupStore[ID comparable](name string, horizon int64, id serde.Serde[ID], o
 	d.IsLate = func(at, streamTime int64) bool { return at < span.Sub(streamTime, horizon) }
 	of := *d
 	open := func(env state.Env, id serde.Serde[ID]) state.Live {
-		return &ids[ID]{Set: seen.Open(&of, env), serde: id}
+		set := seen.Open(&of, env)
+		set.Operator = &ids[ID]{set: set, serde: id}
+		return set
 	}
 	d.Read = nil // users have no handle to read the store with
 	d.Open = func(env state.Env) state.Live { return open(env, id) }
