@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -204,6 +205,7 @@ type windowUpdate[K comparable, V, A any] struct {
 	windowStart   int64 // start of the window
 	windowEnd     int64
 	admitted      bool
+	kept          *rows.Keeper
 	run           func(*engine.Rec) bool
 
 	// If continues is true, the policy lets the task continue after a failed record. Then the
@@ -242,9 +244,11 @@ func newWindowUpdate[K comparable, V, A any](
 	w *WindowAggregate[K, A], n *engine.Node, fold Fold[K, V, A],
 ) *windowUpdate[K, V, A] {
 	t := w.task
+	kept := keep(t, n, w.Rows, w.Spec.Kind() == span.Sliding)
+	fold.Add = ownValues(kept, fold.Add)
 	u := &windowUpdate[K, V, A]{
 		windowStep: newWindowStep(fold, w.Old), w: w, node: n, late: t.Counter(n, string(processor.Late)),
-		expired: t.Counter(n, string(processor.Expired)),
+		expired: t.Counter(n, string(processor.Expired)), kept: kept,
 	}
 	w.folding = &u.windowStart
 	modify := u.windowStep.update
@@ -280,6 +284,7 @@ func (u *windowUpdate[K, V, A]) apply(r *engine.Rec, start, end int64) bool {
 		u.nextPlanned++
 	}
 	if u.old && u.isMutable {
+		u.kept.SkipOld()
 		if u.c.Old, _, u.c.HasOld = w.Rows.Lookup(u.key, start); !u.c.HasOld && u.seeded {
 			u.c.Old, _, u.c.OldIsInitial = w.Rows.Lookup(u.key, u.seedStart)
 		}

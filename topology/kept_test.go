@@ -1,0 +1,291 @@
+package topology_test
+
+import (
+	"context"
+	"encoding/json/v2"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+type basket struct {
+	Seen      map[string]int
+	Run, Best []int
+	Notes     [][]byte
+	Mean      float64
+}
+
+// fill does what works if the aggregate is decoded for each record, and may not if it stays decoded.
+func fill(_ string, v []byte, a basket) basket {
+	op, arg, _ := strings.Cut(string(v), " ")
+	if a.Seen == nil && len(a.Run) == 0 { // only for a new key
+		a.Seen = map[string]int{}
+	}
+	switch op {
+	case "clear":
+		return basket{Run: []int{0}} // JSON makes the nil map a map
+	case "see":
+		a.Seen[arg]++
+	case "run":
+		a.Run = append(a.Run, len(a.Run))
+	case "best":
+		a.Best = a.Run
+	case "again":
+		a.Run = append(a.Run[:0], 7)
+	case "note":
+		a.Notes = append(a.Notes, v) // the buffer of v is used again
+	case "panic":
+		a.Seen["damaged"]++
+		clear(a.Run)
+		panic("half done")
+	case "nan":
+		a.Seen["damaged"]++
+		a.Mean = math.NaN()
+	}
+	return a
+}
+
+func spoil(a basket) {
+	clear(a.Seen)
+	clear(a.Run)
+}
+
+func asJSON(a basket) string {
+	b, _ := serde.JSON[basket]().Encode(nil, a)
+	return string(b)
+}
+
+var (
+	basketOps = topology.NewTopic("in", serde.String(), serde.String())
+	baskets   = serde.JSON[basket]()
+)
+
+func basketsByKey(b *topology.Builder) topology.Grouped[string, []byte] {
+	var buffer []byte
+	return b.Stream(basketOps).MapValues(func(op string) []byte {
+		buffer = append(buffer[:0], op...)
+		return buffer
+	}).GroupByKey()
+}
+
+// update is what an operator downstream has got: the values themselves, and their JSON at that time.
+type update struct {
+	key      string
+	old, new *basket
+	was      [2]string
+}
+
+// Whatever is kept decoded, results are those of a loop that encodes the aggregate for each record.
+// Operators downstream keep or spoil what they get.
+func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
+	for seed := range uint64(400) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		onCommit, skips, spoils, shape := seed&1 != 0, seed&2 != 0, seed&4 != 0, seed>>3%4
+		var got []update
+		take := func(key string, c topology.Change[basket]) string {
+			u := update{key: key, old: c.Old, new: c.New}
+			for i, a := range []*basket{c.Old, c.New} {
+				if a != nil {
+					if u.was[i] = asJSON(*a); spoils {
+						spoil(*a)
+					}
+				}
+			}
+			got = append(got, u)
+			return ""
+		}
+		w := run(t, func(b *topology.Builder) { declareBaskets(b, shape, onCommit, take) }, func(w *world) {
+			if skips {
+				w.env.OnProcess = engine.Policy{Kind: engine.Skip}
+			}
+		})
+		ops := []string{"clear", "see a", "see b", "see a", "run", "run", "run", "best", "again", "note x", "note y"}
+		if skips {
+			ops = append(ops, "panic", "nan")
+		}
+		var want []update
+		now, committed, sent := map[string]string{}, map[string]string{}, 0
+		for range 60 {
+			key, op := string(rune('a'+rng.IntN(2))), ops[rng.IntN(len(ops))]
+			w.send("in", key+"="+op+"@5")
+			if op != "panic" && op != "nan" {
+				var a basket
+				_ = json.Unmarshal([]byte(now[key]), &a)
+				u := update{key: key, was: [2]string{now[key], asJSON(fill(key, []byte(op), a))}}
+				if i := slices.IndexFunc(want[sent:], func(u update) bool { return u.key == key }); i >= 0 && onCommit {
+					want[sent+i].was[1] = u.was[1]
+				} else {
+					want = append(want, u)
+				}
+				now[key] = u.was[1]
+			}
+			switch rng.IntN(16) {
+			case 0:
+				if err := w.tasks[0].Rollback(); err != nil {
+					t.Fatal(err)
+				}
+				now, want, got = map[string]string{"a": committed["a"], "b": committed["b"]}, want[:sent], got[:sent]
+			case 1:
+				w.commit()
+				committed, sent = map[string]string{"a": now["a"], "b": now["b"]}, len(want)
+			}
+		}
+		w.commit()
+		checkUpdates(t, seed, got, want, spoils)
+		logged := map[string]string{}
+		for _, e := range w.changelogs["baskets"] {
+			logged[string(e.key[:1])] = string(e.value)
+		}
+		if logged["a"] != now["a"] || logged["b"] != now["b"] {
+			t.Fatalf("seed %d: the changelog has %v, want %v", seed, logged, now)
+		}
+	}
+}
+
+func declareBaskets(b *topology.Builder, shape uint64, onCommit bool, take func(string, topology.Change[basket]) string) {
+	g := basketsByKey(b)
+	if shape == 0 {
+		table := g.Aggregate("baskets", baskets, store.FiniteKeys(9), fill)
+		if onCommit {
+			table = table.OnCommit()
+		}
+		table.Changes(take)
+		return
+	}
+	var table topology.WindowTable[string, basket]
+	switch shape {
+	case 1:
+		table = g.Windowed(window.Tumbling(time.Second)).Aggregate("baskets", baskets, fill)
+	case 2:
+		table = g.Cogroup(fill).Windowed(window.Tumbling(time.Second)).Aggregate("baskets", baskets)
+	default:
+		later := func(_ string, _, later basket) basket { return later }
+		table = g.Sessions(window.Sessions(time.Second)).Aggregate("baskets", baskets, fill, later)
+	}
+	if onCommit {
+		table = table.OnCommit()
+	}
+	table.Changes(func(k window.Key[string], c topology.Change[basket]) string { return take(k.Key, c) })
+}
+
+func checkUpdates(t *testing.T, seed uint64, got, want []update, areSpoiled bool) {
+	t.Helper()
+	if len(got) != len(want) {
+		t.Fatalf("seed %d: %d updates, want %d", seed, len(got), len(want))
+	}
+	// The notes of an update that waits for the commit have always shared the record's buffer.
+	withoutNotes := func(s string) string { return strings.Split(s, `"Notes"`)[0] }
+	for i, u := range got {
+		if u.key != want[i].key || u.was[0] != want[i].was[0] || withoutNotes(u.was[1]) != withoutNotes(want[i].was[1]) {
+			t.Fatalf("seed %d: update %d is %s %v, want %s %v", seed, i, u.key, u.was, want[i].key, want[i].was)
+		}
+		for j, a := range []*basket{u.old, u.new} {
+			if a != nil && !areSpoiled && withoutNotes(asJSON(*a)) != withoutNotes(u.was[j]) {
+				t.Fatalf("seed %d: a value of update %d has changed from %s to %s", seed, i, u.was[j], asJSON(*a))
+			}
+		}
+	}
+}
+
+// countedBaskets counts the bytes that JSON writes.
+func countedBaskets(bytes *int) serde.Serde[basket] {
+	return serde.Func(func(dst []byte, a basket) ([]byte, error) {
+		b, err := baskets.Encode(dst, a)
+		*bytes += len(b)
+		return b, err
+	}, baskets.Decode)
+}
+
+func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		final, updates bool
+		policy         engine.PolicyKind
+		notice         string
+	}{
+		{name: "OnCommit"},
+		{name: "Final", final: true},
+		{name: "every update", updates: true, notice: "call OnCommit or Final"},
+		{name: "Skip", policy: engine.Skip, notice: "Config.OnProcessError"},
+	} {
+		var encoded, last int
+		var notices []string
+		w := run(t, func(b *topology.Builder) {
+			table := basketsByKey(b).Windowed(window.Tumbling(time.Second)).Aggregate("baskets", countedBaskets(&encoded), fill)
+			results := table.OnCommit().Stream()
+			if c.final {
+				results = table.Final()
+			} else if c.updates {
+				results = table.Stream()
+			}
+			results.MapValues(func(a basket) string { last = max(last, len(a.Seen)); return "" })
+		}, func(w *world) {
+			w.env.OnProcess.Kind = c.policy
+			w.env.Context = usertopic.WithNotices(context.Background(), func(subject, problem, remedy string) {
+				notices = append(notices, subject+": "+problem+"; "+remedy)
+			})
+		})
+		const n = 2000
+		for i := range n {
+			w.send("in", fmt.Sprintf("k=see %d@5", i))
+		}
+		if dirty := w.tasks[0].Stores()[0].Stats().Dirty; dirty < n*24 {
+			t.Errorf("%s: %d members count as %d dirty bytes", c.name, n, dirty)
+		}
+		w.send("in", "k=run@5000")
+		w.commit()
+		if last != n || encoded > 50*n {
+			t.Errorf("%s: the result has %d of %d members, and %d bytes were encoded", c.name, last, n, encoded)
+		}
+		if c.notice == "" && notices != nil || c.notice != "" && (len(notices) != 1 ||
+			!strings.Contains(notices[0], "store baskets") || !strings.Contains(notices[0], c.notice)) {
+			t.Errorf("%s: notices %q", c.name, notices)
+		}
+	}
+}
+
+// Results must not depend on when commits come.
+func TestAggregateGoesThroughASerdeThatLosesSomething(t *testing.T) {
+	rounding := serde.Func(func(dst []byte, a basket) ([]byte, error) {
+		a.Mean = math.Floor(a.Mean)
+		return baskets.Encode(dst, a)
+	}, baskets.Decode)
+	w := run(t, func(b *topology.Builder) {
+		basketsByKey(b).Aggregate("baskets", rounding, store.FiniteKeys(9), func(_ string, _ []byte, a basket) basket {
+			a.Mean += 1.5
+			return a
+		}).OnCommit()
+	})
+	w.send("in", slices.Repeat([]string{"k=x@5"}, 100)...)
+	w.commit()
+	if got := w.changelogs["baskets"]; len(got) != 1 || !strings.Contains(string(got[0].value), `"Mean":100}`) {
+		t.Errorf("the changelog has %v", got)
+	}
+}
+
+func TestAbortUndoesWhatAFailedFunctionChangedInPlace(t *testing.T) {
+	w := run(t, func(b *topology.Builder) { basketsByKey(b).Aggregate("baskets", baskets, store.FiniteKeys(9), fill) })
+	w.send("in", "k=see a@5", "k=run@5")
+	w.commit()
+	if err := w.try("in", "k=see b@5", "k=see c@5", "k=panic@5"); err == nil || !strings.Contains(err.Error(), "in/0@4") {
+		t.Fatalf("the record did not fail: %v", err)
+	}
+	if err := w.tasks[0].Rollback(); err != nil {
+		t.Fatal(err)
+	}
+	delete(w.changelogs, "baskets")
+	w.send("in", "k=run@5")
+	w.commit()
+	w.logged("baskets", `k={"Seen":{"a":1},"Run":[0,1],"Best":[],"Notes":[],"Mean":0}@5`)
+}
