@@ -14,7 +14,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench benchpage nexmark growth contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench buildtime benchpage nexmark growth contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -67,6 +67,9 @@ parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir:
 bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
+
+buildtime: ## CPU seconds to rebuild examples/shop of 96d1b14 after an edit, against a program without a topology: RUNS=3
+	@.ci/buildtime $(RUNS)
 
 benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchmarks.md and README.md: RUNS=3
 	@.ci/tools java javac mvn
