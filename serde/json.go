@@ -67,6 +67,11 @@ func (j jsons[T]) Decode(src []byte) (v T, err error) {
 	return v, jsonError(err)
 }
 
+//go:noinline
+func (j jsons[T]) bindTo(ctx context.Context, at Target) any {
+	return bindJSON[T](ctx, j, at, usertopic.RepairsOf(ctx), nil)
+}
+
 func jsonError(err error) error {
 	if err != nil {
 		return fmt.Errorf("serde: %w", err)
@@ -108,6 +113,7 @@ func decodeJSON[T any](src []byte, opts json.Options) (v T, err error) {
 // readsOthers reports whether the serde decodes what other programs have written.
 func (at Target) readsOthers() bool { return at.Use != Owns && at.Use != Writes }
 
+//go:noinline
 func bindJSON[T any](ctx context.Context, s Serde[T], at Target, r *usertopic.Repairs, opts json.Options) Serde[T] {
 	if !at.readsOthers() {
 		return s

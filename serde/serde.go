@@ -38,8 +38,6 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-
-	"github.com/kolkstreams/kolk/internal/usertopic"
 )
 
 // Serde encodes and decodes values of one type. It must be safe for use by many goroutines. For
@@ -80,11 +78,16 @@ func (o *Outage) Unwrap() error { return o.Err }
 
 // Bind returns the serde bound to its topic if s is a Binder or from JSON, and s itself if not.
 func Bind[T any](ctx context.Context, s Serde[T], at Target) (Serde[T], error) {
-	if _, ok := s.(jsons[T]); ok {
-		return bindJSON(ctx, s, at, usertopic.RepairsOf(ctx), nil), nil
-	}
-	if b, ok := s.(Binder[T]); ok {
-		return b.Bind(ctx, at)
+	// Neither jsons nor Binder is named here: their methods would be compiled for every T.
+	switch s := s.(type) {
+	case interface {
+		bindTo(context.Context, Target) any
+	}:
+		return s.bindTo(ctx, at).(Serde[T]), nil
+	case interface {
+		Bind(context.Context, Target) (Serde[T], error)
+	}:
+		return s.Bind(ctx, at)
 	}
 	return s, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -83,14 +84,13 @@ type typedNode[K comparable, V any] outlet
 
 // types stands for the types of keys and values.
 type types struct {
-	newPort         func() *operator.Port
-	problem, remedy string // if the type of the keys is refused
+	key     reflect.Type // *K
+	newPort func() *operator.Port
 }
 
 //go:noinline
 func typesOf[K comparable, V any]() types {
-	problem, remedy := state.BadKey[K]()
-	return types{operator.NewPort[K, V], problem, remedy}
+	return types{reflect.TypeOf((*K)(nil)), operator.NewPort[K, V]}
 }
 
 func (p *typedNode[K, V]) fault(problem, remedy string) { p.node.fault(problem, remedy) }
@@ -225,8 +225,8 @@ func (b *Builder) addOutlet(t types, name string, o settings, parents ...*node) 
 	} else {
 		b.names[name] = n
 	}
-	if t.problem != "" {
-		n.fault(t.problem, t.remedy)
+	if problem, remedy := state.BadKeyType(t.key.Elem()); problem != "" {
+		n.fault(problem, remedy)
 	}
 	b.nodes = append(b.nodes, n)
 	return &outlet{fields: (*fields)(n), node: n, types: t}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -15,7 +14,7 @@ import (
 )
 
 // storeRef is the store of an operator or a table. Stores that the user declares for processors
-// have no storeRef.
+// have no storeRef. Generic types embed it, so it should get no further methods; see fields.
 type storeRef struct {
 	decl     *state.Decl
 	node     *node       // the node that owns the store
@@ -55,38 +54,48 @@ func declare[K comparable, V any](b *Builder, name string, bound store.Bound, o 
 
 // setOwner sets the node that owns the store, and its serdes. Some serdes are known only at Build,
 // so complete finishes the declaration then.
+//
+//go:noinline
 func (r *tableStore[K, V]) setOwner(n *node, key codec[K], value codec[V]) {
-	refused, _ := state.BadKey[K]()
+	setStoreOwner(r.storeRef, n, serdes{erase(key), erase(value)}, func(key, value any) {
+		fresh := state.Of(store.NewKeyValue(r.decl.Name, typed[K](key), typed[V](value), r.bound, r.o.store...))
+		completeTable(r.storeRef, fresh, keyPartitionerOf[K](n), r.o)
+	})
+}
+
+// setStoreOwner makes Build call complete with the serdes of a store, if both are known.
+func setStoreOwner(r *storeRef, n *node, declared serdes, complete func(key, value any)) {
 	r.node = n
 	r.complete = func() {
-		ks, ok := key.require(n, "key")
-		vs, ok2 := value.require(n, "value")
-		if !ok || !ok2 {
-			return
+		if x := declared; x.require(n) {
+			r.keys, r.keyType = x.key.s, x.key.typ.Of
+			complete(x.key.s, x.value.s)
 		}
-		fresh := state.Of(store.NewKeyValue(r.decl.Name, ks, vs, r.bound, r.o.store...))
-		if refused != "" { // already reported for the node
-			fresh.Faults = slices.DeleteFunc(fresh.Faults, isKeyFault)
-		}
-		r.setKeys(ks)
-		fresh.Derived, fresh.KeyPartitioner = r.derived, keyPartitionerOf[K](n)
-		if r.bounds != nil {
-			fresh.Expected, fresh.TTL = 0, 0
-			for _, x := range r.bounds {
-				fresh.Expected += x.decl.Expected
-			}
-		}
-		if r.source != nil {
-			fresh.Source = r.source.topic.Name
-			if fresh.TTL > 0 {
-				fresh.Faults = append(fresh.Faults, state.Fault{
-					Problem: "a TTL and SourceIsChangelog: what expired would come back from the source topic",
-					Remedy:  "use store.FiniteKeys, or leave SourceIsChangelog out",
-				})
-			}
-		}
-		r.set(n, fresh, r.o)
 	}
+}
+
+// completeTable sets the declaration of a table's store.
+func completeTable(r *storeRef, fresh *state.Decl, keyPartitioner any, o settings) {
+	if refused, _ := state.BadKeyType(r.keyType); refused != "" { // already reported for the node
+		fresh.Faults = slices.DeleteFunc(fresh.Faults, isKeyFault)
+	}
+	fresh.Derived, fresh.KeyPartitioner = r.derived, keyPartitioner
+	if r.bounds != nil {
+		fresh.Expected, fresh.TTL = 0, 0
+		for _, x := range r.bounds {
+			fresh.Expected += x.decl.Expected
+		}
+	}
+	if r.source != nil {
+		fresh.Source = r.source.topic.Name
+		if fresh.TTL > 0 {
+			fresh.Faults = append(fresh.Faults, state.Fault{
+				Problem: "a TTL and SourceIsChangelog: what expired would come back from the source topic",
+				Remedy:  "use store.FiniteKeys, or leave SourceIsChangelog out",
+			})
+		}
+	}
+	r.set(r.node, fresh, o)
 }
 
 // isKeyFault reports whether a fault says that a type cannot be a key.
@@ -182,9 +191,14 @@ func (b *Builder) checkShapes(d *state.Decl, at int) {
 	}
 }
 
-// bind binds a serde to the changelog of a store.
+// bindToStore returns the serde of c, bound to the changelog of a store.
+func (c anyCodec) bindToStore(w *wiring, r *storeRef, key bool) any {
+	return c.bind(w, engine.Changelog(w.task.Env().App, r.decl), key, serde.Owns).Serde
+}
+
+// bind is bindToStore with types.
+//
+//go:noinline
 func bind[T any](w *wiring, s serde.Serde[T], ref *storeRef, key bool) serde.Serde[T] {
-	bound, err := operator.BindSerde(w.task, s, engine.Changelog(w.task.Env().App, ref.decl), key, serde.Owns)
-	w.fail(err)
-	return bound
+	return typed[T](erase(codec[T]{s: s}).bindToStore(w, ref, key))
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/buffer"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -41,8 +40,8 @@ func (s Stream[K, V]) Join[V2, R any](
 	name string, right Stream[K, V2], within window.JoinSpec, f func(V, V2) R, opts ...StateOption,
 ) Stream[K, R] {
 	return joinStreams(s.s, right,
-		streamJoin[V, V2, R]{name: name, spec: span.OfJoin(within), given: f != nil, pair: func() func(V, V2) R { return f }},
-		opts)
+		&streamJoin{name: name, spec: span.OfJoin(within), given: f != nil},
+		joinFuncs[V, V2, R]{pair: func() func(V, V2) R { return f }}, opts)
 }
 
 // LeftJoin is Join, but it also sends each left record that finds no partner; f then gets nil. f
@@ -77,7 +76,8 @@ func (s Stream[K, V]) LeftJoin[V2, R any](
 	name string, right Stream[K, V2], within window.JoinSpec, f func(V, *V2) R, opts ...StateOption,
 ) Stream[K, R] {
 	return joinStreams(s.s, right,
-		streamJoin[V, V2, R]{name: name, spec: span.OfJoin(within), given: f != nil, keepLeft: true,
+		&streamJoin{name: name, spec: span.OfJoin(within), given: f != nil, keepLeft: true},
+		joinFuncs[V, V2, R]{
 			pair: func() func(V, V2) R {
 				var rights operator.Copies[V2]
 				return func(l V, r V2) R { return f(l, rights.Of(r)) }
@@ -96,7 +96,8 @@ func (s Stream[K, V]) OuterJoin[V2, R any](
 	name string, right Stream[K, V2], within window.JoinSpec, f func(*V, *V2) R, opts ...StateOption,
 ) Stream[K, R] {
 	return joinStreams(s.s, right,
-		streamJoin[V, V2, R]{name: name, spec: span.OfJoin(within), given: f != nil, keepLeft: true, keepRight: true,
+		&streamJoin{name: name, spec: span.OfJoin(within), given: f != nil, keepLeft: true, keepRight: true},
+		joinFuncs[V, V2, R]{
 			pair: func() func(V, V2) R {
 				var lefts operator.Copies[V]
 				var rights operator.Copies[V2]
@@ -121,21 +122,38 @@ type lateOption struct{ stateMark }
 // records find a partner while they wait longer. All other operators ignore the option.
 func UnmatchedLate() StateOption { return lateOption{} }
 
-// streamJoin describes a join of two streams. pair, left and right return the function for one
-// task. left and right are nil if unmatched records of that side are not sent.
-type streamJoin[V, V2, R any] struct {
+// joinFuncs return the functions of a join for one task. left and right are nil if unmatched
+// records of that side are not sent.
+type joinFuncs[V, V2, R any] struct {
+	pair  func() func(V, V2) R
+	left  func() func(V) R
+	right func() func(V2) R
+}
+
+// streamJoin describes a join of two streams.
+type streamJoin struct {
 	name                string
 	spec                span.Join
 	given               bool
 	keepLeft, keepRight bool
-	pair                func() func(V, V2) R
-	left                func() func(V) R
-	right               func() func(V2) R
+
+	// add sets the rest.
+	o           settings
+	stores      joinStores
+	left, right joinInput
+	out         *outlet
+}
+
+// joinInput is one side of a streamJoin.
+type joinInput struct {
+	from   *flow
+	node   *node // joins the records of this side
+	serdes       // set by settle; both sides have the key of the left one
 }
 
 // names returns the names of the stores, which are those of Kafka Streams. The third store,
 // unmatched, is for unmatched records; its name is "" for an inner join.
-func (j *streamJoin[V, V2, R]) names() (left, right, unmatched string) {
+func (j *streamJoin) names() (left, right, unmatched string) {
 	left, right = j.name+"-this-join-store", j.name+"-other-join-store"
 	if j.keepLeft {
 		right, unmatched = j.name+"-outer-other-join-store", j.name+"-left-shared-join-store"
@@ -147,49 +165,81 @@ func (j *streamJoin[V, V2, R]) names() (left, right, unmatched string) {
 }
 
 func joinStreams[K comparable, V, V2, R any](
-	left *stream[K, V], other Stream[K, V2], j streamJoin[V, V2, R], opts []StateOption,
+	left *stream[K, V], right Stream[K, V2], j *streamJoin, f joinFuncs[V, V2, R], opts []StateOption,
 ) Stream[K, R] {
-	if left == nil {
+	if !j.add(flowOf(left), flowOf(right.s), typesOf[K, R](), opts) {
 		return Stream[K, R]{}
 	}
-	o := gather(left.at.b, opts)
+	j.left.from.at.attach(j.left.node, func(w *wiring) any {
+		running, own, other := runningJoin[K, R](w, j), joinSide[V](w, j, buffer.Left), joinSide[V2](w, j, buffer.Right)
+		if w.err != nil {
+			return nil
+		}
+		var unmatched func(V) R
+		if j.keepLeft {
+			unmatched = f.left()
+		}
+		return operator.JoinStreams(running, j.left.node.run, own, other, f.pair(), unmatched)
+	})
+	j.right.from.at.attach(j.right.node, func(w *wiring) any {
+		running, own, other := runningJoin[K, R](w, j), joinSide[V2](w, j, buffer.Right), joinSide[V](w, j, buffer.Left)
+		if w.err != nil {
+			return nil
+		}
+		pair := f.pair()
+		var unmatched func(V2) R
+		if j.keepRight {
+			unmatched = f.right()
+		}
+		swapped := func(r V2, l V) R { return pair(l, r) }
+		return operator.JoinStreams(running, j.right.node.run, own, other, swapped, unmatched)
+	})
+	return streamOf[K, R](&flow{at: j.out, key: j.left.from.key, value: anyCodec(inherit[V, R](left.value, j.out.node)),
+		fromKey: j.left.from.fromKey.and(j.right.from.fromKey)})
+}
+
+// add adds the nodes and stores of the join, whose results have these types. It returns false if
+// there is no join.
+func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) bool {
+	if left == nil {
+		return false
+	}
 	b := left.at.b
+	o := b.gather(opts)
 	if problem := badName(j.name); problem != "" {
 		b.faults.add(len(b.nodes), j.name, problem, nameRemedy, o.place)
-		return Stream[K, R]{}
+		return false
 	}
 	// If the right stream is missing or belongs to another Builder, sameBuilder reports the fault
 	// below.
-	isForeign := other.s == nil || other.s.at.b != b
+	isForeign := right == nil || right.at.b != b
 	leftName, rightName, unmatchedName := j.names()
 	stores := newJoinStores(o, leftName, rightName, unmatchedName)
 	if left.rekeyedBy != nil {
-		left = repartition(left, j.name+"-left", nil, stores.left.decl, settings{place: o.place})
+		left = left.repartition(j.name+"-left", nil, stores.left.decl, settings{place: o.place}, nil)
 	}
-	right := other.s
 	if !isForeign && right.rekeyedBy != nil {
-		right = repartition(right, j.name+"-right", nil, stores.left.decl, settings{place: o.place})
+		right = right.repartition(j.name+"-right", nil, stores.left.decl, settings{place: o.place}, nil)
 	}
 
 	if !o.named {
 		o.name, o.named = j.name, true
 	}
 	names := j.nodeNames(b, o)
-	inLeft := add[K, V](b, names[0], o, left.at.node)
+	inLeft := left.addNode(names[0], o).node
 	inLeft.needs(j.given)
-	if !sameBuilder(inLeft.node, other.s != nil, func() *Builder { return other.s.at.b }, "stream") {
-		return Stream[K, R]{}
+	if !sameBuilder(inLeft, right != nil, func() *Builder { return right.at.b }, "stream") {
+		return false
 	}
 	b.stores = append(b.stores, stores.all()...)
-	inRight := add[K, V2](b, names[1], o, right.at.node)
-	fromLeft, fromRight := add[K, R](b, names[2], o, inLeft.node), add[K, R](b, names[3], o, inRight.node)
-	out := add[K, R](b, names[4], o, fromLeft.node, fromRight.node)
+	inRight := right.addNode(names[1], o).node
+	fromLeft, fromRight := b.addOutlet(results, names[2], o, inLeft).node, b.addOutlet(results, names[3], o, inRight).node
+	j.out = b.addOutlet(results, names[4], o, fromLeft, fromRight)
+	j.o, j.stores = o, stores
+	j.left, j.right = joinInput{from: left, node: fromLeft}, joinInput{from: right, node: fromRight}
+	out := j.out.node
 	out.copartitioned = append(out.copartitioned, []*node{left.at.node, right.at.node})
 	fromLeft.nullKeys, fromRight.nullKeys = j.keepLeft, j.keepRight
-
-	x := &streamJoinNodes[K, V, V2, R]{
-		streamJoin: j, stores: stores, left: left, right: right, fromLeft: fromLeft, fromRight: fromRight, out: out, o: o,
-	}
 	inLeft.uses(stores.left.decl)
 	inRight.uses(stores.right.decl)
 	fromLeft.reads(stores.right.decl)
@@ -206,23 +256,18 @@ func joinStreams[K comparable, V, V2, R any](
 	for _, f := range j.spec.Faults() {
 		out.fault(f.Problem, f.Remedy)
 	}
-	stores.left.node, stores.right.node = inLeft.node, inRight.node
-	stores.left.complete = x.settle
+	stores.left.node, stores.right.node = inLeft, inRight
+	stores.left.complete = j.settle
 	stores.right.complete = func() {}
 	if stores.unmatched != nil {
-		stores.unmatched.node, stores.unmatched.complete = out.node, func() {}
+		stores.unmatched.node, stores.unmatched.complete = out, func() {}
 	}
-	left.at.attach(x.fromLeft.node, x.wireLeft)
-	right.at.attach(x.fromRight.node, x.wireRight)
-	return Stream[K, R]{&stream[K, R]{
-		at: out, key: left.key, value: inherit[V, R](left.value, out.node),
-		fromKey: bothUnchanged(left.fromKey, right.fromKey),
-	}}
+	return true
 }
 
 // nodeNames returns the names of the five nodes. As in Kafka Streams, there is one node for the
 // store of each side, one for the join of each side, and one that merges the results.
-func (j streamJoin[V, V2, R]) nodeNames(b *Builder, o settings) [5]string {
+func (j *streamJoin) nodeNames(b *Builder, o settings) [5]string {
 	left, leftEnding := "KSTREAM-JOINTHIS-", "-this-join"
 	if j.keepRight {
 		left, leftEnding = "KSTREAM-OUTERTHIS-", "-outer-this-join"
@@ -262,121 +307,84 @@ func (s joinStores) all() []*storeRef {
 	return []*storeRef{s.left, s.right, s.unmatched}
 }
 
-// streamJoinNodes is a join of two streams together with its place in the graph.
-type streamJoinNodes[K comparable, V, V2, R any] struct {
-	streamJoin[V, V2, R]
-	stores              joinStores
-	left                *stream[K, V]
-	right               *stream[K, V2]
-	fromLeft, fromRight *typedNode[K, R]
-	out                 *typedNode[K, R]
-	o                   settings
-	key                 serde.Serde[K]
-	leftValue           serde.Serde[V]
-	rightValue          serde.Serde[V2]
-}
-
 // settle completes the declarations of the stores, once all serdes are known.
-func (x *streamJoinNodes[K, V, V2, R]) settle() {
-	var ok, ok2, ok3 bool
-	x.key, ok = x.left.key.require(x.out.node, "key")
-	x.leftValue, ok2 = x.left.value.require(x.out.node, "value")
-	x.rightValue, ok3 = x.right.value.require(x.out.node, "value")
-	if !ok || !ok2 || !ok3 {
+func (j *streamJoin) settle() {
+	j.left.serdes = serdes{j.left.from.key, j.left.from.value}
+	ok := j.left.require(j.out.node)
+	j.right.serdes = serdes{j.left.key, j.right.from.value}
+	if j.right.value.s = j.right.value.require(j.out.node, "value"); !ok || j.right.value.s == nil {
 		return
 	}
+	key, left, right := j.left.key.s, j.left.value.s, j.right.value.s
 	side := func(ref *storeRef, value any) {
 		// DeclareJoin replaces the retention given here. The real one may be zero, which
 		// NewWindow rejects.
-		d := state.Of(store.NewWindow(ref.decl.Name, buffer.Serde[string](x.key), buffer.Serde[[]byte](value),
-			time.Millisecond, time.Millisecond, x.o.store...))
-		buffer.DeclareJoin(d, x.spec.Retention())
-		x.complete(ref, d, serde.Name(x.key), serde.Name(value))
+		d := state.Of(store.NewWindow(ref.decl.Name, buffer.Serde[string](key), buffer.Serde[[]byte](value),
+			time.Millisecond, time.Millisecond, j.o.store...))
+		buffer.DeclareJoin(d, j.spec.Retention())
+		j.complete(ref, d, serde.Name(key), serde.Name(value))
 	}
-	x.stores.left.setKeys(x.key)
-	side(x.stores.left, x.leftValue)
-	side(x.stores.right, x.rightValue)
-	if x.stores.unmatched != nil {
-		d := state.Of(store.NewKeyValue(x.stores.unmatched.decl.Name, buffer.Serde[string](x.key),
-			buffer.Serde[[]byte](x.leftValue), store.FiniteKeys(1), x.o.store...))
+	j.stores.left.keys, j.stores.left.keyType = key, j.left.key.typ.Of
+	side(j.stores.left, left)
+	side(j.stores.right, right)
+	if j.stores.unmatched != nil {
+		d := state.Of(store.NewKeyValue(j.stores.unmatched.decl.Name, buffer.Serde[string](key),
+			buffer.Serde[[]byte](left), store.FiniteKeys(1), j.o.store...))
 		buffer.DeclareUnmatched(d)
-		d.ValueSerdes = []any{x.leftValue, x.rightValue}
-		x.complete(x.stores.unmatched, d, serde.Name(x.key), serde.Name(x.leftValue)+"|"+serde.Name(x.rightValue))
+		d.ValueSerdes = []any{left, right}
+		j.complete(j.stores.unmatched, d, serde.Name(key), serde.Name(left)+"|"+serde.Name(right))
 	}
 }
 
-func (x *streamJoinNodes[K, V, V2, R]) complete(ref *storeRef, d *state.Decl, key, value string) {
+func (j *streamJoin) complete(ref *storeRef, d *state.Decl, key, value string) {
 	if d.OldName != "" { // the old name is that of the join; add the ending of this store
-		d.OldName += strings.TrimPrefix(d.Name, x.name)
+		d.OldName += strings.TrimPrefix(d.Name, j.name)
 	}
 	d.Key, d.Value, d.Read = key, value, nil
-	ref.set(x.out.node, d, x.o)
+	ref.set(j.out.node, d, j.o)
 }
 
-// running returns the part of the operator that both sides share in a task. The first call creates
-// it.
-func (x *streamJoinNodes[K, V, V2, R]) running(w *wiring) *operator.StreamJoin[K, R] {
-	if j, ok := w.built[x]; ok {
-		return j.(*operator.StreamJoin[K, R])
+// runningJoin returns the part of the operator that both sides share in a task. The first call
+// creates it.
+func runningJoin[K comparable, R any](w *wiring, j *streamJoin) *operator.StreamJoin[K, R] {
+	if w.built[j] == nil {
+		w.built[j] = operator.NewStreamJoin(w.task, j.out.run, operator.StreamJoin[K, R]{
+			Store: j.stores.left.decl.Name, Spec: j.spec, UnmatchedLate: j.o.unmatchedLate,
+			Key: typed[K](j.boundKey(w)), Next: (*typedNode[K, R])(j.out).receive(w), Unmatched: j.unmatched(w),
+		})
 	}
-	config := operator.StreamJoin[K, R]{
-		Store: x.stores.left.decl.Name, Spec: x.spec, UnmatchedLate: x.o.unmatchedLate,
-		Key: bind(w, x.key, x.stores.left, true), Next: x.out.receive(w),
+	return w.built[j].(*operator.StreamJoin[K, R])
+}
+
+func (j *streamJoin) boundKey(w *wiring) any { return j.left.key.bindToStore(w, j.stores.left, true) }
+
+// unmatched returns the store of unmatched records in a task, if the join has one.
+func (j *streamJoin) unmatched(w *wiring) *buffer.Unmatched {
+	if j.stores.unmatched == nil {
+		return nil
 	}
-	if x.stores.unmatched != nil {
-		var err error
-		config.Unmatched, err = operator.Store[*buffer.Unmatched](w.task, x.stores.unmatched.decl.Name)
-		w.fail(err)
+	rows, err := operator.Store[*buffer.Unmatched](w.task, j.stores.unmatched.decl.Name)
+	w.fail(err)
+	return rows
+}
+
+// side returns one side of the join in a task. Its Value is nil: value has the serde.
+func (j *streamJoin) side(w *wiring, side buffer.Side) (_ operator.JoinSide[any], value any) {
+	in, ref, sendsUnmatched := &j.left, j.stores.left, j.keepLeft
+	if side == buffer.Right {
+		in, ref, sendsUnmatched = &j.right, j.stores.right, j.keepRight
 	}
-	j := operator.NewStreamJoin(w.task, x.out.run, config)
-	w.built[x] = j
-	return j
-}
-
-func (x *streamJoinNodes[K, V, V2, R]) leftSide(w *wiring) operator.JoinSide[V] {
-	return joinSide(w, buffer.Left, x.stores.left, x.keepLeft, x.key, bind(w, x.key, x.stores.left, true), x.left,
-		x.leftValue)
-}
-
-func (x *streamJoinNodes[K, V, V2, R]) rightSide(w *wiring) operator.JoinSide[V2] {
-	return joinSide(w, buffer.Right, x.stores.right, x.keepRight, x.key, bind(w, x.key, x.stores.left, true), x.right,
-		x.rightValue)
-}
-
-// joinSide returns one side of a join. bound is key after it was bound to the changelog.
-func joinSide[K comparable, V any](
-	w *wiring, side buffer.Side, ref *storeRef, sendsUnmatched bool, key, bound serde.Serde[K], from *stream[K, V],
-	value serde.Serde[V],
-) operator.JoinSide[V] {
+	b, key := j.out.b, j.boundKey(w)
 	records, err := operator.Store[*buffer.Join](w.task, ref.decl.Name)
 	w.fail(err)
-	boundValue := bind(w, value, ref, false)
-	return operator.JoinSide[V]{Side: side, Records: records, Value: boundValue, SendsUnmatched: sendsUnmatched,
-		RawKey:   copiesBytes(from.at.b, from.fromKey, key, bound) && !from.at.node.isRepartitioned(),
-		RawValue: copiesBytes(from.at.b, from.fromValue, value, boundValue)}
+	value = in.value.bindToStore(w, ref, false)
+	return operator.JoinSide[any]{Side: side, Records: records, SendsUnmatched: sendsUnmatched,
+		RawKey:   b.copiesBytes(in.from.fromKey, in.key, key) && !in.from.at.node.isRepartitioned(),
+		RawValue: b.copiesBytes(in.from.fromValue, in.value, value)}, value
 }
 
-func (x *streamJoinNodes[K, V, V2, R]) wireLeft(w *wiring) engine.Receive[K, V] {
-	j, own, other := x.running(w), x.leftSide(w), x.rightSide(w)
-	if w.err != nil {
-		return nil
-	}
-	var unmatched func(V) R
-	if x.keepLeft {
-		unmatched = x.streamJoin.left()
-	}
-	return operator.JoinStreams(j, x.fromLeft.run, own, other, x.pair(), unmatched)
-}
-
-func (x *streamJoinNodes[K, V, V2, R]) wireRight(w *wiring) engine.Receive[K, V2] {
-	j, own, other := x.running(w), x.rightSide(w), x.leftSide(w)
-	if w.err != nil {
-		return nil
-	}
-	f := x.pair()
-	var unmatched func(V2) R
-	if x.keepRight {
-		unmatched = x.streamJoin.right()
-	}
-	return operator.JoinStreams(j, x.fromRight.run, own, other, func(r V2, l V) R { return f(l, r) }, unmatched)
+func joinSide[V any](w *wiring, j *streamJoin, side buffer.Side) operator.JoinSide[V] {
+	s, value := j.side(w, side)
+	return operator.JoinSide[V]{Side: side, Records: s.Records, Value: typed[V](value), SendsUnmatched: s.SendsUnmatched,
+		RawKey: s.RawKey, RawValue: s.RawValue}
 }

@@ -60,6 +60,8 @@ func guarded(t *engine.Task, n *engine.Node, run func()) func(*engine.Rec) (done
 
 // IsNull returns a function that reports whether a value stands for null, as a nil pointer does. It
 // returns nil if V is not a pointer type.
+//
+//go:noinline
 func IsNull[V any]() func(V) bool {
 	if reflect.TypeFor[V]().Kind() != reflect.Pointer {
 		return nil

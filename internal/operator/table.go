@@ -14,6 +14,8 @@ import (
 type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, done bool)
 
 // Stored returns the Lookup of a stored table.
+//
+//go:noinline
 func Stored[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
 	return func(_ *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok := rows.Lookup(k)
@@ -23,6 +25,8 @@ func Stored[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
 
 // StoredAsSent returns the Lookup of a stored table as the next operators know it: an expired row
 // exists until its delete has been sent.
+//
+//go:noinline
 func StoredAsSent[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
 	return func(_ *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok := rows.Last(k)
@@ -80,6 +84,8 @@ func Table[K comparable, V any](
 
 // rowUpdater returns a function that stores or deletes a row, and returns the row's old value. done
 // is false if the row's window has expired; then nothing is stored.
+//
+//go:noinline
 func rowUpdater[K comparable, V any](
 	rows state.Table[K, V],
 ) func(k K, v V, has bool, at int64) (old V, had, done bool) {
@@ -164,6 +170,7 @@ func FilterTable[K comparable, V any](
 	return deriveRows(filterRow(call2(t, n, keep)), t, n, to, true, next)
 }
 
+//go:noinline
 func filterRow[K comparable, V any](call func(*engine.Rec, K, V) (bool, bool)) func(*engine.Rec, K, V) (V, bool, bool) {
 	return func(r *engine.Rec, k K, v V) (V, bool, bool) {
 		keep, done := call(r, k, v)
@@ -205,6 +212,7 @@ func MapLookup[K comparable, V, V2 any](
 	return mapLookup(from, mapRow(call2(t, n, f)))
 }
 
+//go:noinline
 func mapLookup[K comparable, V, V2 any](from Lookup[K, V], f func(*engine.Rec, K, V) (V2, bool, bool)) Lookup[K, V2] {
 	return func(r *engine.Rec, k K) (v2 V2, at int64, ok, done bool) {
 		v, at, ok, done := from(r, k)
@@ -217,6 +225,8 @@ func mapLookup[K comparable, V, V2 any](from Lookup[K, V], f func(*engine.Rec, K
 }
 
 // Updates turns the updates of a table into a stream. It leaves out deletes.
+//
+//go:noinline
 func Updates[K comparable, V any](next engine.Receive[K, V]) engine.Receive[K, Change[V]] {
 	return func(r *engine.Rec, k K, c Change[V]) {
 		if c.HasNew {
