@@ -98,7 +98,7 @@ func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Task,
 func (f *finalResults[K, A]) nextClose(at, delay int64) int64 {
 	if f.due <= at || f.due == 0 { // 0: not determined since the start
 		f.due = never
-		if end, ok := f.first(at); ok {
+		if end, ok := f.first(*f.sent); ok { // with a shorter grace, it may have closed already
 			f.due = span.Add(end, f.inclusive)
 		}
 	}
