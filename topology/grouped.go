@@ -60,15 +60,15 @@ func (f *flow) byKey(name string, rows *state.Decl, o *settings, shared **flow, 
 		return f
 	case o.hotKeys && combine == nil:
 		f.at.b.faults.add(len(f.at.b.nodes), name,
-			"HotKeys is for Count and Reduce, but not in sliding windows and sessions",
-			"leave HotKeys out, or make a sum of each record with MapValues and add the sums with Reduce", o.place)
+			"HotKeys is for Count, Reduce and AggregateWithMerge, but not in sliding windows and sessions",
+			"leave HotKeys out, or use one of these", o.place)
 		return f.repartition(name, nil, rows, *o, nil)
 	case o.hotKeys:
-		return f.repartition(name, nil, rows, *o, combine)
+		return f.repartition(name+o.ending, nil, rows, *o, combine)
 	case o.shared == "":
-		return f.repartition(name, nil, rows, *o, nil)
+		return f.repartition(name+o.ending, nil, rows, *o, nil)
 	case *shared == nil:
-		*shared = f.repartition(o.shared, nil, nil, *o, nil)
+		*shared = f.repartition(o.shared+o.ending, nil, nil, *o, nil)
 	}
 	return *shared
 }
@@ -85,8 +85,10 @@ func combined[K comparable, V any](
 		return g.at(name, rows, nil)
 	}
 	s := g.at(name, rows, func(t *engine.Task, n *engine.Node, key, value, next any) (any, func()) {
-		c := operator.NewCombiner(t, n, typed[K](key), typed[V](value), m.sum, life(), next.(engine.Receive[K, V]))
-		return engine.Receive[K, V](c.Receive), c.Flush
+		l := life()
+		l.HoldsFirst = g.o.ending != "" // in the topics of releases, the updates stay as they were
+		c := operator.NewCombiner(t, n, typed[K](key), typed[V](value), m.sum, l, next.(engine.Receive[K, V]))
+		return c.Receive, c.Flush
 	})
 	s.at.counted = s.at.counted || m.sum == nil
 	return s

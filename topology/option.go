@@ -269,8 +269,8 @@ type hotOption struct{}
 
 func (hotOption) group() {}
 
-// HotKeys spreads the work for keys that most of the records have. It is for Count and Reduce, also
-// in windows, but not in sliding windows and sessions.
+// HotKeys spreads the work for keys that most of the records have. It is for Count, Reduce and
+// AggregateWithMerge, also in windows, but not in sliding windows and sessions.
 //
 // All records of a key go to one task, through the repartition topic. With HotKeys, the tasks
 // before the topic combine the records of a key until their next commit, and send the result. So
@@ -280,9 +280,10 @@ func (hotOption) group() {}
 // have no headers. The function of Reduce must be associative: f(f(a, b), c) must equal f(a, f(b,
 // c)). For an average, reduce pairs of a sum and a number.
 //
-// HotKeys can be added to a running application, and removed. It has no effect if no repartition
-// topic is needed. Then the records of a key already come in one partition of your topic: the
-// producers must give them different keys, before GroupBy can bring them together.
+// HotKeys can be added to a running application, and removed; with a merge function, the repartition
+// topic must be read to its end first. HotKeys has no effect if no repartition topic is needed. Then
+// the records of a key already come in one partition of your topic: the producers must give them
+// different keys, before GroupBy can bring them together.
 func HotKeys() GroupOption { return hotOption{} }
 
 // settings are the combined options of one operator.
@@ -298,6 +299,7 @@ type settings struct {
 	partitions      int
 	shared          string
 	hotKeys         bool
+	ending          string // of the name of a repartition topic that does not have the values
 	sourceChangelog bool
 	maxRecords      int64 // 0 means no limit
 	maxBytes        int64

@@ -16,6 +16,7 @@ type spans struct {
 	w        span.Windows
 	s        span.Sessions
 	session  bool
+	isSliced bool // the store has slices: see Sliced
 }
 
 func (b *Builder) windows(w window.Spec) *spans { return &spans{spec: w, w: span.Of(w)} }

@@ -135,6 +135,17 @@ func aggregateWindows[K comparable, V, A any](
 	if g == nil {
 		return WindowTable[K, A]{}
 	}
+	t, s := addWindowTable(x, prefix, name, value, opts, given, g, m)
+	s.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
+		return t.feed(w, t.at.node, fold(w.records(s.at.node)), merge)
+	})
+	return WindowTable[K, A]{t}
+}
+
+// addWindowTable is aggregateWindows without the operator. It also returns the stream that feeds it.
+func addWindowTable[K comparable, V, A any](
+	x *spans, prefix, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V], m *merging[V],
+) (*windowTable[K, A], *stream[K, V]) {
 	b := g.s.at.b
 	o := gather(b, opts)
 	nodeName := b.number(prefix, o)
@@ -151,11 +162,7 @@ func aggregateWindows[K comparable, V, A any](
 	}
 	rows.setOwner(out.node, s.key, value)
 	out.copartitioned = append(out.copartitioned, []*node{s.at.node})
-	t := windowTableOf(out, s.key, value, rows)
-	s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		return t.feed(w, out.node, fold(w.records(s.at.node)), merge)
-	})
-	return WindowTable[K, A]{t}
+	return windowTableOf(out, s.key, value, rows), s
 }
 
 // feed returns the operator of one stream that feeds the aggregation. Errors of the stream's

@@ -65,7 +65,9 @@ func (r *windowStore[K, V]) declared(name string, ks serde.Serde[K], vs serde.Se
 	}
 	w := r.spans.w
 	d := state.Of(store.NewWindow(name, ks, vs, millis(max(1, w.Size())), millis(max(1, w.Retention())), r.o.store...))
-	d.Ends = w.End
+	if d.Ends = w.End; r.spans.isSliced {
+		declareSlices(d, w)
+	}
 	if r.final {
 		d.Beyond = 1 // as in Kafka Streams
 	}

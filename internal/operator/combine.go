@@ -3,7 +3,6 @@ package operator
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"math"
 	"reflect"
 	"slices"
@@ -13,58 +12,240 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// mostCombined is how many keys a Combiner remembers before it sends all records that it holds.
-const mostCombined = 10_000
+// A Combiner sends all that it holds when it has mostCombined keys, or mostHeld bytes. It sends a
+// partial that grows beyond mostPartial bytes, which must still fit into a record.
+const (
+	mostCombined = 10_000
+	mostHeld     = 4 << 20
+	mostPartial  = 128 << 10
+)
 
 // Combiner brings together the records of a key before they go through a repartition topic. So the
-// task behind the topic does not get all the records of a hot key.
-//
-// The first record of a key since the last commit is sent at once. The following ones are combined
-// and sent as one record at the commit. So a rare key costs only a lookup.
+// task behind the topic does not get all the records of a hot key. The records of a key wait as one
+// partial aggregate, which is sent at the commit.
 //
 // The results are those of single records. For this, records are combined only as long as the
-// aggregate adds them to the same entry: see Life. Example with windows of a minute: of the records
-// of 0:10, 0:20 and 0:30, the first was sent, and the others wait as one. Now comes a record of
-// 1:05. It closes the window, so the one that waits is sent before it.
+// aggregate adds them to the same entry: see Life. Example with windows of a minute: the records of
+// 0:10, 0:20 and 0:30 wait as one. Now comes a record of 1:05. It closes the window, so the one that
+// waits is sent before it.
 type Combiner[K comparable, V any] struct {
+	Receive engine.Receive[K, V]
+	// Flush sends the records that wait. Call it before each commit.
+	Flush func()
+}
+
+// combinable says what waits for the records of a key, as a P.
+type combinable[K comparable, V, P any] struct {
+	// single sends a record that is not combined.
+	single engine.Receive[K, V]
+	// add adds a record to a partial that has so many.
+	add  func(r *engine.Rec, k K, v V, to *P, records int64) outcome
+	send func(r *engine.Rec, k K, p *P, records int64)
+	// isAlone reports whether a value must not be combined. It may be nil.
+	isAlone func(V) bool
+	// grows is set if partials differ in size.
+	grows bool
+}
+
+// outcome is what has become of a record that was to be combined. Unless it was added, the partial
+// is as it was, and is sent.
+type outcome uint8
+
+const (
+	added  outcome = iota
+	failed         // the node's policy has handled the record
+	alone          // the record must be sent by itself
+)
+
+// combining is the part of a Combiner that needs no types.
+type combining struct {
 	task  *engine.Task
-	next  engine.Receive[K, V]
 	life  Life
-	value serde.Serde[V]
-	// sum adds a value to the sum of others. It is nil for a count: then one of the values is sent,
-	// with the number of records in a header.
-	sum     func(r *engine.Rec, sum, v V) (V, bool)
-	isNull  func(V) bool
-	encodes bool // values are encoded at once, to see whether that is possible
-	copies  bool // sum may change a value in place, so values are kept encoded
+	index map[string]int // of rows, by encoded key
+	rows  []combined
+	now   int64 // largest event time so far
+	due   int64 // event time at which all rows must have been sent
+	held  int64 // no row that waits has a later time
+	size  int64 // of all rows
+	// last is the place of the last event time.
+	last struct {
+		at, due int64
+		windows
+	}
 
-	keys combinedKeys[K]
-	rows []combined[K, V]
-	now  int64 // largest event time so far
-	due  int64 // event time at which all rows must have been sent
-	held int64 // no row that waits has a later time
+	sendPartial  func(r *engine.Rec, row int)
+	weighPartial func(row int) int64 // nil if partials do not grow
+	clearKeys    func()
 }
 
-// combinedKeys finds the rows of a Combiner by their encoded keys.
-type combinedKeys[K comparable] struct {
-	serde serde.Serde[K]
-	index map[string]int // of Combiner.rows
-	name  []byte         // buffer for an encoded key
-	// decodes is set if keys have pointers. What they point to may change before the commit, so the
-	// key is decoded again.
-	decodes bool
+// windows are the start of a record's first window, and the number of its windows.
+type windows struct {
+	first int64
+	count int
 }
 
-// combined has the records of a key that wait.
-type combined[K comparable, V any] struct {
-	key     K
-	name    string // the encoded key
-	first   int64  // start of the first of the records' windows
-	windows int    // number of these windows
+// combined describes the records of a key that wait.
+type combined struct {
+	name string // the encoded key
+	windows
 	records int64
 	time    int64 // largest event time of the records
-	value   V
-	encoded []byte
+	size    int64 // of the partial, when it was last weighed
+	since   int64 // bytes of the input records since then
+}
+
+// enter sends what must come before a record, and sets last.
+func (c *combining) enter(r *engine.Rec) {
+	c.now = max(c.now, r.Time, c.task.StreamTime())
+	if c.now >= c.due || len(c.rows) >= mostCombined || c.size >= mostHeld {
+		c.flush()
+	}
+	if p := &c.last; p.at != r.Time {
+		p.at = r.Time
+		p.first, p.count, p.due = c.life.place(r.Time)
+	}
+	if c.held > r.Time && (c.last.due <= c.now || c.life.TTL > 0) {
+		c.flush() // the times of the rows decide whether this record is late, or its entry has expired
+	}
+}
+
+// addRow adds an empty row for an encoded key, and returns its index.
+func (c *combining) addRow(name []byte) int {
+	c.rows = append(c.rows, combined{name: string(name)})
+	i := len(c.rows) - 1
+	c.index[c.rows[i].name], c.size = i, c.size+int64(len(name))
+	return i
+}
+
+// count notes that a record was added to a row.
+func (c *combining) count(r *engine.Rec, i int) {
+	row := &c.rows[i]
+	row.records++
+	row.time, c.held = max(row.time, r.Time), max(c.held, r.Time)
+	if c.weighPartial == nil {
+		return
+	}
+	// Weighing walks the whole partial, so it waits until that may have doubled.
+	n, before := row.records, row.size
+	if row.since += int64(len(r.RawValue)); n == 1 || n >= 8 && n&(n-1) == 0 || row.since > max(before, mostPartial/2) {
+		row.size, row.since = c.weighPartial(i), 0
+		if c.size += row.size - before; n > 1 && row.size > max(before, mostPartial) {
+			c.send(i)
+		}
+	}
+}
+
+func (c *combining) send(i int) {
+	row := &c.rows[i]
+	if row.records == 0 {
+		return
+	}
+	r := c.task.Rec()
+	was := r.Keep(row.time, nil)
+	c.sendPartial(r, i)
+	*r, c.size = was, c.size-row.size
+	*row = combined{name: row.name, windows: row.windows}
+}
+
+func (c *combining) flush() {
+	for i := range c.rows {
+		c.send(i)
+	}
+	c.clearKeys()
+	clear(c.index)
+	clear(c.rows)
+	c.rows, c.due, c.held, c.size = c.rows[:0], math.MaxInt64, -1, 0
+}
+
+// keyed is the part of a row that has types.
+type keyed[K comparable, P any] struct {
+	key     K
+	partial P
+}
+
+// combine returns a Combiner for a task. key is the serde of the repartition topic.
+func combine[K comparable, V, P any](
+	t *engine.Task, key serde.Serde[K], life Life, p combinable[K, V, P],
+) *Combiner[K, V] {
+	c := &combining{task: t, life: life, index: make(map[string]int), now: -1, due: math.MaxInt64, held: -1}
+	var (
+		rows  []keyed[K, P]
+		name  []byte
+		byKey map[K]int // spares the encoding of keys that have come twice
+	)
+	if IsExact[K]() {
+		byKey = make(map[K]int)
+	}
+	decodesKeys := !immutable(reflect.TypeFor[K]()) // what a key points to may change before the commit
+	c.last.at, c.clearKeys = math.MinInt64, func() { clear(byKey); clear(rows); rows = rows[:0] }
+	c.sendPartial = func(r *engine.Rec, i int) {
+		k, err := rows[i].key, error(nil)
+		if decodesKeys {
+			k, err = key.Decode([]byte(c.rows[i].name))
+			throwIf(t, "decode the key of combined records", err)
+		}
+		p.send(r, k, &rows[i].partial, c.rows[i].records)
+		rows[i].partial = *new(P)
+	}
+	if p.grows {
+		c.weighPartial = func(i int) int64 { return weigh(&rows[i].partial) }
+	}
+	return &Combiner[K, V]{Flush: c.flush, Receive: func(r *engine.Rec, k K, v V) {
+		c.enter(r)
+		i, known := 0, false
+		if byKey != nil && !r.NullKey {
+			i, known = byKey[k]
+		}
+		if !known {
+			if r.NullKey || !tryEncode(key, &name, k) {
+				p.single(r, k, v) // a null key is dropped and counted, and the sink fails at the others
+				return
+			}
+			if i, known = c.index[string(name)]; known && byKey != nil {
+				byKey[k] = i
+			}
+		}
+		isAlone := c.last.due <= c.now || p.isAlone != nil && p.isAlone(v) // it may be late, or be dropped
+		isFirst := !known || c.rows[i].windows != c.last.windows
+		if known && (isAlone || isFirst) {
+			c.send(i) // records of a key stay in order
+		}
+		if isAlone {
+			p.single(r, k, v)
+			return
+		}
+		if !known {
+			i, rows = c.addRow(name), append(rows, keyed[K, P]{key: k})
+		}
+		c.rows[i].windows = c.last.windows
+		if isFirst {
+			if c.due = min(c.due, c.last.due); !life.HoldsFirst || life.TTL > 0 {
+				p.single(r, k, v)
+				return
+			}
+		}
+		result := p.add(r, k, v, &rows[i].partial, c.rows[i].records)
+		if result == added {
+			c.count(r, i)
+		} else if c.send(i); result == alone {
+			p.single(r, k, v)
+		}
+	}}
+}
+
+// tryEncode sets to to the bytes of a value, in its memory. It returns false if there are none.
+func tryEncode[T any](s serde.Serde[T], to *[]byte, v T) (ok bool) {
+	defer func() {
+		if recover() != nil {
+			ok = false
+		}
+	}()
+	b, err := s.Encode((*to)[:0], v)
+	if err != nil || b == nil {
+		return false
+	}
+	*to = b
+	return true
 }
 
 // Life says how the aggregate behind a repartition topic assigns records to its entries. The zero
@@ -72,6 +253,9 @@ type combined[K comparable, V any] struct {
 type Life struct {
 	Windows span.Windows // without windows the zero Windows
 	TTL     int64        // of the entries, ms; 0 if they have none
+	// HoldsFirst lets the first record of a key wait too. Otherwise it is sent at once. With a TTL it
+	// always is, because it keeps the entry alive for those that wait.
+	HoldsFirst bool
 }
 
 // place returns the first window of a record and the number of its windows. due is the event time
@@ -91,157 +275,58 @@ func (l Life) place(at int64) (first int64, windows int, due int64) {
 	return 0, 0, math.MaxInt64
 }
 
-// NewCombiner returns a Combiner for a task. key and value are the serdes of the repartition topic.
-// sum is the function of a Reduce, or nil for a count.
+// reduced is the partial of a Count or a Reduce.
+type reduced[V any] struct {
+	value   V
+	encoded []byte
+}
+
+// NewCombiner returns the Combiner of a Count or a Reduce. key and value are the serdes of the
+// repartition topic. sum is the function of a Reduce. It is nil for a count: then one of the values
+// is sent, with the number of records in a header.
 func NewCombiner[K comparable, V any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[V],
 	sum func(sum, v V) V, life Life, next engine.Receive[K, V]) *Combiner[K, V] {
-	keys := combinedKeys[K]{serde: key, index: make(map[string]int), decodes: !immutable(reflect.TypeFor[K]())}
-	c := &Combiner[K, V]{task: t, next: next, life: life, value: value, isNull: IsNull[V](), keys: keys,
-		now: -1, due: math.MaxInt64, held: -1}
-	if sum != nil {
-		c.sum, c.copies = call2(t, n, sum), !immutable(reflect.TypeFor[V]())
-	}
-	c.encodes = c.copies || t.ErrorPolicy(n, "produce").Kind != engine.Stop
-	return c
-}
-
-// Receive takes a record.
-func (c *Combiner[K, V]) Receive(r *engine.Rec, k K, v V) {
-	c.now = max(c.now, r.Time, c.task.StreamTime())
-	if c.now >= c.due || len(c.rows) >= mostCombined {
-		c.Flush()
-	}
-	first, windows, due := c.life.place(r.Time)
-	if c.held > r.Time && (due <= c.now || c.life.TTL > 0) {
-		c.Flush() // the times of the rows decide whether this record is late, or its entry has expired
-	}
-	if r.NullKey || !c.encode(k) {
-		c.next(r, k, v) // the aggregate drops and counts a null key, and the sink fails at the others
-		return
-	}
-	isNull := c.isNull != nil && c.isNull(v) // windows add null values, other aggregates drop them
-	i, known := c.keys.index[string(c.keys.name)]
-	if known {
-		row := &c.rows[i]
-		if !isNull && row.first == first && row.windows == windows && due > c.now && c.add(r, row, v) {
-			return
+	// sum may change a value in place, which other operators have too. So such values wait encoded.
+	copies := sum != nil && !isShareable(reflect.TypeFor[V]())
+	// Under a policy, a value that cannot be encoded must fail alone.
+	encodes := copies || t.ErrorPolicy(n, "produce").Kind != engine.Stop
+	valueOf := func(p *reduced[V]) V {
+		if !copies {
+			return p.value
 		}
-		c.send(row) // records of a key stay in order
+		v, err := value.Decode(p.encoded)
+		throwIf(t, "decode a combined value", err)
+		return v
 	}
-	c.next(r, k, v)
-	if due <= c.now || isNull {
-		return // the aggregate may find the record late, or drop it
-	}
-	if !known {
-		i = len(c.rows)
-		name := string(c.keys.name)
-		c.keys.index[name], c.rows = i, append(c.rows, combined[K, V]{key: k, name: name})
-	}
-	c.rows[i].first, c.rows[i].windows = first, windows
-	c.due = min(c.due, due)
-}
-
-// encode sets name to the bytes of a key. It returns false if the key cannot be encoded.
-func (c *Combiner[K, V]) encode(k K) (ok bool) {
-	defer func() {
-		if recover() != nil {
-			ok = false
-		}
-	}()
-	b, err := c.keys.serde.Encode(c.keys.name[:0], k)
-	if err != nil || b == nil {
-		return false
-	}
-	c.keys.name = b
-	return true
-}
-
-// add adds a record to those that wait. It returns false if that is not possible; the row is then
-// unchanged.
-func (c *Combiner[K, V]) add(r *engine.Rec, row *combined[K, V], v V) bool {
-	if row.records > 0 && c.sum != nil {
-		var done bool
-		if v, done = c.sum(r, c.valueOf(row), v); !done {
-			return true // the node's policy has handled the record
-		}
-		if c.isNull != nil && c.isNull(v) {
-			return false
-		}
-	}
-	if !c.keep(row, v) {
-		return false
-	}
-	row.records++
-	row.time = max(row.time, r.Time)
-	c.held = max(c.held, r.Time)
-	return true
-}
-
-// keep sets the value of a row. It returns false if the value cannot be encoded.
-func (c *Combiner[K, V]) keep(row *combined[K, V], v V) (ok bool) {
-	if c.encodes {
-		defer func() {
-			if recover() != nil {
-				ok = false
+	call, isNull := call2(t, n, sum), IsNull[V]()
+	return combine(t, key, life, combinable[K, V, reduced[V]]{
+		single: next, isAlone: isNull, // windows add null values, other aggregates drop them
+		grows: sum != nil && !hasFixedSize(reflect.TypeFor[V]()),
+		add: func(r *engine.Rec, _ K, v V, to *reduced[V], records int64) outcome {
+			if records > 0 && sum != nil {
+				var done bool
+				if v, done = call(r, valueOf(to), v); !done {
+					return failed
+				}
 			}
-		}()
-		b, err := c.value.Encode(nil, v)
-		if err != nil || b == nil {
-			return false
-		}
-		row.encoded = b
-	}
-	if !c.copies {
-		row.value = v
-	}
-	return true
-}
-
-func (c *Combiner[K, V]) valueOf(row *combined[K, V]) V {
-	if !c.copies {
-		return row.value
-	}
-	v, err := c.value.Decode(row.encoded)
-	if err != nil {
-		c.task.Throw(fmt.Errorf("decode a combined value: %w", err))
-	}
-	return v
-}
-
-func (c *Combiner[K, V]) keyOf(row *combined[K, V]) K {
-	if !c.keys.decodes {
-		return row.key
-	}
-	k, err := c.keys.serde.Decode([]byte(row.name))
-	if err != nil {
-		c.task.Throw(fmt.Errorf("decode the key of combined records: %w", err))
-	}
-	return k
-}
-
-// Flush sends the records that wait. Call it before each commit.
-func (c *Combiner[K, V]) Flush() {
-	for i := range c.rows {
-		c.send(&c.rows[i])
-	}
-	clear(c.keys.index)
-	clear(c.rows)
-	c.rows, c.due, c.held = c.rows[:0], math.MaxInt64, -1
-}
-
-func (c *Combiner[K, V]) send(row *combined[K, V]) {
-	if row.records == 0 {
-		return
-	}
-	var headers []engine.Header
-	if c.sum == nil && row.records > 1 {
-		headers = []engine.Header{{Key: engine.CombinedHeader, Value: binary.AppendUvarint(nil, uint64(row.records))}}
-	}
-	r := c.task.Rec()
-	was := r.Keep(row.time, headers)
-	c.next(r, c.keyOf(row), c.valueOf(row))
-	*r = was
-	row.records, row.time = 0, 0
+			var encoded []byte
+			if isNull != nil && isNull(v) || encodes && !tryEncode(value, &encoded, v) {
+				return alone
+			}
+			if copies {
+				to.encoded = encoded
+			} else {
+				to.value = v
+			}
+			return added
+		},
+		send: func(r *engine.Rec, k K, p *reduced[V], records int64) {
+			if sum == nil && records > 1 {
+				r.Headers = []engine.Header{{Key: engine.CombinedHeader, Value: binary.AppendUvarint(nil, uint64(records))}}
+			}
+			next(r, k, valueOf(p))
+		},
+	})
 }
 
 // Separate returns the function that receives the records of a repartition topic. It sets records

@@ -1,0 +1,77 @@
+package operator
+
+import (
+	"reflect"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// folded is the partial of an aggregate with a merge function.
+type folded[V, A any] struct {
+	sum A
+	// values are the records of sum. They are kept only if a policy lets the task go on after a
+	// failure, so that one record does not take the others with it.
+	values []V
+}
+
+// NewPartials returns the Combiner of an aggregate with a merge function. It sends partial
+// aggregates only, which begin as the zero A. key and value are the serdes of the repartition topic.
+func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[A],
+	add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
+	var (
+		k         K
+		v         V
+		sum, zero A
+		encoded   []byte
+	)
+	run := guarded(t, n, func() { sum = add(k, v, sum) })
+	single := func(r *engine.Rec, key K, value V) {
+		if k, v, sum = key, value, zero; r.NullKey || run(r) {
+			next(r, key, sum)
+		}
+	}
+	isDamaged := t.Guarded(n) && !isShareable(reflect.TypeFor[A]()) // by an add that fails
+	checks := t.ErrorPolicy(n, "produce").Kind != engine.Stop
+	life.HoldsFirst = true
+	c := combine(t, key, life, combinable[K, V, folded[V, A]]{
+		single: single, grows: checks || !hasFixedSize(reflect.TypeFor[A]()),
+		add: func(r *engine.Rec, key K, value V, to *folded[V, A], _ int64) outcome {
+			if k, v, sum = key, value, to.sum; run(r) {
+				if to.sum = sum; isDamaged || checks {
+					to.values = append(to.values, value)
+				}
+				return added
+			}
+			if isDamaged {
+				to.sum = zero
+				for _, earlier := range to.values {
+					to.sum = add(key, earlier, to.sum)
+				}
+			}
+			return failed
+		},
+		send: func(r *engine.Rec, key K, p *folded[V, A], records int64) {
+			if !checks || records == 1 || tryEncode(value, &encoded, p.sum) {
+				next(r, key, p.sum)
+				return
+			}
+			for _, each := range p.values {
+				single(r, key, each)
+			}
+		},
+	})
+	if isNull := IsNull[V](); isNull != nil && life.Windows.Kind() == span.Undeclared { // windows add null values
+		nulls, receive := t.Counter(n, string(processor.NullValue)), c.Receive
+		c.Receive = func(r *engine.Rec, key K, value V) {
+			if !r.NullKey && isNull(value) {
+				t.Drop(nulls, r)
+			} else {
+				receive(r, key, value)
+			}
+		}
+	}
+	return c
+}

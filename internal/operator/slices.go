@@ -1,0 +1,179 @@
+package operator
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Slices says how windows are put together from the slices in their store.
+type Slices[K comparable, A any] struct {
+	// Key and Value are the serdes of the store.
+	Key   serde.Serde[K]
+	Value serde.Serde[A]
+	Merge func(k K, earlier, later A) A
+}
+
+// AggregateSlices is AggregateWindows for a store that has slices instead of windows: see
+// span.Windows.Slice. w must have Final. Call forget when something else has changed the store.
+func AggregateSlices[K comparable, V, A any](
+	w *WindowAggregate[K, A], n *engine.Node, fold Fold[K, V, A], how Slices[K, A],
+) (receive engine.Receive[K, V], forget func()) {
+	t, spec, final := w.task, w.Spec, w.final
+	c := newSliceCursor(t, n, w.Rows, how)
+	c.spec, c.isShared = spec, final.work.IsShared()
+	final.rows = c
+	final.first = func(at int64) (int64, bool) {
+		start, ok := c.firstWindow(spec.Closed(at) + 1)
+		return spec.End(start), ok
+	}
+	noKeys, recordsIn, u := t.Counter(n, string(processor.NullKey)), t.OwnRecordsIn(n), newWindowUpdate(w, n, fold)
+	return func(r *engine.Rec, k K, v V) {
+		*recordsIn++
+		if r.NullKey {
+			t.Drop(noKeys, r)
+			return
+		}
+		closed := w.observe(r)
+		start, advance, open := spec.Starts(r.Time)
+		if spec.End(start) <= closed {
+			// The slice is also part of closed windows, which must never see the record.
+			final.sendUpTo(r, closed)
+			final.work.Finish()
+			*final.sent = closed
+		}
+		for ; open > 0 && spec.End(start) <= closed; open, start = open-1, start+advance {
+			t.Drop(u.late, r)
+		}
+		if open == 0 {
+			return
+		}
+		slice := spec.Slice(r.Time)
+		if u.setRecord(k, v, r.Time); u.apply(r, slice, spec.End(start)) && slice < c.read {
+			c.changed(c.encodeKey(k), slice)
+		}
+	}, c.forget
+}
+
+// sliceCursor is the state.Cursor of windows that are computed from slices.
+type sliceCursor[K comparable, A any] struct {
+	*sliceCache
+	isShared  bool // a processor may change the slices
+	encodeKey func(K) []byte
+	thaw      func(any) A
+}
+
+func newSliceCursor[K comparable, A any](
+	t *engine.Task, n *engine.Node, rows state.Windows[K, A], how Slices[K, A],
+) *sliceCursor[K, A] {
+	freeze, thaw := freezer(t, how.Value)
+	c := &sliceCursor[K, A]{sliceCache: newSliceCache(t, n), thaw: thaw}
+	var name []byte
+	c.encodeKey = func(k K) []byte {
+		var err error
+		name, err = how.Key.Encode(name[:0], k)
+		throwIf(t, "encode the key of a slice", err)
+		return name
+	}
+	c.decodeKey = func(name string) any {
+		k, err := how.Key.Decode([]byte(name))
+		throwIf(t, "decode the key of a slice", err)
+		return k
+	}
+	c.first = rows.First
+	stored := rows.Cursor()
+	c.scan = func(from, to int64, visit func([]byte, int64, merged)) {
+		stored.Select(from, to)
+		for _, ok := stored.Peek(); ok; _, ok = stored.Peek() {
+			if e, ok := stored.Take(); ok {
+				value, size := freeze(e.Value)
+				visit(c.encodeKey(e.Key), e.At, merged{value, e.Written, size})
+			}
+		}
+	}
+	c.lookup = func(key any, start int64) (m merged) {
+		if value, at, ok := rows.Lookup(key.(K), start); ok {
+			m.value, m.size = freeze(value)
+			m.at = at
+		}
+		return m
+	}
+	c.merge = func(key, earlier, later any) (any, int64) {
+		return freeze(how.Merge(key.(K), thaw(earlier), thaw(later)))
+	}
+	return c
+}
+
+func newSliceCache(t *engine.Task, n *engine.Node) *sliceCache {
+	c := &sliceCache{newest: -1}
+	c.budget = t.Env().Budget
+	c.guard = func(f func()) bool {
+		r := t.Rec()
+		closing := r.Keep(r.Time, nil) // the record that closes the window is no dead letter
+		done := t.Guard(n, r, f)
+		*r = closing
+		return done
+	}
+	c.paged = func() {
+		t.Env().Log.Warn("the slices of a window do not fit into memory, so closing it is slow: raise Config.Memory, "+
+			"or use Windowed instead of Sliced", "task", t.ID, "node", n.Name)
+		c.paged = func() {}
+	}
+	t.OnClose(func() error { c.forget(); return nil })
+	return c
+}
+
+// freezer returns the functions that turn an aggregate into a value that never changes, and back.
+// An aggregate that can be changed in place is encoded for this. A nil pointer becomes nil.
+func freezer[A any](t *engine.Task, s serde.Serde[A]) (freeze func(A) (_ any, size int64), thaw func(any) A) {
+	typ := reflect.TypeFor[A]()
+	if isShareable(typ) {
+		size, isFixed := int64(typ.Size()), hasFixedSize(typ)
+		return func(a A) (any, int64) {
+			var v any = a
+			if isFixed {
+				return v, size
+			}
+			return v, weigh(v)
+		}, func(v any) A { return v.(A) }
+	}
+	isNull := IsNull[A]()
+	return func(a A) (any, int64) {
+			if isNull != nil && isNull(a) {
+				return nil, 0
+			}
+			b, err := s.Encode(nil, a)
+			throwIf(t, "encode the aggregate of some slices", err)
+			return string(b), int64(len(b))
+		}, func(v any) A {
+			a, err := s.Decode([]byte(v.(string)))
+			throwIf(t, "decode the aggregate of some slices", err)
+			return a
+		}
+}
+
+func throwIf(t *engine.Task, doing string, err error) {
+	if err != nil {
+		t.Throw(fmt.Errorf("%s: %w", doing, err))
+	}
+}
+
+// Select implements state.Cursor.
+func (c *sliceCursor[K, A]) Select(from, to int64) {
+	if c.isShared {
+		c.forget()
+	}
+	c.sliceCache.Select(from, to)
+}
+
+// Take implements state.Cursor.
+func (c *sliceCursor[K, A]) Take() (state.Timed[K, A], bool) {
+	k := c.keys[c.next]
+	e := state.Timed[K, A]{Key: k.key.(K), Value: c.thaw(k.result.value), At: c.window, Written: k.result.at}
+	c.Skip()
+	return e, true
+}
