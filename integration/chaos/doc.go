@@ -18,7 +18,7 @@
 // The tables of the job "foreign" are replaced and deleted all the time. Their last rows must be
 // right under both guarantees. Under exactly-once no row may go back to an older version. The job
 // "pairs" joins two streams. Each of its results must come as often as in the batch. Rule describes
-// these checks.
+// these checks. The job "waits" counts words that wait for a row of a table, and then for a service.
 //
 // After the faults, two more checks look at the stores. First, the processes that have survived
 // update every row once more. Then they are stopped, and a new process restores all state and

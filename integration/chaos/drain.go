@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // Lag returns how many offsets the application has not committed yet. Some of the topics may be
-// missing.
+// missing. A partition with calls under way counts as one more.
 func Lag(ctx context.Context, adm *kadm.Client, application string, topics []string) (int64, error) {
 	// The ends must be read before the committed offsets. Records that come in between then only
 	// add to the lag. The high watermark is right here, because records of open transactions are
@@ -30,6 +32,10 @@ func Lag(ctx context.Context, adm *kadm.Client, application string, topics []str
 		at := int64(0)
 		if c, ok := committed.Lookup(o.Topic, o.Partition); ok {
 			at = max(0, c.At)
+			m, _ := engine.DecodeMeta(exactlyonce.SplitMetadata(c.Metadata)) // other metadata owes nothing
+			if _, owes := m.Owed(); owes {
+				sum++
+			}
 		}
 		sum += max(0, o.Offset-at)
 	})

@@ -91,6 +91,7 @@ var Jobs = map[string]func(application string, seed uint64) (Job, error){
 	"flights": newFlights,
 	"foreign": newForeign,
 	"pairs":   newPairs,
+	"waits":   newWaits,
 	"wide":    newWide, // count, with a million rows
 }
 
