@@ -144,6 +144,9 @@ func (t *Table) Add(key []byte, n int) (Ref, Row) {
 	return ref, row
 }
 
+// Expect makes room in an empty table for n keys.
+func (t *Table) Expect(n int) { t.resize(n + n/2) }
+
 func (t *Table) place(x uint64) {
 	i := t.home(uint32(x >> 32))
 	for t.slots[i] != 0 {

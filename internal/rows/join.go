@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/kolkstreams/kolk/internal/bloom"
 	"github.com/kolkstreams/kolk/internal/packed"
@@ -23,9 +24,9 @@ import (
 // record gets the next number. After a restart, numbers continue from the last changelog record.
 //
 // On disk, rows are divided into segments of time, and an expired segment is deleted as a whole. In
-// memory, each segment is divided into parts, so that less memory is lost to expired rows. The
-// number of a part is its first time, and the rows of a key form a list in it, the latest first. If
-// the rows of a part are not in memory, and do not fit there, Find reads the backend.
+// memory, each segment is divided into parts, so that less memory is lost to expired rows. In a
+// part, the rows of a key form a list, the latest first. If the rows of a part are not in memory,
+// and do not fit there, Find reads the backend.
 type Join struct {
 	Memory
 	clock   segment.Clock // shows the latest time of a stored record
@@ -120,7 +121,7 @@ func (s *Join) load() {
 	for _, n := range s.segments.Segments(s.env.Slot) {
 		first, last := s.clock.Bounds(n)
 		for start := first; start >= first && start <= last; start += s.width {
-			s.addPart(start, true).Tail = joinSuffix
+			s.addSpan(start, true)
 		}
 	}
 	s.clock.Learn(saved)
@@ -186,15 +187,17 @@ func (s *Join) log(key, value []byte, at int64, number uint32) {
 	s.add(s.logged, ref, at).has = value != nil
 }
 
-// startOf returns the start of the part that has the rows of a time. A part lies in one segment.
-func (s *Join) startOf(at int64) int64 {
-	first, _ := s.clock.Bounds(s.clock.Number(at))
-	return at - (at-first)%s.width
+// addSpan adds a part for the rows of a time. A part lies in one segment.
+func (s *Join) addSpan(at int64, hasRows bool) *part {
+	first, last := s.clock.Bounds(s.clock.Number(at))
+	p := s.addPart(at-(at-first)%s.width, hasRows)
+	p.Tail, p.last = joinSuffix, p.number+min(s.width-1, last-p.number)
+	return p
 }
 
 // between returns the parts that may have rows with from <= time <= to.
 func (s *Join) between(from, to int64) []*part {
-	i, _ := s.search(s.startOf(from))
+	i := sort.Search(len(s.parts), func(i int) bool { return s.parts[i].last >= from })
 	n := i
 	for n < len(s.parts) && s.parts[n].number <= to {
 		n++
@@ -203,14 +206,16 @@ func (s *Join) between(from, to int64) []*part {
 }
 
 // insert adds a row without marks to memory. If a part is full, another one begins at the same time.
-func (s *Join) insert(name, value []byte, was int32) (*part, packed.Ref) {
+func (s *Join) insert(name, value []byte, was int32) (p *part, _ packed.Ref) {
 	at, number := parseSuffix(name)
-	start := s.startOf(at)
-	i, ok := s.search(start)
-	if !ok || s.parts[i].IsFull() {
-		s.addPart(start, false).Tail = joinSuffix
+	if parts := s.between(at, at); len(parts) > 0 && !parts[0].IsFull() {
+		p = parts[0]
+	} else {
+		p = s.addSpan(at, false)
+		if before := s.between(p.number-1, p.number-1); len(before) > 0 {
+			p.Expect(before[0].Count())
+		}
 	}
-	p := s.parts[i]
 	ref, row := p.Insert(p.HashOf(name), name, len(value))
 	copy(row.Value(), value)
 	row.SetLink(was)
@@ -229,13 +234,13 @@ func (s *Join) Find(key []byte, from, to int64) []Partner {
 		return nil
 	}
 	hash, parts := packed.Hash(key), s.between(from, to)
-	for i := 0; i < len(parts); i++ {
-		if p := parts[i]; !p.rest.Lacks(hash) && s.bring(s.clock.Number(p.number)) {
-			parts = s.between(from, to) // there may be more of them now
-		}
-	}
 	n, isMixed := len(s.partners), false
-	for i, p := range slices.Backward(parts) {
+	for i := len(parts) - 1; i >= 0; i-- {
+		p := parts[i]
+		isPartial := !p.rest.IsEmpty() && !p.rest.Lacks(hash)
+		if isPartial && s.bring(s.clock.Number(p.number)) {
+			return s.Find(key, from, to)
+		}
 		for ref := p.Find(hash, key); ref != 0; ref = p.Next(ref) {
 			row := p.Row(ref)
 			at, number := parseSuffix(row.Key())
@@ -252,7 +257,7 @@ func (s *Join) Find(key []byte, from, to int64) []Partner {
 			n--
 			s.partners[n] = Partner{at, row.Value(), number}
 		}
-		isMixed = isMixed || !p.rest.Lacks(hash) || i > 0 && p.number == parts[i-1].number
+		isMixed = isMixed || isPartial || i > 0 && p.number == parts[i-1].number
 	}
 	if isMixed {
 		return s.findStored(s.partners[n:], parts, key, from, to)
@@ -317,7 +322,7 @@ func (s *Join) bring(n int64) (fits bool) {
 	if !fits {
 		return false
 	}
-	for _, r := range rows {
+	for _, r := range slices.Backward(rows) { // the order of lists
 		if _, ref := s.lookup(buf[r.start:r.key]); ref == 0 {
 			p, ref := s.insert(buf[r.start:r.key], buf[r.key:r.end], int32(r.end-r.key))
 			p.Mark(ref, present, 0)

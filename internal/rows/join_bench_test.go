@@ -55,3 +55,24 @@ func benchmarkJoin(b *testing.B, commits int) {
 	b.ReportMetric(float64(partners)/float64(b.N), "partners/op")
 	b.ReportMetric(float64(memory)/(1<<20), "MiB")
 }
+
+// BenchmarkJoinHotKey takes records of one key through an abort, a commit, a checkpoint, and back
+// into memory after half of them have left it. The time for a record must not grow with their number.
+func BenchmarkJoinHotKey(b *testing.B) {
+	const limit = 1 << 40
+	budget := state.NewBudget(limit)
+	f := newJoinFixture(b, statetest.InMemory(), budget)
+	for _, end := range []func(){f.Rollback, f.Commit} {
+		for range b.N {
+			f.Store.Put([]byte("hot"), []byte("value"), 1)
+		}
+		end()
+	}
+	var others state.Share
+	others.Hold(budget, limit-budget.Used()/2)
+	f.Checkpoint()
+	others.Hold(budget, 0)
+	if n := len(f.Store.Find([]byte("hot"), 0, 1)); n != b.N {
+		b.Fatalf("found %d of %d records", n, b.N)
+	}
+}

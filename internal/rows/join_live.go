@@ -46,7 +46,7 @@ func (s *Join) purge() {
 	first := max(0, s.clock.CommittedHorizon())
 	for len(s.parts) > 0 {
 		p := s.parts[0]
-		if p.number > first-s.width && s.clock.Number(p.number) >= s.clock.Number(first) {
+		if p.last >= first {
 			return
 		}
 		p.Each(true, func(_ packed.Ref, row packed.Row) {

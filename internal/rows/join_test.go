@@ -421,3 +421,32 @@ func TestSteadyTrafficDoesNotFillTheMemoryOfAJoin(t *testing.T) {
 		}
 	}
 }
+
+// scanCounter counts the scans of a backend's segments.
+type scanCounter struct {
+	state.SegmentedBackend
+	scans int
+}
+
+func (c *scanCounter) ScanSegment(s state.Segment, from, to []byte, reverse bool, visit func(_, _ []byte) bool) error {
+	c.scans++
+	return c.SegmentedBackend.ScanSegment(s, from, to, reverse, visit)
+}
+
+// When records have left memory, only their keys make a join read the backend.
+func TestJoinReadsTheBackendOnlyForItsKeys(t *testing.T) {
+	f := newJoinFixture(t, statetest.InMemory(), state.NewBudget(20_000))
+	f.Store.Put([]byte("k"), make([]byte, 30_000), 1)
+	f.Commit()
+	f.Checkpoint()
+	c := &scanCounter{SegmentedBackend: f.Backend}
+	f.Store.segments = c
+	if n := len(f.Store.Find([]byte("other"), 0, 9)); n != 0 || c.scans != 0 {
+		t.Errorf("%d records of another key after %d scans", n, c.scans)
+	}
+	for _, want := range []int{2, 3} { // the first Find also tries to bring the segment into memory
+		if n := len(f.Store.Find([]byte("k"), 0, 9)); n != 1 || c.scans != want {
+			t.Errorf("%d records after %d scans, want 1 after %d", n, c.scans, want)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 type part struct {
 	packed.Table
 	number int64      // of the segment
+	last   int64      // in a Join: the last time of the part; number is the first
 	rest   bloom.Rest // of the rows that only the backend has
 	byKey  *btree.BTreeG[packed.Ref]
 	byTime *btree.BTreeG[packed.Ref] // by the place in time, then by key
