@@ -70,6 +70,12 @@ var shared = map[string]map[string]string{
 		"Table_GroupBy":       "GroupedTable_Count",
 		"GroupedTable_Reduce": "GroupedTable_Aggregate",
 
+		"Grouped_CountDistinct":      "Windowed_CountDistinct",
+		"Windowed_AggregateDistinct": "Grouped_AggregateDistinct Sets_Add",
+		"Top":                        "Last Ranking_Slots Ranking_Lists",
+		"WindowLast":                 "WindowTop WindowRanking_Slots WindowRanking_Final",
+		"GroupedTable_Min":           "GroupedTable_Max",
+
 		"WindowTable_Final": "Grouped_Windowed Windowed_Count",
 		"WindowTable_To":    "WindowTable_OnCommit WindowTable_Throttle WindowStream_To",
 		"WindowTable_Filter": "WindowTable_MapValues WindowTable_Stream WindowTable_Changes WindowStream_Filter " +

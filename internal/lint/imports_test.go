@@ -75,6 +75,7 @@ var rules = map[string]rule{
 			"internal/element internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
 	"internal/collection": {production: "internal/element internal/rows internal/state"},
+	"internal/rank":       {production: "internal/element internal/rows internal/span internal/state"},
 	"internal/rows": {
 		production: "serde internal/bloom internal/packed internal/segment internal/state",
 		tests:      "store/memstore internal/state/statetest",
@@ -106,12 +107,12 @@ var rules = map[string]rule{
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/collection internal/engine internal/state", tests: public + everyStore},
 	"internal/operator": {
-		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/rows internal/buffer",
+		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/rows internal/element internal/rank internal/buffer",
 		tests:      everyStore,
 	},
 	"topology": {
 		production: "internal/lenient internal/usertopic serde window store processor " +
-			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/operator",
+			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/rank internal/operator",
 		tests: public + everyStore,
 	},
 	"internal/replica":   {production: "internal/state internal/engine store/memstore", tests: public},
