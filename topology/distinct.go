@@ -15,13 +15,14 @@ import (
 // CountDistinct counts exactly how many different members the records of each key have. It sends an
 // update only when the count changes. Records with a null value are dropped and counted.
 //
-// The store name has the counts, and `<name>-members` a small row for each key and member. The bound
-// is that of the members: FiniteKeys says how many there are, of all keys together. With a TTL, a
-// member leaves the count when it has not been seen for that long, and a count of 0 is deleted.
+// The store name has the counts, and `<name>-members` a small row for each key and member. The
+// bound is that of the members: FiniteKeys says how many there are, of all keys together. With a
+// TTL, a member leaves the count when it has not been seen for that long, and a count of 0 is
+// deleted.
 //
 // An M must be a type that a key may have. Its serde is found as that of an id in
-// Stream.Deduplicate. Members are equal if their bytes are, and one that is encoded as null does not
-// count.
+// Stream.Deduplicate. Members are equal if their bytes are, and one that is encoded as null does
+// not count.
 func (g Grouped[K, V]) CountDistinct[M comparable](
 	name string, bound store.Bound, member func(V) M, opts ...StateOption,
 ) Table[K, int64] {

@@ -13,9 +13,9 @@ import (
 // or is deleted, the next score takes its place. Min sends an update only when the result changes,
 // and a delete when the key has no rows left.
 //
-// score must return equal results for equal rows. A NaN, or a string of more than 1,000 bytes, makes
-// the record fail. The results have the serde of the values if the type is the same, and otherwise
-// the default one.
+// score must return equal results for equal rows. A NaN, or a string of more than 1,000 bytes,
+// makes the record fail. The results have the serde of the values if the type is the same, and
+// otherwise the default one.
 //
 // The store name has the results, and `<name>-scores` a small row for each key and score. The bound
 // is that of the scores: FiniteKeys says how many there are, of all keys together. With a TTL, a

@@ -56,8 +56,8 @@ func (x *second) describe(key any, decode func([]byte) (any, error), partitioner
 
 func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.StoreNamed(x.decl.Name)) }
 
-// addSecond adds a node that only owns the second store, for the operator to follow. So at-least-once
-// the store is written after the table: a member is not known before it is counted.
+// addSecond adds a node that only owns the second store, for the operator to follow. So
+// at-least-once the store is written after the table: a member is not known before it is counted.
 func addSecond[K comparable, V any](from *typedNode[K, V], key codec[K], x *second, o settings) *typedNode[K, V] {
 	b, plain := from.b, settings{place: o.place}
 	out := add[K, V](b, b.number("KSTREAM-MEMBERS-", plain), plain, from.node)

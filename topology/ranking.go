@@ -27,8 +27,8 @@ type Ranking[K comparable, V any] struct {
 // encoded bytes. So the result does not depend on the order in which records come.
 //
 // A record that does not enter the top costs one lookup and one comparison, and sends nothing. One
-// that enters writes its slot and a small row of the index; two rows if n is over 16, three if it is
-// over 256. n is from 1 to 65,536. Another n needs another store.Version.
+// that enters writes its slot and a small row of the index; two rows if n is over 16, three if it
+// is over 256. n is from 1 to 65,536. Another n needs another store.Version.
 //
 // score must return equal results for equal values. A NaN, or a string of more than 1,000 bytes,
 // makes the record fail. Records with a null value are dropped and counted.
@@ -104,8 +104,8 @@ func WindowLast[K comparable, V any](w Windowed[K, V], name string, n int, opts 
 // Slots is Ranking.Slots for each window.
 func (r WindowRanking[K, V]) Slots() WindowTable[Slot[K], V] { return WindowTable[Slot[K], V]{r.slots} }
 
-// Final sends the sorted values of each key and window once, the best first, when the window closes.
-// See WindowTable.Final. A result has the latest event time of its values.
+// Final sends the sorted values of each key and window once, the best first, when the window
+// closes. See WindowTable.Final. A result has the latest event time of its values.
 func (r WindowRanking[K, V]) Final() WindowStream[K, []V] {
 	if r.slots == nil {
 		return WindowStream[K, []V]{}
@@ -136,6 +136,7 @@ type index[K comparable, V any] struct {
 	at     *typedNode[K, V]
 	key    codec[K]
 	slot   codec[Slot[K]]
+	from   unchanged[V]
 	open   func(*wiring) operator.Ranking[K, V]
 }
 
@@ -157,7 +158,8 @@ func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]
 			keys.key = serde.JSON[K]() // avoids more faults
 		}
 	})
-	return index[K, V]{x, at, s.key, codec[Slot[K]]{s: keys, from: at.node}, func(w *wiring) operator.Ranking[K, V] {
+	slot := codec[Slot[K]]{s: keys, from: at.node}
+	return index[K, V]{x, at, s.key, slot, s.fromValue, func(w *wiring) operator.Ranking[K, V] {
 		vs, _ := s.value.find(b)
 		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.rows(w), r.n)
 		return operator.Ranking[K, V]{Top: top, N: r.n, Key: keysOf(w, s.key, x), Value: bind(w, vs, first, false),
@@ -171,6 +173,7 @@ func rankByKey[K comparable, V any](
 	rows := declare[Slot[K], V](g.s.at.b, name, bound, o)
 	x := addIndex(g, rows.storeRef, r, o)
 	t := tableBehind(x.second, rankingPrefix, x.slot, g.s.value, rows, r.given)
+	t.fromValue = x.from
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		top, table, next := x.open(w), t.open(w), t.at.receive(w)
 		if w.err != nil {

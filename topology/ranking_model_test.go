@@ -61,8 +61,8 @@ func rankValues(events []rankEvent) (values []int64) {
 	return values
 }
 
-// rankRun sends the records of a model, and sometimes loses a transaction, a process or a disk. Records
-// that fail are skipped.
+// rankRun sends the records of a model, and sometimes loses a transaction, a process or a disk.
+// Records that fail are skipped.
 type rankRun struct {
 	*topologytest.Driver
 	*rand.Rand
@@ -89,8 +89,8 @@ func (r *rankRun) send(e rankEvent) {
 	r.Input(rankIn).SendAt(r.At(time.Duration(e.at)*time.Millisecond), e.key, e.value)
 }
 
-// event returns a record that may be out of order. All times are multiples of ten. If time moves on,
-// a negative value says so first.
+// event returns a record that may be out of order. All times are multiples of ten. If time moves
+// on, a negative value says so first.
 func (r *rankRun) event(keys, perTick int) rankEvent {
 	if r.IntN(perTick) == 0 || r.now == 100 {
 		r.now += 10
@@ -374,7 +374,8 @@ func TestRankingsAndDistinctCountsInWindowsEqualALoop(t *testing.T) {
 	}
 }
 
-// rankCompare compares final results with a model. A second result for a window has a wrong old value.
+// rankCompare compares final results with a model. A second result for a window has a wrong old
+// value.
 func rankCompare[T any](r *rankRun, name string, model map[string]T, result func(T) any) {
 	r.t.Helper()
 	got, want := r.read(map[string]*rankSeen{}, name).rows, map[string]any{}

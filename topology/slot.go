@@ -64,11 +64,12 @@ func slotPartitioner[K comparable](ofKeys any) any {
 	if !ok {
 		return nil
 	}
-	return state.KeyPartitioner[Slot[K]](func(ctx context.Context, v state.View) (func(Slot[K]) (int32, error), bool, error) {
+	ofSlots := func(ctx context.Context, v state.View) (func(Slot[K]) (int32, error), bool, error) {
 		of, isGuess, err := p(ctx, v)
 		if of == nil {
 			return nil, isGuess, err
 		}
 		return func(s Slot[K]) (int32, error) { return of(s.Key) }, isGuess, err
-	})
+	}
+	return state.KeyPartitioner[Slot[K]](ofSlots)
 }

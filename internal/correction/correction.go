@@ -62,6 +62,8 @@ func (x *correction) parse(ctx context.Context) (err error) {
 			"produce the row, or a tombstone, to that topic", d.Name, x.store.Changelog)
 	case x.store.IsInternal || d.Derived || d.Read == nil:
 		return fmt.Errorf("only its operator can write store %q; its entries expire, or follow the table upstream", d.Name)
+	case d.IsIndexed:
+		return fmt.Errorf("only its operator can write store %q, because an index has the order of its slots", d.Name)
 	case d.Elements != nil && x.Op == Set:
 		return fmt.Errorf("only its processor can set the elements of store %q; `state erase` deletes all of a key", d.Name)
 	case !x.Window.IsZero() && !x.store.IsWindowed():

@@ -2,9 +2,10 @@ package engine
 
 import "slices"
 
-// A task that has read all its records does not hold a watermark back. But it may have open windows,
-// whose results it sends with its next record. If these results are aggregated again, they would be
-// late. So such a task commits when its next result is due, and the watermark waits for that.
+// A task that has read all its records does not hold a watermark back. But it may have open
+// windows, whose results it sends with its next record. If these results are aggregated again, they
+// would be late. So such a task commits when its next result is due, and the watermark waits for
+// that.
 
 // DueClock returns the name of the clock that NoteDue sets for a node with Regroups, at or upstream
 // of n. It is empty if there is no such node.
@@ -36,7 +37,8 @@ func (t *Task) NoteDue(n *Node) func() {
 			*clock = -1
 		}
 	}
-	// A partition that a savepoint has added has the clocks of another one, and maybe none of its windows.
+	// A partition that a savepoint has added has the clocks of another one, and maybe none of its
+	// windows.
 	t.OnBegin(func() error {
 		committed := *clock
 		if note(); *clock != committed {

@@ -122,8 +122,9 @@ func AggregateDistinctWindows[K, M comparable, V, A any](
 	})
 }
 
-// withSets returns the aggregation that build makes, and keeps the sets in step with it. It must call
-// stored whenever it has stored an aggregate. If a record fails before, its members are taken back.
+// withSets returns the aggregation that build makes, and keeps the sets in step with it. It must
+// call stored whenever it has stored an aggregate. If a record fails before, its members are taken
+// back.
 func withSets[K, M comparable, V, A any](
 	t *engine.Task, n *engine.Node, d *Distinct[K, M], add func(K, V, A) A,
 	build func(fold Fold[K, V, A], stored func()) engine.Receive[K, V],

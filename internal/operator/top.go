@@ -115,8 +115,8 @@ func FreeSlot[K comparable, V any](x Ranking[K, V], k K, slot int, at int64) {
 }
 
 // Sorted returns the function that reads the values of a key and a window, the best first. at is
-// their latest event time. done is false if the function of the order has failed, and the policy of n
-// has handled it.
+// their latest event time. done is false if the function of the order has failed, and the policy of
+// n has handled it.
 func Sorted[K comparable, V any](
 	t *engine.Task, n *engine.Node, x Ranking[K, V],
 ) func(r *engine.Rec, k K, start int64) (list []V, at int64, done bool) {

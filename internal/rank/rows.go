@@ -1,8 +1,8 @@
-// Package rank keeps the members behind distinct counts, rankings, minima and maxima. Each member has
-// a row, so no row grows with their number. It works on bytes, and has no type parameters.
+// Package rank keeps the members behind distinct counts, rankings, minima and maxima. Each member
+// has a row, so no row grows with their number. It works on bytes, and has no type parameters.
 //
-// The operators have two stores. The first is an ordinary table of results, or of a ranking's slots.
-// The second has a layout of this package, with names as package element says:
+// The operators have two stores. The first is an ordinary table of results, or of a ranking's
+// slots. The second has a layout of this package, with names as package element says:
 //
 //	Sets     key | member       which of 64 sets have the member
 //	Top      key | level, node  the last places below a node of a tournament

@@ -17,21 +17,21 @@ const (
 	fanBits = 4
 )
 
-// partly is a node's entry for a child that has free slots and taken ones. The entry is empty if all
-// are free. Otherwise it is the order of the child's last place, which is longer.
+// partly is a node's entry for a child that has free slots and taken ones. The entry is empty if
+// all are free. Otherwise it is the order of the child's last place, which is longer.
 var partly = []byte{0}
 
 func isFull(entry []byte) bool { return len(entry) > len(partly) }
 
-// Top keeps the best values of each key in slots, which are not sorted. A value that enters takes the
-// slot of the one that it pushes out. To find that slot, the index has a tournament for each key. Its
-// nodes are rows:
+// Top keeps the best values of each key in slots, which are not sorted. A value that enters takes
+// the slot of the one that it pushes out. To find that slot, the index has a tournament for each
+// key. Its nodes are rows:
 //
 //	number of the last child | for each child: length, entry
 //
-// The last child is the first with a free slot, or else the one with the last place. The children of
-// level 0 are slots. So a value that does not enter reads the root, and one that enters reads and
-// writes a node on each level. Nothing is kept outside the stores.
+// The last child is the first with a free slot, or else the one with the last place. The children
+// of level 0 are slots. So a value that does not enter reads the root, and one that enters reads
+// and writes a node on each level. Nothing is kept outside the stores.
 //
 // Of two values with the same order, the one with the smaller bytes is better.
 type Top struct {
@@ -53,7 +53,8 @@ func NewTop(slots, index Rows, n int) *Top {
 	return t
 }
 
-// Seek selects an encoded key and a window for the following calls. The key must not change meanwhile.
+// Seek selects an encoded key and a window for the following calls. The key must not change
+// meanwhile.
 func (t *Top) Seek(key []byte, start int64) { t.key, t.start = key, start }
 
 // Takes reports whether the names of a key's rows are short enough.

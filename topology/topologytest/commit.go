@@ -59,8 +59,8 @@ func (d *Driver) commit(acknowledged bool) {
 	}
 }
 
-// closeRegrouped gives the tasks behind a Regroup their watermarks, which follow from the commit. It
-// reports whether they had anything to do.
+// closeRegrouped gives the tasks behind a Regroup their watermarks, which follow from the commit.
+// It reports whether they had anything to do.
 func (d *Driver) closeRegrouped() bool {
 	d.t.Helper()
 	var plan *watermark.Plan
