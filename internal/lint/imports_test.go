@@ -76,13 +76,14 @@ var rules = map[string]rule{
 	},
 	"internal/collection": {production: "internal/element internal/rows internal/state"},
 	"internal/rank":       {production: "internal/element internal/rows internal/span internal/state"},
+	"internal/deep":       {},
 	"internal/rows": {
-		production: "serde internal/bloom internal/packed internal/segment internal/state",
+		production: "serde internal/deep internal/bloom internal/packed internal/segment internal/state",
 		tests:      "store/memstore internal/state/statetest",
 	},
 	"internal/seen": {
-		production: "internal/state internal/bloom internal/segment",
-		tests:      "internal/state/statetest",
+		production: "internal/rows internal/state",
+		tests:      "internal/bloom store/memstore internal/state/statetest",
 	},
 	"internal/engine": {production: "internal/usertopic internal/shape internal/state serde", tests: "store/memstore"}, // serde.Outage
 	"internal/buffer": {
@@ -107,7 +108,7 @@ var rules = map[string]rule{
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/collection internal/engine internal/state", tests: public + everyStore},
 	"internal/operator": {
-		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/rows internal/element internal/rank internal/buffer",
+		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/deep internal/rows internal/element internal/rank internal/buffer",
 		tests:      everyStore,
 	},
 	"topology": {
