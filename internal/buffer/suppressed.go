@@ -63,7 +63,7 @@ func (s *Suppressed) Put(key []byte, v *Value) {
 // key.
 func (s *Suppressed) First() (row rows.Waiting, ok bool) { return s.Ordered.First(0) }
 
-// Take deletes a row and returns its update. The headers stay valid, the rest until the next commit.
+// Take deletes a row and returns its update. The headers stay valid, the rest until the commit.
 func (s *Suppressed) Take(key []byte) Value {
 	v, _ := s.Find(key)
 	for i, h := range v.Headers {

@@ -35,7 +35,7 @@ type Join struct {
 	// logged has the open transaction's records that are written to the changelog but not stored:
 	// their value is null, or they are too old. It is nil if there are none.
 	logged   *part
-	brought  map[int64]bool // segments that Find has tried to bring into memory since the last checkpoint
+	reads    map[int64]int // by segment, since the last checkpoint: reads of Find; -1 after a bring
 	batches  []state.SegmentBatch
 	drop     []state.Segment
 	partners []Partner // its end has what the last Find found in memory
@@ -81,7 +81,7 @@ const (
 
 // NewJoin opens the segments of env.Slot. The observed time is in the next slot.
 func NewJoin(d *state.Decl, env state.Env) *Join {
-	s := &Join{width: max(d.Retention/partsKept, leastWidth), brought: map[int64]bool{}}
+	s := &Join{width: max(d.Retention/partsKept, leastWidth), reads: map[int64]int{}}
 	s.init(d.Name, env, 0)
 	s.stamp, s.clock = 0, segment.NewClock(env, d.Retention+d.Beyond)
 	s.segments, _ = env.Backend.(state.SegmentedBackend)
@@ -205,7 +205,7 @@ func (s *Join) between(from, to int64) []*part {
 	return s.parts[i:n]
 }
 
-// insert adds a row without marks to memory. If a part is full, another one begins at the same time.
+// insert adds a row without marks to memory. If a part is full, another begins at the same time.
 func (s *Join) insert(name, value []byte, was int32) (p *part, _ packed.Ref) {
 	at, number := parseSuffix(name)
 	if parts := s.between(at, at); len(parts) > 0 && !parts[0].IsFull() {
@@ -238,7 +238,7 @@ func (s *Join) Find(key []byte, from, to int64) []Partner {
 	for i := len(parts) - 1; i >= 0; i-- {
 		p := parts[i]
 		isPartial := !p.rest.IsEmpty() && !p.rest.Lacks(hash)
-		if isPartial && s.bring(s.clock.Number(p.number)) {
+		if isPartial && s.isWorthBringing(s.clock.Number(p.number)) && s.bring(s.clock.Number(p.number)) {
 			return s.Find(key, from, to)
 		}
 		for ref := p.Find(hash, key); ref != 0; ref = p.Next(ref) {
@@ -292,16 +292,38 @@ func (s *Join) findStored(found []Partner, parts []*part, key []byte, from, to i
 	return slices.CompactFunc(found, func(a, b Partner) bool { return comparePartners(a, b) == 0 })
 }
 
-// bring completes the parts of a segment in memory, if the memory budget has room for the rows that
-// they lack. It tries once between two checkpoints, because each try reads the segment.
-func (s *Join) bring(n int64) (fits bool) {
-	if s.brought[n] {
+const (
+	rowsPerRead = 32 // bring takes about as long for these rows as one read of Find
+	joinRowSize = 32 // memory for a row beside its name and value
+)
+
+// isWorthBringing counts a read of a segment. It reports whether the reads have cost as much as
+// bring would, and the rows that have left memory may fit there. It does so once between two
+// checkpoints.
+func (s *Join) isWorthBringing(n int64) bool {
+	if s.reads[n] < 0 {
 		return false
 	}
-	const rowSize = 32 // memory for a row beside its name and value
-	var buf []byte
-	var rows []span
-	s.brought[n], fits = true, true
+	lost := 0
+	for _, p := range s.between(s.clock.Bounds(n)) {
+		lost += p.losses
+	}
+	if s.reads[n]++; s.reads[n]*rowsPerRead < lost {
+		return false
+	}
+	s.reads[n] = -1
+	rows, size := s.env.Backend.Count(s.env.Slot)
+	return s.hasRoom(int64(lost) * (size/max(rows, 1) + joinRowSize))
+}
+
+func (s *Join) hasRoom(n int64) bool { return s.env.Budget.Limit() == 0 || s.env.Budget.Over()+n <= 0 }
+
+// bring completes the parts of a segment in memory, if the budget has room for the rows that they
+// lack.
+func (s *Join) bring(n int64) bool {
+	var copies arena
+	var rows []struct{ name, value []byte }
+	size, fits := int64(0), true
 	err := s.segments.ScanSegment(s.clock.Segment(n), nil, nil, false, func(name, value []byte) bool {
 		if len(name) < joinSuffix {
 			s.Fail("read key %x: it has no time", name)
@@ -310,10 +332,10 @@ func (s *Join) bring(n int64) (fits bool) {
 		if !slices.ContainsFunc(s.between(at, at), func(p *part) bool { return !p.rest.IsEmpty() }) {
 			return true // the row is in memory, or its part has expired
 		}
-		start := len(buf)
-		buf = append(append(buf, name...), value...)
-		rows = append(rows, span{start, start + len(name), len(buf)})
-		fits = s.env.Budget.Limit() == 0 || s.env.Budget.Over()+int64(len(buf))+int64(len(rows))*rowSize <= 0
+		b := append(append(copies.alloc(len(name) + len(value))[:0], name...), value...)
+		rows = append(rows, struct{ name, value []byte }{b[:len(name)], b[len(name):]})
+		size += int64(len(b)) + joinRowSize
+		fits = s.hasRoom(size)
 		return fits
 	})
 	if err != nil {
@@ -323,14 +345,14 @@ func (s *Join) bring(n int64) (fits bool) {
 		return false
 	}
 	for _, r := range slices.Backward(rows) { // the order of lists
-		if _, ref := s.lookup(buf[r.start:r.key]); ref == 0 {
-			p, ref := s.insert(buf[r.start:r.key], buf[r.key:r.end], int32(r.end-r.key))
+		if _, ref := s.lookup(r.name); ref == 0 {
+			p, ref := s.insert(r.name, r.value, int32(len(r.value)))
 			p.Mark(ref, present, 0)
 		}
 	}
 	for _, p := range s.between(s.clock.Bounds(n)) {
 		p.rest.Close()
-		p.rest = bloom.NewRest(s.env.Budget, false)
+		p.rest, p.losses = bloom.NewRest(s.env.Budget, false), 0
 		s.measure(p)
 	}
 	s.account()

@@ -57,7 +57,7 @@ func benchmarkJoin(b *testing.B, commits int) {
 }
 
 // BenchmarkJoinHotKey takes records of one key through an abort, a commit, a checkpoint, and back
-// into memory after half of them have left it. The time for a record must not grow with their number.
+// into memory after half of them have left it. The time for each must not grow with their number.
 func BenchmarkJoinHotKey(b *testing.B) {
 	const limit = 1 << 40
 	budget := state.NewBudget(limit)
@@ -72,6 +72,7 @@ func BenchmarkJoinHotKey(b *testing.B) {
 	others.Hold(budget, limit-budget.Used()/2)
 	f.Checkpoint()
 	others.Hold(budget, 0)
+	f.Store.bring(0)
 	if n := len(f.Store.Find([]byte("hot"), 0, 1)); n != b.N {
 		b.Fatalf("found %d of %d records", n, b.N)
 	}

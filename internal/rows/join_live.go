@@ -125,7 +125,7 @@ func (s *Join) Applied() {
 	s.batches, s.drop = nil, nil
 	s.clock.Applied()
 	s.numbers.saved = s.numbers.frozen
-	clear(s.brought)
+	clear(s.reads)
 	isOver := func() bool { return s.env.Budget.Limit() > 0 && s.env.Budget.Over()+s.size.filters > 0 }
 	for _, p := range s.parts {
 		for keep := s.keeper(p); isOver() && p.Evict(keep); s.account() {

@@ -433,20 +433,33 @@ func (c *scanCounter) ScanSegment(s state.Segment, from, to []byte, reverse bool
 	return c.SegmentedBackend.ScanSegment(s, from, to, reverse, visit)
 }
 
-// When records have left memory, only their keys make a join read the backend.
-func TestJoinReadsTheBackendOnlyForItsKeys(t *testing.T) {
-	f := newJoinFixture(t, statetest.InMemory(), state.NewBudget(20_000))
-	f.Store.Put([]byte("k"), make([]byte, 30_000), 1)
-	f.Commit()
-	f.Checkpoint()
-	c := &scanCounter{SegmentedBackend: f.Backend}
-	f.Store.segments = c
-	if n := len(f.Store.Find([]byte("other"), 0, 9)); n != 0 || c.scans != 0 {
-		t.Errorf("%d records of another key after %d scans", n, c.scans)
-	}
-	for _, want := range []int{2, 3} { // the first Find also tries to bring the segment into memory
-		if n := len(f.Store.Find([]byte("k"), 0, 9)); n != 1 || c.scans != want {
-			t.Errorf("%d records after %d scans, want 1 after %d", n, c.scans, want)
+// When records have left memory, only their keys make a join read the backend. After many reads the
+// records come back, if there is room.
+func TestJoinReadsTheBackendOnlyWhereItPays(t *testing.T) {
+	const limit, reads = 1 << 20, 4
+	for room, want := range map[int64]int{limit: reads, 1000: 3 * reads} {
+		budget := state.NewBudget(limit)
+		f := newJoinFixture(t, statetest.InMemory(), budget)
+		for range reads * rowsPerRead {
+			f.Store.Put([]byte("k"), []byte("v"), 1)
+		}
+		f.Commit()
+		var others state.Share
+		others.Hold(budget, limit)
+		f.Checkpoint()
+		others.Hold(budget, limit-room)
+		c := &scanCounter{SegmentedBackend: f.Backend}
+		f.Store.segments = c
+		if n := len(f.Store.Find([]byte("other"), 0, 9)); n != 0 || c.scans != 0 {
+			t.Errorf("%d records of another key after %d scans", n, c.scans)
+		}
+		for range 3 * reads {
+			if n := len(f.Store.Find([]byte("k"), 0, 9)); n != reads*rowsPerRead {
+				t.Errorf("%d records, want %d", n, reads*rowsPerRead)
+			}
+		}
+		if c.scans != want {
+			t.Errorf("%d scans with room for %d bytes, want %d", c.scans, room, want)
 		}
 	}
 }

@@ -254,8 +254,8 @@ func (o *order) pop(queue int) {
 	o.heaps[queue] = heap[:last]
 }
 
-// Flush implements state.Live. Without AllDeletes, it leaves out an entry that was added and deleted
-// since the last commit, unless an earlier Flush has written that entry.
+// Flush implements state.Live. Without AllDeletes, it leaves out an entry that was added and
+// deleted since the last commit, unless an earlier Flush has written that entry.
 func (o *Ordered) Flush(write func(key, value []byte, at int64) error) error {
 	return o.Memory.Flush(func(name, value []byte, at int64) (err error) {
 		c := &o.open.list[o.open.sent]
