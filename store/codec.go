@@ -27,7 +27,9 @@ func (c *codec) Encode(v any) ([]byte, error) { return c.encode(v) }
 func (c *codec) Decode(src []byte) (any, error) { return c.decode(src) }
 
 func codecOf[T any](s serde.Serde[T]) *codec {
-	_, binds := s.(serde.Binder[T])
+	_, binds := s.(interface { // a serde.Binder, which would cost a wrapper for each method of Serde
+		Bind(context.Context, serde.Target) (serde.Serde[T], error)
+	})
 	return &codec{
 		serde: s, typ: reflect.TypeFor[T](), binds: binds,
 		encode: func(x any) ([]byte, error) {

@@ -6,27 +6,44 @@ import (
 	"testing"
 )
 
+// compiled returns the names of the functions in the archive of a package in testdata.
+func compiled(t *testing.T, pkg string) (names []string) {
+	t.Helper()
+	run := func(args ...string) string {
+		out, err := exec.CommandContext(t.Context(), "go", args...).Output()
+		if err != nil {
+			t.Fatalf("go %v: %v", args, err)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	for line := range strings.Lines(run("tool", "nm", run("list", "-export", "-f", "{{.Export}}", "./testdata/"+pkg))) {
+		if f := strings.SplitN(strings.TrimSpace(line), " ", 3); len(f) == 3 && (f[1] == "T" || f[1] == "t") {
+			names = append(names, f[2])
+		}
+	}
+	return names
+}
+
+// The time to rebuild a user's package follows this number. Each bound leaves about 5 %.
+func TestProgramsCompileFewFunctions(t *testing.T) {
+	for pkg, most := range map[string]int{"lean": 1030, "joined": 1510} {
+		names := compiled(t, pkg)
+		if t.Logf("%s: %d functions", pkg, len(names)); len(names) > most {
+			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in DESIGN.md`, pkg, len(names), most)
+		}
+	}
+}
+
 // This test guards against long compile times. Once, a method without a type parameter of its own
 // brought windows, sessions and buffers along: 2,900 functions for each pair of types. Programs
 // took half a minute to compile.
 func TestProgramsCompileWhatTheyUse(t *testing.T) {
-	run := func(name string, args ...string) string {
-		t.Helper()
-		out, err := exec.CommandContext(t.Context(), name, args...).Output()
-		if err != nil {
-			t.Fatalf("%s %v: %v", name, args, err)
-		}
-		return strings.TrimSpace(string(out))
-	}
-	archive := run("go", "list", "-export", "-f", "{{.Export}}", "./testdata/lean")
 	functions := make(map[string]int)
-	for line := range strings.Lines(run("go", "tool", "nm", archive)) {
-		if f := strings.SplitN(strings.TrimSpace(line), " ", 3); len(f) == 3 && (f[1] == "T" || f[1] == "t") {
-			name, _, _ := strings.Cut(f[2], "[")
-			functions[strings.TrimPrefix(name, "github.com/kolkstreams/kolk/")]++
-			if strings.Contains(name, "store.(*keyValue") && strings.Contains(f[2], "lean.order") {
-				t.Errorf("a store of orders is compiled, and only counts are kept: %s", f[2])
-			}
+	for _, full := range compiled(t, "lean") {
+		name, _, _ := strings.Cut(full, "[")
+		functions[strings.TrimPrefix(name, "github.com/kolkstreams/kolk/")]++
+		if strings.Contains(name, "store.(*keyValue") && strings.Contains(full, "lean.order") {
+			t.Errorf("a store of orders is compiled, and only counts are kept: %s", full)
 		}
 	}
 	if functions["topology.Stream"] == 0 || functions["store.(*keyValue"] == 0 {

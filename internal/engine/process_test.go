@@ -29,20 +29,6 @@ func TestRecordContext(t *testing.T) {
 	}
 }
 
-func TestFanOut(t *testing.T) {
-	for n := range 5 {
-		var calls []int
-		var kids []engine.Receive[string, int]
-		for i := range n {
-			kids = append(kids, func(r *engine.Rec, k string, v int) { calls = append(calls, i*v) })
-		}
-		engine.FanOut(kids)(&engine.Rec{}, "k", 2)
-		if len(calls) != n || n > 0 && calls[n-1] != 2*(n-1) {
-			t.Errorf("%d children: calls %v", n, calls)
-		}
-	}
-}
-
 func TestPanicsAreErrorsOfTheNode(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = func(w *world, r *engine.Rec, key, value string) {

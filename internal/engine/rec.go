@@ -68,21 +68,3 @@ func (t *Task) Rec() *Rec { return &t.rec }
 
 // Receive is the function that an operator's parent calls for each record.
 type Receive[K comparable, V any] func(r *Rec, k K, v V)
-
-// FanOut returns a Receive that calls several children in order.
-func FanOut[K comparable, V any](kids []Receive[K, V]) Receive[K, V] {
-	switch len(kids) {
-	case 0:
-		return func(*Rec, K, V) {}
-	case 1:
-		return kids[0]
-	case 2:
-		first, second := kids[0], kids[1]
-		return func(r *Rec, k K, v V) { first(r, k, v); second(r, k, v) }
-	}
-	return func(r *Rec, k K, v V) {
-		for _, kid := range kids {
-			kid(r, k, v)
-		}
-	}
-}

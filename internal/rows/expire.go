@@ -25,10 +25,10 @@ import (
 // The index is read in pages, each when the queue is empty. So if more than a page expires at once,
 // the entries are in the order of their times only within each page.
 type ages struct {
-	ttl    int64 // in ms; 0 if entries do not expire
-	width  int64 // of a bucket
-	passed int64 // the entries of all buckets up to this one are in the queue, or in unread pages
-	queue  *btree.BTreeG[aging]
+	ttl    int64       // in ms; 0 if entries do not expire
+	width  int64       // of a bucket
+	passed int64       // the entries of all buckets up to this one are in the queue, or in unread pages
+	queue  any         // see queueOf
 	unread []byte      // first key of the next page of the index; nil if there is none
 	stale  []aged      // index rows that belong to no entry; the next checkpoint removes them
 	moves  []state.Row // changes of the index by the running checkpoint
@@ -67,7 +67,7 @@ func (a *ages) init(ttl int64) {
 func (a *ages) restart() {
 	if a.ttl > 0 {
 		a.passed, a.unread = math.MinInt64, nil
-		a.queue.Clear()
+		queueOf(a).Clear()
 	}
 }
 
@@ -97,7 +97,7 @@ func indexKey(dst []byte, bucket int64, name []byte) []byte {
 // track puts an entry into the queue if its bucket has passed before the entry was written.
 func (m *Memory) track(name []byte, at int64) {
 	if a := &m.ages; a.ttl > 0 && a.bucket(at) <= a.passed {
-		a.queue.Set(aging{a.expiry(at), string(name)})
+		queueOf(a).Set(aging{a.expiry(at), string(name)})
 	}
 }
 
@@ -113,7 +113,7 @@ func (m *Memory) Expire(streamTime int64, limit int) (more bool) {
 		m.collect(passed)
 	}
 	for {
-		next, ok := a.queue.Min()
+		next, ok := queueOf(a).Min()
 		if !ok && a.unread != nil {
 			m.readIndex()
 			return true
@@ -130,7 +130,7 @@ func (m *Memory) Expire(streamTime int64, limit int) (more bool) {
 			m.expel(name)
 			limit--
 		}
-		a.queue.Delete(next)
+		queueOf(a).Delete(next)
 	}
 }
 
@@ -171,7 +171,7 @@ func (m *Memory) collect(passed int64) {
 	a, p := &m.ages, m.parts[0]
 	p.Each(true, func(_ packed.Ref, row packed.Row) {
 		if at, ok := m.timeNow(row); ok && a.bucket(at) <= passed {
-			a.queue.Set(aging{a.expiry(at), string(row.Key())})
+			queueOf(a).Set(aging{a.expiry(at), string(row.Key())})
 		}
 	})
 	if a.unread == nil {
@@ -221,7 +221,7 @@ func (m *Memory) candidate(p *part, r aged, passed int64) {
 	if ref := p.Find(hash, m.kb); ref != 0 {
 		row := p.Row(ref)
 		if at, ok := m.timeNow(row); ok && a.bucket(at) <= passed {
-			a.queue.Set(aging{a.expiry(at), r.name})
+			queueOf(a).Set(aging{a.expiry(at), r.name})
 		}
 		if was := m.was(row); was != unknown && (was < 0 || a.bucket(timeOf(row.Value())) != r.bucket) {
 			a.stale = append(a.stale, r)
@@ -233,7 +233,7 @@ func (m *Memory) candidate(p *part, r aged, passed int64) {
 		a.stale = append(a.stale, r)
 		return
 	}
-	a.queue.Set(aging{a.expiry(timeOf(row)), r.name})
+	queueOf(a).Set(aging{a.expiry(timeOf(row)), r.name})
 }
 
 // move adds the changes of the index that belong to a row of a checkpoint. was is the length of the

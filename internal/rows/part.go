@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kolkstreams/kolk/internal/bloom"
 	"github.com/kolkstreams/kolk/internal/packed"
 )
@@ -19,12 +17,12 @@ type part struct {
 	number int64      // of the segment
 	last   int64      // in a Join: the last time of the part; number is the first
 	rest   bloom.Rest // of the rows that only the backend has
-	byKey  *btree.BTreeG[packed.Ref]
-	byTime *btree.BTreeG[packed.Ref] // by the place in time, then by key
-	pivot  []byte                    // the name that Ref 0 stands for in the trees
-	losses int                       // counts rows that left memory although the backend has them
-	tables int64                     // what sizes.tables has of the part
-	filter int64                     // what sizes.filters has of the part
+	byKey  *refTree
+	byTime *refTree // by the place in time, then by key
+	pivot  []byte   // the name that Ref 0 stands for in the trees
+	losses int      // counts rows that left memory although the backend has them
+	tables int64    // what sizes.tables has of the part
+	filter int64    // what sizes.filters has of the part
 }
 
 // Marks of rows. The link of a row is the length of the backend's row, or noRow, or unknown.
@@ -100,16 +98,16 @@ func (p *part) name(ref packed.Ref) []byte {
 }
 
 // inKeyOrder returns the tree of all rows by name. The first call builds the tree.
-func (p *part) inKeyOrder() *btree.BTreeG[packed.Ref] {
+func (p *part) inKeyOrder() *refTree {
 	if p.byKey == nil {
 		p.byKey = p.tree(bytes.Compare)
 	}
 	return p.byKey
 }
 
-func (p *part) tree(compare func(a, b []byte) int) *btree.BTreeG[packed.Ref] {
+func (p *part) tree(compare func(a, b []byte) int) *refTree {
 	less := func(a, b packed.Ref) bool { return compare(p.name(a), p.name(b)) < 0 }
-	t := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+	t := newRefTree(less)
 	p.Each(false, func(ref packed.Ref, _ packed.Row) { t.Set(ref) })
 	return t
 }

@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/kolkstreams/kolk/internal/bloom"
 	"github.com/kolkstreams/kolk/internal/packed"
 )
@@ -38,7 +36,7 @@ func (g *segmented) compareTimes(a, b []byte) int {
 }
 
 // inTimeOrder returns the tree of a part's rows by place in time. The first call builds the tree.
-func (g *segmented) inTimeOrder(p *part) *btree.BTreeG[packed.Ref] {
+func (g *segmented) inTimeOrder(p *part) *refTree {
 	if p.byTime == nil {
 		p.byTime = p.tree(g.compareTimes)
 	}
