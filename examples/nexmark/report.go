@@ -1,13 +1,16 @@
 package nexmark
 
-// Counts has a count for each Class of prices, and last one for all prices.
+// Counts has a count for each Class of prices, and one at AllPrices.
 type Counts [4]int64
+
+// AllPrices is the place of the total in Counts.
+const AllPrices = 3
 
 // Report is a result of q15 and q16: the bids of a day, and how many bidders and auctions they had.
 type Report struct {
 	Day            string `json:"bid_day"`
-	Channel        string `json:"channel,omitzero"`     // q16
-	LastMinute     string `json:"last_minute,omitzero"` // q16
+	Channel        string `json:"channel,omitzero"`
+	LastMinute     string `json:"last_minute,omitzero"`
 	LowBids        int64  `json:"low_bids"`
 	MiddleBids     int64  `json:"middle_bids"`
 	HighBids       int64  `json:"high_bids"`

@@ -39,6 +39,8 @@ var Queries = []Query{
 	{Name: "q12", pkg: "windows", updates: true, Differs: "Both send updates, because a job ends before its window. The judge compares each bidder's total."},
 	{Name: "q13", pkg: "each", Differs: "Flink looks up in a hash map, filled from a file. kolk looks up in a global table, filled from a topic."},
 	{Name: "q14", pkg: "each"},
+	{Name: "q15", pkg: "reports", updates: true, Differs: formatsDay},
+	{Name: "q16", pkg: "reports", updates: true, Differs: formatsDay},
 	{Name: "q17", pkg: "reports", updates: true, Differs: formatsDay},
 	{Name: "q18", pkg: "ranks", updates: true},
 	{Name: "q19", pkg: "ranks", updates: true, Differs: asList},

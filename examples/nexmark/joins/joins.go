@@ -3,14 +3,11 @@ package joins
 
 import (
 	"cmp"
-	"slices"
-	"time"
 
 	"github.com/kolkstreams/kolk/examples/nexmark"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/kolkstreams/kolk/window"
 )
 
 // Queries has the queries by name.
@@ -24,10 +21,11 @@ func join[V, Row, R any](
 	records topology.Stream[nexmark.None, V], refersTo func(V) int64,
 	rows topology.Stream[nexmark.None, Row], id func(Row) int64, f func(V, Row) R,
 ) topology.Stream[int64, R] {
-	table := rows.SelectKey(func(_ nexmark.None, r Row) int64 { return id(r) })
+	table := rows.SelectKey(func(_ nexmark.None, r Row) int64 { return id(r) }).ToTable("rows", all)
 	return records.
 		SelectKey(func(_ nexmark.None, v V) int64 { return refersTo(v) }).
-		Join("early", table, window.Within(time.Hour), f).
+		Repartition("records").
+		JoinTableWithin("early", table, nexmark.Delay, f).
 		WithValue(serde.JSON[R]())
 }
 
@@ -69,15 +67,8 @@ type sale struct {
 	At    int64 `json:"at"`
 }
 
-func higher(a, b sale) sale {
-	if b.Price > a.Price {
-		return b
-	}
-	return a
-}
-
 // sales returns the bids that came while their auction was open, by auction.
-func sales(j nexmark.Job) topology.Grouped[int64, sale] {
+func sales(j nexmark.Job) topology.Stream[int64, sale] {
 	type bid struct {
 		Auction int64 `json:"auction"`
 		Price   int64 `json:"price"`
@@ -88,12 +79,11 @@ func sales(j nexmark.Job) topology.Grouped[int64, sale] {
 		Bid     *bid
 	}
 	events := j.Read[event]()
-	return join(
-		nexmark.Only(events, func(e event) *bid { return e.Bid }), func(b bid) int64 { return b.Auction },
-		nexmark.Only(events, func(e event) *terms { return e.Auction }), func(a terms) int64 { return a.ID },
+	bids := nexmark.Only(events, func(e event) *bid { return e.Bid })
+	auctions := nexmark.Only(events, func(e event) *terms { return e.Auction })
+	return join(bids, func(b bid) int64 { return b.Auction }, auctions, func(a terms) int64 { return a.ID },
 		func(b bid, a terms) sale { return sale{a, b.Price, b.Time} }).
-		FilterValues(func(s sale) bool { return s.Time <= s.At && s.At <= s.Expires }).
-		GroupByKey()
+		FilterValues(func(s sale) bool { return s.Time <= s.At && s.At <= s.Expires })
 }
 
 // q4 finds the average of the winning bids of each category.
@@ -104,7 +94,11 @@ func q4(j nexmark.Job) {
 		Average  int64 `json:"average"`
 	}
 	sales(j).
-		Reduce("winners", all, higher).
+		GroupByKey().
+		Reduce("winners", all, func(a, b sale) sale {
+			a.Price = max(a.Price, b.Price)
+			return a
+		}).
 		OnCommit().
 		GroupBy(func(_ int64, s sale) (int64, int64) { return s.Category, s.Price }).
 		Aggregate("categories", serde.JSON[mean](), all,
@@ -112,35 +106,6 @@ func q4(j nexmark.Job) {
 			func(_, price int64, m mean) mean { return mean{m.Sum - price, m.N - 1} }).
 		OnCommit().
 		MapWithKey(func(category int64, m mean) row { return row{category, m.Sum / max(m.N, 1)} }).
-		To(j.Output[row](serde.Int64()))
-}
-
-// q6 finds the average price of the last ten auctions that each seller has closed.
-func q6(j nexmark.Job) {
-	type row struct {
-		Seller  int64 `json:"seller"`
-		Average int64 `json:"average"`
-		Expires int64 `json:"expires"`
-	}
-	sales(j).
-		Sessions(window.Sessions(nexmark.Delay)). // an auction is over when its bids end
-		Reduce("winners", higher).
-		Final().
-		Map(func(_ window.Key[int64], s sale) (int64, sale) { return s.Seller, s }).
-		GroupByKey().
-		Aggregate("last-sales", serde.JSON[[]sale](), all, func(_ int64, s sale, last []sale) []sale {
-			last = append(last, s)
-			slices.SortFunc(last, func(a, b sale) int { return cmp.Or(cmp.Compare(b.Expires, a.Expires), cmp.Compare(a.ID, b.ID)) })
-			return last[:min(len(last), 10)]
-		}).
-		OnCommit().
-		MapWithKey(func(seller int64, last []sale) row {
-			var sum int64
-			for _, s := range last {
-				sum += s.Price
-			}
-			return row{seller, sum / int64(len(last)), last[0].Expires}
-		}).
 		To(j.Output[row](serde.Int64()))
 }
 
@@ -158,9 +123,9 @@ func q9(j nexmark.Job) {
 		BidExtra string `json:"bid_extra"`
 	}
 	events := j.Read[event]()
-	join(
-		nexmark.Only(events, func(e event) *nexmark.Entry { return e.Bid }), func(b nexmark.Entry) int64 { return b.Auction },
-		nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction }), func(a nexmark.Auction) int64 { return a.ID },
+	bids := nexmark.Only(events, func(e event) *nexmark.Entry { return e.Bid })
+	auctions := nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction })
+	join(bids, func(b nexmark.Entry) int64 { return b.Auction }, auctions, func(a nexmark.Auction) int64 { return a.ID },
 		func(b nexmark.Entry, a nexmark.Auction) won { return won{a, b.Bidder, b.Price, b.Time, b.Extra} }).
 		FilterValues(func(w won) bool { return w.Time <= w.BidTime && w.BidTime <= w.Expires }).
 		GroupByKey().
@@ -193,9 +158,15 @@ func q20(j nexmark.Job) {
 		AuctionExtra string `json:"auction_extra"`
 	}
 	events := j.Read[event]()
-	join(
-		nexmark.Only(events, func(e event) *nexmark.Bid { return e.Bid }), func(b nexmark.Bid) int64 { return b.Auction },
-		nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction }), func(a nexmark.Auction) int64 { return a.ID },
+	bids := nexmark.Only(events, func(e event) *nexmark.Bid { return e.Bid })
+	auctions := nexmark.Only(events, func(e event) *nexmark.Auction { return e.Auction }).
+		MapValues(func(a nexmark.Auction) nexmark.Auction {
+			if a.Category != 10 {
+				return nexmark.Auction{ID: a.ID} // without a row, its bids would wait
+			}
+			return a
+		})
+	join(bids, func(b nexmark.Bid) int64 { return b.Auction }, auctions, func(a nexmark.Auction) int64 { return a.ID },
 		func(b nexmark.Bid, a nexmark.Auction) row {
 			return row{b, a.Item, a.Description, a.InitialBid, a.Reserve, a.Time, a.Expires, a.Seller, a.Category, a.Extra}
 		}).

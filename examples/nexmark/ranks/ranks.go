@@ -3,7 +3,6 @@ package ranks
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/kolkstreams/kolk/examples/nexmark"
 	"github.com/kolkstreams/kolk/serde"
@@ -44,16 +43,9 @@ func q19(j nexmark.Job, n int) {
 		nexmark.Bid
 		Place int `json:"place"`
 	}
-	j.Bids[nexmark.Bid]().
-		GroupBy(func(_ nexmark.None, b nexmark.Bid) int64 { return b.Auction }).
-		Aggregate("top-bids", serde.JSON[[]nexmark.Bid](), all, func(_ int64, b nexmark.Bid, top []nexmark.Bid) []nexmark.Bid {
-			i, _ := slices.BinarySearchFunc(top, b, func(a, b nexmark.Bid) int {
-				return cmp.Or(cmp.Compare(b.Price, a.Price), cmp.Compare(a.Time, b.Time), cmp.Compare(a.Bidder, b.Bidder),
-					cmp.Compare(a.Channel, b.Channel), cmp.Compare(a.Extra, b.Extra))
-			})
-			return slices.Insert(top, i, b)[:min(len(top)+1, n)]
-		}).
-		OnCommit().
+	bids := j.Bids[nexmark.Bid]().GroupBy(func(_ nexmark.None, b nexmark.Bid) int64 { return b.Auction })
+	topology.Top(bids, "top-bids", all, n, func(b nexmark.Bid) int64 { return b.Price }).
+		Lists().
 		MapValues(func(top []nexmark.Bid) []placed {
 			rows := make([]placed, len(top))
 			for i, b := range top {

@@ -11,9 +11,53 @@ import (
 )
 
 // Queries has the queries by name.
-var Queries = map[string]func(nexmark.Job){"q17": q17}
+var Queries = map[string]func(nexmark.Job){"q15": q15, "q16": q16, "q17": q17}
 
 var days = window.Daily(time.UTC).Grace(nexmark.Delay)
+
+// report counts the bids of each key and day, and the distinct bidders and auctions in them.
+func report(j nexmark.Job, bids topology.Grouped[string, nexmark.Offer]) {
+	type tally struct {
+		Bids, Bidders, Auctions nexmark.Counts
+		Last                    int64
+	}
+	add := func(_ string, b nexmark.Offer, t tally, seen topology.Sets[int64]) tally {
+		for _, i := range [2]int{nexmark.Class(b.Price), nexmark.AllPrices} {
+			t.Bids[i]++
+			t.Bidders[i] += seen.Add(i, b.Bidder)
+			t.Auctions[i] += seen.Add(len(t.Bidders)+i, b.Auction)
+		}
+		t.Last = max(t.Last, b.Time)
+		return t
+	}
+	bids.Windowed(days).
+		AggregateDistinct("days", serde.JSON[tally](), add).
+		OnCommit().
+		Stream().
+		MapWithKey(func(k window.Key[string], t tally) nexmark.Report {
+			r := nexmark.NewReport(k.Start().UTC().Format(time.DateOnly), t.Bids, t.Bidders, t.Auctions)
+			r.Channel, r.LastMinute = k.Key, time.UnixMilli(t.Last).UTC().Format("15:04")
+			return r
+		}).
+		To(j.Output[nexmark.Report](window.KeySerde(serde.String(), days)))
+}
+
+// q15 reports on all bids.
+func q15(j nexmark.Job) {
+	report(j, j.Bids[nexmark.Offer]().GroupBy(func(nexmark.None, nexmark.Offer) string { return "all" }))
+}
+
+// q16 reports on the bids of each channel.
+func q16(j nexmark.Job) {
+	type bid struct {
+		nexmark.Offer
+		Channel string `json:"channel"`
+	}
+	report(j, j.Bids[bid]().
+		Map(func(_ nexmark.None, b bid) (string, nexmark.Offer) { return b.Channel, b.Offer }).
+		WithValue(serde.JSON[nexmark.Offer]()).
+		GroupByKey())
+}
 
 // q17 has the number of bids and their prices, for each auction.
 func q17(j nexmark.Job) {

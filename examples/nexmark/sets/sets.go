@@ -27,7 +27,7 @@ func newDay() (d day) {
 }
 
 func add(_ string, b nexmark.Offer, d day) day {
-	for _, i := range [2]int{nexmark.Class(b.Price), 3} {
+	for _, i := range [2]int{nexmark.Class(b.Price), nexmark.AllPrices} {
 		d.Bids[i]++
 		d.Bidders[i][b.Bidder], d.Auctions[i][b.Auction] = true, true
 	}

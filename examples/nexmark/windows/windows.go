@@ -2,7 +2,6 @@
 package windows
 
 import (
-	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/examples/nexmark"
@@ -21,20 +20,26 @@ var Queries = map[string]func(nexmark.Job){
 
 var tenSeconds = window.Tumbling(10 * time.Second).Grace(nexmark.Delay)
 
-// highest has the highest of some values: several if they are equal.
-type highest[V any] struct {
-	Score  int64
-	Values []V
-}
-
-func (h highest[V]) with(score int64, values ...V) highest[V] {
-	switch {
-	case score > h.Score:
-		return highest[V]{score, slices.Clone(values)}
-	case score == h.Score:
-		h.Values = append(h.Values, values...)
+// highest keeps the values with the highest score in each window: several if they are equal.
+func highest[V any](w topology.Windowed[int64, V], score func(V) int64) topology.Stream[int64, []V] {
+	add := func(_ int64, v V, best []V) []V {
+		switch {
+		case len(best) == 0 || score(v) > score(best[0]):
+			return []V{v}
+		case score(v) == score(best[0]):
+			return append(best, v)
+		}
+		return best
 	}
-	return h
+	merge := func(k int64, best, more []V) []V {
+		for _, v := range more {
+			best = add(k, v, best)
+		}
+		return best
+	}
+	return w.AggregateWithMerge("highest", serde.JSON[[]V](), add, merge).
+		Final().
+		ByKey(func(_ window.Key[int64], best []V) []V { return best })
 }
 
 // q5 finds the auctions with the most bids in the last ten seconds, at each hop.
@@ -46,36 +51,22 @@ func q5(j nexmark.Job, hop time.Duration) {
 	}
 	counts := j.Bids[nexmark.Offer]().
 		GroupBy(func(_ nexmark.None, b nexmark.Offer) int64 { return b.Auction }, topology.HotKeys()).
-		Windowed(window.Hopping(10*time.Second, hop).Grace(nexmark.Delay)).
+		WithoutValues().
+		Sliced(window.Hopping(10*time.Second, hop).Grace(nexmark.Delay)).
 		Count("bids").
-		Final()
-	counts.
-		ByKey(func(k window.Key[int64], n int64) hot { return hot{k.Key, n, k.Start().UnixMilli()} }).
-		MapRecord(func(r processor.Record[int64, hot]) processor.Record[int64, hot] {
-			r.Key, r.Time = 0, time.UnixMilli(r.Value.Since+9_999)
-			return r
-		}).
-		WithValue(serde.JSON[hot]()).
-		GroupByKey().
-		Windowed(window.Tumbling(hop).Grace(nexmark.Delay)).
-		Aggregate("hottest", serde.JSON[highest[hot]](), func(_ int64, a hot, h highest[hot]) highest[hot] { return h.with(a.Bids, a) }).
 		Final().
-		ByKey(func(_ window.Key[int64], h highest[hot]) []hot { return h.Values }).
-		To(j.Output[[]hot](serde.Int64()))
+		Regroup(func(k window.Key[int64], n int64) (int64, hot) {
+			return 0, hot{k.Key, n, k.Start().UnixMilli()}
+		}, topology.HotKeys())
+	highest(counts, func(h hot) int64 { return h.Bids }).To(j.Output[[]hot](serde.Int64()))
 }
 
 // q7 finds the highest bids of each ten seconds.
 func q7(j nexmark.Job) {
-	type best = highest[nexmark.Entry]
-	j.Bids[nexmark.Entry]().
-		MapValues(func(b nexmark.Entry) best { return best{b.Price, []nexmark.Entry{b}} }).
-		WithValue(serde.JSON[best]()).
-		GroupBy(func(nexmark.None, best) int64 { return 0 }, topology.HotKeys()).
-		Windowed(tenSeconds).
-		Reduce("highest", func(a, b best) best { return a.with(b.Score, b.Values...) }).
-		Final().
-		ByKey(func(_ window.Key[int64], h best) []nexmark.Entry { return h.Values }).
-		To(j.Output[[]nexmark.Entry](serde.Int64()))
+	bids := j.Bids[nexmark.Entry]().
+		GroupBy(func(nexmark.None, nexmark.Entry) int64 { return 0 }, topology.HotKeys()).
+		Windowed(tenSeconds)
+	highest(bids, func(b nexmark.Entry) int64 { return b.Price }).To(j.Output[[]nexmark.Entry](serde.Int64()))
 }
 
 // q8 finds who has opened an auction within the ten seconds in which they registered.
@@ -125,6 +116,7 @@ type activity struct {
 func q11(j nexmark.Job) {
 	j.Bids[bidder]().
 		GroupBy(func(_ nexmark.None, b bidder) int64 { return b.ID }).
+		WithoutValues().
 		Sessions(window.Sessions(10 * time.Second).Grace(nexmark.Delay)).
 		Count("sessions").
 		Final().
@@ -141,6 +133,7 @@ func q12(j nexmark.Job) {
 			return processor.Record[int64, bidder]{Key: r.Value.ID, Value: r.Value, Time: time.Now()}
 		}).
 		GroupByKey(topology.HotKeys()).
+		WithoutValues().
 		Windowed(tenSeconds).
 		Count("bids").
 		OnCommit().
