@@ -17,7 +17,9 @@ func (d *decoder) object(n *node, v unsafe.Pointer, i int) int {
 		// Most texts have the members in the order of the fields.
 		index, hash, end := expected, uint32(0), declined
 		if index < len(n.fields) {
-			end = d.word(i, n.fields[index].prefix[1:])
+			if prefix := n.fields[index].prefix; d.peek(i+1) == prefix[2] {
+				end = d.word(i, prefix[1:])
+			}
 		}
 		if end < 0 {
 			var name []byte

@@ -33,9 +33,10 @@ func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 func plainUntil(b []byte, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(b); i += 8 {
-		// A subtraction sets the high bit of a byte that is too small. Its borrow only spoils later bytes.
+		// The first subtraction marks control characters and quotes with the high bit, the second marks
+		// backslashes, and one of them marks each byte beyond ASCII. Borrows only spoil later bytes.
 		w := binary.LittleEndian.Uint64(b[i : i+8])
-		if m := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & highs; m != 0 {
+		if m := (((w ^ ones*2) - ones*0x21) | ((w ^ ones*'\\') - ones)) & highs; m != 0 {
 			return i + bits.TrailingZeros64(m)/8
 		}
 	}
