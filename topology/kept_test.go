@@ -67,8 +67,8 @@ func asJSON(a basket) string {
 }
 
 var (
-	basketOps = topology.NewTopic("in", serde.String(), serde.String())
-	baskets   = serde.JSON[basket]()
+	basketOps  = topology.NewTopic("in", serde.String(), serde.String())
+	basketJSON = serde.JSON[basket]()
 )
 
 func basketsByKey(b *topology.Builder) topology.Grouped[string, []byte] {
@@ -79,8 +79,8 @@ func basketsByKey(b *topology.Builder) topology.Grouped[string, []byte] {
 	}).GroupByKey()
 }
 
-// update is what an operator downstream has got: the values themselves, and their JSON at that time.
-type update struct {
+// basketUpdate is what an operator downstream has got: the values themselves, and their JSON at that time.
+type basketUpdate struct {
 	key      string
 	old, new *basket
 	was      [2]string
@@ -92,9 +92,9 @@ func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
 	for seed := range uint64(400) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		onCommit, skips, spoils, shape := seed&1 != 0, seed&2 != 0, seed&4 != 0, seed>>3%4
-		var got []update
+		var got []basketUpdate
 		take := func(key string, c topology.Change[basket]) string {
-			u := update{key: key, old: c.Old, new: c.New}
+			u := basketUpdate{key: key, old: c.Old, new: c.New}
 			for i, a := range []*basket{c.Old, c.New} {
 				if a != nil {
 					if u.was[i] = asJSON(*a); spoils {
@@ -114,7 +114,7 @@ func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
 		if skips {
 			ops = append(ops, "panic", "nan")
 		}
-		var want []update
+		var want []basketUpdate
 		now, committed, sent := map[string]string{}, map[string]string{}, 0
 		for range 60 {
 			key, op := string(rune('a'+rng.IntN(2))), ops[rng.IntN(len(ops))]
@@ -122,8 +122,8 @@ func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
 			if op != "panic" && op != "nan" {
 				var a basket
 				_ = json.Unmarshal([]byte(now[key]), &a)
-				u := update{key: key, was: [2]string{now[key], asJSON(fill(key, []byte(op), a))}}
-				if i := slices.IndexFunc(want[sent:], func(u update) bool { return u.key == key }); i >= 0 && onCommit {
+				u := basketUpdate{key: key, was: [2]string{now[key], asJSON(fill(key, []byte(op), a))}}
+				if i := slices.IndexFunc(want[sent:], func(u basketUpdate) bool { return u.key == key }); i >= 0 && onCommit {
 					want[sent+i].was[1] = u.was[1]
 				} else {
 					want = append(want, u)
@@ -156,7 +156,7 @@ func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
 func declareBaskets(b *topology.Builder, shape uint64, onCommit bool, take func(string, topology.Change[basket]) string) {
 	g := basketsByKey(b)
 	if shape == 0 {
-		table := g.Aggregate("baskets", baskets, store.FiniteKeys(9), fill)
+		table := g.Aggregate("baskets", basketJSON, store.FiniteKeys(9), fill)
 		if onCommit {
 			table = table.OnCommit()
 		}
@@ -166,12 +166,12 @@ func declareBaskets(b *topology.Builder, shape uint64, onCommit bool, take func(
 	var table topology.WindowTable[string, basket]
 	switch shape {
 	case 1:
-		table = g.Windowed(window.Tumbling(time.Second)).Aggregate("baskets", baskets, fill)
+		table = g.Windowed(window.Tumbling(time.Second)).Aggregate("baskets", basketJSON, fill)
 	case 2:
-		table = g.Cogroup(fill).Windowed(window.Tumbling(time.Second)).Aggregate("baskets", baskets)
+		table = g.Cogroup(fill).Windowed(window.Tumbling(time.Second)).Aggregate("baskets", basketJSON)
 	default:
 		later := func(_ string, _, later basket) basket { return later }
-		table = g.Sessions(window.Sessions(time.Second)).Aggregate("baskets", baskets, fill, later)
+		table = g.Sessions(window.Sessions(time.Second)).Aggregate("baskets", basketJSON, fill, later)
 	}
 	if onCommit {
 		table = table.OnCommit()
@@ -179,7 +179,7 @@ func declareBaskets(b *topology.Builder, shape uint64, onCommit bool, take func(
 	table.Changes(func(k window.Key[string], c topology.Change[basket]) string { return take(k.Key, c) })
 }
 
-func checkUpdates(t *testing.T, seed uint64, got, want []update, areSpoiled bool) {
+func checkUpdates(t *testing.T, seed uint64, got, want []basketUpdate, areSpoiled bool) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("seed %d: %d updates, want %d", seed, len(got), len(want))
@@ -201,10 +201,10 @@ func checkUpdates(t *testing.T, seed uint64, got, want []update, areSpoiled bool
 // countedBaskets counts the bytes that JSON writes.
 func countedBaskets(bytes *int) serde.Serde[basket] {
 	return serde.Func(func(dst []byte, a basket) ([]byte, error) {
-		b, err := baskets.Encode(dst, a)
+		b, err := basketJSON.Encode(dst, a)
 		*bytes += len(b)
 		return b, err
-	}, baskets.Decode)
+	}, basketJSON.Decode)
 }
 
 func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
@@ -259,8 +259,8 @@ func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 func TestAggregateGoesThroughASerdeThatLosesSomething(t *testing.T) {
 	rounding := serde.Func(func(dst []byte, a basket) ([]byte, error) {
 		a.Mean = math.Floor(a.Mean)
-		return baskets.Encode(dst, a)
-	}, baskets.Decode)
+		return basketJSON.Encode(dst, a)
+	}, basketJSON.Decode)
 	w := run(t, func(b *topology.Builder) {
 		basketsByKey(b).Aggregate("baskets", rounding, store.FiniteKeys(9), func(_ string, _ []byte, a basket) basket {
 			a.Mean += 1.5
@@ -275,7 +275,7 @@ func TestAggregateGoesThroughASerdeThatLosesSomething(t *testing.T) {
 }
 
 func TestAbortUndoesWhatAFailedFunctionChangedInPlace(t *testing.T) {
-	w := run(t, func(b *topology.Builder) { basketsByKey(b).Aggregate("baskets", baskets, store.FiniteKeys(9), fill) })
+	w := run(t, func(b *topology.Builder) { basketsByKey(b).Aggregate("baskets", basketJSON, store.FiniteKeys(9), fill) })
 	w.send("in", "k=see a@5", "k=run@5")
 	w.commit()
 	if err := w.try("in", "k=see b@5", "k=see c@5", "k=panic@5"); err == nil || !strings.Contains(err.Error(), "in/0@4") {
