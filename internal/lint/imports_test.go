@@ -107,13 +107,14 @@ var rules = map[string]rule{
 	"store/badgerstore": {production: "internal/diskfree internal/extsort internal/state", tests: "store/storetest store/memstore"},
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
 	"processor":         {production: "serde window store internal/collection internal/engine internal/state", tests: public + everyStore},
+	"internal/calls":    {production: "internal/engine", tests: "serde"},
 	"internal/operator": {
-		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/deep internal/rows internal/element internal/rank internal/buffer",
+		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/deep internal/rows internal/element internal/rank internal/buffer internal/calls",
 		tests:      everyStore,
 	},
 	"topology": {
 		production: "internal/lenient internal/usertopic serde window store processor " +
-			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/rank internal/operator",
+			"internal/seal internal/shape internal/span internal/state internal/engine internal/buffer internal/rank internal/operator internal/calls",
 		tests: public + everyStore,
 	},
 	"internal/replica":   {production: "internal/state internal/engine store/memstore", tests: public},
