@@ -60,7 +60,8 @@ func (f *flow) byKey(name string, rows *state.Decl, o *settings, shared **flow, 
 		return f
 	case o.hotKeys && combine == nil:
 		f.at.b.faults.add(len(f.at.b.nodes), name,
-			"HotKeys is for Count, Reduce and AggregateWithMerge, but not in sliding windows and sessions",
+			"HotKeys is for Count, Reduce and AggregateWithMerge, but not in sliding windows and sessions; "+
+				"and for Top and Last",
 			"leave HotKeys out, or use one of these", o.place)
 		return f.repartition(name, nil, rows, *o, nil)
 	case o.hotKeys:

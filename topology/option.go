@@ -270,7 +270,8 @@ type hotOption struct{}
 func (hotOption) group() {}
 
 // HotKeys spreads the work for keys that most of the records have. It is for Count, Reduce and
-// AggregateWithMerge, also in windows, but not in sliding windows and sessions.
+// AggregateWithMerge, also in windows, but not in sliding windows and sessions. Top says what it
+// does for rankings.
 //
 // All records of a key go to one task, through the repartition topic. With HotKeys, the tasks
 // before the topic combine the records of a key until their next commit, and send the result. So

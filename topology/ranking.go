@@ -30,6 +30,9 @@ type Ranking[K comparable, V any] struct {
 // that enters writes its slot and a small row of the index; two rows if n is over 16, three if it
 // is over 256. n is from 1 to 65,536. Another n needs another store.Version.
 //
+// With HotKeys, a task before the repartition topic does not send a record if it has sent n better
+// ones of the key. For that it remembers up to 4 MiB. Build rejects HotKeys for a Top with a TTL.
+//
 // score must return equal results for equal values. A NaN, or a string of more than 1,000 bytes,
 // makes the record fail. Records with a null value are dropped and counted.
 //
@@ -126,9 +129,12 @@ func byScore[V any, S cmp.Ordered](n int, score func(V) S) ranks[V] {
 		func() operator.Order[V] { return operator.ByScore(score) }}
 }
 
-func byTime[V any](n int) ranks[V] { return ranks[V]{n, "time", true, operator.ByTime[V]} }
+func byTime[V any](n int) ranks[V] { return ranks[V]{n, byTimes, true, operator.ByTime[V]} }
 
-const rankingPrefix = "KSTREAM-TOP-"
+const (
+	byTimes       = "time"
+	rankingPrefix = "KSTREAM-TOP-"
+)
 
 // index is the second store of a ranking, with its node.
 type index[K comparable, V any] struct {
@@ -171,7 +177,7 @@ func rankByKey[K comparable, V any](
 	g *grouped[K, V], name string, bound store.Bound, r ranks[V], o settings,
 ) Ranking[K, V] {
 	rows := declare[Slot[K], V](g.s.at.b, name, bound, o)
-	x := addIndex(g, rows.storeRef, r, o)
+	x := addIndex(contenders(g, rows.storeRef, r), rows.storeRef, r, o)
 	t := tableBehind(x.second, rankingPrefix, x.slot, g.s.value, rows, r.given)
 	t.fromValue = x.from
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
@@ -193,6 +199,28 @@ func rankByKey[K comparable, V any](
 		}
 		return lists
 	}}
+}
+
+// contenders returns g without HotKeys, behind the node that does their work for a ranking.
+func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]) *grouped[K, V] {
+	if !g.o.hotKeys || g.s.rekeyedBy == nil {
+		return g
+	}
+	s, b, plain := g.s, g.s.at.b, settings{place: g.o.place}
+	out := add[K, V](b, b.number("KSTREAM-CONTENDERS-", plain), plain, s.at.node)
+	if first.decl.TTL > 0 && r.by != byTimes {
+		out.fault("HotKeys would leave out records that get a slot when better ones have expired",
+			"leave HotKeys out, or use store.FiniteKeys")
+	}
+	s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
+		ks, _ := s.key.find(b)
+		vs, _ := s.value.find(b)
+		x := operator.Ranking[K, V]{N: r.n, Key: bind(w, ks, first, true), Value: vs, Order: r.order()}
+		return operator.Contenders(w.task, x, out.receive(w))
+	})
+	behind := &grouped[K, V]{s: withNewNode(s, out), o: g.o}
+	behind.o.hotKeys, behind.o.shared = false, ""
+	return behind
 }
 
 // addLists adds the table of Ranking.Lists. o has the options of the ranking.

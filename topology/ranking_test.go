@@ -102,6 +102,32 @@ func TestRankingsDoNotDependOnTheSpeedsOfPartitions(t *testing.T) {
 	}
 }
 
+func TestHotKeysLeaveRankingsAsTheyAreWithFewerRecords(t *testing.T) {
+	for seed := range uint64(4) {
+		var lists [2]map[string]string
+		var sent [2]int
+		for i, opts := range [][]topology.GroupOption{nil, {topology.HotKeys()}} {
+			b := topology.New()
+			in := b.Stream(rankIn).GroupBy(func(k string, _ int64) string { return k }, opts...)
+			rankWatch(topology.Top(in, "top", store.FiniteKeys(3), 1+int(seed), rankScore).Lists(), "lists")
+			r := newRankRun(t, rand.New(rand.NewPCG(seed, 8)), b)
+			seen := map[string]*rankSeen{}
+			lists[i] = map[string]string{}
+			for step := range 400 {
+				if r.send(r.event(2, 30)); r.disturb(100) {
+					lists[i][fmt.Sprint(step)] = fmt.Sprint(r.read(seen, "lists").rows)
+				}
+			}
+			r.Commit()
+			lists[i]["end"] = fmt.Sprint(r.read(seen, "lists").rows, len(r.Drops(processor.Skipped)))
+			sent[i] = len(r.Records(topologytest.Application + "-top-repartition"))
+		}
+		if fmt.Sprint(lists[0]) != fmt.Sprint(lists[1]) || sent[1] > sent[0]*3/4 {
+			t.Errorf("seed %d: %d records give\n%v\nand with HotKeys %d give\n%v", seed, sent[0], lists[0], sent[1], lists[1])
+		}
+	}
+}
+
 // rankPicky writes 0 as null, and fails for 13.
 type rankPicky struct{ serde.Serde[int64] }
 
@@ -152,6 +178,10 @@ func TestBuildRejectsImpossibleRankingsAndDistinctCounts(t *testing.T) {
 		"use window.Hopping": func(g grouped) { topology.WindowLast(g.Windowed(window.Sliding(time.Second)), "x", 1) },
 		"for its members":    func(g grouped) { g.CountDistinct("x", keys, func(v int64) uint64 { return 0 }) },
 		"type []int64":       func(g grouped) { topology.Last(g, "x", keys, 1).Lists().Store() },
+		"when better ones have expired": func(g grouped) {
+			hot := g.Count("n", keys).Stream().GroupBy(func(k string, _ int64) string { return k }, topology.HotKeys())
+			topology.Top(hot, "x", store.TTL(time.Hour), 1, rankSame)
+		},
 		"two stores have this name": func(g grouped) {
 			g.Count("x-index", keys)
 			topology.Last(g, "x", keys, 1)

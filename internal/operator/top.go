@@ -64,7 +64,7 @@ func Top[K, S comparable, V any](
 			}
 		}
 		top.Seek(name, start)
-		place := top.Compare(order)
+		last, place := top.Challenge(order, at)
 		if place > 0 {
 			return
 		}
@@ -76,7 +76,6 @@ func Top[K, S comparable, V any](
 			}
 			encoded, isEncoded = b, true
 		}
-		last := top.Last()
 		if place == 0 {
 			if rival, _, _ := top.Slot(last); bytes.Compare(encoded, rival) >= 0 {
 				return
@@ -159,5 +158,49 @@ func Sorted[K comparable, V any](
 		}
 		clear(values)
 		return list, latest, true
+	}
+}
+
+// mostBars is how many bytes Contenders remembers before it forgets all keys.
+const mostBars = 4 << 20
+
+// Contenders returns the function that leaves out a record before the repartition topic of a
+// ranking, if the task has sent n better ones of its key. It holds nothing back, and may forget
+// what it has sent. Records that fail go on, to fail there.
+func Contenders[K comparable, V any](
+	t *engine.Task, x Ranking[K, V], next engine.Receive[K, V],
+) engine.Receive[K, V] {
+	if _, mayDrop := x.Value.(serde.Nullable[V]); mayDrop || t.ErrorPolicy(nil, "produce").Kind != engine.Stop {
+		return next // a record that was sent may never arrive
+	}
+	var (
+		name, order []byte
+		size        int
+	)
+	bars, isNull := make(map[string]*rank.Bar), IsNull[V]()
+	describe := func(k K, v V, at int64) (ok bool) {
+		defer func() { ok = recover() == nil && ok }()
+		b, err := x.Key.Encode(name[:0], k)
+		name, order = b, x.Order(order[:0], v, at)
+		return b != nil && err == nil
+	}
+	return func(r *engine.Rec, k K, v V) {
+		if r.NullKey || isNull != nil && isNull(v) || !describe(k, v, r.Time) {
+			next(r, k, v)
+			return
+		}
+		if size > mostBars {
+			clear(bars)
+			size = 0
+		}
+		bar := bars[string(name)]
+		if bar == nil {
+			bar = &rank.Bar{}
+			bars[string(name)], size = bar, size+len(name)+96
+		}
+		ok, grown := bar.Admits(order, x.N)
+		if size += grown; ok {
+			next(r, k, v)
+		}
 	}
 }

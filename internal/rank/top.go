@@ -92,35 +92,53 @@ func (t *Top) cutEntry(entries []byte) (entry, rest []byte) {
 	return entries[n : n+int(size)], entries[n+int(size):]
 }
 
-// Compare compares an order with that of the last place. The result is negative if the order is
-// better or a slot is free.
-func (t *Top) Compare(order []byte) int {
-	root := t.read(t.root, 0)
-	if len(root) == 0 {
-		return -1
+// lastEntry returns the entry of a node's last child.
+func (t *Top) lastEntry(row []byte) (entry []byte) {
+	if len(row) == 0 {
+		return nil
 	}
-	entry, rest := t.cutEntry(root[1:])
-	for range root[0] {
+	entry, rest := t.cutEntry(row[1:])
+	for range row[0] {
 		entry, rest = t.cutEntry(rest)
 	}
-	if !isFull(entry) {
-		return -1
-	}
-	return bytes.Compare(order, entry)
+	return entry
 }
 
-// Last returns the first free slot, or else that of the last place.
-func (t *Top) Last() (slot int) { return t.lastBelow(t.root, 0) }
+// Challenge compares an order with that of the last place. place is negative if the order is better
+// or a slot is free. Unless place is positive, slot is the first free one, or that of the last
+// place.
+func (t *Top) Challenge(order []byte, at int64) (slot, place int) {
+	for {
+		root := t.read(t.root, 0)
+		entry := t.lastEntry(root)
+		if place = -1; isFull(entry) {
+			place = bytes.Compare(order, entry)
+		}
+		if place > 0 {
+			return 0, place
+		}
+		slot, leaf := t.descend(t.root, 0, root)
+		own := t.lastEntry(leaf)
+		if !isFull(own) || bytes.Equal(own, entry) {
+			return slot, place
+		}
+		// At-least-once, a crash may leave a node without the change of its parent.
+		t.Note(slot, own, at)
+	}
+}
 
-// lastBelow is Last for a node. A slot counts as a node of level -1.
-func (t *Top) lastBelow(level, node int) (slot int) {
-	for ; level >= 0; level-- {
-		row := t.read(level, node)
+// descend follows the last children from a node with this row to a slot, and also returns the row
+// of the slot's node.
+func (t *Top) descend(level, node int, row []byte) (slot int, leaf []byte) {
+	for {
 		if node *= fanOut; len(row) > 0 {
 			node += int(row[0])
 		}
+		if level--; level < 0 {
+			return node, row
+		}
+		row = t.read(level, node)
 	}
-	return node
 }
 
 // Put puts an encoded value into a slot.
@@ -190,7 +208,11 @@ func (t *Top) lastOf(level, node int, entries [][]byte) (last int) {
 		if !bytes.Equal(entries[i], entries[first]) {
 			continue
 		}
-		value, _, _ := t.Slot(t.lastBelow(level-1, node*fanOut+i))
+		slot := node*fanOut + i
+		if level > 0 {
+			slot, _ = t.descend(level-1, slot, t.read(level-1, slot))
+		}
+		value, _, _ := t.Slot(slot)
 		if i == first || bytes.Compare(value, t.rival) > 0 {
 			last, t.rival = i, append(t.rival[:0], value...)
 		}
