@@ -13,6 +13,7 @@ type part struct {
 	// Since and Clocks of Part are not used here: see inputParts.since and clocks.
 	Part
 	store     string                     // name of the store; empty for a topic
+	topic     *Topic                     // nil for a store
 	clocks    [len(clockSuffixes)]*int64 // by index in clockSuffixes; nil if the store's operator has no such clock
 	retention int64                      // as declared, in ms; see also state.Keep.Retention
 }
@@ -50,7 +51,7 @@ func (t *Task) listParts() {
 	for i, o := range t.Sub.Outputs {
 		if o.Repartition {
 			topics[i] = len(t.parts)
-			t.parts = append(t.parts, part{Part: Part{Name: NameHash(o.Full(""))}})
+			t.parts = append(t.parts, part{Part: Part{Name: NameHash(o.Full(""))}, topic: &o.Topic})
 		}
 	}
 	t.inputParts = make([]inputParts, len(t.Sub.Inputs))
@@ -92,7 +93,11 @@ func (t *Task) applyMeta(input int, next int64, m Meta) {
 	committed := Committed{Next: next, Meta: m}
 	for k, i := range f.parts {
 		p := &t.parts[i]
-		f.since[k] = committed.Since(p.Name, p.store != "" && t.Sub.Stores[i].Own)
+		if p.topic != nil {
+			f.since[k] = committed.TopicSince(*p.topic)
+		} else {
+			f.since[k] = committed.Since(p.Name, t.Sub.Stores[i].Own)
+		}
 		if previous := m.Part(p.Name); previous != nil {
 			t.applyPart(i, previous)
 		}

@@ -92,6 +92,14 @@ func (r *comparison) compareTask(
 		if f == nil || listed {
 			continue
 		}
+		if f.was != nil {
+			if unread, isReplaced, err := r.findVariant(ctx, s, partition, i); err != nil {
+				return nil, err
+			} else if isReplaced {
+				out = append(out, unread...)
+				continue
+			}
+		}
 		f.output = o
 		if f.was == nil && !f.forgot {
 			f.kind = isNew // other partitions of the input may already have written to the topic

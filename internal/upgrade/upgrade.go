@@ -290,7 +290,7 @@ func (r *comparison) sinceOf(s *engine.Sub, in *engine.Input, c engine.Committed
 		if !o.Repartition || !c.Known || in.Outputs != nil && !slices.Contains(in.Outputs, i) {
 			continue
 		}
-		since := c.Since(engine.NameHash(o.Full("")), false)
+		since := c.TopicSince(o.Topic)
 		if at, ok := out[in.Full(r.app)]; ok {
 			since = max(since, at)
 		}
