@@ -18,9 +18,9 @@ import (
 // no serde. merge adds each to the stored aggregate. Without HotKeys merge is not called, and the
 // stored rows are the same.
 //
-// add may be called more than once for a value. It must not return a nil pointer, and must not
-// change anything that the value points to, not even later through the aggregate. A late record
-// becomes a dead letter as a partial aggregate. See docs/hot-keys.md.
+// add may be called more than once for a value, and must not return a nil pointer. If it keeps a part
+// of a value whose type has interfaces or unexported fields, nobody may change that part. A late
+// record becomes a dead letter as a partial aggregate. See docs/hot-keys.md.
 func (g Grouped[K, V]) AggregateWithMerge[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, merge func(k K, earlier, later A) A,
 	opts ...StateOption,
@@ -76,7 +76,7 @@ func (g *grouped[K, V]) partials[A any](
 		rekeyedBy: g.s.rekeyedBy}
 	sendingOwn(s)
 	parts = &grouped[K, A]{s: s, o: g.o}
-	parts.o.hotKeys, parts.o.ending = false, "-partials"
+	parts.o.hotKeys, parts.o.ending = false, engine.PartialsEnding
 	return parts, func(t *tableInfo) {
 		source := t.node.parents[0]
 		out.run.OnDrop = t.node.run.OnDrop
@@ -114,7 +114,7 @@ func (g Grouped[K, V]) WithoutValues[N nothing]() Grouped[K, N] {
 		return &struct{}{}
 	}, operator.MapValues)
 	out := &grouped[K, N]{s: withNewValues(s, at), o: g.g.o}
-	out.s.value, out.o.ending = codec[N]{s: presence{}, from: at.node}, "-no-values"
+	out.s.value, out.o.ending = codec[N]{s: presence{}, from: at.node}, engine.NoValuesEnding
 	return Grouped[K, N]{out}
 }
 

@@ -97,7 +97,7 @@ func dropsOf(d *topologytest.Driver, node string, reason processor.Reason) (n in
 func TestPartialsChangeNoResult(t *testing.T) {
 	inWindows := func(w window.Spec) func(topology.Grouped[string, string], string) {
 		return func(g topology.Grouped[string, string], name string) {
-			g.Windowed(w).AggregateWithMerge(name, viewLists, addView, mergeViews).To(viewTopic(name, w))
+			g.Windowed(w).AggregateWithMerge(name, viewLists, addView, mergeViews).OnCommit().To(viewTopic(name, w))
 		}
 	}
 	byKey := func(bound store.Bound) func(topology.Grouped[string, string], string) {
@@ -161,6 +161,25 @@ func TestFailedAddLeavesItsPartialAsItWas(t *testing.T) {
 	w.wants("dead", "=a1!@3 =b1!@4")
 	w.commit()
 	w.wants("out", `a={"Views":["a1","a2"],"ByUser":{"1":1,"2":1}}@2 a={"Views":["a1","a2","a1"],"ByUser":{"1":2,"2":1}}@5`)
+}
+
+// Both aggregates take the slice of the first record, and append to it in place.
+func TestPartialsShareNoMemoryWithValues(t *testing.T) {
+	w := run(t, func(b *topology.Builder) {
+		g := b.Stream(pageViews).MapValues(func(v string) viewList { return viewList{Views: append(make([]string, 0, 8), v)} }).
+			GroupBy(func(string, viewList) string { return "k" }, topology.HotKeys())
+		for _, name := range []string{"x", "y"} {
+			g.AggregateWithMerge(name, viewLists, store.FiniteKeys(1), func(_ string, v, l viewList) viewList {
+				if l.Views == nil {
+					return v
+				}
+				return viewList{Views: append(l.Views, name)}
+			}, mergeViews).To(topology.NewTopic(name, serde.String(), viewLists))
+		}
+	})
+	w.send("views", "=1@1", "=2@1")
+	w.commit()
+	w.wants("x", `k={"Views":["1","x"],"ByUser":{}}@1`)
 }
 
 // pickyLists cannot encode the view "a9".
@@ -290,7 +309,7 @@ func TestPartialsCanBeSwitchedOnAndOff(t *testing.T) {
 	d := topologytest.New(t, plain)
 	for i, top := range []*topology.Topology{hot, plain, hot, plain} {
 		d.Input(pageViews).Send("", fmt.Sprint("a", i))
-		if err := d.Upgrade(top, topologytest.AllowMovedOffsets()); err != nil {
+		if err := d.Upgrade(top); err != nil {
 			t.Fatalf("change %d: %v", i, err)
 		}
 	}

@@ -95,11 +95,11 @@ func (c *chain) transact(b *testing.B) time.Duration {
 func compareOnBids(b *testing.B, first, second func(*topology.Builder)) {
 	const perCommit, warmUp = 10_000, 12
 	chains, r := []*chain{newChain(b, first), newChain(b, second)}, rand.New(rand.NewPCG(1, 2))
-	var took [2]time.Duration
+	extra, took := strings.Repeat("x", 200), [2]time.Duration{}
 	for round := range int64(warmUp + b.N) {
 		for i := round * perCommit; i < (round+1)*perCommit; i++ {
-			bid := fmt.Appendf(nil, `{"Auction":%d,"Bidder":%d,"Price":%d,"Extra":%q}`, i*6/100+r.Int64N(100), r.IntN(1000),
-				r.IntN(1e6), strings.Repeat("x", 200))
+			bid := fmt.Appendf(nil, `{"Auction":%d,"Bidder":%d,"Price":%d,"Extra":"%s"}`, i*6/100+r.Int64N(100), r.IntN(1000),
+				r.IntN(1e6), extra)
 			for _, c := range chains {
 				c.Emit("bids", 0, []byte{}, bid, i/10, nil)
 			}

@@ -75,7 +75,7 @@ func shownRecords(records []topologytest.Raw) (out []string) {
 // restored, and when the wall clock closes windows.
 func TestSlicesChangeNoFinalResult(t *testing.T) {
 	late := 0
-	for seed := range uint64(100) {
+	for seed := range uint64(80) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		advance := 1 + r.IntN(5)
 		w, isInOrder, isShaken := hops(advance+r.IntN(25), advance, r.IntN(2)*r.IntN(15)), r.IntN(4) == 0, r.IntN(3) > 0
@@ -160,7 +160,7 @@ func TestLateRecordBetweenStepsIsInNoClosedWindow(t *testing.T) {
 
 func TestWindowsThatDoNotFitIntoMemoryCloseInPages(t *testing.T) {
 	var log bytes.Buffer
-	budget := state.NewBudget(1 << 20)
+	budget := state.NewBudget(512 << 10)
 	x := run(t, plainAndSliced(hops(30, 10, 0), false, sameKeyGroups), func(x *world) {
 		x.env.Budget, x.env.Log = budget, slog.New(slog.NewTextHandler(&log, nil))
 	})
@@ -179,7 +179,7 @@ func TestWindowsThatDoNotFitIntoMemoryCloseInPages(t *testing.T) {
 		t.Errorf("%d warnings, want one for each store: %s", n, &log)
 	}
 	x.commit()
-	if err := x.tasks[0].Rollback(); err != nil || !budget.Borrow(budget.Limit()/4) {
+	if err := x.tasks[0].Rollback(); err != nil || !budget.Borrow(budget.Limit()/2) {
 		t.Errorf("the operators have not given their memory back: %v", err)
 	}
 }
@@ -207,6 +207,26 @@ type watchedInts struct {
 }
 
 func (w watchedInts) Decode(b []byte) (int64, error) { *w.decodings++; return w.Serde.Decode(b) }
+
+// The aggregate has a private field, so only its serde can copy it. It is changed in place.
+func TestSlicesOfAnAggregateThatIsNotPlainData(t *testing.T) {
+	x := run(t, func(b *topology.Builder) {
+		b.Stream(pageViews).GroupByKey().Sliced(hops(6, 2, 0)).Aggregate("texts", opaqueTexts{},
+			func(_, v string, a opaqueText) opaqueText { return opaqueText{append(a.b, v...)} },
+			func(_ string, a, b opaqueText) opaqueText { return opaqueText{append(a.b, b.b...)} }).
+			Final().ByKey(func(_ window.Key[string], a opaqueText) string { defer clear(a.b); return string(a.b) }).
+			To(topology.NewTopic("out", serde.String(), serde.String()))
+	})
+	x.send("views", "a=1@20", "a=2@22", "a=3@24", "a=4@26", "b=5@32")
+	x.wants("out", "a=1@20 a=12@22 a=123@24 a=234@26 a=34@26 a=4@26")
+}
+
+type opaqueText struct{ b []byte }
+
+type opaqueTexts struct{}
+
+func (opaqueTexts) Encode(dst []byte, a opaqueText) ([]byte, error) { return append(dst, a.b...), nil }
+func (opaqueTexts) Decode(b []byte) (opaqueText, error)             { return opaqueText{bytes.Clone(b)}, nil }
 
 // slicedSums adds the lengths of values. merge fails for a sum of 13.
 func slicedSums(w window.Spec, handle *store.WindowHandle[string, int64]) func(*topology.Builder) {

@@ -112,11 +112,11 @@ func (t *Task) NodeStats() []NodeStats {
 // many operators do. So only one record in timedEvery is measured, and counts for all of them.
 //
 // Some work does not come with each record: timers, and the results of windows that close. It is
-// rare and may take long. Of such work every piece is measured, and counts once.
+// rare and may take long. Of such work every piece is measured, and counts once; but see ItemWeight.
 //
 //	record 61   source 40 ns, filter 10 ns, count 200 ns      each counts 61 times
 //	record 62   not measured
-//	            but 5000 windows close: final results 3 ms    counts once
+//	            but 50 windows close: final results 3 ms    counts once
 type timing struct {
 	left   int           // records before the next one that is measured
 	weight time.Duration // how often the present piece counts; 0 if nothing is measured
@@ -157,6 +157,18 @@ func (t *Task) SetWeight(weight time.Duration) (before time.Duration) {
 		m.since = time.Since(m.start)
 	}
 	return before
+}
+
+// ItemWeight returns the weight for the nth of many items of the same kind, counted from 1. The
+// first ones are all measured, and the others as records are.
+func ItemWeight(n int) time.Duration {
+	switch {
+	case n <= timedEvery:
+		return 1
+	case n%timedEvery == 0:
+		return timedEvery
+	}
+	return 0
 }
 
 // endPiece ends the work of the present node.

@@ -169,9 +169,10 @@ func combine[K comparable, V, P any](
 ) *Combiner[K, V] {
 	c := &combining{task: t, life: life, index: make(map[string]int), now: -1, due: math.MaxInt64, held: -1}
 	var (
-		rows  []keyed[K, P]
-		name  []byte
-		byKey map[K]int // spares the encoding of keys that have come twice
+		rows   []keyed[K, P]
+		name   []byte
+		byKey  map[K]int // spares the encoding of keys that have come twice
+		recent int       // the row of the last record
 	)
 	if IsExact[K]() {
 		byKey = make(map[K]int)
@@ -194,7 +195,9 @@ func combine[K comparable, V, P any](
 		c.enter(r)
 		i, known := 0, false
 		if byKey != nil && !r.NullKey {
-			i, known = byKey[k]
+			if i, known = recent, recent < len(rows) && rows[recent].key == k; !known {
+				i, known = byKey[k]
+			}
 		}
 		if !known {
 			if r.NullKey || !tryEncode(key, &name, k) {
@@ -217,7 +220,7 @@ func combine[K comparable, V, P any](
 		if !known {
 			i, rows = c.addRow(name), append(rows, keyed[K, P]{key: k})
 		}
-		c.rows[i].windows = c.last.windows
+		c.rows[i].windows, recent = c.last.windows, i
 		if isFirst {
 			if c.due = min(c.due, c.last.due); !life.HoldsFirst || life.TTL > 0 {
 				p.single(r, k, v)

@@ -140,8 +140,10 @@ func (f *finalResults[K, A]) selectClosed(at int64) {
 
 // sendSelected sends the selected windows, until the step ends.
 func (f *finalResults[K, A]) sendSelected(r *engine.Rec) {
-	b := f.bookmark
+	b, items := f.bookmark, 0
 	for next, ok := f.rows.Peek(); ok; next, ok = f.rows.Peek() {
+		items++
+		f.task.SetWeight(engine.ItemWeight(items))
 		if next != *b.At {
 			*b.At, *b.Count = next, 0
 		}
@@ -161,6 +163,7 @@ func (f *finalResults[K, A]) sendSelected(r *engine.Rec) {
 		}
 	}
 	*f.sent, *b.At, *b.Count, f.upTo = f.upTo, -1, -1, -1
+	f.task.SetWeight(1)
 	f.sendBatch(r)
 }
 

@@ -3,6 +3,7 @@ package operator
 import (
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/processor"
@@ -21,6 +22,15 @@ type folded[V, A any] struct {
 // aggregates only, which begin as the zero A. key and value are the serdes of the repartition topic.
 func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[A],
 	add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
+	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() &&
+		!isShareable(reflect.TypeFor[A]()) {
+		addShared := add // the partial may keep a part of the value, which other operators have too
+		add = func(k K, v V, sum A) A {
+			*own = v
+			plan.Copy(reflect.ValueOf(own).Elem())
+			return addShared(k, *own, sum)
+		}
+	}
 	var (
 		k         K
 		v         V

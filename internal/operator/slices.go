@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -128,32 +129,38 @@ func newSliceCache(t *engine.Task, n *engine.Node) *sliceCache {
 }
 
 // freezer returns the functions that turn an aggregate into a value that never changes, and back.
-// An aggregate that can be changed in place is encoded for this. A nil pointer becomes nil.
+// An aggregate that can be changed in place is copied for this, or encoded if it is not plain data.
+// A nil pointer becomes nil.
 func freezer[A any](t *engine.Task, s serde.Serde[A]) (freeze func(A) (_ any, size int64), thaw func(any) A) {
-	typ := reflect.TypeFor[A]()
-	if isShareable(typ) {
-		size, isFixed := int64(typ.Size()), hasFixedSize(typ)
-		return func(a A) (any, int64) {
-			var v any = a
-			if isFixed {
-				return v, size
-			}
-			return v, weigh(v)
-		}, func(v any) A { return v.(A) }
+	typ, isNull := reflect.TypeFor[A](), IsNull[A]()
+	plan, isShared, isFixed := deep.For(typ), isShareable(typ), hasFixedSize(typ)
+	freeze = func(a A) (any, int64) {
+		switch {
+		case isFixed:
+			return a, int64(typ.Size())
+		case isNull != nil && isNull(a):
+			return nil, 0
+		case isShared || plan != nil:
+			return a, weigh(a)
+		}
+		b, err := s.Encode(nil, a)
+		throwIf(t, "encode the aggregate of some slices", err)
+		return string(b), int64(len(b))
 	}
-	isNull := IsNull[A]()
-	return func(a A) (any, int64) {
-			if isNull != nil && isNull(a) {
-				return nil, 0
-			}
-			b, err := s.Encode(nil, a)
-			throwIf(t, "encode the aggregate of some slices", err)
-			return string(b), int64(len(b))
-		}, func(v any) A {
-			a, err := s.Decode([]byte(v.(string)))
-			throwIf(t, "decode the aggregate of some slices", err)
+	thaw = func(v any) A {
+		switch {
+		case isShared:
+			return v.(A)
+		case plan != nil:
+			a := v.(A)
+			plan.Copy(reflect.ValueOf(&a).Elem())
 			return a
 		}
+		a, err := s.Decode([]byte(v.(string)))
+		throwIf(t, "decode the aggregate of some slices", err)
+		return a
+	}
+	return freeze, thaw
 }
 
 func throwIf(t *engine.Task, doing string, err error) {

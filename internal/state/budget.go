@@ -51,13 +51,13 @@ func (b *Budget) Reserve(delta int64) bool {
 }
 
 // Borrow takes memory for what an operator keeps decoded beside its store. It counts as used, so the
-// stores make room. All operators together get at most a quarter of the limit. If not enough is left,
+// stores make room. All operators together get at most half of the limit. If not enough is left,
 // Borrow returns false and takes nothing. A negative delta gives memory back.
 func (b *Budget) Borrow(delta int64) bool {
 	if b == nil {
 		return true
 	}
-	if now := b.borrowed.Add(delta); delta > 0 && b.limit > 0 && now > b.limit/4 {
+	if now := b.borrowed.Add(delta); delta > 0 && b.limit > 0 && now > b.limit/2 {
 		b.borrowed.Add(-delta)
 		return false
 	}
