@@ -123,5 +123,5 @@ func checkSliced(n *node, w span.Windows) {
 // declareSlices turns the declaration of a store of windows into that of their slices.
 func declareSlices(d *state.Decl, w span.Windows) {
 	d.Key = "sliced(" + w.Shape() + ")" + d.Key // in front, because the hash of a format ends at a space
-	d.Ends, d.Own = w.SliceEnd, true
+	d.Ends, d.WindowEnds, d.Own = w.SliceEnd, w.End, true
 }

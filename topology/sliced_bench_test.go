@@ -1,3 +1,5 @@
+//go:build unix
+
 package topology_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -66,9 +69,18 @@ func (c *chain) Emit(topic string, _ int32, key, value []byte, at int64, headers
 	return nil
 }
 
-// transact processes and commits what is queued, and returns how long that has taken.
+// usedTime returns the processor time of the process. The wall clock means little on a busy machine.
+func usedTime(b *testing.B) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// transact processes and commits what is queued, and returns the processor time for that.
 func (c *chain) transact(b *testing.B) time.Duration {
-	began := time.Now()
+	began := usedTime(b)
 	for _, task := range c.tasks {
 		topic := task.Sub.Inputs[0].Full("app")
 		task.Add(0, c.queued[topic], c.next[topic], c.next[topic])
@@ -87,7 +99,7 @@ func (c *chain) transact(b *testing.B) time.Duration {
 			b.Fatal(err)
 		}
 	}
-	return time.Since(began)
+	return usedTime(b) - began
 }
 
 // compareOnBids runs two topologies by turns, and reports the time of the second against the first.

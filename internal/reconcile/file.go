@@ -306,6 +306,9 @@ func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
 	}
 	earliest, _ := v.before.clocks(d, nil)
 	return func(start int64, sides ...[]byte) bool {
+		if d.WindowEnds != nil {
+			return d.WindowEnds(max(start, 0))+grace < earliest
+		}
 		if d.Ends != nil {
 			return d.Ends(max(start, 0))+grace < earliest
 		}

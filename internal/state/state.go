@@ -52,6 +52,9 @@ type Decl struct {
 	// Ends returns the end of the window that starts at start, both in ms. Only window stores have
 	// it.
 	Ends func(start int64) int64
+	// WindowEnds is set if the entries are slices, whose ends Ends returns. It is Ends for the windows
+	// that are made of them.
+	WindowEnds func(start int64) int64
 	// IsLate reports whether a record misses a window, or the horizon, at a stream time of the
 	// store's operator. Only windowed aggregations and deduplications have it.
 	IsLate func(at, streamTime int64) bool
