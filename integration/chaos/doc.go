@@ -19,6 +19,7 @@
 // right under both guarantees. Under exactly-once no row may go back to an older version. The job
 // "pairs" joins two streams. Each of its results must come as often as in the batch. Rule describes
 // these checks. The job "waits" counts words that wait for a row of a table, and then for a service.
+// The job "baskets" has a map, a list and timers, and the operators that rank, combine and slice.
 //
 // After the faults, two more checks look at the stores. First, the processes that have survived
 // update every row once more. Then they are stopped, and a new process restores all state and

@@ -87,6 +87,7 @@ type Meter interface {
 
 // Jobs has the functions that make jobs, by name.
 var Jobs = map[string]func(application string, seed uint64) (Job, error){
+	"baskets": newBaskets,
 	"count":   newCount,
 	"flights": newFlights,
 	"foreign": newForeign,
