@@ -61,8 +61,8 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 	return nil
 }
 
-// placesByValue reports whether a function of the user gets the values of rows. The elements of a key
-// must stay together, so it gets none of theirs.
+// placesByValue reports whether a function of the user gets the values of rows. The elements of a
+// key must stay together, so it gets none of theirs.
 func placesByValue(s *text.Store) bool { return !s.IsInternal && s.Decl.Elements == nil }
 
 // place returns the new partition of a row. old is -1 if it had none.
