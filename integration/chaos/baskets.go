@@ -44,6 +44,7 @@ const (
 	basketsSize      = 4000
 	basketsHop       = 1000
 	basketsGrace     = 8000 // for records that their producer sends again
+	basketsWeight    = 8    // a pick passes so many operators, so the job gets this part of the rate
 )
 
 func newBaskets(application string, seed uint64) (Job, error) {

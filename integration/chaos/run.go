@@ -128,6 +128,9 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 	if err := r.withLeaders(r.prepare); err != nil {
 		return c, err
 	}
+	if _, ok := r.job.(*baskets); ok {
+		r.Rate = max(1, r.Rate/basketsWeight)
+	}
 	feeder := Feed(r.client, r.job, r.Rate)
 	harm := r.harm()
 	if err := errors.Join(harm, feeder.Stop(ctx)); err != nil {
