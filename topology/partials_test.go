@@ -19,8 +19,8 @@ import (
 )
 
 var (
-	pageViews = topology.NewTopic("views", serde.String(), serde.String()) // "a7" is a view of page a
-	viewLists = serde.JSON[viewList]()
+	viewsOfPages = topology.NewTopic("views", serde.String(), serde.String()) // "a7" is a view of page a
+	viewLists    = serde.JSON[viewList]()
 )
 
 func firstLetter(_, view string) string { return view[:1] }
@@ -114,8 +114,8 @@ func TestPartialsChangeNoResult(t *testing.T) {
 		"daily":    inWindows(window.Daily(time.UTC).Grace(time.Hour)),
 	} {
 		top := build(t, func(b *topology.Builder) {
-			declare(b.Stream(pageViews).GroupBy(firstLetter), "plain")
-			declare(b.Stream(pageViews).GroupBy(firstLetter, topology.HotKeys()), "hot")
+			declare(b.Stream(viewsOfPages).GroupBy(firstLetter), "plain")
+			declare(b.Stream(viewsOfPages).GroupBy(firstLetter, topology.HotKeys()), "hot")
 		})
 		sent, partials := 0, 0
 		for seed := range uint64(24) {
@@ -124,7 +124,7 @@ func TestPartialsChangeNoResult(t *testing.T) {
 			for i := range 80 {
 				now += r.IntN(4) * r.IntN(2)
 				at := d.At(time.Duration(now-r.IntN(2)*r.IntN(2)*r.IntN(20)) * time.Hour)
-				d.Input(pageViews).SendAt(at, "", fmt.Sprintf("%c%d-%d", 'a'+r.IntN(4)*r.IntN(2), r.IntN(3), i))
+				d.Input(viewsOfPages).SendAt(at, "", fmt.Sprintf("%c%d-%d", 'a'+r.IntN(4)*r.IntN(2), r.IntN(3), i))
 				if isShaken {
 					shake(d, r)
 				}
@@ -147,7 +147,7 @@ func TestPartialsChangeNoResult(t *testing.T) {
 // hotLists aggregates the views of each page, and writes the updates to "out".
 func hotLists(state serde.Serde[viewList], opts ...topology.GroupOption) func(*topology.Builder) {
 	return func(b *topology.Builder) {
-		b.Stream(pageViews).GroupBy(firstLetter, opts...).
+		b.Stream(viewsOfPages).GroupBy(firstLetter, opts...).
 			AggregateWithMerge("lists", state, store.FiniteKeys(100_000), addView, mergeViews).
 			To(topology.NewTopic("out", serde.String(), viewLists))
 	}
@@ -166,7 +166,7 @@ func TestFailedAddLeavesItsPartialAsItWas(t *testing.T) {
 // Both aggregates take the slice of the first record, and append to it in place.
 func TestPartialsShareNoMemoryWithValues(t *testing.T) {
 	w := run(t, func(b *topology.Builder) {
-		g := b.Stream(pageViews).MapValues(func(v string) viewList { return viewList{Views: append(make([]string, 0, 8), v)} }).
+		g := b.Stream(viewsOfPages).MapValues(func(v string) viewList { return viewList{Views: append(make([]string, 0, 8), v)} }).
 			GroupBy(func(string, viewList) string { return "k" }, topology.HotKeys())
 		for _, name := range []string{"x", "y"} {
 			g.AggregateWithMerge(name, viewLists, store.FiniteKeys(1), func(_ string, v, l viewList) viewList {
@@ -308,12 +308,12 @@ func TestPartialsCanBeSwitchedOnAndOff(t *testing.T) {
 	plain, hot := build(t, hotLists(viewLists)), build(t, hotLists(viewLists, topology.HotKeys()))
 	d := topologytest.New(t, plain)
 	for i, top := range []*topology.Topology{hot, plain, hot, plain} {
-		d.Input(pageViews).Send("", fmt.Sprint("a", i))
+		d.Input(viewsOfPages).Send("", fmt.Sprint("a", i))
 		if err := d.Upgrade(top); err != nil {
 			t.Fatalf("change %d: %v", i, err)
 		}
 	}
-	d.Input(pageViews).Send("", "a4")
+	d.Input(viewsOfPages).Send("", "a4")
 	if got := lastRows(d.Records("out"))["a"]; !strings.Contains(got, `["a0","a1","a2","a3","a4"]`) {
 		t.Errorf("got %s", got)
 	}
@@ -321,7 +321,7 @@ func TestPartialsCanBeSwitchedOnAndOff(t *testing.T) {
 
 func TestHotKeysWithMergeAreRefusedInSlidingWindows(t *testing.T) {
 	b := topology.New()
-	b.Stream(pageViews).GroupBy(firstLetter, topology.HotKeys()).Windowed(window.Sliding(time.Minute)).
+	b.Stream(viewsOfPages).GroupBy(firstLetter, topology.HotKeys()).Windowed(window.Sliding(time.Minute)).
 		AggregateWithMerge("lists", viewLists, addView, mergeViews)
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "not in sliding windows") {
 		t.Errorf("Build returned %v", err)
