@@ -158,6 +158,9 @@ func (s *session) compare(ctx context.Context, all ...contender) ([]Figure, erro
 	}
 	for i, c := range all {
 		figures[i].CPU, figures[i].Peak = perMillion(c.events, cpu[i], shorts[i]), median(peaks[i])
+		if figures[i].CPU <= 0 {
+			return nil, fmt.Errorf("%s of %v cost no more than its start-up: use more events", c.query.Name, c.engine)
+		}
 	}
 	return figures, nil
 }
