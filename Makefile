@@ -76,11 +76,11 @@ benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchma
 	@cd integration && go run ./cmd/bench -pages .. $(if $(RUNS),-runs $(RUNS))
 
 nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=300000 events RUNS=3; PAGES=1 rewrites the tables (ARGS=-kolk: without Flink; ARGS=-h: more)
-	@.ci/tools java javac mvn python3
+	@.ci/tools java javac mvn python3 pip
 	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
 
 growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3; PAGES=1 rewrites the table
-	@.ci/tools java javac mvn python3
+	@.ci/tools java javac mvn python3 pip
 	@cd integration && go run ./cmd/nexmark -growth -events $(or $(N),100000) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
 
 contender: ## build kolk's program for the benchmark at OUT=path
