@@ -54,8 +54,8 @@ type field struct {
 
 // sliceHeader is the memory of any slice.
 type sliceHeader struct {
-	data     unsafe.Pointer
-	len, cap int
+	data         unsafe.Pointer
+	length, room int
 }
 
 var (
@@ -151,7 +151,7 @@ func (c compiler) node(t reflect.Type) *node {
 	return n
 }
 
-// addFields adds the fields of t, which lies at an offset in n. It reports whether all are ordinary.
+// addFields adds the fields of t, which lies at an offset in n. It is true if all are ordinary.
 func (c compiler) addFields(n *node, t reflect.Type, offset uintptr) bool {
 	isUsable := t.NumField() == 0
 	for sf := range t.Fields() {

@@ -162,12 +162,12 @@ func (d *decoder) slice(n *node, v unsafe.Pointer, i int) int {
 		*(*[]struct{})(v) = []struct{}{} // empty, but not nil
 	}
 	for hasMore {
-		if s.len == s.cap {
+		if s.length == s.room {
 			// Grow fourfold, unless the rest of the text is too short for so many elements.
-			at(n.typ, v).Grow(1 + min(3*s.len, (len(d.src)-i)/((i-start)/max(s.len, 1))))
+			at(n.typ, v).Grow(1 + min(3*s.length, (len(d.src)-i)/((i-start)/max(s.length, 1))))
 		}
-		s.len++
-		i, hasMore = d.next(d.value(n.elem, unsafe.Add(s.data, uintptr(s.len-1)*n.elem.size), i), ']')
+		s.length++
+		i, hasMore = d.next(d.value(n.elem, unsafe.Add(s.data, uintptr(s.length-1)*n.elem.size), i), ']')
 	}
 	return i
 }

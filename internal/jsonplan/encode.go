@@ -53,7 +53,7 @@ func (n *node) encode(b []byte, v unsafe.Pointer, depth int) []byte {
 	case kindStruct:
 		return n.encodeStruct(b, v, depth)
 	case kindSlice:
-		return n.elem.encodeList(b, (*sliceHeader)(v).data, (*sliceHeader)(v).len, depth)
+		return n.elem.encodeList(b, (*sliceHeader)(v).data, (*sliceHeader)(v).length, depth)
 	case kindArray:
 		return n.elem.encodeList(b, v, n.typ.Len(), depth)
 	case kindMap:

@@ -1,4 +1,4 @@
-// Package jsonplan gives the values, bytes and errors of encoding/json/v2 at a fraction of its cost.
+// Package jsonplan gives the values, bytes and errors of encoding/json/v2 at a lower cost.
 //
 // A Plan is compiled once for a Go type. It reads and writes ordinary values itself. A part whose
 // type is unusual, such as one with a marshaler, goes to json/v2. At anything else that is unusual

@@ -1,7 +1,8 @@
 // Package lenient reads JSON as other languages write it.
 //
-// All decoding is that of encoding/json/v2, through package jsonplan. A text that it would refuse or
-// misread is first repaired: the shape of the Go type says which names, numbers and times to rewrite.
+// All decoding is that of encoding/json/v2, through package jsonplan. A text that it would refuse
+// or misread is first repaired: the shape of the Go type says which names, numbers and times to
+// rewrite.
 package lenient
 
 import (
