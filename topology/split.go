@@ -1,6 +1,9 @@
 package topology
 
-import "github.com/kolkstreams/kolk/internal/operator"
+import (
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator"
+)
 
 // Split divides a stream into branches. A record that no branch takes goes to Rest. If Rest is not
 // called, the record is dropped and counted as "unmatched".
@@ -15,14 +18,20 @@ type split struct {
 
 // branch is one branch. take is nil for Rest.
 type branch struct {
-	take func(k, v any) bool
+	take any
 	out  *outlet
 }
 
 // Split returns a Split of the stream. Each record goes to the first branch that takes it.
-func (s Stream[K, V]) Split() *Split[K, V] { return &Split[K, V]{flowOf(s.s).split()} }
+//
+//go:noinline
+func (s Stream[K, V]) Split() *Split[K, V] {
+	return &Split[K, V]{flowOf(s.s).split(func(t *engine.Task, n *engine.Node, branches []operator.Branch) any {
+		return operator.Split[K, V](t, n, branches)
+	})}
+}
 
-func (f *flow) split() *split {
+func (f *flow) split(build func(*engine.Task, *engine.Node, []operator.Branch) any) *split {
 	if f == nil {
 		return nil
 	}
@@ -34,17 +43,14 @@ func (f *flow) split() *split {
 		for i, way := range s.branches {
 			branches[i] = operator.Branch{Node: way.out.run, Take: way.take, Next: way.out.receive(w)}
 		}
-		port := at.types.newPort()
-		return port.Receive(operator.Split(w.task, at.run, port, branches))
+		return build(w.task, at.run, branches)
 	})
 	return s
 }
 
 // Branch returns the records for which take returns true and that no earlier branch has taken.
-//
-//go:noinline
 func (s *Split[K, V]) Branch(name string, take func(K, V) bool) Stream[K, V] {
-	return streamOf[K, V](s.s.branch(name, take != nil, func(k, v any) bool { return take(*k.(*K), *v.(*V)) }))
+	return streamOf[K, V](s.s.branch(name, take != nil, take))
 }
 
 // Rest returns the records that no branch takes. It may be called before, between or after the
@@ -64,7 +70,7 @@ func (s *split) others() *flow {
 	return s.rest
 }
 
-func (s *split) branch(name string, given bool, take func(k, v any) bool) *flow {
+func (s *split) branch(name string, given bool, take any) *flow {
 	if s == nil {
 		return nil
 	}

@@ -238,49 +238,54 @@ func FlatMapValues[K comparable, V, V2 any](
 // Branch is one output of Split.
 type Branch struct {
 	Node *engine.Node
-	Take func(k, v any) bool // if nil, the branch takes the records that no other branch takes
-	Next any
+	Take any // a func(K, V) bool; if nil, the branch takes the records that no other branch takes
+	Next any // an engine.Receive[K, V]
+
+	recordsIn *int64
+	isGuarded bool
 }
 
-// Split passes the present record of p to the first branch that takes it.
-func Split(t *engine.Task, n *engine.Node, p *Port, branches []Branch) func(*engine.Rec) {
-	type branch struct {
-		Branch
-		send      func(*engine.Rec)
-		recordsIn *int64
-		isGuarded bool
-	}
-	var conditional []branch
-	var rest func(*engine.Rec)
-	for _, b := range branches {
-		send, recordsIn := p.To(b.Next), t.OwnRecordsIn(b.Node)
-		if b.Take == nil {
-			rest = func(r *engine.Rec) { *recordsIn++; send(r) }
-		} else {
-			conditional = append(conditional, branch{b, send, recordsIn, t.Guarded(b.Node)})
-		}
-	}
-	if rest == nil {
-		unmatched := t.Counter(n, string(processor.Unmatched))
-		rest = func(r *engine.Rec) { t.Drop(unmatched, r) }
-	}
-	return func(r *engine.Rec) {
-		for i := range conditional {
-			b, takes := &conditional[i], false
-			if !b.isGuarded {
+// Split passes each record to the first branch that takes it.
+//
+//go:noinline
+func Split[K comparable, V any](t *engine.Task, n *engine.Node, branches []Branch) engine.Receive[K, V] {
+	branches, unmatched := openBranches(t, n, branches)
+	return func(r *engine.Rec, k K, v V) {
+		for i := range branches {
+			b, takes := &branches[i], true
+			switch take, ok := b.Take.(func(K, V) bool); {
+			case !ok:
+			case !b.isGuarded:
 				t.SetNode(b.Node)
-				takes = b.Take(p.Key, p.Value)
-			} else if !t.Guard(b.Node, r, func() { takes = b.Take(p.Key, p.Value) }) {
+				takes = take(k, v)
+			case !t.Guard(b.Node, r, func() { takes = take(k, v) }):
 				return
 			}
 			if takes {
 				*b.recordsIn++
-				b.send(r)
+				b.Next.(engine.Receive[K, V])(r, k, v)
 				return
 			}
 		}
-		rest(r)
+		t.Drop(unmatched, r)
 	}
+}
+
+// openBranches completes the branches, and puts the one without Take last. If there is none, it
+// returns the counter of the records that no branch takes.
+func openBranches(t *engine.Task, n *engine.Node, branches []Branch) (open []Branch, unmatched *engine.Counter) {
+	var rest []Branch
+	for _, b := range branches {
+		if b.recordsIn, b.isGuarded = t.OwnRecordsIn(b.Node), t.Guarded(b.Node); b.Take == nil {
+			rest = append(rest, b)
+		} else {
+			open = append(open, b)
+		}
+	}
+	if rest == nil {
+		unmatched = t.Counter(n, string(processor.Unmatched))
+	}
+	return append(open, rest...), unmatched
 }
 
 // DropNullKeys drops records without a key.

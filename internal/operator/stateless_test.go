@@ -48,11 +48,10 @@ func TestSplit(t *testing.T) {
 		to := func(name string) engine.Receive[string, string] {
 			return func(_ *engine.Rec, _, v string) { b.sent = append(b.sent, name+v) }
 		}
-		p := operator.NewPort[string, string]()
-		return events(p.Receive(operator.Split(b.Task, b.node, p, []operator.Branch{
-			{Node: b.node, Take: func(_, v any) bool { return *v.(*string) == "a" }, Next: to("first ")},
-			{Node: b.node, Take: func(_, v any) bool { return *v.(*string) != "c" }, Next: to("second ")},
-		})).(engine.Receive[string, string]))
+		return events(operator.Split[string, string](b.Task, b.node, []operator.Branch{
+			{Node: b.node, Take: func(_, v string) bool { return v == "a" }, Next: to("first ")},
+			{Node: b.node, Take: func(_, v string) bool { return v != "c" }, Next: to("second ")},
+		}))
 	})
 	if err := b.send("k=a", "k=b", "k=c"); err != nil {
 		t.Fatal(err)
