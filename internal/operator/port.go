@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"reflect"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/usertopic"
@@ -135,10 +136,11 @@ type Port struct {
 	// To returns a function that passes the present record to next, an engine.Receive[K, V].
 	To func(next any) func(*engine.Rec)
 
-	isNull          bool // a source has read a null value
-	handle          func(*engine.Rec)
-	children        []Child
-	receive, fanOut any
+	isNull  bool // a source has read a null value
+	handle  func(*engine.Rec)
+	receive any
+	// link returns the engine.Receive that calls a child and then rest. Both may be nil.
+	link func(c Child, rest any) any
 }
 
 // Child is an operator that gets the records of another.
@@ -164,14 +166,19 @@ func NewPort[K comparable, V any]() *Port {
 		p.handle(r)
 		*key, *value = outerKey, outerValue
 	})
-	p.fanOut = engine.Receive[K, V](func(r *engine.Rec, k K, v V) {
-		for _, c := range p.children {
-			if c.RecordsIn != nil {
-				*c.RecordsIn++
+	p.link = func(c Child, rest any) any {
+		first, _ := c.Receive.(engine.Receive[K, V])
+		second, _ := rest.(engine.Receive[K, V])
+		recordsIn := c.RecordsIn
+		return engine.Receive[K, V](func(r *engine.Rec, k K, v V) {
+			if *recordsIn++; first != nil {
+				first(r, k, v)
 			}
-			c.Receive.(engine.Receive[K, V])(r, k, v)
-		}
-	})
+			if second != nil {
+				second(r, k, v)
+			}
+		})
+	}
 	return p
 }
 
@@ -182,12 +189,21 @@ func (p *Port) Receive(handle func(*engine.Rec)) any {
 }
 
 // FanOut returns the engine.Receive that calls children in order.
-func (p *Port) FanOut(children []Child) any {
-	if len(children) == 1 && children[0].RecordsIn == nil && children[0].Receive != nil {
-		return children[0].Receive
+func (p *Port) FanOut(children []Child) (all any) {
+	if len(children) == 0 {
+		children = []Child{{}}
 	}
-	p.children = children
-	return p.fanOut
+	for _, c := range slices.Backward(children) {
+		if all == nil && c.RecordsIn == nil && c.Receive != nil {
+			all = c.Receive
+			continue
+		}
+		if c.RecordsIn == nil {
+			c.RecordsIn = new(int64)
+		}
+		all = p.link(c, all)
+	}
+	return all
 }
 
 // pointee returns the variable to which p points.
