@@ -23,15 +23,15 @@ type Calls struct {
 }
 
 // LookUpAsync replaces each value by the result of f, which may call a slow service. f runs in the
-// background, for many records at a time, also of one key. So it must be safe for concurrent use, must
-// not change its arguments, and should return when its context ends.
+// background, for many records at a time, also of one key. So it must be safe for concurrent use,
+// must not change its arguments, and should return when its context ends.
 //
 // Each result is sent once, with the key, time and headers of its record. The results of a key keep
-// their order. If they go on to state or to a repartition topic, all results of a partition do. f may
-// be called again for a record after a crash, an abort or a rebalance.
+// their order. If they go on to state or to a repartition topic, all results of a partition do. f
+// may be called again for a record after a crash, an abort or a rebalance.
 //
-// Commits do not wait for calls: the records that are under way are kept in a store called name. The
-// task takes no more records while it has four times calls.AtOnce of them, or 32 MiB.
+// Commits do not wait for calls: the records that are under way are kept in a store called name.
+// The task takes no more records while it has four times calls.AtOnce of them, or 32 MiB.
 //
 // If the last attempt fails or f panics, the policy of OnError decides; the default is that of the
 // application. A *serde.Outage is retried for as long as it takes, and uses up no retries.

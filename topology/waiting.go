@@ -14,8 +14,9 @@ type waitingStore struct {
 	key, value any // the serdes of the records; set by Build
 }
 
-// addWaitingStore declares the store of n. layout names the layout of the rows in the store's format.
-// serdes is called by Build, and reports its own faults. adapt completes the declaration, and may be nil.
+// addWaitingStore declares the store of n. layout names the layout of the rows in the store's
+// format. serdes is called by Build, and reports its own faults. adapt completes the declaration,
+// and may be nil.
 func addWaitingStore(
 	n *node, name, layout string, serdes func() (key, value any, ok bool), adapt func(d *state.Decl, key any),
 ) *waitingStore {

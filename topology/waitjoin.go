@@ -12,13 +12,13 @@ import (
 )
 
 // JoinTableWithin is JoinTable for rows that may come after their records. A record that finds its
-// row is joined at once. Any other waits in a store called name, and is joined when the table gets a
-// row of its key. The records of a key keep their order, and results have the time and the headers of
-// their records.
+// row is joined at once. Any other waits in a store called name, and is joined when the table gets
+// a row of its key. The records of a key keep their order, and results have the time and the
+// headers of their records.
 //
-// A record waits until stream time has moved on by more than wait. Then it is dropped and counted as
-// "no_row". Stream time is the largest event time of the records and rows that have reached the join.
-// While none come, records go on waiting, unless kolk.Config.CloseIdle is set.
+// A record waits until stream time has moved on by more than wait. Then it is dropped and counted
+// as "no_row". Stream time is the largest event time of the records and rows that have reached the
+// join. While none come, records go on waiting, unless kolk.Config.CloseIdle is set.
 //
 // Records of other keys overtake a record that waits. So windows downstream need a Grace of wait.
 func (s Stream[K, V]) JoinTableWithin[V2, R any](
@@ -29,8 +29,9 @@ func (s Stream[K, V]) JoinTableWithin[V2, R any](
 	})
 }
 
-// LeftJoinTableWithin is JoinTableWithin, but a record whose time is over is kept: f gets nil. Records
-// with a null key are kept too, and do not wait. f may keep the pointer: it points to a copy.
+// LeftJoinTableWithin is JoinTableWithin, but a record whose time is over is kept: f gets nil.
+// Records with a null key are kept too, and do not wait. f may keep the pointer: it points to a
+// copy.
 //
 // Behind a repartition topic, records whose time is over leave in the order of their event times.
 func (s Stream[K, V]) LeftJoinTableWithin[V2, R any](

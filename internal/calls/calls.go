@@ -109,7 +109,8 @@ func (p *Pool) Take() (ended []*Call) {
 	return ended
 }
 
-// Cancel ends the contexts of all calls and forgets them. It does not wait. The pool can be used again.
+// Cancel ends the contexts of all calls and forgets them. It does not wait. The pool can be used
+// again.
 func (p *Pool) Cancel() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 )
 
 // An operator that calls a service in the background takes a record now and sends its result later.
-// Commits do not wait: before each one the operator stores the records that are still under way, and
-// the offsets say from which event time on results are owed.
+// Commits do not wait: before each one the operator stores the records that are still under way,
+// and the offsets say from which event time on results are owed.
 //
 // State downstream must not notice the delay. So the results then keep the order of their records,
 // and the task lets the calls end before it does what would overtake them: following a watermark,
@@ -50,15 +50,15 @@ type caller struct {
 // owedClock has one more than the event time from which on results are owed, as that may be -1.
 const owedClock = ":owed"
 
-// Owed reports whether results of records before the offset were not sent yet. Downstream tasks must
-// then take the input to be no further than the event time from.
+// Owed reports whether results of records before the offset were not sent yet. Downstream tasks
+// must then take the input to be no further than the event time from.
 func (m *Meta) Owed() (from int64, is bool) {
 	at, is := m.Clocks[owedClock]
 	return at - 1, is
 }
 
-// AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep the
-// order of their records.
+// AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep
+// the order of their records.
 func (t *Task) AddCaller(n *Node, c Caller) (feedsState bool) {
 	s := t.Sub
 	branch := s.downstream(n)
@@ -132,7 +132,8 @@ func (t *Task) BeginResult(r *Rec, from, streamTime int64) {
 // TimeForTTL returns the stream time by which entries count as expired.
 func (t *Task) TimeForTTL() int64 { return t.streamTime - t.lag }
 
-// Origin returns the input with this topic, or -1. isSkipped is set if Env.SkipRecords names the record.
+// Origin returns the input with this topic, or -1. isSkipped is set if Env.SkipRecords names the
+// record.
 func (t *Task) Origin(topic string, offset int64) (input int, isSkipped bool) {
 	if input = slices.Index(t.inputs, topic); input < 0 {
 		return -1, false

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// recordsPerCall is how many records memory has for each call that may run. The further ones keep
-	// the calls busy during a commit, and behind a slow one.
+	// recordsPerCall is how many records memory has for each call that may run. The further ones
+	// keep the calls busy during a commit, and behind a slow one.
 	recordsPerCall = 4
 	// callBytes bounds the memory of these records.
 	callBytes = 32 << 20
@@ -20,16 +20,17 @@ const (
 
 // callQueue has the records of a look-up whose results were not sent, and implements engine.Caller.
 //
-// The oldest ones are in memory, and their calls are under way. They are stored only if a commit comes
-// first. The backlog is only in the store: what a former owner has left, and what one input record or
-// one step has made too much.
+// The oldest ones are in memory, and their calls are under way. They are stored only if a commit
+// comes first. The backlog is only in the store: what a former owner has left, and what one input
+// record or one step has made too much.
 type callQueue struct {
 	waitingRows
 	AsyncOptions
 	pool    *calls.Pool
 	prepare func(*pendingCall) error // sets Do and send
 	skipped *engine.Counter
-	// isBlocking is set in tests and recomputations, whose results must not depend on the speed of calls.
+	// isBlocking is set in tests and recomputations, whose results must not depend on the speed of
+	// calls.
 	isBlocking bool
 	inOrder    bool // all results keep their order, not only those of one key
 
@@ -37,7 +38,8 @@ type callQueue struct {
 	bytes    int
 	last     map[string]*pendingCall // by lane
 	ready    []*pendingCall          // whose results can be sent
-	// The backlog has the numbers from loaded to before next. Its results are owed since backlogFrom.
+	// The backlog has the numbers from loaded to before next. Its results are owed since
+	// backlogFrom.
 	loaded, next uint64
 	backlogFrom  int64
 }

@@ -13,8 +13,8 @@ type WaitJoin struct {
 	RowsComeEarly bool
 }
 
-// JoinWithin returns the functions for the records and for the updates of the table. f gets nil for a
-// record of a left join that has no row. The row is valid only during the call.
+// JoinWithin returns the functions for the records and for the updates of the table. f gets nil for
+// a record of a left join that has no row. The row is valid only during the call.
 func JoinWithin[K comparable, V, V2, R any](
 	t *engine.Task, n *engine.Node, in Waiting[K, V], o WaitJoin, lookup Lookup[K, V2], f func(V, *V2) R,
 	next engine.Receive[K, R],

@@ -14,10 +14,10 @@ import (
 
 // waitList has the records that wait for a row, in the layout of package element:
 //
-//	element      key | number (8)     the record, as a row of a suppression that has only a new value
-//	header       key                  the next number (8); so a row for which nothing waits costs no range
+//	element      key | number (8)     the record, as a row of a suppression with only a new value
+//	header       key                  the next number (8), so that most updates need no range
 //	deadlines    since | element      a zero byte
-//	releases     0 | key              the number (8) at which a step has ended, after the row had come
+//	releases     0 | key              the number (8) at which a step has ended a release
 //
 // Numbers are in the order of arrival. A record waits since its own time, or since the stream time
 // at which it came if that is later. So records run out of time in the order of arrival, unless a
@@ -62,7 +62,8 @@ func (w *waitList) observe(r *engine.Rec) {
 	}
 }
 
-// pause reports whether the step ends. If the rest of a record may change rows, it cannot end within one.
+// pause reports whether the step ends. If the rest of a record may change rows, it cannot end
+// within one.
 func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Pause() }
 
 func (w *waitList) due() int64 {

@@ -57,3 +57,26 @@ func TestMigrateRecordsWhoseCallsAreUnderWay(t *testing.T) {
 		})
 	}
 }
+
+func TestReconcileMakesTheCallsOfASavepoint(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w *apptest.World) {
+		as := func(suffix string, failure error) binary {
+			return migrateBinary(w, "app", func(b *topology.Builder) migrateStream {
+				return migrateConcat(b.Stream(migrateTopic("in")).
+					LookUpAsync("ask", topology.Calls{AtOnce: migrateKeys, Timeout: time.Second},
+						func(_ context.Context, _, v string) (string, error) { return v + suffix, failure }).
+					JoinTableWithin("early", b.Table("table", migrateTopic("table"), migrateBound), time.Hour, migrateJoin))
+			})
+		}
+		down, up := as("", &serde.Outage{Err: errors.New("down")}), as("!", nil)
+		migrateSend(w, "in", "a", 2, engine.Partition)
+		migrateSend(w, "table", "b", 2, engine.Partition)
+		down.whileRunning(func() { w.Wait(2 * time.Second) })
+		dir := down.savepoint()
+		migrateGives(w, up, "a!b")
+		up.ok("reconcile").says("store rows equal 40")
+		up.ok("reconcile", "--start", dir).says("store rows equal 40")
+		as("?", nil).exits(4, "reconcile").says("whose answers may have changed")
+	})
+}

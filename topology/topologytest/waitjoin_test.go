@@ -253,3 +253,17 @@ func TestWaitingJoinKeepsTheOrderWithADelayedTable(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// One input record is first a row, and then a record that finds it. The join learns of the row last.
+func TestWaitingJoinKeepsTheOrderWithinOneSource(t *testing.T) {
+	t.Parallel()
+	b := topology.New()
+	table := b.Table("facts", facts, store.FiniteKeys(1))
+	waitingJoin(b.Stream(questions).Merge(table.Stream()), table, false).To(replies)
+	d := driverOf(t, b)
+	rowEvent{value: "1"}.send(d)
+	rowEvent{value: "row", isRow: true}.send(d)
+	if diff := cmp.Diff([]string{"=1+row@0", "=row+row@0"}, sentTo(d, "replies")); diff != "" {
+		t.Error(diff)
+	}
+}

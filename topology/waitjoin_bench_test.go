@@ -1,0 +1,58 @@
+package topology_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// joiningPipe has the row for its records. An earlier record of another key has found none.
+func joiningPipe(tb testing.TB, waits bool) *pipe {
+	p := newPipe(tb, engine.Policy{}, func(b *topology.Builder) {
+		s, t := b.Stream(numbers), b.Table("t", sums, store.FiniteKeys(1000))
+		if add := func(v, row int64) int64 { return v + row }; waits {
+			s.JoinTableWithin("early", t, time.Hour, add)
+		} else {
+			s.JoinTable(t, add)
+		}
+	})
+	p.prepare(batch)
+	p.task.Add(1, []engine.Record{{Key: p.recs[0].Key, Value: p.recs[0].Value}}, 1, 1)
+	p.recs = p.recs[:2]
+	p.process(tb)
+	p.prepare(1)
+	p.process(tb)
+	p.commit(tb)
+	return p
+}
+
+func TestRecordThatFindsItsRowIsNotStored(t *testing.T) {
+	p := joiningPipe(t, true)
+	if n := testing.AllocsPerRun(10, func() { p.process(t) }); n > 5 {
+		t.Errorf("%v allocations for %d records", n, batch)
+	}
+	if dirty, _, _ := p.task.UnwrittenBytes(); dirty != 0 {
+		t.Errorf("%d bytes were written", dirty)
+	}
+}
+
+// The ratio is the time of JoinTableWithin to that of JoinTable, for records that find their rows.
+func BenchmarkJoinTableWithin(b *testing.B) {
+	pipes := [2]*pipe{joiningPipe(b, false), joiningPipe(b, true)}
+	var ratios []float64
+	for b.Loop() {
+		var took [2]time.Duration
+		for i, p := range pipes {
+			began := time.Now()
+			p.process(b)
+			took[i] = time.Since(began)
+		}
+		ratios = append(ratios, float64(took[1])/float64(took[0]))
+	}
+	slices.Sort(ratios)
+	b.ReportMetric(ratios[len(ratios)/2], "median-ratio")
+}
