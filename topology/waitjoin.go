@@ -78,7 +78,7 @@ func joinWithin[K comparable, V, V2, R any](
 		if !ok {
 			in, lookup, next := bindWaiting[K, V](w, rows), t.t.lookup(w), out.receive(w)
 			var err error
-			x.records, x.updates, err = operator.JoinWithin(w.task, out.run, in, options(), lookup, forTask(), next)
+			x.records, x.updates, err = operator.JoinWithin(w.task, out.run, in, options(w), lookup, forTask(), next)
 			w.fail(err)
 			w.built[rows] = x
 		}
@@ -89,8 +89,8 @@ func joinWithin[K comparable, V, V2, R any](
 	return Stream[K, R]{withNewValues(s.s, out)}
 }
 
-// awaitTable makes the node of a join get the updates of its table. Call the result after Build.
-func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func() operator.WaitJoin {
+// awaitTable makes the node of a join get the updates of its table.
+func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func(*wiring) operator.WaitJoin {
 	if wait < time.Millisecond {
 		n.fault(fmt.Sprintf("records wait for %v", wait), "give at least one millisecond, or use JoinTable")
 	}
@@ -100,8 +100,9 @@ func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func
 	sharesSource := slices.ContainsFunc(table.node.sources(), func(src *node) bool {
 		return slices.Contains(ofStream, src)
 	})
-	return func() operator.WaitJoin {
+	return func(w *wiring) operator.WaitJoin {
 		return operator.WaitJoin{Wait: wait.Milliseconds(), IsLeft: isLeft,
-			RowsComeEarly: sharesSource || table.isDelayed()}
+			RowsComeEarly: sharesSource || table.isDelayed(),
+			BeforeCommit:  func(f func()) { w.commitFlushes = append(w.commitFlushes, commitFlush{n.id, f}) }}
 	}
 }

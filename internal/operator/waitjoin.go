@@ -11,6 +11,8 @@ type WaitJoin struct {
 	IsLeft bool
 	// RowsComeEarly is set if a record may find a row before the join has got its update.
 	RowsComeEarly bool
+	// BeforeCommit registers a function that runs at each commit, after those upstream.
+	BeforeCommit func(func())
 }
 
 // JoinWithin returns the functions for the records and for the updates of the table. f gets nil for

@@ -30,7 +30,8 @@ type waitList struct {
 	// resend passes a record on: without a row if its time is over. ok is false if it has no row.
 	resend func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error)
 
-	oldest      int64 // no record waits since earlier
+	fresh       freshRecords
+	oldest      int64 // no stored record waits since earlier
 	isExact     bool  // and one waits since then, or none if oldest is never
 	mayHaveMark bool  // there may be a row in releases
 	isDirect    bool  // the task has called run, outside of a record
@@ -44,20 +45,24 @@ var errNoWaitRow = errors.New("the row is not that of a join whose records wait"
 func newWaitList(
 	t *engine.Task, n *engine.Node, store string, o WaitJoin, resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
 ) (w *waitList, err error) {
-	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true}
+	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true,
+		fresh: freshRecords{byKey: make(map[string][]freshRecord), oldest: never}}
 	if w.waitingRows, err = openWaitingRows(t, n, store); err != nil {
 		return nil, err
 	}
 	w.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: w.time, Due: w.due, Run: w.run})
+	o.BeforeCommit(w.storeFresh)
 	return w, nil
 }
 
-func (w *waitList) mayHaveRecords() bool { return w.oldest != never }
+func (w *waitList) mayHaveRecords() bool { return min(w.oldest, w.fresh.oldest) != never }
+
+func (w *waitList) mayBeDue() bool { return min(w.oldest, w.fresh.oldest) < w.time.Now()-w.Wait }
 
 // observe moves stream time to a record or an update, and does what is due then.
 func (w *waitList) observe(r *engine.Rec) {
 	w.work.Finish()
-	if w.time.Observe(r.Time); w.oldest < w.time.Now()-w.Wait {
+	if w.time.Observe(r.Time); w.mayBeDue() {
 		w.expire(r)
 	}
 }
@@ -75,7 +80,7 @@ func (w *waitList) due() int64 {
 			break
 		}
 	}
-	return span.Add(span.Add(w.oldest, w.Wait), 1)
+	return span.Add(span.Add(min(w.oldest, w.fresh.oldest), w.Wait), 1)
 }
 
 func (w *waitList) queue(which int, from int64) iter.Seq2[string, []byte] {
@@ -94,7 +99,7 @@ func (w *waitList) cutIndex(name string) (at int64, key, rest []byte) {
 
 func (w *waitList) run(r *engine.Rec) {
 	defer func(was bool) { w.isDirect = was }(w.isDirect)
-	if w.isDirect = true; w.oldest < w.time.Now()-w.Wait {
+	if w.isDirect = true; w.mayBeDue() {
 		w.expire(r)
 	}
 	if !w.mayHaveMark || w.work.IsPaused() {
@@ -110,7 +115,9 @@ func (w *waitList) run(r *engine.Rec) {
 
 // expire sends or drops the records whose time is over.
 func (w *waitList) expire(r *engine.Rec) {
-	w.task.SetNode(w.node)
+	if w.task.SetNode(w.node); w.fresh.oldest < w.time.Now()-w.Wait {
+		w.storeFresh()
+	}
 	for index := range w.queue(deadlines, w.oldest) {
 		since, key, rest := w.cutIndex(index)
 		if w.oldest, w.isExact = since, true; since >= w.time.Now()-w.Wait || w.pause() {
@@ -120,7 +127,7 @@ func (w *waitList) expire(r *engine.Rec) {
 		name := waitName(key, number)
 		// Under at-least-once, a crash may have left only some rows of a commit.
 		if value, ok := w.rows.Get(name); ok && w.parse(name, value).Since == since {
-			w.send(r, key, name, value, true)
+			w.sendStored(r, key, name, value, true)
 		} else {
 			w.rows.Delete(index)
 		}
@@ -133,52 +140,52 @@ func (w *waitList) expire(r *engine.Rec) {
 
 // release sends the records of a key whose row has come.
 func (w *waitList) release(r *engine.Rec, key []byte) {
-	if w.next(key) > 0 {
-		w.releaseFrom(r, key, 0)
+	if w.oldest == never || w.next(key) == 0 || w.releaseFrom(r, key, 0) {
+		w.releaseFresh(r, key)
 	}
 }
 
-func (w *waitList) releaseFrom(r *engine.Rec, key []byte, from uint64) {
+// releaseFrom sends stored records, and reports whether none is left.
+func (w *waitList) releaseFrom(r *engine.Rec, key []byte, from uint64) bool {
 	for name, value := range w.rows.Range(waitName(key, from), waitName(key, math.MaxUint64)) {
-		if w.work.IsPaused() || w.pause() {
-			w.put(element.Prefix(element.Index(nil, releases, 0), key), []byte(name[len(name)-8:]), r.Time)
-			w.mayHaveMark = true
-			return
-		}
-		if !w.send(r, key, name, value, false) {
-			return
+		if w.pausesAt(r, key, name[len(name)-8:]) || !w.sendStored(r, key, name, value, false) {
+			return false
 		}
 	}
 	w.rows.Delete(string(element.Header(nil, key)))
+	return true
 }
 
-// send passes a record on and deletes it, unless it has time left and still finds no row.
-func (w *waitList) send(r *engine.Rec, key []byte, name string, value []byte, isOver bool) bool {
-	row := w.parse(name, value)
+// pausesAt reports whether the step ends in the middle of a release, and notes where that goes on.
+func (w *waitList) pausesAt(r *engine.Rec, key []byte, number string) bool {
+	if !w.work.IsPaused() && !w.pause() {
+		return false
+	}
+	w.storeFresh()
+	w.put(element.Prefix(element.Index(nil, releases, 0), key), []byte(number), r.Time)
+	w.mayHaveMark = true
+	return true
+}
+
+// send passes a record on, unless it has time left and still finds no row.
+func (w *waitList) send(r *engine.Rec, key []byte, row *buffer.Value, isOver bool) bool {
 	saved := r.Keep(row.Time, row.Headers)
 	isSent, err := w.resend(r, key, row.New, isOver)
 	*r = saved
 	w.task.SetNode(w.node)
-	if w.must([]byte(name), err); !isSent && !isOver {
+	w.must(key, err)
+	return isSent || isOver
+}
+
+func (w *waitList) sendStored(r *engine.Rec, key []byte, name string, value []byte, isOver bool) bool {
+	row := w.parse(name, value)
+	if !w.send(r, key, &row, isOver) {
 		return false
 	}
 	w.rows.Delete(name)
 	w.rows.Delete(string(element.Index(nil, deadlines, row.Since)) + name)
 	w.isExact = w.isExact && row.Since > w.oldest
 	return true
-}
-
-// add lets a record wait. With hasRow, it only waits for what a step has left.
-func (w *waitList) add(r *engine.Rec, key, value []byte, hasRow bool) {
-	number, row := w.next(key), bufferedValue(w.task, r)
-	row.New, row.Since = value, max(r.Time, w.time.Now())
-	name := waitName(key, number)
-	w.put(append(element.Index(nil, deadlines, row.Since), name...), []byte{0}, r.Time)
-	w.put([]byte(name), row.Append(nil), r.Time)
-	w.put(element.Header(nil, key), binary.BigEndian.AppendUint64(nil, number+1), r.Time)
-	if w.oldest = min(w.oldest, row.Since); hasRow {
-		w.release(r, key)
-	}
 }
 
 // next returns the number for the next record of a key; 0 if none waits.

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -237,6 +238,27 @@ func TestWaitingJoinEndsWithCloseIdle(t *testing.T) {
 	out.None()
 	d.Advance(time.Second)
 	out.Next("", "+none")
+}
+
+func TestRecordThatWaitsWithinOneTransactionIsNotStored(t *testing.T) {
+	t.Parallel()
+	b := topology.New()
+	late := b.Table("questions", questions, store.FiniteKeys(2)).OnCommit().Stream()
+	waitingJoin(b.Stream(replies).Merge(late), b.Table("facts", facts, store.FiniteKeys(2)), false).
+		To(topology.NewTopic("joined", serde.String(), serde.String()))
+	d := driverOf(t, b, topologytest.ManualCommit())
+	d.Input(replies).SendAt(d.At(0), "a", "1")
+	rowEvent{key: "a", value: "row", isRow: true}.send(d)
+	if d.Commit(); len(d.Changelog("early")) > 0 {
+		t.Errorf("changelog: %v", d.Changelog("early"))
+	}
+	rowEvent{key: "b", value: "2"}.send(d) // begins to wait during the commit
+	d.Restart()
+	rowEvent{key: "b", value: "row", isRow: true}.send(d)
+	d.Commit()
+	if diff := cmp.Diff([]string{"a=1+row@0", "b=2+row@0"}, sentTo(d, "joined")); diff != "" {
+		t.Error(diff)
+	}
 }
 
 // A record finds a row whose update the table still holds back.
