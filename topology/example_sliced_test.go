@@ -1,6 +1,7 @@
 package topology_test
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -80,4 +81,53 @@ func ExampleGrouped_WithoutValues() {
 	in.Send("/shop?q=cup", "a cup")
 	fmt.Println(d.Output(counts).Map())
 	// Output: map[/shop:2]
+}
+
+// Add the bytes that were served for each page in each hour.
+func ExampleWindowed_AggregateWithMerge() {
+	hours := window.Tumbling(time.Hour)
+	responses := topology.NewTopic("responses", serde.String(), serde.String()) // bodies, by URL
+	traffic := topology.NewTopic("traffic", window.KeySerde(serde.String(), hours), serde.Int64())
+
+	b := topology.New()
+	b.Stream(responses).
+		GroupBy(func(url, _ string) string { return url[:len("/shop")] }, topology.HotKeys()).
+		Windowed(hours).
+		AggregateWithMerge("traffic", serde.Int64(),
+			func(_, body string, sum int64) int64 { return sum + int64(len(body)) },
+			func(_ string, earlier, later int64) int64 { return earlier + later }).
+		Final().To(traffic)
+
+	d := topologytest.Must(b.Build())
+	in := d.Input(responses)
+	in.SendAt(d.At(time.Minute), "/shop?q=tea", "green tea")
+	in.SendAt(d.At(2*time.Minute), "/shop?q=cup", "a cup")
+	in.SendAt(d.At(time.Hour), "/help", "ask us")
+	for _, r := range d.Output(traffic).Take() {
+		fmt.Println(r.Key.Key, r.Key.Start().Format(time.TimeOnly), r.Value)
+	}
+	// Output: /shop 00:00:00 14
+}
+
+// The store has the slices of a minute. Their sum is the present value of a window.
+func ExampleSliced_Aggregate() {
+	responses := topology.NewTopic("responses", serde.String(), serde.String()) // bodies, by page
+
+	b := topology.New()
+	traffic := b.Stream(responses).GroupByKey().Sliced(window.Hopping(time.Hour, time.Minute)).
+		Aggregate("traffic", serde.Int64(),
+			func(_, body string, sum int64) int64 { return sum + int64(len(body)) },
+			func(_ string, earlier, later int64) int64 { return earlier + later }).
+		Store()
+
+	d := topologytest.Must(b.Build())
+	in := d.Input(responses)
+	in.SendAt(d.At(10*time.Second), "/shop", "green tea")
+	in.SendAt(d.At(5*time.Minute), "/shop", "a cup")
+	for slice, err := range d.Store(traffic).Fetch(context.Background(), "/shop", d.At(0), d.At(59*time.Minute)) {
+		fmt.Println(slice.Key.Start().Format(time.TimeOnly), slice.Key.End().Format(time.TimeOnly), slice.Value, err)
+	}
+	// Output:
+	// 00:00:00 00:01:00 9 <nil>
+	// 00:05:00 00:06:00 5 <nil>
 }

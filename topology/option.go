@@ -281,10 +281,10 @@ func (hotOption) group() {}
 // have no headers. The function of Reduce must be associative: f(f(a, b), c) must equal f(a, f(b,
 // c)). For an average, reduce pairs of a sum and a number.
 //
-// HotKeys can be added to a running application, and removed; with a merge function, the repartition
-// topic must be read to its end first. HotKeys has no effect if no repartition topic is needed. Then
-// the records of a key already come in one partition of your topic: the producers must give them
-// different keys, before GroupBy can bring them together.
+// HotKeys can be added to a running application, and removed; with a merge function, the
+// repartition topic must be read to its end first. HotKeys has no effect if no repartition topic is
+// needed. Then the records of a key already come in one partition of your topic: the producers must
+// give them different keys, before GroupBy can bring them together.
 func HotKeys() GroupOption { return hotOption{} }
 
 // settings are the combined options of one operator.

@@ -27,8 +27,8 @@ type Sliced[K comparable, V any] struct {
 // Sliced is Windowed for hopping windows with a small advance, if only their final results are
 // needed. Build rejects sliding and calendar windows.
 //
-// The store has slices instead of windows. So App.Run refuses to start if a store with state changes
-// from Windowed to Sliced or back, or gets another advance.
+// The store has slices instead of windows. So App.Run refuses to start if a store with state
+// changes from Windowed to Sliced or back, or gets another advance.
 func (g Grouped[K, V]) Sliced[S windows](w S) Sliced[K, V] {
 	if g.g == nil {
 		return Sliced[K, V]{}
@@ -72,7 +72,8 @@ func (s Sliced[K, V]) Aggregate[A any](
 	return t
 }
 
-// SlicedTable is an aggregation in Sliced windows. The zero SlicedTable is not part of any topology.
+// SlicedTable is an aggregation in Sliced windows. The zero SlicedTable is not part of any
+// topology.
 type SlicedTable[K comparable, V any] struct{ table WindowTable[K, V] }
 
 // Final sends one result per key and window, when the window closes: see WindowTable.Final.

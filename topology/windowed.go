@@ -142,7 +142,8 @@ func aggregateWindows[K comparable, V, A any](
 	return WindowTable[K, A]{t}
 }
 
-// addWindowTable is aggregateWindows without the operator. It also returns the stream that feeds it.
+// addWindowTable is aggregateWindows without the operator. It also returns the stream that feeds
+// it.
 func addWindowTable[K comparable, V, A any](
 	x *spans, prefix, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V], m *merging[V],
 ) (*windowTable[K, A], *stream[K, V]) {

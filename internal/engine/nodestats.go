@@ -112,7 +112,8 @@ func (t *Task) NodeStats() []NodeStats {
 // many operators do. So only one record in timedEvery is measured, and counts for all of them.
 //
 // Some work does not come with each record: timers, and the results of windows that close. It is
-// rare and may take long. Of such work every piece is measured, and counts once; but see ItemWeight.
+// rare and may take long. Of such work every piece is measured, and counts once; but see
+// ItemWeight.
 //
 //	record 61   source 40 ns, filter 10 ns, count 200 ns      each counts 61 times
 //	record 62   not measured

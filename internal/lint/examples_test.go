@@ -41,6 +41,9 @@ var shared = map[string]map[string]string{
 		"Topic_TimedBy":          "FillTime From Ago",
 		"Topology_Mermaid":       "Topology_Describe Topology_DOT",
 
+		"Grouped_Sliced":   "Sliced_Count Sliced_Reduce SlicedTable_Final",
+		"Sliced_Aggregate": "SlicedTable_Store",
+
 		"Stream_Filter":          "Stream_FilterValues Stream_To",
 		"Stream_MapValues":       "Stream_MapWithKey",
 		"Stream_MapRecordValues": "Stream_MapRecord",

@@ -26,8 +26,8 @@ const (
 //
 // The results are those of single records. For this, records are combined only as long as the
 // aggregate adds them to the same entry: see Life. Example with windows of a minute: the records of
-// 0:10, 0:20 and 0:30 wait as one. Now comes a record of 1:05. It closes the window, so the one that
-// waits is sent before it.
+// 0:10, 0:20 and 0:30 wait as one. Now comes a record of 1:05. It closes the window, so the one
+// that waits is sent before it.
 type Combiner[K comparable, V any] struct {
 	Receive engine.Receive[K, V]
 	// Flush sends the records that wait. Call it before each commit.

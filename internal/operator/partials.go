@@ -19,7 +19,8 @@ type folded[V, A any] struct {
 }
 
 // NewPartials returns the Combiner of an aggregate with a merge function. It sends partial
-// aggregates only, which begin as the zero A. key and value are the serdes of the repartition topic.
+// aggregates only, which begin as the zero A. key and value are the serdes of the repartition
+// topic.
 func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[A],
 	add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
 	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() &&

@@ -50,9 +50,9 @@ func (b *Budget) Reserve(delta int64) bool {
 	return true
 }
 
-// Borrow takes memory for what an operator keeps decoded beside its store. It counts as used, so the
-// stores make room. All operators together get at most half of the limit. If not enough is left,
-// Borrow returns false and takes nothing. A negative delta gives memory back.
+// Borrow takes memory for what an operator keeps decoded beside its store. It counts as used, so
+// the stores make room. All operators together get at most half of the limit. If not enough is
+// left, Borrow returns false and takes nothing. A negative delta gives memory back.
 func (b *Budget) Borrow(delta int64) bool {
 	if b == nil {
 		return true
