@@ -20,6 +20,7 @@
 // "pairs" joins two streams. Each of its results must come as often as in the batch. Rule describes
 // these checks. The job "waits" counts words that wait for a row of a table, and then for a service.
 // The job "baskets" has a map, a list and timers, and the operators that rank, combine and slice.
+// The job "ranks" has a distinct count, a top-N, and a minimum of its slots.
 //
 // After the faults, two more checks look at the stores. First, the processes that have survived
 // update every row once more. Then they are stopped, and a new process restores all state and

@@ -92,6 +92,7 @@ var Jobs = map[string]func(application string, seed uint64) (Job, error){
 	"flights": newFlights,
 	"foreign": newForeign,
 	"pairs":   newPairs,
+	"ranks":   newRanks,
 	"waits":   newWaits,
 	"wide":    newWide, // count, with a million rows
 }
