@@ -76,7 +76,7 @@ var rules = map[string]rule{
 			"internal/element internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
 	"internal/collection": {production: "internal/element internal/rows internal/state"},
-	"internal/rank":       {production: "internal/element internal/rows internal/span internal/state"},
+	"internal/rank":       {production: "internal/element internal/rows internal/span internal/state", tests: "store/memstore"},
 	"internal/deep":       {},
 	"internal/rows": {
 		production: "serde internal/deep internal/bloom internal/packed internal/segment internal/state",
