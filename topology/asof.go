@@ -86,7 +86,7 @@ func addAsOfJoin[K comparable, V, V2, R any](
 	b := s.at.b
 	out, ok := addLookupJoin[K, V, V2, R](s, t.Table, prefix, given, gather(s.at.b, opts))
 	if ok && t.rows == nil {
-		out.fault("it was given a table without history", "use one that Builder.VersionedTable returned")
+		out.node.fault("it was given a table without history", "use one that Builder.VersionedTable returned")
 		ok = false
 	}
 	at := func(_ *wiring, join engine.Receive[K, V]) engine.Receive[K, V] { return join }
@@ -99,7 +99,7 @@ func addAsOfJoin[K comparable, V, V2, R any](
 		switch {
 		case !is:
 		case waits:
-			out.fault("it waits twice", "give one WaitFor")
+			out.node.fault("it waits twice", "give one WaitFor")
 		default:
 			hold := flowOf(s).delayBefore(out.node, o, false)
 			waits, at = true, func(w *wiring, join engine.Receive[K, V]) engine.Receive[K, V] {

@@ -47,7 +47,7 @@ func (s Stream[K, V]) LookUpAsync[R any](
 	b := s.s.at.b
 	o := gather(b, opts)
 	out := add[K, R](b, b.number(engine.AsyncOperator, o), o, s.s.at.node)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	options := operator.AsyncOptions{Limits: calls.limits(out.node), IsRekeyed: s.s.rekeyedBy != nil}
 	rows := addWaitingStore(out.node, name, "calls", serdesAt(s.s, out.node), nil)
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {

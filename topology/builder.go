@@ -219,7 +219,7 @@ func (b *Builder) Table[K comparable, V any](
 	if o.sourceChangelog {
 		rows.source = src.node
 		if src.origin != nil {
-			out.fault("the rows of a Repartitioned table are in other partitions than in its topic",
+			out.node.fault("the rows of a Repartitioned table are in other partitions than in its topic",
 				"leave SourceIsChangelog out")
 		}
 	}

@@ -64,8 +64,8 @@ func (c anyCodec) find(b *Builder) any {
 }
 
 //go:noinline
-func (c codec[T]) find(b *Builder) (serde.Serde[T], bool) {
-	s := typed[T](erase(c).find(b))
+func (c *codec[T]) find(b *Builder) (serde.Serde[T], bool) {
+	s := typed[T](erase(*c).find(b))
 	return s, s != nil
 }
 
@@ -86,8 +86,8 @@ func (c anyCodec) require(n *node, what string) any {
 }
 
 //go:noinline
-func (c codec[T]) require(n *node, what string) (serde.Serde[T], bool) {
-	s := typed[T](erase(c).require(n, what))
+func (c *codec[T]) require(n *node, what string) (serde.Serde[T], bool) {
+	s := typed[T](erase(*c).require(n, what))
 	return s, s != nil
 }
 

@@ -98,18 +98,18 @@ func cogroup[K comparable, A any, K2 comparable](
 		nodeName := c.b.number("COGROUPKSTREAM-AGGREGATE-", each)
 		s := f.join(name, rows)
 		n := add[K2, operator.Change[A]](c.b, nodeName, each, s.at)
-		n.needs(f.given && given)
+		n.node.needs(f.given && given)
 		feeders, streams = append(feeders, n), append(streams, s)
 		parents, at = append(parents, n.node), append(at, s.at)
 	}
 	out = add[K2, operator.Change[A]](c.b, c.b.number("COGROUPKSTREAM-MERGE-", o), o, parents...)
 	if c.zero {
-		out.fault("it was given a zero grouping",
+		out.node.fault("it was given a zero grouping",
 			"use one that GroupBy or GroupByKey returned; a fault before this one may be the cause")
 	}
 	for _, s := range at {
 		if s.b != c.b {
-			out.fault("it was given a grouping of another Builder", "declare one topology with one Builder")
+			out.node.fault("it was given a grouping of another Builder", "declare one topology with one Builder")
 		}
 	}
 	out.copartitioned = append(out.copartitioned, at)
@@ -142,7 +142,7 @@ func (c Cogrouped[K, A]) Aggregate[B bounds](
 	t := storedTable(out, key, codec[A]{s: state, from: out.node}, rows)
 	t.info.node = feeders[0].node // the nodes that write the store own it
 	for i, f := range feeders {
-		f.uses(rows.decl)
+		f.node.uses(rows.decl)
 		f.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[A]] { return out.receive(w) })
 		streams[i].attach(f, t, i == 0)
 	}
@@ -210,7 +210,7 @@ func cogroupWindows[K comparable, A any](
 	t := windowTableOf(out, key, value, rows)
 	t.info.node = feeders[0].node
 	for i, f := range feeders {
-		f.uses(rows.decl)
+		f.node.uses(rows.decl)
 		streams[i].attachWindows(f.node, t, merge)
 	}
 	return WindowTable[K, A]{t}

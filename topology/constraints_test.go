@@ -26,7 +26,7 @@ func compiled(t *testing.T, pkg string) (names []string) {
 
 // The time to rebuild a user's package follows this number. Each bound leaves about 5 %.
 func TestProgramsCompileFewFunctions(t *testing.T) {
-	for pkg, most := range map[string]int{"lean": 1030, "joined": 1510} {
+	for pkg, most := range map[string]int{"lean": 1000, "joined": 1465} {
 		names := compiled(t, pkg)
 		if t.Logf("%s: %d functions", pkg, len(names)); len(names) > most {
 			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in DESIGN.md`, pkg, len(names), most)

@@ -53,29 +53,30 @@ func (s Stream[K, V]) Deduplicate[ID comparable](
 	}
 	b, o := s.s.at.b, gather(s.s.at.b, opts)
 	in, out, ref := addStateful[K, V, V](s.s, "KSTREAM-DEDUPLICATE-", name, "window", o)
-	out.needs(id != nil)
+	out.node.needs(id != nil)
 	ms := horizon.Milliseconds()
 	possible := true
 	switch {
 	case ms < 1:
 		possible = false
-		out.fault(fmt.Sprintf("the horizon is %v", horizon), "give at least one millisecond")
+		out.node.fault(fmt.Sprintf("the horizon is %v", horizon), "give at least one millisecond")
 	case horizon > maxHorizon:
 		possible = false
-		out.fault(fmt.Sprintf("the horizon is %v", horizon), fmt.Sprintf("give at most %v, which is 100 years", maxHorizon))
+		out.node.fault(fmt.Sprintf("the horizon is %v", horizon),
+			fmt.Sprintf("give at most %v, which is 100 years", maxHorizon))
 	}
 	if problem, remedy := state.BadKey[ID](); problem != "" {
 		possible = false
-		out.fault("its ids: "+problem, remedy)
+		out.node.fault("its ids: "+problem, remedy)
 	}
 
 	ref.complete = func() {
 		if !possible {
 			return
 		}
-		ids, ok := idCodec[K, V, ID](in).find(b)
+		ids, ok := new(idCodec[K, V, ID](in)).find(b)
 		if !ok {
-			out.fault(fmt.Sprintf("no serde is known for its ids, of type %v", reflect.TypeFor[ID]()),
+			out.node.fault(fmt.Sprintf("no serde is known for its ids, of type %v", reflect.TypeFor[ID]()),
 				"register one with Builder.Default")
 			return
 		}

@@ -53,16 +53,16 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	out := add[K, V](b, b.number("KTABLE-SOURCE-", o), o, in.node)
 	out.run.Serdes = spec.forTools()
 	if o.onError.Kind == engine.DeadLetter {
-		out.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
+		out.node.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
 			"use OnError(Skip), or leave OnError out")
 	}
 	if o.sourceChangelog {
-		out.fault("a global table is restored from its topic in any case", "leave SourceIsChangelog out")
+		out.node.fault("a global table is restored from its topic in any case", "leave SourceIsChangelog out")
 	}
 	h := store.NewKeyValue(name, typed[K](spec.key.s), typed[V](spec.value.s), bound, o.store...)
 	d := state.Of(h)
 	if d.TTL > 0 {
-		out.fault("a global table has no TTL: its rows are those of the topic", "use store.FiniteKeys")
+		out.node.fault("a global table has no TTL: its rows are those of the topic", "use store.FiniteKeys")
 	}
 	d.Source = spec.name
 	ref := addDeclaredStore(out.node, d, o)
@@ -162,7 +162,7 @@ func joinGlobal[K comparable, V any, K2 comparable, V2, R any](
 	o := gather(s.at.b, opts)
 	b := s.at.b
 	out := add[K, R](b, b.number(prefix, o), o, s.at.node)
-	out.needs(key != nil && given)
+	out.node.needs(key != nil && given)
 	out.nullKeys = true
 	if !sameBuilder(out.node, t.g != nil, func() *Builder { return t.g.b }, "global table") {
 		return Stream[K, R]{}

@@ -110,7 +110,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, va
 	rows := declare[K, A](b, name, bound, o)
 	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{TTL: rows.decl.TTL} })
 	out := add[K, operator.Change[A]](b, nodeName, o, s.at.node)
-	out.needs(given)
+	out.node.needs(given)
 	if value.from == nil {
 		value.from = out.node
 	}

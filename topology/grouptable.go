@@ -90,7 +90,7 @@ func aggregateTable[K comparable, V, A any](
 	rows := declare[K, A](b, name, bound, o)
 	in := g.repartitioned(name, rows.decl)
 	out := add[K, operator.Change[A]](b, b.number(prefix, o), o, in.node)
-	out.needs(given)
+	out.node.needs(given)
 	if value.from == nil {
 		value.from = out.node
 	}

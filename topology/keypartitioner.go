@@ -11,7 +11,9 @@ import (
 
 // partitionOfKeys returns the function that computes the partition of a key in the topic of a
 // source. It gets a pointer to the key. See state.KeyPartitioner.
-func (n *node) partitionOfKeys(ctx context.Context, v state.View) (_ func(any) (int32, error), isGuess bool, err error) {
+func (n *node) partitionOfKeys(
+	ctx context.Context, v state.View,
+) (_ func(any) (int32, error), isGuess bool, err error) {
 	by := n.placedBy()
 	key, at := by.keySerde(), by.keyTarget(v.App())
 	if by.byKey == nil {

@@ -61,7 +61,7 @@ func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.StoreName
 func addSecond[K comparable, V any](from *typedNode[K, V], key codec[K], x *second, o settings) *typedNode[K, V] {
 	b, plain := from.b, settings{place: o.place}
 	out := add[K, V](b, b.number("KSTREAM-MEMBERS-", plain), plain, from.node)
-	out.uses(x.decl)
+	out.node.uses(x.decl)
 	out.copartitioned = append(out.copartitioned, []*node{from.node})
 	from.attach(out.node, func(w *wiring) engine.Receive[K, V] { return out.receive(w) })
 	x.node = out.node
@@ -87,7 +87,7 @@ func tableBehind[K comparable, A any](
 ) *table[K, A] {
 	b := x.node.b
 	out := add[K, operator.Change[A]](b, b.number(prefix, rows.o), rows.o, x.node)
-	out.needs(given)
+	out.node.needs(given)
 	if value.from == nil {
 		value.from = out.node
 	}
@@ -101,9 +101,9 @@ func windowsBehind[K comparable, A any](
 ) *windowTable[K, A] {
 	b := x.node.b
 	out := add[window.Key[K], operator.Change[A]](b, b.number(prefix, rows.o), rows.o, x.node)
-	out.needs(given)
+	out.node.needs(given)
 	if rows.spans.check(out.node); rows.spans.w.Kind() == span.Sliding {
-		out.fault("each new sliding window would need a copy of the members of another one", "use window.Hopping")
+		out.node.fault("each new sliding window would need a copy of the members of another one", "use window.Hopping")
 	}
 	if value.from == nil {
 		value.from = out.node

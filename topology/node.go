@@ -93,11 +93,6 @@ func typesOf[K comparable, V any]() types {
 	return types{reflect.TypeOf((*K)(nil)), operator.NewPort[K, V]}
 }
 
-func (p *typedNode[K, V]) fault(problem, remedy string) { p.node.fault(problem, remedy) }
-func (p *typedNode[K, V]) needs(given bool)             { p.node.needs(given) }
-func (p *typedNode[K, V]) uses(d *state.Decl)           { p.node.uses(d) }
-func (p *typedNode[K, V]) reads(d *state.Decl)          { p.node.reads(d) }
-
 // child is a node that gets the records of an outlet. build returns its engine.Receive for a task.
 type child struct {
 	node  *node
@@ -292,7 +287,7 @@ func addOperator[K comparable, V any, K2 comparable, V2, F any](
 	build func(*engine.Task, *engine.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
 ) *typedNode[K2, V2] {
 	out := add[K2, V2](from.b, from.b.number(prefix, o), o, from.node)
-	out.needs(given)
+	out.node.needs(given)
 	from.attach(out.node, func(w *wiring) engine.Receive[K, V] { return build(w.task, out.run, f, out.receive(w)) })
 	return out
 }

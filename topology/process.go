@@ -57,15 +57,16 @@ func stage[K comparable, V any](from *node, name string, given bool, o settings)
 	b := from.b
 	b.count++
 	out := add[K, V](b, name, o, from)
-	out.needs(given)
+	out.node.needs(given)
 	out.outputs, out.run.Operator = make(map[string]output), engine.ProcessorOperator
 	for _, h := range o.handles {
 		d := state.Of(h)
 		if d == nil {
-			out.fault("it was given a store that was never declared", "use a handle made by package store, or a table's Store")
+			out.node.fault("it was given a store that was never declared",
+				"use a handle made by package store, or a table's Store")
 			continue
 		}
-		out.uses(d)
+		out.node.uses(d)
 		out.run.Stores = append(out.run.Stores, d.Name)
 		if !b.owns(d) && !b.checked[d] {
 			b.checked[d] = true
@@ -174,7 +175,7 @@ func (p Processed[K, V]) Output[K2 comparable, V2 any](out processor.Output[K2, 
 	at := add[K2, V2](n.b, n.run.Name+"-"+out.Name(), o, n)
 	sendsOwn(at.node, codec[K2]{}, codec[V2]{})
 	if out.Name() == "" {
-		at.fault("the output has no name", "make outputs with processor.NewOutput, and name them")
+		at.node.fault("the output has no name", "make outputs with processor.NewOutput, and name them")
 	}
 	if n.b.built == nil {
 		n.outputs[out.Name()] = output{(*outlet)(at), at}

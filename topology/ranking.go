@@ -209,7 +209,7 @@ func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[
 	s, b, plain := g.s, g.s.at.b, settings{place: g.o.place}
 	out := add[K, V](b, b.number("KSTREAM-CONTENDERS-", plain), plain, s.at.node)
 	if first.decl.TTL > 0 && r.by != byTimes {
-		out.fault("HotKeys would leave out records that get a slot when better ones have expired",
+		out.node.fault("HotKeys would leave out records that get a slot when better ones have expired",
 			"leave HotKeys out, or use store.FiniteKeys")
 	}
 	s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {

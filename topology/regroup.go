@@ -30,7 +30,7 @@ func (s WindowStream[K, V]) Regroup[K2 comparable, V2 any](
 	o := gather(from.at.b, opts)
 	plain := settings{place: o.place}
 	out := add[K2, V2](from.at.b, from.at.b.number("KSTREAM-REGROUP-", plain), plain, from.at.node)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	x := regrouped(out.node, from.spans)
 	if x == nil {
 		return Windowed[K2, V2]{}

@@ -33,11 +33,11 @@ func (s Stream[K, V]) Sequence[R any](
 	}
 	o := gather(s.s.at.b, opts)
 	in, out, ref := addStateful[K, V, R](s.s, "KSTREAM-SEQUENCE-", name, "keyvalue", o)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	pattern, ok := p.compile(out.node)
 	for _, rule := range o.onDrop {
 		if slices.Contains(rule.Reasons, "overflow") {
-			out.fault("OnDrop does not apply to overflow, which is a partial match given up and no record",
+			out.node.fault("OnDrop does not apply to overflow, which is a partial match given up and no record",
 				"leave the reason out; kolk.Hooks and the counters tell of it")
 		}
 	}

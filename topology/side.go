@@ -40,7 +40,7 @@ func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *ty
 func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R, o settings) *typedNode[K, R] {
 	b := from.at.b
 	out := add[K, R](b, b.number("KTABLE-TOSTREAM-", o), o, from.at.node)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	from.info.needsOld = true
 	event := func(k K, old, now *V) R { return f(k, Change[V]{old, now}) }
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
@@ -55,7 +55,7 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 ) *typedNode[K2, operator.Change[V2]] {
 	b := from.at.b
 	out := add[K2, operator.Change[V2]](b, b.number("KTABLE-SELECT-", o), o, from.at.node)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	from.info.needsOld = true
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		next := out.receive(w)

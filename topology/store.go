@@ -141,7 +141,7 @@ func addStateful[K comparable, V, R any](s *stream[K, V], prefix, name, kind str
 		in = repartition(in, name, nil, ref.decl, settings{place: o.place})
 	}
 	out = add[K, R](b, nodeName, o, in.at.node)
-	out.uses(ref.decl)
+	out.node.uses(ref.decl)
 	out.copartitioned = append(out.copartitioned, []*node{in.at.node})
 	ref.node = out.node
 	return in, out, ref

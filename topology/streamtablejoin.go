@@ -48,12 +48,12 @@ func addLookupJoin[K comparable, V, V2, R any](
 ) (out *typedNode[K, R], ok bool) {
 	b := s.at.b
 	out = add[K, R](b, b.number(prefix, o), o, s.at.node)
-	out.needs(given)
+	out.node.needs(given)
 	if !sameBuilder(out.node, t.t != nil, func() *Builder { return t.t.at.b }, "table") {
 		return out, false
 	}
 	if s.rekeyedBy != nil {
-		out.fault("the stream was given new keys by "+s.rekeyedBy.run.Name+
+		out.node.fault("the stream was given new keys by "+s.rekeyedBy.run.Name+
 			", so its records may be in other partitions than the rows of the table",
 			"put Repartition(\"name\") before the join")
 	}

@@ -141,7 +141,7 @@ func suppressTable[K comparable, V any](from *table[K, V], name, storeName strin
 	from.info.needsOld = true
 	b.later = append(b.later, func() {
 		if v := from.info.versions(); v != "" {
-			out.fault("it would hold back updates of the versioned table "+v+", "+
+			out.node.fault("it would hold back updates of the versioned table "+v+", "+
 				"and each update changes the past at its own time",
 				"store what is to be held back with Stored before it, where the last update holds; or read the topic as a plain "+
 					"table")
@@ -205,8 +205,8 @@ func suppressWindows[K comparable, V any](
 	if out.run.Earliest = holdsBack(u.limit); u.closes {
 		out.run.Earliest = from.spans.earliest
 		if from.info.isHeldBack() {
-			out.fault("UntilWindowCloses is behind an operator that holds updates back, so a window could be sent again after "+
-				"it has closed", "declare this Suppress before Throttle, OnCommit or the other Suppress")
+			out.node.fault("UntilWindowCloses is behind an operator that holds updates back, so a window could be sent "+
+				"again after it has closed", "declare this Suppress before Throttle, OnCommit or the other Suppress")
 		}
 	}
 	s := suppressionOf(out.node, storeName, windowCodec(out.node, from.key, from.spans), from.value, u, o)
@@ -237,7 +237,7 @@ func addBufferNode[K comparable, V any](
 	o.derived = false
 	out := add[K, operator.Change[V]](from.b, name, o, from.node)
 	if !u.closes && u.limit < time.Millisecond {
-		out.fault(fmt.Sprintf("rows are to wait for %v", u.limit), "give at least a millisecond")
+		out.node.fault(fmt.Sprintf("rows are to wait for %v", u.limit), "give at least a millisecond")
 	}
 	return out
 }

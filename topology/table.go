@@ -147,7 +147,7 @@ func (t Table[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Table[K, V
 	}
 	from, o := t.t, gather(t.t.at.b, opts)
 	out := add[K, operator.Change[V]](from.at.b, from.at.b.number("KTABLE-FILTER-", o), o, from.at.node)
-	out.needs(keep != nil)
+	out.node.needs(keep != nil)
 	to := newTable(out, from.key, from.value, tableInfo{parent: from.info, skipsDeletes: true})
 	to.fromKey, to.fromValue = from.fromKey, from.fromValue
 	to.kept.lookup = func(w *wiring) operator.Lookup[K, V] {
@@ -182,7 +182,7 @@ func (t Table[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) Tab
 
 func mapTable[K comparable, V, V2 any](from *table[K, V], f func(K, V) V2, o settings) *table[K, V2] {
 	out := add[K, operator.Change[V2]](from.at.b, from.at.b.number("KTABLE-MAPVALUES-", o), o, from.at.node)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	to := newTable(out, from.key, inherit[V, V2](from.value, out.node), tableInfo{parent: from.info})
 	to.fromKey = from.fromKey
 	to.kept.lookup = func(w *wiring) operator.Lookup[K, V2] {

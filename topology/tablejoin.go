@@ -66,7 +66,7 @@ func addTableJoin[K comparable, V, V2, R any](
 	b := left.at.b
 	merged, fromLeft, fromRight := joinNames(b, o)
 	leftNode := add[K, operator.Change[R]](b, fromLeft, o, left.at.node)
-	leftNode.needs(given)
+	leftNode.node.needs(given)
 	if !sameBuilder(leftNode.node, right.at != nil, func() *Builder { return right.at.b }, "table") {
 		return nil
 	}

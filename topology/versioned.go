@@ -47,8 +47,8 @@ func (b *Builder) VersionedTable[K comparable, V any](
 	}
 	out := add[K, operator.Change[V]](b, b.number("KTABLE-SOURCE-", o), o, src.node)
 	if o.sourceChangelog {
-		out.fault("a table with history cannot be restored from its source topic, where compaction leaves one record of "+
-			"each key", "leave SourceIsChangelog out")
+		out.node.fault("a table with history cannot be restored from its source topic, where compaction leaves one "+
+			"record of each key", "leave SourceIsChangelog out")
 	}
 	ks, vs := typed[K](src.topic.key.s), typed[V](src.topic.value.s)
 	rows := &versions[K, V]{handle: store.NewVersioned(name, ks, vs, bound, history, o.store...), history: history}

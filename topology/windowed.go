@@ -156,7 +156,7 @@ func addWindowTable[K comparable, V, A any](
 	}
 	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{Windows: x.w} })
 	out := add[window.Key[K], operator.Change[A]](b, nodeName, o, s.at.node)
-	out.needs(given)
+	out.node.needs(given)
 	x.check(out.node)
 	if value.from == nil {
 		value.from = out.node

@@ -29,10 +29,10 @@ func (t WindowTable[K, V]) Final() WindowStream[K, V] {
 	}
 	if t.t.result == nil {
 		if t.t.info.joins() {
-			t.t.at.fault("Final was called on a join of tables, whose sides close their windows each at its own time",
+			t.t.at.node.fault("Final was called on a join of tables, whose sides close their windows each at its own time",
 				"use Suppress with UntilWindowCloses")
 		} else {
-			t.t.at.fault("Final was called on a table whose updates are held back",
+			t.t.at.node.fault("Final was called on a table whose updates are held back",
 				"call Final on the table before Suppress or Throttle")
 		}
 		return WindowStream[K, V]{}

@@ -145,7 +145,7 @@ func (t WindowTable[K, V]) Filter(keep func(window.Key[K], V) bool, opts ...Node
 	}
 	from, o := t.t, gather(t.t.at.b, opts)
 	out := add[window.Key[K], operator.Change[V]](from.at.b, from.at.b.number("KTABLE-FILTER-", o), o, from.at.node)
-	out.needs(keep != nil)
+	out.node.needs(keep != nil)
 	to := derived(from, out, from.value, tableInfo{skipsDeletes: true})
 	to.kept.lookup = func(w *wiring) operator.Lookup[window.Key[K], V] {
 		return operator.FilterLookup(w.task, out.run, keep, from.lookup(w))
@@ -166,7 +166,7 @@ func (t WindowTable[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) W
 	from, o := t.t, gather(t.t.at.b, opts)
 	withKey := func(_ window.Key[K], v V) V2 { return f(v) }
 	out := add[window.Key[K], operator.Change[V2]](from.at.b, from.at.b.number("KTABLE-MAPVALUES-", o), o, from.at.node)
-	out.needs(f != nil)
+	out.node.needs(f != nil)
 	to := derived(from, out, inherit[V, V2](from.value, out.node), tableInfo{})
 	to.kept.lookup = func(w *wiring) operator.Lookup[window.Key[K], V2] {
 		return operator.MapLookup(w.task, out.run, withKey, from.lookup(w))

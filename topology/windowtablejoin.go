@@ -57,8 +57,9 @@ func joinWindows[K comparable, V, V2, R any](
 	}
 	out, right := m.out, other.t
 	if x, y := left.spans, right.spans; x.session != y.session || !x.session && x.w.Bare() != y.w.Bare() {
-		out.fault(fmt.Sprintf("the windows of its left side are %s, those of the right one %s, so that no two are the same",
-			x, y), "join tables over the same windows")
+		out.node.fault(fmt.Sprintf(
+			"the windows of its left side are %s, those of the right one %s, so that no two are the same", x, y),
+			"join tables over the same windows")
 	}
 	longer := left.spans // the side whose windows close later
 	if right.spans.closing() > longer.closing() {

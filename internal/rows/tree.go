@@ -6,9 +6,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/packed"
 )
 
-// The B-trees of a store are held as any. The typed fronts of package store name the structs of this
-// package. So Go would compile each generic type in their fields into the packages of users, with
-// all its methods: 200 functions for each kind of tree.
+// The B-trees of a store are held as any. The typed fronts of package store name the structs of
+// this package. So Go would compile each generic type in their fields into the packages of users,
+// with all its methods: 200 functions for each kind of tree.
 
 // refTree has the rows of a part in an order.
 type refTree struct{ tree any }
