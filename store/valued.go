@@ -15,7 +15,7 @@ type values[V any] struct {
 	cells   []V
 	isPlain bool // each write goes into a cell: see keepsDecoded
 	buf     []byte
-	// kept is set for the store of an aggregation whose values are not plain. It works on now and before.
+	// kept is set for aggregates that are not plain. It works on now and before.
 	kept        *rows.Keeper
 	now, before V
 }

@@ -32,7 +32,8 @@ func (r *versionedReader[K, V]) Get(ctx context.Context, key K) (VersionedValue[
 }
 
 // AsOf returns the value that was valid at t.
-func (r *versionedReader[K, V]) AsOf(ctx context.Context, key K, t time.Time) (v VersionedValue[V], ok bool, err error) {
+func (r *versionedReader[K, V]) AsOf(ctx context.Context, key K, t time.Time) (VersionedValue[V], bool, error) {
+	var v VersionedValue[V]
 	e, ok, err := (*reader)(r).one(ctx, key, t.UnixMilli(), 0)
 	if ok {
 		v.Value, _ = e.value.(V)

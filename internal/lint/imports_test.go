@@ -102,7 +102,7 @@ var rules = map[string]rule{
 	"store": {
 		production: "internal/stale serde window internal/seal internal/span internal/state internal/rows " +
 			"internal/collection internal/element",
-		tests: public + everyStore + "internal/state/statetest",
+		tests: public + everyStore + "internal/bloom internal/state/statetest",
 	},
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
 	"store/badgerstore": {production: "internal/diskfree internal/extsort internal/state", tests: "store/storetest store/memstore"},
@@ -273,7 +273,7 @@ var foreign = map[string]rule{
 	"github.com/dgraph-io":              {production: "internal/scratch store/badgerstore"},
 	"github.com/klauspost/compress":     {production: "internal/savepoint store/badgerstore"},
 	"golang.org/x/sys":                  {production: "internal/diskfree store/badgerstore"},
-	"github.com/tidwall/btree":          {production: "store store/memstore"},
+	"github.com/tidwall/btree":          {production: "internal/rows store/memstore"},
 	"github.com/linkedin/goavro":        {production: "serde/avro"},
 	"google.golang.org/protobuf":        {production: "serde/protobuf internal/text store/badgerstore"}, // Badger's manifest
 	"github.com/google/jsonschema-go":   {production: "serde/jsonschema"},

@@ -1,6 +1,6 @@
 // Package rows is the engine of all stores. It keeps entries as bytes, and takes them through the
-// layers of package state: dirty, pending, frozen, and in the backend. It has no type parameters, so
-// it is compiled once, and not into the packages of users.
+// layers of package state: dirty, pending, frozen, and in the backend. It has no type parameters,
+// so it is compiled once, and not into the packages of users.
 //
 // These are the kinds of stores, each a state.Live:
 //

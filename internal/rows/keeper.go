@@ -68,8 +68,8 @@ func (k *Keeper) IsInPlace() bool { return !k.IsOff() && !k.IsSent && !k.IsGuard
 func (k *Keeper) HasNested() bool { return k.plan != nil && k.plan.HasNested() }
 
 // SkipOld says that the next read is for the old value of an update. A cell needs no copy for that
-// while nothing is sent: it was written since the last Settle, so OnCommit has an older value. k may
-// be nil.
+// while nothing is sent: it was written since the last Settle, so OnCommit has an older value.
+// k may be nil.
 func (k *Keeper) SkipOld() {
 	if k != nil {
 		k.skipsCopy = !k.IsSent
@@ -103,8 +103,8 @@ func (k *Keeper) Lend(cell int32, size int) {
 	k.Read(cell, size)
 }
 
-// Takes reports whether now may go into the entry's cell, and makes now the store's own. If not, the
-// front must encode the value. existed says that the function has got a value, which is in before.
+// Takes reports whether now may go into the entry's cell, and makes now the store's own. If not,
+// the front must encode the value. existed says that the function has got the value in before.
 func (k *Keeper) Takes(e *Entry, existed bool) bool {
 	k.count()
 	if k.IsOff() || !existed {

@@ -43,7 +43,7 @@ type Partition struct {
 	// IsUnfinished is set if the task has not yet sent all that became due after the event time From.
 	IsUnfinished bool
 	From         int64
-	// Owes is set if calls are under way for records that were processed after the event time OwedFrom.
+	// Owes is set if calls are under way for records processed after the event time OwedFrom.
 	Owes     bool
 	OwedFrom int64
 	Clocks   map[string]int64 // of the metadata, for engine.Node.DueClock
