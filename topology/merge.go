@@ -18,9 +18,9 @@ import (
 // no serde. merge adds each to the stored aggregate. Without HotKeys merge is not called, and the
 // stored rows are the same.
 //
-// add may be called more than once for a value, and must not return a nil pointer. If it keeps a
-// part of a value whose type has interfaces or unexported fields, nobody may change that part. A
-// late record becomes a dead letter as a partial aggregate. See docs/hot-keys.md.
+// add may be called more than once for a value, and must not return a nil pointer. A value whose
+// type has interfaces or unexported fields is not copied, so nobody may change it. A late record
+// becomes a dead letter as a partial aggregate. See docs/hot-keys.md.
 func (g Grouped[K, V]) AggregateWithMerge[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, merge func(k K, earlier, later A) A,
 	opts ...StateOption,

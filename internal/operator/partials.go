@@ -23,13 +23,16 @@ type folded[V, A any] struct {
 // topic.
 func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[A],
 	add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
-	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() &&
-		!isShareable(reflect.TypeFor[A]()) {
-		addShared := add // the partial may keep a part of the value, which other operators have too
-		add = func(k K, v V, sum A) A {
+	copyOf := func(v V) V { return v }
+	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() {
+		copyOf = func(v V) V {
 			*own = v
 			plan.Copy(reflect.ValueOf(own).Elem())
-			return addShared(k, *own, sum)
+			return *own
+		}
+		if addShared := add; !isShareable(reflect.TypeFor[A]()) {
+			// The partial may keep a part of the value, which other operators have too.
+			add = func(k K, v V, sum A) A { return addShared(k, copyOf(v), sum) }
 		}
 	}
 	var (
@@ -50,7 +53,10 @@ func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key ser
 	c := combine(t, key, life, combinable[K, V, folded[V, A]]{
 		single: single, grows: checks || !hasFixedSize(reflect.TypeFor[A]()),
 		add: func(r *engine.Rec, key K, value V, to *folded[V, A], _ int64) outcome {
-			if k, v, sum = key, value, to.sum; run(r) {
+			if k, v, sum = key, value, to.sum; isDamaged || checks {
+				value = copyOf(value) // others may change it before it is added again
+			}
+			if run(r) {
 				if to.sum = sum; isDamaged || checks {
 					to.values = append(to.values, value)
 				}
