@@ -157,7 +157,7 @@ func (s *Store) Record(r Row) (key, value []byte, at int64, err error) {
 func (s *Store) check(r Row) error {
 	isEarly := func(t time.Time) bool { return !t.IsZero() && t.UnixMilli() < 0 }
 	switch {
-	case s.IsInternal || s.Element != nil:
+	case s.IsInternal || s.Element != nil || s.Decl.IsIndexed:
 		return errors.New("only its operator can write its rows: send records to the input instead")
 	case len(r.Element) > 0:
 		return errors.New(`it has one row for each key: leave "element" out`)
