@@ -169,7 +169,7 @@ func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]
 		vs, _ := s.value.find(b)
 		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.rows(w), r.n)
 		return operator.Ranking[K, V]{Top: top, N: r.n, Key: keysOf(w, s.key, x), Value: bind(w, vs, first, false),
-			Order: r.order(), HasGaps: first.decl.TTL > 0}
+			Order: r.order()}
 	}}
 }
 

@@ -36,8 +36,6 @@ type Ranking[K comparable, V any] struct {
 	Key   serde.Serde[K]
 	Value serde.Serde[V]
 	Order Order[V]
-	// HasGaps is set if a free slot may come before a taken one, because values expire.
-	HasGaps bool
 }
 
 // Top returns the function that keeps the best values of each key. slot returns the key of a slot.
@@ -131,11 +129,12 @@ func Sorted[K comparable, V any](
 		name = encodeKey(name, x.Key, key, x.Top.Index)
 		sortable, places, values, latest = sortable[:0], places[:0], values[:0], 0
 		x.Top.Seek(name, start)
-		for slot := range x.N {
+		for slot := 0; slot < x.N; slot++ {
 			b, at, ok := x.Top.Slot(slot)
-			if !ok && !x.HasGaps {
-				break
-			} else if !ok || x.Top.Slots.Gone(at) {
+			if !ok {
+				slot = x.Top.NextTaken(slot+1) - 1 // a TTL leaves gaps, also one of an earlier deploy
+			}
+			if !ok || x.Top.Slots.Gone(at) {
 				continue
 			}
 			v, err := x.Value.Decode(b)

@@ -83,6 +83,26 @@ func (t *Top) Slot(slot int) (value []byte, at int64, ok bool) {
 	return t.Slots.Last(t.slotName(slot), t.start)
 }
 
+// NextTaken returns the first slot with a value that is not before from; n if there is none.
+func (t *Top) NextTaken(from int) int { return t.firstTaken(t.root, 0, from) }
+
+func (t *Top) firstTaken(level, node, from int) int {
+	row := t.read(level, node)
+	for child, rest := node*fanOut, row[min(1, len(row)):]; len(rest) > 0; child++ {
+		var entry []byte
+		if entry, rest = t.cutEntry(rest); len(entry) == 0 || child < from>>(fanBits*level) {
+			continue
+		}
+		if level == 0 {
+			return child
+		}
+		if slot := t.firstTaken(level-1, child, from); slot < t.n {
+			return slot
+		}
+	}
+	return t.n
+}
+
 // cutEntry returns the first of a node's entries, and the others.
 func (t *Top) cutEntry(entries []byte) (entry, rest []byte) {
 	size, n := binary.Uvarint(entries)

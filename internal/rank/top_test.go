@@ -89,3 +89,16 @@ func TestRootThatACrashHasLeftBehindLosesNoValue(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestNextTakenPassesFreeSlots(t *testing.T) {
+	top, taken := newTestTop(300), []int{1, 15, 16, 47, 256, 298}
+	for _, slot := range taken {
+		top.Put(slot, Earliest(nil, 0), []byte("v"), 0)
+	}
+	for from := range 301 {
+		i, _ := slices.BinarySearch(taken, from)
+		if got, want := top.NextTaken(from), append(taken, 300)[i]; got != want {
+			t.Errorf("from %d: got slot %d, want %d", from, got, want)
+		}
+	}
+}
