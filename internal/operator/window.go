@@ -170,8 +170,10 @@ func AggregateWindows[K comparable, V, A any](
 		}
 		closed := w.observe(r)
 		start, advance, count := w.Spec.Starts(r.Time)
+		if u.continues {
+			u.clearPlans() // a record that has failed may have left some
+		}
 		if count > 1 && u.continues {
-			u.clearPlans()
 			for i := range count {
 				if at := start + int64(i)*advance; w.Spec.End(at) > closed {
 					u.setRecord(k, v, r.Time)
