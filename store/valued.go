@@ -25,8 +25,11 @@ func (c *values[V]) init(m *rows.Memory, t *rows.Types, value *codec) {
 	c.isPlain = keepsDecoded(c.serde)
 	m.SetCells(c)
 	t.NewKeeper = func() *rows.Keeper {
-		if !c.isPlain {
+		// Only its serde knows whether a value is null. Operators know it of pointers.
+		_, hasNulls := value.serde.(interface{ IsNull(V) bool })
+		if !c.isPlain && (!hasNulls || value.typ.Kind() == reflect.Pointer) {
 			c.kept = rows.NewKeeper(m, value, &c.now, &c.before)
+			c.kept.IsJSON = serde.Name(value.serde) == "json"
 		}
 		return c.kept
 	}

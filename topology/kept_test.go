@@ -200,12 +200,16 @@ func checkUpdates(t *testing.T, seed uint64, got, want []basketUpdate, areSpoile
 
 // countedBaskets counts the bytes that JSON writes.
 func countedBaskets(bytes *int) serde.Serde[basket] {
-	return serde.Func(func(dst []byte, a basket) ([]byte, error) {
+	return namedJSON{serde.Func(func(dst []byte, a basket) ([]byte, error) {
 		b, err := basketJSON.Encode(dst, a)
 		*bytes += len(b)
 		return b, err
-	}, basketJSON.Decode)
+	}, basketJSON.Decode)}
 }
+
+type namedJSON struct{ serde.Serde[basket] }
+
+func (namedJSON) String() string { return "json" }
 
 func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 	for _, c := range []struct {

@@ -35,16 +35,52 @@ func hasNoNilMap(p *Plan, v reflect.Value) bool {
 	return !(p.kind == reflect.Map && v.IsNil()) && p.each(v, hasMaps, hasNoNilMap)
 }
 
-// IsValid reports whether all numbers in v are finite and all strings are UTF-8. Serdes may refuse
-// others.
+// IsEmpty reports whether v has nothing but zeros and empty slices and maps.
+func (p *Plan) IsEmpty(v reflect.Value) bool {
+	switch p.kind {
+	case reflect.Pointer:
+		return v.IsNil() || p.elem.IsEmpty(v.Elem())
+	case reflect.Slice, reflect.Map:
+		return v.Len() == 0
+	case reflect.Struct:
+		for i, f := range p.fields {
+			if !f.IsEmpty(v.Field(i)) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.IsZero()
+}
+
+// HasEmptied reports whether a slice or map that is not nested has become nil or empty. Only the
+// serde knows which of the two a function would get next.
+func (p *Plan) HasEmptied(v, before reflect.Value) bool {
+	if p.kind == reflect.Slice || p.kind == reflect.Map {
+		return v.Len() == 0 && (before.Len() > 0 || v.IsNil() != before.IsNil())
+	}
+	for i, f := range p.fields {
+		if f.has&hasRefs != 0 && f.HasEmptied(v.Field(i), before.Field(i)) {
+			return true
+		}
+	}
+	return false
+}
+
+// IsValid reports whether all numbers in v are finite, all strings are UTF-8, and all times are
+// within RFC 3339. JSON refuses others.
 func (p *Plan) IsValid(v reflect.Value) bool {
 	switch p.kind {
+	case reflect.Invalid:
+		t, _ := reflect.TypeAssert[time.Time](v)
+		_, offset := t.Zone()
+		return uint(t.Year()) <= 9999 && max(offset, -offset) < 24*60*60
 	case reflect.String:
 		return utf8.ValidString(v.String())
 	case reflect.Float32, reflect.Float64:
 		return math.Abs(v.Float()) <= math.MaxFloat64
 	}
-	return p.each(v, hasStrings|hasFloats, (*Plan).IsValid)
+	return p.each(v, hasStrings|hasFloats|hasTimes, (*Plan).IsValid)
 }
 
 // IsTree reports whether all references in v lead to different memory.
@@ -72,14 +108,14 @@ func (p *Plan) IsTree(v reflect.Value) bool {
 }
 
 // Equal reports whether two values have the same content. Nil equals empty, and times are equal if
-// their instants and offsets are.
+// their instants and zones are: AddDate and Format depend on more than the offset.
 func (p *Plan) Equal(a, b reflect.Value) bool {
 	switch p.kind {
 	case reflect.Invalid:
 		x, y := a.Interface().(time.Time), b.Interface().(time.Time)
-		_, xOffset := x.Zone()
-		_, yOffset := y.Zone()
-		return x.Equal(y) && xOffset == yOffset
+		xZone, xOffset := x.Zone()
+		yZone, yOffset := y.Zone()
+		return x.Equal(y) && xOffset == yOffset && xZone == yZone
 	case reflect.Struct:
 		for i, f := range p.fields {
 			if !f.Equal(a.Field(i), b.Field(i)) {

@@ -1,6 +1,7 @@
 package deep
 
 import (
+	"log/slog"
 	"math"
 	"reflect"
 	"testing"
@@ -44,6 +45,7 @@ var changes = []func(o *order){
 	func(o *order) { delete(o.ByName["b"].Users, 1) },
 	func(o *order) { o.Pair[1][0] = 9 },
 	func(o *order) { o.At = o.At.In(time.FixedZone("", 1234)) },
+	func(o *order) { _, offset := o.At.Zone(); o.At = o.At.In(time.FixedZone("other", offset)) },
 }
 
 func TestCopySharesNothing(t *testing.T) {
@@ -80,6 +82,7 @@ func TestChecks(t *testing.T) {
 		{func(o *order) { o.ByName["b"].Users = nil }, true, true, true},
 		{func(o *order) { *o.Lines[0].Price = math.NaN() }, false, false, true},
 		{func(o *order) { o.Counts["\xff"] = 1 }, false, false, true},
+		{func(o *order) { o.At = o.At.AddDate(9000, 0, 0) }, false, false, true},
 		{func(o *order) { o.ByName["c"] = o.ByName["b"] }, false, true, false},
 		{func(o *order) { o.Pair[0] = make([]byte, 4); o.Pair[1] = o.Pair[0][2:] }, false, true, false},
 	} {
@@ -91,6 +94,17 @@ func TestChecks(t *testing.T) {
 	}
 	if !For(reflect.TypeFor[order]()).HasTwins() || For(reflect.TypeFor[map[string][]int]()).HasTwins() {
 		t.Error("only an order has lines in two places")
+	}
+}
+
+func TestMarshalersAndOddKeysHaveOwnRules(t *testing.T) {
+	for typ, want := range map[reflect.Type]bool{
+		reflect.TypeFor[order](): false, reflect.TypeFor[*time.Time](): false, reflect.TypeFor[map[time.Time]int](): true,
+		reflect.TypeFor[[]struct{ Level *slog.Level }](): true, reflect.TypeFor[map[slog.Level]int](): true,
+	} {
+		if For(typ).HasOwnRules() != want {
+			t.Errorf("%v: want %t", typ, want)
+		}
 	}
 }
 

@@ -6,6 +6,8 @@
 package deep
 
 import (
+	"encoding"
+	"encoding/json/v2"
 	"reflect"
 	"slices"
 	"time"
@@ -34,9 +36,15 @@ const (
 	hasMaps
 	hasStrings
 	hasFloats
+	hasTimes
+	hasOwnRules
 )
 
-var timeType = reflect.TypeFor[time.Time]()
+var (
+	timeType   = reflect.TypeFor[time.Time]()
+	marshalers = []reflect.Type{reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.MarshalerTo](),
+		reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextAppender]()}
+)
 
 // For returns the plan of a type, or nil if its values are not plain data. A recursive type has no
 // plan, because its values may have cycles. Nor has a struct with a field that JSON leaves out.
@@ -48,13 +56,16 @@ func plan(t reflect.Type, outer []reflect.Type) *Plan {
 		return nil
 	}
 	outer = append(outer, t)
+	if slices.ContainsFunc(marshalers, reflect.PointerTo(t).Implements) {
+		p.has = hasOwnRules
+	}
 	switch p.kind {
 	case reflect.Interface, reflect.Func, reflect.Chan, reflect.UnsafePointer:
 		return nil
 	case reflect.String:
-		p.has = hasStrings
+		p.has |= hasStrings
 	case reflect.Float32, reflect.Float64:
-		p.has = hasFloats
+		p.has |= hasFloats
 	case reflect.Struct:
 		return p.addFields(outer)
 	case reflect.Array, reflect.Pointer, reflect.Slice, reflect.Map:
@@ -65,7 +76,7 @@ func plan(t reflect.Type, outer []reflect.Type) *Plan {
 
 func (p *Plan) addFields(outer []reflect.Type) *Plan {
 	if p.typ == timeType {
-		p.kind = reflect.Invalid
+		p.kind, p.has = reflect.Invalid, hasTimes
 		return p
 	}
 	for f := range p.typ.Fields() {
@@ -82,7 +93,7 @@ func (p *Plan) addElem(outer []reflect.Type) *Plan {
 	if p.elem = plan(p.typ.Elem(), outer); p.elem == nil {
 		return nil
 	}
-	if p.has = p.elem.has; p.kind == reflect.Array {
+	if p.has |= p.elem.has; p.kind == reflect.Array {
 		return p
 	}
 	if p.has&hasRefs != 0 {
@@ -94,7 +105,9 @@ func (p *Plan) addElem(outer []reflect.Type) *Plan {
 	if p.key = plan(p.typ.Key(), outer); p.key == nil || p.key.has&hasRefs != 0 {
 		return nil
 	}
-	p.has |= hasMaps | p.key.has
+	if p.has |= hasMaps | p.key.has; p.key.has&(hasTimes|hasFloats) != 0 {
+		p.has |= hasOwnRules // two keys may have the same text
+	}
 	p.k, p.v = reflect.New(p.key.typ).Elem(), reflect.New(p.elem.typ).Elem()
 	p.cloneMap = fastMaps[reflect.MapOf(p.key.typ, p.elem.typ)]
 	return p
@@ -105,6 +118,9 @@ func (p *Plan) HasReferences() bool { return p.has&hasRefs != 0 }
 
 // HasNested reports whether values can have nested references.
 func (p *Plan) HasNested() bool { return p.has&hasNested != 0 }
+
+// HasOwnRules reports whether JSON may refuse a value although it IsValid, as a marshaler can.
+func (p *Plan) HasOwnRules() bool { return p.has&hasOwnRules != 0 }
 
 // HasTwins reports whether a nested reference and one in another place of the type can lead to the
 // same memory, as in a map of pointers and a pointer to its latest element.

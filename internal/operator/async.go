@@ -27,6 +27,9 @@ func LookUpAsync[K comparable, V, R any](
 	// f gets a copy, which other branches cannot change, and which is the same after a restart.
 	q, err := newCallQueue(t, n, in.Store, o, func(c *pendingCall) error {
 		k, v, err := decodeRecord(&in, c.key, c.row.New)
+		if c.flags&isKeyWrittenNull != 0 {
+			k = nullOf(in.Key)
+		}
 		c.Do = func(ctx context.Context) (any, error) { return f(ctx, k, v) }
 		c.send = func(r *engine.Rec) {
 			if failure = c.Err; failure != nil {

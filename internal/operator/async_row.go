@@ -38,10 +38,11 @@ type pendingCall struct {
 }
 
 const (
-	hasNullKey    = 1 << iota
-	hasSource     // the record follows from one input record alone
-	isRepaired    // strict serdes cannot read the source
-	isSourceValue // the source has the same value, so its header is null
+	hasNullKey       = 1 << iota
+	hasSource        // the record follows from one input record alone
+	isRepaired       // strict serdes cannot read the source
+	isSourceValue    // the source has the same value, so its header is null
+	isKeyWrittenNull // the record has a key, which its serde writes as null
 	// staysInPartition is set if the key does not say where the row belongs. Savepoints know this bit.
 	staysInPartition = 1 << 31
 
@@ -54,6 +55,8 @@ func newPendingCall(t *engine.Task, r *engine.Rec, key, value []byte, isRekeyed 
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.TimeForTTL()
 	if r.NullKey {
 		c.flags |= hasNullKey
+	} else if key == nil {
+		c.flags |= isKeyWrittenNull
 	}
 	if key == nil || isRekeyed {
 		c.flags |= staysInPartition
@@ -131,7 +134,7 @@ func parsePendingCall(name, value []byte) (c *pendingCall, err error) {
 	}
 	c = &pendingCall{number: binary.BigEndian.Uint64(name[1:]), flags: binary.BigEndian.Uint32(name[end:]),
 		isStored: true, isRestored: true}
-	if c.flags&hasNullKey == 0 {
+	if c.flags&(hasNullKey|isKeyWrittenNull) == 0 {
 		c.key = name[9:end:end]
 	}
 	if c.row, err = buffer.ParseValue(value); err != nil || c.flags&hasSource == 0 {

@@ -37,6 +37,9 @@ func keep(t *engine.Task, n *engine.Node, front any, copies bool) *rows.Keeper {
 
 func whyCopied(k *rows.Keeper, isSent bool) (why, remedy string) {
 	switch {
+	case k.MustTry():
+		return "only the serde can tell whether a record has to be skipped",
+			"set Config.OnProcessError to Stop, or use serde.JSON and a type without marshalers, or "
 	case k.IsOff():
 		return "they are decoded and encoded each time",
 			"use a type with exported fields and without interfaces, of which the serde loses nothing, or "

@@ -79,10 +79,19 @@ func decodeRecord[K comparable, V any](in *Waiting[K, V], key, value []byte) (k 
 			return k, v, fmt.Errorf("decode the key: %w", err)
 		}
 	}
-	if value != nil {
-		if v, err = in.Value.Decode(value); err != nil {
-			return k, v, fmt.Errorf("decode the value: %w", err)
-		}
+	if value == nil {
+		return k, nullOf(in.Value), nil
+	}
+	if v, err = in.Value.Decode(value); err != nil {
+		return k, v, fmt.Errorf("decode the value: %w", err)
 	}
 	return k, v, nil
+}
+
+// nullOf returns the value that a serde writes as null.
+func nullOf[T any](s serde.Serde[T]) (null T) {
+	if s, ok := s.(nullable[T]); ok {
+		return s.Null()
+	}
+	return null
 }

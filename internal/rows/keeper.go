@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"errors"
 	"reflect"
 
@@ -17,6 +18,8 @@ type Keeper struct {
 	IsSent bool
 	// IsGuarded is set if the task goes on after a failed function. Then the function gets a copy.
 	IsGuarded bool
+	// IsJSON is set if the keeper knows which values the serde refuses.
+	IsJSON bool
 	// Slow is called once if much is copied for each record, with the average in bytes.
 	Slow func(bytes int64)
 
@@ -27,9 +30,10 @@ type Keeper struct {
 	cells       []keptCell
 	held        int64
 	writes      uint64
-	isLossy     bool // the serde has given back another value than it got
-	isTangled   bool // references may lead to the same memory, which only a copy separates
-	isLent      bool // a function has a cell, or has failed with it
+	unsettled   error // why Settle has left a cell
+	isLossy     bool  // the serde has given back another value than it got
+	isTangled   bool  // references may lead to the same memory, which only a copy separates
+	isLent      bool  // a function has a cell, or has failed with it
 	skipsCopy   bool
 	hasRead     bool
 	copied      struct{ bytes, records int64 }
@@ -58,7 +62,13 @@ func NewKeeper(m *Memory, value Codec, now, before any) *Keeper {
 }
 
 // IsOff reports whether each write encodes, because of the type or the serde.
-func (k *Keeper) IsOff() bool { return k.plan == nil || k.isLossy || k.m.encodes }
+func (k *Keeper) IsOff() bool { return k.plan == nil || k.isLossy || k.m.encodes || k.MustTry() }
+
+// MustTry reports whether only the serde can tell that a record has to be skipped. The commit would
+// be too late for that: operators downstream would have the value, and fail with it.
+func (k *Keeper) MustTry() bool {
+	return k.IsGuarded && k.plan != nil && (!k.IsJSON || k.plan.HasOwnRules())
+}
 
 // IsInPlace reports whether a function changes the cell itself, and nothing is copied.
 func (k *Keeper) IsInPlace() bool { return !k.IsOff() && !k.IsSent && !k.IsGuarded && !k.isTangled }
@@ -114,7 +124,7 @@ func (k *Keeper) Takes(e *Entry, existed bool) bool {
 		return k.plan.Adopt(k.now, k.before) && k.isFaithful()
 	}
 	// A copy does not pay for an entry that is written only once.
-	return (e.row.Has(open) || !k.plan.HasReferences()) && k.takesCopy()
+	return (e.row.Has(open) || !k.plan.HasReferences()) && !k.plan.HasEmptied(k.now, k.before) && k.takesCopy()
 }
 
 // TakesMoved is Takes for a session, which is written under another name than it was read.
@@ -135,11 +145,15 @@ func (k *Keeper) takesCopy() bool {
 
 // isFaithful reports whether the serde gives back what now has, as far as the keeper knows.
 func (k *Keeper) isFaithful() bool {
+	if k.plan.IsEmpty(k.now) { // the serde may write it as null, which is a delete
+		return false
+	}
 	if k.writes++; k.writes > probation && k.writes&(k.writes-1) != 0 {
 		return true
 	}
 	b, err := k.codec.Encode(k.now.Interface())
 	if err != nil || b == nil {
+		k.isLossy = err == nil || k.IsGuarded
 		return false
 	}
 	back, err := k.codec.Decode(b)
@@ -165,7 +179,7 @@ func (k *Keeper) Wrote(cell int32) {
 		c.next = c.writes + max(1, min(c.writes, c.size/512))
 		if k.IsInPlace() && k.plan.HasNested() && (!k.plan.IsTree(k.now) || k.plan.HasNilMap(k.now)) {
 			k.isTangled = true
-			k.m.settle(cell)
+			_ = k.m.settle(cell) // the commit tries again
 		}
 	}
 	if !k.IsInPlace() && k.plan.HasReferences() {
@@ -205,31 +219,36 @@ func (t *Types) Keeper() *Keeper {
 // its own. If that fails, the next Flush fails too.
 func (t *Types) Settle() {
 	if k := t.keeper; k != nil && len(k.cells) > 0 && !k.IsSent {
-		k.m.settle(NoCell)
+		k.unsettled = cmp.Or(k.unsettled, k.m.settle(NoCell))
 	}
 }
 
 // settle encodes one cell, or all of them if only is NoCell.
-func (m *Memory) settle(only int32) {
+func (m *Memory) settle(only int32) error {
 	for i := m.open.sent; i < len(m.open.list); i++ {
 		c := &m.open.list[i]
 		if c.cell == NoCell || only != NoCell && c.cell != only || c.isOld {
 			continue
 		}
-		if m.encodeCell(int32(i), c) == nil {
-			m.cells.Drop(c.cell)
-			c.cell = NoCell
+		if err := m.encodeCell(int32(i), c); err != nil {
+			return err
 		}
-	}
-}
-
-// Err returns an error if a function has failed while it had a cell, and the task has gone on.
-// For this method and the next ones, k may be nil.
-func (k *Keeper) Err() error {
-	if k != nil && k.isLent {
-		return errors.New("a function has failed after it may have changed the aggregate")
+		m.cells.Drop(c.cell)
+		c.cell = NoCell
 	}
 	return nil
+}
+
+// Err returns an error if a cell may be damaged: a function has failed while it had the cell, or
+// OnCommit has sent it. For this method and the next ones, k may be nil.
+func (k *Keeper) Err() error {
+	switch {
+	case k == nil:
+		return nil
+	case k.isLent:
+		return errors.New("a function has failed after it may have changed the aggregate")
+	}
+	return k.unsettled
 }
 
 // Drop is called for a cell that is no longer needed.
@@ -242,7 +261,7 @@ func (k *Keeper) Drop(cell int32) {
 // Reset is called at the end of a transaction.
 func (k *Keeper) Reset() {
 	if k != nil {
-		k.cells, k.held, k.isLent = Emptied(k.cells), 0, false
+		k.cells, k.held, k.isLent, k.unsettled = Emptied(k.cells), 0, false, nil
 	}
 }
 
