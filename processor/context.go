@@ -183,7 +183,7 @@ func (c *base) TaskID() string { return engine.TaskOf(&c.contextNode).ID }
 
 // Context returns a context that is canceled when the task is closed. Pass it to calls of other
 // services, with a timeout below kolk.Config.TransactionTimeout. No other task of the worker runs
-// until your function returns, so ask a slow service in goroutines: see docs/services.md.
+// until your function returns, so ask a slow service with LookUpAsync: see docs/services.md.
 func (c *base) Context() context.Context { return engine.TaskOf(&c.contextNode).Env().Context }
 
 // instant returns a time in UTC, so that printing and rounding do not depend on the machine.

@@ -55,9 +55,14 @@
 // from the store: the store does not change, even if the function fails half-way.
 //
 // Numbers and structs of numbers are the cheapest values, because a transaction encodes each of
-// them only once. All other values are encoded at each write. Keys are the same if their encoded
-// bytes are. So a key should be cheap to encode: a string or a number is cheaper than a struct in
-// JSON.
+// them only once. A processor's other values are encoded at each write. The aggregates of operators
+// mostly stay decoded until the commit, also with maps and slices: see docs/large-aggregates.md.
+//
+// An entry must fit into one record of the changelog. For a value that keeps growing, use NewMap or
+// NewList, which have a row for each element. NewTimers declares a store of timers by key.
+//
+// Keys are the same if their encoded bytes are. So a key should be cheap to encode: a string or a
+// number is cheaper than a struct in JSON.
 //
 // Ranges are in the order of the encoded bytes. For serde.Int64 this is the order of the numbers,
 // as long as none is negative. For JSON it is not the order of the numbers.

@@ -25,7 +25,8 @@
 //     functions get the value only. Methods with Record in their names pass the whole record.
 //
 // Functions must be pure. They run again when a record is processed again, and they run for many
-// partitions at once. If a function panics, its record counts as failed; see OnError.
+// partitions at once. If a function panics, its record counts as failed; see OnError. To call a
+// slow service, use Stream.LookUpAsync.
 //
 // # Words
 //
@@ -110,6 +111,16 @@
 //
 // Two more operators remember records for some time. Deduplicate drops records that were sent
 // twice. Sequence finds records that follow each other, or a record that does not come.
+//
+// # Large aggregates and hot keys
+//
+// An aggregate is one entry of a store, and must fit into one Kafka record. CountDistinct,
+// AggregateDistinct, Top, Last, and Min and Max of a GroupedTable keep a row for each member
+// instead. WindowStream.Regroup aggregates final results again in the same windows.
+//
+// With HotKeys, Count, Reduce and AggregateWithMerge combine records before the repartition topic.
+// Grouped.WithoutValues keeps the values of a count out of that topic. Grouped.Sliced lets hopping
+// windows share their work.
 //
 // # Reading the signatures
 //

@@ -149,9 +149,12 @@ func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V
 // aggregate that it gets, and returns it, but must not keep it. If add fails, the old aggregate
 // stays.
 //
-// An A with pointers in it (slices, maps, strings) is decoded again at each access, so that add
-// cannot damage the stored value. An A without pointers, such as a struct of numbers, stays decoded
-// in memory and is much faster. The same is true for all other Aggregate methods.
+// A map in the zero A is nil: make it in add, or use AggregateFrom.
+//
+// Most aggregates stay decoded until the commit. One with maps, slices or pointers is copied for
+// each update that is sent on, so call OnCommit directly behind a large one. add must not put one
+// map, slice or pointer into several elements, nor one that other code changes. This holds for all
+// Aggregate methods: see docs/large-aggregates.md.
 func (g Grouped[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {
