@@ -63,10 +63,14 @@ func (t *Task) noteSent(topic string, at int64) {
 	if at <= t.trust.sent || !slices.Contains(t.trust.topics, topic) {
 		return
 	}
-	if t.trust.sent = at; at > t.newest {
-		c := t.Clock(sentClock)
-		*c = max(*c, at)
+	t.trust.sent = at
+	for i := range t.queues {
+		if at <= t.queues[i].partitionTime { // not t.newest, which CloseIdle and timers move too
+			return
+		}
 	}
+	c := t.Clock(sentClock)
+	*c = max(*c, at)
 }
 
 // trustedTime returns the trusted time of an input's partition; -1 if there is none.
