@@ -3,6 +3,7 @@ package examples
 import (
 	"time"
 
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -33,6 +34,7 @@ var _ = func(b lotBid, d *struct{ Bids, Bidders, HighBidders int64 }, seen topol
 }
 
 var _ = func(b *topology.Builder, lotBids topology.Topic[string, lotBid], slots topology.Topic[topology.Slot[string], lotBid]) store.Any {
+	b.Default(serde.JSON[[]lotBid]())
 	top := topology.Top(b.Stream(lotBids).GroupByKey(), "top-bids", store.FiniteKeys(1000), 2,
 		func(b lotBid) int64 { return b.Cents })
 	top.Slots().To(slots)

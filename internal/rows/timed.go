@@ -8,8 +8,8 @@ import (
 )
 
 // Timed is a store of windows or sessions. An entry has a key and a place in time. The place
-// decides in which segment the entry lies, and when it expires. Timed implements state.SegmentedLive,
-// state.Ageing and state.Queried.
+// decides in which segment the entry lies, and when it expires. Timed implements
+// state.SegmentedLive, state.Ageing and state.Queried.
 //
 // The first query in order builds trees of the rows in memory. So a query reads a segment without
 // the backend if memory has all its rows.
