@@ -43,7 +43,7 @@ func q19(j nexmark.Job, n int) {
 		nexmark.Bid
 		Place int `json:"place"`
 	}
-	bids := j.Bids[nexmark.Bid]().GroupBy(func(_ nexmark.None, b nexmark.Bid) int64 { return b.Auction })
+	bids := j.Bids[nexmark.Bid]().GroupBy(func(_ nexmark.None, b nexmark.Bid) int64 { return b.Auction }, topology.HotKeys())
 	topology.Top(bids, "top-bids", all, n, func(b nexmark.Bid) int64 { return b.Price }).
 		Lists().
 		MapValues(func(top []nexmark.Bid) []placed {
