@@ -45,10 +45,10 @@ func run(ctx context.Context) (err error) {
 		}
 		return nil
 	})
-	flag.IntVar(&o.Events, "events", 300_000, "of each run")
+	flag.IntVar(&o.Events, "events", 250_000, "of each run")
 	flag.IntVar(&o.Runs, "runs", 3, "of each query and engine")
 	flag.Uint64Var(&o.Seed, "seed", 1, "of the events")
-	flag.DurationVar(&o.Commit, "commit", 100*time.Millisecond, "`time` between two commits of kolk")
+	flag.DurationVar(&o.Commit, "commit", time.Second, "`time` between two commits of kolk")
 	flag.BoolVar(&o.KolkOnly, "kolk", false, "leave Flink out")
 	flag.BoolVar(&o.Cold, "cold", false, "no warm-up, and the start-up counts: quick, for verdicts and profiles")
 	flag.StringVar(&o.Profiles, "profiles", "", "`directory` for a CPU profile of each query of kolk")
