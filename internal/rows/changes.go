@@ -37,6 +37,8 @@ type change struct {
 	has      bool   // the entry has a value
 	isLogged bool   // in an Ordered: a flush of this transaction has written the entry
 	isOld    bool   // another change replaces this one
+	// isUnlisted is set if the row may be missing from the trees of its part.
+	isUnlisted bool
 }
 
 const (

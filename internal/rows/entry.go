@@ -118,10 +118,26 @@ func (m *Memory) write(e *Entry, at int64, has bool) int32 {
 	m.refresh(e)
 	i := m.change(e.part, e.ref)
 	m.wrote(i, at, has)
+	if c := &m.open.list[i]; !has || c.isUnlisted {
+		m.list(c, e.row)
+	}
 	if m.observes != nil {
 		m.observes.Observe(e.at)
 	}
 	return i
+}
+
+// list takes an entry that only the open transaction has had out of the trees while it is deleted.
+// Each record of a session deletes one, and ranges would have to pass them all.
+func (m *Memory) list(c *change, row packed.Row) {
+	switch {
+	case c.has:
+		c.part.index(c.ref)
+		c.isUnlisted = false
+	case c.was == noRow && !row.Has(present|blank|waits|frozen) && m.open.loops == 0:
+		c.part.unindex(row.Key())
+		c.isUnlisted = true
+	}
 }
 
 // TakesKey reports whether the result of a serde can be a key of the store. If not, call RefuseKey.

@@ -66,3 +66,33 @@ func TestRangeSeesTheTransactionAfterBillionsOfRanges(t *testing.T) {
 		t.Errorf("the range has %d entries, not the one that was written", n)
 	}
 }
+
+// A session moves with each record. Its former places must not make the next search longer.
+func TestRangesDoNotPassWhatTheTransactionAddedAndDeleted(t *testing.T) {
+	s := NewTimed(&state.Decl{Name: "visits", Kind: "session", Retention: 1 << 20}, state.Env{Backend: memstore.New()})
+	key := []byte("k")
+	find := func() (ends []int64) {
+		s.Each(Query{Key: key, Hi: math.MaxInt64, Until: math.MaxInt64}, func(f Found) bool {
+			ends = append(ends, placeOf(f.Name, sessionTail).At)
+			return true
+		})
+		return ends
+	}
+	s.Set(key, Place{}, []byte("v"), 0)
+	find()
+	for end := range int64(1000) {
+		s.Set(key, Place{At: end + 1}, []byte("v"), 0)
+		s.Set(key, Place{At: end}, nil, 0)
+		find()
+	}
+	if n := s.parts[0].byKey.Len(); n != 1 {
+		t.Errorf("a search passes %d rows", n)
+	}
+	s.Set(key, Place{At: 5}, []byte("again"), 0)
+	for range 2 {
+		if got := fmt.Sprint(find()); got != "[5 1000]" {
+			t.Errorf("sessions end at %s", got)
+		}
+		commitAll(t, s)
+	}
+}
