@@ -3,10 +3,12 @@ package broker_test
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -78,7 +80,10 @@ func TestUncleanElection(t *testing.T) {
 		t.Fatal(err)
 	}
 	count(4, 9)
-	notices := a.Health().Notices
+	// If the follower takes long to start, there is also a notice about the time without a leader.
+	notices := slices.DeleteFunc(a.Health().Notices, func(n kolk.Notice) bool {
+		return strings.Contains(n.Problem, "its leader does not say where it ends")
+	})
 	if len(notices) != 1 || !strings.Contains(notices[0].Problem, "lost the records from offset 3 on") {
 		t.Errorf("notices %+v", notices)
 	}
