@@ -207,7 +207,3 @@ func encodesAlike(declared, bound any) bool {
 func (b *Builder) copiesBytes(u *anyCodec, c anyCodec, bound any) bool {
 	return u != nil && c.s != nil && serde.Same(c.s, bound) && serde.Same(anyCodec{s: u.s, typ: c.typ}.find(b), c.s)
 }
-
-func copiesBytes[T any](b *Builder, u unchanged[T], s, bound serde.Serde[T]) bool {
-	return b.copiesBytes((*anyCodec)(u), erase(codec[T]{s: s}), bound)
-}
