@@ -128,7 +128,7 @@ func compareOnBids(b *testing.B, first, second func(*topology.Builder)) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// hottest finds the most bids of an auction in windows of ten seconds, of which each bid is in n.
+// hottest finds the most bids of an auction in windows of ten seconds. Each bid is in n windows.
 func hottest(n time.Duration, isSliced bool) func(*topology.Builder) {
 	return func(b *topology.Builder) {
 		w, bids := window.Hopping(10*time.Second, 10*time.Second/n), b.Stream(benchBids).GroupBy(auctionOf)

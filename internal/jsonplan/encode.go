@@ -124,7 +124,7 @@ func (n *node) encodeStruct(b []byte, v unsafe.Pointer, depth int) []byte {
 	return enclose(b, open, '{', '}')
 }
 
-// enclose puts brackets around the elements from open on, each of which begins with a comma.
+// enclose puts brackets around the elements in b[open:]. Each element begins with a comma.
 func enclose(b []byte, open int, left, right byte) []byte {
 	if len(b) == open {
 		return append(b, left, right)

@@ -42,7 +42,7 @@ func whyCopied(k *rows.Keeper, isSent bool) (why, remedy string) {
 			"set Config.OnProcessError to Stop, or use serde.JSON and a type without marshalers, or "
 	case k.IsOff():
 		return "they are decoded and encoded each time",
-			"use a type with exported fields and without interfaces, of which the serde loses nothing, or "
+			"use a lossless serde and a type that has only exported fields and no interfaces, or "
 	case isSent:
 		return "every update is sent downstream", "call OnCommit or Final directly on the aggregation, or "
 	case k.IsGuarded:

@@ -45,7 +45,7 @@ func TestPartnerThatComesAgainStaysDecoded(t *testing.T) {
 	}
 }
 
-// A function may change the partner that it gets. The next one gets the stored value all the same.
+// A function may change its partner. The next call still gets the stored value.
 func TestPartnerThatCanChangeIsDecodedEachTime(t *testing.T) {
 	c := countedPartners[struct{ Lots [1]struct{ Bids []int } }](new(int))
 	for range 4 {
