@@ -16,7 +16,8 @@ type lotBid struct {
 	Cents  int64
 }
 
-var _ = func(b *topology.Builder, lotBids topology.Topic[string, lotBid], bidders, lowest topology.Topic[string, int64]) {
+var _ = func(b *topology.Builder, lotBids topology.Topic[string, lotBid], bidders,
+	lowest topology.Topic[string, int64]) {
 	b.Stream(lotBids).GroupByKey().
 		CountDistinct("bidders", store.TTL(24*time.Hour), func(b lotBid) string { return b.Bidder }).To(bidders)
 
@@ -33,7 +34,8 @@ var _ = func(b lotBid, d *struct{ Bids, Bidders, HighBidders int64 }, seen topol
 	}
 }
 
-var _ = func(b *topology.Builder, lotBids topology.Topic[string, lotBid], slots topology.Topic[topology.Slot[string], lotBid]) store.Any {
+var _ = func(b *topology.Builder, lotBids topology.Topic[string, lotBid],
+	slots topology.Topic[topology.Slot[string], lotBid]) store.Any {
 	b.Default(serde.JSON[[]lotBid]())
 	top := topology.Top(b.Stream(lotBids).GroupByKey(), "top-bids", store.FiniteKeys(1000), 2,
 		func(b lotBid) int64 { return b.Cents })
@@ -42,7 +44,8 @@ var _ = func(b *topology.Builder, lotBids topology.Topic[string, lotBid], slots 
 	return lists
 }
 
-var _ = func(b *topology.Builder, views topology.Topic[string, string], recent window.Spec, peaks topology.Topic[window.Key[string], int64]) {
+var _ = func(b *topology.Builder, views topology.Topic[string, string], recent window.Spec,
+	peaks topology.Topic[window.Key[string], int64]) {
 	b.Stream(views).GroupByKey().Windowed(recent).Count("views").Final().
 		Regroup(func(_ window.Key[string], n int64) (string, int64) { return "site", n }).
 		Reduce("peaks", func(most, n int64) int64 { return max(most, n) }).Final().To(peaks)

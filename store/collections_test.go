@@ -470,8 +470,10 @@ func TestCostDoesNotGrowWithTheCollection(t *testing.T) {
 
 func TestCollectionsRefuse(t *testing.T) {
 	none := func(int) int { return 0 }
-	m := newElementWorld(t, 0, store.NewMap("m", serde.String(), serde.String(), serde.String(), store.TTL(time.Hour)), 0, none)
-	l := newElementWorld(t, 0, store.NewList("l", serde.String(), serde.Optional(serde.String()), store.TTL(time.Hour)), 0, none)
+	m := newElementWorld(t, 0, store.NewMap("m", serde.String(), serde.String(), serde.String(),
+		store.TTL(time.Hour)), 0, none)
+	l := newElementWorld(t, 0, store.NewList("l", serde.String(), serde.Optional(serde.String()),
+		store.TTL(time.Hour)), 0, none)
 	w := newTimerWorld(t, 0)
 	set, timers := m.front().(*store.Map[string, string, string]), w.front().(*store.Timers[string])
 	half := strings.Repeat("x", collection.MaxKey/2)
@@ -499,9 +501,10 @@ func TestCollectionsRefuse(t *testing.T) {
 	w.checkpoint()
 
 	for want, h := range map[string]store.Any{
-		"the element has no serde": store.NewMap[string, string]("m", serde.String(), nil, serde.String(), store.FiniteKeys(1)),
-		"elements are like keys":   store.NewMap("m", serde.String(), serde.Float64(), serde.String(), store.FiniteKeys(1)),
-		"no bound":                 store.NewList("l", serde.String(), serde.String(), store.Bound{}),
+		"the element has no serde": store.NewMap[string, string]("m", serde.String(), nil, serde.String(),
+			store.FiniteKeys(1)),
+		"elements are like keys": store.NewMap("m", serde.String(), serde.Float64(), serde.String(), store.FiniteKeys(1)),
+		"no bound":               store.NewList("l", serde.String(), serde.String(), store.Bound{}),
 	} {
 		if faults := state.Of(h).Faults; len(faults) != 1 || !strings.Contains(faults[0].Problem, want) {
 			t.Errorf("got %v, want %q", faults, want)

@@ -153,7 +153,8 @@ func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
 	}
 }
 
-func declareBaskets(b *topology.Builder, shape uint64, onCommit bool, take func(string, topology.Change[basket]) string) {
+func declareBaskets(b *topology.Builder, shape uint64, onCommit bool,
+	take func(string, topology.Change[basket]) string) {
 	g := basketsByKey(b)
 	if shape == 0 {
 		table := g.Aggregate("baskets", basketJSON, store.FiniteKeys(9), fill)

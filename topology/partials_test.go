@@ -234,7 +234,8 @@ func TestPartialsOfNullValues(t *testing.T) {
 	sum := func(_ string, a, b int64) int64 { return a + b }
 	w := run(t, func(b *topology.Builder) {
 		g := b.Stream(topic).GroupBy(func(k string, _ *string) string { return k }, topology.HotKeys())
-		g.AggregateWithMerge("all", serde.Int64(), store.FiniteKeys(10), add, sum, topology.OnDrop(topology.DeadLetter("dead"))).
+		g.AggregateWithMerge("all", serde.Int64(), store.FiniteKeys(10), add, sum,
+			topology.OnDrop(topology.DeadLetter("dead"))).
 			To(topology.NewTopic("all", serde.String(), serde.Int64()))
 		g.Windowed(hour).AggregateWithMerge("hours", serde.Int64(), add, sum).To(countTopic("hours", hour))
 	})

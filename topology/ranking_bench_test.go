@@ -38,7 +38,8 @@ func rankedInput(n int, rising bool) (all []engine.Record) {
 			bid.Auction = i / 1500 * 100
 		}
 		value, _ := json.Marshal(bid)
-		all = append(all, engine.Record{Key: binary.BigEndian.AppendUint64(nil, uint64(bid.Auction)), Value: value, Time: i / 10})
+		all = append(all, engine.Record{Key: binary.BigEndian.AppendUint64(nil, uint64(bid.Auction)), Value: value,
+			Time: i / 10})
 	}
 	return all
 }
@@ -74,13 +75,14 @@ func rankedTop(n int) func(*topology.Builder) {
 func rankedDistinct(b *topology.Builder) {
 	type counts struct{ Bidders, Auctions [4]int64 }
 	b.Stream(rankedBids).GroupByKey().Windowed(window.Daily(time.UTC)).
-		AggregateDistinct("counts", serde.JSON[counts](), func(_ int64, b rankedBid, c counts, seen topology.Sets[int64]) counts {
-			for _, i := range [2]int{0, 1 + int(b.Price%3)} {
-				c.Bidders[i] += seen.Add(i, b.Bidder)
-				c.Auctions[i] += seen.Add(4+i, b.Auction)
-			}
-			return c
-		})
+		AggregateDistinct("counts", serde.JSON[counts](),
+			func(_ int64, b rankedBid, c counts, seen topology.Sets[int64]) counts {
+				for _, i := range [2]int{0, 1 + int(b.Price%3)} {
+					c.Bidders[i] += seen.Add(i, b.Bidder)
+					c.Auctions[i] += seen.Add(4+i, b.Auction)
+				}
+				return c
+			})
 }
 
 // BenchmarkRankings reports what the second case of each pair costs against the first, from

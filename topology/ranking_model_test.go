@@ -232,7 +232,7 @@ func TestRankingsByKeyEqualALoop(t *testing.T) {
 	}
 }
 
-// rankTally is an aggregate with two distinct counts, of which the second has a filter.
+// rankTally is an aggregate with two distinct counts. The second count has a filter.
 type rankTally struct{ Records, All, Odd int64 }
 
 // rankAdd fails after it has added to the sets, and only for some aggregates.
@@ -334,7 +334,8 @@ func TestRankingsAndDistinctCountsInWindowsEqualALoop(t *testing.T) {
 			n, size, grace := []int{1, 4, 20}[seed%3], 20*int64(1+seed/3%3), 20*int64(seed/9)
 			b := topology.New()
 			in := b.Stream(rankIn).GroupByKey().Windowed(
-				window.Hopping(time.Duration(size)*time.Millisecond, 20*time.Millisecond).Grace(time.Duration(grace) * time.Millisecond))
+				window.Hopping(time.Duration(size)*time.Millisecond,
+					20*time.Millisecond).Grace(time.Duration(grace) * time.Millisecond))
 			rankFinal(topology.WindowTop(in, "top", n, rankScore).Final(), "top")
 			rankFinal(topology.WindowLast(in, "last", n).Final(), "last")
 			rankFinal(in.CountDistinct("count", rankScore).Final(), "count")

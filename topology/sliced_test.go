@@ -122,7 +122,8 @@ func TestSlicesChangeNoFinalResult(t *testing.T) {
 func TestSlicesGiveTheSameHistory(t *testing.T) {
 	top := build(t, plainAndSliced(hops(1000, 150, 100), false, hotIfSliced))
 	for seed := range uint64(4) {
-		d, r := topologytest.New(t, top, topologytest.Partitions(3), topologytest.RandomSpeeds(seed)), rand.New(rand.NewPCG(seed, 4))
+		d, r := topologytest.New(t, top, topologytest.Partitions(3), topologytest.RandomSpeeds(seed)),
+			rand.New(rand.NewPCG(seed, 4))
 		for i := range 300 {
 			d.Input(viewsOfPages).SendAt(d.At(time.Duration(i*20+r.IntN(90))*time.Millisecond), fmt.Sprint(r.IntN(40)),
 				fmt.Sprintf("%c%d", 'a'+r.IntN(20), r.IntN(10)))
@@ -323,7 +324,8 @@ func TestSlicesFollowAnotherGrace(t *testing.T) {
 		d, now := topologytest.New(t, version(), topologytest.StartAt(time.UnixMilli(0)), topologytest.ManualCommit()), 50
 		for i := range 60 {
 			now += r.IntN(3) * r.IntN(4)
-			d.Input(viewsOfPages).SendAt(time.UnixMilli(int64(now-r.IntN(2)*r.IntN(45))), fmt.Sprint(r.IntN(2)), fmt.Sprint("a", i))
+			d.Input(viewsOfPages).SendAt(time.UnixMilli(int64(now-r.IntN(2)*r.IntN(45))), fmt.Sprint(r.IntN(2)),
+				fmt.Sprint("a", i))
 			if i%15 == 14 {
 				d.Commit()
 				if err := d.Upgrade(version()); err != nil {

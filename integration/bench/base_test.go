@@ -23,7 +23,8 @@ func TestBuildBase(t *testing.T) {
 	write("go.mod", "module example.com/base\n")
 	write("cmd/contender/main.go", `package main; func main() { print("before") }`)
 	for _, args := range []string{"init", "add .", "-c user.name=test -c user.email=test@example.com commit -m first"} {
-		if out, err := exec.Command("git", append([]string{"-C", root}, strings.Fields(args)...)...).CombinedOutput(); err != nil {
+		if out, err := exec.Command("git",
+			append([]string{"-C", root}, strings.Fields(args)...)...).CombinedOutput(); err != nil {
 			t.Fatalf("git %s: %v\n%s", args, err, out)
 		}
 	}

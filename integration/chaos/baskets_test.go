@@ -26,7 +26,8 @@ func TestBasketsJob(t *testing.T) {
 	if len(got) != len(want) {
 		t.Errorf("%d rows, and the batch has %d", len(got), len(want))
 	}
-	for kind, least := range map[string]int{"basket": 1000, "distinct": 500, "top": 500, "lowest": 50, "sum": 50, "windows": 8} {
+	for kind, least := range map[string]int{"basket": 1000, "distinct": 500, "top": 500, "lowest": 50, "sum": 50,
+		"windows": 8} {
 		if kinds[kind] < least {
 			t.Errorf("%d rows of the kind %s prove too little", kinds[kind], kind)
 		}

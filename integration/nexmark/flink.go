@@ -34,7 +34,8 @@ var (
 		"jobmanager.bind-host=127.0.0.1", "taskmanager.bind-host=127.0.0.1", "taskmanager.host=127.0.0.1",
 		"parallelism.default=2", "pipeline.object-reuse=true", "restart-strategy.type=none",
 		"state.backend.type=rocksdb", "taskmanager.memory.managed.size=512m",
-		"execution.checkpointing.incremental=true", fmt.Sprintf("execution.checkpointing.interval=%dms", flinkCommit.Milliseconds()),
+		"execution.checkpointing.incremental=true",
+		fmt.Sprintf("execution.checkpointing.interval=%dms", flinkCommit.Milliseconds()),
 		"table.exec.mini-batch.enabled=true", "table.exec.mini-batch.allow-latency=2s", "table.exec.mini-batch.size=50000",
 		"table.optimizer.distinct-agg.split.enabled=true", "table.exec.sink.upsert-materialize=NONE",
 	}
@@ -83,8 +84,10 @@ func (f *flink) updates(q Query) bool { return flinkSQL[q.Name].key != "" }
 
 func (f *flink) run(ctx context.Context, j job) (usage, error) {
 	sql := flinkSQL[j.Name]
-	input := strings.NewReplacer("$events", j.events, "$brokers", f.brokers).Replace(strings.Join(flinkSQL[""].statements, "\t"))
-	if err := f.expect(ctx, strings.Join([]string{f.brokers, j.results, sql.key, input, sql.statements[0]}, "\t"), "planned"); err != nil {
+	input := strings.NewReplacer("$events", j.events, "$brokers",
+		f.brokers).Replace(strings.Join(flinkSQL[""].statements, "\t"))
+	if err := f.expect(ctx, strings.Join([]string{f.brokers, j.results, sql.key, input, sql.statements[0]}, "\t"),
+		"planned"); err != nil {
 		return usage{}, err
 	}
 	if err := bench.ResetPeak(f.Pid()); err != nil {

@@ -115,7 +115,8 @@ func installDuckDB(ctx context.Context) (dir string, err error) {
 	}
 	aside := fmt.Sprint(dir, "-installing-", os.Getpid()) // an interrupted one must not look finished
 	defer os.RemoveAll(aside)
-	if _, err := command(ctx, "", "python3", "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target", aside,
+	if _, err := command(ctx, "", "python3", "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "--target",
+		aside,
 		"duckdb=="+duckDB); err != nil {
 		return "", err
 	}

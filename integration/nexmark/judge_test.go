@@ -96,7 +96,8 @@ func TestEventsHaveNexmarksProportionsAndSkew(t *testing.T) {
 			count(&hotChannel, !strings.HasPrefix(b.Channel, "channel-"))
 		}
 	}
-	got := fmt.Sprintf("%v %v %v %.1f %.1f %.1f", persons, auctions, bids, hotAuction/bids, hotBidder/bids, hotChannel/bids)
+	got := fmt.Sprintf("%v %v %v %.1f %.1f %.1f", persons, auctions, bids, hotAuction/bids, hotBidder/bids,
+		hotChannel/bids)
 	if want := "400 1200 18400 0.5 0.8 0.5"; got != want {
 		t.Errorf("persons, auctions, bids, and the shares of hot auctions, bidders and channels: %s, want %s", got, want)
 	}

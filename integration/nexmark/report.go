@@ -38,7 +38,8 @@ func (r *Report) Wrong() error {
 
 // String returns the report in Markdown.
 func (r *Report) String() string {
-	text := fmt.Sprintf("%d events, medians of %d. CPU is in seconds per million events, and peak memory in MiB.\n\n", r.Events, r.Runs) +
+	text := fmt.Sprintf("%d events, medians of %d. CPU is in seconds per million events, and peak memory in MiB.\n\n",
+		r.Events, r.Runs) +
 		"| Query | CPU, kolk |  Flink | Ratio | Memory, kolk | Flink | Ratio | Rows judged |\n" +
 		"|-------|----------:|-------:|------:|-------------:|------:|------:|------------:|\n"
 	for _, row := range r.Rows {

@@ -21,7 +21,8 @@ func TestSummaryHasMeanAndWorst(t *testing.T) {
 		{Query{Name: "q2", Differs: "One is lazy."}, Figure{CPU: 4, Peak: 10}, &Figure{CPU: 2, Peak: 100}},
 		{Query{Name: "q6"}, Figure{CPU: 99, Peak: 99}, nil},
 	}}
-	for _, want := range []string{"of 2 queries", "| CPU time | 0.50 | 2.00 (q2) |", "| peak memory | 0.30 | 0.90 (q1) |", "| q2 | One is lazy. |"} {
+	for _, want := range []string{"of 2 queries", "| CPU time | 0.50 | 2.00 (q2) |",
+		"| peak memory | 0.30 | 0.90 (q1) |", "| q2 | One is lazy. |"} {
 		if !strings.Contains(r.String(), want) {
 			t.Errorf("the report lacks %q:\n%v", want, r)
 		}
@@ -55,7 +56,8 @@ func TestPagesShowOnlyWholeAndRightRuns(t *testing.T) {
 		}
 	}
 	page, err := write(func(*Report) {})
-	if err != nil || strings.Contains(page, "stale") || !strings.Contains(page, "| CPU time | 0.25 |") || !strings.HasSuffix(page, "tail\n") {
+	if err != nil || strings.Contains(page, "stale") || !strings.Contains(page, "| CPU time | 0.25 |") ||
+		!strings.HasSuffix(page, "tail\n") {
 		t.Errorf("%v, and the page is\n%s", err, page)
 	}
 }

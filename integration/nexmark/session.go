@@ -87,7 +87,8 @@ func withSession(ctx context.Context, o Options, f func(*session) error) (err er
 	// Brokers refuse records of the future, and delete old ones from changelogs of windows. The
 	// costs take ten times the events.
 	span := time.Duration(10*o.Events+leaps*leap) * time.Second / perSecond
-	s := &session{Options: o, id: time.Now().UnixMilli(), start: time.Now().Add(-span).Truncate(time.Hour), inputs: map[Input]string{}}
+	s := &session{Options: o, id: time.Now().UnixMilli(), start: time.Now().Add(-span).Truncate(time.Hour),
+		inputs: map[Input]string{}}
 	if s.dir, err = os.MkdirTemp("", "nexmark-"); err != nil {
 		return err
 	}

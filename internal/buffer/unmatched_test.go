@@ -112,7 +112,8 @@ func TestUnmatchedAgainstModel(t *testing.T) {
 			for side := range Side(2) { // before Sorted, which tidies the queues
 				var first []byte
 				for r := range now {
-					if name := f.rows.rowName(r.at, side, []byte(r.key)); r.side == side && (first == nil || bytes.Compare(name, first) < 0) {
+					if name := f.rows.rowName(r.at, side, []byte(r.key)); r.side == side &&
+						(first == nil || bytes.Compare(name, first) < 0) {
 						first = bytes.Clone(name)
 					}
 				}

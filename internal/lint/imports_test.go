@@ -76,8 +76,9 @@ var rules = map[string]rule{
 			"internal/element internal/savepoint internal/shape internal/span internal/state internal/text",
 	},
 	"internal/collection": {production: "internal/element internal/rows internal/state"},
-	"internal/rank":       {production: "internal/element internal/rows internal/span internal/state", tests: "store/memstore"},
-	"internal/deep":       {},
+	"internal/rank": {production: "internal/element internal/rows internal/span internal/state",
+		tests: "store/memstore"},
+	"internal/deep": {},
 	"internal/rows": {
 		production: "serde internal/deep internal/bloom internal/packed internal/segment internal/state",
 		tests:      "store/memstore internal/state/statetest",
@@ -107,8 +108,9 @@ var rules = map[string]rule{
 	"store/memstore":    {production: "internal/state", tests: "store/storetest"},
 	"store/badgerstore": {production: "internal/diskfree internal/extsort internal/state", tests: "store/storetest store/memstore"},
 	"store/storetest":   {production: "serde window store internal/span internal/state", tests: everyStore},
-	"processor":         {production: "serde window store internal/collection internal/engine internal/state", tests: public + everyStore},
-	"internal/calls":    {production: "internal/engine", tests: "serde"},
+	"processor": {production: "serde window store internal/collection internal/engine internal/state",
+		tests: public + everyStore},
+	"internal/calls": {production: "internal/engine", tests: "serde"},
 	"internal/operator": {
 		production: "internal/usertopic serde window store processor internal/span internal/state internal/engine internal/seen internal/deep internal/rows internal/element internal/rank internal/buffer internal/calls",
 		tests:      everyStore,

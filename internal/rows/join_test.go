@@ -290,7 +290,8 @@ func checkJoinSizes(rt *rapid.T, s *Join) {
 		rt.Fatalf("%d rows are counted as dirty, and %d are", s.open.rows, dirty)
 	}
 	if s.size.rows != rows || s.size.waiting != waiting {
-		rt.Fatalf("%d rows and %d bytes are counted as unsaved, and %d and %d are", s.size.rows, s.size.waiting, rows, waiting)
+		rt.Fatalf("%d rows and %d bytes are counted as unsaved, and %d and %d are", s.size.rows, s.size.waiting, rows,
+			waiting)
 	}
 }
 

@@ -17,9 +17,10 @@ func TestTopicMayComeBackOnlyAfterAVariantThatWasRead(t *testing.T) {
 		isStillWritten  bool
 		refusal         string
 	}{
-		"partials":                {between: "sums-partials"},
-		"no values":               {between: "sums-no-values", unread: "app-other-repartition"},
-		"partials on their way":   {between: "sums-partials", unread: "app-sums-partials-repartition", refusal: "not processed"},
+		"partials":  {between: "sums-partials"},
+		"no values": {between: "sums-no-values", unread: "app-other-repartition"},
+		"partials on their way": {between: "sums-partials", unread: "app-sums-partials-repartition",
+			refusal: "not processed"},
 		"another topic":           {between: "other", refusal: "is complete up to offset 7"},
 		"a topic of a like name ": {between: "sums-partials", isStillWritten: true, refusal: "is complete up to offset 7"},
 	} {
@@ -29,7 +30,8 @@ func TestTopicMayComeBackOnlyAfterAVariantThatWasRead(t *testing.T) {
 		}}
 		past := run{committed: []engine.Committed{{Next: 20, Known: true, Meta: meta}}, used: map[string]bool{"topic": true},
 			unread: []upgrade.Unread{{Topic: c.unread}}}
-		sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}}}, Outputs: []*engine.Output{{Topic: topic("sums")}}}
+		sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}}},
+			Outputs: []*engine.Output{{Topic: topic("sums")}}}
 		if c.isStillWritten {
 			sub.Outputs = append(sub.Outputs, &engine.Output{Topic: topic(c.between)})
 		}
@@ -41,7 +43,8 @@ func TestTopicMayComeBackOnlyAfterAVariantThatWasRead(t *testing.T) {
 		if c.refusal == "" && len(found.Since) > 0 {
 			t.Errorf("%s: records are said to be missing: %v", name, found.Since)
 		}
-		for _, err := range []error{errors.Join(found.Faults...), upgrade.Task(t.Context(), g, "app", sub, 0, past, nil, false)} {
+		for _, err := range []error{errors.Join(found.Faults...),
+			upgrade.Task(t.Context(), g, "app", sub, 0, past, nil, false)} {
 			if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 				t.Errorf("%s: refused with %v, want %q", name, err, c.refusal)
 			}

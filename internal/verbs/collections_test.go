@@ -105,7 +105,8 @@ func TestCollectionsAreReadErasedAndTakenOver(t *testing.T) {
 				t.Errorf("%s: %d entries through an instance, such as %q; %d from the changelog, such as %q", name,
 					len(online), online[:1], len(offline), offline[:1])
 			}
-			if got := r.entries("get", name, "1"); len(got) != n || !slices.Equal(got, r.entries("get", name, "1", "--changelog")) {
+			if got := r.entries("get", name, "1"); len(got) != n ||
+				!slices.Equal(got, r.entries("get", name, "1", "--changelog")) {
 				t.Errorf("%s: the key has %q", name, got)
 			}
 		}

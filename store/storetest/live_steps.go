@@ -324,7 +324,8 @@ func (w *liveWorld[K, V]) collect() {
 	if w.collected.Answer == nil {
 		w.collected.want = w.settled()
 	}
-	a, p, err := state.Continue(w.collected.Answer, 1, w.store.Live, &state.Question{Op: state.OpRange}, w.stream, math.MaxInt)
+	a, p, err := state.Continue(w.collected.Answer, 1, w.store.Live, &state.Question{Op: state.OpRange}, w.stream,
+		math.MaxInt)
 	if err != nil || p == state.TooLarge {
 		w.t.Fatalf("progress %v, error %v", p, err)
 	}

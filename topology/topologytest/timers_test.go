@@ -148,7 +148,8 @@ func TestTimersByKeyAgainstAModel(t *testing.T) {
 			at, after := m.now+r.IntN(8)-4+r.IntN(40)/39*100, r.IntN(30)-3
 			key, name := fmt.Sprint(r.IntN(6)), []string{"tea", "egg", "snooze"}[r.IntN(3)]
 			verb := []string{"set", "set", "set", "cancel"}[r.IntN(4)]
-			if d.Input(alarmOrders).SendAt(d.At(time.Duration(at)*time.Second), key, fmt.Sprint(verb, " ", name, " ", after)); i%10 == 9 {
+			if d.Input(alarmOrders).SendAt(d.At(time.Duration(at)*time.Second), key,
+				fmt.Sprint(verb, " ", name, " ", after)); i%10 == 9 {
 				d.CatchUp()
 			}
 			m.reach(at)

@@ -130,7 +130,8 @@ func q9(j nexmark.Job) {
 		FilterValues(func(w won) bool { return w.Time <= w.BidTime && w.BidTime <= w.Expires }).
 		GroupByKey().
 		Reduce("winners", all, func(a, b won) won {
-			if cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.BidTime, a.BidTime), cmp.Compare(b.BidExtra, a.BidExtra)) < 0 {
+			if cmp.Or(cmp.Compare(a.Price, b.Price), cmp.Compare(b.BidTime, a.BidTime),
+				cmp.Compare(b.BidExtra, a.BidExtra)) < 0 {
 				return b
 			}
 			return a

@@ -53,12 +53,14 @@ func run(ctx context.Context) (err error) {
 	flag.BoolVar(&o.Cold, "cold", false, "no warm-up, and the start-up counts: quick, for verdicts and profiles")
 	flag.StringVar(&o.Profiles, "profiles", "", "`directory` for a CPU profile of each query of kolk")
 	flag.StringVar(&o.Root, "root", "..", "the `checkout`")
-	growth := flag.Bool("growth", false, "compare kolk with itself: larger lists, more windows, more events, the last release")
+	growth := flag.Bool("growth", false,
+		"compare kolk with itself: larger lists, more windows, more events, the last release")
 	write := flag.Bool("pages", false, "rewrite the tables of docs/benchmarks.md and README.md")
 	file := flag.String("write", "", "only write the events to a `file`, one on each line")
 	flag.Parse()
 	if *file != "" {
-		return nexmark.Input{Events: o.Events, Seed: o.Seed, Start: time.Now().Add(-24 * time.Hour).Truncate(time.Hour)}.Write(*file)
+		return nexmark.Input{Events: o.Events, Seed: o.Seed,
+			Start: time.Now().Add(-24 * time.Hour).Truncate(time.Hour)}.Write(*file)
 	}
 	if o.Profiles != "" {
 		if err := os.MkdirAll(o.Profiles, 0o755); err != nil {
