@@ -37,8 +37,8 @@ func TestAPIOfEveryReleaseHolds(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob(apiDir + "/*.txt")
-	if err != nil || len(files) < 2 {
-		t.Fatalf("%s has %d releases, want at least 2: %v", apiDir, len(files), err)
+	if err != nil || len(files) < 3 {
+		t.Fatalf("%s has %d releases, want at least 3: %v", apiDir, len(files), err)
 	}
 	now := apiOf(publicPackages(t, "."))
 	var released []string
