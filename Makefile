@@ -38,7 +38,7 @@ race: ## all tests with the race detector
 	@.ci/test race
 
 apidiff: ## lists exports that no release has, and fails if one of a release has changed
-	@go test -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/lint
+	@go test -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/testing/lint
 
 vulncheck: ## known vulnerabilities that the library reaches; needs network access to vuln.go.dev
 	@.ci/vulncheck
@@ -58,7 +58,7 @@ live: ## the demo with its web page, until Ctrl-C: LISTEN=localhost:8080
 bundle: ## format and build the web page, after a change of its sources
 	@.ci/page bundle
 
-page: ## the web page in Chromium, against three instances; leaves screenshots in internal/page/_web/build/shots
+page: ## the web page in Chromium, against three instances; leaves screenshots in internal/tools/page/_web/build/shots
 	@.ci/page test
 
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
@@ -108,7 +108,7 @@ upgrade: ## upgrades from each release, a rolling deploy and a rollback on a rea
 
 savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each verb
 	@.ci/tools java javac mvn
-	@go test -vet=off -count 1 -timeout 1h -run Savepoint ./internal/verbs -savepoints 1
+	@go test -vet=off -count 1 -timeout 1h -run Savepoint ./internal/tools/verbs -savepoints 1
 	@cd integration && go test -tags savepoints -vet=off -count 1 -timeout 3h -v -run Savepoints ./upgrade
 
 cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode
@@ -122,7 +122,7 @@ sink: ## the SQL sink on PostgreSQL, while instances and the database are killed
 reconcile: ## reconcile finds planted faults in 3 million records, and a wrong function against PostgreSQL; 200 random topologies
 	@.ci/tools java javac mvn initdb
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v -skip Costs ./reconcile -records 3000000 $(ARGS)
-	go test -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/verbs -topologies 200
+	go test -vet=off -count 1 -timeout 1h -run ReconcileRandom ./internal/tools/verbs -topologies 200
 
 statebench: ## CPU time and memory of reconcile and of a savepoint, at 1 and 10 million keys
 	@.ci/tools java javac mvn
@@ -139,7 +139,7 @@ plans: ## 3,000 random histories of a group; time and size of a plan for 200 ins
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000
 
 cutovers: ## pause, resume, dualrun start and cutover, killed at each of their requests and run again
-	go test -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/verbs -dualrun.stride 1 \
+	go test -count=1 -timeout 60m -run '(Cutover|DualRunStart|PauseAndResume)Survive' ./internal/tools/verbs -dualrun.stride 1 \
 		-dualrun.seeds 30
 
 smoke: ## Kafka's own system tests judge kolk while clients are killed: KILLS=4 SEED=1

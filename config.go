@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/serve"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kgo"
 )

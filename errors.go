@@ -10,8 +10,8 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/statedir"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 

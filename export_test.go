@@ -1,19 +1,19 @@
 package kolk
 
 import (
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
-// For the tests of package kolk_test, which can import internal/apptest.
+// For the tests of package kolk_test, which can import internal/testing/apptest.
 var (
 	HealthFormat = healthFormat
 	Counting     = counting
 )
 
-func SetNotice(a *App, n report.Notice) { a.status.Notice(n) }
+func SetNotice(a *App, n notice.Notice) { a.status.Notice(n) }
 
 var (
 	words  = topology.NewTopic("words", serde.String(), serde.String())

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/logtest"
+	"github.com/kolkstreams/kolk/internal/testing/logtest"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/serve"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
 
 // healthFormat makes JSON of Health that people can read. It leaves out fields that are zero. Keys

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/apptest"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 )
 
 // People with the token see the same with curl as the application does with App.Health.
@@ -26,7 +26,7 @@ func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
 		c.HTTP.Token = "secret"
 		r := w.Start(kolk.Counting(), c).Ready()
 		w.Wait(time.Second)
-		kolk.SetNotice(r.App, report.Notice{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"})
+		kolk.SetNotice(r.App, notice.Notice{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"})
 		ask := func(token string) (int, string) {
 			request := httptest.NewRequest(http.MethodGet, "/health", nil)
 			request.Header.Set("Authorization", token)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/pause"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
 // PauseHealth describes a pause of the application.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
 // restores are the restores of a task's stores, or the copies of a global table's partitions.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
 // StandbyState says how soon a standby or a warm-up could take over its task.

@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/hotkeys"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -213,13 +214,13 @@ func (s *status) Task(r report.Task) {
 }
 
 // noticesEndedBy returns the ends of the task's notices that its next report no longer has.
-func (t *taskStatus) noticesEndedBy(next []report.Notice) (ends []report.Notice) {
+func (t *taskStatus) noticesEndedBy(next []notice.Notice) (ends []notice.Notice) {
 	if t == nil {
 		return nil
 	}
 	for _, old := range t.recent.Notices {
-		if !slices.ContainsFunc(next, func(n report.Notice) bool { return n.Subject == old.Subject }) {
-			ends = append(ends, report.Notice{Subject: old.Subject})
+		if !slices.ContainsFunc(next, func(n notice.Notice) bool { return n.Subject == old.Subject }) {
+			ends = append(ends, notice.Notice{Subject: old.Subject})
 		}
 	}
 	return ends
@@ -271,7 +272,7 @@ func (s *status) Checkpoint(task string, rows int, took time.Duration, err error
 }
 
 // Notice implements report.Observer.
-func (s *status) Notice(n report.Notice) {
+func (s *status) Notice(n notice.Notice) {
 	s.mu.Lock()
 	log := s.setNotice(Notice(n))
 	s.mu.Unlock()
@@ -279,7 +280,7 @@ func (s *status) Notice(n report.Notice) {
 }
 
 // setNotices sets several notices: see setNotice.
-func (s *status) setNotices(all []report.Notice) (logs []func()) {
+func (s *status) setNotices(all []notice.Notice) (logs []func()) {
 	for _, n := range all {
 		logs = append(logs, s.setNotice(Notice(n)))
 	}
@@ -311,7 +312,7 @@ func (s *status) snapshot() (Health, <-chan struct{}) {
 	defer s.mu.Unlock()
 	h := s.health
 	h.Ready = s.isReady()
-	if _, ok := s.notices[report.Brokers]; ok && h.State < Stopping {
+	if _, ok := s.notices[notice.Brokers]; ok && h.State < Stopping {
 		h.Reason = "no broker answers" // without the error: probes show the reason to everybody
 	}
 	slow, records := make(map[string]Notice), make(map[string]int64)

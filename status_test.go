@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
 // Workers start their tasks at the same moment, while somebody reads Health. Then the App is ready.

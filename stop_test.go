@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/logtest"
+	"github.com/kolkstreams/kolk/internal/testing/logtest"
 )
 
 // A person who stops a program that waits for its first broker does not get an error about brokers.

@@ -5,7 +5,7 @@
 # have the same flags, so that each package is compiled once.
 kolk=github.com/kolkstreams/kolk
 GOFLAGS="$(go env GOFLAGS) -gcflags=$kolk/...=-dwarf=false"
-for packages in examples/... integration/... internal/apptest store/storetest topology/topologytest; do
+for packages in examples/... integration/... internal/testing/apptest store/storetest topology/topologytest; do
 	GOFLAGS+=" '-gcflags=$kolk/$packages=-l -dwarf=false'"
 done
 export GOFLAGS

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/verbs"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
 )

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"github.com/kolkstreams/kolk/internal/migrate"
+	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/serde"
 )
 

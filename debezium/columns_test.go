@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/kolkstreams/kolk/internal/cdc"
+	"github.com/kolkstreams/kolk/internal/codec/cdc"
 )
 
 var equal = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmp.Comparer(func(a, b *big.Rat) bool {

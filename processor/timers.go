@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/collection"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/collection"
 	"github.com/kolkstreams/kolk/store"
 )
 

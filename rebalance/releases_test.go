@@ -10,7 +10,7 @@ import (
 )
 
 func TestUserDataOfReleases(t *testing.T) {
-	files, _ := filepath.Glob("../internal/everystate/testdata/*/kafka.json")
+	files, _ := filepath.Glob("../internal/testing/everystate/testdata/*/kafka.json")
 	if len(files) == 0 {
 		t.Fatal("no recordings")
 	}

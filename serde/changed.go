@@ -5,8 +5,8 @@ import (
 	"errors"
 	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/lenient"
-	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 )
 
 // Removed declares that stored values may have members that T no longer has. They are lost when an

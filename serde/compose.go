@@ -8,7 +8,7 @@ import (
 	"math"
 	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/lenient"
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
 )
 
 // List returns a serde for slices, compatible with Java's ListSerde. It writes the number of

@@ -8,10 +8,10 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/kolkstreams/kolk/internal/jsonplan"
-	"github.com/kolkstreams/kolk/internal/lenient"
-	"github.com/kolkstreams/kolk/internal/shape"
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 )
 
 // JSON returns a serde that uses encoding/json/v2. Decode ignores unknown members. Encode sorts map

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/setup"
+	"github.com/kolkstreams/kolk/internal/tools/setup"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/host"
 	"github.com/kolkstreams/kolk/internal/instance"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 const (
@@ -34,14 +34,14 @@ type member struct {
 	turns    chan struct{} // has an element for each use of the database
 
 	mu      sync.Mutex
-	notices map[int32]report.Notice // by partition, or ofGroup
+	notices map[int32]notice.Notice // by partition, or ofGroup
 }
 
 const ofGroup = -1
 
 func newMember(s *Sink, cfg instance.Config, mayWrite func() bool) *member {
 	return &member{Sink: s, cfg: cfg, mayWrite: mayWrite, turns: make(chan struct{}, maxTransactions),
-		notices: make(map[int32]report.Notice)}
+		notices: make(map[int32]notice.Notice)}
 }
 
 func (m *member) groupName() string { return m.cfg.Application + "-sqlsink-" + m.name }
@@ -148,12 +148,12 @@ func (m *member) ofKafka(err error) error {
 
 // report sets or ends the notice of a partition. All that wait for the database share one.
 func (m *member) report(index int32, err error) {
-	var n report.Notice
+	var n notice.Notice
 	if p, ok := errors.AsType[problem](err); ok {
-		n = report.Notice{Subject: fmt.Sprintf("sink %s: %s/%d", m.name, m.topic, index), Problem: p.Error(),
+		n = notice.Notice{Subject: fmt.Sprintf("sink %s: %s/%d", m.name, m.topic, index), Problem: p.Error(),
 			Remedy: p.remedy}
 	} else if err != nil {
-		n = report.Notice{Subject: "sink " + m.name + ": database", Problem: "the sink waits: " + err.Error(),
+		n = notice.Notice{Subject: "sink " + m.name + ": database", Problem: "the sink waits: " + err.Error(),
 			Remedy: "check the database, and its locks and grants on " + m.table + "; the sink keeps trying"}
 	}
 	if index == ofGroup && err != nil {
@@ -170,5 +170,5 @@ func (m *member) report(index int32, err error) {
 			return
 		}
 	}
-	m.cfg.Observer.Notice(report.Notice{Subject: old})
+	m.cfg.Observer.Notice(notice.Notice{Subject: old})
 }

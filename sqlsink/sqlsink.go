@@ -18,7 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/host"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"

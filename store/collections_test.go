@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/collection"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/state/statetest"
+	"github.com/kolkstreams/kolk/internal/state/collection"
+	"github.com/kolkstreams/kolk/internal/testing/statetest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/storetest"

@@ -3,8 +3,8 @@ package store_test
 import (
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/bloom"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/bloom"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 )

@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/seal"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/seal"
 	"github.com/kolkstreams/kolk/serde"
 )
 

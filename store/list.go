@@ -3,9 +3,9 @@ package store
 import (
 	"iter"
 
-	"github.com/kolkstreams/kolk/internal/collection"
-	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/collection"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"iter"
 
-	"github.com/kolkstreams/kolk/internal/collection"
-	"github.com/kolkstreams/kolk/internal/element"
-	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/collection"
+	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
 

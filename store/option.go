@@ -3,8 +3,8 @@ package store
 import (
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/seal"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/seal"
 )
 
 // Option changes a store, which may be declared for processors or belong to an operator of package

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 )
 
 // Errors of readers for a partition that cannot answer now. Wait a little, and ask again.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/stale"
+	"github.com/kolkstreams/kolk/internal/state/stale"
 )
 
 // AllowStale returns a context with which readers turn to a standby or a warm-up while the owner of

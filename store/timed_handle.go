@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	spans "github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
+	spans "github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 

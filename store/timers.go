@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/collection"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/collection"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"unsafe"
 
-	"github.com/kolkstreams/kolk/internal/rows"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
 

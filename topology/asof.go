@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/calls"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/operator/calls"
 )
 
 // Calls bounds the calls of Stream.LookUpAsync. AtOnce and Timeout must be set.

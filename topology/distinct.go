@@ -6,7 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
-	"github.com/kolkstreams/kolk/internal/rank"
+	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"

@@ -6,10 +6,10 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 )

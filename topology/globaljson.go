@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/lenient"
-	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/seal"
+	"github.com/kolkstreams/kolk/internal/state/seal"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
-	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 )

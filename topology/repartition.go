@@ -4,11 +4,11 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
-	"github.com/kolkstreams/kolk/internal/shape"
-	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 

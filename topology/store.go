@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"

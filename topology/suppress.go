@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
 )

@@ -1,8 +1,8 @@
 package topology
 
 import (
-	"github.com/kolkstreams/kolk/internal/buffer"
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"

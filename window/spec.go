@@ -3,7 +3,7 @@ package window
 import (
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 type (

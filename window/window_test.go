@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
 )

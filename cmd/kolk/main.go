@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/kolkstreams/kolk/internal/verbs"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
 
 func main() {

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/integration/child"
-	"github.com/kolkstreams/kolk/internal/admin"
-	"github.com/kolkstreams/kolk/internal/shell"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/tools/shell"
 )
 
 // negative is the exit code for "different, refused, or in need of attention".

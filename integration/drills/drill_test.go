@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/internal/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 // The tests beside the examples run only their topologies. This one runs the programs of a count, a

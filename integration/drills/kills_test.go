@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
 )
 
 // killer counts the kills in all rounds of a drill.

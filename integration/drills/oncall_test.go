@@ -8,8 +8,8 @@ import (
 	"maps"
 	"syscall"
 
-	"github.com/kolkstreams/kolk/internal/admin"
-	"github.com/kolkstreams/kolk/internal/shoptest"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 func seeWhatIsWrong(d *drill) {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/admin"
-	"github.com/kolkstreams/kolk/internal/shoptest"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 // differing matches the key of a row in a comparison.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/savepoint"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 var (

@@ -12,10 +12,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/diff"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/shoptest"
-	"github.com/kolkstreams/kolk/internal/text"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
 var records = flag.Int("records", 6000, "how many events the shop gets")

@@ -20,7 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/internal/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"

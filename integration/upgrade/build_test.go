@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/integration/maven"
-	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
 const root = "../.."
@@ -55,9 +55,9 @@ func buildRelease(t *testing.T, release string) string {
 		files[to] = text
 	}
 	add("program/main.go", "program/main.go")
-	add(root+"/internal/everystate/topology.go", "internal/everystate/topology.go")
+	add(root+"/internal/testing/everystate/topology.go", "internal/testing/everystate/topology.go")
 	for _, r := range everystate.Releases[:slices.Index(everystate.Releases, release)+1] {
-		for from, to := range map[string]string{root + "/internal/everystate": "internal/everystate", "program": "program"} {
+		for from, to := range map[string]string{root + "/internal/testing/everystate": "internal/testing/everystate", "program": "program"} {
 			name := "/since_" + r + ".go"
 			if _, err := os.Stat(from + name); err == nil {
 				add(from+name, to+name)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
 // run is one application, on topics of its own.

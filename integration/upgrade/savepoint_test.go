@@ -23,8 +23,8 @@ import (
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/everystate"
-	"github.com/kolkstreams/kolk/internal/savepoint"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 var (

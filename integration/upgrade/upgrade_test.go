@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 )
 
 const (
-	testdata   = root + "/internal/everystate/testdata"
+	testdata   = root + "/internal/testing/everystate/testdata"
 	half, end  = everystate.Half, everystate.Steps
 	lastMinute = end - 3
 )

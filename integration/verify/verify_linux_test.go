@@ -49,7 +49,7 @@ func TestVerifyStaysWithinMemory(t *testing.T) {
 	}
 	cluster, dir := kafka.Shared(t), t.TempDir()
 	app, shop := cluster.Name(t), filepath.Join(dir, "shop")
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", shop, "./internal/shoptest/shop").
+	if out, err := exec.Command("go", "build", "-C", "../..", "-o", shop, "./internal/testing/shoptest/shop").
 		CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

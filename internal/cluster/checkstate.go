@@ -8,7 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // StateCheck is the result of CheckState.

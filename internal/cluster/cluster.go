@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,7 +35,7 @@ type Config struct {
 	Internal    InternalTopics
 	// CommitEvery and TransactionTimeout are those of the workers.
 	CommitEvery, TransactionTimeout time.Duration
-	Notice                          func(report.Notice)
+	Notice                          func(notice.Notice)
 	Log                             *slog.Logger
 	KafkaLog                        *slog.Logger // for the messages of clients; nil for warnings in Log
 	// IsReadOnly makes a Cluster that creates and alters no topic, and has no Fencer.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -82,7 +82,7 @@ func openVirtual(t *testing.T, more ...kfake.Opt) (*Cluster, *kfake.Cluster) {
 func config(t *testing.T, brokers []string) Config {
 	return Config{Application: "app", Process: "p", Graph: counting(t), Brokers: brokers,
 		CommitEvery: 10 * time.Millisecond, TransactionTimeout: 10 * time.Second,
-		Notice: func(report.Notice) {}, Log: slog.New(slog.DiscardHandler)}
+		Notice: func(notice.Notice) {}, Log: slog.New(slog.DiscardHandler)}
 }
 
 func TestOpenNamesBrokersThatDoNotAnswer(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -45,11 +45,11 @@ func (c *Cluster) WatchBrokers(ctx context.Context) {
 		}
 		if err == nil {
 			if silent >= lookUps {
-				c.Notice(report.Notice{Subject: report.Brokers})
+				c.Notice(notice.Notice{Subject: notice.Brokers})
 			}
 			silent = 0
 		} else if silent++; silent >= lookUps {
-			c.Notice(report.Notice{Subject: report.Brokers, Problem: fmt.Sprintf("no broker answers: %v", err),
+			c.Notice(notice.Notice{Subject: notice.Brokers, Problem: fmt.Sprintf("no broker answers: %v", err),
 				Remedy: "check the brokers, the network to them, and the credentials for TLS and SASL; kolk keeps trying"})
 		}
 	}

@@ -1,6 +1,6 @@
 package cluster
 
-import "github.com/kolkstreams/kolk/internal/control"
+import "github.com/kolkstreams/kolk/internal/cluster/control"
 
 // Control returns how to reach the application's control topic.
 func (c *Cluster) Control() control.Conn {

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,7 +48,7 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 		}
 		for _, note := range topic.Notes {
 			if c.IsReadOnly {
-				c.Notice(report.Notice{Subject: "topic " + name, Problem: note})
+				c.Notice(notice.Notice{Subject: "topic " + name, Problem: note})
 			} else {
 				c.Log.Warn("internal topic differs from what kolk would create", "topic", name, "difference", note)
 			}
@@ -242,7 +242,7 @@ func (c *Cluster) CheckGlobals(ctx context.Context) error {
 		for _, kv := range t.Configs {
 			c.Topics.readTombstoneLife(t.Name, kv)
 			if v := kv.MaybeValue(); kv.Key == "cleanup.policy" && v != "compact" {
-				c.Notice(report.Notice{Subject: "global table " + tables[t.Name],
+				c.Notice(notice.Notice{Subject: "global table " + tables[t.Name],
 					Problem: fmt.Sprintf("its topic %s has cleanup.policy=%s: rows whose records the broker deletes are missing "+
 						"after the next copy", t.Name, v),
 					Remedy: fmt.Sprintf(alterToCompact, t.Name)})

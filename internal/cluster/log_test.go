@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/logtest"
+	"github.com/kolkstreams/kolk/internal/testing/logtest"
 )
 
 // Without a broker, one line says so, and what to check.

@@ -3,9 +3,9 @@ package cluster
 import (
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 )
 
 // A broker loses acknowledged records if a replica that lacks them becomes leader
@@ -19,7 +19,7 @@ const LossRemedy = "set unclean.leader.election.enable=false, and min.insync.rep
 // LostChanges sets a notice for a changelog, or a topic that serves as one, that has lost its last
 // records: a restore does not find the changes.
 func (c *Cluster) LostChanges(d *state.Decl, topic string, partition int32, from int64) {
-	c.Notice(report.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, from),
+	c.Notice(notice.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, from),
 		Problem: fmt.Sprintf("the broker lost the changes of store %q from offset %d on; "+
 			"a restore finds older values of their keys, until the keys change again", d.Name, from),
 		Remedy: "if that matters, " + upgrade.Reset + "; " + LossRemedy})
@@ -29,7 +29,7 @@ func (c *Cluster) LostChanges(d *state.Decl, topic string, partition int32, from
 // first records are gone. Compaction does not move the beginning of a log, so somebody has deleted
 // them.
 func (c *Cluster) LostBeginning(d *state.Decl, topic string, partition int32, start int64) {
-	c.Notice(report.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, start),
+	c.Notice(notice.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, start),
 		Problem: fmt.Sprintf("the records before offset %d were deleted; "+
 			"store %q was restored without the entries that were not written since", start, d.Name),
 		Remedy: "if that matters, " + upgrade.Reset + "; " +

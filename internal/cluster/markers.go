@@ -4,15 +4,15 @@ import (
 	"context"
 	"maps"
 
-	"github.com/kolkstreams/kolk/internal/markers"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/cluster/markers"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Markers returns the cluster as package markers needs it.
 func (c *Cluster) Markers() markers.Brokers {
 	return markers.Brokers{Client: c.Client, Log: c.Log, Written: c.writtenTopics,
 		Notice: func(subject, problem, remedy string) {
-			c.Notice(report.Notice{Subject: subject, Problem: problem, Remedy: remedy})
+			c.Notice(notice.Notice{Subject: subject, Problem: problem, Remedy: remedy})
 		}}
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )

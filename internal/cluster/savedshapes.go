@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // WrittenShapes returns the JSON types that have written to changelogs, by topic. Each range ends

@@ -10,9 +10,9 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 )
 
 // CompareShapes refuses a start with JSON types that would drop or misread what is stored.
@@ -55,12 +55,12 @@ func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32
 				return err
 			}
 		}
-		notice, err := upgrade.OpenShapes(ctx, c.Application, d, log)
+		n, err := upgrade.OpenShapes(ctx, c.Application, d, log)
 		if err != nil {
 			return err
 		}
-		if notice != nil {
-			c.Notice(report.Notice(*notice))
+		if n != nil {
+			c.Notice(notice.Notice(*n))
 		}
 	}
 	return nil
@@ -170,9 +170,9 @@ func (l shapeLog) Newest(ctx context.Context, visit func(key, value []byte)) err
 }
 
 func (l shapeLog) compareFormat(ctx context.Context, d *state.Decl, onDisk string) error {
-	notice, err := upgrade.CompareFormat(ctx, l.c.Application, d, l, onDisk)
-	if notice != nil {
-		l.c.Notice(report.Notice(*notice))
+	n, err := upgrade.CompareFormat(ctx, l.c.Application, d, l, onDisk)
+	if n != nil {
+		l.c.Notice(notice.Notice(*n))
 	}
 	return err
 }
@@ -214,7 +214,7 @@ func (l shapeLog) sample(ctx context.Context, d *state.Decl) error {
 		}
 	}
 	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
-		l.c.Notice(report.Notice{Subject: upgrade.ShapeSubject(d),
+		l.c.Notice(notice.Notice{Subject: upgrade.ShapeSubject(d),
 			Problem: fmt.Sprintf("stored rows have members that the type drops: %q", names[:min(len(names), sampleNames)]),
 			Remedy: "nothing, if they are not needed; else deploy serde.Converted at once: a value loses them when it " +
 				"is next written"})

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/shape"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -109,7 +109,7 @@ func (t *shapesTopic) without(err error) error {
 		return err
 	}
 	t.isOff = true
-	t.c.Notice(report.Notice{Subject: "topic " + t.name,
+	t.c.Notice(notice.Notice{Subject: "topic " + t.name,
 		Problem: "the JSON types of the stores are not recorded, so a changed type can destroy state: " + problem,
 		Remedy:  remedy})
 	return nil

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/shape"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // Topics have these bytes. Another layout needs another version, and this one must stay readable.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -2,7 +2,7 @@
 // operators. It keeps the operators' stores, clocks and timers. At a commit, it says what must go
 // to the changelogs, and which offsets the commit must contain.
 //
-// The package has no Kafka client and starts no goroutine. Package internal/worker drives it
+// The package has no Kafka client and starts no goroutine. Package internal/instance/worker drives it
 // against a broker, and package topologytest drives it without one. The only public package that it
 // imports is serde, so all others can import it.
 //

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The recordings in internal/everystate lack the rare fields that this metadata has.
+// The recordings in internal/testing/everystate lack the rare fields that this metadata has.
 func TestMetaOfReleases(t *testing.T) {
 	stored, err := os.ReadFile("testdata/metadata-96d1b14")
 	if err != nil {

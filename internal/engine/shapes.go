@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/stale"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/stale"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 

@@ -2,7 +2,7 @@ package instance
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/worker"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/report"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Heartbeats go on while a function of the application hangs, so the group would leave the tasks
@@ -35,7 +36,7 @@ func (in *Instance) watchWorkers() {
 		case <-time.After(hangLook):
 		}
 		since, err := in.hang()
-		n := report.Notice{Subject: report.Functions}
+		n := notice.Notice{Subject: report.Functions}
 		if since >= time.Minute {
 			n.Problem = err.Error()
 			n.Remedy = "restart the process, and give the function's calls a timeout and Context.Context; nothing is lost"

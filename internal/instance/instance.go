@@ -15,15 +15,16 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/patterns"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/globals"
-	"github.com/kolkstreams/kolk/internal/patterns"
-	"github.com/kolkstreams/kolk/internal/pause"
-	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/retention"
+	"github.com/kolkstreams/kolk/internal/instance/globals"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/statedir"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/statedir"
-	"github.com/kolkstreams/kolk/internal/worker"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -183,7 +184,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 	}
 	env.Moved, env.Since = found.Moved, found.Since
 	for _, n := range found.Notices {
-		env.Observer.Notice(report.Notice(n))
+		env.Observer.Notice(notice.Notice(n))
 	}
 	return nil
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/report/reporttest"
-	"github.com/kolkstreams/kolk/internal/worker"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"

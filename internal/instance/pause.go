@@ -1,7 +1,7 @@
 package instance
 
 import (
-	"github.com/kolkstreams/kolk/internal/pause"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/report/reporttest"
+	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/worker"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 

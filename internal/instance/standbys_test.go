@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/report/reporttest"
-	"github.com/kolkstreams/kolk/internal/statedir"
+	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
+	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"

@@ -11,10 +11,11 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/replica"
-	"github.com/kolkstreams/kolk/internal/report"
-	"github.com/kolkstreams/kolk/internal/standby"
-	"github.com/kolkstreams/kolk/internal/worker"
+	"github.com/kolkstreams/kolk/internal/engine/replica"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/standby"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -279,7 +280,7 @@ func (in *Instance) Resumed() {
 
 // Notice implements rebalance.Listener.
 func (in *Instance) Notice(problem, remedy string) {
-	in.env.Observer.Notice(report.Notice{Subject: "group " + in.env.Application, Problem: problem, Remedy: remedy})
+	in.env.Observer.Notice(notice.Notice{Subject: "group " + in.env.Application, Problem: problem, Remedy: remedy})
 }
 
 // release takes tasks from their workers and waits: after a commit, or without one. If the time is

@@ -3,8 +3,8 @@ package operator
 import (
 	"context"
 
-	"github.com/kolkstreams/kolk/internal/calls"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator/calls"
 )
 
 // AsyncOptions describes a look-up in the background.

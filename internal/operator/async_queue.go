@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/calls"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator/calls"
 	"github.com/kolkstreams/kolk/processor"
 )
 

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
-	"github.com/kolkstreams/kolk/internal/calls"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/internal/operator/calls"
 )
 
 // pendingCall is a record whose result has not been sent. Its row is laid out like those of Delay:

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/seen"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/operator/seen"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"

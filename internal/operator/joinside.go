@@ -3,10 +3,10 @@ package operator
 import (
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/rows"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/internal/state/rows"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 )
 

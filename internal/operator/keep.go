@@ -5,11 +5,11 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/deep"
+	"github.com/kolkstreams/kolk/internal/codec/deep"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/rows"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 )
 
 // keep makes a store keep its aggregates decoded until the commit. front is the typed store, which

@@ -3,9 +3,9 @@ package operator
 import (
 	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/deep"
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 )

@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 )
 

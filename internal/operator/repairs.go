@@ -1,8 +1,8 @@
 package operator
 
 import (
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/span"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // sliceCache computes closed windows from the slices in a store, in the order of a state.Cursor.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/deep"
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"

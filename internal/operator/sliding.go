@@ -2,7 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // A sliding window has the length d. There is one for each set of records that lie at most d apart.

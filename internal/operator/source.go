@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/usertopic"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 )

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/rank"
+	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 )

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
-	"github.com/kolkstreams/kolk/internal/element"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/internal/state/element"
 )
 
 // freshRecords have begun to wait since the last commit, and are not in the store yet. If tasks

@@ -6,10 +6,10 @@ import (
 	"iter"
 	"math"
 
-	"github.com/kolkstreams/kolk/internal/buffer"
-	"github.com/kolkstreams/kolk/internal/element"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/span"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // waitList has the records that wait for a row, in the layout of package element:

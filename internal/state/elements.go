@@ -1,6 +1,6 @@
 package state
 
-import "github.com/kolkstreams/kolk/internal/element"
+import "github.com/kolkstreams/kolk/internal/state/element"
 
 // Elements describes a store with many rows for each key, named as package element says. The key
 // serde and DecodeKey of its Decl are those of the record's key alone.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 )
 
 // If the whole schema is "bytes", Confluent's serdes leave out the length. 96d1b14 wrote it.

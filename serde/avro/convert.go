@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/connect"
+	"github.com/kolkstreams/kolk/internal/codec/connect"
 )
 
 // conversion takes one value from w.src, and appends it to w.dst in another type.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/kolkstreams/kolk/internal/connect"
+	"github.com/kolkstreams/kolk/internal/codec/connect"
 )
 
 // anyName accepts all names, as a registry does.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/kolkstreams/kolk/internal/connect"
+	"github.com/kolkstreams/kolk/internal/codec/connect"
 )
 
 // Properties of a type. Connect's converters write the first two.

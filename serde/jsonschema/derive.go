@@ -11,7 +11,7 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/kolkstreams/kolk/internal/shape"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 

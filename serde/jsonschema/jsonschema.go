@@ -42,9 +42,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/kolkstreams/kolk/internal/lenient"
-	"github.com/kolkstreams/kolk/internal/shape"
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )

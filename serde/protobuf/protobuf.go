@@ -39,7 +39,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
 

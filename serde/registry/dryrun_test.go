@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"

@@ -38,7 +38,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 )
 
 // Registry is a schema registry, with default options for the serdes that use it. It may be used by

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/usertopic"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/twmb/franz-go/pkg/sr"
 )
 

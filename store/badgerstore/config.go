@@ -6,8 +6,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
-	"github.com/kolkstreams/kolk/internal/diskfree"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/diskfree"
 )
 
 // Config configures a Store. The zero value is ready to use.

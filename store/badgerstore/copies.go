@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/kolkstreams/kolk/internal/extsort"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/extsort"
 )
 
 // copies has copies of the rows that checkpoints have written lately, in files. A hash table in

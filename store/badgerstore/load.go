@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/kolkstreams/kolk/internal/extsort"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/extsort"
 )
 
 // loader implements a bulk load. It sorts the rows outside of Badger, and then writes them directly

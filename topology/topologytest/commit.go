@@ -2,8 +2,8 @@ package topologytest
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/watermark"
 )
 
 // settle runs the tasks until they have nothing to do, and then commits, unless the driver has

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/local"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/upgrade"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // entry is a record in a topic or changelog.

@@ -2,7 +2,7 @@ package topologytest
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/replica"
+	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 )
 
 // shapeLog implements upgrade.ShapeLog for a Driver.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/watermark"
+	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 

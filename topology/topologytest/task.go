@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/local"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/upgrade"
 	"github.com/kolkstreams/kolk/topology"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/topology"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
-	"github.com/kolkstreams/kolk/internal/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/topology"
 )
 

@@ -1,0 +1,262 @@
+package lenient
+
+import (
+	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+)
+
+// rules say how texts are repaired for a Go type.
+type rules struct {
+	nodes []shape.Node
+	isKey bool
+	folds bool // names match in any letter case
+
+	anyDelimiter bool // all names match as with case:ignore
+}
+
+// repair is the work on one text.
+type repair struct {
+	*rules
+	text    []byte
+	scalars bool // numbers and times are rewritten
+	edits   []edit
+	depth   int
+
+	isUnwrapped     bool
+	hasExact        bool // a member has exactly the name of its field
+	hasSuited       bool // a member in another spelling has the kind of value that its field takes
+	err             error
+	problem, remedy string // for a notice
+}
+
+// edit replaces the bytes from start to end.
+type edit struct {
+	start, end int
+	text       []byte
+}
+
+// maxDepth limits the levels of renamed members, because each level reads its text again.
+const maxDepth = 100
+
+// repair rewrites a text for a strict decoder, which also reports errors of syntax. hasFailed says
+// that the type cannot read Connect's wrapper as it is, as a map or an unmarshaler may.
+func (r *rules) repair(src []byte, scalars, hasFailed bool) *repair {
+	p := &repair{rules: r, text: bytes.TrimPrefix(src, []byte(ByteOrderMark)), scalars: scalars}
+	root := &r.nodes[0]
+	isStruct := len(root.Members) > 0 && root.Elem == 0
+	if (isStruct || hasFailed) && !hasName(root, "schema") && !hasName(root, "payload") {
+		switch payload := unwrap(p.text); {
+		case payload == nil:
+		case isStruct && r.isKey:
+			p.problem = fmt.Sprintf("a key is in Kafka Connect's wrapper, with the members \"schema\" and \"payload\", "+
+				"and %v has %s: all such keys are read as the same zero value", root.Go, list(namesOf(root)))
+			p.remedy = "use a key type with one field: Payload, of the present type, with the tag `json:\"payload\"`" + newKeys
+		default:
+			p.text, p.isUnwrapped = payload, true
+		}
+	}
+	if p.walk(0, root); len(p.edits) == 0 {
+		return p
+	}
+	slices.SortFunc(p.edits, func(a, b edit) int { return a.start - b.start })
+	out, at := make([]byte, 0, len(p.text)), 0
+	for _, e := range p.edits {
+		out, at = append(append(out, p.text[at:e.start]...), e.text...), e.end
+	}
+	p.text = append(out, p.text[at:]...)
+	return p
+}
+
+const newKeys = "; keys then get other values, so reset state that was stored under the old ones"
+
+var lax = json.JoinOptions(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+
+func mayBeWrapped(text []byte) bool {
+	return bytes.Contains(text, []byte(`payload"`)) && bytes.Contains(text, []byte(`schema"`))
+}
+
+// unwrap returns the payload if the text is the wrapper of Connect's JSON converter, or else nil.
+func unwrap(text []byte) []byte {
+	if !mayBeWrapped(text) {
+		return nil
+	}
+	var w struct {
+		Schema  jsontext.Value `json:"schema"`
+		Payload jsontext.Value `json:"payload"`
+	}
+	err := json.Unmarshal(text, &w, jsontext.AllowInvalidUTF8(true), json.RejectUnknownMembers(true))
+	if kind := w.Schema.Kind(); err != nil || kind != '{' && kind != 'n' {
+		return nil
+	}
+	return w.Payload
+}
+
+// cursor reads a text from an offset on.
+type cursor struct {
+	jsontext.Decoder
+	base   int
+	failed bool
+}
+
+var cursors = sync.Pool{New: func() any { return new(cursor) }}
+
+// next returns the place of the next name or value.
+func (c *cursor) next() (start, end int) {
+	v, err := c.ReadValue()
+	c.failed, end = c.failed || err != nil, c.base+int(c.InputOffset())
+	return end - len(v), end
+}
+
+func (c *cursor) bracket() {
+	_, err := c.ReadToken()
+	c.failed = c.failed || err != nil
+}
+
+// walk repairs the value that begins at an offset. n is nil if the type drops the value.
+func (p *repair) walk(at int, n *shape.Node) {
+	if p.depth > maxDepth {
+		p.err = fmt.Errorf("more than %d levels of members have names in another letter case; "+
+			"give the fields json tags with these names", maxDepth)
+		return
+	}
+	c := cursors.Get().(*cursor)
+	c.Reset(bytes.NewBuffer(p.text[at:]), lax)
+	c.base, c.failed = at, false
+	p.depth++
+	p.value(c, n)
+	p.depth--
+	cursors.Put(c)
+}
+
+func (p *repair) value(c *cursor, n *shape.Node) {
+	switch kind := c.PeekKind(); {
+	case n == nil:
+		p.dropped(c.next())
+	case kind == '{' && n.Kind == "object":
+		p.object(c, n)
+	case kind == '[' && n.Kind == "list":
+		for c.bracket(); !c.failed && c.PeekKind() != ']'; {
+			p.value(c, &p.nodes[n.Elem])
+		}
+		c.bracket()
+	default:
+		if start, end := c.next(); p.scalars && !c.failed {
+			if text := scalar(n, p.text[start:end]); text != nil {
+				p.edits = append(p.edits, edit{start, end, text})
+			}
+		}
+	}
+}
+
+// dropped replaces invalid Unicode in a name or value that the type does not read.
+func (p *repair) dropped(start, end int) {
+	if v := jsontext.Value(p.text[start:end]); !v.IsValid() {
+		if v = v.Clone(); v.Format(lax) == nil {
+			p.edits = append(p.edits, edit{start, end, v})
+		}
+	}
+}
+
+// member is a member of an object that has no field with exactly its name.
+type member struct {
+	name              string
+	start, end, value int // offsets of the name, and of the value
+}
+
+func (p *repair) object(c *cursor, n *shape.Node) {
+	var (
+		taken   = make([]string, len(n.Members)) // by which name
+		similar []member                         // they wait, because an exact name may follow
+		others  []string
+	)
+	for c.bracket(); !c.failed && c.PeekKind() != '}'; {
+		start, end := c.next()
+		unquoted, _ := jsontext.AppendUnquote(make([]byte, 0, 64), p.text[start:end])
+		name := string(unquoted)
+		if i := slices.IndexFunc(n.Members, func(m shape.Member) bool { return m.Name == name }); i >= 0 {
+			taken[i], p.hasExact = name, true
+			p.value(c, &p.nodes[n.Members[i].Node])
+			continue
+		}
+		if len(others) <= listed {
+			others = append(others, name)
+		}
+		if hasName(n, name) {
+			value, _ := c.next()
+			similar = append(similar, member{name, start, end, value})
+			continue
+		}
+		if n.Elem == 0 {
+			p.dropped(start, end)
+		}
+		p.value(c, p.rest(n))
+	}
+	if c.bracket(); c.failed {
+		return
+	}
+	for _, m := range similar {
+		p.walk(m.value, p.rename(n, m, taken))
+	}
+	// A nested struct whose fields are all optional may well have none of them.
+	isExpected := n == &p.nodes[0] && len(n.Members) > 0 ||
+		slices.ContainsFunc(n.Members, func(m shape.Member) bool { return !m.Optional })
+	if p.problem == "" && isExpected && n.Elem == 0 && len(others) > 0 && slices.Max(taken) == "" {
+		p.problem = fmt.Sprintf("a JSON object has the members %s, and %v has %s: "+
+			"no name matches, so it is read as the zero value", list(others), n.Go, list(namesOf(n)))
+		p.remedy = "give the fields json tags with the names in the data; " +
+			"if the topic has several kinds of records, add a field that all of them have"
+	}
+}
+
+// rest returns the node of members that have no field, or nil.
+func (p *repair) rest(n *shape.Node) *shape.Node {
+	if n.Elem == 0 {
+		return nil
+	}
+	return &p.nodes[n.Elem]
+}
+
+// rename gives a member the name of its field, if it has one, and returns the node of its value.
+func (p *repair) rename(n *shape.Node, m member, taken []string) *shape.Node {
+	var found *shape.Member
+	isHidden := p.text[m.start+1] == '_'
+	for i := range n.Members {
+		switch f := &n.Members[i]; {
+		case f.OneCase || taken[i] == f.Name || !equalFold(f.Name, m.name):
+		case p.folds && !p.matches(f, m.name, isHidden):
+			if !isHidden && p.problem == "" {
+				p.problem = fmt.Sprintf("the member %.60q is not read, because the tag in %v has %q", m.name, n.Go, f.Name)
+				p.remedy = "put the name in the data into the json tag; if they are unrelated, give it the option case:strict"
+			}
+		case !p.folds && !f.AnyCase:
+			if p.isKey && p.problem == "" {
+				p.problem = fmt.Sprintf("a key has the member %.60q, and %v has %s: names in keys must match exactly, "+
+					"so the member is not read, and different keys may be taken as equal", m.name, n.Go, list(namesOf(n)))
+				p.remedy = "give the field a json tag with the name in the data" + newKeys
+			}
+		case taken[i] != "":
+			p.err = fmt.Errorf("the members %.60q and %.60q both match %q of %v; name one of them in the json tag",
+				taken[i], m.name, f.Name, n.Go)
+		case found != nil:
+			p.err = fmt.Errorf("the member %.60q matches both %q and %q of %v; give one json tag the option case:strict",
+				m.name, found.Name, f.Name, n.Go)
+		default:
+			found, taken[i] = f, m.name
+		}
+	}
+	if found == nil {
+		return p.rest(n)
+	}
+	p.hasSuited = p.hasSuited || suits(&p.nodes[found.Node], jsontext.Value(p.text[m.value:]).Kind())
+	if !found.AnyCase {
+		name, _ := jsontext.AppendQuote(nil, found.Name)
+		p.edits = append(p.edits, edit{m.start, m.end, name})
+	}
+	return &p.nodes[found.Node]
+}

@@ -1,0 +1,209 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/replica"
+	"github.com/kolkstreams/kolk/internal/engine/watermark"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Range is a range of offsets, without End.
+type Range struct{ From, End int64 }
+
+// Config describes a Replay.
+type Config struct {
+	Graph *engine.Graph
+	// Env has the application's name, context, logger, partition counts, wall clock and policies.
+	Env    engine.Env
+	Memory int64
+	// Disk opens an empty backend.
+	Disk func() (state.Backend, error)
+	// Ranges says what is read of users' topics, those of global tables included.
+	Ranges map[Partition]Range
+	// Fetch returns the first records of a range, and the offset after them.
+	Fetch func(Partition, Range) (recs []engine.Record, next int64, err error)
+	// Offsets and Saved are those of a savepoint, or nil. Saved visits a changelog, or the unread
+	// records of a repartition topic.
+	Offsets map[Partition]Offset
+	Saved   func(Partition, func(*engine.Record) error) error
+	Order   Order
+	Hooks
+}
+
+// Order says in which order the records of different partitions meet. With the zero Order, all are
+// taken by event time, and each is processed to the end before the next.
+type Order struct {
+	// Stage ranks the partitions of users' topics. Each stage is read before the next.
+	Stage func(Partition) int
+	// Rank makes the records of repartition topics wait. Each batch of them is delivered by rank.
+	Rank func(Partition) int
+	// Disorder, unless it is 0, brings the watermarks up to date before a record that is at least so
+	// many ms behind its partition. The record is then as late as in a live application.
+	Disorder int64
+}
+
+// Hooks see what a Replay does. Each may be nil, and must copy the bytes that it keeps.
+type Hooks struct {
+	// Row gets the changelog records.
+	Row func(partition int32, d *state.Decl, key, value []byte, at int64) error
+	// Output gets the records for users' topics, and Sent those for repartition topics.
+	Output  func(topic string, r engine.Record) error
+	Sent    func(to *engine.Input, r engine.Record, from Origin)
+	Dropped func(engine.Drop, Origin)
+	// Step is called after each record. With it, operators hold nothing back until a commit.
+	Step func(*Task, *engine.Rec, Origin) error
+}
+
+// Open opens all tasks and loads the global tables.
+func Open(c Config) (*Replay, error) {
+	r := &Replay{Config: c, plan: watermark.New(c.Graph), queues: make(map[string][]*queue)}
+	r.group = Group{App: c.Env.App, Count: c.Env.Partitions, End: r.end, Offsets: make(map[Partition]Offset)}
+	maps.Copy(r.group.Offsets, c.Offsets)
+	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*engine.Global)
+	// This leaves no room for Bloom filters, which would come on top of Memory.
+	r.Env.Budget.Reserve(r.Env.Budget.Limit() * 3 / 2)
+	r.Env.MaxIdle, r.Env.CloseIdle = -1, 1 // the replay decides what comes next, and when a task is idle
+	r.Env.Yield = func(items int, _ bool) bool { return items >= checkEvery }
+	if err := r.open(); err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	return r, nil
+}
+
+func (r *Replay) open() error {
+	for _, table := range r.Graph.Globals {
+		if err := r.loadGlobal(table); err != nil {
+			return fmt.Errorf("global table %q: %w", table.Store.Name, err)
+		}
+	}
+	for _, sub := range r.Graph.Subs {
+		for p := range r.tasksOf(sub) {
+			if err := r.openTask(sub, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Replay) tasksOf(sub *engine.Sub) (n int32) {
+	for _, in := range sub.Inputs {
+		n = max(n, r.group.Count(in.Full(r.Env.App)))
+	}
+	return n
+}
+
+func (r *Replay) openTask(sub *engine.Sub, partition int32) error {
+	t := &running{replay: r, byInput: make([]*queue, len(sub.Inputs))}
+	env := r.Env
+	env.Output, env.Watermarks = t, r.plan.Needed(sub, r.tasksOf)
+	if r.Dropped != nil {
+		env.Dropped = func(d engine.Drop) { r.Dropped(d, t.origin()) }
+	}
+	if r.Step != nil {
+		env.Trace = func(rec *engine.Rec) func(error) { t.last, t.lastRec = t.origin(), *rec; return nil }
+	}
+	if err := r.group.Open(&t.Task, sub, partition, env, storage{r, sub, partition}); err != nil {
+		return err
+	}
+	r.tasks = append(r.tasks, t)
+	for _, i := range t.Inputs {
+		in := sub.Inputs[i]
+		q := &queue{Partition: Partition{in.Full(env.App), partition}, task: t, input: i}
+		if t.byInput[i] = q; in.Repartition {
+			t.internal, r.queues[q.Topic] = append(t.internal, q), append(r.queues[q.Topic], q)
+			if r.Order.Rank != nil {
+				q.rank = r.Order.Rank(q.Partition)
+			}
+		} else if !in.IsInternal() {
+			t.sources = append(t.sources, q)
+			t.Add(i, nil, r.Ranges[q.Partition].From, -1)
+			if r.Order.Stage != nil {
+				q.rank = r.Order.Stage(q.Partition)
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Replay) openBackend() (state.Backend, error) {
+	b, err := r.Disk()
+	if err == nil {
+		r.backends = append(r.backends, b)
+	}
+	return b, err
+}
+
+func (r *Replay) loadGlobal(table *engine.GlobalTable) error {
+	backend, err := r.openBackend()
+	if err != nil {
+		return err
+	}
+	g, err := engine.OpenGlobal(r.Env.Context, table, state.Env{Backend: backend, Budget: r.Env.Budget})
+	if err != nil {
+		return err
+	}
+	r.Env.Globals[table.Store.Name] = g
+	return replica.Load(backend, host{}.Explain, func(to state.Loader) (_ []byte, err error) {
+		for n := range r.group.Count(table.Topic) {
+			p := Partition{table.Topic, n}
+			for left := r.Ranges[p]; left.From < left.End && err == nil; {
+				var recs []engine.Record
+				recs, left.From, err = r.Fetch(p, left)
+				for i := 0; i < len(recs) && err == nil; i++ {
+					var dropped string
+					if dropped, err = g.Check(&recs[i]); err == nil && dropped == "" {
+						err = g.Load(to, &recs[i])
+					}
+				}
+			}
+		}
+		return []byte("{}"), err
+	})
+}
+
+// Close closes tasks and backends. It writes no checkpoint.
+func (r *Replay) Close() (err error) {
+	for _, t := range r.tasks {
+		err = errors.Join(err, t.Close())
+		t.Release()
+	}
+	for _, b := range r.backends {
+		err = errors.Join(err, b.Close(false))
+	}
+	return err
+}
+
+// storage restores a task from the savepoint.
+type storage struct {
+	*Replay
+	sub       *engine.Sub
+	partition int32
+}
+
+func (s storage) Open(func(string) error) (state.Backend, error) {
+	return s.openBackend()
+}
+
+func (storage) Discard(why string, _ bool) error { return errors.New(why) }
+
+func (s storage) Bounds(int) (b replica.Bounds, _ error) {
+	if s.Saved != nil {
+		b.End = math.MaxInt32 // Read goes to the end of the file
+	}
+	return b, nil
+}
+
+func (s storage) Read(slot int, r replica.Range, take func([]engine.Record) error) (int64, error) {
+	one := make([]engine.Record, 1)
+	log := Partition{engine.LogTopic(s.Env.App, s.sub.Stores[slot]), s.partition}
+	return r.End, s.Saved(log, func(rec *engine.Record) error {
+		one[0] = *rec
+		return take(one)
+	})
+}

@@ -1,0 +1,344 @@
+package local
+
+import (
+	"container/heap"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/watermark"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Replay runs a topology over ranges of its inputs, from nothing or from a savepoint. State that
+// exceeds its memory goes to disk. Timers of the wall clock never fire. A user's topic that the
+// topology writes and reads is read from the log, because other producers may write it too.
+type Replay struct {
+	Config
+	group    Group
+	plan     *watermark.Plan
+	tasks    []*running
+	backends []state.Backend
+	queues   map[string][]*queue // of repartition topics, by partition
+	outbox   outbox
+	ready    []*running // a stack, so that downstream tasks go first and queues stay short
+	goal     Goal
+
+	steps, commits, committedAt       int64
+	hasBegun, isFlushing, isPreparing bool
+}
+
+// Goal says how far a Replay goes.
+type Goal struct {
+	Offsets map[Partition]int64
+	// Clocks has the largest watermark, by task. The end of a range does not close any window that
+	// the application has kept open.
+	Clocks map[string]int64
+	// Idle has the stream time up to which the wall clock moves a task at the end, as CloseIdle does.
+	Idle map[string]int64
+}
+
+// How many steps lie between two looks at memory and context, and between two commits.
+const checkEvery, commitEvery = 256, 100_000
+
+// Advance processes the records up to a goal, and commits.
+func (r *Replay) Advance(to Goal) error {
+	r.goal = to
+	stages := []int{0}
+	for _, t := range r.tasks {
+		for _, q := range t.sources {
+			stages = append(stages, q.rank)
+		}
+	}
+	slices.Sort(stages)
+	for _, stage := range slices.Compact(stages) {
+		if err := r.read(stage); err != nil {
+			return err
+		}
+	}
+	if err := r.settle(); err != nil {
+		return err
+	}
+	for _, t := range r.tasks {
+		if at, ok := to.Idle[t.ID]; ok && at > t.StreamTime() {
+			if err := r.closeIdle(t, at); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *Replay) closeIdle(t *running, at int64) error {
+	if _, err := t.IdleDue(0); err != nil {
+		return err
+	}
+	t.last = Origin{}
+	if _, err := t.CloseIdle(at - t.StreamTime()); err != nil {
+		return err
+	}
+	if err := r.stepped(t); err != nil {
+		return err
+	}
+	return r.settle()
+}
+
+// read processes the sources of a stage in the order of event time.
+func (r *Replay) read(stage int) error {
+	for _, t := range r.tasks {
+		t.head = math.MinInt64
+		for _, q := range t.sources {
+			if q.rank == stage {
+				q.limit = r.goal.Offsets[q.Partition]
+			}
+		}
+	}
+	if err := r.begin(); err != nil {
+		return err
+	}
+	tasks := byHead(slices.Clone(r.tasks))
+	for heap.Init(&tasks); len(tasks) > 0; {
+		t := tasks[0]
+		q, err := t.next()
+		if err != nil {
+			return err
+		}
+		if q == nil {
+			heap.Pop(&tasks)
+		} else if heap.Fix(&tasks, 0); tasks[0] == t {
+			if err := r.take(q); err != nil {
+				return err
+			}
+		}
+	}
+	return r.finish()
+}
+
+// begin does what was under way at the savepoint.
+func (r *Replay) begin() error {
+	if r.hasBegun || r.Saved == nil {
+		return nil
+	}
+	r.hasBegun = true
+	for _, t := range slices.Backward(r.tasks) { // a topic's old records come before its new ones
+		r.wake(t)
+		for _, q := range t.internal {
+			if err := r.Saved(q.Partition, func(rec *engine.Record) error {
+				r.send(q, *rec, Origin{Due: t.PartitionTime(q.input)})
+				return r.finish()
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return r.finish()
+}
+
+// take processes the next record of a source.
+func (r *Replay) take(q *queue) error {
+	t := q.task
+	behind := t.PartitionTime(q.input) - t.head
+	q.disorder = max(q.disorder, behind)
+	// Input that is all out of order must not cause a commit for each record.
+	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
+	if mayBeLate || r.steps-r.committedAt >= commitEvery {
+		if _, err := r.commit(false); err != nil {
+			return err
+		}
+	}
+	if err := r.step(t); err != nil {
+		return err
+	}
+	return r.drain()
+}
+
+func (r *Replay) wake(t *running) {
+	if !t.isReady {
+		t.isReady, r.ready = true, append(r.ready, t)
+	}
+}
+
+// drain runs the tasks that are ready, until they need a record of their sources.
+func (r *Replay) drain() error {
+	for len(r.ready) > 0 {
+		t := r.ready[len(r.ready)-1]
+		hasWork, err := t.hasWork()
+		if hasWork {
+			err = r.step(t)
+		} else {
+			t.isReady, r.ready = false, r.ready[:len(r.ready)-1]
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish leaves nothing on its way.
+func (r *Replay) finish() (err error) {
+	for err == nil && len(r.ready)+len(r.outbox.list) > 0 {
+		if err = r.flush(); err == nil {
+			err = r.drain()
+		}
+	}
+	return err
+}
+
+func (r *Replay) step(t *running) error {
+	if !t.Unfinished() {
+		head := t.head // the heap goes by it
+		if _, err := t.next(); err != nil {
+			return err
+		}
+		t.head, t.last = head, Origin{}
+	}
+	if _, err := t.Run(1); err != nil {
+		return err
+	}
+	return r.stepped(t)
+}
+
+func (r *Replay) stepped(t *running) error {
+	if r.Step != nil {
+		if err := r.prepare(t); err != nil {
+			return err
+		}
+		if t.last == (Origin{}) {
+			t.lastRec = engine.Rec{Time: max(t.StreamTime(), 0), Input: -1}
+		}
+		if err := r.Step(&t.Task, &t.lastRec, t.last); err != nil {
+			return err
+		}
+	}
+	if r.steps++; r.steps%checkEvery == 0 || t.Unfinished() {
+		if err := r.makeRoom(); err != nil {
+			return err
+		}
+	}
+	r.wake(t)
+	return r.post()
+}
+
+func (r *Replay) prepare(t *running) error {
+	r.isPreparing = true
+	defer func() { r.isPreparing = false }()
+	return t.Prepare()
+}
+
+// makeRoom commits if the dirty entries take too much memory.
+func (r *Replay) makeRoom() error {
+	var all int64
+	for _, t := range r.tasks {
+		dirty, _, _ := t.UnwrittenBytes()
+		all += dirty
+	}
+	if all > r.Memory/32 {
+		return r.commitTasks()
+	}
+	return context.Cause(r.Env.Context)
+}
+
+// commitTasks commits each task. Rows go to disk only when memory is short.
+func (r *Replay) commitTasks() error {
+	var held int64
+	for _, t := range r.tasks {
+		err := r.prepare(t)
+		if err == nil && t.HasUncommitted() {
+			err = r.group.Commit(&t.Task, t.write, true)
+		}
+		if err != nil {
+			return err
+		}
+		_, _, n := t.UnwrittenBytes()
+		held += n
+	}
+	if b := r.Env.Budget; b.Over() > 0 && held > b.Limit()/2 {
+		for _, t := range r.tasks {
+			if err := t.Replica.Checkpoint(); err != nil {
+				return err
+			}
+		}
+	}
+	return context.Cause(r.Env.Context)
+}
+
+func (t *running) write(d *state.Decl, key, value []byte, at int64) error {
+	if t.replay.Row == nil {
+		return nil
+	}
+	return t.replay.Row(t.Partition, d, key, value, at)
+}
+
+// commit commits all tasks and moves their watermarks. It reports whether there was work.
+func (r *Replay) commit(isIdle bool) (didWork bool, err error) {
+	before := r.steps
+	for again := true; again; again = len(r.outbox.list) > 0 {
+		if err := r.finish(); err != nil {
+			return false, err
+		}
+		if err := r.commitTasks(); err != nil {
+			return false, err
+		}
+	}
+	r.commits, r.committedAt = r.commits+1, r.steps
+	times, err := r.group.Times(&r.Env, isIdle)
+	if err != nil {
+		return false, err
+	}
+	for _, t := range r.tasks {
+		if t.Env().Watermarks {
+			w := r.group.Watermark(&t.Task, r.plan, times)
+			if most, ok := r.goal.Clocks[t.ID]; ok {
+				if w.Idle {
+					w.At = most
+				}
+				w.At, w.Idle = min(w.At, most), false
+			}
+			t.AddWatermark(w)
+			r.wake(t)
+		}
+	}
+	err = r.finish()
+	return r.steps > before, err
+}
+
+// settle commits until no watermark moves.
+func (r *Replay) settle() error {
+	for isIdle := false; ; {
+		didWork, err := r.commit(isIdle)
+		if err != nil || isIdle && !didWork {
+			return err
+		}
+		isIdle = !didWork
+	}
+}
+
+func (r *Replay) end(p Partition) int64 {
+	if all := r.queues[p.Topic]; all != nil {
+		return all[p.Number].task.Position(all[p.Number].input)
+	}
+	return r.Ranges[p].End
+}
+
+// Tasks visits all tasks.
+func (r *Replay) Tasks(visit func(*Task) bool) {
+	for _, t := range r.tasks {
+		if !visit(&t.Task) {
+			return
+		}
+	}
+}
+
+// Disorder returns by how many ms a record of a user's topic was at most behind its partition.
+func (r *Replay) Disorder(topic string) (most int64) {
+	for _, t := range r.tasks {
+		for _, q := range t.sources {
+			if q.Topic == topic {
+				most = max(most, q.disorder)
+			}
+		}
+	}
+	return most
+}

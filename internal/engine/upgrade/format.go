@@ -1,0 +1,137 @@
+package upgrade
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// engine.FormatHash ends each field at its first space, so "json" and "json schema" have one hash.
+// Releases compare that hash, so it must stay. Shapes and checkpoints have the whole text. Another
+// text alone is no reason to refuse, because a serde may only have another name: the rows decide.
+
+// CompareFormat checks a partition of a store for a change of format that the hash does not show.
+// onDisk is the format in the local checkpoint, or empty. Call it before OpenShapes.
+func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog, onDisk string) (*Notice, error) {
+	was, now := recordedFormat(d, log.Shapes()), engine.StoreFormat(d)
+	if was == "" {
+		was = onDisk
+	}
+	if isUnknown := was == "" && engine.HasShape(d); d.Source != "" || !isUnknown && !isHidden(was, d) {
+		return nil, nil
+	}
+	rows := make(map[string][]byte)
+	err := log.Newest(ctx, func(key, value []byte) {
+		if rows[string(key)] = bytes.Clone(value); value == nil {
+			delete(rows, string(key))
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	misfits, cause := len(rows), errors.New("its windows differ")
+	if !hasOtherWindows(was, d) {
+		if misfits, cause, err = countMisfits(ctx, app, d, rows); err != nil {
+			return nil, fmt.Errorf("store %q: decode its newest rows: %w", d.Name, err)
+		}
+	}
+	problem := fmt.Sprintf("its format was %q and is %q", was, now)
+	if was == "" {
+		problem = fmt.Sprintf("its format was not recorded and is %q", now)
+	}
+	if misfits > 0 {
+		problem += fmt.Sprintf(", and %d of its %d newest rows do not fit: %v", misfits, len(rows), cause)
+	} else if end, err := log.End(ctx); was == "" || end == 0 || err != nil {
+		return nil, err
+	}
+	if was != "" && misfits > 0 && misfits == len(rows) {
+		return nil, fmt.Errorf("%w: store %q: %s; go back to the build that wrote the rows; %s", ErrIncompatible, d.Name,
+			problem, startEmpty(d))
+	}
+	return &Notice{Subject: "format of store " + d.Name, Problem: problem,
+		Remedy: "nothing, if the serdes still read the old values and write the same keys; else go back at once; or, " +
+			Reset}, nil
+}
+
+// recordedFormat returns the format in some shapes, or nothing. If they disagree, a task has ended
+// while it recorded them, and the result is not the store's own.
+func recordedFormat(d *state.Decl, stored []Shape) (was string) {
+	for _, s := range stored {
+		if s.Format != "" && engine.HasShape(d) {
+			if was = s.Format; was != engine.StoreFormat(d) {
+				break
+			}
+		}
+	}
+	return was
+}
+
+// isHidden reports whether a store has another format with the same hash.
+func isHidden(was string, d *state.Decl) bool {
+	now := engine.StoreFormat(d)
+	return was != now && engine.FormatHash(was) == engine.FormatHash(now)
+}
+
+// hasOtherWindows compares what follows the serde's name in "windowed(json schema,1h0m0s)". Rows do
+// not show the size of their windows.
+func hasOtherWindows(was string, d *state.Decl) bool {
+	if !isHidden(was, d) || !strings.Contains(d.Key, "windowed(") {
+		return false
+	}
+	key := d.KeySerdes[0]
+	for w, ok := key.(shape.Wrapper); ok; w, ok = key.(shape.Wrapper) {
+		key = w.WrappedSerde()
+	}
+	_, windows, _ := strings.Cut(d.Key, "("+serde.Name(key))
+	return !strings.Contains(was, windows+" value=")
+}
+
+// countMisfits counts the rows that a store would not find or could not decode.
+func countMisfits(ctx context.Context, app string, d *state.Decl, rows map[string][]byte) (n int, cause, err error) {
+	if len(rows) == 0 {
+		return 0, nil, nil
+	}
+	store := text.New(ctx, &engine.Graph{Subs: []*engine.Sub{{Stores: []*state.Decl{d}}}}, app).Stores()[0]
+	// A store works with a serde that cannot decode its own keys, such as one that hashes them.
+	zero, err := store.Key.Encode(reflect.Zero(store.Key.Type()).Interface())
+	isOneWay := err == nil && checkKey(store.Key, zero) != nil
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		if d.IsAuxiliary([]byte(name)) {
+			continue
+		}
+		_, err := store.Value.Decode(rows[name])
+		if key, _, _, _ := store.Split([]byte(name)); err == nil && !isOneWay {
+			err = checkKey(store.Key, key)
+		}
+		if engine.IsOutage(err) {
+			return 0, nil, err
+		}
+		if _, isUnbound := errors.AsType[*state.Unbound](err); err != nil && !isUnbound { // the start reports that
+			n, cause = n+1, err
+		}
+	}
+	return n, cause, nil
+}
+
+// checkKey returns an error if a serde would not write a stored key like this.
+func checkKey(c *text.Codec, stored []byte) error {
+	key, err := c.Decode(stored)
+	if key == nil || reflect.ValueOf(key).IsZero() { // Decode may be a stub
+		return err
+	}
+	if now, err := c.Encode(key); err == nil && !bytes.Equal(now, stored) { // it fails until its schema is registered
+		return errors.New("the key has other bytes now")
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// All JSON serdes have one name, so a store's format does not show that its Go type has changed.
+// Before a task writes to a store, it records the shapes of the store's JSON types. Rows keep their
+// bytes until they are written again, so a build must be able to read all recorded shapes.
+
+// Shape says with which JSON types a build may have written to a partition of a changelog.
+type Shape struct {
+	// From is the end of the partition when the build first opened it. If there is no committed
+	// record from there on, the build has written nothing, and its types do not count.
+	From   int64         `json:"from"`
+	Keys   []*shape.Type `json:"keys,omitempty"`
+	Values []*shape.Type `json:"values,omitempty"`
+	// Format is the engine.StoreFormat of the last build that has opened the partition.
+	Format string `json:"format,omitempty"`
+}
+
+// ShapeOf returns the JSON types of a store; ok is false if there are none to record.
+func ShapeOf(d *state.Decl) (s Shape, ok bool) {
+	s = Shape{Keys: shape.In(d.KeySerdes...), Values: shape.In(d.ValueSerdes...), Format: engine.StoreFormat(d)}
+	return s, engine.HasShape(d)
+}
+
+// ID identifies the types.
+func (s Shape) ID() string { return shape.ID(s.Keys, s.Values) }
+
+// ShapeLog has the recorded shapes of one partition of a changelog.
+type ShapeLog interface {
+	// Shapes returns the shapes that are recorded.
+	Shapes() []Shape
+	// Record adds or replaces a shape, and Forget removes one.
+	Record(ctx context.Context, s Shape) error
+	Forget(ctx context.Context, s Shape) error
+	// End returns the end of the changelog's partition.
+	End(ctx context.Context) (int64, error)
+	// Written reports whether the partition ever had a committed record at an offset or later.
+	Written(ctx context.Context, from int64) (bool, error)
+	// Newest visits the last committed records of the partition, in their order.
+	Newest(ctx context.Context, visit func(key, value []byte)) error
+}
+
+// CompareShapes returns an error that wraps ErrIncompatible if the serdes of a topology would
+// drop or misread what its stores have. It records nothing.
+func CompareShapes(ctx context.Context, g *engine.Graph, app string, counts map[string]int32,
+	logOf func(d *state.Decl, partition int32) ShapeLog) error {
+	var faults []error
+	for _, sub := range g.Subs {
+		for _, d := range sub.Stores {
+			own, ok := ShapeOf(d)
+			if !ok {
+				continue
+			}
+			var all losses
+			var misfit error
+			for partition := range sub.Tasks(app, counts) {
+				log := logOf(d, partition)
+				if misfit == nil && isHidden(recordedFormat(d, log.Shapes()), d) {
+					if _, err := CompareFormat(ctx, app, d, log, ""); errors.Is(err, ErrIncompatible) {
+						misfit = err
+					} else if err != nil && !engine.IsOutage(err) { // the task waits for the registry, and compares
+						return err
+					}
+				}
+				for _, stored := range log.Shapes() {
+					more := all.with(own, stored)
+					if more.count() == all.count() {
+						continue
+					}
+					if written, err := log.Written(ctx, stored.From); err != nil {
+						return err
+					} else if written {
+						all = more
+					}
+				}
+			}
+			faults = append(faults, misfit, all.err(app, d))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// OpenShapes compares the JSON types of a store when its task opens, and records them. Another
+// build may have had the task since the start. If that build has only added to the types, there is
+// a notice and no error: in a rolling deploy, a task may return to an old instance.
+func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (notice *Notice, err error) {
+	own, ok := ShapeOf(d)
+	if !ok {
+		return nil, nil
+	}
+	var refused, added losses
+	var unused []Shape
+	recorded := log.Shapes()
+	for _, stored := range recorded {
+		if own.reads(stored) {
+			continue
+		}
+		switch written, err := log.Written(ctx, stored.From); {
+		case err != nil:
+			return nil, err
+		case !written:
+			unused = append(unused, stored)
+		case stored.reads(own) && stored.conversions() == own.conversions():
+			added = added.with(own, stored)
+		default:
+			refused = refused.with(own, stored)
+		}
+	}
+	if err := refused.err(app, d); err != nil {
+		return nil, err
+	}
+	for _, s := range recorded {
+		if s.Format != own.Format {
+			s.Format = own.Format
+			if err := log.Record(ctx, s); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if id := own.ID(); !slices.ContainsFunc(recorded, func(s Shape) bool { return s.ID() == id }) {
+		if len(recorded) > 0 { // else the rows that are there count as rows of these types
+			if own.From, err = log.End(ctx); err != nil {
+				return nil, err
+			}
+		}
+		if err := log.Record(ctx, own); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range unused { // otherwise the records of this build would be taken for theirs
+		if err := log.Forget(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	if added.count() == 0 {
+		return nil, nil
+	}
+	return &Notice{Subject: ShapeSubject(d),
+		Problem: "this instance loses some of what a newer build has stored: " + texts(append(added.keys, added.values...)),
+		Remedy:  "finish the deploy; the next start of this build is refused"}, nil
+}
+
+// ShapeSubject returns the subject of notices about the JSON types of a store.
+func ShapeSubject(d *state.Decl) string { return "JSON type of store " + d.Name }
+
+func (s Shape) reads(stored Shape) bool { return losses{}.with(s, stored).count() == 0 }
+
+func (s Shape) conversions() (n int) {
+	for _, t := range s.Values {
+		n += t.Conversions
+	}
+	return n
+}
+
+// losses are what a store would drop or misread.
+type losses struct{ keys, values []shape.Loss }
+
+func (l losses) count() int { return len(l.keys) + len(l.values) }
+
+// with adds what own would lose of the rows of stored.
+func (l losses) with(own, stored Shape) losses {
+	add := func(to []shape.Loss, own, stored []*shape.Type, compare func(a, b *shape.Type) []shape.Loss) []shape.Loss {
+		for i := range min(len(own), len(stored)) { // other serdes are refused for the store's format
+			for _, loss := range compare(own[i], stored[i]) {
+				if !slices.Contains(to, loss) {
+					to = append(slices.Clip(to), loss)
+				}
+			}
+		}
+		return to
+	}
+	return losses{add(l.keys, own.Keys, stored.Keys, (*shape.Type).KeyLosses),
+		add(l.values, own.Values, stored.Values, (*shape.Type).Losses)}
+}
+
+func texts(all []shape.Loss) string {
+	var out []string
+	for _, l := range all {
+		out = append(out, l.Text)
+	}
+	return strings.Join(out, ", ")
+}
+
+func startEmpty(d *state.Decl) string {
+	if d.Derived {
+		return "or lose the store's state: give its operator another name, and start once with Config.AllowMovedOffsets"
+	}
+	return "or lose the store's state: declare store.Version with a number that was not used yet"
+}
+
+// err returns the refusal of a store, or nil if nothing is lost.
+func (l losses) err(app string, d *state.Decl) error {
+	if l.count() == 0 {
+		return nil
+	}
+	anew := startEmpty(d)
+	if len(l.keys) > 0 {
+		return fmt.Errorf("%w: store %q: the JSON type of its keys has changed, so stored rows would not be found: %s; "+
+			"go back, or keep the JSON of the keys with field tags; %s", ErrIncompatible, d.Name, texts(l.keys), anew)
+	}
+	var dropped []string
+	for _, loss := range l.values {
+		if loss.Dropped != "" {
+			dropped = append(dropped, strconv.Quote(loss.Dropped))
+		}
+	}
+	remove := ""
+	if len(dropped) == len(l.values) {
+		remove = fmt.Sprintf("or, if a field was only renamed, keep its old JSON name with a tag; "+
+			"or lose these members: wrap the serde s in serde.Removed(s, %s), or, without a new build, "+
+			"stop all instances and delete the topic %s; ", strings.Join(dropped, ", "), engine.ShapesTopic(app))
+	}
+	return fmt.Errorf("%w: store %q: the JSON type of its values would drop or misread what is stored: %s; "+
+		"go back to the build that wrote the rows; or keep the state with serde.Converted; "+
+		"or convert it with `savepoint restore --convert`; %s%s",
+		ErrIncompatible, d.Name, texts(l.values), remove, anew)
+}

@@ -1,0 +1,180 @@
+package upgrade_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// run describes an earlier run of an application with one task.
+type run struct {
+	committed []engine.Committed
+	others    []engine.Committed // of inputs that the task does not have
+	used      map[string]bool    // stores with a record in their changelog
+	logs      map[string]uint16
+	unread    []upgrade.Unread
+}
+
+func (r run) Task(*engine.Sub, int32) []engine.Committed      { return r.committed }
+func (r run) All(context.Context) ([]engine.Committed, error) { return r.committed, nil }
+func (r run) Parts(_ context.Context, _ *engine.Sub, _ int32, asked func(uint32) bool) (out []engine.Part, err error) {
+	for _, c := range r.others {
+		for _, p := range c.Meta.Parts {
+			if asked(p.Name) {
+				out = append(out, p)
+			}
+		}
+	}
+	return out, nil
+}
+func (r run) Log(d *state.Decl) uint16                           { return r.logs[d.Full()] }
+func (r run) Used(context.Context, *engine.Output) (bool, error) { return r.used["topic"], nil }
+func (r run) Unread(context.Context) ([]upgrade.Unread, error)   { return r.unread, nil }
+func (r run) HasRecord(_ context.Context, d *state.Decl, _ int32) (bool, error) {
+	return r.used[d.Full()], nil
+}
+func (r run) Changelogs(context.Context) (names []string, err error) {
+	for name := range r.used {
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// numbers returns a store with string keys and int64 values.
+func numbers(name string) *state.Decl {
+	return &state.Decl{Name: name, Kind: "keyvalue", Key: "string", Value: "int64"}
+}
+
+func part(d *state.Decl) engine.Part {
+	return engine.Part{
+		Name: engine.NameHash(d.Full()), Format: engine.FormatHash(engine.StoreFormat(d)),
+		Log: 5, Since: -1, Left: -1,
+	}
+}
+
+// with returns the metadata of a task with one store.
+func with(p engine.Part) engine.Meta { return engine.Meta{Parts: []engine.Part{p}} }
+
+func TestCompare(t *testing.T) {
+	counts, texts := numbers("counts"), &state.Decl{Name: "counts", Kind: "keyvalue", Key: "string", Value: "string"}
+	left := part(counts)
+	left.Left = 7
+	old, held := numbers("totals"), &state.Decl{Name: "counts", Kind: "keyvalue", Key: "string", Value: "string", Derived: true}
+	renamed, fresh, derived, own := numbers("counts"), numbers("counts"), numbers("counts"), numbers("counts")
+	renamed.OldName, fresh.Fresh, derived.Derived, own.Own = "totals", true, true, true
+	for name, c := range map[string]struct {
+		decl     *state.Decl
+		previous engine.Meta
+		unknown  bool // another program has committed the offset
+		used     string
+		log      uint16
+		allow    bool
+		want     error
+		text     string // part of the error or of the only notice; empty if there is neither
+	}{
+		"the same": {decl: counts, previous: with(part(counts)), used: "counts"},
+		"another format": {decl: texts, previous: with(part(counts)), used: "counts", allow: true,
+			want: upgrade.ErrIncompatible, text: "value was int64 and is string; go back, or declare store.Version(1)"},
+		"another format of a store without options": {decl: held, previous: with(part(counts)), used: "counts",
+			want: upgrade.ErrIncompatible, text: "value was int64 and is string; go back, or give its operator another name"},
+		"the changelog was made anew": {decl: counts, previous: with(part(counts)), log: 9,
+			want: upgrade.ErrIncompatible, text: "made anew"},
+		"made anew, and that is accepted": {decl: counts, previous: with(part(counts)), log: 9, allow: true},
+		"left behind": {decl: counts, previous: with(left), used: "counts",
+			want: upgrade.ErrMovedOffsets, text: "store counts is complete up to offset 7 of in/0"},
+		"left behind, and no store with options": {decl: derived, previous: with(left), used: "counts",
+			want: upgrade.ErrMovedOffsets, text: "go back to that version; or, at the cost of the records in between"},
+		"left behind, nobody knows where": {decl: counts, used: "counts", want: upgrade.ErrMovedOffsets, text: "store counts lacks records of in/0"},
+		"left behind, and accepted":       {decl: counts, used: "counts", allow: true},
+		"new":                             {decl: counts, text: "it has what came after 1970-01-01T00:00:01Z"},
+		"new, nothing was read":           {decl: counts, previous: engine.Meta{PartitionTime: -1}},
+		"another tool's offset":           {decl: counts, unknown: true, used: "counts"},
+		"after Kafka Streams":             {decl: counts, previous: engine.Meta{Foreign: true}, used: "counts"},
+		"a kind that Kafka Streams lacks": {decl: own, previous: engine.Meta{Foreign: true}, used: "counts",
+			want: upgrade.ErrMovedOffsets, text: "store counts lacks"},
+		"renamed without a word": {decl: counts, previous: with(part(old)), used: "totals",
+			want: upgrade.ErrIncompatible, text: `store.Renamed("totals")`},
+		"renamed": {decl: renamed, previous: with(part(old)), used: "totals"},
+		"renamed with its operator": {decl: derived, previous: with(part(old)), used: "totals",
+			want: upgrade.ErrIncompatible, text: "give its operator the old name"},
+		"another store of the format": {decl: fresh, previous: with(part(old)), used: "totals",
+			text: "it has what came after"},
+		"the lost one has no changelog": {decl: counts, previous: with(part(old)), text: "it has what came after"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if c.previous.PartitionTime == 0 {
+				c.previous.PartitionTime = 1000
+			}
+			past := run{
+				committed: []engine.Committed{{Next: 20, Known: !c.unknown, Meta: c.previous}},
+				used:      map[string]bool{c.used: c.used != ""},
+				logs:      map[string]uint16{"counts": c.log},
+			}
+			sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}}}, Stores: []*state.Decl{c.decl}}
+			g := &engine.Graph{Subs: []*engine.Sub{sub}}
+			found, err := upgrade.Compare(t.Context(), g, "app", map[string]int32{"in": 1}, past, c.allow)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := errors.Join(found.Faults...)
+			if !errors.Is(got, c.want) || c.want != nil && !strings.Contains(got.Error(), c.text) {
+				t.Errorf("refused with %v", got)
+			}
+			if c.want != nil {
+				return
+			}
+			if len(found.Notices) == 0 && c.text != "" || len(found.Notices) > 0 && !strings.Contains(found.Notices[0].Problem, c.text) {
+				t.Errorf("notices %+v", found.Notices)
+			}
+			if err := upgrade.Task(t.Context(), g, "app", sub, 0, past, nil, c.allow); err != nil {
+				t.Errorf("the task alone is refused: %v", err)
+			}
+		})
+	}
+}
+
+// A new repartition topic may replace another one, under whose name records were left.
+func TestRecordsLeftInARepartitionTopicAreNotLost(t *testing.T) {
+	counts, totals := numbers("counts"), numbers("totals")
+	const topic = "app-old-repartition"
+	known := with(part(counts))
+	known.Inputs = []uint32{engine.NameHash("app-new-repartition")}
+	for name, c := range map[string]struct {
+		stores []*state.Decl
+		unread engine.Meta
+		read   *engine.Meta // of the committed offset of the new topic
+		allow  bool
+		want   error
+	}{
+		"for the same store":           {stores: []*state.Decl{counts}, unread: with(part(counts)), want: upgrade.ErrMovedOffsets},
+		"that is accepted":             {stores: []*state.Decl{counts}, unread: with(part(counts)), allow: true},
+		"for another store":            {stores: []*state.Decl{counts}, unread: with(part(totals))},
+		"neither has stores":           {want: upgrade.ErrMovedOffsets},
+		"the old one had a store":      {unread: with(part(totals))},
+		"the new one is in use":        {stores: []*state.Decl{counts}, unread: with(part(counts)), read: &known},
+		"only the new one has a store": {stores: []*state.Decl{counts}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			past := run{committed: []engine.Committed{{Next: -1}}, unread: []upgrade.Unread{{topic, c.unread}, {topic, c.unread}}}
+			if c.read != nil {
+				past.committed[0] = engine.Committed{Next: 5, Known: true, Meta: *c.read}
+			}
+			sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "new", Repartition: true}}}, Stores: c.stores}
+			g := &engine.Graph{Subs: []*engine.Sub{sub}}
+			found, err := upgrade.Compare(t.Context(), g, "app", map[string]int32{"app-new-repartition": 2}, past, c.allow)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, err := range []error{errors.Join(found.Faults...), upgrade.Task(t.Context(), g, "app", sub, 0, past, nil, c.allow)} {
+				if !errors.Is(err, c.want) || err != nil && strings.Count(err.Error(), topic) != 1 {
+					t.Errorf("refused with %v, want %v", err, c.want)
+				}
+			}
+		})
+	}
+}

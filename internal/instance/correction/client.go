@@ -1,0 +1,126 @@
+package correction
+
+import (
+	"cmp"
+	"context"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+)
+
+// Path is where an instance takes a Request.
+const Path = "/kolk/api/v1/corrections"
+
+// The operations.
+const (
+	Set   = "set"
+	Erase = "erase"
+)
+
+// Any is the Request.Expect that fits all entries.
+const Any = "any"
+
+// Request asks for a correction, or for its plan.
+type Request struct {
+	ID          string // the same in each attempt
+	Application string // may be empty
+	Op, Store   string
+	Key, Value  []byte    // as the user has typed them
+	Window      time.Time // the start of one window or session; may be zero
+	Partition   *int32
+	Expect      string // a Plan.Digest, Any, or empty
+	Reason      string
+	Execute     bool
+}
+
+// Plan is the response to a Request.
+type Plan struct {
+	Op         string         `json:"op"`
+	Store      string         `json:"store"`
+	Task       string         `json:"task"`
+	Owner      string         `json:"owner,omitzero"` // URL of the instance to ask instead
+	Value      jsontext.Value `json:"value,omitzero"`
+	Entries    int            `json:"entries"`    // that the key has before the correction
+	Before     []text.Row     `json:"before"`     // the first of them
+	Digest     string         `json:"digest"`     // of all of them
+	Downstream []string       `json:"downstream"` // stores and topics that get the update
+	Warnings   []string       `json:"warnings"`
+	Remains    []Remainder    `json:"remains,omitzero"`
+	IsWritten  bool           `json:"written"`
+	// Conflict says why the correction needs to be confirmed with Digest.
+	Conflict string `json:"conflict,omitzero"`
+}
+
+// ErrUnsupported means that an instance has no route for corrections.
+var ErrUnsupported = errors.New("takes no corrections; run it with this release of kolk and with KOLK_HTTP_WRITE_TOKEN")
+
+// ErrUnconfirmed means that an attempt had no clear result, and no later one succeeded.
+var ErrUnconfirmed = errors.New("the owner has not confirmed")
+
+// Send sends a request to the owner of its key, which any instance names. It tries again while
+// tasks move or commits fail, until ctx ends.
+func Send(ctx context.Context, c *serve.Client, instances func() ([]string, error), r Request) (Plan, error) {
+	body, err := json.Marshal(r, jsontext.AllowInvalidUTF8(true))
+	if err != nil {
+		return Plan{}, err
+	}
+	var temporary error
+	for {
+		urls, err := instances()
+		if err != nil && temporary == nil {
+			return Plan{}, err
+		}
+		unsupported := 0
+		for _, url := range urls {
+			p, err := post(ctx, c, url, body)
+			if errors.Is(err, ErrUnsupported) && unsupported < len(urls)-1 {
+				unsupported++
+				continue
+			}
+			if p.Owner != "" {
+				if p, err = post(ctx, c, p.Owner, body); p.Owner != "" {
+					err = errors.New("the task is moving")
+				}
+			}
+			status, ok := errors.AsType[*serve.StatusError](err)
+			if err == nil || errors.Is(err, ErrUnsupported) || ok && status.Status < http.StatusBadGateway {
+				if err != nil && temporary != nil {
+					err = fmt.Errorf("%w: %w", ErrUnconfirmed, err)
+				}
+				return p, err
+			}
+			if ctx.Err() == nil {
+				temporary = err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return Plan{}, fmt.Errorf("%w: %w", ErrUnconfirmed, cmp.Or(temporary, context.Cause(ctx)))
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}
+
+func post(ctx context.Context, c *serve.Client, url string, body []byte) (p Plan, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	resp, err := c.Write(ctx, url, Path, body)
+	if err == nil {
+		defer resp.Body.Close()
+		if resp.Header.Get("Content-Type") == planType { // else a handler of the user has answered
+			err = json.UnmarshalRead(resp.Body, &p)
+			return p, err
+		}
+	}
+	s, ok := errors.AsType[*serve.StatusError](err)
+	if err == nil || ok && (s.Status == http.StatusNotFound || s.Status == http.StatusMethodNotAllowed) {
+		return p, fmt.Errorf("the instance at %s %w", url, ErrUnsupported)
+	}
+	return p, err
+}

@@ -1,0 +1,141 @@
+package correction
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// Remainder is a place that may keep the data of an erased key.
+type Remainder struct {
+	Place string `json:"place"`
+	Until string `json:"until"`
+}
+
+// describe completes the plan.
+func (x *correction) describe() {
+	p := &x.plan
+	p.Entries, p.Digest = len(x.found), x.digest()
+	for _, f := range x.found[:min(len(x.found), 20)] {
+		if x.store.Decl.Kind == "versioned" {
+			f.At = f.Lo
+		}
+		row, _ := x.store.Row(x.store.Join(f.Key, f.Lo, f.Hi), f.Value, f.At) // raw if it cannot be decoded
+		p.Before = append(p.Before, row)
+	}
+	if x.Op == Set {
+		p.Value, _ = x.store.Value.JSON(x.value)
+	} else {
+		p.Remains = x.remains()
+	}
+	warn := func(applies bool, text string) {
+		if applies {
+			p.Warnings = append(p.Warnings, text)
+		}
+	}
+	table, isTable := x.sub.Tables[x.Store]
+	reached := reach(x.in.Cluster().Graph, table.Node)
+	var streamFed []string
+	p.Downstream, streamFed = x.downstream(reached)
+	warn(!isTable, "a processor writes this store: it is not told of the correction, and nothing is sent downstream")
+	warn(table.IsDerived, "these rows are computed from another table, whose next update replaces the correction or "+
+		"builds on it; if that table is wrong too, correct only that one")
+	warn(isTable && x.store.IsWindowed(), "Final does not send a closed window again: correct its result where it went")
+	warn(len(streamFed) > 0, "a stream of updates feeds "+strings.Join(streamFed, ", ")+", where the correction is "+
+		"at most one more event, and earlier events stay")
+	warn(slices.ContainsFunc(x.sub.Nodes, func(n *engine.Node) bool { return slices.Contains(n.Lookups, x.Store) }),
+		"if a stream is joined with this table, its earlier records are not joined again")
+	warn(x.IsAtLeastOnce && len(p.Downstream) > 0, "at-least-once, a failed commit can send the update twice")
+}
+
+// reach returns the nodes that get the updates of a node, also through topics.
+func reach(g *engine.Graph, from *engine.Node) map[*engine.Node]bool {
+	nodes, topics := map[*engine.Node]bool{from: true}, make(map[string]bool)
+	for before := 0; before < len(nodes); {
+		before = len(nodes)
+		for _, sub := range g.Subs {
+			for _, in := range sub.Inputs {
+				if topics[in.Full("")] {
+					nodes[in.Node] = true
+				}
+			}
+			for _, n := range sub.Nodes {
+				if slices.ContainsFunc(n.Parents, func(p *engine.Node) bool { return nodes[p] }) {
+					nodes[n] = true
+				}
+			}
+			for _, out := range sub.Outputs {
+				topics[out.Full("")] = topics[out.Full("")] || nodes[out.Node]
+			}
+		}
+	}
+	return nodes
+}
+
+// downstream returns the stores and the user's topics that updates reach, and those of the stores
+// that take them as events.
+func (x *correction) downstream(nodes map[*engine.Node]bool) (all, streamFed []string) {
+	for _, sub := range x.in.Cluster().Graph.Subs {
+		for _, d := range sub.Stores {
+			isReached := slices.ContainsFunc(sub.Nodes, func(n *engine.Node) bool {
+				return nodes[n] && (n.WrittenStore == d.Name || slices.Contains(n.Stores, d.Name))
+			})
+			if isReached && d.Name != x.Store && !d.Derived {
+				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived {
+					streamFed = append(streamFed, "store "+d.Name)
+				}
+			}
+		}
+		for _, out := range sub.Outputs {
+			if nodes[out.Node] && !out.Repartition {
+				all = append(all, "topic "+out.Name)
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), streamFed
+}
+
+// remains lists all that may have the data. Keys change along a topology, so nothing is left out.
+func (x *correction) remains() (all []Remainder) {
+	c := x.in.Cluster()
+	add := func(what string, names []string, until string) {
+		if slices.Sort(names); len(names) > 0 {
+			all = append(all, Remainder{what + " " + strings.Join(slices.Compact(names), ", "), until})
+		}
+	}
+	var stores, inputs, outputs, internal []string
+	for _, sub := range c.Resolved().Subs {
+		for _, d := range sub.Stores {
+			if d.Name != x.Store {
+				stores = append(stores, d.Name)
+			}
+		}
+		for _, in := range sub.Inputs {
+			if in.Repartition {
+				internal = append(internal, in.Full(c.Application))
+			} else if !in.IsInternal() {
+				inputs = append(inputs, in.Name)
+			}
+		}
+		for _, out := range sub.Outputs {
+			if !out.Repartition {
+				outputs = append(outputs, out.Name)
+			}
+		}
+	}
+	for _, g := range c.Graph.Globals {
+		stores, inputs = append(stores, g.Store.Name), append(inputs, g.Topic)
+	}
+	add("other stores:", stores, "the key is erased there too, or expires")
+	add("inputs:", inputs, "their retention ends; new records, or a reset, bring the key back")
+	add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
+	add("repartition topics:", internal, "kolk deletes the processed records")
+	add("changelog:", []string{x.store.Changelog}, "it is compacted; max.compaction.lag.ms bounds that")
+	add("a hash of the key:", []string{control.Topic(c.Application)}, "the topic is deleted")
+	return append(all,
+		Remainder{"state directories, also of standbys", "their files are compacted, or you delete them"},
+		Remainder{"dead letters, savepoints, dual runs, errors in logs and in the failures topic", "you delete them"})
+}

@@ -1,0 +1,59 @@
+// Package correction sets and erases the entries of a key through the task that owns them, and
+// keeps a journal of this in the control topic.
+package correction
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json/v2"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+)
+
+const journalPrefix = "journal/"
+
+// Entry is a correction in the journal. It has no value, and only a hash of the key, so that what
+// is erased does not live on here.
+type Entry struct {
+	ID        string           `json:"id"`
+	Time      time.Time        `json:"time"`
+	Op        string           `json:"op"` // set or erase
+	Store     string           `json:"store"`
+	Partition int32            `json:"partition"`
+	KeyHash   string           `json:"key_hash"`
+	Window    time.Time        `json:"window,omitzero"` // its start, if only one was corrected
+	Rows      int              `json:"rows"`
+	Offsets   map[string]int64 `json:"offsets"` // of the next records of the task's inputs
+	Reason    string           `json:"reason,omitzero"`
+}
+
+func keyHash(id string, key []byte) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256(append([]byte(id), key...)))
+}
+
+// Concerns reports whether the correction was of an encoded key, which has no window.
+func (e Entry) Concerns(store string, key []byte) bool {
+	return e.Store == store && e.KeyHash == keyHash(e.ID, key)
+}
+
+// Journal returns the corrections of an application, the oldest first.
+func Journal(ctx context.Context, cluster interface{ Control() control.Conn }) ([]Entry, error) {
+	found, err := control.Read(ctx, cluster.Control(), journalPrefix)
+	if err != nil {
+		return nil, fmt.Errorf("read the journal of corrections: %w", err)
+	}
+	all := make([]Entry, len(found))
+	byOffset := func(a, b control.Entry) int { return cmp.Compare(a.Offset, b.Offset) }
+	for i, record := range slices.SortedFunc(maps.Values(found), byOffset) {
+		if err := json.Unmarshal(record.Value, &all[i]); err != nil {
+			return nil, fmt.Errorf("read the journal of corrections, offset %d of %s: %w", record.Offset,
+				control.Topic(cluster.Control().Application), err)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,189 @@
+package correction
+
+import (
+	"bytes"
+	"context"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+const planType = "application/vnd.kolk.plan+json"
+
+// Server makes the corrections of an instance.
+type Server struct {
+	Instance      func() *instance.Instance // returns nil unless it runs
+	View          func(*state.Decl) state.View
+	IsAtLeastOnce bool
+	Log           *slog.Logger
+
+	// turn lets one correction run at a time, so that each finds the one before in the journal.
+	turn chan struct{}
+}
+
+// Route returns the route of the server.
+func (s Server) Route() serve.Route {
+	s.turn = make(chan struct{}, 1)
+	return serve.Route{Pattern: "POST " + Path, Handler: http.HandlerFunc(s.handle), Added: true, Writes: true}
+}
+
+// invalid is a mistake in a request.
+type invalid struct{ error }
+
+func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
+	x := &correction{Server: s, in: s.Instance()}
+	err := json.UnmarshalRead(http.MaxBytesReader(w, r.Body, 16<<20), &x.Request, json.RejectUnknownMembers(true))
+	if err != nil {
+		err = invalid{err}
+	} else {
+		err = x.run(r.Context())
+	}
+	temporary := []error{state.ErrMoved, state.ErrRestoring, state.ErrUnreachable, worker.ErrTryAgain}
+	switch {
+	case err == nil:
+		w.Header().Set("Content-Type", planType)
+		_ = json.MarshalWrite(w, x.plan, jsontext.AllowInvalidUTF8(true)) // the client asks again
+	case engine.IsOutage(err) || slices.ContainsFunc(temporary, func(e error) bool { return errors.Is(err, e) }):
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case errors.As(err, new(invalid)):
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	default:
+		http.Error(w, err.Error(), http.StatusConflict)
+	}
+}
+
+func (x *correction) run(ctx context.Context) error {
+	if x.in == nil {
+		return state.ErrRestoring
+	}
+	if err := x.parse(ctx); err != nil {
+		return err
+	}
+	if err := x.locate(ctx); err != nil {
+		return err
+	}
+	x.plan.Task = x.sub.TaskID(x.partition)
+	task := x.in.TaskAt(x.sub, x.partition)
+	if task == nil {
+		owner, ok := x.in.Owner(x.sub, x.partition)
+		if !ok || owner.IsHere {
+			return state.ErrMoved
+		}
+		if x.plan.Owner = owner.URL; owner.URL == "" {
+			return fmt.Errorf("task %s is on instance %s, which has no URL; give its address with --instance", x.plan.Task,
+				owner.Process)
+		}
+		return nil
+	}
+	// Once the task answers, no earlier owner can add to the journal.
+	found, err := x.look(func(q *state.Question, visit visitor) error { return task.Ask(ctx, x.slot, q, visit) })
+	if err != nil {
+		return err
+	}
+	x.found = found
+	if !x.Execute {
+		x.describe()
+		_, err := x.targets(0)
+		return err
+	}
+	return x.write(ctx, task)
+}
+
+func (x *correction) write(ctx context.Context, task *worker.Task) error {
+	select {
+	case x.turn <- struct{}{}:
+		defer func() { <-x.turn }()
+	case <-ctx.Done():
+		return worker.ErrTryAgain
+	}
+	journal, err := openJournal(ctx, x.in.Cluster())
+	if err != nil {
+		if cluster.IsDenied(err) || errors.As(err, new(*changelog.TopicError)) {
+			return err
+		}
+		return fmt.Errorf("%w: %w", worker.ErrTryAgain, err)
+	}
+	e := Entry{ID: x.ID, Time: time.Now().UTC(), Op: x.Op, Store: x.Store, Partition: x.partition,
+		KeyHash: keyHash(x.ID, x.key), Window: x.Window, Reason: x.Reason}
+	var earlier Entry
+	for _, j := range journal {
+		if j.ID == e.ID && !x.IsAtLeastOnce { // only the response was lost
+			x.plan.IsWritten = true
+			return nil
+		}
+		if j.Op == e.Op && j.Partition == e.Partition && j.Window.Equal(e.Window) && j.Concerns(e.Store, x.key) {
+			earlier = j
+		}
+	}
+	err = task.Correct(ctx, func(offsets map[string]int64) (c worker.Correction, err error) {
+		x.found, err = x.look(func(q *state.Question, visit visitor) error {
+			return state.Ask(task.Stores()[x.slot], q, task.CommittedTime(), visit)
+		})
+		if err != nil || !x.mayWrite(earlier, offsets) {
+			return c, err
+		}
+		c = worker.Correction{Slot: x.slot, Value: x.value, JournalKey: []byte(journalPrefix + e.ID)}
+		if c.Entries, err = x.targets(max(0, task.StreamTime())); err == nil {
+			e.Rows, e.Offsets = len(c.Entries), offsets
+			c.JournalValue, err = json.Marshal(e)
+		}
+		return c, err
+	})
+	x.describe()
+	if x.plan.IsWritten = err == nil && e.Rows > 0; x.plan.IsWritten {
+		x.Log.Warn("state was corrected", "op", e.Op, "store", e.Store, "task", x.plan.Task, "entries", e.Rows,
+			"id", e.ID, "reason", e.Reason)
+	}
+	return err
+}
+
+// mayWrite keeps a command that is run again from undoing the records since its first run. earlier
+// is the last correction that may have been that run, if there is one.
+func (x *correction) mayWrite(earlier Entry, offsets map[string]int64) bool {
+	switch {
+	case x.Op == Erase && len(x.found) == 0:
+	case x.Expect == x.digest() || x.Expect == Any && earlier.ID != x.ID:
+		return true
+	case x.Op == Set && earlier.ID != "" && len(x.found) == 1 && bytes.Equal(x.found[0].Value, x.value):
+	case x.Expect != "" && x.Expect != Any:
+		x.plan.Conflict = "the key has changed since --expect was printed"
+	case earlier.ID != "" && !maps.Equal(earlier.Offsets, offsets):
+		x.plan.Conflict = fmt.Sprintf("the key was corrected at %s already, and this would undo the records since then",
+			earlier.Time.Format(time.RFC3339))
+	default:
+		return true
+	}
+	return false
+}
+
+// openJournal reads the journal, and makes sure that it can be written: a record that the brokers
+// refuse in a transaction would end the instance.
+func openJournal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
+	if _, err := control.Create(ctx, c.Client, c.Control()); err != nil {
+		return nil, err
+	}
+	log := control.NewLog(c.Client, c.Control())
+	defer log.Close()
+	if err := log.Retry(ctx); err != nil {
+		return nil, err
+	}
+	if err := log.Put(ctx, map[string]any{journalPrefix: nil}); err != nil {
+		return nil, err
+	}
+	return Journal(ctx, c)
+}

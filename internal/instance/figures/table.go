@@ -1,0 +1,321 @@
+package figures
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/metrics"
+)
+
+// metric is a row of the table: a metric without series, and the function that adds them.
+type metric struct {
+	metrics.Family
+	read func(*view)
+}
+
+// view is the recorder while a snapshot is taken. Its lock is held.
+type view struct {
+	*Recorder
+	tasks   map[string]*task
+	globals []report.GlobalState
+	app     App
+	now     time.Time
+	add     func(metrics.Series)
+	// taskStarted is task.started of the task that is being visited; zero if there is none.
+	taskStarted time.Time
+}
+
+// set adds a series.
+func (v *view) set(value float64, labels ...string) {
+	v.add(metrics.Series{Values: labels, Value: value, Started: v.taskStarted})
+}
+
+// allTasks visits the tasks. Series that are set meanwhile belong to the visited one.
+func (v *view) allTasks(visit func(*task)) {
+	for _, t := range v.tasks {
+		v.taskStarted = t.started
+		visit(t)
+	}
+	v.taskStarted = time.Time{}
+}
+
+// table has all metrics, by name. Labels must not change when somebody edits a topology, so no
+// label has the number of a sub-topology, or the id of a task, which begins with it. No label has a
+// key.
+var table = []metric{
+	histogram("kolk_checkpoint_duration_seconds", "Time to write the committed changes of a task to its local stores.",
+		func(v *view) { v.distributions(v.checkpoints) }, "result"),
+	histogram("kolk_commit_duration_seconds", "Time to commit offsets, state and output together.",
+		func(v *view) { v.distributions(v.commits) }, "result"),
+	counter("kolk_dead_letters_total", "Records that an operator has sent to a topic for dead letters.",
+		func(v *view) {
+			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.DeadLetters), w.Node.Name, p) })
+		}, "operator", "partition"),
+	counter("kolk_dropped_records_total", "Records that an operator has dropped.",
+		(*view).dropped, "operator", "partition", "reason"),
+	gauge("kolk_input_hottest_key_ratio",
+		"Part of a task's recent records that have the most frequent key of the input, from 0 to 1.",
+		(*view).hottestKeys, "topic", "partition"),
+	gauge("kolk_input_lag_records",
+		"Offsets between the last processed record and the end of the input at the last fetch.",
+		func(v *view) {
+			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Lag), in.Topic, p) })
+		}, "topic", "partition"),
+	gauge("kolk_input_lag_seconds",
+		"Age of the last processed record by its event time, or 0 if the input is read to its end.",
+		func(v *view) {
+			v.eachInput(func(in report.Input, p string) { v.set(v.lag(in).Seconds(), in.Topic, p) })
+		}, "topic", "partition"),
+	counter("kolk_input_records_total", "Records that were taken from an input.",
+		func(v *view) {
+			v.eachInput(func(in report.Input, p string) { v.set(float64(in.Records), in.Topic, p) })
+		}, "topic", "partition"),
+	counter("kolk_join_misses_total", "Records for which a join has found nothing.",
+		func(v *view) {
+			v.eachTask(func(t *task, p string) {
+				for _, m := range t.Misses {
+					v.set(float64(m.Count), m.Node, p, m.Cause)
+				}
+			})
+		}, "operator", "partition", "cause"),
+	gauge("kolk_notices", "Problems that somebody should look at.",
+		func(v *view) { v.set(float64(v.app.Notices)) }),
+	counter("kolk_operator_busy_seconds_total",
+		"Time that an operator has worked, estimated from a sample of its records.",
+		func(v *view) {
+			v.eachOperator(func(w engine.NodeStats, p string) { v.set(w.Busy.Seconds(), w.Node.Name, p) })
+		}, "operator", "partition"),
+	counter("kolk_operator_records_total", "Records that an operator has taken in.",
+		func(v *view) {
+			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.Records), w.Node.Name, p) })
+		}, "operator", "partition"),
+	gauge("kolk_paused", "1 while a pause keeps the application from reading its inputs, else 0.",
+		func(v *view) {
+			if v.app.IsPaused {
+				v.set(1)
+			} else {
+				v.set(0)
+			}
+		}),
+	gauge("kolk_planned_moves", "Tasks that move to this instance when their warm-ups have caught up.",
+		func(v *view) { v.set(float64(v.app.PlannedMoves)) }),
+	counter("kolk_rebalances_total", "Assignments of tasks by the consumer group.",
+		func(v *view) {
+			for cause, n := range v.rebalances {
+				v.set(float64(n), cause)
+			}
+		}, "cause"),
+	gauge("kolk_restore_completed_ratio", "Part of the restore of a store that is done, from 0 to 1.",
+		func(v *view) {
+			v.eachRestore(func(s changelog.State, store, p string) { v.set(s.Share, store, p) })
+		}, "store", "partition"),
+	gauge("kolk_restore_duration_seconds", "Time that the restore of a store has taken, or has taken so far.",
+		func(v *view) {
+			v.eachRestore(func(s changelog.State, store, p string) { v.set(s.Took.Seconds(), store, p) })
+		}, "store", "partition"),
+	gauge("kolk_restore_left_seconds",
+		"Estimated time until all tasks of the instance are restored, or 0 if they are or if there is no estimate.",
+		func(v *view) { v.set(v.app.RestoreLeft.Seconds()) }),
+	counter("kolk_restore_records_total", "Records that were restored to a store.",
+		func(v *view) {
+			v.eachRestore(func(s changelog.State, store, p string) { v.set(float64(s.Records), store, p) })
+		}, "store", "partition"),
+	gauge("kolk_restore_remaining_records", "Offsets that the restore of a store has yet to read.",
+		func(v *view) {
+			v.eachRestore(func(s changelog.State, store, p string) { v.set(float64(max(0, s.End-s.Position)), store, p) })
+		}, "store", "partition"),
+	gauge("kolk_standby_lag_records", "Changelog offsets that the standbys or warm-ups here have yet to read.",
+		(*view).standbyLag, "kind"),
+	gauge("kolk_standby_lag_seconds", "Largest age of a standby or warm-up here, without those in their first load.",
+		(*view).standbyAge, "kind"),
+	gauge("kolk_standbys", "Standbys and warm-ups on this instance.",
+		(*view).countStandbys, "kind", "state"),
+	gauge("kolk_standbys_missing", "Standbys of this instance's tasks for which the group has no instance.",
+		func(v *view) { v.set(float64(v.app.MissingStandbys)) }),
+	gauge("kolk_state", "1 for the state that the application is in, and 0 for all others.",
+		(*view).states, "state"),
+	gauge("kolk_store_bytes", "Size of the keys and values in a store at the last commit.",
+		func(v *view) {
+			v.eachStore(func(store, p string, _, bytes int64) { v.set(float64(bytes), store, p) })
+		}, "store", "partition"),
+	gauge("kolk_store_entries", "Entries in a store at the last commit.",
+		func(v *view) {
+			v.eachStore(func(store, p string, entries, _ int64) { v.set(float64(entries), store, p) })
+		}, "store", "partition"),
+	counter("kolk_store_expired_entries_total", "Entries that a store has removed for their age.",
+		func(v *view) {
+			v.eachTask(func(t *task, p string) {
+				for slot, n := range t.Expired {
+					v.set(float64(n), t.Stores[slot].Name, p)
+				}
+			})
+		}, "store", "partition"),
+	gauge("kolk_store_largest_entry_bytes",
+		"Size of the largest entry that was written in the last ten minutes, or 0 if it has less than a kilobyte.",
+		(*view).largestEntries, "store", "partition"),
+	gauge("kolk_tasks", "Tasks of this instance.",
+		(*view).countTasks, "state"),
+}
+
+func gauge(name, help string, read func(*view), labels ...string) metric {
+	return metric{metrics.Family{Name: name, Help: help, Kind: metrics.Gauge, Unit: unitOf(name), Labels: labels}, read}
+}
+
+func counter(name, help string, read func(*view), labels ...string) metric {
+	m := gauge(name, help, read, labels...)
+	m.Kind = metrics.Counter
+	return m
+}
+
+func histogram(name, help string, read func(*view), labels ...string) metric {
+	m := gauge(name, help, read, labels...)
+	m.Kind = metrics.Histogram
+	return m
+}
+
+// unitOf returns the unit with which a name ends; empty if there is none.
+func unitOf(name string) metrics.Unit {
+	name = strings.TrimSuffix(name, "_total")
+	for _, unit := range []metrics.Unit{metrics.Seconds, metrics.Bytes} {
+		if strings.HasSuffix(name, "_"+string(unit)) {
+			return unit
+		}
+	}
+	return ""
+}
+
+func (v *view) dropped() {
+	v.eachOperator(func(w engine.NodeStats, p string) {
+		for reason, n := range w.Dropped {
+			v.set(float64(n), w.Node.Name, p, reason)
+		}
+	})
+	for _, g := range v.globals {
+		for reason, n := range g.Dropped {
+			v.set(float64(n), g.Table.Node.Name, "", reason)
+		}
+	}
+}
+
+// lag returns the age of the last processed record. It is zero at the end of the input: then
+// nothing waits, however old the record is.
+func (v *view) lag(in report.Input) time.Duration {
+	if in.Lag == 0 || in.Time.IsZero() {
+		return 0
+	}
+	return max(0, v.now.Sub(in.Time))
+}
+
+// states adds a series for each state of kolk.State.
+func (v *view) states() {
+	for _, state := range []string{"created", "joining", "restoring", "running", "stopping", "stopped", "failed"} {
+		value := 0.0
+		if state == v.app.State {
+			value = 1
+		}
+		v.set(value, state)
+	}
+}
+
+func (v *view) countTasks() {
+	count := make(map[report.TaskState]int)
+	for _, t := range v.tasks {
+		count[t.state]++
+	}
+	v.set(float64(count[report.TaskRestoring]), "restoring")
+	v.set(float64(count[report.TaskRunning]), "running")
+}
+
+func (v *view) distributions(by map[string]*durations) {
+	for result, d := range by {
+		v.add(metrics.Series{Values: []string{result}, Distribution: d.distribution()})
+	}
+}
+
+// eachTask visits the tasks that run or have run.
+func (v *view) eachTask(visit func(t *task, partition string)) {
+	v.allTasks(func(t *task) {
+		if t.ID != "" {
+			visit(t, partition(t.Partition))
+		}
+	})
+}
+
+func (v *view) hottestKeys() {
+	v.eachTask(func(t *task, p string) {
+		for _, in := range t.Inputs {
+			share := 0.0
+			for _, k := range t.HotKeys {
+				if k.Topic == in.Topic {
+					share = max(share, k.Share)
+				}
+			}
+			v.set(share, in.Topic, p)
+		}
+	})
+}
+
+func (v *view) largestEntries() {
+	v.eachTask(func(t *task, p string) {
+		for _, s := range t.Stores {
+			size := int64(0)
+			for _, e := range t.LargeEntries {
+				if e.Store == s.Name {
+					size = max(size, e.Bytes)
+				}
+			}
+			v.set(float64(size), s.Name, p)
+		}
+	})
+}
+
+func (v *view) eachInput(visit func(in report.Input, partition string)) {
+	v.eachTask(func(t *task, p string) {
+		for _, in := range t.Inputs {
+			visit(in, p)
+		}
+	})
+}
+
+func (v *view) eachOperator(visit func(w engine.NodeStats, partition string)) {
+	v.eachTask(func(t *task, p string) {
+		for _, w := range t.Nodes {
+			visit(w, p)
+		}
+	})
+}
+
+// eachStore visits the stores of tasks, and those of global tables. The latter have no partition:
+// each instance has the whole table.
+func (v *view) eachStore(visit func(store, partition string, entries, bytes int64)) {
+	v.eachTask(func(t *task, p string) {
+		for _, s := range t.Stores {
+			visit(s.Name, p, s.Entries, s.Bytes)
+		}
+	})
+	for _, g := range v.globals {
+		visit(g.Store.Name, "", g.Store.Entries, g.Store.Bytes)
+	}
+}
+
+// eachRestore visits the restores of tasks, and the copies of global tables. Some may not have
+// begun yet.
+func (v *view) eachRestore(visit func(s changelog.State, store, partition string)) {
+	all := func(restores []report.Restore) {
+		for i, s := range report.States(restores) {
+			visit(s, restores[i].Store, partition(s.Partition))
+		}
+	}
+	v.allTasks(func(t *task) { all(t.restores) })
+	for _, g := range v.globals {
+		all(g.Copies)
+	}
+}
+
+func sortSeries(all []metrics.Series) {
+	slices.SortFunc(all, func(a, b metrics.Series) int { return slices.Compare(a.Values, b.Values) })
+}

@@ -1,0 +1,38 @@
+// Package host lets the verbs reach the inside of a kolk.App, which users cannot.
+package host
+
+import (
+	"context"
+
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/figures"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+)
+
+// Inside is what an App shares with other packages of kolk.
+type Inside struct {
+	// Settings returns the checked configuration, with its defaults.
+	Settings func() instance.Config
+	// Instance returns nil unless the App runs.
+	Instance func() *instance.Instance
+	// Work returns the counts of the tasks.
+	Work func() figures.Work
+	// Mount adds routes to the built-in server and to App.Handler, before either is made.
+	Mount func(...serve.Route)
+	// Beside has functions that run as long as Run does, a drain included.
+	Beside []func(context.Context)
+}
+
+// Field is embedded in kolk.App, under an unexported alias. The pointer is set by Set.
+type Field struct{ inside *Inside }
+
+func (f *Field) field() *Field { return f }
+
+// App is a *kolk.App.
+type App interface{ field() *Field }
+
+// Set is called by kolk.New.
+func Set(a App, in *Inside) { a.field().inside = in }
+
+// Of returns the inside of an App.
+func Of(a App) *Inside { return a.field().inside }

@@ -1,0 +1,243 @@
+package pause
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var (
+	// ErrOldMember means that a member of the group would ignore a pause.
+	ErrOldMember = errors.New("release 96d1b14 or older, which knows no pause")
+	// ErrEnded means that a pause was resumed or replaced, or that its lease has expired.
+	ErrEnded = errors.New("the pause has ended")
+)
+
+// Client pauses and resumes an application. It is safe for concurrent use.
+type Client struct {
+	conn   control.Conn
+	client *kgo.Client
+	admin  *kadm.Client
+	log    *control.Log
+}
+
+// Open returns a client that has sent no request yet.
+func Open(c control.Conn) (*Client, error) {
+	client, err := kgo.NewClient(c.Options...)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{c, client, kadm.NewClient(client), control.NewLog(client, c, prefixes...)}, nil
+}
+
+// Close closes the connections. Pauses stay.
+func (c *Client) Close() {
+	c.log.Close()
+	c.client.Close()
+}
+
+// List returns the pauses, without leases that have expired by this machine's clock.
+func (c *Client) List(ctx context.Context) ([]Pause, error) {
+	err := c.log.Retry(ctx)
+	entries, _ := c.log.Entries()
+	return slices.DeleteFunc(parse(entries), func(p Pause) bool {
+		return p.Lease > 0 && time.Since(p.renewed.Time) > p.lease()
+	}), err
+}
+
+// Members returns the size of the group, or ErrOldMember.
+func (c *Client) Members(ctx context.Context) (n int, err error) {
+	err = retry(ctx, func() error {
+		n, err = members(ctx, c.admin, c.conn.Application)
+		return err
+	})
+	return n, err
+}
+
+// members sees no old member during a rebalance, in which brokers hide the subscriptions.
+func members(ctx context.Context, admin *kadm.Client, app string) (int, error) {
+	groups, err := admin.DescribeGroups(ctx, app)
+	if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return 0, fmt.Errorf("describe group %s: %w", app, err)
+	}
+	for _, m := range groups[app].Members {
+		if join, ok := m.Join.AsConsumer(); ok && len(join.UserData) > 0 && join.UserData[0] < 2 {
+			return 0, fmt.Errorf("member %q of group %s, on host %s, runs %w; upgrade or stop it", m.ClientID, app,
+				strings.TrimPrefix(m.ClientHost, "/"), ErrOldMember)
+		}
+	}
+	return len(groups[app].Members), nil
+}
+
+// retry calls f for up to two minutes while it fails for the moment. By then the brokers have ended
+// the transaction of a dead instance.
+func retry(ctx context.Context, f func() error) error {
+	for until := time.Now().Add(2 * time.Minute); ; {
+		err := f()
+		if err == nil || !cluster.IsTemporary(err) || time.Now().After(until) || !sleep(ctx, 20*time.Millisecond) {
+			return err
+		}
+	}
+}
+
+// Committed returns the offsets of the group. With kadm.RequireStable it waits for transactions.
+func (c *Client) Committed(ctx context.Context) (got kadm.OffsetResponses, err error) {
+	err = retry(ctx, func() error {
+		got, err = c.admin.FetchOffsets(ctx, c.conn.Application)
+		got.DeleteFunc(func(o kadm.OffsetResponse) bool { return cluster.IsGone(o.Err) || o.Err == nil && o.At < 0 })
+		return cmp.Or(err, got.Error())
+	})
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("read the committed offsets of group %s: %w", c.conn.Application, err)
+	}
+	return got, nil
+}
+
+// Prepare refuses old members, and creates the topic. It gives running instances the time to find a
+// new topic, so that they all stop at once.
+func (c *Client) Prepare(ctx context.Context) error {
+	n, err := c.Members(ctx)
+	if err != nil {
+		return err
+	}
+	return retry(ctx, func() error {
+		isNew, err := control.Create(ctx, c.client, c.conn)
+		if err != nil {
+			return err
+		}
+		if isNew && n > 0 {
+			sleep(ctx, discoverEvery+discoverEvery/4)
+		}
+		if err := c.log.Retry(ctx); err != nil || c.log.Exists() {
+			return err
+		}
+		return fmt.Errorf("find topic %s: %w", control.Topic(c.conn.Application), kerr.UnknownTopicOrPartition)
+	})
+}
+
+// Set stores a request in place of the one with this name. Call Prepare before.
+func (c *Client) Set(ctx context.Context, name string, r Request) (Pause, error) {
+	r.Version, r.ID, r.Since = version, rand.Text(), time.Now().UTC()
+	return Pause{Name: name, Request: r}, c.log.Put(ctx, map[string]any{pausePrefix + name: r})
+}
+
+// Remove ends the pause with this name, if there is one.
+func (c *Client) Remove(ctx context.Context, name string) error {
+	if err := c.log.Retry(ctx); err != nil {
+		return err
+	}
+	if entries, _ := c.log.Entries(); entries[pausePrefix+name].Value == nil {
+		return nil
+	}
+	return c.log.Put(ctx, (&Pause{Name: name}).tombstones())
+}
+
+// Held is a pause that holds.
+type Held struct {
+	Offsets   kadm.OffsetResponses
+	Unread    int64 // offsets that are left in the topics between sub-topologies; 0 if IsStopped
+	IsStopped bool  // no instance ran
+	Acks      []Ack
+}
+
+// latest returns a pause as the log has it now.
+func (c *Client) latest(p Pause) (Pause, error) {
+	entries, _ := c.log.Entries()
+	for _, now := range parse(entries) {
+		if now.ID == p.ID {
+			return now, nil
+		}
+	}
+	return p, fmt.Errorf("%w: it was resumed or replaced, or its lease has expired; try again", ErrEnded)
+}
+
+// Wait returns when a pause holds. If ctx ends before, the error says what the pause waits for.
+func (c *Client) Wait(ctx context.Context, p Pause) (h Held, err error) {
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = fmt.Errorf("the pause of %s does not hold yet: %s: %w", c.conn.Application,
+				cmp.Or(p.Waits, "no instance has answered; check whether they run, and their notices"), ctx.Err())
+		}
+	}()
+	for tick := time.After(0); ; {
+		_, changed := c.log.Entries()
+		if p, err = c.latest(p); err != nil {
+			return h, err
+		}
+		if p.Stage == Paused {
+			return c.held(ctx, p)
+		}
+		select {
+		case <-ctx.Done():
+			return h, ctx.Err()
+		case <-changed:
+		case <-tick:
+			if err := c.stopEmpty(ctx, p); err != nil {
+				return h, err
+			}
+			tick = time.After(time.Second)
+		}
+	}
+}
+
+// stopEmpty completes the pause of an empty group. A member that joins after the second look finds
+// the stage Stopping before it opens a task.
+func (c *Client) stopEmpty(ctx context.Context, p Pause) error {
+	for s := Stopping; s <= Paused; s++ {
+		n, err := c.Members(ctx)
+		if err != nil || n > 0 || len(p.At)+len(p.Others) > 0 && p.Stage < Stopping {
+			return err
+		}
+		if err := c.log.Put(ctx, map[string]any{p.key(s): note{ID: p.ID}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Client) held(ctx context.Context, p Pause) (h Held, err error) {
+	n := p.notes[Paused]
+	h = Held{Unread: n.Unread, IsStopped: n.Tasks == nil}
+	entries, _ := c.log.Entries()
+	for _, task := range n.Tasks {
+		ack, _ := ackOf(entries, task)
+		h.Acks = append(h.Acks, ack)
+	}
+	if _, err := c.Members(ctx); err != nil {
+		return h, err
+	}
+	h.Offsets, err = c.Committed(kadm.RequireStable(ctx))
+	return h, err
+}
+
+// Check returns nil if a pause has held since Wait returned h. Every transaction commits offsets
+// with its own number, so equal offsets prove that, whatever clocks and members have done.
+func (c *Client) Check(ctx context.Context, p Pause, h Held) error {
+	if err := c.log.Retry(ctx); err != nil {
+		return err
+	}
+	p, err := c.latest(p)
+	if err != nil {
+		return err
+	}
+	now, err := c.held(ctx, p)
+	for _, o := range append(now.Offsets.Sorted(), h.Offsets.Sorted()...) {
+		a, b := h.Offsets[o.Topic][o.Partition], now.Offsets[o.Topic][o.Partition]
+		if err == nil && (a.At != b.At || a.Metadata != b.Metadata) {
+			err = fmt.Errorf("%w: %s/%d was committed meanwhile; look at the notices of the instances, and try again",
+				ErrEnded, o.Topic, o.Partition)
+		}
+	}
+	return err
+}

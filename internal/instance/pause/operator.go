@@ -1,0 +1,136 @@
+package pause
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// ErrOffsets means that a pause cannot be at the offsets that were given.
+var ErrOffsets = errors.New("cannot pause at these offsets")
+
+const longestReason = 1000
+
+// Plan checks and completes an operator's request, and changes nothing. The graph may be empty.
+func (c *Client) Plan(ctx context.Context, g *engine.Graph, r Request) (Request, error) {
+	r.Holder, r.Reason = Operator, strings.ToValidUTF8(r.Reason, "?")
+	if len(r.Reason) > longestReason {
+		return r, fmt.Errorf("the reason has %d bytes; shorten it to %d", len(r.Reason), longestReason)
+	}
+	if err := c.mayPause(ctx, g); err != nil || r.At == nil {
+		return r, err
+	}
+	committed, err := c.Committed(ctx)
+	if err != nil {
+		return r, err
+	}
+	var topics []string
+	for topic := range committed { // without a graph, former inputs cannot be told from present ones
+		if len(g.Subs) == 0 && !engine.IsInternalName(c.conn.Application, topic) ||
+			len(g.Matching(c.conn.Application, topic)) > 0 {
+			topics = append(topics, topic)
+		}
+	}
+	for _, in := range inputsOf(g) {
+		if !in.IsInternal() {
+			topics = append(topics, in.Name)
+		}
+	}
+	if topics = slices.Compact(slices.Sorted(slices.Values(topics))); len(topics) == 0 {
+		return r, fmt.Errorf("%w: %s has read no topic yet; pause without offsets", ErrOffsets, c.conn.Application)
+	}
+	if r.Others, err = c.Ends(ctx, topics); err != nil {
+		return r, err
+	}
+	for topic, offsets := range r.At {
+		if r.Others[topic] == nil {
+			return r, fmt.Errorf("%w: no task reads topic %q; name one of %s", ErrOffsets, topic, strings.Join(topics, ", "))
+		}
+		count := len(r.Others[topic])
+		for partition, at := range offsets {
+			if _, ok := r.Others[topic][partition]; !ok || at < 0 || at == engine.NoLimit {
+				return r, fmt.Errorf("%w: there is no %s/%d@%d; partitions go from 0 to %d, and offsets begin at 0",
+					ErrOffsets, topic, partition, at, count-1)
+			}
+			delete(r.Others[topic], partition)
+		}
+	}
+	if err := passed(r.At, committed); err != nil {
+		return r, fmt.Errorf("%w; give later offsets, or pause without any", err)
+	}
+	return r, nil
+}
+
+func (c *Client) mayPause(ctx context.Context, g *engine.Graph) error {
+	app := c.conn.Application
+	if usesControlTopic(g, app) {
+		return fmt.Errorf("pauses are stored in topic %s, which the topology uses; give yours another name",
+			control.Topic(app))
+	}
+	if _, err := c.Members(ctx); err != nil {
+		return err
+	}
+	role, err := c.Role(ctx)
+	return cmp.Or(err, role.Retired(app))
+}
+
+// Ends returns the last stable offsets of at least one topic.
+func (c *Client) Ends(ctx context.Context, topics []string) (Offsets, error) {
+	ends := make(Offsets)
+	err := retry(ctx, func() error {
+		listed, err := c.admin.ListCommittedOffsets(ctx, topics...)
+		if err = cmp.Or(err, listed.Error()); err != nil {
+			return fmt.Errorf("look up the ends of %s: %w", strings.Join(topics, ", "), err)
+		}
+		listed.Each(func(o kadm.ListedOffset) { ends.Raise(o.Topic, o.Partition, o.Offset) })
+		return nil
+	})
+	return ends, err
+}
+
+func passed(at Offsets, committed kadm.OffsetResponses) error {
+	for _, o := range committed.Sorted() {
+		if limit, ok := at[o.Topic][o.Partition]; ok && o.At > limit {
+			return fmt.Errorf("%w: %s/%d has passed offset %d, and is at %d", ErrOffsets, o.Topic, o.Partition, limit, o.At)
+		}
+	}
+	return nil
+}
+
+// Store stores a request of Plan, unless the operator's pause does the same already.
+func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
+	if err := c.Prepare(ctx); err != nil {
+		return Pause{}, err
+	}
+	entries, _ := c.log.Entries()
+	for _, p := range parse(entries) {
+		isSame := len(r.At) > 0 && maps.EqualFunc(p.At, r.At, maps.Equal)
+		if p.Name == Operator && (isSame || r.At == nil && p.Stage >= Stopping) {
+			p.At = r.At // for Confirm
+			return p, nil
+		} else if p.Name == Operator {
+			r.Reason = cmp.Or(r.Reason, p.Reason)
+		}
+	}
+	return c.Set(ctx, Operator, r)
+}
+
+// Confirm is Wait for a result of Store. It fails if an input passed its offset before it stopped.
+func (c *Client) Confirm(ctx context.Context, p Pause) (Held, error) {
+	h, err := c.Wait(ctx, p)
+	if errors.Is(err, ErrOldMember) {
+		return h, fmt.Errorf("%w; the other members stay paused until resume", err)
+	}
+	if late := passed(p.At, h.Offsets); late != nil {
+		return h, fmt.Errorf("%w; the application is paused there until resume", late)
+	}
+	return h, err
+}

@@ -1,0 +1,227 @@
+// Package pause pauses an application through its control topic.
+//
+// A Client writes a request. Each instance has an Agent, which turns all requests into an Order for
+// its workers, and writes their acknowledgements. The agent that has the first task moves each
+// request from stage to stage. So a client needs no topology, and may die at any time.
+package pause
+
+import (
+	"encoding/json/v2"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// Operator is the holder of the pause of the verb and of App.Pause.
+const Operator = "operator"
+
+// Cutover is the name of the pause in which the real outputs change hands.
+const Cutover = "dualrun"
+
+// Stage says how far a pause has come.
+type Stage int
+
+// The stages, in their order.
+const (
+	None        Stage = iota
+	Approaching       // tasks work as usual, up to the offsets
+	Draining          // only what the application has sent to itself is processed
+	Stopping          // tasks commit for the last time
+	Paused            // every task has stopped
+)
+
+// String returns the name of the stage in lower case.
+func (s Stage) String() string {
+	return [...]string{"none", "approaching", "draining", "stopping", "paused"}[s]
+}
+
+// MarshalText returns String.
+func (s Stage) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
+// Offsets are numbers by topic, or store, and partition.
+type Offsets map[string]map[int32]int64
+
+// Raise sets a number unless it is higher already.
+func (o Offsets) Raise(topic string, partition int32, to int64) {
+	if o[topic] == nil {
+		o[topic] = make(map[int32]int64)
+	}
+	o[topic][partition] = max(o[topic][partition], to)
+}
+
+// Request is the value of the key "pause/<name>".
+type Request struct {
+	Holder string
+	Reason string `json:",omitzero"`
+	// At has the first offsets that are not processed. If it is nil, sources stop where they are, and
+	// the order by event time is kept. Otherwise the sources that it lacks stop at Others, or at once.
+	At     Offsets `json:",omitzero"`
+	Others Offsets `json:",omitzero"`
+	// Clocks has, by store, watermarks that tasks take once they are at the offsets.
+	Clocks  Offsets `json:",omitzero"`
+	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
+
+	// The client sets the rest.
+	Version int
+	ID      string
+	Since   time.Time
+	Lease   int64 `json:",omitzero"` // ms for which the request outlives its last renewal; 0 is for ever
+}
+
+const version = 1
+
+// note is the value of the keys "pause/<name>/<stage>", ".../lease" and ".../waits". Each stage has
+// its own key, so that a former coordinator cannot take a pause back.
+type note struct {
+	ID         string           // of the request
+	Watermarks map[string]int64 `json:",omitzero"` // draining: by task
+	Unread     int64            `json:",omitzero"` // paused
+	Tasks      []string         `json:",omitzero"` // paused: all that have acknowledged
+	Waits      string           `json:",omitzero"`
+}
+
+const (
+	pausePrefix = "pause/"
+	ackPrefix   = "ack/"
+	rolePrefix  = "role/"
+	leaseNote   = "lease"
+	waitsNote   = "waits"
+)
+
+var prefixes = []string{pausePrefix, ackPrefix, rolePrefix}
+
+// Pause is a request, and how far it has come.
+type Pause struct {
+	Name string
+	Request
+	Stage Stage
+	Waits string // what the stage has waited for lately; may be empty
+
+	notes   [Paused + 1]note
+	renewed control.Entry
+}
+
+func (p *Pause) key(note any) string { return fmt.Sprint(pausePrefix, p.Name, "/", note) }
+
+// tombstones returns what ends the pause. The key of the request sorts first.
+func (p *Pause) tombstones() map[string]any {
+	all := map[string]any{pausePrefix + p.Name: nil}
+	for _, n := range []any{Draining, Stopping, Paused, leaseNote, waitsNote} {
+		all[p.key(n)] = nil
+	}
+	return all
+}
+
+func (p *Pause) lease() time.Duration { return time.Duration(p.Lease) * time.Millisecond }
+
+// limit returns the first offset of an input that the request leaves unprocessed.
+func (r *Request) limit(topic string, partition int32, isSource bool) int64 {
+	if at, ok := r.At[topic][partition]; ok {
+		return at
+	}
+	if r.At != nil && isSource {
+		return r.Others[topic][partition]
+	}
+	return engine.NoLimit
+}
+
+// parse returns the pauses in the order of their names. A request that cannot be read stops all.
+func parse(entries map[string]control.Entry) (all []Pause) {
+	for key, e := range entries {
+		name, ok := strings.CutPrefix(key, pausePrefix)
+		if !ok || strings.Contains(name, "/") {
+			continue
+		}
+		p := Pause{Name: name, Stage: Approaching, renewed: e}
+		if json.Unmarshal(e.Value, &p.Request) != nil || p.Version != version {
+			p.Request = Request{Holder: name, Reason: "this release cannot read the request", NoDrain: true,
+				ID: fmt.Sprint(e.Offset), Since: e.Time}
+		}
+		if p.NoDrain {
+			p.Stage = Stopping
+		} else if p.At == nil {
+			p.Stage = Draining
+		}
+		read := func(name any) (n note, ok bool) {
+			ok = json.Unmarshal(entries[p.key(name)].Value, &n) == nil && n.ID == p.ID
+			return n, ok
+		}
+		for s := Draining; s <= Paused; s++ {
+			if n, ok := read(s); ok {
+				p.notes[s], p.Stage = n, max(p.Stage, s)
+			}
+		}
+		if _, ok := read(leaseNote); ok {
+			p.renewed = entries[p.key(leaseNote)]
+		}
+		if n, ok := read(waitsNote); ok && p.Stage < Paused {
+			p.Waits = n.Waits
+		}
+		all = append(all, p)
+	}
+	slices.SortFunc(all, func(a, b Pause) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// Order is what all pauses together ask of the tasks. It is never changed.
+type Order struct {
+	Pauses []Pause
+	Role   Role
+	// Epoch is equal in all instances that have read the same role, requests and stages.
+	Epoch      uint64
+	Stage      Stage // the latest
+	IsNow      bool  // a pause has no offsets
+	WantsAcks  bool
+	Watermarks map[string]int64 // by task
+}
+
+func orderOf(role Role, pauses []Pause) *Order {
+	o, h := &Order{Pauses: pauses, Role: role, Watermarks: make(map[string]int64)}, fnv.New64a()
+	for _, p := range pauses {
+		o.Stage, o.IsNow, o.WantsAcks = max(o.Stage, p.Stage), o.IsNow || p.At == nil, o.WantsAcks || p.Stage < Paused
+		maps.Copy(o.Watermarks, p.notes[Draining].Watermarks)
+		fmt.Fprintln(h, p.ID, p.Stage, p.notes[Draining].Watermarks)
+	}
+	fmt.Fprint(h, role.key)
+	o.Epoch = h.Sum64()
+	return o
+}
+
+// OwnsOutputs reports whether no other version of a dual run can be writing the real outputs.
+func (o *Order) OwnsOutputs() bool {
+	return o.Role.IsLive && !slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Name == Cutover })
+}
+
+// Limit returns the first offset of an input that is not processed, or engine.NoLimit.
+func (o *Order) Limit(topic string, partition int32, isSource bool) int64 {
+	limit := int64(engine.NoLimit)
+	for i := range o.Pauses {
+		limit = min(limit, o.Pauses[i].limit(topic, partition, isSource))
+	}
+	return limit
+}
+
+// Ack is the value of the key "ack/<task>": the task has done what it can under an order. From
+// Draining on, it has also committed that.
+type Ack struct {
+	Epoch     uint64 `json:",string"`
+	Process   string
+	Partition int32
+	Next      map[string]int64             // by input
+	IsBlocked bool                         `json:",omitzero"` // it has records that it cannot take
+	Time      int64                        // stream time
+	HeldBack  int64                        `json:",omitzero"` // ms, by the watermark
+	Clocks    map[string]engine.StoreClock `json:",omitzero"`
+	Between   []string                     `json:",omitzero"` // see engine.Graph.Between
+}
+
+func ackOf(entries map[string]control.Entry, task string) (a Ack, ok bool) {
+	ok = json.Unmarshal(entries[ackPrefix+task].Value, &a) == nil
+	return a, ok
+}

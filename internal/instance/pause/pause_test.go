@@ -1,0 +1,68 @@
+package pause
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+const records = `pause/operator {"Holder":"operator","At":{"in":{"0":7}},"Others":{"in":{"1":3}},"Version":1,"ID":"A"}
+pause/operator/draining {"ID":"A","Watermarks":{"1_0":99},"Later":true}
+pause/operator/paused {"ID":"former"}
+ack/0_0 {"Epoch":"18446744073709551615","Process":"p","Next":{"in":7}}
+role/9/a {"IsLive":true,"IsStarted":true}
+role/10/z {"IsStarted":true,"Heir":"first","HeirGeneration":3}
+role/10/a {"IsStarted":true,"Heir":"second","HeirGeneration":3}
+`
+
+func entriesOf(text string) map[string]control.Entry {
+	entries := make(map[string]control.Entry)
+	for i, line := range strings.Split(text, "\n") {
+		key, value, _ := strings.Cut(line, " ")
+		entries[key] = control.Entry{Value: []byte(value), Offset: int64(i)}
+	}
+	return entries
+}
+
+func orderIn(text string) *Order {
+	return orderOf(roleOf(entriesOf(text), false), parse(entriesOf(text)))
+}
+
+func TestRecordsKeepTheirMeaning(t *testing.T) {
+	o := orderIn(records)
+	limits := [...]int64{o.Limit("in", 0, true), o.Limit("in", 1, true), o.Limit("new", 0, true), o.Limit("mid", 0, false)}
+	if o.Stage != Draining || o.IsNow || o.Watermarks["1_0"] != 99 || limits != [...]int64{7, 3, 0, engine.NoLimit} {
+		t.Errorf("order %+v with limits %v", o, limits)
+	}
+	if o.Epoch != 0x6e459002f67d41c3 { // releases in one group must agree on it
+		t.Errorf("epoch %#x", o.Epoch)
+	}
+	if r := o.Role; r.IsLive || !r.IsStarted || r.Heir != "first" || r.HeirGeneration != 3 || r.Generation != 10 {
+		t.Errorf("role %+v", r)
+	}
+	if a, ok := ackOf(entriesOf(records), "0_0"); !ok || a.Epoch != 1<<64-1 || a.Process != "p" || a.Next["in"] != 7 {
+		t.Errorf("acknowledgement %+v", a)
+	}
+}
+
+func TestUnreadableRecordsStopTheApplication(t *testing.T) {
+	for _, value := range []string{`{"Version":2,"At":{}}`, "{", ""} {
+		if o := orderIn("pause/operator " + value); o.Stage != Stopping {
+			t.Errorf("%q: stage %v", value, o.Stage)
+		}
+	}
+	if r := orderIn(`role/1/a {"IsLive":true,"IsStarted":true,`).Role; r.IsLive || r.IsStarted {
+		t.Errorf("role %+v", r)
+	}
+}
+
+func FuzzInstancesAgreeOnTheOrder(f *testing.F) {
+	f.Add(records)
+	f.Fuzz(func(t *testing.T, text string) {
+		if a, b := orderIn(text), orderIn(text); a.Epoch != b.Epoch {
+			t.Errorf("%+v and %+v", a, b)
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package pause
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// Role says whether an application writes the real outputs. It is in the same partition as the
+// pauses, so no instance sees the end of a cut-over's pause before its new role.
+//
+// Each has a key "role/<generation>/<random>". The first record of the highest generation holds.
+type Role struct {
+	Generation int `json:"-"` // 0 if there is no record
+	IsLive     bool
+	IsStarted  bool   // the state is complete
+	Of         string `json:",omitzero"` // the application from which a dual run was started
+	// Heir is the only application that may become live, with its generation HeirGeneration.
+	Heir           string   `json:",omitzero"`
+	HeirGeneration int      `json:",omitzero"`
+	Pause          string   `json:",omitzero"` // id of the pause in which it has given up the outputs
+	Between        []string `json:",omitzero"` // the real outputs that it reads
+	// Starts has the offsets of outputs from which on both versions can be compared.
+	Starts Offsets `json:",omitzero"`
+	// Copied is the time of the savepoint from which a dual run was started.
+	Copied time.Time `json:",omitzero"`
+
+	key string
+}
+
+func roleOf(entries map[string]control.Entry, isDual bool) Role {
+	var r Role
+	for key, e := range entries {
+		var n int
+		if !strings.HasPrefix(key, rolePrefix) {
+			continue
+		}
+		fmt.Sscanf(key, rolePrefix+"%d/", &n)
+		if n > r.Generation || n == r.Generation && e.Offset < entries[r.key].Offset {
+			r.Generation, r.key = n, key
+		}
+	}
+	if r.Generation == 0 {
+		r.IsLive, r.IsStarted = !isDual, !isDual
+	} else if json.Unmarshal(entries[r.key].Value, &r) != nil {
+		r.IsLive, r.IsStarted = false, false
+	}
+	return r
+}
+
+// Role returns the present role.
+func (c *Client) Role(ctx context.Context) (Role, error) {
+	err := c.log.Retry(ctx)
+	entries, _ := c.log.Entries()
+	return roleOf(entries, engine.IsDual(c.conn.Application)), err
+}
+
+// SetRole replaces the role of a generation. It fails if another client has done so first.
+func (c *Client) SetRole(ctx context.Context, generation int, r Role) (Role, error) {
+	key := fmt.Sprint(rolePrefix, generation+1, "/", rand.Text()[:10])
+	if err := c.log.Put(ctx, map[string]any{key: r}); err != nil {
+		return r, err
+	}
+	entries, _ := c.log.Entries()
+	if r = roleOf(entries, engine.IsDual(c.conn.Application)); r.key != key {
+		return r, fmt.Errorf("another dualrun command has changed %s meanwhile; let it end, and run this one again",
+			c.conn.Application)
+	}
+	return r, nil
+}
+
+// ErrRetired means that an application has given the real outputs to another version.
+var ErrRetired = errors.New("was cut over to another version")
+
+// Retired returns ErrRetired with its remedy, or nil.
+func (r *Role) Retired(app string) error {
+	if r.Heir == "" {
+		return nil
+	}
+	return fmt.Errorf("%s %w; for the real outputs and the present state, give --application %s", app, ErrRetired, r.Heir)
+}
+
+// RoleIn reads the role of an application once.
+func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
+	log := control.NewLog(c.Client, c.Control(), rolePrefix)
+	defer log.Close()
+	err := log.Retry(ctx)
+	entries, _ := log.Entries()
+	return roleOf(entries, engine.IsDual(c.Application)), err
+}
+
+// RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
+// with which every dual run begins.
+func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
+	all, err := allOffsets(ctx, c)
+	return len(all) > 0 && !slices.ContainsFunc(all, isRestored), err
+}
+
+func allOffsets(ctx context.Context, c *cluster.Cluster) ([]engine.Committed, error) {
+	offsets, err := c.Offsets(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return offsets.All(ctx)
+}
+
+func isRestored(o engine.Committed) bool {
+	return o.Meta.Clocks[engine.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
+}
+
+// ReservesNames is set in programs that have the verb dualrun. There, a first start under the name
+// of a dual run has come too early. Other programs may have such a name by chance.
+var ReservesNames bool
+
+// IsDual is engine.IsDual, except for an application that has its name from an earlier release.
+func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
+	if !engine.IsDual(cfg.Application) {
+		return false, nil
+	}
+	cfg.IsReadOnly, cfg.Graph = true, new(engine.Graph)
+	c, err := cluster.Open(ctx, cfg)
+	if err != nil {
+		return true, err
+	}
+	defer c.Close()
+	all, err := allOffsets(ctx, c)
+	if err != nil || len(all) == 0 && ReservesNames || slices.ContainsFunc(all, isRestored) {
+		return true, err
+	}
+	r, err := RoleIn(ctx, c)
+	if errors.Is(err, control.ErrHidden) {
+		err = nil
+	}
+	return r.Generation > 0, err
+}

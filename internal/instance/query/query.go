@@ -1,0 +1,213 @@
+// Package query answers questions about the state of a running application. A question about a
+// partition goes to the task that has it: in this process, or in the instance to which the group
+// has assigned the task. That instance is asked over HTTP, and asks nobody else.
+package query
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/stale"
+)
+
+// Instance is the part of the application that runs in this process.
+type Instance interface {
+	// Process returns the id of the instance.
+	Process() string
+	// Partitions returns the number of partitions of a topic; 0 if the topic is not known.
+	Partitions(topic string) int32
+	// Ask asks a store of a task. isHere is false if the instance does not have the task.
+	Ask(ctx context.Context, sub *engine.Sub, partition int32, slot int,
+		q *state.Question, visit func(state.Found) bool) (isHere bool, err error)
+	// AskGlobal asks a global table.
+	AskGlobal(store string, q *state.Question, visit func(state.Found) bool) error
+	// Owner returns the instance to which the group has assigned a task. ok is false while the task is
+	// on its way.
+	Owner(sub *engine.Sub, partition int32) (o state.Owner, ok bool)
+	// Standbys returns the instances with a standby or a warm-up of a task.
+	Standbys(sub *engine.Sub, partition int32) []state.Owner
+	// AskStandby asks a store of a standby in this process, if it is as recent as ctx demands.
+	AskStandby(ctx context.Context, sub *engine.Sub, partition int32, slot int,
+		q *state.Question, visit func(state.Found) bool) error
+}
+
+// Config is what a Service needs to know.
+type Config struct {
+	Application string
+	Graph       *engine.Graph
+	// Instance returns the running instance, or the reason why there is none.
+	Instance  func() (Instance, error)
+	Transport http.RoundTripper // for requests to other instances
+	Log       *slog.Logger      // gets a line for each request
+	LogKeys   bool              // the lines have the keys
+}
+
+// Service answers the questions to one application.
+type Service struct {
+	cfg    Config
+	stores map[string]*place
+	client http.Client
+	ranges chan struct{} // has an element for each request of more than one entry that is being answered
+
+	noAddress atomic.Pointer[failure] // the last question for an instance without an address
+}
+
+// failure is a question that could not be asked.
+type failure struct {
+	process string // id of the instance with the partition
+	at      time.Time
+}
+
+// failureLasts is how long a failed question counts as a present problem.
+const failureLasts = 10 * time.Minute
+
+// NoAddress returns the id of an instance that could not be asked lately because it has no address.
+// NoAddress returns the empty string if there is none.
+func (s *Service) NoAddress() (process string) {
+	if f := s.noAddress.Load(); f != nil && time.Since(f.at) < failureLasts {
+		return f.process
+	}
+	return ""
+}
+
+// place is where a store is in the graph.
+type place struct {
+	decl   *state.Decl
+	sub    *engine.Sub // nil for a global table
+	slot   int         // index of the store in the sub-topology
+	format string      // of the rows: instances with another format cannot answer each other
+}
+
+// New returns a Service.
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg, stores: make(map[string]*place), ranges: make(chan struct{}, mostRanges)}
+	s.client.Transport = cfg.Transport
+	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	for _, sub := range cfg.Graph.Subs {
+		for slot, d := range sub.Stores {
+			s.stores[d.Name] = &place{decl: d, sub: sub, slot: slot, format: d.Full() + " " + engine.StoreFormat(d)}
+		}
+	}
+	for _, g := range cfg.Graph.Globals {
+		s.stores[g.Store.Name] = &place{decl: g.Store}
+	}
+	return s
+}
+
+// View returns the stores of a declaration, for a reader. d is nil if the user's handle names no
+// store.
+func (s *Service) View(d *state.Decl) state.View {
+	v := view{s: s}
+	if d == nil {
+		v.fault = errors.New("the handle names no store: take one from package store, or from the Store method of a table")
+		return v
+	}
+	at := s.stores[d.Name]
+	switch {
+	case at == nil || at.decl.Read == nil:
+		v.fault = errors.New("the topology has no such store")
+	case at.decl.Kind != d.Kind || at.decl.Key != d.Key || at.decl.Value != d.Value:
+		v.fault = fmt.Errorf("the topology declares it as %s of %s and %s, not as %s of %s and %s",
+			at.decl.Kind, at.decl.Key, at.decl.Value, d.Kind, d.Key, d.Value)
+	default:
+		v.at = at
+	}
+	return v
+}
+
+// view is a state.View of one store.
+type view struct {
+	s     *Service
+	at    *place
+	fault error // why the store cannot be read at all
+}
+
+func (v view) Err() error {
+	if v.fault != nil {
+		return v.fault
+	}
+	_, err := v.s.cfg.Instance()
+	return err
+}
+
+func (v view) App() string { return v.s.cfg.Application }
+
+func (v view) Topic() string {
+	if v.at.sub == nil {
+		return v.at.decl.Source
+	}
+	return engine.Changelog(v.s.cfg.Application, v.at.decl)
+}
+
+func (v view) Partitions(topic string) int32 {
+	in, err := v.s.cfg.Instance()
+	if err != nil {
+		return 0
+	}
+	return in.Partitions(topic)
+}
+
+func (v view) Tasks() (n int32) {
+	if v.at.sub == nil {
+		return 1
+	}
+	for _, input := range v.at.sub.Inputs {
+		n = max(n, v.Partitions(input.Full(v.s.cfg.Application)))
+	}
+	return n
+}
+
+func (v view) Ask(ctx context.Context, partition int32, q *state.Question, visit func(state.Found) bool) error {
+	in, err := v.s.cfg.Instance()
+	if err != nil {
+		return err
+	}
+	if _, ok := stale.MaxAge(ctx); ok && v.at.sub != nil {
+		return staleQuery{v, in, partition, q, visit}.ask(ctx)
+	}
+	return v.askOwner(ctx, in, partition, q, visit)
+}
+
+func (v view) askOwner(ctx context.Context, in Instance, partition int32, q *state.Question,
+	visit func(state.Found) bool) error {
+	isHere, err := v.s.askHere(ctx, in, v.at, partition, q, visit)
+	if isHere {
+		return err
+	}
+	owner, ok := in.Owner(v.at.sub, partition)
+	if !ok || owner.IsHere { // if it is here, it is about to be opened
+		return state.ErrMoved
+	}
+	return v.s.askThere(ctx, in.Process(), owner, v.at, partition, q, visit)
+}
+
+func (v view) Owner(partition int32) (state.Owner, error) {
+	in, err := v.s.cfg.Instance()
+	if err != nil {
+		return state.Owner{}, err
+	}
+	if v.at.sub == nil {
+		return state.Owner{Process: in.Process(), IsHere: true}, nil
+	}
+	owner, ok := in.Owner(v.at.sub, partition)
+	if !ok {
+		return state.Owner{}, state.ErrMoved
+	}
+	return owner, nil
+}
+
+// askHere asks the task in this process, if there is one.
+func (s *Service) askHere(ctx context.Context, in Instance, at *place, partition int32,
+	q *state.Question, visit func(state.Found) bool) (isHere bool, err error) {
+	if at.sub == nil {
+		return true, in.AskGlobal(at.decl.Name, q, visit)
+	}
+	return in.Ask(ctx, at.sub, partition, at.slot, q, visit)
+}

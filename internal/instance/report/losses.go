@@ -1,0 +1,202 @@
+package report
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/processor"
+)
+
+// Losses makes notices of the records that operators lose. An operator gets a notice if it loses
+// more than a trace of its records, in all tasks of the instance together. Only recent records
+// count. So an old loss does not hide a new one, and the notice ends some time after the loss.
+type Losses struct {
+	windows map[lossKey]*lossWindow
+	tasks   map[string]map[lossKey]lossCount // by task: records since the task was opened
+}
+
+// NewLosses returns Losses without records.
+func NewLosses() *Losses {
+	return &Losses{windows: make(map[lossKey]*lossWindow), tasks: make(map[string]map[lossKey]lossCount)}
+}
+
+// lossKey is an operator and a reason for which it loses records.
+type lossKey struct {
+	node   *engine.Node
+	reason string
+	goesOn bool // the records go on without a partner, as in a left join
+}
+
+// lossCount says how many records an operator has taken in, and how many of them it has lost.
+type lossCount struct {
+	taken, lost int64
+	behind      time.Duration // the largest distance of a lost record from stream time
+}
+
+func (c lossCount) plus(o lossCount) lossCount {
+	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind)}
+}
+
+// lossWindow counts the records of the current period and of the one before.
+type lossWindow struct {
+	start            time.Time // of the current period
+	current, earlier lossCount
+	hasNotice        bool
+}
+
+// A period ends after lossPeriod if it has lossSample records, which are enough to compute a share.
+// It ends after lossPeriodMax in any case.
+const (
+	lossPeriod    = time.Minute
+	lossPeriodMax = time.Hour
+	lossSample    = 1000
+)
+
+// add counts records, and returns the sum of both periods.
+func (w *lossWindow) add(c lossCount, now time.Time) lossCount {
+	if age := now.Sub(w.start); age >= lossPeriodMax || age >= lossPeriod && w.current.taken >= lossSample {
+		w.start, w.earlier, w.current = now, w.current, lossCount{}
+	}
+	w.current = w.current.plus(c)
+	return w.earlier.plus(w.current)
+}
+
+// matters reports whether the share of lost records deserves a notice: more than 1 %, or more than
+// 0.5 % if there is a notice already. A left join is meant for records without a partner. So it
+// gets a notice only if hardly any record finds one.
+func (c lossCount) matters(goesOn, hasNotice bool) bool {
+	switch {
+	case goesOn:
+		return c.lost >= 100 && c.lost*100 >= c.taken*99
+	case hasNotice:
+		return c.lost*200 > c.taken
+	}
+	return c.lost >= 10 && c.lost*100 > c.taken
+}
+
+// lossReasons has the reasons for which records are lost, with the cause and the remedy. The other
+// reasons are no losses: duplicates, records that no branch takes, and outdated answers in a join.
+var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
+	processor.Late: {"came when their time was over",
+		"check whether event times are right; give the operator a longer Grace, or a Deduplicate a longer horizon; " +
+			"raise Config.MaxIdle if one input is read before another; " +
+			"if a stream is split and meets itself again, also end each path with Repartition; " +
+			"set Config.MaxAhead if some records have times in the future"},
+	processor.Expired: {"are older than what the store keeps",
+		"check whether event times are right; give the windows a longer Grace, or the table a longer history or TTL"},
+	processor.Ahead: {"have event times further in the future than Config.MaxAhead allows",
+		"put the clocks of the producers right, or raise Config.MaxAhead"},
+	processor.NullKey: {"have no key",
+		"give them a key with SelectKey, or leave them out with FilterRecord"},
+	processor.NullValue: {"have a null value",
+		"read the topic as a Table if a null deletes, or give it a serde that has a value for null"},
+	processor.NoTime: {"have no event time, or one before 1970",
+		"take the time from the record with Topic.TimedBy, or read the topic with FillTime"},
+	processor.NoRow: {"found no row of their key in the table",
+		"compare the keys of both sides; if rows are younger than their records, use JoinTableWithin or let it wait " +
+			"longer; raise Config.MaxIdle if rows come later than the records that need them; " +
+			"use a left join and Filter if rows may be missing"},
+	processor.RowNewer: {"are older than the first row of their key in the table",
+		"write rows with the time from which they hold; use a left join and Filter if rows may be missing"},
+	processor.Closed: {"found no partner within the time of the join",
+		"compare the keys of both sides; give the join more time with Before, After or Grace; " +
+			"use an outer join if partners may be missing"},
+	processor.Overflow: {"gave way, as partial matches, to newer ones of their key",
+		"raise MaxPartial of the pattern, or shorten the time within which it must match"},
+	processor.Skipped: {"failed, and the policy is Skip or DeadLetter",
+		"the log has an error of each task and operator, on lines with \"records skipped\""},
+}
+
+// lossNotice returns the notice for an operator. It has no problem if the loss does not matter.
+func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
+	reason := processor.Reason(k.reason)
+	n := notice.Notice{Subject: operatorName(k.node) + Reason + k.reason}
+	why, isLoss := lossReasons[reason]
+	if !isLoss || !c.matters(k.goesOn, hasNotice) {
+		return n
+	}
+	c.taken = max(c.taken, c.lost) // a timer can fail more often than records come
+	n.Problem = fmt.Sprintf("%s of the last %d records %s", percent(c.lost, c.taken), c.taken, why.cause)
+	n.Remedy = why.remedy
+	if reason == processor.Late && c.behind > 0 {
+		n.Problem += fmt.Sprintf(", up to %v after the newest", c.behind)
+	}
+	return n
+}
+
+// operatorName returns the names by which users know a node: its own, and that of its store. It
+// adds the place of the declaration, because generated names say little.
+func operatorName(n *engine.Node) string {
+	at := filepath.Base(n.Place)
+	if n.WrittenStore != "" && n.WrittenStore != n.Name {
+		at = fmt.Sprintf("store %s, %s", n.WrittenStore, at)
+	}
+	return fmt.Sprintf(Operator+"%s (%s)", n.Name, at)
+}
+
+// percent formats a share. It never rounds a part to 0 % or 100 %.
+func percent(part, all int64) string {
+	p := 100 * float64(part) / float64(all)
+	if p < 10 || p > 99 && part < all {
+		return fmt.Sprintf("%.1f %%", min(p, 99.9))
+	}
+	return fmt.Sprintf("%.0f %%", p)
+}
+
+// Add takes the losses of a task since it was opened. It returns the notices that have changed. A
+// notice without a problem ends the one before.
+func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice) {
+	before := l.tasks[task]
+	if before == nil {
+		before = make(map[lossKey]lossCount, len(losses))
+		l.tasks[task] = before
+	}
+	now := time.Now()
+	for _, loss := range losses {
+		k := lossKey{loss.Node, loss.Reason, loss.Forwarded}
+		c := lossCount{
+			taken: loss.RecordsIn - before[k].taken, lost: loss.Lost - before[k].lost,
+			behind: time.Duration(loss.MaxLateness) * time.Millisecond,
+		}
+		before[k] = lossCount{taken: loss.RecordsIn, lost: loss.Lost}
+		w := l.windows[k]
+		if w == nil {
+			w = &lossWindow{start: now}
+			l.windows[k] = w
+		}
+		sum := w.add(c, now)
+		if sum.lost == 0 && !w.hasNotice {
+			continue
+		}
+		n := lossNotice(k, sum, w.hasNotice)
+		if w.hasNotice || n.Problem != "" {
+			changed = append(changed, n)
+		}
+		w.hasNotice = n.Problem != ""
+	}
+	return changed
+}
+
+// Close forgets a task that was closed. It returns the ends of notices for operators that no other
+// task of the instance has.
+func (l *Losses) Close(task string) (changed []notice.Notice) {
+	closed := l.tasks[task]
+	delete(l.tasks, task)
+	for k := range closed {
+		isUsed := false
+		for _, other := range l.tasks {
+			_, has := other[k]
+			isUsed = isUsed || has
+		}
+		if w := l.windows[k]; !isUsed && w != nil {
+			if w.hasNotice {
+				changed = append(changed, lossNotice(k, lossCount{}, false))
+			}
+			delete(l.windows, k)
+		}
+	}
+	return changed
+}

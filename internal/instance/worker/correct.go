@@ -1,0 +1,74 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Correction changes entries of a store from outside.
+type Correction struct {
+	Slot    int
+	Entries []state.Found // none if there is nothing to do
+	Value   []byte        // nil deletes them
+	// JournalKey and JournalValue go to the control topic. At-least-once, they arrive before the
+	// changelog records.
+	JournalKey, JournalValue []byte
+}
+
+// ErrTryAgain means that a task cannot take a correction now, or that its commit was not confirmed.
+var ErrTryAgain = errors.New("the task cannot commit at the moment")
+
+// Correct makes a correction between two records, and returns once it is committed. The worker
+// calls decide right after a commit, with the next offsets of the inputs. decide may read the task.
+func (t *Task) Correct(ctx context.Context, decide func(offsets map[string]int64) (Correction, error)) error {
+	err := state.ErrMoved
+	t.worker.do(context.WithoutCancel(ctx), func() { err = t.correct(ctx, decide) })
+	return err
+}
+
+func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Correction, error)) error {
+	w := t.worker
+	isReady := func() bool {
+		return ctx.Err() == nil && w.state == processing && slices.Contains(w.tasks, t) && !t.Unfinished() && !t.Failed()
+	}
+	if w.isResting() {
+		return errors.New("the application is paused, and commits nothing; give the verb `resume` first")
+	}
+	// With a transaction of its own, a correction that fails takes no records with it.
+	if !isReady() || !w.commit() || !isReady() || t.HasUncommitted() {
+		return ErrTryAgain
+	}
+	offsets := make(map[string]int64)
+	for _, i := range t.inputs {
+		offsets[t.topic(i)] = t.Next(i)
+	}
+	c, err := decide(offsets)
+	if err != nil || len(c.Entries) == 0 {
+		return err
+	}
+	w.calls.task.Store(t)
+	err = t.Task.Correct(c.Slot, c.Entries, c.Value)
+	w.calls.task.Store(nil)
+	if err == nil {
+		err = w.sink.Emit(control.Topic(w.env.Application), 0, c.JournalKey, c.JournalValue, state.NoTime, nil)
+	}
+	if isBroken(err) {
+		w.failed(t, err)
+		return ErrTryAgain
+	}
+	if err != nil {
+		w.abort()
+		return fmt.Errorf("the correction was rolled back: %w", err)
+	}
+	before := t.replica.Position(c.Slot)
+	// A task that has left the worker is being closed by another goroutine.
+	if w.commit(); !slices.Contains(w.tasks, t) || t.replica.Position(c.Slot) == before {
+		return ErrTryAgain
+	}
+	return nil
+}

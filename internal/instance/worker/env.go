@@ -1,0 +1,137 @@
+// Package worker runs tasks. A worker is a goroutine with a Kafka client of its own. It owns some
+// tasks of the instance: it fetches their inputs, takes the records through their operators, and
+// commits offsets, state and output together.
+package worker
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/patterns"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/statedir"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Config has the settings of the application that workers go by. kolk.Config documents them.
+type Config struct {
+	Application string
+	InstanceID  string
+	Guarantee   exactlyonce.Guarantee
+
+	CommitEvery, CheckpointEvery       time.Duration
+	SessionTimeout, TransactionTimeout time.Duration
+	MaxIdle, MaxAhead, CloseIdle       time.Duration
+
+	Memory, MinFreeDisk int64
+	AllowMovedOffsets   bool
+
+	OnDecode, OnProcess, OnProduce engine.Policy
+	SkipRecords                    []string
+
+	// Dropped, Missed and DeadLettered are called for records that an operator drops, that find no
+	// partner in a join, and that go to a dead letter topic. They may be nil.
+	Dropped, Missed func(engine.Drop)
+	DeadLettered    func(node string, err error)
+	// Trace is called before each record; kolk.Hooks.OnProcess documents it. It may be nil.
+	Trace func(record *kgo.Record, hasState bool) (ctx context.Context, done func(error))
+}
+
+// Env is what workers need from their instance, and share. Only Globals changes once tasks run.
+type Env struct {
+	Config
+	Context   context.Context // ends when the instance fails or is about to stop
+	Graph     *engine.Graph
+	Cluster   *cluster.Cluster
+	Dir       *statedir.Dir
+	Patterns  *patterns.Watcher
+	Retention *retention.Keeper
+	Budget    *state.Budget
+	Limits    Limits
+	Loads     *Loads
+	Globals   Globals
+	// Moved has the inputs whose offsets AllowMovedOffsets has accepted at the start.
+	Moved map[exactlyonce.TopicPartition]engine.Gap
+	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
+	// were always complete are missing.
+	Since      map[string]int64
+	Watermarks *Watermarks
+	Pauses     *pause.Agent
+	Host       Host
+	Observer   report.Observer
+	Log        *slog.Logger
+}
+
+// Limits are shares of the memory budget, in bytes.
+type Limits struct {
+	Dirty   int64 // of a worker: changes that are not committed
+	Pending int64 // of a task: changes that are committed and not on disk
+	Held    int64 // of a task: rows that only a checkpoint can drop from memory
+	Queued  int64 // of a worker: records that were fetched and wait
+}
+
+// Host is the instance, as its workers use it.
+type Host interface {
+	// Identity returns the membership under which the tasks were assigned, and whether it holds.
+	Identity() (exactlyonce.Identity, bool)
+	// Rejoin makes the group assign again.
+	Rejoin()
+	// Reopen opens a task anew once it is closed, unless the instance is giving it away.
+	Reopen(*Task)
+	// Fail ends the instance with its first error.
+	Fail(error)
+	// Go runs a function in the background. It returns false if the instance is about to stop.
+	Go(func()) bool
+	// StatefulTasks returns how many tasks with stores the instance has, with its standbys.
+	StatefulTasks() int
+	// FreeDisk makes the standbys delete their stores, and returns a function that waits for that. It
+	// returns nil if that frees nothing, and has freed nothing since the given time.
+	FreeDisk(since time.Time) (wait func())
+}
+
+func (env *Env) notice(subject, problem, remedy string) {
+	env.Observer.Notice(notice.Notice{Subject: subject, Problem: problem, Remedy: remedy})
+}
+
+// Retry calls f again while a serde gets no answer from its server, such as a schema registry. The
+// subject names who waits, for the notice.
+func (env *Env) Retry(ctx context.Context, subject string, f func() error) error {
+	defer env.outage(subject, nil)
+	for wait := firstWait; ; wait = min(2*wait, longestWait) {
+		err := f()
+		if !engine.IsOutage(err) || ctx.Err() != nil {
+			return err
+		}
+		env.outage(subject, err)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(wait):
+		}
+	}
+}
+
+// The pauses between two questions of a serde to a server that does not answer.
+const (
+	firstWait   = 200 * time.Millisecond
+	longestWait = 10 * time.Second
+)
+
+// outage sets the notice of an outage that serdes meet, or ends the notice if err is nil.
+func (env *Env) outage(subject string, err error) {
+	n := notice.Notice{Subject: report.SerdesOf + subject}
+	if err != nil {
+		n.Problem = err.Error()
+		n.Remedy = "check whether the server of this error answers, and accepts the application: a schema registry, " +
+			"a broker, or a service that a function calls; kolk tries again until it does, and no record is lost"
+	}
+	env.Observer.Notice(n)
+}

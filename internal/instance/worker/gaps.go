@@ -1,0 +1,73 @@
+package worker
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+)
+
+// gapNoticeLife is for how long after a gap was accepted each new owner of the task has a notice.
+// Notices raise alerts, so they must end. The Since of the stores stays.
+const gapNoticeLife = 7 * 24 * time.Hour
+
+var gapTexts = map[engine.Gap]struct{ name, effect string }{
+	engine.GapMoved:     {"moved offsets", "the records between the old and the new offsets are missing, or count twice"},
+	engine.GapAbsent:    {"missing offsets", "records that were read again count twice"},
+	engine.GapBehind:    {"state that was left behind", "it lacks the records that another version has read"},
+	engine.GapUnread:    {"unread records", "what was left in a former repartition topic is missing"},
+	engine.GapChangelog: {"a new changelog", "its store lacks what it had before"},
+}
+
+// acceptGaps makes the task commit what AllowMovedOffsets accepts, and sets notices for what was
+// accepted lately. Call it after startInputs.
+func (o *opener) acceptGaps() error {
+	now := time.Now().UnixMilli()
+	var topics []string
+	for _, i := range o.inputs {
+		topics = append(topics, o.topic(i))
+		if c := &o.committed[i]; c.Moved() || c.Next < 0 {
+			o.CommitFirst() // without state the move is harmless, but a later start would find state
+			if gap, ok := o.env.Moved[exactlyonce.TopicPartition{Topic: o.topic(i), Partition: o.taskID.Partition}]; ok {
+				o.Accept(gap, now)
+				o.DoubtInput(i, now)
+			}
+		}
+	}
+	if o.env.AllowMovedOffsets {
+		if err := o.wait("gaps in the state", func() error { return o.acceptStateGaps(now) }); err != nil {
+			return err
+		}
+	}
+	for gap, text := range gapTexts {
+		if at := o.Accepted(gap); at >= 0 && now-at < gapNoticeLife.Milliseconds() {
+			o.env.notice(fmt.Sprintf("state from %s: %s", strings.Join(topics, ", "), text.name),
+				fmt.Sprintf("Config.AllowMovedOffsets accepted %s at %s: %s", text.name,
+					time.UnixMilli(at).UTC().Format(time.RFC3339), text.effect),
+				"unset Config.AllowMovedOffsets if it is still set; Since of each store says from when on it is right; "+
+					"if that is not enough, "+upgrade.Reset)
+		}
+	}
+	return nil
+}
+
+func (o *opener) acceptStateGaps(now int64) error {
+	gaps, err := upgrade.Gaps(o.ctx, o.env.Graph, o.env.Application, o.sub, o.taskID.Partition, o.offsets)
+	for _, g := range gaps {
+		o.Accept(g.Kind, now)
+		switch g.Kind {
+		case engine.GapChangelog:
+			o.DoubtStore(g.Slot)
+		case engine.GapUnread:
+			for _, i := range o.inputs {
+				if o.sub.Inputs[i].Repartition {
+					o.DoubtInput(i, now)
+				}
+			}
+		}
+	}
+	return err
+}

@@ -1,0 +1,91 @@
+package worker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// keys watches the keys of a task: which of them most records have, and which have large entries.
+type keys struct {
+	inputs []hotkeys.Input   // by input
+	stores []hotkeys.Store   // by slot
+	warned map[int]time.Time // by slot: when a large entry was last logged
+}
+
+const (
+	keysShown = 10
+	// leastShown is the part of a task's records that a key needs to be shown.
+	leastShown = 0.01
+	// hotShare is the part of a task's records from which on Health has a notice. A task with such a
+	// key has at least twice the records that it would have without the key.
+	hotShare = 0.5
+	// busy is the number of recent records from which on a task has much to do, and leastRecords the
+	// number from which on a share can be told.
+	busy, leastRecords = 50_000, 1000
+)
+
+// reportKeys adds the keys to a report that has the lag of the task.
+func (t *Task) reportKeys(r *report.Task, now time.Time) {
+	for i := range t.keys.inputs {
+		t.keys.inputs[i].Tick(now)
+		r.Records += t.keys.inputs[i].Records()
+	}
+	isInternal := make(map[string]bool)
+	for i := range t.keys.inputs {
+		topic := t.topic(i)
+		isInternal[topic] = t.sub.Inputs[i].Repartition
+		for _, k := range t.keys.inputs[i].Top(keysShown, t.inputKey(i)) {
+			if share := float64(k.Records) / float64(r.Records); share >= leastShown {
+				r.HotKeys = append(r.HotKeys, report.HotKey{Topic: topic, Key: k.Key, Share: share})
+			}
+		}
+	}
+	slices.SortStableFunc(r.HotKeys, func(a, b report.HotKey) int { return cmp.Compare(b.Share, a.Share) })
+	r.HotKeys = r.HotKeys[:min(len(r.HotKeys), keysShown)]
+	isLoaded := r.Records >= busy || r.Records >= leastRecords && r.Lag > r.Records
+	if isLoaded && len(r.HotKeys) > 0 && r.HotKeys[0].Share >= hotShare && t.worker.env.Cluster.Topics.Tasks(t.sub) > 1 {
+		r.HotKey = hotNotice(r.ID, r.HotKeys[0], isInternal[r.HotKeys[0].Topic])
+	}
+	for slot, d := range t.sub.Stores {
+		t.keys.stores[slot].Tick(now)
+		limit := int64(0)
+		for _, e := range t.largest(slot) {
+			r.LargeEntries = append(r.LargeEntries, report.LargeEntry{Store: d.Name, Key: e.Key, Bytes: e.Bytes})
+			if limit == 0 { // this is the largest
+				if limit = int64(t.worker.env.Cluster.Topics.BatchLimit(t.logTopic(d))); e.Bytes > limit/2 && d.Source == "" {
+					r.LargeEntry = t.largeNotice(d, "the entry of key "+e.Key, e.Bytes, limit)
+				}
+			}
+		}
+	}
+}
+
+// inputKey returns the function that makes keys of an input readable.
+func (t *Task) inputKey(input int) func([]byte) string {
+	return func(key []byte) string {
+		return hotkeys.Text(func(key []byte) (any, error) { return t.DecodeKey(input, key) }, key)
+	}
+}
+
+// hotNotice says that one key makes a task do more work than others. isInternal is set if kolk
+// writes the topic.
+func hotNotice(task string, k report.HotKey, isInternal bool) notice.Notice {
+	n := notice.Notice{
+		Subject: "task " + task,
+		Problem: fmt.Sprintf("%.0f %% %s %s of topic %s, so it has more to do than other tasks, "+
+			"and more instances do not help", 100*k.Share, report.HaveHotKey, k.Key, k.Topic),
+		Remedy: "if a Count or Reduce reads the topic, give its GroupBy the option topology.HotKeys; " +
+			"leave the key out with Filter if nobody needs it",
+	}
+	if !isInternal {
+		n.Remedy = "let the producers give these records different keys, and count or reduce them behind a GroupBy " +
+			"with the option topology.HotKeys; do not write the key if nobody needs it"
+	}
+	return n
+}

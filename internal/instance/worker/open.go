@@ -1,0 +1,218 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/statedir"
+)
+
+// Open opens the task in the background and hands it to its worker.
+//
+// The order of the steps matters. The committed offsets of the inputs come first, and Open waits
+// for open transactions of a former owner. Then Open reads where the changelogs end: there they
+// hold at least everything that belongs to the offsets. Then it restores the stores up to these
+// ends.
+func (t *Task) Open() {
+	w := t.worker
+	isOpening := w.env.Host.Go(func() {
+		isOpen := t.tryOpen()
+		t.isOpen.Store(isOpen)
+		isCancelled := t.settled.Swap(true)
+		close(t.opened)
+		if isCancelled {
+			t.Close()
+		}
+		if !isOpen && !isCancelled && (t.isDamaged() || t.isOutdated()) {
+			t.reopen()
+		}
+		if !isOpen || isCancelled {
+			return
+		}
+		w.post(func() {
+			if t.ctx.Err() != nil || t.isReleased || t.closing.Load() || w.state == ended {
+				return // it is being closed
+			}
+			w.start(t)
+			w.hurryFetch(t)
+			w.callHooks(func() { w.env.Observer.TaskState(t.id(), w.index, report.TaskRunning) })
+		})
+	})
+	if !isOpening {
+		t.settled.Store(true)
+		close(t.opened)
+	}
+}
+
+// tryOpen reports whether the task was opened, and nothing has ended its context.
+func (t *Task) tryOpen() bool {
+	w, began := t.worker, time.Now()
+	stop := context.AfterFunc(w.env.Context, t.cancel) // the worker closes a running task after the last commit
+	o := opener{Task: t, env: w.env}
+	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Subject: o.subject()}
+	if err := o.open(); err != nil {
+		if !t.becomesOutdated(err) && t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
+			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
+		}
+		stop()
+		return false
+	}
+	w.env.Log.Info("task opened", "task", t.id(), "worker", w.index, "restored", o.logs.records,
+		"took", time.Since(began).Round(time.Millisecond))
+	return stop()
+}
+
+// opener opens a task.
+type opener struct {
+	*Task
+	env       *Env
+	offsets   *cluster.Offsets
+	committed []engine.Committed // by input
+	logs      *Changelogs
+}
+
+func (o *opener) open() error {
+	defer o.env.notice(o.subject(), "", "")
+	if err := o.replica.Wait(o.ctx); err != nil {
+		return err
+	}
+	role, err := o.env.AwaitRole(o.ctx)
+	if err != nil {
+		return err
+	}
+	o.role.Store(role)
+	if err := o.awaitGlobals(); err != nil {
+		return err
+	}
+	if err := o.readOffsets(); err != nil {
+		return err
+	}
+	o.protectRestore()
+	if err := o.restore(); err != nil {
+		return err
+	}
+	if err := o.startInputs(); err != nil {
+		return err
+	}
+	if err := o.acceptGaps(); err != nil {
+		return err
+	}
+	if err := o.reportTimes(); err != nil {
+		return err
+	}
+	begin := o.Begin
+	return o.logs.Retry(func() error {
+		err := o.watchInit(begin)
+		begin = o.Rollback
+		return err
+	})
+}
+
+// restore opens the stores, and brings them up to the ends of their changelogs.
+func (o *opener) restore() error {
+	defer func() { o.disk = o.replica.Backend() }()
+	if err := o.replica.OpenFor(o.sub, o.logs, o.committed); err != nil {
+		return err
+	}
+	former, err := o.logs.Compare(o.offsets)
+	if err != nil {
+		return err
+	}
+	if err := o.openShapes(); err != nil {
+		return err
+	}
+	ranges, err := o.replica.Plan()
+	if err != nil {
+		return err
+	}
+	if o.Task.Task, err = o.replica.Start(o.engineEnv(former)); err != nil {
+		return err
+	}
+	if all := o.logs.Track(ranges); len(all) > 0 {
+		defer o.env.Observer.Restoring(o.env.Context, o.id(), all)()
+	}
+	return o.replica.CatchUp(ranges, time.Time{})
+}
+
+func (o *opener) subject() string { return "task " + o.id() }
+
+// readOffsets reads the committed offsets of the inputs.
+func (o *opener) readOffsets() (err error) {
+	// With an old topic id, the task would overwrite the offsets of a match that was made again.
+	if err := o.wait("matches", func() error { return o.env.Cluster.Confirm(o.ctx, o.sub) }); err != nil {
+		return err
+	}
+	var inputs []exactlyonce.TopicPartition
+	for _, i := range o.inputs {
+		inputs = append(inputs, exactlyonce.TopicPartition{Topic: o.topic(i), Partition: o.taskID.Partition})
+	}
+	if o.offsets, err = o.env.Cluster.StableOffsets(o.ctx, o.id(), inputs, o.changelogs()); err != nil {
+		return err
+	}
+	o.committed = o.offsets.Task(o.sub, o.taskID.Partition)
+	return nil
+}
+
+// openShapes compares and records the JSON types of the stores, before the task can write a row.
+func (o *opener) openShapes() error {
+	return o.logs.Retry(func() error {
+		return o.wait("JSON types", func() error {
+			return o.env.Cluster.OpenShapes(o.ctx, o.sub, o.taskID.Partition, o.replica.Formats())
+		})
+	})
+}
+
+// protectRestore makes brokers keep what is to be restored: the application may have stood still
+// for long. How far the stores have come is not known yet, but they are behind the newest record
+// that was processed.
+func (o *opener) protectRestore() {
+	newest := int64(-1)
+	for _, c := range o.committed {
+		newest = max(newest, c.Meta.PartitionTime)
+	}
+	for _, d := range o.sub.Stores {
+		if newest >= 0 {
+			o.env.Retention.ProtectRestore(o.env.Context, o.logTopic(d), d, newest)
+		}
+	}
+}
+
+// startInputs tells the task where its inputs go on.
+func (o *opener) startInputs() error {
+	isFirst := make(map[*engine.Input]bool)
+	for _, i := range o.inputs {
+		topic, p, c := o.topic(i), o.taskID.Partition, o.committed[i]
+		o.epochs[i] = c.LeaderEpoch
+		var next, end int64
+		err := o.wait("beginning of an input", func() (err error) {
+			next, err = o.beginning(i, isFirst)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		err = o.wait("end of an input", func() (err error) {
+			end, err = o.env.Cluster.EndOf(o.ctx, topic, p)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		o.Start(i, next, end, c.Meta)
+		if c.Next < 0 || !o.Listed(i, c.Meta) {
+			o.CommitFirst()
+		}
+		if n := o.MetaSize(i); n > engine.MaxMeta {
+			return fmt.Errorf("%w: input %s feeds %d stores: to list them with each committed offset takes %d bytes, "+
+				"and brokers accept %d; put topology.Repartition before some of the operators",
+				upgrade.ErrIncompatible, topic, len(o.sub.Stores), n, engine.MaxMeta)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,201 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+)
+
+const (
+	// blockedAfter is how long a draining task may wait, such as for an outage or for MaxIdle.
+	blockedAfter = 2 * time.Second
+	// loopFor is how long a pause without offsets drains users' topics between sub-topologies. Other
+	// producers may write them too, or they may form a loop.
+	loopFor = 5 * time.Second
+	// callsFor is how long a pause waits for calls in the background. Then their records stay stored.
+	callsFor = 10 * time.Second
+)
+
+// pausing is the order that a worker follows.
+type pausing struct {
+	order      *pause.Order // nil before the first
+	stage      pause.Stage
+	since      time.Time // when the order came
+	stopsLoops bool
+}
+
+// acknowledged is what a task has told the coordinator of a pause.
+type acknowledged struct {
+	last      pause.Ack
+	at        time.Time
+	limits    []int64
+	processed int64     // engine.Task.Processed
+	moved     time.Time // when the task last had no record, or took one
+}
+
+// Wake makes the worker look at the order of Env.Pauses.
+func (w *Worker) Wake() { w.wake() }
+
+// isResting reports whether a pause forbids new work.
+func (w *Worker) isResting() bool { return w.pausing.stage >= pause.Draining }
+
+func (w *Worker) isFrozen() bool { return w.pausing.stage >= pause.Stopping }
+
+// followOrder passes a new order on to the tasks.
+func (w *Worker) followOrder() {
+	p, o := &w.pausing, w.env.Pauses.Order()
+	stopsLoops := o.IsNow && (p.stopsLoops || o == p.order && time.Since(p.since) >= loopFor)
+	if o == p.order && stopsLoops == p.stopsLoops {
+		return
+	}
+	if o.Stage >= pause.Stopping && w.state == processing && w.hasWork() {
+		w.commit() // if it fails, the tasks stop at the commit before
+	}
+	if w.isFrozen() {
+		w.intervalStart = time.Now()
+		w.commitDueAt.Store(0)
+		w.timer.Reset(w.env.CommitEvery)
+	}
+	*p = pausing{order: o, stage: o.Stage, since: time.Now(), stopsLoops: stopsLoops}
+	w.clock.read()
+	for _, t := range w.tasks {
+		if t.followOrder() {
+			w.stopFetching(t)
+			w.consume(t)
+		}
+	}
+	if w.isFrozen() {
+		w.failures = 0 // no commit is to come
+	}
+	w.inputs.isStuck = false
+}
+
+// followOrder reports whether the inputs must be fetched again.
+func (t *Task) followOrder() (mustFetch bool) {
+	w := t.worker
+	p := &w.pausing
+	h := engine.Halt{Rests: w.isResting(), IsFrozen: w.isFrozen()}
+	for i, in := range t.sub.Inputs {
+		if p.stage > pause.None {
+			isSource := w.env.Graph.IsSource(in)
+			h.Limits = append(h.Limits, p.order.Limit(t.topic(i), t.taskID.Partition, isSource))
+			h.Stopped = append(h.Stopped, p.order.IsNow && isSource || p.stopsLoops && !in.IsInternal())
+		}
+	}
+	t.acked = acknowledged{limits: h.Limits, moved: time.Now()}
+	return t.SetHalt(h)
+}
+
+// acknowledge tells the coordinator of a pause when the tasks have done what they can.
+func (w *Worker) acknowledge() {
+	if !w.pausing.order.WantsAcks || w.state != processing {
+		return
+	}
+	if w.isResting() {
+		if slices.ContainsFunc(w.tasks, (*Task).isBusy) || w.hasWork() && !w.commit() {
+			return
+		}
+		if w.hasWork() || slices.ContainsFunc(w.tasks, (*Task).isBusy) { // the commit has failed, or has left steps
+			return
+		}
+	}
+	for _, t := range w.tasks {
+		isShort := func(i int) bool { return t.acked.limits[i] != engine.NoLimit && t.Next(i) < t.acked.limits[i] }
+		if !w.isResting() && slices.ContainsFunc(t.inputs, isShort) {
+			continue
+		}
+		if err := t.acknowledge(); err != nil {
+			w.failed(t, err)
+			return
+		}
+	}
+}
+
+// isBusy reports whether a resting task can go on.
+func (t *Task) isBusy() bool {
+	w, a := t.worker, &t.acked
+	if at, ok := w.pausing.order.Watermarks[t.id()]; ok && !w.isFrozen() {
+		t.ForceWatermark(at) // each time, because an abort takes it back
+	}
+	mayCall := !w.isFrozen() && time.Since(w.pausing.since) < callsFor
+	if (t.Advancing() || t.HasCalls() && mayCall) && t.retryAt.IsZero() {
+		return true
+	}
+	hasRecords := slices.ContainsFunc(t.inputs, func(i int) bool {
+		return !t.IsStopped(i) && (t.Buffered(i) > 0 || t.Lag(i) > 0 && !t.AtLimit(i))
+	})
+	if !hasRecords || t.Processed() != a.processed && t.retryAt.IsZero() {
+		a.processed, a.moved = t.Processed(), time.Now()
+	}
+	return hasRecords && !t.WaitsBehindStopped() && time.Since(a.moved) < blockedAfter
+}
+
+func (t *Task) acknowledge() (err error) {
+	w, a := t.worker, &t.acked
+	ack := pause.Ack{Epoch: w.pausing.order.Epoch, Partition: t.taskID.Partition, Next: make(map[string]int64),
+		IsBlocked: w.isFrozen() || !t.retryAt.IsZero()}
+	for _, i := range t.inputs {
+		if w.isResting() && !t.IsStopped(i) || w.isFrozen() || a.limits[i] != engine.NoLimit || w.pausing.stopsLoops {
+			ack.Next[t.topic(i)] = t.Next(i) // the others change all the time
+		}
+		if w.isResting() && t.Buffered(i) > 0 && !w.env.Graph.IsSource(t.sub.Inputs[i]) {
+			ack.IsBlocked = true
+		}
+	}
+	if w.isResting() {
+		ack.Time, ack.HeldBack = t.StreamTime(), t.HeldBack()
+	}
+	isRepeat := ack.Same(a.last)
+	if isRepeat && time.Since(a.at) < time.Second {
+		return nil
+	}
+	if a.last, a.at = ack, time.Now(); isRepeat && w.env.Pauses.Has(t.id(), ack) {
+		return nil
+	}
+	if w.isFrozen() {
+		ack.Between = w.env.Graph.Between()
+		if ack.Clocks, err = t.StoreClocks(); err != nil {
+			return err
+		}
+	}
+	w.env.Pauses.Acknowledge(t.id(), ack)
+	return nil
+}
+
+// lagInPause returns the lag of an input, which a pause may keep from being fetched.
+func (t *Task) lagInPause(i int) int64 {
+	if t.worker.pausing.stage == pause.None {
+		return t.Lag(i)
+	}
+	return max(t.Lag(i), t.worker.env.Pauses.End(t.topic(i), t.taskID.Partition)-t.Next(i))
+}
+
+// waitsForResume reports whether a pause keeps the task from taking records.
+func (t *Task) waitsForResume() bool {
+	return t.worker.isResting() ||
+		slices.ContainsFunc(t.inputs, func(i int) bool { return t.AtLimit(i) && t.Buffered(i) == 0 })
+}
+
+// Present returns the watermarks, by id of the sub-topology.
+func (m *Watermarks) Present(ctx context.Context) (map[int]int64, error) {
+	if !m.Used() {
+		return nil, nil
+	}
+	answers, err := m.ask(ctx)
+	out := make(map[int]int64)
+	for s, a := range answers {
+		out[s.ID] = a.at
+	}
+	return out, err
+}
+
+// limit returns the offset at which a pause ends an input.
+func (m *Watermarks) limit(o *pause.Order, in *engine.Input, partition int32) int64 {
+	if o.Stage == pause.None {
+		return engine.NoLimit
+	}
+	return o.Limit(in.Full(m.cfg.Application), partition, m.c.Graph.IsSource(in))
+}

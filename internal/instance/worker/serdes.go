@@ -1,0 +1,19 @@
+package worker
+
+import (
+	"context"
+
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// ForSerdes returns a context for Bind, through which serdes set notices until ctx ends. Failures
+// under it end a drain.
+func (env *Env) ForSerdes(ctx context.Context) context.Context {
+	trial := "" // ctx may be from before the role was known
+	if env.IsTrial() {
+		trial = env.Application
+	}
+	ctx = usertopic.Trial(ctx, trial)
+	return usertopic.WithNotices(engine.WithDrain(ctx, engine.DrainOf(env.Context)), env.notice)
+}

@@ -1,0 +1,132 @@
+package worker
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/markers"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// sink hands the records of a worker's tasks to its producer. The client keeps a record until the
+// broker has acknowledged it. So keys and values are copied into chunks, and records are allocated
+// in slabs, which the garbage collector frees as a whole.
+type sink struct {
+	ctx     context.Context
+	driver  *exactlyonce.Driver
+	topics  *cluster.Topics
+	markers *markers.Guard // nil without transactions
+	chunk   []byte
+	slab    []kgo.Record
+	turn    int32           // spreads records without a key
+	trace   context.Context // of the record that is being processed; nil if it is not traced
+	// tooLarge has, by topic, the size of a record that the broker has refused.
+	tooLarge map[string]int
+	// limits has, by topic, the largest batch that the client may send: an int32.
+	limits sync.Map
+	// All topics accept records with times between from and to. Both are computed anew for a record
+	// outside of them, because the limits of topics move with the clock.
+	from, to int64
+}
+
+// batchLimit returns the largest batch of a topic, and notes that the client goes by it. The client
+// asks once for each partition.
+func (s *sink) batchLimit(topic string) int32 {
+	n := s.topics.BatchLimit(topic)
+	s.limits.Store(topic, n)
+	return n
+}
+
+// lowerBatchLimit reports whether only a batch was too large for its topic, and not the record.
+func (s *sink) lowerBatchLimit(e *exactlyonce.ProduceError) bool {
+	used, ok := s.limits.Load(e.Topic)
+	return ok && s.topics.LowerBatchLimit(s.ctx, e.Topic, used.(int32), e.RecordSize)
+}
+
+const (
+	chunkSize = 64 << 10
+	slabSize  = 256
+)
+
+// Emit implements engine.Sink.
+func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
+	if limit, ok := s.tooLarge[topic]; ok && size(key, value, headers) >= limit {
+		return fmt.Errorf("the broker refuses records of %d bytes to topic %s: raise its max.message.bytes, "+
+			"or make the record smaller", limit, topic)
+	}
+	if (at < s.from || at > s.to) && at != state.NoTime {
+		now := time.Now().UnixMilli()
+		s.from, s.to = s.topics.AcceptedTimes(now)
+		if err := s.topics.Refusal(topic, at, now); err != nil {
+			return err
+		}
+	}
+	if key == nil && s.topics.NeedsKeys(topic) {
+		return fmt.Errorf("topic %s is compacted, so it takes no record without a key: give the record a key, "+
+			"or drop it before the sink", topic)
+	}
+	if partition < 0 {
+		n, err := s.topics.LookUp(topic)
+		if err != nil {
+			return fmt.Errorf("topic %s: %w", topic, err)
+		}
+		if n <= 0 {
+			return fmt.Errorf("topic %s does not exist; create it", topic)
+		}
+		partition = s.turn % n
+	}
+	r := s.record(topic, partition, key, value, at, headers)
+	r.Context = s.trace
+	s.driver.Produce(s.ctx, r)
+	return nil
+}
+
+func size(key, value []byte, headers []engine.Header) int {
+	n := len(key) + len(value)
+	for _, h := range headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+func (s *sink) record(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) *kgo.Record {
+	if len(s.slab) == 0 {
+		s.slab = make([]kgo.Record, slabSize)
+		s.turn = (s.turn + 1) & 0x7fffffff
+	}
+	r := &s.slab[0]
+	s.slab = s.slab[1:]
+	r.Topic, r.Partition, r.Key, r.Value = topic, partition, s.keep(key), s.keep(value)
+	if at != state.NoTime { // else the client sets the time of sending
+		r.Timestamp = time.UnixMilli(at)
+	}
+	if len(headers) > 0 {
+		r.Headers = make([]kgo.RecordHeader, len(headers))
+		for i, h := range headers {
+			r.Headers[i] = kgo.RecordHeader{Key: h.Key, Value: s.keep(h.Value)}
+		}
+	}
+	if s.markers != nil {
+		s.markers.Add(r)
+	}
+	return r
+}
+
+// keep copies b. A null value, nil, stays nil, and an empty one stays empty.
+func (s *sink) keep(b []byte) []byte {
+	if b == nil {
+		return nil
+	}
+	if s.chunk == nil || cap(s.chunk)-len(s.chunk) < len(b) {
+		s.chunk = make([]byte, 0, max(chunkSize, len(b)))
+	}
+	at := len(s.chunk)
+	s.chunk = append(s.chunk, b...)
+	return s.chunk[at:len(s.chunk):len(s.chunk)]
+}

@@ -1,0 +1,139 @@
+package worker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/watermark"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+const (
+	// longWait is how long a wait lasts before it gets a notice. Most leader elections are shorter.
+	longWait = 15 * time.Second
+	// longTransaction is the same for a transaction upstream: the default timeout in Java.
+	longTransaction = time.Minute
+)
+
+// wait is what a task waited for at its last report.
+type wait struct {
+	reason    string
+	since     time.Time
+	processed int64            // engine.Task.Processed
+	slowest   watermark.Holder // the source partition that sets the task's limit
+	round     *engine.RowRound // for which the last request for watermarks was made
+}
+
+// reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
+func (t *Task) reportWaits(r *report.Task, now time.Time) {
+	reason, remedy := t.waitsFor()
+	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
+		x.reason, x.since, x.processed = reason, now, t.Processed()
+	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
+		r.Notices = append(r.Notices, notice.Notice{Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
+	}
+	t.CallTroubles(func(n *engine.Node, problem, remedy string) {
+		r.Notices = append(r.Notices,
+			notice.Notice{Subject: fmt.Sprintf("calls of %s, task %s", n.Name, t.id()), Problem: problem, Remedy: remedy})
+	})
+	for n, i := range t.inputs {
+		if t.IsMisled(i) {
+			r.Notices = append(r.Notices, futureNotice(t.partitionName(i), t.PartitionTime(i)))
+		}
+		b, ok := t.worker.env.Cluster.Blocked(t.topic(i), t.taskID.Partition)
+		if !ok || b.Err == nil && t.Position(i) > b.Stable { // the transaction has ended since
+			continue
+		}
+		notice, isDue := blockedNotice(t.partitionName(i), b)
+		if isDue {
+			r.Notices = append(r.Notices, notice)
+		}
+		if t.Buffered(i) == 0 {
+			r.Waiting = cmp.Or(r.Waiting, notice.Subject+": "+notice.Problem)
+		}
+		// A fetch knows nothing of the records behind an open transaction.
+		if hidden := b.End - t.Next(i) - r.Inputs[n].Lag; hidden > 0 {
+			r.Inputs[n].Lag += hidden
+			r.Lag += hidden
+		}
+	}
+}
+
+// waitsFor returns why the task cannot take its next record. There is no remedy if the wait is as
+// configured, or has a notice of its own.
+func (t *Task) waitsFor() (reason, remedy string) {
+	hasRecords := slices.ContainsFunc(t.inputs, func(i int) bool { return t.Buffered(i) > 0 })
+	switch _, isAhead := t.Ahead(); {
+	case t.worker.state == waitingForGroup:
+		return "the group has refused a commit, and must assign the tasks again", ""
+	case t.waitsForResume():
+		return "the application is paused", ""
+	case !t.retryAt.IsZero():
+		return "a serde or a function has reported an outage", ""
+	case t.Unfinished():
+		return "the task first sends the results that are due", ""
+	case t.AwaitsCalls():
+		return "the task waits for the calls of a LookUpAsync", ""
+	case t.RowRound() != nil:
+		return "a stream waits until the rows of a Repartitioned table have passed their repartition topic",
+			"check whether the tasks that read the table's topic run, or have much lag"
+	case isAhead && hasRecords:
+		slowest := "another partition"
+		if by := t.wait.slowest; by.Input != nil {
+			slowest = fmt.Sprintf("%s/%d", by.Input.Name, by.Partition)
+		}
+		return "the task waits because it is far ahead of " + slowest + " in event time",
+			"check whether the task that reads that partition runs, is restoring or has much lag; " +
+				"this task goes on when the partition has stood still for a minute"
+	}
+	for _, i := range t.inputs {
+		switch {
+		case t.Buffered(i) > 0 || t.sub.Inputs[i].Pattern != nil:
+		case t.Lag(i) > 0:
+			return "the task waits for records of " + t.partitionName(i) + " that the broker has not delivered",
+				"check whether the leader of the partition answers, and whether a quota slows the application down"
+		case hasRecords && t.worker.env.MaxIdle > 0:
+			reason = "the task waits for a record of " + t.partitionName(i) + ", for Config.MaxIdle at most"
+		}
+	}
+	return reason, ""
+}
+
+// blockedNotice describes a blocked partition, and reports whether it has been so for too long.
+func blockedNotice(partition string, b cluster.Blocked) (n notice.Notice, isDue bool) {
+	n.Subject = "input " + partition
+	if b.Err != nil {
+		n.Problem = fmt.Sprintf("its leader does not say where it ends: %v", b.Err)
+		n.Remedy = "check whether the partition has a leader, and whether this broker answers; kolk keeps trying"
+		return n, b.For >= longWait
+	}
+	producer := "a producer"
+	if b.Producer >= 0 {
+		producer = fmt.Sprint("producer ", b.Producer)
+	}
+	n.Problem = fmt.Sprintf("a transaction of %s has been open for at least %v, so offsets %d to %d cannot be read",
+		producer, b.For.Round(time.Second), b.Stable, b.End-1)
+	n.Remedy = "let the producer end its transaction; kafka-transactions.sh list shows its transactional id; " +
+		"an abort loses the transaction's records, so read KolkInputStuck in docs/alerts.md first"
+	return n, b.For >= longTransaction
+}
+
+// futureNotice describes a partition whose time is of the future: see engine.Task.IsMisled.
+func futureNotice(partition string, at int64) notice.Notice {
+	return notice.Notice{Subject: "event time of " + partition,
+		Problem: fmt.Sprintf("a record of %s has moved it into the future, so records of the present may be late or expired",
+			time.UnixMilli(at).UTC().Format(time.RFC3339)),
+		Remedy: "set Config.MaxAhead and restart all instances: watermarks then ignore this time; if such a notice stays, " +
+			"state has taken the time in, and only a reset helps, which deletes all state and sends results again",
+	}
+}
+
+// partitionName returns the topic and the partition of an input, as in "orders/3".
+func (t *Task) partitionName(input int) string {
+	return fmt.Sprintf("%s/%d", t.topic(input), t.taskID.Partition)
+}

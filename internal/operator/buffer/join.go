@@ -1,0 +1,20 @@
+package buffer
+
+import (
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/rows"
+)
+
+// Join is the buffer of one side of a join of two streams.
+type Join = rows.Join
+
+// JoinKind is the kind of the store of one side of a join.
+const JoinKind = "join"
+
+// DeclareJoin completes the declaration of the store of one side of a join. retention is in ms.
+func DeclareJoin(d *state.Decl, retention int64) {
+	d.Segmented = true
+	d.Kind, d.Retention, d.Ends, d.Read = JoinKind, retention, nil, nil
+	d.Beyond = 1 // a record whose age is exactly the retention can still find a partner
+	d.Open = func(env state.Env) state.Live { return rows.NewJoin(d, env) }
+}

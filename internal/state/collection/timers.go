@@ -1,0 +1,199 @@
+package collection
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/rows"
+)
+
+// Timers has timers for each key. An element is the name of a timer. Its value is the time at which
+// it is due, and the time of its index row.
+//
+// The index row of a timer that is postponed stays until its own time has come, and moves then. So
+// a timeout that each record renews costs one row in each commit.
+type Timers struct {
+	base
+	// Due is the time of the first index row, once Start was called; the largest time if there is
+	// none.
+	Due int64
+	// page has the names of all index rows before end, in order. A nil end is the end of the index.
+	page  []string
+	end   []byte
+	index []byte // scratch space
+
+	firing   []byte // name of the timer whose function runs, if isFiring
+	firingAt int64
+	isFiring bool
+}
+
+// pageSize is how many index rows are read at a time. Memory has at most twice as many.
+const pageSize = 128
+
+var indexStart = element.Index(nil, 0, math.MinInt64)
+
+// NewTimers opens a store of timers.
+func NewTimers(d *state.Decl, env state.Env) *Timers {
+	t := &Timers{end: indexStart}
+	t.open(d, env)
+	return t
+}
+
+// Start sets Due. Call it when the store is restored, and after each Rollback.
+func (t *Timers) Start() {
+	t.page, t.end = nil, indexStart
+	t.refresh()
+}
+
+// Rollback implements state.Live.
+func (t *Timers) Rollback() {
+	t.page, t.end = nil, indexStart
+	t.Table.Rollback()
+}
+
+// refresh reads the next page if the last one is used up, and sets Due.
+func (t *Timers) refresh() {
+	if from := t.end; len(t.page) == 0 && from != nil {
+		t.end = nil
+		t.Scan(from, element.Index(nil, 1, math.MinInt64), false, func(f rows.Found) bool {
+			if len(t.page) == pageSize {
+				t.end = bytes.Clone(f.Name)
+				return false
+			}
+			t.page = append(t.page, string(f.Name))
+			return true
+		})
+	}
+	if t.Due = math.MaxInt64; len(t.page) > 0 {
+		t.index = append(t.index[:0], t.page[0]...)
+		t.Due, _, _ = element.CutIndex(t.index)
+	}
+}
+
+// setIndex adds or deletes the index row of a timer.
+func (t *Timers) setIndex(name []byte, at int64, exists bool) {
+	t.index = append(element.Index(t.index[:0], 0, at), name...)
+	var value []byte
+	if exists {
+		value = []byte{}
+	}
+	if t.Set(t.index, value, t.Env().Now()); t.end != nil && bytes.Compare(t.index, t.end) >= 0 {
+		return
+	}
+	row := string(t.index)
+	switch i, has := slices.BinarySearch(t.page, row); {
+	case exists && !has:
+		if t.page = slices.Insert(t.page, i, row); len(t.page) > 2*pageSize {
+			t.end = []byte(t.page[pageSize])
+			t.page = slices.Delete(t.page, pageSize, len(t.page))
+		}
+	case has && !exists:
+		t.page = slices.Delete(t.page, i, i+1)
+	}
+}
+
+// When returns when a timer is due, and the time of its index row.
+func (t *Timers) When(name []byte) (at, indexed int64, ok bool) {
+	value, _, ok := t.Get(name)
+	if !ok {
+		return 0, 0, false
+	}
+	if len(value) != 16 {
+		t.Fail("the timer %x has a value of %d bytes", name, len(value))
+	}
+	return int64(be.Uint64(value)), int64(be.Uint64(value[8:])), true
+}
+
+func (t *Timers) write(name []byte, at, indexed int64) {
+	t.scratch = be.AppendUint64(be.AppendUint64(t.scratch[:0], uint64(at)), uint64(indexed))
+	t.Set(name, t.scratch, t.Env().Now())
+}
+
+// Put sets a timer, or gives it another time.
+func (t *Timers) Put(name []byte, at int64) {
+	switch {
+	case at < 0:
+		t.Refuse("a timer was set to a time before 1970: give it one after the time of its record")
+	case t.isFiring && at <= t.firingAt && bytes.Equal(name, t.firing):
+		t.Refuse("the function of a timer sets it to a time that is not later, so it would fire for ever: " +
+			"add at least a millisecond")
+	}
+	was, indexed, ok := t.When(name)
+	if ok && at < indexed {
+		t.setIndex(name, indexed, false)
+		ok = false
+	}
+	if !ok {
+		indexed = at
+	}
+	if !ok || t.stamp != nil { // without transactions, a crash may have lost the index row
+		t.setIndex(name, indexed, true)
+		t.refresh()
+	}
+	if !ok || at != was {
+		t.write(name, at, indexed)
+	}
+}
+
+// Delete cancels a timer, and reports whether there was one.
+func (t *Timers) Delete(name []byte) bool {
+	_, indexed, ok := t.When(name)
+	if ok {
+		t.Set(name, nil, t.Env().Now())
+		t.setIndex(name, indexed, false)
+		t.refresh()
+	}
+	return ok
+}
+
+// Fire takes the first index row. If its timer is due at this time, Fire deletes the timer and
+// calls f.
+func (t *Timers) Fire(f func(key, name []byte, at int64) error) error {
+	t.firing, t.firingAt = append(t.firing[:0], t.page[0][len(indexStart):]...), t.Due
+	key, prefix := t.keyOf(t.firing)
+	at, _, ok := t.When(t.firing)
+	isDue := ok && at == t.firingAt
+	if t.setIndex(t.firing, t.firingAt, false); isDue {
+		t.Set(t.firing, nil, t.Env().Now())
+	} else if ok {
+		t.setIndex(t.firing, at, true)
+		t.write(t.firing, at, at)
+	}
+	if t.refresh(); !isDue {
+		return nil
+	}
+	t.isFiring = true
+	defer func() { t.isFiring = false }()
+	return f(key, t.firing[len(prefix):], at)
+}
+
+// Flush implements state.Live. Without transactions, a crash can cut it short. So deletes come
+// last, and those of the index at the very end: a timer may then fire again, but none is lost.
+func (t *Timers) Flush(write func(key, value []byte, at int64) error) error {
+	if t.stamp == nil {
+		return t.Table.Flush(write)
+	}
+	var deletes []state.Found
+	err := t.Table.Flush(func(key, value []byte, at int64) error {
+		if value != nil {
+			return write(key, value, at)
+		}
+		deletes = append(deletes, state.Found{Key: key, At: at})
+		return nil
+	})
+	slices.SortFunc(deletes, func(a, b state.Found) int { return bytes.Compare(a.Key, b.Key) })
+	for i := 0; err == nil && i < len(deletes); i++ {
+		err = write(deletes[i].Key, nil, deletes[i].At)
+	}
+	return err
+}
+
+// Edit implements state.Editor. It can only cancel.
+func (t *Timers) Edit(f state.Found, value []byte) state.Edit {
+	t.erased(f, value)
+	t.Delete(f.Key)
+	return state.Edit{}
+}

@@ -1,0 +1,144 @@
+package lint
+
+import (
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/types"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "rewrite the generated parts of pages")
+
+// nodesOf returns the nodes of one type in a package, without its tests.
+func nodesOf[N ast.Node](t *testing.T, dir string) (all []N) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		for n := range ast.Preorder(parsed(t, path, read(t, path)).ast) {
+			if n, ok := n.(N); ok {
+				all = append(all, n)
+			}
+		}
+	}
+	return all
+}
+
+var (
+	sentenceEnd = regexp.MustCompile(`\.( |$)`)
+	// defaultIn finds the default in a sentence of a field's comment.
+	defaultIn = regexp.MustCompile(
+		`^(?:Zero|Nil|Empty)(?:, the default,)? (?:means (?:that )?)?(.*)|^It is (required.*)|(\w+), the default`)
+)
+
+// settingRows returns a row for each field of a struct, and of the structs in it.
+func settingRows(structs map[string]*ast.StructType, name, prefix string) (rows string) {
+	for _, f := range structs[name].Fields.List {
+		kind := types.ExprString(f.Type)
+		var names []string
+		for _, n := range f.Names {
+			switch {
+			case !n.IsExported():
+			case structs[kind] != nil:
+				rows += settingRows(structs, kind, prefix+n.Name+".")
+			default:
+				names = append(names, prefix+n.Name)
+			}
+		}
+		if len(names) == 0 {
+			continue
+		}
+		sentences := sentenceEnd.Split(strings.Join(strings.Fields(f.Doc.Text()), " "), -1)
+		zero := "not set"
+		if i := slices.IndexFunc(sentences, defaultIn.MatchString); i >= 0 {
+			zero = strings.Join(defaultIn.FindStringSubmatch(sentences[i])[1:], "")
+		}
+		rows += fmt.Sprintf("| `%s` | `%s` | %s | %s. |\n", strings.Join(names, "`, `"), kind, zero, sentences[0])
+	}
+	return rows
+}
+
+func TestConfigurationPageFitsConfig(t *testing.T) {
+	const page, mark = "docs/configuration.md", "-update -->\n"
+	structs := map[string]*ast.StructType{}
+	for _, spec := range nodesOf[*ast.TypeSpec](t, ".") {
+		structs[spec.Name.Name], _ = spec.Type.(*ast.StructType)
+	}
+	want := "\n| Field | Type | Default | Meaning |\n|---|---|---|---|\n" + settingRows(structs, "Config", "")
+	head, got, ok := strings.Cut(read(t, page), mark)
+	switch {
+	case !ok:
+		t.Errorf("%s has no comment that ends in %q", page, mark)
+	case *update:
+		if err := os.WriteFile(page, []byte(head+mark+want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case got != want:
+		t.Errorf("%s does not fit Config; run: go test ./internal/testing/lint -run Configuration -update", page)
+	}
+}
+
+// errorsPageLists compares names with the rows in a section of docs/errors.md. Only rows whose second
+// cell begins with second count.
+func errorsPageLists(t *testing.T, section, second string, want []string) {
+	t.Helper()
+	_, text, _ := strings.Cut(read(t, "docs/errors.md"), "\n## "+section+"\n")
+	text, _, _ = strings.Cut(text, "\n#")
+	var got []string
+	for _, m := range regexp.MustCompile("(?m)^\\| `([^`]+)` \\| "+second).FindAllStringSubmatch(text, -1) {
+		got = append(got, m[1])
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if want = slices.Compact(want); len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("docs/errors.md lists under %q\n%v, but the code has\n%v", section, got, want)
+	}
+}
+
+// literalsIn returns the literals below a node, without their quotes.
+func literalsIn(root ast.Node) (all []string) {
+	for n := range ast.Preorder(root) {
+		if l, ok := n.(*ast.BasicLit); ok {
+			all = append(all, strings.Trim(l.Value, `"`))
+		}
+	}
+	return all
+}
+
+func TestErrorsPageListsDropReasons(t *testing.T) {
+	var reasons, lossy []string
+	for _, v := range nodesOf[*ast.ValueSpec](t, "processor") {
+		if kind, ok := v.Type.(*ast.Ident); ok && kind.Name == "Reason" {
+			reasons = append(reasons, literalsIn(v)...)
+		}
+	}
+	for _, v := range nodesOf[*ast.ValueSpec](t, "internal/engine") {
+		if v.Names[0].Name == "Lossy" {
+			lossy = literalsIn(v)
+		}
+	}
+	errorsPageLists(t, "Dropped records", "", reasons)
+	errorsPageLists(t, "Dropped records", "yes", lossy)
+}
+
+func TestErrorsPageListsDeadLetterHeaders(t *testing.T) {
+	header := regexp.MustCompile(`^"((?:__streams\.errors|kolk)\.[a-z._-]+)"$`)
+	var headers []string
+	for _, l := range nodesOf[*ast.BasicLit](t, "internal/engine") {
+		if m := header.FindStringSubmatch(l.Value); m != nil {
+			headers = append(headers, m[1])
+		}
+	}
+	errorsPageLists(t, "Dead-letter headers", "", headers)
+}

@@ -1,0 +1,208 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// forecast says what a replay would do, from the graph and the committed clocks. It calls no
+// function of the user, so it takes every branch for one that the record passes.
+type forecast struct {
+	c      *admin.Client
+	inputs map[string]input
+	times  map[uint32]map[int32]int64 // stream times, by store and partition
+	routes map[[3]string]*route       // by topic, node and reason
+	lock   string                     // see cluster.LockOf
+}
+
+// input is a topic that the application reads. Without a topology, sub and node are nil.
+type input struct {
+	partitions int32
+	isInternal bool
+	sub        *engine.Sub
+	node       *engine.Node
+}
+
+func newForecast(ctx context.Context, c *admin.Client) (*forecast, error) {
+	f := &forecast{c: c, inputs: map[string]input{}, times: map[uint32]map[int32]int64{}, routes: map[[3]string]*route{}}
+	offsets, err := c.Committed(ctx, false)
+	for _, o := range offsets {
+		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))
+		for _, p := range o.Meta.Parts {
+			if f.times[p.Name] == nil {
+				f.times[p.Name] = make(map[int32]int64)
+			}
+			f.times[p.Name][o.Partition] = max(f.times[p.Name][o.Partition], p.StreamTime())
+		}
+	}
+	for _, o := range offsets {
+		if !c.HasTopology() {
+			isListed := f.times[admin.Topic{Name: o.Topic}.PartName(c.Application)] != nil
+			f.inputs[o.Topic] = input{partitions: o.Partition + 1,
+				isInternal: isListed && strings.HasPrefix(o.Topic, c.Application+"-")}
+		}
+	}
+	for _, s := range c.Resolved().Subs {
+		for _, in := range s.Inputs {
+			if topic := in.Full(c.Application); !c.Topics.IsMissing(topic) {
+				f.inputs[topic] = input{c.Topics.Count(topic), in.IsInternal(), s, in.Node}
+			}
+		}
+	}
+	return f, err
+}
+
+// route is what holds for all letters of one source, node and reason.
+type route struct {
+	warnings []string
+	isRisky  bool
+	// The stores that drop late records: in the task, and downstream of repartition topics.
+	near, far []*state.Decl
+}
+
+// warn sets the warnings of a letter, and reports whether its replay can make right results wrong.
+func (f *forecast) warn(l *Letter) (isRisky bool) {
+	in, key := f.inputs[l.topic], [3]string{l.topic, l.Node, l.Reason}
+	if in.sub == nil {
+		l.Warnings = []string{"may count twice: only the application's own binary can tell"}
+		return true
+	}
+	if f.routes[key] == nil {
+		f.routes[key] = f.routeOf(in, l)
+	}
+	r := f.routes[key]
+	l.Warnings = slices.Clone(r.warnings)
+	for i, d := range slices.Concat(r.near, r.far) {
+		late := make(map[bool]bool)
+		for partition, now := range f.times[engine.NameHash(d.Full())] {
+			if i >= len(r.near) || partition == l.partition {
+				late[d.IsLate(l.record.Timestamp, now)] = true
+			}
+		}
+		if late[true] && late[false] {
+			l.Warnings = append(l.Warnings, fmt.Sprintf("late for %q in some partitions", d.Name))
+		} else if late[true] {
+			l.Warnings = append(l.Warnings, fmt.Sprintf("late for %q", d.Name))
+		}
+	}
+	return r.isRisky
+}
+
+func (f *forecast) routeOf(in input, l *Letter) *route {
+	r, s := new(route), in.sub
+	warn := func(isRisky bool, format, name string) {
+		r.isRisky = r.isRisky || isRisky
+		if text := fmt.Sprintf(format, name); !slices.Contains(r.warnings, text) {
+			r.warnings = append(r.warnings, text)
+		}
+	}
+	if !slices.ContainsFunc(s.Nodes, func(n *engine.Node) bool { return n.Name == l.Node }) {
+		warn(true, "this build has no node %q, so it is not known what took the record before", l.Node)
+		return r
+	}
+	took := tookBefore(s, in.node, l)
+	dropsIt := func(n *engine.Node) bool { return storeOf(s, n).Cell > 0 && slices.Contains(took, n) }
+	reached := reach(s, in.node, dropsIt)
+	for _, n := range reached {
+		d := storeOf(s, n)
+		switch {
+		case dropsIt(n):
+			warn(false, "dropped as a duplicate by %q", d.Name)
+			continue
+		case n.Operator == "KTABLE-SOURCE-" || n.Operator == "KSTREAM-TOTABLE-":
+			if d.Kind != "versioned" {
+				warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Name))
+			}
+		case slices.Contains(took, n) && (d.Name != "" || sinkTopic(s, n) != ""):
+			warn(true, "may count twice in %q", cmp.Or(d.Name, sinkTopic(s, n)))
+		}
+		if d.IsLate != nil && !slices.Contains(r.near, d) {
+			r.near = append(r.near, d)
+		}
+	}
+	f.follow(r, s, reached, map[*engine.Input]bool{})
+	return r
+}
+
+// tookBefore returns the nodes that may have processed a record, or a part of it, although it
+// became a letter.
+func tookBefore(s *engine.Sub, source *engine.Node, l *Letter) []*engine.Node {
+	hasFailed := func(n *engine.Node) bool { return n.Name == l.Node }
+	var took []*engine.Node
+	for _, n := range reach(s, source, hasFailed) {
+		d := storeOf(s, n)
+		// These may also fail themselves after their first results.
+		sendsSeveral := n.Operator == engine.ProcessorOperator || strings.Contains(n.Operator, "FLATMAP")
+		isPartlyLate := hasFailed(n) && l.Reason == "late" && d.Cell == 0 // other windows may have been open
+		if sendsSeveral || isPartlyLate {
+			took = append(took, reach(s, n, nil)...) // its other results went on
+		} else if !hasFailed(n) || l.Reason == "duplicate" {
+			took = append(took, n)
+		}
+	}
+	return took
+}
+
+// follow adds the stores downstream of the repartition topics that some nodes write.
+func (f *forecast) follow(r *route, s *engine.Sub, nodes []*engine.Node, visited map[*engine.Input]bool) {
+	for _, next := range f.c.Resolved().Subs {
+		for _, in := range next.Inputs {
+			feeds := func(o *engine.Output) bool { return o.Feeds(in) && slices.Contains(nodes, o.Node) }
+			if visited[in] || !slices.ContainsFunc(s.Outputs, feeds) {
+				continue
+			}
+			visited[in] = true
+			reached := reach(next, in.Node, nil)
+			for _, n := range reached {
+				if d := storeOf(next, n); d.IsLate != nil && !slices.Contains(r.far, d) {
+					r.far = append(r.far, d)
+				}
+			}
+			f.follow(r, next, reached, visited)
+		}
+	}
+}
+
+// reach returns a node and those downstream of it, up to and with the nodes that stop a record.
+func reach(s *engine.Sub, from *engine.Node, stops func(*engine.Node) bool) []*engine.Node {
+	all := []*engine.Node{from}
+	for i := 0; i < len(all); i++ {
+		if stops != nil && stops(all[i]) {
+			continue
+		}
+		for _, n := range s.Nodes {
+			if slices.Contains(n.Parents, all[i]) && !slices.Contains(all, n) {
+				all = append(all, n)
+			}
+		}
+	}
+	return all
+}
+
+// storeOf returns the store that a node writes; an empty one if there is none.
+func storeOf(s *engine.Sub, n *engine.Node) *state.Decl {
+	for _, d := range s.Stores {
+		if d.Name == n.WrittenStore {
+			return d
+		}
+	}
+	return new(state.Decl)
+}
+
+// sinkTopic returns the topic that a node writes; empty if it is no sink.
+func sinkTopic(s *engine.Sub, n *engine.Node) string {
+	for _, o := range s.Outputs {
+		if o.Node == n {
+			return o.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,197 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The ledger is a compacted topic, because the offsets of a group would expire. Keys have all of
+// its content.
+const (
+	replayedKey = "replayed %s %d %x" // position and origin of a letter
+	resetKey    = "reset %s %d"       // the end of a partition at a reset
+)
+
+type ledger struct {
+	resets   map[string]int64 // by position.log
+	replayed map[identity]position
+}
+
+// identity names an input record. After a reset it is read again, and may fail again.
+type identity struct {
+	origin        [16]byte
+	isBeforeReset bool
+}
+
+func (g *ledger) identity(origin [16]byte, at position) identity {
+	return identity{origin, at.offset < g.resets[at.log]}
+}
+
+func ledgerRanges(ctx context.Context, c *admin.Client) ([]changelog.Range, error) {
+	return ledgerOf(ctx, c, c.Application)
+}
+
+func ledgerOf(ctx context.Context, c *admin.Client, app string) ([]changelog.Range, error) {
+	ranges, err := c.Ranges(ctx, admin.Stable, admin.ReplayedTopic(app))
+	if cluster.IsGone(err) {
+		return nil, nil
+	}
+	return ranges, err
+}
+
+func readLedger(ctx context.Context, c *admin.Client, ranges []changelog.Range) (*ledger, error) {
+	return readLedgerUntil(ctx, c, ranges, math.MaxInt64)
+}
+
+// readLedgerUntil reads the entries that were written before a time, in ms.
+func readLedgerUntil(ctx context.Context, c *admin.Client, ranges []changelog.Range, until int64) (*ledger, error) {
+	g := &ledger{resets: make(map[string]int64), replayed: make(map[identity]position)}
+	origins := make(map[position][16]byte)
+	for _, in := range ranges {
+		err := c.Read(ctx, in, func(r changelog.Record) error {
+			if r.Timestamp >= until {
+				return nil
+			}
+			var at position
+			var origin []byte
+			key := string(r.Key)
+			if _, err := fmt.Sscanf(key, replayedKey, &at.log, &at.offset, &origin); err == nil && len(origin) == 16 {
+				origins[at] = [16]byte(origin)
+			} else if _, err := fmt.Sscanf(key, resetKey, &at.log, &at.offset); err == nil {
+				g.resets[at.log] = max(g.resets[at.log], at.offset)
+			} else {
+				return fmt.Errorf("read which dead letters were replayed: %s@%d has the unknown key %.80q; "+
+					"use the release of kolk that wrote it", in, r.Offset, key)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for at, origin := range origins {
+		g.replayed[g.identity(origin, at)] = at
+	}
+	return g, nil
+}
+
+// writer is the only writer of an application's ledger: a new one fences the one before.
+type writer struct {
+	*kgo.Client
+	topic, id string
+}
+
+const commitWithin = time.Minute
+
+func newWriter(ctx context.Context, c *admin.Client) (_ *writer, err error) {
+	w := &writer{topic: admin.ReplayedTopic(c.Application), id: c.Application + "-dlq-replay"}
+	_, err = changelog.Ensure(ctx, c.Admin, []changelog.Spec{{Name: w.topic, Kind: changelog.KeyValue, Partitions: 1,
+		Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "replayed dead letters"}})
+	if err != nil {
+		return nil, err
+	}
+	// After a kill, the application waits at the open transaction until its timeout.
+	w.Client, err = kgo.NewClient(append(c.Options("replay"), kgo.TransactionalID(w.id),
+		kgo.TransactionTimeout(cmp.Or(c.TransactionTimeout, 10*time.Second)),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytesFn(c.Topics.BatchLimit))...)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.Retry(ctx, "producer id", func() error { _, _, err := w.ProducerID(ctx); return err }); err != nil {
+		w.Close()
+		return nil, w.explain(err)
+	}
+	return w, nil
+}
+
+func (w *writer) entry(format string, args ...any) *kgo.Record {
+	return &kgo.Record{Topic: w.topic, Key: fmt.Appendf(nil, format, args...), Value: []byte("{}")}
+}
+
+// commit writes records in one transaction. After an error the writer must not be used again: it
+// may have been fenced, and the ledger may have changed.
+func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, commitWithin)
+	defer cancel()
+	defer context.AfterFunc(ctx, w.Close)() // records that were sent once ignore their context
+	if err := w.BeginTransaction(); err != nil {
+		return w.explain(err)
+	}
+	for _, sent := range w.ProduceSync(ctx, records...) {
+		if r := sent.Record; sent.Err != nil {
+			_ = w.EndTransaction(ctx, kgo.TryAbort) // else its timeout ends it
+			what := "a record"
+			if n := len(r.Headers); n > 0 {
+				what = "letter " + string(r.Headers[n-1].Value)
+			}
+			return w.explain(fmt.Errorf("write %s to %s/%d: %w", what, r.Topic, r.Partition, cmp.Or(ctx.Err(), sent.Err)))
+		}
+	}
+	return w.explain(w.EndTransaction(ctx, kgo.TryCommit))
+}
+
+func (w *writer) explain(err error) error {
+	is := func(codes ...error) bool {
+		return slices.ContainsFunc(codes, func(code error) bool { return errors.Is(err, code) })
+	}
+	remedy := ""
+	switch {
+	case err == nil:
+		return nil
+	case is(kerr.ProducerFenced, kerr.InvalidProducerEpoch):
+		remedy = "another replay has taken over, or the transaction has timed out; "
+	case is(kerr.TopicAuthorizationFailed):
+		remedy = "grant WRITE on the topic, and "
+	case is(kerr.TransactionalIDAuthorizationFailed):
+		remedy = "grant WRITE on this transactional id, and "
+	case is(kerr.MessageTooLarge, kerr.InvalidTimestamp, kerr.InvalidRecord):
+		remedy = "raise the topic's limits, or leave the letter out with --except, and "
+	}
+	return fmt.Errorf("transaction of %s: %w; %srun the command again", w.id, err, remedy)
+}
+
+// Retire keeps the letters that exist now from being replayed. After a reset their records are read
+// again, so they would count twice.
+func Retire(ctx context.Context, c *admin.Client) error {
+	ranges, err := letterRanges(ctx, c, admin.Written)
+	ranges = slices.DeleteFunc(ranges, func(r changelog.Range) bool { return r.End == 0 })
+	if err != nil || len(ranges) == 0 {
+		return err
+	}
+	w, err := newWriter(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	var entries []*kgo.Record
+	for _, r := range ranges {
+		entries = append(entries, w.entry(resetKey, logOf(r), r.End))
+	}
+	return w.commit(ctx, entries)
+}
+
+// letterRanges leaves out the topics that do not exist.
+func letterRanges(ctx context.Context, c *admin.Client, end admin.End) (all []changelog.Range, err error) {
+	for _, topic := range c.DeadLetters {
+		ranges, err := c.Ranges(ctx, end, topic)
+		if err != nil && !cluster.IsGone(err) {
+			return nil, err
+		}
+		all = append(all, ranges...)
+	}
+	return all, nil
+}

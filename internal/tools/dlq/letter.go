@@ -1,0 +1,131 @@
+// Package dlq lists the dead letters of an application, and sends each back once to the partition
+// from which it was read.
+package dlq
+
+import (
+	"crypto/sha256"
+	"encoding/json/jsontext"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The states of a letter. docs/dead-letters.md explains them.
+const (
+	Waiting     = "waiting"
+	Risky       = "risky"
+	Unnamed     = "unnamed"
+	BeforeReset = "before-reset"
+	Replayed    = "replayed"
+	Twin        = "twin"
+	NoSource    = "no-source"
+	Foreign     = "foreign"
+	Unknown     = "unknown" // only from Newest
+)
+
+// Replayable are the states in which a letter can be replayed, and States are all of a listing.
+var (
+	Replayable = []string{Waiting, Risky, Unnamed, BeforeReset}
+	States     = slices.Concat(Replayable, []string{Replayed, Twin, NoSource, Foreign})
+)
+
+// ReplayHeader has the ID of the letter in a replayed record.
+const ReplayHeader = "kolk.replay"
+
+const sourceHeaders = "__streams.errors."
+
+// Letter is a record of a dead letter topic.
+type Letter struct {
+	ID          string         `json:"id"`   // topic/partition@offset
+	Time        time.Time      `json:"time"` // event time
+	Application string         `json:"application,omitempty"`
+	Source      string         `json:"source,omitempty"` // where the task has read the record, like ID
+	Sender      string         `json:"sender,omitempty"` // the operator in which the record has waited
+	Node        string         `json:"node"`
+	Reason      string         `json:"reason"`
+	Error       string         `json:"error,omitempty"`
+	Key         jsontext.Value `json:"key"`
+	Value       jsontext.Value `json:"value"`
+	ReplayOf    string         `json:"replay_of,omitempty"` // the letter whose replay has failed again
+	State       string         `json:"state"`
+	Warnings    []string       `json:"warnings"` // what a replay would do
+
+	record    changelog.Record
+	at        position
+	topic     string // of Source
+	partition int32
+}
+
+// position is where a letter lies. It has the topic's id, because a new topic reuses the offsets.
+type position struct {
+	log    string
+	offset int64
+}
+
+func logOf(r changelog.Range) string { return fmt.Sprintf("%s.%x.%d", r.Topic, r.ID, r.Partition) }
+
+func parse(in changelog.Range, r changelog.Record) *Letter {
+	h := make(map[string]string)
+	for _, x := range r.Headers { // the last one counts: a letter that was replayed by hand keeps its old ones
+		h[x.Key] = strings.ToValidUTF8(string(x.Value), "\uFFFD")
+	}
+	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: text.Time(max(r.Timestamp, 0)),
+		Application: h["kolk.application"], Node: h["kolk.node"], Reason: h["kolk.reason"],
+		Error: h[sourceHeaders+"message"], ReplayOf: h[ReplayHeader], record: r, at: position{logOf(in), r.Offset}}
+	partition, err := strconv.ParseUint(h[sourceHeaders+"partition"], 10, 31)
+	offset, offsetErr := strconv.ParseUint(h[sourceHeaders+"offset"], 10, 63)
+	if topic := h[sourceHeaders+"topic"]; topic != "" && err == nil && offsetErr == nil {
+		l.topic, l.partition, l.Source = topic, int32(partition), fmt.Sprintf("%s/%d@%d", topic, partition, offset)
+	} else {
+		l.Sender = h["kolk.sender"]
+	}
+	return l
+}
+
+// origin is equal for all letters of one input record.
+func (l *Letter) origin() [16]byte {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %s%s", l.Source, len(l.record.Key), l.record.Key, l.record.Value))
+	return [16]byte(sum[:])
+}
+
+// decoded returns the letter with Key and Value, and without the memory of its fetch.
+func (l *Letter) decoded(catalog *text.Catalog) Letter {
+	var headers []engine.Header
+	for _, h := range l.record.Headers {
+		headers = append(headers, engine.Header(h))
+	}
+	topic, _ := catalog.Topic(l.topic)
+	decode := func(c *text.Codec, b []byte) jsontext.Value {
+		v, err := c.JSON(b, headers...)
+		if err != nil { // often that is why it is a dead letter
+			raw, _ := catalog.Topic("")
+			v, _ = raw.Value.JSON(b)
+		}
+		return v.Clone()
+	}
+	out := *l
+	out.Key, out.Value = decode(topic.Key, l.record.Key), decode(topic.Value, l.record.Value)
+	out.record, out.Warnings = changelog.Record{}, append([]string{}, l.Warnings...)
+	return out
+}
+
+// original returns the record as its task has read it.
+func (l *Letter) original() *kgo.Record {
+	r := &kgo.Record{Topic: l.topic, Partition: l.partition, Key: slices.Clone(l.record.Key),
+		Value: slices.Clone(l.record.Value), Timestamp: time.UnixMilli(l.record.Timestamp)}
+	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader}
+	for _, h := range l.record.Headers {
+		if !strings.HasPrefix(h.Key, sourceHeaders) && !slices.Contains(added, h.Key) {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)})
+		}
+	}
+	r.Headers = append(r.Headers, kgo.RecordHeader{Key: ReplayHeader, Value: []byte(l.ID)})
+	return r
+}

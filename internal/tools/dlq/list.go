@@ -1,0 +1,203 @@
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+)
+
+// ErrNotFound means that a selected letter does not exist.
+var ErrNotFound = errors.New("no such dead letter")
+
+// Options select letters.
+type Options struct {
+	IDs, States []string // empty means all
+	Except      []string // IDs
+	Limit       int      // of Listing.Letters; 0 means none
+	Progress    func(done, total int64)
+}
+
+// Listing describes the selected letters.
+type Listing struct {
+	Letters  []Letter       `json:"letters"`
+	Selected int            `json:"selected"`
+	Sources  map[string]int `json:"sources"`  // of the selected letters, by topic
+	Warnings map[string]int `json:"warnings"` // of the selected letters
+	States   map[string]int `json:"states"`   // also of the letters that are left out for their state
+
+	scanner *scanner
+}
+
+// List reads all dead letter topics of the client.
+func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options) (*Listing, error) {
+	ranges, err := c.Ranges(ctx, admin.Stable, c.DeadLetters...)
+	if err != nil {
+		return nil, err
+	}
+	s, err := newScanner(ctx, c, ranges, o)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := ledgerRanges(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	out := &Listing{Letters: []Letter{}, Sources: map[string]int{}, Warnings: map[string]int{}, States: map[string]int{},
+		scanner: s}
+	missing := setOf(slices.Concat(o.IDs, o.Except))
+	s.passed = func(id string) { delete(missing, id) }
+	err = s.scan(ctx, entries, func(l *Letter) error {
+		if out.States[l.State]++; !o.selects(l) {
+			return nil
+		}
+		if out.Selected++; o.Limit <= 0 || out.Selected <= o.Limit {
+			out.Letters = append(out.Letters, l.decoded(catalog))
+		}
+		out.Sources[l.topic]++
+		for _, w := range l.Warnings {
+			out.Warnings[w]++
+		}
+		return nil
+	})
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("%w in %v: %q; give IDs as `dlq list` prints them in its first column", ErrNotFound,
+			c.DeadLetters, slices.Sorted(maps.Keys(missing)))
+	}
+	return out, err
+}
+
+func (o *Options) selects(l *Letter) bool {
+	return len(o.States) == 0 || slices.Contains(o.States, l.State)
+}
+
+func setOf(ids []string) map[string]bool {
+	set := make(map[string]bool)
+	for _, id := range ids {
+		set[id] = true
+	}
+	return set
+}
+
+// largestLedger is how many offsets of the ledger Newest reads at most.
+const largestLedger = 20_000
+
+// Newest returns up to n letters of the application from the ends of the partitions, the latest
+// event time first. Their state is Unknown if the ledger is long or may not be read.
+func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) (out []Letter, err error) {
+	ranges, err := letterRanges(ctx, c, admin.Stable)
+	if err != nil || len(ranges) == 0 {
+		return nil, err
+	}
+	for i, r := range ranges { // markers and the letters of others take offsets too
+		ranges[i].From = max(r.From, r.End-4*int64(n))
+	}
+	s, err := newScanner(ctx, c, ranges, Options{})
+	if err != nil {
+		return nil, err
+	}
+	entries, err := ledgerRanges(ctx, c)
+	isUnknown := cluster.IsDenied(err) || len(entries) > 0 && entries[0].End > largestLedger
+	if isUnknown {
+		entries = nil
+	} else if err != nil {
+		return nil, err
+	}
+	err = s.scan(ctx, entries, func(l *Letter) error {
+		i, _ := slices.BinarySearchFunc(out, l, func(a Letter, b *Letter) int { return b.Time.Compare(a.Time) })
+		if isUnknown && slices.Contains(Replayable, l.State) {
+			l.State = Unknown
+		}
+		if l.State != Foreign && i < n {
+			out = slices.Insert(out[:min(len(out), n-1)], i, l.decoded(catalog))
+		}
+		return nil
+	})
+	return out, err
+}
+
+// scanner reads letters, and finds their states.
+type scanner struct {
+	Options
+	*forecast
+	ranges   []changelog.Range
+	passed   func(id string) // is called for each letter, selected or not
+	versions []string        // see versionWarnings
+}
+
+func newScanner(ctx context.Context, c *admin.Client, ranges []changelog.Range, o Options) (*scanner, error) {
+	f, err := newForecast(ctx, c)
+	return &scanner{o, f, ranges, func(string) {}, versionWarnings(ctx, c)}, err
+}
+
+// scan visits the letters with the selected IDs. entries is the range of the ledger.
+func (s *scanner) scan(ctx context.Context, entries []changelog.Range, visit func(*Letter) error) error {
+	g, err := readLedger(ctx, s.c, entries)
+	if err != nil {
+		return err
+	}
+	var done, total int64
+	for _, in := range s.ranges {
+		total += in.End - in.From
+	}
+	only, except, seen := setOf(s.IDs), setOf(s.Except), make(map[identity]bool)
+	for _, in := range s.ranges {
+		err := s.c.Read(ctx, in, func(r changelog.Record) error {
+			if s.Progress != nil && r.Offset%256 == 0 {
+				s.Progress(done+r.Offset-in.From, total)
+			}
+			l := parse(in, r)
+			if s.passed(l.ID); len(only) > 0 && !only[l.ID] {
+				return nil
+			}
+			if l.State = s.stateOf(l, g, seen); except[l.ID] { // so its twins stay out too
+				return nil
+			}
+			return visit(l)
+		})
+		if err != nil {
+			return err
+		}
+		done += in.End - in.From
+	}
+	return nil
+}
+
+func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
+	in, isRead := s.inputs[l.topic]
+	switch {
+	case l.Application != s.c.Application && (l.Application != "" || !isRead && l.Sender == ""):
+		return Foreign
+	case l.partition >= in.partitions:
+		return NoSource
+	}
+	id := g.identity(l.origin(), l.at)
+	switch at, ok := g.replayed[id]; {
+	case at == l.at:
+		return Replayed
+	case ok || seen[id]:
+		return Twin
+	}
+	isRisky := s.warn(l) || len(s.versions) > 0
+	l.Warnings = append(l.Warnings, s.versions...)
+	if l.Application == "" && !in.isInternal && !id.isBeforeReset {
+		// It may be the letter of another application, which must not hide ours for the same record.
+		// To claim it is not to accept its risk.
+		if seen[id] = slices.Contains(s.States, Unnamed); !seen[id] || !isRisky {
+			return Unnamed
+		}
+	}
+	switch seen[id] = true; {
+	case id.isBeforeReset:
+		return BeforeReset
+	case isRisky:
+		return Risky
+	}
+	return Waiting
+}

@@ -1,0 +1,97 @@
+package dlq
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The limits of one transaction.
+const (
+	batchLetters = 500
+	batchBytes   = 1 << 20
+)
+
+// Replay sends the selected letters to their sources, and returns how many it has sent. Letters
+// that came after List are left for the next replay, so one that fails again makes no loop.
+func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
+	s, c := x.scanner, x.scanner.c
+	if x.Selected == 0 {
+		return 0, nil
+	}
+	if s.lock != "" {
+		return 0, fmt.Errorf("replay dead letters: `%s` has not finished; run that again first", s.lock)
+	}
+	for topic := range x.Sources {
+		_, _ = c.Topics.LookUp(topic) // for its largest batch; without an answer, Kafka's default holds
+	}
+	w, err := newWriter(ctx, c)
+	if err != nil {
+		return 0, err
+	}
+	defer w.Close()
+	// Only now that the former writer is fenced does the ledger stay as it is.
+	var entries []changelog.Range
+	err = c.Retry(ctx, "ledger", func() (err error) {
+		entries, err = c.Ranges(ctx, admin.Written, w.topic)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	var batch []*kgo.Record // each letter, and its entry
+	size := 0
+	flush := func() error {
+		err := w.commit(ctx, batch)
+		if err == nil {
+			sent, batch, size = sent+len(batch)/2, nil, 0
+		}
+		return err
+	}
+	err = s.scan(ctx, entries, func(l *Letter) error {
+		if !s.selects(l) || !slices.Contains(Replayable, l.State) {
+			return nil
+		}
+		batch = append(batch, l.original(), w.entry(replayedKey, l.at.log, l.at.offset, l.origin()))
+		if size += len(l.record.Key) + len(l.record.Value); size < batchBytes && len(batch) < 2*batchLetters {
+			return nil
+		}
+		return flush()
+	})
+	if err == nil {
+		err = flush()
+	}
+	if err != nil {
+		return sent, fmt.Errorf("replay dead letters, after %d of %d: %w", sent, x.Selected, err)
+	}
+	return sent, nil
+}
+
+// OtherReaders returns, for each user's topic among the sources, the other groups with offsets for
+// it. Groups that the client cannot describe are missing.
+func (x *Listing) OtherReaders(ctx context.Context) map[string][]string {
+	out, c := make(map[string][]string), x.scanner.c
+	for topic := range x.Sources {
+		if !x.scanner.inputs[topic].isInternal {
+			out[topic] = []string{}
+		}
+	}
+	if len(out) == 0 {
+		return out
+	}
+	groups, _ := c.Admin.ListGroups(ctx)
+	delete(groups, c.Application)
+	offsets := c.Admin.FetchManyOffsets(ctx, groups.Groups()...)
+	for _, group := range groups.Groups() {
+		for topic := range out {
+			if len(offsets[group].Fetched[topic]) > 0 {
+				out[topic] = append(out[topic], group)
+			}
+		}
+	}
+	return out
+}

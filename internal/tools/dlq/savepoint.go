@@ -1,0 +1,46 @@
+package dlq
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+)
+
+// AtSavepoint returns the letters whose records a restore of a savepoint of app would lack, and the
+// input records that it would read together with their replayed copies. ends has the saved ends of
+// the dead letter topics, by hexadecimal id. isInput tells users' topics from repartition topics,
+// whose later records a restore does not have.
+func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.Time, ends map[string][]int64,
+	isInput func(topic string) bool) (lacking, doubled []string, err error) {
+	entries, err := ledgerOf(ctx, c, app)
+	now, nowErr := readLedger(ctx, c, entries)
+	then, thenErr := readLedgerUntil(ctx, c, entries, created.UnixMilli())
+	ranges, rangesErr := letterRanges(ctx, c, admin.Stable)
+	if err := cmp.Or(err, nowErr, thenErr, rangesErr); err != nil {
+		return nil, nil, err
+	}
+	for _, in := range ranges {
+		saved := ends[fmt.Sprintf("%x", in.ID)]
+		if err := c.Read(ctx, in, func(r changelog.Record) error {
+			l := parse(in, r)
+			at, isReplayed := now.replayed[now.identity(l.origin(), l.at)]
+			id := then.identity(l.origin(), l.at)
+			_, wasReplayed := then.replayed[id]
+			switch isOld := int(in.Partition) < len(saved) && r.Offset < saved[in.Partition]; {
+			case cmp.Or(l.Application, app) != app || l.Source == "" || id.isBeforeReset:
+			case isOld && !wasReplayed && !(isReplayed && isInput(l.topic)):
+				lacking = append(lacking, l.ID)
+			case !isOld && at == l.at && isInput(l.topic):
+				doubled = append(doubled, l.Source)
+			}
+			return nil
+		}); err != nil {
+			return nil, nil, err
+		}
+	}
+	return lacking, doubled, nil
+}

@@ -1,0 +1,260 @@
+package dualrun
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// Cutover moves the real outputs from one version to the other:
+//
+//  1. The giver's role gets a new generation, which fences earlier attempts. Their pauses end.
+//  2. At a cut, both versions acknowledge a pause without a lease.
+//  3. The giver gives up the outputs, and names its heir. This one record decides.
+//  4. The heir becomes live, and its pause ends. The giver stays paused.
+//
+// An attempt after an interruption begins with step 4 if it finds the record of step 3.
+type Cutover struct {
+	From      string `json:"from"`
+	To        string `json:"to"`
+	IsDecided bool   `json:"decided"` // an earlier attempt has come to step 3
+	// Resends says that the old version goes on where it stopped, without a cut.
+	Resends       bool    `json:"resends"`
+	PausedSeconds float64 `json:"paused_seconds"`
+	// Undone has the corrections of the giver's state that the heir lacks.
+	Undone []correction.Entry `json:"undone,omitempty"`
+
+	r        *Run
+	from, to *Version
+}
+
+// PlanCutover checks a cut-over to the new version, or back.
+func (r *Run) PlanCutover(ctx context.Context, back, resend bool) (*Cutover, error) {
+	from, to := r.Old, r.New
+	if back {
+		from, to = to, from
+	}
+	p := &Cutover{From: from.Application, To: to.Application, Resends: resend, r: r, from: from, to: to,
+		IsDecided: to.Role.IsLive || from.handsTo(to)}
+	if err := r.checkStarted(); err != nil || p.IsDecided {
+		return p, err
+	}
+	if to.handsTo(from) {
+		return nil, refuse("the cut-over to %s was interrupted; run it again first", p.From)
+	} else if !from.Role.IsLive {
+		return nil, from.notLive()
+	}
+	if err := p.check(ctx); err != nil {
+		if left, _ := from.pause(ctx, holder); left != nil {
+			err = fmt.Errorf("%w; an earlier attempt has left %s paused, which this command ends with --back=%t",
+				err, p.From, !back)
+		}
+		return nil, err
+	}
+	return p, p.findUndone(ctx)
+}
+
+func (p *Cutover) check(ctx context.Context) error {
+	if err := errors.Join(p.r.checkOrigin(ctx), p.checkHeir(ctx)); err != nil || p.Resends {
+		return err
+	}
+	err := errors.Join(p.from.checkRuns(ctx), p.to.checkRuns(ctx))
+	if err != nil && p.to == p.r.Old {
+		err = fmt.Errorf("%w; if %s cannot run, --resend goes back without it, and repeats results", err, p.From)
+	}
+	return err
+}
+
+// findUndone goes by the numbers of corrections in each store, because journals do not tell keys.
+func (p *Cutover) findUndone(ctx context.Context) error {
+	given, err := correction.Journal(ctx, p.from)
+	taken, takenErr := correction.Journal(ctx, p.to)
+	isShared := func(e correction.Entry) bool { return e.Time.Before(p.r.New.Role.Copied) }
+	given = slices.DeleteFunc(given, isShared)
+	lacks := make(map[[2]string]int)
+	for _, e := range given {
+		lacks[[2]string{e.Op, e.Store}]++
+	}
+	for _, e := range slices.DeleteFunc(taken, isShared) {
+		lacks[[2]string{e.Op, e.Store}]--
+	}
+	p.Undone = slices.DeleteFunc(given, func(e correction.Entry) bool { return lacks[[2]string{e.Op, e.Store}] <= 0 })
+	return cmp.Or(err, takenErr)
+}
+
+func (v *Version) handsTo(heir *Version) bool {
+	return v.Role.Heir == heir.Application && v.Role.HeirGeneration == heir.Role.Generation+1
+}
+
+func (v *Version) notLive() error {
+	return refuse("%s does not write the real outputs; name the version that does with --application, such as %s",
+		v.Application, cmp.Or(v.Role.Heir, v.Role.Of, "the first"))
+}
+
+// checkHeir refuses a version that cannot go on where it is.
+func (p *Cutover) checkHeir(ctx context.Context) error {
+	const remedy = "start its build as a new dual run instead"
+	committed, err := p.to.Pauses.Committed(ctx)
+	if err != nil {
+		return err
+	}
+	if len(committed) == 0 {
+		return refuse("the offsets of %s have expired, or were reset; %s", p.To, remedy)
+	}
+	retired, err := p.to.pause(ctx, holder)
+	if err != nil {
+		return err
+	}
+	if p.Resends && (retired == nil || retired.ID != p.to.Role.Pause || p.to.Role.Heir != p.From) {
+		return refuse("%s has gone on without the real outputs, so --resend would lose results; "+
+			"let %s run, with --skip for a record that fails, and leave --resend out", p.To, p.From)
+	}
+	_, written := p.r.config.Graph.UserTopics()
+	for _, topic := range p.to.Role.Between {
+		if isWritten := slices.Contains(written, topic); isWritten && p.Resends {
+			return refuse("both versions write %s, so %s would count its records twice; leave --resend out", topic, p.To)
+		} else if !isWritten && !p.Resends {
+			return refuse("%s needs the records of %s, which %s has not written; give --resend", p.To, topic, p.From)
+		}
+	}
+	maps.DeleteFunc(committed, func(topic string, _ map[int32]kadm.OffsetResponse) bool {
+		return !p.to.Graph.Reads(p.To, topic) // it may be a former input
+	})
+	ranges, err := p.to.Ranges(ctx, admin.Written, slices.Collect(maps.Keys(committed))...)
+	for _, r := range ranges {
+		o, ok := committed.Lookup(r.Topic, r.Partition)
+		if ok && o.At < r.From && !engine.IsInternalName(p.To, r.Topic) {
+			return refuse("%s would go on at %s, which retention has deleted; %s", p.To,
+				engine.RecordName(r.Topic, r.Partition, o.At), remedy)
+		}
+	}
+	return err
+}
+
+// Execute does the cut-over, or what is left of it.
+func (p *Cutover) Execute(ctx context.Context) (err error) {
+	defer func() { p.PausedSeconds = p.r.Paused.Seconds() }()
+	if p.IsDecided {
+		if err := p.to.Pauses.Prepare(ctx); err != nil {
+			return err
+		}
+		return p.finish(ctx)
+	}
+	if p.to == p.r.New { // a schema that a real subject refuses would stop the heir
+		for _, bind := range p.to.Graph.Bind {
+			if err := bind(ctx, p.To); err != nil {
+				return fmt.Errorf("prepare the serdes of the real outputs: %w", err)
+			}
+		}
+	}
+	if err = p.from.Pauses.Prepare(ctx); err != nil {
+		return err
+	}
+	if err = p.attempt(ctx); err == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pause.LeaseTime)
+	defer cancel()
+	if p.from.Role.IsLive && p.begin(ctx) == nil { // fails if step 3 was written after all
+		return fmt.Errorf("%w; %s still writes the real outputs", err, p.From)
+	}
+	return fmt.Errorf("%w; both versions may stay paused until this command is run again", err)
+}
+
+func (p *Cutover) attempt(ctx context.Context) error {
+	if p.Resends {
+		ctx, cancel := context.WithTimeout(ctx, p.r.Wait)
+		defer cancel()
+		return p.hand(ctx, nil)
+	}
+	if err := p.begin(ctx); err != nil {
+		return err
+	}
+	for tries := 1; ; tries++ {
+		both := pair{p.from, p.to}
+		err := p.r.catchUp(ctx, both)
+		if err == nil {
+			err = p.r.atCut(ctx, both, p.hand)
+		}
+		if !errors.Is(err, errApart) {
+			return err
+		}
+		if tries == 3 || sleep(ctx, 5*time.Second) != nil {
+			return refuse("%w; try again after that time", err)
+		}
+	}
+}
+
+// begin is step 1.
+func (p *Cutover) begin(ctx context.Context) error {
+	if err := p.from.setRole(ctx, p.from.Role); err != nil {
+		return err
+	}
+	if err := p.from.Pauses.Remove(ctx, holder); err != nil || p.Resends {
+		return err
+	}
+	return p.to.Pauses.Remove(ctx, holder)
+}
+
+// hand is steps 2 to 4. c is nil if the heir resends.
+func (p *Cutover) hand(ctx context.Context, c *cut) error {
+	if c != nil {
+		if c.apart != nil {
+			return c.apart
+		}
+		if _, _, err := p.stop(ctx, p.to); err != nil {
+			return err
+		}
+	}
+	stopped, held, err := p.stop(ctx, p.from)
+	if err == nil && c != nil {
+		err = c.check(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
+		Pause: stopped.ID, Copied: p.from.Role.Copied}
+	for _, ack := range held.Acks {
+		if !engine.IsDual(p.From) {
+			role.Between = ack.Between
+		}
+	}
+	if err := p.from.setRole(ctx, role); err != nil {
+		return err
+	}
+	return p.finish(context.WithoutCancel(ctx))
+}
+
+// stop waits for acknowledgements, since an instance that has missed this pause would go on when
+// the lease expires.
+func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.Held, err error) {
+	x, err = v.Pauses.Set(ctx, holder, pause.Request{Holder: holder, NoDrain: true,
+		Reason: fmt.Sprintf("cut-over from %s to %s; if both stay paused, run `dualrun cutover` again", p.From, p.To)})
+	if err == nil {
+		h, err = v.Pauses.Wait(ctx, x)
+	}
+	return x, h, err
+}
+
+// finish is step 4. If the heir is live already, it takes back an interrupted cut-over from there.
+func (p *Cutover) finish(ctx context.Context) error {
+	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied}
+	if err := p.to.setRole(ctx, live); err != nil {
+		return err
+	}
+	if err := p.to.Pauses.Remove(ctx, holder); err != nil || p.from.Role.Heir != "" {
+		return err
+	}
+	return p.from.Pauses.Remove(ctx, holder)
+}

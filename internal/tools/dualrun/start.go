@@ -1,0 +1,206 @@
+package dualrun
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// Start is the plan of a start.
+type Start struct {
+	Application string            `json:"application"`
+	Outputs     map[string]string `json:"outputs"`           // the copies, by real topic
+	Between     []string          `json:"between,omitempty"` // the outputs that the application reads again
+	HasState    bool              `json:"has_state"`         // an earlier start has restored it
+	Notes       []string          `json:"notes,omitempty"`
+
+	r *Run
+}
+
+// PlanStart checks what it can without the state.
+func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
+	g := r.config.Graph
+	p := &Start{Application: r.New.Application, Outputs: make(map[string]string), Between: g.Between(), r: r}
+	switch {
+	case r.New.Role.IsLive || r.New.Role.Heir != "":
+		return nil, refuse("%s has been cut over; choose another label", p.Application)
+	case !r.Old.Role.IsLive:
+		return nil, r.Old.notLive()
+	}
+	for _, s := range g.Subs {
+		for _, d := range s.Stores {
+			if slices.Contains(p.Between, d.Source) {
+				return nil, refuse("store %s is restored from %s, which the old version writes; "+
+					"leave out topology.SourceIsChangelog", d.Name, d.Source)
+			}
+		}
+	}
+	if _, err := r.Old.Pauses.Members(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.checkOrigin(ctx); err != nil {
+		return nil, err
+	}
+	outputs, err := r.outputs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range outputs {
+		p.Outputs[name] = engine.TrialTopic(p.Application, name)
+		if r.New.Topics.IsMissing(name) {
+			return nil, refuse("the output %s does not exist, and its copy gets its settings; create it", name)
+		}
+	}
+	offsets, err := r.New.Committed(ctx, false)
+	p.HasState = r.New.Role.Generation > 0 && len(offsets) > 0 &&
+		!slices.ContainsFunc(offsets, func(o admin.Offset) bool { return cluster.LockOf(&o.Meta) != "" })
+	return p, err
+}
+
+// Check refuses a start that the retention of the inputs does not cover. Without a savepoint, s is
+// empty, and the inputs that from does not name begin at their first record.
+func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepoint.From) error {
+	c := p.r.New
+	if s.ID != "" && (s.Application != p.r.Old.Application || s.Cluster != c.ID) {
+		return refuse("the savepoint is of %s in cluster %s; give one of %s in this cluster", s.Application, s.Cluster,
+			p.r.Old.Application)
+	}
+	ranges, err := c.Ranges(ctx, admin.Written, c.inputs(c.Graph.IsSource)...)
+	if err != nil {
+		return err
+	}
+	for _, r := range ranges {
+		var next int64
+		if t := s.Topic(r.Topic); s.ID != "" {
+			if next = t.Committed(r.Partition).Next; next < 0 {
+				continue // the new version adds the input
+			}
+		}
+		for _, f := range from {
+			if f.Topic == r.Topic && f.IsOffset && f.Partition == r.Partition {
+				next = f.Offset
+			} else if f.Topic == r.Topic && !f.IsOffset {
+				if next, err = c.Beginning(ctx, r.Topic, r.Partition, f.Start); err != nil {
+					return err
+				}
+				if next <= r.From && !f.Start.Latest {
+					next = 0 // deleted records may be of this time too
+				}
+			}
+		}
+		if next < r.From {
+			return refuse("retention does not cover the start: the records of %s/%d before offset %d are deleted; "+
+				"without --from and --savepoint, the dual run starts from the present state", r.Topic, r.Partition, r.From)
+		}
+	}
+	return p.checkDrained(ctx, s)
+}
+
+// checkDrained refuses unread records between sub-topologies, because the copies begin empty.
+func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error {
+	for _, name := range p.r.Old.Graph.Between() {
+		t := s.Topic(name)
+		for i := range t.Count() {
+			x := t.Partitions[i]
+			if x.Next < 0 || x.Next >= x.End {
+				continue
+			}
+			err := p.r.Old.Read(ctx, changelog.Range{Topic: name, Partition: i, From: x.Next, End: x.End},
+				func(r changelog.Record) error {
+					return refuse("%s was unread at the savepoint; take another while the application runs without lag, "+
+						"or after `pause --at end`", engine.RecordName(name, i, r.Offset))
+				})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Restore gives the dual run its topics and its state. Call Check before, and Finish afterwards.
+func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint.RestoreOptions) error {
+	r := p.r
+	ctx = usertopic.Trial(ctx, p.Application)
+	isWhole := s.ID == "" && !slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic != "" })
+	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets), Copied: s.Created}
+	for name, own := range p.Outputs {
+		var ranges []changelog.Range
+		err := r.New.Retry(ctx, "topics", func() (err error) {
+			if _, err = r.New.EnsureTrial(ctx, name); err == nil {
+				ranges, err = r.New.Ranges(ctx, admin.Written, own)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		for _, x := range ranges { // it may have records of a dual run that was reset
+			role.Starts.Raise(own, x.Partition, x.End)
+			if t := s.Topic(name); x.Partition < t.Count() {
+				role.Starts.Raise(name, x.Partition, t.Partitions[x.Partition].End)
+			} else if isWhole {
+				role.Starts.Raise(name, x.Partition, 0)
+			}
+		}
+	}
+	if s.ID == "" {
+		o.From = append([]savepoint.From{{}}, o.From...)
+	}
+	o.Renamed = make(map[string]string)
+	for i, name := range r.Old.Graph.Between() {
+		own := p.Outputs[p.Between[i]]
+		o.Renamed[name], o.From = own, append(o.From, savepoint.From{Topic: own, Start: engine.Start{Latest: true}})
+	}
+	v, err := r.open(ctx, p.Application) // it knows the new topics
+	if err != nil {
+		return err
+	}
+	defer v.close()
+	plan, err := savepoint.Prepare(ctx, v.Client, s, o)
+	if err != nil {
+		return err
+	}
+	for _, f := range plan.Fills {
+		if f.Decl != nil && f.Sub != nil && f.Saved == nil {
+			p.Notes = append(p.Notes, fmt.Sprintf("Store %s starts empty.", f.Decl.Name))
+		}
+	}
+	if err := r.New.Pauses.Prepare(ctx); err != nil {
+		return err
+	}
+	if err := r.New.setRole(ctx, role); err != nil {
+		return err
+	}
+	return plan.Execute(ctx)
+}
+
+// Finish lets instances of the dual run start.
+func (p *Start) Finish(ctx context.Context) error {
+	role := p.r.New.Role
+	if role.IsStarted {
+		return nil
+	}
+	role.IsStarted = true
+	return p.r.New.setRole(ctx, role)
+}
+
+// inputs returns some of the topics that the version reads if it has the new topology.
+func (v *Version) inputs(keep func(*engine.Input) bool) (topics []string) {
+	for _, s := range v.Resolved().Subs {
+		for _, in := range s.Inputs {
+			if keep(in) {
+				topics = append(topics, in.Full(v.Application))
+			}
+		}
+	}
+	return topics
+}

@@ -1,0 +1,217 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+const catchUp = "stop the application of the savepoint, run `savepoint catch-up` with its build, and create a new " +
+	"savepoint"
+
+// Backlog has the unread records of a partition whose keys have their state elsewhere now.
+type Backlog struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Records   int64  `json:"records"`
+	First     int64  `json:"first_offset"`
+	Last      int64  `json:"last_offset"`
+
+	newest int64 // timestamp
+}
+
+// needsPlace reports whether the records of an input must be in the partitions of their keys.
+func needsPlace(in *savepoint.Position) bool {
+	index := slices.Index(in.Sub.Inputs, cmp.Or(in.Input.Match.Anchor, in.Input))
+	return len(in.Input.Stores) > 0 ||
+		slices.ContainsFunc(in.Sub.Copartitioned, func(c engine.Copartition) bool { return slices.Contains(c.Inputs, index) })
+}
+
+// findBacklog reads an input from its offsets on.
+func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in *savepoint.Position) (
+	all []Backlog, err error) {
+	if !hasChanged(in) || in.Offsets == nil {
+		return nil, nil
+	}
+	topic, _ := catalog.Topic(in.Topic)
+	ranges, err := c.Ranges(ctx, admin.Written, in.Topic)
+	for _, r := range ranges {
+		if err != nil || int(r.Partition) >= len(in.Offsets) {
+			break
+		}
+		b := Backlog{Topic: r.Topic, Partition: r.Partition}
+		r.From = in.Offsets[r.Partition]
+		err = c.Read(ctx, r, func(rec changelog.Record) error {
+			p, err := topic.Partition(rec.Key, rec.Value, in.Partitions)
+			old, oldErr := topic.Partition(rec.Key, rec.Value, in.Was)
+			switch err = errors.Join(err, oldErr); {
+			case engine.IsOutage(err):
+				return err
+			case err != nil || rec.Key == nil && !in.Input.HasPartitioner: // it will fail, or has no state
+				return nil
+			case needsPlace(in) && old != r.Partition && (p != r.Partition || old != p%in.Was):
+				return savepoint.Refuse("the unread record %s@%d would miss its state with %d partitions, and with %d; declare "+
+					"the producer's partitioner with PartitionedAs, or copy the unread records by key to a new topic of this "+
+					"name", r, rec.Offset, in.Was, in.Partitions)
+			case p == r.Partition || r.Partition >= in.Was:
+				return nil
+			}
+			if b.Records++; b.Records == 1 {
+				b.First = rec.Offset
+			}
+			b.Last, b.newest = rec.Offset, max(b.newest, rec.Timestamp)
+			return nil
+		})
+		if b.Records > 0 {
+			all = append(all, b)
+		}
+	}
+	return all, err
+}
+
+// checkInputs refuses partition counts and unread records with which the state cannot go on.
+func (m *migration) checkInputs() error {
+	var faults []error
+	var backlog []string
+	for _, in := range m.Positions {
+		if !hasChanged(in) {
+			continue
+		}
+		if len(in.Input.Stores) > 0 && in.Partitions%in.Was != 0 {
+			faults = append(faults, savepoint.Refuse("%s had %d partitions and has %d; a new partition takes its clocks from "+
+				"one old partition, so it needs a multiple, such as %d", in.Topic, in.Was, in.Partitions,
+				(in.Partitions/in.Was+1)*in.Was))
+			continue
+		}
+		for p := range in.Was {
+			if _, is := new(in.Committed(p).Meta).Unfinished(); is {
+				return savepoint.Refuse("task %s had sent only some of the results that were due; %s", in.Sub.TaskID(p), catchUp)
+			}
+		}
+		found, err := findBacklog(m.ctx, m.Client, m.catalog, in)
+		if err == nil {
+			err = m.noteLate(in)
+		}
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 && !needsPlace(in) { // it may be partitioned in any way
+			m.Note("Unread records of %s may be overtaken by newer ones of their keys. `savepoint catch-up` prevents that.",
+				in.Topic)
+			continue
+		}
+		for _, b := range found {
+			backlog = append(backlog, fmt.Sprintf("%d in %s/%d from offset %d to %d", b.Records, b.Topic, b.Partition,
+				b.First, b.Last))
+		}
+	}
+	if len(backlog) > 0 {
+		faults = append(faults, savepoint.Refuse("unread records were placed by the old partition count, and would miss "+
+			"their state: %s; when all producers use the new count, %s", strings.Join(backlog, ", "), catchUp))
+	}
+	return errors.Join(faults...)
+}
+
+// noteLate warns if the old partitions were processed beyond the first record of a new one.
+func (m *migration) noteLate(in *savepoint.Position) error {
+	if in.Offsets == nil || in.Input.HasOwnTime {
+		return nil
+	}
+	var behind int64
+	ranges, err := m.Client.Ranges(m.ctx, admin.Stable, in.Topic)
+	for _, r := range ranges {
+		if err == nil && r.Partition >= in.Was && r.Partition < in.Partitions {
+			r.From = min(in.Offsets[r.Partition], r.End)
+			err = m.Client.Read(m.ctx, r, func(first changelog.Record) error {
+				behind = max(behind, in.Committed(r.Partition).Meta.PartitionTime-first.Timestamp)
+				return admin.ErrStop
+			})
+		}
+	}
+	if behind > 0 {
+		m.Note("New partitions of %s begin %v before the event time that the state has reached. With a shorter grace, "+
+			"records are late.", in.Topic, time.Duration(behind)*time.Millisecond)
+	}
+	return err
+}
+
+// CatchUp says how far an application must run with its old partition counts.
+type CatchUp struct {
+	Backlog []Backlog                  `json:"backlog"`
+	Counts  map[string]int32           `json:"counts"` // of the inputs that have grown
+	Until   map[string]map[int32]int64 `json:"until"`  // the first offsets that stay unread
+}
+
+// PlanCatchUp finds the backlog of a stopped application. All inputs go on to the time of its last
+// record, so that joins see what they would have seen. Going further would move the clocks past the
+// records in the new partitions.
+func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
+	m, err := savepoint.Survey(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if m.WasRunning {
+		return nil, savepoint.Refuse("instances of %s run; stop them, and wait for the session timeout of killed ones",
+			c.Application)
+	}
+	out := &CatchUp{Backlog: []Backlog{}, Counts: make(map[string]int32), Until: make(map[string]map[int32]int64)}
+	catalog := text.New(ctx, c.Graph, c.Application)
+	for _, in := range inputsOf(c.Graph, m) {
+		out.Until[in.Topic] = make(map[int32]int64)
+		for p, saved := range in.Saved.Partitions {
+			if in.Offsets = append(in.Offsets, max(saved.Next, saved.Start)); int32(p) < in.Was {
+				out.Until[in.Topic][int32(p)] = in.Offsets[p]
+			}
+		}
+		found, err := findBacklog(ctx, c, catalog, in)
+		if err != nil {
+			return nil, err
+		}
+		if out.Backlog = append(out.Backlog, found...); hasChanged(in) {
+			out.Counts[in.Topic] = in.Was
+		}
+	}
+	newest := int64(-1)
+	for _, b := range out.Backlog {
+		out.Until[b.Topic][b.Partition], newest = b.Last+1, max(newest, b.newest)
+	}
+	for topic, offsets := range out.Until {
+		for p := int32(0); newest >= 0 && int(p) < len(offsets); p++ {
+			next, err := c.Beginning(ctx, topic, p, engine.Start{At: newest + 1})
+			if err != nil {
+				return nil, err
+			}
+			offsets[p] = max(offsets[p], next)
+		}
+	}
+	return out, nil
+}
+
+// inputsOf returns the user's topics that have offsets, also matches that no longer fit a pattern.
+func inputsOf(g *engine.Graph, m *savepoint.Manifest) (all []*savepoint.Position) {
+	var matches []engine.Match
+	for _, t := range m.Topics {
+		if anchors := g.Matching(m.Application, t.Name); len(anchors) == 1 {
+			matches = append(matches, engine.Match{Anchor: anchors[0], Topic: t.Name})
+		}
+	}
+	for _, s := range g.Resolve(matches).Subs {
+		for _, in := range s.Inputs {
+			if t, was := m.Source(s, in); was > 0 && !in.IsInternal() {
+				all = append(all, &savepoint.Position{Topic: t.Name, Was: was, Partitions: t.Count(), Saved: t, Sub: s,
+					Input: in})
+			}
+		}
+	}
+	return all
+}

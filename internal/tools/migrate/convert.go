@@ -1,0 +1,133 @@
+package migrate
+
+import (
+	"cmp"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// convert passes the values of a store through the function of the user.
+func (m *migration) convert(f *savepoint.Fill) error {
+	d, given := f.Decl, m.funcOf(f.Decl.Name)
+	switch {
+	case given.Convert == nil || given.Old == nil:
+		return savepoint.Refuse("this build has no cli.ConvertValues for store %s; add one to Service.Migrations", d.Name)
+	case f.Saved == nil || f.Saved.Role != savepoint.Changelog:
+		return savepoint.Refuse("the savepoint has no changelog of store %s; keep the name and the store.Version", d.Name)
+	case d.Cell > 0 || d.Kind == buffer.UnmatchedKind || isSequence(d) || isSubscriptions(d) ||
+		d.Elements != nil && d.Elements.Serde == nil:
+		return savepoint.Refuse("store %s has a layout of its operator, which cannot be converted; use serde.Converted, "+
+			"or give the operator another name and lose its state", d.Name)
+	}
+	from := text.NewCodec(text.ReadOnly(m.ctx), given.Old, serde.Target{Topic: f.Saved.Name, Use: serde.Owns})
+	to := text.NewCodec(m.ctx, unbuffered(d.ValueSerdes[0]), serde.Target{Topic: f.Topic, Use: serde.Owns})
+	if got := reflect.TypeOf(given.Convert).Out(0); got != to.Type() {
+		return savepoint.Refuse("cli.ConvertValues for store %s returns %v; let it return %v", d.Name, got, to.Type())
+	}
+	old := *d
+	if old.Value, old.ValueSerdes = from.Name(), []any{given.Old}; isWaiting(d) {
+		old.Value = serde.Name(buffer.Serde[[]byte](given.Old))
+	}
+	f.Reader, f.Changes = &old, append(f.Changes, "converted")
+	convert := func(b *[]byte) error {
+		if *b == nil {
+			return nil
+		}
+		v, err := from.Decode(*b)
+		if err == nil {
+			v, err = call(given.Convert, v)
+		}
+		if err == nil {
+			*b, err = to.Encode(v)
+		}
+		return err
+	}
+	isBuffered := isWaiting(d) || d.Kind == buffer.SuppressKind
+	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) (err error) {
+		if isBuffered && r.Value != nil {
+			v, parseErr := buffer.ParseValue(r.Value)
+			err = cmp.Or(parseErr, convert(&v.Prior), convert(&v.Old), convert(&v.New))
+			r.Value = v.Append(nil)
+		} else if !d.IsAuxiliary(r.Key) {
+			err = convert(&r.Value)
+		}
+		if err != nil {
+			return savepoint.Refuse("convert row %.80q of store %s: %w; correct cli.ConvertValues, which also gets earlier "+
+				"values of a row", r.Key, d.Name, err)
+		}
+		return emit(p, r)
+	})
+	return nil
+}
+
+// decodeFirst refuses serdes that cannot read the first row. Formats do not tell all serdes apart:
+// they have only the first word of a name.
+func decodeFirst(f *savepoint.Fill, store *text.Store) {
+	isRead := store.IsInternal
+	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) error {
+		if !isRead && r.Value != nil && !f.Decl.IsAuxiliary(r.Key) {
+			if _, err := store.Row(r.Key, r.Value, r.Time); err != nil {
+				return savepoint.Refuse("%w; restore with the serdes that have written the rows, or declare "+
+					"cli.ConvertValues and give --convert %s", err, f.Decl.Name)
+			}
+			isRead = true
+		}
+		return emit(p, r)
+	})
+}
+
+// checkSubscribed refuses new values for the left table of a foreign-key join.
+func (m *migration) checkSubscribed(f *savepoint.Fill) error {
+	for _, n := range f.Sub.Nodes {
+		join, ok := strings.CutSuffix(n.Name, "-subscription-response-resolver")
+		if ok && slices.Contains(n.Lookups, f.Decl.Name) {
+			return savepoint.Refuse("store %s is the left table of the foreign-key join %s, whose subscriptions have hashes "+
+				"of its rows; send new rows to the input instead, or use serde.Converted", f.Decl.Name, join)
+		}
+	}
+	return nil
+}
+
+// fromSource makes a changelog for a table that had topology.SourceIsChangelog.
+func (m *migration) fromSource(f *savepoint.Fill, store *text.Store) error {
+	topic, _ := m.catalog.Topic(f.Saved.Name)
+	if strings.Contains(topic.Value.Name(), "debezium") ||
+		slices.ContainsFunc(m.Feeders(f), func(in *savepoint.Position) bool { return in.Input.HasOwnTime }) {
+		return savepoint.Refuse("table %s takes times or deletes from its values, so only its source can make rows of the "+
+			"saved records; keep topology.SourceIsChangelog, and restore when %s is a new, empty topic", f.Decl.Name,
+			f.Saved.Name)
+	}
+	f.Changes = append(f.Changes, "from "+f.Saved.Name)
+	isNoted := false
+	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) error {
+		key, keyErr := topic.Key.Decode(r.Key, r.Headers...)
+		value, err := topic.Value.Decode(r.Value, r.Headers...)
+		err = cmp.Or(keyErr, err)
+		if _, isUnbound := errors.AsType[*state.Unbound](err); isUnbound || engine.IsOutage(err) {
+			return err
+		}
+		if err != nil && !isNoted {
+			isNoted = true
+			m.Note("Records that cannot be decoded leave no row, such as %s/%d@%d: %v.", f.Saved.Name, p, r.Offset, err)
+		}
+		if err != nil || r.Key == nil {
+			return nil
+		}
+		r.Key, keyErr = store.Key.Encode(key)
+		r.Value, err = store.Value.Encode(value)
+		if r.Headers, err = nil, cmp.Or(keyErr, err); err != nil {
+			return savepoint.Refuse("make a row of %s/%d@%d: %w", f.Saved.Name, p, r.Offset, err)
+		}
+		return emit(p, r)
+	})
+	return nil
+}

@@ -1,0 +1,140 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/extsort"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// load replaces the rows of a store by those of a JSON Lines file.
+func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return savepoint.Refuse("read the rows of store %s: %w; give a regular file, because it is read twice", f.Decl.Name,
+			cmp.Or(err, errors.New(path+" is a pipe or a directory")))
+	}
+	f.Saved, f.Changes = nil, append(f.Changes, "from "+path)
+	in, place, err := m.placer(f, store)
+	if err != nil {
+		return err
+	}
+	f.Rows = func(ctx context.Context, emit savepoint.Emit) error {
+		file, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		for line, err := range text.Lines(file) {
+			var r engine.Record
+			if err == nil {
+				r, err = parse(line, store)
+			}
+			if err != nil {
+				return savepoint.Refuse("%s: %w", path, err)
+			}
+			to, err := place(&r, -1)
+			if err != nil {
+				return savepoint.Refuse("%s: %w; %s", path, line.Wrap(err), placeRemedy)
+			}
+			for p := max(to, 0); err == nil && (p == to || to == everywhere && p < in.Partitions); p++ {
+				err = cmp.Or(ctx.Err(), emit(p, &r))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	return nil
+}
+
+func parse(line text.Line, store *text.Store) (r engine.Record, err error) {
+	var row text.Row
+	if err := line.Unmarshal(&row); err != nil {
+		return r, err
+	}
+	if r.Key, r.Value, r.Time, err = store.Record(row); err == nil {
+		err = state.CheckRow(r.Key, r.Value)
+	}
+	if err == nil && r.Time == state.NoTime && store.Decl.TTL > 0 {
+		err = errors.New(`the store has a TTL: give the row the "time" from which it counts`)
+	}
+	if err != nil {
+		return r, line.Wrap(err)
+	}
+	if r.Time == state.NoTime { // the clock would make the results of older records look newer
+		if r.Time = max(0, row.Start.UnixMilli()); store.Decl.Kind == "session" {
+			r.Time = row.End.UnixMilli()
+		}
+	}
+	return r, nil
+}
+
+// Export calls visit for the rows of a store, in the form that a restore reads. It sorts in a
+// temporary directory what does not fit into memory.
+func Export(ctx context.Context, s *savepoint.Savepoint, store *text.Store, memory int64,
+	visit func(text.Row) error) error {
+	t, err := s.Readable(store.Decl)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "kolk-rows-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	sorter := &extsort.Sorter{Dir: dir, Memory: memory}
+	defer sorter.Discard()
+	const head = 4 + 8 // of a key: the partition, and the time of a version
+	isVersioned, be := store.Decl.Kind == "versioned", binary.BigEndian
+	var prefix [head]byte
+	var value []byte // time | 1 and the value, unless it is null
+	err = s.Rows(t)(ctx, func(p int32, r *engine.Record) error {
+		if r.Key == nil || len(r.Key) > state.MaxKey { // only in a source topic; it has left no row
+			return nil
+		}
+		if store.Decl.IsAuxiliary(r.Key) {
+			return nil
+		}
+		if be.PutUint32(prefix[:], uint32(p)); isVersioned {
+			be.PutUint64(prefix[4:], uint64(r.Time))
+		}
+		if value = be.AppendUint64(value[:0], uint64(r.Time)); r.Value != nil {
+			value = append(append(value, 1), r.Value...)
+		}
+		return sorter.Add(prefix[:], r.Key, value)
+	})
+	if err != nil {
+		return err
+	}
+	rows, err := sorter.Rows()
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for {
+		r, err := rows.Next()
+		if err = cmp.Or(err, ctx.Err()); r == nil || err != nil {
+			return err
+		}
+		value, _ := cut(r.Value(), 9, 0)
+		if value == nil && !isVersioned {
+			continue
+		}
+		row, err := store.Row(r.Key()[head:], value, int64(be.Uint64(r.Value())))
+		if err != nil && t.Role == savepoint.Changelog { // else it is a skipped record, and has raw bytes
+			return fmt.Errorf("export row %s: %w", row.Key, err)
+		}
+		if err := visit(row); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,147 @@
+// Package migrate changes the rows of a savepoint while it is restored: it moves them to more
+// partitions, converts their values, or takes them from a file.
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/kolkstreams/kolk/serde/registry"
+)
+
+// Func is a function of the user for one store. Package cli documents them.
+type Func struct {
+	Store        string
+	Old, Convert any // a serde.Serde[Old], and a func(Old) (New, error)
+	Key          any // a func(K, V) R
+	Partition    any // a func(K, V, int) int
+}
+
+// Options say what a restore changes beside the number of partitions, which follows the inputs.
+type Options struct {
+	Funcs   []Func
+	Convert []string          // stores whose values are converted
+	ByKey   []string          // stores of processors that have the keys of their records
+	Rows    map[string]string // JSON Lines files that replace the rows of stores
+	// Registers allows to register the schemas that new rows need.
+	Registers bool
+}
+
+// Variant implements savepoint.RestoreOptions.Variant.
+func (o Options) Variant() string {
+	out := fmt.Sprint(o.Convert, o.Rows)
+	for _, store := range slices.Sorted(maps.Keys(o.Rows)) {
+		if info, err := os.Stat(o.Rows[store]); err == nil {
+			out += fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return out
+}
+
+// migration is a running Apply.
+type migration struct {
+	Options
+	*savepoint.Plan
+	ctx     context.Context // for serdes
+	catalog *text.Catalog
+}
+
+// Apply implements savepoint.RestoreOptions.Migrate.
+func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
+	if !o.Registers {
+		ctx = text.ReadOnly(ctx)
+	}
+	m := &migration{o, p, ctx, text.NewRegistering(ctx, p.Client.Graph, p.Application)}
+	for _, name := range slices.Concat(o.Convert, o.ByKey, slices.Collect(maps.Keys(o.Rows))) {
+		if s, err := m.catalog.Store(name); err != nil {
+			return savepoint.Refuse("%w", err)
+		} else if s.Decl.Source != "" {
+			return savepoint.Refuse("table %s has its rows in your topic %s; produce them there", name, s.Decl.Source)
+		}
+	}
+	if err := m.checkInputs(); err != nil {
+		return err
+	}
+	var faults []error
+	for _, f := range p.Fills {
+		faults = append(faults, m.apply(f))
+		rows := f.Rows
+		f.Rows = func(ctx context.Context, emit savepoint.Emit) error {
+			err := rows(ctx, emit)
+			if e, ok := errors.AsType[*registry.MismatchError](err); ok && e.Version == 0 && !o.Registers {
+				p.Note("The rows of %s are not checked yet: only --execute registers the subject %s.", f.Topic, e.Subject)
+				return nil
+			}
+			return err
+		}
+	}
+	return errors.Join(faults...)
+}
+
+func (m *migration) apply(f *savepoint.Fill) (err error) {
+	switch {
+	case f.Decl == nil:
+		return m.moveUnread(f)
+	case f.Sub == nil || f.Decl.Source != "":
+		return m.moveTable(f)
+	}
+	name := f.Decl.Name
+	store, _ := m.catalog.Store(name)
+	file, isLoaded := m.Rows[name]
+	switch isConverted := slices.Contains(m.Convert, name); {
+	case isLoaded && isConverted:
+		return savepoint.Refuse("store %s has both --rows and --convert; give one of them", name)
+	case isLoaded:
+		return cmp.Or(m.checkSubscribed(f), m.load(f, store, file))
+	case isConverted:
+		err = cmp.Or(m.checkSubscribed(f), m.convert(f))
+	case f.Saved != nil && f.Saved.Role == savepoint.Input:
+		err = m.fromSource(f, store)
+	default:
+		readOnly, _ := text.New(m.ctx, m.Client.Graph, m.Application).Store(name)
+		decodeFirst(f, readOnly)
+	}
+	return cmp.Or(err, m.move(f, store))
+}
+
+// funcOf returns the functions that were given for a store.
+func (m *migration) funcOf(store string) (out Func) {
+	for _, f := range m.Funcs {
+		if f.Store == store && f.Convert != nil {
+			out.Old, out.Convert = f.Old, f.Convert
+		} else if f.Store == store {
+			out.Key, out.Partition = f.Key, f.Partition
+		}
+	}
+	return out
+}
+
+// call calls a function of the user. nil stands for a zero argument.
+func call(f any, args ...any) (_ any, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the function panicked: %v", p)
+		}
+	}()
+	v, in := reflect.ValueOf(f), make([]reflect.Value, len(args))
+	for i, a := range args {
+		if want := v.Type().In(i); a == nil {
+			in[i] = reflect.Zero(want)
+		} else if in[i] = reflect.ValueOf(a); !in[i].Type().AssignableTo(want) {
+			return nil, fmt.Errorf("the function takes %v instead of %T", want, a)
+		}
+	}
+	out := v.Call(in)
+	if len(out) > 1 {
+		err, _ = out[1].Interface().(error)
+	}
+	return out[0].Interface(), err
+}

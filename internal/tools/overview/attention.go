@@ -1,0 +1,337 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// Within a severity, causes come before their effects.
+var (
+	severities = []string{Critical, Warning, Info}
+	kinds      = strings.Fields("failure brokers down instance unowned restore pause records hot-key notice lag bound " +
+		"standbys versions")
+)
+
+// triage collects what needs attention.
+type triage struct {
+	*facts
+	s       *Status
+	command func(...string) string
+	items   []*item
+	byKey   map[string]*item
+}
+
+// item is the first of several problems that are alike.
+type item struct {
+	Attention
+	subjects []string
+}
+
+func attention(f *facts, s *Status, command func(...string) string) (out []Attention) {
+	t := &triage{facts: f, s: s, command: command, byKey: make(map[string]*item)}
+	for _, m := range f.members {
+		for _, n := range m.report.Notices {
+			t.notice(&m, n)
+		}
+	}
+	t.checkFailures()
+	t.checkGroup()
+	t.checkInstances()
+	t.checkTasks()
+	t.checkRecords()
+	t.checkStores()
+	t.checkVersions()
+	for _, it := range t.items {
+		if n := len(it.subjects) - 1; n > 0 {
+			it.Subject += fmt.Sprintf(" (and %d more)", n)
+		}
+		out = append(out, it.Attention)
+	}
+	slices.SortStableFunc(out, func(a, b Attention) int {
+		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),
+			slices.Index(kinds, a.Kind)-slices.Index(kinds, b.Kind))
+	})
+	return out
+}
+
+// add adds a problem. Those with the same kind and key become one.
+func (t *triage) add(key string, a Attention) {
+	it := t.byKey[a.Kind+key]
+	if it == nil {
+		it = &item{Attention: a}
+		t.byKey[a.Kind+key], t.items = it, append(t.items, it)
+	}
+	it.subjects = union(it.subjects, a.Subject)
+	it.Tasks, it.Instances = union(it.Tasks, a.Tasks...), union(it.Instances, a.Instances...)
+}
+
+// addOf adds a problem of a task.
+func (t *triage) addOf(task Task, key string, a Attention) {
+	a.Subject, a.Tasks, a.Instances = "task "+task.ID, []string{task.ID}, union(nil, task.Instance)
+	t.add(key, a)
+}
+
+func union(set []string, more ...string) []string {
+	for _, s := range more {
+		if s != "" && !slices.Contains(set, s) {
+			set = append(set, s)
+		}
+	}
+	return set
+}
+
+var (
+	taskIn   = regexp.MustCompile(`\btask (\d+_\d+)`)
+	nodeIn   = regexp.MustCompile("^" + report.Operator + `(\S+)`)
+	storeIn  = regexp.MustCompile(`\b(?:store|global table) ([\w.-]+)`)
+	position = regexp.MustCompile(`(task |worker |partition |offset |/)[\d_]+`)
+	amount   = regexp.MustCompile(`\d[\d.hms]*`)
+)
+
+func find(re *regexp.Regexp, text string) string {
+	if m := re.FindStringSubmatch(text); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// notice ranks a notice by its words, which are all that older releases give.
+func (t *triage) notice(m *member, n kolk.Notice) {
+	a := Attention{Severity: Warning, Kind: "notice", Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
+		Instances: []string{m.id()}, Node: find(nodeIn, n.Subject)}
+	name, id := find(storeIn, n.Subject), find(taskIn, n.Subject)
+	if slices.ContainsFunc(t.s.Stores, func(s Store) bool { return s.Name == name }) {
+		a.Store = name
+	}
+	if id != "" {
+		id = t.taskID(m, id).String()
+		a.Tasks = []string{id}
+	}
+	key := position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
+	switch {
+	case strings.HasPrefix(n.Problem, report.OverBound):
+		return // checkStores has the sum of all tasks
+	case n.Subject == notice.Brokers:
+		a.Severity, a.Kind, key = Critical, "brokers", ""
+	case strings.Contains(n.Problem, report.HaveHotKey):
+		a.Kind, a.Command, key = "hot-key", t.command("state", "top"), id
+	case strings.HasPrefix(n.Problem, report.StalledRestore), strings.HasPrefix(n.Problem, report.StalledCopy):
+		a.Severity, a.Kind, a.Command = Critical, "restore", t.command("doctor")
+	case strings.HasSuffix(n.Subject, report.Reason+"skipped") && t.s.Nodes[a.Node].RecentFailures > 0:
+		return // checkRecords has it
+	case a.Node != "":
+		a.Kind, key = "records", n.Subject
+	case strings.HasPrefix(n.Subject, report.SerdesOf), n.Subject == report.Functions:
+		a.Severity = Critical
+	case strings.Contains(n.Subject+n.Problem, "transaction"):
+		a.Command = t.command("doctor")
+	}
+	t.add(key, a)
+}
+
+func (t *triage) checkGroup() {
+	app := "application " + t.application
+	switch {
+	case t.kafkaErr != nil:
+		t.add("", Attention{Severity: Critical, Kind: "brokers", Subject: notice.Brokers, Problem: t.kafkaErr.Error(),
+			Remedy:  "check the brokers, the network and the credentials; status --instance URL needs no broker",
+			Command: t.command("doctor")})
+	case len(t.members) == 0 && t.offsetsErr == nil && !slices.ContainsFunc(t.s.Tasks, hasCommitted):
+		t.add("", Attention{Severity: Critical, Kind: "down", Subject: app,
+			Problem: "no instance runs, and the group has no committed offsets",
+			Remedy:  "check the application's name and the brokers; if it is new or was reset, start it"})
+	case len(t.members) == 0:
+		a := Attention{Severity: Critical, Kind: "down", Subject: app, Remedy: "deal with the failure, and start them",
+			Problem: fmt.Sprintf("no instance runs; the lag is %d", t.s.Lag)}
+		if len(t.items) == 0 || t.items[0].Severity != Critical {
+			a.Remedy, a.Command = "start the instances; if they end again, the last line of their log says why, "+
+				"and plan says whether a start is refused", t.command("plan")
+		}
+		t.add("", a)
+	}
+	if t.kafkaErr == nil && t.offsetsErr != nil {
+		t.add("offsets", Attention{Severity: Warning, Kind: "brokers", Subject: "inputs", Command: t.command("doctor"),
+			Problem: "lag and tasks may be incomplete: " + t.offsetsErr.Error(),
+			Remedy:  "check that the topics exist and have leaders, and the ACLs"})
+	}
+	if t.kafkaErr == nil && t.pauseErr != nil {
+		t.add("unread", Attention{Severity: Info, Kind: "pause", Subject: app, Command: t.command("doctor"),
+			Problem: "a pause may not show: " + t.pauseErr.Error(), Remedy: "check the topic's leader, and the ACLs"})
+	}
+	if p := t.s.Pause; p != nil {
+		a := Attention{Severity: Warning, Kind: "pause", Subject: app, Problem: "it is paused",
+			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
+		if strings.HasPrefix(p.Reason, byVerb) {
+			a.Remedy, a.Command = "wait for the verb; after a cut-over, give the other version as --application", ""
+		}
+		if !p.Holds && len(t.members) > 0 {
+			a.Problem = "a pause was requested, and does not hold yet"
+		}
+		a.Problem = strings.TrimSuffix(a.Problem+": "+p.Reason, ": ")
+		t.add("", a)
+	}
+}
+
+func hasCommitted(t Task) bool {
+	return slices.ContainsFunc(t.Inputs, func(in Input) bool { return in.Committed != nil })
+}
+
+func (t *triage) checkInstances() {
+	for _, in := range t.s.Instances {
+		a := Attention{Severity: Info, Kind: "instance", Subject: "instance " + in.Name, Instances: []string{in.ID}}
+		switch {
+		case in.State == "unreachable":
+			a.Severity, a.Problem = Critical, "it does not answer: "+in.Reason
+			a.Remedy = "if it has died, start it again; others take its tasks after the session timeout; " +
+				"if only you cannot reach it, use status --instance URL"
+		case in.State == "failed":
+			a.Severity, a.Problem, a.Remedy = Critical, "it has failed: "+in.Reason, "correct the cause, and start it again"
+		case in.ID == notStarted:
+			a.Severity, a.Problem = Warning, "it has not joined the group, so it shows only itself: "+in.Reason
+			a.Remedy, a.Command = "if this lasts, read its log; ask Kafka or another instance", t.command("status")
+		case in.State == "joining" && time.Since(in.Since) > time.Minute:
+			a.Severity, a.Problem = Warning, "it has been joining for more than a minute: "+in.Reason
+			a.Remedy, a.Command = "read its log, and check the cluster", t.command("doctor")
+		case in.State == "gone":
+			a.Problem = "it left the group at " + in.Since.UTC().Format("15:04:05 UTC")
+			a.Remedy = "unless it was stopped on purpose, read its log and start it again"
+		case in.State == "unknown":
+			a.Problem = "its state and notices are not known: " + in.Reason
+			a.Remedy = "give each instance --listen, a --url of its own, and the same token"
+			if t.isRebalancing && in.URL == "" {
+				a.Remedy = "try again in a moment, or use status --instance URL"
+			}
+		default:
+			continue
+		}
+		for _, task := range t.s.Tasks {
+			if task.Instance == in.ID {
+				a.Tasks = append(a.Tasks, task.ID)
+			}
+		}
+		t.add(in.State, a)
+	}
+}
+
+func (t *triage) checkTasks() {
+	isSlipping := make(map[string]bool)
+	for _, m := range t.members {
+		for _, id := range m.report.Slipping {
+			isSlipping[t.taskID(&m, id).String()] = t.s.Pause == nil
+		}
+		if m.report.MissingStandbys > 0 {
+			t.add("", Attention{Severity: Warning, Kind: "standbys", Subject: "standbys", Instances: []string{m.id()},
+				Problem: "tasks have fewer standbys than configured, so a failover may need a restore",
+				Remedy:  "start another instance, or lower --standbys"})
+		}
+	}
+	mostLagFirst := func(a, b Task) int { return cmp.Compare(b.Lag, a.Lag) }
+	for _, task := range slices.SortedStableFunc(slices.Values(t.s.Tasks), mostLagFirst) {
+		switch {
+		case task.State == "unowned" && len(t.members) > 0:
+			t.addOf(task, "", Attention{Severity: Critical, Kind: "unowned", Problem: "no instance runs it",
+				Remedy:  "a move takes seconds; if this lasts, look for missing topics and for instances of different builds",
+				Command: t.command("doctor")})
+		case slices.ContainsFunc(task.Restores, func(r Restore) bool { return r.StalledSeconds > 0 }): // it has a notice
+		case task.State == "restoring":
+			t.addOf(task, "", Attention{Severity: Info, Kind: "restore", Problem: "it is being restored" + Progress(task),
+				Remedy: "wait; a restart would not be faster"})
+		case isSlipping[task.ID]:
+			a := Attention{Severity: Warning, Kind: "lag",
+				Problem: fmt.Sprintf("its lag has been growing for a minute, and is %d records", task.Lag),
+				Remedy:  "add instances or workers, or speed up the busiest operator; neither spreads a hot key"}
+			if task.Waiting != "" {
+				a.Remedy = "see to what it waits for: " + task.Waiting
+			}
+			t.addOf(task, fmt.Sprint(task.Sub), a)
+		}
+		// Under load the owner has a notice, which has taken this key already.
+		if k := task.HotKeys; len(k) > 0 && k[0].Share >= 0.5 && task.Skew > 1.5 && task.Rate >= 10 {
+			t.addOf(task, task.ID, Attention{Severity: Info, Kind: "hot-key", Command: t.command("state", "top"),
+				Problem: fmt.Sprintf("%.0f %% of its records have the key %s of topic %s", 100*k[0].Share, k[0].Key, k[0].Topic),
+				Remedy:  "nothing, while the task keeps up; more instances will not help it, but topology.HotKeys may"})
+		}
+	}
+}
+
+// Progress says how far the slowest restore of a task is, as in ", 62 %, 4m0s left".
+func Progress(t Task) string {
+	if len(t.Restores) == 0 {
+		return ""
+	}
+	r := slices.MinFunc(t.Restores, func(a, b Restore) int {
+		return cmp.Or(cmp.Compare(b.StalledSeconds, a.StalledSeconds), cmp.Compare(a.Share, b.Share))
+	})
+	text := fmt.Sprintf(", %d %%", int(100*r.Share))
+	if r.StalledSeconds > 0 {
+		return fmt.Sprintf("%s, stalled for %v", text, time.Duration(r.StalledSeconds)*time.Second)
+	} else if r.LeftSeconds >= 1 {
+		return fmt.Sprintf("%s, %v left", text, time.Duration(r.LeftSeconds)*time.Second)
+	}
+	return text
+}
+
+func (t *triage) checkRecords() {
+	for _, name := range slices.Sorted(maps.Keys(t.s.Nodes)) {
+		n := t.s.Nodes[name]
+		if n.RecentFailures == 0 {
+			continue
+		}
+		a := Attention{Severity: Warning, Kind: "records", Subject: "operator " + name, Node: name,
+			Problem: fmt.Sprintf("records have failed or were skipped: %d in the last ten minutes", n.RecentFailures),
+			Remedy:  `the log has the errors, on lines with "records skipped"; a dead letter topic would keep the records`}
+		if n.DeadLetters > 0 {
+			a.Remedy, a.Command = "read the dead letters, correct the cause, and replay them", t.dlqCommand()
+		}
+		t.add(name, a)
+	}
+}
+
+// dlqCommand names the topics, because only the instances may have them in their settings.
+func (t *triage) dlqCommand() string {
+	var topics []string
+	for _, m := range t.members {
+		topics = union(topics, m.report.DeadLetters...)
+	}
+	return t.command(dlqWords("list", topics)...)
+}
+
+func (t *triage) checkStores() {
+	for _, s := range t.s.Stores {
+		if s.Bound == 0 || s.Entries <= s.Bound {
+			continue
+		}
+		a := Attention{Severity: Info, Kind: "bound", Subject: "store " + s.Name, Store: s.Name,
+			Problem: fmt.Sprintf("it has %d entries, but was declared with %d", s.Entries, s.Bound),
+			Remedy:  "check whether its keys grow with time; declare the right number, or a TTL"}
+		if s.Entries-s.Bound > s.Bound { // the declared number is approximate
+			a.Severity = Warning
+		}
+		t.add(s.Name, a)
+	}
+}
+
+func (t *triage) checkVersions() {
+	var builds []string
+	for _, in := range t.s.Instances {
+		builds = union(builds, strings.TrimSuffix(in.Version+" with topology "+in.Topology, " with topology "))
+	}
+	if i := slices.IndexFunc(t.members, func(m member) bool { return m.Version > 1 }); i >= 0 && len(builds) == 1 &&
+		slices.ContainsFunc(t.members, func(m member) bool { return m.Version == 1 }) {
+		builds = append(builds, t.members[i].Release()) // it has not said more
+	}
+	if len(builds) > 1 {
+		t.add("", Attention{Severity: Warning, Kind: "versions", Subject: "application " + t.application,
+			Problem: "instances have different builds: " + strings.Join(builds, "; "),
+			Remedy:  "finish the deploy, or roll it back"})
+	}
+}

@@ -1,0 +1,54 @@
+package overview
+
+import (
+	"context"
+	"encoding/json/jsontext"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
+)
+
+const lettersShown = 50
+
+// DeadLetters has the newest dead letters, as `dlq list` prints them.
+type DeadLetters struct {
+	Topics  []string     `json:"topics"`
+	Command string       `json:"command"` // that replays them
+	Letters []dlq.Letter `json:"letters"`
+}
+
+func (s *server) letters(ctx context.Context) (any, error) {
+	c := s.kafka()
+	if c == nil {
+		return nil, errors.New("the instance has not joined the group yet; try again, or use " + s.Command("dlq", "list"))
+	}
+	ctx, cancel := context.WithTimeout(ctx, 8*time.Second)
+	defer cancel()
+	all, err := dlq.Newest(ctx, c, text.New(ctx, c.Resolved(), c.Application), lettersShown)
+	if err != nil {
+		return nil, fmt.Errorf("read the dead letters: %w; or use %s", err, s.Command("dlq", "list"))
+	}
+	for i, l := range all {
+		all[i].Error, all[i].Key, all[i].Value = cut(l.Error), cutJSON(l.Key), cutJSON(l.Value)
+	}
+	return DeadLetters{c.DeadLetters, s.Command(dlqWords("replay", c.DeadLetters)...), all}, nil
+}
+
+// cutJSON replaces a long value by a string with its beginning.
+func cutJSON(v jsontext.Value) jsontext.Value {
+	if plain := text.Plain(v); cut(plain) != plain {
+		v, _ = jsontext.AppendQuote(nil, cut(plain)) // it is valid UTF-8
+	}
+	return v
+}
+
+func dlqWords(verb string, topics []string) []string {
+	words := []string{"dlq", verb}
+	for _, topic := range topics {
+		words = append(words, "--topic", topic)
+	}
+	return words
+}

@@ -1,0 +1,258 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/rebalance"
+)
+
+// facts is what Kafka and the instances have said.
+type facts struct {
+	application   string
+	members       []member
+	isRebalancing bool
+	kafkaErr      error                     // why the group is not known
+	offsetsErr    error                     // why offsets are missing
+	subs          []rebalance.SubTopology   // of the build that runs; nil if none is known
+	partitions    map[string]map[int32]span // of the inputs
+	failures      map[string]failure        // by task
+	failuresErr   error
+	pause         *Pause
+	pauseErr      error
+}
+
+// member is a member of the group with its report. Its Description may be empty.
+type member struct {
+	admin.Member
+	report instanceReport
+}
+
+// span is what is left to read of a partition.
+type span struct {
+	committed *int64
+	at        time.Time // event time at the committed offset
+	lag       int64
+}
+
+// status combines the facts. command returns the command line of a verb.
+func (f *facts) status(command func(...string) string) *Status {
+	s := &Status{Application: f.application, At: time.Now().UTC(), Pause: f.pause, Tasks: f.tasks(),
+		Nodes: make(map[string]NodeStats)}
+	for _, t := range s.Tasks {
+		s.Rate, s.Lag, s.LagSeconds = s.Rate+t.Rate, s.Lag+t.Lag, max(s.LagSeconds, t.LagSeconds)
+	}
+	for _, m := range f.members {
+		s.Instances = append(s.Instances, m.instance(s.Tasks))
+		for name, n := range m.report.Nodes {
+			addNode(s.Nodes, name, n)
+		}
+		s.Pause = cmp.Or(s.Pause, m.report.Pause)
+	}
+	slices.SortStableFunc(s.Instances, func(a, b Instance) int { return cmp.Compare(a.Name, b.Name) })
+	for _, m := range f.members {
+		for _, gone := range m.report.Gone {
+			isBack := func(in Instance) bool { return in.ID == gone.ID || in.URL != "" && in.URL == gone.URL }
+			if !slices.ContainsFunc(s.Instances, isBack) {
+				s.Instances = append(s.Instances, gone)
+			}
+		}
+	}
+	s.Stores = f.stores(s.Tasks)
+	s.Attention = attention(f, s, command)
+	s.State = f.state(s)
+	return s
+}
+
+func (f *facts) state(s *Status) string {
+	has := func(state string) bool {
+		return slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.State == state }) ||
+			slices.ContainsFunc(s.Instances, func(in Instance) bool { return in.State == state })
+	}
+	switch {
+	case len(f.members) == 0 && f.kafkaErr != nil:
+		return "unknown"
+	case len(f.members) == 0:
+		return "down"
+	case len(s.Attention) > 0 && s.Attention[0].Severity == Critical:
+		return "degraded"
+	case s.Pause != nil:
+		return "paused"
+	case f.isRebalancing || has("joining") || has("stopping"):
+		return "rebalancing"
+	case has("restoring"):
+		return "restoring"
+	case !has("running"):
+		return "unknown"
+	}
+	return "running"
+}
+
+func (m *member) id() string { return cmp.Or(m.Process, m.ID) }
+
+func (m *member) instance(tasks []Task) Instance {
+	in := m.report.Instance
+	in.ID, in.URL, in.Standbys = m.id(), m.Host, max(len(m.report.Standbys), len(m.Replicas))
+	in.Name = cmp.Or(m.InstanceID, in.Name, nameOf(m.Host, m.Process), strings.TrimPrefix(m.ClientHost, "/"), m.ID)
+	if m.Version == 1 {
+		in.Version = m.Release()
+	}
+	for _, t := range tasks {
+		if t.Instance == in.ID {
+			in.Tasks, in.Rate, in.Lag = in.Tasks+1, in.Rate+t.Rate, in.Lag+t.Lag
+		}
+	}
+	return in
+}
+
+func nameOf(address, process string) string {
+	if u, err := url.Parse(address); err == nil && u.Host != "" {
+		return u.Host + strings.TrimSuffix(u.Path, "/")
+	}
+	return process[:min(8, len(process))]
+}
+
+// taskID translates a member's id of a task. Builds may number their sub-topologies differently.
+func (f *facts) taskID(m *member, text string) rebalance.TaskID {
+	id := parseTask(text)
+	for _, own := range m.SubTopologies {
+		if own.ID == id.Sub {
+			if i := slices.IndexFunc(f.subs, sharesTopic(own)); i >= 0 {
+				return rebalance.TaskID{Sub: f.subs[i].ID, Partition: id.Partition}
+			}
+		}
+	}
+	return id
+}
+
+func parseTask(text string) (id rebalance.TaskID) {
+	_, _ = fmt.Sscanf(text, "%d_%d", &id.Sub, &id.Partition) // kolk has written it
+	return id
+}
+
+func sharesTopic(a rebalance.SubTopology) func(rebalance.SubTopology) bool {
+	return func(b rebalance.SubTopology) bool {
+		return slices.ContainsFunc(a.Topics, func(topic string) bool { return slices.Contains(b.Topics, topic) })
+	}
+}
+
+// tasks returns all tasks in order. Without a topology, each partition stands for a task.
+func (f *facts) tasks() (out []Task) {
+	free := "unowned"
+	if f.isRebalancing {
+		free = "unknown"
+	}
+	all, topics := make(map[rebalance.TaskID]Task), make(map[int][]string)
+	for _, s := range f.subs {
+		topics[s.ID] = s.Topics
+		for _, topic := range s.Topics {
+			for p := range f.partitions[topic] {
+				all[rebalance.TaskID{Sub: s.ID, Partition: p}] = Task{State: free}
+			}
+		}
+	}
+	standbys := f.place(all)
+	rates, counts := make(map[int]float64), make(map[int]float64)
+	for id, t := range all {
+		if len(t.Inputs) > 0 { // so it has a rate
+			rates[id.Sub] += t.Rate
+			counts[id.Sub]++
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(all), rebalance.TaskID.Compare) {
+		t := all[id]
+		t.ID, t.Sub, t.Partition, t.Standbys = id.String(), id.Sub, id.Partition, standbys[id]
+		if counts[id.Sub] > 1 && rates[id.Sub] > 0 {
+			t.Skew = t.Rate * counts[id.Sub] / rates[id.Sub]
+		}
+		out = append(out, f.withOffsets(t, topics[id.Sub]...))
+	}
+	if len(out) > 0 {
+		return out
+	}
+	for _, topic := range slices.Sorted(maps.Keys(f.partitions)) {
+		for _, p := range slices.Sorted(maps.Keys(f.partitions[topic])) {
+			out = append(out, f.withOffsets(Task{ID: fmt.Sprint(topic, "/", p), Sub: -1, Partition: p, State: free}, topic))
+		}
+	}
+	return out
+}
+
+// place gives tasks their owners, and returns their standbys. The group decides, because an evicted
+// instance may still report its tasks.
+func (f *facts) place(all map[rebalance.TaskID]Task) map[rebalance.TaskID][]Standby {
+	for _, m := range f.members {
+		for _, id := range m.Tasks {
+			all[f.taskID(&m, id.String())] = Task{Instance: m.id(), State: "unknown"}
+		}
+	}
+	standbys := make(map[rebalance.TaskID][]Standby)
+	for _, m := range f.members {
+		for _, t := range m.report.Tasks {
+			id := f.taskID(&m, t.ID)
+			if t.Instance = m.id(); all[id].Instance == "" || all[id].Instance == t.Instance {
+				all[id] = t
+			}
+		}
+		for task, s := range m.report.Standbys {
+			id := f.taskID(&m, task)
+			s.Instance = m.id()
+			standbys[id] = append(standbys[id], s)
+		}
+	}
+	return standbys
+}
+
+// withOffsets adds what Kafka says of a task's inputs. The owner's lag is more recent than the
+// committed offsets, but a task that stands still or has a backlog does not see new records.
+func (f *facts) withOffsets(t Task, topics ...string) Task {
+	isMeasured := len(t.Inputs) > 0
+	keepsUp := float64(t.Lag) < 5*t.Rate
+	for _, topic := range topics {
+		if _, ok := f.partitions[topic][t.Partition]; ok && !isMeasured {
+			t.Inputs = append(t.Inputs, Input{Topic: topic})
+		}
+	}
+	var lag int64
+	for i := range t.Inputs {
+		in := &t.Inputs[i]
+		left := f.partitions[in.Topic][t.Partition]
+		if in.Partition, in.Committed = t.Partition, left.committed; !keepsUp {
+			in.Lag = max(in.Lag, left.lag)
+		}
+		if !isMeasured && in.Lag > 0 && !left.at.IsZero() {
+			t.LagSeconds = max(t.LagSeconds, time.Since(left.at).Seconds())
+		}
+		lag += in.Lag
+	}
+	t.Lag = max(t.Lag, lag)
+	return t
+}
+
+func (f *facts) stores(tasks []Task) []Store {
+	all := make(map[string]Store)
+	for _, t := range tasks {
+		for _, s := range t.Stores {
+			sum := all[s.Name]
+			all[s.Name] = Store{Name: s.Name, Bound: s.Bound, Entries: sum.Entries + s.Entries, Bytes: sum.Bytes + s.Bytes,
+				Growth: sum.Growth + s.Growth}
+		}
+	}
+	for _, m := range f.members {
+		for _, g := range m.report.Globals {
+			restores := append(all[g.Name].Restores, g.Restores...)
+			if g.Entries < all[g.Name].Entries {
+				g = all[g.Name]
+			}
+			g.Restores = restores
+			all[g.Name] = g
+		}
+	}
+	return slices.SortedFunc(maps.Values(all), func(a, b Store) int { return cmp.Compare(a.Name, b.Name) })
+}

@@ -1,0 +1,239 @@
+package overview
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/figures"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/metrics"
+	"github.com/kolkstreams/kolk/processor"
+)
+
+const (
+	sampleEvery = 5 * time.Second
+	remembered  = 10 * time.Minute
+	samplesKept = int(remembered / sampleEvery)
+	perMinute   = int(time.Minute / sampleEvery)
+)
+
+// meter makes rates and a history of the counts that the workers report anyway.
+type meter struct {
+	mu      sync.Mutex
+	last    figures.Work // at the last sample
+	at      time.Time
+	periods []period // between the samples, the newest last
+	trends  map[string][]level
+	samples []sample
+}
+
+// period is what was done between two moments.
+type period struct {
+	seconds  float64
+	records  map[string]int64 // by task
+	nodes    map[string]nodeWork
+	failures map[string]int64 // by node; the only field that is kept for older periods
+}
+
+type nodeWork struct {
+	records, dropped, failed int64
+	busy                     time.Duration
+}
+
+// level is a task at a sample.
+type level struct {
+	at              time.Time
+	lag, lagSeconds float64
+	entries         []int64 // by store
+}
+
+func newMeter() *meter {
+	return &meter{at: time.Now(), periods: []period{{}}, trends: make(map[string][]level)}
+}
+
+// increase returns the growth of a counter, which begins anew when its task opens again.
+func increase[T ~int64](from, to T) T {
+	if to < from {
+		return to
+	}
+	return to - from
+}
+
+func recordsOf(t report.Task) (n int64) {
+	for _, in := range t.Inputs {
+		n += in.Records
+	}
+	return n
+}
+
+func workOf(n engine.NodeStats) nodeWork {
+	w := nodeWork{records: n.Records, busy: n.Busy, failed: n.Dropped[string(processor.Skipped)]}
+	for _, count := range n.Dropped {
+		w.dropped += count
+	}
+	return w
+}
+
+func lagSeconds(t report.Task) (most float64) {
+	for _, in := range t.Inputs {
+		if in.Lag > 0 && !in.Time.IsZero() {
+			most = max(most, time.Since(in.Time).Seconds())
+		}
+	}
+	return most
+}
+
+// since returns what was done since the last sample.
+func (m *meter) since(w figures.Work) period {
+	p := period{time.Since(m.at).Seconds(), map[string]int64{}, map[string]nodeWork{}, map[string]int64{}}
+	before := make(map[*engine.Node]nodeWork)
+	for id, t := range w.Tasks {
+		p.records[id] = increase(recordsOf(m.last.Tasks[id]), recordsOf(t))
+		clear(before)
+		for _, n := range m.last.Tasks[id].Nodes {
+			before[n.Node] = workOf(n)
+		}
+		for _, n := range t.Nodes {
+			from, to, sum := before[n.Node], workOf(n), p.nodes[n.Node.Name]
+			sum.records += increase(from.records, to.records)
+			sum.dropped += increase(from.dropped, to.dropped)
+			sum.busy += max(0, to.busy-from.busy) // an estimate, which may also shrink
+			p.nodes[n.Node.Name] = sum
+			if failed := increase(from.failed, to.failed); failed > 0 {
+				p.failures[n.Node.Name] += failed
+			}
+		}
+	}
+	return p
+}
+
+// sample ends a period. work is called under the lock: older counts would look like a new start.
+func (m *meter) sample(work func() figures.Work, globals []Store) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w, now := work(), time.Now()
+	p := m.since(w)
+	s := sample{Time: now.Round(sampleEvery).Unix(), Entries: map[string]int64{}, Globals: map[string]int64{},
+		Commit: mean(m.last.Commits, w.Commits), Checkpoint: mean(m.last.Checkpoints, w.Checkpoints)}
+	maps.DeleteFunc(m.trends, func(id string, _ []level) bool { return w.Tasks[id].ID == "" })
+	for id, t := range w.Tasks {
+		l := level{at: now, lag: float64(t.Lag), lagSeconds: lagSeconds(t)}
+		for _, st := range t.Stores {
+			l.entries = append(l.entries, st.Entries)
+			s.Entries[st.Name] += st.Entries
+		}
+		m.trends[id] = keep(m.trends[id], l)
+		s.Rate += perSecond(p.records[id], p.seconds)
+		s.Lag, s.LagSeconds = s.Lag+l.lag, max(s.LagSeconds, l.lagSeconds)
+	}
+	for _, n := range p.nodes {
+		s.DropRate += perSecond(n.dropped, p.seconds)
+	}
+	for _, g := range globals {
+		if len(g.Restores) == 0 {
+			s.Globals[g.Name] = g.Entries
+		}
+	}
+	older := &m.periods[len(m.periods)-1]
+	*older = period{failures: older.failures}
+	m.last, m.at, m.periods, m.samples = w, now, keep(m.periods, p), keep(m.samples, s)
+}
+
+func keep[T any](all []T, v T) []T { return append(all[max(0, len(all)+1-samplesKept):], v) }
+
+func perSecond(n int64, seconds float64) float64 { return float64(n) / max(1, seconds) }
+
+func mean(from, to metrics.Distribution) *float64 {
+	if to.Count == from.Count {
+		return nil
+	}
+	return new((to.Sum - from.Sum) / float64(to.Count-from.Count))
+}
+
+func (m *meter) history() []sample {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.samples)
+}
+
+// complete adds to a report what Health does not have.
+func (m *meter) complete(r *instanceReport, work func() figures.Work) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w := work()
+	previous, current := m.periods[len(m.periods)-1], m.since(w)
+	seconds := previous.seconds + current.seconds
+	r.Instance.Detail, r.Nodes = "full", make(map[string]NodeStats)
+	for i := range r.Tasks {
+		t := &r.Tasks[i]
+		t.Rate, t.LagSeconds = perSecond(previous.records[t.ID]+current.records[t.ID], seconds), lagSeconds(w.Tasks[t.ID])
+		for _, in := range w.Tasks[t.ID].Inputs {
+			t.Inputs = append(t.Inputs, Input{Topic: in.Topic, Lag: in.Lag})
+		}
+		for _, n := range w.Tasks[t.ID].Nodes {
+			addNode(r.Nodes, n.Node.Name, NodeStats{Records: n.Records, Dropped: n.Dropped, DeadLetters: n.DeadLetters})
+		}
+		trend := m.trends[t.ID]
+		for slot := 0; len(trend) > 0 && slot < len(t.Stores); slot++ {
+			t.Stores[slot].Growth = perSecond(t.Stores[slot].Entries-trend[0].entries[slot], time.Since(trend[0].at).Seconds())
+		}
+		// A task with a full queue does not fetch, so only its event time shows that it falls behind.
+		t.LagGrowth = growth(trend, func(l level) float64 { return l.lag }, max(100, 5*t.Rate))
+		if t.Lag > 0 && t.LagGrowth+growth(trend, func(l level) float64 { return l.lagSeconds }, 5) > 0 {
+			r.Slipping = append(r.Slipping, t.ID)
+		}
+	}
+	for _, p := range append(slices.Clip(m.periods), current) {
+		for name, n := range p.nodes {
+			addNode(r.Nodes, name, NodeStats{Rate: perSecond(n.records, seconds), DropRate: perSecond(n.dropped, seconds),
+				Busy: n.busy.Seconds() / max(1, seconds)})
+		}
+		for name, n := range p.failures {
+			addNode(r.Nodes, name, NodeStats{RecentFailures: n})
+		}
+	}
+	for i, g := range r.Globals {
+		if first := slices.IndexFunc(m.samples, func(s sample) bool { return s.Globals[g.Name] > 0 }); first >= 0 {
+			s := m.samples[first]
+			r.Globals[i].Growth = perSecond(g.Entries-s.Globals[g.Name], float64(time.Now().Unix()-s.Time))
+		}
+	}
+}
+
+// growth returns how fast a value has grown in the last minute. It returns 0 unless the value has
+// grown in each third of it, and by more than noise.
+func growth(trend []level, value func(level) float64, noise float64) float64 {
+	if len(trend) <= perMinute {
+		return 0
+	}
+	trend = trend[len(trend)-1-perMinute:]
+	for i := 1; i <= perMinute; i++ {
+		if value(trend[i]) == 0 || i%(perMinute/3) == 0 && value(trend[i]) <= value(trend[i-perMinute/3]) {
+			return 0
+		}
+	}
+	if grown := value(trend[perMinute]) - value(trend[0]); grown > noise {
+		return grown / time.Minute.Seconds()
+	}
+	return 0
+}
+
+func addNode(nodes map[string]NodeStats, name string, n NodeStats) {
+	sum := nodes[name]
+	sum.Records += n.Records
+	sum.Rate += n.Rate
+	sum.Busy += n.Busy
+	sum.DropRate += n.DropRate
+	sum.DeadLetters += n.DeadLetters
+	sum.RecentFailures += n.RecentFailures
+	if sum.Dropped == nil {
+		sum.Dropped = make(map[string]int64)
+	}
+	for reason, count := range n.Dropped {
+		sum.Dropped[reason] += count
+	}
+	nodes[name] = sum
+}

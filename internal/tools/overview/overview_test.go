@@ -1,0 +1,243 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/figures"
+	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/rebalance"
+)
+
+func same[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+func joined(words ...string) string { return strings.Join(words, " ") }
+
+// healthy returns an application whose tasks are spread over the instances a and b.
+func healthy(tasks int32) *facts {
+	f := &facts{application: "shop", subs: []rebalance.SubTopology{{Topics: []string{"in"}}}, members: make([]member, 2),
+		partitions: map[string]map[int32]span{"in": {}}}
+	for p := range tasks {
+		m, id := &f.members[p%2], rebalance.TaskID{Partition: p}
+		m.Process, m.Version, m.Tasks = string('a'+p%2), 2, append(m.Tasks, id)
+		m.SubTopologies, m.report.Instance.State = f.subs, "running"
+		m.report.Tasks = append(m.report.Tasks, Task{ID: id.String(), State: "running", Rate: 10,
+			Inputs: []Input{{Topic: "in"}}, Stores: []TaskStore{{Name: "sums", Entries: 1, Bound: 1000}}})
+		f.partitions["in"][p] = span{committed: new(int64(7)), lag: 3}
+	}
+	return f
+}
+
+func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
+	eachTask := func(f *facts, do func(*instanceReport, *Task)) {
+		for i := range f.members {
+			for j := range f.members[i].report.Tasks {
+				do(&f.members[i].report, &f.members[i].report.Tasks[j])
+			}
+		}
+	}
+	timer := func(committed int64) map[string]failure {
+		return map[string]failure{"0_0": {Task: "0_0", Committed: map[string]int64{"in": committed}}}
+	}
+	for want, spoil := range map[string]func(f *facts, a, b *member){
+		"running": func(f *facts, _, b *member) { // b's build numbers its sub-topologies otherwise
+			b.SubTopologies = []rebalance.SubTopology{{ID: 4, Topics: []string{"in"}}}
+			b.Tasks[0].Sub, b.report.Tasks[0].ID, f.failures = 4, "4_1", timer(7)
+		},
+		"degraded; critical restore task 0_0 (and 499 more): doctor; warning bound store sums": func(f *facts, _, _ *member) {
+			eachTask(f, func(r *instanceReport, t *Task) {
+				t.Stores[0].Entries, t.State, t.Restores = 5, "restoring", []Restore{{StalledSeconds: 40}}
+				r.Notices = append(r.Notices,
+					kolk.Notice{Subject: "task " + t.ID, Problem: "the restore of store sums stands still"})
+			})
+		},
+		"degraded; critical unowned task 0_1 (and 249 more): doctor": func(f *facts, _, _ *member) {
+			f.members = f.members[:1]
+		},
+		"rebalancing": func(f *facts, _, _ *member) { f.members, f.isRebalancing = f.members[:1], true },
+		"running; warning lag task 0_1 (and 1 more); info hot-key task 0_0: state top": func(_ *facts, a, b *member) {
+			a.report.Slipping, b.report.Slipping, b.report.Tasks[0].Lag = []string{"0_0"}, []string{"0_1"}, 900
+			a.report.Tasks[0].Rate, a.report.Tasks[0].HotKeys = 100, []HotKey{{Key: "\xff", Share: 0.9}}
+		},
+		"paused; warning pause application shop: resume": func(_ *facts, a, _ *member) {
+			a.report.Pause, a.report.Slipping = &Pause{Holds: true}, []string{"0_0"}
+		},
+		"paused; warning pause application shop": func(_ *facts, a, _ *member) {
+			a.report.Pause = pauseOf([]kolk.PauseHealth{{Holder: "dualrun", Stage: "paused"}})
+		},
+		"running; warning records operator price: dlq list": func(_ *facts, a, b *member) {
+			a.report.Nodes = map[string]NodeStats{"price": {RecentFailures: 1, DeadLetters: 1}}
+			b.report.Notices = []kolk.Notice{{Subject: "operator price (main.go:1), reason skipped"}}
+		},
+		"running; warning standbys standbys; warning versions application shop": func(_ *facts, a, b *member) {
+			a.Version, a.report.MissingStandbys, b.report.MissingStandbys = 1, 1, 1
+		},
+		"down; critical failure task 0_0; critical down application shop": func(f *facts, _, _ *member) {
+			f.members, f.failures = nil, timer(7)
+		},
+		"down; critical down application shop: plan": func(f *facts, _, _ *member) { f.members, f.failures = nil, timer(6) },
+	} {
+		f := healthy(500)
+		spoil(f, &f.members[0], &f.members[1])
+		s := f.status(joined)
+		got := s.State
+		for _, a := range s.Attention {
+			got += strings.TrimSuffix(fmt.Sprintf("; %s %s %s: %s", a.Severity, a.Kind, a.Subject, a.Command), ": ")
+		}
+		if raw, err := Marshal(s); got != want || len(s.Tasks) != 500 || err != nil || strings.Contains(string(raw), "null") {
+			t.Errorf("%d tasks, %v\ngot  %s\nwant %s", len(s.Tasks), err, got, want)
+		}
+	}
+}
+
+func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, node := newMeter(), &engine.Node{Name: "n"}
+		var records, lag, entries int64
+		work := func() figures.Work {
+			return figures.Work{Tasks: map[string]report.Task{"0_0": {ID: "0_0", Lag: lag,
+				Inputs: []report.Input{{Records: records}}, Stores: []report.Store{{Name: "s", Entries: entries}},
+				Nodes: []engine.NodeStats{{Node: node, Records: records, Dropped: map[string]int64{"skipped": 3}}}}}}
+		}
+		after := func(samples int, lagStep int64) []float64 {
+			for range samples {
+				<-time.After(sampleEvery)
+				records, lag, entries = records+50, lag+lagStep, entries+10
+				m.sample(work, nil)
+			}
+			r := instanceReport{Tasks: []Task{{ID: "0_0", Lag: lag, Stores: []TaskStore{{Entries: entries}}}}}
+			m.complete(&r, work)
+			task, n := r.Tasks[0], r.Nodes["n"]
+			return []float64{task.Rate, n.Rate, task.Stores[0].Growth, task.LagGrowth, float64(n.RecentFailures)}
+		}
+		same(t, "with growing lag", after(13, 100), []float64{10, 10, 2, 20, 3})
+		same(t, "once lag shrinks", after(4, -1), []float64{10, 10, 2, 0, 3})
+		records = 0
+		same(t, "after the task has opened again", after(1, 0), []float64{10, 10, 2, 0, 3})
+		same(t, "much later", after(200, 1), []float64{10, 10, 2, 0, 0})
+
+		h := historyOf(map[string][]sample{"a": m.history(), "b": m.history()[60:]}, time.Now().Add(3*time.Second))
+		same(t, "history", []float64{float64(len(h.Times)), *h.Rate[59], *h.Rate[60]}, []float64{120, 10, 20})
+	})
+}
+
+func TestViewersShareAnAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		h := cached(time.Second, func(context.Context) (any, error) {
+			<-time.After(3 * time.Second)
+			calls++
+			return calls, nil
+		})
+		for _, want := range []string{"1", "2"} {
+			var all sync.WaitGroup
+			for range 50 {
+				all.Go(func() {
+					w := httptest.NewRecorder()
+					h.ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
+					same(t, "answer", w.Body.String(), want)
+				})
+			}
+			all.Wait()
+			<-time.After(time.Second)
+		}
+	})
+}
+
+// peer answers by path, and with a user's page otherwise. An empty one never answers.
+type peer map[string]string
+
+func (p peer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if len(p) == 0 {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+	body, ok := p[r.URL.Path]
+	if !ok {
+		body = `{"hello": "world"}`
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func TestEachKindOfPeerHasItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for want, p := range map[string]peer{
+			"unreachable: context deadline exceeded":             {},
+			"unknown: http://b.test is no instance of kolk":      {"/": ""},
+			"unknown: another instance answers at http://b.test": {api + "instance": `{"instance":{"id":"c","detail":"full"}}`},
+			"restoring: , 62 %, 4m0s left": {"/health": `{"State": "restoring", "Since": "2026-01-31T12:00:00.000Z", "Tasks":
+				[{"Task": "0_1", "StreamTime": "55000-01-01T00:00:00.000Z", "Restores": [{"Share": 0.625, "Left": "4m0s"}]}]}`},
+		} {
+			f, r := healthy(2), Reader{"shop", serve.NewClient(serve.Config{Transport: p}), joined, time.Second}
+			f.members[1].Host, f.members[1].report = "http://b.test", instanceReport{}
+			s := r.finish(t.Context(), f, nil)
+			same(t, "state", s.Instances[1].State+": "+s.Instances[1].Reason+Progress(s.Tasks[1]), want)
+			same(t, "lag by Kafka", s.Tasks[1].Lag, 3)
+		}
+	})
+}
+
+func TestPictureConnectsEveryKindOfState(t *testing.T) {
+	top, err := everystate.Topology("app", func(_, _ string) {}).Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	picture := TopologyOf(top, "app")
+	var nodes, ends []string
+	for _, n := range picture.Nodes {
+		nodes = append(nodes, n.ID)
+	}
+	for _, e := range picture.Edges {
+		ends = union(ends, e.From, e.To)
+	}
+	same(t, "ends of edges", slices.Sorted(slices.Values(ends)), slices.Sorted(slices.Values(nodes)))
+}
+
+// BenchmarkLargeApplication has 500 tasks in one instance, each with all 300 nodes.
+func BenchmarkLargeApplication(b *testing.B) {
+	f, m, w := healthy(500), newMeter(), figures.Work{Tasks: make(map[string]report.Task)}
+	var nodes []engine.NodeStats
+	for i := range 300 {
+		nodes = append(nodes, engine.NodeStats{Node: &engine.Node{Name: fmt.Sprint("node-", i)}, Records: 1})
+	}
+	for i := range 500 {
+		id := fmt.Sprint("0_", i)
+		w.Tasks[id] = report.Task{ID: id, Nodes: nodes, Stores: make([]report.Store, 1)}
+	}
+	work := func() figures.Work { return w }
+	b.Run("sample", func(b *testing.B) {
+		for b.Loop() {
+			m.sample(work, nil)
+		}
+	})
+	b.Run("status", func(b *testing.B) {
+		a := &f.members[0]
+		a.Tasks, a.report.Tasks, f.members = nil, append(a.report.Tasks, f.members[1].report.Tasks...), f.members[:1]
+		for b.Loop() {
+			m.complete(&a.report, work)
+			if _, err := Marshal(f.status(joined)); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+}

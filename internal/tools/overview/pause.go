@@ -1,0 +1,45 @@
+package overview
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+)
+
+// byVerb begins the reason of a pause that resume does not end.
+const byVerb = "by the verb "
+
+// pauseOf returns the operator's pause, which lasts longest, or else that of a verb.
+func pauseOf(all []kolk.PauseHealth) (out *Pause) {
+	for _, p := range all {
+		out = &Pause{Since: p.Since, Reason: p.Reason, Holds: p.Stage == pause.Paused.String()}
+		if p.Holder == pause.Operator {
+			break
+		}
+		out.Reason = strings.TrimSuffix(byVerb+p.Holder+"; "+p.Reason, "; ")
+	}
+	return out
+}
+
+// readPause finds a pause also when no instance answers.
+func readPause(ctx context.Context, c *admin.Client) (*Pause, error) {
+	client, err := pause.Open(c.Control())
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	found, err := client.List(ctx)
+	if errors.Is(err, control.ErrHidden) { // ACLs by exact name, and perhaps no such topic
+		return nil, nil
+	}
+	var all []kolk.PauseHealth
+	for _, p := range found {
+		all = append(all, kolk.PauseHealth{Holder: p.Holder, Reason: p.Reason, Since: p.Since, Stage: p.Stage.String()})
+	}
+	return pauseOf(all), err
+}

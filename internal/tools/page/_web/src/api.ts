@@ -1,0 +1,197 @@
+// Generated from internal/tools/overview, which explains the fields: go test ./internal/tools/page -update
+
+export interface Status {
+  application: string;
+  at: string;
+  served_by?: string;
+  topology?: string;
+  state: string;
+  attention: Array<Attention>;
+  rate: number;
+  lag: number;
+  lag_seconds: number;
+  pause?: Pause;
+  instances: Array<Instance>;
+  tasks: Array<Task>;
+  stores: Array<Store>;
+  nodes: Record<string, NodeStats>;
+}
+
+export interface History {
+  times: Array<number>;
+  rate: Array<number | null>;
+  drop_rate: Array<number | null>;
+  lag: Array<number | null>;
+  lag_seconds: Array<number | null>;
+  checkpoint_seconds: Array<number | null>;
+  commit_seconds: Array<number | null>;
+  entries: Record<string, Array<number | null>>;
+}
+
+export interface Topology {
+  id: string;
+  nodes: Array<Node>;
+  edges: Array<Edge>;
+}
+
+export interface DeadLetters {
+  topics: Array<string>;
+  command: string;
+  letters: Array<Letter>;
+}
+
+export interface Attention {
+  severity: string;
+  kind: string;
+  subject: string;
+  problem: string;
+  remedy: string;
+  command?: string;
+  tasks: Array<string>;
+  instances: Array<string>;
+  store?: string;
+  node?: string;
+}
+
+export interface Pause {
+  since?: string;
+  reason?: string;
+  holds: boolean;
+}
+
+export interface Instance {
+  id: string;
+  name: string;
+  url?: string;
+  state: string;
+  reason?: string;
+  since?: string;
+  detail: string;
+  version?: string;
+  topology?: string;
+  tasks: number;
+  standbys: number;
+  rate: number;
+  lag: number;
+  restore_left_seconds?: number;
+}
+
+export interface Task {
+  id: string;
+  sub: number;
+  partition: number;
+  instance?: string;
+  state: string;
+  rate: number;
+  lag: number;
+  lag_seconds: number;
+  lag_growth?: number;
+  stream_time?: string;
+  waiting?: string;
+  skew?: number;
+  inputs: Array<Input>;
+  stores: Array<TaskStore>;
+  restores: Array<Restore>;
+  standbys: Array<Standby>;
+  hot_keys: Array<HotKey>;
+  large_entries: Array<LargeEntry>;
+  dropped: Record<string, number>;
+}
+
+export interface Store {
+  name: string;
+  global?: boolean;
+  entries: number;
+  bytes: number;
+  growth: number;
+  bound?: number;
+  restores: Array<Restore>;
+}
+
+export interface NodeStats {
+  records: number;
+  rate: number;
+  busy: number;
+  dropped: Record<string, number>;
+  drop_rate: number;
+  dead_letters: number;
+  recent_failures: number;
+}
+
+export interface Node {
+  id: string;
+  name: string;
+  kind: string;
+  sub?: number;
+  place?: string;
+  internal?: boolean;
+  store_kind?: string;
+  queryable?: boolean;
+  retention_seconds?: number;
+}
+
+export interface Edge {
+  from: string;
+  to: string;
+}
+
+export interface Letter {
+  id: string;
+  time: string;
+  application?: string;
+  source?: string;
+  sender?: string;
+  node: string;
+  reason: string;
+  error?: string;
+  key: unknown;
+  value: unknown;
+  replay_of?: string;
+  state: string;
+  warnings: Array<string>;
+}
+
+export interface Input {
+  topic: string;
+  partition: number;
+  lag: number;
+  committed?: number;
+}
+
+export interface TaskStore {
+  name: string;
+  entries: number;
+  bytes: number;
+  bound?: number;
+  growth: number;
+}
+
+export interface Restore {
+  store: string;
+  partition: number;
+  share: number;
+  remaining: number;
+  rate: number;
+  left_seconds?: number;
+  stalled_seconds?: number;
+}
+
+export interface Standby {
+  instance: string;
+  state: string;
+  warm_up?: boolean;
+  lag: number;
+  age_seconds?: number;
+}
+
+export interface HotKey {
+  topic: string;
+  key: string;
+  share: number;
+}
+
+export interface LargeEntry {
+  store: string;
+  key: string;
+  bytes: number;
+}

@@ -1,0 +1,282 @@
+// Package plan says what the start of a build would do with the state in Kafka. It runs the checks
+// of a start itself, on a read-only connection.
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// What becomes of a store.
+const (
+	Kept      = "kept"
+	Converted = "converted"
+	New       = "new"
+	Refused   = "refused"
+	Removed   = "removed"   // the build no longer has it; its changelog stays
+	Unchecked = "unchecked" // the start would end before it looks at the store
+)
+
+// Store is a store with what becomes of it.
+type Store struct {
+	Name    string `json:"name"`
+	Verdict string `json:"verdict"`
+	Topic   string `json:"topic"`
+}
+
+// Notice is a notice that the instances would have.
+type Notice struct {
+	Subject string `json:"subject"`
+	Problem string `json:"problem"`
+	Remedy  string `json:"remedy"`
+}
+
+// Plan is what a start would do.
+type Plan struct {
+	Stores   []Store  `json:"stores"`
+	Refusals []string `json:"refusals"`
+	Notices  []Notice `json:"notices"`
+	// Doubt says why a start may be refused although there are no Refusals.
+	Doubt string `json:"doubt,omitempty"`
+}
+
+type planner struct {
+	Plan
+	c       *admin.Client
+	catalog *text.Catalog
+	offsets *cluster.Offsets // nil if the start would end before it compares stores
+	refused []string         // topics of stores
+}
+
+// Make returns the plan. allowMoved is Config.AllowMovedOffsets.
+func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err error) {
+	p := &planner{catalog: text.New(ctx, cfg.Graph, cfg.Application)}
+	p.Plan = Plan{Stores: []Store{}, Refusals: []string{}, Notices: []Notice{}}
+	cfg.Notice = p.notice
+	if p.c, err = admin.Open(ctx, cfg); err != nil {
+		return nil, err
+	}
+	defer p.c.Close()
+	if err := p.checkStart(ctx, allowMoved); err != nil {
+		return nil, err
+	}
+	for _, s := range p.c.Resolved().Subs {
+		for _, d := range s.Stores {
+			verdict, err := p.verdict(ctx, s, d)
+			if err != nil {
+				return nil, fmt.Errorf("store %q: %w", d.Name, err)
+			}
+			p.Stores = append(p.Stores, Store{d.Name, verdict, engine.LogTopic(cfg.Application, d)})
+		}
+	}
+	inv, err := p.c.Inventory(ctx)
+	for _, t := range inv.Topics {
+		if name, ok := strings.CutSuffix(t.Name[len(cfg.Application)+1:], "-changelog"); ok && t.IsFormer {
+			p.Stores = append(p.Stores, Store{name, Removed, t.Name})
+		}
+	}
+	for _, t := range inv.Shared {
+		p.notice(t.Collision())
+	}
+	return &p.Plan, err
+}
+
+func (p *planner) notice(n notice.Notice) {
+	if n.Problem != "" && !slices.Contains(p.Notices, Notice(n)) {
+		p.Notices = append(p.Notices, Notice(n))
+	}
+}
+
+// refuse notes each of some joined reasons, and the stores that they name.
+func (p *planner) refuse(err error) {
+	if err == nil || slices.Contains(p.Refusals, err.Error()) {
+		return
+	}
+	if reflect.TypeOf(err) == reflect.TypeOf(errors.Join(err)) {
+		for _, part := range err.(interface{ Unwrap() []error }).Unwrap() {
+			p.refuse(part)
+		}
+		return
+	}
+	p.Refusals = append(p.Refusals, err.Error())
+	if e, ok := errors.AsType[*changelog.TopicError](err); ok {
+		p.refused = append(p.refused, e.Topic)
+	} else if e, ok := errors.AsType[*state.Unbound](err); ok {
+		p.refused = append(p.refused, e.Topic)
+	}
+	for _, s := range p.c.Graph.Subs {
+		for _, d := range s.Stores {
+			if upgrade.IsAbout(err, d) {
+				p.refused = append(p.refused, engine.LogTopic(p.c.Application, d))
+			}
+		}
+	}
+}
+
+// checkStart has the order of instance.Start, but goes on after a refusal where it can.
+func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
+	c := p.c
+	if admin.IsDenied(c.TopicFaults) { // the instances may have other credentials
+		return c.TopicFaults
+	}
+	if p.refuse(c.TopicFaults); c.TopicFaults != nil {
+		return nil
+	}
+	var found cluster.StateCheck
+	err := c.Retry(ctx, "offsets", func() (err error) {
+		found, err = c.CheckState(ctx, allowMoved)
+		return err
+	})
+	if errors.Is(err, upgrade.ErrIncompatible) {
+		p.refuse(err)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	p.refuse(errors.Join(found.Faults...))
+	for _, n := range found.Notices {
+		p.notice(notice.Notice(n))
+	}
+	if allowMoved {
+		strict, err := c.CheckState(ctx, false)
+		if err != nil {
+			return err
+		}
+		for _, fault := range strict.Faults {
+			if !slices.Contains(p.Refusals, fault.Error()) {
+				p.notice(notice.Notice{Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
+			}
+		}
+	}
+	if err := c.CompareShapes(ctx); errors.Is(err, upgrade.ErrIncompatible) {
+		p.refuse(err)
+	} else if err != nil {
+		return err
+	}
+	if c.LacksShapes() {
+		p.Doubt = "the JSON types were not compared; grant READ and DESCRIBE_CONFIGS on topic " +
+			engine.ShapesTopic(c.Application) + ", and see that it has a leader"
+	}
+	for _, bind := range c.Graph.Bind {
+		err := bind(usertopic.DryRun(ctx), c.Application)
+		if engine.IsOutage(err) {
+			return err
+		}
+		p.refuse(err)
+	}
+	return p.checkInputs(ctx)
+}
+
+// checkInputs finds records that were deleted before they were read. A task ends at its first fetch
+// then.
+func (p *planner) checkInputs(ctx context.Context) error {
+	var topics []string
+	for _, s := range p.c.Resolved().Subs {
+		for _, in := range s.Inputs {
+			topics = append(topics, in.Full(p.c.Application))
+		}
+	}
+	// The offsets come second, because a running application deletes what it has read.
+	ranges, err := p.c.Ranges(ctx, admin.Stable, slices.DeleteFunc(topics, p.c.Topics.IsMissing)...)
+	if err != nil {
+		return err
+	}
+	if p.offsets, err = p.c.Offsets(ctx, false); err != nil {
+		return err
+	}
+	for _, r := range ranges {
+		if next := p.offsets.At(r.Topic, r.Partition).Next; next >= 0 && next < r.From {
+			p.refuse(fmt.Errorf("input %s: the offsets %d to %d were deleted before they were read; at the cost of these "+
+				"records, set the group's offset to the earliest one (docs/recovery.md), and start once with "+
+				"Config.AllowMovedOffsets", r, next, r.From-1))
+		}
+	}
+	return nil
+}
+
+func (p *planner) verdict(ctx context.Context, s *engine.Sub, d *state.Decl) (string, error) {
+	topic := engine.LogTopic(p.c.Application, d)
+	switch {
+	case slices.Contains(p.refused, topic):
+		return Refused, nil
+	case p.offsets == nil:
+		return Unchecked, nil
+	case p.c.Topics.IsMissing(topic), d.Source != "" && p.offsets.At(topic, 0).Next < 0:
+		return New, nil
+	case d.Source != "":
+		return Kept, nil
+	}
+	ranges, err := p.c.Ranges(ctx, admin.Stable, topic)
+	if err != nil {
+		return "", err
+	}
+	isUsed := slices.ContainsFunc(p.offsets.Task(s, 0), func(c engine.Committed) bool {
+		part := c.Meta.Part(engine.NameHash(d.Full()))
+		return part != nil && !c.Behind(part) && part.Log == p.offsets.Log(d)
+	})
+	for _, r := range ranges {
+		if fault, err := p.sample(ctx, d, r); err != nil || fault != nil {
+			p.refuse(fault)
+			return Refused, err
+		}
+		isUsed = isUsed || r.End > 0
+	}
+	stored, err := p.c.StoredShapes(ctx, s, d)
+	switch own, _ := upgrade.ShapeOf(d); {
+	case !isUsed:
+		return New, err
+	case own.Converts(stored):
+		return Converted, err
+	}
+	return Kept, err
+}
+
+// sampleSize is how many offsets are read at the end of each partition. Earlier records may have
+// been replaced, so it would prove nothing if they could not be decoded.
+const sampleSize = 500
+
+// sample returns a fault if one of the newest rows cannot be decoded. A start does not notice that,
+// but ends when a record needs the row.
+func (p *planner) sample(ctx context.Context, d *state.Decl, r changelog.Range) (fault, err error) {
+	store, err := p.catalog.Store(d.Name)
+	if err != nil || store.IsInternal {
+		return nil, err
+	}
+	faults := make(map[string]error) // by key
+	r.From = max(r.From, r.End-sampleSize)
+	err = p.c.Read(ctx, r, func(row changelog.Record) error {
+		if delete(faults, string(row.Key)); row.Value == nil || d.IsAuxiliary(row.Key) {
+			return nil
+		}
+		if _, err := store.Value.Decode(row.Value); engine.IsOutage(err) {
+			return err
+		} else if err != nil {
+			faults[string(row.Key)] = fmt.Errorf("store %q: the row at %s@%d cannot be decoded: %w; an instance would "+
+				"start, and end when it needs the row; go back to the serde that wrote it, or declare store.Version, "+
+				"with which the store starts empty", d.Name, r, row.Offset, err)
+		}
+		return nil
+	})
+	if len(faults) > 0 && err == nil {
+		return faults[slices.Min(slices.Collect(maps.Keys(faults)))], nil
+	}
+	if errors.Is(err, changelog.ErrTruncated) { // the rows have expired meanwhile
+		err = nil
+	}
+	return nil, err
+}

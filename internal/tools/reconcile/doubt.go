@@ -1,0 +1,188 @@
+package reconcile
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// doubt is a reason why rows at a node and downstream may differ without a fault.
+type doubt struct {
+	node *engine.Node
+	why  string
+	// concerns narrows the doubt to some rows, as far as their keys are those of the node.
+	concerns func(diff.Row) bool
+	// before, unless it is 0, narrows it to rows that depend on input up to this event time.
+	before int64
+}
+
+type doubts []*doubt
+
+// add returns the doubt with this node and text. A new one concerns all rows.
+func (all *doubts) add(n *engine.Node, format string, args ...any) *doubt {
+	why := fmt.Sprintf(format, args...)
+	if i := slices.IndexFunc(*all, func(d *doubt) bool { return d.node == n && d.why == why }); i >= 0 {
+		return (*all)[i]
+	}
+	*all = append(*all, &doubt{node: n, why: why})
+	return (*all)[len(*all)-1]
+}
+
+// doubtsOf returns the doubts about a target. concerns is set in each.
+func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
+	for _, d := range v.doubts {
+		if !t.upstream[d.node] {
+			continue
+		}
+		x := doubt{why: d.why, concerns: func(diff.Row) bool { return true }}
+		if d.concerns != nil && j.keepsKeys(d.node, t.upstream) {
+			x.concerns = d.concerns
+		} else if reach, ok := j.reach(d.node, t); ok && d.before > 0 {
+			sure := time.UnixMilli(d.before + reach).UTC()
+			x.concerns = func(r diff.Row) bool { return r.Start.Before(sure) }
+			x.why += ", or --since " + sure.Add(time.Second).Format(time.RFC3339)
+		}
+		own = append(own, x)
+	}
+	return own
+}
+
+// storeOf returns the store that a node writes, or an empty declaration.
+func (j *job) storeOf(n *engine.Node) *state.Decl {
+	if s, err := j.catalog.Store(n.WrittenStore); err == nil {
+		return s.Decl
+	}
+	return new(state.Decl)
+}
+
+// reach returns for how many ms a record of a source can change the rows of a target. ok is false
+// if there is no limit.
+func (j *job) reach(source *engine.Node, t *target) (ms int64, ok bool) {
+	for n := range t.upstream {
+		if d := j.storeOf(n); j.upstream(n)[source] && d.Name != "" {
+			if d.Kind != "window" && d.Kind != "join" || isProcessor(n) {
+				return 0, false
+			}
+			ms += d.Retention
+		}
+	}
+	return ms, t.hasTimes()
+}
+
+// graceOf returns by how many ms a record may be behind at a node, if the node goes by event time.
+func (j *job) graceOf(n *engine.Node) (ms int64, ok bool) {
+	d := j.storeOf(n)
+	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Earliest != nil && !isFinal(n) && !n.Regroups
+}
+
+// doubtOperators finds the operators whose results depend on more than other orders can show.
+func (j *job) doubtOperators(v *view) {
+	for _, n := range j.all {
+		up := j.upstream(n)
+		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
+		_, isTimed := j.graceOf(n)
+		switch {
+		case n.Operator == engine.AsyncOperator:
+			v.doubts.add(n, "%q calls a service, whose answers may have changed", n.Name)
+		case isProcessor(n) && (isRacy || len(j.sub[n].Inputs) > 1),
+			isRacy && n.Earliest != nil && !isFinal(n) && !n.Regroups && !is(n, "KSTREAM-INORDER"):
+			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
+		case slices.ContainsFunc(n.Parents, sendsUpdates) && seesCommits:
+			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)
+		case slices.ContainsFunc(n.Parents, sendsUpdates) && isRacy &&
+			!(is(n, "KSTREAM-SINK") && is(n.Parents[0], "KTABLE-TOSTREAM")):
+			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
+		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
+			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
+		case isTimed && up.has(func(m *engine.Node) bool {
+			return m.Earliest != nil && j.sub[m] != j.sub[n] || j.input[m] != nil && j.input[m].Linked || j.isLoop(m)
+		}):
+			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
+		}
+	}
+}
+
+// isComputed reports whether a node makes a table that is more than the rows of one topic.
+func isComputed(n *engine.Node) bool {
+	return !is(n, "", "KSTREAM-SOURCE", "KTABLE-SOURCE", "KTABLE-FILTER", "KTABLE-MAPVALUES") ||
+		n.Operator == "" && n.WrittenStore != ""
+}
+
+const useSavepoint = "give --start a later savepoint"
+
+// doubtHistory finds what the offsets say about other builds, other starts and moves.
+func (j *job) doubtHistory(v *view) {
+	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
+		c, in, start := v.after[p], j.inputs[p.Topic], j.saved(j.Start, p.Topic).Committed(p.Number)
+		sub := j.sub[in.Node]
+		if c.Moved() || c.Meta.Foreign {
+			v.doubts.add(in.Node, "another program has set the offsets of %s", p.Topic)
+		}
+		if j.Start == nil && (in.Start != engine.Start{} || engine.FirstCount(0, []engine.Committed{c}, nil) > 0) {
+			v.doubts.add(in.Node, "the application may not have begun at the first record of %s; %s", p.Topic, useSavepoint)
+		}
+		if c.Meta.Clocks[engine.RestoredClock] != start.Meta.Clocks[engine.RestoredClock] {
+			v.doubts.add(in.Node, "the application was restored from a savepoint; give --start one from after the restore")
+		}
+		lacks := func(name string) bool {
+			since := c.Since(engine.NameHash(name), false)
+			return since >= 0 && !in.IsMatch() && since != start.Since(engine.NameHash(name), false)
+		}
+		for _, slot := range in.Stores {
+			d := sub.Stores[slot]
+			for _, n := range j.writers[d.Name] {
+				if lacks(d.Full()) {
+					v.doubts.add(n, "store %s was added later, or offsets were moved; %s", d.Name, useSavepoint)
+				}
+				part := c.Meta.Part(engine.NameHash(d.Full()))
+				if part != nil && !engine.SameFormat(part.Format, engine.FormatHash(engine.StoreFormat(d))) {
+					v.doubts.add(n, "store %s has another format; use the build that the application runs", d.Name)
+				}
+			}
+		}
+		for _, i := range in.Outputs {
+			if out := sub.Outputs[i]; out.Repartition && lacks(out.Full("")) {
+				v.doubts.add(out.Node, "repartition %s was added later, or offsets were moved; %s", out.Name, useSavepoint)
+			}
+		}
+		if c.Meta.IdleTime() > start.Meta.IdleTime() {
+			j.doubtClocks(v, sub, "CloseIdle has moved the time of %q by the wall clock")
+		}
+	}
+}
+
+// doubtClocks doubts the nodes of a sub-topology that go by event time.
+func (j *job) doubtClocks(v *view, sub *engine.Sub, format string) {
+	for _, n := range sub.Nodes {
+		if _, isTimed := j.graceOf(n); isTimed || isProcessor(n) || j.storeOf(n).TTL > 0 {
+			v.doubts.add(n, format, n.Name)
+		}
+	}
+}
+
+// doubtCorrections reads the journal of `state set` and `state erase`.
+func (j *job) doubtCorrections(v *view) error {
+	journal, err := correction.Journal(j.ctx, j.c)
+	for _, e := range journal {
+		s, unknown := j.catalog.Store(e.Store)
+		if unknown != nil || j.Start != nil && e.Time.Before(j.Start.Created) {
+			continue
+		}
+		for _, n := range j.writers[e.Store] {
+			v.doubts = append(v.doubts, &doubt{node: n,
+				why: fmt.Sprintf("`state %s` has changed a row of %s at %s; %s", e.Op, e.Store,
+					e.Time.UTC().Format(time.RFC3339), useSavepoint),
+				concerns: func(r diff.Row) bool {
+					key, err := s.Key.Parse(r.Key)
+					return err != nil || e.Concerns(e.Store, key)
+				}})
+		}
+	}
+	return err
+}

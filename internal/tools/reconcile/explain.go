@@ -1,0 +1,272 @@
+package reconcile
+
+import (
+	"bytes"
+	"context"
+	"encoding/json/jsontext"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// Explanation says how a key has got its value in a recomputation.
+type Explanation struct {
+	Store   string         `json:"store"`
+	Key     jsontext.Value `json:"key"`
+	Changes int64          `json:"changes"`
+	Drops   int64          `json:"drops"`
+	Steps   []Step         `json:"steps"` // the last ones
+	// Differences are the rows that the application has otherwise, and Doubts the possible reasons.
+	Differences []diff.Row `json:"differences"`
+	Doubts      []string   `json:"doubts"`
+	IsCompared  bool       `json:"compared"` // the key was at rest, and its store has a changelog
+}
+
+// Step is a change of a row, or a record that was dropped.
+type Step struct {
+	// Record is the record of the user's topic. It is empty if a timer, expiry or a watermark was the
+	// cause. If IsReleased, it has only released what had waited in an operator.
+	Record     string         `json:"record,omitzero"`
+	IsReleased bool           `json:"released,omitzero"`
+	Time       time.Time      `json:"time"`
+	Input      jsontext.Value `json:"input,omitzero"` // the value as the task has read it
+	Start      time.Time      `json:"start,omitzero"`
+	End        time.Time      `json:"end,omitzero"`
+	Old        jsontext.Value `json:"old,omitzero"`
+	New        jsontext.Value `json:"new,omitzero"`
+	Dropped    string         `json:"dropped,omitzero"` // the reason
+	Node       string         `json:"node,omitzero"`    // that has dropped it
+}
+
+// place names a row of the key.
+type place struct {
+	id        string
+	partition int32
+}
+
+type explainer struct {
+	*job
+	Explanation
+	target  *target
+	key     []byte
+	plain   string
+	rows    map[place][]byte
+	moved   map[place]bool  // nil until the recomputation is at the first position
+	isKeyed map[string]bool // by topic: its records have the keys of the store
+}
+
+// Explain recomputes one key of the only store in o.Stores. key is as on a command line.
+func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Explanation, error) {
+	x := &explainer{rows: make(map[place][]byte), isKeyed: make(map[string]bool)}
+	err := withJob(ctx, c, o, func(j *job) error {
+		s, err := j.catalog.Store(o.Stores[0])
+		if err != nil {
+			return MisuseError{err}
+		}
+		x.job, x.target = j, j.allTargets()[slices.Index(j.catalog.Stores(), s)]
+		if s.IsInternal || len(x.target.upstream) == 0 {
+			return misuse("%s is a global table, or an operator's own; explain a store downstream", x.target.name)
+		}
+		if s.Element != nil {
+			return misuse("%s has many rows for each key; explain a store downstream, or use `state get`", x.target.name)
+		}
+		if x.key, err = s.Key.ParseText(key); err != nil {
+			return misuse("read the key %q: %w", key, err)
+		}
+		x.Key, _ = s.Key.JSON(x.key)
+		x.Store, x.plain, x.IsCompared = s.Decl.Name, text.Plain(x.Key), x.target.unfit == ""
+		for topic, in := range j.inputs {
+			x.isKeyed[topic] = j.keepsKeys(in.Node, x.target.upstream)
+		}
+		return x.run()
+	})
+	return x.Explanation, err
+}
+
+func (x *explainer) isOwn(id []byte) bool {
+	key, start, _, _ := x.target.store.Split(id)
+	return bytes.Equal(key, x.key) && (!x.target.hasWindows() || x.inPeriod(start))
+}
+
+func (x *explainer) into(rows map[place][]byte) visitor {
+	return func(partition int32, id, value []byte, _ int64) error {
+		if x.isOwn(id) {
+			rows[place{string(id), partition}] = bytes.Clone(value)
+		}
+		return nil
+	}
+}
+
+func (x *explainer) run() error {
+	theirs := make(map[place][]byte)
+	v, err := x.look(func(v *view) error {
+		if !x.IsCompared {
+			return nil
+		}
+		return x.readTarget(v, x.target, x.into(theirs))
+	})
+	if err == nil {
+		err = x.findRanges(v)
+	}
+	if err == nil {
+		err = x.readSaved(x.Start, x.target.log, x.into(x.rows))
+	}
+	if err != nil {
+		return err
+	}
+	saved := x.rows
+	if err := x.try(v, x.live(), saved, theirs); err != nil || len(x.Differences) == 0 || !x.isRacy(x.target.upstream) {
+		return err
+	}
+	first := x.Explanation
+	if err = x.try(v, x.backlog(), saved, theirs); len(x.Differences) > 0 {
+		x.Explanation = first
+	}
+	return err
+}
+
+// try recomputes the key in one order.
+func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) error {
+	x.Explanation = Explanation{Store: x.Store, Key: x.Key, IsCompared: x.target.unfit == "",
+		Steps: []Step{}, Differences: []diff.Row{}, Doubts: []string{}}
+	x.rows, x.moved = make(map[place][]byte), nil
+	for p := range theirs {
+		x.rows[p] = nil
+	}
+	maps.Copy(x.rows, saved)
+	w := x.newWitness(v)
+	if err := x.replay(v, o, w.watch(local.Hooks{Step: x.step, Dropped: x.dropped}), w, func(r *local.Replay) error {
+		if err := r.Advance(x.goal(v.before)); err != nil {
+			return err
+		}
+		x.moved = make(map[place]bool)
+		if err := r.Advance(x.lastGoal(v)); err != nil {
+			return err
+		}
+		return w.finish(r)
+	}); err != nil || !x.IsCompared {
+		return err
+	}
+	t := x.newTally(v, x.target, "recomputed")
+	t.options = &Options{Tolerance: x.Tolerance, Show: -1}
+	for p, value := range x.rows {
+		row := t.row([]byte(p.id))
+		row.Partition, row.Want, row.Got = &p.partition, t.json(value), t.json(theirs[p])
+		if x.moved[p] {
+			x.IsCompared = false
+		} else if !t.same(value, theirs[p]) && !(row.Got == nil && x.hasExpired(v, x.target, row)) {
+			t.count(row, t.excuse(row))
+		}
+	}
+	x.Doubts = append(x.Doubts, t.Doubts...)
+	x.Differences = append(x.Differences, t.report().Rows...)
+	return nil
+}
+
+// add keeps a step, with the value of its record. value is nil without one.
+func (x *explainer) add(s Step, from local.Origin, topic string, value []byte, headers []engine.Header) {
+	if from.Partition != nil {
+		s.Record, s.IsReleased = engine.RecordName(from.Topic, from.Number, from.Offset), from.IsKept
+	}
+	if t, ok := x.catalog.Topic(topic); ok && value != nil {
+		s.Input, _ = t.Value.JSON(value, headers...)
+	}
+	if x.Steps = append(x.Steps, s); x.Show >= 0 && len(x.Steps) > x.Show {
+		x.Steps = x.Steps[1:]
+	}
+}
+
+func (x *explainer) step(t *local.Task, rec *engine.Rec, from local.Origin) error {
+	if t.StoreNamed(x.Store) == nil {
+		return nil
+	}
+	var steps []Step
+	err := t.Flush(func(d *state.Decl, id, value []byte, _ int64) error {
+		if d != x.target.store.Decl || !x.isOwn(id) {
+			return nil
+		}
+		p, row := place{string(id), t.Partition}, x.target.row(id)
+		s := Step{Time: text.Time(rec.Time), Start: row.Start, End: row.End, Old: x.target.json(x.rows[p]),
+			New: x.target.json(value)}
+		if x.rows[p] = bytes.Clone(value); x.moved != nil {
+			x.moved[p] = true
+		}
+		if x.target.hasWindows() || x.inPeriod(rec.Time) {
+			steps = append(steps, s)
+		}
+		return nil
+	})
+	if x.target.store.Decl.Kind == "session" {
+		steps = withGrownSession(steps)
+	}
+	for _, s := range steps {
+		x.Changes++
+		topic := t.Topic(rec)
+		from.IsKept = from.IsKept || x.isKeyed[topic] && !x.hasKey(topic, rec.RawKey, rec.Headers)
+		x.add(s, from, topic, rec.RawValue, rec.Headers)
+	}
+	return err
+}
+
+// withGrownSession makes one step of a session that a record deletes and writes again with other
+// bounds. Further sessions that it takes in stay steps of their own.
+func withGrownSession(steps []Step) []Step {
+	to := slices.IndexFunc(steps, func(s Step) bool { return s.Old == nil && s.New != nil })
+	from := slices.IndexFunc(steps, func(s Step) bool {
+		return to >= 0 && s.New == nil && !s.Start.Before(steps[to].Start) && !s.End.After(steps[to].End)
+	})
+	if from < 0 {
+		return steps
+	}
+	steps[to].Old = steps[from].Old
+	return slices.Delete(steps, from, from+1)
+}
+
+func (x *explainer) hasKey(topic string, key []byte, headers []engine.Header) bool {
+	t, _ := x.catalog.Topic(topic)
+	name, _ := t.Key.JSON(key, headers...)
+	return text.Plain(name) == x.plain
+}
+
+func (x *explainer) dropped(d engine.Drop, from local.Origin) {
+	if !x.target.upstream[x.named(d.Node)] || !x.inPeriod(d.Time) {
+		return
+	}
+	if x.hasKey(d.Topic, d.Key, d.Headers) || !x.isKeyed[d.Topic] && x.mentionsKey(d) {
+		x.Drops++
+		x.add(Step{Time: text.Time(max(d.Time, 0)), Dropped: d.Reason, Node: d.Node}, from, d.Topic, d.Value, d.Headers)
+	}
+}
+
+// mentionsKey reports whether a record has the key, or all its members, anywhere. A record that is
+// dropped before the key is chosen never gets one.
+func (x *explainer) mentionsKey(d engine.Drop) bool {
+	t, _ := x.catalog.Topic(d.Topic)
+	key, _ := t.Key.JSON(d.Key, d.Headers...)
+	value, err := t.Value.JSON(d.Value, d.Headers...)
+	has := append(scalars(key), scalars(value)...)
+	return !slices.ContainsFunc(scalars(x.Key), func(s string) bool {
+		return !slices.Contains(has, s) && (err == nil || !bytes.Contains(d.Value, []byte(s)))
+	})
+}
+
+// scalars returns the strings and numbers of a JSON value, without the names of members.
+func scalars(v jsontext.Value) (all []string) {
+	for d := jsontext.NewDecoder(bytes.NewReader(v)); ; {
+		token, err := d.ReadToken()
+		if err != nil {
+			return all
+		}
+		in, count := d.StackIndex(d.StackDepth())
+		if (token.Kind() == '"' || token.Kind() == '0') && (in != '{' || count%2 == 0) {
+			all = append(all, token.String())
+		}
+	}
+}

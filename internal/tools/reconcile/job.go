@@ -1,0 +1,148 @@
+// Package reconcile checks the results of an application: against a recomputation from its inputs,
+// or against the file of a batch job. It also explains the value of one key. It only reads Kafka.
+//
+// Equal rows need no excuse. A row that differs is called different only if nothing explains it:
+//
+//   - The application may have changed it meanwhile: see position.go.
+//   - The log may lack something that the application has seen or done: see doubt.go.
+//   - Another order of the partitions may give another value: see order.go.
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// Options say what is checked.
+type Options struct {
+	// Env has the application's policies, SkipRecords, MaxIdle, MaxAhead and KeepsAborted.
+	Env    engine.Env
+	Memory int64
+	// Start and End are savepoints. nil stands for empty state, and for the application as it is.
+	Start, End     *savepoint.Savepoint
+	Stores, Topics []string  // all if both are empty
+	Since, Until   time.Time // for the starts of windows and the times of events; may be zero
+	Tolerance      float64   // see diff.EqualJSON
+	Show           int       // how many rows or steps are kept; all if it is negative
+	Progress       func(done, total int64)
+}
+
+// MisuseError is about the options or the file.
+type MisuseError struct{ error }
+
+func misuse(format string, args ...any) error { return MisuseError{fmt.Errorf(format, args...)} }
+
+// ErrCannotTell is wrapped by the errors that say why the log cannot be recomputed.
+var ErrCannotTell = errors.New("cannot tell")
+
+func cannotTell(format string, args ...any) error {
+	return fmt.Errorf("%w: %w", ErrCannotTell, fmt.Errorf(format, args...))
+}
+
+// job is one call of the package.
+type job struct {
+	Options
+	*flow
+	ctx     context.Context
+	c       *admin.Client
+	graph   *engine.Graph
+	catalog *text.Catalog
+	reader  *changelog.Reader // of the inputs
+	dir     string
+	configs kadm.ResourceConfigs
+	inputs  map[string]*engine.Input // by topic
+	targets []*target
+}
+
+func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) (err error) {
+	g := c.Resolved()
+	j := &job{Options: o, flow: newFlow(g), ctx: ctx, c: c, graph: g, catalog: text.New(ctx, g, c.Application),
+		inputs: make(map[string]*engine.Input)}
+	if c.TopicFaults != nil {
+		return cannotTell("the topics do not fit this build: %w", c.TopicFaults)
+	}
+	wall := time.Now().UnixMilli()
+	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
+	j.Env.Partitions, j.Env.Wall = c.Topics.Partitions, func() int64 { return wall }
+	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			j.inputs[in.Full(c.Application)] = in
+		}
+	}
+	if err := errors.Join(j.checkSavepoint(j.Start), j.checkSavepoint(j.End)); err != nil {
+		return err
+	}
+	_, outputs := g.UserTopics()
+	j.configs, _ = c.Admin.DescribeTopicConfigs(ctx, append(j.userInputs(), outputs...)...) // see setting
+	// With room for one fetch, the reader does not fetch ahead what would be thrown away.
+	if j.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("replay"), FetchBytes: 1}); err != nil {
+		return err
+	}
+	defer j.reader.Close()
+	if j.dir, err = os.MkdirTemp("", "kolk-reconcile-"); err != nil {
+		return fmt.Errorf("create a directory for the state: %w; set TMPDIR to one that can be written", err)
+	}
+	defer os.RemoveAll(j.dir)
+	return f(j)
+}
+
+// skipsOf returns the skips that hold for the present topics, as engine.RecordName writes them.
+func skipsOf(c *admin.Client, names []string) (valid []string) {
+	for _, name := range names {
+		var e engine.RecordError
+		e.Topic, e.Partition, e.Offset, _ = engine.ParseRecordName(name)
+		if e.TopicID = c.Topics.ID(e.Topic); !strings.Contains(name, ":") || name == e.SkipName() {
+			valid = append(valid, engine.RecordName(e.Topic, e.Partition, e.Offset))
+		}
+	}
+	return valid
+}
+
+// setting returns a configuration of a user's topic; empty if the brokers do not tell.
+func (j *job) setting(topic, name string) string {
+	rc, _ := j.configs.On(topic, nil)
+	for _, c := range rc.Configs {
+		if c.Key == name {
+			return c.MaybeValue()
+		}
+	}
+	return ""
+}
+
+func (j *job) mayBeCompacted(topic string) bool {
+	return j.setting(topic, "cleanup.policy") != "delete"
+}
+
+// userInputs returns the users' topics that tasks and global tables read.
+func (j *job) userInputs() (topics []string) {
+	for _, s := range j.graph.Subs {
+		for _, in := range s.Inputs {
+			if !in.IsInternal() {
+				topics = append(topics, in.Name)
+			}
+		}
+	}
+	for _, g := range j.graph.Globals {
+		topics = append(topics, g.Topic)
+	}
+	return topics
+}
+
+func partitionOf(r changelog.Range) local.Partition {
+	return local.Partition{Topic: r.Topic, Number: r.Partition}
+}

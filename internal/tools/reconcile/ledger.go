@@ -1,0 +1,170 @@
+package reconcile
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"os"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state/extsort"
+)
+
+// side says where a row comes from.
+type side byte
+
+const (
+	want  side = iota // the recomputation or the file
+	got               // the application
+	later             // the recomputation of what the application did while it was read
+)
+
+// ledger brings all rows with the same id together. Unlike diff.Logs it keeps several for each
+// side: a key may be in two partitions, and a result may be sent twice.
+type ledger struct {
+	extsort.Sorter
+	key, id []byte
+	events  uint64
+}
+
+// A key of the sorter is target, hash and length of the id, id, side and place. The hash lets the
+// radix sort do all the work.
+const headSize, placeSize = 8, 9
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// null stands for the null value of an event, which deletes nothing.
+var null = []byte("\x00kolk: null")
+
+func (j *job) newLedger() (*ledger, error) {
+	dir, err := os.MkdirTemp(j.dir, "rows")
+	return &ledger{Sorter: extsort.Sorter{Dir: dir, Memory: min(j.Memory/16, 32<<20)}}, err
+}
+
+// put adds a row. It replaces the one with the same id, side and place. Each event has a new place.
+func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) error {
+	if t.hasEvents {
+		if l.events, place = l.events+1, l.events; value == nil {
+			value = null
+		}
+	}
+	k := binary.BigEndian.AppendUint16(l.key[:0], t.number)
+	k = binary.BigEndian.AppendUint32(k, crc32.Checksum(id, castagnoli))
+	k = binary.BigEndian.AppendUint16(k, uint16(len(id)))
+	l.key = binary.BigEndian.AppendUint64(append(append(k, id...), byte(s)), place)
+	return l.Add(nil, l.key, value)
+}
+
+// idOf returns the id of a record. It is valid until the next call.
+func (l *ledger) idOf(t *target, key []byte, at int64) []byte {
+	if !t.hasEvents || t.tail > 0 {
+		return key
+	}
+	l.id = binary.BigEndian.AppendUint64(append(l.id[:0], key...), uint64(at))
+	return l.id
+}
+
+// cell is a value of a row. In a store, its place is the partition.
+type cell struct {
+	place uint64
+	value []byte
+}
+
+// group has the rows with one id.
+type group struct {
+	head   []byte
+	cells  [later + 1][]cell // without deleted rows
+	places [later + 1]int    // with them
+	arena  []byte
+}
+
+func (g *group) target() uint16 { return binary.BigEndian.Uint16(g.head) }
+func (g *group) id() []byte     { return g.head[headSize:] }
+
+// groups visits the rows. The group is valid during the call.
+func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
+	rows, err := l.Rows()
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for g := new(group); ctx.Err() == nil; {
+		row, err := rows.Next()
+		if err != nil {
+			return err
+		}
+		var head, rest []byte
+		if row != nil {
+			head, rest = row.Key()[:len(row.Key())-placeSize], row.Key()[len(row.Key())-placeSize:]
+		}
+		if !bytes.Equal(head, g.head) {
+			if g.head != nil {
+				err = visit(g)
+			}
+			g.head, g.arena = append(g.head[:0], head...), append(g.arena[:0], 0) // an empty value is not nil
+			for s := range g.cells {
+				g.cells[s], g.places[s] = g.cells[s][:0], 0
+			}
+		}
+		if row == nil || err != nil {
+			return err
+		}
+		if g.places[rest[0]]++; row.Value() != nil {
+			at := len(g.arena)
+			g.arena = append(g.arena, row.Value()...)
+			g.cells[rest[0]] = append(g.cells[rest[0]], cell{binary.BigEndian.Uint64(rest[1:]), g.arena[at:]})
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// pair is a row that differs. The value of an absent side is nil.
+type pair struct{ want, got cell }
+
+// lookAhead bounds the search for an equal value among the events of one key and time.
+const lookAhead = 100
+
+// match counts the cells that are equal on both sides, and pairs the others. With byPlace, cells of
+// different places have nothing to do with each other.
+func (g *group) match(byPlace bool, same func(want, got []byte) bool) (equal int64, rest []pair) {
+	wants, gots := g.cells[want], g.cells[got]
+	meet := func(a, b cell) bool { return !byPlace || a.place == b.place }
+	if len(wants) == 1 && len(gots) == 1 && meet(wants[0], gots[0]) && bytes.Equal(wants[0].value, gots[0].value) {
+		return 1, nil
+	}
+	byValue := func(a, b cell) int { return bytes.Compare(a.value, b.value) }
+	slices.SortStableFunc(wants, byValue)
+	slices.SortStableFunc(gots, byValue)
+	var extra []cell
+	for _, w := range wants {
+		for len(gots) > 0 && byValue(gots[0], w) < 0 {
+			extra, gots = append(extra, gots[0]), gots[1:]
+		}
+		if len(gots) > 0 && byValue(gots[0], w) == 0 && meet(w, gots[0]) {
+			equal, gots = equal+1, gots[1:]
+		} else {
+			rest = append(rest, pair{want: w})
+		}
+	}
+	extra = append(extra, gots...)
+	take := func(fits func(cell) bool) (c cell) {
+		if i := slices.IndexFunc(extra[:min(len(extra), lookAhead)], fits); i >= 0 {
+			c, extra[i] = extra[i], extra[0]
+			extra = extra[1:]
+		}
+		return c
+	}
+	equal += int64(len(rest))
+	rest = slices.DeleteFunc(rest, func(p pair) bool {
+		return take(func(c cell) bool { return meet(p.want, c) && same(p.want.value, c.value) }).value != nil
+	})
+	equal -= int64(len(rest))
+	for i := range rest {
+		rest[i].got = take(func(c cell) bool { return meet(rest[i].want, c) })
+	}
+	for _, c := range extra {
+		rest = append(rest, pair{got: c})
+	}
+	return equal, rest
+}

@@ -1,0 +1,277 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// No offsets belong to the changelogs of a running application. But two sets of them enclose its
+// rows:
+//
+//  1. Read the committed offsets, and wait until their records have passed the repartition topics.
+//  2. Read changelogs and outputs.
+//  3. Read the stable offsets.
+//
+// The rows have all that follows from the first offsets, and nothing beyond the second. So a row
+// that the records between them do not write has one right value. All other rows are left out.
+
+// position has the committed offsets of all inputs.
+type position map[local.Partition]engine.Committed
+
+// view is what is known of the application's rows.
+type view struct {
+	before, after position
+	isRunning     bool
+	ranges        map[local.Partition]local.Range // what the recomputation reads
+	doubts        doubts
+	incomplete    map[*target]string // why rows may be absent from its log
+}
+
+func (j *job) position(stable bool) (position, error) {
+	at := func(topic string, n int32) engine.Committed { return j.saved(j.End, topic).Committed(n) }
+	if j.End == nil {
+		offsets, err := j.c.Offsets(j.ctx, stable)
+		if err != nil {
+			return nil, err
+		}
+		at = offsets.At
+	}
+	p, hasRun := make(position), false
+	for topic, in := range j.inputs {
+		for n := range j.c.Topics.Count(topic) {
+			c := at(topic, n)
+			c.Meta = c.Meta.ForInput(j.sub[in.Node], in)
+			p[local.Partition{Topic: topic, Number: n}], hasRun = c, hasRun || c.Next >= 0
+		}
+	}
+	if !hasRun {
+		return nil, cannotTell("application %s has committed no offsets; check --application", j.c.Application)
+	}
+	return p, nil
+}
+
+// goal returns how far a recomputation must go to be at a position.
+func (j *job) goal(at position) local.Goal {
+	g := local.Goal{Offsets: map[local.Partition]int64{}, Clocks: map[string]int64{}, Idle: map[string]int64{}}
+	for p, c := range at {
+		task := j.sub[j.inputs[p.Topic].Node].TaskID(p.Number)
+		g.Offsets[p], g.Clocks[task] = c.Next, max(g.Clocks[task], c.Meta.StreamTime())
+		if idle := c.Meta.IdleTime(); idle >= 0 {
+			g.Idle[task] = max(g.Idle[task], idle)
+		}
+	}
+	return g
+}
+
+// look calls read between two positions.
+func (j *job) look(read func(*view) error) (v *view, err error) {
+	v = &view{incomplete: make(map[*target]string)}
+	if j.End == nil {
+		g, err := j.c.Group(j.ctx)
+		if err != nil {
+			return nil, err
+		}
+		v.isRunning = len(g.Members) > 0
+	}
+	if v.before, err = j.position(false); err != nil {
+		return nil, err
+	}
+	if err := j.awaitRepartitions(v); err != nil {
+		return nil, err
+	}
+	if err := read(v); err != nil {
+		return nil, err
+	}
+	if v.after, err = j.position(true); err != nil {
+		return nil, err
+	}
+	for p, before := range v.before {
+		after := v.after[p]
+		_, was := before.Meta.Unfinished()
+		if _, is := after.Meta.Unfinished(); was || is {
+			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s was in the middle of what is due; try again", p.Topic)
+		}
+		_, owed := before.Meta.Owed()
+		if _, owes := after.Meta.Owed(); owed || owes {
+			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s had calls under way; try again", p.Topic)
+		}
+	}
+	return v, nil
+}
+
+// patience is how long offsets of a repartition topic may stand still. At-least-once commits are
+// 30 seconds apart.
+const patience = 40 * time.Second
+
+// awaitRepartitions waits until what is in the repartition topics has passed all of them.
+func (j *job) awaitRepartitions(v *view) error {
+	topics := slices.DeleteFunc(slices.Sorted(maps.Keys(j.inputs)), func(topic string) bool {
+		return !j.inputs[topic].Repartition || j.c.Topics.IsMissing(topic)
+	})
+	doubt := func(topic string) {
+		v.doubts.add(j.inputs[topic].Node, "the application has not read %s to its end; let it run", topic)
+	}
+	for _, topic := range topics { // no path has more hops
+		if j.End != nil {
+			if j.saved(j.End, topic).Records() > 0 {
+				doubt(topic)
+			}
+			continue
+		}
+		left, err := j.c.Ranges(j.ctx, admin.Written, topics...)
+		for moved := time.Now(); err == nil; {
+			was := slices.Clone(left)
+			if left, err = j.unread(left); !slices.Equal(was, left) {
+				moved = time.Now()
+			}
+			if len(left) == 0 || !v.isRunning || time.Since(moved) > patience {
+				break
+			}
+			select {
+			case <-j.ctx.Done():
+				err = context.Cause(j.ctx)
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+		for _, r := range left {
+			doubt(r.Topic)
+		}
+		if err != nil || len(left) > 0 && v.isRunning {
+			return err
+		}
+	}
+	return nil
+}
+
+// unread returns the rest of the ranges that have records beyond the committed offsets.
+func (j *job) unread(ranges []changelog.Range) (left []changelog.Range, _ error) {
+	now, err := j.position(false)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range ranges {
+		if r.From = max(r.From, now[partitionOf(r)].Next); r.From >= r.End {
+			continue
+		}
+		err := j.c.Read(j.ctx, r, func(changelog.Record) error { left = append(left, r); return admin.ErrStop })
+		if errors.Is(err, changelog.ErrTruncated) { // read and purged meanwhile
+			left = append(left, r)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return left, nil
+}
+
+// saved returns a topic in a savepoint, which may be that of an application with another name.
+func (j *job) saved(s *savepoint.Savepoint, topic string) *savepoint.Topic {
+	if s == nil {
+		return nil
+	}
+	if t := s.Topic(topic); t != nil {
+		return t
+	}
+	t := s.Topic(s.Application + strings.TrimPrefix(topic, j.c.Application))
+	if t != nil && (t.Role == savepoint.Internal || t.Role == savepoint.Changelog) {
+		return t
+	}
+	return nil
+}
+
+func (j *job) checkSavepoint(s *savepoint.Savepoint) error {
+	if s == nil {
+		return nil
+	}
+	for _, topic := range slices.Sorted(maps.Keys(j.inputs)) {
+		in := j.inputs[topic]
+		switch t, n := j.saved(s, topic), j.c.Topics.Count(topic); {
+		case t == nil && in.IsMatch():
+		case t.Count() != n:
+			return cannotTell("%s has %d partitions, and %d in the savepoint %s; use a later one", topic, n, t.Count(), s.Dir)
+		case !in.IsInternal() && t.ID != j.c.Topics.HexID(topic):
+			return cannotTell("%s is another topic than in the savepoint %s; use a later one", topic, s.Dir)
+		}
+	}
+	return s.Verify(j.ctx)
+}
+
+// visitor takes a record of a target's log.
+type visitor func(partition int32, key, value []byte, at int64) error
+
+func (j *job) readSaved(s *savepoint.Savepoint, topic string, visit visitor) (err error) {
+	t := j.saved(s, topic)
+	for n := int32(0); n < t.Count() && err == nil; n++ {
+		err = s.Read(j.ctx, t, n, func(r *engine.Record) error { return visit(n, r.Key, r.Value, r.Time) })
+	}
+	return err
+}
+
+// between narrows the range of an output to what was written between the savepoints. It reports
+// whether the brokers still have all of that.
+func (j *job) between(r *changelog.Range) (isWhole bool) {
+	from := int64(0)
+	if t := j.saved(j.Start, r.Topic); r.Partition < t.Count() {
+		from = t.Partitions[r.Partition].End
+	}
+	isWhole = from <= r.End
+	if t := j.saved(j.End, r.Topic); r.Partition < t.Count() {
+		r.End = min(r.End, t.Partitions[r.Partition].End)
+	} else if t != nil { // the partition was added later
+		r.End = 0
+	}
+	isWhole, r.From = isWhole && r.From <= from, min(max(r.From, from), r.End)
+	return isWhole
+}
+
+// readTarget visits the application's rows.
+func (j *job) readTarget(v *view, t *target, visit visitor) error {
+	if t.store != nil && j.End != nil {
+		return j.readSaved(j.End, t.log, visit)
+	}
+	if j.c.Topics.IsMissing(t.log) {
+		return cannotTell("%s does not exist; use the build that the application runs", t.log)
+	}
+	for _, s := range []*savepoint.Savepoint{j.Start, j.End} {
+		if saved := j.saved(s, t.log); t.store == nil && saved != nil && saved.ID != j.c.Topics.HexID(t.log) {
+			return cannotTell("%s is another topic than in the savepoint %s; use a later one", t.log, s.Dir)
+		}
+	}
+	ranges, err := j.c.Ranges(j.ctx, admin.Written, t.log)
+	if err != nil {
+		return err
+	}
+	if t.store == nil && j.mayBeCompacted(t.log) && (t.hasEvents && t.tail == 0 || j.End != nil) {
+		v.incomplete[t] = "compaction may have removed records of " + t.log
+	}
+	for _, r := range ranges {
+		if t.store != nil {
+			r.From = changelog.FromStart
+		} else if !j.between(&r) {
+			v.incomplete[t] = "retention has removed records of " + t.log + "; give a later --since or --start"
+		}
+		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
+			return visit(r.Partition, rec.Key, rec.Value, rec.Timestamp)
+		})
+		if err != nil {
+			return unlessDeleted(err)
+		}
+	}
+	return nil
+}
+
+func unlessDeleted(err error) error {
+	if errors.Is(err, changelog.ErrTruncated) || errors.Is(err, changelog.ErrRecreated) {
+		return cannotTell("records were deleted while they were read: %w; try again", err)
+	}
+	return err
+}

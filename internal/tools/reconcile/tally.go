@@ -1,0 +1,102 @@
+package reconcile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json/jsontext"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// Result is the outcome of a comparison.
+type Result struct {
+	Reports []diff.Report
+	Records int64    // of the inputs, or rows of the file
+	LeftOut []string // the stores and topics that were not compared, with the reason
+}
+
+// tally is the comparison of one target.
+type tally struct {
+	diff.Report
+	*target
+	options  *Options
+	doubts   []doubt
+	ignored  map[string]int64  // number of rows, by reason
+	suspects map[string][]cell // the recomputed values of rows that differ, by id
+	bytes    int64             // of suspects
+}
+
+func (j *job) newTally(v *view, t *target, wanted string) *tally {
+	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &j.Options,
+		doubts: j.doubtsOf(v, t), ignored: make(map[string]int64), suspects: make(map[string][]cell)}
+}
+
+// json decodes a value. It returns nil for an absent one.
+func (t *target) json(value []byte) (text jsontext.Value) {
+	if bytes.Equal(value, null) {
+		return jsontext.Value("null")
+	}
+	if value != nil {
+		text, _ = t.value.JSON(value)
+	}
+	return text
+}
+
+func (t *tally) same(a, b []byte) bool {
+	return diff.EqualJSON(t.json(a), t.json(b), t.options.Tolerance)
+}
+
+// excuse returns why a row may differ without a fault, or nothing.
+func (t *tally) excuse(row diff.Row) string {
+	for _, d := range t.doubts {
+		if d.concerns(row) {
+			return d.why
+		}
+	}
+	return ""
+}
+
+// count adds a row that differs.
+func (t *tally) count(row diff.Row, excuse string) {
+	v := diff.Different
+	if excuse != "" {
+		v = diff.CannotTell
+		t.Doubt("%s", excuse)
+	}
+	t.Add(row, v, t.options.Show)
+}
+
+// suspect keeps a row for confirm, as long as there is room.
+func (t *tally) suspect(g *group) {
+	if t.bytes > t.options.Memory/128 {
+		return
+	}
+	cells := slices.Clone(g.cells[want])
+	for i := range cells {
+		cells[i].value = bytes.Clone(cells[i].value)
+	}
+	t.suspects[string(g.id())] = cells
+	t.bytes += int64(len(g.head) + len(g.arena) + 100)
+}
+
+func (t *tally) isEmpty() bool { return t.Equal == 0 && t.Verdict() == diff.Equal }
+
+// report ends the comparison.
+func (t *tally) report() diff.Report {
+	for _, why := range slices.Sorted(maps.Keys(t.ignored)) {
+		t.Notes = append(t.Notes, fmt.Sprintf("%d rows are left out: %s", t.ignored[why], why))
+	}
+	if t.isEmpty() {
+		t.Doubt("no row could be compared")
+	}
+	slices.SortStableFunc(t.Rows, func(a, b diff.Row) int {
+		if (a.Kind == "unknown") != (b.Kind == "unknown") {
+			return cmp.Compare(a.Kind, b.Kind)
+		}
+		return cmp.Or(a.Start.Compare(b.Start), bytes.Compare(a.Key, b.Key))
+	})
+	return t.Report
+}

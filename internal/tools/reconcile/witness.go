@@ -1,0 +1,394 @@
+package reconcile
+
+import (
+	"cmp"
+	"hash/maphash"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// witness watches a recomputation for input that the application may have treated otherwise.
+type witness struct {
+	*job
+	v       *view
+	timed   map[*engine.Input][]timedNode // downstream of each repartition topic, in its sub-topology
+	tables  map[string]*tableInput        // by topic
+	read    map[local.Partition]int64     // number of records
+	first   map[string]int64              // by topic: the latest time at which a partition's records begin
+	oldest  map[string]int64              // by topic: the time of its earliest record
+	failed  map[string]int                // records, by topic
+	letters map[letter]int                // how many more the recomputation has than the application
+	keys    map[*doubt]map[string][]int64 // see doubtKey
+	room    int64                         // how many more keys and times are kept
+	seed    maphash.Seed
+}
+
+type timedNode struct {
+	*engine.Node
+	store *state.Decl
+	late  *doubt
+}
+
+// tableInput is a topic whose rows are joined with streams.
+type tableInput struct {
+	joins  []*engine.Node
+	values map[uint64]uint64 // hashes
+	newest int64
+}
+
+// letter stands for the dead letters of one key.
+type letter struct{ node, topic, key string }
+
+func byName(a, b local.Partition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
+}
+
+func (j *job) newWitness(v *view) *witness {
+	w := &witness{job: j, v: v, timed: map[*engine.Input][]timedNode{}, tables: j.tableInputs(),
+		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
+		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
+		room: j.Memory / 1024, seed: maphash.MakeSeed()}
+	for _, in := range j.inputs {
+		for _, n := range j.sub[in.Node].Nodes {
+			if _, ok := j.graceOf(n); ok && in.Repartition && j.upstream(n)[in.Node] {
+				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.storeOf(n)})
+			}
+		}
+	}
+	return w
+}
+
+func (j *job) tableInputs() map[string]*tableInput {
+	all := make(map[string]*tableInput)
+	for _, topic := range j.userInputs() {
+		t := &tableInput{values: make(map[uint64]uint64)}
+		for _, n := range j.all {
+			// The graph does not say which global table a join reads.
+			if in := j.inputs[topic]; in == nil && joinsTable(n) && len(n.Lookups) == 0 ||
+				in != nil && j.tableOf(n)[in.Node] && !j.upstream(n.Parents...)[in.Node] {
+				t.joins, all[topic] = append(t.joins, n), t
+			}
+		}
+	}
+	return all
+}
+
+// doubtKey makes a doubt concern the key of a record, and if at is not negative only the windows
+// around that time. If there are too many keys, it concerns all.
+func (w *witness) doubtKey(d *doubt, topic string, key []byte, at int64) {
+	times, isKnown := w.keys[d]
+	if isKnown && d.concerns == nil {
+		return
+	}
+	if !isKnown {
+		times = make(map[string][]int64)
+		w.keys[d] = times
+		d.concerns = func(r diff.Row) bool {
+			return slices.ContainsFunc(times[text.Plain(r.Key)], func(at int64) bool {
+				return at < 0 || r.End.IsZero() || r.Start.UnixMilli()-1 <= at && at <= r.End.UnixMilli()
+			})
+		}
+	}
+	t, _ := w.catalog.Topic(topic)
+	name, err := t.Key.JSON(key)
+	in := w.inputs[topic]
+	if w.room--; w.room < 0 || err != nil || key == nil || in == nil || !w.keepsKeys(in.Node, w.upstream(d.node)) {
+		d.concerns = nil
+		return
+	}
+	times[text.Plain(name)] = append(times[text.Plain(name)], at)
+}
+
+// fetched sees the records of users' topics.
+func (w *witness) fetched(p local.Partition, recs []engine.Record) {
+	if len(recs) == 0 {
+		return
+	}
+	t := w.tables[p.Topic]
+	if w.read[p] == 0 {
+		w.first[p.Topic] = max(w.first[p.Topic], recs[0].Time)
+	}
+	w.read[p] += int64(len(recs))
+	oldest := slices.MinFunc(recs, func(a, b engine.Record) int { return cmp.Compare(a.Time, b.Time) }).Time
+	if before, ok := w.oldest[p.Topic]; !ok || oldest < before {
+		w.oldest[p.Topic] = oldest
+	}
+	w.doubtReplays(p.Topic, recs)
+	for i := 0; t != nil && i < len(recs); i++ {
+		r := &recs[i]
+		if t.newest = max(t.newest, r.Time); t.values == nil {
+			continue
+		}
+		key, value := maphash.Bytes(w.seed, r.Key), maphash.Bytes(w.seed, r.Value)
+		old, had := t.values[key]
+		if t.values[key] = value; int64(len(t.values)) > w.Memory/256/int64(len(w.tables)) {
+			t.values = nil
+			for _, n := range t.joins {
+				w.v.doubts.add(n, "%s has too many rows to see which have changed; raise --memory", p.Topic)
+			}
+		} else if had && old != value || w.Start != nil && w.inputs[p.Topic] != nil {
+			for _, n := range t.joins {
+				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Name)
+				w.doubtKey(d, p.Topic, r.Key, -1)
+			}
+		}
+	}
+}
+
+// doubtReplays finds the copies that `dlq replay` has sent. The settings may no longer name the
+// topic of their letters.
+func (w *witness) doubtReplays(topic string, recs []engine.Record) {
+	for i, in := 0, w.inputs[topic]; in != nil && i < len(recs); i++ {
+		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == "kolk.replay" }) {
+			d := w.v.doubts.add(in.Node, "%s has replayed dead letters, whose originals may pass now; %s", topic, useSavepoint)
+			w.doubtKey(d, topic, recs[i].Key, -1)
+		}
+	}
+}
+
+// sent sees the records of repartition topics. One that is behind its own partition by more than
+// the grace is late, unless another partition lags.
+func (w *witness) sent(to *engine.Input, r engine.Record, from local.Origin) {
+	if r.Time >= from.Due {
+		return
+	}
+	for i := range w.timed[to] {
+		n := &w.timed[to][i]
+		if n.store.IsLate != nil && !n.store.IsLate(r.Time, from.Due) {
+			continue
+		}
+		if n.late == nil {
+			n.late = w.v.doubts.add(n.Node, "records came later than the grace of %q; "+
+				"whether they count depends on the speed of other partitions", n.Name)
+		}
+		key, at := r.Key, int64(-1)
+		if n.store.Cell > 0 {
+			key = nil // its duplicates may have other keys
+		} else if n.store.Kind == "window" {
+			at = r.Time
+		}
+		w.doubtKey(n.late, to.Full(w.Env.App), key, at)
+	}
+}
+
+// dropped sees records that fail here, and would have stopped the application.
+func (w *witness) dropped(d engine.Drop, from local.Origin) {
+	if d.Reason != "skipped" {
+		return
+	}
+	n, in := w.named(d.Node), w.inputs[d.Topic]
+	if n == nil {
+		return
+	}
+	policy := w.Env.OnProcess
+	if w.input[n] != nil {
+		policy = w.Env.OnDecode
+	} else if is(n, "KSTREAM-SINK") {
+		policy = w.Env.OnProduce
+	}
+	isNamed := in != nil && !in.Repartition &&
+		slices.Contains(w.Env.SkipRecords, engine.RecordName(d.Topic, d.Partition, d.Offset))
+	if isNamed || !stops(cmp.Or(n.OnError, policy)) {
+		return
+	}
+	if in != nil && !from.IsKept {
+		n = in.Node // a skipped record reaches no node
+	}
+	name := "a record"
+	if w.failed[d.Topic]++; w.failed[d.Topic] <= 3 && from.Partition != nil {
+		name = engine.RecordName(from.Topic, from.Number, from.Offset)
+	}
+	w.doubtKey(w.v.doubts.add(n, "%s fails at %q: the application has skipped it, or was another build then",
+		name, d.Node), d.Topic, d.Key, -1)
+}
+
+// letterOf returns what the headers of a dead letter say. ok is false for other records.
+func (w *witness) letterOf(key []byte, headers []engine.Header) (l letter, ok bool) {
+	app := w.Env.App
+	for _, h := range headers {
+		switch h.Key {
+		case "kolk.node":
+			l.node, l.key = string(h.Value), string(key)
+		case "__streams.errors.topic":
+			l.topic = string(h.Value)
+		case "kolk.application":
+			app = string(h.Value)
+		}
+	}
+	return l, l.node != "" && app == w.Env.App
+}
+
+func (w *witness) countLetter(key []byte, headers []engine.Header, by int) {
+	if l, ok := w.letterOf(key, headers); ok {
+		if int64(len(w.letters)) > w.Memory/4096 && w.letters[l] == 0 {
+			l.key = ""
+		}
+		w.letters[l] += by
+	}
+}
+
+func (w *witness) doubtLetter(l letter, format string) {
+	n, key := w.named(l.node), []byte(nil)
+	if in := w.inputs[l.topic]; in != nil {
+		n = in.Node // a replay reaches all nodes
+	}
+	if l.key != "" {
+		key = []byte(l.key)
+	}
+	if n != nil {
+		w.doubtKey(w.v.doubts.add(n, format, l.node), l.topic, key, -1)
+	}
+}
+
+func (j *job) letterTopics() []string {
+	all := append([]string{"", j.Env.OnDecode.Topic, j.Env.OnProcess.Topic, j.Env.OnProduce.Topic},
+		j.graph.DeadLetters...)
+	slices.Sort(all)
+	return slices.Compact(all)[1:]
+}
+
+// doubtLetters compares the dead letters of both sides.
+func (w *witness) doubtLetters() error {
+	ranges, err := w.c.Ranges(w.ctx, admin.Written, w.letterTopics()...)
+	if err != nil || len(ranges) == 0 {
+		return err
+	}
+	_, err = w.c.Ranges(w.ctx, admin.Written, admin.ReplayedTopic(w.Env.App))
+	hasReplayed := !cluster.IsGone(err)
+	for _, r := range ranges {
+		period := r
+		w.between(&period)
+		if err := w.c.Read(w.ctx, r, func(rec changelog.Record) error {
+			headers := headersOf(&rec)
+			if period.From <= rec.Offset && rec.Offset < period.End {
+				w.countLetter(rec.Key, headers, -1)
+			}
+			l, ok := w.letterOf(rec.Key, headers)
+			if in := w.inputs[l.topic]; ok && hasReplayed && in != nil && in.Repartition {
+				w.doubtLetter(l, "dead letters of %q may have been replayed, which the input does not show; see `dlq list`")
+			}
+			return nil
+		}); err != nil {
+			return unlessDeleted(err)
+		}
+	}
+	for l, more := range w.letters {
+		if more != 0 {
+			w.doubtLetter(l, "the application has sent other dead letters at %q than the recomputation; see `dlq list`")
+		}
+	}
+	return nil
+}
+
+// doubtInputs finds input that is gone, or that the application has not taken.
+func (w *witness) doubtInputs() {
+	for _, p := range slices.SortedFunc(maps.Keys(w.v.ranges), byName) {
+		r, in, t := w.v.ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
+		isThinned := w.read[p] < r.End-r.From && w.mayBeCompacted(p.Topic)
+		switch {
+		case in == nil && t != nil:
+			for _, n := range t.joins {
+				if isThinned || r.From > 0 || w.hadRecords(n, t.newest) {
+					w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Name, p.Topic)
+				}
+			}
+		case in == nil:
+		case isThinned:
+			w.v.doubts.add(in.Node, "compaction may have removed records of %s; %s", p.Topic, useSavepoint)
+		case r.From > w.startOf(p):
+			d := w.v.doubts.add(in.Node, "retention has removed records of %s; %s", p.Topic, useSavepoint)
+			if d.before = max(d.before, w.first[p.Topic]); w.read[p] == 0 {
+				d.before = max(d.before, w.v.after[p].Meta.PartitionTime)
+			}
+		}
+	}
+	for _, name := range w.Env.SkipRecords {
+		topic, _, _, _ := engine.ParseRecordName(name)
+		if in := w.inputs[topic]; in != nil && in.Repartition {
+			if w.failed[topic]--; w.failed[topic] < 0 {
+				w.v.doubts.add(in.Node, "the application skips %s, which the input does not show", name)
+			}
+		}
+	}
+}
+
+// doubtTasks looks at the clocks after a recomputation.
+func (w *witness) doubtTasks(r *local.Replay) {
+	clocks := w.goal(w.v.after).Clocks
+	for t := range r.Tasks {
+		if max(t.StreamTime(), 0) < clocks[t.ID] {
+			w.doubtClocks(w.v, t.Sub, "the application's stream time at %q is later than the input explains")
+		}
+		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
+		for _, n := range t.Sub.Nodes {
+			if isProcessor(n) && t.NextWall(w.Env.Wall()) != math.MaxInt64 || t.HasSchedule(n, engine.WallClock) {
+				w.v.doubts.add(n, "%q may have a timer of the wall clock", n.Name)
+			}
+			if ttl := w.storeOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, t.StreamTime()-ttl)) {
+				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Name)
+			}
+		}
+		for _, i := range t.Inputs {
+			in := t.Sub.Inputs[i]
+			own := w.v.after[local.Partition{Topic: in.Name, Number: t.Partition}].Meta.PartitionTime
+			if most := w.Env.MaxAhead; most > 0 && !in.IsInternal() &&
+				(r.Disorder(in.Name) > most/2 || t.PartitionTime(i) > own) {
+				w.v.doubts.add(in.Node, "MaxAhead may have dropped records of %s when they came", in.Name)
+			}
+		}
+	}
+}
+
+// hadRecords reports whether a node may have had records up to an event time.
+func (w *witness) hadRecords(n *engine.Node, until int64) bool {
+	up := w.upstream(n)
+	for topic, oldest := range w.oldest {
+		in, t := w.inputs[topic], w.tables[topic]
+		isLookedUp := t != nil && slices.ContainsFunc(t.joins, func(join *engine.Node) bool { return up[join] })
+		if in != nil && up[in.Node] && !isLookedUp && (in.HasOwnTime || oldest <= until) {
+			return true
+		}
+	}
+	return false
+}
+
+// finish adds all doubts to the view.
+func (w *witness) finish(r *local.Replay) error {
+	w.doubtInputs()
+	w.doubtHistory(w.v)
+	err := cmp.Or(w.doubtCorrections(w.v), w.doubtLetters())
+	w.doubtTasks(r)
+	w.doubtOperators(w.v)
+	return err
+}
+
+// watch adds the witness to hooks.
+func (w *witness) watch(h local.Hooks) local.Hooks {
+	inner, letters := h, w.letterTopics()
+	h.Sent = w.sent
+	h.Dropped = func(d engine.Drop, from local.Origin) {
+		if w.dropped(d, from); inner.Dropped != nil {
+			inner.Dropped(d, from)
+		}
+	}
+	h.Output = func(topic string, r engine.Record) error {
+		if slices.Contains(letters, topic) {
+			w.countLetter(r.Key, r.Headers, 1)
+		}
+		if inner.Output == nil {
+			return nil
+		}
+		return inner.Output(topic, r)
+	}
+	return h
+}

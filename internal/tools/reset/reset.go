@@ -1,0 +1,297 @@
+// Package reset deletes the offsets and the internal topics of an application.
+//
+// That takes several requests, and a start in between would go on with a part of the state. So the
+// first step commits a lock, which lists the topics to delete. The last step deletes the group, and
+// with it the lock.
+package reset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// ErrRefused means that nothing was changed, because somebody has to act or decide first.
+var ErrRefused = errors.New("reset refused")
+
+// Options are the decisions of the operator.
+type Options struct {
+	Delete, Keep []string // topics whose owner the offsets do not tell
+	// Patience is how long static members are waited for. Waits is called before.
+	Patience time.Duration
+	Waits    func(members string)
+}
+
+// Plan is what a reset does.
+type Plan struct {
+	Groups []string      `json:"groups"`
+	Delete []admin.Topic `json:"delete"`
+	Keep   []admin.Topic `json:"keep"`
+	// Truncated are the inputs that have lost their first records, which the new state will lack.
+	Truncated []string `json:"truncated"`
+	// Corrections is the number of those in the journal. The reset undoes them.
+	Corrections int `json:"corrections"`
+
+	c          *admin.Client
+	inputs     []string
+	tombstones []*kgo.Record
+}
+
+// Prepare returns the plan. It changes nothing.
+func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
+	if err := awaitEmpty(ctx, c, o); err != nil {
+		return nil, err
+	}
+	offsets, err := c.Committed(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	inv, err := c.Inventory(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{c: c, Groups: append([]string{}, inv.Groups...), Delete: []admin.Topic{}, Keep: []admin.Topic{},
+		Truncated: []string{}}
+	if err := p.choose(ctx, inv, o); err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }); i >= 0 {
+		if err := p.findCorrections(ctx, p.Keep[i].Name); err != nil {
+			return nil, err
+		}
+	}
+	for _, o := range offsets {
+		p.inputs = append(p.inputs, o.Topic)
+	}
+	for _, s := range c.Resolved().Subs {
+		for _, in := range s.Inputs {
+			p.inputs = append(p.inputs, in.Full(c.Application))
+		}
+	}
+	slices.Sort(p.inputs)
+	p.inputs = slices.DeleteFunc(slices.Compact(p.inputs), func(topic string) bool {
+		return c.Topics.IsMissing(topic) || has(p.Delete, topic)
+	})
+	for _, topic := range p.inputs {
+		ranges, _ := c.Ranges(ctx, admin.Stable, topic) // a warning must not stand in the way
+		for _, r := range ranges {
+			if r.From > 0 && !slices.Contains(p.Truncated, topic) {
+				p.Truncated = append(p.Truncated, topic)
+			}
+		}
+	}
+	return p, nil
+}
+
+// awaitEmpty evicts nobody: from outside, a static member that has stopped looks like one that
+// runs.
+func awaitEmpty(ctx context.Context, c *admin.Client, o Options) error {
+	for waited := time.Duration(0); ; waited += time.Second {
+		g, err := c.Group(ctx)
+		if err != nil || len(g.Members) == 0 {
+			return err
+		}
+		var names []string
+		areStatic := true
+		for _, m := range g.Members {
+			names = append(names, fmt.Sprintf("%q at %s", cmp.Or(m.InstanceID, m.ClientID), cmp.Or(m.Host, m.ClientHost)))
+			areStatic = areStatic && m.InstanceID != ""
+		}
+		if !areStatic || waited >= o.Patience {
+			return fmt.Errorf("%w: group %s has members: %s; stop all instances; one that was killed, or that has an "+
+				"InstanceID, stays a member for its session timeout", ErrRefused, c.Application, strings.Join(names, ", "))
+		}
+		if waited == 0 {
+			o.Waits(strings.Join(names, ", "))
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func has(topics []admin.Topic, name string) bool {
+	return slices.ContainsFunc(topics, func(t admin.Topic) bool { return t.Name == name })
+}
+
+func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error {
+	var open []string
+	for _, t := range slices.Concat(inv.Topics, inv.Shared, inv.Unsure) {
+		switch {
+		case t.Kind == admin.Control || t.Kind == admin.Replayed: // pauses and dead letters outlive a reset
+			p.Keep = append(p.Keep, t)
+		case t.Name == admin.FailuresTopic(p.c.Application) && !p.c.HasTopology() && !slices.Contains(o.Delete, t.Name):
+			p.Keep = append(p.Keep, t) // users may have an output of this name
+		case has(inv.Topics, t.Name) || slices.Contains(o.Delete, t.Name):
+			p.Delete = append(p.Delete, t)
+		case slices.Contains(o.Keep, t.Name) || t.IsFormer: // no start reads it
+			p.Keep = append(p.Keep, t)
+		case t.Other != "":
+			open = append(open, fmt.Sprintf("%s, which may also belong to application %s", t.Name, t.Other))
+		default:
+			open = append(open, t.Name)
+		}
+	}
+	if len(open) > 0 {
+		return fmt.Errorf("%w: the offsets do not prove that these topics belong to %s alone: %s; give each with "+
+			"--delete TOPIC or --keep TOPIC", ErrRefused, p.c.Application, strings.Join(open, "; "))
+	}
+	for _, name := range o.Keep {
+		if has(p.Delete, name) {
+			return fmt.Errorf("%w: topic %s cannot be kept: its records would count twice", ErrRefused, name)
+		}
+	}
+	for _, name := range o.Delete { // an interrupted reset may have deleted it
+		found, err := p.c.Find(ctx, []string{name})
+		if err != nil {
+			return err
+		}
+		if len(found) > 0 && !has(p.Delete, name) {
+			return fmt.Errorf("%w: topic %s has no state of %s; leave it out", ErrRefused, name, p.c.Application)
+		}
+	}
+	return nil
+}
+
+// Execute resets the application.
+func (p *Plan) Execute(ctx context.Context) error {
+	c := p.c
+	if len(p.Groups)+len(p.Delete) == 0 {
+		return p.deleteAll(ctx)
+	}
+	if err := p.checkACLs(ctx); err != nil {
+		return err
+	}
+	// The last transaction of a killed instance could bring offsets back.
+	offsets, err := c.Committed(ctx, true)
+	if err != nil {
+		return fmt.Errorf("reset: %w; `doctor` finds transactions that hang", err)
+	}
+	if err := p.lock(ctx, offsets); err != nil {
+		return err
+	}
+	if err := p.deleteAll(ctx); err != nil {
+		return fmt.Errorf("reset: %w; the application cannot start until `reset` is run again to its end", err)
+	}
+	return nil
+}
+
+// checkACLs refuses a reset that would lock the application and then get stuck.
+func (p *Plan) checkACLs(ctx context.Context) error {
+	needs := []admin.ACL{{Resource: "group", Name: p.c.Application, Operations: []string{"READ", "DELETE"}}}
+	for _, t := range p.Delete {
+		needs = append(needs, admin.ACL{Resource: "topic", Name: t.Name, Operations: []string{"DELETE"}})
+	}
+	missing, err := p.c.MissingACLs(ctx, needs)
+	if err == nil && len(missing) > 0 {
+		return fmt.Errorf("%w: grant %s", ErrRefused, admin.Grants(missing))
+	}
+	return err
+}
+
+// locks returns a lock for each partition that a task reads.
+func (p *Plan) locks(ctx context.Context, offsets []admin.Offset) (locks kadm.OffsetsList, err error) {
+	var parts []uint32
+	topics := slices.Clone(p.inputs)
+	for _, t := range p.Delete {
+		if parts = append(parts, t.PartName(p.c.Application)); t.Kind == admin.Repartition || len(p.inputs) == 0 {
+			topics = append(topics, t.Name) // without inputs, the lock lasts until the last topic is gone
+		}
+	}
+	if len(topics) == 0 { // Find would return all
+		return nil, nil
+	}
+	var committed kadm.Offsets
+	for _, o := range offsets {
+		committed.AddOffset(o.Topic, o.Partition, o.Next, -1)
+		for _, part := range o.Meta.Parts { // a refused start creates again what an earlier attempt has deleted
+			if cluster.LockOf(&o.Meta) == admin.ResetLock && !slices.Contains(parts, part.Name) {
+				parts = append(parts, part.Name)
+			}
+		}
+	}
+	var found []cluster.Found
+	err = p.c.Retry(ctx, "topics", func() (err error) {
+		if found, err = p.c.Find(ctx, topics); err == nil && len(found) < len(topics) {
+			return fmt.Errorf("one of %q: %w", topics, kerr.UnknownTopicOrPartition)
+		}
+		return err
+	})
+	lock := cluster.Lock(admin.ResetLock, parts)
+	for _, f := range found {
+		for i := range f.Partitions {
+			locks = append(locks,
+				kadm.Offset{Topic: f.Name, Partition: i, At: committed[f.Name][i].At, LeaderEpoch: -1, Metadata: lock})
+		}
+	}
+	return locks, err
+}
+
+// lock fails if an instance has joined meanwhile: brokers take offsets from outside only for an
+// empty group.
+func (p *Plan) lock(ctx context.Context, offsets []admin.Offset) error {
+	c := p.c
+	locks, err := p.locks(ctx, offsets)
+	if err != nil {
+		return fmt.Errorf("reset: find the partitions of the inputs: %w; run `reset` again", err)
+	}
+	for some := range slices.Chunk(locks, cluster.LocksInCommit) {
+		err := c.Retry(ctx, "lock", func() error {
+			done, err := c.Admin.CommitOffsets(ctx, c.Application, some.Offsets())
+			return cmp.Or(err, done.Error())
+		})
+		if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
+			return fmt.Errorf("reset: an instance has joined group %s; stop it, and run `reset` again", c.Application)
+		} else if err != nil {
+			return fmt.Errorf("reset: lock the offsets of %q, which needs READ on topics and group, and "+
+				"offset.metadata.max.bytes of 4096: %w; run `reset` again", some.Offsets().TopicsSet().Topics(), err)
+		}
+	}
+	return nil
+}
+
+func (p *Plan) deleteAll(ctx context.Context) error {
+	c := p.c
+	if err := errors.Join(dlq.Retire(ctx, c), p.clearJournal(ctx)); err != nil {
+		return err
+	}
+	for _, t := range p.Delete {
+		err := c.Retry(ctx, "deletion", func() error {
+			if _, err := c.Admin.DeleteTopic(ctx, t.Name); !cluster.IsGone(err) {
+				return err
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("delete topic %s: %w", t.Name, err)
+		}
+	}
+	return c.Retry(ctx, "deletion", func() error {
+		found, err := c.Find(ctx, nil)
+		for _, t := range p.Delete { // brokers learn of it later than the controller
+			if slices.ContainsFunc(found, func(f cluster.Found) bool { return f.Name == t.Name && f.ID == t.ID }) {
+				return fmt.Errorf("delete topic %s: %w", t.Name, kerr.RequestTimedOut)
+			}
+		}
+		if err == nil {
+			_, err = c.Admin.DeleteGroup(ctx, c.Application)
+		}
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("delete group %s: %w", c.Application, err)
+		}
+		return nil
+	})
+}

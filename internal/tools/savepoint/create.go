@@ -1,0 +1,166 @@
+package savepoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// CreateOptions are the options of Create.
+type CreateOptions struct {
+	// Pause is called if instances run, and returns when the application commits nothing any more.
+	// Without it, instances must be stopped.
+	Pause       func(context.Context) (resume func() error, err error)
+	AtLeastOnce bool
+	MinFreeDisk int64                   // bytes to leave for stores on the same disk
+	Progress    func(done, total int64) // in offsets; may be nil
+}
+
+// CheckGuarantee refuses an application that has no consistent state to copy.
+func (m *Manifest) CheckGuarantee(atLeastOnce bool) error {
+	if m.WasRunning && atLeastOnce {
+		return Refuse("under at-least-once, changelogs and offsets agree only after a clean stop; stop all instances first")
+	}
+	return nil
+}
+
+func changed(what string) error {
+	return fmt.Errorf("%s has changed during the copy; try again when no deploy is under way", what)
+}
+
+// Create writes a savepoint into an empty directory. After an error it removes what it has written.
+//
+// It copies the logs while the application runs, and pauses it only for their tails. Compaction
+// does no harm, because the record that replaces another is copied too.
+func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (_ *Savepoint, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("create a savepoint in %s: %w", dir, err)
+		}
+	}()
+	began := time.Now()
+	m, err := Survey(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.CheckGuarantee(o.AtLeastOnce); err != nil {
+		return nil, err
+	}
+	if m.WasRunning && o.Pause == nil {
+		return nil, Refuse("instances of %s run; stop them first", m.Application)
+	}
+	m.AtLeastOnce = o.AtLeastOnce
+	x := &copier{Savepoint: &Savepoint{Manifest: *m, Dir: dir}, c: c, o: o, located: began}
+	if x.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("copy"), FetchBytes: fetchBytes}); err != nil {
+		return nil, err
+	}
+	defer x.reader.Close()
+	release, err := claimDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { release(err == nil) }()
+	for _, step := range []func(context.Context) error{x.open, x.approach, x.cut, x.saveShapes, x.saveSchemas, x.seal} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return x.Savepoint, nil
+}
+
+// approach copies until what is left is soon copied, or gets no smaller. The topics of global
+// tables change even while no instance runs.
+func (x *copier) approach(ctx context.Context) error {
+	for last := time.Duration(0); ; {
+		began := time.Now()
+		if _, err := x.copyLogs(ctx, Changelog, Input, Global); err != nil {
+			return err
+		}
+		took := time.Since(began)
+		if took < 100*time.Millisecond || last > 0 && took > last*3/4 {
+			return nil
+		}
+		last = took
+		if _, err := x.look(ctx, admin.Stable); err != nil {
+			return err
+		}
+	}
+}
+
+func (x *copier) look(ctx context.Context, end admin.End) ([]admin.Offset, error) {
+	x.located = time.Now()
+	offsets, err := x.c.Committed(ctx, end == admin.Written)
+	if err != nil {
+		return nil, err
+	}
+	return offsets, x.locate(ctx, x.c, offsets, end)
+}
+
+// cut copies the rest while the application stands still. A second look proves that it did.
+func (x *copier) cut(ctx context.Context) (err error) {
+	if x.WasRunning {
+		began := time.Now()
+		resume, pauseErr := x.o.Pause(ctx)
+		if pauseErr != nil {
+			return pauseErr
+		}
+		defer func() {
+			err = errors.Join(err, resume())
+			x.Paused = time.Since(began).Milliseconds()
+		}()
+	}
+	x.Created = time.Now().UTC().Truncate(time.Millisecond)
+	var seen [2][]admin.Offset
+	var copied int64
+	for i := range seen {
+		if seen[i], err = x.look(ctx, admin.Written); err != nil {
+			return err
+		}
+		if copied, err = x.copyLogs(ctx, Changelog, Input, Internal); err != nil {
+			return err
+		}
+	}
+	isSame := func(a, b admin.Offset) bool { return a.Next == b.Next && a.Metadata == b.Metadata }
+	if copied > 0 || !slices.EqualFunc(seen[0], seen[1], isSame) {
+		return changed("the state")
+	}
+	if !maps.Equal(namesIn(seen[1]), x.names) {
+		return changed("the set of inputs and stores")
+	}
+	return nil
+}
+
+// namesIn returns the topics that have offsets, and the stores that these list.
+func namesIn(offsets []admin.Offset) map[uint32]bool {
+	names := make(map[uint32]bool)
+	for _, o := range offsets {
+		names[engine.NameHash(o.Topic)] = true
+		for _, p := range o.Meta.Parts {
+			names[p.Name] = true
+		}
+	}
+	return names
+}
+
+func (x *copier) saveShapes(ctx context.Context) error {
+	var logs []changelog.Range
+	for _, l := range x.logs {
+		if l.Records > 0 {
+			logs = append(logs, changelog.Range{Topic: l.topic.Name, ID: l.topic.id(), Partition: l.number, End: l.offset + 1})
+		}
+	}
+	return x.c.Retry(ctx, "JSON types", func() error {
+		shapes, err := x.c.WrittenShapes(ctx, logs)
+		for _, t := range x.Topics {
+			t.Shapes = shapes[t.Name]
+		}
+		return err
+	})
+}

@@ -1,0 +1,293 @@
+package savepoint
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// RestoreOptions are the options of Prepare. All may be empty.
+type RestoreOptions struct {
+	// From says where inputs go on, in place of their saved offsets. Later entries win.
+	From []From
+	// Renamed maps saved inputs to the topics that replace them.
+	Renamed map[string]string
+	// Migrate may change the Fills of a plan. It must move the rows if partition counts differ.
+	Migrate func(context.Context, *Plan) error
+	// Assumed, unless it is 0, replaces the partition counts of the inputs. Execute then refuses.
+	Assumed int32
+	// Variant tells apart restores that differ only in Migrate.
+	Variant  string
+	Progress func(done, total int64) // of Execute, in records
+}
+
+// Plan is a restore that has passed all checks.
+type Plan struct {
+	Application string      `json:"application"`
+	Positions   []*Position `json:"positions"`
+	Fills       []*Fill     `json:"fills"`
+	Notes       []string    `json:"notes"`
+	IsDone      bool        `json:"done"`     // the same restore has finished, and nothing was committed since
+	IsRepeated  bool        `json:"repeated"` // the changelogs of an interrupted restore are deleted first
+
+	Savepoint *Savepoint    `json:"-"`
+	Client    *admin.Client `json:"-"`
+
+	o      RestoreOptions
+	ranges map[string][]changelog.Range // of the topics that exist
+	stamp  int64
+}
+
+// Fill is what a restore writes to one topic.
+type Fill struct {
+	Topic      string   `json:"topic"`
+	Was        int32    `json:"saved_partitions"`
+	Partitions int32    `json:"partitions"`
+	Records    int64    `json:"records"`
+	Changes    []string `json:"changes"` // what a migration does
+
+	Saved *Topic      `json:"-"` // nil if no rows come from the savepoint
+	Sub   *engine.Sub `json:"-"` // nil for a global table
+	Decl  *state.Decl `json:"-"` // nil for a repartition topic
+	Input *Position   `json:"-"` // nil unless tasks read the topic
+	Rows  Rows        `json:"-"`
+	// Reader must fit the saved rows. It is Decl, unless values are converted.
+	Reader *state.Decl `json:"-"`
+
+	isUsers bool
+	newest  map[int32]int64 // the largest time, by partition
+}
+
+// Note adds a sentence to the plan.
+func (p *Plan) Note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+// Prepare plans the restore of a savepoint as the application of c. It writes nothing, and reads
+// every row as Execute will.
+func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
+	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
+	for _, step := range []func(context.Context) error{s.Verify, p.findTopics, p.checkTarget, p.findTables,
+		p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
+		if err := step(ctx); err != nil {
+			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
+		}
+		if p.IsDone {
+			p.Positions, p.Fills = []*Position{}, []*Fill{}
+			break
+		}
+	}
+	return p, nil
+}
+
+// findTopics lists the inputs, and the topics that may get records.
+func (p *Plan) findTopics(context.Context) error {
+	c, s, app := p.Client, p.Savepoint, p.Application
+	var faults []error
+	used := slices.Concat(c.Graph.UserTopics())
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(used))) {
+		if c.Topics.IsMissing(name) {
+			faults = append(faults, Refuse("topic %s does not exist; create it first", name))
+		}
+	}
+	if len(faults) > 0 {
+		return errors.Join(faults...)
+	}
+	counts := c.Topics.Counts()
+	for name, n := range counts {
+		counts[name] = cmp.Or(p.o.Assumed, n)
+	}
+	counts, misfits := engine.PartitionCounts(c.Graph, app, counts)
+	for _, m := range misfits {
+		faults = append(faults, Refuse("topic %s: %s; %s", m.Topic, m.Problem, m.Remedy))
+	}
+	stamp := fnv.New64a()
+	fmt.Fprint(stamp, s.ID, p.o.From, p.o.Renamed, p.o.Variant)
+	for _, sub := range c.Resolved().Subs {
+		for _, in := range sub.Inputs {
+			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in}
+			x.Saved, x.Was = s.Source(sub, in)
+			for old, now := range p.o.Renamed {
+				if now == x.Topic {
+					x.Saved, x.Was = s.Source(sub, &engine.Input{Topic: engine.Topic{Name: old}})
+				}
+			}
+			if p.Positions = append(p.Positions, x); in.IsInternal() {
+				p.Fills = append(p.Fills, &Fill{Topic: x.Topic, Was: x.Was, Partitions: x.Partitions, Saved: x.Saved, Sub: sub,
+					Input: x, Rows: s.Rows(x.Saved)})
+			}
+		}
+		for _, d := range sub.Stores {
+			p.Fills = append(p.Fills, p.storeFill(sub, d, sub.Tasks(app, counts)))
+			fmt.Fprint(stamp, d.Full(), engine.StoreFormat(d))
+		}
+	}
+	for _, g := range c.Graph.Globals {
+		t := s.Topic(g.Topic)
+		p.Fills = append(p.Fills, &Fill{Topic: g.Topic, Was: t.Count(), Partitions: counts[g.Topic], Saved: t,
+			Decl: g.Store, Rows: s.Rows(t), isUsers: true})
+	}
+	p.stamp = int64(stamp.Sum64()>>1 | 1)
+	return errors.Join(faults...)
+}
+
+func (p *Plan) storeFill(sub *engine.Sub, d *state.Decl, tasks int32) *Fill {
+	t := p.Savepoint.Log(d)
+	f := &Fill{Topic: engine.LogTopic(p.Application, d), Was: t.Count(), Partitions: tasks, Saved: t, Sub: sub, Decl: d,
+		Reader: d, Rows: p.Savepoint.Rows(t), isUsers: d.Source != ""}
+	for _, x := range p.Positions {
+		if x.Topic == d.Source {
+			f.Input, f.Partitions = x, x.Partitions
+		}
+		if t != nil && x.Saved == t {
+			f.Was = x.Was
+		}
+	}
+	if d.Cell > 0 {
+		f.Rows = p.withoutMarks(f)
+	}
+	return f
+}
+
+// withoutMarks clears the values of a deduplication. Each names the input and offset of a record
+// that may pass again, and another record may have this offset now.
+func (p *Plan) withoutMarks(f *Fill) Rows {
+	none, s := []byte{0}, p.Savepoint
+	committed := make([][]engine.Committed, f.Was)
+	for partition := range f.Was {
+		committed[partition] = s.Committed(f.Sub, partition)
+	}
+	return f.Rows.Through(func(partition int32, r *engine.Record, emit Emit) error {
+		if input, n := binary.Uvarint(r.Value); s.AtLeastOnce && n > 0 && input-1 < uint64(len(f.Sub.Inputs)) {
+			if offset, _ := binary.Uvarint(r.Value[n:]); int64(offset) >= committed[partition][input-1].Next {
+				return nil // the stop was not clean: the record comes again, and must pass
+			}
+		}
+		if r.Value != nil {
+			r.Value = none
+		}
+		return emit(partition, r)
+	})
+}
+
+// stampEntry is the entry of Meta.Sent that identifies a restore, until a task commits.
+const stampEntry = "/restore"
+
+// checkTarget refuses an application that has instances, offsets or state.
+func (p *Plan) checkTarget(ctx context.Context) error {
+	const remedy = "restore under a new name with --application, or stop all instances and run `reset` first"
+	if p.o.Assumed != 0 { // nothing will be written
+		return p.findRanges(ctx)
+	}
+	c := p.Client
+	offsets, err := c.Committed(ctx, false)
+	if err != nil {
+		return err
+	}
+	var missing int32
+	for _, x := range p.Positions {
+		missing += x.Partitions
+	}
+	p.IsRepeated = false
+	for _, o := range offsets {
+		isLock := cluster.LockOf(&o.Meta) == lockVerb
+		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
+		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
+			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)
+		}
+		if isUsed && o.Meta.Sent[stampEntry] == p.stamp {
+			missing--
+		}
+	}
+	if p.IsDone = missing == 0; p.IsDone {
+		return nil
+	}
+	if len(offsets) > 0 && !p.IsRepeated {
+		return Refuse("the application has committed offsets; %s", remedy)
+	}
+	group, err := c.Group(ctx)
+	if slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.Version > 0 }) {
+		return Refuse("instances of the application run; stop them first")
+	}
+	if err := cmp.Or(err, p.findRanges(ctx)); err != nil {
+		return err
+	}
+	for _, f := range p.Fills {
+		if !p.IsRepeated && !f.isUsers && wasUsed(p.ranges[f.Topic]) {
+			return Refuse("topic %s is not empty; %s", f.Topic, remedy)
+		}
+	}
+	return nil
+}
+
+func wasUsed(all []changelog.Range) bool {
+	return slices.ContainsFunc(all, func(r changelog.Range) bool { return r.End > 0 })
+}
+
+func (p *Plan) findRanges(ctx context.Context) error {
+	var names []string
+	for _, f := range p.Fills {
+		if f.Input == nil {
+			names = append(names, f.Topic)
+		}
+	}
+	for _, x := range p.Positions {
+		names = append(names, x.Topic)
+	}
+	return p.Client.Retry(ctx, "topics", func() error {
+		found, err := p.Client.Find(ctx, names)
+		if err != nil {
+			return err
+		}
+		var existing []string
+		for _, f := range found {
+			existing = append(existing, f.Name)
+		}
+		ranges, err := p.Client.Ranges(ctx, admin.Written, existing...)
+		p.ranges = make(map[string][]changelog.Range)
+		for _, r := range ranges {
+			p.ranges[r.Topic] = append(p.ranges[r.Topic], r)
+		}
+		return err
+	})
+}
+
+func (p *Plan) migrate(ctx context.Context) error {
+	if p.o.Migrate != nil {
+		return p.o.Migrate(ctx, p)
+	}
+	for _, f := range p.Fills {
+		if f.Saved != nil && (f.Was != f.Partitions || f.Saved.Role == Input && !f.isUsers) {
+			return Refuse("the rows of %s must move to other partitions or topics; use `savepoint restore`", f.Saved.Name)
+		}
+	}
+	return nil
+}
+
+// count reads all rows, so that a migration fails before the first write.
+func (p *Plan) count(ctx context.Context) error {
+	var faults []error
+	for _, f := range p.Fills {
+		f.newest, f.Changes = make(map[int32]int64), append([]string{}, f.Changes...)
+		err := f.Rows(ctx, func(partition int32, r *engine.Record) error {
+			f.Records++
+			f.newest[partition] = max(f.newest[partition], r.Time)
+			return nil
+		})
+		if err != nil && !errors.Is(err, ErrRefused) {
+			return err
+		}
+		faults = append(faults, err)
+	}
+	return errors.Join(faults...)
+}

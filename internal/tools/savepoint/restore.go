@@ -1,0 +1,264 @@
+package savepoint
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retention"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+)
+
+const lockVerb = "savepoint restore"
+
+// restore is a running Execute.
+type restore struct {
+	*Plan
+	member
+	to *cluster.Cluster // may write
+}
+
+// Execute restores the savepoint. Its first write is a commit that every start refuses, and its
+// last one replaces it. After an error, prepare and execute the restore again.
+func (p *Plan) Execute(ctx context.Context) (err error) {
+	if p.IsDone {
+		return nil
+	}
+	if p.o.Assumed != 0 {
+		return Refuse("the partition counts are only assumed; grow the inputs, and leave --assume-partitions out")
+	}
+	if err := p.bindSerdes(ctx); err != nil {
+		return err
+	}
+	x := &restore{Plan: p, member: member{c: p.Client}}
+	ctx, leave, err := x.join(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := p.checkTarget(ctx); err != nil || p.IsDone { // another restore may have come first
+		return err
+	}
+	defer func() {
+		if x.to != nil {
+			x.to.Close()
+		}
+	}()
+	for _, step := range []func(context.Context) error{x.lock, x.deleteTopics, x.createTopics, x.lock, x.fill, x.unlock} {
+		if err := step(ctx); err != nil {
+			return fmt.Errorf("restore %s: %w; no instance starts until the restore has been run again, or `reset`",
+				p.Application, cmp.Or(context.Cause(ctx), err))
+		}
+	}
+	return nil
+}
+
+// lock commits a lock for each input that exists.
+func (x *restore) lock(ctx context.Context) error {
+	var offsets []kadm.Offset
+	for _, in := range x.Positions {
+		var stores []uint32
+		for _, slot := range in.Input.Stores {
+			stores = append(stores, engine.NameHash(in.Sub.Stores[slot].Full()))
+		}
+		lock := cluster.Lock(lockVerb, stores)
+		for _, r := range x.ranges[in.Topic] {
+			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: lock})
+		}
+	}
+	return x.commit(ctx, offsets, x.topicID)
+}
+
+func (p *Plan) topicID(topic string) [16]byte { return p.ranges[topic][0].ID }
+
+// deleteTopics deletes what an earlier attempt has left. Repartition topics stay if they can, since
+// their locks would go with them.
+func (x *restore) deleteTopics(ctx context.Context) error {
+	var names []string
+	for _, f := range x.Fills {
+		all := x.ranges[f.Topic]
+		if !f.isUsers && len(all) > 0 && (len(all) != int(f.Partitions) || f.Input == nil && x.IsRepeated) {
+			names = append(names, f.Topic)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return x.c.Retry(ctx, "delete topics", func() error {
+		if err := x.heartbeat(ctx); err != nil {
+			return err
+		}
+		deleted, err := x.c.Admin.DeleteTopics(ctx, names...)
+		for _, d := range deleted {
+			if d.Err != nil && !cluster.IsGone(d.Err) {
+				return fmt.Errorf("delete topic %s: %w", d.Topic, d.Err)
+			}
+		}
+		found, findErr := x.c.Find(ctx, names)
+		if err = cmp.Or(err, findErr); err == nil && len(found) > 0 {
+			return fmt.Errorf("delete topic %s: %w", found[0].Name, kerr.RequestTimedOut)
+		}
+		return err
+	})
+}
+
+func (x *restore) createTopics(ctx context.Context) (err error) {
+	config := x.c.Config
+	config.IsReadOnly = false
+	if x.to, err = cluster.Open(ctx, config); err != nil {
+		return err
+	}
+	return x.c.Retry(ctx, "new topics", func() error { // a broker may not know them yet
+		if err := x.findRanges(ctx); err != nil {
+			return err
+		}
+		for _, f := range x.Fills {
+			all := x.ranges[f.Topic]
+			if len(all) != int(f.Partitions) || all[0].ID != x.to.Topics.ID(f.Topic) ||
+				!f.isUsers && f.Input == nil && wasUsed(all) {
+				return fmt.Errorf("topic %s is not as planned: %w", f.Topic, kerr.UnknownTopicID)
+			}
+		}
+		return nil
+	})
+}
+
+// fill writes all records, and checks by the ends of the topics that they have no others.
+func (x *restore) fill(ctx context.Context) error {
+	producer, err := kgo.NewClient(append(x.to.Options("savepoint"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchMaxBytesFn(x.to.Topics.BatchLimit), kgo.MaxBufferedBytes(maxRecord/2),
+		kgo.UnknownTopicRetries(-1))...)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	keeper, before := retention.New(x.to), x.ranges
+	for _, f := range x.Fills {
+		if err := x.prepareLog(ctx, keeper, f); err != nil {
+			return err
+		}
+	}
+	if err := x.produce(ctx, producer); err != nil {
+		return err
+	}
+	if err := x.findRanges(ctx); err != nil {
+		return err
+	}
+	for _, f := range x.Fills {
+		var added int64
+		var offsets []int64
+		for i, r := range x.ranges[f.Topic][:min(len(x.ranges[f.Topic]), int(f.Partitions))] {
+			was := before[f.Topic][i].End
+			if added, offsets = added+r.End-was, append(offsets, was); f.isUsers {
+				offsets[i] = r.End
+			}
+		}
+		if added != f.Records || len(offsets) != int(f.Partitions) {
+			return fmt.Errorf("topic %s has got %d records instead of %d: stop its other producers", f.Topic, added, f.Records)
+		}
+		if f.Input != nil {
+			f.Input.Offsets = offsets
+		}
+	}
+	return nil
+}
+
+// prepareLog records the JSON types of a changelog, and keeps the broker from deleting old rows.
+func (x *restore) prepareLog(ctx context.Context, keeper *retention.Keeper, f *Fill) error {
+	if f.isUsers {
+		if isBlank, err := x.isBlank(ctx, f); err != nil || !isBlank {
+			return cmp.Or(err, fmt.Errorf("topic %s is no longer empty", f.Topic))
+		}
+	}
+	if f.Decl == nil || f.isUsers || f.Records == 0 {
+		return nil
+	}
+	at := slices.Min(slices.Collect(maps.Values(f.newest)))
+	for _, in := range x.Feeders(f) {
+		for partition := range in.Was {
+			if m := in.Committed(partition).Meta; m.StreamTime() >= 0 {
+				at = min(at, m.StreamTime())
+			}
+		}
+	}
+	if err := x.c.Retry(ctx, "retention", func() error { return keeper.Protect(ctx, f.Topic, f.Decl, at) }); err != nil {
+		return err
+	}
+	own, ok := upgrade.ShapeOf(f.Decl)
+	switch {
+	case !ok:
+		return nil
+	case f.Reader == f.Decl && f.Saved != nil && f.Saved.Role == Changelog:
+		return x.to.RecordShapes(ctx, f.Topic, f.Saved.Shapes)
+	}
+	return x.to.RecordShapes(ctx, f.Topic, []upgrade.Shape{own})
+}
+
+// stallAfter is how long the brokers may acknowledge no record.
+const stallAfter = 2 * time.Minute
+
+func (x *restore) produce(ctx context.Context, producer *kgo.Client) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	stall := time.AfterFunc(stallAfter, func() { fail(errors.New("the brokers take no records")) })
+	defer stall.Stop()
+	var done, total int64
+	for _, f := range x.Fills {
+		total += f.Records
+	}
+	acknowledged := func(r *kgo.Record, err error) { // one call at a time
+		if done++; err != nil {
+			fail(fmt.Errorf("write %d bytes to %s/%d: %w", len(r.Key)+len(r.Value), r.Topic, r.Partition, err))
+		} else if done%64 == 0 && ctx.Err() == nil && stall.Reset(stallAfter) && x.o.Progress != nil {
+			x.o.Progress(done, total)
+		}
+	}
+	for _, f := range x.Fills {
+		err := f.Rows(ctx, func(partition int32, r *engine.Record) error {
+			out := &kgo.Record{Topic: f.Topic, Partition: partition, Key: r.Key, Value: r.Value}
+			if r.Time >= 0 {
+				out.Timestamp = time.UnixMilli(r.Time)
+			}
+			for _, h := range r.Headers {
+				out.Headers = append(out.Headers, kgo.RecordHeader(h))
+			}
+			if f.isUsers {
+				out.Headers = append(out.Headers, x.header())
+			}
+			producer.Produce(ctx, out, acknowledged)
+			return ctx.Err()
+		})
+		if err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	err := producer.Flush(ctx)
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+// unlock commits the true offsets.
+func (x *restore) unlock(ctx context.Context) error {
+	var offsets []kadm.Offset
+	for _, in := range x.Positions {
+		if len(x.ranges[in.Topic]) != len(in.Offsets) {
+			return fmt.Errorf("topic %s has another number of partitions than at the beginning", in.Topic)
+		}
+		for partition, next := range in.Offsets {
+			saved := in.Committed(int32(partition))
+			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
+			m.Sent[stampEntry], m.Clocks[engine.RestoredClock] = x.stamp, time.Now().UnixMilli()
+			offsets = append(offsets, kadm.Offset{Topic: in.Topic, Partition: int32(partition), At: next, Metadata: m.Encode()})
+		}
+	}
+	return x.commit(ctx, offsets, x.topicID)
+}

@@ -1,0 +1,113 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
+
+	"github.com/kolkstreams/kolk/internal/tools/properties"
+)
+
+// tokens returns a function that gives a current OAuth token by the settings with a prefix.
+func (l *loader) tokens(prefix, endpoint, tlsPrefix string) func(context.Context) (string, error) {
+	v := l.get(prefix+"token", prefix+endpoint)
+	if !v.isSet() {
+		l.need(prefix+endpoint, "OAuth")
+		return nil
+	}
+	if strings.HasSuffix(v.name, ".token") {
+		return func(context.Context) (string, error) { return v.text, nil }
+	}
+	if path, ok := strings.CutPrefix(v.text, "file:"); ok {
+		return func(context.Context) (string, error) {
+			data, err := readFile(strings.TrimPrefix(path, "//")) // each time: another program renews it
+			if err != nil {
+				return "", fmt.Errorf("get an OAuth token: %s: %s %w", v.place, v.name, err)
+			}
+			return strings.TrimSpace(properties.Text(data)), nil
+		}
+	}
+	if u, err := url.Parse(v.text); err != nil || u.Host == "" || strings.Contains(v.text, "@") ||
+		u.Scheme != "https" && u.Scheme != "http" {
+		l.fail(v, "must be a URL with https, http or file, and without credentials")
+	}
+	i := &issuer{from: v, turn: make(chan struct{}, 1)}
+	i.config = &clientcredentials.Config{
+		TokenURL: v.text, Scopes: strings.Fields(l.get(prefix + "scope").text),
+		ClientID: l.need(prefix+"client.id", "OAuth"), ClientSecret: l.need(prefix+"client.secret", "OAuth"),
+	}
+	if audience := l.get(prefix + "audience"); audience.isSet() {
+		i.config.EndpointParams = url.Values{"audience": {audience.text}}
+	}
+	i.client = &http.Client{
+		Timeout: 10 * time.Second,
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, TLSClientConfig: l.tls(tlsPrefix), DisableKeepAlives: true,
+		},
+		// A redirect would take the secret to another server.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return i.token
+}
+
+// issuer gets tokens for a client's credentials. All connections share one token.
+type issuer struct {
+	from   value
+	config *clientcredentials.Config
+	client *http.Client
+
+	turn  chan struct{} // a lock that a context can give up
+	last  oauth2.Token
+	renew time.Time
+}
+
+// token renews the token after half of its life, because a broker ends a session with its token.
+// While that fails, it returns the old one as long as it is valid.
+func (i *issuer) token(ctx context.Context) (string, error) {
+	select {
+	case i.turn <- struct{}{}:
+		defer func() { <-i.turn }()
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+	if time.Now().Before(i.renew) {
+		return i.last.AccessToken, nil
+	}
+	t, err := i.config.Token(context.WithValue(ctx, oauth2.HTTPClient, i.client))
+	if err == nil {
+		if i.last = *t; t.Expiry.IsZero() {
+			i.last.Expiry = time.Now().Add(time.Minute)
+		}
+	} else if !time.Now().Before(i.last.Expiry) {
+		return "", fmt.Errorf("get an OAuth token: %s: %s: %w", i.from.place, i.from.name, withoutResponse(err))
+	}
+	i.renew = time.Now().Add(time.Until(i.last.Expiry) / 2)
+	return i.last.AccessToken, nil
+}
+
+// withoutResponse drops the text of the server, which may repeat the request.
+func withoutResponse(err error) error {
+	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
+		if status := e.Response.StatusCode; status >= 500 || status == http.StatusTooManyRequests {
+			return outage{fmt.Errorf("status %d", status)}
+		}
+		return fmt.Errorf("status %d; check the URL, and the client's id, secret and scope", e.Response.StatusCode)
+	}
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return errors.New("the response has no token; check the URL")
+}
+
+// outage is a net.Error, after which the Kafka client and kolk try again.
+type outage struct{ error }
+
+func (outage) Temporary() bool { return true }
+func (outage) Timeout() bool   { return false }

@@ -1,0 +1,171 @@
+//go:build !kolk_nodev
+
+package verbs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/dev"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+const aboutDev = `Runs the service on an embedded broker, and prints what it writes. The configured brokers, schema
+registry and state directory are not used. Records come from FILE or standard input, one on each line:
+
+  {"topic": "orders", "key": "ann", "value": {"cents": 250}, "time": "2026-03-01T18:00:00Z"}
+
+Only "value" is required, and "topic" if there are several inputs. dev ends when all lines are processed.`
+
+func devCommand(e *Env) *cobra.Command {
+	d := &devRun{e: e}
+	cmd := &cobra.Command{
+		Use: "dev [FILE]", Short: "Try the service on an embedded broker, with records from JSON Lines", Long: aboutDev,
+		Annotations: needsTopology, Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if d.Input = e.In; len(args) == 1 && args[0] != "-" {
+				f, err := os.Open(args[0])
+				if err != nil {
+					return exit(Usage, "%w; give a file of JSON Lines", err)
+				}
+				defer f.Close()
+				d.Input = f
+			}
+			return d.run(cmd.Context())
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&d.Topic, "topic", "", "the `topic` of lines that name none")
+	f.BoolVar(&d.Serve, "serve", false, "keep running after the end of the input, until Ctrl-C")
+	f.Int32Var(&d.Partitions, "partitions", 1, "give each topic `n` partitions")
+	f.StringVar(&d.listen, "listen", "127.0.0.1:0", "serve the page at this loopback `address`; port 0 is any free one")
+	f.StringToStringVar(&d.schemas, "schema", nil, "put a schema into the embedded registry, as `subject=file`")
+	return cmd
+}
+
+// devRun has the flags of dev, and prints its results.
+type devRun struct {
+	dev.Config
+	e       *Env
+	listen  string
+	schemas map[string]string
+
+	csv              *output.Table
+	written, letters int
+	drops            map[string]int // by node and reason
+}
+
+const (
+	devPartitions = 64 // each task opens a database
+	devDrops      = 10 // how many of one kind are printed
+)
+
+func (d *devRun) run(ctx context.Context) (err error) {
+	e := d.e
+	name, port, err := net.SplitHostPort(d.listen)
+	if name == "" || name == "localhost" {
+		name = "127.0.0.1"
+	}
+	if err != nil || !net.ParseIP(name).IsLoopback() {
+		return exit(Usage, "--listen is %q, but dev serves only this machine; give one such as 127.0.0.1:8080", d.listen)
+	}
+	if d.Partitions < 1 || d.Partitions > devPartitions {
+		return exit(Usage, "--partitions is %d; give 1 to %d", d.Partitions, devPartitions)
+	}
+	if d.App, err = e.offlineSettings(); err != nil {
+		return err
+	}
+	d.App.Application, d.App.HTTP.Listen = cmp.Or(d.App.Application, "dev"), net.JoinHostPort(name, port)
+	reg, undo, err := dev.Isolate(d.schemas)
+	if err != nil {
+		return exitError{err, Usage}
+	}
+	defer undo()
+	if d.Topology, err = e.Build(reg); err != nil {
+		return err
+	}
+	if e.Signals {
+		signal.Ignore(syscall.SIGPIPE) // or "dev | head" would leave its state directory behind
+	}
+	d.csv, d.drops = e.Out.Table("topic", "key", "value", "time"), make(map[string]int)
+	d.NewApp, d.Started, d.Results, d.BadLine, d.Ended = d.newApp, d.started, d.results, d.badLine, d.ended
+	return dev.Run(ctx, d.Config)
+}
+
+// newApp makes the commands that the page suggests name the embedded broker.
+func (d *devRun) newApp(ctx context.Context, top *topology.Topology, c kolk.Config) (*kolk.App, error) {
+	d.e.properties, d.e.settings = nil, map[string]string{"brokers": c.Brokers[0], "application": c.Application}
+	return d.e.instance(ctx, top, c)
+}
+
+func (d *devRun) started(broker, url string, inputs []string) {
+	d.e.Out.Note("Page: %s/kolk/  Broker: %s  Inputs: %s", url, broker, strings.Join(inputs, ", "))
+	if output.IsTerminal(d.Input) {
+		d.e.Out.Note(`Type lines such as {"topic": %q, "key": ..., "value": ...}. Ctrl-D ends the input.`, inputs[0])
+	}
+}
+
+func (d *devRun) badLine(err error) error {
+	if !output.IsTerminal(d.Input) {
+		return exitError{err, Usage}
+	}
+	d.e.Out.Note("%v", err)
+	return nil
+}
+
+func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {
+	out := &d.e.Out
+	for _, r := range records {
+		if d.written++; r.Failure != "" {
+			d.letters++
+			out.Note("%s", r.Failure)
+		}
+		switch out.Format {
+		case output.JSON:
+			_ = out.JSONLine(r) // Err has the error
+		case output.CSV:
+			d.csv.Row(r.Topic, r.Key, r.Value, r.Time)
+		default:
+			out.Say("%s  %s  %s", r.Topic, r.Key, r.Value)
+		}
+	}
+	d.csv.End()
+	for _, drop := range drops {
+		kind := fmt.Sprintf("node %s as %s", drop.Node, drop.Reason)
+		if d.drops[kind]++; d.drops[kind] <= devDrops {
+			out.Note("%sdropped by %s", drop.Prefix, kind)
+		}
+	}
+	return out.Err()
+}
+
+func (d *devRun) ended(s dev.Summary) {
+	out := &d.e.Out
+	out.Note("End of input. Records in: %d, out: %d, dead letters: %d.", s.Records, d.written-d.letters, d.letters)
+	for _, kind := range slices.Sorted(maps.Keys(d.drops)) {
+		out.Note("Dropped by %s: %d.", kind, d.drops[kind])
+	}
+	for _, node := range slices.Sorted(maps.Keys(s.Pending)) {
+		out.Note("Node %s has open windows or waiting records. It goes on when a record of %s or later reaches it.",
+			node, text.Time(s.Pending[node]).Format(time.RFC3339Nano))
+	}
+	if d.Serve {
+		out.Note("The service runs until Ctrl-C.")
+	} else {
+		out.Note("With --serve, the service and its page would keep running.")
+	}
+}

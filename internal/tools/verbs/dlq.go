@@ -1,0 +1,149 @@
+package verbs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+)
+
+func dlqCommand(e *Env) *cobra.Command {
+	list := &cobra.Command{Use: "list [ID...]", Short: "Show dead letters, with their errors and what a replay would do"}
+	e.selectsLetters(list, dlq.States, nil, func(_ context.Context, x *dlq.Listing) error {
+		defer e.showLetterCounts(x)
+		return e.Out.Result(x.Letters, func() { e.showLetters(x) })
+	})
+	replay := &cobra.Command{Use: "replay [ID...]", Short: "Send each dead letter once to the partition that it came from"}
+	e.selectsLetters(replay, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
+	cmd := &cobra.Command{Use: "dlq", Short: "List and replay dead letters"}
+	cmd.AddCommand(list, e.writes(replay))
+	return cmd
+}
+
+// selectsLetters gives a command the arguments and flags that select letters. states are those that
+// may be selected, and usual those that are without a flag.
+func (e *Env) selectsLetters(cmd *cobra.Command, states, usual []string,
+	then func(context.Context, *dlq.Listing) error) {
+	var o dlq.Options
+	var topics []string
+	cmd.Flags().StringSliceVar(&topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
+	cmd.Flags().StringSliceVar(&o.States, "state", usual, "only letters in these `states`: "+strings.Join(states, ", "))
+	cmd.Flags().StringSliceVar(&o.Except, "except", nil, "leave out the letter with this `ID`")
+	showFlag(cmd, &o.Limit, 100, "letters")
+	_ = cmd.RegisterFlagCompletionFunc("state", cobra.FixedCompletions(states, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Args = cobra.ArbitraryArgs
+	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
+		if len(o.States) == 0 { // an empty flag must not select more
+			o.States = usual
+		}
+		for i, state := range o.States {
+			if o.States[i] = strings.ToLower(strings.TrimSpace(state)); !slices.Contains(states, o.States[i]) {
+				return exit(Usage, "--state %q is none of %s", state, strings.Join(states, ", "))
+			}
+		}
+		ctx := cmd.Context()
+		return e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
+			if len(topics) > 0 {
+				c.DeadLetters = slices.Compact(slices.Sorted(slices.Values(topics)))
+			}
+			if len(c.DeadLetters) == 0 {
+				return exit(Usage, "neither the topology nor the settings name a dead letter topic; give --topic")
+			}
+			bar := e.Out.Progress("dead letters")
+			defer bar.End()
+			o.IDs, o.Progress = ids, bar.Set
+			x, err := dlq.List(ctx, c, text.New(ctx, t.Graph, t.Application), o)
+			if bar.End(); errors.Is(err, dlq.ErrNotFound) {
+				return exitError{err, Negative}
+			} else if err != nil {
+				return err
+			}
+			return then(ctx, x)
+		})
+	}
+}
+
+func (e *Env) showLetters(x *dlq.Listing) {
+	short := func(s string) string {
+		const width = 80
+		if r := []rune(s); len(r) > width && e.Out.Format == output.Text {
+			return string(r[:width]) + "..."
+		}
+		return s
+	}
+	table := e.Out.Table("id", "state", "time", "source", "node", "key", "value", "cause", "replay")
+	for _, l := range x.Letters {
+		if l.ReplayOf != "" {
+			l.Warnings = append([]string{"failed before as " + l.ReplayOf}, l.Warnings...)
+		}
+		table.Row(l.ID, l.State, l.Time, cmp.Or(l.Source, l.Sender), l.Node, short(text.Plain(l.Key)),
+			short(text.Plain(l.Value)), short(cmp.Or(l.Error, l.Reason)), strings.Join(l.Warnings, "; "))
+	}
+	table.End()
+}
+
+var letterStates = map[string]string{
+	dlq.Waiting:     "`dlq replay` sends them",
+	dlq.Risky:       "a replay can make right results wrong; to send them, add --state risky",
+	dlq.Unnamed:     "they name no application; if no other one uses the topic, replay with --state unnamed",
+	dlq.BeforeReset: "their records are read again since the reset",
+	dlq.Replayed:    "they are not sent again",
+	dlq.Twin:        "another letter has the same input record",
+	dlq.NoSource:    "they belong to no topic that is read now, so they cannot be replayed",
+	dlq.Foreign:     "they belong to other applications",
+}
+
+func (e *Env) showLetterCounts(x *dlq.Listing) {
+	if len(x.States) == 0 {
+		e.Out.Say("There are no dead letters.")
+	}
+	if len(x.Letters) < x.Selected {
+		e.Out.Say("These are the first %d of %d letters; --show 0 prints all.", len(x.Letters), x.Selected)
+	}
+	for _, state := range dlq.States {
+		if n := x.States[state]; n > 0 {
+			e.Out.Say("%d %s: %s", n, state, letterStates[state])
+		}
+	}
+}
+
+func (e *Env) replayLetters(ctx context.Context, x *dlq.Listing) error {
+	p := struct {
+		*dlq.Listing
+		OtherReaders map[string][]string `json:"other_readers"`
+		Sent         int                 `json:"sent"`
+	}{Listing: x, OtherReaders: x.OtherReaders(ctx)}
+	show := func() {
+		e.showLetters(x)
+		e.showLetterCounts(x)
+		for _, topic := range slices.Sorted(maps.Keys(x.Sources)) {
+			e.Out.Say("Send %d to %s.", x.Sources[topic], topic)
+			if groups := p.OtherReaders[topic]; len(groups) > 0 {
+				e.Out.Say("  These groups read them again too: %q", groups)
+			} else if groups != nil {
+				e.Out.Say("  Any other consumer of the topic reads them again too.")
+			}
+		}
+		for _, warning := range slices.Sorted(maps.Keys(x.Warnings)) {
+			e.Out.Say("%d of them: %s", x.Warnings[warning], warning)
+		}
+		if e.Topology == nil {
+			e.Out.Say("Only the application's own binary can tell which are late, duplicates, or count twice.")
+		}
+	}
+	return e.Apply(&p, show, func() (err error) {
+		if p.Sent, err = x.Replay(ctx); err == nil {
+			e.Out.Say("Letters sent: %d.", p.Sent)
+		}
+		return err
+	})
+}

@@ -1,0 +1,111 @@
+package verbs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/markers"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/tools/doctor"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+)
+
+func doctorCommand(e *Env) *cobra.Command {
+	var role string
+	var aborts []string
+	roles := []string{string(admin.Runs), string(admin.Reads), string(admin.Writes)}
+	cmd := &cobra.Command{
+		Use: "doctor", Short: "Check brokers, ACLs, replication and topics, and end hanging transactions",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if role = strings.ToLower(role); role != "" && !slices.Contains(roles, role) {
+				return exit(Usage, "--role %q is not known; give run, read or write", role)
+			}
+			return e.doctor(cmd.Context(), admin.Role(role), aborts)
+		},
+	}
+	cmd.Flags().StringVar(&role, "role", "", "fail unless the credentials have the ACLs to run, read or write")
+	cmd.Flags().StringSliceVar(&aborts, "abort", nil,
+		"abort the hanging transaction at `topic/partition@offset`, although it may have been committed")
+	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
+	return e.writes(cmd)
+}
+
+func (e *Env) doctor(ctx context.Context, role admin.Role, aborts []string) error {
+	t, err := e.Target()
+	if err != nil {
+		return err
+	}
+	var notices []notice.Notice
+	cfg := t.Admin()
+	cfg.Notice = func(n notice.Notice) { notices = append(notices, n) }
+	c, err := admin.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	o := doctor.Options{Role: role, IsExactlyOnce: t.Guarantee == exactlyonce.ExactlyOnce, Notices: &notices}
+	r := doctor.Examine(ctx, c, o)
+	repairs, err := r.Repairs(aborts)
+	if err != nil {
+		return exitError{err, Negative}
+	}
+	for _, at := range aborts {
+		if !slices.ContainsFunc(repairs, func(t markers.Transaction) bool { return t.At == at }) {
+			e.Out.Note("No transaction hangs at %q.", at)
+		}
+	}
+	for _, txn := range repairs {
+		marker := "an abort"
+		if txn.Outcome == "committed" {
+			marker = "a commit"
+		}
+		if !e.execute {
+			e.Out.Say("With --execute, the transaction at %s gets %s marker.", txn.At, marker)
+		} else if err := doctor.Repair(ctx, c, txn); err != nil {
+			return err
+		} else {
+			e.Out.Say("The transaction at %s has got %s marker.", txn.At, marker)
+		}
+	}
+	if e.execute && len(repairs) > 0 {
+		r = doctor.Examine(ctx, c, o)
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err = e.Out.Result(r, func() { e.showFindings(r) }); err == nil && r.Problems() > 0 {
+		return exit(Negative, "problems that need attention: %d", r.Problems())
+	}
+	return err
+}
+
+func (e *Env) showFindings(r *doctor.Report) {
+	const mostSubjects = 12
+	table := e.Out.Table("check", "level", "finding")
+	defer table.End()
+	for _, f := range r.Findings {
+		lines, subjects := []string{f.Text}, f.Subjects
+		if more := len(subjects) - mostSubjects; more > 0 && e.Out.Format == output.Text {
+			subjects = append(slices.Clip(subjects[:mostSubjects]), fmt.Sprintf("and %d more", more))
+		}
+		if len(subjects) > 0 {
+			lines = append(lines, "where: "+strings.Join(subjects, ", "))
+		}
+		if f.Remedy != "" {
+			lines = append(lines, "remedy: "+f.Remedy)
+		}
+		if e.Out.Format == output.CSV {
+			lines = []string{strings.Join(lines, "; ")}
+		}
+		for _, line := range lines {
+			table.Row(f.Check, f.Level, line)
+			f.Check, f.Level = "", ""
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package verbs
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+)
+
+// startFrom applies the values of run's flag --from to the graph, and logs what each input does.
+func (e *Env) startFrom(ctx context.Context, t *Target, values []string) error {
+	if len(values) == 0 {
+		return nil
+	}
+	starts := make(map[string]engine.Start) // by topic; the empty name is for all streams
+	for _, v := range values {
+		topic, position, isNamed := strings.Cut(v, "=")
+		if !isNamed {
+			topic, position = "", v
+		}
+		start, err := parseStart(strings.TrimSpace(position))
+		if err != nil {
+			return err
+		}
+		starts[strings.TrimSpace(topic)] = start
+	}
+	changed, err := e.setStarts(t.Graph, starts)
+	if err != nil {
+		return err
+	}
+	c, err := admin.Open(ctx, t.Admin())
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	offsets, err := c.Committed(ctx, false)
+	for _, in := range changed {
+		if slices.ContainsFunc(offsets, func(o admin.Offset) bool { return o.Topic == in.Full(t.Application) }) {
+			e.Log.Warn("--from has no effect where offsets are committed", "topic", in.Name,
+				"to start again with empty state", e.Command("reset"))
+		}
+	}
+	return err
+}
+
+func (e *Env) setStarts(g *engine.Graph, starts map[string]engine.Start) (changed []*engine.Input, _ error) {
+	forAll, hasAll := starts[""]
+	delete(starts, "")
+	_, outputs := g.UserTopics()
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			start, isNamed := starts[in.Name]
+			switch {
+			case in.Repartition || feeds(g, in.Node, "KTABLE-SOURCE-"):
+			case isNamed:
+				delete(starts, in.Name)
+				in.Start, changed = start, append(changed, in)
+			case !hasAll:
+			case feeds(g, in.Node, "KSTREAM-TOTABLE-") || slices.Contains(outputs, in.Name):
+				e.Log.Info("--from leaves out a topic that fills a table, or that the application writes", "topic", in.Name)
+			default:
+				in.Start, changed = forAll, append(changed, in)
+			}
+		}
+	}
+	for topic := range starts {
+		return nil, exit(Usage, "--from names %q, which is no topic of a stream; tables are always read whole: see %s",
+			topic, e.Command("topics"))
+	}
+	return changed, nil
+}
+
+// feeds reports whether the records of a node reach an operator of this kind before any other
+// store.
+func feeds(g *engine.Graph, from *engine.Node, operator string) bool {
+	if from.Operator == operator || from.WrittenStore != "" {
+		return from.Operator == operator
+	}
+	return slices.ContainsFunc(receivers(g, from), func(n *engine.Node) bool { return feeds(g, n, operator) })
+}
+
+// receivers returns the nodes that get the records of a node, also through a repartition topic.
+func receivers(g *engine.Graph, from *engine.Node) (next []*engine.Node) {
+	for _, s := range g.Subs {
+		for _, n := range s.Nodes {
+			if slices.Contains(n.Parents, from) {
+				next = append(next, n)
+			}
+		}
+		for _, out := range s.Outputs {
+			if out.Node == from && out.Repartition {
+				next = append(next, sourcesOf(g, out.Topic)...)
+			}
+		}
+	}
+	return next
+}
+
+func sourcesOf(g *engine.Graph, topic engine.Topic) (nodes []*engine.Node) {
+	for _, s := range g.Subs {
+		for _, in := range s.Inputs {
+			if in.Full("") == topic.Full("") {
+				nodes = append(nodes, in.Node)
+			}
+		}
+	}
+	return nodes
+}
+
+func parseStart(position string) (engine.Start, error) {
+	word := strings.ToLower(position)
+	if word == "earliest" || word == "latest" {
+		return engine.Start{Latest: word == "latest"}, nil
+	}
+	if d, err := time.ParseDuration(word); err == nil && d.Abs() >= time.Millisecond {
+		return engine.Start{Back: d.Abs().Milliseconds()}, nil
+	}
+	// A number may be meant as an offset.
+	if at, err := text.ParseTime(position); err == nil && strings.Contains(position, ":") {
+		return engine.Start{At: max(0, at.UnixMilli())}, nil
+	}
+	return engine.Start{}, exit(Usage, "--from is %q; give earliest, latest, an age such as 48h, "+
+		"or a time with its zone such as 2026-01-31T12:00:00Z", position)
+}

@@ -1,0 +1,89 @@
+package verbs
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/tools/reset"
+)
+
+func resetCommand(e *Env) *cobra.Command {
+	var o reset.Options
+	var letters []string
+	cmd := &cobra.Command{
+		Use: "reset", Short: "Delete the offsets and the internal topics, to start again with empty state",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			err := e.withAdmin(cmd.Context(), func(t *Target, c *admin.Client) error {
+				c = admin.Of(c.Cluster, append(letters, c.DeadLetters...)...)
+				o.Patience = t.SessionTimeout + 5*time.Second
+				o.Waits = func(members string) {
+					e.Out.Note("Waiting up to %v for the sessions of static members to end: %s", o.Patience, members)
+				}
+				p, err := reset.Prepare(cmd.Context(), c, o)
+				if err != nil {
+					return err
+				}
+				return e.Apply(p, func() { e.showReset(t, c, p) }, func() error {
+					err := p.Execute(cmd.Context())
+					if err == nil && len(p.Groups)+len(p.Delete) > 0 {
+						e.Out.Say("%s is reset. Delete its state directories, or the next start sets their stores aside.",
+							c.Application)
+					}
+					return err
+				})
+			})
+			if errors.Is(err, reset.ErrRefused) {
+				return exitError{err, Negative}
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringSliceVar(&o.Delete, "delete", nil, "delete this `topic`, whose owner the offsets do not tell")
+	cmd.Flags().StringSliceVar(&o.Keep, "keep", nil, "keep this `topic`, whose owner the offsets do not tell")
+	cmd.Flags().StringSliceVar(&letters, "dead-letters", nil, "a dead letter `topic` that the settings do not name")
+	return e.writes(cmd)
+}
+
+func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
+	table := e.Out.Table("action", "name", "what")
+	for _, group := range p.Groups {
+		table.Row("delete", group, "consumer group, with its offsets")
+	}
+	for _, topic := range p.Delete {
+		if topic.IsFormer {
+			topic.Kind += " of a former version"
+		}
+		table.Row("delete", topic.Name, topic.Kind)
+	}
+	for _, topic := range p.Keep {
+		if topic.Kind != admin.Control && topic.Kind != admin.Replayed {
+			topic.Kind = "its owner is not certain; --delete takes it too"
+		}
+		table.Row("keep", topic.Name, topic.Kind)
+	}
+	if table.End(); len(p.Groups)+len(p.Delete) == 0 {
+		e.Out.Say("%s has no offsets and no state in this cluster.", c.Application)
+		return
+	}
+	e.Out.Say("The inputs are read as at a first start. Results stay in the outputs, and are sent again.")
+	if len(p.Truncated) > 0 {
+		e.Out.Say("The new state will lack what these inputs no longer retain: %s.", strings.Join(p.Truncated, ", "))
+	}
+	if p.Corrections > 0 {
+		e.Out.Say("Corrections that are undone: %d. Erased keys come back if the inputs have them.", p.Corrections)
+	}
+	if len(c.DeadLetters) == 0 {
+		e.Out.Say("If there are dead letters, give --dead-letters TOPIC, so that they cannot be replayed afterwards.")
+	}
+	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Replayed }) {
+		e.Out.Say("A dead letter that was replayed to an input is in it twice, and both are read.")
+	}
+	if len(t.SkipRecords) > 0 {
+		e.Out.Say("Remove the skipped records that name repartition topics: other records will have these offsets.")
+	}
+}

@@ -1,0 +1,179 @@
+package verbs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/tools/dlq"
+	"github.com/kolkstreams/kolk/internal/tools/migrate"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+func restoreCommand(e *Env) *cobra.Command {
+	var m migrate.Options
+	var from, rows []string
+	var assumed uint16
+	cmd := e.writes(&cobra.Command{
+		Use: "restore [DIR]", Short: "Fill the empty topics of an application from a savepoint or from rows",
+		Long: "Fill the empty topics of an application from a savepoint or from rows.\n" +
+			"--application names the application to fill. The state gets as many partitions as the inputs have now.",
+		Args: cobra.MaximumNArgs(1), Annotations: needsTopology,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, s := cmd.Context(), new(savepoint.Savepoint)
+			m.Funcs, m.Registers = e.Migrations, e.execute
+			o, err := restoreOptions(m, from, rows)
+			if err == nil && len(args) > 0 {
+				s, err = savepoint.Open(args[0])
+			} else if err == nil && len(rows) == 0 {
+				err = exit(Usage, "give the directory of a savepoint, or --rows STORE=FILE")
+			}
+			if err != nil {
+				return savepointExit(err)
+			}
+			return savepointExit(e.withAdmin(ctx, func(_ *Target, c *admin.Client) error {
+				bar := e.Out.Progress("restoring")
+				o.Progress, o.Assumed = bar.Set, int32(assumed)
+				notes := readTablesWhole(c.Resolved(), s, rows, &o)
+				plan, err := savepoint.Prepare(ctx, c, s, o)
+				if err != nil {
+					return err
+				}
+				plan.Notes = append(plan.Notes, notes...)
+				noteLetters(ctx, plan)
+				if assumed > 0 && !e.execute {
+					return e.Out.Result(applied{Plan: plan}, func() {
+						e.showRestore(plan)
+						e.Out.Say("Nothing was changed. Grow the inputs, and restore without --assume-partitions.")
+					})
+				}
+				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
+					err := plan.Execute(ctx)
+					if bar.End(); err == nil {
+						e.Out.Say("%s is restored. Start it with: %s", c.Application, e.Command("run"))
+					}
+					return err
+				})
+			}))
+		},
+	})
+	f := cmd.Flags()
+	f.StringSliceVar(&from, "from", nil, "`where` inputs go on: "+restoreFromForms)
+	f.StringSliceVar(&m.Convert, "convert", nil, "apply cli.ConvertValues to this `store`")
+	f.StringSliceVar(&m.ByKey, "by-key", nil, "this `store` of a processor has the keys of its records")
+	f.StringArrayVar(&rows, "rows", nil, "replace the rows of a store by JSON Lines: `STORE=FILE`")
+	f.Uint16Var(&assumed, "assume-partitions", 0, "only check whether the state could move to `n` partitions")
+	return cmd
+}
+
+func restoreOptions(m migrate.Options, from, rows []string) (o savepoint.RestoreOptions, err error) {
+	m.Rows = make(map[string]string)
+	for _, arg := range rows {
+		store, file, _ := strings.Cut(arg, "=")
+		if file == "" || m.Rows[store] != "" {
+			return o, exit(Usage, "--rows %q: give STORE=FILE, once for each store", arg)
+		}
+		m.Rows[store] = file
+	}
+	for _, arg := range from {
+		f, err := savepoint.ParseFrom(arg)
+		if err != nil {
+			return o, exit(Usage, "--from %q: %w; give %s", arg, err, restoreFromForms)
+		}
+		o.From = append(o.From, f)
+	}
+	o.Migrate, o.Variant = m.Apply, m.Variant()
+	return o, nil
+}
+
+// readTablesWhole keeps a --from without a topic away from the tables that would stay empty.
+func readTablesWhole(g *engine.Graph, s *savepoint.Savepoint, rows []string, o *savepoint.RestoreOptions) (
+	notes []string) {
+	var isLoaded func(*engine.Node) bool // a file has its results
+	isLoaded = func(n *engine.Node) bool {
+		return slices.ContainsFunc(rows, func(arg string) bool { return strings.HasPrefix(arg, n.WrittenStore+"=") }) ||
+			slices.ContainsFunc(receivers(g, n), isLoaded)
+	}
+	names := func(topic string) bool {
+		return slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic == topic && !f.IsOffset })
+	}
+	for _, sub := range g.Subs {
+		for _, in := range sub.Inputs {
+			if _, was := s.Source(sub, in); was == 0 && !in.IsInternal() && names("") && !names(in.Name) &&
+				(feeds(g, in.Node, "KTABLE-SOURCE-") || feeds(g, in.Node, "KSTREAM-TOTABLE-")) && !isLoaded(in.Node) {
+				o.From = append([]savepoint.From{{Topic: in.Name}}, o.From...)
+				notes = append(notes, in.Name+" fills a table that gets no rows, so it is read from its beginning.")
+			}
+		}
+	}
+	return notes
+}
+
+// noteLetters adds to a plan the dead letters whose records would be missing, or count twice.
+func noteLetters(ctx context.Context, p *savepoint.Plan) {
+	s, ends := p.Savepoint, make(map[string][]int64)
+	for _, name := range p.Client.DeadLetters {
+		for t, i := s.Topic(name), int32(0); i < t.Count(); i++ {
+			ends[t.ID] = append(ends[t.ID], t.Partitions[i].End)
+		}
+	}
+	if len(ends) == 0 || p.IsDone {
+		return
+	}
+	isInput := func(topic string) bool { return s.Topic(topic) != nil && s.Topic(topic).Role == savepoint.Input }
+	lacking, doubled, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput)
+	if err != nil {
+		p.Note("The dead letters are not checked: %v.", err)
+	}
+	if n := len(lacking); n > 0 {
+		p.Note("The savepoint lacks the records of %d dead letters, such as %s, and they are not read again. Use a "+
+			"savepoint of %s from after their replay, or produce them again.", n, lacking[0], s.Application)
+	}
+	if len(doubled) > 0 {
+		p.Note("The inputs have %d records from after the savepoint, and their copies from `dlq replay`. Unless they "+
+			"still fail, they count twice. To leave them out, run with --skip %s", len(doubled), strings.Join(doubled, ","))
+	}
+}
+
+const restoreFromForms = "[TOPIC=]earliest, latest, saved or a time, or TOPIC/PARTITION@OFFSET"
+
+func offsetList(all []int64) string { return strings.Trim(fmt.Sprint(all), "[]") }
+
+func (e *Env) showRestore(p *savepoint.Plan) {
+	if p.IsDone {
+		e.Out.Say("This restore has finished before.")
+		return
+	}
+	counts := func(was, now int32) string {
+		if was == 0 || was == now {
+			return fmt.Sprint(now)
+		}
+		return fmt.Sprint(was, " to ", now)
+	}
+	table := e.Out.Table("Topic", "Partitions", "Action")
+	for _, in := range p.Positions {
+		if in.Offsets != nil {
+			table.Row(in.Topic, counts(in.Was, in.Partitions),
+				fmt.Sprintf("go on at offsets %s, %d before the end", offsetList(in.Offsets), in.Unread))
+		}
+	}
+	for _, f := range p.Fills {
+		table.Row(f.Topic, counts(f.Was, f.Partitions),
+			strings.Join(append([]string{fmt.Sprintf("write %d records", f.Records)}, f.Changes...), ", "))
+	}
+	table.End()
+	if p.IsRepeated {
+		e.Out.Say("An earlier restore has not finished. Its changelogs are deleted first.")
+	}
+	if old := p.Savepoint.Application; old != "" && old != p.Application {
+		e.Out.Say("Stop %s before you start %s, if both write the same outputs.", old, p.Application)
+	}
+	for _, note := range p.Notes {
+		e.Out.Say("%s", note)
+	}
+}

@@ -1,0 +1,184 @@
+package verbs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/rs/zerolog"
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/kolkstreams/kolk/internal/tools/shell"
+)
+
+const aboutSettings = `Settings come from --properties, then from variables such as KOLK_BROKERS, then from flags.
+Each setting of docs/settings.md that is no secret has a flag: state.dir is --state-dir.
+
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 different, refused or in need of attention, 4 cannot tell.`
+
+const aboutKeys = `Write strings as they are, and other types as JSON.
+If one begins with a dash, put the flags first, and then --.`
+
+// ProgramName returns the name of this process's binary.
+func ProgramName() string { return strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe") }
+
+// Commands returns the verbs for a root of the user's. Their flags have no shorthands, because
+// cobra panics if the root has the same.
+func (e *Env) Commands() (commands []*cobra.Command) {
+	shared := e.sharedFlags("")
+	for _, v := range all() {
+		cmd := v.command(e)
+		cmd.PersistentFlags().AddFlagSet(shared)
+		e.prepare(cmd, cmd)
+		commands = append(commands, cmd)
+	}
+	return commands
+}
+
+// Root returns the command line of a program. Without a verb it runs the service, if there is one.
+func (e *Env) Root(name string) *cobra.Command {
+	root := &cobra.Command{Long: "Inspects and repairs kolk applications. Their own binaries have more verbs."}
+	if e.Topology != nil {
+		root = runCommand(e)
+		root.Args, root.Example = nil, ""
+		root.Long = "Without a verb, " + name + " runs an instance of its application."
+	}
+	root.Use, root.Version, root.SilenceErrors = name, kolk.Version, true
+	root.Long += "\n\n" + aboutSettings
+	root.SetVersionTemplate("kolk {{.Version}}\n")
+	root.InitDefaultVersionFlag()
+	root.PersistentFlags().AddFlagSet(e.sharedFlags("o"))
+	_ = root.RegisterFlagCompletionFunc("output", // the flag exists
+		cobra.FixedCompletions([]string{"table", "json", "csv"}, cobra.ShellCompDirectiveNoFileComp))
+	e.prepare(root, root)
+	for _, v := range all() {
+		cmd := v.command(e)
+		e.prepare(cmd, cmd)
+		if !cmd.Hidden {
+			if cmd.GroupID = v.group; !root.ContainsGroup(v.group) {
+				root.AddGroup(&cobra.Group{ID: v.group, Title: v.group})
+			}
+		}
+		root.AddCommand(cmd)
+	}
+	return root
+}
+
+// Execute runs a result of Root, prints its error, and returns the exit code.
+func (e *Env) Execute(ctx context.Context, root *cobra.Command, args []string) int {
+	root.SetArgs(append([]string{}, twoDashes(root, args)...)) // cobra takes nil for os.Args
+	err := root.ExecuteContext(ctx)
+	switch {
+	case err == nil:
+	case e.logsJSON:
+		e.Log.Error("the instance has ended", "error", err)
+	default:
+		fmt.Fprintln(root.ErrOrStderr(), root.Name()+":", shell.Lines(strings.TrimPrefix(err.Error(), "kolk: ")))
+	}
+	return ExitCode(err)
+}
+
+// prepare gives cmd and its subcommands what all verbs share. It uses no PersistentPreRun, which
+// would replace that of a user's root.
+func (e *Env) prepare(top, cmd *cobra.Command) {
+	if e.Topology == nil && cmd.Annotations["kolk.needs"] != "" {
+		cmd.ResetCommands()
+		cmd.ResetFlags()
+		cmd.Hidden, cmd.DisableFlagParsing, cmd.Args = true, true, cobra.ArbitraryArgs
+		cmd.RunE = func(*cobra.Command, []string) error {
+			return exit(Usage, "%s needs the topology; give this verb to the application's own binary", cmd.Name())
+		}
+	}
+	for _, sub := range cmd.Commands() {
+		e.prepare(top, sub)
+	}
+	check, run := cmd.Args, cmd.RunE
+	if check == nil {
+		check = noArguments
+	}
+	if strings.Contains(cmd.Use, " KEY") {
+		cmd.Long = cmp.Or(cmd.Long, cmd.Short+".") + "\n\n" + aboutKeys
+	}
+	cmd.SilenceUsage = true
+	cmd.SetFlagErrorFunc(wrongFlag)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		err := check(cmd, args)
+		if _, names, ok := strings.Cut(cmd.Use, " "); ok && err != nil { // cobra's error names no argument
+			err = fmt.Errorf("%s takes %s, and got %d; quote an argument that has spaces", cmd.Name(), names, len(args))
+		}
+		return usage(cmd, cmp.Or(err, cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups()))
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if run == nil {
+			return cmd.Help()
+		}
+		e.Program = cmp.Or(top.Parent(), top).CommandPath()
+		if err := e.begin(cmd); err != nil {
+			return usage(cmd, err)
+		}
+		if e.Signals {
+			defer cmd.SetContext(cmd.Context())
+			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+			defer stop()
+			context.AfterFunc(ctx, stop) // a second signal ends the process at once
+			cmd.SetContext(ctx)
+		}
+		return cmp.Or(run(cmd, args), e.Out.Err())
+	}
+}
+
+// begin sets the streams and the log. An instance logs more than other verbs, and in JSON unless a
+// terminal shows the log.
+func (e *Env) begin(cmd *cobra.Command) error {
+	e.In, e.Out.Stdout, e.Out.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	isInstance, usual := cmd.Name() == "run" || !cmd.HasParent(), "warn"
+	if isInstance {
+		usual = "info"
+	}
+	level, err := zerolog.ParseLevel(cmp.Or(e.logLevel, usual))
+	if err != nil || level > zerolog.ErrorLevel {
+		return fmt.Errorf("--log-level is %q; give debug, info, warn or error", e.logLevel)
+	}
+	if e.Log = e.Config.Logger; e.Log == nil {
+		e.logsJSON = isInstance && !output.IsTerminal(e.Out.Stderr)
+		e.Log = output.Logger(e.Out.Stderr, level, !e.logsJSON)
+	}
+	return nil
+}
+
+func noArguments(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if !cmd.HasSubCommands() {
+		return errors.New(cmd.Name() + " takes no arguments")
+	}
+	cmd.SuggestionsMinimumDistance = 2
+	if like := cmd.SuggestionsFor(args[0]); len(like) > 0 {
+		return fmt.Errorf("there is no verb %q, but there is %q", args[0], like[0])
+	}
+	return fmt.Errorf("there is no verb %q", args[0])
+}
+
+// wrongFlag allows for keys and negative numbers, which look like shorthand flags.
+func wrongFlag(cmd *cobra.Command, err error) error {
+	if strings.Contains(cmd.Use, " ") && strings.HasPrefix(err.Error(), "unknown shorthand") {
+		err = fmt.Errorf("%w; if that is an argument, put the flags first, and then --", err)
+	}
+	return usage(cmd, err)
+}
+
+func usage(cmd *cobra.Command, err error) error {
+	if err == nil {
+		return nil
+	}
+	return exit(Usage, "%w; see %s --help", err, cmd.CommandPath())
+}

@@ -1,0 +1,182 @@
+package verbs
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/tools/inspect"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+)
+
+func stateCorrectCommand(e *Env, op string) *cobra.Command {
+	cmd := &cobra.Command{Use: "set STORE KEY VALUE", Args: cobra.ExactArgs(3),
+		Short: "Replace the value of a key, and send the update downstream"}
+	if op == correction.Erase {
+		cmd = &cobra.Command{Use: "erase STORE KEY", Args: cobra.ExactArgs(2),
+			Short: "Delete a key with all its windows and versions, and list where its data remains"}
+	}
+	at, f, r := instanceFlag(cmd), cmd.Flags(), correction.Request{Op: op}
+	window := f.String("window", "", "only the window or session that starts at this `time`")
+	partition := f.Int32("partition", 0, "the key's partition, if the topology does not say it")
+	wait := f.Duration("wait", 2*time.Minute, "how long to wait for the owner")
+	f.StringVar(&r.Expect, "expect", "", "write only if the key has the `digest` that the plan printed; or \"any\"")
+	f.StringVar(&r.Reason, "reason", "", "`text` for the journal and the log")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		config, _, err := e.Settings()
+		if err != nil {
+			return err
+		}
+		if config.HTTP.WriteToken == "" {
+			return exit(Usage, "corrections need a write token; set KOLK_HTTP_WRITE_TOKEN, here and in the instances")
+		}
+		r.ID, r.Application, r.Store, r.Key = rand.Text(), config.Application, args[0], []byte(args[1])
+		if op == correction.Set {
+			r.Value = []byte(args[2])
+		}
+		if f.Changed("partition") {
+			r.Partition = partition
+		}
+		if f.Changed("window") {
+			if r.Window, err = text.ParseTime(*window); err != nil || r.Window.UnixMilli() < 0 {
+				return exit(Usage, "--window is %q; give a start as `state get` prints it", *window)
+			}
+		}
+		client := serve.NewClient(serve.Config(config.HTTP))
+		defer client.Close()
+		return e.correct(cmd, args, func(execute bool) (correction.Plan, error) {
+			ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
+			defer cancel()
+			r.Execute = execute
+			p, err := correction.Send(ctx, client, func() ([]string, error) { return at.urls(ctx, e) }, r)
+			return p, correctionError(err, execute)
+		})
+	}
+	return e.writes(cmd)
+}
+
+func correctionError(err error, execute bool) error {
+	switch s, ok := errors.AsType[*serve.StatusError](err); {
+	case errors.Is(err, correction.ErrUnconfirmed) && execute:
+		return fmt.Errorf("%w; the correction may have been committed: run the same command again", err)
+	case ok && s.Status == http.StatusBadRequest:
+		return exit(Usage, "%s", s.Text)
+	case ok && s.Status == http.StatusConflict:
+		return exit(Negative, "%s", s.Text)
+	case errors.Is(err, correction.ErrUnsupported):
+		return exitError{err, Negative}
+	}
+	return err
+}
+
+func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool) (correction.Plan, error)) error {
+	plan, err := send(false)
+	if err != nil {
+		return err
+	}
+	confirmed := func() string {
+		words := []string{"state", plan.Op, "--expect", plan.Digest, "--execute"}
+		for _, name := range []string{"instance", "window", "partition", "reason"} {
+			if f := cmd.Flag(name); f.Changed {
+				words = append(words, "--"+name, f.Value.String())
+			}
+		}
+		return "\n    " + e.Command(append(append(words, "--"), args...)...)
+	}
+	return e.Apply(&plan, func() {
+		if showCorrection(&e.Out, &plan); !e.execute {
+			e.Out.Say("To write only if no record changes the key meanwhile:%s", confirmed())
+		}
+	}, func() error {
+		planned := plan
+		if plan, err = send(true); err != nil {
+			return err
+		}
+		if plan.Digest == "" { // an earlier attempt has written
+			plan = planned
+			plan.IsWritten = true
+		}
+		if plan.Digest != planned.Digest && e.Out.Format == output.Text {
+			e.Out.Say("By the time of the write, the key had:")
+			showCorrected(&e.Out, &plan)
+		}
+		switch {
+		case plan.Conflict != "":
+			return exit(Negative, "nothing was written: %s. To replace what it has now, run this; "+
+				"for a key that changes all the time, with --expect any:%s", plan.Conflict, confirmed())
+		case plan.IsWritten:
+			e.Out.Say("Committed.")
+		default:
+			e.Out.Say("Nothing is left to do.")
+		}
+		return nil
+	})
+}
+
+func showCorrected(out *output.Printer, p *correction.Plan) {
+	kind := "keyvalue"
+	if p.Entries == 0 {
+		out.Say("no entry of this key")
+	} else if !p.Before[0].Start.IsZero() {
+		kind = "window"
+	} else if p.Before[0].Element != nil {
+		kind = "map"
+	}
+	t, add := entryTable(out, kind)
+	for _, row := range p.Before {
+		add(inspect.Row{Row: row})
+	}
+	if t.End(); p.Entries > len(p.Before) {
+		out.Say("and %d more", p.Entries-len(p.Before))
+	}
+}
+
+func showCorrection(out *output.Printer, p *correction.Plan) {
+	out.Say("To %s in store %q, task %s:", p.Op, p.Store, p.Task)
+	if showCorrected(out, p); p.Value != nil {
+		out.Say("New value: %s", p.Value)
+	}
+	if len(p.Downstream) > 0 {
+		out.Say("Downstream: %s", strings.Join(p.Downstream, ", "))
+	}
+	for _, w := range p.Warnings {
+		out.Say("Warning: %s.", w)
+	}
+	if len(p.Remains) > 0 {
+		out.Say("The data may remain in:")
+	}
+	for _, r := range p.Remains {
+		out.Say("  - %s (until %s)", r.Place, r.Until)
+	}
+}
+
+func stateJournalCommand(e *Env) *cobra.Command {
+	return &cobra.Command{Use: "journal", Short: "List the corrections that were made",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return e.withAdmin(cmd.Context(), func(_ *Target, c *admin.Client) error {
+				all, err := correction.Journal(cmd.Context(), c)
+				if err != nil {
+					return err
+				}
+				return e.Out.Result(all, func() {
+					t := e.Out.Table("time", "op", "store", "partition", "window", "entries", "reason")
+					for _, j := range all {
+						t.Row(j.Time, j.Op, j.Store, j.Partition, j.Window, j.Rows, j.Reason)
+					}
+					if t.End(); len(all) == 0 {
+						e.Out.Say("No corrections.")
+					}
+				})
+			})
+		}}
+}

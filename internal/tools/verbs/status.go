@@ -1,0 +1,210 @@
+package verbs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/kolkstreams/kolk/internal/tools/overview"
+	"github.com/kolkstreams/kolk/internal/tools/shell"
+)
+
+const (
+	statusEvery = 2 * time.Second
+	statusTasks = 20 // rows without --all
+)
+
+// statusVerb is one call of status.
+type statusVerb struct {
+	*Env
+	reader     overview.Reader
+	watch, all bool
+}
+
+func statusCommand(e *Env) *cobra.Command {
+	v := &statusVerb{Env: e}
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show what needs attention, and the instances, tasks and lag",
+		Long: "Shows the whole application, from Kafka and from each instance. It also works when all are down.\n\n" +
+			"Exit codes: 0 all is well, 3 something needs attention, 4 instances or brokers cannot be asked.",
+	}
+	at := instanceFlag(cmd)
+	cmd.Flags().BoolVar(&v.watch, "watch", false, "show it again every two seconds; JSON has a line for each time")
+	cmd.Flags().BoolVar(&v.all, "all", false, "list all tasks, and not only those that do not run or lag most")
+	cmd.Flags().DurationVar(&v.reader.Within, "timeout", 10*time.Second, "how long brokers and instances may take")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		switch {
+		case v.reader.Within <= 0:
+			return exit(Usage, "--timeout is %v; give a time such as 10s", v.reader.Within)
+		case v.watch && e.Out.Format == output.CSV:
+			return exit(Usage, "--watch cannot print CSV; give --output json")
+		case at.given != "":
+			return v.fromInstance(cmd.Context(), at.given)
+		}
+		return v.fromKafka(cmd.Context())
+	}
+	return cmd
+}
+
+// command names the application's binary for the verbs that cmd/kolk lacks.
+func (v *statusVerb) command(words ...string) string {
+	e := *v.Env
+	if e.Topology == nil && (words[0] == "run" || words[0] == "plan") {
+		e.Program = shell.Quote(v.reader.Application)
+	}
+	return e.Command(words...)
+}
+
+func (v *statusVerb) fromInstance(ctx context.Context, given string) error {
+	c, _, err := v.Settings()
+	if err != nil {
+		return err
+	}
+	base, err := baseURL(given, c.HTTP.TLS != nil)
+	if err != nil {
+		return err
+	}
+	return v.run(ctx, c.Application, serve.Config(c.HTTP), func() (*overview.Status, error) {
+		return v.reader.FromInstance(ctx, base)
+	})
+}
+
+func (v *statusVerb) fromKafka(ctx context.Context) error {
+	t, err := v.Target()
+	if err != nil {
+		return err
+	}
+	var c *admin.Client
+	err = v.run(ctx, t.Application, serve.Config(t.Given.HTTP), func() (_ *overview.Status, err error) {
+		if c == nil {
+			ctx, cancel := context.WithTimeout(ctx, v.reader.Within)
+			defer cancel()
+			if c, err = admin.Open(ctx, t.Admin()); err != nil {
+				return v.reader.WithoutKafka(err), nil
+			}
+		}
+		return v.reader.FromKafka(ctx, c), nil
+	})
+	if c != nil {
+		c.Close()
+	}
+	return err
+}
+
+func (v *statusVerb) run(ctx context.Context, app string, c serve.Config, read func() (*overview.Status, error)) error {
+	v.reader.Application, v.reader.HTTP, v.reader.Command = app, serve.NewClient(c), v.command
+	defer v.reader.HTTP.Close()
+	for v.Out.Err() == nil {
+		s, err := read()
+		if err = cmp.Or(ctx.Err(), err); err == nil {
+			err = v.show(s)
+		}
+		switch {
+		case !v.watch && err == nil:
+			return statusVerdict(s)
+		case !v.watch:
+			return err
+		case err != nil && ctx.Err() == nil:
+			v.Out.Note("%v", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(statusEvery):
+		}
+	}
+	return v.Out.Err()
+}
+
+func statusVerdict(s *overview.Status) error {
+	switch {
+	case s.State == "unknown" && len(s.Instances) == 0:
+		return exit(CannotTell, "the brokers cannot be asked")
+	case len(s.Attention) > 0 && s.Attention[0].Severity != overview.Info:
+		return exit(Negative, "the application needs attention")
+	case slices.ContainsFunc(s.Instances, func(in overview.Instance) bool { return in.State == "unknown" }):
+		return exit(CannotTell, "not every instance can be asked")
+	}
+	return nil
+}
+
+func (v *statusVerb) show(s *overview.Status) error {
+	raw, err := overview.Marshal(s)
+	switch {
+	case err != nil:
+		return err
+	case v.watch && v.Out.Format == output.JSON:
+		return v.Out.JSONLine(json.RawMessage(raw))
+	case v.watch && output.IsTerminal(v.Out.Stdout):
+		v.Out.Raw("\x1b[H\x1b[2J") // clears the screen
+	}
+	return v.Out.Result(json.RawMessage(raw), func() {
+		v.Out.Say("%s: %s at %s, %.0f records/s, lag %d\n", shell.Line(cmp.Or(s.Application, "application")), s.State,
+			s.At.Format(time.RFC3339), s.Rate, s.Lag)
+		for _, a := range s.Attention {
+			text := fmt.Sprintf("%-8s  %s\n          To do: %s\n", strings.ToUpper(a.Severity),
+				shell.Line(a.Subject+": "+a.Problem), shell.Line(a.Remedy))
+			if a.Command != "" {
+				text += "              " + shell.Line(a.Command) + "\n"
+			}
+			v.Out.Say("%s", text)
+		}
+		if len(s.Attention) == 0 {
+			v.Out.Say("Nothing needs attention.\n")
+		}
+		if v.Out.Format == output.Text && len(s.Instances) > 0 { // CSV has room for one table
+			table := v.Out.Table("instance", "state", "tasks", "standbys", "records/s", "lag", "version")
+			for _, in := range s.Instances {
+				table.Row(in.Name, in.State, in.Tasks, in.Standbys, statusRate(in, in.Rate), in.Lag, in.Version)
+			}
+			table.End()
+			v.Out.Say("")
+		}
+		v.showTasks(s)
+	})
+}
+
+// statusRate leaves out a rate that the instance has not told.
+func statusRate(in overview.Instance, rate float64) string {
+	if in.Detail != "full" {
+		return ""
+	}
+	return fmt.Sprintf("%.1f", rate)
+}
+
+func (v *statusVerb) showTasks(s *overview.Status) {
+	tasks, instances := slices.Clone(s.Tasks), make(map[string]overview.Instance)
+	for _, in := range s.Instances {
+		instances[in.ID] = in
+	}
+	if len(tasks) > statusTasks && !v.all && v.Out.Format == output.Text {
+		last := map[string]int{"running": 1}
+		slices.SortStableFunc(tasks, func(a, b overview.Task) int {
+			return cmp.Or(last[a.State]-last[b.State], cmp.Compare(b.Lag, a.Lag))
+		})
+		tasks = tasks[:statusTasks]
+		defer v.Out.Say("%d of %d tasks; --all lists the others.", len(tasks), len(s.Tasks))
+	}
+	table := v.Out.Table("task", "instance", "state", "records/s", "lag", "behind", "committed", "waiting")
+	for _, t := range tasks {
+		var committed []string
+		for _, in := range t.Inputs {
+			if in.Committed != nil && in.Lag > 0 {
+				committed = append(committed, fmt.Sprintf("%s/%d@%d", in.Topic, in.Partition, *in.Committed))
+			}
+		}
+		owner := instances[t.Instance]
+		table.Row(t.ID, owner.Name, t.State+overview.Progress(t), statusRate(owner, t.Rate), t.Lag,
+			time.Duration(t.LagSeconds)*time.Second, strings.Join(committed, " "), t.Waiting)
+	}
+	table.End()
+}
