@@ -44,6 +44,7 @@ func (d *Driver) options(hasVersion2 bool) []kgo.Opt {
 	}
 	opts = append(opts,
 		kgo.MaxVersions(versions),
+		kgo.WithHooks(&d.connections),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), // tasks set the partition
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 	)

@@ -80,7 +80,8 @@
 //
 // # If EndTxn fails
 //
-// The broker may have committed the transaction, or not. The driver closes the client and opens a
+// The client repeats an EndTxn that gets no answer, for ten seconds. If it fails all the same, the
+// broker may have committed the transaction, or not. The driver closes the client and opens a
 // new one with the same transactional id. After that the transaction has ended, committed or
 // aborted. To find out which, the driver reads the group's stable offsets and looks for its own.
 // Every transaction ends the metadata of its offsets with a number of its own, the stamp (see
@@ -128,7 +129,7 @@
 //
 //   - table.go has a table with every error of every request, and what to do about it.
 //   - machine.go has the actions of a commit, and abort.go what happens after an error.
-//   - perform.go and requests.go perform the actions.
+//   - perform.go, requests.go and end.go perform the actions.
 //   - Each file in testdata is a scenario: a list of events, with the actions that must follow.
 //
 // # Taking over tasks
@@ -149,9 +150,9 @@
 //   - Readers of committed records see nothing of an aborted transaction.
 //   - Nothing is committed for a member that the group has removed, even if the process does not
 //     know of the removal yet.
-//   - The driver never cancels a request if that would leave the client in an unknown state. A
-//     process that stops does not hang on such a request: the driver closes the client five seconds
-//     after the caller's context has ended.
+//   - The driver never uses a client again that does not know whether its transaction has ended.
+//   - A process that stops does not hang on EndTxn. The driver closes the client five seconds after
+//     the caller's context has ended, or at once if a connection has failed.
 //   - At-least-once: committed offsets are never ahead of the acknowledged records. After an abort
 //     or a crash, the records since the last commit are processed again. Some of their changes and
 //     outputs may have been written already.

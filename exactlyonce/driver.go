@@ -27,6 +27,8 @@ type Driver struct {
 	producer   producer
 	beginWait  time.Duration // time that Produce has waited for the markers of the previous transaction
 
+	connections connectionWatch
+
 	waiting  waiting
 	identity Identity
 	offsets  []Offset // the offsets of this cycle

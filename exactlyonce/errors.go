@@ -72,6 +72,9 @@ func IsTooLarge(err error) bool {
 }
 
 func produceError(r *kgo.Record, err error) *ProduceError {
+	if len(r.Topic) > 249 { // the client refuses the name without a code, which would mean "try again"
+		err = fmt.Errorf("%w: %w", kerr.InvalidTopicException, err)
+	}
 	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += len(h.Key) + len(h.Value)

@@ -3,6 +3,7 @@ package exactlyonce
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,15 +19,18 @@ import (
 func TestConnectionCutAtEndTxn(t *testing.T) {
 	for name, after := range map[string]bool{"before": false, "after": true} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { cutAtEndTxn(t, after, false) })
+			synctest.Test(t, func(t *testing.T) { cutAtEndTxn(t, after, false, endLimit+time.Second) })
+		})
+		t.Run(name+", for a moment", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { cutAtEndTxn(t, after, false, time.Second) })
 		})
 		t.Run(name+", no offset moved", func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { cutAtEndTxn(t, after, true) })
+			synctest.Test(t, func(t *testing.T) { cutAtEndTxn(t, after, true, endLimit+time.Second) })
 		})
 	}
 }
 
-func cutAtEndTxn(t *testing.T, after, isTimer bool) {
+func cutAtEndTxn(t *testing.T, after, isTimer bool, lasting time.Duration) {
 	b := newBenchOn(t, new(kfake.VirtualNetwork))
 	c := newCounter(0)
 	c.d = b.open(b.config(), c)
@@ -37,12 +41,13 @@ func cutAtEndTxn(t *testing.T, after, isTimer bool) {
 	if isTimer {
 		c.next = c.done // as if a timer had written the output, without a new input record
 	}
-	b.cut.arm(kmsg.EndTxn, after, func() { time.AfterFunc(time.Second, b.cut.up) })
+	b.cut.arm(kmsg.EndTxn, after, func() { time.AfterFunc(lasting, b.cut.up) })
 	out := c.d.Commit(ctx)
-	if b.cut.hits != 1 || !out.Reopened {
+	isLong := lasting > endLimit // else the client repeats EndTxn until it is answered
+	if b.cut.hits != 1 || out.Reopened != isLong {
 		t.Fatalf("%d cuts, outcome %+v", b.cut.hits, out)
 	}
-	if after {
+	if after || !isLong {
 		want(t, out, Committed)
 		wantValues(t, b.committed("out", 0), "a=1", "a=2")
 		if c.committed["a"] != 2 || c.commits != 2 {
@@ -362,4 +367,13 @@ func TestLostWhileFlushing(t *testing.T) {
 		wantValues(t, b.committed("out", 0), "a=1")
 		c.d.Close()
 	})
+}
+
+// The record would fail again, so the outcome must not ask for a replay.
+func TestOverlongTopicNameIsRejected(t *testing.T) {
+	b, c := newBench(t), newCounter(0)
+	c.d = b.open(b.config(), c)
+	c.take(t.Context(), "a")
+	c.d.Produce(t.Context(), &kgo.Record{Topic: strings.Repeat("x", 250)})
+	want(t, c.d.Commit(t.Context()), Rejected)
 }

@@ -84,6 +84,9 @@ func failOnce(t *testing.T, req request, key kmsg.Key, code *kerr.Error, do reac
 	if out.Kind != kind && !hidden {
 		t.Fatalf("outcome %v (%v), want %v", out.Kind, out.Err, kind)
 	}
+	if req == reqEndCommit && code == kerr.InvalidProducerEpoch {
+		code = kerr.ProducerFenced // the client reports both codes as this one
+	}
 	if out.Kind != Committed && !errors.Is(out.Err, code) {
 		t.Fatalf("err %v", out.Err)
 	}

@@ -249,21 +249,6 @@ func (d *Driver) hasOffsets(ctx context.Context) (bool, error) {
 	return found, nil
 }
 
-// end sends EndTxn with a context that cannot be cancelled. If EndTxn were cancelled, the client
-// would not know whether its transaction has ended. So end closes the client if ctx has ended and
-// EndTxn still gets no answer.
-func (d *Driver) end(ctx context.Context, req request, try kgo.TransactionEndTry) event {
-	defer afterGrace(ctx, d.cl.Close)()
-	d.topics.awaitMetadata(func(topic string) int32 {
-		leader, _, _ := d.cl.PartitionLeader(topic, 0)
-		return leader
-	})
-	if err := d.cl.EndTransaction(context.WithoutCancel(ctx), try); err != nil {
-		return failed(req, err)
-	}
-	return event{kind: evDone}
-}
-
 // dropRecords drops the buffered records. It waits for requests that are under way, but not longer
 // than the transaction timeout. After that a new client is quicker.
 func (d *Driver) dropRecords(ctx context.Context) event {

@@ -100,6 +100,9 @@ func randomRun(t *testing.T, seed uint64) {
 			heal = append(heal, b.k.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: err, Count: count}).Remove)
 		case 4, 5:
 			key, after, lasting := randomKeys[pick(6)], pick(2) == 0, time.Duration(pick(3000))*time.Millisecond
+			if lasting < 500*time.Millisecond {
+				lasting += endLimit
+			}
 			what = fmt.Sprintf("cut at %v, after: %v, for %v", key, after, lasting)
 			b.cut.arm(key, after, func() { time.AfterFunc(lasting, b.cut.up) })
 			heal = append(heal, b.cut.up)
