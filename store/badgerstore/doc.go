@@ -63,6 +63,9 @@
 // A file that is damaged between the check and its use by a goroutine of Badger can still kill the
 // process. The next process finds the damage.
 //
+// These checks read private fields of Badger and follow its debug messages. So the first Open of a
+// process logs a warning if the program was built with a version that this package is not tested with.
+//
 // # Limits
 //
 //   - Rows have no time to live. The stores delete expired rows, by stream time.

@@ -2,6 +2,7 @@ package badgerstore
 
 import (
 	"bytes"
+	"fmt"
 	"reflect"
 	"slices"
 	"sort"
@@ -78,6 +79,7 @@ func internalsOf(db any) (found *internals, err error) {
 		}
 		in.logs() // a missing field must show now, and not in a checkpoint
 		fieldOf[*skl.Skiplist](v, "mt", "sl")
+		checkDamageFields(reflect.TypeFor[badger.Item](), reflect.TypeFor[table.Table]())
 		found = in
 		return nil
 	})
@@ -166,6 +168,33 @@ func beforeRemoval(memtable reflect.Value, f func(log uint32)) (log uint32) {
 	remove := list.OnClose
 	list.OnClose = func() { f(log); remove() }
 	return log
+}
+
+// checkDamageFields panics if unlockValueLog or hide would. They run only once a file is damaged,
+// which is too late for a warning.
+func checkDamageFields(item, table reflect.Type) {
+	checkField[sync.RWMutex](item, "txn", "db", "vlog", "filesLock")
+	checkField[*z.MmapFile](item, "txn", "db", "vlog", "filesMap", "MmapFile")
+	checkField[sync.RWMutex](item, "txn", "db", "vlog", "filesMap", "lock")
+	checkField[int](table, "_cheap", "OffsetsLength")
+	checkField[*fb.TableIndex](table, "_index")
+}
+
+// checkField panics unless a path of names leads from t to a T, through pointers and values of maps.
+func checkField[T any](t reflect.Type, path ...string) {
+	at := t
+	for _, name := range path {
+		for at != nil && (at.Kind() == reflect.Pointer || at.Kind() == reflect.Map) {
+			at = at.Elem()
+		}
+		if at != nil {
+			f, _ := at.FieldByName(name)
+			at = f.Type
+		}
+	}
+	if want := reflect.TypeFor[T](); at != want {
+		panic(fmt.Errorf("%v has no field %v of type %v", t, path, want))
+	}
 }
 
 // unlockValueLog releases the read lock of the value log file that is mapped at an address. Badger

@@ -53,6 +53,7 @@ func (l *logger) Errorf(format string, args ...any) {
 // openDB checks the files of a database, and opens it with a guard.
 func openDB(o badger.Options) (db *badger.DB, err error) {
 	l := o.Logger.(*logger)
+	versionCheck.Do(func() { warnIfUntested(l.to) })
 	l.checkAll = func() {
 		if err := checkTables(o, true); err != nil {
 			_ = l.verdict.note(damage(o.Dir, "check the tables", err))

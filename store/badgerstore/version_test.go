@@ -1,0 +1,122 @@
+package badgerstore
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"reflect"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/badger/v4/table"
+)
+
+func TestTestedBadgerIsThatOfGoMod(t *testing.T) {
+	mod, err := os.ReadFile("../../go.mod")
+	must(t, err)
+	if !bytes.Contains(mod, []byte(badgerModule+" "+testedBadger+"\n")) {
+		t.Errorf("go.mod does not require Badger %s: read what has changed for the guard, then change testedBadger", testedBadger)
+	}
+}
+
+func TestUntestedBadgerGivesOneWarning(t *testing.T) {
+	defer func() { readBuildInfo = debug.ReadBuildInfo }()
+	tested := debug.Module{Path: badgerModule, Version: testedBadger}
+	for name, test := range map[string]struct {
+		version string
+		replace *debug.Module
+		found   string // empty: no warning
+	}{
+		"tested":             {testedBadger, nil, ""},
+		"later":              {"v4.99.0", nil, "v4.99.0"},
+		"replaced by tested": {"v4.99.0", &tested, ""},
+		"replaced by older":  {testedBadger, &debug.Module{Path: badgerModule, Version: "v4.2.0"}, "v4.2.0"},
+		"fork":               {testedBadger, &debug.Module{Path: "example.com/badger/v4", Version: testedBadger}, "example.com/badger"},
+		"directory":          {testedBadger, &debug.Module{Path: "../badger"}, "../badger"},
+	} {
+		versionCheck = sync.Once{}
+		readBuildInfo = func() (*debug.BuildInfo, bool) {
+			return &debug.BuildInfo{Deps: []*debug.Module{{Path: "example.com/other", Version: "v1.0.0"},
+				{Path: badgerModule, Version: test.version, Replace: test.replace}}}, true
+		}
+		var log bytes.Buffer
+		cfg := smallFiles()
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		for range 2 {
+			closeStore(t, open(t, t.TempDir(), cfg), true)
+		}
+		if n := strings.Count(log.String(), "level=WARN"); n != min(len(test.found), 1) || !strings.Contains(log.String(), test.found) {
+			t.Errorf("%s: the log has %q", name, &log)
+		}
+	}
+}
+
+func TestFieldsForDamageAreChecked(t *testing.T) {
+	item, sst := reflect.TypeFor[badger.Item](), reflect.TypeFor[table.Table]()
+	otherLength := reflect.TypeOf(struct {
+		_cheap *struct{ OffsetsLength int32 }
+		_index *fb.TableIndex
+	}{nil, nil})
+	noIndex := reflect.TypeOf(struct{ _cheap *struct{ OffsetsLength int } }{nil})
+	for missing, types := range map[string][2]reflect.Type{
+		"": {item, sst}, "filesLock": {sst, sst}, "OffsetsLength": {item, otherLength}, "_index": {item, noIndex},
+	} {
+		err := guarded(func() error { checkDamageFields(types[0], types[1]); return nil })
+		if (err == nil) != (missing == "") || !strings.Contains(fmt.Sprint(err), missing) {
+			t.Errorf("without %q, the error is %v", missing, err)
+		}
+	}
+}
+
+// formats keeps the formats of Badger's debug messages.
+type formats struct {
+	*logger
+	heard sync.Map
+}
+
+func (f *formats) Debugf(format string, _ ...any) { f.heard.Store(format, true) }
+
+// The guard would silently miss a flush or a compaction whose message is reworded.
+func TestBadgerLogsWhatTheGuardListensFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := smallFiles().withDefaults()
+		o := cfg.badgerOptions(t.TempDir(), cfg.memtable)
+		log := &formats{logger: o.Logger.(*logger)}
+		db, err := badger.OpenManaged(o.WithLogger(log))
+		must(t, err)
+		put := func(i int) {
+			txn := db.NewTransactionAt(1, true)
+			must(t, txn.Set(fmt.Appendf(nil, "%06d", i), []byte(wideValue)))
+			must(t, txn.CommitAt(1, nil))
+		}
+		// want fails unless each message has come since the last call.
+		want := func(when string, prefixes ...string) {
+			for format := range log.heard.Range {
+				if format := format.(string); when != "Close" || !strings.HasPrefix(format, flushesFull) {
+					prefixes = slices.DeleteFunc(prefixes, func(p string) bool { return strings.HasPrefix(format, p) })
+				}
+			}
+			if log.heard.Clear(); len(prefixes) > 0 {
+				t.Errorf("during %s, no message of Badger begins with %q", when, prefixes)
+			}
+		}
+		for i := 0; db.Levels()[0].NumTables < o.NumLevelZeroTables; i++ {
+			put(i)
+			synctest.Wait()
+		}
+		want("writes", flushesFull)
+		<-time.After(2 * time.Second)
+		want("a compaction", hasReadInput, hasCompacted)
+		put(0)
+		must(t, db.Close())
+		want("Close", flushesLast)
+	})
+}
