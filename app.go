@@ -10,7 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
@@ -27,9 +27,9 @@ import (
 // App runs a topology in this process. Its methods are safe for concurrent use, except for Handle.
 type App struct {
 	hosted
-	graph *engine.Graph
+	graph *graph.Graph
 	// declared is graph without the changes for a dual run.
-	declared *engine.Graph
+	declared *graph.Graph
 	config   Config
 	status   *status
 	// figures records what the instance reports, and passes the reports on to status.
@@ -49,14 +49,14 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	if t == nil {
 		return nil, errors.New("kolk: the topology is nil; check the error of Build")
 	}
-	g := engine.GraphOf(t).For(c.Application)
+	g := graph.GraphOf(t).For(c.Application)
 	c.fill()
 	if err := c.validate(g); err != nil {
 		return nil, err
 	}
 	c.Logger = c.Logger.With("application", c.Application)
 	s := newStatus(c.Hooks, c.Logger)
-	a := &App{graph: g, declared: engine.GraphOf(t), config: c, status: s, figures: figures.New(c.Application, s)}
+	a := &App{graph: g, declared: graph.GraphOf(t), config: c, status: s, figures: figures.New(c.Application, s)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
@@ -134,7 +134,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	}
 	defer server.Close()
 	defer host.Of(a).StartBeside(ctx)()
-	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*engine.Sub).Stateful) {
+	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*graph.Sub).Stateful) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+
 			"if there are others, set HTTP.URL", "listen", a.config.HTTP.Listen)
 	}
@@ -179,9 +179,9 @@ func (a *App) settings() instance.Config {
 			SessionTimeout: c.SessionTimeout, TransactionTimeout: c.TransactionTimeout,
 			MaxIdle: c.MaxIdle, MaxAhead: c.MaxAhead, CloseIdle: c.CloseIdle,
 			Memory: c.Memory, MinFreeDisk: c.MinFreeDisk, AllowMovedOffsets: c.AllowMovedOffsets,
-			OnDecode:  engine.PolicyOf(c.OnDecodeError),
-			OnProcess: engine.PolicyOf(c.OnProcessError),
-			OnProduce: engine.PolicyOf(c.OnProduceError),
+			OnDecode:  graph.PolicyOf(c.OnDecodeError),
+			OnProcess: graph.PolicyOf(c.OnProcessError),
+			OnProduce: graph.PolicyOf(c.OnProduceError),
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},

@@ -11,12 +11,14 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Config configures an App. The zero value of a field means its default. New returns an error that
@@ -305,7 +307,7 @@ func (f *faults) add(format string, args ...any) {
 
 // validate returns an error that joins everything that is wrong, and splits Brokers. Call fill
 // before.
-func (c *Config) validate(g *engine.Graph) error {
+func (c *Config) validate(g *graph.Graph) error {
 	var f faults
 	switch {
 	case c.Application == "":
@@ -386,7 +388,7 @@ func (c *Config) validateTimes(f *faults) {
 }
 
 // onDisk returns the name of a store that needs StateDir; empty if there is none.
-func onDisk(g *engine.Graph) string {
+func onDisk(g *graph.Graph) string {
 	for _, s := range g.Subs {
 		for _, d := range s.Stores {
 			if !d.InMemory {

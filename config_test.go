@@ -5,10 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func built(t *testing.T, b *topology.Builder) *topology.Topology {
@@ -67,7 +68,7 @@ func TestConfigDefaults(t *testing.T) {
 	}
 	// At least once has no transaction that could time out.
 	c.StateDir = "x"
-	if err := c.validate(new(engine.Graph)); err != nil {
+	if err := c.validate(new(graph.Graph)); err != nil {
 		t.Error(err)
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -187,7 +188,7 @@ func (s *status) Task(r report.Task) {
 	}
 	ended := t.noticesEndedBy(r.Notices)
 	t.TaskHealth, t.recent = healthOf(r, t.State, t.Worker), r
-	var misplaced []engine.PartitionCheck
+	var misplaced []keycheck.PartitionCheck
 	for _, p := range r.PartitionChecks {
 		if p.Misplaced > 0 && !s.hasMisplaced[p.Topic] {
 			s.hasMisplaced[p.Topic] = true
@@ -195,7 +196,7 @@ func (s *status) Task(r report.Task) {
 		}
 	}
 	logs := s.setNotices(slices.Concat(s.losses.Add(r.ID, r.Losses), ended, r.Notices))
-	for _, n := range engine.SpellingNotices(r.PartitionChecks) {
+	for _, n := range keycheck.SpellingNotices(r.PartitionChecks) {
 		if !s.hasMisplaced[n.Subject] {
 			s.hasMisplaced[n.Subject] = true
 			logs = append(logs, func() {
@@ -382,11 +383,11 @@ func (h *Health) checkBound(subject string, st StoreHealth, remedy string) {
 
 // misplaced returns the notices for topics with misplaced keys. The caller holds the lock.
 func (s *status) misplaced() (out []Notice) {
-	var checks []engine.PartitionCheck
+	var checks []keycheck.PartitionCheck
 	for _, id := range slices.Sorted(maps.Keys(s.tasks)) {
 		checks = append(checks, s.tasks[id].recent.PartitionChecks...)
 	}
-	for _, n := range engine.KeyNotices(checks) {
+	for _, n := range keycheck.KeyNotices(checks) {
 		out = append(out, Notice{Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy})
 	}
 	return out
@@ -411,7 +412,7 @@ func (p *SlowPartition) notice(now time.Time) (n Notice, ok bool) {
 }
 
 // Global implements report.Observer.
-func (s *status) Global(table *engine.GlobalTable) *report.Global {
+func (s *status) Global(table *graph.GlobalTable) *report.Global {
 	g := report.NewGlobal(table, func(ctx context.Context, copies []report.Restore) (done func()) {
 		return restores{"global", copies}.watch(ctx, s.hooks.OnRestore)
 	})

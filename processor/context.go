@@ -108,7 +108,7 @@ func (c *base) Store[W any](h store.Handle[W]) W {
 }
 
 // connected returns the task if the processor may open a store, and else ends it.
-func (c *base) connected(name string) *engine.Task {
+func (c *base) connected(name string) *engine.Context {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
 	if name == "" {
 		t.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store", n.Name))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -124,7 +125,7 @@ func (s *Sink) Attach(app *kolk.App) {
 // SessionTimeout and the loggers. It returns an error only if c is wrong: problems are logged.
 func (s *Sink) Run(ctx context.Context, c kolk.Config) error {
 	empty := new(topology.Topology)
-	engine.SetGraph(empty, new(engine.Graph))
+	graph.SetGraph(empty, new(graph.Graph))
 	c.SkipRecords, c.HTTP = nil, kolk.HTTP{}
 	app, err := kolk.New(empty, c)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -149,7 +150,7 @@ func (f *flow) delayBefore(n *node, o waitOption, nulls bool) func(w *wiring, ne
 		*ref.decl = *d
 	}
 	return func(w *wiring, next any) any {
-		key, value := x.bind(w, engine.Changelog(w.task.Env().App, ref.decl), serde.Owns)
+		key, value := x.bind(w, graph.Changelog(w.task.Env().App, ref.decl), serde.Owns)
 		if w.err != nil {
 			return next
 		}

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -190,7 +190,7 @@ func TestJoinAsOfEqualsNaive(t *testing.T) {
 }
 
 // partitionOf returns the partition that Java's producers choose for a key.
-func partitionOf(key string, n int32) int32 { return engine.Partition([]byte(key), n) }
+func partitionOf(key string, n int32) int32 { return graph.Partition([]byte(key), n) }
 
 // A record that waits keeps its headers. A late record and one without a key do not wait.
 func TestWaitFor(t *testing.T) {

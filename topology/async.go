@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
 )
@@ -46,7 +47,7 @@ func (s Stream[K, V]) LookUpAsync[R any](
 	}
 	b := s.s.at.b
 	o := gather(b, opts)
-	out := add[K, R](b, b.number(engine.AsyncOperator, o), o, s.s.at.node)
+	out := add[K, R](b, b.number(graph.AsyncOperator, o), o, s.s.at.node)
 	out.node.needs(f != nil)
 	options := operator.AsyncOptions{Limits: calls.limits(out.node), IsRekeyed: s.s.rekeyedBy != nil}
 	rows := addWaitingStore(out.node, name, "calls", serdesAt(s.s, out.node), nil)

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // captured is the value serde of package debezium, which repartitions rows without being asked to.
@@ -18,8 +18,8 @@ func (n *node) awaitedOrigins() []*node {
 }
 
 // awaitRows makes the streams of joins wait for the rows of Repartitioned and Debezium tables.
-func (b *Builder) awaitRows(g *engine.Graph) {
-	inputs := make(map[*engine.Node]*engine.Input)
+func (b *Builder) awaitRows(g *graph.Graph) {
+	inputs := make(map[*graph.Node]*graph.Input)
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
 			inputs[in.Node] = in
@@ -31,7 +31,7 @@ func (b *Builder) awaitRows(g *engine.Graph) {
 		}
 		tables := n.joinedTable.sources()
 		for _, table := range tables {
-			var origins []*engine.Input
+			var origins []*graph.Input
 			for _, src := range table.awaitedOrigins() {
 				origins = append(origins, inputs[src.run])
 			}

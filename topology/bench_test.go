@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -27,19 +29,19 @@ type pipe struct {
 	next int64
 }
 
-func newPipe(tb testing.TB, policy engine.Policy, declare func(b *topology.Builder)) *pipe {
+func newPipe(tb testing.TB, policy graph.Policy, declare func(b *topology.Builder)) *pipe {
 	b := topology.New()
 	declare(b)
 	top, err := b.Build()
 	if err != nil {
 		tb.Fatal(err)
 	}
-	task, err := engine.Open(engine.GraphOf(top).Subs[0], 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: discard{},
+	task, err := engine.Open(graph.GraphOf(top).Subs[0], 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: discard{},
 		Partitions: func(string) int32 { return 8 }, Disk: memstore.New(), Memory: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: policy, OnProduce: policy})
 	if err != nil {
 		tb.Fatal(err)
 	}
-	task.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	task.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	if err := task.Begin(); err != nil {
 		tb.Fatal(err)
 	}
@@ -126,7 +128,7 @@ func TestNoAllocations(t *testing.T) {
 			b.Stream(numbers).JoinTable(t, func(v, row int64) int64 { return v - row }).To(sums)
 		}},
 	} {
-		for _, policy := range []engine.Policy{{Kind: engine.Stop}, {Kind: engine.Skip}} {
+		for _, policy := range []graph.Policy{{Kind: graph.Stop}, {Kind: graph.Skip}} {
 			t.Run(fmt.Sprintf("%s/%d", c.name, policy.Kind), func(t *testing.T) {
 				p := newPipe(t, policy, c.declare)
 				p.prepare(50)
@@ -146,7 +148,7 @@ func TestNoAllocations(t *testing.T) {
 func BenchmarkCount(b *testing.B) {
 	for _, keys := range []int{50, 500} {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
-			p := newPipe(b, engine.Policy{}, counting)
+			p := newPipe(b, graph.Policy{}, counting)
 			p.prepare(keys)
 			b.ReportAllocs()
 			for i := 0; i < b.N; i += batch {

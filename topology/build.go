@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -39,7 +40,7 @@ func (b *Builder) Build() (*Topology, error) {
 		return nil, b.faults.sorted()
 	}
 	t := &Topology{subTopologies: b.subTopologies(), version: b.version}
-	g := &engine.Graph{}
+	g := &graph.Graph{}
 	for i, p := range t.subTopologies {
 		if x := b.globalOf(p); x != nil {
 			t.subTopologies[i].global = true
@@ -54,7 +55,7 @@ func (b *Builder) Build() (*Topology, error) {
 	g.LinkTopics()
 	b.awaitRows(g)
 	g.Bind = b.binds()
-	engine.SetGraph(&t.graph, g)
+	graph.SetGraph(&t.built, g)
 	b.built = t
 	return t, nil
 }
@@ -72,7 +73,7 @@ func (b *Builder) binds() (all []func(context.Context, string) error) {
 			}
 			seen[d] = true
 			all = append(all, func(ctx context.Context, app string) error {
-				_, err := d.Bind(ctx, engine.Changelog(app, d))
+				_, err := d.Bind(ctx, graph.Changelog(app, d))
 				return err
 			})
 		}
@@ -149,7 +150,7 @@ func (b *Builder) checkPartitioners(n *node, group []*node) {
 				own = s
 			case usual != nil && usual.placedBy().hash != by.hash:
 				odd := by
-				if by.hash == engine.Java {
+				if by.hash == graph.Java {
 					odd = usual.placedBy()
 				}
 				n.fault(fmt.Sprintf("its inputs must be co-partitioned, but %s and %s have different partitioners",
@@ -233,8 +234,8 @@ func (b *Builder) subTopologies() []subTopology {
 }
 
 // sub returns a sub-topology for the engine.
-func (b *Builder) sub(id int, p subTopology) *engine.Sub {
-	s := &engine.Sub{ID: id, Stores: p.stores, Rounds: p.rounds()}
+func (b *Builder) sub(id int, p subTopology) *graph.Sub {
+	s := &graph.Sub{ID: id, Stores: p.stores, Rounds: p.rounds()}
 	input := make(map[*node]int)
 	for _, n := range p.nodes {
 		if !slices.Contains(s.Nodes, n.run) {
@@ -253,9 +254,9 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 		case source:
 			input[n] = len(s.Inputs)
 			s.Inputs = append(s.Inputs,
-				&engine.Input{Topic: *n.topic, Node: n.run, Partitions: int32(n.partitions), Start: n.start})
+				&graph.Input{Topic: *n.topic, Node: n.run, Partitions: int32(n.partitions), Start: n.start})
 		case sinkNode:
-			s.Outputs = append(s.Outputs, &engine.Output{Topic: *n.topic, Node: n.run, Dynamic: n.dynamic})
+			s.Outputs = append(s.Outputs, &graph.Output{Topic: *n.topic, Node: n.run, Dynamic: n.dynamic})
 		}
 	}
 	for _, n := range p.nodes {
@@ -269,7 +270,7 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 				}
 			}
 			if len(inputs) > 1 {
-				s.Copartitioned = append(s.Copartitioned, engine.Copartition{Node: n.run, Inputs: inputs})
+				s.Copartitioned = append(s.Copartitioned, graph.Copartition{Node: n.run, Inputs: inputs})
 			}
 		}
 	}
@@ -289,12 +290,12 @@ func (b *Builder) sub(id int, p subTopology) *engine.Sub {
 		sources[i] = n
 	}
 	tables := b.storedTables(s)
-	s.Build = func(t *engine.Task) error { return wire(t, sources, tables) }
+	s.Build = func(t *engine.Context) error { return wire(t, sources, tables) }
 	return s
 }
 
 // feeds sets, for each input, the stores and outputs that its records can change.
-func (b *Builder) feeds(s *engine.Sub, p subTopology, input map[*node]int) {
+func (b *Builder) feeds(s *graph.Sub, p subTopology, input map[*node]int) {
 	for _, in := range s.Inputs {
 		in.Stores, in.Outputs = []int{}, []int{}
 	}
@@ -322,7 +323,7 @@ func (n *node) changes(d *state.Decl) bool {
 	})
 }
 
-// rounds returns engine.Sub.Rounds.
+// rounds returns graph.Sub.Rounds.
 func (p *subTopology) rounds() []int {
 	out := make([]int, len(p.stores))
 	first := make(map[*node]int)                 // the first round after those of all stores downstream
@@ -346,7 +347,7 @@ func (p *subTopology) rounds() []int {
 }
 
 // runs returns the parents of a node for the engine.
-func runs(n *node) (out []*engine.Node) {
+func runs(n *node) (out []*graph.Node) {
 	for _, p := range n.parents {
 		if p.run != n.run {
 			out = append(out, p.run)
@@ -374,7 +375,7 @@ func folderName(p subTopology) string {
 }
 
 // wire builds the operators of a task, starting from its sources.
-func wire(t *engine.Task, sources []*node, tables map[string]*tableInfo) error {
+func wire(t *engine.Context, sources []*node, tables map[string]*tableInfo) error {
 	w := &wiring{task: t, built: make(map[any]any)}
 	for i, in := range t.Sub.Inputs {
 		w.input = i
@@ -390,13 +391,13 @@ func wire(t *engine.Task, sources []*node, tables map[string]*tableInfo) error {
 	return w.err
 }
 
-func deadLetters(all []string, n *engine.Node) []string {
-	policies := []engine.Policy{n.OnError}
+func deadLetters(all []string, n *graph.Node) []string {
+	policies := []graph.Policy{n.OnError}
 	for _, rule := range n.OnDrop {
 		policies = append(policies, rule.Policy)
 	}
 	for _, p := range policies {
-		if p.Kind == engine.DeadLetter && !slices.Contains(all, p.Topic) {
+		if p.Kind == graph.DeadLetter && !slices.Contains(all, p.Topic) {
 			all = append(all, p.Topic)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -41,7 +41,7 @@ func TestSerdesOfAGroupedTableAreBoundBeforeTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, bind := range engine.GraphOf(top).Bind {
+	for _, bind := range graph.GraphOf(top).Bind {
 		if err := bind(t.Context(), "app"); err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestStoresAreWrittenAfterThoseDownstream(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sub := engine.GraphOf(top).Subs[0]
+	sub := graph.GraphOf(top).Subs[0]
 	got := make(map[string]int)
 	for i, d := range sub.Stores {
 		got[d.Name] = sub.Rounds[i]

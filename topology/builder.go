@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -128,7 +128,7 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 
 func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
 	n := b.addOutlet(t.types, b.number("KSTREAM-SOURCE-", o), o).node
-	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &engine.Topic{Name: t.name}, t.partition != nil
+	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &graph.Topic{Name: t.name}, t.partition != nil
 	n.hasOwnTime = t.timed != nil
 	_, n.isCaptured = t.value.s.(captured)
 	n.byKey, n.placeKey, n.hash, n.run.Serdes = t.byKey, t.placeKey, t.hash, t.forTools()
@@ -160,7 +160,7 @@ func (s *topicSource) wire(w *wiring) {
 	}
 	reader := operator.NewSource(w.task, s.run, port, key, value, s.topic.timeOf(), receivers...)
 	if len(s.tables) > 0 {
-		reader.WriteRows(s.topic.bind(w, engine.Changelog(w.task.Env().App, s.tables[0]), serde.Owns))
+		reader.WriteRows(s.topic.bind(w, graph.Changelog(w.task.Env().App, s.tables[0]), serde.Owns))
 	}
 	if s.opts.fillTime {
 		reader.FillTime()

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -17,14 +17,14 @@ func sendEdit[K comparable, V any](w *wiring, from *typedNode[K, operator.Change
 }
 
 // storedTables sets s.Tables, and returns the same tables.
-func (b *Builder) storedTables(s *engine.Sub) map[string]*tableInfo {
+func (b *Builder) storedTables(s *graph.Sub) map[string]*tableInfo {
 	all := make(map[string]*tableInfo)
-	s.Tables = make(map[string]engine.Table)
+	s.Tables = make(map[string]graph.Table)
 	for _, t := range b.tables {
 		if t.stored() && slices.Contains(s.Nodes, t.node.run) {
 			name := t.rows.decl.Name
 			all[name] = t
-			s.Tables[name] = engine.Table{Node: t.node.run, SendsOld: t.sendsOld,
+			s.Tables[name] = graph.Table{Node: t.node.run, SendsOld: t.sendsOld,
 				IsDerived: t.parent != nil || t.sides != nil || t.boundedBy != nil || t.regroups}
 		}
 	}

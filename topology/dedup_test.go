@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -197,7 +197,7 @@ func TestDeduplicateByAnotherIdThanTheKey(t *testing.T) {
 	d := topologytest.New(t, top, topologytest.Partitions(2))
 	keys := map[int32]string{}
 	for _, k := range []string{"a", "b", "c", "d", "e"} {
-		keys[engine.Partition([]byte(k), 2)] = k
+		keys[graph.Partition([]byte(k), 2)] = k
 	}
 	if len(keys) != 2 {
 		t.Fatal("all keys are in one partition")
@@ -274,7 +274,7 @@ func TestDeduplicateIsNaive(t *testing.T) {
 				e.at = max(0, e.at)
 			}
 			rt.Logf("record %s", e)
-			want[engine.Partition([]byte(e.key), partitions)].record(e)
+			want[graph.Partition([]byte(e.key), partitions)].record(e)
 			sendEvent(straight, e)
 			sendEvent(lossy, e)
 			switch rapid.IntRange(0, 9).Draw(rt, "then") {
@@ -319,7 +319,7 @@ func TestDeduplicateDrops(t *testing.T) {
 	if err := w.try("words", "k=!@0"); !errors.Is(err, fail) || !strings.Contains(err.Error(), `"seen"`) {
 		t.Errorf("error %v", err)
 	}
-	w = run(t, declare, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+	w = run(t, declare, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 	w.send("words", null+"=a@0", "k=a@20", "k=!@21", "l=a@22", "k=a@5")
 	w.wants("more", "k=a@20")
 	const node = "seen "
@@ -393,7 +393,7 @@ func TestDeduplicateSerdes(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, d := range engine.GraphOf(top).Subs[0].Stores {
+	for _, d := range graph.GraphOf(top).Subs[0].Stores {
 		got = append(got, d.Name+" "+d.Key)
 	}
 	slices.Sort(got)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Describe returns the description that Kafka Streams prints for a topology. So viewers made for
@@ -45,7 +45,7 @@ func (t *Topology) Describe() string {
 }
 
 // topicName returns the name of a topic without that of the application.
-func topicName(t *engine.Topic) string {
+func topicName(t *graph.Topic) string {
 	if t.Pattern != nil {
 		return t.Pattern.Expr
 	}

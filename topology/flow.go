@@ -1,6 +1,9 @@
 package topology
 
-import "github.com/kolkstreams/kolk/internal/engine"
+import (
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
 
 // flow is a stream without its types. Go compiles the plain methods of Stream for all streams of a
 // program, called or not. So they leave their work to the methods of flow, which are compiled once.
@@ -43,7 +46,7 @@ func (f flow) behind(at *outlet) *flow {
 
 // then adds an operator without state that keeps keys and values.
 func (f *flow) then(
-	prefix string, opts []NodeOption, given bool, build func(t *engine.Task, n *engine.Node, next any) any,
+	prefix string, opts []NodeOption, given bool, build func(t *engine.Context, n *graph.Node, next any) any,
 ) *flow {
 	if f == nil {
 		return nil

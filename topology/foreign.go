@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -58,7 +59,7 @@ type foreignJoin[K comparable, V any, K2 comparable, V2, R any] struct {
 	joiner operator.Joiner[V, V2, R]
 
 	foreignNodes
-	registrationTopic, responseTopic *engine.Topic
+	registrationTopic, responseTopic *graph.Topic
 	subscriptions                    *state.Decl
 	// partition returns the partition of a row of the right table. It is nil if the key's hash
 	// decides.
@@ -100,8 +101,8 @@ func joinForeign[K comparable, V any, K2 comparable, V2, R any](
 	}
 	o.derived = true
 	x := &foreignJoin[K, V, K2, V2, R]{left: left, key: key, joiner: joiner,
-		registrationTopic: &engine.Topic{Name: name, Repartition: true, Ending: "subscription-registration-topic"},
-		responseTopic:     &engine.Topic{Name: name, Repartition: true, Ending: "subscription-response-topic"}}
+		registrationTopic: &graph.Topic{Name: name, Repartition: true, Ending: "subscription-registration-topic"},
+		responseTopic:     &graph.Topic{Name: name, Repartition: true, Ending: "subscription-response-topic"}}
 	x.registration = x.addNode(name+"-subscription-registration-processor", o, left.at.node)
 	x.registration.needs(given && key != nil)
 	if !sameBuilder(x.registration, other.t != nil, func() *Builder { return other.t.at.b }, "table") {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -185,7 +185,7 @@ func TestForeignKeyThatFails(t *testing.T) {
 	if err := run(t, foreign("inner")).try("words", "k=bad@1"); err == nil || !strings.Contains(err.Error(), "fk-subscription-registration-processor") {
 		t.Errorf("got %v", err)
 	}
-	skip := func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} }
+	skip := func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} }
 	w := run(t, foreign("inner"), skip)
 	if got := w.say("more A=X@1", "words k=A@2", "words k=bad@3", "more A=Y@4", "words k=bad@5", "words k=A@6", "words k=bad@7", "words k=∅@8"); got != "|k=AX@2||||k=AY@6||k=∅@8" {
 		t.Error(got)
@@ -215,7 +215,7 @@ func TestForeignJoinThatCannotWrite(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	skip := func(w *world) {
-		w.env.OnProcess, w.env.OnProduce = engine.Policy{Kind: engine.Skip}, engine.Policy{Kind: engine.Skip}
+		w.env.OnProcess, w.env.OnProduce = graph.Policy{Kind: graph.Skip}, graph.Policy{Kind: graph.Skip}
 	}
 	w := run(t, declare, skip)
 	if got := w.say("words k=no@1", "words k=panic@2", "words k=A@3", "more A=no@4", "more A=panic@5", "more A=X@6"); got != "||k=A_@3|||k=AX@6" {
@@ -237,7 +237,7 @@ func TestForeignResultIsStored(t *testing.T) {
 		{func(j textTable) { j.Filter(keep).MapValues(upper).GroupBy(swapped).Count("n", few) }, "fk-result "},
 		{func(j textTable) { j.Join(j.MapValues(upper), shownBoth).To(joinedTopic) }, "fk-result "},
 	} {
-		g := engine.GraphOf(build(t, func(b *topology.Builder) {
+		g := graph.GraphOf(build(t, func(b *topology.Builder) {
 			c.use(foreignJoins["left"](b.Table("l", words, store.FiniteKeys(7)), b.Table("r", more, few)))
 		}))
 		got := ""
@@ -285,8 +285,8 @@ func TestForeignPictures(t *testing.T) {
 		l.LeftJoinForeign("fk", r, named, shownLeft).Stored("fk-store").To(joinedTopic)
 	})
 	golden(t, "foreign.txt", top.Describe())
-	g := engine.GraphOf(top)
-	counts, misfits := engine.PartitionCounts(g, "app", map[string]int32{"words": 3, "more": 5})
+	g := graph.GraphOf(top)
+	counts, misfits := graph.PartitionCounts(g, "app", map[string]int32{"words": 3, "more": 5})
 	if len(misfits) > 0 || counts[requests] != 5 || counts[answers] != 3 {
 		t.Errorf("partitions %v, misfits %v", counts, misfits)
 	}
@@ -294,7 +294,7 @@ func TestForeignPictures(t *testing.T) {
 		b.Version(2)
 		foreign("left")(b)
 	})
-	for _, s := range engine.GraphOf(top).Subs {
+	for _, s := range graph.GraphOf(top).Subs {
 		for _, in := range s.Inputs {
 			if in.Repartition && !strings.HasPrefix(in.Full("app"), "app-fk-v2-subscription-") {
 				t.Error(in.Full("app"))
@@ -318,7 +318,7 @@ func TestAnswersGoHome(t *testing.T) {
 	if err := w.give(emitted{topic: requests, key: []byte("A"), value: []byte("\x81\x02k\x00\x00\x00\x09"), at: 1}); err == nil || !strings.Contains(err.Error(), "partition 9") {
 		t.Errorf("got %v", err)
 	}
-	w = run(t, foreign("left"), func(w *world) { w.env.OnDecode = engine.Policy{Kind: engine.Skip} })
+	w = run(t, foreign("left"), func(w *world) { w.env.OnDecode = graph.Policy{Kind: graph.Skip} })
 	for _, value := range [][]byte{nil, []byte("nonsense"), []byte("\x80\x03k\x00\x00\x00\x00")} {
 		if err := w.give(emitted{topic: requests, value: value, at: 1}); err != nil {
 			t.Fatal(err)

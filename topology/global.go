@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -28,7 +29,7 @@ type globalTable[K comparable, V any] struct {
 type global struct {
 	source *node
 	decl   *state.Decl
-	check  func(context.Context) (func(engine.Record) (engine.Record, error), error)
+	check  func(context.Context) (graph.RowCheck, error)
 }
 
 // GlobalTable copies a whole topic to every instance. Before the first record is processed, the
@@ -49,10 +50,10 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	b.useTopic(spec, o.place)
 	forSource := settings{place: o.place, onError: o.onError}
 	in := add[K, V](b, b.number("KSTREAM-SOURCE-", forSource), forSource)
-	in.kind, in.topic = source, &engine.Topic{Name: spec.name}
+	in.kind, in.topic = source, &graph.Topic{Name: spec.name}
 	out := add[K, V](b, b.number("KTABLE-SOURCE-", o), o, in.node)
 	out.run.Serdes = spec.forTools()
-	if o.onError.Kind == engine.DeadLetter {
+	if o.onError.Kind == graph.DeadLetter {
 		out.node.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
 			"use OnError(Skip), or leave OnError out")
 	}
@@ -68,17 +69,17 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	ref := addDeclaredStore(out.node, d, o)
 	ref.isUsed = true
 	out.stores = append(out.stores, d)
-	check := func(ctx context.Context) (func(engine.Record) (engine.Record, error), error) {
+	check := func(ctx context.Context) (graph.RowCheck, error) {
 		return checkRows[K, V](ctx, spec)
 	}
 	b.globals = append(b.globals, &global{source: in.node, decl: d, check: check})
 	return GlobalTable[K, V]{&globalTable[K, V]{b, spec, h}}
 }
 
-// checkRows implements engine.GlobalTable.Check.
+// checkRows implements graph.GlobalTable.Check.
 func checkRows[K comparable, V any](
 	ctx context.Context, t *topicSpec,
-) (func(engine.Record) (engine.Record, error), error) {
+) (graph.RowCheck, error) {
 	keys, err := serde.Bind(ctx, typed[K](t.key.s), serde.Target{Topic: t.name, Key: true, Use: serde.Copies})
 	if err != nil {
 		return nil, &state.Unbound{Topic: t.name, Key: true, Err: err}
@@ -94,31 +95,31 @@ func checkRows[K comparable, V any](
 	repairParts := partsRepairer(typed[V](t.value.s), name)
 	respells := !hasOneSpelling(serde.Name(t.key.s))
 	respelled := t.key.typ.Codec(keys)
-	return func(r engine.Record) (engine.Record, error) {
-		k, err := keys.Decode(r.Key)
+	return func(key, value []byte) ([]byte, []byte, error) {
+		k, err := keys.Decode(key)
 		if err != nil {
-			return r, fmt.Errorf("decode key: %w", err)
+			return nil, nil, fmt.Errorf("decode key: %w", err)
 		}
-		if r.Value != nil {
-			v, err := values.Decode(r.Value)
+		if value != nil {
+			v, err := values.Decode(value)
 			if err != nil {
-				return r, fmt.Errorf("decode value: %w", err)
+				return nil, nil, fmt.Errorf("decode value: %w", err)
 			}
-			if strict, isRepaired := repairs.Take(r.Value); isRepaired && strict != nil {
-				r.Value = strict
-			} else if strict := repairParts(r.Value); strict != nil {
+			if strict, isRepaired := repairs.Take(value); isRepaired && strict != nil {
+				value = strict
+			} else if strict := repairParts(value); strict != nil {
 				// A validator, or the user's options, may see the repaired text differently.
 				if again, err := values.Decode(strict); err == nil && reflect.DeepEqual(v, again) {
-					r.Value = strict
+					value = strict
 				}
 			}
 		}
 		if respells {
 			if own := operator.TryEncode(respelled, nil, new(k)); own != nil {
-				r.Key = own
+				key = own
 			}
 		}
-		return r, nil
+		return key, value, nil
 	}, nil
 }
 
@@ -206,8 +207,8 @@ func (b *Builder) checkGlobals() {
 }
 
 // run returns the global table for the engine.
-func (g *global) run(p subTopology) *engine.GlobalTable {
-	return &engine.GlobalTable{
+func (g *global) run(p subTopology) *graph.GlobalTable {
+	return &graph.GlobalTable{
 		Topic: g.source.topic.Name, Node: p.nodes[len(p.nodes)-1].run, Store: p.stores[0], Check: g.check,
 		Respells: !hasOneSpelling(g.decl.Key),
 	}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -85,7 +86,7 @@ func combined[K comparable, V any](
 	if m == nil {
 		return g.at(name, rows, nil)
 	}
-	s := g.at(name, rows, func(t *engine.Task, n *engine.Node, key, value, next any) (any, func()) {
+	s := g.at(name, rows, func(t *engine.Context, n *graph.Node, key, value, next any) (any, func()) {
 		l := life()
 		l.HoldsFirst = g.o.ending != "" // in the topics of releases, the updates stay as they were
 		c := operator.NewCombiner(t, n, typed[K](key), typed[V](value), m.sum, l, next.(engine.Receive[K, V]))
@@ -99,7 +100,7 @@ func combined[K comparable, V any](
 // node from.
 func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, value codec[A], bound store.Bound,
 	opts []StateOption, given bool, m *merging[V],
-	run func(w *wiring, from *node, n *engine.Node, rows state.Table[K, A], old bool,
+	run func(w *wiring, from *node, n *graph.Node, rows state.Table[K, A], old bool,
 		next engine.Receive[K, operator.Change[A]]) engine.Receive[K, V]) Table[K, A] {
 	if g == nil {
 		return Table[K, A]{}
@@ -133,7 +134,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, va
 func (g Grouped[K, V]) Count[B bounds](name string, bound B, opts ...StateOption) Table[K, int64] {
 	return aggregate(g.g, "KSTREAM-AGGREGATE-", name, codec[int64]{s: serde.Int64()}, store.Bound(bound), opts,
 		true, &merging[V]{},
-		func(w *wiring, from *node, n *engine.Node, rows state.Table[K, int64], _ bool,
+		func(w *wiring, from *node, n *graph.Node, rows state.Table[K, int64], _ bool,
 			next engine.Receive[K, operator.Change[int64]]) engine.Receive[K, V] {
 			return operator.Count[K, V](w.task, n, rows, w.records(from), next)
 		})
@@ -172,9 +173,9 @@ func (g Grouped[K, V]) AggregateFrom[A any](
 
 func folding[K comparable, V, A any](
 	fold operator.Fold[K, V, A],
-) func(*wiring, *node, *engine.Node, state.Table[K, A], bool,
+) func(*wiring, *node, *graph.Node, state.Table[K, A], bool,
 	engine.Receive[K, operator.Change[A]]) engine.Receive[K, V] {
-	return func(w *wiring, _ *node, n *engine.Node, rows state.Table[K, A], old bool,
+	return func(w *wiring, _ *node, n *graph.Node, rows state.Table[K, A], old bool,
 		next engine.Receive[K, operator.Change[A]]) engine.Receive[K, V] {
 		return operator.Aggregate(w.task, n, rows, fold, old, next)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -52,7 +53,7 @@ func TestRepartition(t *testing.T) {
 // With Shared, the aggregations of one grouping use the same topic. The grouping sets its number of
 // partitions.
 func TestShared(t *testing.T) {
-	g := engine.GraphOf(build(t, func(b *topology.Builder) {
+	g := graph.GraphOf(build(t, func(b *topology.Builder) {
 		g := b.Stream(words).GroupBy(byValue, topology.Shared("both"), topology.Partitions(5))
 		g.Count("c", few)
 		g.Reduce("r", few, concat)
@@ -68,7 +69,7 @@ func TestShared(t *testing.T) {
 // If a function fails, the aggregate does not change, and the error policy decides about the
 // record.
 func TestFailingAggregate(t *testing.T) {
-	for _, policy := range []engine.PolicyKind{engine.Stop, engine.Skip} {
+	for _, policy := range []graph.PolicyKind{graph.Stop, graph.Skip} {
 		w := run(t, func(b *topology.Builder) {
 			b.Stream(words).GroupByKey().Aggregate("lists", serde.JSON[[]string](), few, func(_, v string, list []string) []string {
 				list = append(list, v)
@@ -83,9 +84,9 @@ func TestFailingAggregate(t *testing.T) {
 				}
 				return strings.Join(*c.Old, ",") + ">" + strings.Join(*c.New, ",")
 			}).To(more)
-		}, func(w *world) { w.env.OnProcess = engine.Policy{Kind: policy} })
+		}, func(w *world) { w.env.OnProcess = graph.Policy{Kind: policy} })
 		err := w.try("words", "k=a@1", "k=bad@2")
-		if policy == engine.Stop {
+		if policy == graph.Stop {
 			failed, ok := errors.AsType[*engine.RecordError](err)
 			if !ok || failed.Node != "lists" || failed.Offset != 1 || failed.Topic != "words" {
 				t.Errorf("got %v", err)
@@ -124,7 +125,7 @@ func TestMapsAreApart(t *testing.T) {
 
 // Topics that feed one aggregate must be co-partitioned.
 func TestCopartition(t *testing.T) {
-	g := engine.GraphOf(build(t, func(b *topology.Builder) {
+	g := graph.GraphOf(build(t, func(b *topology.Builder) {
 		b.Stream(words).Merge(b.Stream(more)).GroupByKey().Count("c", few)
 		b.Stream(words).JoinTable(b.Table("t", counts, few), func(v string, n int64) string { return v })
 	}))
@@ -135,7 +136,7 @@ func TestCopartition(t *testing.T) {
 	if len(s.Copartitioned) != 2 || !slices.Equal(s.Copartitioned[0].Inputs, []int{0, 1}) || !slices.Equal(s.Copartitioned[1].Inputs, []int{0, 2}) {
 		t.Errorf("%+v", s.Copartitioned)
 	}
-	if _, bad := engine.PartitionCounts(g, "app", map[string]int32{"words": 6, "more": 6, "counts": 1}); len(bad) == 0 {
+	if _, bad := graph.PartitionCounts(g, "app", map[string]int32{"words": 6, "more": 6, "counts": 1}); len(bad) == 0 {
 		t.Error("6 and 1 partitions are taken for alike")
 	}
 }

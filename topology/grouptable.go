@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -56,7 +57,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 		b.faults.add(len(b.nodes), name, "HotKeys is for the records of streams, not for the rows of tables", "leave it out",
 			g.o.place)
 	}
-	topic := &engine.Topic{Name: name, Repartition: true}
+	topic := &graph.Topic{Name: name, Repartition: true}
 	o := settings{place: g.o.place, partitions: g.o.partitions}
 	sink := add[K, operator.Change[V]](b, b.number("KSTREAM-SINK-", o), o, g.at.node)
 	x := &repartitionSerdes{declared: serdes{eraseKey(g.key), erase(g.value)}}

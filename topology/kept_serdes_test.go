@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -47,7 +48,7 @@ func logVisit(_, op string, a visitLog) visitLog {
 }
 
 // pastProbation returns a world in which the key k has a count of 70, which is not committed.
-func pastProbation(t *testing.T, s serde.Serde[visitLog], onCommit bool, policy engine.PolicyKind) *world {
+func pastProbation(t *testing.T, s serde.Serde[visitLog], onCommit bool, policy graph.PolicyKind) *world {
 	t.Helper()
 	w := run(t, func(b *topology.Builder) {
 		table := b.Stream(visitsIn).GroupByKey().Aggregate("visits", s, store.FiniteKeys(9), logVisit)
@@ -82,7 +83,7 @@ func TestRecordIsSkippedIfItsAggregateCannotBeEncoded(t *testing.T) {
 		"panic":  visitsUnless(func(a visitLog) (bool, error) { return len(a.Pages) > 0 && a.Pages[1] == "", nil }),
 	} {
 		t.Run(op, func(t *testing.T) {
-			w := pastProbation(t, s, false, engine.Skip)
+			w := pastProbation(t, s, false, graph.Skip)
 			w.send("in", "k="+op+"@5", "k=add@5")
 			w.wants("out", "k=71 old:true nil:false@5")
 			w.commit()
@@ -99,7 +100,7 @@ func (resetIsNull) IsNull(a visitLog) bool { return a.Count == 0 }
 func TestAggregateThatIsWrittenAsNullIsDeletedAtOnce(t *testing.T) {
 	s := visitsUnless(func(a visitLog) (bool, error) { return a.Count == 0, nil })
 	for op, s := range map[string]serde.Serde[visitLog]{"reset": s, "zero": resetIsNull{s}} {
-		w := pastProbation(t, s, false, engine.Stop)
+		w := pastProbation(t, s, false, graph.Stop)
 		if op == "zero" {
 			w.send("in", "k=home@5") // so the value is not empty
 		}
@@ -113,7 +114,7 @@ func TestAggregateThatIsWrittenAsNullIsDeletedAtOnce(t *testing.T) {
 }
 
 func TestNilSliceComesBackAsTheSerdeReadsIt(t *testing.T) {
-	w := pastProbation(t, visitJSON, false, engine.Stop)
+	w := pastProbation(t, visitJSON, false, graph.Stop)
 	w.send("in", "k=forget@5", "k=add@5")
 	w.wants("out", "k=71 old:true nil:true@5 k=72 old:true nil:false@5")
 }
@@ -123,7 +124,7 @@ func TestValueThatOnCommitHasSentIsNotStoredAfterAnOutage(t *testing.T) {
 	w := pastProbation(t, visitsUnless(func(visitLog) (bool, error) {
 		outages--
 		return outages >= 0, &serde.Outage{Err: errors.New("no registry")}
-	}), true, engine.Stop)
+	}), true, graph.Stop)
 	w.send("in", "k=home@5", "k=add@5")
 	outages = 1
 	if err := w.tasks[0].Prepare(); err != nil {

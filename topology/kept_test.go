@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -107,7 +107,7 @@ func TestDecodedAggregatesEqualEncodedOnes(t *testing.T) {
 		}
 		w := run(t, func(b *topology.Builder) { declareBaskets(b, shape, onCommit, take) }, func(w *world) {
 			if skips {
-				w.env.OnProcess = engine.Policy{Kind: engine.Skip}
+				w.env.OnProcess = graph.Policy{Kind: graph.Skip}
 			}
 		})
 		ops := []string{"clear", "see a", "see b", "see a", "run", "run", "run", "best", "again", "note x", "note y"}
@@ -216,13 +216,13 @@ func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		final, updates bool
-		policy         engine.PolicyKind
+		policy         graph.PolicyKind
 		notice         string
 	}{
 		{name: "OnCommit"},
 		{name: "Final", final: true},
 		{name: "every update", updates: true, notice: "call OnCommit or Final"},
-		{name: "Skip", policy: engine.Skip, notice: "Config.OnProcessError"},
+		{name: "Skip", policy: graph.Skip, notice: "Config.OnProcessError"},
 	} {
 		var encoded, last int
 		var notices []string

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -21,7 +21,7 @@ func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v 
 	for _, peer := range n.peers {
 		if peer.topic.Pattern != nil { // its first match stands for all
 			inputs := w.task.Sub.Inputs
-			first := slices.IndexFunc(inputs, func(in *engine.Input) bool { return in.IsMatch() && in.Node == peer.run })
+			first := slices.IndexFunc(inputs, func(in *graph.Input) bool { return in.IsMatch() && in.Node == peer.run })
 			if first >= 0 && first != w.input {
 				p.With = append(p.With, inputs[first].Name)
 			}
@@ -36,7 +36,7 @@ func checkKeys(w *wiring, n *node, reader *operator.Source, partition func(k, v 
 	reader.CheckPartitions(p, span.TailOf(n.keySerde().s), partition)
 	if s := n.spellingStore(); s != nil {
 		own := anyCodec{s: s.keys, typ: n.key.typ}
-		reader.CheckSpelling(own.bind(w, engine.Changelog(w.task.Env().App, s.decl), true, serde.Owns), n.placer(w))
+		reader.CheckSpelling(own.bind(w, graph.Changelog(w.task.Env().App, s.decl), true, serde.Owns), n.placer(w))
 	}
 	return reader
 }

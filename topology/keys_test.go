@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -223,7 +223,7 @@ func BenchmarkHeldUntilCommit(b *testing.B) {
 	} {
 		for _, keys := range []int{5, batch} {
 			b.Run(fmt.Sprint(what, "/", keys), func(b *testing.B) {
-				p := newPipe(b, engine.Policy{}, declare)
+				p := newPipe(b, graph.Policy{}, declare)
 				p.prepare(keys)
 				b.ReportAllocs()
 				for i := 0; i < b.N; i += batch {

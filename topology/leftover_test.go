@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -25,9 +25,9 @@ func leftoverBuild(t *testing.T, b *topology.Builder) *topology.Topology {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, sub := range engine.GraphOf(top).Subs {
+	for _, sub := range graph.GraphOf(top).Subs {
 		for _, n := range sub.Nodes {
-			n.OnError.Kind = engine.Skip
+			n.OnError.Kind = graph.Skip
 		}
 	}
 	return top

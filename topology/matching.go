@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // StreamMatching reads all topics whose whole name matches a regular expression, as one stream. The
@@ -34,7 +34,7 @@ const maxPatternTasks = 1000
 
 // match makes a source read by pattern.
 func (n *node) match(expr string, partitions int) {
-	p := &engine.Pattern{Expr: expr, Partitions: int32(partitions), Bind: n.binds}
+	p := &graph.Pattern{Expr: expr, Partitions: int32(partitions), Bind: n.binds}
 	_, err := regexp.Compile(expr)
 	if err == nil {
 		p.Regexp, err = regexp.Compile(`^(?:` + expr + `)$`)
@@ -60,7 +60,7 @@ func (n *node) match(expr string, partitions int) {
 // unmatched returns a function that refuses topics which a pattern would read again; nil if the
 // topology has no pattern.
 func (b *Builder) unmatched(app string) func(topic string) error {
-	g := engine.GraphOf(b.built)
+	g := graph.GraphOf(b.built)
 	if len(g.Anchors()) == 0 {
 		return nil
 	}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
@@ -77,7 +78,7 @@ func (g *grouped[K, V]) partials[A any](
 		rekeyedBy: g.s.rekeyedBy}
 	sendingOwn(s)
 	parts = &grouped[K, A]{s: s, o: g.o}
-	parts.o.hotKeys, parts.o.ending = false, engine.PartialsEnding
+	parts.o.hotKeys, parts.o.ending = false, graph.PartialsEnding
 	return parts, func(t *tableInfo) {
 		source := t.node.parents[0]
 		out.run.OnDrop = t.node.run.OnDrop
@@ -115,7 +116,7 @@ func (g Grouped[K, V]) WithoutValues[N nothing]() Grouped[K, N] {
 		return &struct{}{}
 	}, operator.MapValues)
 	out := &grouped[K, N]{s: withNewValues(s, at), o: g.g.o}
-	out.s.value, out.o.ending = codec[N]{s: presence{}, from: at.node}, engine.NoValuesEnding
+	out.s.value, out.o.ending = codec[N]{s: presence{}, from: at.node}, graph.NoValuesEnding
 	return Grouped[K, N]{out}
 }
 

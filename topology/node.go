@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -26,7 +27,7 @@ type node struct {
 	b       *Builder
 	id      int // index in Builder.nodes, in the order of declaration
 	kind    kind
-	run     *engine.Node
+	run     *graph.Node
 	parents []*node
 	stores  []*state.Decl
 	lookups []*state.Decl // the stores that the node only reads
@@ -44,9 +45,9 @@ type node struct {
 
 // topicNode has what is set only for sources and sinks.
 type topicNode struct {
-	topic          *engine.Topic
+	topic          *graph.Topic
 	dynamic        bool // the records of this sink name their topics
-	start          engine.Start
+	start          graph.Start
 	partitions     int                                           // requested for a repartition topic, or 0
 	reader         func(*wiring)                                 // adds the operator of a source
 	binds          func(ctx context.Context, topic string) error // binds the serdes
@@ -101,7 +102,7 @@ type child struct {
 
 // wiring holds what is needed while the operators of one task are built.
 type wiring struct {
-	task *engine.Task
+	task *engine.Context
 	// built is what is already built: Receives by outlet; and by node, the CommitBuffer of an
 	// OnCommit, and the serde of a GroupedTable's keys.
 	built         map[any]any
@@ -209,7 +210,7 @@ func add[K comparable, V any](b *Builder, name string, o settings, parents ...*n
 
 func (b *Builder) addOutlet(t types, name string, o settings, parents ...*node) *outlet {
 	n := &node{b: b, id: len(b.nodes), parents: parents,
-		run: &engine.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
+		run: &graph.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
 	if b.built != nil {
 		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}
@@ -284,7 +285,7 @@ func (p *typedNode[K, V]) receive(w *wiring) engine.Receive[K, V] {
 // addOperator adds an operator without state. build makes the operator from f, the user's function.
 func addOperator[K comparable, V any, K2 comparable, V2, F any](
 	from *typedNode[K, V], prefix string, o settings, given bool, f F,
-	build func(*engine.Task, *engine.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
+	build func(*engine.Context, *graph.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
 ) *typedNode[K2, V2] {
 	out := add[K2, V2](from.b, from.b.number(prefix, o), o, from.node)
 	out.node.needs(given)

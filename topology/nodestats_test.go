@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -18,7 +18,7 @@ import (
 func TestTimeIsMeasuredByOperator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		work := func(ms int) { <-time.After(time.Duration(ms) * time.Millisecond) }
-		p := newPipe(t, engine.Policy{}, func(b *topology.Builder) {
+		p := newPipe(t, graph.Policy{}, func(b *topology.Builder) {
 			b.Stream(numbers).
 				Filter(func(_, v int64) bool { work(1); return v%2 == 0 }, topology.Named("even")).
 				MapValues(func(v int64) int64 { work(2); return v }, topology.Named("copy")).
@@ -52,7 +52,7 @@ func TestNamesStayWhenTheTopologyIsEdited(t *testing.T) {
 			b.Stream(more).GroupByKey().Count("other", few).To(counts)
 		})
 		var out []string
-		for _, s := range engine.GraphOf(top).Subs {
+		for _, s := range graph.GraphOf(top).Subs {
 			for _, n := range s.Nodes {
 				if !strings.HasPrefix(n.Name, "K") {
 					out = append(out, n.Name)

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/seal"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
@@ -106,7 +106,7 @@ func From(o Offset) SourceOption { return startOption{o} }
 
 // Offset is a position at which From starts. It is Earliest, Latest or the result of Ago or At.
 type Offset struct {
-	start           engine.Start
+	start           graph.Start
 	problem, remedy string
 }
 
@@ -114,7 +114,7 @@ type Offset struct {
 // runs.
 var (
 	Earliest = Offset{}
-	Latest   = Offset{start: engine.Start{Latest: true}}
+	Latest   = Offset{start: graph.Start{Latest: true}}
 )
 
 // Ago returns the position of the first record that is at most d old. Ago(0) is Latest.
@@ -122,7 +122,7 @@ func Ago(d time.Duration) Offset {
 	if d < 0 {
 		return Offset{problem: "a record cannot be younger than now", remedy: "give Ago a duration of zero or more"}
 	}
-	return Offset{start: engine.Start{Latest: d < time.Millisecond, Back: d.Milliseconds()}}
+	return Offset{start: graph.Start{Latest: d < time.Millisecond, Back: d.Milliseconds()}}
 }
 
 // At returns the position of the first record whose timestamp is t or later, or the end of a
@@ -132,7 +132,7 @@ func At(t time.Time) Offset {
 	if t.IsZero() {
 		return Offset{problem: "At was given the zero time", remedy: "give a time, or use Earliest"}
 	}
-	return Offset{start: engine.Start{At: max(0, t.UnixMilli())}}
+	return Offset{start: graph.Start{At: max(0, t.UnixMilli())}}
 }
 
 type fillOption struct{ tableMark }
@@ -186,14 +186,14 @@ func OnError(p Policy) interface {
 // until it changes again.
 type Policy struct{ policy }
 
-type policy = engine.PolicyField
+type policy = graph.PolicyField
 
 var (
 	// Stop ends the application and undoes the transaction. It is the default for records that
 	// fail.
-	Stop = Policy{engine.NewPolicyField(engine.Policy{Kind: engine.Stop})}
+	Stop = Policy{graph.NewPolicyField(graph.Policy{Kind: graph.Stop})}
 	// Skip drops the record and counts it. It is the default for records that operators drop.
-	Skip = Policy{engine.NewPolicyField(engine.Policy{Kind: engine.Skip})}
+	Skip = Policy{graph.NewPolicyField(graph.Policy{Kind: graph.Skip})}
 )
 
 // DeadLetter writes the source record to a topic, in the same transaction. Key, value, time and
@@ -206,13 +206,13 @@ var (
 // header kolk.sender names the operator. If a timer itself fails, there is no record at all: the
 // failure is logged and counted as with Skip. See docs/errors.md.
 func DeadLetter(topic string) Policy {
-	return Policy{engine.NewPolicyField(engine.Policy{Kind: engine.DeadLetter, Topic: topic})}
+	return Policy{graph.NewPolicyField(graph.Policy{Kind: graph.DeadLetter, Topic: topic})}
 }
 
 type dropOption struct {
 	tableMark
 	stateMark
-	rule engine.DropRule
+	rule graph.DropRule
 }
 
 func (dropOption) source()  {}
@@ -235,16 +235,16 @@ func OnDrop(p Policy, reasons ...processor.Reason) interface {
 	AsOfOption
 	ForeignOption
 } {
-	rule := engine.DropRule{Policy: stopIfUnset(engine.PolicyOf(p))}
+	rule := graph.DropRule{Policy: stopIfUnset(graph.PolicyOf(p))}
 	for _, r := range reasons {
 		rule.Reasons = append(rule.Reasons, string(r))
 	}
 	return dropOption{rule: rule}
 }
 
-func stopIfUnset(p engine.Policy) engine.Policy {
-	if p.Kind == engine.Unset {
-		p.Kind = engine.Stop
+func stopIfUnset(p graph.Policy) graph.Policy {
+	if p.Kind == graph.Unset {
+		p.Kind = graph.Stop
 	}
 	return p
 }
@@ -293,9 +293,9 @@ type settings struct {
 	name            string
 	named           bool // Named was given, even if the name is illegal
 	derived         bool // the name is derived from that of a topic, which is checked separately
-	onError         engine.Policy
-	onDrop          []engine.DropRule
-	start           engine.Start
+	onError         graph.Policy
+	onDrop          []graph.DropRule
+	start           graph.Start
 	fillTime        bool
 	partitions      int
 	shared          string
@@ -317,8 +317,8 @@ func gather[O any](b *Builder, opts []O) settings { return b.gather(opts) }
 func (b *Builder) gather(options any) settings {
 	s := settings{place: caller()}
 	wrong := func(node, problem, remedy string) { b.faults.add(len(b.nodes), node, problem, remedy, s.place) }
-	policy := func(p engine.Policy) {
-		if p.Kind == engine.DeadLetter {
+	policy := func(p graph.Policy) {
+		if p.Kind == graph.DeadLetter {
 			if problem := badTopic(p.Topic); problem != "" {
 				wrong(p.Topic, "dead letter topic: "+problem, "name an existing topic")
 				return
@@ -340,7 +340,7 @@ func (b *Builder) gather(options any) settings {
 		case fillOption:
 			s.fillTime = true
 		case errorOption:
-			s.onError = stopIfUnset(engine.PolicyOf(o.policy))
+			s.onError = stopIfUnset(graph.PolicyOf(o.policy))
 			policy(s.onError)
 		case dropOption:
 			policy(o.rule.Policy)

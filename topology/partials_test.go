@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -155,7 +155,7 @@ func hotLists(state serde.Serde[viewList], opts ...topology.GroupOption) func(*t
 
 func TestFailedAddLeavesItsPartialAsItWas(t *testing.T) {
 	w := run(t, hotLists(viewLists, topology.HotKeys()), func(w *world) {
-		w.env.OnProcess = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		w.env.OnProcess = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	})
 	w.send("views", "=a1@1", "=a2@2", "=a1!@3", "=b1!@4", "=a1@5")
 	w.wants("dead", "=a1!@3 =b1!@4")
@@ -194,7 +194,7 @@ func (p pickyLists) Encode(dst []byte, l viewList) ([]byte, error) {
 
 func TestValueThatSpoilsTheEncodingOfAPartialFailsAlone(t *testing.T) {
 	w := run(t, hotLists(pickyLists{viewLists}, topology.HotKeys()), func(w *world) {
-		w.env.OnProduce = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		w.env.OnProduce = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	})
 	w.send("views", "=a1@1", "=a9@1", "=a2@1")
 	w.commit()

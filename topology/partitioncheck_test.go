@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -12,7 +13,7 @@ import (
 
 // placed sends records of a topic with 4 partitions through the task of partition 1. It returns
 // what the task found out about their keys.
-func placed[K comparable](t *testing.T, topic topology.Topic[K, string], keys ...K) engine.PartitionCheck {
+func placed[K comparable](t *testing.T, topic topology.Topic[K, string], keys ...K) keycheck.PartitionCheck {
 	t.Helper()
 	w := run(t, func(b *topology.Builder) { b.Table("rows", topic, few).Store() }, func(w *world) {
 		w.counts["in"], w.partition = 4, 1
@@ -56,7 +57,7 @@ func TestPartitionCheck(t *testing.T) {
 		return int(k) % n
 	})
 	if p := placed(t, modulo, 1, 5, 9, 14); p.Sampled != 3 || p.Misplaced != 1 ||
-		p.Example != (engine.Misplaced{Partition: 1, Expected: 2, Offset: 3, Key: "14"}) || !p.HasPartitioner {
+		p.Example != (keycheck.Misplaced{Partition: 1, Expected: 2, Offset: 3, Key: "14"}) || !p.HasPartitioner {
 		t.Errorf("by a partitioner of its own: %+v", p)
 	}
 	byKey := plain.PartitionedByKey(func(k int64, n int) int { return int(k) % n })

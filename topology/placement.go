@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -22,7 +22,7 @@ import (
 type sourceKeys struct {
 	keyType reflect.Type // nil for the responses of a foreign-key join
 	key     anyCodec
-	hash    engine.KeyHash
+	hash    graph.KeyHash
 	origin  *node // for the repartition topic of Topic.Repartitioned: the source of that topic
 	// keepsKeys is set for a repartition topic if no function has changed the keys since their source.
 	keepsKeys bool
@@ -92,8 +92,8 @@ func (b *Builder) placeKeys() {
 		switch r := rank(n); {
 		case first.hasPartitioner && first.byKey == nil: // checkPartitioners reports it
 		case r == repartitioned,
-			r == free && (first.origin != nil || first.hash != engine.Java || n.neverMeets(first)),
-			r == foreign && (n.root().origin != nil || first.hash != engine.Java):
+			r == free && (first.origin != nil || first.hash != graph.Java || n.neverMeets(first)),
+			r == foreign && (n.root().origin != nil || first.hash != graph.Java):
 			n.leader = first
 		}
 	}
@@ -155,9 +155,9 @@ func (n *node) placer(w *wiring) *operator.Placer {
 }
 
 // placing returns what placerWith uses, without types.
-func (n *node) placing(app string) engine.Placing {
+func (n *node) placing(app string) graph.Placing {
 	by := n.placedBy()
-	p := engine.Placing{Own: n.root().keys(), Key: by.keys(), At: by.keyTarget(app), Hash: by.hash, ByKey: by.byKey,
+	p := graph.Placing{Own: n.root().keys(), Key: by.keys(), At: by.keyTarget(app), Hash: by.hash, ByKey: by.byKey,
 		IsByValue: by.hasPartitioner && by.byKey == nil}
 	if with := by.joinedWith(); with != nil && by.topic.Repartition && by.leader == nil && span.TailOf(p.Key) == 0 {
 		p.At.JoinedWith = with.topic.Name

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -86,7 +87,7 @@ func TestPanics(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 
-			w = run(t, build, func(w *world) { w.env.MaxIdle, w.env.OnProcess = -1, engine.Policy{Kind: engine.Skip} })
+			w = run(t, build, func(w *world) { w.env.MaxIdle, w.env.OnProcess = -1, graph.Policy{Kind: graph.Skip} })
 			w.send("words", "k=good@1", "k=bad@2", "k=good@3")
 			if got := w.took("joined"); !strings.HasSuffix(got, "@3") || strings.Contains(got, "bad") {
 				t.Errorf("sent %s", got)
@@ -109,7 +110,7 @@ func TestOneBranchFails(t *testing.T) {
 		s := b.Stream(words).MapValues(func(v string) string { return v }, topology.Named("before"))
 		s.MapValues(boom, topology.Named("fails")).To(more)
 		s.To(joined)
-	}, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+	}, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 	w.send("words", "k=bad@1", "k=good@2")
 	w.wants("more", "k=good@2")
 	w.wants("joined", "k=bad@1 k=good@2")
@@ -182,7 +183,7 @@ func TestFailedPairLeavesPartnerWaiting(t *testing.T) {
 	}
 	w := run(t, func(b *topology.Builder) {
 		b.Stream(words).OuterJoin("j", b.Stream(more), near{10, 10, 0}.spec(), pair).To(joined)
-	}, func(w *world) { w.env.MaxIdle, w.env.OnProcess = -1, engine.Policy{Kind: engine.Skip} })
+	}, func(w *world) { w.env.MaxIdle, w.env.OnProcess = -1, graph.Policy{Kind: graph.Skip} })
 	if got := w.say("words k=B@0", "words k=A@0", "more k=bad@1", "words other=C@1000"); got != "|||k=B+-@0 k=A+-@0" {
 		t.Error(got)
 	}
@@ -217,7 +218,7 @@ func TestFailedMergeLeavesSessions(t *testing.T) {
 				v := *a + "." + *b
 				return &v
 			}).To(topology.NewTopic("out", span, value))
-		}, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+		}, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 		w.send("words", "k=a@10", "k=b@20", "k="+bad+"@15", "k=c@15")
 		w.wants("out", "k10-10=a@10 k20-20=b@20 k10-10=∅@10 k20-20=∅@20 k10-20=a.b.c@20")
 	}
@@ -246,7 +247,7 @@ func TestFailedWindowLeavesOthers(t *testing.T) {
 					}
 					return sum + v
 				}).To(topology.NewTopic("out", start, serde.String()))
-			}, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+			}, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 			w.send("words", "k=a@21", "k=bad@26", "k=c@26")
 			w.wants("out", c.want)
 			w.dropped("sums skipped")

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -58,7 +59,7 @@ func stage[K comparable, V any](from *node, name string, given bool, o settings)
 	b.count++
 	out := add[K, V](b, name, o, from)
 	out.node.needs(given)
-	out.outputs, out.run.Operator = make(map[string]output), engine.ProcessorOperator
+	out.outputs, out.run.Operator = make(map[string]output), graph.ProcessorOperator
 	for _, h := range o.handles {
 		d := state.Of(h)
 		if d == nil {
@@ -118,7 +119,7 @@ func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 		return nil
 	}
 	for _, src := range sources {
-		if src.hasPartitioner || src.root().leader != nil || src.root().hash != engine.Java {
+		if src.hasPartitioner || src.root().leader != nil || src.root().hash != graph.Java {
 			return nil
 		}
 	}
@@ -134,7 +135,7 @@ func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 	return belongs(w.task, bound, topic)
 }
 
-func belongs[K comparable](t *engine.Task, key serde.Serde[K], topic string) func(K) error {
+func belongs[K comparable](t *engine.Context, key serde.Serde[K], topic string) func(K) error {
 	count := t.Env().Partitions(topic)
 	var buf []byte
 	tail := span.TailOf(key) // the window of a key does not affect the partition
@@ -144,7 +145,7 @@ func belongs[K comparable](t *engine.Task, key serde.Serde[K], topic string) fun
 			return fmt.Errorf("encode key: %w", err)
 		}
 		buf = b
-		if p := engine.Partition(b[:max(0, len(b)-tail)], count); count > 0 && p != t.Partition {
+		if p := graph.Partition(b[:max(0, len(b)-tail)], count); count > 0 && p != t.Partition {
 			return fmt.Errorf("a record was made for a key of partition %d in task %s: use keys that this task has received, "+
 				"or Process, which may change keys", p, t.ID)
 		}

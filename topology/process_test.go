@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -109,7 +110,7 @@ func TestProcessValues(t *testing.T) {
 			b.Stream(words).ProcessValues("double", func() *doubler { return new(doubler) }).GroupByKey().Count("c", few).To(counts)
 		}, func(w *world) {
 			w.counts = map[string]int32{"words": partitions}
-			w.partition = engine.Partition([]byte("k"), partitions)
+			w.partition = graph.Partition([]byte("k"), partitions)
 		})
 	}
 	w := start(6)
@@ -165,7 +166,7 @@ func TestStoresOfProcessors(t *testing.T) {
 		}, nil, "at least 1 ms"},
 		{"a panic", func(ctx *processor.Context[string, string]) { panic("oh") }, nil, "oh"},
 	} {
-		g := engine.GraphOf(build(t, func(b *topology.Builder) {
+		g := graph.GraphOf(build(t, func(b *topology.Builder) {
 			b.Stream(words).Process("p", func() opener { return opener{c.open} }, c.opts...)
 		}))
 		task, err := engine.Open(g.Subs[0], 0, engine.Env{App: "app", Disk: memstore.New(),
@@ -214,7 +215,7 @@ func TestTableInProcessor(t *testing.T) {
 // A task that is closed before it begins leaves no processor open.
 func TestClosedBeforeItBegins(t *testing.T) {
 	made, ended := 0, 0
-	g := engine.GraphOf(build(t, func(b *topology.Builder) {
+	g := graph.GraphOf(build(t, func(b *topology.Builder) {
 		b.Stream(words).Process("total", func() *totaler { made++; return &totaler{ended: &ended} }, totals)
 	}))
 	task, err := engine.Open(g.Subs[0], 0, engine.Env{App: "app", Disk: memstore.New(),

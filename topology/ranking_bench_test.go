@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -53,7 +54,7 @@ func rankedCost(b *testing.B, input []engine.Record, declare func(*topology.Buil
 		}
 		return u.Utime.Nano() + u.Stime.Nano()
 	}
-	p := newPipe(b, engine.Policy{}, declare)
+	p := newPipe(b, graph.Policy{}, declare)
 	runtime.GC()
 	began := cpu()
 	for i := 0; i < len(input); i += batch {

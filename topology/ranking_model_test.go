@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -77,9 +77,9 @@ func newRankRun(t *testing.T, rnd *rand.Rand, b *topology.Builder, opts ...topol
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, sub := range engine.GraphOf(top).Subs {
+	for _, sub := range graph.GraphOf(top).Subs {
 		for _, n := range sub.Nodes {
-			n.OnError.Kind = engine.Skip
+			n.OnError.Kind = graph.Skip
 		}
 	}
 	return &rankRun{topologytest.New(t, top, append(opts, topologytest.ManualCommit())...), rnd, t, 100}

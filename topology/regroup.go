@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/window"
@@ -63,7 +64,7 @@ func regrouped(n *node, from *spans) *spans {
 		n.fault(fmt.Sprintf("Regroup needs windows that all keys share, but these are %s", from),
 			"use tumbling, hopping or calendar windows; or call Map, and group the results into new windows")
 		return nil
-	case final.run.Operator != engine.FinalOperator:
+	case final.run.Operator != graph.FinalOperator:
 		n.fault("Regroup gets updates, so it would count a window several times", "call it on the result of Final")
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -47,7 +48,7 @@ func repartition[K comparable, V any](
 
 // combiner returns the operator that combines records before they are written to a repartition
 // topic, and the function that sends what it holds. key and value are the serdes of the topic.
-type combiner func(t *engine.Task, n *engine.Node, key, value, next any) (receive any, flush func())
+type combiner func(t *engine.Context, n *graph.Node, key, value, next any) (receive any, flush func())
 
 // repartition sends a stream through a repartition topic. owner is the store that needs the topic.
 // partition, owner and combine may be nil.
@@ -56,7 +57,7 @@ func (f *flow) repartition(
 ) *flow {
 	b, types := f.at.b, f.at.types
 	b.count += 3
-	topic := &engine.Topic{Name: name, Repartition: true}
+	topic := &graph.Topic{Name: name, Repartition: true}
 	o.derived = true
 	filter := f.addNode(name+"-repartition-filter", o).node
 	sink := b.addOutlet(types, name+"-repartition-sink", o, filter)
@@ -97,7 +98,7 @@ func (f *flow) repartition(
 type repartitionSerdes struct {
 	declared    serdes
 	serdes      // set by resolve, like forTools
-	forTools    engine.Serdes
+	forTools    graph.Serdes
 	isUnchanged bool // the values may have the bytes of their producer
 }
 
@@ -106,7 +107,7 @@ func (x *repartitionSerdes) resolve(n, source *node) {
 	x.serdes = x.declared
 	x.require(n)
 	x.key.s = source.keysOf(x.key)
-	x.forTools = engine.Serdes{Key: x.key.typ.PointerTo(x.key.s), Value: x.value.typ.PointerTo(x.value.s)}
+	x.forTools = graph.Serdes{Key: x.key.typ.PointerTo(x.key.s), Value: x.value.typ.PointerTo(x.value.s)}
 }
 
 func (x *repartitionSerdes) isLenient() bool {
@@ -125,7 +126,7 @@ func (x *repartitionSerdes) readers(w *wiring, topic string) (key, value operato
 
 // fromTopic adds the source of the repartition topic that sink writes.
 func fromTopic(
-	sink *outlet, name string, topic *engine.Topic, owner *state.Decl, hasPartitioner bool, o settings,
+	sink *outlet, name string, topic *graph.Topic, owner *state.Decl, hasPartitioner bool, o settings,
 	serdes func(w *wiring, topic string) (key, value operator.Codec),
 ) *outlet {
 	out := sink.b.addOutlet(sink.types, name, o)

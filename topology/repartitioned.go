@@ -4,19 +4,19 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Partitioner is the default partitioner of a Kafka client. The zero Partitioner is that of Java.
-type Partitioner struct{ hash engine.KeyHash }
+type Partitioner struct{ hash graph.KeyHash }
 
 var (
 	// Librdkafka is the CRC-32 of kcat, and of Confluent's clients for Python, Go and .NET.
-	Librdkafka = Partitioner{engine.Librdkafka}
+	Librdkafka = Partitioner{graph.Librdkafka}
 	// Sarama is the FNV-1a of sarama and goka.
-	Sarama = Partitioner{engine.Sarama}
+	Sarama = Partitioner{graph.Sarama}
 )
 
 // PartitionedAs says which client partitions the topic by the bytes of its keys. Sinks, queries and
@@ -62,11 +62,11 @@ func (s *topicSource) repartition() *topicSource {
 	b, name := s.b, s.topic.name+"-keys"
 	o := settings{place: s.opts.place, derived: true, onError: s.opts.onError, onDrop: s.opts.onDrop,
 		partitions: gather(b, s.topic.repartitioned).partitions}
-	topic := &engine.Topic{Name: name, Repartition: true}
+	topic := &graph.Topic{Name: name, Repartition: true}
 	sink := b.addOutlet(s.topic.types, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
 	sink.kind, sink.topic = sinkNode, topic
 	described := s.topic.forTools()
-	sink.run.Serdes = &engine.Serdes{Key: described.Key, Value: described.Value, Origin: s.topic.name}
+	sink.run.Serdes = &graph.Serdes{Key: described.Key, Value: described.Value, Origin: s.topic.name}
 	out := &topicSource{node: fromTopic(sink, name+"-repartition-source", topic, nil, false, o, nil).node,
 		topic: new(*s.topic), opts: s.opts}
 	out.topic.timed, out.topic.partition = nil, nil

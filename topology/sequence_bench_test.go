@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -28,9 +28,9 @@ func (p *pipe) follow(n int) {
 // A record allocates nothing, whether a partial match takes it or not. A match needs two slices,
 // and the next match new rows.
 func TestSequenceAllocations(t *testing.T) {
-	for _, policy := range []engine.PolicyKind{engine.Stop, engine.Skip} {
+	for _, policy := range []graph.PolicyKind{graph.Stop, graph.Skip} {
 		t.Run(fmt.Sprint(policy), func(t *testing.T) {
-			p := newPipe(t, engine.Policy{Kind: policy}, sequencing)
+			p := newPipe(t, graph.Policy{Kind: policy}, sequencing)
 			p.follow(20)
 			for range 3 {
 				p.process(t)
@@ -65,7 +65,7 @@ func BenchmarkSequence(b *testing.B) {
 		}, func(p *pipe) { p.follow(100) }},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			p := newPipe(b, engine.Policy{}, c.declare)
+			p := newPipe(b, graph.Policy{}, c.declare)
 			c.set(p)
 			b.ReportAllocs()
 			for i := 0; i < b.N; i += batch {
@@ -79,7 +79,7 @@ func BenchmarkSequence(b *testing.B) {
 // Each record starts a partial match, which ends by time. So rows are added and deleted all the
 // time.
 func BenchmarkSequenceTime(b *testing.B) {
-	p := newPipe(b, engine.Policy{}, func(b *topology.Builder) {
+	p := newPipe(b, graph.Policy{}, func(b *topology.Builder) {
 		p := topology.First("any", func(int64) bool { return true }).ThenNot("never", func(v int64) bool { return v < 0 }).Within(ms(1000))
 		b.Stream(numbers).Sequence("seek", p, func(int64, topology.Match[int64]) int64 { return 0 }).To(sums)
 	})

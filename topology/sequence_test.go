@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -164,7 +164,7 @@ func TestSequenceIsNaive(t *testing.T) {
 				at:    max(0, now-rapid.SampledFrom([]int64{0, 0, 0, 0, 1, 2, 5, 15, 40}).Draw(rt, "behind")),
 			}
 			rt.Logf("record %s", e)
-			want[engine.Partition([]byte(e.key), partitions)].record(e)
+			want[graph.Partition([]byte(e.key), partitions)].record(e)
 			sendEvent(straight, e)
 			sendEvent(lossy, e)
 			switch rapid.IntRange(0, 9).Draw(rt, "then") {
@@ -199,7 +199,7 @@ func TestSequenceIsNaive(t *testing.T) {
 		}
 		for key := range want { // a key of each partition
 			for _, k := range []string{"k", "l", "m", "", "n", "o"} {
-				if engine.Partition([]byte(k), partitions) == int32(key) {
+				if graph.Partition([]byte(k), partitions) == int32(key) {
 					sendEvent(straight, event{k, "x", now + 1000})
 					break
 				}
@@ -294,7 +294,7 @@ func TestSequenceFailure(t *testing.T) {
 	if err := w.try("words", "k=!a@0"); !errors.Is(err, fail) || !strings.Contains(err.Error(), `"seek"`) {
 		t.Errorf("error %v", err)
 	}
-	w = run(t, declare, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+	w = run(t, declare, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 	w.send("words", "k=a@0", "k=!a@1", "k=!b@2", "k=bad@3")
 	w.wants("matches", "")
 	w.send("words", "k=b@4", "k=b@5")

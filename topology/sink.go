@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
@@ -51,12 +52,12 @@ func (f *flow) toTable(t *topicSpec, opts []SinkOption) *node {
 
 // write adds a sink for a topic of the user. It needs no serdes from f.
 func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
-	sink func(*engine.Task, *engine.Node, operator.Target, *operator.Port) (func(*engine.Rec), error),
+	sink func(*engine.Context, *graph.Node, operator.Target, *operator.Port) (func(*engine.Rec), error),
 ) *node {
 	b := f.at.b
 	b.useTopic(t, o.place)
 	n := f.addNode(b.number("KSTREAM-SINK-", o), o).node
-	n.kind, n.topic, n.dynamic = sinkNode, &engine.Topic{Name: t.name}, choose != nil
+	n.kind, n.topic, n.dynamic = sinkNode, &graph.Topic{Name: t.name}, choose != nil
 	n.binds, n.run.Serdes = t.binds(serde.Writes), t.forTools()
 	f.at.attach(n, func(w *wiring) any {
 		app, port := w.task.Env().App, f.at.types.newPort()

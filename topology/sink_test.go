@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -93,7 +94,7 @@ func TestSinkErrors(t *testing.T) {
 
 // A sink needs the number of partitions of its topic.
 func TestUnknownPartitions(t *testing.T) {
-	g := engine.GraphOf(build(t, func(b *topology.Builder) { b.Stream(words).To(more) }))
+	g := graph.GraphOf(build(t, func(b *topology.Builder) { b.Stream(words).To(more) }))
 	_, err := engine.Open(g.Subs[0], 0, engine.Env{App: "app", Partitions: func(string) int32 { return 0 }})
 	if err == nil || !strings.Contains(err.Error(), `"more"`) {
 		t.Errorf("got %v", err)

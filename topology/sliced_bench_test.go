@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -46,14 +48,14 @@ func newChain(b *testing.B, declare func(*topology.Builder)) *chain {
 		b.Fatal(err)
 	}
 	c := &chain{queued: map[string][]engine.Record{}, next: map[string]int64{}}
-	for _, sub := range engine.GraphOf(top).Subs {
+	for _, sub := range graph.GraphOf(top).Subs {
 		task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: b.Context(), Log: slog.New(slog.DiscardHandler),
 			Output: c, Partitions: func(string) int32 { return 1 }, Disk: memstore.New(), Memory: memstore.New(),
 			Wall: func() int64 { return 0 }})
 		if err != nil {
 			b.Fatal(err)
 		}
-		task.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+		task.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		if err := task.Begin(); err != nil {
 			b.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -249,7 +249,7 @@ func slicedSums(w window.Spec, handle *store.WindowHandle[string, int64]) func(*
 func TestFailedMergeCostsOneResultAndBlamesNoRecord(t *testing.T) {
 	records := []string{"a=123456@20", "a=1234567@22", "b=1@22", "c=1@26"}
 	x := run(t, slicedSums(hops(4, 2, 0), nil), func(x *world) {
-		x.env.OnProcess = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		x.env.OnProcess = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	})
 	x.send("views", records...)
 	x.wants("out", "a=22:6@20 b=24:1@22 a=26:7@22 b=26:1@22")

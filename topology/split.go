@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 )
 
@@ -26,12 +27,12 @@ type branch struct {
 //
 //go:noinline
 func (s Stream[K, V]) Split() *Split[K, V] {
-	return &Split[K, V]{flowOf(s.s).split(func(t *engine.Task, n *engine.Node, branches []operator.Branch) any {
+	return &Split[K, V]{flowOf(s.s).split(func(t *engine.Context, n *graph.Node, branches []operator.Branch) any {
 		return operator.Split[K, V](t, n, branches)
 	})}
 }
 
-func (f *flow) split(build func(*engine.Task, *engine.Node, []operator.Branch) any) *split {
+func (f *flow) split(build func(*engine.Context, *graph.Node, []operator.Branch) any) *split {
 	if f == nil {
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -193,7 +193,7 @@ func (b *Builder) checkShapes(d *state.Decl, at int) {
 
 // bindToStore returns the serde of c, bound to the changelog of a store.
 func (c anyCodec) bindToStore(w *wiring, r *storeRef, key bool) any {
-	return c.bind(w, engine.Changelog(w.task.Env().App, r.decl), key, serde.Owns).Serde
+	return c.bind(w, graph.Changelog(w.task.Env().App, r.decl), key, serde.Owns).Serde
 }
 
 // bind is bindToStore with types.

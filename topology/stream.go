@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -48,7 +49,7 @@ func withNewNode[K comparable, V any](s *stream[K, V], at *typedNode[K, V]) *str
 // derive returns the stream behind the operator.
 func apply[K comparable, V any, K2 comparable, V2, F, O any](
 	s Stream[K, V], prefix string, opts []O, given bool, f F,
-	build func(*engine.Task, *engine.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
+	build func(*engine.Context, *graph.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
 	derive func(*stream[K, V], *typedNode[K2, V2]) *stream[K2, V2],
 ) Stream[K2, V2] {
 	if s.s == nil {
@@ -63,7 +64,7 @@ func apply[K comparable, V any, K2 comparable, V2, F, O any](
 func keeping[K comparable, V any](
 	s Stream[K, V], prefix string, opts []NodeOption, given bool, keep func(*engine.Rec, K, V) bool,
 ) Stream[K, V] {
-	return streamOf[K, V](flowOf(s.s).then(prefix, opts, given, func(t *engine.Task, n *engine.Node, next any) any {
+	return streamOf[K, V](flowOf(s.s).then(prefix, opts, given, func(t *engine.Context, n *graph.Node, next any) any {
 		return operator.Keep(t, n, keep, next.(engine.Receive[K, V]))
 	}))
 }

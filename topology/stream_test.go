@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -319,8 +321,8 @@ func TestSerdes(t *testing.T) {
 // Internal topics and stores have the version in their names.
 func TestVersions(t *testing.T) {
 	mine := store.NewKeyValue("mine", serde.String(), serde.String(), few)
-	declare := func(version int) *engine.Graph {
-		return engine.GraphOf(build(t, func(b *topology.Builder) {
+	declare := func(version int) *graph.Graph {
+		return graph.GraphOf(build(t, func(b *topology.Builder) {
 			if version > 0 {
 				b.Version(version)
 			}
@@ -330,7 +332,7 @@ func TestVersions(t *testing.T) {
 			s.Repartition("way").Process("p", none, mine)
 		}))
 	}
-	names := func(g *engine.Graph) string {
+	names := func(g *graph.Graph) string {
 		var out []string
 		for _, s := range g.Subs {
 			for _, in := range s.Inputs {
@@ -355,7 +357,7 @@ func TestVersions(t *testing.T) {
 
 // Tasks of one topology share no data that changes.
 func TestTasksAreApart(t *testing.T) {
-	g := engine.GraphOf(build(t, drawn))
+	g := graph.GraphOf(build(t, drawn))
 	var all sync.WaitGroup
 	for partition := range int32(4) {
 		all.Go(func() {
@@ -366,7 +368,7 @@ func TestTasksAreApart(t *testing.T) {
 				return
 			}
 			for i := range g.Subs[0].Inputs {
-				task.Start(i, 0, 0, engine.Meta{PartitionTime: -1})
+				task.Start(i, 0, 0, meta.Meta{PartitionTime: -1})
 			}
 			for offset := range int64(100) {
 				task.Add(int(offset%2), []engine.Record{{Key: []byte("k"), Value: []byte("a long value"), Offset: offset}}, offset+1, offset+1)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -16,8 +18,8 @@ import (
 // joinTask returns a function that sends a record to each side of a join. Each pair is 1 ms later
 // than the one before. There is a commit every thousand pairs. The keys repeat.
 func joinTask(tb testing.TB, keys int, declare func(b *topology.Builder)) (send func()) {
-	p := newPipe(tb, engine.Policy{}, declare)
-	p.task.Start(1, 0, 0, engine.Meta{PartitionTime: -1})
+	p := newPipe(tb, graph.Policy{}, declare)
+	p.task.Start(1, 0, 0, meta.Meta{PartitionTime: -1})
 	names := make([][]byte, keys)
 	for i := range names {
 		names[i] = fmt.Appendf(nil, "key-%08d", i)
@@ -110,11 +112,11 @@ type lot struct {
 // with their auctions.
 func BenchmarkStreamJoinOfJSON(b *testing.B) {
 	lots := topology.NewTopic("lots", serde.String(), serde.JSON[lot]())
-	p := newPipe(b, engine.Policy{}, func(b *topology.Builder) {
+	p := newPipe(b, graph.Policy{}, func(b *topology.Builder) {
 		b.Stream(lots).Join("j", b.Stream(numbersRight), window.Within(10*time.Second).Grace(time.Second),
 			func(_ lot, bid []byte) []byte { return bid[:8] }).To(numbersBoth)
 	})
-	p.task.Start(1, 0, 0, engine.Meta{PartitionTime: -1})
+	p.task.Start(1, 0, 0, meta.Meta{PartitionTime: -1})
 	values := [2][]byte{fmt.Appendf(nil, `{"ID":1,"Seller":2,"Price":3,"Name":"lamp","Description":"%0400d",`+
 		`"Expires":"2020-01-01T00:00:00Z"}`, 0), make([]byte, 100)}
 	var recs [1]engine.Record

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -122,7 +122,7 @@ func TestStreamJoinMisses(t *testing.T) {
 func TestStreamJoinRefusesKeyThatIsTooLong(t *testing.T) {
 	w := run(t, func(b *topology.Builder) {
 		b.Stream(words).Join("j", b.Stream(more), window.Within(millis(5)), concat).To(joined)
-	}, func(w *world) { w.env.MaxIdle, w.env.OnProcess = -1, engine.Policy{Kind: engine.Skip} })
+	}, func(w *world) { w.env.MaxIdle, w.env.OnProcess = -1, graph.Policy{Kind: graph.Skip} })
 	const name = 12 // bytes that a join adds to a key
 	for _, n := range []int{state.MaxKey - name, state.MaxKey - name + 1, state.MaxKey} {
 		w.send("words", strings.Repeat("k", n)+"=a@1")
@@ -260,7 +260,7 @@ func TestStreamJoinDescription(t *testing.T) {
 // Topics with different numbers of partitions are rejected at the start.
 func TestStreamJoinNeedsEqualNumbersOfPartitions(t *testing.T) {
 	top := build(t, func(b *topology.Builder) { streamJoins["inner"](b, window.Within(time.Second)) })
-	_, bad := engine.PartitionCounts(engine.GraphOf(top), "app", map[string]int32{"words": 6, "more": 1, "joined": 3})
+	_, bad := graph.PartitionCounts(graph.GraphOf(top), "app", map[string]int32{"words": 6, "more": 1, "joined": 3})
 	if len(bad) != 1 || bad[0].Topic != "more" || !strings.Contains(bad[0].Problem, "has 1 partitions and words has 6") || !strings.Contains(bad[0].Remedy, "Repartition") {
 		t.Errorf("%+v", bad)
 	}

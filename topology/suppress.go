@@ -221,7 +221,7 @@ func suppressWindows[K comparable, V any](
 	return to
 }
 
-// holdsBack returns the function for engine.Node.Earliest of a node that holds records back for d.
+// holdsBack returns the function for graph.Node.Earliest of a node that holds records back for d.
 // When stream time is at, such a node may still send records that are d older.
 func holdsBack(d time.Duration) func(at int64) int64 {
 	return func(at int64) int64 { return span.Sub(at, d.Milliseconds()) }

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
 // stored returns the names of all stores of a topology.
-func stored(g *engine.Graph) string {
+func stored(g *graph.Graph) string {
 	var out []string
 	for _, s := range g.Subs {
 		for _, d := range s.Stores {
@@ -48,16 +48,16 @@ func TestWhatIsStored(t *testing.T) {
 			t.Filter(keep).Stored("u").GroupBy(func(k, v string) (string, string) { return v, k }).Count("c", few)
 		}, "u c"},
 	} {
-		w := engine.GraphOf(build(t, func(b *topology.Builder) { c.declare(b, b.Table("t", words, few)) }))
+		w := graph.GraphOf(build(t, func(b *topology.Builder) { c.declare(b, b.Table("t", words, few)) }))
 		if got := stored(w); got != c.want {
 			t.Errorf("%s: stored %q, want %q", c.name, got, c.want)
 		}
 	}
-	g := engine.GraphOf(build(t, func(b *topology.Builder) { b.Table("t", words, store.TTL(time.Hour)).To(more) }))
+	g := graph.GraphOf(build(t, func(b *topology.Builder) { b.Table("t", words, store.TTL(time.Hour)).To(more) }))
 	if got := stored(g); got != "t" {
 		t.Errorf("with a TTL: stored %q", got)
 	}
-	g = engine.GraphOf(build(t, func(b *topology.Builder) { b.Table("t", words, few, topology.SourceIsChangelog()).Store() }))
+	g = graph.GraphOf(build(t, func(b *topology.Builder) { b.Table("t", words, few, topology.SourceIsChangelog()).Store() }))
 	if d := g.Subs[0].Stores[0]; d.Source != "words" {
 		t.Errorf("the source is not the changelog: %+v", d)
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -149,7 +149,7 @@ func TestJoinFunctions(t *testing.T) {
 			}
 			return l + r
 		}, topology.Named("pair")).To(joinedTopic)
-	}, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+	}, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 	w.send("more", "k=r@1")
 	w.send("words", "k=bad@2", "k=l@3", "k=bad@4")
 	w.send("more", "k=R@5")

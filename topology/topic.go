@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -23,7 +24,7 @@ type topicSpec struct {
 	// timed and partition are pointers, so that two Topics can be compared.
 	timed     *func(k, v any) time.Time
 	partition *func(k, v any, n int) int
-	hash      engine.KeyHash
+	hash      graph.KeyHash
 	placeKey  func(k any, n int) int
 	// partitionFunc and byKey are partition and placeKey as the user gave them.
 	partitionFunc, byKey     any
@@ -101,19 +102,19 @@ func (t Topic[K, V]) TimedBy(f func(K, V) time.Time) Topic[K, V] {
 //
 //go:noinline
 func (t Topic[K, V]) PartitionedBy(f func(k K, v V, n int) int) Topic[K, V] {
-	setPartitioner(&t, f, engine.Java)
+	setPartitioner(&t, f, graph.Java)
 	return t
 }
 
 //go:noinline
-func setPartitioner[K comparable, V any](t *Topic[K, V], f func(k K, v V, n int) int, hash engine.KeyHash) {
+func setPartitioner[K comparable, V any](t *Topic[K, V], f func(k K, v V, n int) int, hash graph.KeyHash) {
 	t.spec, t.Partition = specOf[K, V](t.spec), f
 	t.spec.setPartitioner(partitioning(f), f, hash)
 	engine.SetKeyHash(&t.topicCodecs, hash)
 }
 
 //go:noinline
-func (t *topicSpec) setPartitioner(f func(k, v any, n int) int, given any, hash engine.KeyHash) {
+func (t *topicSpec) setPartitioner(f func(k, v any, n int) int, given any, hash graph.KeyHash) {
 	t.partition, t.partitionFunc, t.placeKey, t.byKey, t.hash = nil, nil, nil, nil, hash
 	if f != nil {
 		t.partition, t.partitionFunc = &f, given
@@ -135,8 +136,8 @@ func partitioning[K comparable, V any](f func(k K, v V, n int) int) func(k, v an
 //
 //go:noinline
 func (t Topic[K, V]) PartitionedByKey(f func(k K, n int) int) Topic[K, V] {
-	if setPartitioner(&t, nil, engine.Java); f != nil {
-		setPartitioner(&t, func(k K, _ V, n int) int { return f(k, n) }, engine.Java)
+	if setPartitioner(&t, nil, graph.Java); f != nil {
+		setPartitioner(&t, func(k K, _ V, n int) int { return f(k, n) }, graph.Java)
 		t.spec.byKey, t.spec.placeKey = f, func(k any, n int) int { return f(*k.(*K), n) }
 	}
 	return t
@@ -165,8 +166,8 @@ func (t *topicSpec) partitionOf() func(k, v any, n int) int {
 }
 
 // forTools describes the records of the topic.
-func (t *topicSpec) forTools() *engine.Serdes {
-	return &engine.Serdes{Key: t.key.typ.PointerTo(t.key.s), Value: t.value.typ.PointerTo(t.value.s),
+func (t *topicSpec) forTools() *graph.Serdes {
+	return &graph.Serdes{Key: t.key.typ.PointerTo(t.key.s), Value: t.value.typ.PointerTo(t.value.s),
 		Partition: t.partitionFunc, Hash: t.hash}
 }
 

@@ -3,7 +3,7 @@ package topology
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Topics are the names of the topics that an application uses, each list sorted.
@@ -21,7 +21,7 @@ type Topics struct {
 // them for permissions, or to create topics; see also kolk.CreateTopics. Topics that only the
 // configuration of the application names are missing.
 func (t *Topology) Topics(application string) Topics {
-	g := engine.GraphOf(t)
+	g := graph.GraphOf(t)
 	var out Topics
 	out.Inputs, out.Outputs = g.UserTopics()
 	for _, s := range g.Subs {
@@ -32,12 +32,12 @@ func (t *Topology) Topics(application string) Topics {
 		}
 		for _, d := range s.Stores {
 			if d.Source == "" {
-				out.Internal = append(out.Internal, engine.Changelog(application, d))
+				out.Internal = append(out.Internal, graph.Changelog(application, d))
 			}
 		}
 	}
 	if g.HasShapes() {
-		out.Internal = append(out.Internal, engine.ShapesTopic(application))
+		out.Internal = append(out.Internal, graph.ShapesTopic(application))
 	}
 	for _, names := range []*[]string{&out.Inputs, &out.Outputs, &out.Internal} {
 		slices.Sort(*names)

@@ -7,17 +7,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Topology is a checked graph, which cannot change. It is safe for concurrent use.
 type Topology struct {
-	graph
+	built
 	subTopologies []subTopology
 	version       int
 }
 
-type graph = engine.GraphField
+type built = graph.GraphField
 
 // Fingerprint returns 64 hexadecimal digits that identify everything that must not change while
 // state exists: the names, kinds, versions and serdes of stores, and the repartition topics with
@@ -27,7 +28,7 @@ func (t *Topology) Fingerprint() string {
 	var lines []string
 	for _, p := range t.subTopologies {
 		for _, d := range p.stores {
-			lines = append(lines, fmt.Sprintf("store %s %s source=%s", d.Full(), engine.StoreFormat(d), d.Source))
+			lines = append(lines, fmt.Sprintf("store %s %s source=%s", d.Full(), meta.StoreFormat(d), d.Source))
 		}
 		for _, n := range p.nodes {
 			if n.kind == source && n.topic.Repartition {

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -192,7 +192,7 @@ func TestNestedJoinsAreNaive(t *testing.T) {
 // or deleted, the joins hold what a batch over the last rows holds.
 func TestJoinsAreNaiveAfterFunctionsFailed(t *testing.T) {
 	checkEachJoin(t, []string{"filter", "map", "wait"}, func(t *testing.T, rt *rapid.T, top *topology.Topology, v view) {
-		w := start(t, top, func(w *world) { w.env.OnProcess = engine.Policy{Kind: engine.Skip} })
+		w := start(t, top, func(w *world) { w.env.OnProcess = graph.Policy{Kind: graph.Skip} })
 		left, right := make(textRows), make(textRows)
 		at := 0
 		send := func(topic, key string, values ...string) {

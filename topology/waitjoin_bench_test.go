@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
 // joiningPipe has the row for its records. An earlier record of another key has found none.
 func joiningPipe(tb testing.TB, waits bool) *pipe {
-	p := newPipe(tb, engine.Policy{}, func(b *topology.Builder) {
+	p := newPipe(tb, graph.Policy{}, func(b *topology.Builder) {
 		s, t := b.Stream(numbers), b.Table("t", sums, store.FiniteKeys(1000))
 		if add := func(v, row int64) int64 { return v + row }; waits {
 			s.JoinTableWithin("early", t, time.Hour, add)

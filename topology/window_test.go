@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -234,7 +236,7 @@ func TestFinalsAfterJava(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			w.tasks[0].Start(0, 0, 0, engine.Meta{PartitionTime: 40, Clocks: map[string]int64{"counts": 25}})
+			w.tasks[0].Start(0, 0, 0, meta.Meta{PartitionTime: 40, Clocks: map[string]int64{"counts": 25}})
 			w.send("words", "k=a@8", "k=b@12")
 			w.dropped("counts late", "counts late")
 			w.send("words", "k=c@26")
@@ -264,7 +266,7 @@ func TestLateAfterJava(t *testing.T) {
 			if err := w.tasks[0].Restore(0, row, []byte{0, 0, 0, 0, 0, 0, 0, 1}, 45); err != nil {
 				t.Fatal(err)
 			}
-			w.tasks[0].Start(0, 0, 0, engine.Meta{PartitionTime: 45, Foreign: true})
+			w.tasks[0].Start(0, 0, 0, meta.Meta{PartitionTime: 45, Foreign: true})
 			w.send("words", "k=a@30")
 			w.dropped("counts late")
 		})
@@ -420,4 +422,4 @@ func TestGraces(t *testing.T) {
 	w.late(2)
 }
 
-func ownerOf(key string, n int32) int32 { return engine.Partition([]byte(key), n) }
+func ownerOf(key string, n int32) int32 { return graph.Partition([]byte(key), n) }

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -61,7 +62,7 @@ func windowTableOf[K comparable, V any](
 		if t.kept.final == nil {
 			o := gather(at.b, []NodeOption(nil))
 			t.kept.final = add[window.Key[K], V](at.b, at.b.number("KTABLE-TOSTREAM-", o), o, at.node)
-			t.kept.final.run.Earliest, t.kept.final.run.Operator = rows.spans.earliest, engine.FinalOperator
+			t.kept.final.run.Earliest, t.kept.final.run.Operator = rows.spans.earliest, graph.FinalOperator
 			t.kept.final.formats, t.kept.final.partOf = at.formats, at.node
 			rows.final = true
 		}
@@ -82,7 +83,7 @@ func derived[K comparable, V, V2 any](
 // from.
 func results[K comparable, V, V2, F any](
 	from *windowTable[K, V], to *windowTable[K, V2], prefix string, f F,
-	build func(*engine.Task, *engine.Node, F, engine.Receive[window.Key[K], V2]) engine.Receive[window.Key[K], V],
+	build func(*engine.Context, *graph.Node, F, engine.Receive[window.Key[K], V2]) engine.Receive[window.Key[K], V],
 ) {
 	if from.result == nil {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -157,7 +157,7 @@ func TestWindowKeysInput(t *testing.T) {
 	}
 	for _, topic := range []string{"counted", "summed"} {
 		for _, r := range d.Records(topic) {
-			if want := engine.Partition(r.Key[:len(r.Key)-8], partitions); r.Partition != want {
+			if want := graph.Partition(r.Key[:len(r.Key)-8], partitions); r.Partition != want {
 				t.Errorf("%s: key %q is in partition %d, want %d", topic, r.Key, r.Partition, want)
 			}
 		}

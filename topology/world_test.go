@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/kolkstreams/kolk/topology"
@@ -23,7 +25,7 @@ const null = "∅"
 // sets another one.
 type world struct {
 	t          *testing.T
-	graph      *engine.Graph
+	graph      *graph.Graph
 	env        engine.Env
 	tasks      []*engine.Task
 	partition  int32
@@ -81,7 +83,7 @@ func run(t *testing.T, declare func(b *topology.Builder), change ...func(*world)
 // start is run for a topology that is already built.
 func start(t *testing.T, top *topology.Topology, change ...func(*world)) *world {
 	t.Helper()
-	w := &world{t: t, graph: engine.GraphOf(top), counts: map[string]int32{}, next: map[string]int64{}, sent: map[string][]emitted{},
+	w := &world{t: t, graph: graph.GraphOf(top), counts: map[string]int32{}, next: map[string]int64{}, sent: map[string][]emitted{},
 		changelogs: map[string][]emitted{}}
 	w.env = engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: w,
 		Partitions: func(topic string) int32 {
@@ -103,7 +105,7 @@ func start(t *testing.T, top *topology.Topology, change ...func(*world)) *world 
 			t.Fatal(err)
 		}
 		for i := range sub.Inputs {
-			task.Start(i, 0, 0, engine.Meta{PartitionTime: -1})
+			task.Start(i, 0, 0, meta.Meta{PartitionTime: -1})
 		}
 		if err := task.Begin(); err != nil {
 			t.Fatal(err)

@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Lag returns how many offsets the application has not committed yet. Some of the topics may be
@@ -32,7 +33,7 @@ func Lag(ctx context.Context, adm *kadm.Client, application string, topics []str
 		at := int64(0)
 		if c, ok := committed.Lookup(o.Topic, o.Partition); ok {
 			at = max(0, c.At)
-			m, _ := engine.DecodeMeta(exactlyonce.SplitMetadata(c.Metadata)) // other metadata owes nothing
+			m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(c.Metadata)) // other metadata owes nothing
 			if _, owes := m.Owed(); owes {
 				sum++
 			}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -97,7 +97,7 @@ func TestPlantedFaultsAreNamed(t *testing.T) {
 
 	row := func(key string, shift int32, value []byte) *kgo.Record {
 		return &kgo.Record{Topic: s.name + "-totals-changelog", Key: []byte(key), Value: value,
-			Partition: (engine.Partition([]byte(key), partitions) + shift) % partitions}
+			Partition: (graph.Partition([]byte(key), partitions) + shift) % partitions}
 	}
 	_, err := s.admin.DeleteTopic(t.Context(), s.Prefix+"hourly")
 	s.ok(err)

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -36,7 +38,7 @@ func open(top *topology.Topology, dir string, memory int64) (*task, error) {
 		return nil, err
 	}
 	t := &task{disk: disk}
-	t.Task, err = engine.Open(engine.GraphOf(top).Subs[0], 0, engine.Env{
+	t.Task, err = engine.Open(graph.GraphOf(top).Subs[0], 0, engine.Env{
 		App: "soak", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: nowhere{},
 		Partitions: func(string) int32 { return 1 },
 		Disk:       disk, Memory: memstore.New(), Budget: state.NewBudget(memory - memory/4), Wall: func() int64 { return 0 },
@@ -44,7 +46,7 @@ func open(top *topology.Topology, dir string, memory int64) (*task, error) {
 	if err != nil {
 		return nil, errors.Join(err, disk.Close(false))
 	}
-	t.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	t.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	if err := t.Begin(); err != nil {
 		return nil, errors.Join(err, disk.Close(false))
 	}

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // StateCheck is the result of CheckState.
 type StateCheck struct {
 	upgrade.Result
-	Moved map[exactlyonce.TopicPartition]engine.Gap // see Offsets.Accept
+	Moved map[exactlyonce.TopicPartition]meta.Gap // see Offsets.Accept
 }
 
 // CheckState finds state that does not fit the topology, and offsets that do not fit the state.
@@ -65,7 +65,7 @@ const lockClock = "/lock:"
 // Release 96d1b14 knows no locks. It refuses a store with an unknown format. And no task opens if
 // the clocks that it must commit again leave no room for its own metadata.
 func Lock(verb string, parts []uint32) string {
-	m, part := engine.Meta{PartitionTime: -1}, engine.Part{Format: engine.FormatHash("kind=locked"), Since: -1, Left: -1}
+	m, part := meta.Meta{PartitionTime: -1}, meta.Part{Format: meta.FormatHash("kind=locked"), Since: -1, Left: -1}
 	for i := range part.Clocks {
 		part.Clocks[i] = -1
 	}
@@ -77,14 +77,14 @@ func Lock(verb string, parts []uint32) string {
 		return m.Encode()
 	}
 	// Encode leaves fields out to make room, so the length cannot be computed.
-	return padded(sort.Search(engine.MaxMeta, func(n int) bool { return len(padded(n+1)) > engine.MaxMeta }))
+	return padded(sort.Search(meta.MaxMeta, func(n int) bool { return len(padded(n+1)) > meta.MaxMeta }))
 }
 
 // LocksInCommit is how many locks fit into one batch of __consumer_offsets.
 const LocksInCommit = 200
 
 // LockOf returns the verb that has locked an offset; empty if none has.
-func LockOf(m *engine.Meta) string {
+func LockOf(m *meta.Meta) string {
 	for name := range m.Clocks {
 		if verb, ok := strings.CutPrefix(name, lockClock); ok {
 			return verb
@@ -93,7 +93,7 @@ func LockOf(m *engine.Meta) string {
 	return ""
 }
 
-func lockError(m engine.Meta) error {
+func lockError(m meta.Meta) error {
 	if verb := LockOf(&m); verb != "" {
 		return fmt.Errorf("%w: `%s` has not finished, so the state is incomplete; if it was interrupted, run it again",
 			upgrade.ErrIncompatible, verb)

@@ -11,14 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // ErrUnreachable means that no broker answered at the start.
@@ -28,7 +29,7 @@ var ErrUnreachable = errors.New("kolk: no broker answers")
 type Config struct {
 	Application string
 	Process     string // the id of this process
-	Graph       *engine.Graph
+	Graph       *graph.Graph
 	Brokers     []string
 	Rack        string
 	Kafka       []kgo.Opt // further options of all clients
@@ -66,7 +67,7 @@ type Cluster struct {
 	repeats  repeats
 	contact  contact
 	blocked  atomic.Pointer[blockedInputs]
-	resolved atomic.Pointer[engine.Graph]
+	resolved atomic.Pointer[graph.Graph]
 }
 
 // connectWithin is how long the first answer of a broker may take.

@@ -8,22 +8,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/notice"
-	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 // counting counts words by value, behind a repartition topic.
-func counting(t *testing.T) *engine.Graph {
+func counting(t *testing.T) *graph.Graph {
 	t.Helper()
 	b := topology.New()
 	b.Stream(topology.NewTopic("words", serde.String(), serde.String())).
@@ -33,7 +34,7 @@ func counting(t *testing.T) *engine.Graph {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return engine.GraphOf(top)
+	return graph.GraphOf(top)
 }
 
 // open connects to a broker that has the topics of counting.
@@ -218,7 +219,7 @@ func TestTopicsThatAreReadDoNotGrow(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := config(t, fake.ListenAddrs())
-	cfg.Graph = engine.GraphOf(top)
+	cfg.Graph = graph.GraphOf(top)
 	c, err := Open(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

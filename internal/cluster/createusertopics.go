@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // CreateTopics creates the topics of the graph that do not exist yet. Then it checks all topics, as
@@ -53,7 +54,7 @@ func (c *Cluster) createUserTopics(ctx context.Context, partitions int32, deadLe
 			counts[name] = int32(n)
 		}
 	}
-	wanted := engine.FillPartitionCounts(c.Graph, c.Application, counts, partitions)
+	wanted := graph.FillPartitionCounts(c.Graph, c.Application, counts, partitions)
 	slices.Sort(names)
 	var faults []error
 	for _, name := range slices.Compact(names) {
@@ -92,5 +93,5 @@ func (c *Cluster) mustCompact(topic string) bool {
 			}
 		}
 	}
-	return slices.ContainsFunc(c.Graph.Globals, func(g *engine.GlobalTable) bool { return g.Topic == topic })
+	return slices.ContainsFunc(c.Graph.Globals, func(g *graph.GlobalTable) bool { return g.Topic == topic })
 }

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Ends are offsets by topic and partition.
@@ -17,7 +19,7 @@ type Ends map[string]map[int32]int64
 // Ends returns the ends of inputs: of the user's topics the last stable offsets. Internal and
 // linked topics end at their high watermarks, because transactions of kolk end soon, and their
 // offsets may be committed before their markers are written.
-func (c *Cluster) Ends(ctx context.Context, inputs []*engine.Input) (Ends, error) {
+func (c *Cluster) Ends(ctx context.Context, inputs []*graph.Input) (Ends, error) {
 	var users, internal []string
 	for _, i := range inputs {
 		if i.HasUpstream() {
@@ -74,21 +76,21 @@ func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, erro
 // processed by the sub-topologies before another one. Each sub-topology is asked for once.
 type UpstreamCheck struct {
 	c       *Cluster
-	graph   *engine.Graph
-	visited map[*engine.Sub]bool // asked for, or being asked for
-	done    map[*engine.Sub]bool
+	graph   *graph.Graph
+	visited map[*graph.Sub]bool // asked for, or being asked for
+	done    map[*graph.Sub]bool
 }
 
 // NewUpstreamCheck begins a check.
 func (c *Cluster) NewUpstreamCheck() *UpstreamCheck {
-	return &UpstreamCheck{c: c, graph: c.Resolved(), visited: make(map[*engine.Sub]bool),
-		done: make(map[*engine.Sub]bool)}
+	return &UpstreamCheck{c: c, graph: c.Resolved(), visited: make(map[*graph.Sub]bool),
+		done: make(map[*graph.Sub]bool)}
 }
 
 // IsDone reports whether everything that was in the inputs of all sub-topologies before s has
 // reached the inputs of s. The order matters: first the end of a topic, then the offsets that its
 // readers have committed, and then the same for the topics that they write.
-func (a *UpstreamCheck) IsDone(ctx context.Context, s *engine.Sub) (bool, error) {
+func (a *UpstreamCheck) IsDone(ctx context.Context, s *graph.Sub) (bool, error) {
 	for _, writer := range a.writers(s) {
 		if !a.visited[writer] {
 			a.visited[writer] = true
@@ -111,7 +113,7 @@ func (a *UpstreamCheck) IsDone(ctx context.Context, s *engine.Sub) (bool, error)
 }
 
 // writers returns the sub-topologies that write inputs of s.
-func (a *UpstreamCheck) writers(s *engine.Sub) (out []*engine.Sub) {
+func (a *UpstreamCheck) writers(s *graph.Sub) (out []*graph.Sub) {
 	for _, w := range a.graph.Subs {
 		for _, o := range w.Outputs {
 			if slices.ContainsFunc(s.Inputs, o.Feeds) && !slices.Contains(out, w) {
@@ -124,7 +126,7 @@ func (a *UpstreamCheck) writers(s *engine.Sub) (out []*engine.Sub) {
 
 // hasRead reports whether all tasks of a sub-topology have committed what is in their inputs now.
 // It gives them a commit interval for that.
-func (c *Cluster) hasRead(ctx context.Context, s *engine.Sub) (bool, error) {
+func (c *Cluster) hasRead(ctx context.Context, s *graph.Sub) (bool, error) {
 	ends, err := c.Ends(ctx, s.Inputs)
 	if err != nil {
 		return false, err
@@ -160,7 +162,7 @@ func (c *Cluster) isBehind(ctx context.Context, ends Ends, committed kadm.Offset
 			case ok && o.Err != nil:
 				return false, fmt.Errorf("read the committed offset of %s/%d: %w", topic, p, o.Err)
 			case ok && o.At >= 0:
-				m, _ := engine.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no steps
+				m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no steps
 				_, owes := m.Owed()
 				if _, isUnfinished := m.Unfinished(); o.At < end || isUnfinished || owes {
 					return true, nil

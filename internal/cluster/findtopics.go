@@ -11,12 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/notice"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // findTopics looks up the user's topics, creates the internal topics that are missing, and checks
@@ -27,7 +28,7 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 	if err := t.findUserTopics(ctx, c.Graph); err != nil {
 		return nil, err
 	}
-	counts, misfits := engine.PartitionCounts(c.Graph, c.Application, t.counts)
+	counts, misfits := graph.PartitionCounts(c.Graph, c.Application, t.counts)
 	var faults []error
 	for _, m := range misfits {
 		faults = append(faults, &changelog.TopicError{Topic: m.Topic, Problem: m.Problem, Remedy: m.Remedy})
@@ -75,7 +76,7 @@ func (c *Cluster) internalTopics(counts map[string]int32) (specs []changelog.Spe
 		}
 		for _, d := range s.Stores {
 			if d.Source == "" {
-				name := engine.LogTopic(c.Application, d)
+				name := graph.LogTopic(c.Application, d)
 				stores[name] = d
 				add(changelog.Spec{Name: name, Kind: KindOf(d), Retention: time.Duration(d.Retention) * time.Millisecond,
 					Partitions: s.Tasks(c.Application, counts), Overrides: d.Config, For: d.Name})
@@ -100,7 +101,7 @@ func KindOf(d *state.Decl) changelog.Kind {
 
 // findUserTopics looks up the topics that the user owns. Topics that are read or written must
 // exist.
-func (t *Topics) findUserTopics(ctx context.Context, g *engine.Graph) error {
+func (t *Topics) findUserTopics(ctx context.Context, g *graph.Graph) error {
 	uses := make(map[string]string)
 	var names []string
 	add := func(name, use string) {
@@ -184,7 +185,7 @@ const alterToCompact = "kafka-configs.sh --bootstrap-server BROKER:9092 --alter 
 
 // checkSources checks the user's topics that tables are restored from. Where a topic deletes
 // records, rows would be lost.
-func (t *Topics) checkSources(ctx context.Context, g *engine.Graph) error {
+func (t *Topics) checkSources(ctx context.Context, g *graph.Graph) error {
 	var names []string
 	stores := make(map[string]string)
 	for _, s := range g.Subs {

@@ -7,9 +7,10 @@ import (
 	"math"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 type followerKey struct{}
@@ -42,7 +43,7 @@ func (c *Cluster) Commits(ctx context.Context) (out Commits) {
 	var topics []string
 	for _, s := range c.Graph.Subs {
 		for _, d := range s.Stores {
-			topics = append(topics, engine.LogTopic(c.Application, d))
+			topics = append(topics, graph.LogTopic(c.Application, d))
 			hasSource = hasSource || d.Source != ""
 		}
 	}
@@ -61,13 +62,13 @@ func (c *Cluster) Commits(ctx context.Context) (out Commits) {
 
 // Task returns the offsets, and the ends of a task's changelogs by store. Partitions of other tasks
 // may lack a leader.
-func (c Commits) Task(s *engine.Sub, partition int32) (*Offsets, []int64, error) {
+func (c Commits) Task(s *graph.Sub, partition int32) (*Offsets, []int64, error) {
 	if c.offsets == nil {
 		return nil, nil, c.err
 	}
 	var ends []int64
 	for _, d := range s.Stores {
-		topic := engine.LogTopic(c.offsets.c.Application, d)
+		topic := graph.LogTopic(c.offsets.c.Application, d)
 		end, err := listedOffset(c.ends, c.err, topic, partition)
 		if err != nil {
 			return nil, nil, fmt.Errorf("look up the end of %s/%d: %w", topic, partition, err)
@@ -80,9 +81,9 @@ func (c Commits) Task(s *engine.Sub, partition int32) (*Offsets, []int64, error)
 
 // Marks returns, by store, an offset below which the changelog has every commit that had ended when
 // Cluster.Commits was called. It is math.MaxInt64 if none is known. Task must have succeeded.
-func (c Commits) Marks(s *engine.Sub, partition int32) (marks []int64) {
+func (c Commits) Marks(s *graph.Sub, partition int32) (marks []int64) {
 	for _, d := range s.Stores {
-		mark, err := listedOffset(c.written, nil, engine.LogTopic(c.offsets.c.Application, d), partition)
+		mark, err := listedOffset(c.written, nil, graph.LogTopic(c.offsets.c.Application, d), partition)
 		if d.Source != "" && c.stable != nil {
 			o, _ := c.stable.Lookup(d.Source, partition)
 			mark, err = max(0, c.offsets.At(d.Source, partition).Next), o.Err

@@ -7,13 +7,15 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Resolved returns the graph with the topics that its patterns read now.
-func (c *Cluster) Resolved() *engine.Graph {
+func (c *Cluster) Resolved() *graph.Graph {
 	if g := c.resolved.Load(); g != nil {
 		return g
 	}
@@ -21,7 +23,7 @@ func (c *Cluster) Resolved() *engine.Graph {
 }
 
 // Resolve sets the topics that patterns read. One goroutine at a time may call it.
-func (c *Cluster) Resolve(matches []engine.Match) {
+func (c *Cluster) Resolve(matches []graph.Match) {
 	t := c.Topics
 	t.mu.Lock()
 	for _, m := range matches {
@@ -65,7 +67,7 @@ func (c *Cluster) Find(ctx context.Context, names []string) (out []Found, err er
 }
 
 // Confirm returns an error for which IsGone holds unless all matches of s still have their ids.
-func (c *Cluster) Confirm(ctx context.Context, s *engine.Sub) error {
+func (c *Cluster) Confirm(ctx context.Context, s *graph.Sub) error {
 	ids := make(map[string][16]byte)
 	for _, in := range s.Inputs {
 		if in.IsMatch() {
@@ -95,6 +97,6 @@ func (c *Cluster) CommittedTopics(ctx context.Context) ([]string, error) {
 
 // mayLackOffsets reports whether it is no sign of harm if an input of s has no committed offsets. A
 // match may be new. So may an anchor, as long as the offsets of its matches are there.
-func (o *Offsets) mayLackOffsets(s *engine.Sub, in *engine.Input) bool {
-	return in.IsMatch() || slices.ContainsFunc(o.ofMatches(s, in), func(c engine.Committed) bool { return c.Known })
+func (o *Offsets) mayLackOffsets(s *graph.Sub, in *graph.Input) bool {
+	return in.IsMatch() || slices.ContainsFunc(o.ofMatches(s, in), func(c meta.Committed) bool { return c.Known })
 }

@@ -9,12 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // Offsets and state belong together. kolk marks every offset that it commits in the metadata of the
@@ -24,7 +26,7 @@ import (
 
 // suspect is an input whose offsets are not as kolk left them.
 type suspect struct {
-	sub        *engine.Sub
+	sub        *graph.Sub
 	topic      string
 	partitions []int32
 	why        string
@@ -107,16 +109,16 @@ func (o *Offsets) Moved(ctx context.Context) (fault, err error) {
 // topics downstream of them are right only from now on: see upgrade.Result.
 func (o *Offsets) Accept(
 	ctx context.Context, since map[string]int64,
-) (map[exactlyonce.TopicPartition]engine.Gap, error) {
+) (map[exactlyonce.TopicPartition]meta.Gap, error) {
 	all, err := o.moved(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := make(map[exactlyonce.TopicPartition]engine.Gap)
+	out := make(map[exactlyonce.TopicPartition]meta.Gap)
 	for _, s := range all {
-		gap := engine.GapMoved
+		gap := meta.GapMoved
 		if s.isAbsent {
-			gap = engine.GapAbsent
+			gap = meta.GapAbsent
 		}
 		for _, p := range s.partitions {
 			out[exactlyonce.TopicPartition{Topic: s.topic, Partition: p}] = gap
@@ -164,7 +166,7 @@ func (o *Offsets) downstreamState(ctx context.Context, s suspect) (string, error
 	}
 	for _, reached := range all {
 		sub := reached.sub
-		if s.onlyTask && sub != s.sub || s.isAbsent && o.read[sub] != nil && !o.read[sub][engine.NameHash(reached.by)] {
+		if s.onlyTask && sub != s.sub || s.isAbsent && o.read[sub] != nil && !o.read[sub][meta.NameHash(reached.by)] {
 			continue
 		}
 		for _, d := range sub.Stores {
@@ -175,7 +177,7 @@ func (o *Offsets) downstreamState(ctx context.Context, s suspect) (string, error
 			if s.onlyTask {
 				only = s.partitions
 			}
-			found, err := o.hasRecord(ctx, engine.LogTopic(o.c.Application, d), only)
+			found, err := o.hasRecord(ctx, graph.LogTopic(o.c.Application, d), only)
 			if err != nil {
 				return "", err
 			}
@@ -196,19 +198,19 @@ func (o *Offsets) downstreamState(ctx context.Context, s suspect) (string, error
 }
 
 // hasFormerInput reports whether the store has state from an input that no longer feeds the store.
-func (o *Offsets) hasFormerInput(ctx context.Context, s *engine.Sub, d *state.Decl) (found bool, err error) {
+func (o *Offsets) hasFormerInput(ctx context.Context, s *graph.Sub, d *state.Decl) (found bool, err error) {
 	got, err := o.c.groupOffsets(ctx)
 	got.Each(func(r kadm.OffsetResponse) {
-		reads := slices.ContainsFunc(s.Inputs, func(i *engine.Input) bool { return i.Full(o.c.Application) == r.Topic })
+		reads := slices.ContainsFunc(s.Inputs, func(i *graph.Input) bool { return i.Full(o.c.Application) == r.Topic })
 		c := committedOf(exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)})
-		found = found || !reads && c.Meta.Part(engine.NameHash(d.Full())) != nil
+		found = found || !reads && c.Meta.Part(meta.NameHash(d.Full())) != nil
 	})
 	return found, err
 }
 
 // reachedSub is a sub-topology with the first topic that leads to it.
 type reachedSub struct {
-	sub *engine.Sub
+	sub *graph.Sub
 	by  string
 }
 
@@ -217,11 +219,11 @@ type reachedSub struct {
 // sub-topology may have state long before another one that feeds it has read a record.
 func (o *Offsets) downstream(ctx context.Context, s suspect) ([]reachedSub, error) {
 	out := []reachedSub{{s.sub, s.topic}}
-	visited := map[*engine.Sub]bool{s.sub: true}
+	visited := map[*graph.Sub]bool{s.sub: true}
 	for i := 0; i < len(out); i++ {
 		for _, output := range out[i].sub.Outputs {
 			for _, next := range o.c.Resolved().Subs {
-				reads := slices.ContainsFunc(next.Inputs, func(n *engine.Input) bool {
+				reads := slices.ContainsFunc(next.Inputs, func(n *graph.Input) bool {
 					return output.Repartition && n.Topic == output.Topic
 				})
 				if !reads || visited[next] {
@@ -254,7 +256,7 @@ func (o *Offsets) internalEnds(ctx context.Context) (_ *logEnds, err error) {
 	for _, s := range o.c.Resolved().Subs {
 		for _, d := range s.Stores {
 			if d.Source == "" {
-				names = append(names, engine.LogTopic(o.c.Application, d))
+				names = append(names, graph.LogTopic(o.c.Application, d))
 			}
 		}
 		for _, out := range s.Outputs {

@@ -7,21 +7,23 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Offsets are the committed offsets of inputs, with their metadata.
 type Offsets struct {
 	c  *Cluster
-	by map[exactlyonce.TopicPartition]engine.Committed
+	by map[exactlyonce.TopicPartition]meta.Committed
 	// read has the inputs that each sub-topology has read before, by NameHash. A sub-topology is
 	// missing if that is not known.
-	read   map[*engine.Sub]map[uint32]bool
+	read   map[*graph.Sub]map[uint32]bool
 	ends   *logEnds
 	unread []upgrade.Unread // the result of Unread; nil before the first call
 }
@@ -67,7 +69,7 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 
 // newOffsets decodes committed offsets. It fails if only a later release can read one of them.
 func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset) (*Offsets, error) {
-	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]engine.Committed, len(offsets))}
+	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]meta.Committed, len(offsets))}
 	for tp, c := range offsets {
 		if o.by[tp] = committedOf(c); o.by[tp].Known {
 			if err := lockError(o.by[tp].Meta); err != nil && !o.c.IsReadOnly {
@@ -78,7 +80,7 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 			}
 			continue
 		}
-		if _, err := engine.DecodeMeta(c.Metadata); errors.Is(err, engine.ErrNewer) {
+		if _, err := meta.DecodeMeta(c.Metadata); errors.Is(err, meta.ErrNewer) {
 			return nil, fmt.Errorf("%w: the committed offset of %s/%d was %w", upgrade.ErrIncompatible, tp.Topic,
 				tp.Partition, err)
 		}
@@ -88,7 +90,7 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 
 // findRead fills read.
 func (o *Offsets) findRead() {
-	o.read = make(map[*engine.Sub]map[uint32]bool)
+	o.read = make(map[*graph.Sub]map[uint32]bool)
 	for _, s := range o.c.Resolved().Subs {
 		for partition := range o.c.Topics.Tasks(s) {
 			for _, c := range o.Task(s, partition) {
@@ -107,9 +109,9 @@ func (o *Offsets) findRead() {
 }
 
 // committedOf decodes the metadata of a committed offset.
-func committedOf(c exactlyonce.CommittedOffset) engine.Committed {
-	out := engine.Committed{Next: c.Offset, LeaderEpoch: c.LeaderEpoch, Meta: engine.Meta{PartitionTime: -1}}
-	if m, err := engine.DecodeMeta(c.Metadata); err == nil && c.Offset >= 0 {
+func committedOf(c exactlyonce.CommittedOffset) meta.Committed {
+	out := meta.Committed{Next: c.Offset, LeaderEpoch: c.LeaderEpoch, Meta: meta.Meta{PartitionTime: -1}}
+	if m, err := meta.DecodeMeta(c.Metadata); err == nil && c.Offset >= 0 {
 		out.Known, out.Meta = true, m
 	}
 	return out
@@ -128,16 +130,16 @@ func (c *Cluster) groupOffsets(ctx context.Context) (got kadm.OffsetResponses, e
 }
 
 // At returns what is committed for a partition of an input.
-func (o *Offsets) At(topic string, partition int32) engine.Committed {
+func (o *Offsets) At(topic string, partition int32) meta.Committed {
 	if c, ok := o.by[exactlyonce.TopicPartition{Topic: topic, Partition: partition}]; ok {
 		return c
 	}
-	return engine.Committed{Next: -1, LeaderEpoch: -1}
+	return meta.Committed{Next: -1, LeaderEpoch: -1}
 }
 
 // Task implements upgrade.Past.
-func (o *Offsets) Task(s *engine.Sub, partition int32) []engine.Committed {
-	out := make([]engine.Committed, len(s.Inputs))
+func (o *Offsets) Task(s *graph.Sub, partition int32) []meta.Committed {
+	out := make([]meta.Committed, len(s.Inputs))
 	for i, input := range s.Inputs {
 		out[i] = o.At(input.Full(o.c.Application), partition)
 		out[i].Meta = out[i].Meta.ForInput(s, input)
@@ -146,7 +148,7 @@ func (o *Offsets) Task(s *engine.Sub, partition int32) []engine.Committed {
 }
 
 // All implements upgrade.Past.
-func (o *Offsets) All(ctx context.Context) (out []engine.Committed, err error) {
+func (o *Offsets) All(ctx context.Context) (out []meta.Committed, err error) {
 	got, err := o.c.groupOffsets(ctx)
 	got.Each(func(r kadm.OffsetResponse) {
 		out = append(out, committedOf(exactlyonce.CommittedOffset{Offset: r.At,
@@ -156,11 +158,11 @@ func (o *Offsets) All(ctx context.Context) (out []engine.Committed, err error) {
 }
 
 // Parts implements upgrade.Past.
-func (o *Offsets) Parts(ctx context.Context, s *engine.Sub, partition int32, asked func(name uint32) bool) (
-	out []engine.Part, err error) {
-	find := func(r kadm.OffsetResponse) []engine.Part {
+func (o *Offsets) Parts(ctx context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) (
+	out []meta.Part, err error) {
+	find := func(r kadm.OffsetResponse) []meta.Part {
 		c := committedOf(exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)})
-		return slices.DeleteFunc(c.Meta.Parts, func(p engine.Part) bool { return !asked(p.Name) })
+		return slices.DeleteFunc(c.Meta.Parts, func(p meta.Part) bool { return !asked(p.Name) })
 	}
 	got, err := o.c.groupOffsets(ctx)
 	for _, in := range s.Inputs {
@@ -197,16 +199,16 @@ func (o *Offsets) Parts(ctx context.Context, s *engine.Sub, partition int32, ask
 
 // Log implements upgrade.Past.
 func (o *Offsets) Log(d *state.Decl) uint16 {
-	return engine.LogHash(o.c.Topics.ID(engine.LogTopic(o.c.Application, d)))
+	return meta.LogHash(o.c.Topics.ID(graph.LogTopic(o.c.Application, d)))
 }
 
 // HasRecord implements upgrade.Past.
 func (o *Offsets) HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error) {
-	return o.hasRecord(ctx, engine.LogTopic(o.c.Application, d), []int32{partition})
+	return o.hasRecord(ctx, graph.LogTopic(o.c.Application, d), []int32{partition})
 }
 
 // Used implements upgrade.Past.
-func (o *Offsets) Used(ctx context.Context, out *engine.Output) (bool, error) {
+func (o *Offsets) Used(ctx context.Context, out *graph.Output) (bool, error) {
 	return o.wasUsed(ctx, out.Full(o.c.Application))
 }
 

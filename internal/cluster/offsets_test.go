@@ -4,9 +4,11 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // The offset before an open transaction has clocks of before, and the store has its latest rows.
@@ -16,9 +18,9 @@ func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 	var offsets kadm.Offsets
 	for topic, names := range map[string][]uint32{"words": {1, asked}, "totals": {2}} {
 		for partition := range int32(2) {
-			m := engine.Meta{PartitionTime: -1}
+			m := meta.Meta{PartitionTime: -1}
 			for _, name := range names {
-				m.Parts = append(m.Parts, engine.Part{Name: name, Log: uint16(partition), Since: -1, Left: -1})
+				m.Parts = append(m.Parts, meta.Part{Name: name, Log: uint16(partition), Since: -1, Left: -1})
 			}
 			offsets.Add(kadm.Offset{Topic: topic, Partition: partition, At: 0, LeaderEpoch: -1, Metadata: m.Encode()})
 		}
@@ -30,8 +32,8 @@ func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	read := func(partition int32) ([]engine.Part, error) {
-		return o.Parts(t.Context(), new(engine.Sub), partition, func(name uint32) bool { return name == asked })
+	read := func(partition int32) ([]meta.Part, error) {
+		return o.Parts(t.Context(), new(graph.Sub), partition, func(name uint32) bool { return name == asked })
 	}
 	end := commitInTransaction(t, c, "words", fake.TopicInfo("words").TopicID)
 	if got, err := read(0); !errors.Is(err, kerr.UnstableOffsetCommit) || !IsTemporary(err) {

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -26,24 +26,24 @@ func (c *Cluster) CompareShapes(ctx context.Context) error {
 		}
 		return upgrade.CompareShapes(ctx, c.Graph, c.Application, c.Topics.Counts(),
 			func(d *state.Decl, partition int32) upgrade.ShapeLog {
-				return shapeLog{c: c, topic: engine.LogTopic(c.Application, d), partition: partition}
+				return shapeLog{c: c, topic: graph.LogTopic(c.Application, d), partition: partition}
 			})
 	})
 }
 
 // OpenShapes compares and records the JSON types of a task's stores. The offsets of the task's
 // inputs must be stable. onDisk has the formats of the local stores, by full name.
-func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32, onDisk map[string]string) error {
+func (c *Cluster) OpenShapes(ctx context.Context, s *graph.Sub, partition int32, onDisk map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin) // so that the caller can say what it waits for
 	defer cancel()
-	hasShapes := c.Topics.shapes != nil && slices.ContainsFunc(s.Stores, engine.HasShape)
+	hasShapes := c.Topics.shapes != nil && slices.ContainsFunc(s.Stores, graph.HasShape)
 	if hasShapes {
 		if err := c.Topics.shapes.refresh(ctx); err != nil {
 			return err
 		}
 	}
 	for _, d := range s.Stores {
-		log := shapeLog{c: c, topic: engine.LogTopic(c.Application, d), partition: partition, isOwner: true}
+		log := shapeLog{c: c, topic: graph.LogTopic(c.Application, d), partition: partition, isOwner: true}
 		if err := log.compareFormat(ctx, d, onDisk[d.Full()]); err != nil {
 			return err
 		}
@@ -68,8 +68,8 @@ func (c *Cluster) OpenShapes(ctx context.Context, s *engine.Sub, partition int32
 
 // StoredShapes returns the JSON types with which rows of a store were written. Where none are
 // recorded, it samples the rows, as a task does when it opens. Call it after CompareShapes.
-func (c *Cluster) StoredShapes(ctx context.Context, s *engine.Sub, d *state.Decl) (all []upgrade.Shape, err error) {
-	topic := engine.LogTopic(c.Application, d)
+func (c *Cluster) StoredShapes(ctx context.Context, s *graph.Sub, d *state.Decl) (all []upgrade.Shape, err error) {
+	topic := graph.LogTopic(c.Application, d)
 	if c.Topics.shapes == nil || c.Topics.IsMissing(topic) {
 		return nil, nil
 	}

@@ -10,13 +10,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/codec/shape"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/codec/shape"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // shapesTopic is the compacted topic with the JSON types of the stores, as far as it was read. If
@@ -51,7 +52,7 @@ func decodeShape(value []byte) (r shapeRecord, ok bool) {
 
 // openShapesTopic finds or creates the topic, and reads it.
 func (c *Cluster) openShapesTopic(ctx context.Context) (*shapesTopic, error) {
-	t := &shapesTopic{c: c, name: engine.ShapesTopic(c.Application), turn: make(chan struct{}, 1),
+	t := &shapesTopic{c: c, name: graph.ShapesTopic(c.Application), turn: make(chan struct{}, 1),
 		next: changelog.FromStart, shapes: make(map[string]map[string]shapeRecord)}
 	err := t.try(ctx, func(ctx context.Context) error {
 		found, err := c.ensure(ctx, []changelog.Spec{c.shapesSpec()})

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-// Specs returns the internal topics that a start creates. counts is from engine.PartitionCounts.
+// Specs returns the internal topics that a start creates. counts is from graph.PartitionCounts.
 func Specs(cfg Config, counts map[string]int32) []changelog.Spec {
 	specs, _ := (&Cluster{Config: cfg}).internalTopics(counts)
 	if cfg.Graph.HasShapes() {
@@ -15,7 +15,7 @@ func Specs(cfg Config, counts map[string]int32) []changelog.Spec {
 }
 
 func (c *Config) shapesSpec() changelog.Spec {
-	return changelog.Spec{Name: engine.ShapesTopic(c.Application), Kind: changelog.KeyValue, Partitions: 1,
+	return changelog.Spec{Name: graph.ShapesTopic(c.Application), Kind: changelog.KeyValue, Partitions: 1,
 		Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "the JSON types"}
 }
 

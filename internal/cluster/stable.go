@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -75,7 +75,7 @@ func (c *Cluster) fenceLast(ctx context.Context, unstable map[exactlyonce.TopicP
 	began time.Time) (fenced []string, err error) {
 	var faults []error
 	for _, offset := range unstable {
-		m, err := engine.DecodeMeta(offset.Metadata)
+		m, err := meta.DecodeMeta(offset.Metadata)
 		if id := m.TransactionalID; err != nil || id == "" || c.isOfMember(id) || c.fenced.since(id, began) {
 			continue
 		}

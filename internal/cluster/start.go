@@ -6,28 +6,30 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // FirstCount returns for how many partitions of a declared input of s its Start holds.
-func (c *Cluster) FirstCount(ctx context.Context, s *engine.Sub, in *engine.Input) (int32, error) {
+func (c *Cluster) FirstCount(ctx context.Context, s *graph.Sub, in *graph.Input) (int32, error) {
 	o, err := c.Offsets(ctx, false)
 	if err != nil {
 		return 0, err
 	}
 	topic := in.Full(c.Application)
-	return engine.FirstCount(c.Topics.Count(topic), o.ofTopic(topic), o.ofMatches(s, in)), nil
+	return meta.FirstCount(c.Topics.Count(topic), o.ofTopic(topic), o.ofMatches(s, in)), nil
 }
 
-func (o *Offsets) ofTopic(topic string) (out []engine.Committed) {
+func (o *Offsets) ofTopic(topic string) (out []meta.Committed) {
 	for p := range o.c.Topics.Count(topic) {
 		out = append(out, o.At(topic, p))
 	}
 	return out
 }
 
-func (o *Offsets) ofMatches(s *engine.Sub, anchor *engine.Input) (out []engine.Committed) {
+func (o *Offsets) ofMatches(s *graph.Sub, anchor *graph.Input) (out []meta.Committed) {
 	for _, in := range s.Inputs {
 		if in.Match.Anchor == anchor {
 			out = append(out, o.ofTopic(in.Name)...)
@@ -37,7 +39,7 @@ func (o *Offsets) ofMatches(s *engine.Sub, anchor *engine.Input) (out []engine.C
 }
 
 // Beginning returns the offset at which an input without a committed offset begins.
-func (c *Cluster) Beginning(ctx context.Context, topic string, p int32, at engine.Start) (int64, error) {
+func (c *Cluster) Beginning(ctx context.Context, topic string, p int32, at graph.Start) (int64, error) {
 	if at.Back > 0 {
 		at.At = time.Now().UnixMilli() - at.Back
 	}

@@ -13,12 +13,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
 )
 
 // Topics has what the brokers said about topics: partitions, ids and limits.
@@ -87,7 +88,7 @@ func (t *Topics) Count(topic string) int32 {
 }
 
 // Tasks returns the number of tasks of a sub-topology.
-func (t *Topics) Tasks(s *engine.Sub) int32 {
+func (t *Topics) Tasks(s *graph.Sub) int32 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return s.Tasks(t.app, t.counts)

@@ -8,9 +8,10 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // copiedSetting matches the settings that say which records a topic accepts and keeps.
@@ -20,7 +21,7 @@ var copiedSetting = regexp.MustCompile(
 // EnsureTrial creates the application's copy of a user's topic unless it exists, and returns its
 // number of partitions.
 func (c *Cluster) EnsureTrial(ctx context.Context, topic string) (n int32, err error) {
-	name := engine.TrialTopic(c.Application, topic)
+	name := graph.TrialTopic(c.Application, topic)
 	if n, err = c.Topics.ask(ctx, name); n == 0 && err == nil {
 		err = c.createLike(ctx, name, topic)
 	}

@@ -7,11 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // Unread implements upgrade.Past: it looks for records that are left in repartition topics which
@@ -65,7 +66,7 @@ func (o *Offsets) isFormerRepartition(topic string) bool {
 	if !strings.HasPrefix(topic, o.c.Application+"-") || !strings.HasSuffix(topic, "-repartition") {
 		return false
 	}
-	return !slices.ContainsFunc(o.c.Graph.Subs, func(s *engine.Sub) bool {
-		return slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(o.c.Application) == topic })
+	return !slices.ContainsFunc(o.c.Graph.Subs, func(s *graph.Sub) bool {
+		return slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.Full(o.c.Application) == topic })
 	})
 }

@@ -6,12 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // Only repartition topics that the topology does not read count, and only records after the
@@ -31,7 +32,7 @@ func TestUnreadRecordsOfFormerRepartitionTopicsAreFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meta := engine.Meta{PartitionTime: 7, Parts: []engine.Part{{Name: 5, Since: -1, Left: -1}}}
+	meta := meta.Meta{PartitionTime: 7, Parts: []meta.Part{{Name: 5, Since: -1, Left: -1}}}
 	for before, want := range []int{0, 1, 1} { // how many records before the end are not read
 		var offsets kadm.Offsets
 		ends.Each(func(o kadm.ListedOffset) {

@@ -1,8 +1,7 @@
 package engine
 
 import (
-	"cmp"
-	"slices"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // The rows of a Repartitioned table reach a task later than the records of a stream that is joined
@@ -55,19 +54,7 @@ func (t *Task) RowRound() *RowRound {
 }
 
 // Offsets returns the committed offsets and the ends of all partitions of some declared inputs.
-type Offsets func(...*Input) (committed, ends []int64)
-
-// Reading returns some declared inputs, and the matches of their patterns.
-func (g *Graph) Reading(declared []*Input) (out []*Input) {
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if slices.Contains(declared, cmp.Or(in.Match.Anchor, in)) {
-				out = append(out, in)
-			}
-		}
-	}
-	return out
-}
+type Offsets func(...*graph.Input) (committed, ends []int64)
 
 // AdvanceRound reports whether the offsets bring a round to step 4.
 func (t *Task) AdvanceRound(r *RowRound, offsets Offsets) bool {

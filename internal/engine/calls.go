@@ -3,6 +3,9 @@ package engine
 import (
 	"math"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // An operator that calls a service in the background takes a record now and sends its result later.
@@ -32,7 +35,7 @@ type Caller interface {
 
 // calling is what a task knows of calls, beside its callers.
 type calling struct {
-	lasting     map[*Node]any
+	lasting     map[*graph.Node]any
 	inputFrom   int64 // event time of the present record's input before this record
 	lag         int64 // by how much stream time has moved since the record whose result is being sent
 	awaitsCalls bool
@@ -41,35 +44,25 @@ type calling struct {
 // caller is a Caller that is registered with a task.
 type caller struct {
 	Caller
-	node       *Node
-	stateful   []*Node // downstream
+	node       *graph.Node
+	stateful   []*graph.Node // downstream
 	feedsState bool
 	rivals     []bool // by input: its records meet the results in state, without passing the node
 }
 
-// owedClock has one more than the event time from which on results are owed, as that may be -1.
-const owedClock = ":owed"
-
-// Owed reports whether results of records before the offset were not sent yet. Downstream tasks
-// must then take the input to be no further than the event time from.
-func (m *Meta) Owed() (from int64, is bool) {
-	at, is := m.Clocks[owedClock]
-	return at - 1, is
-}
-
 // AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep
 // the order of their records.
-func (t *Task) AddCaller(n *Node, c Caller) (feedsState bool) {
+func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
 	s := t.Sub
-	branch := s.downstream(n)
+	branch := s.Downstream(n)
 	delete(branch, n)
 	x := caller{Caller: c, node: n}
-	stateful := slices.DeleteFunc(slices.Clone(s.Nodes), func(m *Node) bool { return !branch[m] || !s.keepsState(m) })
+	stateful := slices.DeleteFunc(slices.Clone(s.Nodes), func(m *graph.Node) bool { return !branch[m] || !s.KeepsState(m) })
 	for _, in := range s.Inputs {
 		isRival := false
-		for other := range s.reachedBeside(in.Node, n) {
-			isRival = isRival || slices.ContainsFunc(stateful, func(m *Node) bool {
-				return m == other || m.dependsOn(other) || other.dependsOn(m)
+		for other := range s.ReachedBeside(in.Node, n) {
+			isRival = isRival || slices.ContainsFunc(stateful, func(m *graph.Node) bool {
+				return m == other || m.DependsOn(other) || other.DependsOn(m)
 			})
 		}
 		x.rivals = append(x.rivals, isRival)
@@ -79,27 +72,10 @@ func (t *Task) AddCaller(n *Node, c Caller) (feedsState bool) {
 	return x.feedsState
 }
 
-// keepsState reports whether a node uses state, or writes a topic behind which the graph may.
-func (s *Sub) keepsState(n *Node) bool {
-	return n.WrittenStore != "" || len(n.Lookups)+len(n.Stores) > 0 || n.Operator == ProcessorOperator ||
-		slices.ContainsFunc(s.Outputs, func(o *Output) bool { return o.Node == n && (o.Repartition || o.Linked) })
-}
-
-// reachedBeside returns the nodes that records of a source reach without passing a node.
-func (s *Sub) reachedBeside(source, n *Node) map[*Node]bool {
-	all := map[*Node]bool{source: true}
-	for _, x := range s.Nodes {
-		if x != n && slices.ContainsFunc(x.Parents, func(parent *Node) bool { return all[parent] }) {
-			all[x] = true
-		}
-	}
-	return all
-}
-
 // Lasting returns what create has returned for a node. Unlike operators, it outlives a Rollback.
-func (t *Task) Lasting(n *Node, create func() any) any {
+func (t *Context) Lasting(n *graph.Node, create func() any) any {
 	if t.lasting == nil {
-		t.lasting = make(map[*Node]any)
+		t.lasting = make(map[*graph.Node]any)
 	}
 	if t.lasting[n] == nil {
 		t.lasting[n] = create()
@@ -109,9 +85,9 @@ func (t *Task) Lasting(n *Node, create func() any) any {
 
 // OwedSince returns the event time at which downstream tasks must stay until the result of a record
 // is sent. r is nil for the records of the last commit.
-func (t *Task) OwedSince(r *Rec) int64 {
+func (t *Context) OwedSince(r *Rec) int64 {
 	if r == nil {
-		return max(*t.Clock(owedClock), 0) - 1
+		return max(*t.Clock(meta.OwedClock), 0) - 1
 	}
 	if r.Input < 0 {
 		return min(t.steps.from, r.Time)
@@ -122,19 +98,19 @@ func (t *Task) OwedSince(r *Rec) int64 {
 
 // BeginResult is called in Caller.GoOn before a result is sent as the record r. from is what
 // OwedSince has returned for it, and streamTime what TimeForTTL has.
-func (t *Task) BeginResult(r *Rec, from, streamTime int64) {
+func (t *Context) BeginResult(r *Rec, from, streamTime int64) {
 	t.lag = max(0, t.streamTime-streamTime)
-	t.beginStep(from)
+	t.task().beginStep(from)
 	t.doing.set(r)
 	t.hasUncommitted, t.inputFrom = true, from
 }
 
 // TimeForTTL returns the stream time by which entries count as expired.
-func (t *Task) TimeForTTL() int64 { return t.streamTime - t.lag }
+func (t *Context) TimeForTTL() int64 { return t.streamTime - t.lag }
 
 // Origin returns the input with this topic, or -1. isSkipped is set if Env.SkipRecords names the
 // record.
-func (t *Task) Origin(topic string, offset int64) (input int, isSkipped bool) {
+func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool) {
 	if input = slices.Index(t.inputs, topic); input < 0 {
 		return -1, false
 	}
@@ -180,7 +156,7 @@ func (t *Task) overtakesCalls(input int) bool {
 			return false
 		}
 		// Any result may set a timer that is due before the next one.
-		setsTimers := func(n *Node) bool { return t.HasSchedule(n, StreamClock) }
+		setsTimers := func(n *graph.Node) bool { return t.HasSchedule(n, StreamClock) }
 		return isDue || c.rivals[input] || at > t.streamTime && slices.ContainsFunc(c.stateful, setsTimers)
 	})
 	return t.awaitsCalls
@@ -195,7 +171,7 @@ func (t *Task) HasCalls() bool {
 func (t *Task) AwaitsCalls() bool { return t.awaitsCalls }
 
 // CallTroubles visits the operators whose calls do not end.
-func (t *Task) CallTroubles(visit func(n *Node, problem, remedy string)) {
+func (t *Task) CallTroubles(visit func(n *graph.Node, problem, remedy string)) {
 	for _, c := range t.callers {
 		if problem, remedy := c.Trouble(); problem != "" {
 			visit(c.node, problem, remedy)
@@ -205,15 +181,15 @@ func (t *Task) CallTroubles(visit func(n *Node, problem, remedy string)) {
 
 // saveCalls is the last thing before a commit. It also ends a hold that a former owner has left.
 func (t *Task) saveCalls() {
-	if t.callers == nil && t.clocks[owedClock] == nil {
+	if t.callers == nil && t.clocks[meta.OwedClock] == nil {
 		return
 	}
 	from := int64(math.MaxInt64)
 	for _, c := range t.callers {
-		t.SetNode(c.node)
+		t.context().SetNode(c.node)
 		from = min(from, c.Save())
 	}
-	if owed := t.Clock(owedClock); from == math.MaxInt64 {
+	if owed := t.context().Clock(meta.OwedClock); from == math.MaxInt64 {
 		*owed = -1
 	} else {
 		*owed = max(from, -1) + 1
@@ -223,6 +199,6 @@ func (t *Task) saveCalls() {
 // owesNothingMore reports whether the last commit holds downstream tasks back for records that the
 // task does not have, as after a restore to more partitions.
 func (t *Task) owesNothingMore() bool {
-	c := t.clocks[owedClock]
+	c := t.clocks[meta.OwedClock]
 	return c != nil && *c.at >= 0 && !t.HasCalls()
 }

@@ -3,7 +3,9 @@ package engine
 import (
 	"errors"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // HasUncommitted reports whether there is anything to commit. This is so if, since the last commit,
@@ -18,7 +20,7 @@ func (t *Task) Prepare() (err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
-	t.SetWeight(1)
+	t.context().SetWeight(1)
 	if t.retentionShortened {
 		t.runDue()
 	}
@@ -75,7 +77,7 @@ func (t *Task) FlushRound(round int, write func(d *state.Decl, key, value []byte
 			return write(d, k, v, at)
 		}); err != nil {
 			return false, &RecordError{Stage: "produce", Task: t.ID, Node: d.Name,
-				Topic: LogTopic(t.env.App, d), Partition: t.Partition, Offset: -1, Err: err}
+				Topic: graph.LogTopic(t.env.App, d), Partition: t.Partition, Offset: -1, Err: err}
 		}
 	}
 	return more, nil
@@ -111,7 +113,7 @@ func (t *Task) Observed(slot int) (at state.Times, ok bool, err error) {
 		at.Stream = at.Latest
 	}
 	if held := t.keeps[slot].Held; held != nil && *held >= 0 {
-		needed := saturate(*held, d.Retention+d.Beyond) - 1 // the last time at which this entry has not expired
+		needed := span.Add(*held, d.Retention+d.Beyond) - 1 // the last time at which this entry has not expired
 		at.Expiry, at.Stream = min(at.Expiry, needed), min(at.Stream, needed)
 	}
 	return at, at.Latest >= 0, nil

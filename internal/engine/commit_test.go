@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -17,29 +19,29 @@ import (
 func summing(w *world, r *engine.Rec, key, value string) {
 	sum := w.store.get(key) + value
 	w.store.put(key, sum)
-	c := w.Clock("sums")
+	c := w.context().Clock("sums")
 	*c = max(*c, r.Time)
 	w.Emit("out", -1, []byte(key), []byte(sum), *c, nil)
 }
 
 func TestCommit(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) { w.process = summing; w.env.TransactionalID = "tx" })
-	w.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	if w.HasUncommitted() {
 		t.Error("moved before the first record")
 	}
 	w.add(0, 0, "a=1@5", "b=2@9", "a=3@7")
 	w.run()
-	w.RequestCommit()
+	w.context().RequestCommit()
 	if !w.HasUncommitted() || !w.WantsCommit() {
 		t.Error("nothing to commit")
 	}
 	cut := w.Offsets()
-	m, err := engine.DecodeMeta(cut[0].Metadata)
+	m, err := meta.DecodeMeta(cut[0].Metadata)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(cut) != 1 || cut[0].Next != 3 || m.PartitionTime != 9 || m.Clocks["sums"] != 9 || m.Part(engine.NameHash("rows")) == nil || m.TransactionalID != "tx" {
+	if len(cut) != 1 || cut[0].Next != 3 || m.PartitionTime != 9 || m.Clocks["sums"] != 9 || m.Part(meta.NameHash("rows")) == nil || m.TransactionalID != "tx" {
 		t.Errorf("cut %+v: %+v", cut, m)
 	}
 	dirty, _, _ := w.UnwrittenBytes()
@@ -54,7 +56,7 @@ func TestCommit(t *testing.T) {
 // no record comes, and again after a failed transaction.
 func TestTaskCommitsBeforeItsFirstRecord(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) { w.process = summing })
-	w.Start(0, 7, 7, engine.Meta{PartitionTime: -1})
+	w.Start(0, 7, 7, meta.Meta{PartitionTime: -1})
 	w.CommitFirst()
 	if !w.HasUncommitted() {
 		t.Error("nothing to commit")
@@ -83,7 +85,7 @@ func TestTaskCommitsBeforeItsFirstRecord(t *testing.T) {
 // it, changes in a changelog would look like those of another version of the application.
 func TestFirstCommitHasNoChanges(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			task.OnBegin(func() error { w.store.put("begin", "1"); return nil })
 			task.BeforeCommit(func() { w.store.put("commit", "1") })
 			_, err := task.Every(10, engine.WallClock, w.operator(), func(int64) error { w.store.put("timer", "1"); return nil })
@@ -111,7 +113,7 @@ func TestFirstCommitHasNoChanges(t *testing.T) {
 
 func TestBeforeCommit(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			for _, name := range []string{"first", "second"} {
 				task.BeforeCommit(func() {
 					w.store.put(name, w.store.get("first"))
@@ -158,7 +160,7 @@ func TestRollback(t *testing.T) {
 
 		w := newWorld(t, 2, func(w *world) { w.process = summing })
 		for i := range texts {
-			w.Start(i, 0, int64(len(texts[i])), engine.Meta{PartitionTime: -1})
+			w.Start(i, 0, int64(len(texts[i])), meta.Meta{PartitionTime: -1})
 		}
 		var committed []string
 		rows := map[string]string{}
@@ -200,8 +202,8 @@ func TestRollback(t *testing.T) {
 				rt.Fatalf("row %s is %q, not %q", key, got, value)
 			}
 		}
-		if w.StreamTime() != straight.StreamTime() || *w.Clock("sums") != *straight.Clock("sums") {
-			rt.Fatalf("stream time %d, clock %d", w.StreamTime(), *w.Clock("sums"))
+		if w.StreamTime() != straight.StreamTime() || *w.context().Clock("sums") != *straight.context().Clock("sums") {
+			rt.Fatalf("stream time %d, clock %d", w.StreamTime(), *w.context().Clock("sums"))
 		}
 	})
 }
@@ -227,9 +229,9 @@ func TestRollbackAfterFailure(t *testing.T) {
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if w.Position(0) != 1 || w.StreamTime() != 5 || *w.Clock("sums") != 5 || w.store.get("a") != "1" ||
+	if w.Position(0) != 1 || w.StreamTime() != 5 || *w.context().Clock("sums") != 5 || w.store.get("a") != "1" ||
 		w.HasUncommitted() {
-		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Position(0), w.StreamTime(), *w.Clock("sums"), w.store.get("a"))
+		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Position(0), w.StreamTime(), *w.context().Clock("sums"), w.store.get("a"))
 	}
 	w.add(0, 1, "a=2@50")
 	w.run()
@@ -238,20 +240,20 @@ func TestRollbackAfterFailure(t *testing.T) {
 
 func TestClocksComeBack(t *testing.T) {
 	w := newWorld(t, 2, nil)
-	w.Start(0, 4, 4, engine.Meta{PartitionTime: 30, Clocks: map[string]int64{"x": 20, "y": 7}})
-	w.Start(1, 9, 9, engine.Meta{PartitionTime: 10, Clocks: map[string]int64{"x": 25}})
-	if w.StreamTime() != 30 || *w.Clock("x") != 25 || *w.Clock("y") != 7 || *w.Clock("z") != -1 {
-		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.Clock("x"), *w.Clock("y"), *w.Clock("z"))
+	w.Start(0, 4, 4, meta.Meta{PartitionTime: 30, Clocks: map[string]int64{"x": 20, "y": 7}})
+	w.Start(1, 9, 9, meta.Meta{PartitionTime: 10, Clocks: map[string]int64{"x": 25}})
+	if w.StreamTime() != 30 || *w.context().Clock("x") != 25 || *w.context().Clock("y") != 7 || *w.context().Clock("z") != -1 {
+		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Clock("x"), *w.context().Clock("y"), *w.context().Clock("z"))
 	}
-	*w.Clock("z") = 3
+	*w.context().Clock("z") = 3
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if *w.Clock("x") != 25 || *w.Clock("z") != -1 {
-		t.Errorf("clocks %d, %d after a rollback", *w.Clock("x"), *w.Clock("z"))
+	if *w.context().Clock("x") != 25 || *w.context().Clock("z") != -1 {
+		t.Errorf("clocks %d, %d after a rollback", *w.context().Clock("x"), *w.context().Clock("z"))
 	}
 	for i, c := range w.Offsets() {
-		m, err := engine.DecodeMeta(c.Metadata)
+		m, err := meta.DecodeMeta(c.Metadata)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +266,7 @@ func TestClocksComeBack(t *testing.T) {
 func TestClose(t *testing.T) {
 	var closed []string
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			task.OnClose(func() error { closed = append(closed, "first"); return errBad })
 			task.OnClose(func() error { closed = append(closed, "second"); panic("in close") })
 			task.OnClose(func() error { closed = append(closed, "third"); return nil })
@@ -283,17 +285,17 @@ func TestClose(t *testing.T) {
 }
 
 func TestOpenThatFails(t *testing.T) {
-	open := func(build func(*engine.Task) error) error {
-		_, err := engine.Open(&engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "orders"}, Node: &engine.Node{}}}, Build: build}, 0, engine.Env{})
+	open := func(build func(*engine.Context) error) error {
+		_, err := engine.Open(&graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "orders"}, Node: &graph.Node{}}}, Build: build}, 0, engine.Env{})
 		return err
 	}
-	if err := open(func(*engine.Task) error { return errBad }); !errors.Is(err, errBad) {
+	if err := open(func(*engine.Context) error { return errBad }); !errors.Is(err, errBad) {
 		t.Errorf("error %v", err)
 	}
-	if err := open(func(*engine.Task) error { return nil }); err == nil || !strings.Contains(err.Error(), "nothing reads input orders") {
+	if err := open(func(*engine.Context) error { return nil }); err == nil || !strings.Contains(err.Error(), "nothing reads input orders") {
 		t.Errorf("error %v", err)
 	}
-	if err := open(func(*engine.Task) error { panic("in init") }); err == nil || !strings.Contains(err.Error(), "in init") {
+	if err := open(func(*engine.Context) error { panic("in init") }); err == nil || !strings.Contains(err.Error(), "in init") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -8,16 +8,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Table describes the table whose rows a store has.
-type Table struct {
-	Node     *Node // sends the updates
-	SendsOld bool
-	// IsDerived is set if the rows are computed from those of other tables.
-	IsDerived bool
-}
-
 // OnEdited registers the function that sends a corrected row of a table downstream.
-func (t *Task) OnEdited(f func(store string, e state.Edit)) { t.edited = f }
+func (t *Context) OnEdited(f func(store string, e state.Edit)) { t.edited = f }
 
 // Correct gives entries of a store another value, or deletes them if value is nil, the last entry
 // first. A table sends each change downstream as an update. Call Correct between two records, and
@@ -44,7 +36,7 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
 	table, isTable := t.Sub.Tables[d.Name]
 	for _, f := range slices.Backward(entries) {
 		t.setTimerRec(max(f.At, 0))
-		t.SetNode(table.Node)
+		t.context().SetNode(table.Node)
 		e := t.stores[slot].(state.Editor).Edit(f, value)
 		if !isTable || e.IsHistory {
 			continue

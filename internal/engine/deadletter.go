@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -14,7 +15,7 @@ import (
 // have waited, results of windows, the output of timers. Such a record has no bytes of a source, so
 // its dead letter is the record as the operator sent it.
 type Sender struct {
-	Node *Node
+	Node *graph.Node
 	// Number changes with each record.
 	Number int64
 	// Encode returns the record that is being sent.
@@ -35,17 +36,17 @@ func (r *Rec) IsInput() bool { return r.Input >= 0 && !r.Kept }
 func (r *Rec) hasLetter() bool { return r.IsInput() || r.Sender != nil }
 
 // SendsDeadLetters reports whether a record that a Sender sends can become a dead letter.
-func (t *Task) SendsDeadLetters() bool {
-	return t.env.OnProcess.Kind == DeadLetter || t.env.OnProduce.Kind == DeadLetter ||
-		slices.ContainsFunc(t.Sub.Nodes, func(n *Node) bool {
-			return n.OnError.Kind == DeadLetter ||
-				slices.ContainsFunc(n.OnDrop, func(r DropRule) bool { return r.Policy.Kind == DeadLetter })
+func (t *Context) SendsDeadLetters() bool {
+	return t.env.OnProcess.Kind == graph.DeadLetter || t.env.OnProduce.Kind == graph.DeadLetter ||
+		slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool {
+			return n.OnError.Kind == graph.DeadLetter ||
+				slices.ContainsFunc(n.OnDrop, func(r graph.DropRule) bool { return r.Policy.Kind == graph.DeadLetter })
 		})
 }
 
 // sendLetter sends a record for which hasLetter holds, with headers that describe the failure. The
 // headers for the source and the error are those of Kafka Streams.
-func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *Rec) {
+func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause error, r *Rec) {
 	l, h := Letter{Key: r.RawKey, Value: r.RawValue}, slices.Clone(r.Headers)
 	add := func(key, value string) { h = append(h, Header{key, []byte(value)}) }
 	if !r.IsInput() {
@@ -75,7 +76,7 @@ func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *
 	add("kolk.reason", reason)
 	partition := int32(-1)
 	if count := t.env.Partitions(topic); count > 0 && l.Key != nil {
-		partition = Partition(l.Key, count)
+		partition = graph.Partition(l.Key, count)
 	}
 	t.hasUncommitted = true
 	err := t.env.Output.Emit(topic, partition, l.Key, l.Value, r.Time, h)
@@ -88,7 +89,7 @@ func (t *Task) sendLetter(topic string, n *Node, reason string, cause error, r *
 	}
 	if err != nil {
 		// No other topic can take the record.
-		t.Fatal(t.recordError("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
+		t.Fatal(t.task().recordError("produce", n, fmt.Errorf("send to the dead letter topic %s: %w", topic, err)))
 	}
 	t.countersOf(n).deadLetters++
 	if t.env.DeadLettered != nil {
@@ -111,7 +112,7 @@ func IsCombined(h Header) bool { return h.Key == CombinedHeader }
 
 // combinedHeaderOf returns the CombinedHeader of an input record, if it has one. Operators do not
 // see it, but a dead letter without it would count as one record when it is replayed.
-func (t *Task) combinedHeaderOf(r *Rec) []Header {
+func (t *Context) combinedHeaderOf(r *Rec) []Header {
 	if q := &t.queues[r.Input]; q.len() > 0 && q.recs[q.head].Offset == r.Offset {
 		all := q.recs[q.head].Headers
 		if i := slices.IndexFunc(all, IsCombined); i >= 0 {

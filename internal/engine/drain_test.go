@@ -5,16 +5,19 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestNothingIsSkippedDuringADrain(t *testing.T) {
 	for value, process := range map[string]func(*world, *engine.Rec, string, string){
 		"bad":  failing,
 		"fail": failing,
-		"old":  func(w *world, _ *engine.Rec, _, _ string) { w.Guard(w.operator(), nil, func() { panic(errBad) }) },
+		"old": func(w *world, _ *engine.Rec, _, _ string) {
+			w.context().Guard(w.operator(), nil, func() { panic(errBad) })
+		},
 	} {
 		w := newWorld(t, 1, func(w *world) {
-			w.process, w.env.OnDecode.Kind, w.env.OnProcess.Kind = process, engine.Skip, engine.Skip
+			w.process, w.env.OnDecode.Kind, w.env.OnProcess.Kind = process, graph.Skip, graph.Skip
 			w.env.Context = engine.WithDrain(context.Background(), func(error) bool { return true })
 		})
 		w.add(0, 0, "k="+value+"@7")

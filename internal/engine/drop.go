@@ -5,24 +5,16 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
-
-// DropRule is the policy for records that are dropped for certain reasons.
-type DropRule struct {
-	Policy  Policy
-	Reasons []string // empty means Lossy
-}
-
-// Lossy are the reasons to which a DropRule without reasons applies. Records dropped for these
-// reasons are usually lost by mistake.
-var Lossy = []string{"late", "expired", "ahead", "null_key", "null_value", "no_time"}
 
 // Counter counts the records that one node drops for one reason. Other goroutines may call Count.
 type Counter struct {
-	Node   *Node
+	Node   *graph.Node
 	Reason string
 	n      atomic.Int64
-	policy Policy
+	policy graph.Policy
 	// sent is the offset of the last record that was sent to the dead letter topic, so that no
 	// record is sent twice. For a record of a sender it is Sender.Number.
 	sent   int64
@@ -43,7 +35,7 @@ type Counter struct {
 func (c *Counter) Count() int64 { return c.n.Load() }
 
 type counterKey struct {
-	node   *Node
+	node   *graph.Node
 	reason string
 }
 
@@ -60,11 +52,11 @@ type Drop struct {
 
 // Counter returns the counter for the records that a node drops for a reason. Operators call it
 // once, when they are built.
-func (t *Task) Counter(n *Node, reason string) *Counter {
+func (t *Context) Counter(n *graph.Node, reason string) *Counter {
 	key := counterKey{n, reason}
 	c := t.counters[key]
 	if c == nil {
-		c = &Counter{Node: n, Reason: reason, policy: Policy{Kind: Skip}, sent: -1}
+		c = &Counter{Node: n, Reason: reason, policy: graph.Policy{Kind: graph.Skip}, sent: -1}
 		if w := t.nodes[n]; w != nil && w.hasRecords {
 			c.recordsIn = &w.records
 		}
@@ -72,7 +64,7 @@ func (t *Task) Counter(n *Node, reason string) *Counter {
 			for _, rule := range n.OnDrop {
 				reasons := rule.Reasons
 				if len(reasons) == 0 {
-					reasons = Lossy
+					reasons = graph.Lossy
 				}
 				if slices.Contains(reasons, reason) {
 					c.policy = rule.Policy
@@ -95,7 +87,7 @@ func (t *Task) Counters() []*Counter {
 
 // Drop counts a dropped record and applies the node's policy for the reason. It does not return if
 // the policy is Stop.
-func (t *Task) Drop(c *Counter, r *Rec) {
+func (t *Context) Drop(c *Counter, r *Rec) {
 	if t.isRestoring {
 		return
 	}
@@ -111,9 +103,9 @@ func (t *Task) Drop(c *Counter, r *Rec) {
 		t.env.Dropped(t.event(c.Node, c.Reason, r))
 	}
 	switch c.policy.Kind {
-	case Stop:
-		t.Fatal(t.recordError("process", c.Node, fmt.Errorf("dropped: %s", c.Reason)))
-	case DeadLetter:
+	case graph.Stop:
+		t.Fatal(t.task().recordError("process", c.Node, fmt.Errorf("dropped: %s", c.Reason)))
+	case graph.DeadLetter:
 		number := r.Offset
 		if r.Sender != nil {
 			number = r.Sender.Number
@@ -126,7 +118,7 @@ func (t *Task) Drop(c *Counter, r *Rec) {
 }
 
 // event describes a record for the hooks.
-func (t *Task) event(n *Node, reason string, r *Rec) Drop {
+func (t *Context) event(n *graph.Node, reason string, r *Rec) Drop {
 	d := Drop{Task: t.ID, Reason: reason, Time: r.Time, Partition: t.Partition, Offset: r.Offset, Key: r.RawKey,
 		Value: r.RawValue, Headers: r.Headers}
 	if n != nil {

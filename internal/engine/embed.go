@@ -1,47 +1,26 @@
 package engine
 
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
 // The engine must read and set values inside some public types. These types embed one of the types
 // below under an unexported alias. Only the functions in this file reach the embedded values.
 
-// GraphField has the graph inside a topology.Topology.
-type GraphField struct{ graph *Graph }
-
-// GraphHolder is implemented by types that embed GraphField.
-type GraphHolder interface{ graphField() *GraphField }
-
-func (h *GraphField) graphField() *GraphField { return h }
-
-// SetGraph puts a graph into a topology.
-func SetGraph(t GraphHolder, g *Graph) { t.graphField().graph = g }
-
-// GraphOf returns the graph inside a topology.
-func GraphOf(t GraphHolder) *Graph { return t.graphField().graph }
-
-// PolicyField has the policy inside a topology.Policy.
-type PolicyField struct{ policy Policy }
-
-func (h PolicyField) getPolicy() Policy { return h.policy }
-
-// NewPolicyField returns a PolicyField with a policy.
-func NewPolicyField(p Policy) PolicyField { return PolicyField{p} }
-
-// PolicyOf returns the policy inside a topology.Policy. For the zero value it is Unset.
-func PolicyOf(p interface{ getPolicy() Policy }) Policy { return p.getPolicy() }
-
 // ContextNode has the task and the node of a processor's context.
 type ContextNode struct {
-	task    *Task
-	node    *Node
+	task    *Context
+	node    *graph.Node
 	outputs map[string]any // the Receive of each named output
 }
 
 func (p *ContextNode) contextNode() *ContextNode { return p }
 
 // TaskOf returns the task of a context.
-func TaskOf(p *ContextNode) *Task { return p.task }
+func TaskOf(p *ContextNode) *Context { return p.task }
 
 // NodeOf returns the node of a context.
-func NodeOf(p *ContextNode) *Node { return p.node }
+func NodeOf(p *ContextNode) *graph.Node { return p.node }
 
 // OutputOf returns the Receive of a context's named output; nil if no node reads this output.
 func OutputOf(p *ContextNode, name string) any { return p.outputs[name] }
@@ -60,7 +39,7 @@ type ProcessorContext[K comparable, V any] interface {
 // Bind connects a context to its task, to its node's children, and to the children of its named
 // outputs.
 func Bind[K comparable, V any](
-	c ProcessorContext[K, V], t *Task, node *Node, next Receive[K, V], outputs map[string]any,
+	c ProcessorContext[K, V], t *Context, node *graph.Node, next Receive[K, V], outputs map[string]any,
 ) {
 	*c.contextNode() = ContextNode{t, node, outputs}
 	c.contextOutput().next = next
@@ -133,7 +112,7 @@ type TopicCodecs[K comparable, V any] struct {
 	Partition func(k K, v V, n int) int
 	// Tail is how many bytes at the end of a key do not count for this hash.
 	Tail int
-	hash KeyHash
+	hash graph.KeyHash
 }
 
 func (e TopicCodecs[K, V]) topicCodecs() TopicCodecs[K, V] { return e }
@@ -145,3 +124,9 @@ type HasTopicCodecs[K comparable, V any] interface{ topicCodecs() TopicCodecs[K,
 func TopicCodecsOf[K comparable, V any](t HasTopicCodecs[K, V]) TopicCodecs[K, V] {
 	return t.topicCodecs()
 }
+
+// KeyHashOf returns the hash of a topic. Users would see an exported field or method.
+func KeyHashOf[K comparable, V any](t TopicCodecs[K, V]) graph.KeyHash { return t.hash }
+
+// SetKeyHash sets the hash of a topic.
+func SetKeyHash[K comparable, V any](t *TopicCodecs[K, V], h graph.KeyHash) { t.hash = h }

@@ -3,11 +3,13 @@ package engine
 import (
 	"errors"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // These types stand for the public types that embed the types of embed.go.
 type (
-	holder struct{ GraphField }
+	holder struct{ graph.GraphField }
 	bound  struct {
 		ContextNode
 		ContextOutput[string, int]
@@ -16,29 +18,29 @@ type (
 	fixed   struct{ FixedKey[string] }
 	headers struct{ Headers }
 	topic   struct{ TopicCodecs[string, int] }
-	policy  struct{ PolicyField }
+	policy  struct{ graph.PolicyField }
 )
 
 func TestHeldGraph(t *testing.T) {
 	var h holder
-	if GraphOf(&h) != nil {
+	if graph.GraphOf(&h) != nil {
 		t.Error("a topology that was never built has a graph")
 	}
-	g := &Graph{}
-	if SetGraph(&h, g); GraphOf(&h) != g {
+	g := &graph.Graph{}
+	if graph.SetGraph(&h, g); graph.GraphOf(&h) != g {
 		t.Error("the graph is lost")
 	}
-	if p := PolicyOf(policy{}); p != (Policy{}) {
+	if p := graph.PolicyOf(policy{}); p != (graph.Policy{}) {
 		t.Errorf("policy %+v", p)
 	}
-	if p := PolicyOf(policy{NewPolicyField(Policy{Kind: Skip})}); p.Kind != Skip {
+	if p := graph.PolicyOf(policy{graph.NewPolicyField(graph.Policy{Kind: graph.Skip})}); p.Kind != graph.Skip {
 		t.Errorf("policy %+v", p)
 	}
 }
 
 func TestContexts(t *testing.T) {
 	var c bound
-	task, node, sum := new(Task), new(Node), 0
+	task, node, sum := new(Context), new(graph.Node), 0
 	other := Receive[string, int](func(*Rec, string, int) {})
 	Bind(&c, task, node, func(_ *Rec, _ string, v int) { sum += v }, map[string]any{"other": other})
 	if TaskOf(&c.ContextNode) != task || NodeOf(&c.ContextNode) != node {

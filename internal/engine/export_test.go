@@ -5,6 +5,3 @@ func QueueCap(t *Task, input int) int { return cap(t.queues[input].recs) }
 
 // TimerCount returns the number of timers that a task keeps.
 func TimerCount(t *Task) int { return len(t.timers) }
-
-// Murmur2 is the hash that Partition uses.
-var Murmur2 = murmur2

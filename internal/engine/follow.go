@@ -3,13 +3,14 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // A standby is a task that is restored again and again, and never started.
 
 // Follow makes the stores expire entries by a later commit of the task's owner.
-func (t *Task) Follow(committed []Committed) {
+func (t *Task) Follow(committed []meta.Committed) {
 	t.env.Committed = committed
 	for _, c := range committed {
 		if c.Known {
@@ -18,14 +19,14 @@ func (t *Task) Follow(committed []Committed) {
 	}
 	for slot, keep := range t.keeps {
 		keep.Retention = 0
-		t.eachPart(slot, func(p *Part) {
+		t.eachPart(slot, func(p *meta.Part) {
 			keep.Retention = max(keep.Retention, p.Retention)
-			keep.Floor = max(keep.Floor, p.Clocks[slices.Index(clockSuffixes[:], floorSuffix)])
+			keep.Floor = max(keep.Floor, p.Clocks[slices.Index(meta.ClockSuffixes[:], meta.FloorSuffix)])
 		})
 		if keep.Held != nil {
 			*keep.Held = -1
 			for _, c := range committed {
-				if at, ok := c.Meta.Clocks[bookmarkName(t.parts[slot].Name)]; ok {
+				if at, ok := c.Meta.Clocks[meta.BookmarkName(t.parts[slot].Name)]; ok {
 					*keep.Held = max(*keep.Held, at)
 				}
 			}

@@ -1,6 +1,12 @@
 package engine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
 
 // The time of a partition never goes back. So one record of next year would end the watermark for a
 // year, even if a filter drops the record. For this reason, watermarks go by the trusted time of a
@@ -8,15 +14,6 @@ import "slices"
 //
 // Times that are sent on do count. Results must not depend on the wall clock, unless the user has
 // set MaxAhead.
-
-// clockSkew is by how many ms an event time may be past the wall clock without being of the future.
-const clockSkew = 60_000
-
-// trustedClock is the name of the trusted time in the metadata of an offset. It is written only
-// while it is earlier than the partition time. A version that does not know the name commits its
-// last value again. That only holds watermarks back, and only while the partition time is of the
-// future.
-const trustedClock = ":trusted"
 
 // trust has what the trusted times of a task's inputs are made of, in ms.
 type trust struct {
@@ -27,7 +24,7 @@ type trust struct {
 	topics  []string // the outputs whose readers go by this task's event time
 }
 
-func newTrust(sub *Sub, app string) trust {
+func newTrust(sub *graph.Sub, app string) trust {
 	none := slices.Repeat([]int64{-1}, len(sub.Inputs))
 	x := trust{started: none, present: slices.Clone(none), sent: -1}
 	for _, out := range sub.Outputs {
@@ -46,7 +43,7 @@ func (x trust) clone() trust {
 // isFuture reports whether an event time is of the future.
 func (t *Task) isFuture(at int64) bool {
 	if at > t.trust.horizon {
-		t.trust.horizon = saturate(max(t.env.Wall(), 0), clockSkew)
+		t.trust.horizon = span.Add(max(t.env.Wall(), 0), meta.ClockSkew)
 	}
 	return at > t.trust.horizon
 }
@@ -59,7 +56,7 @@ func (t *Task) noteTaken(input int, at int64) {
 }
 
 // noteSent takes the event time of a record that the task sends into account.
-func (t *Task) noteSent(topic string, at int64) {
+func (t *Context) noteSent(topic string, at int64) {
 	if at <= t.trust.sent || !slices.Contains(t.trust.topics, topic) {
 		return
 	}
@@ -69,7 +66,7 @@ func (t *Task) noteSent(topic string, at int64) {
 			return
 		}
 	}
-	c := t.Clock(sentClock)
+	c := t.Clock(meta.SentClock)
 	*c = max(*c, at)
 }
 
@@ -83,7 +80,7 @@ func (t *Task) trustedTime(input int) int64 {
 }
 
 // addTrust adds the trusted time of an input to the metadata of its offset, if anybody needs it.
-func (t *Task) addTrust(input int, m *Meta) {
+func (t *Task) addTrust(input int, m *meta.Meta) {
 	at := t.trustedTime(input)
 	if t.env.AheadRecords == 0 || at == m.PartitionTime {
 		return
@@ -91,27 +88,9 @@ func (t *Task) addTrust(input int, m *Meta) {
 	if m.Clocks == nil {
 		m.Clocks = make(map[string]int64)
 	}
-	if m.Clocks[trustedClock] = at; t.trust.sent > at {
-		m.Clocks[sentClock] = max(m.Clocks[sentClock], t.trust.sent)
+	if m.Clocks[meta.TrustedClock] = at; t.trust.sent > at {
+		m.Clocks[meta.SentClock] = max(m.Clocks[meta.SentClock], t.trust.sent)
 	}
-}
-
-// Trusted returns PartitionTime and LatestSent as watermarks take them at a time of the wall clock.
-// maxAhead is Env.MaxAhead. A time that it refuses is from before it was set, and counts as -1.
-func (m *Meta) Trusted(wall, maxAhead int64) (partition, sent int64) {
-	wall = max(wall, 0)
-	accepted := func(at int64) int64 {
-		if maxAhead > 0 && at > saturate(saturate(wall, clockSkew), maxAhead) {
-			return -1
-		}
-		return at
-	}
-	partition = m.PartitionTime
-	if at, ok := m.Clocks[trustedClock]; ok && partition > saturate(wall, clockSkew) {
-		partition = min(partition, at)
-	}
-	trusted := Meta{PartitionTime: accepted(partition), Clocks: m.Clocks}
-	return trusted.PartitionTime, max(trusted.PartitionTime, accepted(trusted.LatestSent()))
 }
 
 // IsMisled reports whether an input has records of the present, while a record of the future has

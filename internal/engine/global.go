@@ -8,21 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
-
-// GlobalTable is a table with all its rows in every process. It belongs to no task.
-type GlobalTable struct {
-	Topic string
-	Node  *Node
-	Store *state.Decl
-	// Check returns a function that checks the key and the value of a record; the value is nil for
-	// a delete. The function returns the record with the key as lookups encode it, and a
-	// value that strict serdes read. Check may ask a server about the topic's serdes until ctx ends.
-	Check func(ctx context.Context) (func(Record) (Record, error), error)
-	// Respells is set if that key may differ from the record's.
-	Respells bool
-}
 
 // Global is an open global table. Many goroutines may use it.
 //
@@ -30,8 +18,8 @@ type GlobalTable struct {
 // beginning to the end of its processing. So a change stays in memory, above the store, as long as
 // a record is being processed that began before the change.
 type Global struct {
-	Table   *GlobalTable
-	check   func(Record) (Record, error)
+	Table   *graph.GlobalTable
+	check   graph.RowCheck
 	drain   EndDrain
 	version atomic.Int64 // number of the last complete batch
 
@@ -49,7 +37,7 @@ type change struct {
 
 // OpenGlobal opens a global table. env needs only the location of the rows and the memory budget.
 // Serdes that must know their topic may ask a server until ctx ends.
-func OpenGlobal(ctx context.Context, table *GlobalTable, env state.Env) (*Global, error) {
+func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (*Global, error) {
 	env.Now = func() int64 { return 0 }
 	env.StreamTime = func() int64 { return -1 }
 	env.Drop = func(string) {}
@@ -74,17 +62,17 @@ func (g *Global) Check(r *Record) (dropped string, err error) {
 	if r.Key == nil {
 		return "null_key", nil
 	}
-	row, err := g.check(*r)
+	key, value, err := g.check(r.Key, r.Value)
 	if err == nil {
-		err = state.CheckRow(row.Key, row.Value)
+		err = state.CheckRow(key, value)
 	}
 	if err != nil {
-		if err = g.drain.excuse(err); g.Table.Node.OnError.Kind == Skip && !IsOutage(err) {
+		if err = g.drain.excuse(err); g.Table.Node.OnError.Kind == graph.Skip && !IsOutage(err) {
 			return "skipped", nil
 		}
 		return "", fmt.Errorf("offset %d of topic %s: %w", r.Offset, g.Table.Topic, err)
 	}
-	*r = row
+	r.Key, r.Value = key, value
 	return "", nil
 }
 
@@ -99,8 +87,8 @@ func (g *Global) HasOtherKeys() (has bool, err error) {
 	}
 	defer rows.Release()
 	err = rows.Visit(func(f state.Found) bool {
-		row, err := g.check(Record{Key: f.Key})
-		has = err == nil && !bytes.Equal(row.Key, f.Key)
+		key, _, err := g.check(f.Key, nil)
+		has = err == nil && !bytes.Equal(key, f.Key)
 		return !has
 	})
 	return has, err
@@ -270,7 +258,7 @@ func (r *GlobalReader) Read(
 
 // Global returns the task's reader of a global table; nil if the process does not have the table.
 // Operators call it once, when they are built.
-func (t *Task) Global(store string) *GlobalReader {
+func (t *Context) Global(store string) *GlobalReader {
 	g := t.env.Globals[store]
 	if g == nil {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -31,13 +32,13 @@ func (c *copied) Restore(key, value []byte, _ int64) error {
 func newGlobal(t *testing.T) (*Global, *copied) {
 	t.Helper()
 	live := &copied{rows: map[string]string{}}
-	table := &GlobalTable{Topic: "colors", Node: &Node{Name: "palette"}, Store: &state.Decl{Name: "palette", Open: func(state.Env) state.Live { return live }},
-		Check: func(context.Context) (func(Record) (Record, error), error) {
-			return func(r Record) (Record, error) {
-				if string(r.Value) == "bad" {
-					return r, errors.New("bad")
+	table := &graph.GlobalTable{Topic: "colors", Node: &graph.Node{Name: "palette"}, Store: &state.Decl{Name: "palette", Open: func(state.Env) state.Live { return live }},
+		Check: func(context.Context) (graph.RowCheck, error) {
+			return func(key, value []byte) ([]byte, []byte, error) {
+				if string(value) == "bad" {
+					return nil, nil, errors.New("bad")
 				}
-				return r, nil
+				return key, value, nil
 			}, nil
 		}}
 	g, err := OpenGlobal(t.Context(), table, state.Env{})
@@ -50,7 +51,7 @@ func newGlobal(t *testing.T) (*Global, *copied) {
 // look returns the value that a task reads.
 func look(t *testing.T, task *Task, key string) (value string) {
 	t.Helper()
-	err := task.Global("palette").Read(func() ([]byte, error) { return []byte(key), nil },
+	err := task.context().Global("palette").Read(func() ([]byte, error) { return []byte(key), nil },
 		func(v []byte, _ int64) { value = string(v) },
 		func(l state.Live) { value = l.(*copied).rows[key] })
 	if err != nil {
@@ -90,8 +91,8 @@ func TestGlobalSnapshot(t *testing.T) {
 			t.Errorf("a record sees %q, want %q", got, want)
 		}
 	}
-	one.Global("palette")
-	two.Global("palette")
+	one.context().Global("palette")
+	two.context().Global("palette")
 	one.pin()
 	see(one, "1", "1", "")
 	put(t, g, "a", "2", "c", "2")
@@ -128,7 +129,7 @@ func TestGlobalCheck(t *testing.T) {
 	if _, err := g.Check(bad); err == nil {
 		t.Error("what cannot be read is taken")
 	}
-	g.Table.Node.OnError = Policy{Kind: Skip}
+	g.Table.Node.OnError = graph.Policy{Kind: graph.Skip}
 	if why, err := g.Check(bad); why != "skipped" || err != nil {
 		t.Errorf("what cannot be read, to be skipped: %q, %v", why, err)
 	}

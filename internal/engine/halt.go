@@ -3,6 +3,8 @@ package engine
 import (
 	"math"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Halt is what a pause of the application asks of a task. The zero Halt asks nothing.
@@ -58,7 +60,7 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 func (t *Task) postpone(by int64) {
 	for _, tm := range t.timers {
 		if tm.kind == WallClock {
-			tm.due = saturate(tm.due, by)
+			tm.due = span.Add(tm.due, by)
 		}
 	}
 	if t.idle.since >= 0 {
@@ -159,25 +161,4 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 		clocks[d.Name] = c
 	}
 	return clocks, nil
-}
-
-// IsSource reports whether only others write the topic of an input.
-func (g *Graph) IsSource(in *Input) bool { return !in.IsInternal() && len(outputsTo(in, g.Subs)) == 0 }
-
-// UpstreamFirst returns the sub-topologies, each before those that it feeds, except in loops.
-func (g *Graph) UpstreamFirst() []*Sub {
-	below := make(map[*Sub]int)
-	for _, s := range g.Subs {
-		subs := []*Sub{s}
-		for i := 0; i < len(subs); i++ {
-			isFed := func(in *Input) bool { return len(outputsTo(in, subs[i:i+1])) > 0 }
-			for _, to := range g.Subs {
-				if !slices.Contains(subs, to) && slices.ContainsFunc(to.Inputs, isFed) {
-					subs = append(subs, to)
-				}
-			}
-		}
-		below[s] = len(subs)
-	}
-	return slices.SortedStableFunc(slices.Values(g.Subs), func(a, b *Sub) int { return below[b] - below[a] })
 }

@@ -3,6 +3,10 @@ package engine
 import (
 	"cmp"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Only records move stream time. When a task has read all of its inputs and no more records come,
@@ -19,7 +23,7 @@ import (
 // EventTimer is the stream time of an operator, with the work that the operator must do when this
 // time has moved.
 type EventTimer struct {
-	Node *Node
+	Node *graph.Node
 	// Time is the operator's stream time. It is -1 before the operator's first record. Until then
 	// the wall clock does not move it.
 	Time *OperatorTime
@@ -53,15 +57,11 @@ type idle struct {
 // inputs end, and after it comes a commit.
 const idleStep = 1000
 
-// idleClock is the name under which the stream time of an idle task is committed. No node or store
-// can have this name.
-const idleClock = ":idle"
-
 // AddEventTimer registers the stream time of an operator. Sub.Build calls it.
-func (t *Task) AddEventTimer(p EventTimer) *Work {
+func (t *Context) AddEventTimer(p EventTimer) *Work {
 	w := &Work{EventTimer: p}
 	if p.Run != nil {
-		w.pause = pause{task: t, isApart: t.Sub.isApart(p.Node), isShared: t.isShared(p.Time)}
+		w.pause = pause{task: t.task(), isApart: t.Sub.IsApart(p.Node), isShared: t.isShared(p.Time)}
 	}
 	t.eventTimers = append(t.eventTimers, w)
 	return w
@@ -70,10 +70,10 @@ func (t *Task) AddEventTimer(p EventTimer) *Work {
 // sortEventTimers sorts the event timers so that each operator comes after all operators upstream
 // of it.
 func (t *Task) sortEventTimers() {
-	upstream := make(map[*Work]map[*Node]bool, len(t.eventTimers))
+	upstream := make(map[*Work]map[*graph.Node]bool, len(t.eventTimers))
 	for _, p := range t.eventTimers {
-		upstream[p] = make(map[*Node]bool)
-		p.Node.addUpstream(upstream[p])
+		upstream[p] = make(map[*graph.Node]bool)
+		p.Node.AddUpstream(upstream[p])
 	}
 	slices.SortStableFunc(t.eventTimers, func(a, b *Work) int {
 		return cmp.Compare(len(upstream[a]), len(upstream[b]))
@@ -83,19 +83,6 @@ func (t *Task) sortEventTimers() {
 			if other != p && other.Due != nil && upstream[p][other.Node] && other.Node != p.Node {
 				p.upstream = append(p.upstream, other)
 			}
-		}
-	}
-}
-
-// addUpstream adds all nodes upstream of n to a set.
-func (n *Node) addUpstream(to map[*Node]bool) {
-	if n == nil {
-		return
-	}
-	for _, parent := range n.Parents {
-		if !to[parent] {
-			to[parent] = true
-			parent.addUpstream(to)
 		}
 	}
 }
@@ -160,7 +147,7 @@ func (t *Task) idleDue(now int64) int64 {
 	due := int64(noTimer)
 	at := func(passed, clock, when int64) {
 		if when != noTimer {
-			due = min(due, saturate(passed, max(0, when-clock)))
+			due = min(due, span.Add(passed, max(0, when-clock)))
 		}
 	}
 	at(t.idle.passed, t.streamTime, min(t.due, t.scheduled(StreamClock)))
@@ -178,9 +165,9 @@ func (t *Task) idleDue(now int64) int64 {
 		return noTimer
 	}
 	if t.idle.passed > 0 {
-		due = max(due, saturate(t.idle.passed, min(t.env.CloseIdle, idleStep)))
+		due = max(due, span.Add(t.idle.passed, min(t.env.CloseIdle, idleStep)))
 	}
-	return saturate(t.idle.since, max(due, t.env.CloseIdle))
+	return span.Add(t.idle.since, max(due, t.env.CloseIdle))
 }
 
 // CloseIdle moves stream time on, by the time that has passed on the wall clock until now, and does
@@ -199,7 +186,7 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 	if t.env.CloseIdle <= 0 || t.idle.since < 0 || t.idleDue(now) > now {
 		return false, nil
 	}
-	t.SetWeight(1)
+	t.context().SetWeight(1)
 	t.beginStep(t.streamTime)
 	passed := now - t.idle.since
 	for _, p := range t.eventTimers {
@@ -207,13 +194,13 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 		// step must not move its own clock on in the same step.
 		p.wasBlocked = p.isBlocked()
 	}
-	t.streamTime = saturate(t.streamTime, passed-t.idle.passed)
+	t.streamTime = span.Add(t.streamTime, passed-t.idle.passed)
 	t.newest = max(t.newest, t.streamTime)
 	if m := &t.watermarks; t.env.Watermarks {
 		m.limit, m.goal = max(m.limit, t.streamTime), max(m.goal, t.streamTime)
 	}
 	t.idle.passed, t.hasUncommitted = passed, true
-	*t.Clock(idleClock) = t.streamTime
+	*t.context().Clock(meta.IdleClock) = t.streamTime
 	for _, p := range t.eventTimers {
 		by := passed - p.passed
 		p.passed = passed

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -21,7 +23,7 @@ type holder struct {
 	late int
 }
 
-func hold(t *engine.Task, n *engine.Node, wait int64, next func(at int64)) *holder {
+func hold(t *engine.Context, n *graph.Node, wait int64, next func(at int64)) *holder {
 	h := &holder{time: t.Time(n.Name, ""), wait: wait, next: next}
 	t.AddEventTimer(engine.EventTimer{Node: n, Time: h.time,
 		Due: func() int64 {
@@ -58,7 +60,7 @@ func holding(t *testing.T, inputs int, wait, closeIdle int64, change func(*world
 	h := new(*holder)
 	w := newWorld(t, inputs, func(w *world) {
 		w.env.CloseIdle = closeIdle
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			*h = hold(task, w.operator(), wait, func(at int64) { task.Emit("out", 0, nil, fmt.Append(nil, at), (*h).time.Now(), nil) })
 			return nil
 		}
@@ -233,7 +235,7 @@ func TestIdleIsCommitted(t *testing.T) {
 	equal(t, "sent again", w.took(), []string{"out/0 =500@620"})
 	w.commit()
 
-	m, err := engine.DecodeMeta(w.Offsets()[0].Metadata)
+	m, err := meta.DecodeMeta(w.Offsets()[0].Metadata)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,11 +259,11 @@ func TestIdleIsCommitted(t *testing.T) {
 func TestIdleChain(t *testing.T) {
 	var first, second, aside *holder
 	w := newWorld(t, 1, func(w *world) {
-		nodes := []*engine.Node{{Name: "first"}, {Name: "map"}, {Name: "second"}, {Name: "aside"}}
+		nodes := []*graph.Node{{Name: "first"}, {Name: "map"}, {Name: "second"}, {Name: "aside"}}
 		nodes[1].Parents, nodes[2].Parents = nodes[:1], nodes[1:2]
 		w.env.CloseIdle = 1
 		// As in package topology, the children are built first.
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			second = hold(task, nodes[2], 50, func(at int64) { task.Emit("second", 0, nil, fmt.Append(nil, at), second.time.Now(), nil) })
 			first = hold(task, nodes[0], 100, func(at int64) { second.receive(at) })
 			aside = hold(task, nodes[3], 10, func(at int64) { task.Emit("aside", 0, nil, fmt.Append(nil, at), aside.time.Now(), nil) })
@@ -297,7 +299,7 @@ func TestIdleTimers(t *testing.T) {
 	fired = nil
 	w = newWorld(t, 1, func(w *world) {
 		w.env.CloseIdle = 250
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			_, err := task.Every(100, engine.StreamClock, w.operator(), func(now int64) error {
 				fired = append(fired, now)
 				return nil
@@ -320,12 +322,12 @@ func TestIdleTimers(t *testing.T) {
 func TestIdleBrokenStore(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.env.CloseIdle = 1
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			task.AddEventTimer(engine.EventTimer{Node: w.operator(), Time: task.Time("operator", ""),
 				Due: func() int64 { w.store.check(); return notDue }, Run: func(*engine.Rec) {}})
 			return nil
 		}
-		w.process = func(w *world, r *engine.Rec, _, _ string) { *w.Clock("operator") = r.Time }
+		w.process = func(w *world, r *engine.Rec, _, _ string) { *w.context().Clock("operator") = r.Time }
 	})
 	w.add(0, 0, "k=v@50")
 	w.run()

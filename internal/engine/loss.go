@@ -1,8 +1,12 @@
 package engine
 
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
 // Loss says how many records one operator of a task has lost for one reason.
 type Loss struct {
-	Node   *Node
+	Node   *graph.Node
 	Reason string
 	// Forwarded is set if the records were sent on without a partner, as in a left join.
 	Forwarded bool

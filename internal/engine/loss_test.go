@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // losses returns the task's losses as text, without the operators that have lost nothing.
@@ -28,7 +29,7 @@ func (w *world) losses() (out []string) {
 func TestLossesCountRecordsAndNotWindows(t *testing.T) {
 	var taken *int64
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			task.Counter(w.operator(), "late")
 			taken = task.RecordsIn(w.operator())
 			return nil
@@ -51,10 +52,10 @@ func TestLossesCountRecordsAndNotWindows(t *testing.T) {
 func TestLossesOfAnUncountedNodeAreAShareOfItsParents(t *testing.T) {
 	w := newWorld(t, 2, func(w *world) {
 		w.operator().Parents = w.nodes[:2]
-		w.env.OnDecode = engine.Policy{Kind: engine.Skip}
+		w.env.OnDecode = graph.Policy{Kind: graph.Skip}
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.Miss(w.Misses(w.operator(), "no_row", ""), r)
-			w.Miss(w.Misses(w.operator(), "row_newer", "late").Harmless(), r)
+			w.context().Miss(w.context().Misses(w.operator(), "no_row", ""), r)
+			w.context().Miss(w.context().Misses(w.operator(), "row_newer", "late").Harmless(), r)
 		}
 	})
 	w.add(0, 0, "k=a@1", "k=bad@2")
@@ -73,7 +74,7 @@ func TestSkippedRecordsHaveALineAMinute(t *testing.T) {
 		var log bytes.Buffer
 		w := newWorld(t, 1, func(w *world) {
 			w.process = failing
-			w.env.OnProcess = engine.Policy{Kind: engine.Skip}
+			w.env.OnProcess = graph.Policy{Kind: graph.Skip}
 			w.env.Log = slog.New(slog.NewTextHandler(&log, nil))
 		})
 		for i := range 180 {

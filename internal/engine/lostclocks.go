@@ -2,24 +2,9 @@ package engine
 
 import (
 	"math"
-	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
-
-// feeds reports whether the records of the input change the store of a slot.
-func (in *Input) feeds(slot int) bool { return in.Stores == nil || slices.Contains(in.Stores, slot) }
-
-// ClocksLost reports whether no committed offset has the clocks of a store, for example because
-// another tool has set the offsets of the inputs that feed it. The task then rebuilds the clocks
-// from the store's changelog, so all of it must be restored.
-func (s *Sub) ClocksLost(slot int, committed []Committed) bool {
-	name := NameHash(s.Stores[slot].Full())
-	for i, c := range committed {
-		if c.Known && s.Inputs[i].feeds(slot) && (c.Meta.Foreign || c.Meta.Part(name) != nil) {
-			return false
-		}
-	}
-	return true
-}
 
 // rebuildClocks sets the clocks of a store's operator by the newest restored record.
 func (t *Task) rebuildClocks(slot int) {
@@ -43,7 +28,7 @@ func (t *Task) rebuildClocks(slot int) {
 // returns the largest time if no committed offset has one.
 func (t *Task) committedWatermark() int64 {
 	for _, c := range t.env.Committed {
-		if at, ok := c.Meta.Clocks[streamClock]; ok {
+		if at, ok := c.Meta.Clocks[meta.StreamClock]; ok {
 			return at
 		}
 	}

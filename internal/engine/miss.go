@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"slices"
 	"sync/atomic"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Misses counts the records for which one join finds no partner, for one cause. Other goroutines
 // may call Count.
 type Misses struct {
-	Node  *Node
+	Node  *graph.Node
 	Cause string
 	n     atomic.Int64
 	drop  *Counter // nil if such records are sent on
@@ -31,13 +33,13 @@ func (m *Misses) Harmless() *Misses {
 func (m *Misses) Count() int64 { return m.n.Load() }
 
 type missKey struct {
-	node        *Node
+	node        *graph.Node
 	cause, drop string
 }
 
 // Misses returns the counter of a join for a cause. Joins call it once, when they are built. drop
 // is the reason for which the join drops such records; empty if it sends them on.
-func (t *Task) Misses(n *Node, cause, drop string) *Misses {
+func (t *Context) Misses(n *graph.Node, cause, drop string) *Misses {
 	key := missKey{n, cause, drop}
 	m := t.misses[key]
 	if m == nil {
@@ -51,7 +53,7 @@ func (t *Task) Misses(n *Node, cause, drop string) *Misses {
 }
 
 // Miss counts a record without a partner. If the join drops such records, Miss calls Drop.
-func (t *Task) Miss(m *Misses, r *Rec) {
+func (t *Context) Miss(m *Misses, r *Rec) {
 	m.n.Add(1)
 	if t.env.Missed != nil {
 		t.env.Missed(t.event(m.Node, m.Cause, r))

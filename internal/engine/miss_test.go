@@ -14,10 +14,10 @@ func TestMisses(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.env.Missed = func(d engine.Drop) { missed = append(missed, d) }
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.Miss(w.Misses(w.operator(), "no_row", ""), r)
+			w.context().Miss(w.context().Misses(w.operator(), "no_row", ""), r)
 			if value == "drop" {
-				w.Miss(w.Misses(w.operator(), "no_row", "no_row"), r)
-				w.Miss(w.Misses(w.operator(), "row_newer", "late"), r)
+				w.context().Miss(w.context().Misses(w.operator(), "no_row", "no_row"), r)
+				w.context().Miss(w.context().Misses(w.operator(), "row_newer", "late"), r)
 			}
 		}
 	})

@@ -1,10 +1,14 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
 
 // NodeStats is what one operator has done since the task was opened.
 type NodeStats struct {
-	Node *Node
+	Node *graph.Node
 	// Records is how many records the operator has taken in.
 	Records int64
 	// Busy is how long the operator has worked, without the operators that it calls. It is an
@@ -25,7 +29,7 @@ type nodeCounters struct {
 	deadLetters int64
 }
 
-func (t *Task) countersOf(n *Node) *nodeCounters {
+func (t *Context) countersOf(n *graph.Node) *nodeCounters {
 	w := t.nodes[n]
 	if w == nil {
 		w = new(nodeCounters)
@@ -37,7 +41,7 @@ func (t *Task) countersOf(n *Node) *nodeCounters {
 // RecordsIn returns the counter for the records that a node's operator takes in. Whoever calls the
 // operator must count them. RecordsIn returns nil if the operator counts its records itself. Call
 // RecordsIn after the operator was built.
-func (t *Task) RecordsIn(n *Node) *int64 {
+func (t *Context) RecordsIn(n *graph.Node) *int64 {
 	if t.countersOf(n).isOwn {
 		return nil
 	}
@@ -46,12 +50,12 @@ func (t *Task) RecordsIn(n *Node) *int64 {
 
 // OwnRecordsIn returns the counter to an operator that counts its records itself. This saves the
 // additional function call that counting in the caller needs.
-func (t *Task) OwnRecordsIn(n *Node) *int64 {
+func (t *Context) OwnRecordsIn(n *graph.Node) *int64 {
 	t.countersOf(n).isOwn = true
 	return t.count(n)
 }
 
-func (t *Task) count(n *Node) *int64 {
+func (t *Context) count(n *graph.Node) *int64 {
 	w := t.countersOf(n)
 	if !w.hasRecords {
 		w.hasRecords = true
@@ -66,7 +70,7 @@ func (t *Task) count(n *Node) *int64 {
 
 // totalRecordsIn returns how many records a node has taken in. A node without a counter has taken
 // in what its parents have. For a source, the queues of its inputs know the number.
-func (t *Task) totalRecordsIn(n *Node) (sum int64) {
+func (t *Task) totalRecordsIn(n *graph.Node) (sum int64) {
 	if w := t.nodes[n]; w != nil && w.hasRecords {
 		return w.records
 	}
@@ -84,7 +88,7 @@ func (t *Task) totalRecordsIn(n *Node) (sum int64) {
 // NodeStats returns what each operator has done, in the order of declaration. It leaves out nodes
 // that do nothing by themselves.
 func (t *Task) NodeStats() []NodeStats {
-	dropped := make(map[*Node]map[string]int64)
+	dropped := make(map[*graph.Node]map[string]int64)
 	for _, c := range t.counters {
 		if n := c.Count(); n > 0 {
 			if dropped[c.Node] == nil {
@@ -128,7 +132,7 @@ type timing struct {
 
 // piece is work that an operator has done until it returned or called another one.
 type piece struct {
-	node *Node
+	node *graph.Node
 	end  time.Duration
 }
 
@@ -142,7 +146,7 @@ const (
 // SetWeight sets how often the work from now on counts, and returns what was set before. With 0,
 // work is not measured. Operators set 1 before work that does not come with each record, and
 // afterwards what was set before.
-func (t *Task) SetWeight(weight time.Duration) (before time.Duration) {
+func (t *Context) SetWeight(weight time.Duration) (before time.Duration) {
 	m := &t.timing
 	if before = m.weight; before == weight {
 		return before
@@ -173,7 +177,7 @@ func ItemWeight(n int) time.Duration {
 }
 
 // endPiece ends the work of the present node.
-func (t *Task) endPiece() {
+func (t *Context) endPiece() {
 	m := &t.timing
 	m.pieces = append(m.pieces, piece{t.node, time.Since(m.start)})
 	if len(m.pieces) == piecesAtOnce {
@@ -184,7 +188,7 @@ func (t *Task) endPiece() {
 
 // addPieces adds the pieces to the counters of their nodes. Each piece includes one reading of the
 // clock, which is taken off.
-func (t *Task) addPieces() {
+func (t *Context) addPieces() {
 	m := &t.timing
 	for _, p := range m.pieces {
 		if worked := p.end - m.since - clockCost; worked > 0 && p.node != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // worked returns what the operators have done, as text.
@@ -24,14 +25,14 @@ func TestWorkIsEstimatedFromASample(t *testing.T) {
 		var recordsIn *int64
 		w := newWorld(t, 1, func(w *world) {
 			w.operator().Parents = w.nodes[:1]
-			w.build = func(w *world, task *engine.Task) error {
+			w.build = func(w *world, task *engine.Context) error {
 				recordsIn = task.RecordsIn(w.operator())
 				return nil
 			}
 			w.process = func(w *world, r *engine.Rec, key, value string) {
 				<-time.After(time.Millisecond) // the source passes the record on
 				*recordsIn++
-				w.SetNode(w.operator())
+				w.context().SetNode(w.operator())
 				<-time.After(2 * time.Millisecond)
 			}
 		})
@@ -56,7 +57,7 @@ func TestWorkOfTimersIsMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, func(w *world) {
 			w.operator().Parents = w.nodes[:1]
-			w.build = func(w *world, task *engine.Task) error {
+			w.build = func(w *world, task *engine.Context) error {
 				second := func(int64) error { <-time.After(time.Second); return nil }
 				for _, kind := range []engine.ClockKind{engine.StreamClock, engine.WallClock} {
 					if _, err := task.Every(1000, kind, w.operator(), second); err != nil {
@@ -81,7 +82,7 @@ func TestWorkOfTimersIsMeasured(t *testing.T) {
 func TestWorkHasDropsAndDeadLetters(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.operator().Parents = w.nodes[:1]
-		w.env.OnDecode = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		w.env.OnDecode = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	})
 	w.add(0, 0, "k=bad@1", "k=good@1", "k=bad@1", "k=early@-1")
 	w.run()
@@ -90,10 +91,10 @@ func TestWorkHasDropsAndDeadLetters(t *testing.T) {
 
 func TestAnOperatorIsCountedOnce(t *testing.T) {
 	w := newWorld(t, 1, nil)
-	if w.RecordsIn(w.operator()) == nil {
+	if w.context().RecordsIn(w.operator()) == nil {
 		t.Error("the caller of the operator gets no counter")
 	}
-	if w.OwnRecordsIn(w.operator()) == nil || w.RecordsIn(w.operator()) != nil {
+	if w.context().OwnRecordsIn(w.operator()) == nil || w.context().RecordsIn(w.operator()) != nil {
 		t.Error("an operator that counts its records is counted by its caller too")
 	}
 }

@@ -1,9 +1,12 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -11,11 +14,11 @@ import (
 // lists the parts that hold the results of the records before this offset.
 type part struct {
 	// Since and Clocks of Part are not used here: see inputParts.since and clocks.
-	Part
-	store     string                     // name of the store; empty for a topic
-	topic     *Topic                     // nil for a store
-	clocks    [len(clockSuffixes)]*int64 // by index in clockSuffixes; nil if the store's operator has no such clock
-	retention int64                      // as declared, in ms; see also state.Keep.Retention
+	meta.Part
+	store     string                          // name of the store; empty for a topic
+	topic     *graph.Topic                    // nil for a store
+	clocks    [len(meta.ClockSuffixes)]*int64 // by index in meta.ClockSuffixes; nil if the store's operator has no such clock
+	retention int64                           // as declared, in ms; see also state.Keep.Retention
 }
 
 // inputParts describes one input: the parts that its committed offset lists.
@@ -25,7 +28,7 @@ type inputParts struct {
 	// formerParts are parts in the committed metadata that the input no longer changes in this
 	// version of the application. They lack the records from the offset from on. Once this version
 	// has taken a record, its commits note the offset in Part.Left.
-	formerParts   []Part
+	formerParts   []meta.Part
 	from          int64 // the offset from which this version of the application went on
 	hasNewRecords bool  // a record was taken since the last commit
 	forgot        bool  // Meta.Forgot of the committed offset
@@ -36,14 +39,14 @@ type inputParts struct {
 // are built: the operators' clocks belong to the parts.
 func (t *Task) listParts() {
 	for slot, d := range t.Sub.Stores {
-		p := part{store: d.Name, Part: Part{Name: NameHash(d.Full()), Format: FormatHash(StoreFormat(d))}}
+		p := part{store: d.Name, Part: meta.Part{Name: meta.NameHash(d.Full()), Format: meta.FormatHash(meta.StoreFormat(d))}}
 		if t.env.TopicID != nil {
-			p.Log = LogHash(t.env.TopicID(LogTopic(t.env.App, d)))
+			p.Log = meta.LogHash(t.env.TopicID(graph.LogTopic(t.env.App, d)))
 		}
 		if d.Retention > 0 {
 			p.retention = d.Retention + d.Beyond
 			p.Retention = max(p.retention, t.keeps[slot].Retention)
-			p.clocks[slices.Index(clockSuffixes[:], floorSuffix)] = &t.keeps[slot].Floor
+			p.clocks[slices.Index(meta.ClockSuffixes[:], meta.FloorSuffix)] = &t.keeps[slot].Floor
 		}
 		t.parts = append(t.parts, p)
 	}
@@ -51,7 +54,7 @@ func (t *Task) listParts() {
 	for i, o := range t.Sub.Outputs {
 		if o.Repartition {
 			topics[i] = len(t.parts)
-			t.parts = append(t.parts, part{Part: Part{Name: NameHash(o.Full(""))}, topic: &o.Topic})
+			t.parts = append(t.parts, part{Part: meta.Part{Name: meta.NameHash(o.Full(""))}, topic: &o.Topic})
 		}
 	}
 	t.inputParts = make([]inputParts, len(t.Sub.Inputs))
@@ -71,7 +74,7 @@ func (t *Task) listParts() {
 	}
 }
 
-// owner returns the part that has a clock, and the clock's index in clockSuffixes. The index is -1
+// owner returns the part that has a clock, and the clock's index in meta.ClockSuffixes. The index is -1
 // if the clock belongs to no store. The name of a clock is the store's name and a suffix, as in
 // "totals:time". Names of stores contain neither ':' nor '/'.
 func (t *Task) owner(clock string) (p *part, index int) {
@@ -80,17 +83,17 @@ func (t *Task) owner(clock string) (p *part, index int) {
 		end = len(clock)
 	}
 	if slot, ok := t.byName[clock[:end]]; ok {
-		return &t.parts[slot], slices.Index(clockSuffixes[:], clock[end:])
+		return &t.parts[slot], slices.Index(meta.ClockSuffixes[:], clock[end:])
 	}
 	return nil, -1
 }
 
 // applyMeta takes over what the committed offset of an input lists: since when each part is
 // complete, its clocks and its retention. The input goes on from the offset next.
-func (t *Task) applyMeta(input int, next int64, m Meta) {
+func (t *Task) applyMeta(input int, next int64, m meta.Meta) {
 	f := &t.inputParts[input]
 	f.formerParts, f.from, f.hasNewRecords = nil, next, false
-	committed := Committed{Next: next, Meta: m}
+	committed := meta.Committed{Next: next, Meta: m}
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		if p.topic != nil {
@@ -105,7 +108,7 @@ func (t *Task) applyMeta(input int, next int64, m Meta) {
 	if m.Foreign {
 		for name, at := range m.Sent {
 			if _, ok := t.byName[name]; ok { // Kafka Streams also lists stores that no longer exist
-				c := t.Clock(name)
+				c := t.context().Clock(name)
 				*c = max(*c, at)
 			}
 		}
@@ -120,11 +123,11 @@ func (t *Task) applyMeta(input int, next int64, m Meta) {
 
 // applyPart takes over the clocks and the retention that a committed offset lists for a part. index
 // is that of Task.parts.
-func (t *Task) applyPart(index int, previous *Part) {
+func (t *Task) applyPart(index int, previous *meta.Part) {
 	p := &t.parts[index]
 	for suffix, at := range previous.Clocks {
 		if at != -1 {
-			c := t.Clock(p.store + clockSuffixes[suffix])
+			c := t.context().Clock(p.store + meta.ClockSuffixes[suffix])
 			*c = max(*c, at)
 		}
 	}
@@ -139,10 +142,10 @@ func (t *Task) applyPart(index int, previous *Part) {
 
 // Listed reports whether the committed offset of an input lists every part that the input changes,
 // with its present format and retention. If not, call CommitFirst.
-func (t *Task) Listed(input int, m Meta) bool {
+func (t *Task) Listed(input int, m meta.Meta) bool {
 	for _, i := range t.inputParts[input].parts {
 		p := &t.parts[i]
-		if previous := m.Part(p.Name); previous == nil || previous.Left >= 0 || !SameFormat(previous.Format, p.Format) ||
+		if previous := m.Part(p.Name); previous == nil || previous.Left >= 0 || !meta.SameFormat(previous.Format, p.Format) ||
 			previous.Retention < p.Retention {
 			return false
 		}
@@ -151,11 +154,11 @@ func (t *Task) Listed(input int, m Meta) bool {
 }
 
 // meta returns the metadata for the next commit of an input's offset.
-func (t *Task) meta(input int) Meta {
+func (t *Task) meta(input int) meta.Meta {
 	f := &t.inputParts[input]
-	m := Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
-		Parts: make([]Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot,
-		Sent: map[string]int64{offsetEntry: t.queues[input].next}}
+	m := meta.Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
+		Parts: make([]meta.Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot,
+		Sent: map[string]int64{meta.OffsetEntry: t.queues[input].next}}
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		out := p.Part
@@ -166,8 +169,8 @@ func (t *Task) meta(input int) Meta {
 				out.Clocks[index] = *c
 			}
 		}
-		if last := len(out.Clocks) - 1; out.Clocks[last] <= max(out.Clocks[0], out.Clocks[timeClock],
-			out.Clocks[delayClock]) {
+		if last := len(out.Clocks) - 1; out.Clocks[last] <= max(out.Clocks[0], out.Clocks[meta.TimeClock],
+			out.Clocks[meta.DelayClock]) {
 			out.Clocks[last] = -1 // no watermark holds the operator back
 		}
 		if sent := out.Clocks[0]; sent != -1 {
@@ -188,7 +191,7 @@ func (t *Task) meta(input int) Meta {
 		if m.Clocks == nil {
 			m.Clocks = make(map[string]int64)
 		}
-		m.Clocks[streamClock] = t.streamTime
+		m.Clocks[meta.StreamClock] = t.streamTime
 	}
 	t.addTrust(input, &m)
 	t.addSource(input, &m)
@@ -199,7 +202,7 @@ func (t *Task) meta(input int) Meta {
 func (t *Task) MetaSize(input int) int { return len(t.meta(input).Encode()) }
 
 // listFormerParts returns formerParts as the next commit lists them.
-func (f *inputParts) listFormerParts() []Part {
+func (f *inputParts) listFormerParts() []meta.Part {
 	out := slices.Clone(f.formerParts)
 	for i := range out {
 		if f.hasNewRecords && out[i].Left < 0 {
@@ -221,3 +224,33 @@ func (t *Task) Since(slot int) int64 {
 	}
 	return since
 }
+
+// followMatches brings the anchors as far as their topics have come.
+func (t *Task) followMatches() {
+	for i, in := range t.Sub.Inputs {
+		if in.IsMatch() {
+			a := slices.Index(t.Sub.Inputs, in.Match.Anchor)
+			t.queues[a].partitionTime = max(t.queues[a].partitionTime, t.queues[i].partitionTime)
+			t.inputParts[a].hasNewRecords = t.inputParts[a].hasNewRecords || t.inputParts[i].hasNewRecords
+		}
+	}
+}
+
+// addSource adds to the metadata of an offset what patterns and start positions need.
+func (t *Task) addSource(input int, m *meta.Meta) {
+	switch in := t.Sub.Inputs[input]; {
+	case in.Pattern != nil:
+		m.Sent[meta.AnchorEntry] = 1
+	case in.IsMatch():
+		m.Sent[meta.TopicEntry] = meta.ShortID(in.Match.ID)
+		// The task may go on without the topic for a while, so only the anchor says where a step is.
+		maps.DeleteFunc(m.Clocks, func(name string, _ int64) bool { return strings.HasPrefix(name, meta.BookmarkPrefix) })
+		delete(m.Clocks, meta.OwedClock)
+	}
+	if n := t.inputParts[input].firstCount; n > 0 {
+		m.Sent[meta.FirstCountEntry] = int64(n)
+	}
+}
+
+// SetFirstCount makes the task commit a result of FirstCount with the offsets of an input.
+func (t *Task) SetFirstCount(input int, n int32) { t.inputParts[input].firstCount = n }

@@ -4,31 +4,16 @@ import (
 	"errors"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// Policy says what to do with a record that failed or is dropped.
-type Policy struct {
-	Kind  PolicyKind
-	Topic string // for DeadLetter
-}
-
-// PolicyKind is the kind of a Policy.
-type PolicyKind uint8
-
-// The kinds of policies. Unset means that the application's policy applies.
-const (
-	Unset PolicyKind = iota
-	Stop
-	Skip
-	DeadLetter
-)
-
 // ErrorPolicy returns the policy for records that fail at a node: the node's own, or the
 // application's for the stage.
-func (t *Task) ErrorPolicy(n *Node, stage string) Policy {
-	if n != nil && n.OnError.Kind != Unset {
+func (t *taskEnv) ErrorPolicy(n *graph.Node, stage string) graph.Policy {
+	if n != nil && n.OnError.Kind != graph.Unset {
 		return n.OnError
 	}
 	p := t.env.OnProcess
@@ -38,8 +23,8 @@ func (t *Task) ErrorPolicy(n *Node, stage string) Policy {
 	case "produce":
 		p = t.env.OnProduce
 	}
-	if p.Kind == Unset {
-		p.Kind = Stop
+	if p.Kind == graph.Unset {
+		p.Kind = graph.Stop
 	}
 	return p
 }
@@ -50,24 +35,24 @@ func (t *Task) ErrorPolicy(n *Node, stage string) Policy {
 //
 // A serde.Outage is not the fault of the record. It always ends the task's work, whatever the
 // policy. So does ErrNewer.
-func (t *Task) Fail(stage string, n *Node, r *Rec, err error) {
-	if err = t.excuse(err); IsOutage(err) || errors.Is(err, ErrNewer) {
-		t.Fatal(t.recordError(stage, n, err))
+func (t *Context) Fail(stage string, n *graph.Node, r *Rec, err error) {
+	if err = t.task().excuse(err); IsOutage(err) || errors.Is(err, meta.ErrNewer) {
+		t.Fatal(t.task().recordError(stage, n, err))
 	}
 	p := t.ErrorPolicy(n, stage)
-	if t.isRestoring && p.Kind != Stop {
+	if t.isRestoring && p.Kind != graph.Stop {
 		return
 	}
-	if p.Kind != Skip && p.Kind != DeadLetter {
-		t.Fatal(t.recordError(stage, n, err))
+	if p.Kind != graph.Skip && p.Kind != graph.DeadLetter {
+		t.Fatal(t.task().recordError(stage, n, err))
 	}
 	if !r.hasLetter() {
-		p.Kind = Skip
+		p.Kind = graph.Skip
 	}
 	skipped := t.Counter(n, "skipped")
-	t.logSkipped(skipped, p, t.recordError(stage, n, err))
+	t.logSkipped(skipped, p, t.task().recordError(stage, n, err))
 	t.Drop(skipped, r)
-	if p.Kind == DeadLetter {
+	if p.Kind == graph.DeadLetter {
 		t.sendLetter(p.Topic, n, "skipped", err, r)
 	}
 }
@@ -84,13 +69,13 @@ const logSkippedEvery = time.Minute
 
 // logSkipped logs the first record that a node skips. After that it writes at most one line a
 // minute, with the number of records since the last line.
-func (t *Task) logSkipped(c *Counter, p Policy, err error) {
+func (t *Context) logSkipped(c *Counter, p graph.Policy, err error) {
 	c.unlogged++
 	if !c.logged.IsZero() && time.Since(c.logged) < logSkippedEvery {
 		return
 	}
 	attrs := []any{"task", t.ID, "records", c.unlogged, "error", err}
-	if p.Kind == DeadLetter {
+	if p.Kind == graph.DeadLetter {
 		attrs = append(attrs, "dead letter topic", p.Topic)
 	}
 	if stack := StackOf(err); stack != "" && c.logged.IsZero() { // one stack is enough
@@ -102,14 +87,14 @@ func (t *Task) logSkipped(c *Counter, p Policy, err error) {
 
 // Guarded reports whether a panic of user code at a node must be recovered there, because the
 // node's policy lets the task go on.
-func (t *Task) Guarded(n *Node) bool { return t.ErrorPolicy(n, "process").Kind != Stop }
+func (t *Context) Guarded(n *graph.Node) bool { return t.ErrorPolicy(n, "process").Kind != graph.Stop }
 
 // Guard runs user code at a node, and treats a panic as a failed record. It returns false if f
 // panicked. A panic passes through if it concerns the whole task, or a node further downstream.
 //
 // r is nil if f works on a value of an earlier record. When f failed for that record, the policy
 // was applied to it. So the present record does not fail, too.
-func (t *Task) Guard(n *Node, r *Rec, f func()) (ok bool) {
+func (t *Context) Guard(n *graph.Node, r *Rec, f func()) (ok bool) {
 	defer func() {
 		p := recover()
 		switch p := p.(type) {

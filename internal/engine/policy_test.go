@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -13,17 +14,17 @@ import (
 func failing(w *world, r *engine.Rec, key, value string) {
 	switch value {
 	case "drop":
-		w.Drop(w.Counter(w.operator(), "late"), r)
-		w.Drop(w.Counter(w.operator(), "late"), r) // as if two windows had closed
+		w.context().Drop(w.context().Counter(w.operator(), "late"), r)
+		w.context().Drop(w.context().Counter(w.operator(), "late"), r) // as if two windows had closed
 	case "fail":
-		w.Fail("process", w.operator(), r, errBad)
+		w.context().Fail("process", w.operator(), r, errBad)
 	default:
 		w.Emit("out", -1, r.RawKey, r.RawValue, r.Time, r.Headers)
 	}
 }
 
 func TestPolicies(t *testing.T) {
-	stop, skip, dead := engine.Policy{Kind: engine.Stop}, engine.Policy{Kind: engine.Skip}, engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+	stop, skip, dead := graph.Policy{Kind: graph.Stop}, graph.Policy{Kind: graph.Skip}, graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	for _, c := range []struct {
 		name  string
 		value string
@@ -40,13 +41,13 @@ func TestPolicies(t *testing.T) {
 		{"decode skips", "bad", func(w *world) { w.env.OnDecode = skip }, nil, []string{"skipped"}, false},
 		{"decode to dead letters", "bad", func(w *world) { w.nodes[0].OnError = dead }, []string{"dead/0 k=bad@7"}, []string{"skipped"}, false},
 		{"drops pass", "drop", func(*world) {}, nil, []string{"late", "late"}, false},
-		{"a drop to dead letters goes once", "drop", func(w *world) { w.operator().OnDrop = []engine.DropRule{{Policy: dead}} }, []string{"dead/0 k=drop@7"}, []string{"late", "late"}, false},
-		{"a drop for another reason", "drop", func(w *world) { w.operator().OnDrop = []engine.DropRule{{Policy: stop, Reasons: []string{"expired"}}} }, nil, []string{"late", "late"}, false},
+		{"a drop to dead letters goes once", "drop", func(w *world) { w.operator().OnDrop = []graph.DropRule{{Policy: dead}} }, []string{"dead/0 k=drop@7"}, []string{"late", "late"}, false},
+		{"a drop for another reason", "drop", func(w *world) { w.operator().OnDrop = []graph.DropRule{{Policy: stop, Reasons: []string{"expired"}}} }, nil, []string{"late", "late"}, false},
 		{"a drop stops", "drop", func(w *world) {
-			w.operator().OnDrop = []engine.DropRule{{Policy: stop, Reasons: []string{"expired", "late"}}}
+			w.operator().OnDrop = []graph.DropRule{{Policy: stop, Reasons: []string{"expired", "late"}}}
 		}, nil, []string{"late"}, true},
 		{"the last rule wins", "drop", func(w *world) {
-			w.operator().OnDrop = []engine.DropRule{{Policy: stop}, {Policy: skip, Reasons: []string{"late"}}}
+			w.operator().OnDrop = []graph.DropRule{{Policy: stop}, {Policy: skip, Reasons: []string{"late"}}}
 		}, nil, []string{"late", "late"}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -86,11 +87,11 @@ func TestPolicies(t *testing.T) {
 // policy.
 func TestRecordWaitsForAnOutage(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.env.OnDecode, w.env.OnProcess = engine.Policy{Kind: engine.Skip}, engine.Policy{Kind: engine.Skip}
+		w.env.OnDecode, w.env.OnProcess = graph.Policy{Kind: graph.Skip}, graph.Policy{Kind: graph.Skip}
 		w.away = true
 		w.process = func(w *world, r *engine.Rec, key, value string) {
 			if value == "half" && w.away {
-				w.Fail("process", w.operator(), r, fmt.Errorf("look it up: %w", &serde.Outage{Err: errBad}))
+				w.context().Fail("process", w.operator(), r, fmt.Errorf("look it up: %w", &serde.Outage{Err: errBad}))
 			}
 			w.Emit("out", -1, r.RawKey, r.RawValue, r.Time, r.Headers)
 		}
@@ -119,7 +120,7 @@ func TestRecordWaitsForAnOutage(t *testing.T) {
 func TestOutageAfterAFailedDecoder(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = func(w *world, r *engine.Rec, _, _ string) {
-			w.Fail("process", w.operator(), r, &serde.Outage{Err: errBad})
+			w.context().Fail("process", w.operator(), r, &serde.Outage{Err: errBad})
 		}
 	})
 	w.add(0, 0, "k=bad@1")
@@ -147,7 +148,7 @@ func TestDeadLetterHeaders(t *testing.T) {
 	var told []string
 	w := newWorld(t, 1, func(w *world) {
 		w.process = failing
-		w.operator().OnError = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		w.operator().OnError = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 		w.env.DeadLettered = func(node string, err error) { told = append(told, node+": "+err.Error()) }
 	})
 	r := rec(12, "k=fail@7")
@@ -167,7 +168,7 @@ func TestDeadLetterHeaders(t *testing.T) {
 func TestDeadLetterOfNullKey(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = failing
-		w.env.OnProcess = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		w.env.OnProcess = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	})
 	w.Add(0, []engine.Record{{Value: []byte("fail"), Time: 7}}, 1, 1)
 	w.run()
@@ -178,7 +179,7 @@ func TestDeadLetterOfNullKey(t *testing.T) {
 func TestDeadLettersAfterRollback(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = failing
-		w.operator().OnDrop = []engine.DropRule{{Policy: engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}}}
+		w.operator().OnDrop = []graph.DropRule{{Policy: graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}}}
 	})
 	for range 2 {
 		w.add(0, 0, "k=drop@7")
@@ -191,7 +192,7 @@ func TestDeadLettersAfterRollback(t *testing.T) {
 }
 
 func TestRecordsThatCannotBeWritten(t *testing.T) {
-	dead := engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+	dead := graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	open := func(set func(*world)) *world {
 		w := newWorld(t, 1, set)
 		w.refuse = func(topic, value string) bool { return topic == "out" || value == "never" }

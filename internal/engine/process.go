@@ -6,6 +6,7 @@ import (
 	"math"
 	"runtime/debug"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -90,7 +91,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		return false, nil
 	}
 	if t.timing.left == 0 {
-		t.SetWeight(timedEvery)
+		t.context().SetWeight(timedEvery)
 	}
 	i := 0
 	if len(t.queues) == 1 {
@@ -124,7 +125,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.streamTime = max(t.streamTime, min(q.time, t.watermarks.limit))
 	}
 	if t.timing.weight != 0 {
-		t.SetNode(t.Sub.Inputs[i].Node)
+		t.context().SetNode(t.Sub.Inputs[i].Node)
 	}
 	if t.env.Trace != nil {
 		t.traced = t.env.Trace(&t.rec)
@@ -132,7 +133,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	q.reader.Process(&t.rec)
 	t.popHead(i)
 	if t.timing.left--; t.timing.left < 0 {
-		t.SetWeight(0)
+		t.context().SetWeight(0)
 		t.timing.left = timedEvery - 1
 	}
 	t.expireAndFire()
@@ -168,14 +169,14 @@ func (t *Task) expireAndFire() {
 // expire removes the expired entries of a store, until the step ends.
 func (t *Task) expire(x *expiry) {
 	t.setTimerRec(t.streamTime)
-	before := t.SetWeight(0) // no operator does this work
+	before := t.context().SetWeight(0) // no operator does this work
 	for !t.yield() {
 		if !t.stores[x.slot].Expire(t.streamTime, 1) {
 			x.next = nextMultiple(t.streamTime, x.bucket)
 			break
 		}
 	}
-	t.SetWeight(before)
+	t.context().SetWeight(before)
 }
 
 // nextMultiple returns the first multiple of step after a time; the largest time if there is none.
@@ -199,7 +200,7 @@ func (t *Task) recoverError(stage string, err *error) {
 	p := recover()
 	t.unpin()
 	if t.timing.weight != 0 {
-		t.SetWeight(0)
+		t.context().SetWeight(0)
 	}
 	if p != nil {
 		t.stop(stage, p, err)
@@ -255,9 +256,9 @@ type userError struct{ err error }
 
 // Throw fails the current record with an error, as a panic of the user code would. It does not
 // return. It is for calls from user code into the library that have no error result.
-func (t *Task) Throw(err error) { panic(userError{err}) }
+func (t *Context) Throw(err error) { panic(userError{err}) }
 
-func (t *Task) recordError(stage string, n *Node, err error) error {
+func (t *Task) recordError(stage string, n *graph.Node, err error) error {
 	if _, known := errors.AsType[*RecordError](err); known {
 		return err
 	}
@@ -282,11 +283,11 @@ func (t *Task) Last() (topic string, offset int64) {
 }
 
 // Fatal ends the task's work with an error. It does not return.
-func (t *Task) Fatal(err error) { panic(unwind{err}) }
+func (t *progress) Fatal(err error) { panic(unwind{err}) }
 
 // SetNode sets the node whose code runs next, so that errors name the right node, and the time
 // counts for it.
-func (t *Task) SetNode(n *Node) {
+func (t *Context) SetNode(n *graph.Node) {
 	if t.timing.weight != 0 {
 		t.endPiece()
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestRecordContext(t *testing.T) {
@@ -32,7 +33,7 @@ func TestRecordContext(t *testing.T) {
 func TestPanicsAreErrorsOfTheNode(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.SetNode(w.operator())
+			w.context().SetNode(w.operator())
 			panic(errBad)
 		}
 	})
@@ -69,24 +70,24 @@ func TestPanicInDecoder(t *testing.T) {
 // Two guarded nodes are one above the other. Each failure belongs to the node whose code has
 // failed.
 func TestGuard(t *testing.T) {
-	skip := engine.Policy{Kind: engine.Skip}
-	child := &engine.Node{Name: "child", OnError: skip}
+	skip := graph.Policy{Kind: graph.Skip}
+	child := &graph.Node{Name: "child", OnError: skip}
 	w := newWorld(t, 1, func(w *world) {
 		w.operator().OnError = skip
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			if !w.Guarded(w.operator()) || !w.Guarded(child) || w.Guarded(w.nodes[0]) {
+			if !w.context().Guarded(w.operator()) || !w.context().Guarded(child) || w.context().Guarded(w.nodes[0]) {
 				t.Error("wrong nodes are guarded")
 			}
-			ended := w.Guard(w.operator(), r, func() {
+			ended := w.context().Guard(w.operator(), r, func() {
 				if value == "above" {
 					panic(value)
 				}
-				done := w.Guard(child, r, func() {
+				done := w.context().Guard(child, r, func() {
 					if value == "below" {
 						panic(value)
 					}
 					if value == "unguarded" {
-						w.SetNode(w.nodes[0])
+						w.context().SetNode(w.nodes[0])
 						panic(value)
 					}
 					if value == "abort" {
@@ -130,9 +131,9 @@ func TestGuard(t *testing.T) {
 
 func TestBrokenStore(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.operator().OnError = engine.Policy{Kind: engine.Skip}
+		w.operator().OnError = graph.Policy{Kind: graph.Skip}
 		w.process = func(w *world, r *engine.Rec, key, value string) {
-			w.Guard(w.operator(), r, func() { w.store.get(key) })
+			w.context().Guard(w.operator(), r, func() { w.store.get(key) })
 		}
 	})
 	w.store.broken = errBad

@@ -1,5 +1,11 @@
 package engine
 
+import (
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
 // Reader is the typed side of an input. It decodes records and passes them to the operators.
 type Reader interface {
 	// Decode decodes r, and keeps the key and the value until Process or the next Decode. It
@@ -54,7 +60,7 @@ func (r *Record) size() int { return len(r.Key) + len(r.Value) + 100 }
 // Start sets where an input goes on. next is the first offset to read. end is the end of the
 // partition if it is known, else -1. m is the metadata of the committed offset. Call Start for each
 // input whose topic has the task's partition, after the stores are restored.
-func (t *Task) Start(input int, next, end int64, m Meta) {
+func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	q := &t.queues[input]
 	q.next, q.position, q.end, q.partitionTime = next, next, end, m.PartitionTime
 	q.started = t.Sub.Inputs[input].Pattern == nil
@@ -63,15 +69,15 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
 	for name, at := range m.Clocks {
-		if !isStepClock(name) && name != trustedClock {
-			c := t.Clock(name)
+		if !meta.IsStepClock(name) && name != meta.TrustedClock {
+			c := t.context().Clock(name)
 			*c = max(*c, at)
 		}
 	}
 	for slot, r := range t.restored {
 		if former := t.env.Former.Part(t.parts[slot].Name); former != nil {
 			t.applyPart(slot, former)
-		} else if t.Sub.ClocksLost(slot, t.env.Committed) {
+		} else if meta.ClocksLost(t.Sub, slot, t.env.Committed) {
 			t.rebuildClocks(slot)
 		}
 		if m.Foreign && r.time != nil {
@@ -80,7 +86,7 @@ func (t *Task) Start(input int, next, end int64, m Meta) {
 			*r.time.now = max(*r.time.now, min(r.newest, m.PartitionTime))
 		}
 	}
-	if c := t.clocks[idleClock]; c != nil {
+	if c := t.clocks[meta.IdleClock]; c != nil {
 		t.streamTime = max(t.streamTime, *c.at)
 	}
 	t.readSteps(input, &m)
@@ -172,7 +178,7 @@ func (t *Task) DecodeKey(input int, key []byte) (any, error) {
 
 // PartitionTime returns the largest event time, in ms, of the records taken from an input's
 // partition; -1 if none was taken.
-func (t *Task) PartitionTime(input int) int64 { return t.queues[input].partitionTime }
+func (t *taskInputs) PartitionTime(input int) int64 { return t.queues[input].partitionTime }
 
 // TakenFrom returns how many records of an input were taken or dropped since the task was opened.
 func (t *Task) TakenFrom(input int) int64 { return t.queues[input].taken() }
@@ -243,12 +249,12 @@ func (t *Task) decodeHead(input int) {
 		r := &q.recs[q.head]
 		t.rec = t.record(input, r)
 		t.doing.set(&t.rec)
-		t.SetNode(t.Sub.Inputs[input].Node)
+		t.context().SetNode(t.Sub.Inputs[input].Node)
 		t.isDecoding = true
 		at, ok := q.reader.Decode(r)
 		t.isDecoding = false
-		if ok && t.env.MaxAhead > 0 && at > saturate(max(t.env.Wall(), 0), t.env.MaxAhead) {
-			t.Drop(t.Counter(t.Sub.Inputs[input].Node, "ahead"), &t.rec)
+		if ok && t.env.MaxAhead > 0 && at > span.Add(max(t.env.Wall(), 0), t.env.MaxAhead) {
+			t.context().Drop(t.context().Counter(t.Sub.Inputs[input].Node, "ahead"), &t.rec)
 			ok = false
 		}
 		if ok {
@@ -277,4 +283,27 @@ func (t *Task) popHead(input int) {
 	if q.head == len(q.recs) {
 		q.next = q.position
 	}
+}
+
+// PartitionCheck returns the check of an input's keys; nil if the keys are not checked.
+func (t *Context) PartitionCheck(input int) *keycheck.PartitionCheck { return t.partitionChecks[input] }
+
+// PartitionChecks returns the checks of all inputs whose keys are checked.
+func (t *Task) PartitionChecks() (out []keycheck.PartitionCheck) {
+	for _, p := range t.partitionChecks {
+		if p != nil {
+			out = append(out, *p)
+		}
+	}
+	return out
+}
+
+// NextTime returns the event time of an input's next record, and whether its queue has one.
+func (t *Task) NextTime(input int) (at int64, ok bool, err error) {
+	q := &t.queues[input]
+	if !q.known {
+		defer t.recoverError("process", &err)
+		t.decodeHead(input)
+	}
+	return q.time, q.known, nil
 }

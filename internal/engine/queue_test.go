@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 func TestOldestHeadFirst(t *testing.T) {
@@ -44,7 +46,7 @@ func TestMaxIdle(t *testing.T) {
 	}
 	t.Run("never waits", func(t *testing.T) {
 		w := newWorld(t, 2, func(w *world) { w.env.MaxIdle = -1 })
-		w.Start(1, 0, 10, engine.Meta{}) // ten records exist, but were not fetched yet
+		w.Start(1, 0, 10, meta.Meta{}) // ten records exist, but were not fetched yet
 		w.add(0, 0, "a=1@5")
 		if !did(w) {
 			t.Error("waited")
@@ -52,7 +54,7 @@ func TestMaxIdle(t *testing.T) {
 	})
 	t.Run("zero waits for what the broker has", func(t *testing.T) {
 		w := newWorld(t, 2, nil)
-		w.Start(1, 0, 1, engine.Meta{PartitionTime: -1})
+		w.Start(1, 0, 1, meta.Meta{PartitionTime: -1})
 		w.add(0, 0, "a=1@5")
 		if did(w) {
 			t.Error("did not wait")
@@ -123,7 +125,7 @@ func TestMaxIdle(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Task = task
-		w.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+		w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		for range 2 {
 			w.add(0, w.Position(0), "a=1@2")
 			if !did(w) {
@@ -220,7 +222,7 @@ func TestTruncatedInput(t *testing.T) {
 func TestPositionsPassControlRecords(t *testing.T) {
 	w := newWorld(t, 1, nil)
 	next := func() int64 { return w.Offsets()[0].Next }
-	w.Start(0, 40, 50, engine.Meta{})
+	w.Start(0, 40, 50, meta.Meta{})
 	if w.HasUncommitted() {
 		t.Error("moved by its start")
 	}
@@ -262,7 +264,7 @@ func TestBadRecordsFailInTheirTurn(t *testing.T) {
 }
 
 func TestOffsetPassesDroppedRecords(t *testing.T) {
-	w := newWorld(t, 2, func(w *world) { w.env.OnDecode = engine.Policy{Kind: engine.Skip}; w.env.MaxIdle = -1 })
+	w := newWorld(t, 2, func(w *world) { w.env.OnDecode = graph.Policy{Kind: graph.Skip}; w.env.MaxIdle = -1 })
 	w.add(0, 0, "a=bad@1", "a=1@-5", "a=bad@2")
 	w.run()
 	if got := w.Offsets()[0].Next; got != 3 || !w.HasUncommitted() {
@@ -316,7 +318,7 @@ func TestOrderDoesNotHangOnFetches(t *testing.T) {
 			w := newWorld(t, inputs, nil)
 			at := make([]int, inputs)
 			for i := range all {
-				w.Start(i, 0, int64(len(all[i])), engine.Meta{PartitionTime: -1})
+				w.Start(i, 0, int64(len(all[i])), meta.Meta{PartitionTime: -1})
 			}
 			for {
 				moved := false

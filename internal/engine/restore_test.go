@@ -8,6 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 func TestRestore(t *testing.T) {
@@ -28,19 +30,19 @@ func TestRestore(t *testing.T) {
 
 func TestClockWithoutCommittedOffsetIsOfTheRestoredRecords(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(_ *world, t *engine.Task) error {
+		w.build = func(_ *world, t *engine.Context) error {
 			t.TakeTimeFrom("rows", t.Time("rows", ":time"), 2)
 			return nil
 		}
 	})
-	clock, sent := w.Clock("rows:time"), w.Clock("rows")
+	clock, sent := w.context().Clock("rows:time"), w.context().Clock("rows")
 	if *clock != -1 {
 		t.Errorf("after a first start the clock is %d, not -1", *clock)
 	}
 	if err := w.Restore(0, []byte("a"), []byte("1"), 5); err != nil {
 		t.Fatal(err)
 	}
-	w.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	if *clock != 5 || *sent != 3 {
 		t.Errorf("after a record of time 5 was restored the clock is %d, and results were sent up to %d", *clock, *sent)
 	}
@@ -49,12 +51,12 @@ func TestClockWithoutCommittedOffsetIsOfTheRestoredRecords(t *testing.T) {
 // A watermark can hold the operator back, so the store can have records of later times.
 func TestClocksOfAFormerInputAreThoseOfTheOperator(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(_ *world, t *engine.Task) error {
+		w.build = func(_ *world, t *engine.Context) error {
 			t.TakeTimeFrom("rows", t.Time("rows", ":time"), 2)
 			return nil
 		}
 		w.env.KeepsAborted = true
-		w.env.Former.Parts = []engine.Part{{Name: engine.NameHash("rows"), Clocks: [7]int64{1, 4, -1, -1, -1, -1, -1},
+		w.env.Former.Parts = []meta.Part{{Name: meta.NameHash("rows"), Clocks: [7]int64{1, 4, -1, -1, -1, -1, -1},
 			Since: -1, Left: -1}}
 	})
 	task, err := engine.Open(w.Sub, 3, w.env)
@@ -67,8 +69,8 @@ func TestClocksOfAFormerInputAreThoseOfTheOperator(t *testing.T) {
 	if err := task.Restore(0, []byte("a"), []byte("1"), 5); err != nil {
 		t.Fatal(err)
 	}
-	task.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
-	if at, sent := *task.Clock("rows:time"), *task.Clock("rows"); at != 4 || sent != 1 {
+	task.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
+	if at, sent := *(*engine.Context)(task).Clock("rows:time"), *(*engine.Context)(task).Clock("rows"); at != 4 || sent != 1 {
 		t.Errorf("the clock is %d, and results were sent up to %d; want 4 and 1", at, sent)
 	}
 }
@@ -81,7 +83,7 @@ func TestExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.Task = task
-	w.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	w.add(0, 0, "k=1@3", "k=2@9", "k=3@10", "k=4@8", "k=5@19", "k=6@45", "k=7@50")
 	w.run()
 	if want := []int64{10, 45, 50}; !cmp.Equal(want, w.store.expired) {
@@ -111,11 +113,11 @@ func TestSourceRow(t *testing.T) {
 		}
 		return fmt.Sprintf("%s=%s@%d %v", key, value, at, ok)
 	}
-	for kind, bad := range map[engine.PolicyKind]string{
-		engine.Skip: "=@0 false", engine.DeadLetter: "=@0 false", engine.Stop: `decode at "in0", task 2_3, record topic0/3@3: cannot be decoded`,
+	for kind, bad := range map[graph.PolicyKind]string{
+		graph.Skip: "=@0 false", graph.DeadLetter: "=@0 false", graph.Stop: `decode at "in0", task 2_3, record topic0/3@3: cannot be decoded`,
 	} {
 		w := newWorld(t, 1, func(w *world) {
-			w.env.OnDecode = engine.Policy{Kind: kind, Topic: "dead"}
+			w.env.OnDecode = graph.Policy{Kind: kind, Topic: "dead"}
 			w.env.MaxAhead = 10
 		})
 		for _, c := range [][2]string{{"a=1@5", "a=1@5 true"}, {"a=1@50", "a=1@50 true"}, {"a=1@51", "=@0 false"}, {"a=1@-5", "=@0 false"}, {"a=bad@5", bad}} {

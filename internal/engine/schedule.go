@@ -1,6 +1,11 @@
 package engine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
 
 // A Schedule is a set of timers that a store keeps. A timer is deleted in the transaction in which
 // it fires, so the store says what is left after a step, an abort or a move.
@@ -11,7 +16,7 @@ import "slices"
 type Schedule struct {
 	Store string
 	Kind  ClockKind
-	Node  *Node
+	Node  *graph.Node
 	// Due has the time of the first timer; the largest time if there is none.
 	Due *int64
 	// Fire calls the function of the first timer. It removes the timer even if that fails.
@@ -20,7 +25,7 @@ type Schedule struct {
 
 // AddSchedule registers a schedule until the operators are built again. It returns false if the
 // store has one already.
-func (t *Task) AddSchedule(s Schedule) bool {
+func (t *Context) AddSchedule(s Schedule) bool {
 	if slices.ContainsFunc(t.schedules, func(other Schedule) bool { return other.Store == s.Store }) {
 		return false
 	}
@@ -29,7 +34,7 @@ func (t *Task) AddSchedule(s Schedule) bool {
 }
 
 // HasSchedule reports whether a node has a schedule of a kind.
-func (t *Task) HasSchedule(n *Node, kind ClockKind) bool {
+func (t *Task) HasSchedule(n *graph.Node, kind ClockKind) bool {
 	return slices.ContainsFunc(t.schedules, func(s Schedule) bool { return s.Node == n && s.Kind == kind })
 }
 
@@ -70,11 +75,11 @@ func (t *Task) reachScheduled(by, from int64) bool {
 	if s == nil || due > by {
 		return false
 	}
-	t.SetWeight(1)
+	t.context().SetWeight(1)
 	t.beginStep(from)
 	if due > t.streamTime {
 		t.streamTime, t.newest, t.hasUncommitted = due, max(t.newest, due), true
-		*t.Clock(idleClock) = due // no offset has this time yet
+		*t.context().Clock(meta.IdleClock) = due // no offset has this time yet
 	}
 	t.expireAndFire()
 	t.settle()

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // RecordName returns the name by which errors and Env.SkipRecords know a record.
@@ -23,7 +25,7 @@ func topicMark(id [16]byte) string {
 	if id == [16]byte{} {
 		return ""
 	}
-	return fmt.Sprintf(":%04x", LogHash(id))
+	return fmt.Sprintf(":%04x", meta.LogHash(id))
 }
 
 func (t *Task) topicID(topic string) (id [16]byte) {
@@ -44,20 +46,13 @@ func ParseRecordName(name string) (topic string, partition int32, offset int64, 
 	return topic, int32(p), int64(o), errPartition == nil && errOffset == nil
 }
 
-// Reads reports whether a task of an application reads a topic.
-func (g *Graph) Reads(app, topic string) bool {
-	return len(g.Matching(app, topic)) > 0 || slices.ContainsFunc(g.Subs, func(s *Sub) bool {
-		return slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.Full(app) == topic })
-	})
-}
-
 // skipping returns a reader that drops the records of an input that Env.SkipRecords names.
-func (t *Task) skipping(input int, r Reader) Reader {
+func (t *Context) skipping(input int, r Reader) Reader {
 	var offsets []int64
 	for _, name := range t.env.SkipRecords {
 		switch topic, partition, offset, _ := ParseRecordName(name); {
 		case topic != t.inputs[input] || partition != t.Partition:
-		case marked.MatchString(name) && !strings.HasSuffix(name, topicMark(t.topicID(topic))):
+		case marked.MatchString(name) && !strings.HasSuffix(name, topicMark(t.task().topicID(topic))):
 			t.env.Log.Warn("a skip is for a former topic of this name; remove it", "Config.SkipRecords", name)
 		default:
 			offsets = append(offsets, offset)
@@ -72,7 +67,7 @@ func (t *Task) skipping(input int, r Reader) Reader {
 // skipper drops records before any user code sees them: a serde may hang or crash too.
 type skipper struct {
 	Reader
-	task    *Task
+	task    *Context
 	skipped *Counter
 	offsets []int64
 }

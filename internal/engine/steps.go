@@ -1,9 +1,10 @@
 package engine
 
 import (
-	"fmt"
+	"math"
 	"slices"
-	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // One move of stream time can close millions of windows. So what is due is done in steps, and a
@@ -40,32 +41,11 @@ type stepMark struct {
 	offset       int64
 }
 
-// Names in Meta.Clocks. Versions without steps commit them again unchanged, but not streamClock. So
-// they hold only while stepDone is equal to streamClock.
-const (
-	stepPrefix = ":step:"
-	stepDone   = stepPrefix + "done"
-	stepTime   = stepPrefix + "time"
-	stepFired  = stepPrefix + "fired"
-	stepFrom   = stepPrefix + "from"
-	stepOffset = stepPrefix + "offset"
-)
-
-func isStepClock(name string) bool { return name == streamClock || strings.HasPrefix(name, stepPrefix) }
-
-// Unfinished reports whether the offset was committed between two steps. Downstream tasks must then
-// take the input to be at the event time from.
-func (m *Meta) Unfinished() (from int64, is bool) {
-	done, hasDone := m.Clocks[stepDone]
-	stream, hasStream := m.Clocks[streamClock]
-	return m.Clocks[stepFrom], hasDone && hasStream && done == stream
-}
-
 // Unfinished reports whether the task is between two steps.
 func (t *Task) Unfinished() bool { return t.steps.isUnfinished }
 
 // writeSteps adds to the metadata of an input that the task is between two steps, if it is.
-func (t *Task) writeSteps(input int, m *Meta) {
+func (t *Task) writeSteps(input int, m *meta.Meta) {
 	s := &t.steps
 	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see addSource
 		return
@@ -74,22 +54,22 @@ func (t *Task) writeSteps(input int, m *Meta) {
 		m.Clocks = make(map[string]int64)
 	}
 	c := m.Clocks
-	c[streamClock], c[stepDone], c[stepTime], c[stepFired], c[stepFrom] = s.done, s.done, t.streamTime, s.fired, s.from
+	c[meta.StreamClock], c[meta.StepDone], c[meta.StepTime], c[meta.StepFired], c[meta.StepFrom] = s.done, s.done, t.streamTime, s.fired, s.from
 	if input == s.input {
-		c[stepOffset] = s.offset
+		c[meta.StepOffset] = s.offset
 	}
 }
 
 // readSteps takes over what writeSteps has added.
-func (t *Task) readSteps(input int, m *Meta) {
+func (t *Task) readSteps(input int, m *meta.Meta) {
 	s := &t.steps
 	if !s.isUnfinished {
 		s.stepMark = stepMark{done: t.streamTime, from: -1, input: -1}
 	}
 	if from, is := m.Unfinished(); is {
-		t.streamTime = max(t.streamTime, m.Clocks[stepTime])
-		s.isUnfinished, s.done, s.fired, s.from = true, m.Clocks[stepDone], m.Clocks[stepFired], from
-		if offset, ok := m.Clocks[stepOffset]; ok {
+		t.streamTime = max(t.streamTime, m.Clocks[meta.StepTime])
+		s.isUnfinished, s.done, s.fired, s.from = true, m.Clocks[meta.StepDone], m.Clocks[meta.StepFired], from
+		if offset, ok := m.Clocks[meta.StepOffset]; ok {
 			s.input, s.offset = input, offset
 		}
 		t.pauseAll()
@@ -111,20 +91,15 @@ func (t *Task) beginStep(from int64) {
 	s.items, s.from, s.input, s.isMeasured = 0, from, -1, false
 }
 
-// The most bytes that writeSteps and a Bookmark add to the metadata of an offset, before base64.
-const stepsSize, bookmarkSize = 114, 52
-
 // hasRoom reports whether the metadata of the offsets can take another bookmark. Brokers would
 // refuse the commit otherwise, so work for which there is no room is not divided.
 func (t *Task) hasRoom() bool {
 	s := &t.steps
 	if !s.isMeasured {
-		used := 0
+		s.room, s.isMeasured = math.MaxInt, true
 		for i := range t.queues {
-			used = max(used, len(t.meta(i).encode(withoutSent|withoutFields)))
+			s.room = min(s.room, t.meta(i).RoomForBookmarks())
 		}
-		// Half is left for the clocks that move until the commit.
-		s.room, s.isMeasured = (MaxMeta/4*3-used-stepsSize)/2/bookmarkSize, true
 	}
 	return s.room > 0
 }
@@ -150,7 +125,7 @@ func (t *Task) resume() {
 	s.isUnfinished, s.items, s.isResumed, s.isFirst, t.hasUncommitted = false, 0, true, true, true
 	s.isMeasured = false
 	defer func() { s.isResumed, s.isFirst = false, false }()
-	t.SetWeight(1)
+	t.context().SetWeight(1)
 	for w := t.nextPaused(); w != nil; w = t.nextPaused() {
 		t.rec = w.rec
 		t.doing.set(&t.rec)
@@ -187,7 +162,7 @@ type pause struct {
 	task     *Task
 	isPaused bool
 	rec      Rec  // the context in which the work became due
-	isApart  bool // see Sub.isApart
+	isApart  bool // see graph.Sub.IsApart
 	isShared bool // see IsShared
 }
 
@@ -241,7 +216,7 @@ func (w *Work) Finish() {
 	t.rec, t.steps.finishing, w.isPaused = w.rec, true, false
 	w.Run(&t.rec)
 	t.rec, t.steps.finishing = rec, finishing
-	t.SetNode(node)
+	t.context().SetNode(node)
 }
 
 // Bookmark says where a paused operator goes on in a store of windows or sessions: at the time At
@@ -250,9 +225,9 @@ func (w *Work) Finish() {
 type Bookmark struct{ At, Count *int64 }
 
 // Bookmark returns the bookmark of a store.
-func (t *Task) Bookmark(store string) Bookmark {
+func (t *Context) Bookmark(store string) Bookmark {
 	slot := t.byName[store]
-	name := bookmarkName(t.parts[slot].Name)
+	name := meta.BookmarkName(t.parts[slot].Name)
 	b := Bookmark{t.Clock(name), t.Clock(name + "+")}
 	if keep, c := t.keeps[slot], t.clocks[name]; keep.Held == nil {
 		keep.Held, keep.CommittedHeld = c.at, &c.committed
@@ -264,24 +239,4 @@ func (t *Task) Bookmark(store string) Bookmark {
 		*c.at = c.committed
 	}
 	return b
-}
-
-const bookmarkPrefix = ":at:"
-
-func bookmarkName(part uint32) string { return fmt.Sprintf("%s%x", bookmarkPrefix, part) }
-
-// toggleBookmarked changes the format of the stores that have a bookmark, or changes it back.
-// 96d1b14 knows no bookmarks, and would lose or repeat final results. It refuses another format.
-func (m *Meta) toggleBookmarked(parts []Part) {
-	if _, is := m.Clocks[stepDone]; !is {
-		return
-	}
-	for i := range parts {
-		p := &parts[i]
-		if _, has := m.Clocks[bookmarkName(p.Name)]; has && p.Format>>16 != 0 {
-			p.Format ^= 2 << 16
-		} else if has {
-			p.Format ^= 2 // the same bit after shortFormat
-		}
-	}
 }

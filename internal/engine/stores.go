@@ -3,13 +3,15 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // openStore opens the store of a slot. All earlier slots must be open.
 func (t *Task) openStore(slot int, d *state.Decl) error {
 	keep := &state.Keep{Floor: -1}
-	t.eachPart(slot, func(previous *Part) {
+	t.eachPart(slot, func(previous *meta.Part) {
 		if previous.Retention > d.Retention+d.Beyond {
 			keep.Retention, t.retentionShortened = previous.Retention, true
 		}
@@ -19,10 +21,10 @@ func (t *Task) openStore(slot int, d *state.Decl) error {
 		backend = t.env.Memory
 	}
 	at := t.env.Locations[slot]
-	live, err := d.OpenAt(t.env.Context, Changelog(t.env.App, d), state.Env{
+	live, err := d.OpenAt(t.env.Context, graph.Changelog(t.env.App, d), state.Env{
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: keep, Backend: backend, Budget: t.env.Budget,
-		Now: t.now, StreamTime: t.TimeForTTL, KeepsAborted: t.env.KeepsAborted,
-		Drop: func(reason string) { t.Drop(t.Counter(t.node, reason), &t.rec) },
+		Now: t.now, StreamTime: t.context().TimeForTTL, KeepsAborted: t.env.KeepsAborted,
+		Drop: func(reason string) { t.context().Drop(t.context().Counter(t.node, reason), &t.rec) },
 		Deleted: func(key []byte) {
 			if f := t.expired[slot]; f != nil {
 				f(key)
@@ -44,8 +46,8 @@ func (t *Task) openStore(slot int, d *state.Decl) error {
 
 // eachPart calls f for what the committed offsets list for a store: those of the inputs that feed
 // the store, and Env.Former.
-func (t *Task) eachPart(slot int, f func(*Part)) {
-	name := NameHash(t.Sub.Stores[slot].Full())
+func (t *Task) eachPart(slot int, f func(*meta.Part)) {
+	name := meta.NameHash(t.Sub.Stores[slot].Full())
 	for i := range t.env.Committed {
 		if feeds := t.Sub.Inputs[i].Stores; feeds != nil && !slices.Contains(feeds, slot) {
 			continue
@@ -60,10 +62,10 @@ func (t *Task) eachPart(slot int, f func(*Part)) {
 }
 
 // Store returns the open store of a declaration; nil if the sub-topology does not have it.
-func (t *Task) Store(d state.Declared) state.Live { return t.StoreNamed(state.Of(d).Name) }
+func (t *Context) Store(d state.Declared) state.Live { return t.StoreNamed(state.Of(d).Name) }
 
 // StoreNamed returns the open store with a name; nil if the sub-topology has none.
-func (t *Task) StoreNamed(name string) state.Live {
+func (t *taskStores) StoreNamed(name string) state.Live {
 	if slot, ok := t.byName[name]; ok {
 		return t.stores[slot]
 	}
@@ -71,10 +73,10 @@ func (t *Task) StoreNamed(name string) state.Live {
 }
 
 // Stores returns the open stores, by slot.
-func (t *Task) Stores() []state.Live { return t.stores }
+func (t *taskStores) Stores() []state.Live { return t.stores }
 
 // Opened returns a store as processors see it; nil if the sub-topology does not have it.
-func (t *Task) Opened(d state.Declared) any {
+func (t *Context) Opened(d state.Declared) any {
 	s := t.Store(d)
 	if o, ok := s.(state.Opener); ok {
 		return o.Opened()

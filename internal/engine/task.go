@@ -6,6 +6,9 @@ import (
 	"log/slog"
 	"math"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -24,13 +27,13 @@ type Env struct {
 	Disk, Memory state.Backend
 	// Locations says where the rows of each store are in its backend, by index of the store. It may
 	// be nil if the backends are empty.
-	Locations []Location
+	Locations []meta.Location
 	Budget    *state.Budget
 	// Wall returns the wall clock time in ms.
 	Wall func() int64
 	// OnDecode, OnProcess and OnProduce are the policies for nodes without one of their own. Unset
 	// means Stop.
-	OnDecode, OnProcess, OnProduce Policy
+	OnDecode, OnProcess, OnProduce graph.Policy
 	SkipRecords                    []string // records that are dropped unread: see RecordName
 	// MaxIdle is how long the task waits for an empty input, in ms; if negative, it never waits.
 	MaxIdle int64
@@ -53,10 +56,10 @@ type Env struct {
 	TopicID func(topic string) [16]byte
 	// Committed has the committed offsets of the inputs, by index of the input; nil if there are
 	// none.
-	Committed []Committed
+	Committed []meta.Committed
 	// Former has, in its Parts, the stores whose latest clocks are not in Committed, because other
 	// inputs fed the stores in the version before.
-	Former Meta
+	Former meta.Meta
 	// Globals are the open global tables of the process, by store name.
 	Globals map[string]*Global
 	// Dropped is called for every dropped record; may be nil.
@@ -84,14 +87,13 @@ type Sink interface {
 	Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) error
 }
 
-// Task is a sub-topology on one partition. Only one goroutine may use it.
+// Task is a sub-topology on one partition, as a driver sees it. Only one goroutine may use it.
 type Task struct {
 	ID        string
-	Sub       *Sub
+	Sub       *graph.Sub
 	Partition int32
 
-	env         Env
-	boundSerdes []boundSerde
+	taskEnv
 	taskStores
 	taskInputs
 	taskTimes
@@ -99,6 +101,20 @@ type Task struct {
 	counts
 	progress
 	calling
+}
+
+// Context is a Task as its operators see it. The two have the same memory and different methods, so
+// an operator cannot commit, and a driver cannot send. They share only the methods of the embedded
+// parts. Context is no interface, because operators call it for each record.
+type Context Task
+
+func (t *Task) context() *Context { return (*Context)(t) }
+func (t *Context) task() *Task    { return (*Task)(t) }
+
+// taskEnv is what a task has from its process.
+type taskEnv struct {
+	env         Env
+	boundSerdes []boundSerde
 }
 
 // taskStores are the stores of a task, by slot.
@@ -119,7 +135,7 @@ type taskInputs struct {
 	inputs          []string // names of the topics
 	hashes          []uint32 // NameHash of each topic, without matches
 	inputParts      []inputParts
-	partitionChecks []*PartitionCheck
+	partitionChecks []*keycheck.PartitionCheck
 	awaited         awaitedRows
 	halt            halt
 }
@@ -157,14 +173,14 @@ type operators struct {
 type counts struct {
 	counters map[counterKey]*Counter
 	misses   map[missKey]*Misses
-	nodes    map[*Node]*nodeCounters
+	nodes    map[*graph.Node]*nodeCounters
 	timing   timing
 }
 
 // progress says what a task is doing, and what the next commit must do.
 type progress struct {
 	rec    Rec
-	node   *Node // the node whose user code runs, for errors
+	node   *graph.Node // the node whose user code runs, for errors
 	failed error
 	doing  doing
 	traced func(error) // the last result of Env.Trace, until it is called
@@ -222,19 +238,19 @@ type clock struct {
 
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
 // backends' last checkpoint.
-func Open(sub *Sub, partition int32, env Env) (*Task, error) {
+func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	if env.Locations == nil {
-		env.Locations = CheckpointData{}.Locations(sub.Stores)
+		env.Locations = meta.CheckpointData{}.Locations(sub.Stores)
 	}
 	t := &Task{
-		ID: sub.TaskID(partition), Sub: sub, Partition: partition, env: env,
+		ID: sub.TaskID(partition), Sub: sub, Partition: partition, taskEnv: taskEnv{env: env},
 		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
 			expired: make([]func([]byte), len(sub.Stores))},
 		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[string]*clock), trust: newTrust(sub, env.App),
 			steps:      steps{stepMark: stepMark{done: -1, from: -1, input: -1}},
 			watermarks: watermarks{limit: math.MaxInt64, goal: math.MaxInt64}},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
-			nodes: make(map[*Node]*nodeCounters), timing: timing{left: timedEvery - 1}},
+			nodes: make(map[*graph.Node]*nodeCounters), timing: timing{left: timedEvery - 1}},
 	}
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {
@@ -246,11 +262,11 @@ func Open(sub *Sub, partition int32, env Env) (*Task, error) {
 		t.queues = append(t.queues, queue{partitionTime: -1, idleSince: -1})
 		t.inputs = append(t.inputs, topic)
 		if !in.IsMatch() {
-			t.hashes = append(t.hashes, NameHash(topic))
+			t.hashes = append(t.hashes, meta.NameHash(topic))
 		}
-		var check *PartitionCheck
+		var check *keycheck.PartitionCheck
 		if in.ChecksPartitions {
-			check = &PartitionCheck{Topic: topic, HasPartitioner: in.HasPartitioner}
+			check = &keycheck.PartitionCheck{Topic: topic, HasPartitioner: in.HasPartitioner}
 		}
 		t.partitionChecks = append(t.partitionChecks, check)
 	}
@@ -282,7 +298,7 @@ func (t *Task) build() (err error) {
 	t.rec, t.node = Rec{Input: -1}, nil
 	t.isPaused = true
 	defer func() { t.isPaused = false }()
-	if err := t.Sub.Build(t); err != nil {
+	if err := t.Sub.Build.(func(*Context) error)(t.context()); err != nil {
 		t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
 		return t.failed
 	}
@@ -317,21 +333,7 @@ func (t *Task) Begin() (err error) {
 
 // IsPaused reports whether operators are being built, begin, or are being closed. They must not
 // send anything then.
-func (t *Task) IsPaused() bool { return t.isPaused }
-
-// LogTopic returns the topic from which a store is restored: its changelog, or the user's topic
-// that serves as one.
-func LogTopic(app string, d *state.Decl) string {
-	if d.Source != "" {
-		return d.Source
-	}
-	return Changelog(app, d)
-}
-
-// Changelog returns the name of a store's changelog. A store with a source topic does not have one.
-func Changelog(app string, d *state.Decl) string {
-	return fmt.Sprintf("%s-%s-changelog", app, d.Full())
-}
+func (t *progress) IsPaused() bool { return t.isPaused }
 
 // boundSerde is a serde that was bound to a topic. The task keeps it, because each Rollback builds
 // the operators again.
@@ -342,7 +344,7 @@ type boundSerde struct {
 
 // Bound returns a serde that is bound to a topic. It calls bind only if it has not yet bound the
 // same serde to this topic.
-func (t *Task) Bound(at serde.Target, s any, bind func() (any, error)) (any, error) {
+func (t *Context) Bound(at serde.Target, s any, bind func() (any, error)) (any, error) {
 	for _, b := range t.boundSerdes {
 		if b.at == at && serde.Same(b.from, s) {
 			return b.to, nil
@@ -357,37 +359,37 @@ func (t *Task) Bound(at serde.Target, s any, bind func() (any, error)) (any, err
 }
 
 // Env returns what the task received when it was opened.
-func (t *Task) Env() *Env { return &t.env }
+func (t *taskEnv) Env() *Env { return &t.env }
 
 // Read registers the reader of an input. Sub.Build calls it once for each input.
-func (t *Task) Read(input int, r Reader) { t.queues[input].reader = t.skipping(input, r) }
+func (t *Context) Read(input int, r Reader) { t.queues[input].reader = t.skipping(input, r) }
 
 // OnExpired registers a function that is called for every entry that a store removes because of its
 // bound, with the encoded key.
-func (t *Task) OnExpired(store string, f func(key []byte)) { t.expired[t.byName[store]] = f }
+func (t *Context) OnExpired(store string, f func(key []byte)) { t.expired[t.byName[store]] = f }
 
 // OnBegin registers a function that is called before the first record. The function may use stores:
 // they are restored then, and they are not yet while the operators are built. It must not send
 // records.
-func (t *Task) OnBegin(f func() error) { t.begins = append(t.begins, f) }
+func (t *Context) OnBegin(f func() error) { t.begins = append(t.begins, f) }
 
 // BeforeCommit registers a function that is called before each commit. It may write to stores and
 // send records. Several functions are called in the order of their registration.
-func (t *Task) BeforeCommit(f func()) { t.beforeCommit = append(t.beforeCommit, f) }
+func (t *Context) BeforeCommit(f func()) { t.beforeCommit = append(t.beforeCommit, f) }
 
 // OnClose registers a function that is called when the task is closed, and before its operators are
 // built again.
-func (t *Task) OnClose(f func() error) { t.closers = append(t.closers, f) }
+func (t *Context) OnClose(f func() error) { t.closers = append(t.closers, f) }
 
 // Clock returns a number that is committed with the offsets, so it survives restarts and moves.
 // Most operators keep a stream time in it, in ms. It is -1 at first. name must be unique in the
 // sub-topology.
-func (t *Task) Clock(name string) *int64 {
+func (t *Context) Clock(name string) *int64 {
 	c := t.clocks[name]
 	if c == nil {
 		c = &clock{at: new(int64), committed: -1}
 		*c.at = -1
-		if p, index := t.owner(name); index >= 0 {
+		if p, index := t.task().owner(name); index >= 0 {
 			if p.clocks[index] == nil {
 				p.clocks[index] = c.at
 			}
@@ -402,13 +404,13 @@ func (t *Task) Clock(name string) *int64 {
 // Kafka Streams does not commit the operator's time. After Kafka Streams has run, the operator's
 // time is taken from the newest record of the store. delay is how far this time must pass the end
 // of a window until the window is closed, in ms.
-func (t *Task) TakeTimeFrom(store string, o *OperatorTime, delay int64) {
+func (t *Context) TakeTimeFrom(store string, o *OperatorTime, delay int64) {
 	slot := t.byName[store]
 	t.restored[slot].time, t.restored[slot].delay, t.writers[slot] = o, delay, o
 }
 
 // Topic returns the topic of the input record that is being processed; empty in a timer.
-func (t *Task) Topic(r *Rec) string {
+func (t *taskInputs) Topic(r *Rec) string {
 	if r.Input < 0 {
 		return ""
 	}
@@ -417,11 +419,11 @@ func (t *Task) Topic(r *Rec) string {
 
 // StreamTime returns the largest event time that the task has read, or the watermark if that is
 // earlier, in ms. It is -1 before the first record.
-func (t *Task) StreamTime() int64 { return t.streamTime }
+func (t *taskTimes) StreamTime() int64 { return t.streamTime }
 
 // Emit sends a record to a topic. If the record cannot be written, the policy of the node that
 // writes the topic decides.
-func (t *Task) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
+func (t *Context) Emit(topic string, partition int32, key, value []byte, at int64, headers []Header) {
 	t.hasUncommitted = true
 	t.noteSent(topic, at)
 	if err := t.env.Output.Emit(topic, partition, key, value, at, headers); err != nil {
@@ -431,7 +433,7 @@ func (t *Task) Emit(topic string, partition int32, key, value []byte, at int64, 
 
 // writer returns the node that writes a topic. If no node is declared for the topic, it is the node
 // whose code runs.
-func (t *Task) writer(topic string) *Node {
+func (t *Context) writer(topic string) *graph.Node {
 	for _, out := range t.Sub.Outputs {
 		if out.Full(t.env.App) == topic {
 			return out.Node
@@ -441,7 +443,7 @@ func (t *Task) writer(topic string) *Node {
 }
 
 // RequestCommit requests a commit after the record that is being processed.
-func (t *Task) RequestCommit() { t.commitRequested = true }
+func (t *Context) RequestCommit() { t.commitRequested = true }
 
 // WantsCommit reports whether the task needs a commit now: a processor requested one, or
 // CommitFirst was called.

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // ClockKind is the kind of time that a timer follows.
@@ -23,7 +26,7 @@ type Timer struct {
 	every, due int64 // ms
 	number     int64 // counts the timers since the operators were built
 	kind       ClockKind
-	node       *Node
+	node       *graph.Node
 	f          func(now int64) error
 	stopped    bool
 }
@@ -39,17 +42,17 @@ func (tm *Timer) Stop() { tm.stopped = true }
 // An operator may start a timer of stream time when it begins, when stream time is already known
 // from a commit. This timer is first due at the next multiple. So a restart or a rollback causes no
 // additional calls.
-func (t *Task) Every(every int64, kind ClockKind, n *Node, f func(now int64) error) (*Timer, error) {
+func (t *Context) Every(every int64, kind ClockKind, n *graph.Node, f func(now int64) error) (*Timer, error) {
 	if every < 1 {
 		return nil, fmt.Errorf("a timer's interval must be at least 1 ms, not %d", every)
 	}
 	t.lastTimer++
 	tm := &Timer{number: t.lastTimer, every: every, kind: kind, node: n, f: f}
 	if kind == WallClock {
-		tm.due = saturate(t.env.Wall(), every)
+		tm.due = span.Add(t.env.Wall(), every)
 	} else {
 		if t.isPaused {
-			tm.resume(t.firedUpTo(tm))
+			tm.resume(t.task().firedUpTo(tm))
 		}
 		t.due = min(t.due, tm.due)
 	}
@@ -90,14 +93,6 @@ func (t *Task) resumeTimers() {
 	}
 }
 
-// saturate returns a + b, or the largest number if the sum is larger. Both must be at least 0.
-func saturate(a, b int64) int64 {
-	if a > math.MaxInt64-b {
-		return math.MaxInt64
-	}
-	return a + b
-}
-
 // Punctuate fires the timers that are due by the wall clock, in ms.
 func (t *Task) Punctuate(wall int64) (err error) {
 	if t.failed != nil || t.commitFirst {
@@ -123,7 +118,7 @@ func (t *Task) NextWall(wall int64) int64 {
 	}
 	for _, tm := range t.timers {
 		if tm.kind == WallClock && !tm.stopped {
-			tm.due = min(tm.due, saturate(wall, tm.every))
+			tm.due = min(tm.due, span.Add(wall, tm.every))
 			next = min(next, tm.due)
 		}
 	}
@@ -166,7 +161,7 @@ func (t *Task) fireRest() {
 			tm.due, s.fired = nextMultiple(now, tm.every), tm.number
 		} else {
 			missed := (now - tm.due) / tm.every
-			tm.due = saturate(tm.due+missed*tm.every, tm.every)
+			tm.due = span.Add(tm.due+missed*tm.every, tm.every)
 		}
 		t.hasUncommitted = true
 		t.setTimerRec(now)
@@ -190,15 +185,15 @@ func (t *Task) fireRest() {
 
 func (t *Task) call(tm *Timer, now int64) {
 	var err error
-	t.SetNode(tm.node)
-	before := t.SetWeight(1)
-	if t.Guarded(tm.node) {
-		t.Guard(tm.node, &t.rec, func() { err = tm.f(now) })
+	t.context().SetNode(tm.node)
+	before := t.context().SetWeight(1)
+	if t.context().Guarded(tm.node) {
+		t.context().Guard(tm.node, &t.rec, func() { err = tm.f(now) })
 	} else {
 		err = tm.f(now)
 	}
-	t.SetWeight(before)
+	t.context().SetWeight(before)
 	if err != nil {
-		t.Fail("process", tm.node, &t.rec, err)
+		t.context().Fail("process", tm.node, &t.rec, err)
 	}
 }

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // ticking returns a world with a timer that appends the time of each call to fired.
 func ticking(t *testing.T, every int64, kind engine.ClockKind, fired *[]int64) *world {
 	return newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			_, err := task.Every(every, kind, w.operator(), func(now int64) error {
 				*fired = append(*fired, now)
 				return nil
@@ -91,7 +93,7 @@ func TestNoWallTimer(t *testing.T) {
 
 func TestTimersAfterTheirRecord(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error {
+		w.build = func(w *world, task *engine.Context) error {
 			_, err := task.Every(10, engine.StreamClock, w.operator(), func(now int64) error {
 				task.Emit("ticks", -1, nil, nil, now, nil)
 				return nil
@@ -106,8 +108,8 @@ func TestTimersAfterTheirRecord(t *testing.T) {
 
 func TestTimersThatStopAndStart(t *testing.T) {
 	var fired []string
-	var again func(task *engine.Task, n *engine.Node, name string) error
-	again = func(task *engine.Task, n *engine.Node, name string) error {
+	var again func(task *engine.Context, n *graph.Node, name string) error
+	again = func(task *engine.Context, n *graph.Node, name string) error {
 		var tm *engine.Timer
 		tm, err := task.Every(10, engine.StreamClock, n, func(now int64) error {
 			fired = append(fired, fmt.Sprintf("%s@%d", name, now))
@@ -118,7 +120,7 @@ func TestTimersThatStopAndStart(t *testing.T) {
 		return err
 	}
 	w := newWorld(t, 1, func(w *world) {
-		w.build = func(w *world, task *engine.Task) error { return again(task, w.operator(), "a") }
+		w.build = func(w *world, task *engine.Context) error { return again(task, w.operator(), "a") }
 	})
 	w.add(0, 0, "k=v@1", "k=v@2", "k=v@30")
 	w.run()
@@ -131,7 +133,7 @@ func TestTimersThatStopAndStart(t *testing.T) {
 func TestTimerInterval(t *testing.T) {
 	w := newWorld(t, 1, nil)
 	for _, every := range []int64{0, -1, math.MinInt64} {
-		if _, err := w.Every(every, engine.WallClock, w.operator(), nil); err == nil || !strings.Contains(err.Error(), "at least 1 ms") {
+		if _, err := w.context().Every(every, engine.WallClock, w.operator(), nil); err == nil || !strings.Contains(err.Error(), "at least 1 ms") {
 			t.Errorf("every %d: %v", every, err)
 		}
 	}
@@ -150,7 +152,7 @@ func TestTimersGoOn(t *testing.T) {
 	for cut := range times {
 		var fired []int64
 		w := ticking(t, 10, engine.StreamClock, &fired)
-		w.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+		w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		add := func(from, to int) {
 			for i := from; i < to; i++ {
 				w.add(0, int64(i), fmt.Sprintf("k=v@%d", times[i]))
@@ -171,7 +173,7 @@ func TestTimersGoOn(t *testing.T) {
 		}
 
 		fired = kept
-		meta, err := engine.DecodeMeta(w.cutAfterRollback(t))
+		meta, err := meta.DecodeMeta(w.cutAfterRollback(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +197,7 @@ func (w *world) cutAfterRollback(t *testing.T) string {
 
 func TestTimerThatFails(t *testing.T) {
 	boom := errors.New("boom")
-	build := func(w *world, task *engine.Task) error {
+	build := func(w *world, task *engine.Context) error {
 		_, err := task.Every(10, engine.StreamClock, w.operator(), func(int64) error { return boom })
 		return err
 	}
@@ -217,7 +219,7 @@ func TestTimerThatFails(t *testing.T) {
 
 	w = newWorld(t, 1, func(w *world) {
 		w.build = build
-		w.env.OnProcess = engine.Policy{Kind: engine.DeadLetter, Topic: "dead"}
+		w.env.OnProcess = graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	})
 	w.add(0, 0, "k=v@1")
 	w.run() // there is no record to send

@@ -1,6 +1,11 @@
 package engine
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
 
 // A repartition topic brings together the records of many source partitions. The tasks that write
 // the topic read these partitions at different speeds. So the largest event time that a task has
@@ -33,14 +38,6 @@ const maxWatermarks = 256
 // due. Each step is then at least 1/timerSteps of the way.
 const timerSteps = 16
 
-// streamClock is the name of the task's stream time in the metadata of offsets. It is written only
-// while a watermark holds the stream time back.
-const streamClock = ":stream"
-
-// sentClock is the name of the clock that has the largest event time the task has sent to other
-// tasks. It is set only if this time is later than all trusted times that the task has read.
-const sentClock = ":sent"
-
 // watermarks are the watermarks of a task, and how far its clocks have followed them.
 type watermarks struct {
 	limit int64       // no clock passes this time; the largest time if the task needs no watermarks
@@ -65,11 +62,11 @@ type OperatorTime struct {
 	doneUpTo int64
 }
 
-// Time returns the stream time of the operator that writes a store. suffix is one of clockSuffixes.
-func (t *Task) Time(store, suffix string) *OperatorTime {
+// Time returns the stream time of the operator that writes a store. suffix is one of meta.ClockSuffixes.
+func (t *Context) Time(store, suffix string) *OperatorTime {
 	o := &OperatorTime{name: store + suffix, now: t.Clock(store + suffix)}
 	if o.received = o.now; t.env.Watermarks {
-		o.received, o.limit = t.Clock(store+receivedSuffix), &t.watermarks.limit
+		o.received, o.limit = t.Clock(store+meta.ReceivedSuffix), &t.watermarks.limit
 		*o.received = max(*o.received, *o.now)
 	}
 	o.doneUpTo = *o.now
@@ -114,7 +111,7 @@ func (o *OperatorTime) follow() bool {
 
 // skip moves the stream time on without a record, because the wall clock has moved on by as much.
 func (o *OperatorTime) skip(by int64) {
-	o.doneUpTo, *o.now = *o.now, saturate(*o.now, by)
+	o.doneUpTo, *o.now = *o.now, span.Add(*o.now, by)
 	*o.received = max(*o.received, *o.now)
 }
 
@@ -158,7 +155,7 @@ func (t *Task) advance() bool {
 	if m.limit >= m.goal {
 		return false
 	}
-	t.SetWeight(1)
+	t.context().SetWeight(1)
 	operators, timers := t.dueAfter(m.limit)
 	switch {
 	case m.limit < 0:
@@ -302,7 +299,7 @@ func (t *Task) expireByCommittedTime() {
 
 func (t *Task) expireByCommit(slot int) {
 	at, known, o := int64(-1), false, t.writers[slot]
-	take := func(m *Meta) {
+	take := func(m *meta.Meta) {
 		if o == nil {
 			at, known = max(at, m.StreamTime()), true
 		} else if p, index := t.owner(o.name); p != nil {
@@ -323,22 +320,4 @@ func (t *Task) expireByCommit(slot int) {
 		at = t.committedWatermark() // without one, entries expire by the largest time written
 	}
 	t.keeps[slot].Clock, t.keeps[slot].Committed = &at, at
-}
-
-// StreamTime returns the stream time, in ms, of the task that committed the offset; -1 before the
-// first record.
-func (m *Meta) StreamTime() int64 {
-	if at, ok := m.Clocks[streamClock]; ok {
-		return at
-	}
-	return m.PartitionTime
-}
-
-// LatestSent returns the largest event time, in ms, that the task has sent or read; -1 before the
-// first record.
-func (m *Meta) LatestSent() int64 {
-	if at, ok := m.Clocks[sentClock]; ok {
-		return max(m.PartitionTime, at)
-	}
-	return m.PartitionTime
 }

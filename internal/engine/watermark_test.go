@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // behind returns a world like holding, whose stream time goes no further than the watermark.
@@ -95,7 +96,7 @@ func TestClockSurvivesAMove(t *testing.T) {
 	w.add(0, 0, "k=v@500", "k=v@100")
 	w.AddWatermark(engine.Watermark{At: 200, Ends: []int64{2}})
 	w.run()
-	m, err := engine.DecodeMeta(w.Offsets()[0].Metadata)
+	m, err := meta.DecodeMeta(w.Offsets()[0].Metadata)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,7 +173,7 @@ func TestTimersMakeUpForYearsInFewCalls(t *testing.T) {
 			var calls []int64
 			w := newWorld(t, 1, func(w *world) {
 				w.env.Watermarks = true
-				w.build = func(w *world, task *engine.Task) error {
+				w.build = func(w *world, task *engine.Context) error {
 					_, err := task.Every(60_000, engine.StreamClock, w.operator(), func(now int64) error { calls = append(calls, now); return nil })
 					return err
 				}
@@ -193,7 +194,7 @@ func TestTimersMakeUpForYearsInFewCalls(t *testing.T) {
 }
 
 func TestNothingWasSentBeforeTheFirstRecord(t *testing.T) {
-	m := engine.Meta{PartitionTime: -1}
+	m := meta.Meta{PartitionTime: -1}
 	if at := m.LatestSent(); at != -1 {
 		t.Errorf("the latest time sent is %d, want -1", at)
 	}

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -21,7 +23,7 @@ import (
 type world struct {
 	*engine.Task
 	t     *testing.T
-	nodes []*engine.Node // one for each input, then the operator's
+	nodes []*graph.Node // one for each input, then the operator's
 	env   engine.Env
 	wall  int64
 	sent  []string
@@ -33,7 +35,7 @@ type world struct {
 	store  *layers
 	// process is the operator's function. build is called when the operators are built.
 	process func(w *world, r *engine.Rec, key, value string)
-	build   func(w *world, t *engine.Task) error
+	build   func(w *world, t *engine.Context) error
 }
 
 var errBad = errors.New("cannot be decoded")
@@ -42,15 +44,15 @@ func newWorld(t *testing.T, inputs int, change func(*world)) *world {
 	t.Helper()
 	w := &world{t: t, wall: 1000, store: &layers{}}
 	rows := &state.Decl{Name: "rows", Open: func(e state.Env) state.Live { w.store.env = e; return w.store }}
-	sub := &engine.Sub{ID: 2, Stores: []*state.Decl{rows}}
+	sub := &graph.Sub{ID: 2, Stores: []*state.Decl{rows}}
 	for i := range inputs {
-		n := &engine.Node{Name: "in" + strconv.Itoa(i)}
+		n := &graph.Node{Name: "in" + strconv.Itoa(i)}
 		w.nodes = append(w.nodes, n)
-		sub.Inputs = append(sub.Inputs, &engine.Input{Topic: engine.Topic{Name: "topic" + strconv.Itoa(i)}, Node: n})
+		sub.Inputs = append(sub.Inputs, &graph.Input{Topic: graph.Topic{Name: "topic" + strconv.Itoa(i)}, Node: n})
 	}
-	w.nodes = append(w.nodes, &engine.Node{Name: "operator"})
+	w.nodes = append(w.nodes, &graph.Node{Name: "operator"})
 	sub.Nodes = w.nodes
-	sub.Build = func(task *engine.Task) error {
+	sub.Build = func(task *engine.Context) error {
 		for i := range inputs {
 			task.Read(i, &reader{w: w, task: task, node: w.nodes[i]})
 		}
@@ -70,12 +72,14 @@ func newWorld(t *testing.T, inputs int, change func(*world)) *world {
 	}
 	w.Task = task
 	for i := range inputs {
-		w.Start(i, 0, 0, engine.Meta{PartitionTime: -1})
+		w.Start(i, 0, 0, meta.Meta{PartitionTime: -1})
 	}
 	return w
 }
 
-func (w *world) operator() *engine.Node { return w.nodes[len(w.nodes)-1] }
+func (w *world) context() *engine.Context { return (*engine.Context)(w.Task) }
+
+func (w *world) operator() *graph.Node { return w.nodes[len(w.nodes)-1] }
 
 // Emit implements engine.Sink.
 func (w *world) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
@@ -91,8 +95,8 @@ func (w *world) Emit(topic string, partition int32, key, value []byte, at int64,
 // 1970 are dropped.
 type reader struct {
 	w          *world
-	task       *engine.Task
-	node       *engine.Node
+	task       *engine.Context
+	node       *graph.Node
 	key, value string
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
 	"github.com/kolkstreams/kolk/rebalance"
@@ -20,12 +20,12 @@ func (in *Instance) Partitions(topic string) int32 {
 	if n := in.env.Cluster.Topics.Count(topic); n > 0 {
 		return n
 	}
-	return in.env.Cluster.Topics.Count(engine.RealTopic(in.env.Application, topic)) // see Config.Declared
+	return in.env.Cluster.Topics.Count(graph.RealTopic(in.env.Application, topic)) // see Config.Declared
 }
 
 // Ask asks a store of a task about the last commit. slot is the index of the store. isHere is false
 // if this instance does not have the task; then visit was not called.
-func (in *Instance) Ask(ctx context.Context, sub *engine.Sub, partition int32, slot int, q *state.Question,
+func (in *Instance) Ask(ctx context.Context, sub *graph.Sub, partition int32, slot int, q *state.Question,
 	visit func(state.Found) bool) (isHere bool, err error) {
 	t := in.TaskAt(sub, partition)
 	if t == nil {
@@ -40,7 +40,7 @@ func (in *Instance) Ask(ctx context.Context, sub *engine.Sub, partition int32, s
 }
 
 // AskStandby asks a store of a standby or a warm-up, if it is as recent as ctx demands.
-func (in *Instance) AskStandby(ctx context.Context, sub *engine.Sub, partition int32, slot int, q *state.Question,
+func (in *Instance) AskStandby(ctx context.Context, sub *graph.Sub, partition int32, slot int, q *state.Question,
 	visit func(state.Found) bool) error {
 	maxAge, _ := stale.MaxAge(ctx)
 	return in.tasks.standbys.Ask(ctx, rebalance.TaskID{Sub: sub.ID, Partition: partition}, slot, q, maxAge, visit)
@@ -53,7 +53,7 @@ func (in *Instance) AskGlobal(store string, q *state.Question, visit func(state.
 
 // Owner returns the instance to which the group has assigned a task. ok is false while the task is
 // on its way.
-func (in *Instance) Owner(sub *engine.Sub, partition int32) (o state.Owner, ok bool) {
+func (in *Instance) Owner(sub *graph.Sub, partition int32) (o state.Owner, ok bool) {
 	group := in.group.Load()
 	if group == nil {
 		return o, false

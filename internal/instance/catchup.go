@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // CatchUp is Worker.CatchUp for an instance that is alone, and has one worker.
@@ -20,7 +20,7 @@ func (in *Instance) HasCopied(topic string, partition int32, offset int64) bool 
 // HasMatched reports whether a pattern has found a topic. If not, the instance looks again soon.
 func (in *Instance) HasMatched(topic string) bool {
 	g := in.env.Cluster.Resolved()
-	if slices.ContainsFunc(g.Reading(g.Anchors()), func(i *engine.Input) bool { return i.Match.Topic == topic }) {
+	if slices.ContainsFunc(g.Reading(g.Anchors()), func(i *graph.Input) bool { return i.Match.Topic == topic }) {
 		return true
 	}
 	in.env.Patterns.Wake()

@@ -12,12 +12,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/globals"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -26,14 +29,13 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/rebalance"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Config is how to run an application. kolk.Config documents the fields.
 type Config struct {
 	worker.Config
-	Graph        *engine.Graph
-	Declared     *engine.Graph // from which engine.Graph.For has made Graph
+	Graph        *graph.Graph
+	Declared     *graph.Graph // from which graph.Graph.For has made Graph
 	Brokers      []string
 	StateDir     string
 	Rack         string
@@ -81,7 +83,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	isDual, err := pause.IsDual(ctx, cfg.Cluster("role"))
 	if err != nil {
 		return nil, err
-	} else if !isDual && engine.IsDual(cfg.Application) {
+	} else if !isDual && graph.IsDual(cfg.Application) {
 		cfg.Graph = cfg.Declared
 	}
 	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}

@@ -6,16 +6,17 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // start runs a topology on an in-process broker.
@@ -30,7 +31,7 @@ func start(t *testing.T, b *topology.Builder, o report.Observer, dir string, vn 
 		Config: worker.Config{Application: "app", CommitEvery: 100 * time.Millisecond, CheckpointEvery: time.Second,
 			SessionTimeout:     10 * time.Second,
 			TransactionTimeout: 10 * time.Second, Memory: 32 << 20, MinFreeDisk: 1},
-		Graph: engine.GraphOf(top), Brokers: brokers, StateDir: dir,
+		Graph: graph.GraphOf(top), Brokers: brokers, StateDir: dir,
 		Kafka:   []kgo.Opt{kgo.Dialer(vn.DialContext)},
 		Workers: 1, CloseTimeout: time.Minute, Observer: o, Log: slog.New(slog.DiscardHandler),
 	})

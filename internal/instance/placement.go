@@ -3,7 +3,7 @@ package instance
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -30,7 +30,7 @@ func (in *Instance) MissingStandbys() (n int) {
 }
 
 // Standbys returns the instances with a standby or a warm-up of a task. This one comes first.
-func (in *Instance) Standbys(sub *engine.Sub, partition int32) (out []state.Owner) {
+func (in *Instance) Standbys(sub *graph.Sub, partition int32) (out []state.Owner) {
 	for _, p := range in.assignment().Peers {
 		has := false
 		for _, input := range sub.Inputs {
@@ -46,7 +46,7 @@ func (in *Instance) Standbys(sub *engine.Sub, partition int32) (out []state.Owne
 	return out
 }
 
-func (in *Instance) subOf(id int) *engine.Sub {
+func (in *Instance) subOf(id int) *graph.Sub {
 	subs := in.env.Graph.Subs
-	return subs[slices.IndexFunc(subs, func(s *engine.Sub) bool { return s.ID == id })]
+	return subs[slices.IndexFunc(subs, func(s *graph.Sub) bool { return s.ID == id })]
 }

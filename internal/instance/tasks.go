@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/standby"
@@ -125,10 +126,10 @@ func (in *Instance) members() (processes []string) {
 // fingerprint returns a hash of what two builds must have in common for a task of one to go on in
 // the other: the stores, with their formats and times, and which input feeds which of them and
 // which repartition topic. A build that lacks one of these would read records past it.
-func fingerprint(s *engine.Sub) uint64 {
+func fingerprint(s *graph.Sub) uint64 {
 	var all []string
 	for _, d := range s.Stores {
-		all = append(all, fmt.Sprint(d.Full(), " ", engine.StoreFormat(d), " ", d.Retention, d.TTL, d.Cell))
+		all = append(all, fmt.Sprint(d.Full(), " ", meta.StoreFormat(d), " ", d.Retention, d.TTL, d.Cell))
 	}
 	for _, in := range s.Inputs {
 		if in.Pattern != nil {

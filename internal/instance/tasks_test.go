@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -24,7 +24,7 @@ func TestBuildsShareTasksWithEqualStores(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fingerprint(engine.GraphOf(top).Subs[0])
+		return fingerprint(graph.GraphOf(top).Subs[0])
 	}
 	a := func(s topology.Stream[string, string]) { s.GroupByKey().Count("a", store.FiniteKeys(10)) }
 	c := func(s topology.Stream[string, string]) { s.GroupByKey().Count("c", store.TTL(time.Hour)) }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -25,7 +26,7 @@ var errCountOverflow = errors.New("the count has reached the largest value, 9223
 // Count returns the function that counts the records of each key. records says how many records the
 // present one stands for: see Separate.
 func Count[K comparable, V any](
-	t *engine.Task, n *engine.Node, rows state.Table[K, int64], records *int64, next engine.Receive[K, Change[int64]],
+	t *engine.Context, n *graph.Node, rows state.Table[K, int64], records *int64, next engine.Receive[K, Change[int64]],
 ) engine.Receive[K, V] {
 	in := newInputFilter[K, V](t, n)
 	var (
@@ -62,7 +63,7 @@ type Fold[K comparable, V, A any] struct {
 // Aggregate returns the function that aggregates the values of each key. old reports whether
 // updates need the old aggregate.
 func Aggregate[K comparable, V, A any](
-	t *engine.Task, n *engine.Node, rows state.Table[K, A], fold Fold[K, V, A], old bool,
+	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold Fold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, V] {
 	in, isNull, kept := newInputFilter[K, V](t, n), IsNull[A](), keep(t, n, rows, false)
@@ -116,13 +117,13 @@ func Aggregate[K comparable, V, A any](
 
 // inputFilter drops the records that an operator with a store cannot use.
 type inputFilter[V any] struct {
-	task                 *engine.Task
+	task                 *engine.Context
 	isNull               func(V) bool
 	nullKeys, nullValues *engine.Counter
 	recordsIn            *int64
 }
 
-func newInputFilter[K comparable, V any](t *engine.Task, n *engine.Node) *inputFilter[V] {
+func newInputFilter[K comparable, V any](t *engine.Context, n *graph.Node) *inputFilter[V] {
 	return &inputFilter[V]{
 		task: t, isNull: IsNull[V](), nullKeys: t.Counter(n, string(processor.NullKey)),
 		nullValues: t.Counter(n, string(processor.NullValue)), recordsIn: t.OwnRecordsIn(n),

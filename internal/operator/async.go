@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
 )
 
@@ -17,7 +18,7 @@ type AsyncOptions struct {
 // LookUpAsync returns the function that calls f for each record in the background. next gets the
 // results on the task's goroutine.
 func LookUpAsync[K comparable, V, R any](
-	t *engine.Task, n *engine.Node, in Waiting[K, V], o AsyncOptions, f func(context.Context, K, V) (R, error),
+	t *engine.Context, n *graph.Node, in Waiting[K, V], o AsyncOptions, f func(context.Context, K, V) (R, error),
 	next engine.Receive[K, R],
 ) (engine.Receive[K, V], error) {
 	var failure error

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -45,7 +46,7 @@ type callQueue struct {
 }
 
 func newCallQueue(
-	t *engine.Task, n *engine.Node, store string, o AsyncOptions, prepare func(*pendingCall) error,
+	t *engine.Context, n *graph.Node, store string, o AsyncOptions, prepare func(*pendingCall) error,
 ) (q *callQueue, err error) {
 	env := t.Env()
 	q = &callQueue{AsyncOptions: o, prepare: prepare, isBlocking: env.Wake == nil,

@@ -29,7 +29,7 @@ type pendingCall struct {
 	source struct{ key, value []byte }
 	input  int // -1 if the record is of none of the task's partitions
 
-	from       int64        // see engine.Task.OwedSince
+	from       int64        // see engine.Context.OwedSince
 	behind     *pendingCall // the next one whose result must follow this one's
 	follows    bool         // an earlier result must be sent first
 	hasEnded   bool
@@ -50,7 +50,7 @@ const (
 	longestSource = 64 << 10
 )
 
-func newPendingCall(t *engine.Task, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
+func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, from: t.OwedSince(r)}
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.TimeForTTL()
 	if r.NullKey {

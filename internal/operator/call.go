@@ -4,12 +4,13 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // call1 returns a function that calls f, a user's function with one argument. If f fails and the
 // node's policy lets the task continue, the policy handles the record and done is false. Callers
-// pass a nil record if the argument came with an earlier record; see engine.Task.Guard.
-func call1[A, R any](t *engine.Task, n *engine.Node, f func(A) R) func(*engine.Rec, A) (result R, done bool) {
+// pass a nil record if the argument came with an earlier record; see engine.Context.Guard.
+func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine.Rec, A) (result R, done bool) {
 	if !t.Guarded(n) {
 		return func(_ *engine.Rec, a A) (R, bool) {
 			t.SetNode(n)
@@ -27,7 +28,7 @@ func call1[A, R any](t *engine.Task, n *engine.Node, f func(A) R) func(*engine.R
 }
 
 // call2 is call1 for two arguments.
-func call2[A, B, R any](t *engine.Task, n *engine.Node, f func(A, B) R) func(*engine.Rec, A, B) (result R, done bool) {
+func call2[A, B, R any](t *engine.Context, n *graph.Node, f func(A, B) R) func(*engine.Rec, A, B) (result R, done bool) {
 	if !t.Guarded(n) {
 		return func(_ *engine.Rec, a A, b B) (R, bool) {
 			t.SetNode(n)
@@ -47,7 +48,7 @@ func call2[A, B, R any](t *engine.Task, n *engine.Node, f func(A, B) R) func(*en
 
 // guarded returns a function that calls run, inside a guard if the node's policy lets the task
 // continue after a panic.
-func guarded(t *engine.Task, n *engine.Node, run func()) func(*engine.Rec) (done bool) {
+func guarded(t *engine.Context, n *graph.Node, run func()) func(*engine.Rec) (done bool) {
 	if !t.Guarded(n) {
 		return func(*engine.Rec) bool {
 			t.SetNode(n)

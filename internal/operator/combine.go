@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -59,7 +60,7 @@ const (
 
 // combining is the part of a Combiner that needs no types.
 type combining struct {
-	task  *engine.Task
+	task  *engine.Context
 	life  Life
 	index map[string]int // of rows, by encoded key
 	rows  []combined
@@ -165,7 +166,7 @@ type keyed[K comparable, P any] struct {
 
 // combine returns a Combiner for a task. key is the serde of the repartition topic.
 func combine[K comparable, V, P any](
-	t *engine.Task, key serde.Serde[K], life Life, p combinable[K, V, P],
+	t *engine.Context, key serde.Serde[K], life Life, p combinable[K, V, P],
 ) *Combiner[K, V] {
 	c := &combining{task: t, life: life, index: make(map[string]int), now: -1, due: math.MaxInt64, held: -1}
 	var (
@@ -287,12 +288,12 @@ type reduced[V any] struct {
 // NewCombiner returns the Combiner of a Count or a Reduce. key and value are the serdes of the
 // repartition topic. sum is the function of a Reduce. It is nil for a count: then one of the values
 // is sent, with the number of records in a header.
-func NewCombiner[K comparable, V any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[V],
+func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[V],
 	sum func(sum, v V) V, life Life, next engine.Receive[K, V]) *Combiner[K, V] {
 	// sum may change a value in place, which other operators have too. So such values wait encoded.
 	copies := sum != nil && !isShareable(reflect.TypeFor[V]())
 	// Under a policy, a value that cannot be encoded must fail alone.
-	encodes := copies || t.ErrorPolicy(n, "produce").Kind != engine.Stop
+	encodes := copies || t.ErrorPolicy(n, "produce").Kind != graph.Stop
 	valueOf := func(p *reduced[V]) V {
 		if !copies {
 			return p.value
@@ -335,7 +336,7 @@ func NewCombiner[K comparable, V any](t *engine.Task, n *engine.Node, key serde.
 // Separate returns the function that receives the records of a repartition topic. It sets records
 // to the number of records that the present one stands for, for the Count that follows. records is
 // nil if something else follows, to which such a record would count as one.
-func Separate(t *engine.Task, n *engine.Node, records *int64, next func(*engine.Rec)) func(*engine.Rec) {
+func Separate(t *engine.Context, n *graph.Node, records *int64, next func(*engine.Rec)) func(*engine.Rec) {
 	return func(r *engine.Rec) {
 		// The record may have other headers too: hooks of the Kafka client add them, as for a trace.
 		i := slices.IndexFunc(r.Headers, engine.IsCombined)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/seen"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -25,7 +26,7 @@ import (
 // one of its two neighbours. So three lookups are enough, and no search is needed. Usually there
 // are two lookups, because the later cell is still in the future.
 func Deduplicate[K comparable, V any, ID comparable](
-	t *engine.Task, n *engine.Node, name string, horizon int64, id func(K, V) ID, next engine.Receive[K, V],
+	t *engine.Context, n *graph.Node, name string, horizon int64, id func(K, V) ID, next engine.Receive[K, V],
 ) (engine.Receive[K, V], error) {
 	rows, err := Store[*ids[ID]](t, name)
 	if err != nil {

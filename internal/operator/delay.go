@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/store"
@@ -33,8 +34,8 @@ type DelayOptions struct {
 // application may have given numbers to records of other inputs.
 type delayer struct {
 	DelayOptions
-	task   *engine.Task
-	node   *engine.Node
+	task   *engine.Context
+	node   *graph.Node
 	work   *engine.Work
 	rows   store.KeyValue[string, []byte]
 	isNull func() bool
@@ -53,7 +54,7 @@ type delayer struct {
 // stream time less Wait goes on at once. So does a record without a key, and without Nulls one
 // without a value. Such a record does not change stream time either. As in Kafka Streams, a record
 // releases others only after it has begun to wait itself.
-func Delay(t *engine.Task, n *engine.Node, d DelayOptions, newPort func() *Port, next any) (any, error) {
+func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Port, next any) (any, error) {
 	rows, err := Store[store.KeyValue[string, []byte]](t, d.Store)
 	if err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 // Rows have the bytes that Kafka Streams writes.
 func TestDelayedRow(t *testing.T) {
 	number := int64(-1)
-	task := &engine.Task{Partition: 3}
+	task := &engine.Context{Partition: 3}
 	text, k := TypeOf[string]().Codec(serde.String()), ""
 	w := &delayer{DelayOptions: DelayOptions{Store: "b", Key: text, Value: text}, task: task, number: &number,
 		in: &Port{Key: new("c"), Value: new("1")}, out: &Port{Key: &k}}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -40,7 +41,7 @@ func AddMember[M comparable](x *Members[M], set int, m M) bool {
 // CountDistinct returns the function that counts the members of each key. It sends an update only
 // for a new member, and for one that expires.
 func CountDistinct[K, M comparable, V any](
-	t *engine.Task, n *engine.Node, d *Distinct[K, M], member func(V) M, to Results[K, int64],
+	t *engine.Context, n *graph.Node, d *Distinct[K, M], member func(V) M, to Results[K, int64],
 ) engine.Receive[K, V] {
 	var (
 		key            K
@@ -94,7 +95,7 @@ func CountDistinct[K, M comparable, V any](
 
 // AggregateDistinct is Aggregate for a function that adds members to d.
 func AggregateDistinct[K, M comparable, V, A any](
-	t *engine.Task, n *engine.Node, d *Distinct[K, M], add func(K, V, A) A, rows state.Table[K, A], old bool,
+	t *engine.Context, n *graph.Node, d *Distinct[K, M], add func(K, V, A) A, rows state.Table[K, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, V] {
 	d.start = new(int64)
@@ -108,7 +109,7 @@ func AggregateDistinct[K, M comparable, V, A any](
 
 // AggregateDistinctWindows is AggregateWindows for a function that adds members to d.
 func AggregateDistinctWindows[K, M comparable, V, A any](
-	w *WindowAggregate[K, A], n *engine.Node, d *Distinct[K, M], add func(K, V, A) A,
+	w *WindowAggregate[K, A], n *graph.Node, d *Distinct[K, M], add func(K, V, A) A,
 ) engine.Receive[K, V] {
 	return withSets(w.task, n, d, add, func(fold Fold[K, V, A], stored func()) engine.Receive[K, V] {
 		next := w.Next
@@ -126,7 +127,7 @@ func AggregateDistinctWindows[K, M comparable, V, A any](
 // call stored whenever it has stored an aggregate. If a record fails before, its members are taken
 // back.
 func withSets[K, M comparable, V, A any](
-	t *engine.Task, n *engine.Node, d *Distinct[K, M], add func(K, V, A) A,
+	t *engine.Context, n *graph.Node, d *Distinct[K, M], add func(K, V, A) A,
 	build func(fold Fold[K, V, A], stored func()) engine.Receive[K, V],
 ) engine.Receive[K, V] {
 	var (

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/element"
@@ -26,7 +27,7 @@ type Extreme[K comparable, V any, S cmp.Ordered] struct {
 // that changes. As in AggregateTable, the old row is removed even if the new one fails. A row whose
 // score fails was never added, so that failure is not reported again.
 func Extremes[K comparable, V any, S cmp.Ordered](
-	t *engine.Task, n *engine.Node, x Extreme[K, V, S],
+	t *engine.Context, n *graph.Node, x Extreme[K, V, S],
 ) engine.Receive[K, Change[V]] {
 	var (
 		key                        K

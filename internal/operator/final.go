@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/window"
@@ -11,8 +12,8 @@ import (
 // the store, so it needs no buffer. The time up to which results have been sent is committed under
 // the store's name, as in Kafka Streams. So each window is sent once, even after a restart.
 type finalResults[K comparable, A any] struct {
-	node *engine.Node
-	task *engine.Task
+	node *graph.Node
+	task *engine.Context
 	next engine.Receive[window.Key[K], A]
 	sent *int64 // results of all windows closed at this time have been sent; -1 if none have
 	due  int64  // no unsent window closes before this time; 0 after the start, when it is unknown
@@ -38,12 +39,12 @@ type finalCursor[K comparable, A any] struct {
 	batch    []state.Timed[K, A]
 }
 
-func newFinalCursor[K comparable, A any](t *engine.Task, store string, rows state.Cursor[K, A]) finalCursor[K, A] {
+func newFinalCursor[K comparable, A any](t *engine.Context, store string, rows state.Cursor[K, A]) finalCursor[K, A] {
 	return finalCursor[K, A]{bookmark: t.Bookmark(store), rows: rows, upTo: -1}
 }
 
 func newFinalResults[K comparable, A any](
-	t *engine.Task, n *engine.Node, w *WindowAggregate[K, A],
+	t *engine.Context, n *graph.Node, w *WindowAggregate[K, A],
 ) *finalResults[K, A] {
 	f := &finalResults[K, A]{node: n, task: t, next: w.Final, sent: t.Clock(w.Store), end: w.Spec.End,
 		finalCursor: newFinalCursor(t, w.Store, w.Rows.Cursor())}
@@ -81,7 +82,7 @@ func (f *finalResults[K, A]) closedUpTo(at int64) int64 {
 // register registers the stream time of an aggregation, so that stream time advances and windows
 // close while the task is idle. A window closes when stream time is delay past its end. f may be
 // nil.
-func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Task, n *engine.Node, delay int64) {
+func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Context, n *graph.Node, delay int64) {
 	if f == nil {
 		t.AddEventTimer(engine.EventTimer{Node: n, Time: time})
 		return
@@ -186,7 +187,7 @@ func (f *finalResults[K, A]) sendBatch(r *engine.Rec) {
 // MapFinal maps the results of closed windows. It leaves out a result for which f returns a nil
 // pointer.
 func MapFinal[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) V2, next engine.Receive[K, V2],
+	t *engine.Context, n *graph.Node, f func(K, V) V2, next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	isNull := IsNull[V2]()
 	if isNull == nil {

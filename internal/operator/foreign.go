@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -34,8 +35,8 @@ import (
 
 // SubscriptionOptions describes how the left table of a foreign-key join subscribes.
 type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
-	Topic        string       // full name of the registration topic
-	Sink         *engine.Node // the node that writes Topic
+	Topic        string      // full name of the registration topic
+	Sink         *graph.Node // the node that writes Topic
 	Key          serde.Serde[K]
 	ForeignSerde serde.Serde[K2]
 	Hash         Digest[K, V]
@@ -97,8 +98,8 @@ type foreignKey struct {
 type Subscriber[K comparable, V any, K2 comparable] struct {
 	SubscriptionOptions[K, V, K2]
 	placed               K2 // the key that Place is asked for
-	task                 *engine.Task
-	node                 *engine.Node
+	task                 *engine.Context
+	node                 *graph.Node
 	count                int32
 	continues            bool           // the task continues after a record that cannot be written
 	nullKeys             *engine.Misses // counts rows without a foreign key
@@ -110,10 +111,10 @@ type Subscriber[K comparable, V any, K2 comparable] struct {
 
 // NewSubscriber returns the Subscriber of a task.
 func NewSubscriber[K comparable, V any, K2 comparable](
-	t *engine.Task, n *engine.Node, x SubscriptionOptions[K, V, K2],
+	t *engine.Context, n *graph.Node, x SubscriptionOptions[K, V, K2],
 ) (*Subscriber[K, V, K2], error) {
 	s := &Subscriber[K, V, K2]{SubscriptionOptions: x, task: t, node: n, count: t.Env().Partitions(x.Topic),
-		continues: t.ErrorPolicy(x.Sink, "produce").Kind != engine.Stop,
+		continues: t.ErrorPolicy(x.Sink, "produce").Kind != graph.Stop,
 		nullKeys:  t.Misses(n, string(processor.NullKey), "").Harmless()}
 	if !x.IsLeftJoin {
 		s.nullKeys = t.Misses(n, string(processor.NullKey), string(processor.NullKey)).Harmless()
@@ -190,7 +191,7 @@ func (s *Subscriber[K, V, K2]) encode(key K2, buf *[]byte) (f foreignKey, err er
 		return f, err
 	}
 	if s.Partition == nil {
-		f.partition = engine.Partition(b[:max(0, len(b)-s.Tail)], s.count)
+		f.partition = graph.Partition(b[:max(0, len(b)-s.Tail)], s.count)
 		return f, nil
 	}
 	p := s.Partition(key, int(s.count))
@@ -293,11 +294,11 @@ func (s *Subscriber[K, V, K2]) send(r *engine.Rec, at foreignKey, sub Subscripti
 
 // Responder writes the answers of the right table.
 type Responder[V any] struct {
-	Topic string       // full name of the response topic
-	Sink  *engine.Node // the node that writes Topic
+	Topic string      // full name of the response topic
+	Sink  *graph.Node // the node that writes Topic
 	Value serde.Serde[V]
 
-	task      *engine.Task
+	task      *engine.Context
 	count     int32
 	continues bool
 	row       []byte
@@ -305,8 +306,8 @@ type Responder[V any] struct {
 }
 
 // Open prepares the Responder for a task.
-func (x *Responder[V]) Open(t *engine.Task) error {
-	x.task, x.count, x.continues = t, t.Env().Partitions(x.Topic), t.ErrorPolicy(x.Sink, "produce").Kind != engine.Stop
+func (x *Responder[V]) Open(t *engine.Context) error {
+	x.task, x.count, x.continues = t, t.Env().Partitions(x.Topic), t.ErrorPolicy(x.Sink, "produce").Kind != graph.Stop
 	if x.count <= 0 {
 		return fmt.Errorf("sink %q: the number of partitions of topic %q is not known", x.Sink.Name, x.Topic)
 	}
@@ -332,7 +333,7 @@ func (x *Responder[V]) encode(r *engine.Rec, v V) (b []byte, done bool) {
 func (x *Responder[V]) send(r *engine.Rec, s Subscription, row []byte, at int64) {
 	partition := s.partition
 	if partition == -1 {
-		partition = engine.Partition(s.key, x.count)
+		partition = graph.Partition(s.key, x.count)
 	}
 	if partition < 0 || partition >= x.count {
 		x.task.Fail("produce", x.Sink, r, fmt.Errorf(
@@ -352,7 +353,7 @@ type SubscriptionRows interface {
 // ReceiveSubscriptions returns the function that handles subscriptions. It stores or deletes the
 // subscription, and answers with the row of the right table.
 func ReceiveSubscriptions[K2 comparable, V2 any](
-	t *engine.Task, storeNode, joinNode *engine.Node, rows SubscriptionRows, right Lookup[K2, V2], to *Responder[V2],
+	t *engine.Context, storeNode, joinNode *graph.Node, rows SubscriptionRows, right Lookup[K2, V2], to *Responder[V2],
 ) SourceReceive[K2, Subscription] {
 	noKeys, nulls, noRow := t.Counter(storeNode, string(processor.NullKey)),
 		t.Counter(storeNode, string(processor.NullValue)), t.Misses(joinNode, string(processor.NoRow), "").Harmless()
@@ -411,7 +412,7 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 // Republish returns the function that handles updates of the right table. It answers all
 // subscriptions to the changed row.
 func Republish[K2 comparable, V2 any](
-	t *engine.Task, n *engine.Node, rows SubscriptionRows, foreign serde.Serde[K2], to *Responder[V2],
+	t *engine.Context, n *graph.Node, rows SubscriptionRows, foreign serde.Serde[K2], to *Responder[V2],
 ) engine.Receive[K2, Change[V2]] {
 	var keyBuf, prefix []byte
 	continues := t.Guarded(n)
@@ -442,7 +443,7 @@ func Republish[K2 comparable, V2 any](
 // table, unless the answer is stale. After a stale null, Resolve calls resubscribe to subscribe
 // once more. resubscribe is nil in a left join, where every subscription is answered.
 func Resolve[K comparable, V, V2, R any](
-	t *engine.Task, n *engine.Node, joiner Joiner[V, V2, R], left Lookup[K, V], hash Digest[K, V],
+	t *engine.Context, n *graph.Node, joiner Joiner[V, V2, R], left Lookup[K, V], hash Digest[K, V],
 	resubscribe func(*engine.Rec, K, Row[V]) (gone bool), next engine.Receive[K, Change[R]],
 ) SourceReceive[K, Response[V2]] {
 	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-var sink = &engine.Node{Name: "sink"}
+var sink = &graph.Node{Name: "sink"}
 
 func registration(left bool) operator.SubscriptionOptions[string, string, string] {
 	return operator.SubscriptionOptions[string, string, string]{
@@ -52,8 +53,8 @@ func TestRegistrar(t *testing.T) {
 		{"k=->", "", "02"}, // the row without a foreign key is deleted
 	} {
 		for i, want := range []string{c.inner, c.left} {
-			b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-				s, err := operator.NewSubscriber(b.Task, b.node, registration(i == 1))
+			b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+				s, err := operator.NewSubscriber(b.context(), b.node, registration(i == 1))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -72,8 +73,8 @@ func TestRegistrar(t *testing.T) {
 // Again subscribes unless the row surely has no partner.
 func TestAskAgain(t *testing.T) {
 	var gone []bool
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		s, err := operator.NewSubscriber(b.Task, b.node, registration(false))
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		s, err := operator.NewSubscriber(b.context(), b.node, registration(false))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -90,20 +91,20 @@ func TestAskAgain(t *testing.T) {
 }
 
 func TestForeignJoinsThatCannotOpen(t *testing.T) {
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		return events(func(*engine.Rec, string, string) {})
 	})
-	if _, err := operator.Store[operator.SubscriptionRows](b.Task, "rows"); err == nil ||
+	if _, err := operator.Store[operator.SubscriptionRows](b.context(), "rows"); err == nil ||
 		!strings.Contains(err.Error(), `"rows"`) {
 		t.Errorf("got %v", err)
 	}
 	b.Env().Partitions = func(string) int32 { return 0 }
-	if _, err := operator.NewSubscriber(b.Task, b.node, registration(false)); err == nil ||
+	if _, err := operator.NewSubscriber(b.context(), b.node, registration(false)); err == nil ||
 		!strings.Contains(err.Error(), `"asks"`) {
 		t.Errorf("got %v", err)
 	}
 	to := &operator.Responder[string]{Topic: "answers", Sink: sink, Value: serde.String()}
-	if err := to.Open(b.Task); err == nil || !strings.Contains(err.Error(), `"answers"`) {
+	if err := to.Open(b.context()); err == nil || !strings.Contains(err.Error(), `"answers"`) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -117,10 +118,10 @@ func (e encoded) Encoded(string) ([]byte, bool) { return []byte(e), true }
 // older version of the program or a Java application wrote them.
 func TestDigestOfStoredRows(t *testing.T) {
 	hash := func(rows state.Encoder[string]) string {
-		b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 			x := registration(false)
 			x.Hash.Rows = rows
-			s, err := operator.NewSubscriber(b.Task, b.node, x)
+			s, err := operator.NewSubscriber(b.context(), b.node, x)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -12,7 +13,7 @@ import (
 // Global returns the Lookup of a global table. While a record is processed, the Lookup shows the
 // table as it was when the record's processing began.
 func Global[K comparable, V any](
-	t *engine.Task, store string, key serde.Serde[K], value serde.Serde[V],
+	t *engine.Context, store string, key serde.Serde[K], value serde.Serde[V],
 ) (Lookup[K, V], error) {
 	reader := t.Global(store)
 	if reader == nil {
@@ -62,7 +63,7 @@ type optionalKey[K comparable] struct {
 
 // callKey is call2 for a function that returns a key.
 func callKey[K comparable, V any, K2 comparable](
-	t *engine.Task, n *engine.Node, keyOf func(K, V) (K2, bool),
+	t *engine.Context, n *graph.Node, keyOf func(K, V) (K2, bool),
 ) func(*engine.Rec, K, V) (optionalKey[K2], bool) {
 	return call2(t, n, func(k K, v V) optionalKey[K2] {
 		key, ok := keyOf(k, v)
@@ -74,7 +75,7 @@ func callKey[K comparable, V any, K2 comparable](
 // record without such a key or without a row is dropped, unless joiner keeps it. The record's own
 // key may be null.
 func JoinGlobal[K comparable, V any, K2 comparable, V2, R any](
-	t *engine.Task, n *engine.Node, lookup Lookup[K2, V2], keyOf func(K, V) (K2, bool), joiner Joiner[V, V2, R],
+	t *engine.Context, n *graph.Node, lookup Lookup[K2, V2], keyOf func(K, V) (K2, bool), joiner Joiner[V, V2, R],
 	next engine.Receive[K, R],
 ) engine.Receive[K, V] {
 	isNull, key, call := IsNull[V](), callKey(t, n, keyOf), call2(t, n, joiner.New())

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -15,7 +16,7 @@ import (
 // group, they are sent as one Change. key is the serde by whose bytes groups are compared. It
 // is nil if next does nothing.
 func GroupTable[K comparable, V any, K2 comparable, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) (K2, V2), key serde.Serde[K2], next engine.Receive[K2, Change[V2]],
+	t *engine.Context, n *graph.Node, f func(K, V) (K2, V2), key serde.Serde[K2], next engine.Receive[K2, Change[V2]],
 ) engine.Receive[K, Change[V]] {
 	type pair struct {
 		k K2
@@ -76,7 +77,7 @@ type TableFold[K comparable, V, A any] struct {
 // one fails. Otherwise one bad row would make the aggregate wrong for ever. For example, the next
 // update would remove a value that was never added.
 func AggregateTable[K comparable, V, A any](
-	t *engine.Task, n *engine.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
+	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, Change[V]] {
 	noKeys, isNull, kept := t.Counter(n, string(processor.NullKey)), IsNull[A](), keep(t, n, rows, false)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -13,8 +13,8 @@ import (
 // If the group stays the same, one Change has the old and the new value. Otherwise the old value is
 // removed from its group first.
 func TestGroupTable(t *testing.T) {
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		return changes(operator.GroupTable(b.Task, b.node, func(k, v string) (string, string) { return v[:1], v }, serde.String(), seen[string](b)))
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		return changes(operator.GroupTable(b.context(), b.node, func(k, v string) (string, string) { return v[:1], v }, serde.String(), seen[string](b)))
 	})
 	if err := b.send("k=>a1", "k=a1>a2", "k=a2>b1", "k=b1>", "k=>"); err != nil {
 		t.Fatal(err)
@@ -26,13 +26,13 @@ func TestGroupTable(t *testing.T) {
 
 // Remove is not called for a key without an aggregate.
 func TestAggregateTable(t *testing.T) {
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		table, err := operator.Store[state.Table[string, int64]](b.Task, "rows")
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")
 		if err != nil {
 			t.Fatal(err)
 		}
 		fold := operator.TableFold[string, string, int64]{Add: func(_, v string, n int64) int64 { return n + int64(len(v)) }, Remove: func(_, v string, n int64) int64 { return n - int64(len(v)) }}
-		return changes(operator.AggregateTable(b.Task, b.node, table, fold, true, seen[int64](b)))
+		return changes(operator.AggregateTable(b.context(), b.node, table, fold, true, seen[int64](b)))
 	})
 	if err := b.send("k=abc>", "k=>ab", "k=ab>abcd", "k=abcd>"); err != nil {
 		t.Fatal(err)

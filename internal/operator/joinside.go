@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -13,7 +14,7 @@ import (
 // joinWaits is what both sides of a join of two streams share: the stream time, and the records
 // that wait for a partner. It does not know their types.
 type joinWaits struct {
-	task      *engine.Task
+	task      *engine.Context
 	spec      span.Join
 	unmatched *buffer.Unmatched // nil for an inner join
 	time      *engine.OperatorTime
@@ -28,7 +29,7 @@ type joinWaits struct {
 type joinHalf struct {
 	join          *joinWaits
 	side          buffer.Side
-	node          *engine.Node
+	node          *graph.Node
 	own, other    *buffer.Join
 	before, after int64 // a partner's time is from at-before to at+after
 	// send sends a record that has waited in vain. It is nil if unmatched records are not sent.
@@ -40,7 +41,7 @@ type joinHalf struct {
 }
 
 func newJoinWaits(
-	t *engine.Task, n *engine.Node, store string, spec span.Join, unmatched *buffer.Unmatched, isLate bool,
+	t *engine.Context, n *graph.Node, store string, spec span.Join, unmatched *buffer.Unmatched, isLate bool,
 ) *joinWaits {
 	j := &joinWaits{task: t, spec: spec, unmatched: unmatched, time: t.Time(store, timeSuffix)}
 	j.sides[buffer.Left] = joinHalf{join: j, side: buffer.Left, before: spec.Before(), after: spec.After()}
@@ -57,7 +58,7 @@ func newJoinWaits(
 }
 
 // open completes a side. n is the node that gets its records.
-func (j *joinWaits) open(side buffer.Side, n *engine.Node, own, other *buffer.Join, sendsUnmatched bool) *joinHalf {
+func (j *joinWaits) open(side buffer.Side, n *graph.Node, own, other *buffer.Join, sendsUnmatched bool) *joinHalf {
 	t, h := j.task, &j.sides[side]
 	t.TakeTimeFrom(own.Name(), j.time, 0)
 	h.node, h.own, h.other, h.looksAgain = n, own, other, t.Env().KeepsAborted

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 )
@@ -15,7 +16,7 @@ import (
 // keep makes a store keep its aggregates decoded until the commit. front is the typed store, which
 // the function of n writes. copies is set if the operator uses an aggregate for more than its own
 // entry. keep returns nil if the store needs no keeper, or can have none.
-func keep(t *engine.Task, n *engine.Node, front any, copies bool) *rows.Keeper {
+func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper {
 	slot := slices.IndexFunc(t.Stores(), func(l state.Live) bool { return state.Typed(l) == front })
 	if slot < 0 {
 		return nil
@@ -54,21 +55,21 @@ func whyCopied(k *rows.Keeper, isSent bool) (why, remedy string) {
 }
 
 // sendsEach reports whether anything but OnCommit looks at the updates of an aggregation.
-func sendsEach(sub *engine.Sub, n *engine.Node) bool {
-	return slices.ContainsFunc(sub.Nodes, func(child *engine.Node) bool {
+func sendsEach(sub *graph.Sub, n *graph.Node) bool {
+	return slices.ContainsFunc(sub.Nodes, func(child *graph.Node) bool {
 		switch {
 		case !slices.Contains(child.Parents, n):
 			return false
 		case child.Operator == "COGROUPKSTREAM-MERGE-":
 			return sendsEach(sub, child)
 		}
-		return child.Operator != "KTABLE-ONCOMMIT-" && child.Operator != engine.FinalOperator
+		return child.Operator != "KTABLE-ONCOMMIT-" && child.Operator != graph.FinalOperator
 	})
 }
 
 // settle encodes the aggregates that a task changes in place. OnCommit holds these very values, and
 // must not send what a store still has.
-func settle(t *engine.Task) {
+func settle(t *engine.Context) {
 	for _, l := range t.Stores() {
 		if s, ok := l.(interface{ Settle() }); ok {
 			s.Settle()

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -24,21 +25,21 @@ func MissReasonAsOf[K comparable, V any](rows state.Versions[K, V]) MissReason[K
 
 // missCounters counts the records for which a join finds no row, by reason.
 type missCounters[K comparable] struct {
-	task                               *engine.Task
+	task                               *engine.Context
 	reason                             MissReason[K] // if nil, the reason is always NoRow
 	nullKeys, noRow, rowNewer, expired *engine.Misses
 }
 
 // newMissCounters returns the counters of a join. drops reports whether the join drops records
 // without a row.
-func newMissCounters[K comparable](t *engine.Task, n *engine.Node, reason MissReason[K], drops bool) *missCounters[K] {
+func newMissCounters[K comparable](t *engine.Context, n *graph.Node, reason MissReason[K], drops bool) *missCounters[K] {
 	return &missCounters[K]{t, reason, newMisses(t, n, processor.NullKey, drops), newMisses(t, n, processor.NoRow, drops),
 		newMisses(t, n, processor.RowNewer, drops), newMisses(t, n, processor.Expired, drops)}
 }
 
 // newMisses returns the counter of a join for records without a partner. drops reports whether the
 // join drops them.
-func newMisses(t *engine.Task, n *engine.Node, reason processor.Reason, drops bool) *engine.Misses {
+func newMisses(t *engine.Context, n *graph.Node, reason processor.Reason, drops bool) *engine.Misses {
 	if drops {
 		return t.Misses(n, string(reason), string(reason))
 	}

@@ -10,7 +10,7 @@ import (
 
 // CommitBuffer keeps the last update of each row until the next commit.
 type CommitBuffer[K comparable, V any] struct {
-	task   *engine.Task
+	task   *engine.Context
 	key    serde.Serde[K]
 	byKey  map[K]int      // index of rows, if key is nil
 	byName map[string]int // index of rows, otherwise
@@ -31,7 +31,7 @@ type bufferedRow[K comparable, V any] struct {
 // NewCommitBuffer returns a CommitBuffer whose Next is not set yet. key is the serde by whose bytes
 // keys are compared; nil if K IsExact. It need not be able to encode keys if there are no lookups:
 // each update is then sent. skipsAbsent requires that updates have their old values.
-func NewCommitBuffer[K comparable, V any](t *engine.Task, key serde.Serde[K], skipsAbsent bool) *CommitBuffer[K, V] {
+func NewCommitBuffer[K comparable, V any](t *engine.Context, key serde.Serde[K], skipsAbsent bool) *CommitBuffer[K, V] {
 	return &CommitBuffer[K, V]{task: t, key: key, byKey: make(map[K]int), byName: make(map[string]int),
 		skipsAbsent: skipsAbsent}
 }

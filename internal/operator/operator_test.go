@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
@@ -23,11 +25,13 @@ import (
 // bench is a task with one input and operators that the test wires itself.
 type bench struct {
 	*engine.Task
-	node  *engine.Node
+	node  *graph.Node
 	sent  []string
 	drops []string
 	next  int64
 }
+
+func (b *bench) context() *engine.Context { return (*engine.Context)(b.Task) }
 
 func (b *bench) Emit(topic string, partition int32, key, value []byte, at int64, _ []engine.Header) error {
 	b.sent = append(b.sent, fmt.Sprintf("%s/%d %s=%s@%d", topic, partition, key, value, at))
@@ -37,22 +41,22 @@ func (b *bench) Emit(topic string, partition int32, key, value []byte, at int64,
 var rows = store.NewKeyValue("rows", serde.String(), serde.Int64(), store.FiniteKeys(10))
 
 // start opens a task that reads strings. wire returns the operator after the source.
-func start(t *testing.T, policy engine.PolicyKind, wire func(b *bench) operator.SourceReceive[string, string]) *bench {
+func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.SourceReceive[string, string]) *bench {
 	t.Helper()
-	b := &bench{node: &engine.Node{Name: "node"}}
-	source := &engine.Node{Name: "source"}
-	sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}, Node: source}}, Nodes: []*engine.Node{source, b.node}, Stores: []*state.Decl{state.Of(rows)}}
-	sub.Build = func(task *engine.Task) error {
-		b.Task = task
+	b := &bench{node: &graph.Node{Name: "node"}}
+	source := &graph.Node{Name: "source"}
+	sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}, Node: source}}, Nodes: []*graph.Node{source, b.node}, Stores: []*state.Decl{state.Of(rows)}}
+	sub.Build = func(task *engine.Context) error {
+		b.Task = (*engine.Task)(task)
 		task.Read(0, operator.SourceFor(task, source, serde.String(), serde.String(), wire(b)))
 		return nil
 	}
 	task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: b, Partitions: func(string) int32 { return 3 },
-		Disk: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: engine.Policy{Kind: policy}, Dropped: func(d engine.Drop) { b.drops = append(b.drops, d.Reason) }})
+		Disk: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: graph.Policy{Kind: policy}, Dropped: func(d engine.Drop) { b.drops = append(b.drops, d.Reason) }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	task.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	task.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	return b
 }
 
@@ -78,17 +82,17 @@ func events(next engine.Receive[string, string]) operator.SourceReceive[string, 
 func TestGuard(t *testing.T) {
 	var got []string
 	wire := func(b *bench) operator.SourceReceive[string, string] {
-		return events(operator.MapValues(b.Task, b.node, func(v string) string {
+		return events(operator.MapValues(b.context(), b.node, func(v string) string {
 			if v == "bad" {
 				panic(v)
 			}
 			return v + "!"
 		}, func(_ *engine.Rec, k, v string) { got = append(got, v) }))
 	}
-	if err := start(t, engine.Stop, wire).send("k=a", "k=bad"); err == nil || !strings.Contains(err.Error(), `"node"`) {
+	if err := start(t, graph.Stop, wire).send("k=a", "k=bad"); err == nil || !strings.Contains(err.Error(), `"node"`) {
 		t.Errorf("got %v", err)
 	}
-	b := start(t, engine.Skip, wire)
+	b := start(t, graph.Skip, wire)
 	if err := b.send("k=b", "k=bad", "k=c"); err != nil {
 		t.Fatal(err)
 	}
@@ -100,15 +104,15 @@ func TestGuard(t *testing.T) {
 // If a function panics while its sequence runs, the panic is reported for its own node. A panic of
 // a child is reported for the child.
 func TestSequenceBlame(t *testing.T) {
-	child := &engine.Node{Name: "child"}
-	b := start(t, engine.Skip, func(b *bench) operator.SourceReceive[string, string] {
-		last := operator.Filter(b.Task, child, func(_, v string) bool {
+	child := &graph.Node{Name: "child"}
+	b := start(t, graph.Skip, func(b *bench) operator.SourceReceive[string, string] {
+		last := operator.Filter(b.context(), child, func(_, v string) bool {
 			if v == "child" {
 				panic(v)
 			}
 			return true
 		}, func(_ *engine.Rec, _, v string) { b.sent = append(b.sent, v) })
-		return events(operator.FlatMapValues(b.Task, b.node, func(v string) iter.Seq[string] {
+		return events(operator.FlatMapValues(b.context(), b.node, func(v string) iter.Seq[string] {
 			return func(yield func(string) bool) {
 				_ = yield("first") && yield(v) && yield("last")
 				if v == "own" {
@@ -133,22 +137,22 @@ func TestSequenceBlame(t *testing.T) {
 // An operator may change the record for its children. The next operator sees the record unchanged.
 func TestRecordIsPutBack(t *testing.T) {
 	var seen []engine.Rec
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		nowhere := func(*engine.Rec, string, string) {}
 		look := func(r *engine.Rec, _, _ string) { seen = append(seen, *r) }
-		later := operator.MapRecord(b.Task, b.node, func(r processor.Record[string, string]) processor.Record[string, string] {
+		later := operator.MapRecord(b.context(), b.node, func(r processor.Record[string, string]) processor.Record[string, string] {
 			r.Time, r.NullKey, r.Headers = r.Time.Add(time.Hour), true, r.Headers.With("a", nil)
 			return r
 		}, nowhere)
-		table, err := operator.Store[state.Table[string, int64]](b.Task, "rows")
+		table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")
 		if err != nil {
 			t.Fatal(err)
 		}
 		one := int64(1)
-		count := operator.Count[string, string](b.Task, b.node, table, &one,
+		count := operator.Count[string, string](b.context(), b.node, table, &one,
 			func(r *engine.Rec, k string, c operator.Change[int64]) {})
 		var children []operator.Child
-		for _, r := range []engine.Receive[string, string]{later, look, count, look, operator.SelectKey(b.Task, b.node, func(_, v string) string { return v }, nowhere), look} {
+		for _, r := range []engine.Receive[string, string]{later, look, count, look, operator.SelectKey(b.context(), b.node, func(_, v string) string { return v }, nowhere), look} {
 			children = append(children, operator.Child{Receive: r})
 		}
 		return events(operator.NewPort[string, string]().FanOut(children).(engine.Receive[string, string]))
@@ -164,11 +168,11 @@ func TestRecordIsPutBack(t *testing.T) {
 }
 
 func TestRows(t *testing.T) {
-	start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		if _, err := operator.Store[state.Table[string, int64]](b.Task, "gone"); err == nil {
+	start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		if _, err := operator.Store[state.Table[string, int64]](b.context(), "gone"); err == nil {
 			t.Error("a store that is not there was opened")
 		}
-		if _, err := operator.Store[state.Table[string, string]](b.Task, "rows"); err == nil {
+		if _, err := operator.Store[state.Table[string, string]](b.context(), "rows"); err == nil {
 			t.Error("a store was opened with other types")
 		}
 		return events(func(*engine.Rec, string, string) {})
@@ -178,9 +182,9 @@ func TestRows(t *testing.T) {
 // Users may keep the pointers that their functions receive.
 func TestPointersStay(t *testing.T) {
 	var kept []*string
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		lookup := func(_ *engine.Rec, k string) (string, int64, bool, bool) { return k + " row", 1, true, true }
-		return events(operator.LeftJoinTable(b.Task, b.node, lookup, nil, func(v string, row *string) string {
+		return events(operator.LeftJoinTable(b.context(), b.node, lookup, nil, func(v string, row *string) string {
 			kept = append(kept, row)
 			return v
 		}, func(*engine.Rec, string, string) {}))
@@ -214,17 +218,17 @@ func (b binding) Bind(_ context.Context, at serde.Target) (serde.Serde[string], 
 func TestBound(t *testing.T) {
 	var at serde.Target
 	s := binding{serde.String(), &at}
-	start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		if got, err := operator.BindSerde[string](b.Task, s, "topic", true, serde.Reads); err != nil ||
+	start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		if got, err := operator.BindSerde[string](b.context(), s, "topic", true, serde.Reads); err != nil ||
 			got != serde.String() || at != (serde.Target{Topic: "topic", Key: true, Use: serde.Reads}) {
 			t.Errorf("got %v, %v, bound to %+v", got, err, at)
 		}
 		at = serde.Target{}
-		if got, err := operator.BindSerde[string](b.Task, s, "topic", true, serde.Reads); err != nil ||
+		if got, err := operator.BindSerde[string](b.context(), s, "topic", true, serde.Reads); err != nil ||
 			got != serde.String() || at != (serde.Target{}) {
 			t.Errorf("asked again, as after a rollback: %v, %v, bound to %+v", got, err, at)
 		}
-		if _, err := operator.BindSerde[string](b.Task, s, "gone", false, serde.Reads); err == nil ||
+		if _, err := operator.BindSerde[string](b.context(), s, "gone", false, serde.Reads); err == nil ||
 			!strings.Contains(err.Error(), `value of topic "gone"`) {
 			t.Errorf("got %v", err)
 		}

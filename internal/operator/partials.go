@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -21,7 +22,7 @@ type folded[V, A any] struct {
 // NewPartials returns the Combiner of an aggregate with a merge function. It sends partial
 // aggregates only, which begin as the zero A. key and value are the serdes of the repartition
 // topic.
-func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[A],
+func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[A],
 	add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
 	copyOf := func(v V) V { return v }
 	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() {
@@ -48,7 +49,7 @@ func NewPartials[K comparable, V, A any](t *engine.Task, n *engine.Node, key ser
 		}
 	}
 	isDamaged := t.Guarded(n) && !isShareable(reflect.TypeFor[A]()) // by an add that fails
-	checks := t.ErrorPolicy(n, "produce").Kind != engine.Stop
+	checks := t.ErrorPolicy(n, "produce").Kind != graph.Stop
 	life.HoldsFirst = true
 	c := combine(t, key, life, combinable[K, V, folded[V, A]]{
 		single: single, grows: checks || !hasFixedSize(reflect.TypeFor[A]()),

@@ -3,7 +3,7 @@ package operator
 import (
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Placer computes the partition that a key has in a topic. It is for one goroutine.
@@ -11,7 +11,7 @@ type Placer struct {
 	Topic string
 	Key   Codec
 	Tail  int // see Target
-	Hash  engine.KeyHash
+	Hash  graph.KeyHash
 	ByKey func(k any, n int) int // replaces the hash, unless it is nil
 	buf   []byte
 }

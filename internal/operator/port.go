@@ -100,7 +100,7 @@ func (t *Type) Bind(ctx context.Context, s any, at serde.Target) (any, error) {
 }
 
 // BindIn is Bind for a task, which keeps the result.
-func (t *Type) BindIn(task *engine.Task, s any, topic string, key bool, use serde.Use) (any, error) {
+func (t *Type) BindIn(task *engine.Context, s any, topic string, key bool, use serde.Use) (any, error) {
 	if !t.IsBinder(s) && serde.Name(s) != "json" {
 		return s, nil
 	}
@@ -115,7 +115,7 @@ func (t *Type) BindIn(task *engine.Task, s any, topic string, key bool, use serd
 // BindSerde is Type.BindIn with types.
 //
 //go:noinline
-func BindSerde[T any](t *engine.Task, s serde.Serde[T], topic string, key bool, use serde.Use) (serde.Serde[T], error) {
+func BindSerde[T any](t *engine.Context, s serde.Serde[T], topic string, key bool, use serde.Use) (serde.Serde[T], error) {
 	bound, err := TypeOf[T]().BindIn(t, s, topic, key, use)
 	s, _ = bound.(serde.Serde[T])
 	return s, err

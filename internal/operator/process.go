@@ -4,12 +4,13 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
 // Process returns the function that calls a user's processor.
 func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 comparable, V2 any](
-	t *engine.Task, n *engine.Node, newProcessor func() P, next engine.Receive[K2, V2], outputs map[string]any,
+	t *engine.Context, n *graph.Node, newProcessor func() P, next engine.Receive[K2, V2], outputs map[string]any,
 ) (engine.Receive[K, V], error) {
 	ctx := new(processor.Context[K2, V2])
 	engine.Bind(ctx, t, n, next, outputs)
@@ -28,7 +29,7 @@ func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 compar
 // returns an error for a key that does not belong to the task. It is nil if the partition of a key
 // is unknown.
 func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, newProcessor func() P, check func(K) error, next engine.Receive[K, V2],
+	t *engine.Context, n *graph.Node, newProcessor func() P, check func(K) error, next engine.Receive[K, V2],
 	outputs map[string]any,
 ) (engine.Receive[K, V], error) {
 	ctx := new(processor.FixedKeyContext[K, V2])
@@ -48,7 +49,7 @@ func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 
 // makeProcessor calls begin when the task begins. begin makes a processor and calls its Init. The
 // processor's Close is called when the task ends. A task that is closed before it begins has no
 // processors.
-func makeProcessor(t *engine.Task, n *engine.Node, begin func() (p any, err error)) {
+func makeProcessor(t *engine.Context, n *graph.Node, begin func() (p any, err error)) {
 	t.OnBegin(func() error {
 		t.SetNode(n)
 		p, err := begin()
@@ -67,7 +68,7 @@ func makeProcessor(t *engine.Task, n *engine.Node, begin func() (p any, err erro
 
 // receiveOrFail returns a Receive that calls f. If f returns an error, the record fails.
 func receiveOrFail[K comparable, V any](
-	t *engine.Task, n *engine.Node, f func(*engine.Rec, K, V) error,
+	t *engine.Context, n *graph.Node, f func(*engine.Rec, K, V) error,
 ) engine.Receive[K, V] {
 	var (
 		rec   *engine.Rec

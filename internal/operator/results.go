@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/element"
@@ -25,7 +26,7 @@ type Results[K comparable, A any] struct {
 // ResultsByKey returns a table without windows. A record is dropped if the store members would let
 // it expire at once.
 func ResultsByKey[K comparable, A any](
-	t *engine.Task, n *engine.Node, rows state.Table[K, A], members rank.Rows, old bool,
+	t *engine.Context, n *graph.Node, rows state.Table[K, A], members rank.Rows, old bool,
 	next engine.Receive[K, Change[A]],
 ) Results[K, A] {
 	expired := t.Counter(n, string(processor.Expired))
@@ -45,7 +46,7 @@ func ResultsByKey[K comparable, A any](
 }
 
 // ResultsByWindow returns the table of an aggregation whose windows are not sliding.
-func ResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *engine.Node) Results[K, A] {
+func ResultsByWindow[K comparable, A any](w *WindowAggregate[K, A], n *graph.Node) Results[K, A] {
 	t, rows := w.task, rank.RowsOf(w.task.StoreNamed(w.Store))
 	late, expired := t.Counter(n, string(processor.Late)), t.Counter(n, string(processor.Expired))
 	return Results[K, A]{
@@ -85,7 +86,7 @@ func encodeKey[K comparable](dst []byte, s serde.Serde[K], k K, rows rank.Rows) 
 // onMemberExpired calls f for each row that expires in an operator's second store, with the key to
 // which it belongs. r is as in Expiry.
 func onMemberExpired[K comparable](
-	t *engine.Task, n *engine.Node, store string, key serde.Serde[K], f func(r *engine.Rec, k K, name []byte),
+	t *engine.Context, n *graph.Node, store string, key serde.Serde[K], f func(r *engine.Rec, k K, name []byte),
 ) {
 	t.OnExpired(store, func(name []byte) {
 		b, _, _ := element.Cut(name)

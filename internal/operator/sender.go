@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -37,7 +38,7 @@ var jsonFormat = Format{"json", func(v any) ([]byte, error) { return json.Marsha
 
 // Sending makes n the engine.Sender of the records that it passes to next, unless they are input
 // records or have a sender. Nothing is encoded until a dead letter is needed.
-func (p *Port) Sending(t *engine.Task, n *engine.Node, key, value Format, next any) any {
+func (p *Port) Sending(t *engine.Context, n *graph.Node, key, value Format, next any) any {
 	if !t.SendsDeadLetters() {
 		return next
 	}
@@ -60,13 +61,13 @@ func (p *Port) Sending(t *engine.Task, n *engine.Node, key, value Format, next a
 
 // Sending is Port.Sending with types.
 func Sending[K comparable, V any](
-	t *engine.Task, n *engine.Node, key, value Format, next engine.Receive[K, V],
+	t *engine.Context, n *graph.Node, key, value Format, next engine.Receive[K, V],
 ) engine.Receive[K, V] {
 	return NewPort[K, V]().Sending(t, n, key, value, next).(engine.Receive[K, V])
 }
 
 // letter encodes a record. An update of a table becomes the new row, or a tombstone.
-func letter(t *engine.Task, key, value Format, k, v any, nullKey bool) (l engine.Letter) {
+func letter(t *engine.Context, key, value Format, k, v any, nullKey bool) (l engine.Letter) {
 	l.KeyFormat, l.ValueFormat = "null", "null"
 	if !nullKey {
 		l.Key, l.KeyFormat = encodeAnyhow(t, k, key) // JSON would leave out the window of a key
@@ -85,7 +86,7 @@ func (c Change[V]) row() (any, bool) { return c.New, c.HasNew }
 
 // encodeAnyhow encodes v in the first format that can, or else as text. The record may have failed
 // just because its serde cannot encode it.
-func encodeAnyhow(t *engine.Task, v any, formats ...Format) (b []byte, format string) {
+func encodeAnyhow(t *engine.Context, v any, formats ...Format) (b []byte, format string) {
 	for _, f := range formats {
 		b, err := f.try(v)
 		if err == nil {

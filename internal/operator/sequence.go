@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -16,7 +17,7 @@ import (
 // package topology has the rules. name is the name of the store, which SequenceStore declared, and
 // of the operator's stream time.
 func Sequence[K comparable, V, R any](
-	t *engine.Task, n *engine.Node, name string, p *Pattern[V], key serde.Serde[K], value serde.Serde[V],
+	t *engine.Context, n *graph.Node, name string, p *Pattern[V], key serde.Serde[K], value serde.Serde[V],
 	f func(K, Match[V]) R, next engine.Receive[K, R],
 ) (engine.Receive[K, V], error) {
 	rows, err := Store[store.KeyValue[sequenceRow[K], sequenceState]](t, name)
@@ -56,8 +57,8 @@ type sequence[K comparable, V, R any] struct {
 	partials[V] // partial matches of key
 	sequenceRecord[K, V]
 	sequenceOutput[K, V, R]
-	task       *engine.Task
-	node       *engine.Node
+	task       *engine.Context
+	node       *graph.Node
 	rows       store.KeyValue[sequenceRow[K], sequenceState]
 	due        *dueQueue[K]
 	clock      *engine.OperatorTime

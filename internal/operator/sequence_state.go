@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -274,7 +274,7 @@ var errShortPartials = errors.New("the partial matches end too early")
 func (p *partials[V]) decode(src []byte) error {
 	p.reset()
 	if len(src) > 0 && src[0] > sequenceVersion {
-		return fmt.Errorf("partial matches of version %d: %w", src[0], engine.ErrNewer)
+		return fmt.Errorf("partial matches of version %d: %w", src[0], meta.ErrNewer)
 	}
 	if len(src) == 0 || src[0] != sequenceVersion {
 		return fmt.Errorf("partial matches of an unknown version in %d bytes", len(src))

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
@@ -20,7 +21,7 @@ type SessionAggregate[K comparable, A any] struct {
 
 // NewSessionAggregate prepares s for a task.
 func NewSessionAggregate[K comparable, A any](
-	t *engine.Task, n *engine.Node, s SessionAggregate[K, A],
+	t *engine.Context, n *graph.Node, s SessionAggregate[K, A],
 ) *SessionAggregate[K, A] {
 	s.isMutable = !immutable(reflect.TypeFor[A]())
 	s.setTime(t, span.Add(s.Spec.Gap(), s.Spec.Grace()))
@@ -58,7 +59,7 @@ type SessionFold[K comparable, V, A any] struct {
 // AggregateSessions returns the function that adds the records of one stream to sessions. n is the
 // stream's node. A failure of a function in fold is reported for n.
 func AggregateSessions[K comparable, V, A any](
-	s *SessionAggregate[K, A], n *engine.Node, fold SessionFold[K, V, A],
+	s *SessionAggregate[K, A], n *graph.Node, fold SessionFold[K, V, A],
 ) engine.Receive[K, V] {
 	t := s.task
 	noKeys, late, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
@@ -122,7 +123,7 @@ func AggregateSessions[K comparable, V, A any](
 
 // sendMerged sends the new session, and deletes the sessions that it replaces. same is the old
 // value of the session with the same start and end.
-func (s *SessionAggregate[K, A]) sendMerged[V any](r *engine.Rec, n *engine.Node, m *merger[K, V, A], same Change[A]) {
+func (s *SessionAggregate[K, A]) sendMerged[V any](r *engine.Rec, n *graph.Node, m *merger[K, V, A], same Change[A]) {
 	t, k, at, headers := s.task, m.key, r.Time, r.Headers
 	t.SetNode(n)
 	r.Headers = nil // as in Kafka Streams: the update comes from all records of the session

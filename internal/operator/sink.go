@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -27,7 +28,7 @@ type Target struct {
 	Tail int
 	// Partition returns a partition from 0 to n-1. If it is nil, the key's hash decides.
 	Partition func(k, v any, n int) int
-	Hash      engine.KeyHash
+	Hash      graph.KeyHash
 	// Place replaces the hash of the written key, unless it is nil.
 	Place *Placer
 	// Choose returns the topic of a record.
@@ -40,16 +41,16 @@ type sink struct {
 	Target
 	k, v             any // pointers to the present key and value
 	decoded          any // a second variable for values
-	task             *engine.Task
-	node             *engine.Node
+	task             *engine.Context
+	node             *graph.Node
 	partitions       int32
 	guarded          bool
 	keyBuf, valueBuf []byte
 }
 
-func newSink(t *engine.Task, n *engine.Node, to Target, k, v any) (*sink, error) {
+func newSink(t *engine.Context, n *graph.Node, to Target, k, v any) (*sink, error) {
 	s := &sink{Target: to, k: k, v: v, decoded: reflect.New(pointee(v).Type()).Interface(), task: t, node: n,
-		guarded: t.ErrorPolicy(n, "produce").Kind != engine.Stop}
+		guarded: t.ErrorPolicy(n, "produce").Kind != graph.Stop}
 	if to.IsInternal && (to.RawKey || to.RawValue) {
 		repairsOf(t).WantedIfRefused.Store(true)
 		if to.RawValue && !to.IsLenient {
@@ -66,7 +67,7 @@ func newSink(t *engine.Task, n *engine.Node, to Target, k, v any) (*sink, error)
 }
 
 // Sink returns the function that writes the present record of p.
-func Sink(t *engine.Task, n *engine.Node, to Target, p *Port) (func(*engine.Rec), error) {
+func Sink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engine.Rec), error) {
 	s, err := newSink(t, n, to, p.Key, p.Value)
 	if err != nil {
 		return nil, err
@@ -79,7 +80,7 @@ func Sink(t *engine.Task, n *engine.Node, to Target, p *Port) (func(*engine.Rec)
 }
 
 // TableSink is Sink for a Port whose values are Changes. A delete is written as a null.
-func TableSink(t *engine.Task, n *engine.Node, to Target, p *Port) (func(*engine.Rec), error) {
+func TableSink(t *engine.Context, n *graph.Node, to Target, p *Port) (func(*engine.Rec), error) {
 	field := func(name string) any { return pointee(p.Value).FieldByName(name).Addr().Interface() }
 	s, err := newSink(t, n, to, p.Key, field("New"))
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -22,7 +23,7 @@ type Slices[K comparable, A any] struct {
 // AggregateSlices is AggregateWindows for a store that has slices instead of windows: see
 // span.Windows.Slice. w must have Final. Call forget when something else has changed the store.
 func AggregateSlices[K comparable, V, A any](
-	w *WindowAggregate[K, A], n *engine.Node, fold Fold[K, V, A], how Slices[K, A],
+	w *WindowAggregate[K, A], n *graph.Node, fold Fold[K, V, A], how Slices[K, A],
 ) (receive engine.Receive[K, V], forget func()) {
 	t, spec, final := w.task, w.Spec, w.final
 	c := newSliceCursor(t, n, w.Rows, how)
@@ -69,7 +70,7 @@ type sliceCursor[K comparable, A any] struct {
 }
 
 func newSliceCursor[K comparable, A any](
-	t *engine.Task, n *engine.Node, rows state.Windows[K, A], how Slices[K, A],
+	t *engine.Context, n *graph.Node, rows state.Windows[K, A], how Slices[K, A],
 ) *sliceCursor[K, A] {
 	freeze, thaw := freezer(t, how.Value)
 	c := &sliceCursor[K, A]{sliceCache: newSliceCache(t, n), thaw: thaw}
@@ -109,7 +110,7 @@ func newSliceCursor[K comparable, A any](
 	return c
 }
 
-func newSliceCache(t *engine.Task, n *engine.Node) *sliceCache {
+func newSliceCache(t *engine.Context, n *graph.Node) *sliceCache {
 	c := &sliceCache{newest: -1}
 	c.budget = t.Env().Budget
 	c.guard = func(f func()) bool {
@@ -131,7 +132,7 @@ func newSliceCache(t *engine.Task, n *engine.Node) *sliceCache {
 // freezer returns the functions that turn an aggregate into a value that never changes, and back.
 // An aggregate that can be changed in place is copied for this, or encoded if it is not plain data.
 // A nil pointer becomes nil.
-func freezer[A any](t *engine.Task, s serde.Serde[A]) (freeze func(A) (_ any, size int64), thaw func(any) A) {
+func freezer[A any](t *engine.Context, s serde.Serde[A]) (freeze func(A) (_ any, size int64), thaw func(any) A) {
 	typ, isNull := reflect.TypeFor[A](), IsNull[A]()
 	plan, isShared, isFixed := deep.For(typ), isShareable(typ), hasFixedSize(typ)
 	freeze = func(a A) (any, int64) {
@@ -163,7 +164,7 @@ func freezer[A any](t *engine.Task, s serde.Serde[A]) (freeze func(A) (_ any, si
 	return freeze, thaw
 }
 
-func throwIf(t *engine.Task, doing string, err error) {
+func throwIf(t *engine.Context, doing string, err error) {
 	if err != nil {
 		t.Throw(fmt.Errorf("%s: %w", doing, err))
 	}

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -23,7 +24,7 @@ import (
 
 // aggregateSliding returns the function that adds the records of one stream to sliding windows.
 func aggregateSliding[K comparable, V, A any](
-	w *WindowAggregate[K, A], n *engine.Node, fold Fold[K, V, A],
+	w *WindowAggregate[K, A], n *graph.Node, fold Fold[K, V, A],
 ) engine.Receive[K, V] {
 	s := &slider[K, V, A]{
 		inputFilter: newInputFilter[K, V](w.task, n), length: w.Spec.Size(), u: newWindowUpdate(w, n, fold),

@@ -9,6 +9,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -27,7 +29,7 @@ type Receiver struct {
 // ToStream returns the Receiver of a stream. Records with a null value are left out if the serde
 // has no value for null. counts reports whether they are counted as dropped; only one of a source's
 // receivers does that.
-func ToStream(t *engine.Task, n *engine.Node, value Codec, counts bool, next func(*engine.Rec)) Receiver {
+func ToStream(t *engine.Context, n *graph.Node, value Codec, counts bool, next func(*engine.Rec)) Receiver {
 	to := Receiver{Take: next, TakesNull: value.SetNull != nil}
 	if !to.TakesNull {
 		if nulls := t.Counter(n, string(processor.NullValue)); counts {
@@ -47,8 +49,8 @@ func Taking[K comparable, V any](p *Port, take SourceReceive[K, V]) Receiver {
 
 // Source decodes the records of a topic and passes each to all its receivers, in order.
 type Source struct {
-	task      *engine.Task
-	node      *engine.Node
+	task      *engine.Context
+	node      *graph.Node
 	receivers []Receiver
 	timeOf    func(k, v any) time.Time
 	extract   func(*engine.Rec) bool // calls timeOf in a guard
@@ -78,7 +80,7 @@ type decodedRecord struct {
 
 // partitionCheck checks the partitions of keys; see CheckPartitions.
 type partitionCheck struct {
-	check         *engine.PartitionCheck // nil if nothing is checked
+	check         *keycheck.PartitionCheck // nil if nothing is checked
 	partitions    int32
 	tail          int
 	partition     func(k, v any, n int) int
@@ -94,10 +96,10 @@ type rowEncoder struct {
 
 // NewSource returns a Source that decodes into p. timeOf may be nil.
 func NewSource(
-	t *engine.Task, n *engine.Node, p *Port, key, value Codec, timeOf func(k, v any) time.Time, receivers ...Receiver,
+	t *engine.Context, n *graph.Node, p *Port, key, value Codec, timeOf func(k, v any) time.Time, receivers ...Receiver,
 ) *Source {
 	s := &Source{task: t, node: n, timeOf: timeOf, receivers: receivers,
-		noTime: t.Counter(n, string(processor.NoTime)), guarded: t.ErrorPolicy(n, "decode").Kind != engine.Stop}
+		noTime: t.Counter(n, string(processor.NoTime)), guarded: t.ErrorPolicy(n, "decode").Kind != graph.Stop}
 	s.key, s.value, s.rowKey, s.rowValue = key, value, key, value
 	s.port, s.k, s.v = p, pointee(p.Key), pointee(p.Value)
 	s.header = func(name string) []byte {
@@ -115,7 +117,7 @@ func NewSource(
 
 // SourceFor returns the Source of an internal topic that one operator reads.
 func SourceFor[K comparable, V any](
-	t *engine.Task, n *engine.Node, key serde.Serde[K], value serde.Serde[V], take SourceReceive[K, V],
+	t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[V], take SourceReceive[K, V],
 ) *Source {
 	p := NewPort[K, V]()
 	return NewSource(t, n, p, TypeOf[K]().Codec(key), TypeOf[V]().Codec(value), nil, Taking(p, take))
@@ -124,7 +126,7 @@ func SourceFor[K comparable, V any](
 // CheckPartitions makes the source check, for a sample of the records, that keys lie in the
 // partitions that the topic's partitioner chooses. See Target for tail and partition. If p is nil,
 // nothing is checked.
-func (s *Source) CheckPartitions(p *engine.PartitionCheck, tail int, partition func(k, v any, n int) int) {
+func (s *Source) CheckPartitions(p *keycheck.PartitionCheck, tail int, partition func(k, v any, n int) int) {
 	if p == nil {
 		return
 	}
@@ -157,7 +159,7 @@ func (s *Source) checkRecord(r *engine.Record) {
 		expected = int32(s.partition(s.port.Key, s.port.Value, int(s.partitions)))
 	}
 	s.check.Count(hashed, s.partitions, s.task.Partition, expected, r.Offset, func() string {
-		return engine.Readable(s.k.Interface())
+		return keycheck.Readable(s.k.Interface())
 	})
 }
 

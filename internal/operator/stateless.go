@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -14,7 +15,7 @@ import (
 //
 //go:noinline
 func Keep[K comparable, V any](
-	t *engine.Task, n *engine.Node, keep func(*engine.Rec, K, V) bool, next engine.Receive[K, V],
+	t *engine.Context, n *graph.Node, keep func(*engine.Rec, K, V) bool, next engine.Receive[K, V],
 ) engine.Receive[K, V] {
 	isGuarded, recordsIn := t.Guarded(n), t.OwnRecordsIn(n)
 	return func(r *engine.Rec, k K, v V) {
@@ -36,14 +37,14 @@ func Keep[K comparable, V any](
 //
 //go:noinline
 func Filter[K comparable, V any](
-	t *engine.Task, n *engine.Node, keep func(K, V) bool, next engine.Receive[K, V],
+	t *engine.Context, n *graph.Node, keep func(K, V) bool, next engine.Receive[K, V],
 ) engine.Receive[K, V] {
 	return Keep(t, n, func(_ *engine.Rec, k K, v V) bool { return keep(k, v) }, next)
 }
 
 // MapValues replaces the value by the result of f.
 func MapValues[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(V) V2, next engine.Receive[K, V2],
+	t *engine.Context, n *graph.Node, f func(V) V2, next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	call, recordsIn := call1(t, n, f), t.OwnRecordsIn(n)
 	return func(r *engine.Rec, k K, v V) {
@@ -56,7 +57,7 @@ func MapValues[K comparable, V, V2 any](
 
 // MapWithKey is MapValues with a function of key and value.
 func MapWithKey[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) V2, next engine.Receive[K, V2],
+	t *engine.Context, n *graph.Node, f func(K, V) V2, next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	call, recordsIn := call2(t, n, f), t.OwnRecordsIn(n)
 	return func(r *engine.Rec, k K, v V) {
@@ -69,7 +70,7 @@ func MapWithKey[K comparable, V, V2 any](
 
 // TryMapValues is MapValues with a function that can return an error. The record then fails.
 func TryMapValues[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(V) (V2, error), next engine.Receive[K, V2],
+	t *engine.Context, n *graph.Node, f func(V) (V2, error), next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	type result struct {
 		v   V2
@@ -92,7 +93,7 @@ func TryMapValues[K comparable, V, V2 any](
 
 // Map replaces key and value by the results of f.
 func Map[K comparable, V any, K2 comparable, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) (K2, V2), next engine.Receive[K2, V2],
+	t *engine.Context, n *graph.Node, f func(K, V) (K2, V2), next engine.Receive[K2, V2],
 ) engine.Receive[K, V] {
 	type pair struct {
 		k K2
@@ -116,7 +117,7 @@ func Map[K comparable, V any, K2 comparable, V2 any](
 
 // SelectKey replaces the key by the result of key.
 func SelectKey[K comparable, V any, K2 comparable](
-	t *engine.Task, n *engine.Node, key func(K, V) K2, next engine.Receive[K2, V],
+	t *engine.Context, n *graph.Node, key func(K, V) K2, next engine.Receive[K2, V],
 ) engine.Receive[K, V] {
 	call, recordsIn := call2(t, n, key), t.OwnRecordsIn(n)
 	return func(r *engine.Rec, k K, v V) {
@@ -132,7 +133,7 @@ func SelectKey[K comparable, V any, K2 comparable](
 
 // MapRecord replaces the whole record by the result of f.
 func MapRecord[K comparable, V any, K2 comparable, V2 any](
-	t *engine.Task, n *engine.Node, f func(processor.Record[K, V]) processor.Record[K2, V2], next engine.Receive[K2, V2],
+	t *engine.Context, n *graph.Node, f func(processor.Record[K, V]) processor.Record[K2, V2], next engine.Receive[K2, V2],
 ) engine.Receive[K, V] {
 	call := call1(t, n, f)
 	return func(r *engine.Rec, k K, v V) {
@@ -157,7 +158,7 @@ var errNoKey = errors.New("the function returned a FixedKeyRecord without a key;
 
 // MapRecordValues replaces everything except the key by the result of f.
 func MapRecordValues[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(processor.FixedKeyRecord[K, V]) processor.FixedKeyRecord[K, V2],
+	t *engine.Context, n *graph.Node, f func(processor.FixedKeyRecord[K, V]) processor.FixedKeyRecord[K, V2],
 	next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	call := call1(t, n, f)
@@ -184,7 +185,7 @@ func MapRecordValues[K comparable, V, V2 any](
 
 // FlatMap replaces each record by any number of records.
 func FlatMap[K comparable, V any, K2 comparable, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) iter.Seq2[K2, V2], next engine.Receive[K2, V2],
+	t *engine.Context, n *graph.Node, f func(K, V) iter.Seq2[K2, V2], next engine.Receive[K2, V2],
 ) engine.Receive[K, V] {
 	var (
 		rec   *engine.Rec
@@ -212,7 +213,7 @@ func FlatMap[K comparable, V any, K2 comparable, V2 any](
 
 // FlatMapValues replaces each record by any number of records with the same key.
 func FlatMapValues[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(V) iter.Seq[V2], next engine.Receive[K, V2],
+	t *engine.Context, n *graph.Node, f func(V) iter.Seq[V2], next engine.Receive[K, V2],
 ) engine.Receive[K, V] {
 	var (
 		rec   *engine.Rec
@@ -237,7 +238,7 @@ func FlatMapValues[K comparable, V, V2 any](
 
 // Branch is one output of Split.
 type Branch struct {
-	Node *engine.Node
+	Node *graph.Node
 	Take any // a func(K, V) bool; if nil, the branch takes the records that no other branch takes
 	Next any // an engine.Receive[K, V]
 
@@ -248,7 +249,7 @@ type Branch struct {
 // Split passes each record to the first branch that takes it.
 //
 //go:noinline
-func Split[K comparable, V any](t *engine.Task, n *engine.Node, branches []Branch) engine.Receive[K, V] {
+func Split[K comparable, V any](t *engine.Context, n *graph.Node, branches []Branch) engine.Receive[K, V] {
 	branches, unmatched := openBranches(t, n, branches)
 	return func(r *engine.Rec, k K, v V) {
 		for i := range branches {
@@ -273,7 +274,7 @@ func Split[K comparable, V any](t *engine.Task, n *engine.Node, branches []Branc
 
 // openBranches completes the branches, and puts the one without Take last. If there is none, it
 // returns the counter of the records that no branch takes.
-func openBranches(t *engine.Task, n *engine.Node, branches []Branch) (open []Branch, unmatched *engine.Counter) {
+func openBranches(t *engine.Context, n *graph.Node, branches []Branch) (open []Branch, unmatched *engine.Counter) {
 	var rest []Branch
 	for _, b := range branches {
 		if b.recordsIn, b.isGuarded = t.OwnRecordsIn(b.Node), t.Guarded(b.Node); b.Take == nil {
@@ -289,7 +290,7 @@ func openBranches(t *engine.Task, n *engine.Node, branches []Branch) (open []Bra
 }
 
 // DropNullKeys drops records without a key.
-func DropNullKeys(t *engine.Task, n *engine.Node, next func(*engine.Rec)) func(*engine.Rec) {
+func DropNullKeys(t *engine.Context, n *graph.Node, next func(*engine.Rec)) func(*engine.Rec) {
 	nulls, recordsIn := t.Counter(n, string(processor.NullKey)), t.OwnRecordsIn(n)
 	return func(r *engine.Rec) {
 		*recordsIn++

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -18,24 +19,24 @@ func TestImpossibleRecords(t *testing.T) {
 		want string
 	}{
 		"time": {func(b *bench) engine.Receive[string, string] {
-			return operator.MapRecord(b.Task, b.node, func(r processor.Record[string, string]) processor.Record[string, string] {
+			return operator.MapRecord(b.context(), b.node, func(r processor.Record[string, string]) processor.Record[string, string] {
 				r.Time = time.Time{}
 				return r
 			}, nowhere)
 		}, "before 1970"},
 		"time of values": {func(b *bench) engine.Receive[string, string] {
-			return operator.MapRecordValues(b.Task, b.node, func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
+			return operator.MapRecordValues(b.context(), b.node, func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
 				r.Time = time.Time{}
 				return r
 			}, nowhere)
 		}, "before 1970"},
 		"key": {func(b *bench) engine.Receive[string, string] {
-			return operator.MapRecordValues(b.Task, b.node, func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
+			return operator.MapRecordValues(b.context(), b.node, func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
 				return processor.FixedKeyRecord[string, string]{Time: r.Time}
 			}, nowhere)
 		}, "without a key"},
 	} {
-		err := start(t, engine.Stop,
+		err := start(t, graph.Stop,
 			func(b *bench) operator.SourceReceive[string, string] { return events(c.wire(b)) }).send("k=v")
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), `"node"`) {
 			t.Errorf("%s: got %v", name, err)
@@ -44,11 +45,11 @@ func TestImpossibleRecords(t *testing.T) {
 }
 
 func TestSplit(t *testing.T) {
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		to := func(name string) engine.Receive[string, string] {
 			return func(_ *engine.Rec, _, v string) { b.sent = append(b.sent, name+v) }
 		}
-		return events(operator.Split[string, string](b.Task, b.node, []operator.Branch{
+		return events(operator.Split[string, string](b.context(), b.node, []operator.Branch{
 			{Node: b.node, Take: func(_, v string) bool { return v == "a" }, Next: to("first ")},
 			{Node: b.node, Take: func(_, v string) bool { return v != "c" }, Next: to("second ")},
 		}))

@@ -9,7 +9,7 @@ import (
 )
 
 // Store returns a store of the task. S is the type that the operator needs.
-func Store[S any](t *engine.Task, name string) (S, error) {
+func Store[S any](t *engine.Context, name string) (S, error) {
 	s, ok := t.StoreNamed(name).(S)
 	if !ok {
 		s, ok = state.Typed(t.StoreNamed(name)).(S)
@@ -23,7 +23,7 @@ func Store[S any](t *engine.Task, name string) (S, error) {
 
 // fatalUnreadable ends the task's work, because a row of a store cannot be read. Usually another
 // version of the program has written the row with another serde.
-func fatalUnreadable(t *engine.Task, store, key string, err error) {
+func fatalUnreadable(t *engine.Context, store, key string, err error) {
 	t.Fatal(fmt.Errorf("read store %q, key %q: %w; run the version that wrote the row, or declare store.Version, "+
 		"with which the store starts empty", store, key, err))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
@@ -27,7 +28,7 @@ type StreamJoin[K comparable, R any] struct {
 }
 
 // NewStreamJoin completes j for a task. n is the node that sends the results.
-func NewStreamJoin[K comparable, R any](t *engine.Task, n *engine.Node, j StreamJoin[K, R]) *StreamJoin[K, R] {
+func NewStreamJoin[K comparable, R any](t *engine.Context, n *graph.Node, j StreamJoin[K, R]) *StreamJoin[K, R] {
 	j.waits = newJoinWaits(t, n, j.Store, j.Spec, j.Unmatched, j.UnmatchedLate)
 	return &j
 }
@@ -65,7 +66,7 @@ type joinResult[R any] struct {
 // JoinStreams returns the function that joins the records of one side with those of the other. join
 // makes the result of two partners, unmatched that of an unmatched record.
 func JoinStreams[K comparable, V, V2, R any](
-	j *StreamJoin[K, R], n *engine.Node, own JoinSide[V], other JoinSide[V2], join func(V, V2) R, unmatched func(V) R,
+	j *StreamJoin[K, R], n *graph.Node, own JoinSide[V], other JoinSide[V2], join func(V, V2) R, unmatched func(V) R,
 ) engine.Receive[K, V] {
 	t, h := j.waits.task, j.waits.open(own.Side, n, own.Records, other.Records, own.SendsUnmatched)
 	s := &sideJoin[K, V, V2, R]{

@@ -2,13 +2,14 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
 // JoinTable joins each record with the table's row of the same key. A record without a row is
 // dropped. If reason is not nil, it gives the reason that is counted.
 func JoinTable[K comparable, V, V2, R any](
-	t *engine.Task, n *engine.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, V2) R, next engine.Receive[K, R],
+	t *engine.Context, n *graph.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, V2) R, next engine.Receive[K, R],
 ) engine.Receive[K, V] {
 	in, missing, call := newInputFilter[K, V](t, n), newMissCounters(t, n, reason, true), call2(t, n, f)
 	return func(r *engine.Rec, k K, v V) {
@@ -38,7 +39,7 @@ func JoinTable[K comparable, V, V2, R any](
 // LeftJoinTable joins each record with the table's row of the same key. f gets nil if there is no
 // row, or if the record has no key.
 func LeftJoinTable[K comparable, V, V2, R any](
-	t *engine.Task, n *engine.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, *V2) R,
+	t *engine.Context, n *graph.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, *V2) R,
 	next engine.Receive[K, R],
 ) engine.Receive[K, V] {
 	isNull, nulls, missing, call := IsNull[V](), t.Counter(n, string(processor.NullValue)),

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -200,5 +200,5 @@ func unknownVersion(of string, version byte) error {
 	if version > lastVersion {
 		return fmt.Errorf("a %s of the unknown version %d", of, version)
 	}
-	return engine.Newer(of+" version", uint64(version))
+	return meta.Newer(of+" version", uint64(version))
 }

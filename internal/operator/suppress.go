@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
@@ -27,8 +28,8 @@ type Suppression[K comparable, V any] struct {
 
 type suppressor[K comparable, V any] struct {
 	Suppression[K, V]
-	task   *engine.Task
-	node   *engine.Node
+	task   *engine.Context
+	node   *graph.Node
 	rows   *buffer.Suppressed
 	time   *engine.OperatorTime
 	work   *engine.Work
@@ -40,7 +41,7 @@ type suppressor[K comparable, V any] struct {
 // Suppress returns the function that holds back the updates of a table. Of all updates that a row
 // receives while it waits, only the last is sent.
 func Suppress[K comparable, V any](
-	t *engine.Task, n *engine.Node, s Suppression[K, V], next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, s Suppression[K, V], next engine.Receive[K, Change[V]],
 ) (engine.Receive[K, Change[V]], error) {
 	rows, err := Store[*buffer.Suppressed](t, s.Store)
 	if err != nil {
@@ -112,7 +113,7 @@ func (s *suppressor[K, V]) meetsDue(r *engine.Rec, k K, key []byte) bool {
 
 // bufferedValue returns the value under which a record waits in a store, without its old and new
 // value.
-func bufferedValue(t *engine.Task, r *engine.Rec) buffer.Value {
+func bufferedValue(t *engine.Context, r *engine.Rec) buffer.Value {
 	return buffer.Value{Time: r.Time, Offset: r.Offset, Topic: t.Topic(r), Partition: t.Partition, Headers: r.Headers}
 }
 
@@ -218,7 +219,7 @@ func (s *suppressor[K, V]) value(key, b []byte) (v V, has bool) {
 
 // SuppressedLookup returns a Lookup that shows a row waiting in a suppression as it was before it
 // began to wait. It shows a window that waits to close only when it has closed.
-func SuppressedLookup[K comparable, V any](t *engine.Task, s Suppression[K, V], from Lookup[K, V]) Lookup[K, V] {
+func SuppressedLookup[K comparable, V any](t *engine.Context, s Suppression[K, V], from Lookup[K, V]) Lookup[K, V] {
 	rows, now := t.StoreNamed(s.Store).(*buffer.Suppressed), t.Clock(s.Store+timeSuffix)
 	var keyBuf []byte
 	return func(r *engine.Rec, k K) (v V, at int64, ok, done bool) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -37,7 +38,7 @@ func StoredAsSent[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
 // Expiry sends a delete for each row that expires in a table's store. The delete has the present
 // stream time.
 func Expiry[K comparable, V any](
-	t *engine.Task, n *engine.Node, store string, rows state.Table[K, V], old bool, next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, store string, rows state.Table[K, V], old bool, next engine.Receive[K, Change[V]],
 ) {
 	t.OnExpired(store, func(key []byte) {
 		k, err := rows.DecodeKey(key)
@@ -63,7 +64,7 @@ func Expiry[K comparable, V any](
 // The last record of a key is its row, and a null deletes the row. rows is nil if the table need
 // not be stored; then updates have no old value.
 func Table[K comparable, V any](
-	t *engine.Task, n *engine.Node, rows state.Table[K, V], next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, rows state.Table[K, V], next engine.Receive[K, Change[V]],
 ) SourceReceive[K, V] {
 	isNull, noKeys := IsNull[V](), t.Counter(n, string(processor.NullKey))
 	update, recordsIn := rowUpdater(rows), t.OwnRecordsIn(n)
@@ -120,7 +121,7 @@ type DerivedTable[K comparable, V any] struct {
 // If f fails, the derived row stays as it was. There is one exception: if the table is not stored
 // but must send old values, the row is deleted. Its old value could not be computed later.
 func deriveRows[K comparable, V, V2 any](
-	f func(r *engine.Rec, k K, v V) (v2 V2, ok, done bool), t *engine.Task, n *engine.Node, to DerivedTable[K, V2],
+	f func(r *engine.Rec, k K, v V) (v2 V2, ok, done bool), t *engine.Context, n *graph.Node, to DerivedTable[K, V2],
 	skipAbsent bool, next engine.Receive[K, Change[V2]],
 ) engine.Receive[K, Change[V]] {
 	update, expired := rowUpdater(to.Rows), t.Counter(n, string(processor.Expired))
@@ -165,7 +166,7 @@ func deriveRows[K comparable, V, V2 any](
 
 // FilterTable keeps the rows for which keep returns true.
 func FilterTable[K comparable, V any](
-	t *engine.Task, n *engine.Node, keep func(K, V) bool, to DerivedTable[K, V], next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, keep func(K, V) bool, to DerivedTable[K, V], next engine.Receive[K, Change[V]],
 ) engine.Receive[K, Change[V]] {
 	return deriveRows(filterRow(call2(t, n, keep)), t, n, to, true, next)
 }
@@ -185,7 +186,7 @@ func filterRow[K comparable, V any](call func(*engine.Rec, K, V) (bool, bool)) f
 // MapTable replaces each row's value by the result of f. If the result is a nil pointer, the row
 // does not exist.
 func MapTable[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) V2, to DerivedTable[K, V2], next engine.Receive[K, Change[V2]],
+	t *engine.Context, n *graph.Node, f func(K, V) V2, to DerivedTable[K, V2], next engine.Receive[K, Change[V2]],
 ) engine.Receive[K, Change[V]] {
 	return deriveRows(mapRow(call2(t, n, f)), t, n, to, false, next)
 }
@@ -200,14 +201,14 @@ func mapRow[K comparable, V, V2 any](call func(*engine.Rec, K, V) (V2, bool)) fu
 
 // FilterLookup returns the Lookup of a filtered table that is not stored.
 func FilterLookup[K comparable, V any](
-	t *engine.Task, n *engine.Node, keep func(K, V) bool, from Lookup[K, V],
+	t *engine.Context, n *graph.Node, keep func(K, V) bool, from Lookup[K, V],
 ) Lookup[K, V] {
 	return mapLookup(from, filterRow(call2(t, n, keep)))
 }
 
 // MapLookup returns the Lookup of a mapped table that is not stored.
 func MapLookup[K comparable, V, V2 any](
-	t *engine.Task, n *engine.Node, f func(K, V) V2, from Lookup[K, V],
+	t *engine.Context, n *graph.Node, f func(K, V) V2, from Lookup[K, V],
 ) Lookup[K, V2] {
 	return mapLookup(from, mapRow(call2(t, n, f)))
 }
@@ -238,7 +239,7 @@ func Updates[K comparable, V any](next engine.Receive[K, V]) engine.Receive[K, C
 // ChangeEvents turns the updates of a table into a stream of results of f. f gets nil for a missing
 // value.
 func ChangeEvents[K comparable, V, R any](
-	t *engine.Task, n *engine.Node, f func(k K, oldValue, newValue *V) R, next engine.Receive[K, R],
+	t *engine.Context, n *graph.Node, f func(k K, oldValue, newValue *V) R, next engine.Receive[K, R],
 ) engine.Receive[K, Change[V]] {
 	var values Copies[V]
 	call := call2(t, n, func(k K, c Change[V]) R {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -43,28 +44,28 @@ func TestTableOperators(t *testing.T) {
 		want string
 	}{
 		{"mapping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.MapTable(b.Task, b.node, length, operator.DerivedTable[string, int64]{Old: true}, seen[int64](b))
+			return operator.MapTable(b.context(), b.node, length, operator.DerivedTable[string, int64]{Old: true}, seen[int64](b))
 		}, "k=->1 k=1>3 k=3>-"},
 		{"mapping without old values", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.MapTable(b.Task, b.node, length, operator.DerivedTable[string, int64]{}, seen[int64](b))
+			return operator.MapTable(b.context(), b.node, length, operator.DerivedTable[string, int64]{}, seen[int64](b))
 		}, "k=->1 k=->3 k=->-"},
 		{"stored mapping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			table, err := operator.Store[state.Table[string, int64]](b.Task, "rows")
+			table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")
 			if err != nil {
 				t.Fatal(err)
 			}
-			return operator.MapTable(b.Task, b.node, length, operator.DerivedTable[string, int64]{Rows: table, Old: true},
+			return operator.MapTable(b.context(), b.node, length, operator.DerivedTable[string, int64]{Rows: table, Old: true},
 				seen[int64](b))
 		}, "k=->1 k=1>3 k=3>-"},
 		{"filter", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.FilterTable(b.Task, b.node, short, operator.DerivedTable[string, string]{Old: true}, seen[string](b))
+			return operator.FilterTable(b.context(), b.node, short, operator.DerivedTable[string, string]{Old: true}, seen[string](b))
 		}, "k=->a k=a>-"},
 		{"filter without old values", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.FilterTable(b.Task, b.node, short, operator.DerivedTable[string, string]{}, seen[string](b))
+			return operator.FilterTable(b.context(), b.node, short, operator.DerivedTable[string, string]{}, seen[string](b))
 		}, "k=->a k=->- k=->-"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] { return changes(c.wire(b)) })
+			b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] { return changes(c.wire(b)) })
 			if err := b.send("k=>a", "k=a>abc", "k=abc>"); err != nil {
 				t.Fatal(err)
 			}
@@ -77,11 +78,11 @@ func TestTableOperators(t *testing.T) {
 
 // Lookups work through filters and mappings that are not stored.
 func TestLookupThrough(t *testing.T) {
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		base := func(_ *engine.Rec, k string) (string, int64, bool, bool) { return k + k, 1, k != "none", true }
-		lookup := operator.FilterLookup(b.Task, b.node, func(_ string, n int64) bool { return n < 5 },
-			operator.MapLookup(b.Task, b.node, func(_, v string) int64 { return int64(len(v)) }, base))
-		return events(operator.JoinTable(b.Task, b.node, lookup, nil, func(v string, n int64) string { return fmt.Sprint(v, n) },
+		lookup := operator.FilterLookup(b.context(), b.node, func(_ string, n int64) bool { return n < 5 },
+			operator.MapLookup(b.context(), b.node, func(_, v string) int64 { return int64(len(v)) }, base))
+		return events(operator.JoinTable(b.context(), b.node, lookup, nil, func(v string, n int64) string { return fmt.Sprint(v, n) },
 			func(_ *engine.Rec, k, v string) { b.sent = append(b.sent, k+"="+v) }))
 	})
 	if err := b.send("ab=v", "abc=v", "none=v"); err != nil {

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -61,7 +62,7 @@ func (s *Copies[V]) Row(row Row[V]) *V {
 // rows of both sides, and neither delete finds a partner. So the delete of the left row is sent
 // without a partner.
 func JoinLeft[K comparable, L, Rt, R any](
-	t *engine.Task, n *engine.Node, joiner Joiner[L, Rt, R], right Lookup[K, Rt], old, readsAhead bool,
+	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], right Lookup[K, Rt], old, readsAhead bool,
 	next engine.Receive[K, Change[R]],
 ) engine.Receive[K, Change[L]] {
 	return joinUpdates(t, n, joiner.New(), right, joiner.KeepLeft, joiner.KeepRight, old, readsAhead, next)
@@ -72,7 +73,7 @@ func JoinLeft[K comparable, L, Rt, R any](
 // row before the row was held. After that, lookups do not find the left row until the commit. So
 // the delete of the right row is sent without a partner.
 func JoinRight[K comparable, L, Rt, R any](
-	t *engine.Task, n *engine.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], old, leftIsDelayed bool,
+	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], old, leftIsDelayed bool,
 	next engine.Receive[K, Change[R]],
 ) engine.Receive[K, Change[Rt]] {
 	f := joiner.New()
@@ -84,7 +85,7 @@ func JoinRight[K comparable, L, Rt, R any](
 // whether a row of this side, or of the other, has a result without a partner. sendsDeletes reports
 // whether deletes are sent without a partner.
 func joinUpdates[K comparable, V, V2, R any](
-	t *engine.Task, n *engine.Node, f func(Row[V], Row[V2]) R, other Lookup[K, V2],
+	t *engine.Context, n *graph.Node, f func(Row[V], Row[V2]) R, other Lookup[K, V2],
 	keep, keepOther, old, sendsDeletes bool, next engine.Receive[K, Change[R]],
 ) engine.Receive[K, Change[V]] {
 	call, isNull, noRow := call2(t, n, f), IsNull[R](), t.Misses(n, string(processor.NoRow), "").Harmless()
@@ -134,7 +135,7 @@ func joinUpdates[K comparable, V, V2, R any](
 // update of a window that has expired in the store is dropped. Without a store StoreRows returns
 // next.
 func StoreRows[K comparable, V any](
-	t *engine.Task, n *engine.Node, to DerivedTable[K, V], next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, to DerivedTable[K, V], next engine.Receive[K, Change[V]],
 ) engine.Receive[K, Change[V]] {
 	if to.Rows == nil {
 		return next
@@ -153,7 +154,7 @@ func StoreRows[K comparable, V any](
 
 // JoinLookup returns the Lookup of a join that is not stored.
 func JoinLookup[K comparable, L, Rt, R any](
-	t *engine.Task, n *engine.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], right Lookup[K, Rt],
+	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], right Lookup[K, Rt],
 ) Lookup[K, R] {
 	call, isNull := call2(t, n, joiner.New()), IsNull[R]()
 	return func(r *engine.Rec, k K) (v R, at int64, ok, done bool) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -40,11 +41,11 @@ func TestJoinSides(t *testing.T) {
 		{"outer", "k=_R>aR k=aR>bR k=bR>_R x=->a_ x=a_>b_ x=b_>-", "k=L_>La k=La>Lb k=Lb>L_ x=->_a x=_a>_b x=_b>-"},
 	} {
 		for i, want := range []string{c.left, c.right} {
-			b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+			b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 				if i == 0 {
-					return changes(operator.JoinLeft(b.Task, b.node, pairs(c.kind), has("R"), true, false, seen[string](b)))
+					return changes(operator.JoinLeft(b.context(), b.node, pairs(c.kind), has("R"), true, false, seen[string](b)))
 				}
-				return changes(operator.JoinRight(b.Task, b.node, pairs(c.kind), has("L"), true, false, seen[string](b)))
+				return changes(operator.JoinRight(b.context(), b.node, pairs(c.kind), has("L"), true, false, seen[string](b)))
 			})
 			if err := b.send("k=>a", "k=a>b", "k=b>", "x=>", "x=>a", "x=a>b", "x=b>"); err != nil {
 				t.Fatal(err)
@@ -59,8 +60,8 @@ func TestJoinSides(t *testing.T) {
 // A joined row has the later time of its two rows. Afterwards the record has its own time again.
 func TestTimesOfJoinedRows(t *testing.T) {
 	var rec *engine.Rec
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		join := operator.JoinLeft(b.Task, b.node, pairs("left"), has("R"), false, false, func(r *engine.Rec, k string, _ operator.Change[string]) {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		join := operator.JoinLeft(b.context(), b.node, pairs("left"), has("R"), false, false, func(r *engine.Rec, k string, _ operator.Change[string]) {
 			b.sent = append(b.sent, fmt.Sprint(k, r.Time))
 		})
 		return changes(func(r *engine.Rec, k string, c operator.Change[string]) { rec = r; join(r, k, c) })
@@ -80,12 +81,12 @@ func TestTimesOfJoinedRows(t *testing.T) {
 
 // Old values come from the store, not from the incoming change.
 func TestKeep(t *testing.T) {
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		table, err := operator.Store[state.Table[string, int64]](b.Task, "rows")
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
+		table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")
 		if err != nil {
 			t.Fatal(err)
 		}
-		keep := operator.StoreRows(b.Task, b.node, operator.DerivedTable[string, int64]{Rows: table, Old: true},
+		keep := operator.StoreRows(b.context(), b.node, operator.DerivedTable[string, int64]{Rows: table, Old: true},
 			seen[int64](b))
 		return changes(func(r *engine.Rec, k string, c operator.Change[string]) {
 			keep(r, k, operator.Change[int64]{Old: 99, HasOld: true, New: int64(len(c.New)), HasNew: c.HasNew})
@@ -108,16 +109,16 @@ func TestJoinLookup(t *testing.T) {
 			return k, at, strings.Contains(key, k), true
 		}
 	}
-	b := start(t, engine.Stop, func(b *bench) operator.SourceReceive[string, string] {
+	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		return events(func(r *engine.Rec, _, _ string) {
 			for _, kind := range []string{"inner", "left", "outer"} {
-				look := operator.JoinLookup(b.Task, b.node, pairs(kind), only("ab", 3), only("bc", 5))
+				look := operator.JoinLookup(b.context(), b.node, pairs(kind), only("ab", 3), only("bc", 5))
 				for _, k := range []string{"a", "b", "c", "d"} {
 					if v, at, ok, done := look(r, k); ok || !done {
 						b.sent = append(b.sent, fmt.Sprint(v, at, done))
 					}
 				}
-				for _, look := range []operator.Lookup[string, string]{operator.JoinLookup(b.Task, b.node, pairs(kind), failing, has("")), operator.JoinLookup(b.Task, b.node, pairs(kind), has(""), failing)} {
+				for _, look := range []operator.Lookup[string, string]{operator.JoinLookup(b.context(), b.node, pairs(kind), failing, has("")), operator.JoinLookup(b.context(), b.node, pairs(kind), has(""), failing)} {
 					if _, _, ok, done := look(r, "k"); ok || done {
 						t.Error("a look-up that failed has a row")
 					}
@@ -150,32 +151,32 @@ func TestFailedOldValueKeepsUpdate(t *testing.T) {
 		want string
 	}{
 		{"join", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.JoinLeft(b.Task, b.node, pair, has("R"), true, false, seen[string](b))
+			return operator.JoinLeft(b.context(), b.node, pair, has("R"), true, false, seen[string](b))
 		}, "k=->aR k=aR>- k=->cR"},
 		{"join without old values", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.JoinLeft(b.Task, b.node, pair, has("R"), false, false, seen[string](b))
+			return operator.JoinLeft(b.context(), b.node, pair, has("R"), false, false, seen[string](b))
 		}, "k=->aR k=->cR"},
 		{"mapping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.MapTable(b.Task, b.node, check, operator.DerivedTable[string, string]{Old: true}, seen[string](b))
+			return operator.MapTable(b.context(), b.node, check, operator.DerivedTable[string, string]{Old: true}, seen[string](b))
 		}, "k=->a k=a>- k=->c"},
 		{"filter", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.FilterTable(b.Task, b.node, func(k, v string) bool { return check(k, v) != "" },
+			return operator.FilterTable(b.context(), b.node, func(k, v string) bool { return check(k, v) != "" },
 				operator.DerivedTable[string, string]{Old: true}, seen[string](b))
 		}, "k=->a k=a>- k=->c"},
 		{"grouping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.GroupTable(b.Task, b.node, func(k, v string) (string, string) { return k, check(k, v) }, serde.String(), seen[string](b))
+			return operator.GroupTable(b.context(), b.node, func(k, v string) (string, string) { return k, check(k, v) }, serde.String(), seen[string](b))
 		}, "k=->a k=a>- k=->c"},
 		{"aggregate", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			table, err := operator.Store[state.Table[string, int64]](b.Task, "rows")
+			table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")
 			if err != nil {
 				t.Fatal(err)
 			}
 			fold := operator.TableFold[string, string, int64]{Add: func(k, v string, n int64) int64 { return n + int64(check(k, v)[0]) }, Remove: func(k, v string, n int64) int64 { return n - int64(check(k, v)[0]) }}
-			return operator.AggregateTable(b.Task, b.node, table, fold, true, seen[int64](b))
+			return operator.AggregateTable(b.context(), b.node, table, fold, true, seen[int64](b))
 		}, "k=->97 k=97>0 k=0>99"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			b := start(t, engine.Skip, func(b *bench) operator.SourceReceive[string, string] { return changes(c.wire(b)) })
+			b := start(t, graph.Skip, func(b *bench) operator.SourceReceive[string, string] { return changes(c.wire(b)) })
 			if err := b.send("k=>a", "k=a>bad", "k=bad>c"); err != nil {
 				t.Fatal(err)
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -40,7 +41,7 @@ type Ranking[K comparable, V any] struct {
 
 // Top returns the function that keeps the best values of each key. slot returns the key of a slot.
 func Top[K, S comparable, V any](
-	t *engine.Task, n *engine.Node, x Ranking[K, V], slot func(K, int) S, to Results[S, V],
+	t *engine.Context, n *graph.Node, x Ranking[K, V], slot func(K, int) S, to Results[S, V],
 ) engine.Receive[K, V] {
 	var (
 		key                  K
@@ -115,7 +116,7 @@ func FreeSlot[K comparable, V any](x Ranking[K, V], k K, slot int, at int64) {
 // their latest event time. done is false if the function of the order has failed, and the policy of
 // n has handled it.
 func Sorted[K comparable, V any](
-	t *engine.Task, n *engine.Node, x Ranking[K, V],
+	t *engine.Context, n *graph.Node, x Ranking[K, V],
 ) func(r *engine.Rec, k K, start int64) (list []V, at int64, done bool) {
 	type place struct{ from, to, value int } // order and value in sortable; index of values
 	var (
@@ -167,9 +168,9 @@ const mostBars = 4 << 20
 // ranking, if the task has sent n better ones of its key. It holds nothing back, and may forget
 // what it has sent. Records that fail go on, to fail there.
 func Contenders[K comparable, V any](
-	t *engine.Task, x Ranking[K, V], next engine.Receive[K, V],
+	t *engine.Context, x Ranking[K, V], next engine.Receive[K, V],
 ) engine.Receive[K, V] {
-	if _, mayDrop := x.Value.(serde.Nullable[V]); mayDrop || t.ErrorPolicy(nil, "produce").Kind != engine.Stop {
+	if _, mayDrop := x.Value.(serde.Nullable[V]); mayDrop || t.ErrorPolicy(nil, "produce").Kind != graph.Stop {
 		return next // a record that was sent may never arrive
 	}
 	var (

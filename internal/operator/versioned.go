@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -10,7 +11,7 @@ import (
 // version is valid from the record's time on. Records older than the table's history are dropped.
 // old reports whether updates need the version that was valid before.
 func VersionedTable[K comparable, V any](
-	t *engine.Task, n *engine.Node, rows state.Versions[K, V], old bool, next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, rows state.Versions[K, V], old bool, next engine.Receive[K, Change[V]],
 ) SourceReceive[K, V] {
 	isNull, noKeys, expired := IsNull[V](), t.Counter(n, string(processor.NullKey)),
 		t.Counter(n, string(processor.Expired))
@@ -54,7 +55,7 @@ func AsOf[K comparable, V any](rows state.Versions[K, V]) Lookup[K, V] {
 // OnlyNewest drops updates that do not change the newest version of a row. Joins need it, because
 // they join newest versions.
 func OnlyNewest[K comparable, V any](
-	t *engine.Task, n *engine.Node, next engine.Receive[K, Change[V]],
+	t *engine.Context, n *graph.Node, next engine.Receive[K, Change[V]],
 ) engine.Receive[K, Change[V]] {
 	late := t.Misses(n, string(processor.RowNewer), string(processor.Late)).Harmless()
 	return func(r *engine.Rec, k K, c Change[V]) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -19,13 +20,13 @@ type Waiting[K comparable, V any] struct {
 
 // waitingRows is the store of such records, which has bytes for keys and values.
 type waitingRows struct {
-	task *engine.Task
-	node *engine.Node
+	task *engine.Context
+	node *graph.Node
 	name string
 	rows store.KeyValue[string, []byte]
 }
 
-func openWaitingRows(t *engine.Task, n *engine.Node, name string) (waitingRows, error) {
+func openWaitingRows(t *engine.Context, n *graph.Node, name string) (waitingRows, error) {
 	rows, err := Store[store.KeyValue[string, []byte]](t, name)
 	return waitingRows{t, n, name, rows}, err
 }

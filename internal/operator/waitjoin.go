@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -18,7 +19,7 @@ type WaitJoin struct {
 // JoinWithin returns the functions for the records and for the updates of the table. f gets nil for
 // a record of a left join that has no row. The row is valid only during the call.
 func JoinWithin[K comparable, V, V2, R any](
-	t *engine.Task, n *engine.Node, in Waiting[K, V], o WaitJoin, lookup Lookup[K, V2], f func(V, *V2) R,
+	t *engine.Context, n *graph.Node, in Waiting[K, V], o WaitJoin, lookup Lookup[K, V2], f func(V, *V2) R,
 	next engine.Receive[K, R],
 ) (engine.Receive[K, V], engine.Receive[K, Change[V2]], error) {
 	isNull, nulls, recordsIn := IsNull[V](), t.Counter(n, string(processor.NullValue)), t.OwnRecordsIn(n)

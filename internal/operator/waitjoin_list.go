@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/element"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -43,7 +44,7 @@ const deadlines, releases = 0, 1
 var errNoWaitRow = errors.New("the row is not that of a join whose records wait")
 
 func newWaitList(
-	t *engine.Task, n *engine.Node, store string, o WaitJoin, resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
+	t *engine.Context, n *graph.Node, store string, o WaitJoin, resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
 ) (w *waitList, err error) {
 	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true,
 		fresh: freshRecords{byKey: make(map[string][]freshRecord), oldest: never}}

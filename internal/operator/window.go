@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -33,13 +34,13 @@ type WindowOutput[K comparable, A any] struct {
 	// results are not needed.
 	Final engine.Receive[window.Key[K], A]
 
-	task  *engine.Task
+	task  *engine.Context
 	time  *engine.OperatorTime
 	delay int64 // how far stream time is ahead of the ends of windows that close
 	final *finalResults[K, A]
 }
 
-func (o *WindowOutput[K, A]) setTime(t *engine.Task, delay int64) {
+func (o *WindowOutput[K, A]) setTime(t *engine.Context, delay int64) {
 	o.task, o.time, o.delay = t, t.Time(o.Store, timeSuffix), delay
 	t.TakeTimeFrom(o.Store, o.time, delay)
 }
@@ -74,7 +75,7 @@ type WindowAggregate[K comparable, A any] struct {
 
 // NewWindowAggregate prepares w for a task.
 func NewWindowAggregate[K comparable, A any](
-	t *engine.Task, n *engine.Node, w WindowAggregate[K, A],
+	t *engine.Context, n *graph.Node, w WindowAggregate[K, A],
 ) *WindowAggregate[K, A] {
 	w.setTime(t, w.Spec.Grace())
 	if w.Final != nil {
@@ -153,7 +154,7 @@ func (s *windowStep[K, V, A]) update(previous A, previousAt int64, ok bool) (A, 
 // AggregateWindows returns the function that adds the records of one stream to windows. n is the
 // stream's node. A failure of a function in fold is reported for n.
 func AggregateWindows[K comparable, V, A any](
-	w *WindowAggregate[K, A], n *engine.Node, fold Fold[K, V, A],
+	w *WindowAggregate[K, A], n *graph.Node, fold Fold[K, V, A],
 ) engine.Receive[K, V] {
 	if w.Spec.Kind() == span.Sliding {
 		return aggregateSliding(w, n, fold)
@@ -202,7 +203,7 @@ func AggregateWindows[K comparable, V, A any](
 type windowUpdate[K comparable, V, A any] struct {
 	*windowStep[K, V, A]
 	w             *WindowAggregate[K, A]
-	node          *engine.Node
+	node          *graph.Node
 	late, expired *engine.Counter
 	windowStart   int64 // start of the window
 	windowEnd     int64
@@ -243,7 +244,7 @@ func (u *windowUpdate[K, V, A]) plan(r *engine.Rec, start int64) bool {
 }
 
 func newWindowUpdate[K comparable, V, A any](
-	w *WindowAggregate[K, A], n *engine.Node, fold Fold[K, V, A],
+	w *WindowAggregate[K, A], n *graph.Node, fold Fold[K, V, A],
 ) *windowUpdate[K, V, A] {
 	t := w.task
 	kept := keep(t, n, w.Rows, w.Spec.Kind() == span.Sliding)

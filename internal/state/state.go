@@ -28,9 +28,9 @@ type Decl struct {
 	Fresh    bool   // the store starts empty, although one of the same format is gone from the topology
 	Derived  bool   // only an operator uses the store: users can neither set options for it nor read it
 	Version  int    // 0 if none was given
-	Kind     string // such as "keyvalue"; part of engine.StoreFormat
-	Key      string // name of the key's serde, for engine.StoreFormat
-	Value    string // name of the value's serde, for engine.StoreFormat
+	Kind     string // such as "keyvalue"; part of meta.StoreFormat
+	Key      string // name of the key's serde, for meta.StoreFormat
+	Value    string // name of the value's serde, for meta.StoreFormat
 	TTL      int64  // time from an entry's last write until it expires, in ms of stream time; 0 means none
 	Expected int64  // number of entries, from FiniteKeys or Expect; 0 if unknown
 	// KeySerdes and ValueSerdes are the serdes whose bytes are in the rows, for their JSON types.
@@ -98,7 +98,7 @@ type Decl struct {
 	// keys they have, as for the stores of processors.
 	KeyPartitioner any
 	// Placement says how keys get their partitions, if the topic upstream follows another one. It is
-	// part of engine.StoreFormat, because rows do not move.
+	// part of meta.StoreFormat, because rows do not move.
 	Placement string
 }
 

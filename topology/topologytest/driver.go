@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store"
@@ -29,7 +30,7 @@ type TB interface {
 // Driver runs one topology in a test. It may be used only by the goroutine of the test.
 type Driver struct {
 	t     TB
-	graph *engine.Graph
+	graph *graph.Graph
 	opts  options
 	start time.Time
 	wall  int64 // wall clock, ms
@@ -77,11 +78,11 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 	}
 	d.start = d.opts.start
 	d.wall, d.next = d.start.UnixMilli(), d.start.UnixMilli()
-	if top == nil || engine.GraphOf(top) == nil {
+	if top == nil || graph.GraphOf(top) == nil {
 		d.fail("topologytest: there is no topology: give New what Builder.Build returned, after looking at its error")
 		return d
 	}
-	d.graph = engine.GraphOf(top)
+	d.graph = graph.GraphOf(top)
 	if d.opts.fault != "" {
 		d.fail("topologytest: %s", d.opts.fault)
 		return d
@@ -125,7 +126,7 @@ func (d *Driver) countPartitions() bool {
 			}
 		}
 	}
-	count, bad := engine.PartitionCounts(d.graph, Application, user)
+	count, bad := graph.PartitionCounts(d.graph, Application, user)
 	if len(bad) > 0 {
 		text := ""
 		for _, m := range bad {

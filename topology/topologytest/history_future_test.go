@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -89,7 +89,7 @@ func TestWhichOwnTopicsHaveAWatermark(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if got := engine.GraphOf(top).Subs[1].Inputs[0].HasUpstream(); got != c.want {
+		if got := graph.GraphOf(top).Subs[1].Inputs[0].HasUpstream(); got != c.want {
 			t.Errorf("%s: the topic has a watermark: %v", name, got)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -131,7 +132,7 @@ func (d *Driver) send(topic string, partition int32, key, value []byte, at int64
 	d.t.Helper()
 	l := d.log(topic)
 	if partition < 0 && key != nil {
-		partition = engine.Partition(key, int32(len(l.parts)))
+		partition = graph.Partition(key, int32(len(l.parts)))
 	}
 	l.append(partition, key, value, at, headers, d.sends).sent = true
 	d.sends++

@@ -5,14 +5,14 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // resolve gives the patterns of the graph those topics of the test that match. It fails the test if
 // one does not fit.
 func (d *Driver) resolve() {
 	d.t.Helper()
-	var matches []engine.Match
+	var matches []graph.Match
 	for _, topic := range slices.Sorted(maps.Keys(d.logs)) {
 		anchors, n := d.graph.Matching(Application, topic), int32(len(d.logs[topic].parts))
 		if len(anchors) == 0 {
@@ -20,12 +20,12 @@ func (d *Driver) resolve() {
 		}
 		const text = "topologytest: topic %s matches %#q, but an application would not read it: %v"
 		p := anchors[0].Pattern
-		if problem, remedy := engine.Misfit(anchors, n); problem != "" {
+		if problem, remedy := graph.Misfit(anchors, n); problem != "" {
 			d.fail(text, topic, p.Expr, problem+"; "+remedy)
 		} else if err := p.Bind(context.Background(), topic); err != nil {
 			d.fail(text, topic, p.Expr, err)
 		}
-		matches = append(matches, engine.Match{Anchor: anchors[0], Topic: topic, Partitions: n})
+		matches = append(matches, graph.Match{Anchor: anchors[0], Topic: topic, Partitions: n})
 	}
 	d.graph = d.graph.Resolve(matches)
 }

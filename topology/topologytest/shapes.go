@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -24,7 +24,7 @@ func (d *Driver) shapeLog(decl *state.Decl, partition int32) upgrade.ShapeLog {
 func (d *Driver) recordShapes() bool {
 	for _, sub := range d.graph.Subs {
 		for _, decl := range sub.Stores {
-			if !engine.HasShape(decl) {
+			if !graph.HasShape(decl) {
 				continue
 			}
 			for p := range sub.Tasks(Application, d.count) {

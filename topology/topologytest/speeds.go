@@ -3,7 +3,7 @@ package topologytest
 import (
 	"math/rand/v2"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
@@ -23,10 +23,10 @@ func RandomSpeeds(seed uint64) Option {
 type speeds struct {
 	*rand.Rand
 	plan  *watermark.Plan
-	speed map[*engine.Sub][]int // by partition: largest number of records that a task reads in one turn
-	asks  bool                  // every task asks for its watermark in this round
-	idle  bool                  // no task has anything left to read
-	ahead int64                 // engine.Env.AheadRecords of tasks that wait for others
+	speed map[*graph.Sub][]int // by partition: largest number of records that a task reads in one turn
+	asks  bool                 // every task asks for its watermark in this round
+	idle  bool                 // no task has anything left to read
+	ahead int64                // engine.Env.AheadRecords of tasks that wait for others
 }
 
 // sentRecord is a record that the open transaction has written.
@@ -37,7 +37,7 @@ type sentRecord struct {
 
 func newSpeeds(d *Driver) *speeds {
 	s := &speeds{
-		Rand: rand.New(rand.NewPCG(d.opts.seed, 0)), plan: watermark.New(d.graph), speed: make(map[*engine.Sub][]int),
+		Rand: rand.New(rand.NewPCG(d.opts.seed, 0)), plan: watermark.New(d.graph), speed: make(map[*graph.Sub][]int),
 	}
 	s.ahead = 1 << s.IntN(5)
 	return s
@@ -119,7 +119,7 @@ func (d *Driver) turn(i int) (did bool) {
 // askWatermark computes the watermark of a task from the committed offsets of the tasks before it,
 // and how far the task may be ahead of others.
 func (d *Driver) askWatermark(t *task) {
-	t.AdvanceRound(t.RowRound(), func(inputs ...*engine.Input) (committed, ends []int64) {
+	t.AdvanceRound(t.RowRound(), func(inputs ...*graph.Input) (committed, ends []int64) {
 		for _, in := range d.graph.Reading(inputs) {
 			topic := in.Full(Application)
 			for p := range d.partitions(topic) {

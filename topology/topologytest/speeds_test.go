@@ -12,7 +12,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -73,7 +73,7 @@ type past struct {
 // customer returns a name whose partition is the given one.
 func customer(r *rand.Rand, partition, of int) string {
 	for {
-		if c := fmt.Sprint("c", r.IntN(10_000)); engine.Partition([]byte(c), int32(of)) == int32(partition) {
+		if c := fmt.Sprint("c", r.IntN(10_000)); graph.Partition([]byte(c), int32(of)) == int32(partition) {
 			return c
 		}
 	}

@@ -3,7 +3,7 @@ package topologytest
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -60,7 +60,7 @@ func (d *Driver) openAll(wipe bool) bool {
 
 // removeFormer removes from old the task whose state the new task takes over, and returns it. It
 // may belong to an earlier version of the topology.
-func removeFormer(old []*task, sub *engine.Sub, partition int32) *task {
+func removeFormer(old []*task, sub *graph.Sub, partition int32) *task {
 	for i, t := range old {
 		if t == nil || t.Partition != partition {
 			continue
@@ -76,14 +76,14 @@ func removeFormer(old []*task, sub *engine.Sub, partition int32) *task {
 	return nil
 }
 
-func (d *Driver) open(t *task, sub *engine.Sub, partition int32) (err error) {
+func (d *Driver) open(t *task, sub *graph.Sub, partition int32) (err error) {
 	env := d.env()
 	if env.Former, err = upgrade.Former(env.Context, Application, sub, partition, (*past)(d)); err != nil {
 		return err
 	}
 	env.Watermarks = d.graph.GetsRegrouped(sub)
 	if d.speeds != nil {
-		tasks := func(s *engine.Sub) int32 { return s.Tasks(Application, d.count) }
+		tasks := func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) }
 		env.Watermarks = d.speeds.plan.Needed(sub, tasks)
 		if d.speeds.plan.Waits(sub, tasks) {
 			env.AheadRecords = d.speeds.ahead

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -268,7 +268,7 @@ func TestTimersAreWrittenAfterTheOtherStores(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sub, got := engine.GraphOf(top).Subs[0], map[string]int{}
+	sub, got := graph.GraphOf(top).Subs[0], map[string]int{}
 	for i, d := range sub.Stores {
 		got[d.Name] = sub.Rounds[i]
 	}

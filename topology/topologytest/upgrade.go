@@ -7,7 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/topology"
@@ -28,7 +29,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	for _, o := range opts {
 		o.set(&all)
 	}
-	if top == nil || engine.GraphOf(top) == nil {
+	if top == nil || graph.GraphOf(top) == nil {
 		d.fail("topologytest: there is no topology: give Upgrade what Builder.Build returned, after looking at its error")
 	}
 	d.commit(true)
@@ -36,7 +37,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 		return nil
 	}
 	previous, count := d.graph, d.count
-	d.graph, d.count = engine.GraphOf(top), nil
+	d.graph, d.count = graph.GraphOf(top), nil
 	if d.resolve(); d.failed || !d.countPartitions() {
 		return nil
 	}
@@ -73,7 +74,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 type past Driver
 
 // Task implements upgrade.Past.
-func (p *past) Task(s *engine.Sub, partition int32) []engine.Committed {
+func (p *past) Task(s *graph.Sub, partition int32) []meta.Committed {
 	committed, err := p.group.Committed(s, partition)
 	if err != nil {
 		(*Driver)(p).fail("topologytest: %v", err)
@@ -82,26 +83,26 @@ func (p *past) Task(s *engine.Sub, partition int32) []engine.Committed {
 }
 
 // All implements upgrade.Past.
-func (p *past) All(context.Context) (out []engine.Committed, err error) {
+func (p *past) All(context.Context) (out []meta.Committed, err error) {
 	for _, c := range p.group.Offsets {
-		m, err := engine.DecodeMeta(c.Metadata)
+		m, err := meta.DecodeMeta(c.Metadata)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, engine.Committed{Next: c.Next, Known: true, Meta: m})
+		out = append(out, meta.Committed{Next: c.Next, Known: true, Meta: m})
 	}
 	return out, nil
 }
 
 // Parts implements upgrade.Past.
-func (p *past) Parts(_ context.Context, s *engine.Sub, partition int32, asked func(name uint32) bool) (
-	out []engine.Part, err error) {
+func (p *past) Parts(_ context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) (
+	out []meta.Part, err error) {
 	for at, c := range p.group.Offsets {
 		if at.Number != partition ||
-			slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(Application) == at.Topic }) {
+			slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.Full(Application) == at.Topic }) {
 			continue
 		}
-		m, err := engine.DecodeMeta(c.Metadata)
+		m, err := meta.DecodeMeta(c.Metadata)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +125,7 @@ func (p *past) HasRecord(_ context.Context, d *state.Decl, partition int32) (boo
 }
 
 // Used implements upgrade.Past.
-func (p *past) Used(_ context.Context, o *engine.Output) (bool, error) {
+func (p *past) Used(_ context.Context, o *graph.Output) (bool, error) {
 	l := p.logs[o.Full(Application)]
 	return l != nil && slices.ContainsFunc(l.all, func(e *entry) bool { return !e.aborted }), nil
 }
@@ -132,13 +133,13 @@ func (p *past) Used(_ context.Context, o *engine.Output) (bool, error) {
 // Unread implements upgrade.Past.
 func (p *past) Unread(context.Context) (out []upgrade.Unread, err error) {
 	for at, c := range p.group.Offsets {
-		reads := slices.ContainsFunc(p.graph.Subs, func(s *engine.Sub) bool {
-			return slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.Full(Application) == at.Topic })
+		reads := slices.ContainsFunc(p.graph.Subs, func(s *graph.Sub) bool {
+			return slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.Full(Application) == at.Topic })
 		})
 		if l := p.logs[at.Topic]; reads || l == nil || l.end(at.Number) <= c.Next {
 			continue
 		}
-		m, err := engine.DecodeMeta(c.Metadata)
+		m, err := meta.DecodeMeta(c.Metadata)
 		if err != nil {
 			return nil, err
 		}

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -261,13 +261,13 @@ func (u *upgrades) send(key, value string) {
 	u.t.Logf("send %s=%s", key, value)
 	u.in.Send(key, value)
 	u.read = true
-	partition := engine.Partition([]byte(key), upgradePartitions)
+	partition := graph.Partition([]byte(key), upgradePartitions)
 	running := make(map[string]bool)
 	for _, c := range u.now {
 		running[c.id()] = true
 		s, at, k := u.stores[c.id()], partition, key
 		if c.kind == byValue {
-			at, k = engine.Partition([]byte(value), upgradePartitions), value
+			at, k = graph.Partition([]byte(value), upgradePartitions), value
 		}
 		if s.counts[at] == nil {
 			s.counts[at] = make(map[string]int)

@@ -3,7 +3,7 @@ package topologytest
 import (
 	"context"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -21,7 +21,7 @@ func (v view) Topic() string {
 	if v.d.openGlobal(v.decl.Name) != nil {
 		return v.decl.Source
 	}
-	return engine.Changelog(Application, v.decl)
+	return graph.Changelog(Application, v.decl)
 }
 
 func (v view) Partitions(topic string) int32 { return v.d.partitions(topic) }

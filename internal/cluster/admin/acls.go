@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Role is what a principal does with an application.
@@ -28,7 +28,7 @@ type ACL struct {
 
 // ACLs returns the ACLs of a role. Topics that records choose are missing, and so are those that
 // patterns match, unless the graph is resolved.
-func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []ACL) {
+func ACLs(g *graph.Graph, app string, deadLetters []string, role Role) (all []ACL) {
 	const configs = "DESCRIBE_CONFIGS"
 	add := func(why string, isOptional bool, topics []string, runs, writes []string) {
 		operations := map[Role][]string{Runs: runs, Reads: {"READ", configs}, Writes: writes}[role]
@@ -52,15 +52,15 @@ func ACLs(g *engine.Graph, app string, deadLetters []string, role Role) (all []A
 		add("lost markers of Kafka 4.3 and 4.4", true, slices.Concat(outputs, deadLetters), []string{"READ"}, nil)
 	}
 	add("internal", false, InternalTopics(g, app), owner, owner)
-	if engine.IsDual(app) { // a prefix, because the copies of ToEach have no names yet
+	if graph.IsDual(app) { // a prefix, because the copies of ToEach have no names yet
 		operations := map[Role][]string{Runs: owner, Reads: {"READ", configs}, Writes: owner}[role]
 		all = append(all, ACL{"topic", app + "-", true, operations, Trial, true})
 	} else {
 		for _, topic := range names(outputs, deadLetters) {
-			add("way back from a dual run", true, []string{engine.TrialTopic(app, topic)}, owner, owner)
+			add("way back from a dual run", true, []string{graph.TrialTopic(app, topic)}, owner, owner)
 		}
 	}
-	add(Control, !engine.IsDual(app), []string{app + "-control-topic"}, owner, owner)
+	add(Control, !graph.IsDual(app), []string{app + "-control-topic"}, owner, owner)
 	add("failures", true, []string{FailuresTopic(app)}, owner, owner)
 	if len(names(deadLetters, g.DeadLetters)) > 0 {
 		add(Replayed, true, []string{ReplayedTopic(app)}, []string{"READ"}, owner)

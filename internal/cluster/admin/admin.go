@@ -10,7 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -30,7 +30,7 @@ type Client struct {
 // error: see TopicFaults.
 func Open(ctx context.Context, cfg Config) (*Client, error) {
 	cfg.IsReadOnly = true
-	cfg.Graph = cmp.Or(cfg.Graph, &engine.Graph{})
+	cfg.Graph = cmp.Or(cfg.Graph, &graph.Graph{})
 	cfg.Process = cmp.Or(cfg.Process, "verb")
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	if cfg.Notice == nil {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Declared is a topic that an application needs.
@@ -45,7 +45,7 @@ func DeclaredTopics(cfg Config, partitions int32) ([]Declared, error) {
 func declaredTopics(cfg Config, partitions int32) (all []Declared, err error) {
 	g, app := cfg.Graph, cfg.Application
 	// plan and doctor report counts that do not fit.
-	counts, _ := engine.PartitionCounts(g, app, engine.FillPartitionCounts(g, app, nil, partitions))
+	counts, _ := graph.PartitionCounts(g, app, graph.FillPartitionCounts(g, app, nil, partitions))
 	inputs, outputs := g.UserTopics()
 	letters := names(g.DeadLetters, cfg.DeadLetters)
 	for _, name := range names(inputs, outputs, letters) {

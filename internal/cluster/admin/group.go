@@ -9,19 +9,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/rebalance"
 )
 
 // Offset is a committed offset of the application's group.
 type Offset struct {
 	Topic     string
 	Partition int32
-	engine.Committed
+	meta.Committed
 	Metadata string // what Meta was decoded from
 }
 
@@ -45,9 +46,9 @@ func (c *Client) committedBy(ctx context.Context, group string) (all []Offset, e
 			if r.Err != nil || r.At < 0 {
 				continue
 			}
-			o := Offset{r.Topic, r.Partition, engine.Committed{Next: r.At, LeaderEpoch: r.LeaderEpoch,
-				Meta: engine.Meta{PartitionTime: -1}}, exactlyonce.SplitMetadata(r.Metadata)}
-			if m, err := engine.DecodeMeta(o.Metadata); err == nil {
+			o := Offset{r.Topic, r.Partition, meta.Committed{Next: r.At, LeaderEpoch: r.LeaderEpoch,
+				Meta: meta.Meta{PartitionTime: -1}}, exactlyonce.SplitMetadata(r.Metadata)}
+			if m, err := meta.DecodeMeta(o.Metadata); err == nil {
 				o.Known, o.Meta = true, m
 			}
 			all = append(all, o)

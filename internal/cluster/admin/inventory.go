@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // A name does not tell whose topic it is: shop-eu-totals-changelog may belong to the store
@@ -32,10 +34,10 @@ const (
 
 // fixedTopics has the kinds of the topics whose names follow from that of the application alone.
 var fixedTopics = map[string]string{
-	engine.ShapesTopic(""): "JSON types",
-	FailuresTopic(""):      "failures",
-	"-control-topic":       Control,
-	ReplayedTopic(""):      Replayed,
+	graph.ShapesTopic(""): "JSON types",
+	FailuresTopic(""):     "failures",
+	"-control-topic":      Control,
+	ReplayedTopic(""):     Replayed,
 }
 
 // ReplayedTopic returns the topic that says which dead letters were replayed.
@@ -70,9 +72,9 @@ const ResetLock = "reset"
 // PartName returns the name under which the offsets of an application list the topic.
 func (t Topic) PartName(app string) uint32 {
 	if t.Kind == Changelog {
-		return engine.NameHash(strings.TrimSuffix(strings.TrimPrefix(t.Name, app+"-"), "-changelog"))
+		return meta.NameHash(strings.TrimSuffix(strings.TrimPrefix(t.Name, app+"-"), "-changelog"))
 	}
-	return engine.NameHash(strings.TrimPrefix(t.Name, app))
+	return meta.NameHash(strings.TrimPrefix(t.Name, app))
 }
 
 // Inventory is what an application has in the cluster. The lists are sorted.
@@ -138,7 +140,7 @@ func (c *Client) Inventory(ctx context.Context) (inv Inventory, err error) {
 }
 
 // InternalTopics returns the topics that a start creates.
-func InternalTopics(g *engine.Graph, app string) (all []string) {
+func InternalTopics(g *graph.Graph, app string) (all []string) {
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
 			if in.IsInternal() {
@@ -147,12 +149,12 @@ func InternalTopics(g *engine.Graph, app string) (all []string) {
 		}
 		for _, d := range s.Stores {
 			if d.Source == "" {
-				all = append(all, engine.Changelog(app, d))
+				all = append(all, graph.Changelog(app, d))
 			}
 		}
 	}
 	if g.HasShapes() {
-		all = append(all, engine.ShapesTopic(app))
+		all = append(all, graph.ShapesTopic(app))
 	}
 	return names(all)
 }
@@ -168,7 +170,7 @@ func kindOf(app, topic string) string {
 		return Repartition
 	case anchorName.MatchString(rest):
 		return Anchor
-	case engine.IsDual(app) && engine.RealTopic(app, topic) != topic:
+	case graph.IsDual(app) && graph.RealTopic(app, topic) != topic:
 		return Trial
 	}
 	return fixedTopics[topic[len(app):]]
@@ -198,11 +200,11 @@ func claimOf(app string, offsets []Offset, t Topic) (c claim) {
 	}
 	for _, o := range offsets {
 		switch p := o.Meta.Part(t.PartName(app)); {
-		case p != nil && (p.Log == 0 || p.Log == engine.LogHash(t.ID)), o.Topic == t.Name && o.Meta.IsOfAnchor():
+		case p != nil && (p.Log == 0 || p.Log == meta.LogHash(t.ID)), o.Topic == t.Name && o.Meta.IsOfAnchor():
 			return yes
 		case p != nil || !o.Known || o.Meta.Foreign || o.Meta.Forgot:
 			c = maybe
-		case slices.ContainsFunc(o.Meta.Parts, func(p engine.Part) bool { return p.Format == 0 && isGone(app, offsets, p) }):
+		case slices.ContainsFunc(o.Meta.Parts, func(p meta.Part) bool { return p.Format == 0 && isGone(app, offsets, p) }):
 			c = maybe
 		}
 	}
@@ -210,7 +212,7 @@ func claimOf(app string, offsets []Offset, t Topic) (c claim) {
 }
 
 // isGone reports whether a listed repartition topic has no offsets. They would list its stores.
-func isGone(app string, offsets []Offset, p engine.Part) bool {
+func isGone(app string, offsets []Offset, p meta.Part) bool {
 	return !slices.ContainsFunc(offsets, func(o Offset) bool {
 		return o.Partition == 0 && Topic{Name: o.Topic}.PartName(app) == p.Name
 	})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -37,14 +38,14 @@ const (
 // Watcher keeps cluster.Cluster.Resolved up to date.
 type Watcher struct {
 	c       *cluster.Cluster
-	own     []string                 // topics that the configuration names
-	keys    map[*engine.Input]string // by anchor: what identifies its pattern in the group
+	own     []string                // topics that the configuration names
+	keys    map[*graph.Input]string // by anchor: what identifies its pattern in the group
 	wake    chan struct{}
 	doubted sync.Map          // names of topics whose serdes are to be bound again
 	topics  map[string]*topic // all that match; only looks use it
 
 	mu     sync.Mutex
-	fit    []engine.Match
+	fit    []graph.Match
 	names  map[string][]string // see Names
 	leader map[string][]string // the leader's Names
 }
@@ -52,7 +53,7 @@ type Watcher struct {
 // topic is a topic that matches.
 type topic struct {
 	cluster.Found
-	anchors []*engine.Input
+	anchors []*graph.Input
 	missed  int  // by so many looks in a row
 	isBound bool // its serdes can read it
 }
@@ -61,7 +62,7 @@ type topic struct {
 func New(c *cluster.Cluster, own ...string) *Watcher {
 	inputs, outputs := c.Graph.UserTopics()
 	named := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inputs, outputs, own))))
-	keys := make(map[*engine.Input]string)
+	keys := make(map[*graph.Input]string)
 	for _, in := range c.Graph.Anchors() {
 		// A build that names one of the topics has other matches for the same pattern.
 		except := slices.DeleteFunc(slices.Clone(named), func(s string) bool { return !in.Pattern.Regexp.MatchString(s) })
@@ -137,7 +138,7 @@ func (w *Watcher) Follow(leader map[string][]string) {
 
 // publish is called with the lock held.
 func (w *Watcher) publish() {
-	w.c.Resolve(slices.DeleteFunc(slices.Clone(w.fit), func(m engine.Match) bool {
+	w.c.Resolve(slices.DeleteFunc(slices.Clone(w.fit), func(m graph.Match) bool {
 		names, ok := w.leader[w.keys[m.Anchor]]
 		return ok && !slices.Contains(names, m.Topic)
 	}))
@@ -156,7 +157,7 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 		ctx, cancel = context.WithTimeout(ctx, bindWithin)
 		defer cancel()
 	}
-	var fit []engine.Match
+	var fit []graph.Match
 	room := int32(maxPartitions)
 	for i, name := range order {
 		if i == maxTopics {
@@ -169,13 +170,13 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 		}
 		if problem == "" {
 			room -= t.Partitions
-			fit = append(fit, engine.Match{Anchor: t.anchors[0], Topic: name, ID: t.ID, Partitions: t.Partitions})
+			fit = append(fit, graph.Match{Anchor: t.anchors[0], Topic: name, ID: t.ID, Partitions: t.Partitions})
 		} else {
 			problem = fmt.Sprintf("it matches %#q, but is not read: %s", t.anchors[0].Pattern.Expr, problem)
 		}
 		w.notice("input "+name, problem, remedy)
 	}
-	slices.SortFunc(fit, func(a, b engine.Match) int { return strings.Compare(a.Topic, b.Topic) })
+	slices.SortFunc(fit, func(a, b graph.Match) int { return strings.Compare(a.Topic, b.Topic) })
 	names := w.byPattern(order[:min(len(order), maxTopics)])
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -249,7 +250,7 @@ func (w *Watcher) order(ctx context.Context) ([]string, error) {
 
 // check says why a topic cannot be read. The problem is empty if it can. err is that of the serdes.
 func (w *Watcher) check(ctx context.Context, t *topic, room int32) (problem, remedy string, err error) {
-	switch problem, remedy = engine.Misfit(t.anchors, t.Partitions); {
+	switch problem, remedy = graph.Misfit(t.anchors, t.Partitions); {
 	case problem != "":
 		return problem, remedy, nil
 	case t.IsDenied:

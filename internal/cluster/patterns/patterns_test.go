@@ -9,11 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 func must(t *testing.T, err error) {
@@ -28,13 +29,13 @@ func watch(t *testing.T, partitions int32, topics []string, exprs ...string) (*W
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, topics...))
 	must(t, err)
 	t.Cleanup(fake.Close)
-	s, problems := new(engine.Sub), make(map[string]string)
+	s, problems := new(graph.Sub), make(map[string]string)
 	for i, expr := range exprs {
-		p := &engine.Pattern{Expr: expr, Regexp: regexp.MustCompile(expr), Partitions: partitions,
+		p := &graph.Pattern{Expr: expr, Regexp: regexp.MustCompile(expr), Partitions: partitions,
 			Bind: func(context.Context, string) error { return nil }}
-		s.Inputs = append(s.Inputs, &engine.Input{Topic: engine.Topic{Name: fmt.Sprint(i), Pattern: p}})
+		s.Inputs = append(s.Inputs, &graph.Input{Topic: graph.Topic{Name: fmt.Sprint(i), Pattern: p}})
 	}
-	c, err := cluster.Open(t.Context(), cluster.Config{Application: "app", Graph: &engine.Graph{Subs: []*engine.Sub{s}},
+	c, err := cluster.Open(t.Context(), cluster.Config{Application: "app", Graph: &graph.Graph{Subs: []*graph.Sub{s}},
 		Brokers: fake.ListenAddrs(), Log: slog.New(slog.DiscardHandler),
 		Notice: func(n notice.Notice) { problems[n.Subject] = n.Problem }})
 	must(t, err)

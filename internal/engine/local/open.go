@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -17,7 +18,7 @@ type Range struct{ From, End int64 }
 
 // Config describes a Replay.
 type Config struct {
-	Graph *engine.Graph
+	Graph *graph.Graph
 	// Env has the application's name, context, logger, partition counts, wall clock and policies.
 	Env    engine.Env
 	Memory int64
@@ -53,7 +54,7 @@ type Hooks struct {
 	Row func(partition int32, d *state.Decl, key, value []byte, at int64) error
 	// Output gets the records for users' topics, and Sent those for repartition topics.
 	Output  func(topic string, r engine.Record) error
-	Sent    func(to *engine.Input, r engine.Record, from Origin)
+	Sent    func(to *graph.Input, r engine.Record, from Origin)
 	Dropped func(engine.Drop, Origin)
 	// Step is called after each record. With it, operators hold nothing back until a commit.
 	Step func(*Task, *engine.Rec, Origin) error
@@ -91,14 +92,14 @@ func (r *Replay) open() error {
 	return nil
 }
 
-func (r *Replay) tasksOf(sub *engine.Sub) (n int32) {
+func (r *Replay) tasksOf(sub *graph.Sub) (n int32) {
 	for _, in := range sub.Inputs {
 		n = max(n, r.group.Count(in.Full(r.Env.App)))
 	}
 	return n
 }
 
-func (r *Replay) openTask(sub *engine.Sub, partition int32) error {
+func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	t := &running{replay: r, byInput: make([]*queue, len(sub.Inputs))}
 	env := r.Env
 	env.Output, env.Watermarks = t, r.plan.Needed(sub, r.tasksOf)
@@ -139,7 +140,7 @@ func (r *Replay) openBackend() (state.Backend, error) {
 	return b, err
 }
 
-func (r *Replay) loadGlobal(table *engine.GlobalTable) error {
+func (r *Replay) loadGlobal(table *graph.GlobalTable) error {
 	backend, err := r.openBackend()
 	if err != nil {
 		return err
@@ -182,7 +183,7 @@ func (r *Replay) Close() (err error) {
 // storage restores a task from the savepoint.
 type storage struct {
 	*Replay
-	sub       *engine.Sub
+	sub       *graph.Sub
 	partition int32
 }
 
@@ -201,7 +202,7 @@ func (s storage) Bounds(int) (b replica.Bounds, _ error) {
 
 func (s storage) Read(slot int, r replica.Range, take func([]engine.Record) error) (int64, error) {
 	one := make([]engine.Record, 1)
-	log := Partition{engine.LogTopic(s.Env.App, s.sub.Stores[slot]), s.partition}
+	log := Partition{graph.LogTopic(s.Env.App, s.sub.Stores[slot]), s.partition}
 	return r.End, s.Saved(log, func(rec *engine.Record) error {
 		one[0] = *rec
 		return take(one)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -30,7 +31,7 @@ func config(t *testing.T) (local.Config, local.Goal) {
 	}
 	first, second := local.Partition{Topic: "in"}, local.Partition{Topic: "in", Number: 1}
 	return local.Config{
-		Graph: engine.GraphOf(top), Memory: memory,
+		Graph: graph.GraphOf(top), Memory: memory,
 		Env: engine.Env{App: "app", Context: t.Context(), Log: slog.New(slog.DiscardHandler),
 			Partitions: func(string) int32 { return 2 }, Wall: func() int64 { return 1 << 40 }},
 		Disk:   func() (state.Backend, error) { return memstore.New(), nil },
@@ -52,7 +53,7 @@ func TestReplayKeepsItsOrderAndItsMemory(t *testing.T) {
 		var r *local.Replay
 		var right, queued, mostQueued, mostUsed int64
 		c.Order = order
-		c.Sent = func(*engine.Input, engine.Record, local.Origin) { queued++ }
+		c.Sent = func(*graph.Input, engine.Record, local.Origin) { queued++ }
 		c.Output = func(_ string, rec engine.Record) error {
 			if key, _ := strconv.Atoi(string(rec.Key)); string(rec.Value) == want[key%2] {
 				right++
@@ -73,7 +74,7 @@ func TestReplayKeepsItsOrderAndItsMemory(t *testing.T) {
 func TestNoPolicySkipsTheErrorOfAHook(t *testing.T) {
 	c, goal := config(t)
 	full := errors.New("the disk is full")
-	c.Env.OnProduce.Kind, c.Env.OnProcess.Kind = engine.Skip, engine.Skip
+	c.Env.OnProduce.Kind, c.Env.OnProcess.Kind = graph.Skip, graph.Skip
 	c.Output = func(string, engine.Record) error { return full }
 	r, err := local.Open(c)
 	if err == nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -73,16 +75,16 @@ func (host) SetLabel([]byte, int64)                                  {}
 func (host) Label() []byte                                           { return nil }
 
 // Committed returns the committed offsets of a task's inputs.
-func (g *Group) Committed(sub *engine.Sub, partition int32) ([]engine.Committed, error) {
-	out := make([]engine.Committed, len(sub.Inputs))
+func (g *Group) Committed(sub *graph.Sub, partition int32) ([]meta.Committed, error) {
+	out := make([]meta.Committed, len(sub.Inputs))
 	for i, in := range sub.Inputs {
-		out[i] = engine.Committed{Next: -1, Meta: engine.Meta{PartitionTime: -1}}
+		out[i] = meta.Committed{Next: -1, Meta: meta.Meta{PartitionTime: -1}}
 		if c, ok := g.Offsets[Partition{in.Full(g.App), partition}]; ok {
-			m, err := engine.DecodeMeta(c.Metadata)
+			m, err := meta.DecodeMeta(c.Metadata)
 			if err != nil {
 				return out, fmt.Errorf("offset of input %s: %w", in.Name, err)
 			}
-			out[i] = engine.Committed{Next: c.Next, Known: true, Meta: m}
+			out[i] = meta.Committed{Next: c.Next, Known: true, Meta: m}
 		}
 	}
 	return out, nil
@@ -90,7 +92,7 @@ func (g *Group) Committed(sub *engine.Sub, partition int32) ([]engine.Committed,
 
 // Open restores the stores of t and starts it, as an application does. t has a Replica even after
 // an error.
-func (g *Group) Open(t *Task, sub *engine.Sub, partition int32, env engine.Env, s Storage) error {
+func (g *Group) Open(t *Task, sub *graph.Sub, partition int32, env engine.Env, s Storage) error {
 	h, pending := host{s, g}, int64(math.MaxInt64)
 	if limit := env.Budget.Limit(); limit > 0 {
 		pending = limit / 4

@@ -4,13 +4,15 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 )
 
 // decoded is the metadata of an offset, in both forms.
 type decoded struct {
 	metadata string
-	meta     *engine.Meta
+	meta     *meta.Meta
 }
 
 // Times returns the committed event times as tasks with this environment see them. isIdle says that
@@ -21,14 +23,14 @@ func (g *Group) Times(env *engine.Env, isIdle bool) (watermark.Look, error) {
 	}
 	for p, c := range g.Offsets {
 		if g.times[p].metadata != c.Metadata {
-			m, err := engine.DecodeMeta(c.Metadata)
+			m, err := meta.DecodeMeta(c.Metadata)
 			if err != nil {
 				return nil, fmt.Errorf("metadata of the offset of %s: %w", p, err)
 			}
 			g.times[p] = decoded{c.Metadata, &m}
 		}
 	}
-	return func(in *engine.Input) (out []watermark.Partition) {
+	return func(in *graph.Input) (out []watermark.Partition) {
 		topic := in.Full(g.App)
 		for n := range g.Count(topic) {
 			p, x := Partition{topic, n}, watermark.Partition{Time: -1, Clock: -1, Sent: -1}

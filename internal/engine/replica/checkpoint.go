@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // checkpoints is what a replica knows of its checkpoints. A checkpoint freezes what is committed
@@ -30,9 +32,9 @@ func newCheckpoints(next []int64, date time.Time) checkpoints {
 const clearAtOnce = 50_000
 
 // describe returns the data of a checkpoint that has all that is committed.
-func (r *Replica) describe() engine.CheckpointData {
-	s := engine.CheckpointData{Cluster: r.Cluster, At: r.date().UnixMilli(),
-		Stores: make(map[string]engine.CheckpointStore), Inputs: make(map[string]string), StoreFormats: r.formats}
+func (r *Replica) describe() meta.CheckpointData {
+	s := meta.CheckpointData{Cluster: r.Cluster, At: r.date().UnixMilli(),
+		Stores: make(map[string]meta.CheckpointStore), Inputs: make(map[string]string), StoreFormats: r.formats}
 	maps.Copy(s.Stores, r.removed)
 	for slot, d := range r.Sub.Stores {
 		if !d.InMemory {
@@ -47,10 +49,10 @@ func (r *Replica) describe() engine.CheckpointData {
 	return s
 }
 
-func (r *Replica) describeStore(slot int) engine.CheckpointStore {
+func (r *Replica) describeStore(slot int) meta.CheckpointStore {
 	d := r.Sub.Stores[slot]
-	return engine.CheckpointStore{TopicID: r.Topics.HexID(r.Topic(slot)), Next: r.next[slot],
-		Location: r.locations[slot], TTL: d.TTL, Cell: d.Cell, Shape: engine.SourceShape(d)}
+	return meta.CheckpointStore{TopicID: r.Topics.HexID(r.Topic(slot)), Next: r.next[slot],
+		Location: r.locations[slot], TTL: d.TTL, Cell: d.Cell, Shape: graph.SourceShape(d)}
 }
 
 // date returns when the stores were last at the ends of their changelogs. A restore that is cut

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -47,7 +49,7 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := New(Config{App: "app", Sub: engine.GraphOf(top).Subs[0], Topics: quiet{}, Logger: slog.New(slog.DiscardHandler)}, 0)
+	r := New(Config{App: "app", Sub: graph.GraphOf(top).Subs[0], Topics: quiet{}, Logger: slog.New(slog.DiscardHandler)}, 0)
 	r.disk = disk
 	if err := r.Open(quiet{}, nil); err != nil {
 		t.Fatal(err)
@@ -57,7 +59,7 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.isFilled = true
-	r.removed = map[string]engine.CheckpointStore{"gone": {Next: -1, Location: engine.Location{Slot: 9}}}
+	r.removed = map[string]meta.CheckpointStore{"gone": {Next: -1, Location: meta.Location{Slot: 9}}}
 	rows := task0.Stores()[0]
 	state.Typed(rows).(store.KeyValue[string, int64]).Put("a", 1)
 	if err := rows.Flush(func(_, _ []byte, _ int64) error { return nil }); err != nil {
@@ -71,7 +73,7 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	if err := r.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
-	saved, err := engine.DecodeCheckpoint(disk.Data())
+	saved, err := meta.DecodeCheckpoint(disk.Data())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // While a replica follows its changelogs, the owner goes on writing them. ends are their
@@ -15,10 +15,10 @@ import (
 var ErrEarly = errors.New("no committed offset has the stream time of its stores yet")
 
 // CanFollow returns false and no error if the task has neither offsets nor state.
-func (r *Replica) CanFollow(committed []engine.Committed, ends []int64) (bool, error) {
-	isKnown := slices.ContainsFunc(committed, func(c engine.Committed) bool { return c.Known && !c.Meta.Foreign })
+func (r *Replica) CanFollow(committed []meta.Committed, ends []int64) (bool, error) {
+	isKnown := slices.ContainsFunc(committed, func(c meta.Committed) bool { return c.Known && !c.Meta.Foreign })
 	for slot, d := range r.Sub.Stores {
-		if r.limit(slot, ends[slot], committed) > 0 && (!isKnown || d.Source == "" && r.Sub.ClocksLost(slot, committed)) {
+		if r.limit(slot, ends[slot], committed) > 0 && (!isKnown || d.Source == "" && meta.ClocksLost(r.Sub, slot, committed)) {
 			return false, ErrEarly
 		}
 	}
@@ -27,7 +27,7 @@ func (r *Replica) CanFollow(committed []engine.Committed, ends []int64) (bool, e
 
 // Follow is Plan for a replica that has caught up before. After a *StaleError, the replica must be
 // closed and opened again.
-func (r *Replica) Follow(committed []engine.Committed, ends []int64) ([]Range, error) {
+func (r *Replica) Follow(committed []meta.Committed, ends []int64) ([]Range, error) {
 	r.committed = committed
 	if why := r.staleReason(); why != "" {
 		return nil, &StaleError{why}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
@@ -18,7 +20,7 @@ import (
 // Config describes a replica.
 type Config struct {
 	App       string
-	Sub       *engine.Sub
+	Sub       *graph.Sub
 	Partition int32
 	Cluster   string // its id
 	Topics    Topics
@@ -62,16 +64,16 @@ type Replica struct {
 	formats   map[string]string // by store
 
 	log          Log
-	Resolved     *engine.Sub           // see OpenFor
-	committed    []engine.Committed    // by input
-	task         *engine.Task          // nil before Start
-	former       *engine.Task          // that of the last user, until Start
-	disk, memory state.Backend         // nil if no store needs it
-	found        engine.CheckpointData // what the disk had when it was opened
-	locations    []engine.Location
-	removed      map[string]engine.CheckpointStore // stores of an earlier version whose rows are still on disk
-	next         []int64                           // by store: the first changelog offset that it lacks
-	isFilled     bool                              // the stores have caught up once since the backends were opened
+	Resolved     *graph.Sub          // see OpenFor
+	committed    []meta.Committed    // by input
+	task         *engine.Task        // nil before Start
+	former       *engine.Task        // that of the last user, until Start
+	disk, memory state.Backend       // nil if no store needs it
+	found        meta.CheckpointData // what the disk had when it was opened
+	locations    []meta.Location
+	removed      map[string]meta.CheckpointStore // stores of an earlier version whose rows are still on disk
+	next         []int64                         // by store: the first changelog offset that it lacks
+	isFilled     bool                            // the stores have caught up once since the backends were opened
 	// currentAt is when the stores were last at the ends of their changelogs. It is zero while a task
 	// writes them.
 	currentAt   time.Time
@@ -82,7 +84,7 @@ type Replica struct {
 func New(cfg Config, reach int64) *Replica {
 	r := &Replica{Config: cfg, formats: make(map[string]string)}
 	for _, d := range cfg.Sub.Stores {
-		r.formats[d.Full()] = engine.StoreFormat(d)
+		r.formats[d.Full()] = meta.StoreFormat(d)
 	}
 	r.reach.Store(reach)
 	return r
@@ -90,12 +92,12 @@ func New(cfg Config, reach int64) *Replica {
 
 // Open opens the backends, unless the last user has left them open, and empties them if the
 // changelogs cannot bring them up to date. committed has the offsets of the task's inputs.
-func (r *Replica) Open(log Log, committed []engine.Committed) error {
+func (r *Replica) Open(log Log, committed []meta.Committed) error {
 	return r.OpenFor(r.Sub, log, committed)
 }
 
 // OpenFor is Open for a task that also reads the matches of patterns. sub has them as inputs.
-func (r *Replica) OpenFor(sub *engine.Sub, log Log, committed []engine.Committed) error {
+func (r *Replica) OpenFor(sub *graph.Sub, log Log, committed []meta.Committed) error {
 	r.Resolved, r.log, r.committed = sub, log, committed
 	if !r.isFilled {
 		if err := r.openBackends(); err != nil {
@@ -109,7 +111,7 @@ func (r *Replica) OpenFor(sub *engine.Sub, log Log, committed []engine.Committed
 }
 
 func (r *Replica) openBackends() (err error) {
-	r.next, r.found = make([]int64, len(r.Sub.Stores)), engine.CheckpointData{}
+	r.next, r.found = make([]int64, len(r.Sub.Stores)), meta.CheckpointData{}
 	for _, d := range r.Sub.Stores {
 		if d.InMemory && r.memory == nil {
 			r.memory = memstore.New()
@@ -125,7 +127,7 @@ func (r *Replica) openBackends() (err error) {
 		if err != nil {
 			return err
 		}
-		if r.found, err = engine.DecodeCheckpoint(r.disk.Data()); err != nil {
+		if r.found, err = meta.DecodeCheckpoint(r.disk.Data()); err != nil {
 			return r.wipe(err.Error())
 		}
 	}
@@ -144,7 +146,7 @@ func (r *Replica) openBackends() (err error) {
 }
 
 // held describes the rows of a store. ok is false if the store is new here.
-func (r *Replica) held(slot int) (s engine.CheckpointStore, ok bool) {
+func (r *Replica) held(slot int) (s meta.CheckpointStore, ok bool) {
 	if r.isFilled {
 		return r.describeStore(slot), true
 	}
@@ -199,7 +201,7 @@ func (r *Replica) setReach() {
 }
 
 // Topic returns the topic that a store is restored from.
-func (r *Replica) Topic(slot int) string { return engine.LogTopic(r.App, r.Sub.Stores[slot]) }
+func (r *Replica) Topic(slot int) string { return graph.LogTopic(r.App, r.Sub.Stores[slot]) }
 
 // stop writes what is committed to the backends, and releases the engine task.
 func (r *Replica) stop() {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -63,8 +65,8 @@ func (r *Replica) plan() ([]Range, error) {
 			if why := b.Stale(r.Topic(slot), r.Partition, s.Next); why != "" {
 				return nil, &StaleError{why}
 			}
-			if s.Next > ranges[slot].End && slices.ContainsFunc(r.committed, func(c engine.Committed) bool {
-				return c.Meta.Clocks[engine.RestoredClock] > 0
+			if s.Next > ranges[slot].End && slices.ContainsFunc(r.committed, func(c meta.Committed) bool {
+				return c.Meta.Clocks[meta.RestoredClock] > 0
 			}) {
 				return nil, &StaleError{fmt.Sprintf("table %q has rows from after the savepoint that was restored", d.Name)}
 			}
@@ -78,7 +80,7 @@ func (r *Replica) plan() ([]Range, error) {
 
 // limit returns how far a store may read of a changelog. If that is a source topic, the records
 // past the committed offset are input yet to come.
-func (r *Replica) limit(slot int, end int64, committed []engine.Committed) int64 {
+func (r *Replica) limit(slot int, end int64, committed []meta.Committed) int64 {
 	for i, in := range r.Sub.Inputs {
 		if in.Full(r.App) == r.Sub.Stores[slot].Source {
 			return min(end, committed[i].Next)
@@ -214,7 +216,7 @@ func (r *Replica) restoreRecord(slot, source int, loader state.Loader, rec *engi
 func Upgrade(app string, d *state.Decl, partition int32, rec *engine.Record) (err error) {
 	if d.Upgrade != nil && rec.Value != nil {
 		rec.Value, err = d.Upgrade(state.Logged{Value: rec.Value, Version: version(rec.Headers), At: rec.Time,
-			Offset: rec.Offset, Topic: engine.LogTopic(app, d), Partition: partition})
+			Offset: rec.Offset, Topic: graph.LogTopic(app, d), Partition: partition})
 	}
 	return err
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -64,7 +65,7 @@ func (r *Replica) staleReason() string {
 	if data.Stores == nil {
 		return ""
 	}
-	if !slices.ContainsFunc(r.committed, func(c engine.Committed) bool { return c.Known }) {
+	if !slices.ContainsFunc(r.committed, func(c meta.Committed) bool { return c.Known }) {
 		return "the committed offsets were deleted or set by another tool, so they lack the stream time of its stores"
 	}
 	for slot, d := range r.Sub.Stores {
@@ -72,7 +73,7 @@ func (r *Replica) staleReason() string {
 		if !ok {
 			continue
 		}
-		if s.Next > 0 && d.Source == "" && r.Resolved.ClocksLost(slot, r.committed) {
+		if s.Next > 0 && d.Source == "" && meta.ClocksLost(r.Resolved, slot, r.committed) {
 			return fmt.Sprintf("the offsets do not have the stream time of store %q, but its changelog does", d.Name)
 		}
 		if s.Next < 0 {
@@ -91,13 +92,13 @@ func (r *Replica) staleReason() string {
 
 // Contents is what is known of the stores in a directory.
 type Contents struct {
-	engine.CheckpointData
+	meta.CheckpointData
 	isLabel bool // the stores cannot be read, and may have come further
 }
 
 // Labelled returns no stores if the label is damaged, or if a release without labels wrote them.
 func Labelled(label []byte) Contents {
-	data, _ := engine.DecodeCheckpoint(label)
+	data, _ := meta.DecodeCheckpoint(label)
 	return Contents{data, true}
 }
 
@@ -119,7 +120,7 @@ func (c Contents) IsLogGone(now Topics, app string, d *state.Decl) bool {
 	if d.Source != "" && onDisk.TopicID != c.Inputs[d.Source] {
 		return false // the store had a changelog of its own
 	}
-	return ok && c.mayHaveRows(d) && onDisk.TopicID != now.HexID(engine.LogTopic(app, d))
+	return ok && c.mayHaveRows(d) && onDisk.TopicID != now.HexID(graph.LogTopic(app, d))
 }
 
 // isLastCopy reports whether a restore would not bring back all that the stores on disk have.

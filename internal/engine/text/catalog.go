@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -23,7 +23,7 @@ func ReadOnly(ctx context.Context) context.Context { return usertopic.ReadOnly(c
 // Catalog has the topics and stores of an application.
 type Catalog struct {
 	ctx    context.Context
-	graph  *engine.Graph
+	graph  *graph.Graph
 	app    string
 	stores []*Store
 	topics sync.Map // *Topic by name
@@ -31,14 +31,14 @@ type Catalog struct {
 
 // New returns a Catalog that registers no schema. Serdes are bound at their first use, with ctx.
 // The graph may be nil.
-func New(ctx context.Context, g *engine.Graph, app string) *Catalog {
+func New(ctx context.Context, g *graph.Graph, app string) *Catalog {
 	return NewRegistering(ReadOnly(ctx), g, app)
 }
 
 // NewRegistering is like New, but registers the schemas that the application would.
-func NewRegistering(ctx context.Context, g *engine.Graph, app string) *Catalog {
+func NewRegistering(ctx context.Context, g *graph.Graph, app string) *Catalog {
 	if g == nil {
-		g = new(engine.Graph)
+		g = new(graph.Graph)
 	}
 	c := &Catalog{ctx: ctx, graph: g, app: app}
 	for _, s := range g.Subs {
@@ -48,7 +48,7 @@ func NewRegistering(ctx context.Context, g *engine.Graph, app string) *Catalog {
 			}
 		}
 		for _, d := range s.Stores {
-			c.stores = append(c.stores, newStore(ctx, d, serde.Target{Topic: engine.Changelog(app, d), Use: serde.Owns}))
+			c.stores = append(c.stores, newStore(ctx, d, serde.Target{Topic: graph.Changelog(app, d), Use: serde.Owns}))
 		}
 	}
 	for _, t := range g.Globals {
@@ -68,7 +68,7 @@ func NewRegistering(ctx context.Context, g *engine.Graph, app string) *Catalog {
 }
 
 // add returns the topic of a name. Its first description counts.
-func (c *Catalog) add(name string, s *engine.Serdes, use serde.Use) *Topic {
+func (c *Catalog) add(name string, s *graph.Serdes, use serde.Use) *Topic {
 	t, _ := c.topics.LoadOrStore(name, newTopic(c.ctx, name, s, use))
 	return t.(*Topic)
 }
@@ -109,12 +109,12 @@ type Topic struct {
 	Key, Value *Codec
 
 	partition reflect.Value
-	hash      engine.KeyHash
+	hash      graph.KeyHash
 }
 
-func newTopic(ctx context.Context, name string, s *engine.Serdes, use serde.Use) *Topic {
+func newTopic(ctx context.Context, name string, s *graph.Serdes, use serde.Use) *Topic {
 	if s == nil {
-		s = new(engine.Serdes)
+		s = new(graph.Serdes)
 	}
 	at := serde.Target{Topic: name, Use: use}
 	if s.Origin != "" {

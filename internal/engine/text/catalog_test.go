@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/debezium"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -23,7 +23,7 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 	if err := json.Unmarshal(file, &recording); err != nil {
 		t.Fatal(err)
 	}
-	c := New(t.Context(), engine.GraphOf(top), "app")
+	c := New(t.Context(), graph.GraphOf(top), "app")
 	kinds := map[string]bool{}
 	for _, s := range c.Stores() {
 		for _, p := range recording.Topics[s.Changelog].Partitions {
@@ -69,7 +69,7 @@ func TestDebeziumTopicWithAPartitioner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic, _ := New(t.Context(), engine.GraphOf(top), "app").Topic("orders")
+	topic, _ := New(t.Context(), graph.GraphOf(top), "app").Topic("orders")
 	const change = `{"op":"c","before":null,"after":{"ID":2,"Price":3},"time":"1970-01-01T00:00:01Z"}`
 	for k, v := range map[string]string{`2`: change,
 		`{"id":2}`: `{"op":"c","before":null,"after":{"id":2,"price":3},"source":{"ts_ms":1000},"ts_ms":1000}`} {

@@ -12,23 +12,25 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// engine.FormatHash ends each field at its first space, so "json" and "json schema" have one hash.
+// meta.FormatHash ends each field at its first space, so "json" and "json schema" have one hash.
 // Releases compare that hash, so it must stay. Shapes and checkpoints have the whole text. Another
 // text alone is no reason to refuse, because a serde may only have another name: the rows decide.
 
 // CompareFormat checks a partition of a store for a change of format that the hash does not show.
 // onDisk is the format in the local checkpoint, or empty. Call it before OpenShapes.
 func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog, onDisk string) (*Notice, error) {
-	was, now := recordedFormat(d, log.Shapes()), engine.StoreFormat(d)
+	was, now := recordedFormat(d, log.Shapes()), meta.StoreFormat(d)
 	if was == "" {
 		was = onDisk
 	}
-	if isUnknown := was == "" && engine.HasShape(d); d.Source != "" || !isUnknown && !isHidden(was, d) {
+	if isUnknown := was == "" && graph.HasShape(d); d.Source != "" || !isUnknown && !isHidden(was, d) {
 		return nil, nil
 	}
 	rows := make(map[string][]byte)
@@ -68,8 +70,8 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 // while it recorded them, and the result is not the store's own.
 func recordedFormat(d *state.Decl, stored []Shape) (was string) {
 	for _, s := range stored {
-		if s.Format != "" && engine.HasShape(d) {
-			if was = s.Format; was != engine.StoreFormat(d) {
+		if s.Format != "" && graph.HasShape(d) {
+			if was = s.Format; was != meta.StoreFormat(d) {
 				break
 			}
 		}
@@ -79,8 +81,8 @@ func recordedFormat(d *state.Decl, stored []Shape) (was string) {
 
 // isHidden reports whether a store has another format with the same hash.
 func isHidden(was string, d *state.Decl) bool {
-	now := engine.StoreFormat(d)
-	return was != now && engine.FormatHash(was) == engine.FormatHash(now)
+	now := meta.StoreFormat(d)
+	return was != now && meta.FormatHash(was) == meta.FormatHash(now)
 }
 
 // hasOtherWindows compares what follows the serde's name in "windowed(json schema,1h0m0s)". Rows do
@@ -102,7 +104,7 @@ func countMisfits(ctx context.Context, app string, d *state.Decl, rows map[strin
 	if len(rows) == 0 {
 		return 0, nil, nil
 	}
-	store := text.New(ctx, &engine.Graph{Subs: []*engine.Sub{{Stores: []*state.Decl{d}}}}, app).Stores()[0]
+	store := text.New(ctx, &graph.Graph{Subs: []*graph.Sub{{Stores: []*state.Decl{d}}}}, app).Stores()[0]
 	// A store works with a serde that cannot decode its own keys, such as one that hashes them.
 	zero, err := store.Key.Encode(reflect.Zero(store.Key.Type()).Interface())
 	isOneWay := err == nil && checkKey(store.Key, zero) != nil

@@ -4,7 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -15,9 +16,9 @@ import (
 // Example: a new version puts a repartition topic between an input and a window store. The new
 // topic has no committed offset, so without the clocks closed windows would open again. If the next
 // version goes back to the input, the input's offset lists the store with old clocks.
-func Former(ctx context.Context, app string, s *engine.Sub, partition int32, past Past) (out engine.Meta, err error) {
+func Former(ctx context.Context, app string, s *graph.Sub, partition int32, past Past) (out meta.Meta, err error) {
 	previous := past.Task(s, partition)
-	if slices.ContainsFunc(previous, func(c engine.Committed) bool { return c.Next >= 0 && !c.Known }) {
+	if slices.ContainsFunc(previous, func(c meta.Committed) bool { return c.Next >= 0 && !c.Known }) {
 		return out, nil // another tool has set the offset: the latest clocks may be lost
 	}
 	r := &comparison{app: app, past: past}
@@ -27,9 +28,9 @@ func Former(ctx context.Context, app string, s *engine.Sub, partition int32, pas
 		if d.Source != "" {
 			continue
 		}
-		name := engine.NameHash(d.Full())
+		name := meta.NameHash(d.Full())
 		stores[name] = d
-		_, listed := r.findPart(s, partition, previous, name, d.Own, func(in *engine.Input) []int { return in.Stores }, slot)
+		_, listed := r.findPart(s, partition, previous, name, d.Own, func(in *graph.Input) []int { return in.Stores }, slot)
 		for i := range previous {
 			if p := previous[i].Meta.Part(name); listed && p != nil && slices.Compare(p.Clocks[:], own[name]) >= 0 {
 				own[name] = p.Clocks[:]
@@ -41,7 +42,7 @@ func Former(ctx context.Context, app string, s *engine.Sub, partition int32, pas
 	}
 	parts, err := past.Parts(ctx, s, partition, func(name uint32) bool { return stores[name] != nil })
 	// Clocks never go back, so the entry with the largest ones is the latest.
-	slices.SortFunc(parts, func(a, b engine.Part) int { return slices.Compare(b.Clocks[:], a.Clocks[:]) })
+	slices.SortFunc(parts, func(a, b meta.Part) int { return slices.Compare(b.Clocks[:], a.Clocks[:]) })
 	for _, p := range parts {
 		log := past.Log(stores[p.Name])
 		isReset := log != 0 && p.Log != 0 && log != p.Log

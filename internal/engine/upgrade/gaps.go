@@ -4,7 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Reset is the advice to reset an application. Its cost comes first.
@@ -13,14 +14,14 @@ const Reset = "at the cost of all state that the inputs no longer retain, and of
 
 // Gap is something that Task accepts only if gaps are allowed.
 type Gap struct {
-	Kind engine.Gap
+	Kind meta.Gap
 	Slot int // of the store; -1 for a repartition topic
 }
 
 // Gaps returns the gaps in the state of a task.
-func Gaps(ctx context.Context, g *engine.Graph, app string, s *engine.Sub, partition int32, past Past) ([]Gap, error) {
-	kinds := map[kind]engine.Gap{isBehind: engine.GapBehind, isUnread: engine.GapUnread,
-		recreated: engine.GapChangelog, usedSource: engine.GapChangelog}
+func Gaps(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partition int32, past Past) ([]Gap, error) {
+	kinds := map[kind]meta.Gap{isBehind: meta.GapBehind, isUnread: meta.GapUnread,
+		recreated: meta.GapChangelog, usedSource: meta.GapChangelog}
 	found, err := (&comparison{graph: g, app: app, past: past}).compareTask(ctx, s, partition, nil)
 	var out []Gap
 	for _, f := range found {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -24,14 +26,14 @@ type Shape struct {
 	From   int64         `json:"from"`
 	Keys   []*shape.Type `json:"keys,omitempty"`
 	Values []*shape.Type `json:"values,omitempty"`
-	// Format is the engine.StoreFormat of the last build that has opened the partition.
+	// Format is the meta.StoreFormat of the last build that has opened the partition.
 	Format string `json:"format,omitempty"`
 }
 
 // ShapeOf returns the JSON types of a store; ok is false if there are none to record.
 func ShapeOf(d *state.Decl) (s Shape, ok bool) {
-	s = Shape{Keys: shape.In(d.KeySerdes...), Values: shape.In(d.ValueSerdes...), Format: engine.StoreFormat(d)}
-	return s, engine.HasShape(d)
+	s = Shape{Keys: shape.In(d.KeySerdes...), Values: shape.In(d.ValueSerdes...), Format: meta.StoreFormat(d)}
+	return s, graph.HasShape(d)
 }
 
 // ID identifies the types.
@@ -54,7 +56,7 @@ type ShapeLog interface {
 
 // CompareShapes returns an error that wraps ErrIncompatible if the serdes of a topology would
 // drop or misread what its stores have. It records nothing.
-func CompareShapes(ctx context.Context, g *engine.Graph, app string, counts map[string]int32,
+func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[string]int32,
 	logOf func(d *state.Decl, partition int32) ShapeLog) error {
 	var faults []error
 	for _, sub := range g.Subs {
@@ -220,7 +222,7 @@ func (l losses) err(app string, d *state.Decl) error {
 	if len(dropped) == len(l.values) {
 		remove = fmt.Sprintf("or, if a field was only renamed, keep its old JSON name with a tag; "+
 			"or lose these members: wrap the serde s in serde.Removed(s, %s), or, without a new build, "+
-			"stop all instances and delete the topic %s; ", strings.Join(dropped, ", "), engine.ShapesTopic(app))
+			"stop all instances and delete the topic %s; ", strings.Join(dropped, ", "), graph.ShapesTopic(app))
 	}
 	return fmt.Errorf("%w: store %q: the JSON type of its values would drop or misread what is stored: %s; "+
 		"go back to the build that wrote the rows; or keep the state with serde.Converted; "+

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -27,28 +28,28 @@ const (
 type finding struct {
 	kind   kind
 	app    string
-	store  *state.Decl    // nil for a repartition topic
-	output *engine.Output // the repartition topic
-	unread string         // full name of the topic if kind is isUnread
-	was    *engine.Part   // its entry in an offset's metadata; nil if no offset lists it
-	input  string         // the input that committed the offset, as topic/partition
-	next   int64          // the committed offset of the input; -1 if the input is a new repartition topic
-	time   int64          // the partition time of the input
-	diff   string         // how the formats differ
-	others int            // number of other tasks with the same finding
-	forgot bool           // the metadata was too long, and may have omitted the entry
-	unused int            // the next store.Version that was not used yet
+	store  *state.Decl   // nil for a repartition topic
+	output *graph.Output // the repartition topic
+	unread string        // full name of the topic if kind is isUnread
+	was    *meta.Part    // its entry in an offset's metadata; nil if no offset lists it
+	input  string        // the input that committed the offset, as topic/partition
+	next   int64         // the committed offset of the input; -1 if the input is a new repartition topic
+	time   int64         // the partition time of the input
+	diff   string        // how the formats differ
+	others int           // number of other tasks with the same finding
+	forgot bool          // the metadata was too long, and may have omitted the entry
+	unused int           // the next store.Version that was not used yet
 }
 
 // compareTask returns the stores and repartition topics of a task that do not match its committed
 // offsets. formats are the known formats of its stores, by full name.
 func (r *comparison) compareTask(
-	ctx context.Context, s *engine.Sub, partition int32, formats map[string]string,
+	ctx context.Context, s *graph.Sub, partition int32, formats map[string]string,
 ) (out []*finding, err error) {
 	previous := r.past.Task(s, partition)
 	for slot, d := range s.Stores {
-		f, listed := r.findPart(s, partition, previous, engine.NameHash(d.Full()), d.Own,
-			func(in *engine.Input) []int { return in.Stores }, slot)
+		f, listed := r.findPart(s, partition, previous, meta.NameHash(d.Full()), d.Own,
+			func(in *graph.Input) []int { return in.Stores }, slot)
 		if f == nil {
 			if f, listed, err = r.findFormerInput(ctx, s, slot, partition); err != nil {
 				return nil, err
@@ -62,14 +63,14 @@ func (r *comparison) compareTask(
 		switch {
 		case listed && f.was == nil: // Kafka Streams committed the offsets, and does not list stores
 			continue
-		case listed && !engine.SameFormat(f.was.Format, engine.FormatHash(engine.StoreFormat(d))):
+		case listed && !meta.SameFormat(f.was.Format, meta.FormatHash(meta.StoreFormat(d))):
 			f.kind, f.diff = formatChanged,
-				engine.FormatDiff(formats[d.Full()], f.was.Format, engine.StoreFormat(d), r.allFormats()...)
+				meta.FormatDiff(formats[d.Full()], f.was.Format, meta.StoreFormat(d), r.allFormats()...)
 		case d.Source != "": // the input is also the store's changelog
 			continue
 		case listed && f.was.Log != 0 && log != 0 && f.was.Log != log:
 			f.kind = recreated
-			if slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool {
+			if slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool {
 				return r.past.Log(&state.Decl{Source: in.Full(r.app)}) == f.was.Log
 			}) {
 				f.kind = usedSource
@@ -87,8 +88,8 @@ func (r *comparison) compareTask(
 		if !o.Repartition {
 			continue
 		}
-		f, listed := r.findPart(s, partition, previous, engine.NameHash(o.Full("")), false,
-			func(in *engine.Input) []int { return in.Outputs }, i)
+		f, listed := r.findPart(s, partition, previous, meta.NameHash(o.Full("")), false,
+			func(in *graph.Input) []int { return in.Outputs }, i)
 		if f == nil || listed {
 			continue
 		}
@@ -118,11 +119,11 @@ func (r *comparison) compareTask(
 // Example: the records for a store came through the topic "a", and now come through "b". What the
 // former version has not read of "a" would never reach the store.
 func (r *comparison) findUnread(
-	ctx context.Context, s *engine.Sub, previous []engine.Committed,
+	ctx context.Context, s *graph.Sub, previous []meta.Committed,
 ) (out []*finding, err error) {
-	isNew := func(in *engine.Input) bool {
-		name := engine.NameHash(in.Full(r.app))
-		return in.Repartition && !slices.ContainsFunc(previous, func(c engine.Committed) bool {
+	isNew := func(in *graph.Input) bool {
+		name := meta.NameHash(in.Full(r.app))
+		return in.Repartition && !slices.ContainsFunc(previous, func(c meta.Committed) bool {
 			return slices.Contains(c.Meta.Inputs, name)
 		})
 	}
@@ -142,14 +143,14 @@ func (r *comparison) findUnread(
 // sharesParts reports whether the records of an input have changed a store or repartition topic
 // that s has now. m is the metadata of the input's offset. If neither the input nor s has such
 // parts, nothing tells them apart, and the result is true.
-func sharesParts(m *engine.Meta, s *engine.Sub) bool {
+func sharesParts(m *meta.Meta, s *graph.Sub) bool {
 	var now []uint32
 	for _, d := range s.Stores {
-		now = append(now, engine.NameHash(d.Full()))
+		now = append(now, meta.NameHash(d.Full()))
 	}
 	for _, o := range s.Outputs {
 		if o.Repartition {
-			now = append(now, engine.NameHash(o.Full("")))
+			now = append(now, meta.NameHash(o.Full("")))
 		}
 	}
 	isEmpty := len(now) == 0
@@ -168,7 +169,7 @@ func sharesParts(m *engine.Meta, s *engine.Sub) bool {
 func (r *comparison) unusedVersion(d *state.Decl) int {
 	next := state.Decl{Name: d.Name, OldName: d.OldName, Version: d.Version + 1}
 	for {
-		if _, isUsed := r.formats[engine.NameHash(next.Full())]; !isUsed {
+		if _, isUsed := r.formats[meta.NameHash(next.Full())]; !isUsed {
 			return next.Version
 		}
 		next.Version++
@@ -192,7 +193,7 @@ func newOrBehind(used bool, err error) (kind, error) {
 // says that it was left behind. An input whose offset does not list it was connected to it later. f
 // is nil if none of the inputs has a committed offset.
 func (r *comparison) findPart(
-	s *engine.Sub, partition int32, previous []engine.Committed, name uint32, own bool, feeds func(*engine.Input) []int,
+	s *graph.Sub, partition int32, previous []meta.Committed, name uint32, own bool, feeds func(*graph.Input) []int,
 	index int,
 ) (f *finding, listed bool) {
 	for i := range previous {
@@ -221,7 +222,7 @@ func (r *comparison) findPart(
 // between an input and the store. The store is complete then, because the new topic begins where
 // the input was committed.
 func (r *comparison) findFormerInput(
-	ctx context.Context, s *engine.Sub, slot int, partition int32,
+	ctx context.Context, s *graph.Sub, slot int, partition int32,
 ) (f *finding, listed bool, err error) {
 	d := s.Stores[slot]
 	if d.Source != "" {
@@ -235,14 +236,14 @@ func (r *comparison) findFormerInput(
 		return nil, false, err
 	}
 	for i := range all {
-		part := all[i].Meta.Part(engine.NameHash(d.Full()))
+		part := all[i].Meta.Part(meta.NameHash(d.Full()))
 		if part == nil {
 			continue
 		}
 		// If the old input was committed with the new topic, the topic has the records that the
 		// store lacks.
-		listed = !all[i].Behind(part) || slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool {
-			topic := all[i].Meta.Part(engine.NameHash(in.Full("")))
+		listed = !all[i].Behind(part) || slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool {
+			topic := all[i].Meta.Part(meta.NameHash(in.Full("")))
 			return in.Repartition && topic != nil && !all[i].Behind(topic)
 		})
 		f = &finding{app: r.app, was: part, input: "its former input", next: all[i].Next, time: all[i].Meta.PartitionTime}
@@ -259,8 +260,8 @@ func (r *comparison) findFormerInput(
 //
 // Example: GroupBy names its repartition topic after the store. So a store with another name has no
 // committed offsets at all.
-func (r *comparison) findNewTopic(s *engine.Sub, slot int) *finding {
-	if _, listed := r.formats[engine.NameHash(s.Stores[slot].Full())]; listed {
+func (r *comparison) findNewTopic(s *graph.Sub, slot int) *finding {
+	if _, listed := r.formats[meta.NameHash(s.Stores[slot].Full())]; listed {
 		return nil
 	}
 	for _, in := range s.Inputs {
@@ -310,7 +311,7 @@ func (f *finding) err(allow bool) error {
 		return fmt.Errorf("%w: store %q: its changelog %s was deleted and made anew, so what was counted before is gone "+
 			"from it, and StateDir may have the last copy; at the cost of this store's state, start once with "+
 			"Config.AllowMovedOffsets, which sets the local store aside; or, %s",
-			ErrIncompatible, f.store.Name, engine.LogTopic(f.app, f.store), Reset)
+			ErrIncompatible, f.store.Name, graph.LogTopic(f.app, f.store), Reset)
 	}
 	has := "lacks records"
 	if f.was != nil {

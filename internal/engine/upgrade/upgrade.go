@@ -22,7 +22,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -35,20 +36,20 @@ var (
 // Past gives access to what earlier runs of the application left in Kafka.
 type Past interface {
 	// Task returns the committed offsets of a task's inputs, by index of the input.
-	Task(s *engine.Sub, partition int32) []engine.Committed
+	Task(s *graph.Sub, partition int32) []meta.Committed
 	// All returns all committed offsets of the group. They include inputs that only other versions
 	// of the topology have.
-	All(ctx context.Context) ([]engine.Committed, error)
+	All(ctx context.Context) ([]meta.Committed, error)
 	// Parts returns the entries, with the names that are asked for, of the committed offsets of one
 	// partition of all topics that are no inputs of s. It fails for the moment if a transaction holds
 	// one of these offsets.
-	Parts(ctx context.Context, s *engine.Sub, partition int32, asked func(name uint32) bool) ([]engine.Part, error)
+	Parts(ctx context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) ([]meta.Part, error)
 	// Log returns the LogHash of a store's changelog, or 0 if it is not known.
 	Log(d *state.Decl) uint16
 	// HasRecord reports whether a partition of a store's changelog has a committed record.
 	HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error)
 	// Used reports whether a repartition topic ever had a committed record.
-	Used(ctx context.Context, o *engine.Output) (bool, error)
+	Used(ctx context.Context, o *graph.Output) (bool, error)
 	// Unread returns the partitions of repartition topics that have committed records after the
 	// committed offset, although the topology no longer reads the topic.
 	Unread(ctx context.Context) ([]Unread, error)
@@ -60,7 +61,7 @@ type Past interface {
 // Unread is a partition of a repartition topic whose last records nobody has processed.
 type Unread struct {
 	Topic string // full name
-	Meta  engine.Meta
+	Meta  meta.Meta
 }
 
 // Notice describes something that does not prevent the start, but that users should know.
@@ -79,7 +80,7 @@ type Result struct {
 
 // comparison is a comparison of the state with a topology.
 type comparison struct {
-	graph *engine.Graph
+	graph *graph.Graph
 	app   string
 	past  Past
 	allow bool
@@ -93,7 +94,7 @@ type comparison struct {
 // Task checks whether one task can continue with its state. It returns an error if it cannot.
 // formats are the known formats of its stores, by full name. If allow is true, gaps in the state
 // are accepted.
-func Task(ctx context.Context, g *engine.Graph, app string, s *engine.Sub, partition int32, past Past,
+func Task(ctx context.Context, g *graph.Graph, app string, s *graph.Sub, partition int32, past Past,
 	formats map[string]string, allow bool) error {
 	r := &comparison{graph: g, app: app, past: past, allow: allow}
 	found, err := r.compareTask(ctx, s, partition, formats)
@@ -110,7 +111,7 @@ func Task(ctx context.Context, g *engine.Graph, app string, s *engine.Sub, parti
 // Compare checks whether all tasks can continue with their state. counts are the numbers of
 // partitions of all inputs, by full name. If allow is true, gaps in the state are accepted.
 func Compare(
-	ctx context.Context, g *engine.Graph, app string, counts map[string]int32, past Past, allow bool,
+	ctx context.Context, g *graph.Graph, app string, counts map[string]int32, past Past, allow bool,
 ) (*Result, error) {
 	r := &comparison{graph: g, app: app, past: past, allow: allow, formats: make(map[uint32]uint64)}
 	r.added = r.since(counts)
@@ -197,7 +198,7 @@ func (r *comparison) lost(ctx context.Context) (map[string]uint64, error) {
 	formats := maps.Clone(r.formats)
 	for _, s := range r.graph.Subs {
 		for _, d := range s.Stores {
-			delete(formats, engine.NameHash(d.Full()))
+			delete(formats, meta.NameHash(d.Full()))
 		}
 	}
 	if len(formats) == 0 {
@@ -209,7 +210,7 @@ func (r *comparison) lost(ctx context.Context) (map[string]uint64, error) {
 	}
 	out := make(map[string]uint64)
 	for _, name := range names {
-		if format, ok := formats[engine.NameHash(name)]; ok {
+		if format, ok := formats[meta.NameHash(name)]; ok {
 			out[name] = format
 		}
 	}
@@ -232,7 +233,7 @@ func (r *comparison) renamed(f *finding, lost map[string]uint64) error {
 	for _, old := range slices.Sorted(maps.Keys(lost)) {
 		base := baseOf(old)
 		// Skip older versions of a store that the topology still has.
-		if !engine.SameFormat(lost[old], engine.FormatHash(engine.StoreFormat(d))) || r.hasStore(base) {
+		if !meta.SameFormat(lost[old], meta.FormatHash(meta.StoreFormat(d))) || r.hasStore(base) {
 			continue
 		}
 		remedy := fmt.Sprintf("declare store.Renamed(%q) if it is the same store, or store.Renamed(\"\") if it is another "+
@@ -254,7 +255,7 @@ func baseOf(name string) string { return version.ReplaceAllString(name, "") }
 
 // hasStore reports whether the topology has a store with this name, in any version.
 func (r *comparison) hasStore(name string) bool {
-	return slices.ContainsFunc(r.graph.Subs, func(s *engine.Sub) bool {
+	return slices.ContainsFunc(r.graph.Subs, func(s *graph.Sub) bool {
 		return slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return cmp.Or(d.OldName, d.Name) == name })
 	})
 }
@@ -263,7 +264,7 @@ func (r *comparison) hasStore(name string) bool {
 func (r *comparison) allFormats() (out []string) {
 	for _, s := range r.graph.Subs {
 		for _, d := range s.Stores {
-			out = append(out, engine.StoreFormat(d))
+			out = append(out, meta.StoreFormat(d))
 		}
 	}
 	return out
@@ -285,7 +286,7 @@ func (r *comparison) since(counts map[string]int32) map[string]int64 {
 	return out
 }
 
-func (r *comparison) sinceOf(s *engine.Sub, in *engine.Input, c engine.Committed, out map[string]int64) {
+func (r *comparison) sinceOf(s *graph.Sub, in *graph.Input, c meta.Committed, out map[string]int64) {
 	for i, o := range s.Outputs {
 		if !o.Repartition || !c.Known || in.Outputs != nil && !slices.Contains(in.Outputs, i) {
 			continue

@@ -6,23 +6,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // run describes an earlier run of an application with one task.
 type run struct {
-	committed []engine.Committed
-	others    []engine.Committed // of inputs that the task does not have
-	used      map[string]bool    // stores with a record in their changelog
+	committed []meta.Committed
+	others    []meta.Committed // of inputs that the task does not have
+	used      map[string]bool  // stores with a record in their changelog
 	logs      map[string]uint16
 	unread    []upgrade.Unread
 }
 
-func (r run) Task(*engine.Sub, int32) []engine.Committed      { return r.committed }
-func (r run) All(context.Context) ([]engine.Committed, error) { return r.committed, nil }
-func (r run) Parts(_ context.Context, _ *engine.Sub, _ int32, asked func(uint32) bool) (out []engine.Part, err error) {
+func (r run) Task(*graph.Sub, int32) []meta.Committed       { return r.committed }
+func (r run) All(context.Context) ([]meta.Committed, error) { return r.committed, nil }
+func (r run) Parts(_ context.Context, _ *graph.Sub, _ int32, asked func(uint32) bool) (out []meta.Part, err error) {
 	for _, c := range r.others {
 		for _, p := range c.Meta.Parts {
 			if asked(p.Name) {
@@ -32,9 +33,9 @@ func (r run) Parts(_ context.Context, _ *engine.Sub, _ int32, asked func(uint32)
 	}
 	return out, nil
 }
-func (r run) Log(d *state.Decl) uint16                           { return r.logs[d.Full()] }
-func (r run) Used(context.Context, *engine.Output) (bool, error) { return r.used["topic"], nil }
-func (r run) Unread(context.Context) ([]upgrade.Unread, error)   { return r.unread, nil }
+func (r run) Log(d *state.Decl) uint16                          { return r.logs[d.Full()] }
+func (r run) Used(context.Context, *graph.Output) (bool, error) { return r.used["topic"], nil }
+func (r run) Unread(context.Context) ([]upgrade.Unread, error)  { return r.unread, nil }
 func (r run) HasRecord(_ context.Context, d *state.Decl, _ int32) (bool, error) {
 	return r.used[d.Full()], nil
 }
@@ -50,15 +51,15 @@ func numbers(name string) *state.Decl {
 	return &state.Decl{Name: name, Kind: "keyvalue", Key: "string", Value: "int64"}
 }
 
-func part(d *state.Decl) engine.Part {
-	return engine.Part{
-		Name: engine.NameHash(d.Full()), Format: engine.FormatHash(engine.StoreFormat(d)),
+func part(d *state.Decl) meta.Part {
+	return meta.Part{
+		Name: meta.NameHash(d.Full()), Format: meta.FormatHash(meta.StoreFormat(d)),
 		Log: 5, Since: -1, Left: -1,
 	}
 }
 
 // with returns the metadata of a task with one store.
-func with(p engine.Part) engine.Meta { return engine.Meta{Parts: []engine.Part{p}} }
+func with(p meta.Part) meta.Meta { return meta.Meta{Parts: []meta.Part{p}} }
 
 func TestCompare(t *testing.T) {
 	counts, texts := numbers("counts"), &state.Decl{Name: "counts", Kind: "keyvalue", Key: "string", Value: "string"}
@@ -69,7 +70,7 @@ func TestCompare(t *testing.T) {
 	renamed.OldName, fresh.Fresh, derived.Derived, own.Own = "totals", true, true, true
 	for name, c := range map[string]struct {
 		decl     *state.Decl
-		previous engine.Meta
+		previous meta.Meta
 		unknown  bool // another program has committed the offset
 		used     string
 		log      uint16
@@ -92,10 +93,10 @@ func TestCompare(t *testing.T) {
 		"left behind, nobody knows where": {decl: counts, used: "counts", want: upgrade.ErrMovedOffsets, text: "store counts lacks records of in/0"},
 		"left behind, and accepted":       {decl: counts, used: "counts", allow: true},
 		"new":                             {decl: counts, text: "it has what came after 1970-01-01T00:00:01Z"},
-		"new, nothing was read":           {decl: counts, previous: engine.Meta{PartitionTime: -1}},
+		"new, nothing was read":           {decl: counts, previous: meta.Meta{PartitionTime: -1}},
 		"another tool's offset":           {decl: counts, unknown: true, used: "counts"},
-		"after Kafka Streams":             {decl: counts, previous: engine.Meta{Foreign: true}, used: "counts"},
-		"a kind that Kafka Streams lacks": {decl: own, previous: engine.Meta{Foreign: true}, used: "counts",
+		"after Kafka Streams":             {decl: counts, previous: meta.Meta{Foreign: true}, used: "counts"},
+		"a kind that Kafka Streams lacks": {decl: own, previous: meta.Meta{Foreign: true}, used: "counts",
 			want: upgrade.ErrMovedOffsets, text: "store counts lacks"},
 		"renamed without a word": {decl: counts, previous: with(part(old)), used: "totals",
 			want: upgrade.ErrIncompatible, text: `store.Renamed("totals")`},
@@ -111,12 +112,12 @@ func TestCompare(t *testing.T) {
 				c.previous.PartitionTime = 1000
 			}
 			past := run{
-				committed: []engine.Committed{{Next: 20, Known: !c.unknown, Meta: c.previous}},
+				committed: []meta.Committed{{Next: 20, Known: !c.unknown, Meta: c.previous}},
 				used:      map[string]bool{c.used: c.used != ""},
 				logs:      map[string]uint16{"counts": c.log},
 			}
-			sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}}}, Stores: []*state.Decl{c.decl}}
-			g := &engine.Graph{Subs: []*engine.Sub{sub}}
+			sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}}}, Stores: []*state.Decl{c.decl}}
+			g := &graph.Graph{Subs: []*graph.Sub{sub}}
 			found, err := upgrade.Compare(t.Context(), g, "app", map[string]int32{"in": 1}, past, c.allow)
 			if err != nil {
 				t.Fatal(err)
@@ -143,11 +144,11 @@ func TestRecordsLeftInARepartitionTopicAreNotLost(t *testing.T) {
 	counts, totals := numbers("counts"), numbers("totals")
 	const topic = "app-old-repartition"
 	known := with(part(counts))
-	known.Inputs = []uint32{engine.NameHash("app-new-repartition")}
+	known.Inputs = []uint32{meta.NameHash("app-new-repartition")}
 	for name, c := range map[string]struct {
 		stores []*state.Decl
-		unread engine.Meta
-		read   *engine.Meta // of the committed offset of the new topic
+		unread meta.Meta
+		read   *meta.Meta // of the committed offset of the new topic
 		allow  bool
 		want   error
 	}{
@@ -160,12 +161,12 @@ func TestRecordsLeftInARepartitionTopicAreNotLost(t *testing.T) {
 		"only the new one has a store": {stores: []*state.Decl{counts}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			past := run{committed: []engine.Committed{{Next: -1}}, unread: []upgrade.Unread{{topic, c.unread}, {topic, c.unread}}}
+			past := run{committed: []meta.Committed{{Next: -1}}, unread: []upgrade.Unread{{topic, c.unread}, {topic, c.unread}}}
 			if c.read != nil {
-				past.committed[0] = engine.Committed{Next: 5, Known: true, Meta: *c.read}
+				past.committed[0] = meta.Committed{Next: 5, Known: true, Meta: *c.read}
 			}
-			sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "new", Repartition: true}}}, Stores: c.stores}
-			g := &engine.Graph{Subs: []*engine.Sub{sub}}
+			sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "new", Repartition: true}}}, Stores: c.stores}
+			g := &graph.Graph{Subs: []*graph.Sub{sub}}
 			found, err := upgrade.Compare(t.Context(), g, "app", map[string]int32{"app-new-repartition": 2}, past, c.allow)
 			if err != nil {
 				t.Fatal(err)

@@ -4,21 +4,22 @@ import (
 	"context"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // findVariant is for a repartition topic that another version has left behind. isReplaced reports
 // whether that version has written the same records to a variant of the topic. Then nothing is
 // missing, unless a variant has records that nobody has read: these are the findings.
 func (r *comparison) findVariant(
-	ctx context.Context, s *engine.Sub, partition int32, output int,
+	ctx context.Context, s *graph.Sub, partition int32, output int,
 ) (found []*finding, isReplaced bool, err error) {
-	variants := slices.DeleteFunc(s.Outputs[output].Variants(), func(v engine.Topic) bool {
-		return slices.ContainsFunc(s.Outputs, func(o *engine.Output) bool { return o.Topic == v })
+	variants := slices.DeleteFunc(s.Outputs[output].Variants(), func(v graph.Topic) bool {
+		return slices.ContainsFunc(s.Outputs, func(o *graph.Output) bool { return o.Topic == v })
 	})
-	if !slices.ContainsFunc(variants, func(v engine.Topic) bool {
-		_, listed := r.findPart(s, partition, r.past.Task(s, partition), engine.NameHash(v.Full("")), true,
-			func(in *engine.Input) []int { return in.Outputs }, output)
+	if !slices.ContainsFunc(variants, func(v graph.Topic) bool {
+		_, listed := r.findPart(s, partition, r.past.Task(s, partition), meta.NameHash(v.Full("")), true,
+			func(in *graph.Input) []int { return in.Outputs }, output)
 		return listed
 	}) {
 		return nil, false, nil

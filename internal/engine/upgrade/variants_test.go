@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
 // The topology goes back to the topic "sums", which the version in between has not written.
 func TestTopicMayComeBackOnlyAfterAVariantThatWasRead(t *testing.T) {
-	topic := func(name string) engine.Topic { return engine.Topic{Name: name, Repartition: true} }
+	topic := func(name string) graph.Topic { return graph.Topic{Name: name, Repartition: true} }
 	for name, c := range map[string]struct {
 		between, unread string
 		isStillWritten  bool
@@ -24,18 +25,18 @@ func TestTopicMayComeBackOnlyAfterAVariantThatWasRead(t *testing.T) {
 		"another topic":           {between: "other", refusal: "is complete up to offset 7"},
 		"a topic of a like name ": {between: "sums-partials", isStillWritten: true, refusal: "is complete up to offset 7"},
 	} {
-		meta := engine.Meta{PartitionTime: 1000, Parts: []engine.Part{
-			{Name: engine.NameHash(topic("sums").Full("")), Since: -1, Left: 7},
-			{Name: engine.NameHash(topic(c.between).Full("")), Since: -1, Left: -1},
+		m := meta.Meta{PartitionTime: 1000, Parts: []meta.Part{
+			{Name: meta.NameHash(topic("sums").Full("")), Since: -1, Left: 7},
+			{Name: meta.NameHash(topic(c.between).Full("")), Since: -1, Left: -1},
 		}}
-		past := run{committed: []engine.Committed{{Next: 20, Known: true, Meta: meta}}, used: map[string]bool{"topic": true},
+		past := run{committed: []meta.Committed{{Next: 20, Known: true, Meta: m}}, used: map[string]bool{"topic": true},
 			unread: []upgrade.Unread{{Topic: c.unread}}}
-		sub := &engine.Sub{Inputs: []*engine.Input{{Topic: engine.Topic{Name: "in"}}},
-			Outputs: []*engine.Output{{Topic: topic("sums")}}}
+		sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}}},
+			Outputs: []*graph.Output{{Topic: topic("sums")}}}
 		if c.isStillWritten {
-			sub.Outputs = append(sub.Outputs, &engine.Output{Topic: topic(c.between)})
+			sub.Outputs = append(sub.Outputs, &graph.Output{Topic: topic(c.between)})
 		}
-		g := &engine.Graph{Subs: []*engine.Sub{sub}}
+		g := &graph.Graph{Subs: []*graph.Sub{sub}}
 		found, err := upgrade.Compare(t.Context(), g, "app", map[string]int32{"in": 1}, past, false)
 		if err != nil {
 			t.Fatal(err)

@@ -13,7 +13,7 @@
 // a task once the task has read the topic up to this end.
 //
 // A user's topic that the topology writes and reads can count as a repartition topic here: see
-// engine.Graph.LinkTopics.
+// graph.Graph.LinkTopics.
 package watermark
 
 import (
@@ -22,7 +22,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Partition says how far an input partition was processed, according to its committed offset.
@@ -30,7 +31,7 @@ type Partition struct {
 	Time  int64 // largest event time that was processed, ms; -1 if there is none
 	Clock int64 // stream time of the task, ms
 	Sent  int64 // largest event time that the task has sent or processed, ms
-	// Untrusted is by how many ms records of the future have moved Time: see engine.Meta.Trusted.
+	// Untrusted is by how many ms records of the future have moved Time: see meta.Meta.Trusted.
 	Untrusted int64
 	// Read is set if all records of the partition were processed and no more are expected soon.
 	// Behind an internal topic, a task may hold results back until its next record comes. So an
@@ -46,12 +47,12 @@ type Partition struct {
 	// Owes is set if calls are under way for records processed after the event time OwedFrom.
 	Owes     bool
 	OwedFrom int64
-	Clocks   map[string]int64 // of the metadata, for engine.Node.DueClock
+	Clocks   map[string]int64 // of the metadata, for graph.Node.DueClock
 }
 
 // PartitionOf returns what the metadata of a committed offset says. wall and maxAhead are as for
-// engine.Meta.Trusted.
-func PartitionOf(m *engine.Meta, wall, maxAhead int64) Partition {
+// meta.Meta.Trusted.
+func PartitionOf(m *meta.Meta, wall, maxAhead int64) Partition {
 	trusted, sent := m.Trusted(wall, maxAhead)
 	p := Partition{Time: m.PartitionTime, Untrusted: m.PartitionTime - trusted, Clock: m.StreamTime(), Sent: sent}
 	p.From, p.IsUnfinished = m.Unfinished()
@@ -61,22 +62,22 @@ func PartitionOf(m *engine.Meta, wall, maxAhead int64) Partition {
 }
 
 // Look returns the partitions of an input.
-type Look func(in *engine.Input) []Partition
+type Look func(in *graph.Input) []Partition
 
 // Holder is the partition that holds a watermark back.
 type Holder struct {
-	Input     *engine.Input // nil if nothing holds the watermark back
+	Input     *graph.Input // nil if nothing holds the watermark back
 	Partition int
 }
 
 // Plan knows which sub-topologies are connected by repartition topics.
 type Plan struct {
 	// writers has, for each sub-topology, the repartition topics that it reads, with their writers.
-	writers map[*engine.Sub][]link
+	writers map[*graph.Sub][]link
 	// after has, for each sub-topology, itself and all sub-topologies downstream of it.
-	after map[*engine.Sub]map[*engine.Sub]bool
+	after map[*graph.Sub]map[*graph.Sub]bool
 	// timed has the sub-topologies whose state grows while their watermark stands still.
-	timed map[*engine.Sub]bool
+	timed map[*graph.Sub]bool
 	// span is by how many ms a source may be ahead of the slowest: the longest retention of a store,
 	// or else the longest TTL.
 	span int64
@@ -84,21 +85,21 @@ type Plan struct {
 
 // link is a repartition topic that one sub-topology writes and another reads.
 type link struct {
-	from   *engine.Sub
+	from   *graph.Sub
 	output int // index into from.Outputs
-	input  *engine.Input
-	due    string // see engine.Node.DueClock
+	input  *graph.Input
+	due    string // see graph.Node.DueClock
 }
 
 // carries reports whether records of an input of l.from can reach the topic.
-func (l link) carries(in *engine.Input) bool {
+func (l link) carries(in *graph.Input) bool {
 	return in.Outputs == nil || slices.Contains(in.Outputs, l.output)
 }
 
 // New returns the plan of a graph.
-func New(g *engine.Graph) *Plan {
-	p := &Plan{writers: make(map[*engine.Sub][]link), after: make(map[*engine.Sub]map[*engine.Sub]bool),
-		timed: make(map[*engine.Sub]bool)}
+func New(g *graph.Graph) *Plan {
+	p := &Plan{writers: make(map[*graph.Sub][]link), after: make(map[*graph.Sub]map[*graph.Sub]bool),
+		timed: make(map[*graph.Sub]bool)}
 	for _, to := range g.Subs {
 		for _, in := range to.Inputs {
 			for _, from := range g.Subs {
@@ -116,7 +117,7 @@ func New(g *engine.Graph) *Plan {
 			p.span, ttl = max(p.span, d.Retention), max(ttl, d.TTL)
 		}
 		p.timed[s] = slices.ContainsFunc(s.Inputs, s.GoesByTime)
-		p.after[s] = map[*engine.Sub]bool{s: true}
+		p.after[s] = map[*graph.Sub]bool{s: true}
 		for more := true; more; {
 			more = false
 			for to, links := range p.writers {
@@ -136,15 +137,15 @@ func New(g *engine.Graph) *Plan {
 //
 // A single writer whose records meet another input would need one too. But 96d1b14 has none there.
 // If it took over such a task, it would expire the windows that were held back, unsent.
-func (p *Plan) Needed(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
+func (p *Plan) Needed(s *graph.Sub, tasks func(*graph.Sub) int32) bool {
 	return p.needed(s, tasks, nil)
 }
 
-func (p *Plan) needed(s *engine.Sub, tasks func(*engine.Sub) int32, path []*engine.Sub) bool {
+func (p *Plan) needed(s *graph.Sub, tasks func(*graph.Sub) int32, path []*graph.Sub) bool {
 	if slices.Contains(path, s) {
 		return false
 	}
-	var from []*engine.Sub
+	var from []*graph.Sub
 	n := int32(0)
 	for _, l := range p.writers[s] {
 		if l.due != "" {
@@ -155,13 +156,13 @@ func (p *Plan) needed(s *engine.Sub, tasks func(*engine.Sub) int32, path []*engi
 			n += tasks(l.from)
 		}
 	}
-	return n > 1 || slices.ContainsFunc(s.Inputs, func(in *engine.Input) bool { return in.AwaitsRows }) ||
-		slices.ContainsFunc(from, func(w *engine.Sub) bool { return p.needed(w, tasks, append(path, s)) })
+	return n > 1 || slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.AwaitsRows }) ||
+		slices.ContainsFunc(from, func(w *graph.Sub) bool { return p.needed(w, tasks, append(path, s)) })
 }
 
 // Meets reports whether the records that a sub-topology writes meet those of other tasks in a
 // repartition topic. tasks is as for Needed.
-func (p *Plan) Meets(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
+func (p *Plan) Meets(s *graph.Sub, tasks func(*graph.Sub) int32) bool {
 	for to := range p.after[s] {
 		if to != s && p.Needed(to, tasks) {
 			return true
@@ -172,7 +173,7 @@ func (p *Plan) Meets(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 
 // Waits is Meets for records that go on to state that is kept by event time. The tasks of the
 // sub-topology then wait for the slowest one: see Limits.
-func (p *Plan) Waits(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
+func (p *Plan) Waits(s *graph.Sub, tasks func(*graph.Sub) int32) bool {
 	if p.isAwaited(s) {
 		return false // the slowest task may wait for these rows
 	}
@@ -185,7 +186,7 @@ func (p *Plan) Waits(s *engine.Sub, tasks func(*engine.Sub) int32) bool {
 }
 
 // isAwaited reports whether a stream waits for the rows that a sub-topology repartitions.
-func (p *Plan) isAwaited(s *engine.Sub) bool {
+func (p *Plan) isAwaited(s *graph.Sub) bool {
 	for to := range p.after[s] {
 		if slices.ContainsFunc(p.writers[to], func(l link) bool { return l.from == s && l.input.AwaitedOrigins != nil }) {
 			return true
@@ -207,13 +208,13 @@ const maxStill = time.Minute
 //	orders/3  read to its end     nobody waits for it
 //
 // The limit is the largest time if there is nobody to wait for.
-func (p *Plan) Limits(s *engine.Sub, look Look) (limits []int64) {
+func (p *Plan) Limits(s *graph.Sub, look Look) (limits []int64) {
 	limits, _ = p.Slowest(s, look)
 	return limits
 }
 
 // Slowest returns Limits, and for each limit the partition that sets it.
-func (p *Plan) Slowest(s *engine.Sub, look Look) (limits []int64, by []Holder) {
+func (p *Plan) Slowest(s *graph.Sub, look Look) (limits []int64, by []Holder) {
 	var left []source
 	for with, after := range p.after {
 		if !p.meet(s, with, after) {
@@ -247,7 +248,7 @@ func (p *Plan) Slowest(s *engine.Sub, look Look) (limits []int64, by []Holder) {
 
 // meet reports whether records of two sub-topologies meet in a third one that goes by event time.
 // after has all that are downstream of with.
-func (p *Plan) meet(s, with *engine.Sub, after map[*engine.Sub]bool) bool {
+func (p *Plan) meet(s, with *graph.Sub, after map[*graph.Sub]bool) bool {
 	for to := range after {
 		if to != with && to != s && p.after[s][to] && p.timed[to] {
 			return true
@@ -265,7 +266,7 @@ func (p *Plan) plusSpan(at int64) int64 {
 
 // source says how far a task has read users' topics.
 type source struct {
-	sub    *engine.Sub
+	sub    *graph.Sub
 	Holder               // the partition, and an input with records left; no input if there is none
 	time   int64         // largest event time that was processed, ms; -1 if there is none
 	still  time.Duration // time since the task last read a later record
@@ -274,7 +275,7 @@ type source struct {
 // sources returns the tasks of a sub-topology. A task takes the records of its inputs in the order
 // of their times. So if the next record of one input is a day later, the task is as far as its
 // other inputs.
-func sources(s *engine.Sub, look Look) (tasks []source) {
+func sources(s *graph.Sub, look Look) (tasks []source) {
 	for _, in := range s.Inputs {
 		for i, x := range look(in) {
 			if i == len(tasks) {
@@ -292,7 +293,7 @@ func sources(s *engine.Sub, look Look) (tasks []source) {
 // Watermark returns the watermark of a sub-topology, in ms, and the partition that holds it back.
 // If no record is on its way to the sub-topology, the watermark is the largest event time that was
 // sent. Only the records that a task has received then limit its stream time.
-func (p *Plan) Watermark(s *engine.Sub, look Look) (at int64, by Holder) {
+func (p *Plan) Watermark(s *graph.Sub, look Look) (at int64, by Holder) {
 	f := finder{plan: p, look: look, of: s, sent: -1}
 	if at, by = f.find(s); at != math.MaxInt64 {
 		return at, by
@@ -310,14 +311,14 @@ func (p *Plan) Watermark(s *engine.Sub, look Look) (at int64, by Holder) {
 type finder struct {
 	plan *Plan
 	look Look
-	of   *engine.Sub
-	path []*engine.Sub
-	via  *engine.Input // the input of the sub-topology at which the path begins
-	sent int64         // largest event time that was sent
+	of   *graph.Sub
+	path []*graph.Sub
+	via  *graph.Input // the input of the sub-topology at which the path begins
+	sent int64        // largest event time that was sent
 }
 
 // find returns the watermark of a sub-topology; the largest time if no record is on its way to it.
-func (f *finder) find(s *engine.Sub) (at int64, by Holder) {
+func (f *finder) find(s *graph.Sub) (at int64, by Holder) {
 	at = math.MaxInt64
 	if slices.Contains(f.path, s) {
 		return at, by // a cycle of topics: a sub-topology does not wait for itself
@@ -351,7 +352,7 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 	// In a cycle, the records of f.of come back to it through l.from. If each of the two waited for
 	// the other's clock, both clocks would stand still. One of them may wait, if it has a reason.
 	isCycle := f.plan.after[f.of][l.from]
-	mayWait := !isCycle || f.of.GoesByTime(f.via) && !f.plan.follows(l.from, f.of, make(map[*engine.Sub]bool))
+	mayWait := !isCycle || f.of.GoesByTime(f.via) && !f.plan.follows(l.from, f.of, make(map[*graph.Sub]bool))
 	internal := false
 	for _, in := range l.from.Inputs {
 		if !l.carries(in) {
@@ -388,22 +389,22 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 }
 
 // follows reports whether the clock of s may depend on that of another sub-topology.
-func (p *Plan) follows(s, other *engine.Sub, seen map[*engine.Sub]bool) bool {
+func (p *Plan) follows(s, other *graph.Sub, seen map[*graph.Sub]bool) bool {
 	seen[s] = true
 	return s == other || slices.ContainsFunc(p.writers[s], func(l link) bool {
-		isRelayed := func(in *engine.Input) bool { return in.HasUpstream() && l.carries(in) }
+		isRelayed := func(in *graph.Input) bool { return in.HasUpstream() && l.carries(in) }
 		return !seen[l.from] && slices.ContainsFunc(l.from.Inputs, isRelayed) && p.follows(l.from, other, seen)
 	})
 }
 
 // earliest returns the earliest event time that the topic may still get once l.from has reached at.
 func (l link) earliest(at int64) int64 {
-	return earliest(l.from.Outputs[l.output].Node, at, make(map[*engine.Node]int64))
+	return earliest(l.from.Outputs[l.output].Node, at, make(map[*graph.Node]int64))
 }
 
 // earliest returns the earliest event time that a node may still send once the inputs of its
 // sub-topology have reached the time at. known has the results for other nodes.
-func earliest(n *engine.Node, at int64, known map[*engine.Node]int64) int64 {
+func earliest(n *graph.Node, at int64, known map[*graph.Node]int64) int64 {
 	if at, ok := known[n]; ok {
 		return at
 	}

@@ -8,48 +8,48 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// graph returns a graph of sub-topologies that texts such as "orders, back -> regions" describe:
+// build returns a graph of sub-topologies that texts such as "orders, back -> regions" describe:
 // this one reads two topics and writes one. A topic that any of them writes is a repartition topic.
 // For an output such as "~sums", records are sent up to 10 ms after their event time.
-func graph(subs ...string) *engine.Graph {
-	g := new(engine.Graph)
+func build(subs ...string) *graph.Graph {
+	g := new(graph.Graph)
 	written := strings.Join(subs, "\n")
 	for i, text := range subs {
-		s := &engine.Sub{ID: i}
+		s := &graph.Sub{ID: i}
 		from, to, _ := strings.Cut(text, " -> ")
 		for _, name := range strings.Split(from, ", ") {
-			n := &engine.Node{Name: name}
+			n := &graph.Node{Name: name}
 			s.Nodes = append(s.Nodes, n)
-			s.Inputs = append(s.Inputs, &engine.Input{Topic: topic(name, written), Node: n})
+			s.Inputs = append(s.Inputs, &graph.Input{Topic: topic(name, written), Node: n})
 		}
 		for _, name := range strings.Split(to, ", ") {
 			if name == "" {
 				continue
 			}
-			n := &engine.Node{Name: "to " + name, Parents: slices.Clone(s.Nodes)}
+			n := &graph.Node{Name: "to " + name, Parents: slices.Clone(s.Nodes)}
 			if bare, holds := strings.CutPrefix(name, "~"); holds {
 				name, n.Earliest = bare, func(at int64) int64 { return at - 10 }
 			}
-			s.Outputs = append(s.Outputs, &engine.Output{Topic: engine.Topic{Name: name, Repartition: true}, Node: n})
+			s.Outputs = append(s.Outputs, &graph.Output{Topic: graph.Topic{Name: name, Repartition: true}, Node: n})
 		}
 		g.Subs = append(g.Subs, s)
 	}
 	return g
 }
 
-func topic(name, written string) engine.Topic {
+func topic(name, written string) graph.Topic {
 	for line := range strings.Lines(written) {
 		_, to, _ := strings.Cut(strings.TrimSpace(line), " -> ")
 		if slices.Contains(strings.Split(strings.ReplaceAll(to, "~", ""), ", "), name) {
-			return engine.Topic{Name: name, Repartition: true}
+			return graph.Topic{Name: name, Repartition: true}
 		}
 	}
-	return engine.Topic{Name: name}
+	return graph.Topic{Name: name}
 }
 
 // reads returns a partition with more records to read.
@@ -92,9 +92,9 @@ func TestWatermark(t *testing.T) {
 		"a circle waits for its source":                           {circle, 1, partitions{"orders": {reads(300)}, "regions": {reads(100)}, "back": {reads(100)}, "counts": {reads(50)}}, 300, "orders/0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := graph(x.subs...)
+			g := build(x.subs...)
 			at, by := watermark.New(g).Watermark(g.Subs[x.of],
-				func(in *engine.Input) []watermark.Partition { return x.input[in.Name] })
+				func(in *graph.Input) []watermark.Partition { return x.input[in.Name] })
 			holder := ""
 			if by.Input != nil {
 				holder = fmt.Sprint(by.Input.Name, "/", by.Partition)
@@ -107,17 +107,17 @@ func TestWatermark(t *testing.T) {
 }
 
 func TestWatermarkWherePathsMeet(t *testing.T) {
-	check := func(what string, g *engine.Graph, of int, input partitions, want int64) {
-		look := func(in *engine.Input) []watermark.Partition { return input[in.Name] }
+	check := func(what string, g *graph.Graph, of int, input partitions, want int64) {
+		look := func(in *graph.Input) []watermark.Partition { return input[in.Name] }
 		if at, _ := watermark.New(g).Watermark(g.Subs[of], look); at != want {
 			t.Errorf("%s: %d, want %d", what, at, want)
 		}
 	}
 	input := partitions{"orders": {ended(100)}, "regions": {ended(100)}, "visits": {held(500, 200)}}
-	check("results of a direct input wait", graph("orders -> regions", "regions, visits -> ~sums", "sums"), 2, input, 190)
-	check("nothing waits", graph("orders -> regions", "regions, visits -> sums", "sums"), 2, input, 500)
+	check("results of a direct input wait", build("orders -> regions", "regions, visits -> ~sums", "sums"), 2, input, 190)
+	check("nothing waits", build("orders -> regions", "regions, visits -> sums", "sums"), 2, input, 500)
 
-	g := graph("orders, back -> out", "out -> back")
+	g := build("orders, back -> out", "out -> back")
 	input = partitions{"orders": {held(500, 50)}, "out": {reads(100)}, "back": {held(100, 50)}}
 	for _, s := range g.Subs {
 		s.Stores = []*state.Decl{{Retention: 100}}
@@ -133,14 +133,14 @@ func TestWatermarkWherePathsMeet(t *testing.T) {
 // If only one task writes a topic, its records cannot overtake each other. Then the largest event
 // time received is as good as a watermark.
 func TestNeeded(t *testing.T) {
-	g := graph("orders -> regions", "regions -> sums", "sums", "visits")
+	g := build("orders -> regions", "regions -> sums", "sums", "visits")
 	p := watermark.New(g)
 	for _, x := range []struct {
 		tasks int32
 		want  []bool
 	}{{1, []bool{false, false, false, false}}, {2, []bool{false, true, true, false}}} {
 		for i, want := range x.want {
-			if got := p.Needed(g.Subs[i], func(s *engine.Sub) int32 {
+			if got := p.Needed(g.Subs[i], func(s *graph.Sub) int32 {
 				if s.ID == 0 {
 					return x.tasks
 				}
@@ -154,11 +154,11 @@ func TestNeeded(t *testing.T) {
 
 // What a sub-topology writes may meet other records several hops later.
 func TestRecordsMeetOverAllHops(t *testing.T) {
-	g := graph("orders -> regions", "regions -> sums", "sums", "visits")
+	g := build("orders -> regions", "regions -> sums", "sums", "visits")
 	p := watermark.New(g)
 	for tasks, want := range map[int32][]bool{1: {false, false, false, false}, 2: {true, true, false, false}} {
 		for i, want := range want {
-			if got := p.Meets(g.Subs[i], func(*engine.Sub) int32 { return tasks }); got != want {
+			if got := p.Meets(g.Subs[i], func(*graph.Sub) int32 { return tasks }); got != want {
 				t.Errorf("%d tasks: the records of sub-topology %d meet others: %v", tasks, i, got)
 			}
 		}
@@ -167,7 +167,7 @@ func TestRecordsMeetOverAllHops(t *testing.T) {
 
 func TestSourcesWaitForTheSlowestThatTheyMeet(t *testing.T) {
 	const never = math.MaxInt64
-	g := graph("orders, refunds -> regions", "visits -> regions", "regions", "prices")
+	g := build("orders, refunds -> regions", "visits -> regions", "regions", "prices")
 	g.Subs[2].Stores = []*state.Decl{{Retention: 100}}
 	p := watermark.New(g)
 	still := func(at int64) watermark.Partition {
@@ -203,7 +203,7 @@ func TestSourcesWaitForTheSlowestThatTheyMeet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			of := partitions{"orders": x.orders, "refunds": x.refunds, "visits": x.visits, "prices": {reads(1)}}
-			look := func(in *engine.Input) []watermark.Partition { return of[in.Name] }
+			look := func(in *graph.Input) []watermark.Partition { return of[in.Name] }
 			if got := p.Limits(g.Subs[0], look); !slices.Equal(got, x.order) {
 				t.Errorf("limits of orders: %d, want %d", got, x.order)
 			}
@@ -216,14 +216,14 @@ func TestSourcesWaitForTheSlowestThatTheyMeet(t *testing.T) {
 
 // While the partitions only move on, the watermark must never go back.
 func TestWatermarkGoesOn(t *testing.T) {
-	g := graph("orders -> regions", "regions -> ~sums", "sums")
+	g := build("orders -> regions", "regions -> ~sums", "sums")
 	p, last := watermark.New(g), int64(math.MinInt64)
 	for step := range int64(20) {
 		orders, regions := reads(100+10*step), held(90+10*step, 80+10*step)
 		if step > 15 {
 			orders.Read = true
 		}
-		at, _ := p.Watermark(g.Subs[2], func(in *engine.Input) []watermark.Partition {
+		at, _ := p.Watermark(g.Subs[2], func(in *graph.Input) []watermark.Partition {
 			return map[string][]watermark.Partition{"orders": {orders}, "regions": {regions}}[in.Name]
 		})
 		if at < last {

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -26,7 +27,7 @@ type correction struct {
 	Request
 	in         *instance.Instance
 	store      *text.Store
-	sub        *engine.Sub
+	sub        *graph.Sub
 	slot       int
 	partition  int32
 	key, value []byte // encoded

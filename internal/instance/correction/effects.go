@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Remainder is a place that may keep the data of an erased key.
@@ -45,14 +45,14 @@ func (x *correction) describe() {
 	warn(isTable && x.store.IsWindowed(), "Final does not send a closed window again: correct its result where it went")
 	warn(len(streamFed) > 0, "a stream of updates feeds "+strings.Join(streamFed, ", ")+", where the correction is "+
 		"at most one more event, and earlier events stay")
-	warn(slices.ContainsFunc(x.sub.Nodes, func(n *engine.Node) bool { return slices.Contains(n.Lookups, x.Store) }),
+	warn(slices.ContainsFunc(x.sub.Nodes, func(n *graph.Node) bool { return slices.Contains(n.Lookups, x.Store) }),
 		"if a stream is joined with this table, its earlier records are not joined again")
 	warn(x.IsAtLeastOnce && len(p.Downstream) > 0, "at-least-once, a failed commit can send the update twice")
 }
 
 // reach returns the nodes that get the updates of a node, also through topics.
-func reach(g *engine.Graph, from *engine.Node) map[*engine.Node]bool {
-	nodes, topics := map[*engine.Node]bool{from: true}, make(map[string]bool)
+func reach(g *graph.Graph, from *graph.Node) map[*graph.Node]bool {
+	nodes, topics := map[*graph.Node]bool{from: true}, make(map[string]bool)
 	for before := 0; before < len(nodes); {
 		before = len(nodes)
 		for _, sub := range g.Subs {
@@ -62,7 +62,7 @@ func reach(g *engine.Graph, from *engine.Node) map[*engine.Node]bool {
 				}
 			}
 			for _, n := range sub.Nodes {
-				if slices.ContainsFunc(n.Parents, func(p *engine.Node) bool { return nodes[p] }) {
+				if slices.ContainsFunc(n.Parents, func(p *graph.Node) bool { return nodes[p] }) {
 					nodes[n] = true
 				}
 			}
@@ -76,10 +76,10 @@ func reach(g *engine.Graph, from *engine.Node) map[*engine.Node]bool {
 
 // downstream returns the stores and the user's topics that updates reach, and those of the stores
 // that take them as events.
-func (x *correction) downstream(nodes map[*engine.Node]bool) (all, streamFed []string) {
+func (x *correction) downstream(nodes map[*graph.Node]bool) (all, streamFed []string) {
 	for _, sub := range x.in.Cluster().Graph.Subs {
 		for _, d := range sub.Stores {
-			isReached := slices.ContainsFunc(sub.Nodes, func(n *engine.Node) bool {
+			isReached := slices.ContainsFunc(sub.Nodes, func(n *graph.Node) bool {
 				return nodes[n] && (n.WrittenStore == d.Name || slices.Contains(n.Stores, d.Name))
 			})
 			if isReached && d.Name != x.Store && !d.Derived {

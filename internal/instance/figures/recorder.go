@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/metrics"
 )
@@ -137,7 +137,7 @@ func (r *Recorder) Restoring(ctx context.Context, task string, restores []report
 }
 
 // Global implements report.Observer.
-func (r *Recorder) Global(table *engine.GlobalTable) *report.Global {
+func (r *Recorder) Global(table *graph.GlobalTable) *report.Global {
 	g := r.Observer.Global(table)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
@@ -120,10 +121,10 @@ func TestOperatorsAndGlobalTables(t *testing.T) {
 	r := figures.New("shop", new(reporttest.Observer))
 	r.TaskState("0_3", 0, report.TaskRunning)
 	r.Task(report.Task{ID: "0_3", Partition: 3,
-		Nodes: []engine.NodeStats{{Node: &engine.Node{Name: "totals"}, Records: 9, Busy: 1500 * time.Millisecond,
+		Nodes: []engine.NodeStats{{Node: &graph.Node{Name: "totals"}, Records: 9, Busy: 1500 * time.Millisecond,
 			Dropped: map[string]int64{"late": 2}, DeadLetters: 1}},
 		Misses: []engine.MissCount{{Node: "enrich", Cause: "no_row", Count: 4}}})
-	g := r.Global(&engine.GlobalTable{Store: &state.Decl{Name: "colors"}, Node: &engine.Node{Name: "colors"}})
+	g := r.Global(&graph.GlobalTable{Store: &state.Decl{Name: "colors"}, Node: &graph.Node{Name: "colors"}})
 	g.Dropped("null_key")
 	r.Rebalanced("start")
 	r.Rebalanced("members")

@@ -10,13 +10,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Tables are the global tables of an instance.
@@ -38,7 +40,7 @@ const (
 
 // Open fills the global tables: from disk, and with what has come since from their topics. It
 // returns nil if there are none.
-func Open(env *worker.Env, decls []*engine.GlobalTable) (*Tables, error) {
+func Open(env *worker.Env, decls []*graph.GlobalTable) (*Tables, error) {
 	if len(decls) == 0 {
 		return nil, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -13,7 +14,7 @@ import (
 // each key, so only a topic that turns out to mix spellings is read again for this. If only
 // escapes differ, only the keys that have them are compared.
 type latest struct {
-	spelling engine.Spelling
+	spelling keycheck.Spelling
 	seed     maphash.Seed
 	escaped  map[uint64]bool    // hashes of the keys with other escapes
 	records  map[uint64]written // by hash of the key; nil in the first pass
@@ -44,7 +45,7 @@ func (t *table) loadAll(copies []report.Restore, loader state.Loader) error {
 func (l *latest) takes(partition int32, spelled []byte, r *engine.Record) bool {
 	if l.records == nil {
 		l.spelling.Count(spelled, r.Key)
-		if l.spelling.Escaped != "" && engine.HasOtherEscapes(spelled, r.Key) {
+		if l.spelling.Escaped != "" && keycheck.HasOtherEscapes(spelled, r.Key) {
 			l.escaped[maphash.Bytes(l.seed, r.Key)] = true
 		}
 		return true

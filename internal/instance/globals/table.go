@@ -9,9 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
@@ -19,8 +24,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // table is the copy of one global table. Once it is filled, only the follower changes it; tasks
@@ -44,7 +47,7 @@ type table struct {
 }
 
 // open opens the table and fills it. A store on disk that does not fit the topic is removed.
-func (t *table) open(decl *engine.GlobalTable) error {
+func (t *table) open(decl *graph.GlobalTable) error {
 	env := t.g.env
 	if !decl.Store.InMemory {
 		t.dir = &worker.Disk{Env: env, Path: env.Dir.Global(decl.Store.Full()), Owner: "global table " + decl.Store.Name,
@@ -75,7 +78,7 @@ func (t *table) open(decl *engine.GlobalTable) error {
 	}
 }
 
-func (t *table) fill(decl *engine.GlobalTable) (err error) {
+func (t *table) fill(decl *graph.GlobalTable) (err error) {
 	if t.dir == nil {
 		t.disk = memstore.New()
 	} else if t.disk, err = t.dir.Open(nil); err != nil {
@@ -167,11 +170,11 @@ func (t *table) copies(starts, ends kadm.ListedOffsets) (all []report.Restore, d
 func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
 	topic, c := t.Table.Topic, t.g.env.Cluster
 	next := make([]int64, max(int(c.Topics.Count(topic)), len(t.next))) // the topic may have grown since the start
-	saved, err := engine.DecodeCheckpoint(t.disk.Data())
+	saved, err := meta.DecodeCheckpoint(t.disk.Data())
 	if err != nil {
 		return nil, &replica.StaleError{Why: err.Error()}
 	}
-	name, format := t.Table.Store.Full(), engine.StoreFormat(t.Table.Store)
+	name, format := t.Table.Store.Full(), meta.StoreFormat(t.Table.Store)
 	if t.currentAt = time.Now(); saved.Stores != nil {
 		origin := replica.Origin{Cluster: saved.Cluster, Topic: topic, TopicID: saved.Inputs[topic], At: saved.At}
 		why := origin.Stale(c.ID, c.Topics)
@@ -273,14 +276,14 @@ func (t *table) description() ([]byte, error) {
 	if at.IsZero() {
 		at = time.Now()
 	}
-	s := engine.CheckpointData{Cluster: c.ID, At: at.UnixMilli(), Stores: make(map[string]engine.CheckpointStore),
+	s := meta.CheckpointData{Cluster: c.ID, At: at.UnixMilli(), Stores: make(map[string]meta.CheckpointStore),
 		Inputs:       map[string]string{topic: id},
-		StoreFormats: map[string]string{t.Table.Store.Full(): engine.StoreFormat(t.Table.Store)}}
+		StoreFormats: map[string]string{t.Table.Store.Full(): meta.StoreFormat(t.Table.Store)}}
 	for p, next := range t.settled {
 		if t.hasLostRows {
 			next = -1
 		}
-		s.Stores[strconv.Itoa(p)] = engine.CheckpointStore{TopicID: id, Next: next}
+		s.Stores[strconv.Itoa(p)] = meta.CheckpointStore{TopicID: id, Next: next}
 	}
 	return s.Encode()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 )
 
 const (
@@ -84,15 +85,15 @@ func (in *Input) Top(n int, text func(key []byte) string) []Count {
 func Text(decode func([]byte) (any, error), key []byte) (text string) {
 	defer func() {
 		if recover() != nil {
-			text = engine.Readable(string(key))
+			text = keycheck.Readable(string(key))
 		}
 	}()
 	if decode != nil {
 		if k, err := decode(key); err == nil {
-			return engine.Readable(k)
+			return keycheck.Readable(k)
 		}
 	}
-	return engine.Readable(string(key))
+	return keycheck.Readable(string(key))
 }
 
 // Skew compares each task with the others of its sub-topology: it returns how many times the

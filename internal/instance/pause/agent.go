@@ -11,7 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -249,11 +249,11 @@ func (a *Agent) watch(ctx context.Context) {
 }
 
 // usesControlTopic reports whether one of the user's topics has the name of the control topic.
-func usesControlTopic(g *engine.Graph, app string) bool {
+func usesControlTopic(g *graph.Graph, app string) bool {
 	return slices.Contains(slices.Concat(g.UserTopics()), control.Topic(app))
 }
 
-func inputsOf(g *engine.Graph) (all []*engine.Input) {
+func inputsOf(g *graph.Graph) (all []*graph.Input) {
 	for _, s := range g.Subs {
 		all = append(all, s.Inputs...)
 	}

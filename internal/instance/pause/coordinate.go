@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // round is one look of the coordinator at the acknowledgements of an order.
 type round struct {
 	*Agent
 	order   *Order
-	graph   *engine.Graph
+	graph   *graph.Graph
 	acks    map[string]Ack
 	missing []string // tasks
 }
@@ -65,7 +66,7 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 		return None, note{Waits: fmt.Sprintf("%d of %d tasks still work, restore or have no instance, such as %s",
 			len(r.missing), len(r.missing)+len(r.acks), r.missing[0])}, nil
 	}
-	r.eachInput(func(ack Ack, in *engine.Input, topic string) {
+	r.eachInput(func(ack Ack, in *graph.Input, topic string) {
 		limit := p.limit(topic, ack.Partition, r.graph.IsSource(in))
 		if limit != engine.NoLimit && ack.Next[topic] < limit && p.Stage < Stopping {
 			n.Waits = fmt.Sprintf("%s/%d has not come to offset %d", topic, ack.Partition, limit)
@@ -82,7 +83,7 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 	if err != nil {
 		return None, n, err
 	}
-	r.eachInput(func(ack Ack, _ *engine.Input, topic string) {
+	r.eachInput(func(ack Ack, _ *graph.Input, topic string) {
 		left := max(0, min(ends[topic][ack.Partition], r.order.Limit(topic, ack.Partition, false))-ack.Next[topic])
 		if n.Unread += left; left > 0 && (!ack.IsBlocked || len(p.At)+len(p.Others) > 0) {
 			n.Waits = fmt.Sprintf("%s/%d is not drained", topic, ack.Partition)
@@ -103,14 +104,14 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 
 // written returns the inputs so that Cluster.Ends gives their high watermarks: the markers of the
 // last commit may still be on their way.
-func (r *round) written() (all []*engine.Input) {
+func (r *round) written() (all []*graph.Input) {
 	for _, in := range inputsOf(r.graph) {
-		all = append(all, &engine.Input{Topic: in.Topic, Linked: true})
+		all = append(all, &graph.Input{Topic: in.Topic, Linked: true})
 	}
 	return all
 }
 
-func (r *round) eachInput(visit func(ack Ack, in *engine.Input, topic string)) {
+func (r *round) eachInput(visit func(ack Ack, in *graph.Input, topic string)) {
 	for _, s := range r.graph.Subs {
 		for _, in := range s.Inputs {
 			topic := in.Full(r.c.Application)

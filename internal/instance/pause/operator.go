@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // ErrOffsets means that a pause cannot be at the offsets that were given.
@@ -20,7 +22,7 @@ var ErrOffsets = errors.New("cannot pause at these offsets")
 const longestReason = 1000
 
 // Plan checks and completes an operator's request, and changes nothing. The graph may be empty.
-func (c *Client) Plan(ctx context.Context, g *engine.Graph, r Request) (Request, error) {
+func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, error) {
 	r.Holder, r.Reason = Operator, strings.ToValidUTF8(r.Reason, "?")
 	if len(r.Reason) > longestReason {
 		return r, fmt.Errorf("the reason has %d bytes; shorten it to %d", len(r.Reason), longestReason)
@@ -34,7 +36,7 @@ func (c *Client) Plan(ctx context.Context, g *engine.Graph, r Request) (Request,
 	}
 	var topics []string
 	for topic := range committed { // without a graph, former inputs cannot be told from present ones
-		if len(g.Subs) == 0 && !engine.IsInternalName(c.conn.Application, topic) ||
+		if len(g.Subs) == 0 && !graph.IsInternalName(c.conn.Application, topic) ||
 			len(g.Matching(c.conn.Application, topic)) > 0 {
 			topics = append(topics, topic)
 		}
@@ -69,7 +71,7 @@ func (c *Client) Plan(ctx context.Context, g *engine.Graph, r Request) (Request,
 	return r, nil
 }
 
-func (c *Client) mayPause(ctx context.Context, g *engine.Graph) error {
+func (c *Client) mayPause(ctx context.Context, g *graph.Graph) error {
 	app := c.conn.Application
 	if usesControlTopic(g, app) {
 		return fmt.Errorf("pauses are stored in topic %s, which the topology uses; give yours another name",

@@ -218,7 +218,7 @@ type Ack struct {
 	Time      int64                        // stream time
 	HeldBack  int64                        `json:",omitzero"` // ms, by the watermark
 	Clocks    map[string]engine.StoreClock `json:",omitzero"`
-	Between   []string                     `json:",omitzero"` // see engine.Graph.Between
+	Between   []string                     `json:",omitzero"` // see graph.Graph.Between
 }
 
 func ackOf(entries map[string]control.Entry, task string) (a Ack, ok bool) {

@@ -12,7 +12,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Role says whether an application writes the real outputs. It is in the same partition as the
@@ -61,7 +62,7 @@ func roleOf(entries map[string]control.Entry, isDual bool) Role {
 func (c *Client) Role(ctx context.Context) (Role, error) {
 	err := c.log.Retry(ctx)
 	entries, _ := c.log.Entries()
-	return roleOf(entries, engine.IsDual(c.conn.Application)), err
+	return roleOf(entries, graph.IsDual(c.conn.Application)), err
 }
 
 // SetRole replaces the role of a generation. It fails if another client has done so first.
@@ -71,7 +72,7 @@ func (c *Client) SetRole(ctx context.Context, generation int, r Role) (Role, err
 		return r, err
 	}
 	entries, _ := c.log.Entries()
-	if r = roleOf(entries, engine.IsDual(c.conn.Application)); r.key != key {
+	if r = roleOf(entries, graph.IsDual(c.conn.Application)); r.key != key {
 		return r, fmt.Errorf("another dualrun command has changed %s meanwhile; let it end, and run this one again",
 			c.conn.Application)
 	}
@@ -95,7 +96,7 @@ func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
 	defer log.Close()
 	err := log.Retry(ctx)
 	entries, _ := log.Entries()
-	return roleOf(entries, engine.IsDual(c.Application)), err
+	return roleOf(entries, graph.IsDual(c.Application)), err
 }
 
 // RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
@@ -105,7 +106,7 @@ func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
 	return len(all) > 0 && !slices.ContainsFunc(all, isRestored), err
 }
 
-func allOffsets(ctx context.Context, c *cluster.Cluster) ([]engine.Committed, error) {
+func allOffsets(ctx context.Context, c *cluster.Cluster) ([]meta.Committed, error) {
 	offsets, err := c.Offsets(ctx, false)
 	if err != nil {
 		return nil, err
@@ -113,20 +114,20 @@ func allOffsets(ctx context.Context, c *cluster.Cluster) ([]engine.Committed, er
 	return offsets.All(ctx)
 }
 
-func isRestored(o engine.Committed) bool {
-	return o.Meta.Clocks[engine.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
+func isRestored(o meta.Committed) bool {
+	return o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
 }
 
 // ReservesNames is set in programs that have the verb dualrun. There, a first start under the name
 // of a dual run has come too early. Other programs may have such a name by chance.
 var ReservesNames bool
 
-// IsDual is engine.IsDual, except for an application that has its name from an earlier release.
+// IsDual is graph.IsDual, except for an application that has its name from an earlier release.
 func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
-	if !engine.IsDual(cfg.Application) {
+	if !graph.IsDual(cfg.Application) {
 		return false, nil
 	}
-	cfg.IsReadOnly, cfg.Graph = true, new(engine.Graph)
+	cfg.IsReadOnly, cfg.Graph = true, new(graph.Graph)
 	c, err := cluster.Open(ctx, cfg)
 	if err != nil {
 		return true, err

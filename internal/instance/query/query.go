@@ -12,7 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
 )
@@ -24,24 +25,24 @@ type Instance interface {
 	// Partitions returns the number of partitions of a topic; 0 if the topic is not known.
 	Partitions(topic string) int32
 	// Ask asks a store of a task. isHere is false if the instance does not have the task.
-	Ask(ctx context.Context, sub *engine.Sub, partition int32, slot int,
+	Ask(ctx context.Context, sub *graph.Sub, partition int32, slot int,
 		q *state.Question, visit func(state.Found) bool) (isHere bool, err error)
 	// AskGlobal asks a global table.
 	AskGlobal(store string, q *state.Question, visit func(state.Found) bool) error
 	// Owner returns the instance to which the group has assigned a task. ok is false while the task is
 	// on its way.
-	Owner(sub *engine.Sub, partition int32) (o state.Owner, ok bool)
+	Owner(sub *graph.Sub, partition int32) (o state.Owner, ok bool)
 	// Standbys returns the instances with a standby or a warm-up of a task.
-	Standbys(sub *engine.Sub, partition int32) []state.Owner
+	Standbys(sub *graph.Sub, partition int32) []state.Owner
 	// AskStandby asks a store of a standby in this process, if it is as recent as ctx demands.
-	AskStandby(ctx context.Context, sub *engine.Sub, partition int32, slot int,
+	AskStandby(ctx context.Context, sub *graph.Sub, partition int32, slot int,
 		q *state.Question, visit func(state.Found) bool) error
 }
 
 // Config is what a Service needs to know.
 type Config struct {
 	Application string
-	Graph       *engine.Graph
+	Graph       *graph.Graph
 	// Instance returns the running instance, or the reason why there is none.
 	Instance  func() (Instance, error)
 	Transport http.RoundTripper // for requests to other instances
@@ -80,9 +81,9 @@ func (s *Service) NoAddress() (process string) {
 // place is where a store is in the graph.
 type place struct {
 	decl   *state.Decl
-	sub    *engine.Sub // nil for a global table
-	slot   int         // index of the store in the sub-topology
-	format string      // of the rows: instances with another format cannot answer each other
+	sub    *graph.Sub // nil for a global table
+	slot   int        // index of the store in the sub-topology
+	format string     // of the rows: instances with another format cannot answer each other
 }
 
 // New returns a Service.
@@ -92,7 +93,7 @@ func New(cfg Config) *Service {
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	for _, sub := range cfg.Graph.Subs {
 		for slot, d := range sub.Stores {
-			s.stores[d.Name] = &place{decl: d, sub: sub, slot: slot, format: d.Full() + " " + engine.StoreFormat(d)}
+			s.stores[d.Name] = &place{decl: d, sub: sub, slot: slot, format: d.Full() + " " + meta.StoreFormat(d)}
 		}
 	}
 	for _, g := range cfg.Graph.Globals {
@@ -143,7 +144,7 @@ func (v view) Topic() string {
 	if v.at.sub == nil {
 		return v.at.decl.Source
 	}
-	return engine.Changelog(v.s.cfg.Application, v.at.decl)
+	return graph.Changelog(v.s.cfg.Application, v.at.decl)
 }
 
 func (v view) Partitions(topic string) int32 {

@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
 	"github.com/kolkstreams/kolk/serde"
@@ -28,7 +28,7 @@ import (
 const partitions = 2
 
 // counting has the store of a count by word.
-func counting(t *testing.T) (*engine.Graph, store.KeyValueHandle[string, int64]) {
+func counting(t *testing.T) (*graph.Graph, store.KeyValueHandle[string, int64]) {
 	t.Helper()
 	b := topology.New()
 	words := topology.NewTopic("words", serde.String(), serde.String())
@@ -38,7 +38,7 @@ func counting(t *testing.T) (*engine.Graph, store.KeyValueHandle[string, int64])
 	if err != nil {
 		t.Fatal(err)
 	}
-	return engine.GraphOf(top), counts.Store()
+	return graph.GraphOf(top), counts.Store()
 }
 
 // fake is an instance with the stores of some partitions.
@@ -55,7 +55,7 @@ func (f *fake) AskGlobal(string, *state.Question, func(state.Found) bool) error 
 	return errors.New("there is no global table")
 }
 
-func (f *fake) Ask(_ context.Context, _ *engine.Sub, partition int32, _ int, q *state.Question,
+func (f *fake) Ask(_ context.Context, _ *graph.Sub, partition int32, _ int, q *state.Question,
 	visit func(state.Found) bool) (bool, error) {
 	live := f.stores[partition]
 	if live == nil || f.err != nil {
@@ -64,7 +64,7 @@ func (f *fake) Ask(_ context.Context, _ *engine.Sub, partition int32, _ int, q *
 	return true, state.Ask(live, q, 0, visit)
 }
 
-func (f *fake) Owner(_ *engine.Sub, partition int32) (state.Owner, bool) {
+func (f *fake) Owner(_ *graph.Sub, partition int32) (state.Owner, bool) {
 	o, ok := f.owners[partition]
 	return o, ok
 }
@@ -85,12 +85,12 @@ type bed struct {
 
 func newBed(t *testing.T) *bed {
 	t.Helper()
-	graph, counts := counting(t)
+	g, counts := counting(t)
 	w := &bed{counts: counts, a: &fake{id: "a"}, b: &fake{id: "b"}}
 	keys := map[int32]*string{0: &w.here, 1: &w.there}
 	for i := 0; w.here == "" || w.there == ""; i++ {
 		key := fmt.Sprint("word ", i)
-		*keys[engine.Partition([]byte(key), partitions)] = key
+		*keys[graph.Partition([]byte(key), partitions)] = key
 	}
 	for partition, f := range []*fake{w.a, w.b} {
 		live := state.Of(counts).Open(state.Env{Backend: memstore.New(), Now: func() int64 { return 5 },
@@ -104,7 +104,7 @@ func newBed(t *testing.T) *bed {
 	}
 	log := slog.New(slog.NewTextHandler(&w.log, nil))
 	start := func(f *fake) (*Service, string) {
-		s := New(Config{Application: "app", Graph: graph, Instance: func() (Instance, error) { return f, nil }, Log: log})
+		s := New(Config{Application: "app", Graph: g, Instance: func() (Instance, error) { return f, nil }, Log: log})
 		h := s.Handler()
 		server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 			if f == w.b {
@@ -196,10 +196,10 @@ func (silent) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestDeadMachineIsUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		graph, counts := counting(t)
+		g, counts := counting(t)
 		a := &fake{id: "a", owners: map[int32]state.Owner{
 			0: {Process: "b", URL: "http://b"}, 1: {Process: "b", URL: "http://b"}}}
-		s := New(Config{Application: "app", Graph: graph, Instance: func() (Instance, error) { return a, nil }, Transport: silent{}})
+		s := New(Config{Application: "app", Graph: g, Instance: func() (Instance, error) { return a, nil }, Transport: silent{}})
 		r := state.Read(counts, s.View(state.Of(counts))).(store.KeyValueReader[string, int64])
 		if _, _, err := r.Get(t.Context(), "a"); !errors.Is(err, store.ErrUnreachable) {
 			t.Errorf("error %v", err)
@@ -222,7 +222,7 @@ func TestInstanceWithoutTheStoreIsAskedAgainLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := New(Config{Application: "app", Graph: engine.GraphOf(top), Instance: func() (Instance, error) { return w.b, nil },
+	old := New(Config{Application: "app", Graph: graph.GraphOf(top), Instance: func() (Instance, error) { return w.b, nil },
 		Log: slog.New(slog.DiscardHandler)})
 	server := httptest.NewServer(old.Handler())
 	defer server.Close()
@@ -235,10 +235,10 @@ func TestInstanceWithoutTheStoreIsAskedAgainLater(t *testing.T) {
 
 // A store does not look empty if the application stops at the wrong moment.
 func TestRangeOfStoppedApplicationIsAnError(t *testing.T) {
-	graph, counts := counting(t)
+	g, counts := counting(t)
 	stopped := errors.New("stopped")
 	calls := 0
-	s := New(Config{Application: "app", Graph: graph, Instance: func() (Instance, error) {
+	s := New(Config{Application: "app", Graph: g, Instance: func() (Instance, error) {
 		if calls++; calls > 1 {
 			return nil, stopped
 		}

@@ -11,14 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
 	"github.com/kolkstreams/kolk/store"
 )
 
-func (*fake) Standbys(*engine.Sub, int32) []state.Owner { return nil }
-func (*fake) AskStandby(context.Context, *engine.Sub, int32, int, *state.Question, func(state.Found) bool) error {
+func (*fake) Standbys(*graph.Sub, int32) []state.Owner { return nil }
+func (*fake) AskStandby(context.Context, *graph.Sub, int32, int, *state.Question, func(state.Found) bool) error {
 	return state.ErrMoved
 }
 
@@ -35,11 +35,11 @@ type peer struct {
 
 func (*peer) Partitions(string) int32 { return 1 }
 
-func (p *peer) Standbys(*engine.Sub, int32) []state.Owner {
+func (p *peer) Standbys(*graph.Sub, int32) []state.Owner {
 	return []state.Owner{{Process: "first", URL: "http://first", IsHere: p.id == "first"}, {Process: "second", URL: "http://second"}}
 }
 
-func (p *peer) Ask(ctx context.Context, _ *engine.Sub, _ int32, _ int, _ *state.Question, visit func(state.Found) bool) (bool, error) {
+func (p *peer) Ask(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Question, visit func(state.Found) bool) (bool, error) {
 	if !p.hasTask || p.err != nil {
 		return p.hasTask, p.err
 	}
@@ -52,7 +52,7 @@ func (p *peer) Ask(ctx context.Context, _ *engine.Sub, _ int32, _ int, _ *state.
 	return true, p.cutOff
 }
 
-func (p *peer) AskStandby(ctx context.Context, _ *engine.Sub, _ int32, _ int, _ *state.Question, visit func(state.Found) bool) error {
+func (p *peer) AskStandby(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Question, visit func(state.Found) bool) error {
 	if maxAge, _ := stale.MaxAge(ctx); p.age == 0 || p.age > maxAge {
 		return state.ErrRestoring
 	}
@@ -76,7 +76,7 @@ func (g peers) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), r.Context().Err()
 }
 
-func newPeers(graph *engine.Graph) peers {
+func newPeers(graph *graph.Graph) peers {
 	g := peers{"owner": {hasTask: true}, "first": {age: 5 * time.Second}, "second": {age: 2 * time.Second}, "other": {}}
 	for id, p := range g {
 		p.id, p.owners = id, map[int32]state.Owner{0: {Process: "owner", URL: "http://owner", IsHere: id == "owner"}}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Global takes the reports on a global table.
@@ -19,14 +20,14 @@ type Global struct {
 
 // GlobalState is what the reports on a global table say together.
 type GlobalState struct {
-	Table   *engine.GlobalTable
+	Table   *graph.GlobalTable
 	Store   Store            // its size is that of the table when it was last open
 	Copies  []Restore        // one for each partition that is or was copied
 	Dropped map[string]int64 // records that are not rows, by reason
 }
 
 // NewGlobal returns a Global without reports. Copying calls watch.
-func NewGlobal(table *engine.GlobalTable, watch func(ctx context.Context, copies []Restore) (done func())) *Global {
+func NewGlobal(table *graph.GlobalTable, watch func(ctx context.Context, copies []Restore) (done func())) *Global {
 	return &Global{watch: watch, state: GlobalState{
 		Table: table, Store: Store{Name: table.Store.Name, Expected: table.Store.Expected}, Dropped: make(map[string]int64),
 	}}

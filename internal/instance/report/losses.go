@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -25,7 +26,7 @@ func NewLosses() *Losses {
 
 // lossKey is an operator and a reason for which it loses records.
 type lossKey struct {
-	node   *engine.Node
+	node   *graph.Node
 	reason string
 	goesOn bool // the records go on without a partner, as in a left join
 }
@@ -129,7 +130,7 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 
 // operatorName returns the names by which users know a node: its own, and that of its store. It
 // adds the place of the declaration, because generated names say little.
-func operatorName(n *engine.Node) string {
+func operatorName(n *graph.Node) string {
 	at := filepath.Base(n.Place)
 	if n.WrittenStore != "" && n.WrittenStore != n.Name {
 		at = fmt.Sprintf("store %s, %s", n.WrittenStore, at)

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 )
 
 func TestLossNoticeSaysShareCauseAndRemedy(t *testing.T) {
-	node := &engine.Node{Name: "KSTREAM-AGGREGATE-1", Place: "/home/ann/shop/main.go:31", WrittenStore: "orders"}
+	node := &graph.Node{Name: "KSTREAM-AGGREGATE-1", Place: "/home/ann/shop/main.go:31", WrittenStore: "orders"}
 	for _, c := range []struct {
 		reason            processor.Reason
 		goesOn, hasNotice bool
@@ -81,7 +82,7 @@ func TestLossWindowForgetsOldRecords(t *testing.T) {
 // The notice stands for all tasks with the operator. It ends with the last of them.
 func TestLossNoticeEndsWithTheLastTaskOfTheOperator(t *testing.T) {
 	l := NewLosses()
-	loss := []engine.Loss{{Node: &engine.Node{Name: "read"}, Reason: string(processor.Skipped), RecordsIn: 100, Lost: 100}}
+	loss := []engine.Loss{{Node: &graph.Node{Name: "read"}, Reason: string(processor.Skipped), RecordsIn: 100, Lost: 100}}
 	if got := l.Add("0_0", loss); len(got) != 1 || got[0].Problem == "" {
 		t.Errorf("the first task: %+v", got)
 	}

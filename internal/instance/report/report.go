@@ -8,6 +8,8 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -41,7 +43,7 @@ type Observer interface {
 	// progress up to date.
 	Restoring(ctx context.Context, task string, restores []Restore) (done func())
 	// Global is called before a global table is copied.
-	Global(*engine.GlobalTable) *Global
+	Global(*graph.GlobalTable) *Global
 }
 
 // Restore is the restore of a store, or the copy of a partition of a global table.
@@ -82,7 +84,7 @@ type Task struct {
 	Expired         []int64          // entries, by index of Stores
 	Dropped         map[string]int64 // records, by reason
 	Misses          []engine.MissCount
-	PartitionChecks []engine.PartitionCheck
+	PartitionChecks []keycheck.PartitionCheck
 	Losses          []engine.Loss
 	// Records is about how many records the task has read in the last two minutes.
 	Records      int64

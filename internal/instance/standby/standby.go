@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
@@ -180,7 +181,7 @@ func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends 
 
 // open opens the stores as a task does. It records no JSON types, because it writes no changelog.
 func (b *standby) open(logs *worker.Changelogs, offsets *cluster.Offsets,
-	committed []engine.Committed) ([]replica.Range, error) {
+	committed []meta.Committed) ([]replica.Range, error) {
 	if err := b.lease.Open(unreported{logs}, committed); err != nil {
 		return nil, err
 	}

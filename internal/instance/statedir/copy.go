@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // Peek returns the paths in the directory of an application. It neither locks nor creates anything.
-func Peek(root, application string, g *engine.Graph) *Dir {
+func Peek(root, application string, g *graph.Graph) *Dir {
 	d := &Dir{path: filepath.Join(root, application)}
 	d.findFolders(g)
 	return d

@@ -20,7 +20,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
 
@@ -37,7 +37,7 @@ type Dir struct {
 	damages damages
 }
 
-// taskKey identifies the stores of a task. folder is that of engine.Sub.
+// taskKey identifies the stores of a task. folder is that of graph.Sub.
 type taskKey struct {
 	folder    string
 	partition int32
@@ -46,7 +46,7 @@ type taskKey struct {
 // Open locks the folder of an application. It reads or makes the process id, and looks up which
 // folders belong to the tasks of the graph. With an empty root nothing is on disk, and the process
 // id lasts as long as the process.
-func Open(root, application string, g *engine.Graph) (*Dir, error) {
+func Open(root, application string, g *graph.Graph) (*Dir, error) {
 	if root == "" {
 		return &Dir{process: newProcessID()}, nil
 	}
@@ -128,8 +128,8 @@ func replaceFile(path string, text []byte) error {
 // findFolders gives the folders on disk to the tasks that have their stores now. A folder keeps its
 // name when the graph is edited. If the stores of a folder were divided among several tasks, the
 // task with the store that the folder is named after gets the folder.
-func (d *Dir) findFolders(g *engine.Graph) {
-	subs := make(map[string]*engine.Sub)
+func (d *Dir) findFolders(g *graph.Graph) {
+	subs := make(map[string]*graph.Sub)
 	for _, s := range g.Subs {
 		for _, decl := range s.Stores {
 			subs[decl.Full()] = s
@@ -158,7 +158,7 @@ func (d *Dir) findFolders(g *engine.Graph) {
 // Folder returns the name of a task's folder, without the partition. A new folder is named after
 // the first store of the sub-topology, because the number of the sub-topology may change when the
 // graph is edited.
-func (d *Dir) Folder(s *engine.Sub, partition int32) string {
+func (d *Dir) Folder(s *graph.Sub, partition int32) string {
 	if name, ok := d.folders[taskKey{s.Folder, partition}]; ok {
 		return name
 	}

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
 
-var none = new(engine.Graph)
+var none = new(graph.Graph)
 
 // The process id names the producers: it must survive a restart, so that the restarted process ends
 // what its predecessor left open.
@@ -112,8 +112,8 @@ func TestFoldersFollowTheirStores(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	sub := func(names ...string) *engine.Sub {
-		s := &engine.Sub{Folder: names[0]}
+	sub := func(names ...string) *graph.Sub {
+		s := &graph.Sub{Folder: names[0]}
 		for _, name := range names {
 			s.Stores = append(s.Stores, &state.Decl{Name: name})
 		}
@@ -122,8 +122,8 @@ func TestFoldersFollowTheirStores(t *testing.T) {
 	d.SetReach("gone", 0, 1, []string{"counts", "gone"})
 	d.SetReach("left", 0, 1, []string{"left", "right"})
 	counts, left, right := sub("added", "counts"), sub("left"), sub("right")
-	d.findFolders(&engine.Graph{Subs: []*engine.Sub{right, counts, left}})
-	for want, s := range map[string]*engine.Sub{"gone": counts, "left": left, "right": right} {
+	d.findFolders(&graph.Graph{Subs: []*graph.Sub{right, counts, left}})
+	for want, s := range map[string]*graph.Sub{"gone": counts, "left": left, "right": right} {
 		if got := d.Folder(s, 0); got != want {
 			t.Errorf("the task with %s has folder %s, want %s", s.Folder, got, want)
 		}

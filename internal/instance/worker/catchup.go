@@ -3,7 +3,7 @@ package worker
 import (
 	"context"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // CatchUp is for a worker that has all tasks of its application. It reports whether they have done
@@ -62,7 +62,7 @@ func (w *Worker) hasLastWatermarks(ctx context.Context) bool {
 func (w *Worker) pendingWork() map[string]int64 {
 	pending := make(map[string]int64)
 	for _, t := range w.tasks {
-		err := t.PendingWork(func(n *engine.Node, due int64) {
+		err := t.PendingWork(func(n *graph.Node, due int64) {
 			if first, ok := pending[n.Name]; !ok || due < first {
 				pending[n.Name] = due
 			}

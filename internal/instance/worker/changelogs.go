@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -51,7 +52,7 @@ func (c *Changelogs) reportWait(err error) {
 
 // Compare refuses state that does not fit the topology: another version of the application may have
 // run since the instance started. It returns the clocks of stores that other inputs have fed.
-func (c *Changelogs) Compare(offsets *cluster.Offsets) (former engine.Meta, err error) {
+func (c *Changelogs) Compare(offsets *cluster.Offsets) (former meta.Meta, err error) {
 	env, r := c.Env, c.Replica
 	err = c.wait("comparison of state and topology", func() error {
 		err := upgrade.Task(c.Context, env.Graph, r.App, r.Resolved, r.Partition, offsets, r.Formats(),

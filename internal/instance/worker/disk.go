@@ -7,7 +7,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -63,7 +64,7 @@ func (d *Disk) Discard(why string, isLastCopy bool) error {
 // taskDisk implements replica.Disk.
 type taskDisk struct {
 	Disk
-	sub       *engine.Sub
+	sub       *graph.Sub
 	partition int32
 }
 
@@ -93,12 +94,12 @@ func (d *taskDisk) setReach(reach int64) {
 }
 
 // TaskDir returns the directory of a task.
-func (env *Env) TaskDir(sub *engine.Sub, partition int32) string {
+func (env *Env) TaskDir(sub *graph.Sub, partition int32) string {
 	return env.Dir.Task(env.Dir.Folder(sub, partition), partition)
 }
 
 // NewReplica returns the replica of a task. The instance must have only one for each task.
-func (env *Env) NewReplica(sub *engine.Sub, partition int32) *replica.Replica {
+func (env *Env) NewReplica(sub *graph.Sub, partition int32) *replica.Replica {
 	id := sub.TaskID(partition)
 	reach, _ := env.Dir.Reach(env.Dir.Folder(sub, partition), partition)
 	disk := Disk{Env: env, Path: env.TaskDir(sub, partition), Owner: "task " + id, Budget: env.Budget.ForCache(),
@@ -111,7 +112,7 @@ func (env *Env) NewReplica(sub *engine.Sub, partition int32) *replica.Replica {
 // memtables returns a task's share of the memory that backends write into. If all stores of the
 // task are in segments, 16 MiB is enough: large segments have databases, and memtables, of their
 // own.
-func (env *Env) memtables(sub *engine.Sub) int64 {
+func (env *Env) memtables(sub *graph.Sub) int64 {
 	share := env.Memory / 4 / int64(max(1, env.Host.StatefulTasks()))
 	if !slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return !d.InMemory && !d.Segmented }) {
 		share = min(share, 16<<20)
@@ -127,12 +128,12 @@ func (env *Env) RemoveUnused(dir string) error {
 		BeforeWipe: errors.New})
 	if err == nil {
 		data = replica.Contents{}
-		data.CheckpointData, _ = engine.DecodeCheckpoint(s.Data())
+		data.CheckpointData, _ = meta.DecodeCheckpoint(s.Data())
 		if err := s.Close(true); err != nil {
 			env.Log.Warn("store did not close", "dir", dir, "error", err)
 		}
 	}
-	isLast := slices.ContainsFunc(env.Graph.Subs, func(sub *engine.Sub) bool {
+	isLast := slices.ContainsFunc(env.Graph.Subs, func(sub *graph.Sub) bool {
 		return slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool {
 			return data.IsLogGone(env.Cluster.Topics, env.Application, d)
 		})

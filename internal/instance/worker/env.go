@@ -8,17 +8,20 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Config has the settings of the application that workers go by. kolk.Config documents them.
@@ -34,7 +37,7 @@ type Config struct {
 	Memory, MinFreeDisk int64
 	AllowMovedOffsets   bool
 
-	OnDecode, OnProcess, OnProduce engine.Policy
+	OnDecode, OnProcess, OnProduce graph.Policy
 	SkipRecords                    []string
 
 	// Dropped, Missed and DeadLettered are called for records that an operator drops, that find no
@@ -49,7 +52,7 @@ type Config struct {
 type Env struct {
 	Config
 	Context   context.Context // ends when the instance fails or is about to stop
-	Graph     *engine.Graph
+	Graph     *graph.Graph
 	Cluster   *cluster.Cluster
 	Dir       *statedir.Dir
 	Patterns  *patterns.Watcher
@@ -59,7 +62,7 @@ type Env struct {
 	Loads     *Loads
 	Globals   Globals
 	// Moved has the inputs whose offsets AllowMovedOffsets has accepted at the start.
-	Moved map[exactlyonce.TopicPartition]engine.Gap
+	Moved map[exactlyonce.TopicPartition]meta.Gap
 	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
 	// were always complete are missing.
 	Since      map[string]int64

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
@@ -14,12 +14,12 @@ import (
 // Notices raise alerts, so they must end. The Since of the stores stays.
 const gapNoticeLife = 7 * 24 * time.Hour
 
-var gapTexts = map[engine.Gap]struct{ name, effect string }{
-	engine.GapMoved:     {"moved offsets", "the records between the old and the new offsets are missing, or count twice"},
-	engine.GapAbsent:    {"missing offsets", "records that were read again count twice"},
-	engine.GapBehind:    {"state that was left behind", "it lacks the records that another version has read"},
-	engine.GapUnread:    {"unread records", "what was left in a former repartition topic is missing"},
-	engine.GapChangelog: {"a new changelog", "its store lacks what it had before"},
+var gapTexts = map[meta.Gap]struct{ name, effect string }{
+	meta.GapMoved:     {"moved offsets", "the records between the old and the new offsets are missing, or count twice"},
+	meta.GapAbsent:    {"missing offsets", "records that were read again count twice"},
+	meta.GapBehind:    {"state that was left behind", "it lacks the records that another version has read"},
+	meta.GapUnread:    {"unread records", "what was left in a former repartition topic is missing"},
+	meta.GapChangelog: {"a new changelog", "its store lacks what it had before"},
 }
 
 // acceptGaps makes the task commit what AllowMovedOffsets accepts, and sets notices for what was
@@ -59,9 +59,9 @@ func (o *opener) acceptStateGaps(now int64) error {
 	for _, g := range gaps {
 		o.Accept(g.Kind, now)
 		switch g.Kind {
-		case engine.GapChangelog:
+		case meta.GapChangelog:
 			o.DoubtStore(g.Slot)
-		case engine.GapUnread:
+		case meta.GapUnread:
 			for _, i := range o.inputs {
 				if o.sub.Inputs[i].Repartition {
 					o.DoubtInput(i, now)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // With Config.CloseIdle stream time goes on without records. A worker cannot know what it could not
@@ -106,7 +106,7 @@ func (w *Worker) closeIdle(idle []*Task, ends map[*Task][]int64, asked int64) {
 func (env *Env) inputEnds(ctx context.Context, tasks []*Task) (map[*Task][]int64, error) {
 	upstream := env.Cluster.NewUpstreamCheck()
 	out := make(map[*Task][]int64, len(tasks))
-	bySub := make(map[*engine.Sub]cluster.Ends)
+	bySub := make(map[*graph.Sub]cluster.Ends)
 	for _, t := range tasks {
 		ends, ok := bySub[t.sub]
 		if !ok {

@@ -7,7 +7,8 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
@@ -73,7 +74,7 @@ type opener struct {
 	*Task
 	env       *Env
 	offsets   *cluster.Offsets
-	committed []engine.Committed // by input
+	committed []meta.Committed // by input
 	logs      *Changelogs
 }
 
@@ -185,7 +186,7 @@ func (o *opener) protectRestore() {
 
 // startInputs tells the task where its inputs go on.
 func (o *opener) startInputs() error {
-	isFirst := make(map[*engine.Input]bool)
+	isFirst := make(map[*graph.Input]bool)
 	for _, i := range o.inputs {
 		topic, p, c := o.topic(i), o.taskID.Partition, o.committed[i]
 		o.epochs[i] = c.LeaderEpoch
@@ -208,10 +209,10 @@ func (o *opener) startInputs() error {
 		if c.Next < 0 || !o.Listed(i, c.Meta) {
 			o.CommitFirst()
 		}
-		if n := o.MetaSize(i); n > engine.MaxMeta {
+		if n := o.MetaSize(i); n > meta.MaxMeta {
 			return fmt.Errorf("%w: input %s feeds %d stores: to list them with each committed offset takes %d bytes, "+
 				"and brokers accept %d; put topology.Repartition before some of the operators",
-				upgrade.ErrIncompatible, topic, len(o.sub.Stores), n, engine.MaxMeta)
+				upgrade.ErrIncompatible, topic, len(o.sub.Stores), n, meta.MaxMeta)
 		}
 	}
 	return nil

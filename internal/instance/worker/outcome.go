@@ -6,11 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/rebalance"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // handleOutcome deals with the outcome of a commit or an abort. It reports whether the tasks may go
@@ -218,8 +220,8 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 // dropsLarge reports whether records that are too large for a topic may be dropped, and remembers
 // their size.
 func (w *Worker) dropsLarge(e *exactlyonce.ProduceError) bool {
-	var sink *engine.Node
-	names := []string{e.Topic, engine.RealTopic(w.env.Application, e.Topic)}
+	var sink *graph.Node
+	names := []string{e.Topic, graph.RealTopic(w.env.Application, e.Topic)}
 	for _, t := range w.tasks {
 		isLog := func(tp exactlyonce.TopicPartition) bool { return tp.Topic == e.Topic }
 		if slices.ContainsFunc(t.changelogs(), isLog) {
@@ -230,7 +232,7 @@ func (w *Worker) dropsLarge(e *exactlyonce.ProduceError) bool {
 			if isNamed && o.Repartition {
 				return false
 			}
-			if (isNamed || o.Dynamic) && t.ErrorPolicy(o.Node, "produce").Kind != engine.Stop {
+			if (isNamed || o.Dynamic) && t.ErrorPolicy(o.Node, "produce").Kind != graph.Stop {
 				sink = o.Node
 			}
 		}

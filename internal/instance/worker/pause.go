@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -193,7 +194,7 @@ func (m *Watermarks) Present(ctx context.Context) (map[int]int64, error) {
 }
 
 // limit returns the offset at which a pause ends an input.
-func (m *Watermarks) limit(o *pause.Order, in *engine.Input, partition int32) int64 {
+func (m *Watermarks) limit(o *pause.Order, in *graph.Input, partition int32) int64 {
 	if o.Stage == pause.None {
 		return engine.NoLimit
 	}

@@ -6,17 +6,18 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // beginning returns the offset at which an input goes on. isFirst has, for the declared inputs
 // before it, whether their Start holds.
-func (o *opener) beginning(input int, isFirst map[*engine.Input]bool) (int64, error) {
+func (o *opener) beginning(input int, isFirst map[*graph.Input]bool) (int64, error) {
 	c, in, p, next := o.env.Cluster, o.sub.Inputs[input], o.taskID.Partition, o.committed[input].Next
-	if in.Start != (engine.Start{}) && !in.IsMatch() {
+	if in.Start != (graph.Start{}) && !in.IsMatch() {
 		n, err := c.FirstCount(o.ctx, o.sub, in)
 		if err != nil {
 			return 0, err
@@ -27,7 +28,7 @@ func (o *opener) beginning(input int, isFirst map[*engine.Input]bool) (int64, er
 	if next >= 0 {
 		return next, nil
 	}
-	var start engine.Start
+	var start graph.Start
 	if isFirst[cmp.Or(in.Match.Anchor, in)] {
 		start = in.Start
 	}
@@ -81,7 +82,7 @@ func (w *Worker) reopenOutdated() {
 	for _, t := range outdated {
 		now := w.env.Cluster.Resolved().Sub(t.sub.ID).Inputs
 		for _, in := range t.sub.Inputs {
-			if !slices.ContainsFunc(now, func(x *engine.Input) bool { return x.Match == in.Match }) {
+			if !slices.ContainsFunc(now, func(x *graph.Input) bool { return x.Match == in.Match }) {
 				gone[in.Name] = true
 			}
 		}
@@ -100,7 +101,7 @@ const outdatedWithin = 30 * time.Second
 func (t *Task) becomesOutdated(err error) bool {
 	patterns := t.worker.env.Patterns
 	unbound, isUnbound := errors.AsType[*state.Unbound](err)
-	if slices.ContainsFunc(t.sub.Inputs, (*engine.Input).IsMatch) &&
+	if slices.ContainsFunc(t.sub.Inputs, (*graph.Input).IsMatch) &&
 		(isUnbound || cluster.IsGone(err) || cluster.IsDenied(err)) {
 		if isUnbound {
 			patterns.Doubt(unbound.Topic)
@@ -114,11 +115,11 @@ func (t *Task) becomesOutdated(err error) bool {
 }
 
 // matchOf returns the match for which the worker reads a topic; its Anchor is nil if there is none.
-func (w *Worker) matchOf(topic string) engine.Match {
+func (w *Worker) matchOf(topic string) graph.Match {
 	for _, r := range w.inputs.routes[topic] {
 		return r.task.sub.Inputs[r.input].Match
 	}
-	return engine.Match{}
+	return graph.Match{}
 }
 
 // isMatch implements exactlyonce.Config.MayVanish.

@@ -7,16 +7,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/rebalance"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Task is an engine task with its connection to Kafka and to the disk. Once it is open it belongs
@@ -24,7 +27,7 @@ import (
 type Task struct {
 	*engine.Task
 	taskID rebalance.TaskID
-	sub    *engine.Sub
+	sub    *graph.Sub
 	worker *Worker
 	inputs []int   // the inputs that have this partition
 	epochs []int32 // by input: the leader epoch of the last fetched record; -1 if it is not known
@@ -124,7 +127,7 @@ func (t *Task) id() string { return t.taskID.String() }
 func (t *Task) topic(i int) string { return t.sub.Inputs[i].Full(t.worker.env.Application) }
 
 // logTopic returns the topic that a store is restored from.
-func (t *Task) logTopic(d *state.Decl) string { return engine.LogTopic(t.worker.env.Application, d) }
+func (t *Task) logTopic(d *state.Decl) string { return graph.LogTopic(t.worker.env.Application, d) }
 
 // changelogs returns the changelog partitions that the task writes.
 func (t *Task) changelogs() (out []exactlyonce.TopicPartition) {
@@ -332,7 +335,7 @@ func (t *Task) since(slot int) (at time.Time) {
 }
 
 // engineEnv returns the environment of the engine task.
-func (t *Task) engineEnv(former engine.Meta) engine.Env {
+func (t *Task) engineEnv(former meta.Meta) engine.Env {
 	w := t.worker
 	e := w.env.Engine(t.ctx, t.sub, former)
 	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
@@ -341,7 +344,7 @@ func (t *Task) engineEnv(former engine.Meta) engine.Env {
 }
 
 // Engine returns the environment of an engine task that is only restored.
-func (env *Env) Engine(ctx context.Context, sub *engine.Sub, former engine.Meta) engine.Env {
+func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) engine.Env {
 	maxIdle := env.MaxIdle.Milliseconds()
 	if env.MaxIdle < 0 {
 		maxIdle = -1

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/serde"
@@ -15,7 +16,7 @@ import (
 // IsTrial reports whether the application must not write the real outputs.
 func (env *Env) IsTrial() bool {
 	if env.Pauses == nil {
-		return engine.IsDual(env.Application)
+		return graph.IsDual(env.Application)
 	}
 	return !env.Pauses.Order().Role.IsLive
 }
@@ -42,7 +43,7 @@ func (t *Task) hasOtherRole() bool {
 // output returns the sink of the task.
 func (t *Task) output() engine.Sink {
 	w, isLive := t.worker, t.role.Load().IsLive
-	if isLive && !(engine.IsDual(w.env.Application) && len(w.env.Graph.Between()) > 0) {
+	if isLive && !(graph.IsDual(w.env.Application) && len(w.env.Graph.Between()) > 0) {
 		return w.sink
 	}
 	return &redirect{t, isLive, make(map[string]detour)}
@@ -86,8 +87,8 @@ func (r *redirect) Emit(topic string, partition int32, key, value []byte, at int
 
 func (r *redirect) find(topic string) (d detour, err error) {
 	env := r.task.worker.env
-	own := engine.TrialTopic(env.Application, topic)
-	isInternal := func(o *engine.Output) bool { return o.Repartition && o.Full(env.Application) == topic }
+	own := graph.TrialTopic(env.Application, topic)
+	isInternal := func(o *graph.Output) bool { return o.Repartition && o.Full(env.Application) == topic }
 	if slices.ContainsFunc(r.task.sub.Outputs, isInternal) || r.isLive && !env.Graph.Reads(env.Application, own) {
 		return detour{isReal: true}, nil
 	}

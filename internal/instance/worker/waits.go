@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -37,7 +38,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
 		r.Notices = append(r.Notices, notice.Notice{Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 	}
-	t.CallTroubles(func(n *engine.Node, problem, remedy string) {
+	t.CallTroubles(func(n *graph.Node, problem, remedy string) {
 		r.Notices = append(r.Notices,
 			notice.Notice{Subject: fmt.Sprintf("calls of %s, task %s", n.Name, t.id()), Problem: problem, Remedy: remedy})
 	})

@@ -10,6 +10,8 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -23,23 +25,23 @@ import (
 type Watermarks struct {
 	c      *cluster.Cluster
 	cfg    Config
-	needed map[*engine.Sub]bool // records of several tasks meet in the inputs of the sub-topology
-	feeds  map[*engine.Sub]bool // the sub-topology writes inputs of such a sub-topology
-	waits  map[*engine.Sub]bool // its tasks wait for the slowest source
+	needed map[*graph.Sub]bool // records of several tasks meet in the inputs of the sub-topology
+	feeds  map[*graph.Sub]bool // the sub-topology writes inputs of such a sub-topology
+	waits  map[*graph.Sub]bool // its tasks wait for the slowest source
 	// slack is by how many ms a watermark may hold a task back before its stores grow much larger than
 	// they need to be.
-	slack map[*engine.Sub]int64
+	slack map[*graph.Sub]int64
 
 	Pauses *pause.Agent // is set before tasks run
 
 	mu      sync.Mutex
-	order   *pause.Order  // at the last question
-	graph   *engine.Graph // as it was resolved at the last question
+	order   *pause.Order // at the last question
+	graph   *graph.Graph // as it was resolved at the last question
 	plan    *watermark.Plan
-	inputs  []*engine.Input // of the sub-topologies in needed and feeds
+	inputs  []*graph.Input // of the sub-topologies in needed and feeds
 	idle    watermark.Idle
 	asked   time.Time // when the last question began
-	answers map[*engine.Sub]subWatermark
+	answers map[*graph.Sub]subWatermark
 }
 
 // subWatermark is what the brokers say about the tasks of a sub-topology.
@@ -65,7 +67,7 @@ const (
 const aheadRecords = 10_000
 
 // aheadOf returns engine.Env.AheadRecords for the tasks of a sub-topology.
-func (m *Watermarks) aheadOf(s *engine.Sub, commitEvery time.Duration) int64 {
+func (m *Watermarks) aheadOf(s *graph.Sub, commitEvery time.Duration) int64 {
 	if m.waits[s.Declared()] {
 		return aheadRecords * max(1, int64(commitEvery/(100*time.Millisecond)))
 	}
@@ -74,8 +76,8 @@ func (m *Watermarks) aheadOf(s *engine.Sub, commitEvery time.Duration) int64 {
 
 // NewWatermarks finds out which tasks need watermarks.
 func NewWatermarks(c *cluster.Cluster, cfg Config) *Watermarks {
-	m := &Watermarks{c: c, cfg: cfg, plan: watermark.New(c.Graph), needed: make(map[*engine.Sub]bool),
-		feeds: make(map[*engine.Sub]bool), waits: make(map[*engine.Sub]bool), slack: make(map[*engine.Sub]int64)}
+	m := &Watermarks{c: c, cfg: cfg, plan: watermark.New(c.Graph), needed: make(map[*graph.Sub]bool),
+		feeds: make(map[*graph.Sub]bool), waits: make(map[*graph.Sub]bool), slack: make(map[*graph.Sub]int64)}
 	for _, s := range c.Graph.Subs {
 		m.needed[s] = m.plan.Needed(s, c.Topics.Tasks)
 	}
@@ -117,7 +119,7 @@ func (m *Watermarks) resolve() {
 
 // ask returns what the committed offsets say now. Callers that wait for the same question share its
 // answer.
-func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, error) {
+func (m *Watermarks) ask(ctx context.Context) (map[*graph.Sub]subWatermark, error) {
 	called := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -141,8 +143,8 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 	if err != nil {
 		return nil, err
 	}
-	parts := make(map[*engine.Input][]watermark.Partition)
-	look := func(in *engine.Input) []watermark.Partition {
+	parts := make(map[*graph.Input][]watermark.Partition)
+	look := func(in *graph.Input) []watermark.Partition {
 		out, known := parts[in]
 		if known {
 			return out
@@ -158,9 +160,9 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		parts[in] = out
 		return out
 	}
-	graph := m.graph // both is called without the lock
-	both := func(inputs ...*engine.Input) (committed, last []int64) {
-		for _, in := range graph.Reading(inputs) {
+	g := m.graph // both is called without the lock
+	both := func(inputs ...*graph.Input) (committed, last []int64) {
+		for _, in := range g.Reading(inputs) {
 			topic := in.Full(m.cfg.Application)
 			for p := range m.c.Topics.Count(topic) {
 				committed = append(committed, offsets.At(topic, p).Next)
@@ -169,7 +171,7 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 		}
 		return committed, last
 	}
-	m.asked, m.answers = now, make(map[*engine.Sub]subWatermark)
+	m.asked, m.answers = now, make(map[*graph.Sub]subWatermark)
 	for _, s := range m.graph.Subs {
 		a := subWatermark{ends: ends, offsets: both}
 		if m.needed[s.Declared()] {
@@ -184,7 +186,7 @@ func (m *Watermarks) ask(ctx context.Context) (map[*engine.Sub]subWatermark, err
 }
 
 // partition returns the times of a partition, by what is committed for it and where it ends.
-func (m *Watermarks) partition(in *engine.Input, tp exactlyonce.TopicPartition, c engine.Committed, end int64,
+func (m *Watermarks) partition(in *graph.Input, tp exactlyonce.TopicPartition, c meta.Committed, end int64,
 	now time.Time) watermark.Partition {
 	p := watermark.Partition{Time: -1, Clock: -1, Sent: -1}
 	if c.Known {
@@ -321,7 +323,7 @@ func (w *Worker) askWatermarks() {
 }
 
 // takeWatermarks hands the answers to the tasks. It reports whether a watermark has moved.
-func (w *Worker) takeWatermarks(answers map[*engine.Sub]subWatermark) (moved bool) {
+func (w *Worker) takeWatermarks(answers map[*graph.Sub]subWatermark) (moved bool) {
 	all := w.env.Watermarks
 	for _, t := range w.tasks {
 		a, ok := answers[t.sub.Declared()]

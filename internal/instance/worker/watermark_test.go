@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -19,7 +20,7 @@ func TestWaitForSlowSourceIsNotIdleTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := engine.GraphOf(top)
+	g := graph.GraphOf(top)
 	if len(g.Subs) != 3 {
 		t.Fatalf("%d sub-topologies, want 3", len(g.Subs))
 	}
@@ -36,12 +37,12 @@ func TestWaitForSlowSourceIsNotIdleTime(t *testing.T) {
 		{time.Minute, 900, 400, 900},
 	} {
 		now = now.Add(x.after)
-		at, _ := watermark.New(g).Watermark(g.Subs[2], func(in *engine.Input) []watermark.Partition {
+		at, _ := watermark.New(g).Watermark(g.Subs[2], func(in *graph.Input) []watermark.Partition {
 			if !in.Repartition {
 				return []watermark.Partition{{Time: x.source, Clock: x.source, Sent: x.source}}
 			}
-			c := engine.Committed{Next: 9, Known: true,
-				Meta: engine.Meta{PartitionTime: 400, Clocks: map[string]int64{":stream": x.clock}}}
+			c := meta.Committed{Next: 9, Known: true,
+				Meta: meta.Meta{PartitionTime: 400, Clocks: map[string]int64{":stream": x.clock}}}
 			return []watermark.Partition{m.partition(in, exactlyonce.TopicPartition{Topic: in.Name}, c, 9, now)}
 		})
 		if at != x.want {

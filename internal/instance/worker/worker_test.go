@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -37,7 +39,7 @@ func clocked(t *testing.T, b *topology.Builder, env engine.Env) *Worker {
 	w := &Worker{env: &Env{}, clock: clock{start: time.Now()}}
 	w.clock.now.Store(eventTime)
 	env.App, env.Context, env.Wall, env.Partitions = "app", t.Context(), w.clock.wall, func(string) int32 { return 1 }
-	task0, err := engine.Open(engine.GraphOf(top).Subs[0], 0, env)
+	task0, err := engine.Open(graph.GraphOf(top).Subs[0], 0, env)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +78,7 @@ func TestWaitWhileClockIsSet(t *testing.T) {
 	w := clocked(t, b, engine.Env{MaxIdle: time.Hour.Milliseconds()})
 	task0 := w.tasks[0]
 	for i := range task0.Sub.Inputs {
-		task0.Start(i, 0, 0, engine.Meta{PartitionTime: -1})
+		task0.Start(i, 0, 0, meta.Meta{PartitionTime: -1})
 	}
 	task0.Add(0, []engine.Record{{Key: []byte("a"), Value: []byte("b"), Time: eventTime}}, 1, 1)
 	for _, by := range []time.Duration{0, 10 * time.Hour, -20 * time.Hour} {
@@ -94,7 +96,7 @@ func TestClockStepsAreNotCountedAsRecords(t *testing.T) {
 	b.Stream(words).Process("tick", func() ticker { return ticker{new(int)} }).To(words)
 	w := clocked(t, b, engine.Env{Watermarks: true})
 	task0 := w.tasks[0]
-	task0.Start(0, 0, 0, engine.Meta{PartitionTime: -1})
+	task0.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 	task0.Add(0, []engine.Record{{Key: []byte("a"), Value: []byte("b"), Time: eventTime}}, 1, 1)
 	w.interrupt.Store(true) // process returns after one record or one step
 	w.process()

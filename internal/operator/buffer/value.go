@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -207,5 +208,5 @@ func upgradeValue(r state.Logged) ([]byte, error) {
 		}
 		return v.Append(nil), nil
 	}
-	return nil, engine.Newer("row version", uint64(r.Version))
+	return nil, meta.Newer("row version", uint64(r.Version))
 }

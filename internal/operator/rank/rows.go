@@ -57,7 +57,7 @@ func (r Rows) set(name []byte, start int64, value []byte, at int64) {
 }
 
 // Declare completes the declaration of an operator's second store, which takes its windows and
-// options from the first. layout says what the rows are, for engine.StoreFormat.
+// options from the first. layout says what the rows are, for meta.StoreFormat.
 func Declare(d, first *state.Decl, layout string) {
 	d.Kind, d.Key, d.Value, d.Elements, d.Own = first.Kind, first.Key, layout, &state.Elements{}, true
 	d.Retention, d.Beyond, d.Ends, d.Segmented = first.Retention, first.Beyond, first.Ends, first.Segmented

@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -45,7 +46,7 @@ func (l *ledger) stage(s textStream) textStream {
 	case "slow":
 		return s.Peek(func(_, _ string) { <-time.After(3 * time.Millisecond) })
 	case "rekey":
-		return s.SelectKey(func(_, v string) string { return "xyz"[:engine.NameHash(name+v)%4] }).Repartition(name)
+		return s.SelectKey(func(_, v string) string { return "xyz"[:meta.NameHash(name+v)%4] }).Repartition(name)
 	case "inorder":
 		return s.InOrder(name, 2*time.Second)
 	case "windows":
@@ -58,7 +59,7 @@ func (l *ledger) stage(s textStream) textStream {
 	case "dedup":
 		return s.Deduplicate(name, 3*time.Second, keepLater, lost)
 	case "fork":
-		isLeft := func(v string) bool { return engine.NameHash(name+v)%2 == 0 }
+		isLeft := func(v string) bool { return meta.NameHash(name+v)%2 == 0 }
 		left := l.stage(s.FilterValues(isLeft))
 		return left.Merge(s.FilterValues(func(v string) bool { return !isLeft(v) }))
 	}
@@ -73,7 +74,7 @@ func (l *ledger) failing(s textStream, name, kind string) textStream {
 	}
 	return s.TryMapValues(func(v string) (string, error) {
 		switch {
-		case engine.NameHash(name+v)%7 != 0:
+		case meta.NameHash(name+v)%7 != 0:
 			return v, nil
 		case kind == "panic":
 			panic("poison")
@@ -128,7 +129,7 @@ func accountFor(w *World, seed uint64) {
 			Timestamp: start.Add(time.Duration(i) * 50 * time.Millisecond)}
 		if n := l.random.IntN(9); n < 8 { // else the key is null
 			r.Key = []byte("abcdefg"[:n])
-			r.Partition = engine.Partition(r.Key, 3)
+			r.Partition = graph.Partition(r.Key, 3)
 		}
 		if l.random.IntN(10) == 0 {
 			r.Timestamp = r.Timestamp.Add(-time.Duration(l.random.IntN(5000)) * time.Millisecond)

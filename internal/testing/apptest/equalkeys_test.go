@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
@@ -36,7 +36,7 @@ type keyedTopic = topology.Topic[string, string]
 // keyWriter is another program that writes a topic.
 type keyWriter struct {
 	form   string // of a key
-	hash   engine.KeyHash
+	hash   graph.KeyHash
 	as     topology.Partitioner
 	schema sr.Schema // its id is in the form
 }
@@ -48,7 +48,7 @@ var (
 	plainKeys  = keyWriter{form: "%d"}
 	jsonKeys   = keyWriter{form: `"%d"`}
 	spacedKeys = keyWriter{form: ` "%d"`}
-	kcatKeys   = keyWriter{form: "%d", hash: engine.Librdkafka}
+	kcatKeys   = keyWriter{form: "%d", hash: graph.Librdkafka}
 	avroKeys   = keyWriter{form: "\x00\x00\x00\x00\x01\x04%d", schema: sr.Schema{Schema: `{"type":"string","connect.name":"a"}`}}
 )
 
@@ -140,7 +140,7 @@ func (w *World) runJoin(app string, b *topology.Builder) (r *Instance, rows map[
 	r, rows = w.Start(b, c).Ready(), make(map[string]string)
 	top, _ := b.Build()
 	var inputs []string
-	for _, s := range engine.GraphOf(top).Subs {
+	for _, s := range graph.GraphOf(top).Subs {
 		for _, in := range s.Inputs {
 			inputs = append(inputs, in.Full(app))
 		}
@@ -162,7 +162,7 @@ func TestEqualKeysMeetAtOnceOrAfterTheRemedy(t *testing.T) {
 	otherID := keyWriter{form: "\x00\x00\x00\x00\x02\x04%d", schema: sr.Schema{Schema: `{"type":"string","connect.name":"b"}`}}
 	titled := keyWriter{form: "\x00\x00\x00\x00\x01\"%d\"", schema: sr.Schema{Type: sr.TypeJSON, Schema: `{"title":"Key","type":"string"}`}}
 	untitled := keyWriter{form: "\x00\x00\x00\x00\x02\"%d\"", schema: sr.Schema{Type: sr.TypeJSON, Schema: `{"type":"string"}`}}
-	sarama := keyWriter{form: "%d", hash: engine.Sarama, as: topology.Sarama}
+	sarama := keyWriter{form: "%d", hash: graph.Sarama, as: topology.Sarama}
 	for name, c := range map[string]struct {
 		left, right   keyWriter
 		meet, noticed string // kinds of joins
@@ -298,7 +298,7 @@ func TestPartitionedAsKeepsStateAndPartitionsSinks(t *testing.T) {
 			t.Errorf("notices %+v", notices)
 		}
 		if sent := w.Read("left"); len(sent) != keyCount ||
-			slices.ContainsFunc(sent, func(r *kgo.Record) bool { return r.Partition != engine.Sarama.Partition(r.Key, 3) }) {
+			slices.ContainsFunc(sent, func(r *kgo.Record) bool { return r.Partition != graph.Sarama.Partition(r.Key, 3) }) {
 			t.Errorf("the sink has written %d records, or not where sarama would", len(sent))
 		}
 		b = topology.New()

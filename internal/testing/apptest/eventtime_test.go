@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/topology"
-	"github.com/kolkstreams/kolk/window"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // pageView returns a record for a partition of words. Its value is the page.
@@ -137,7 +138,7 @@ func TestMaxAheadBringsTheWatermarkBack(t *testing.T) {
 		c, began := w.Config("app"), time.Now().Add(-3*time.Hour)
 		r := w.Start(sortingViews(began), c).Ready()
 		other := "q"
-		for engine.Partition([]byte(other), 2) == engine.Partition([]byte("p"), 2) {
+		for graph.Partition([]byte(other), 2) == graph.Partition([]byte("p"), 2) {
 			other += "q"
 		}
 		w.SendN(1, func(int) *kgo.Record { return pageView(0, other, began.AddDate(1, 0, 0)) })

@@ -9,17 +9,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/store"
-	"github.com/kolkstreams/kolk/store/badgerstore"
-	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/store/badgerstore"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 var (
@@ -261,7 +262,7 @@ func TestInterruptedCopyDoesNotMakeAGlobalTableYoung(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer disk.Close(true)
-		saved, err := engine.DecodeCheckpoint(disk.Data())
+		saved, err := meta.DecodeCheckpoint(disk.Data())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,12 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // place produces key=value records where by puts them. Times go up by a second.
@@ -41,7 +42,7 @@ func (w *World) place(topic string, by func(key string, n int) int, pairs ...str
 }
 
 func byCRC(key string, n int) int  { return int(crc32.ChecksumIEEE([]byte(key)) % uint32(n)) }
-func byJava(key string, n int) int { return int(engine.Partition([]byte(key), int32(n))) }
+func byJava(key string, n int) int { return int(graph.Partition([]byte(key), int32(n))) }
 
 // values are those of a topic, sorted.
 func (w *World) values(topic string) (out []string) {

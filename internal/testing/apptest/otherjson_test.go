@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/jsonschema"
 	"github.com/kolkstreams/kolk/serde/registry/registrytest"
@@ -105,13 +105,13 @@ func keepsRows[V any](t *testing.T, values serde.Serde[V], rows ...[3]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check, err := engine.GraphOf(top).Globals[0].Check(t.Context())
+	check, err := graph.GraphOf(top).Globals[0].Check(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, g := range rows {
-		if row, err := check(engine.Record{Key: []byte(g[0]), Value: []byte(g[1])}); err != nil || string(row.Value) != g[2] {
-			t.Errorf("%s is kept as %s, %v", g[1], row.Value, err)
+		if _, value, err := check([]byte(g[0]), []byte(g[1])); err != nil || string(value) != g[2] {
+			t.Errorf("%s is kept as %s, %v", g[1], value, err)
 		}
 	}
 }

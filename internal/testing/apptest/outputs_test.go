@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -51,13 +51,13 @@ func TestOutputWithNewPartitions(t *testing.T) {
 					}
 					right := make(map[string]int)
 					for _, rec := range records {
-						if rec.Partition == engine.Partition(rec.Key, 8) {
+						if rec.Partition == graph.Partition(rec.Key, 8) {
 							right[string(rec.Key)]++
 						}
 					}
 					for i := range 20 {
 						key, want := fmt.Sprint("k", i), rounds
-						if engine.Partition([]byte(key), 8) == 0 {
+						if graph.Partition([]byte(key), 8) == 0 {
 							want++ // it has always been there
 						}
 						if right[key] != want {

@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func (w *World) readOnly(b *topology.Builder) *admin.Client {
@@ -21,7 +23,7 @@ func (w *World) readOnly(b *topology.Builder) *admin.Client {
 	if b != nil {
 		top, err := b.Build()
 		w.OK(err)
-		cfg.Graph = engine.GraphOf(top)
+		cfg.Graph = graph.GraphOf(top)
 	}
 	c, err := admin.Open(w.T.Context(), admin.Config{Config: cfg})
 	w.OK(err)
@@ -56,7 +58,7 @@ func TestReadOnlyClientSeesAnApplicationAndChangesNothing(t *testing.T) {
 		same("Stable [0_0 0_1 1_0 1_1] <nil>", g.State, g.Members[0].Tasks, c.TopicFaults)
 		offsets, err := c.Committed(ctx, true)
 		w.OK(err)
-		same("4 true", len(offsets), offsets[0].Meta.Part(engine.NameHash("counts")) != nil)
+		same("4 true", len(offsets), offsets[0].Meta.Part(meta.NameHash("counts")) != nil)
 		inv, err := c.Inventory(ctx)
 		w.OK(err)
 		same("2 "+log+" [] [app]", len(inv.Topics), inv.Topics[0].Name, inv.Unsure, inv.Groups)

@@ -24,7 +24,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/exactlyonce"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -177,7 +177,7 @@ func storedInKafka(from *everystate.Recording) map[string]string {
 			out[at+" stamp"] = p.Metadata[len(metadata):max(len(metadata), len(p.Metadata)-11)]
 			if strings.HasPrefix(name, "app.") {
 				// An addition that the last release ignores.
-				m, _ := engine.DecodeMeta(metadata)
+				m, _ := meta.DecodeMeta(metadata)
 				if offset, ok := m.Sent["/offset"]; ok && offset == p.Committed {
 					delete(m.Sent, "/offset")
 					metadata = m.Encode()

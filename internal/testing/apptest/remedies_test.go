@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/topology"
@@ -46,7 +46,7 @@ func (x *incident) send(letters string) {
 	x.OK(err)
 	x.SendN(len(letters), func(i int) *kgo.Record {
 		b := []byte{letters[i]}
-		return &kgo.Record{Topic: "words", Key: b, Value: b, Partition: engine.Partition(b, int32(len(topics["words"].Partitions)))}
+		return &kgo.Record{Topic: "words", Key: b, Value: b, Partition: graph.Partition(b, int32(len(topics["words"].Partitions)))}
 	})
 }
 

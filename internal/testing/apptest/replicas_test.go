@@ -14,10 +14,17 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
@@ -32,10 +39,6 @@ import (
 	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // follower has standbys beside a running application. It is in no group, so the test decides when
@@ -61,7 +64,7 @@ func (w *World) follower(b *topology.Builder, c kolk.Config) *follower {
 	top, err := b.Build()
 	w.OK(err)
 	f := &follower{w: w, replicas: make(map[rebalance.TaskID]*replica.Replica)}
-	env := &worker.Env{Context: w.T.Context(), Graph: engine.GraphOf(top), Host: f, Observer: &f.seen,
+	env := &worker.Env{Context: w.T.Context(), Graph: graph.GraphOf(top), Host: f, Observer: &f.seen,
 		Config: worker.Config{Application: "app", Guarantee: exactlyonce.Guarantee(c.Guarantee), MaxAhead: c.MaxAhead,
 			Memory: c.Memory, MinFreeDisk: 1, CheckpointEvery: 2 * time.Second, CommitEvery: time.Second},
 		Budget: state.NewBudget(c.Memory / 4), Limits: worker.Limits{Pending: 1 << 20}, Loads: worker.NewLoads(1),
@@ -149,7 +152,7 @@ func (f *follower) asTask(id rebalance.TaskID, use func(t *engine.Task, read int
 	f.w.OK(r.Open(logs, offsets.Task(r.Sub, r.Partition)))
 	ranges, err := r.Plan()
 	f.w.OK(err)
-	task, err := r.Start(f.env.Engine(ctx, r.Sub, engine.Meta{}))
+	task, err := r.Start(f.env.Engine(ctx, r.Sub, meta.Meta{}))
 	f.w.OK(err)
 	var read int64
 	for _, s := range report.States(logs.Track(ranges)) {

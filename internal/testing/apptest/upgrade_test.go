@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -365,7 +365,7 @@ func (w *World) backdate(dir string, by time.Duration) {
 	if err != nil {
 		w.T.Fatal(err)
 	}
-	saved, err := engine.DecodeCheckpoint(s.Data())
+	saved, err := meta.DecodeCheckpoint(s.Data())
 	if err != nil {
 		w.T.Fatal(err)
 	}

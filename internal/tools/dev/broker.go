@@ -12,7 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -46,7 +46,7 @@ func (s *session) createTopics(ctx context.Context) error {
 	}
 	_, outputs := s.graph.UserTopics()
 	for _, p := range []topology.Policy{s.App.OnDecodeError, s.App.OnProcessError, s.App.OnProduceError} {
-		if name := engine.PolicyOf(p).Topic; name != "" {
+		if name := graph.PolicyOf(p).Topic; name != "" {
 			outputs = append(outputs, name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
@@ -45,7 +45,7 @@ type Summary struct {
 // session is one call of Run.
 type session struct {
 	Config
-	graph    *engine.Graph
+	graph    *graph.Graph
 	catalog  *text.Catalog
 	broker   *broker
 	client   *kgo.Client
@@ -63,7 +63,7 @@ const showEvery = 100 * time.Millisecond
 
 // Run returns when the input is processed, or when ctx ends. Call Isolate first.
 func Run(ctx context.Context, c Config) (err error) {
-	s := &session{Config: c, graph: engine.GraphOf(c.Topology), read: make(map[partition]int64)}
+	s := &session{Config: c, graph: graph.GraphOf(c.Topology), read: make(map[partition]int64)}
 	s.catalog = text.NewRegistering(ctx, s.graph, c.App.Application)
 	if s.App.StateDir, err = os.MkdirTemp("", "kolk-dev-"); err != nil {
 		return fmt.Errorf("make a state directory: %w; set TMPDIR to a writable directory", err)

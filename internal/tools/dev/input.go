@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -168,7 +168,7 @@ func (s *session) topic(ctx context.Context, name string) (*text.Topic, error) {
 		return t, nil
 	}
 	n := anchors[0].Pattern.Partitions
-	if problem, remedy := engine.Misfit(anchors, n); problem != "" {
+	if problem, remedy := graph.Misfit(anchors, n); problem != "" {
 		return nil, fmt.Errorf("topic %s: %s: %s", name, problem, remedy)
 	}
 	if err := s.broker.CreateTopic(name, n, nil); err != nil {

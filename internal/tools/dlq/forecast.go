@@ -9,7 +9,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -27,8 +28,8 @@ type forecast struct {
 type input struct {
 	partitions int32
 	isInternal bool
-	sub        *engine.Sub
-	node       *engine.Node
+	sub        *graph.Sub
+	node       *graph.Node
 }
 
 func newForecast(ctx context.Context, c *admin.Client) (*forecast, error) {
@@ -82,7 +83,7 @@ func (f *forecast) warn(l *Letter) (isRisky bool) {
 	l.Warnings = slices.Clone(r.warnings)
 	for i, d := range slices.Concat(r.near, r.far) {
 		late := make(map[bool]bool)
-		for partition, now := range f.times[engine.NameHash(d.Full())] {
+		for partition, now := range f.times[meta.NameHash(d.Full())] {
 			if i >= len(r.near) || partition == l.partition {
 				late[d.IsLate(l.record.Timestamp, now)] = true
 			}
@@ -104,12 +105,12 @@ func (f *forecast) routeOf(in input, l *Letter) *route {
 			r.warnings = append(r.warnings, text)
 		}
 	}
-	if !slices.ContainsFunc(s.Nodes, func(n *engine.Node) bool { return n.Name == l.Node }) {
+	if !slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool { return n.Name == l.Node }) {
 		warn(true, "this build has no node %q, so it is not known what took the record before", l.Node)
 		return r
 	}
 	took := tookBefore(s, in.node, l)
-	dropsIt := func(n *engine.Node) bool { return storeOf(s, n).Cell > 0 && slices.Contains(took, n) }
+	dropsIt := func(n *graph.Node) bool { return storeOf(s, n).Cell > 0 && slices.Contains(took, n) }
 	reached := reach(s, in.node, dropsIt)
 	for _, n := range reached {
 		d := storeOf(s, n)
@@ -128,19 +129,19 @@ func (f *forecast) routeOf(in input, l *Letter) *route {
 			r.near = append(r.near, d)
 		}
 	}
-	f.follow(r, s, reached, map[*engine.Input]bool{})
+	f.follow(r, s, reached, map[*graph.Input]bool{})
 	return r
 }
 
 // tookBefore returns the nodes that may have processed a record, or a part of it, although it
 // became a letter.
-func tookBefore(s *engine.Sub, source *engine.Node, l *Letter) []*engine.Node {
-	hasFailed := func(n *engine.Node) bool { return n.Name == l.Node }
-	var took []*engine.Node
+func tookBefore(s *graph.Sub, source *graph.Node, l *Letter) []*graph.Node {
+	hasFailed := func(n *graph.Node) bool { return n.Name == l.Node }
+	var took []*graph.Node
 	for _, n := range reach(s, source, hasFailed) {
 		d := storeOf(s, n)
 		// These may also fail themselves after their first results.
-		sendsSeveral := n.Operator == engine.ProcessorOperator || strings.Contains(n.Operator, "FLATMAP")
+		sendsSeveral := n.Operator == graph.ProcessorOperator || strings.Contains(n.Operator, "FLATMAP")
 		isPartlyLate := hasFailed(n) && l.Reason == "late" && d.Cell == 0 // other windows may have been open
 		if sendsSeveral || isPartlyLate {
 			took = append(took, reach(s, n, nil)...) // its other results went on
@@ -152,10 +153,10 @@ func tookBefore(s *engine.Sub, source *engine.Node, l *Letter) []*engine.Node {
 }
 
 // follow adds the stores downstream of the repartition topics that some nodes write.
-func (f *forecast) follow(r *route, s *engine.Sub, nodes []*engine.Node, visited map[*engine.Input]bool) {
+func (f *forecast) follow(r *route, s *graph.Sub, nodes []*graph.Node, visited map[*graph.Input]bool) {
 	for _, next := range f.c.Resolved().Subs {
 		for _, in := range next.Inputs {
-			feeds := func(o *engine.Output) bool { return o.Feeds(in) && slices.Contains(nodes, o.Node) }
+			feeds := func(o *graph.Output) bool { return o.Feeds(in) && slices.Contains(nodes, o.Node) }
 			if visited[in] || !slices.ContainsFunc(s.Outputs, feeds) {
 				continue
 			}
@@ -172,8 +173,8 @@ func (f *forecast) follow(r *route, s *engine.Sub, nodes []*engine.Node, visited
 }
 
 // reach returns a node and those downstream of it, up to and with the nodes that stop a record.
-func reach(s *engine.Sub, from *engine.Node, stops func(*engine.Node) bool) []*engine.Node {
-	all := []*engine.Node{from}
+func reach(s *graph.Sub, from *graph.Node, stops func(*graph.Node) bool) []*graph.Node {
+	all := []*graph.Node{from}
 	for i := 0; i < len(all); i++ {
 		if stops != nil && stops(all[i]) {
 			continue
@@ -188,7 +189,7 @@ func reach(s *engine.Sub, from *engine.Node, stops func(*engine.Node) bool) []*e
 }
 
 // storeOf returns the store that a node writes; an empty one if there is none.
-func storeOf(s *engine.Sub, n *engine.Node) *state.Decl {
+func storeOf(s *graph.Sub, n *graph.Node) *state.Decl {
 	for _, d := range s.Stores {
 		if d.Name == n.WrittenStore {
 			return d
@@ -198,7 +199,7 @@ func storeOf(s *engine.Sub, n *engine.Node) *state.Decl {
 }
 
 // sinkTopic returns the topic that a node writes; empty if it is no sink.
-func sinkTopic(s *engine.Sub, n *engine.Node) string {
+func sinkTopic(s *graph.Sub, n *graph.Node) string {
 	for _, o := range s.Outputs {
 		if o.Node == n {
 			return o.Name

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // versionWarnings returns a warning for each other version of a dual run whose group is visible.
@@ -16,10 +16,10 @@ func versionWarnings(ctx context.Context, c *admin.Client) (all []string) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	groups, _ := c.Admin.ListGroups(ctx) // the brokers that answer
-	prefix := engine.DualName(c.Application, "")
+	prefix := graph.DualName(c.Application, "")
 	for _, g := range groups.Groups() {
 		label, isDual := strings.CutPrefix(g, prefix)
-		if g != c.Application && engine.DualName(g, "") == prefix && !(isDual && strings.Contains(label, "-")) {
+		if g != c.Application && graph.DualName(g, "") == prefix && !(isDual && strings.Contains(label, "-")) {
 			all = append(all, fmt.Sprintf("version %s may count it twice, or miss it", g))
 		}
 	}

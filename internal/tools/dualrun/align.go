@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -42,7 +43,7 @@ func (r *Run) catchUp(ctx context.Context, p pair) error {
 
 func (v *Version) reachEnds(ctx context.Context) error {
 	committed, err := v.Pauses.Committed(ctx)
-	topics := v.inputs(func(in *engine.Input) bool { return committed[in.Full(v.Application)] != nil })
+	topics := v.inputs(func(in *graph.Input) bool { return committed[in.Full(v.Application)] != nil })
 	if err != nil || len(topics) == 0 {
 		return err
 	}
@@ -77,7 +78,7 @@ func (r *Run) atCut(ctx context.Context, p pair, f func(context.Context, *cut) e
 	err = p.each(func(_ int, v *Version) error {
 		committed, err := v.Pauses.Committed(ctx)
 		for topic := range committed {
-			if !engine.IsInternalName(v.Application, topic) && !slices.Contains(topics, topic) {
+			if !graph.IsInternalName(v.Application, topic) && !slices.Contains(topics, topic) {
 				topics = append(topics, topic)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state/extsort"
@@ -127,7 +127,7 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 	}
 	catalog := text.New(ctx, r.config.Graph, r.New.Application)
 	for i, name := range names {
-		x := &output{names: [2]string{name, engine.TrialTopic(r.New.Application, name)}, next: make(pause.Offsets),
+		x := &output{names: [2]string{name, graph.TrialTopic(r.New.Application, name)}, next: make(pause.Offsets),
 			isStream: slices.Contains(o.Streams, name) || slices.Contains(r.New.DeadLetters, name),
 			hasStart: r.New.Role.Starts[name] != nil, report: diff.Report{Name: name, Want: "old", Got: "new"}}
 		x.topic, _ = catalog.Topic(name)

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
-	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // Cutover moves the real outputs from one version to the other:
@@ -133,7 +135,7 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 	ranges, err := p.to.Ranges(ctx, admin.Written, slices.Collect(maps.Keys(committed))...)
 	for _, r := range ranges {
 		o, ok := committed.Lookup(r.Topic, r.Partition)
-		if ok && o.At < r.From && !engine.IsInternalName(p.To, r.Topic) {
+		if ok && o.At < r.From && !graph.IsInternalName(p.To, r.Topic) {
 			return refuse("%s would go on at %s, which retention has deleted; %s", p.To,
 				engine.RecordName(r.Topic, r.Partition, o.At), remedy)
 		}
@@ -226,7 +228,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
 		Pause: stopped.ID, Copied: p.from.Role.Copied}
 	for _, ack := range held.Acks {
-		if !engine.IsDual(p.From) {
+		if !graph.IsDual(p.From) {
 			role.Between = ack.Between
 		}
 	}

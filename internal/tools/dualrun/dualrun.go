@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -41,7 +41,7 @@ func Open(ctx context.Context, c admin.Config, label string) (r *Run, err error)
 	if r.Old, err = r.open(ctx, c.Application); err != nil {
 		return nil, err
 	}
-	if r.New, err = r.open(ctx, engine.DualName(c.Application, label)); err != nil {
+	if r.New, err = r.open(ctx, graph.DualName(c.Application, label)); err != nil {
 		r.Old.close()
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (r *Run) outputs(ctx context.Context) ([]string, error) {
 	all = append(all, r.New.DeadLetters...)
 	found, err := r.New.Find(ctx, nil)
 	for _, f := range found {
-		if name := engine.RealTopic(r.New.Application, f.Name); name != f.Name {
+		if name := graph.RealTopic(r.New.Application, f.Name); name != f.Name {
 			all = append(all, name)
 		}
 	}

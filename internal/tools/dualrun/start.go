@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -54,7 +55,7 @@ func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
 		return nil, err
 	}
 	for _, name := range outputs {
-		p.Outputs[name] = engine.TrialTopic(p.Application, name)
+		p.Outputs[name] = graph.TrialTopic(p.Application, name)
 		if r.New.Topics.IsMissing(name) {
 			return nil, refuse("the output %s does not exist, and its copy gets its settings; create it", name)
 		}
@@ -158,7 +159,7 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 	o.Renamed = make(map[string]string)
 	for i, name := range r.Old.Graph.Between() {
 		own := p.Outputs[p.Between[i]]
-		o.Renamed[name], o.From = own, append(o.From, savepoint.From{Topic: own, Start: engine.Start{Latest: true}})
+		o.Renamed[name], o.From = own, append(o.From, savepoint.From{Topic: own, Start: graph.Start{Latest: true}})
 	}
 	v, err := r.open(ctx, p.Application) // it knows the new topics
 	if err != nil {
@@ -194,7 +195,7 @@ func (p *Start) Finish(ctx context.Context) error {
 }
 
 // inputs returns some of the topics that the version reads if it has the new topology.
-func (v *Version) inputs(keep func(*engine.Input) bool) (topics []string) {
+func (v *Version) inputs(keep func(*graph.Input) bool) (topics []string) {
 	for _, s := range v.Resolved().Subs {
 		for _, in := range s.Inputs {
 			if keep(in) {

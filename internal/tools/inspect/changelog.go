@@ -16,6 +16,8 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
@@ -83,13 +85,13 @@ type reader struct {
 	global    *engine.Global
 	task      *engine.Task // nil for a global table; it is never started
 	slot      int
-	committed []engine.Committed
+	committed []meta.Committed
 	observed  int64 // the latest time by which an entry expires
 	visit     func(entry) error
 }
 
 // subOf returns the sub-topology of a store; nil for a global table.
-func (c *Changelogs) subOf(s *text.Store) *engine.Sub {
+func (c *Changelogs) subOf(s *text.Store) *graph.Sub {
 	for _, sub := range c.Resolved().Subs {
 		if slices.Contains(sub.Stores, s.Decl) {
 			return sub
@@ -134,7 +136,7 @@ func (c *Changelogs) open(ctx context.Context, s *text.Store, partition int32) (
 	r.task, err = engine.Open(sub, partition, engine.Env{
 		App: c.Application, Context: ctx, Log: quiet, Partitions: c.Topics.Partitions, TopicID: c.Topics.ID,
 		Disk: memstore.New(), Memory: memstore.New(), Budget: budget, Globals: globals, Committed: r.committed,
-		Wall: func() int64 { return time.Now().UnixMilli() }, OnDecode: engine.Policy{Kind: engine.Skip},
+		Wall: func() int64 { return time.Now().UnixMilli() }, OnDecode: graph.Policy{Kind: graph.Skip},
 		SkipRecords: c.SkipRecords, MaxAhead: c.MaxAhead.Milliseconds(), KeepsAborted: c.IsAtLeastOnce,
 		Watermarks: watermark.New(c.Graph).Needed(sub.Declared(), c.Topics.Tasks),
 	})

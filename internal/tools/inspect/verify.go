@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
@@ -136,7 +136,7 @@ func (c *Changelogs) verifyLocal(ctx context.Context, l local, reports map[*text
 
 func (c *Changelogs) verifyStore(ctx context.Context, disk *badgerstore.Store, s *text.Store, partition int32,
 	report *diff.Report, show int) error {
-	data, err := engine.DecodeCheckpoint(disk.Data())
+	data, err := meta.DecodeCheckpoint(disk.Data())
 	if err != nil {
 		return doubt(err.Error())
 	}
@@ -165,18 +165,18 @@ func (c *Changelogs) verifyStore(ctx context.Context, disk *badgerstore.Store, s
 }
 
 // position returns how far a checkpoint goes in a partition, if the two can be compared.
-func (r *reader) position(data engine.CheckpointData, span changelog.Range) (int64, error) {
+func (r *reader) position(data meta.CheckpointData, span changelog.Range) (int64, error) {
 	name := r.Decl.Full()
 	held, ok := data.Stores[name]
 	if r.global != nil {
 		held, ok = data.Stores[strconv.Itoa(int(span.Partition))]
-	} else if !slices.ContainsFunc(r.committed, func(c engine.Committed) bool { return c.Known }) {
+	} else if !slices.ContainsFunc(r.committed, func(c meta.Committed) bool { return c.Known }) {
 		return 0, doubt("its task has no committed offsets, which say what has expired")
 	}
 	if !ok || held.Next < 0 {
 		return 0, doubt("it has no checkpoint of the store yet; let the instance run for a while")
 	}
-	if was, now := data.StoreFormats[name], engine.StoreFormat(r.Decl); was != now {
+	if was, now := data.StoreFormats[name], meta.StoreFormat(r.Decl); was != now {
 		return 0, doubt(fmt.Sprintf("it was written as %q, not as %q; use the build that wrote it", was, now))
 	}
 	origin := replica.Origin{Cluster: data.Cluster, Topic: span.Topic, TopicID: held.TopicID,

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -34,7 +35,7 @@ type Backlog struct {
 func needsPlace(in *savepoint.Position) bool {
 	index := slices.Index(in.Sub.Inputs, cmp.Or(in.Input.Match.Anchor, in.Input))
 	return len(in.Input.Stores) > 0 ||
-		slices.ContainsFunc(in.Sub.Copartitioned, func(c engine.Copartition) bool { return slices.Contains(c.Inputs, index) })
+		slices.ContainsFunc(in.Sub.Copartitioned, func(c graph.Copartition) bool { return slices.Contains(c.Inputs, index) })
 }
 
 // findBacklog reads an input from its offsets on.
@@ -187,7 +188,7 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 	}
 	for topic, offsets := range out.Until {
 		for p := int32(0); newest >= 0 && int(p) < len(offsets); p++ {
-			next, err := c.Beginning(ctx, topic, p, engine.Start{At: newest + 1})
+			next, err := c.Beginning(ctx, topic, p, graph.Start{At: newest + 1})
 			if err != nil {
 				return nil, err
 			}
@@ -198,11 +199,11 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 }
 
 // inputsOf returns the user's topics that have offsets, also matches that no longer fit a pattern.
-func inputsOf(g *engine.Graph, m *savepoint.Manifest) (all []*savepoint.Position) {
-	var matches []engine.Match
+func inputsOf(g *graph.Graph, m *savepoint.Manifest) (all []*savepoint.Position) {
+	var matches []graph.Match
 	for _, t := range m.Topics {
 		if anchors := g.Matching(m.Application, t.Name); len(anchors) == 1 {
-			matches = append(matches, engine.Match{Anchor: anchors[0], Topic: t.Name})
+			matches = append(matches, graph.Match{Anchor: anchors[0], Topic: t.Name})
 		}
 	}
 	for _, s := range g.Resolve(matches).Subs {

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
@@ -137,7 +138,7 @@ func placeWith(given Func, store *text.Store, router *router) place {
 func (m *migration) checkProcessor(f *savepoint.Fill, in *savepoint.Position) error {
 	name := f.Decl.Name
 	if f.Decl.KeyPartitioner != nil || in.Partitions == 1 || slices.Contains(m.ByKey, name) ||
-		!slices.ContainsFunc(f.Sub.Nodes, func(n *engine.Node) bool { return slices.Contains(n.Stores, name) }) {
+		!slices.ContainsFunc(f.Sub.Nodes, func(n *graph.Node) bool { return slices.Contains(n.Stores, name) }) {
 		return nil
 	}
 	if in.Was > 1 {

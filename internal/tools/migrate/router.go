@@ -7,7 +7,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -16,7 +16,7 @@ import (
 
 // router finds the partitions that keys have in an input.
 type router struct {
-	engine.Placing
+	graph.Placing
 	in       *savepoint.Position
 	from, to *text.Codec // of the given bytes, and of those that are hashed
 	tail     int         // bytes of a window, which the input does not have

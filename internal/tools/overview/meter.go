@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/metrics"
@@ -89,7 +90,7 @@ func lagSeconds(t report.Task) (most float64) {
 // since returns what was done since the last sample.
 func (m *meter) since(w figures.Work) period {
 	p := period{time.Since(m.at).Seconds(), map[string]int64{}, map[string]nodeWork{}, map[string]int64{}}
-	before := make(map[*engine.Node]nodeWork)
+	before := make(map[*graph.Node]nodeWork)
 	for id, t := range w.Tasks {
 		p.records[id] = increase(recordsOf(m.last.Tasks[id]), recordsOf(t))
 		clear(before)

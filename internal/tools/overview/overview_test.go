@@ -17,6 +17,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -112,7 +113,7 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 
 func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, node := newMeter(), &engine.Node{Name: "n"}
+		m, node := newMeter(), &graph.Node{Name: "n"}
 		var records, lag, entries int64
 		work := func() figures.Work {
 			return figures.Work{Tasks: map[string]report.Task{"0_0": {ID: "0_0", Lag: lag,
@@ -218,7 +219,7 @@ func BenchmarkLargeApplication(b *testing.B) {
 	f, m, w := healthy(500), newMeter(), figures.Work{Tasks: make(map[string]report.Task)}
 	var nodes []engine.NodeStats
 	for i := range 300 {
-		nodes = append(nodes, engine.NodeStats{Node: &engine.Node{Name: fmt.Sprint("node-", i)}, Records: 1})
+		nodes = append(nodes, engine.NodeStats{Node: &graph.Node{Name: fmt.Sprint("node-", i)}, Records: 1})
 	}
 	for i := range 500 {
 		id := fmt.Sprint("0_", i)

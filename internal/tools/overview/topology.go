@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -25,7 +25,7 @@ type drawing struct {
 
 // TopologyOf returns the nodes and edges of a topology.
 func TopologyOf(t *topology.Topology, app string) Topology {
-	g, text := engine.GraphOf(t), t.Describe()
+	g, text := graph.GraphOf(t), t.Describe()
 	sum := sha256.Sum256([]byte(text + t.Fingerprint()))
 	d := drawing{Topology{ID: hex.EncodeToString(sum[:4])}, app, make(map[any]bool)}
 	stores := make(map[string][]string)
@@ -33,7 +33,7 @@ func TopologyOf(t *topology.Topology, app string) Topology {
 		stores[m[1]] = append(stores[m[1]], strings.Split(m[2], ", ")...)
 	}
 	for _, t := range g.Globals {
-		d.edge(d.topic(engine.Topic{Name: t.Topic}), d.store(t.Store, nil))
+		d.edge(d.topic(graph.Topic{Name: t.Topic}), d.store(t.Store, nil))
 	}
 	for _, s := range g.Subs {
 		for _, decl := range s.Stores {
@@ -78,12 +78,12 @@ func (d *drawing) edge(from, to string) {
 	}
 }
 
-func (d *drawing) node(n *engine.Node, kind string, s *engine.Sub) string {
+func (d *drawing) node(n *graph.Node, kind string, s *graph.Sub) string {
 	_, place := filepath.Split(n.Place)
 	return d.add("node:", Node{Name: n.Name, Kind: kind, Sub: &s.ID, Place: place})
 }
 
-func (d *drawing) topic(t engine.Topic) string {
+func (d *drawing) topic(t graph.Topic) string {
 	n := Node{Name: t.Full(d.app), Kind: "topic", Internal: t.Repartition}
 	if t.Pattern != nil {
 		n.Name = t.Pattern.Expr

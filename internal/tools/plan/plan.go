@@ -16,6 +16,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -81,7 +83,7 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err 
 			if err != nil {
 				return nil, fmt.Errorf("store %q: %w", d.Name, err)
 			}
-			p.Stores = append(p.Stores, Store{d.Name, verdict, engine.LogTopic(cfg.Application, d)})
+			p.Stores = append(p.Stores, Store{d.Name, verdict, graph.LogTopic(cfg.Application, d)})
 		}
 	}
 	inv, err := p.c.Inventory(ctx)
@@ -122,7 +124,7 @@ func (p *planner) refuse(err error) {
 	for _, s := range p.c.Graph.Subs {
 		for _, d := range s.Stores {
 			if upgrade.IsAbout(err, d) {
-				p.refused = append(p.refused, engine.LogTopic(p.c.Application, d))
+				p.refused = append(p.refused, graph.LogTopic(p.c.Application, d))
 			}
 		}
 	}
@@ -170,7 +172,7 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	}
 	if c.LacksShapes() {
 		p.Doubt = "the JSON types were not compared; grant READ and DESCRIBE_CONFIGS on topic " +
-			engine.ShapesTopic(c.Application) + ", and see that it has a leader"
+			graph.ShapesTopic(c.Application) + ", and see that it has a leader"
 	}
 	for _, bind := range c.Graph.Bind {
 		err := bind(usertopic.DryRun(ctx), c.Application)
@@ -209,8 +211,8 @@ func (p *planner) checkInputs(ctx context.Context) error {
 	return nil
 }
 
-func (p *planner) verdict(ctx context.Context, s *engine.Sub, d *state.Decl) (string, error) {
-	topic := engine.LogTopic(p.c.Application, d)
+func (p *planner) verdict(ctx context.Context, s *graph.Sub, d *state.Decl) (string, error) {
+	topic := graph.LogTopic(p.c.Application, d)
 	switch {
 	case slices.Contains(p.refused, topic):
 		return Refused, nil
@@ -225,8 +227,8 @@ func (p *planner) verdict(ctx context.Context, s *engine.Sub, d *state.Decl) (st
 	if err != nil {
 		return "", err
 	}
-	isUsed := slices.ContainsFunc(p.offsets.Task(s, 0), func(c engine.Committed) bool {
-		part := c.Meta.Part(engine.NameHash(d.Full()))
+	isUsed := slices.ContainsFunc(p.offsets.Task(s, 0), func(c meta.Committed) bool {
+		part := c.Meta.Part(meta.NameHash(d.Full()))
 		return part != nil && !c.Behind(part) && part.Log == p.offsets.Log(d)
 	})
 	for _, r := range ranges {

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -14,7 +15,7 @@ import (
 
 // doubt is a reason why rows at a node and downstream may differ without a fault.
 type doubt struct {
-	node *engine.Node
+	node *graph.Node
 	why  string
 	// concerns narrows the doubt to some rows, as far as their keys are those of the node.
 	concerns func(diff.Row) bool
@@ -25,7 +26,7 @@ type doubt struct {
 type doubts []*doubt
 
 // add returns the doubt with this node and text. A new one concerns all rows.
-func (all *doubts) add(n *engine.Node, format string, args ...any) *doubt {
+func (all *doubts) add(n *graph.Node, format string, args ...any) *doubt {
 	why := fmt.Sprintf(format, args...)
 	if i := slices.IndexFunc(*all, func(d *doubt) bool { return d.node == n && d.why == why }); i >= 0 {
 		return (*all)[i]
@@ -54,7 +55,7 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 }
 
 // storeOf returns the store that a node writes, or an empty declaration.
-func (j *job) storeOf(n *engine.Node) *state.Decl {
+func (j *job) storeOf(n *graph.Node) *state.Decl {
 	if s, err := j.catalog.Store(n.WrittenStore); err == nil {
 		return s.Decl
 	}
@@ -63,7 +64,7 @@ func (j *job) storeOf(n *engine.Node) *state.Decl {
 
 // reach returns for how many ms a record of a source can change the rows of a target. ok is false
 // if there is no limit.
-func (j *job) reach(source *engine.Node, t *target) (ms int64, ok bool) {
+func (j *job) reach(source *graph.Node, t *target) (ms int64, ok bool) {
 	for n := range t.upstream {
 		if d := j.storeOf(n); j.upstream(n)[source] && d.Name != "" {
 			if d.Kind != "window" && d.Kind != "join" || isProcessor(n) {
@@ -76,7 +77,7 @@ func (j *job) reach(source *engine.Node, t *target) (ms int64, ok bool) {
 }
 
 // graceOf returns by how many ms a record may be behind at a node, if the node goes by event time.
-func (j *job) graceOf(n *engine.Node) (ms int64, ok bool) {
+func (j *job) graceOf(n *graph.Node) (ms int64, ok bool) {
 	d := j.storeOf(n)
 	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Earliest != nil && !isFinal(n) && !n.Regroups
 }
@@ -88,7 +89,7 @@ func (j *job) doubtOperators(v *view) {
 		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
 		_, isTimed := j.graceOf(n)
 		switch {
-		case n.Operator == engine.AsyncOperator:
+		case n.Operator == graph.AsyncOperator:
 			v.doubts.add(n, "%q calls a service, whose answers may have changed", n.Name)
 		case isProcessor(n) && (isRacy || len(j.sub[n].Inputs) > 1),
 			isRacy && n.Earliest != nil && !isFinal(n) && !n.Regroups && !is(n, "KSTREAM-INORDER"):
@@ -100,7 +101,7 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
-		case isTimed && up.has(func(m *engine.Node) bool {
+		case isTimed && up.has(func(m *graph.Node) bool {
 			return m.Earliest != nil && j.sub[m] != j.sub[n] || j.input[m] != nil && j.input[m].Linked || j.isLoop(m)
 		}):
 			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
@@ -109,7 +110,7 @@ func (j *job) doubtOperators(v *view) {
 }
 
 // isComputed reports whether a node makes a table that is more than the rows of one topic.
-func isComputed(n *engine.Node) bool {
+func isComputed(n *graph.Node) bool {
 	return !is(n, "", "KSTREAM-SOURCE", "KTABLE-SOURCE", "KTABLE-FILTER", "KTABLE-MAPVALUES") ||
 		n.Operator == "" && n.WrittenStore != ""
 }
@@ -124,15 +125,15 @@ func (j *job) doubtHistory(v *view) {
 		if c.Moved() || c.Meta.Foreign {
 			v.doubts.add(in.Node, "another program has set the offsets of %s", p.Topic)
 		}
-		if j.Start == nil && (in.Start != engine.Start{} || engine.FirstCount(0, []engine.Committed{c}, nil) > 0) {
+		if j.Start == nil && (in.Start != graph.Start{} || meta.FirstCount(0, []meta.Committed{c}, nil) > 0) {
 			v.doubts.add(in.Node, "the application may not have begun at the first record of %s; %s", p.Topic, useSavepoint)
 		}
-		if c.Meta.Clocks[engine.RestoredClock] != start.Meta.Clocks[engine.RestoredClock] {
+		if c.Meta.Clocks[meta.RestoredClock] != start.Meta.Clocks[meta.RestoredClock] {
 			v.doubts.add(in.Node, "the application was restored from a savepoint; give --start one from after the restore")
 		}
 		lacks := func(name string) bool {
-			since := c.Since(engine.NameHash(name), false)
-			return since >= 0 && !in.IsMatch() && since != start.Since(engine.NameHash(name), false)
+			since := c.Since(meta.NameHash(name), false)
+			return since >= 0 && !in.IsMatch() && since != start.Since(meta.NameHash(name), false)
 		}
 		for _, slot := range in.Stores {
 			d := sub.Stores[slot]
@@ -140,8 +141,8 @@ func (j *job) doubtHistory(v *view) {
 				if lacks(d.Full()) {
 					v.doubts.add(n, "store %s was added later, or offsets were moved; %s", d.Name, useSavepoint)
 				}
-				part := c.Meta.Part(engine.NameHash(d.Full()))
-				if part != nil && !engine.SameFormat(part.Format, engine.FormatHash(engine.StoreFormat(d))) {
+				part := c.Meta.Part(meta.NameHash(d.Full()))
+				if part != nil && !meta.SameFormat(part.Format, meta.FormatHash(meta.StoreFormat(d))) {
 					v.doubts.add(n, "store %s has another format; use the build that the application runs", d.Name)
 				}
 			}
@@ -158,7 +159,7 @@ func (j *job) doubtHistory(v *view) {
 }
 
 // doubtClocks doubts the nodes of a sub-topology that go by event time.
-func (j *job) doubtClocks(v *view, sub *engine.Sub, format string) {
+func (j *job) doubtClocks(v *view, sub *graph.Sub, format string) {
 	for _, n := range sub.Nodes {
 		if _, isTimed := j.graceOf(n); isTimed || isProcessor(n) || j.storeOf(n).TTL > 0 {
 			v.doubts.add(n, format, n.Name)

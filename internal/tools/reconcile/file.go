@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/sheet"
@@ -293,7 +293,7 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 // without a column for their ends.
 func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
 	column := slices.IndexFunc(f.values, func(x *field) bool { return x.path == "end" })
-	i := slices.IndexFunc(f.all, func(n *engine.Node) bool {
+	i := slices.IndexFunc(f.all, func(n *graph.Node) bool {
 		d := f.storeOf(n)
 		return f.t.upstream[n] && (d.Ends != nil || d.Kind == "session" && column >= 0) && d.Cell == 0 && !isProcessor(n)
 	})

@@ -5,25 +5,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-type nodes map[*engine.Node]bool
+type nodes map[*graph.Node]bool
 
 // flow says where the records of each node come from, through repartition topics and stores.
 type flow struct {
-	all     []*engine.Node
-	sub     map[*engine.Node]*engine.Sub
-	input   map[*engine.Node]*engine.Input  // of sources
-	senders map[*engine.Node][]*engine.Node // parents, or the sinks of a repartition topic
-	writers map[string][]*engine.Node       // by store
-	known   map[*engine.Node]nodes
+	all     []*graph.Node
+	sub     map[*graph.Node]*graph.Sub
+	input   map[*graph.Node]*graph.Input  // of sources
+	senders map[*graph.Node][]*graph.Node // parents, or the sinks of a repartition topic
+	writers map[string][]*graph.Node      // by store
+	known   map[*graph.Node]nodes
 }
 
-func newFlow(g *engine.Graph) *flow {
-	f := &flow{sub: map[*engine.Node]*engine.Sub{}, input: map[*engine.Node]*engine.Input{},
-		senders: map[*engine.Node][]*engine.Node{}, writers: map[string][]*engine.Node{}, known: map[*engine.Node]nodes{}}
-	sinks := make(map[engine.Topic][]*engine.Node)
+func newFlow(g *graph.Graph) *flow {
+	f := &flow{sub: map[*graph.Node]*graph.Sub{}, input: map[*graph.Node]*graph.Input{},
+		senders: map[*graph.Node][]*graph.Node{}, writers: map[string][]*graph.Node{}, known: map[*graph.Node]nodes{}}
+	sinks := make(map[graph.Topic][]*graph.Node)
 	for _, s := range g.Subs {
 		for _, n := range s.Nodes {
 			f.all, f.sub[n], f.senders[n] = append(f.all, n), s, n.Parents
@@ -48,7 +48,7 @@ func newFlow(g *engine.Graph) *flow {
 }
 
 // upstream returns some nodes, and all that their results depend on.
-func (f *flow) upstream(of ...*engine.Node) nodes {
+func (f *flow) upstream(of ...*graph.Node) nodes {
 	if len(of) == 1 && f.known[of[0]] != nil {
 		return f.known[of[0]]
 	}
@@ -67,7 +67,7 @@ func (f *flow) upstream(of ...*engine.Node) nodes {
 	return found
 }
 
-func (set nodes) has(f func(*engine.Node) bool) bool {
+func (set nodes) has(f func(*graph.Node) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(set)), f)
 }
 
@@ -85,20 +85,20 @@ func (f *flow) isRacy(upstream nodes) bool {
 }
 
 // isLoop reports whether a source gets records from its own sub-topology. No watermark covers them.
-func (f *flow) isLoop(n *engine.Node) bool {
-	return f.input[n] != nil && f.upstream(f.senders[n]...).has(func(m *engine.Node) bool { return f.sub[m] == f.sub[n] })
+func (f *flow) isLoop(n *graph.Node) bool {
+	return f.input[n] != nil && f.upstream(f.senders[n]...).has(func(m *graph.Node) bool { return f.sub[m] == f.sub[n] })
 }
 
 // keepsKeys reports whether the records of a node keep their keys on the way through some nodes.
-func (f *flow) keepsKeys(from *engine.Node, through nodes) bool {
-	return !through.has(func(n *engine.Node) bool {
+func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {
+	return !through.has(func(n *graph.Node) bool {
 		return n != from && f.upstream(n)[from] && (changesKeys(n) || f.sub[n] != f.sub[from])
 	})
 }
 
 // tableOf returns the nodes of the table with which a node joins a stream.
-func (f *flow) tableOf(n *engine.Node) nodes {
-	var writers []*engine.Node
+func (f *flow) tableOf(n *graph.Node) nodes {
+	var writers []*graph.Node
 	if joinsTable(n) {
 		for _, store := range n.Lookups {
 			writers = append(writers, f.writers[store]...)
@@ -107,23 +107,23 @@ func (f *flow) tableOf(n *engine.Node) nodes {
 	return f.upstream(writers...)
 }
 
-func (f *flow) named(name string) *engine.Node {
-	if i := slices.IndexFunc(f.all, func(n *engine.Node) bool { return n.Name == name }); i >= 0 {
+func (f *flow) named(name string) *graph.Node {
+	if i := slices.IndexFunc(f.all, func(n *graph.Node) bool { return n.Name == name }); i >= 0 {
 		return f.all[i]
 	}
 	return nil
 }
 
-func is(n *engine.Node, operators ...string) bool {
+func is(n *graph.Node, operators ...string) bool {
 	return slices.Contains(operators, strings.TrimSuffix(n.Operator, "-"))
 }
 
-func isFinal(n *engine.Node) bool      { return n.Operator == engine.FinalOperator }
-func isProcessor(n *engine.Node) bool  { return n.Operator == engine.ProcessorOperator }
-func isOnCommit(n *engine.Node) bool   { return is(n, "KTABLE-ONCOMMIT") }
-func joinsTable(n *engine.Node) bool   { return is(n, "KSTREAM-JOIN", "KSTREAM-LEFTJOIN") }
-func sendsUpdates(n *engine.Node) bool { return is(n, "KTABLE-TOSTREAM", "KTABLE-SELECT") }
+func isFinal(n *graph.Node) bool      { return n.Operator == graph.FinalOperator }
+func isProcessor(n *graph.Node) bool  { return n.Operator == graph.ProcessorOperator }
+func isOnCommit(n *graph.Node) bool   { return is(n, "KTABLE-ONCOMMIT") }
+func joinsTable(n *graph.Node) bool   { return is(n, "KSTREAM-JOIN", "KSTREAM-LEFTJOIN") }
+func sendsUpdates(n *graph.Node) bool { return is(n, "KTABLE-TOSTREAM", "KTABLE-SELECT") }
 
-func changesKeys(n *engine.Node) bool {
+func changesKeys(n *graph.Node) bool {
 	return isProcessor(n) || is(n, "KSTREAM-MAP", "KSTREAM-FLATMAP", "KSTREAM-KEY-SELECT", "KTABLE-SELECT")
 }

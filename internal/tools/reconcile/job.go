@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -59,19 +60,19 @@ type job struct {
 	*flow
 	ctx     context.Context
 	c       *admin.Client
-	graph   *engine.Graph
+	graph   *graph.Graph
 	catalog *text.Catalog
 	reader  *changelog.Reader // of the inputs
 	dir     string
 	configs kadm.ResourceConfigs
-	inputs  map[string]*engine.Input // by topic
+	inputs  map[string]*graph.Input // by topic
 	targets []*target
 }
 
 func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) (err error) {
 	g := c.Resolved()
 	j := &job{Options: o, flow: newFlow(g), ctx: ctx, c: c, graph: g, catalog: text.New(ctx, g, c.Application),
-		inputs: make(map[string]*engine.Input)}
+		inputs: make(map[string]*graph.Input)}
 	if c.TopicFaults != nil {
 		return cannotTell("the topics do not fit this build: %w", c.TopicFaults)
 	}

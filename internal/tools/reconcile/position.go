@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -26,7 +27,7 @@ import (
 // that the records between them do not write has one right value. All other rows are left out.
 
 // position has the committed offsets of all inputs.
-type position map[local.Partition]engine.Committed
+type position map[local.Partition]meta.Committed
 
 // view is what is known of the application's rows.
 type view struct {
@@ -38,7 +39,7 @@ type view struct {
 }
 
 func (j *job) position(stable bool) (position, error) {
-	at := func(topic string, n int32) engine.Committed { return j.saved(j.End, topic).Committed(n) }
+	at := func(topic string, n int32) meta.Committed { return j.saved(j.End, topic).Committed(n) }
 	if j.End == nil {
 		offsets, err := j.c.Offsets(j.ctx, stable)
 		if err != nil {

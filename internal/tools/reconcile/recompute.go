@@ -8,7 +8,9 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
@@ -214,7 +216,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 
 // hasOnePlace reports whether each key of a target belongs into one partition.
 func (j *job) hasOnePlace(t *target) bool {
-	return t.store != nil && t.store.Decl.KeyPartitioner != nil && !t.upstream.has(func(n *engine.Node) bool {
+	return t.store != nil && t.store.Decl.KeyPartitioner != nil && !t.upstream.has(func(n *graph.Node) bool {
 		return isProcessor(n) || j.input[n] != nil && j.input[n].HasPartitioner
 	})
 }
@@ -223,7 +225,7 @@ func (j *job) hasOnePlace(t *target) bool {
 // have had records; -1 if none has. partition, unless it is nil, chooses one task.
 func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int64) {
 	earliest, latest = math.MaxInt64, -1
-	name := engine.NameHash(d.Full())
+	name := meta.NameHash(d.Full())
 	for p, c := range at {
 		if now := c.Meta.StoreTime(name); now >= 0 && (partition == nil || p.Number == *partition) {
 			earliest, latest = min(earliest, now), max(latest, now)
@@ -258,7 +260,7 @@ func (j *job) hasMoved(v *view) bool {
 // mayBeMerged reports whether a row may be a session that exists for a moment, and only in some
 // orders of the records that were on their way.
 func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
-	return !t.hasEvents && j.hasMoved(v) && t.upstream.has(func(n *engine.Node) bool {
+	return !t.hasEvents && j.hasMoved(v) && t.upstream.has(func(n *graph.Node) bool {
 		d := j.storeOf(n)
 		earliest, _ := v.before.clocks(d, nil)
 		return d.Kind == "session" && row.End.UnixMilli() >= earliest-n.Grace

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/scratch"
@@ -97,16 +98,16 @@ func headersOf(r *changelog.Record) (all []engine.Header) {
 }
 
 // stops reports whether a policy of the application ends it at a record that fails.
-func stops(p engine.Policy) bool { return p.Kind == engine.Unset || p.Kind == engine.Stop }
+func stops(p graph.Policy) bool { return p.Kind == graph.Unset || p.Kind == graph.Stop }
 
 // env returns the environment of a recomputation.
 func (j *job) env() engine.Env {
 	env := j.Env
 	env.KeepsAborted = false
 	// The application has got past all these records, so it has skipped those that stop it.
-	for _, p := range []*engine.Policy{&env.OnDecode, &env.OnProcess, &env.OnProduce} {
+	for _, p := range []*graph.Policy{&env.OnDecode, &env.OnProcess, &env.OnProduce} {
 		if stops(*p) {
-			p.Kind = engine.Skip
+			p.Kind = graph.Skip
 		}
 	}
 	env.SkipRecords = slices.DeleteFunc(slices.Clone(env.SkipRecords), func(name string) bool {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -85,8 +85,8 @@ func (j *job) allTargets() (all []*target) {
 	return all
 }
 
-func (j *job) topicTarget(out *engine.Output) *target {
-	var sinks []*engine.Node
+func (j *job) topicTarget(out *graph.Output) *target {
+	var sinks []*graph.Node
 	for _, s := range j.graph.Subs {
 		for _, other := range s.Outputs {
 			if other.Topic == out.Topic {

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -21,7 +22,7 @@ import (
 type witness struct {
 	*job
 	v       *view
-	timed   map[*engine.Input][]timedNode // downstream of each repartition topic, in its sub-topology
+	timed   map[*graph.Input][]timedNode  // downstream of each repartition topic, in its sub-topology
 	tables  map[string]*tableInput        // by topic
 	read    map[local.Partition]int64     // number of records
 	first   map[string]int64              // by topic: the latest time at which a partition's records begin
@@ -34,14 +35,14 @@ type witness struct {
 }
 
 type timedNode struct {
-	*engine.Node
+	*graph.Node
 	store *state.Decl
 	late  *doubt
 }
 
 // tableInput is a topic whose rows are joined with streams.
 type tableInput struct {
-	joins  []*engine.Node
+	joins  []*graph.Node
 	values map[uint64]uint64 // hashes
 	newest int64
 }
@@ -54,7 +55,7 @@ func byName(a, b local.Partition) int {
 }
 
 func (j *job) newWitness(v *view) *witness {
-	w := &witness{job: j, v: v, timed: map[*engine.Input][]timedNode{}, tables: j.tableInputs(),
+	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
 		room: j.Memory / 1024, seed: maphash.MakeSeed()}
@@ -158,7 +159,7 @@ func (w *witness) doubtReplays(topic string, recs []engine.Record) {
 
 // sent sees the records of repartition topics. One that is behind its own partition by more than
 // the grace is late, unless another partition lags.
-func (w *witness) sent(to *engine.Input, r engine.Record, from local.Origin) {
+func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 	if r.Time >= from.Due {
 		return
 	}
@@ -350,11 +351,11 @@ func (w *witness) doubtTasks(r *local.Replay) {
 }
 
 // hadRecords reports whether a node may have had records up to an event time.
-func (w *witness) hadRecords(n *engine.Node, until int64) bool {
+func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 	up := w.upstream(n)
 	for topic, oldest := range w.oldest {
 		in, t := w.inputs[topic], w.tables[topic]
-		isLookedUp := t != nil && slices.ContainsFunc(t.joins, func(join *engine.Node) bool { return up[join] })
+		isLookedUp := t != nil && slices.ContainsFunc(t.joins, func(join *graph.Node) bool { return up[join] })
 		if in != nil && up[in.Node] && !isLookedUp && (in.HasOwnTime || oldest <= until) {
 			return true
 		}

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -58,7 +58,7 @@ func (p *Plan) checkRenamed(gone *Topic, added []*state.Decl) error {
 	}
 	format, ok := p.Savepoint.formatOf(gone.Store)
 	for _, d := range added {
-		if ok && !d.Fresh && engine.SameFormat(format, engine.FormatHash(engine.StoreFormat(d))) {
+		if ok && !d.Fresh && meta.SameFormat(format, meta.FormatHash(meta.StoreFormat(d))) {
 			return Refuse("store %s is new, and store %s of the same format is gone; declare store.Renamed(%q) if it is "+
 				"the same store, or store.Renamed(\"\"); or %s", d.Name, gone.Store, base, sameBuild)
 		}
@@ -67,7 +67,7 @@ func (p *Plan) checkRenamed(gone *Topic, added []*state.Decl) error {
 }
 
 func (p *Plan) compareStore(f *Fill) error {
-	d, format, isListed := f.Decl, engine.StoreFormat(f.Reader), false
+	d, format, isListed := f.Decl, meta.StoreFormat(f.Reader), false
 	remedy := sameBuild + ", or, for other values, declare cli.ConvertValues and give --convert " + d.Name
 	if f.Reader != d {
 		remedy = "give cli.ConvertValues the serde that has written the rows, or leave --convert out"
@@ -75,13 +75,13 @@ func (p *Plan) compareStore(f *Fill) error {
 	for _, x := range p.Feeders(f) {
 		for partition := range x.Was {
 			c := x.Committed(partition)
-			switch part := c.Meta.Part(engine.NameHash(d.Full())); {
+			switch part := c.Meta.Part(meta.NameHash(d.Full())); {
 			case part == nil:
 			case c.Behind(part):
 				return Refuse("store %s lacks the records of %s/%d from offset %d on; %s", d.Name, x.Saved.Name, partition,
 					part.Left, sameBuild)
-			case !engine.SameFormat(part.Format, engine.FormatHash(format)):
-				return Refuse("store %s has another format: %s; %s", d.Name, engine.FormatDiff("", part.Format, format), remedy)
+			case !meta.SameFormat(part.Format, meta.FormatHash(format)):
+				return Refuse("store %s has another format: %s; %s", d.Name, meta.FormatDiff("", part.Format, format), remedy)
 			default:
 				isListed = true
 			}
@@ -98,13 +98,13 @@ func (p *Plan) compareStore(f *Fill) error {
 
 // Readable returns the topic with the rows of a store, if its serdes can read them.
 func (m *Manifest) Readable(d *state.Decl) (*Topic, error) {
-	t, format := m.Log(d), engine.StoreFormat(d)
+	t, format := m.Log(d), meta.StoreFormat(d)
 	if t == nil {
 		return nil, Refuse("the savepoint has no store %s; use the build that has written the state", d.Name)
 	}
 	diff := upgrade.Losses(d, t.Shapes)
-	if was, ok := m.formatOf(d.Full()); ok && d.Cell == 0 && !engine.SameFormat(was, engine.FormatHash(format)) {
-		diff = engine.FormatDiff("", was, format)
+	if was, ok := m.formatOf(d.Full()); ok && d.Cell == 0 && !meta.SameFormat(was, meta.FormatHash(format)) {
+		diff = meta.FormatDiff("", was, format)
 	}
 	if diff != "" {
 		return nil, Refuse("store %s has other types: %s; use the build that has written the state", d.Name, diff)
@@ -114,7 +114,7 @@ func (m *Manifest) Readable(d *state.Decl) (*Topic, error) {
 
 func (m *Manifest) formatOf(store string) (hash uint64, ok bool) {
 	for _, t := range m.Topics {
-		if part := new(t.Committed(0).Meta).Part(engine.NameHash(store)); part != nil {
+		if part := new(t.Committed(0).Meta).Part(meta.NameHash(store)); part != nil {
 			return part.Format, true
 		}
 	}

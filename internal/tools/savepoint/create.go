@@ -10,7 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // CreateOptions are the options of Create.
@@ -141,7 +141,7 @@ func (x *copier) cut(ctx context.Context) (err error) {
 func namesIn(offsets []admin.Offset) map[uint32]bool {
 	names := make(map[uint32]bool)
 	for _, o := range offsets {
-		names[engine.NameHash(o.Topic)] = true
+		names[meta.NameHash(o.Topic)] = true
 		for _, p := range o.Meta.Parts {
 			names[p.Name] = true
 		}

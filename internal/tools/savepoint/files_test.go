@@ -18,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func must(t *testing.T, err error) {
@@ -156,10 +157,10 @@ func FuzzManifest(f *testing.F) {
 
 func FuzzParseFrom(f *testing.F) {
 	for s, want := range map[string]From{
-		" a.b = Latest":          {Topic: "a.b", Start: engine.Start{Latest: true}},
+		" a.b = Latest":          {Topic: "a.b", Start: graph.Start{Latest: true}},
 		"a/3@17":                 {Topic: "a", IsOffset: true, Partition: 3, Offset: 17},
 		"saved":                  {IsSaved: true},
-		"a=1970-01-01T00:00:01Z": {Topic: "a", Start: engine.Start{At: 1000}},
+		"a=1970-01-01T00:00:01Z": {Topic: "a", Start: graph.Start{At: 1000}},
 	} {
 		if got, err := ParseFrom(s); got != want || err != nil {
 			f.Errorf("%q: %+v, %v", s, got, err)

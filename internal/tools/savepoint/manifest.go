@@ -9,7 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -67,7 +68,7 @@ type Topic struct {
 	Role  Role   `json:"role"`
 	ID    string `json:"id"`
 	Store string `json:"store,omitempty"` // of a Changelog, as state.Decl.Full
-	// Tables are the stores, by engine.NameHash, that have an Input as their changelog.
+	// Tables are the stores, by meta.NameHash, that have an Input as their changelog.
 	Tables []uint32 `json:"tables,omitempty"`
 	// Shapes are the JSON types that have written rows.
 	Shapes []upgrade.Shape `json:"shapes,omitempty"`
@@ -112,11 +113,11 @@ func (m *Manifest) Log(d *state.Decl) *Topic {
 		return m.Topic(d.Source)
 	}
 	name := d.Full()
-	return m.find(func(t *Topic) bool { return t.Store == name || slices.Contains(t.Tables, engine.NameHash(name)) })
+	return m.find(func(t *Topic) bool { return t.Store == name || slices.Contains(t.Tables, meta.NameHash(name)) })
 }
 
 // Committed returns the offsets of a task, by input.
-func (m *Manifest) Committed(s *engine.Sub, partition int32) (out []engine.Committed) {
+func (m *Manifest) Committed(s *graph.Sub, partition int32) (out []meta.Committed) {
 	for _, in := range s.Inputs {
 		c := m.Topic(in.Full(m.Application)).Committed(partition)
 		c.Meta = c.Meta.ForInput(s, in)
@@ -134,12 +135,12 @@ func (t *Topic) Count() int32 {
 }
 
 // Committed returns the offset of a partition.
-func (t *Topic) Committed(partition int32) engine.Committed {
-	c := engine.Committed{Next: -1, LeaderEpoch: -1, Meta: engine.Meta{PartitionTime: -1}}
+func (t *Topic) Committed(partition int32) meta.Committed {
+	c := meta.Committed{Next: -1, LeaderEpoch: -1, Meta: meta.Meta{PartitionTime: -1}}
 	if partition < t.Count() {
 		p := t.Partitions[partition]
 		c.Next = p.Next
-		if m, err := engine.DecodeMeta(p.Metadata); err == nil {
+		if m, err := meta.DecodeMeta(p.Metadata); err == nil {
 			c.Known, c.Meta = true, m
 		}
 	}

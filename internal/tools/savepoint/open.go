@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 const (
@@ -69,7 +70,7 @@ func Open(dir string) (*Savepoint, error) {
 	if !strings.HasPrefix(string(sum), s.ID) {
 		return nil, damaged(path, "its checksum is not that in "+sumFile)
 	}
-	if err := s.decode(content); errors.Is(err, engine.ErrNewer) {
+	if err := s.decode(content); errors.Is(err, meta.ErrNewer) {
 		return nil, Refuse("%s was %w", dir, err)
 	} else if err != nil {
 		return nil, damaged(path, err)
@@ -82,7 +83,7 @@ func (m *Manifest) decode(content []byte) error {
 		Format uint64 `json:"format"`
 	}
 	if err := json.Unmarshal(content, &head); err == nil && head.Format > Format {
-		return engine.Newer("savepoint format", head.Format)
+		return meta.Newer("savepoint format", head.Format)
 	}
 	if err := json.Unmarshal(content, m); err != nil {
 		return err
@@ -118,7 +119,7 @@ func (t *Topic) validate() error {
 		if min(p.Start, p.End, p.Next+1, p.Records, p.Bytes) < 0 {
 			return errors.New("a number is negative")
 		}
-		if _, err := engine.DecodeMeta(p.Metadata); err != nil && p.Metadata != "" {
+		if _, err := meta.DecodeMeta(p.Metadata); err != nil && p.Metadata != "" {
 			return err
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -57,7 +59,7 @@ type Fill struct {
 	Changes    []string `json:"changes"` // what a migration does
 
 	Saved *Topic      `json:"-"` // nil if no rows come from the savepoint
-	Sub   *engine.Sub `json:"-"` // nil for a global table
+	Sub   *graph.Sub  `json:"-"` // nil for a global table
 	Decl  *state.Decl `json:"-"` // nil for a repartition topic
 	Input *Position   `json:"-"` // nil unless tasks read the topic
 	Rows  Rows        `json:"-"`
@@ -107,7 +109,7 @@ func (p *Plan) findTopics(context.Context) error {
 	for name, n := range counts {
 		counts[name] = cmp.Or(p.o.Assumed, n)
 	}
-	counts, misfits := engine.PartitionCounts(c.Graph, app, counts)
+	counts, misfits := graph.PartitionCounts(c.Graph, app, counts)
 	for _, m := range misfits {
 		faults = append(faults, Refuse("topic %s: %s; %s", m.Topic, m.Problem, m.Remedy))
 	}
@@ -119,7 +121,7 @@ func (p *Plan) findTopics(context.Context) error {
 			x.Saved, x.Was = s.Source(sub, in)
 			for old, now := range p.o.Renamed {
 				if now == x.Topic {
-					x.Saved, x.Was = s.Source(sub, &engine.Input{Topic: engine.Topic{Name: old}})
+					x.Saved, x.Was = s.Source(sub, &graph.Input{Topic: graph.Topic{Name: old}})
 				}
 			}
 			if p.Positions = append(p.Positions, x); in.IsInternal() {
@@ -129,7 +131,7 @@ func (p *Plan) findTopics(context.Context) error {
 		}
 		for _, d := range sub.Stores {
 			p.Fills = append(p.Fills, p.storeFill(sub, d, sub.Tasks(app, counts)))
-			fmt.Fprint(stamp, d.Full(), engine.StoreFormat(d))
+			fmt.Fprint(stamp, d.Full(), meta.StoreFormat(d))
 		}
 	}
 	for _, g := range c.Graph.Globals {
@@ -141,9 +143,9 @@ func (p *Plan) findTopics(context.Context) error {
 	return errors.Join(faults...)
 }
 
-func (p *Plan) storeFill(sub *engine.Sub, d *state.Decl, tasks int32) *Fill {
+func (p *Plan) storeFill(sub *graph.Sub, d *state.Decl, tasks int32) *Fill {
 	t := p.Savepoint.Log(d)
-	f := &Fill{Topic: engine.LogTopic(p.Application, d), Was: t.Count(), Partitions: tasks, Saved: t, Sub: sub, Decl: d,
+	f := &Fill{Topic: graph.LogTopic(p.Application, d), Was: t.Count(), Partitions: tasks, Saved: t, Sub: sub, Decl: d,
 		Reader: d, Rows: p.Savepoint.Rows(t), isUsers: d.Source != ""}
 	for _, x := range p.Positions {
 		if x.Topic == d.Source {
@@ -163,7 +165,7 @@ func (p *Plan) storeFill(sub *engine.Sub, d *state.Decl, tasks int32) *Fill {
 // that may pass again, and another record may have this offset now.
 func (p *Plan) withoutMarks(f *Fill) Rows {
 	none, s := []byte{0}, p.Savepoint
-	committed := make([][]engine.Committed, f.Was)
+	committed := make([][]meta.Committed, f.Was)
 	for partition := range f.Was {
 		committed[partition] = s.Committed(f.Sub, partition)
 	}

@@ -12,15 +12,16 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 )
 
 // From replaces the saved offsets of inputs.
 type From struct {
-	Topic   string       // empty for all inputs that the savepoint has no offsets for
-	Start   engine.Start // unless one of the following is set
-	IsSaved bool         // the saved offsets hold, although it is another topic
+	Topic   string      // empty for all inputs that the savepoint has no offsets for
+	Start   graph.Start // unless one of the following is set
+	IsSaved bool        // the saved offsets hold, although it is another topic
 	// IsOffset says that only one partition is meant.
 	IsOffset  bool
 	Partition int32
@@ -64,14 +65,14 @@ type Position struct {
 	Offsets    []int64 `json:"offsets,omitempty"` // by partition; nil for topics that the restore writes
 	Unread     int64   `json:"unread"`            // offsets from there to the ends
 
-	Saved *Topic        `json:"-"` // may be nil
-	Sub   *engine.Sub   `json:"-"`
-	Input *engine.Input `json:"-"`
+	Saved *Topic       `json:"-"` // may be nil
+	Sub   *graph.Sub   `json:"-"`
+	Input *graph.Input `json:"-"`
 }
 
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
-func (x *Position) Committed(partition int32) engine.Committed {
+func (x *Position) Committed(partition int32) meta.Committed {
 	c := x.Saved.Committed(partition % max(x.Was, 1))
 	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
 	return c
@@ -242,7 +243,7 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 		x.Topic)
 }
 
-func (p *Plan) beginning(ctx context.Context, r changelog.Range, at engine.Start) (int64, error) {
+func (p *Plan) beginning(ctx context.Context, r changelog.Range, at graph.Start) (int64, error) {
 	next, err := p.Client.Beginning(ctx, r.Topic, r.Partition, at)
 	return min(next, r.End), err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
 
@@ -69,7 +70,7 @@ func (x *restore) lock(ctx context.Context) error {
 	for _, in := range x.Positions {
 		var stores []uint32
 		for _, slot := range in.Input.Stores {
-			stores = append(stores, engine.NameHash(in.Sub.Stores[slot].Full()))
+			stores = append(stores, meta.NameHash(in.Sub.Stores[slot].Full()))
 		}
 		lock := cluster.Lock(lockVerb, stores)
 		for _, r := range x.ranges[in.Topic] {
@@ -256,7 +257,7 @@ func (x *restore) unlock(ctx context.Context) error {
 		for partition, next := range in.Offsets {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
-			m.Sent[stampEntry], m.Clocks[engine.RestoredClock] = x.stamp, time.Now().UnixMilli()
+			m.Sent[stampEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
 			offsets = append(offsets, kadm.Offset{Topic: in.Topic, Partition: int32(partition), At: next, Metadata: m.Encode()})
 		}
 	}

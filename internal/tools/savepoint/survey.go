@@ -11,7 +11,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 var internalName = regexp.MustCompile(`(-repartition|-subscription-(registration|response)-topic|-[0-9]+-anchor)$`)
@@ -44,9 +45,9 @@ func Survey(ctx context.Context, c *admin.Client) (*Manifest, error) {
 			Partitions: make([]Partition, f.Partitions)}
 		store, hasPrefix := strings.CutPrefix(f.Name, c.Application+"-")
 		store, hasSuffix := strings.CutSuffix(store, "-changelog")
-		if listed := logs[engine.NameHash(store)]; hasPrefix && hasSuffix && (listed[0] || listed[engine.LogHash(f.ID)]) {
+		if listed := logs[meta.NameHash(store)]; hasPrefix && hasSuffix && (listed[0] || listed[meta.LogHash(f.ID)]) {
 			t.Role, t.Store = Changelog, store
-			delete(logs, engine.NameHash(store))
+			delete(logs, meta.NameHash(store))
 		}
 		if t.Role != "" {
 			m.Topics = append(m.Topics, t)
@@ -125,19 +126,19 @@ func listedLogs(offsets []admin.Offset) map[uint32]map[uint16]bool {
 }
 
 // findTables sets Topic.Tables. logs has the listed stores for which no changelog was found.
-func (m *Manifest) findTables(g *engine.Graph, logs map[uint32]map[uint16]bool) error {
+func (m *Manifest) findTables(g *graph.Graph, logs map[uint32]map[uint16]bool) error {
 	for _, name := range slices.Sorted(maps.Keys(logs)) {
-		if t := m.find(func(t *Topic) bool { return t.Role == Input && logs[name][engine.LogHash(t.id())] }); t != nil {
+		if t := m.find(func(t *Topic) bool { return t.Role == Input && logs[name][meta.LogHash(t.id())] }); t != nil {
 			t.Tables = append(t.Tables, name)
 		}
 	}
 	for _, s := range g.Subs {
 		for _, d := range s.Stores {
-			name := engine.NameHash(d.Full())
+			name := meta.NameHash(d.Full())
 			switch t := m.Log(d); {
 			case t == nil && logs[name] != nil:
 				return Refuse("the changelog %s of store %s was deleted, or this client may not describe it; grant READ, "+
-					"or see docs/recovery.md", engine.LogTopic(m.Application, d), d.Name)
+					"or see docs/recovery.md", graph.LogTopic(m.Application, d), d.Name)
 			case t != nil && d.Source != "" && !slices.Contains(t.Tables, name):
 				t.Tables = append(t.Tables, name)
 			}
@@ -180,10 +181,10 @@ func (m *Manifest) locate(ctx context.Context, c *admin.Client, offsets []admin.
 
 // Source returns the saved topic of an input, or nil. It also returns the number of partitions by
 // which the state was placed: the topic may have grown before the savepoint.
-func (m *Manifest) Source(s *engine.Sub, in *engine.Input) (t *Topic, count int32) {
+func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32) {
 	t = m.Topic(in.Full(m.Application))
 	for n := int32(1); t == nil && in.Pattern != nil && n < in.Pattern.Partitions; n++ { // an anchor has it in its name
-		t = m.Topic(engine.Topic{Name: in.Name, Pattern: &engine.Pattern{Partitions: in.Pattern.Partitions - n}}.
+		t = m.Topic(graph.Topic{Name: in.Name, Pattern: &graph.Pattern{Partitions: in.Pattern.Partitions - n}}.
 			Full(m.Application))
 	}
 	isExact := t == nil || t.Role != Internal

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -72,12 +72,12 @@ func TestCollectionsMoveToMorePartitions(t *testing.T) {
 	savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 		old, grown := binaryOf(w, "old", collecting), binaryOf(w, "grown", collecting)
 		for _, v := range []string{"a", "b", "a"} {
-			migrateSend(w, "in", v, 2, engine.Partition)
+			migrateSend(w, "in", v, 2, graph.Partition)
 		}
 		old.whileRunning(func() { w.Wait(2 * time.Second) })
 		dir := old.savepoint()
 		savepointGrow(w, 6, "in")
-		migrateSend(w, "in", "c", 6, engine.Partition)
+		migrateSend(w, "in", "c", 6, graph.Partition)
 		grown.Migrations = []migrate.Func{
 			{Store: "list", Old: serde.String(), Convert: func(v string) (string, error) { return strings.ToUpper(v), nil }},
 			{Store: "map", Key: func(key, _ string) string { return key }},
@@ -96,7 +96,7 @@ func TestCollectionsAreReadErasedAndTakenOver(t *testing.T) {
 		r.Config.Standbys = 1
 		a, b := r.run("a"), r.run("b")
 		for _, v := range []string{"a", "b", "a"} {
-			migrateSend(w, "in", v, 2, engine.Partition)
+			migrateSend(w, "in", v, 2, graph.Partition)
 		}
 		w.Wait(10 * time.Second)
 		for name, n := range map[string]int{"map": 2, "list": 3, "timers": 1} {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -117,7 +117,7 @@ func TestEachRoleHasTheACLsForPlanDoctorDLQAndReset(t *testing.T) {
 	opts := []kfake.Opt{kfake.EnableSASL(), kfake.EnableACLs()}
 	for _, role := range []admin.Role{admin.Runs, admin.Reads, admin.Writes} {
 		var all []kfake.ACL
-		for _, a := range admin.ACLs(engine.GraphOf(top), "shop", []string{"dead"}, role) {
+		for _, a := range admin.ACLs(graph.GraphOf(top), "shop", []string{"dead"}, role) {
 			acl := kfake.ACL{Name: a.Name, Pattern: kmsg.ACLResourcePatternTypeLiteral, Allow: true}
 			if acl.Resource, _ = kmsg.ParseACLResourceType(a.Resource); a.IsPrefix {
 				acl.Pattern = kmsg.ACLResourcePatternTypePrefixed
@@ -129,7 +129,7 @@ func TestEachRoleHasTheACLsForPlanDoctorDLQAndReset(t *testing.T) {
 		}
 		opts = append(opts, kfake.User("PLAIN", string(role), "secret", all...))
 		if role == admin.Reads {
-			all = slices.DeleteFunc(slices.Clone(all), func(a kfake.ACL) bool { return a.Name == engine.ShapesTopic("shop") })
+			all = slices.DeleteFunc(slices.Clone(all), func(a kfake.ACL) bool { return a.Name == graph.ShapesTopic("shop") })
 			opts = append(opts, kfake.User("PLAIN", "no types", "secret", all...))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dualrun"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -40,18 +40,18 @@ func (e *Env) dualrunVerb(use, short string, pauses bool,
 			if err != nil {
 				return err
 			}
-			label := strings.TrimPrefix(args[0], engine.DualName(t.Application, ""))
+			label := strings.TrimPrefix(args[0], graph.DualName(t.Application, ""))
 			if !dualrunLabel.MatchString(label) {
 				return exit(Usage, "the label %q must have 1 to 30 letters, digits, dots or underscores, such as v2", label)
 			}
-			if engine.DualName(t.Application, label) == t.Application {
+			if graph.DualName(t.Application, label) == t.Application {
 				return exit(Usage, "%s is the dual run itself; name the old version with --application", t.Application)
 			}
 			if err := e.mayRepeat("dualrun"); err != nil {
 				return err
 			}
 			c := t.Admin()
-			c.Graph = engine.GraphOf(t.Topology)
+			c.Graph = graph.GraphOf(t.Topology)
 			r, err := dualrun.Open(cmd.Context(), c, label)
 			if err != nil {
 				return savepointExit(err)
@@ -91,7 +91,7 @@ func dualrunStartCommand(e *Env) *cobra.Command {
 func (x *dualrunStart) source() (s *savepoint.Savepoint, o savepoint.RestoreOptions, err error) {
 	x.migration.Funcs, x.migration.Registers = x.Migrations, x.execute
 	o, err = restoreOptions(x.migration, x.from, nil)
-	isVague := func(f savepoint.From) bool { return f.IsSaved || f.Topic == "" && f.Start != engine.Start{} }
+	isVague := func(f savepoint.From) bool { return f.IsSaved || f.Topic == "" && f.Start != graph.Start{} }
 	switch {
 	case err != nil:
 	case x.dir != "" && x.from != nil:

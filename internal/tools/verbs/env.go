@@ -10,7 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
@@ -90,7 +90,7 @@ func (e *Env) Target() (*Target, error) {
 	t := &Target{Given: c, Topology: top, Registry: reg}
 	if top == nil {
 		top, c.SkipRecords = new(topology.Topology), nil
-		engine.SetGraph(top, new(engine.Graph))
+		graph.SetGraph(top, new(graph.Graph))
 	}
 	c.StateDir, c.HTTP = "unused", kolk.HTTP{} // only an instance needs them
 	app, err := newApp(top, c)

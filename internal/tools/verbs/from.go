@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 )
 
@@ -16,7 +16,7 @@ func (e *Env) startFrom(ctx context.Context, t *Target, values []string) error {
 	if len(values) == 0 {
 		return nil
 	}
-	starts := make(map[string]engine.Start) // by topic; the empty name is for all streams
+	starts := make(map[string]graph.Start) // by topic; the empty name is for all streams
 	for _, v := range values {
 		topic, position, isNamed := strings.Cut(v, "=")
 		if !isNamed {
@@ -47,7 +47,7 @@ func (e *Env) startFrom(ctx context.Context, t *Target, values []string) error {
 	return err
 }
 
-func (e *Env) setStarts(g *engine.Graph, starts map[string]engine.Start) (changed []*engine.Input, _ error) {
+func (e *Env) setStarts(g *graph.Graph, starts map[string]graph.Start) (changed []*graph.Input, _ error) {
 	forAll, hasAll := starts[""]
 	delete(starts, "")
 	_, outputs := g.UserTopics()
@@ -76,15 +76,15 @@ func (e *Env) setStarts(g *engine.Graph, starts map[string]engine.Start) (change
 
 // feeds reports whether the records of a node reach an operator of this kind before any other
 // store.
-func feeds(g *engine.Graph, from *engine.Node, operator string) bool {
+func feeds(g *graph.Graph, from *graph.Node, operator string) bool {
 	if from.Operator == operator || from.WrittenStore != "" {
 		return from.Operator == operator
 	}
-	return slices.ContainsFunc(receivers(g, from), func(n *engine.Node) bool { return feeds(g, n, operator) })
+	return slices.ContainsFunc(receivers(g, from), func(n *graph.Node) bool { return feeds(g, n, operator) })
 }
 
 // receivers returns the nodes that get the records of a node, also through a repartition topic.
-func receivers(g *engine.Graph, from *engine.Node) (next []*engine.Node) {
+func receivers(g *graph.Graph, from *graph.Node) (next []*graph.Node) {
 	for _, s := range g.Subs {
 		for _, n := range s.Nodes {
 			if slices.Contains(n.Parents, from) {
@@ -100,7 +100,7 @@ func receivers(g *engine.Graph, from *engine.Node) (next []*engine.Node) {
 	return next
 }
 
-func sourcesOf(g *engine.Graph, topic engine.Topic) (nodes []*engine.Node) {
+func sourcesOf(g *graph.Graph, topic graph.Topic) (nodes []*graph.Node) {
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
 			if in.Full("") == topic.Full("") {
@@ -111,18 +111,18 @@ func sourcesOf(g *engine.Graph, topic engine.Topic) (nodes []*engine.Node) {
 	return nodes
 }
 
-func parseStart(position string) (engine.Start, error) {
+func parseStart(position string) (graph.Start, error) {
 	word := strings.ToLower(position)
 	if word == "earliest" || word == "latest" {
-		return engine.Start{Latest: word == "latest"}, nil
+		return graph.Start{Latest: word == "latest"}, nil
 	}
 	if d, err := time.ParseDuration(word); err == nil && d.Abs() >= time.Millisecond {
-		return engine.Start{Back: d.Abs().Milliseconds()}, nil
+		return graph.Start{Back: d.Abs().Milliseconds()}, nil
 	}
 	// A number may be meant as an offset.
 	if at, err := text.ParseTime(position); err == nil && strings.Contains(position, ":") {
-		return engine.Start{At: max(0, at.UnixMilli())}, nil
+		return graph.Start{At: max(0, at.UnixMilli())}, nil
 	}
-	return engine.Start{}, exit(Usage, "--from is %q; give earliest, latest, an age such as 48h, "+
+	return graph.Start{}, exit(Usage, "--from is %q; give earliest, latest, an age such as 48h, "+
 		"or a time with its zone such as 2026-01-31T12:00:00Z", position)
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -105,11 +105,11 @@ func TestMigrateFollowsEachWayToPlaceKeys(t *testing.T) {
 	}{
 		{"processor", func(b *topology.Builder) migrateStream {
 			return b.Stream(in).Process("index", func() migrateIndex { return "of " }, migrateRows).Stream
-		}, engine.Partition, &migrate.Func{Store: "rows", Key: func(k, _ string) string { return k[3:] }}},
+		}, graph.Partition, &migrate.Func{Store: "rows", Key: func(k, _ string) string { return k[3:] }}},
 		{"pattern", func(b *topology.Builder) migrateStream { return migrateConcat(b.StreamMatching(in, "i.", tasks)) },
-			engine.Partition, nil},
-		{"sarama", of(in.PartitionedAs(topology.Sarama)), engine.Sarama.Partition, nil},
-		{"repartitioned", of(in.Repartitioned()), engine.Librdkafka.Partition, nil},
+			graph.Partition, nil},
+		{"sarama", of(in.PartitionedAs(topology.Sarama)), graph.Sarama.Partition, nil},
+		{"repartitioned", of(in.Repartitioned()), graph.Librdkafka.Partition, nil},
 		{"by key", of(in.PartitionedByKey(modulo)), byModulo, nil},
 		{"by value", of(in.PartitionedBy(byRecord)), byModulo, &migrate.Func{Store: "rows", Partition: byRecord}},
 	}
@@ -146,11 +146,11 @@ func TestMigrateAsksWhereOldPartitionsProveNothing(t *testing.T) {
 			return b.Stream(in).Process("index", func() migrateIndex { return "" }, migrateRows).Stream
 		}
 		old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
-		migrateSend(w, "in", "a", 1, engine.Partition)
+		migrateSend(w, "in", "a", 1, graph.Partition)
 		migrateGives(w, old, "a")
 		dir := old.savepoint()
 		savepointGrow(w, 2, "in")
-		migrateSend(w, "in", "b", 2, engine.Librdkafka.Partition)
+		migrateSend(w, "in", "b", 2, graph.Librdkafka.Partition)
 		b.restore(verbs.Negative, dir, "--from=in=latest").says("give --by-key rows", "but it is in in/1", "PartitionedAs")
 		in = in.PartitionedAs(topology.Librdkafka)
 		b.restore(0, dir, "--by-key", "rows")
@@ -168,7 +168,7 @@ func TestMigrateBetweenTwoStepsSendsEachFinalOnce(t *testing.T) {
 	for _, grows := range []bool{false, true} {
 		savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
 			old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
-			migrateSend(w, "in", "a", 1, engine.Partition)
+			migrateSend(w, "in", "a", 1, graph.Partition)
 			w.Wait(time.Minute)
 			produce(w, []*kgo.Record{{Topic: "in", Key: []byte("later"), Value: []byte("b")}})
 			old.Config.CloseTimeout = 4 * time.Second // too short for the rest
@@ -201,7 +201,7 @@ func TestMigrateConvertsWhatWaitsInABuffer(t *testing.T) {
 			})
 		}
 		old, b := as("old", serde.String()), as("new", serde.JSON[string]())
-		migrateSend(w, "in", "a", 1, engine.Partition)
+		migrateSend(w, "in", "a", 1, graph.Partition)
 		old.whileRunning(func() { w.Wait(time.Second) })
 		b.Migrations = []migrate.Func{{Store: "rows", Old: serde.String(),
 			Convert: func(s string) (string, error) { return s + "!", nil }}}
@@ -223,7 +223,7 @@ func TestMigrateTableWhoseSourceIsItsChangelog(t *testing.T) {
 		}
 		w.Create("table", 2, "cleanup.policy", "compact")
 		b := migrateBinary(w, "app", with(topology.SourceIsChangelog()))
-		send := func(topic, value string) { migrateSend(w, topic, value, 2, engine.Partition) }
+		send := func(topic, value string) { migrateSend(w, topic, value, 2, graph.Partition) }
 		send("table", "1")
 		send("in", "a")
 		migrateGives(w, b, "a1")
@@ -255,11 +255,11 @@ func TestMigrateConvertsValuesAndChecksSchemaIDs(t *testing.T) {
 		reg, fake := registrytest.New()
 		defer fake.Close()
 		old, b := as("old", serde.JSON[string]()), as("new", jsonschema.For[string](reg))
-		migrateSend(w, "in", "a", 1, engine.Partition)
+		migrateSend(w, "in", "a", 1, graph.Partition)
 		migrateGives(w, old, "a")
 		dir := old.savepoint()
 		savepointGrow(w, 3, "in")
-		migrateSend(w, "in", "b", 3, engine.Partition)
+		migrateSend(w, "in", "b", 3, graph.Partition)
 		b.restore(verbs.Negative, dir).says("decode the value", "--convert rows")
 		plain := as("new", serde.String())
 		plain.restore(verbs.Negative, dir).says("value was json", "--convert rows")
@@ -288,7 +288,7 @@ func TestMigrateConvertsValuesAndChecksSchemaIDs(t *testing.T) {
 		as("far", jsonschema.For[string](other)).restore(verbs.Negative, dir).says("by the id 1, which has another schema")
 		b = as("far", jsonschema.For[string](reg))
 		b.restore(0, dir)
-		migrateSend(w, "in", "c", 3, engine.Partition)
+		migrateSend(w, "in", "c", 3, graph.Partition)
 		migrateGives(w, b, "Abc")
 	})
 }

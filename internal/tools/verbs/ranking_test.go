@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/store"
@@ -76,7 +76,7 @@ func TestRankingsAndDistinctCountsGoOnFromAStandbyAndASavepoint(t *testing.T) {
 		first.Config.Standbys, second.Config.Standbys = 1, 1
 		send := func(partitions int32, values ...string) {
 			for _, v := range values {
-				migrateSend(w, "in", v, partitions, engine.Partition)
+				migrateSend(w, "in", v, partitions, graph.Partition)
 			}
 		}
 		app, stop := first.start("run")

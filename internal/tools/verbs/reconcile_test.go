@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
@@ -61,7 +62,7 @@ func (a *audited) event(customer string, cents int64, i int) []*kgo.Record {
 func (a *audited) plant(customer string, shift int32, value []byte) {
 	key := []byte(customer)
 	a.w.SendN(1, func(int) *kgo.Record {
-		p := (engine.Partition(key, 2) + shift) % 2
+		p := (graph.Partition(key, 2) + shift) % 2
 		return &kgo.Record{Topic: "shop-totals-changelog", Partition: p, Key: key, Value: value}
 	})
 }
@@ -126,7 +127,7 @@ func TestReconcileNamesExactlyThePlantedFaults(t *testing.T) {
 func TestReconcileFindsAKeyThatAProducerHasSplit(t *testing.T) {
 	withAudited(t, func(a *audited) {
 		stray := a.Plan("c1", "basic")
-		stray.Partition = 1 - engine.Partition(stray.Key, 2)
+		stray.Partition = 1 - graph.Partition(stray.Key, 2)
 		a.w.SendN(1, func(int) *kgo.Record { return stray })
 		a.process()
 		a.exits(3, "reconcile", "-o", "json").finds("store plans c1 extra").says("has this key too")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 	"github.com/kolkstreams/kolk/topology"
@@ -23,7 +23,7 @@ func TestReconcileGoesByTheClockOfEachPartition(t *testing.T) {
 			return b.Stream(migrateTopic("in")).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(0)).
 				Reduce("rows", migrateJoin).Final().ByKey(func(_ window.Key[string], v string) string { return v })
 		})
-		migrateSend(w, "in", "a", 2, engine.Partition)
+		migrateSend(w, "in", "a", 2, graph.Partition)
 		w.Wait(time.Hour)
 		ahead := produce(w, []*kgo.Record{{Topic: "in", Key: []byte("later"), Value: []byte("b")}})[0].Partition
 		b.whileRunning(func() { w.Wait(2 * time.Second) })
@@ -104,7 +104,7 @@ func TestReconcileWithAFileOfTexts(t *testing.T) {
 				b := migrateBinary(w, "app", func(b *topology.Builder) migrateStream {
 					return migrateConcat(b.Stream(migrateTopic("in")))
 				})
-				migrateSend(w, "in", c.own, 1, engine.Partition)
+				migrateSend(w, "in", c.own, 1, graph.Partition)
 				migrateGives(w, b, c.own)
 				b.stdin = "key;value\n0;" + c.other
 				for i := 1; i < migrateKeys; i++ {

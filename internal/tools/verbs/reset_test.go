@@ -14,7 +14,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/tools/plan"
@@ -158,8 +158,8 @@ func resetLeavesNoRoom(w *apptest.World) {
 	offsets, err := w.Admin.FetchOffsets(w.T.Context(), "shop")
 	w.OK(err)
 	for partition := range int32(2) {
-		m, err := engine.DecodeMeta(offsets["in"][partition].Metadata)
-		if m.Inputs = []uint32{1}; err != nil || len(m.Encode()) <= engine.MaxMeta {
+		m, err := meta.DecodeMeta(offsets["in"][partition].Metadata)
+		if m.Inputs = []uint32{1}; err != nil || len(m.Encode()) <= meta.MaxMeta {
 			w.T.Errorf("the task of in/%d would open: %d bytes, %v", partition, len(m.Encode()), err)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -92,10 +92,10 @@ func restoreOptions(m migrate.Options, from, rows []string) (o savepoint.Restore
 }
 
 // readTablesWhole keeps a --from without a topic away from the tables that would stay empty.
-func readTablesWhole(g *engine.Graph, s *savepoint.Savepoint, rows []string, o *savepoint.RestoreOptions) (
+func readTablesWhole(g *graph.Graph, s *savepoint.Savepoint, rows []string, o *savepoint.RestoreOptions) (
 	notes []string) {
-	var isLoaded func(*engine.Node) bool // a file has its results
-	isLoaded = func(n *engine.Node) bool {
+	var isLoaded func(*graph.Node) bool // a file has its results
+	isLoaded = func(n *graph.Node) bool {
 		return slices.ContainsFunc(rows, func(arg string) bool { return strings.HasPrefix(arg, n.WrittenStore+"=") }) ||
 			slices.ContainsFunc(receivers(g, n), isLoaded)
 	}

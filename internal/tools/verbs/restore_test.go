@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
@@ -37,12 +37,12 @@ func TestRestoreDoesNotReadItsOwnResultsTwice(t *testing.T) {
 			return migrateConcat(b.Stream(migrateTopic("mid")))
 		}
 		old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
-		migrateSend(w, "in", "a", 1, engine.Partition)
+		migrateSend(w, "in", "a", 1, graph.Partition)
 		migrateGives(w, old, "a")
 		dir := old.savepoint()
 		b.ok("savepoint", "restore", dir, "--from=in=earliest").says("in goes back by 40 offsets")
 		b.ok("savepoint", "restore", dir, "--from=earliest").says("has no effect on in")
-		migrateSend(w, "in", "b", 1, engine.Partition)
+		migrateSend(w, "in", "b", 1, graph.Partition)
 		migrateGives(w, old, "ab")
 		b.restore(verbs.Negative, dir).says("would count twice", "--from mid=latest", "--from mid=saved")
 		b.ok("savepoint", "restore", dir, "--from=mid=saved", "--from=in=latest").says("in skips 40 offsets")
@@ -59,7 +59,7 @@ func TestRestoreKeepsTheOffsetsOfAllMatches(t *testing.T) {
 			return migrateConcat(b.StreamMatching(migrateTopic("in"), "i.", tasks))
 		}
 		old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
-		migrateSend(w, "i2", "a", 1, engine.Partition)
+		migrateSend(w, "i2", "a", 1, graph.Partition)
 		migrateGives(w, old, "a")
 		dir := old.savepoint()
 		tasks = 2
@@ -67,7 +67,7 @@ func TestRestoreKeepsTheOffsetsOfAllMatches(t *testing.T) {
 		b.restore(verbs.Negative, dir).says("i2 matches a pattern", "give it 2 partitions")
 		savepointGrow(w, 2, "i2")
 		b.restore(0, dir)
-		migrateSend(w, "i2", "b", 2, engine.Partition)
+		migrateSend(w, "i2", "b", 2, graph.Partition)
 		migrateGives(w, b, "ab")
 	})
 }
@@ -103,10 +103,10 @@ func TestRestoreNamesTheRecordsThatAReplayHasDoubled(t *testing.T) {
 			}))
 		})
 		b.Config.OnProcessError = topology.DeadLetter("dead")
-		migrateSend(w, "in", "a", 1, engine.Partition)
+		migrateSend(w, "in", "a", 1, graph.Partition)
 		migrateGives(w, b, "a")
 		dir := b.savepoint()
-		b.whileRunning(func() { migrateSend(w, "in", "b", 1, engine.Partition) })
+		b.whileRunning(func() { migrateSend(w, "in", "b", 1, graph.Partition) })
 		poison = ""
 		b.ok("dlq", "replay", "--execute")
 		plain := b
@@ -139,8 +139,8 @@ func TestSavepointHasGlobalRowsThatAreReplacedDuringTheCopy(t *testing.T) {
 			return b.Stream(migrateTopic("in")).JoinGlobal(b.GlobalTable("rows", migrateTopic("table"), migrateBound),
 				func(k, _ string) (string, bool) { return k, true }, migrateJoin)
 		})
-		migrateSend(w, "table", "1", 1, engine.Partition)
-		migrateSend(w, "in", "a", 1, engine.Partition)
+		migrateSend(w, "table", "1", 1, graph.Partition)
+		migrateSend(w, "in", "a", 1, graph.Partition)
 		migrateGives(w, b, "a1")
 		b.Config.Kafka = []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := w.Net.DialContext(ctx, network, addr)
@@ -149,8 +149,8 @@ func TestSavepointHasGlobalRowsThatAreReplacedDuringTheCopy(t *testing.T) {
 		dir, done := w.T.TempDir(), make(chan outcome)
 		go func() { done <- b.call(w.T.Context(), "savepoint", "create", dir, "--execute") }()
 		w.Wait(time.Second)
-		migrateSend(w, "table", "2", 1, engine.Partition)
-		migrateSend(w, "table", "2", 1, engine.Partition)
+		migrateSend(w, "table", "2", 1, graph.Partition)
+		migrateSend(w, "table", "2", 1, graph.Partition)
 		w.Fake.Compact()
 		(<-done).says("No instance was running")
 		w.Wait(5 * time.Second) // for the last fetch

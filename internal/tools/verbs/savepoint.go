@@ -10,7 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
@@ -193,7 +193,7 @@ func (e *Env) exportRows(ctx context.Context, s *savepoint.Savepoint, name strin
 	if top == nil {
 		return exit(Usage, "--rows needs the serdes of the application; use its own binary")
 	}
-	store, err := text.New(ctx, engine.GraphOf(top), s.Application).Store(name)
+	store, err := text.New(ctx, graph.GraphOf(top), s.Application).Store(name)
 	if err != nil {
 		return exitError{err, Usage}
 	}

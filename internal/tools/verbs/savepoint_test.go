@@ -30,6 +30,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state/diskfree"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
@@ -155,12 +156,12 @@ func savepointRelog(w *apptest.World, r *everystate.Recording) {
 	for name, topic := range r.Topics {
 		created, err := w.Admin.CreateTopic(w.T.Context(), everystate.Partitions, 1, topic.Config, name)
 		w.OK(err)
-		logs[engine.LogHash(topic.ID)] = engine.LogHash(created.ID)
+		logs[meta.LogHash(topic.ID)] = meta.LogHash(created.ID)
 	}
 	for _, topic := range r.Topics {
 		for i := range topic.Partitions {
 			text := exactlyonce.SplitMetadata(topic.Partitions[i].Metadata)
-			m, _ := engine.DecodeMeta(text)
+			m, _ := meta.DecodeMeta(text)
 			raw, _ := base64.StdEncoding.DecodeString(text)
 			for _, p := range m.Parts {
 				before := p.Name // the four bytes before the hash

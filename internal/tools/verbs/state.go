@@ -13,7 +13,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -37,7 +37,7 @@ func (e *Env) completeStateStore(_ *cobra.Command, args []string, _ string) ([]s
 	var names []string
 	if _, reg, err := e.Settings(); err == nil && len(args) == 0 {
 		if top, _ := e.Build(reg); top != nil {
-			for _, s := range text.New(context.Background(), engine.GraphOf(top), "").Stores() {
+			for _, s := range text.New(context.Background(), graph.GraphOf(top), "").Stores() {
 				names = append(names, s.Decl.Name)
 			}
 		}

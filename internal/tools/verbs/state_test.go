@@ -22,7 +22,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -141,7 +141,7 @@ func stateFiles(w *apptest.World, dir string) (all []string) {
 func stateSpoil(w *apptest.World, dir string) (names []string) {
 	s, err := badgerstore.Open(dir, badgerstore.Config{Memory: 1 << 20})
 	w.OK(err)
-	data, err := engine.DecodeCheckpoint(s.Data())
+	data, err := meta.DecodeCheckpoint(s.Data())
 	w.OK(err)
 	for name := range data.StoreFormats {
 		held, ok := data.Stores[name]

@@ -10,7 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 )
 
@@ -58,9 +58,9 @@ func (e *Env) listTopics(partitions int32) (l topicList, err error) {
 	if err := changelog.ValidName(c.Application); err != nil {
 		return l, exit(Usage, "the name of the application: %w; give --application, or set KOLK_APPLICATION", err)
 	}
-	cfg := admin.Config{DeadLetters: []string{engine.PolicyOf(c.OnDecodeError).Topic,
-		engine.PolicyOf(c.OnProcessError).Topic, engine.PolicyOf(c.OnProduceError).Topic}}
-	cfg.Application, cfg.Graph, cfg.Internal = c.Application, engine.GraphOf(top), cluster.InternalTopics(c.InternalTopics)
+	cfg := admin.Config{DeadLetters: []string{graph.PolicyOf(c.OnDecodeError).Topic,
+		graph.PolicyOf(c.OnProcessError).Topic, graph.PolicyOf(c.OnProduceError).Topic}}
+	cfg.Application, cfg.Graph, cfg.Internal = c.Application, graph.GraphOf(top), cluster.InternalTopics(c.InternalTopics)
 	l.ACLs = make(map[admin.Role][]admin.ACL)
 	for _, role := range []admin.Role{admin.Runs, admin.Reads, admin.Writes} {
 		l.ACLs[role] = admin.ACLs(cfg.Graph, cfg.Application, cfg.DeadLetters, role)

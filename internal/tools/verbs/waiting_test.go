@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -20,12 +20,12 @@ func TestMigrateRecordsThatWaitForTheirRows(t *testing.T) {
 			return b.Stream(migrateTopic("in")).JoinTableWithin("early", table, time.Hour, migrateJoin)
 		}
 		old, grown := migrateBinary(w, "old", declare), migrateBinary(w, "grown", declare)
-		migrateSend(w, "in", "a", 2, engine.Partition)
+		migrateSend(w, "in", "a", 2, graph.Partition)
 		old.whileRunning(func() { w.Wait(2 * time.Second) })
 		old.ok("state", "scan", "early", "--changelog").says(`39`)
 		dir := old.savepoint()
 		savepointGrow(w, 4, "in", "table")
-		migrateSend(w, "table", "b", 4, engine.Partition)
+		migrateSend(w, "table", "b", 4, graph.Partition)
 		grown.restore(0, dir)
 		migrateGives(w, grown, "ab")
 	})
@@ -46,13 +46,13 @@ func TestMigrateRecordsWhoseCallsAreUnderWay(t *testing.T) {
 				})
 			}
 			old, grown := as("old", &serde.Outage{Err: errors.New("down")}), as("grown", nil)
-			migrateSend(w, "in", "a", 2, engine.Partition)
+			migrateSend(w, "in", "a", 2, graph.Partition)
 			old.whileRunning(func() { w.Wait(2 * time.Second) })
 			dir := old.savepoint()
 			savepointGrow(w, 4, "in")
 			grown.restore(0, dir)
 			migrateGives(w, grown, "a")
-			migrateSend(w, "in", "b", 4, engine.Partition)
+			migrateSend(w, "in", "b", 4, graph.Partition)
 			migrateGives(w, grown, "ab")
 		})
 	}
@@ -70,8 +70,8 @@ func TestReconcileMakesTheCallsOfASavepoint(t *testing.T) {
 			})
 		}
 		down, up := as("", &serde.Outage{Err: errors.New("down")}), as("!", nil)
-		migrateSend(w, "in", "a", 2, engine.Partition)
-		migrateSend(w, "table", "b", 2, engine.Partition)
+		migrateSend(w, "in", "a", 2, graph.Partition)
+		migrateSend(w, "table", "b", 2, graph.Partition)
 		down.whileRunning(func() { w.Wait(2 * time.Second) })
 		dir := down.savepoint()
 		migrateGives(w, up, "a!b")

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -97,7 +97,7 @@ func (o *Observer) Restoring(context.Context, string, []report.Restore) (done fu
 }
 
 // Global implements report.Observer.
-func (o *Observer) Global(table *engine.GlobalTable) *report.Global {
+func (o *Observer) Global(table *graph.GlobalTable) *report.Global {
 	return report.NewGlobal(table, func(ctx context.Context, copies []report.Restore) (done func()) {
 		return o.Restoring(ctx, "", copies)
 	})

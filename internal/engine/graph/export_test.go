@@ -1,0 +1,4 @@
+package graph
+
+// Murmur2 is the hash that Partition uses.
+var Murmur2 = murmur2

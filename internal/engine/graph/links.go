@@ -1,0 +1,131 @@
+package graph
+
+import "slices"
+
+// HasUpstream reports whether the event time of the input follows the tasks that write its topic.
+func (in *Input) HasUpstream() bool { return in.Repartition || in.Linked }
+
+// Feeds reports whether the output is upstream of an input: see Input.HasUpstream.
+func (out *Output) Feeds(in *Input) bool { return in.HasUpstream() && out.writes(in) }
+
+func (out *Output) writes(in *Input) bool { return !out.Dynamic && out.Topic == in.Topic }
+
+// LinkTopics finds the users' topics that the graph writes and reads again, and sets Linked at both
+// ends. A link makes results wait, so a topic gets one only if that helps: its records keep their
+// event times, reach an operator that goes by event time, and do not come back in a loop.
+func (g *Graph) LinkTopics() {
+	for _, to := range g.Subs {
+		for _, in := range to.Inputs {
+			if in.Repartition || in.HasOwnTime {
+				continue
+			}
+			reached := make(map[*Input]*Sub)
+			g.reach(to, in, reached)
+			var subs []*Sub
+			isTimed := false
+			for in, s := range reached {
+				subs, isTimed = append(subs, s), isTimed || s.GoesByTime(in)
+			}
+			if !isTimed || len(outputsTo(in, subs)) > 0 {
+				continue
+			}
+			for _, out := range outputsTo(in, g.Subs) {
+				in.Linked, out.Linked = true, true
+			}
+		}
+	}
+}
+
+// outputsTo returns the outputs of some sub-topologies that write the topic of an input.
+func outputsTo(in *Input, subs []*Sub) (found []*Output) {
+	for _, s := range subs {
+		for _, out := range s.Outputs {
+			if out.writes(in) {
+				found = append(found, out)
+			}
+		}
+	}
+	return found
+}
+
+// reach adds an input of s to a set, and all inputs downstream of it.
+func (g *Graph) reach(s *Sub, in *Input, reached map[*Input]*Sub) {
+	reached[in] = s
+	for i, out := range s.Outputs {
+		if in.Outputs != nil && !slices.Contains(in.Outputs, i) {
+			continue
+		}
+		for _, to := range g.Subs {
+			for _, next := range to.Inputs {
+				if out.writes(next) && reached[next] == nil {
+					g.reach(to, next, reached)
+				}
+			}
+		}
+	}
+}
+
+// GoesByTime reports whether the records of an input reach state that is kept until stream time has
+// moved on. A processor with a store counts, because it may have a timer.
+func (s *Sub) GoesByTime(in *Input) bool {
+	for slot, d := range s.Stores {
+		if max(d.Retention, d.TTL) > 0 && (in.Stores == nil || slices.Contains(in.Stores, slot)) {
+			return true
+		}
+	}
+	upstream := make(map[*Node]bool)
+	for _, n := range s.Nodes {
+		if n.Earliest != nil || len(n.Stores) > 0 {
+			n.AddUpstream(upstream)
+		}
+	}
+	return upstream[in.Node]
+}
+
+// IsSource reports whether only others write the topic of an input.
+func (g *Graph) IsSource(in *Input) bool { return !in.IsInternal() && len(outputsTo(in, g.Subs)) == 0 }
+
+// UpstreamFirst returns the sub-topologies, each before those that it feeds, except in loops.
+func (g *Graph) UpstreamFirst() []*Sub {
+	below := make(map[*Sub]int)
+	for _, s := range g.Subs {
+		subs := []*Sub{s}
+		for i := 0; i < len(subs); i++ {
+			isFed := func(in *Input) bool { return len(outputsTo(in, subs[i:i+1])) > 0 }
+			for _, to := range g.Subs {
+				if !slices.Contains(subs, to) && slices.ContainsFunc(to.Inputs, isFed) {
+					subs = append(subs, to)
+				}
+			}
+		}
+		below[s] = len(subs)
+	}
+	return slices.SortedStableFunc(slices.Values(g.Subs), func(a, b *Sub) int { return below[b] - below[a] })
+}
+
+// DueClock returns the name of the clock that NoteDue sets for a node with Regroups, at or upstream
+// of n. It is empty if there is no such node.
+func (n *Node) DueClock() string {
+	for isFound := false; n != nil; n = n.Parents[0] {
+		if isFound = isFound || n.Regroups; isFound && n.WrittenStore != "" {
+			return ":due:" + n.WrittenStore
+		}
+		if len(n.Parents) == 0 || n.WrittenStore != "" {
+			break
+		}
+	}
+	return ""
+}
+
+// GetsRegrouped reports whether a sub-topology reads the results of a node with Regroups. Its tasks
+// cannot do without a watermark: nothing else tells them that a window has all its results.
+func (g *Graph) GetsRegrouped(s *Sub) bool {
+	for _, from := range g.Subs {
+		for _, out := range from.Outputs {
+			if slices.ContainsFunc(s.Inputs, out.Feeds) && out.Node.DueClock() != "" {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,80 @@
+package graph
+
+import (
+	"hash/crc32"
+	"hash/fnv"
+
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// Partition returns the partition of a key in a topic with n partitions. It chooses like Java's
+// producers: by the murmur2 hash of the serialized key, with the sign bit cleared.
+func Partition(key []byte, n int32) int32 {
+	return int32(murmur2(key)&0x7fffffff) % n
+}
+
+// murmur2 is the 32-bit hash of this name by Austin Appleby, with the seed that Kafka uses.
+func murmur2(data []byte) uint32 {
+	const (
+		seed = 0x9747b28c
+		m    = 0x5bd1e995
+		r    = 24
+	)
+	h := seed ^ uint32(len(data))
+	for ; len(data) >= 4; data = data[4:] {
+		k := uint32(data[0]) | uint32(data[1])<<8 | uint32(data[2])<<16 | uint32(data[3])<<24
+		k *= m
+		k ^= k >> r
+		k *= m
+		h = h*m ^ k
+	}
+	switch len(data) {
+	case 3:
+		h ^= uint32(data[2]) << 16
+		fallthrough
+	case 2:
+		h ^= uint32(data[1]) << 8
+		fallthrough
+	case 1:
+		h ^= uint32(data[0])
+		h *= m
+	}
+	h ^= h >> 13
+	h *= m
+	h ^= h >> 15
+	return h
+}
+
+// KeyHash is the default partitioner of a Kafka client.
+type KeyHash uint8
+
+// The clients.
+const (
+	Java KeyHash = iota
+	Librdkafka
+	Sarama
+)
+
+// Partition returns the partition of an encoded key in a topic with n partitions.
+func (h KeyHash) Partition(key []byte, n int32) int32 {
+	switch h {
+	case Librdkafka:
+		return int32(crc32.ChecksumIEEE(key) % uint32(n))
+	case Sarama:
+		sum := fnv.New32a()
+		sum.Write(key)
+		p := int32(sum.Sum32()) % n
+		return max(p, -p)
+	}
+	return Partition(key, n)
+}
+
+// Placing says how the keys of a source get their partitions.
+type Placing struct {
+	Own       any // the serde of the keys in the source's topic
+	Key       any // the serde whose bytes are hashed, to be bound to At
+	At        serde.Target
+	Hash      KeyHash
+	ByKey     any  // a func(K, int) int that replaces the hash, or nil
+	IsByValue bool // a function decides that may use the value
+}

@@ -1,0 +1,59 @@
+package graph
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// internalName matches what follows the name of an application in its internal topics, also in
+// those of other versions.
+var internalName = regexp.MustCompile(
+	`(-changelog|-repartition|-subscription-(registration|response)-topic|-[0-9]+-anchor|` +
+		trialSuffix + `|^(dualrun-.+-)?(json-shapes|control|replayed|failures)-topic)$`)
+
+// IsInternalName reports whether a topic is named like an internal topic of an application, or of
+// another version in a dual run.
+func IsInternalName(app, topic string) bool {
+	rest, hasPrefix := strings.CutPrefix(topic, firstName(app)+"-")
+	return hasPrefix && internalName.MatchString(rest)
+}
+
+// ShapesTopic returns the name of the topic that has the JSON types of an application's stores.
+func ShapesTopic(app string) string { return app + "-json-shapes-topic" }
+
+// LogTopic returns the topic from which a store is restored: its changelog, or the user's topic
+// that serves as one.
+func LogTopic(app string, d *state.Decl) string {
+	if d.Source != "" {
+		return d.Source
+	}
+	return Changelog(app, d)
+}
+
+// Changelog returns the name of a store's changelog. A store with a source topic does not have one.
+func Changelog(app string, d *state.Decl) string {
+	return fmt.Sprintf("%s-%s-changelog", app, d.Full())
+}
+
+// The name of an aggregation's repartition topic has one of these endings if the topic does not
+// have the values of the records.
+const (
+	PartialsEnding = "-partials"
+	NoValuesEnding = "-no-values"
+)
+
+// Variants returns the other repartition topics that may bring the same records to an aggregation,
+// each in another form.
+func (t Topic) Variants() (others []Topic) {
+	base := strings.TrimSuffix(strings.TrimSuffix(t.Name, PartialsEnding), NoValuesEnding)
+	for _, ending := range []string{"", PartialsEnding, NoValuesEnding} {
+		other := t
+		if other.Name = base + ending; other != t {
+			others = append(others, other)
+		}
+	}
+	return others
+}

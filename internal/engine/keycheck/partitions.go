@@ -1,0 +1,144 @@
+package keycheck
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// Only a sample of an input's keys is checked: the first ones, and then one in sampleEvery. This
+// number is a prime, so that a period in the data does not distort the sample.
+const (
+	sampleFirst = 500
+	sampleEvery = 97
+	// sampleSure is how many keys must be in a wrong partition before Remedy names a likely cause.
+	sampleSure = 8
+)
+
+// PartitionCheck says how many keys in a sample of an input are in a wrong partition: not the one
+// that the topic's partitioner chooses. A record in a wrong partition does not meet the other
+// records and the table rows of its key.
+type PartitionCheck struct {
+	Topic string // full name
+	// HasPartitioner is set if the topic is declared with a partitioner of its own.
+	HasPartitioner bool
+	Hash           graph.KeyHash
+	With           []string // the topics that must be co-partitioned with it
+	// For an internal topic only the Spelling is checked. Origins are the user's topics upstream of
+	// it. CopiesKeys is set if its keys have the bytes that they had there.
+	IsInternal, CopiesKeys bool
+	Origins                []string
+	Spelling               Spelling
+	// JoinsByBytes is set if the Spelling matters even in a topic with one partition.
+	JoinsByBytes bool
+	// Sampled is how many keys were checked, and Misplaced how many of them are in a wrong
+	// partition. Records that are processed again count again.
+	Sampled, Misplaced int64
+	// Example is the first key that was found in a wrong partition.
+	Example Misplaced
+
+	skip int // records with a key before the next check
+	// crc32 and fnv count the keys in a wrong partition that partitioners with these hashes put
+	// there.
+	crc32, fnv int64
+}
+
+// Misplaced is a record whose key belongs to another partition.
+type Misplaced struct {
+	Partition, Expected int32
+	Offset              int64
+	Key                 string // in readable form
+}
+
+// Due reports whether the next key must be checked. Call it for every record that has a key.
+func (p *PartitionCheck) Due() bool {
+	if p.skip > 0 {
+		p.skip--
+		return false
+	}
+	return true
+}
+
+// Count takes the result for one key. hashed is the part of the key that is hashed. actual is the
+// partition of the record, and expected is the partition to which the key belongs. key returns the
+// key in readable form. Count calls it for the first key in a wrong partition.
+func (p *PartitionCheck) Count(hashed []byte, partitions, actual, expected int32, offset int64, key func() string) {
+	if p.Sampled++; p.Sampled >= sampleFirst {
+		p.skip = sampleEvery - 1
+	}
+	if actual == expected || p.IsInternal {
+		return
+	}
+	if p.Misplaced++; p.Misplaced == 1 {
+		p.Example = Misplaced{Partition: actual, Expected: expected, Offset: offset, Key: key()}
+	}
+	if graph.Librdkafka.Partition(hashed, partitions) == actual {
+		p.crc32++
+	}
+	if graph.Sarama.Partition(hashed, partitions) == actual {
+		p.fnv++
+	}
+}
+
+// Stop ends the checks. It is for a partitioner that panics.
+func (p *PartitionCheck) Stop() { p.skip = int(^uint(0) >> 1) }
+
+// Problem describes how many keys are in a wrong partition, with an example.
+func (p *PartitionCheck) Problem() string {
+	e := p.Example
+	return fmt.Sprintf("of %d sampled keys %d lie in another partition than they belong to; for example key %s lies at "+
+		"%s/%d@%d and belongs to partition %d",
+		p.Sampled, p.Misplaced, e.Key, p.Topic, e.Partition, e.Offset, e.Expected) + p.joins()
+}
+
+// Remedy says what the user can do about it.
+func (p *PartitionCheck) Remedy() string {
+	// With a join, PartitionedAs is not enough: the other side must follow.
+	declare := func(client string) string {
+		if len(p.With) > 0 {
+			return ""
+		}
+		return ", or add .PartitionedAs(topology." + client + ") to the Topic, which keeps all state"
+	}
+	cure, sure := ", or "+repartitioned(p.Topic)+remedyCost, p.Misplaced >= sampleSure
+	switch {
+	case p.HasPartitioner:
+		return "its producers do not partition as the topic's PartitionedBy says: correct one of them" + cure
+	case p.Hash != graph.Java:
+		return "its producers do not partition as the topic's PartitionedAs says: correct one of them" + cure
+	case sure && p.crc32 == p.Misplaced:
+		return "they lie where clients on librdkafka put them unless told otherwise: set partitioner=murmur2_random in " +
+			"the producer and write the topic anew" + declare("Librdkafka") + cure
+	case sure && p.fnv == p.Misplaced:
+		return "they lie where sarama and goka put them unless told otherwise: set a murmur2 partitioner in the producer " +
+			"and write the topic anew" + declare("Sarama") + cure
+	}
+	return "let its producers hash keys as Java's do (murmur2; partitioner=murmur2_random in clients on librdkafka), " +
+		"declare how it is partitioned with PartitionedBy" + cure
+}
+
+// Add returns the sum of what two tasks have found in one topic.
+func (p PartitionCheck) Add(o PartitionCheck) PartitionCheck {
+	if p.Misplaced == 0 {
+		p.Example = o.Example
+	}
+	p.Sampled, p.Misplaced, p.crc32, p.fnv = p.Sampled+o.Sampled, p.Misplaced+o.Misplaced, p.crc32+o.crc32, p.fnv+o.fnv
+	p.Spelling.merge(o.Spelling)
+	return p
+}
+
+// Readable returns a key as text of limited length. Strings are quoted, and a text that was cut
+// ends with "…".
+func Readable[K comparable](k K) string {
+	const longest = 100
+	text := fmt.Sprintf("%v", k)
+	if s, ok := any(k).(string); ok {
+		text = strconv.Quote(s)
+	}
+	if len(text) > longest {
+		return strings.ToValidUTF8(text[:longest], "") + "…"
+	}
+	return text
+}

@@ -1,0 +1,121 @@
+package meta
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// OwedClock has one more than the event time from which on results are owed, as that may be -1.
+const OwedClock = ":owed"
+
+// Owed reports whether results of records before the offset were not sent yet. Downstream tasks
+// must then take the input to be no further than the event time from.
+func (m *Meta) Owed() (from int64, is bool) {
+	at, is := m.Clocks[OwedClock]
+	return at - 1, is
+}
+
+// ClockSkew is by how many ms an event time may be past the wall clock without being of the future.
+const ClockSkew = 60_000
+
+// TrustedClock is the name of the trusted time in the metadata of an offset. It is written only
+// while it is earlier than the partition time. A version that does not know the name commits its
+// last value again. That only holds watermarks back, and only while the partition time is of the
+// future.
+const TrustedClock = ":trusted"
+
+// Trusted returns PartitionTime and LatestSent as watermarks take them at a time of the wall clock.
+// maxAhead is Env.MaxAhead. A time that it refuses is from before it was set, and counts as -1.
+func (m *Meta) Trusted(wall, maxAhead int64) (partition, sent int64) {
+	wall = max(wall, 0)
+	accepted := func(at int64) int64 {
+		if maxAhead > 0 && at > span.Add(span.Add(wall, ClockSkew), maxAhead) {
+			return -1
+		}
+		return at
+	}
+	partition = m.PartitionTime
+	if at, ok := m.Clocks[TrustedClock]; ok && partition > span.Add(wall, ClockSkew) {
+		partition = min(partition, at)
+	}
+	trusted := Meta{PartitionTime: accepted(partition), Clocks: m.Clocks}
+	return trusted.PartitionTime, max(trusted.PartitionTime, accepted(trusted.LatestSent()))
+}
+
+// IdleClock is the name under which the stream time of an idle task is committed. No node or store
+// can have this name.
+const IdleClock = ":idle"
+
+// IdleTime returns the stream time to which CloseIdle has last moved the task; -1 if it never has.
+func (m *Meta) IdleTime() int64 {
+	if at, ok := m.Clocks[IdleClock]; ok {
+		return at
+	}
+	return -1
+}
+
+// StoreTime returns the stream time of the operator of a store, by NameHash. It is that of the task
+// for a processor, and -1 if the input does not feed the store.
+func (m *Meta) StoreTime(name uint32) int64 {
+	p := m.Part(name)
+	if p == nil {
+		return -1
+	}
+	if at := p.Clocks[TimeClock]; at >= 0 {
+		return at
+	}
+	return m.StreamTime()
+}
+
+// Names in Meta.Clocks. Versions without steps commit them again unchanged, but not StreamClock. So
+// they hold only while StepDone is equal to StreamClock.
+const (
+	stepPrefix = ":step:"
+	StepDone   = stepPrefix + "done"
+	StepTime   = stepPrefix + "time"
+	StepFired  = stepPrefix + "fired"
+	StepFrom   = stepPrefix + "from"
+	StepOffset = stepPrefix + "offset"
+)
+
+func IsStepClock(name string) bool { return name == StreamClock || strings.HasPrefix(name, stepPrefix) }
+
+// Unfinished reports whether the offset was committed between two steps. Downstream tasks must then
+// take the input to be at the event time from.
+func (m *Meta) Unfinished() (from int64, is bool) {
+	done, hasDone := m.Clocks[StepDone]
+	stream, hasStream := m.Clocks[StreamClock]
+	return m.Clocks[StepFrom], hasDone && hasStream && done == stream
+}
+
+const BookmarkPrefix = ":at:"
+
+func BookmarkName(part uint32) string { return fmt.Sprintf("%s%x", BookmarkPrefix, part) }
+
+// StreamClock is the name of the task's stream time in the metadata of offsets. It is written only
+// while a watermark holds the stream time back.
+const StreamClock = ":stream"
+
+// SentClock is the name of the clock that has the largest event time the task has sent to other
+// tasks. It is set only if this time is later than all trusted times that the task has read.
+const SentClock = ":sent"
+
+// StreamTime returns the stream time, in ms, of the task that committed the offset; -1 before the
+// first record.
+func (m *Meta) StreamTime() int64 {
+	if at, ok := m.Clocks[StreamClock]; ok {
+		return at
+	}
+	return m.PartitionTime
+}
+
+// LatestSent returns the largest event time, in ms, that the task has sent or read; -1 before the
+// first record.
+func (m *Meta) LatestSent() int64 {
+	if at, ok := m.Clocks[SentClock]; ok {
+		return max(m.PartitionTime, at)
+	}
+	return m.PartitionTime
+}

@@ -1,0 +1,307 @@
+package meta
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+)
+
+// MaxMeta is the length, in bytes, that the text of Encode may have. Brokers accept 4096 bytes by
+// default (offset.metadata.max.bytes). Package exactlyonce appends 16 bytes with the number of the
+// transaction.
+const MaxMeta = 4096 - 16
+
+// ErrMeta is returned for metadata that neither kolk nor Kafka Streams wrote.
+var ErrMeta = errors.New("offset metadata of unknown origin")
+
+// Metadata begins with the format version of Kafka Streams. The fields of kolk follow those of
+// Kafka Streams, and begin with metaVersion.
+const (
+	streamsVersion = 2
+	metaVersion    = 0x6b
+)
+
+// Encode leaves fields out, in this order, if the metadata is longer than brokers accept.
+const (
+	// Meta.Sent. Kafka Streams could not commit that many names either.
+	withoutSent = 1 << iota
+	// Part.Log. Without a local disk, nobody then notices that a changelog was deleted and created
+	// again.
+	withoutLogs
+	// The parts with Left. Messages about such a store then lack its name, or the offset up to
+	// which the store is complete.
+	withoutLeft
+	// Part.Since. Health then does not say from which event time on a store is complete.
+	withoutSince
+	withoutAll = 1<<iota - 1
+
+	// Meta.Forgot: this metadata has room, but that of an earlier offset left out the parts with
+	// Left.
+	forgot = 1 << 6
+	// Part.Format is in its short form, which helps if there are many formats. A change of format
+	// is still noticed, but not which field has changed.
+	withoutFields = 1 << 7
+)
+
+// Encode returns the metadata as text. First come the fields of Kafka Streams: version, partition
+// time and a map. Kafka Streams ignores the rest. The length is a multiple of four characters
+// without padding, so that more base64 can follow.
+func (m Meta) Encode() string {
+	for without := 0; ; without = without<<1 | 1 {
+		text := base64.StdEncoding.EncodeToString(m.encode(without))
+		if len(text) <= MaxMeta {
+			return text
+		}
+		short := base64.StdEncoding.EncodeToString(m.encode(without | withoutFields))
+		if len(short) <= MaxMeta || without == withoutAll {
+			return short
+		}
+	}
+}
+
+func (m Meta) encode(without int) []byte {
+	b := append(make([]byte, 0, 128), streamsVersion)
+	b = binary.BigEndian.AppendUint64(b, uint64(m.PartitionTime))
+	sent := m.Sent
+	if without&withoutSent != 0 {
+		sent = nil
+	}
+	b = binary.BigEndian.AppendUint32(b, uint32(len(sent)))
+	for _, name := range slices.Sorted(maps.Keys(sent)) {
+		b = append(binary.BigEndian.AppendUint32(b, uint32(len(name))), name...)
+		b = binary.BigEndian.AppendUint64(b, uint64(sent[name]))
+	}
+	flags := byte(without)
+	if m.Forgot {
+		flags |= forgot
+	}
+	b = append(b, metaVersion, flags)
+	b = append(binary.AppendUvarint(b, uint64(len(m.TransactionalID))), m.TransactionalID...)
+	b = binary.AppendUvarint(b, uint64(len(m.Inputs)))
+	for _, h := range m.Inputs {
+		b = binary.BigEndian.AppendUint32(b, h)
+	}
+	b = binary.AppendUvarint(b, uint64(len(m.Clocks)))
+	for _, name := range slices.Sorted(maps.Keys(m.Clocks)) {
+		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+		b = binary.BigEndian.AppendUint64(b, uint64(m.Clocks[name]))
+	}
+	b = m.encodeParts(b, without)
+	for len(b)%3 != 0 {
+		b = append(b, 0)
+	}
+	return b
+}
+
+// encodeParts appends the parts. Parts with the same format and the same set of clocks are a group,
+// and these two are written once for the group. Each clock is written as the difference to the one
+// before, since most clocks are close together.
+func (m Meta) encodeParts(b []byte, without int) []byte {
+	parts := slices.Clone(m.Parts)
+	m.toggleBookmarked(parts)
+	if without&withoutFields != 0 {
+		for i := range parts {
+			parts[i].Format = shortFormat(parts[i].Format)
+		}
+	}
+	slices.SortStableFunc(parts, compareGroups)
+	if without&withoutLeft != 0 {
+		parts = slices.DeleteFunc(parts, func(p Part) bool { return p.Left >= 0 })
+	}
+	groups := 0
+	for i := range parts {
+		if i == 0 || compareGroups(parts[i-1], parts[i]) != 0 {
+			groups++
+		}
+	}
+	b = binary.AppendUvarint(b, uint64(groups))
+	last, retention := m.PartitionTime, int64(0)
+	for i := 0; i < len(parts); {
+		n := i + 1
+		for n < len(parts) && compareGroups(parts[i], parts[n]) == 0 {
+			n++
+		}
+		clocks := parts[i].clocks()
+		b = binary.BigEndian.AppendUint64(b, parts[i].Format&^math.MaxUint16|uint64(clocks))
+		b = binary.AppendUvarint(b, uint64(n-i))
+		for ; i < n; i++ {
+			p := &parts[i]
+			b = binary.BigEndian.AppendUint32(b, p.Name)
+			if without&withoutLogs == 0 {
+				b = binary.BigEndian.AppendUint16(b, p.Log)
+			}
+			if without&withoutFields != 0 {
+				b = binary.BigEndian.AppendUint16(b, uint16(p.Format))
+			}
+			b, retention = binary.AppendVarint(b, p.Retention-retention), p.Retention
+			for clock, at := range p.Clocks {
+				if clocks&(1<<clock) != 0 {
+					b, last = binary.AppendVarint(b, at-last), at
+				}
+			}
+		}
+	}
+	b = encodeMarks(b, parts, func(p *Part) int64 { return p.Left })
+	if without&withoutSince != 0 {
+		return append(b, 0)
+	}
+	return encodeMarks(b, parts, func(p *Part) int64 { return p.Since })
+}
+
+// encodeMarks appends a number that few parts have. For all others it is -1, and nothing is
+// written.
+func encodeMarks(b []byte, parts []Part, mark func(*Part) int64) []byte {
+	n := 0
+	for i := range parts {
+		if mark(&parts[i]) >= 0 {
+			n++
+		}
+	}
+	b = binary.AppendUvarint(b, uint64(n))
+	for i := range parts {
+		if at := mark(&parts[i]); at >= 0 {
+			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(i)), uint64(at))
+		}
+	}
+	return b
+}
+
+// clocks returns the set of clocks that the part has, with one bit for each of ClockSuffixes.
+func (p *Part) clocks() (set uint16) {
+	for clock, at := range p.Clocks {
+		if at != -1 {
+			set |= 1 << clock
+		}
+	}
+	return set
+}
+
+// compareGroups orders parts by their group. It returns 0 for two parts of the same group.
+func compareGroups(a, b Part) int {
+	return cmp.Or(cmp.Compare(a.Format>>16, b.Format>>16), cmp.Compare(a.clocks(), b.clocks()))
+}
+
+// DecodeMeta reads metadata that kolk or Kafka Streams wrote. For all other text it returns
+// ErrMeta. This includes the empty text, which other tools commit. It returns ErrNewer for metadata
+// that only a later release can read.
+func DecodeMeta(text string) (Meta, error) {
+	b, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(b) < 9 || b[0] != 1 && b[0] != streamsVersion && b[0] != metaVersion {
+		return Meta{}, fmt.Errorf("%w: %.40q", ErrMeta, text)
+	}
+	d := decoder{b: b[1:]}
+	m := Meta{PartitionTime: int64(d.uint64()), Foreign: b[0] != metaVersion}
+	if !m.Foreign {
+		m.decodeV1(&d)
+	}
+	if b[0] == streamsVersion && len(d.b) > 0 {
+		m.Sent = make(map[string]int64)
+		for range d.uint32() {
+			name := string(d.take(uint64(d.uint32())))
+			m.Sent[name] = int64(d.uint64())
+			if d.bad {
+				break
+			}
+		}
+	}
+	if len(d.b) > 0 && !d.bad {
+		m.Foreign = false
+		version := d.byte()
+		if version > metaVersion && version <= lastMetaVersion {
+			return Meta{}, Newer("metadata layout", uint64(version))
+		}
+		d.bad = version != metaVersion
+		m.decode(&d)
+		if err := d.skipExtensions(); err != nil {
+			return Meta{}, err
+		}
+	}
+	if d.bad || len(d.b) > 2 {
+		return Meta{}, fmt.Errorf("%w: damaged: %.40q", ErrMeta, text)
+	}
+	return m, nil
+}
+
+// decode reads the fields that follow those of Kafka Streams.
+func (m *Meta) decode(d *decoder) {
+	without := int(d.byte())
+	m.Forgot = without&(forgot|withoutLeft) != 0
+	m.TransactionalID = string(d.take(d.uvarint()))
+	for range d.count() {
+		m.Inputs = append(m.Inputs, d.uint32())
+	}
+	for range d.count() {
+		if m.Clocks == nil {
+			m.Clocks = make(map[string]int64)
+		}
+		name := string(d.take(d.uvarint()))
+		m.Clocks[name] = int64(d.uint64())
+	}
+	last, retention := m.PartitionTime, int64(0)
+	for range d.count() {
+		format := d.uint64()
+		clocks := uint16(format)
+		group := Part{Format: format &^ math.MaxUint16, Since: -1, Left: -1}
+		for range d.count() {
+			p := group
+			p.Name, p.Clocks = d.uint32(), noClocks
+			if without&withoutLogs == 0 {
+				p.Log = d.uint16()
+			}
+			if without&withoutFields != 0 {
+				p.Format = uint64(d.uint16())
+			}
+			retention += d.varint()
+			p.Retention = retention
+			for clock := range p.Clocks {
+				if clocks&(1<<clock) != 0 {
+					last += d.varint()
+					p.Clocks[clock] = last
+				}
+			}
+			m.Parts = append(m.Parts, p)
+		}
+	}
+	m.toggleBookmarked(m.Parts)
+	m.decodeMarks(d, func(p *Part, at int64) { p.Left = at })
+	m.decodeMarks(d, func(p *Part, at int64) { p.Since = at })
+}
+
+func (m *Meta) decodeMarks(d *decoder, set func(*Part, int64)) {
+	for range d.count() {
+		i, at := d.uvarint(), int64(d.uvarint())
+		if i >= uint64(len(m.Parts)) {
+			d.bad = true
+			return
+		}
+		set(&m.Parts[i], at)
+	}
+}
+
+// toggleBookmarked changes the format of the stores that have a bookmark, or changes it back.
+// 96d1b14 knows no bookmarks, and would lose or repeat final results. It refuses another format.
+func (m *Meta) toggleBookmarked(parts []Part) {
+	if _, is := m.Clocks[StepDone]; !is {
+		return
+	}
+	for i := range parts {
+		p := &parts[i]
+		if _, has := m.Clocks[BookmarkName(p.Name)]; has && p.Format>>16 != 0 {
+			p.Format ^= 2 << 16
+		} else if has {
+			p.Format ^= 2 // the same bit after shortFormat
+		}
+	}
+}
+
+// RoomForBookmarks returns how many bookmarks the metadata can still take in a commit between two
+// steps. Half of the room is left for the clocks that move until that commit.
+func (m Meta) RoomForBookmarks() int {
+	const stepsSize, bookmarkSize = 114, 52 // the most bytes that each adds, before base64
+	return (MaxMeta/4*3 - len(m.encode(withoutSent|withoutFields)) - stepsSize) / 2 / bookmarkSize
+}

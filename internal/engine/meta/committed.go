@@ -1,0 +1,119 @@
+package meta
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// Committed is the committed offset of an input of a task.
+type Committed struct {
+	Next        int64 // offset to go on from; -1 if nothing is committed
+	LeaderEpoch int32 // of the last record before Next; -1 if it is not known
+	// Known is set if kolk or Kafka Streams committed the offset. Otherwise Meta is empty.
+	Known bool
+	Meta  Meta
+}
+
+// Behind reports whether a part of Meta lacks records before the offset, because another version of
+// the application read on without it.
+func (c *Committed) Behind(p *Part) bool {
+	return p.Left >= 0 && (p.Left < c.Next || c.Meta.Sent[AnchorEntry] != 0)
+}
+
+// Since returns the event time, in ms, from which on a part has all records of the input. It
+// returns -1 if no record is missing. own is set if Kafka Streams has no such part.
+func (c *Committed) Since(name uint32, own bool) int64 {
+	p := c.Meta.Part(name)
+	switch {
+	case p != nil && !c.Behind(p):
+		return p.Since
+	case c.Meta.Foreign && !own:
+		return -1
+	}
+	// The part is new, or another version of the application read on without it.
+	return c.Meta.PartitionTime
+}
+
+// Moved reports whether another tool has set the offset.
+func (c *Committed) Moved() bool {
+	was, ok := c.Meta.Sent[OffsetEntry]
+	return c.Next >= 0 && (!c.Known || ok && !c.Meta.Foreign && was != c.Next)
+}
+
+// ClocksLost reports whether no committed offset has the clocks of a store, for example because
+// another tool has set the offsets of the inputs that feed it. The task then rebuilds the clocks
+// from the store's changelog, so all of it must be restored.
+func ClocksLost(s *graph.Sub, slot int, committed []Committed) bool {
+	name := NameHash(s.Stores[slot].Full())
+	for i, c := range committed {
+		if c.Known && s.Inputs[i].Feeds(slot) && (c.Meta.Foreign || c.Meta.Part(name) != nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// Rebased returns the metadata for the offset next of an input, which may be in another topic of
+// another application. It keeps the clocks, and lists the parts as a first commit would.
+func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int64, topicID func(string) [16]byte) Meta {
+	m := Meta{PartitionTime: c.Meta.PartitionTime, Sent: make(map[string]int64), Clocks: make(map[string]int64)}
+	maps.Copy(m.Sent, c.Meta.Sent)
+	maps.Copy(m.Clocks, c.Meta.Clocks)
+	if m.Sent[OffsetEntry] = next; in.IsMatch() {
+		m.Sent[TopicEntry] = ShortID(in.Match.ID)
+	}
+	for _, in := range s.Declared().Inputs {
+		m.Inputs = append(m.Inputs, NameHash(in.Full(app)))
+	}
+	keep := func(name string, format uint64, log uint16) {
+		p := Part{Name: NameHash(name), Clocks: noClocks}
+		if was := c.Meta.Part(p.Name); was != nil && !c.Behind(was) {
+			p = *was
+		}
+		p.Format, p.Log, p.Since, p.Left = format, log, c.Since(p.Name, false), -1
+		m.Parts = append(m.Parts, p)
+	}
+	for slot, d := range s.Stores {
+		if in.Feeds(slot) {
+			keep(d.Full(), FormatHash(StoreFormat(d)), LogHash(topicID(graph.LogTopic(app, d))))
+		}
+	}
+	for i, o := range s.Outputs {
+		if o.Repartition && (in.Outputs == nil || slices.Contains(in.Outputs, i)) {
+			keep(o.Full(""), 0, 0)
+		}
+	}
+	return m
+}
+
+// FirstCount returns for how many partitions of an input its Start holds. count is their number
+// now. own are the committed offsets of its topic, and matches those of its pattern's topics.
+func FirstCount(count int32, own, matches []Committed) (n int32) {
+	hasRun := false
+	for _, c := range own {
+		if c.Known && !c.Meta.Foreign {
+			hasRun, n = true, max(n, int32(c.Meta.Sent[FirstCountEntry]))
+		}
+	}
+	for _, c := range matches { // a pattern with another name or number of partitions has a new anchor
+		_, wasMatch := c.Meta.Sent[TopicEntry]
+		hasRun = hasRun || wasMatch
+	}
+	if !hasRun {
+		return count
+	}
+	return n
+}
+
+// TopicSince is Since for a repartition topic. A topic that replaces a variant lacks no more
+// records than that one.
+func (c *Committed) TopicSince(t graph.Topic) int64 {
+	for _, each := range append([]graph.Topic{t}, t.Variants()...) {
+		if p := c.Meta.Part(NameHash(each.Full(""))); p != nil && !c.Behind(p) {
+			return p.Since
+		}
+	}
+	return c.Since(NameHash(t.Full("")), false)
+}

@@ -1,0 +1,14 @@
+// Package meta has all that the engine stores beside rows: the metadata of committed offsets, and
+// the record that ends a checkpoint. It owns every name and number in them. Their layouts are in
+// docs/stored-formats.md, and each released layout keeps its reader here.
+//
+// The metadata of an offset lets a new owner go on as the old one did. It has:
+//   - the event times of the task and its operators, so that lateness is judged as before
+//   - the transactional id, so that the transaction of a dead owner is ended at once
+//   - the stores and repartition topics that are complete up to the offset, with their formats and
+//     retentions
+//   - the offset itself, which reveals a move by another tool, and the gaps that a user has accepted
+//
+// What Kafka Streams reads stands first. A release commits the names in Meta.Clocks again that it
+// does not know, but drops those in Meta.Sent. So a fact that must not go stale belongs in Sent.
+package meta

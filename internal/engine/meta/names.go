@@ -1,0 +1,47 @@
+package meta
+
+import "encoding/binary"
+
+// OffsetEntry is the entry of Meta.Sent that repeats the committed offset, because some tools move
+// an offset and keep its metadata. It is no clock: earlier releases would commit a clock again with
+// their own offsets, but they drop this entry. No store has a slash in its name.
+const OffsetEntry = "/offset"
+
+// Gap is a way in which state and offsets do not fit each other. It is also the name of the clock
+// that says when a user last accepted such a gap.
+type Gap string
+
+// The kinds of gaps.
+const (
+	GapMoved     Gap = "/moved"     // another tool has set an offset
+	GapAbsent    Gap = "/absent"    // an offset was deleted, or has expired
+	GapBehind    Gap = "/behind"    // a version of the application without a part has read on
+	GapUnread    Gap = "/unread"    // records are left in a former repartition topic
+	GapChangelog Gap = "/changelog" // a store has another changelog than before
+)
+
+// Entries of Meta.Sent: see OffsetEntry.
+const (
+	AnchorEntry = "/anchor" // the offset is of an anchor, so it never moves
+	TopicEntry  = "/topic"  // the offset is of a match, with this part of a topic id
+)
+
+func ShortID(id [16]byte) int64 { return int64(binary.BigEndian.Uint64(id[8:]) >> 1) }
+
+// IsOfFormerTopic reports whether an offset was meant for a deleted topic of the same name. Most
+// brokers take commits by name, so one that is under way can reach the new topic.
+func (m *Meta) IsOfFormerTopic(id [16]byte) bool {
+	was, is := m.Sent[TopicEntry], ShortID(id)
+	return was != 0 && is != 0 && was != is
+}
+
+// IsOfAnchor reports whether the offset is that of an anchor.
+func (m *Meta) IsOfAnchor() bool { return m.Sent[AnchorEntry] != 0 }
+
+// RestoredClock has the wall clock time at which a savepoint was last restored.
+const RestoredClock = "/restored"
+
+// FirstCountEntry is the entry of Meta.Sent with the number of partitions at the first start. Tasks
+// commit one by one, so the offsets of other partitions alone do not show that a partition is new.
+// Without the entry it counts as new, which loses no record.
+const FirstCountEntry = "/first"

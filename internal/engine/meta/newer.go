@@ -1,0 +1,33 @@
+package meta
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrNewer is the error for stored bytes that only a later release can read. They are not damaged,
+// so no error policy skips them and no setting accepts them.
+var ErrNewer = errors.New("written by a newer kolk")
+
+// Newer returns an ErrNewer with its remedy. what and number name what this release does not know,
+// as in "subscription version" 2.
+func Newer(what string, number uint64) error {
+	return fmt.Errorf("%w: %s %d is not known to this release; run the release that wrote it, or a later one",
+		ErrNewer, what, number)
+}
+
+// lastMetaVersion ends the numbers after metaVersion that are reserved for later layouts.
+const lastMetaVersion = 0x7f
+
+// skipExtensions reads the fields that later releases append to offset metadata, up to the padding.
+// Each has a tag (1 byte, not 0), a length (uvarint) and its bytes. A reader may skip a field with
+// an odd tag, and must know one with an even tag.
+func (d *decoder) skipExtensions() error {
+	for !d.bad && len(d.b) > 0 && d.b[0] != 0 {
+		tag := d.byte()
+		if d.take(d.uvarint()); tag%2 == 0 && !d.bad {
+			return Newer("metadata field", uint64(tag))
+		}
+	}
+	return nil
+}
