@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -56,17 +57,10 @@ func (m *member) run(ctx context.Context) {
 		m.cfg.Log.Warn("a SQL sink does not run under dev", "sink", m.name)
 		return
 	}
-	for ; ctx.Err() == nil; wait(ctx, time.Second) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, time.Second) {
 		if m.mayWrite() {
 			m.report(ofGroup, m.serve(ctx))
 		}
-	}
-}
-
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 

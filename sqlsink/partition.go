@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,7 +50,7 @@ func (p *partition) start(ctx context.Context) (stop func()) {
 			if p.failures++; p.failures > 1 { // the first may be a deadlock, or a stale connection
 				p.report(p.index, err)
 			}
-			wait(ctx, min(50*time.Millisecond<<min(p.failures, 10), checkEvery))
+			retry.Sleep(ctx, min(50*time.Millisecond<<min(p.failures, 10), checkEvery))
 		}
 	}()
 	return func() {
@@ -78,7 +79,7 @@ func (p *partition) follow(ctx context.Context) error {
 		p.publish(ctx, cl)
 		records, err := p.poll(ctx, cl)
 		for !p.mayWrite() && ctx.Err() == nil { // the records may be those of another version
-			wait(ctx, time.Second)
+			retry.Sleep(ctx, time.Second)
 		}
 		if was := p.at; err == nil && len(records) == 0 {
 			if err = p.locate(ctx, cl); err == nil && p.at != was {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -38,10 +39,8 @@ func (c *Cluster) endAbandoned(ctx context.Context) error {
 	defer cancel()
 	// A static member with a new disk first gets the assignment of its predecessor.
 	for !slices.Contains(c.Members(), c.Process) {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 100*time.Millisecond) {
 			return errors.New("the members of the group are not known")
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	return c.Retry(ctx, "open transactions", func() error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -52,12 +53,7 @@ func (c *Cluster) leaderAnswered(tp exactlyonce.TopicPartition) {
 // WatchInputs looks for blocked input partitions until the context ends.
 func (c *Cluster) WatchInputs(ctx context.Context) {
 	c.blocked.Store(new(blockedInputs))
-	for len(c.Graph.Subs) > 0 { // a request without topics would be for all of the cluster
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(inputsEvery):
-		}
+	for len(c.Graph.Subs) > 0 && retry.Sleep(ctx, inputsEvery) {
 		var topics []string
 		for _, s := range c.Resolved().Subs {
 			for _, in := range s.Inputs {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -153,53 +154,48 @@ func (c *Cluster) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
 	var last error
-	for refusals := 0; ; {
+	refusals := 0
+	policy := retry.Policy{If: func(error) bool { return refusals < loginAttempts }, Pause: 200 * time.Millisecond}
+	err := policy.Do(ctx, func() error {
 		err := c.Client.Ping(ctx) // it tries each address once, so the first error comes soon
 		if err == nil {
-			var meta kadm.Metadata
-			if meta, err = c.Admin.BrokerMetadata(ctx); err == nil {
-				c.ID = meta.Cluster
-				c.repeats.begin()
-				return nil
-			}
+			var found kadm.Metadata
+			found, err = c.Admin.BrokerMetadata(ctx)
+			c.ID = found.Cluster
 		}
-		if ctx.Err() != nil { // err may say only that ctx has ended
-			return fmt.Errorf("%w: tried %v, last: %w; %s", ErrUnreachable, c.Brokers, cmp.Or(last, err), check)
+		if err == nil || ctx.Err() != nil { // err may say only that ctx has ended
+			return err
 		}
 		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) {
-			if refusals++; refusals == loginAttempts {
-				return fmt.Errorf("%w: %v refused the login: %w; check the SASL mechanism and credentials in Config.Kafka",
-					ErrUnreachable, c.Brokers, err)
-			}
+			refusals++
 		}
 		if last == nil {
 			c.Log.Warn("no broker answers yet; "+check, "brokers", c.Brokers, "error", err)
 		}
 		last = err
-		select {
-		case <-ctx.Done():
-		case <-time.After(200 * time.Millisecond):
-		}
+		return err
+	})
+	switch {
+	case refusals == loginAttempts:
+		return fmt.Errorf("%w: %v refused the login: %w; check the SASL mechanism and credentials in Config.Kafka",
+			ErrUnreachable, c.Brokers, err)
+	case err != nil:
+		return fmt.Errorf("%w: tried %v, last: %w; %s", ErrUnreachable, c.Brokers, cmp.Or(last, err), check)
 	}
+	c.repeats.begin()
+	return nil
 }
 
 // Retry calls f again for up to a minute while f fails with a temporary error. Brokers restart, and
 // a new cluster needs some time before it has a group coordinator.
 func (c *Cluster) Retry(ctx context.Context, what string, f func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
-	defer cancel()
-	for {
+	return retry.Policy{If: IsTemporary, Pause: 100 * time.Millisecond, Within: connectWithin}.Do(ctx, func() error {
 		err := f()
-		if err == nil || !IsTemporary(err) {
-			return err
+		if IsTemporary(err) {
+			c.Log.Debug("request failed for now; trying again", "what", what, "error", err)
 		}
-		c.Log.Debug("request failed for now; trying again", "what", what, "error", err)
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+		return err
+	})
 }
 
 // stalled is called while a restore makes no progress. The transaction of an instance that died may

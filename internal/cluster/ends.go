@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -143,10 +144,8 @@ func (c *Cluster) hasRead(ctx context.Context, s *graph.Sub) (bool, error) {
 		if !behind || time.Now().After(until) {
 			return !behind, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, c.CommitEvery/2+10*time.Millisecond) {
 			return false, ctx.Err()
-		case <-time.After(c.CommitEvery/2 + 10*time.Millisecond):
 		}
 	}
 }

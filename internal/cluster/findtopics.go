@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -171,10 +172,8 @@ func (t *Topics) list(ctx context.Context, names []string) (kadm.TopicDetails, e
 		if err != nil || !missing || t.isImpatient || time.Now().After(until) {
 			return found, err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 250*time.Millisecond) {
 			return found, ctx.Err()
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }

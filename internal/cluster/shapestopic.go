@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -81,13 +82,11 @@ var errShapesAway = errors.New("the topic does not answer, although a broker doe
 // its one partition must not hold up the tasks of all others. The second attempt is for an outage
 // of all brokers that ends with the first.
 func (t *shapesTopic) try(ctx context.Context, f func(context.Context) error) (err error) {
-	mayPass := func() bool { return err != nil && IsTemporary(err) && !IsGone(err) }
+	mayPass := func(err error) bool { return IsTemporary(err) && !IsGone(err) }
 	for range 2 {
 		attempt, cancel := context.WithTimeout(ctx, shapesPatience)
-		for err = f(attempt); mayPass() && attempt.Err() == nil; err = f(attempt) {
-			<-time.After(100 * time.Millisecond)
-		}
-		if cancel(); !mayPass() || t.c.Client.Ping(ctx) != nil {
+		err = retry.Policy{If: mayPass, Pause: 100 * time.Millisecond}.Do(attempt, func() error { return f(attempt) })
+		if cancel(); !mayPass(err) || t.c.Client.Ping(ctx) != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -221,17 +222,14 @@ func (t *Topics) LookUp(topic string) (int32, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), lookUpWithin)
 	defer cancel()
-	for {
-		n, err := t.ask(ctx, topic)
-		if err == nil {
-			return n, nil
-		}
-		select {
-		case <-ctx.Done():
-			return 0, &serde.Outage{Err: fmt.Errorf("look up its partitions: %w", err)}
-		case <-time.After(200 * time.Millisecond):
-		}
+	err := retry.Policy{Pause: 200 * time.Millisecond}.Do(ctx, func() (err error) {
+		n, err = t.ask(ctx, topic)
+		return err
+	})
+	if err != nil {
+		return 0, &serde.Outage{Err: fmt.Errorf("look up its partitions: %w", err)}
 	}
+	return n, nil
 }
 
 // ask is LookUp without what is known already. An error may pass.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -26,12 +27,11 @@ func (c *Cluster) EnsureTrial(ctx context.Context, topic string) (n int32, err e
 		err = c.createLike(ctx, name, topic)
 	}
 	for n == 0 && err == nil {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			err = ctx.Err()
-		case <-time.After(50 * time.Millisecond):
-			n, err = c.Topics.ask(ctx, name)
+			break
 		}
+		n, err = c.Topics.ask(ctx, name)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("create topic %s like %s for a dual run: %w; check that %[2]s exists, and the ACLs of both",

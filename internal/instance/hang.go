@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -29,12 +30,7 @@ func (in *Instance) hang() (longest time.Duration, err error) {
 
 // watchWorkers gives the tasks to other instances while a function hangs.
 func (in *Instance) watchWorkers() {
-	for limit := report.HangsAfter; ; {
-		select {
-		case <-in.env.Context.Done():
-			return
-		case <-time.After(hangLook):
-		}
+	for limit := report.HangsAfter; retry.Sleep(in.env.Context, hangLook); {
 		since, err := in.hang()
 		n := notice.Notice{Subject: report.Functions}
 		if since >= time.Minute {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -108,17 +109,9 @@ func (l *Log) Sync(ctx context.Context) error {
 
 // Retry is Sync that tries again for a minute, unless access is denied.
 func (l *Log) Retry(ctx context.Context) error {
-	for until := time.Now().Add(retryFor); ; {
-		err := l.Sync(ctx)
-		if err == nil || errors.Is(err, kerr.TopicAuthorizationFailed) || time.Now().After(until) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	mayPass := func(err error) bool { return !errors.Is(err, kerr.TopicAuthorizationFailed) }
+	policy := retry.Policy{If: mayPass, Pause: 100 * time.Millisecond, Within: retryFor}
+	return policy.Do(ctx, func() error { return l.Sync(ctx) })
 }
 
 func (l *Log) sync(ctx context.Context) error {
@@ -244,10 +237,7 @@ func (l *Log) follow(r *reader, end int64) {
 			}
 		})
 		if fetches.NumRecords() == 0 {
-			select {
-			case <-r.Context().Done():
-			case <-time.After(time.Second):
-			}
+			retry.Sleep(r.Context(), time.Second)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -218,17 +219,5 @@ func isTemporary(err error) bool {
 	return err != nil && !errors.Is(err, errLost) && (!isCode || code.Retriable || code == kerr.ConcurrentTransactions)
 }
 
-// retry calls f while its error is temporary, until ctx ends. It returns the last error.
-func retry(ctx context.Context, f func() error) error {
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
-		err := f()
-		if !isTemporary(err) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", ctx.Err(), err)
-		case <-time.After(pause):
-		}
-	}
-}
+// patiently repeats a request until the context ends.
+var patiently = retry.Policy{If: isTemporary, Pause: 5 * time.Millisecond, MaxPause: 500 * time.Millisecond}

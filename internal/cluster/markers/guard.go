@@ -43,7 +43,7 @@ func Open(ctx context.Context, b Brokers, id, file string) (*Guard, error) {
 	g := &Guard{brokers: b, id: id, file: file, ledger: ledger{}, firsts: make(map[string][]*kgo.Record),
 		checked: time.Now()}
 	var txn transaction
-	err := retry(ctx, func() (err error) {
+	err := patiently.Do(ctx, func() (err error) {
 		if g.isAffected, err = b.areAffected(ctx); g.isAffected {
 			txn, err = b.transaction(ctx, id)
 		}
@@ -116,7 +116,7 @@ func (g *Guard) Check(ctx context.Context) error {
 	}
 	if !g.isUrgent {
 		var found []*lost
-		err := retry(brief, func() (err error) {
+		err := patiently.Do(brief, func() (err error) {
 			if found, err = g.look(brief, time.Now().Add(-checkWithin)); len(found) > 0 {
 				return nil
 			}
@@ -137,7 +137,7 @@ func (g *Guard) settle(ctx context.Context) error {
 	subject, began := "transactions of "+g.id, time.Now()
 	defer g.brokers.Notice(subject, "", "")
 	var unknownSince time.Time
-	return retry(ctx, func() error {
+	return patiently.Do(ctx, func() error {
 		found, err := g.look(ctx, time.Now())
 		for _, l := range found {
 			if l.outcome == unknown {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,10 +64,7 @@ func (b Brokers) Survey(ctx context.Context, topics kadm.TopicsSet, isOurs func(
 	if len(producers) == 0 {
 		return nil, unchecked, err
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(openFor):
-	}
+	retry.Sleep(ctx, openFor)
 	txns, err := b.transactionsOf(ctx, producers)
 	if err != nil {
 		return nil, nil, fmt.Errorf("ask the transaction coordinators: %w", err)

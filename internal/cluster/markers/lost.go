@@ -81,7 +81,7 @@ func (b Brokers) repair(stop context.Context, l *lost) error {
 	begin := kmsg.NewPtrInitProducerIDRequest()
 	begin.TransactionalID, begin.TransactionTimeoutMillis = &id, l.txn.TimeoutMillis
 	var epoch int16
-	err := retry(ctx, func() error {
+	err := patiently.Do(ctx, func() error {
 		resp, err := begin.RequestWith(ctx, b.Client)
 		if err != nil {
 			return err
@@ -96,7 +96,7 @@ func (b Brokers) repair(stop context.Context, l *lost) error {
 	}
 	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: l.partition.Topic, Partitions: []int32{l.partition.Index}}}}
-	err = retry(ctx, func() error {
+	err = patiently.Do(ctx, func() error {
 		resp, err := add.RequestWith(ctx, b.Client)
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			return cmp.Or(err, errNoAnswer)
@@ -107,7 +107,7 @@ func (b Brokers) repair(stop context.Context, l *lost) error {
 		return err
 	}
 	end := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Commit: l.outcome == committed}
-	return retry(ctx, func() error {
+	return patiently.Do(ctx, func() error {
 		resp, err := end.RequestWith(ctx, b.Client)
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -21,12 +22,7 @@ const watchEvery = time.Minute
 // other, and with that the committed records.
 func Watch(ctx context.Context, b Brokers, prefix string) {
 	w := watcher{Brokers: b, prefix: prefix, denied: make(map[string]bool), noticed: make(map[opening]bool)}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(watchEvery):
-		}
+	for retry.Sleep(ctx, watchEvery) {
 		if is, _ := b.areAffected(ctx); is {
 			w.report(ctx, w.stillOpen(ctx))
 		}

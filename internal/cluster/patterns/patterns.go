@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -99,10 +100,7 @@ func (w *Watcher) Run(ctx context.Context, rejoin func()) {
 			rejoin()
 		}
 		last = own + leader
-		select {
-		case <-ctx.Done():
-		case <-time.After(lookSoon):
-		}
+		retry.Sleep(ctx, lookSoon)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
@@ -99,10 +100,8 @@ func Send(ctx context.Context, c *serve.Client, instances func() ([]string, erro
 				temporary = err
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 500*time.Millisecond) {
 			return Plan{}, fmt.Errorf("%w: %w", ErrUnconfirmed, cmp.Or(temporary, context.Cause(ctx)))
-		case <-time.After(500 * time.Millisecond):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
@@ -133,10 +134,7 @@ func (g *Tables) turn() error {
 	if slices.ContainsFunc(g.tables, func(t *table) bool { return t.Pending() > mostAbove }) {
 		// A task has been processing one record for long, and must not see later updates. They wait in
 		// memory, so no more are read.
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollAtMost / 10):
-		}
+		retry.Sleep(ctx, pollAtMost/10)
 		for _, t := range g.tables {
 			if err := t.ApplyPending(); err != nil {
 				return fmt.Errorf("global table %q: %w", t.Table.Store.Name, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -83,7 +84,7 @@ func (a *Agent) End(topic string, partition int32) int64 {
 // it opens, because its former owner may have acknowledged a pause.
 func (a *Agent) Await(ctx context.Context) error {
 	for began := time.Now(); a != nil && !a.sync(ctx, began); {
-		if !sleep(ctx, 200*time.Millisecond) {
+		if !retry.Sleep(ctx, 200*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -182,7 +183,7 @@ func (a *Agent) Run(ctx context.Context) {
 	defer jobs.Wait()
 	jobs.Go(func() { a.each(ctx, nil, func() { a.refresh() }) })
 	jobs.Go(func() { a.each(ctx, a.wake, func() { a.write(ctx) }) })
-	for good, wait := time.Now(), time.Duration(0); sleep(ctx, wait); {
+	for good, wait := time.Now(), time.Duration(0); retry.Sleep(ctx, wait); {
 		if wait = discoverEvery; !a.sync(ctx, good) {
 			continue
 		}
@@ -258,13 +259,4 @@ func inputsOf(g *graph.Graph) (all []*graph.Input) {
 		all = append(all, s.Inputs...)
 	}
 	return all
-}
-
-// sleep reports whether the time has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

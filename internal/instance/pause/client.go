@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -58,7 +59,7 @@ func (c *Client) List(ctx context.Context) ([]Pause, error) {
 
 // Members returns the size of the group, or ErrOldMember.
 func (c *Client) Members(ctx context.Context) (n int, err error) {
-	err = retry(ctx, func() error {
+	err = patiently.Do(ctx, func() error {
 		n, err = members(ctx, c.admin, c.conn.Application)
 		return err
 	})
@@ -80,20 +81,13 @@ func members(ctx context.Context, admin *kadm.Client, app string) (int, error) {
 	return len(groups[app].Members), nil
 }
 
-// retry calls f for up to two minutes while it fails for the moment. By then the brokers have ended
-// the transaction of a dead instance.
-func retry(ctx context.Context, f func() error) error {
-	for until := time.Now().Add(2 * time.Minute); ; {
-		err := f()
-		if err == nil || !cluster.IsTemporary(err) || time.Now().After(until) || !sleep(ctx, 20*time.Millisecond) {
-			return err
-		}
-	}
-}
+// patiently repeats a request for up to two minutes. By then the brokers have ended the transaction
+// of a dead instance.
+var patiently = retry.Policy{If: cluster.IsTemporary, Pause: 20 * time.Millisecond, Within: 2 * time.Minute}
 
 // Committed returns the offsets of the group. With kadm.RequireStable it waits for transactions.
 func (c *Client) Committed(ctx context.Context) (got kadm.OffsetResponses, err error) {
-	err = retry(ctx, func() error {
+	err = patiently.Do(ctx, func() error {
 		got, err = c.admin.FetchOffsets(ctx, c.conn.Application)
 		got.DeleteFunc(func(o kadm.OffsetResponse) bool { return cluster.IsGone(o.Err) || o.Err == nil && o.At < 0 })
 		return cmp.Or(err, got.Error())
@@ -111,13 +105,13 @@ func (c *Client) Prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return retry(ctx, func() error {
+	return patiently.Do(ctx, func() error {
 		isNew, err := control.Create(ctx, c.client, c.conn)
 		if err != nil {
 			return err
 		}
 		if isNew && n > 0 {
-			sleep(ctx, discoverEvery+discoverEvery/4)
+			retry.Sleep(ctx, discoverEvery+discoverEvery/4)
 		}
 		if err := c.log.Retry(ctx); err != nil || c.log.Exists() {
 			return err

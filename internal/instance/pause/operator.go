@@ -87,7 +87,7 @@ func (c *Client) mayPause(ctx context.Context, g *graph.Graph) error {
 // Ends returns the last stable offsets of at least one topic.
 func (c *Client) Ends(ctx context.Context, topics []string) (Offsets, error) {
 	ends := make(Offsets)
-	err := retry(ctx, func() error {
+	err := patiently.Do(ctx, func() error {
 		listed, err := c.admin.ListCommittedOffsets(ctx, topics...)
 		if err = cmp.Or(err, listed.Error()); err != nil {
 			return fmt.Errorf("look up the ends of %s: %w", strings.Join(topics, ", "), err)

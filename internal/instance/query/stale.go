@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
 )
@@ -53,9 +54,7 @@ func (s staleQuery) ask(ctx context.Context) error {
 				return refused
 			}
 		}
-		select {
-		case <-time.After(min(retryEvery, time.Until(end))):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, min(retryEvery, time.Until(end))) {
 			return context.Cause(ctx)
 		}
 	}

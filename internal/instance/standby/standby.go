@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
@@ -78,13 +79,7 @@ func (b *standby) run() {
 	}
 	b.lease.Cache.Deny(true)
 	defer b.lease.Cache.Deny(false)
-	for {
-		pause := b.attempt()
-		select {
-		case <-b.wanted.Done():
-			return
-		case <-time.After(pause):
-		}
+	for retry.Sleep(b.wanted, b.attempt()) {
 	}
 }
 
@@ -212,9 +207,7 @@ func (b *standby) beginLoad(ctx context.Context) (done func(), err error) {
 	done = func() { <-b.set.loading }
 	for b.env.Loads.IsBusy() {
 		b.update(func() { b.set.progressAt = time.Now() })
-		select {
-		case <-time.After(hurryEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, hurryEvery) {
 			done()
 			return nil, ctx.Err()
 		}

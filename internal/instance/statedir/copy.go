@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -40,10 +41,8 @@ type file struct {
 func Copy(ctx context.Context, from, to string) error {
 	copied := make(map[string]file) // zero unless the file was complete
 	for attempt := range 20 {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, time.Duration(attempt)*50*time.Millisecond) {
 			return context.Cause(ctx)
-		case <-time.After(time.Duration(attempt) * 50 * time.Millisecond):
 		}
 		before, err := listFiles(from)
 		var after map[string]file

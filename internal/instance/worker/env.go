@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/patterns"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -108,18 +109,13 @@ func (env *Env) notice(subject, problem, remedy string) {
 // subject names who waits, for the notice.
 func (env *Env) Retry(ctx context.Context, subject string, f func() error) error {
 	defer env.outage(subject, nil)
-	for wait := firstWait; ; wait = min(2*wait, longestWait) {
+	return retry.Policy{If: engine.IsOutage, Pause: firstWait, MaxPause: longestWait}.Do(ctx, func() error {
 		err := f()
-		if !engine.IsOutage(err) || ctx.Err() != nil {
-			return err
+		if engine.IsOutage(err) && ctx.Err() == nil {
+			env.outage(subject, err)
 		}
-		env.outage(subject, err)
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
-		}
-	}
+		return err
+	})
 }
 
 // The pauses between two questions of a serde to a server that does not answer.

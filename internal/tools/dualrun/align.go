@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -56,7 +57,7 @@ func (v *Version) reachEnds(ctx context.Context) error {
 		if lag == 0 {
 			return nil
 		}
-		sleep(ctx, 200*time.Millisecond)
+		retry.Sleep(ctx, 200*time.Millisecond)
 		if committed, err = v.Pauses.Committed(ctx); ctx.Err() != nil {
 			return fmt.Errorf("%s is still %d offsets behind; look at `status --application %[1]s`, or raise --wait: %[3]w",
 				v.Application, lag, ctx.Err())

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -191,7 +192,7 @@ func (p *Cutover) attempt(ctx context.Context) error {
 		if !errors.Is(err, errApart) {
 			return err
 		}
-		if tries == 3 || sleep(ctx, 5*time.Second) != nil {
+		if tries == 3 || !retry.Sleep(ctx, 5*time.Second) {
 			return refuse("%w; try again after that time", err)
 		}
 	}

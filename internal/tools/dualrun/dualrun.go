@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -103,7 +104,7 @@ func (v *Version) pause(ctx context.Context, name string) (*pause.Pause, error) 
 func (v *Version) checkRuns(ctx context.Context) error {
 	n, err := v.Pauses.Members(ctx)
 	for tries := 0; err == nil && n == 0 && tries < 10; tries++ { // it may have been started just now
-		sleep(ctx, time.Second)
+		retry.Sleep(ctx, time.Second)
 		n, err = v.Pauses.Members(ctx)
 	}
 	p, listErr := v.pause(ctx, pause.Operator)
@@ -151,14 +152,6 @@ func (r *Run) outputs(ctx context.Context) ([]string, error) {
 	}
 	slices.Sort(all)
 	return slices.Compact(all), err
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
 }
 
 func init() { pause.ReservesNames = true }

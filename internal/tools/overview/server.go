@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -91,14 +92,9 @@ func cached(d time.Duration, answer func(context.Context) (any, error)) http.Han
 // run takes samples until ctx ends.
 func (s *server) run(ctx context.Context) {
 	defer s.HTTP.Close()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Until(time.Now().Add(time.Second).Truncate(sampleEvery).Add(sampleEvery))):
-			s.meter.sample(s.inside.Work, reportOf(s.app.Health()).Globals)
-			s.group()
-		}
+	for retry.Sleep(ctx, time.Until(time.Now().Add(time.Second).Truncate(sampleEvery).Add(sampleEvery))) {
+		s.meter.sample(s.inside.Work, reportOf(s.app.Health()).Globals)
+		s.group()
 	}
 }
 

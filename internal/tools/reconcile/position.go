@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -138,10 +139,8 @@ func (j *job) awaitRepartitions(v *view) error {
 			if len(left) == 0 || !v.isRunning || time.Since(moved) > patience {
 				break
 			}
-			select {
-			case <-j.ctx.Done():
+			if !retry.Sleep(j.ctx, 100*time.Millisecond) {
 				err = context.Cause(j.ctx)
-			case <-time.After(100 * time.Millisecond):
 			}
 		}
 		for _, r := range left {

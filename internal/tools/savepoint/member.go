@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 )
 
 // member is a restore as the only member of its application's group. It has a protocol that nobody
@@ -95,10 +96,7 @@ func (m *member) stay(ctx context.Context, cancel context.CancelCauseFunc) {
 		} else if !cluster.IsTemporary(err) {
 			cancel(fmt.Errorf("%w: %w", errEvicted, err))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		retry.Sleep(ctx, time.Second)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
@@ -116,10 +117,8 @@ func (v *statusVerb) run(ctx context.Context, app string, c serve.Config, read f
 		case err != nil && ctx.Err() == nil:
 			v.Out.Note("%v", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, statusEvery) {
 			return nil
-		case <-time.After(statusEvery):
 		}
 	}
 	return v.Out.Err()
