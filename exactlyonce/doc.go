@@ -111,27 +111,6 @@
 // so once, which is harmless. Three fencings within a minute, without a timeout or a new
 // generation, have another cause: another running process uses the same id (ErrSharedID).
 //
-// # The state machine
-//
-// The type machine decides which action comes next. A commit takes these actions:
-//
-//	check member -> stage -> flush -> (AddOffsetsToTxn) -> TxnOffsetCommit -> EndTxn -> committed
-//
-// Only clusters below transaction.version 2 need AddOffsetsToTxn. If an action fails, one of these
-// ways leads to the end of the cycle:
-//
-//	EndTxn abort -> rollback                   most errors
-//	new client -> rollback                     the old client cannot end the transaction
-//	new client -> OffsetFetch -> committed     EndTxn had no answer, and the broker has committed
-//	new client -> OffsetFetch -> rollback      EndTxn had no answer, and the broker has aborted
-//
-// Where to look in the code:
-//
-//   - table.go has a table with every error of every request, and what to do about it.
-//   - machine.go has the actions of a commit, and abort.go what happens after an error.
-//   - perform.go, requests.go and end.go perform the actions.
-//   - Each file in testdata is a scenario: a list of events, with the actions that must follow.
-//
 // # Taking over tasks
 //
 // Before a task opens, [StableOffsets] waits until no transaction holds the offsets of its inputs.

@@ -21,9 +21,19 @@ import (
 //	evDone                   actRollback
 //	evDone                   actReturn, with the outcome Aborted
 //
-// Below transaction.version 2, actReopen takes the place of actEndAbort: see mayArriveLate.
+// Below transaction.version 2, AddOffsetsToTxn comes before TxnOffsetCommit, and actReopen takes
+// the place of actEndAbort: see mayArriveLate.
 //
-// The functions in this file lead to a commit. Those in abort.go deal with errors.
+// These are all ways from a failed action to the end of the cycle:
+//
+//	EndTxn abort -> rollback                   most errors
+//	new client -> rollback                     the old client cannot end the transaction
+//	new client -> OffsetFetch -> committed     EndTxn had no answer, and the broker has committed
+//	new client -> OffsetFetch -> rollback      EndTxn had no answer, and the broker has aborted
+//
+// The functions in this file lead to a commit. Those in abort.go deal with errors, as table.go says
+// for every error of every request. perform.go, requests.go and end.go perform the actions. Each
+// file in testdata is a scenario: a list of events, with the actions that must follow.
 type machine struct {
 	guarantee Guarantee
 	timeout   time.Duration // transaction timeout

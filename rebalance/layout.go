@@ -21,6 +21,9 @@ const (
 
 // layout says where the tasks of one build and their replicas belong. Members are indexes into
 // planner.members, and sub-topologies indexes into units.
+//
+// The leader remembers nothing, so any member can lead the next rebalance. "make plans" checks that
+// random histories of a group settle nevertheless.
 type layout struct {
 	members []groupMember
 	units   []unit

@@ -29,7 +29,8 @@ func TestProgramsCompileFewFunctions(t *testing.T) {
 	for pkg, most := range map[string]int{"lean": 1000, "joined": 1465} {
 		names := compiled(t, pkg)
 		if t.Logf("%s: %d functions", pkg, len(names)); len(names) > most {
-			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in DESIGN.md`, pkg, len(names), most)
+			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in go doc ./internal/operator`,
+				pkg, len(names), most)
 		}
 	}
 }

@@ -15,8 +15,12 @@ import (
 )
 
 // Among co-partitioned topics, one is the leader: a topic whose keys cannot move, if there is one.
-// A repartition topic may follow it. Its keys keep their bytes, but go to the partitions that they
-// have in the leader's topic.
+// The first choice is a user's topic, then a repartition topic with state, then a Repartitioned
+// one. A repartition topic may follow the leader. Its keys keep their bytes, but go to the
+// partitions that they have in the leader's topic.
+//
+// Stores downstream of a follower have this choice in their format: see state.Decl.Placement. So a
+// start refuses a change that would separate keys from their rows.
 
 // sourceKeys describes the keys in the topic of a source.
 type sourceKeys struct {

@@ -1,5 +1,3 @@
-// Package instance runs an application in this process: it connects to the brokers, joins the
-// group, and gives the tasks that the group assigns to workers.
 package instance
 
 import (

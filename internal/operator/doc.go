@@ -13,4 +13,48 @@
 // Operators call Task.SetNode before every call of a user's function, so that a panic is reported
 // for the right node. If the node's policy lets the task continue after a failed record, the
 // operator makes the call inside Task.Guard.
+//
+// # The packages of this layer
+//
+//	buffer  the stores of records that wait: for a partner, or in Suppress and Throttle
+//	calls   runs the function of a LookUpAsync in the background
+//	rank    the members of distinct counts, rankings, minima and maxima
+//	seen    the store of a deduplication
+//
+// The public packages topology and debezium belong to this layer too.
+//
+// # Generic code
+//
+// Operators are generic, so that keys and values pass without boxing. But Go compiles generic code
+// into each package that uses it, again after every edit. The time follows the number of functions.
+// Each instantiation costs:
+//
+//   - A generic function, or a method with a type parameter of its own: 1 function, and 1 for each
+//     closure. They are compiled where it is called.
+//   - A plain method of a generic type, also a promoted one: 2, and 4 with a value receiver. They
+//     are compiled wherever the type is named, with all that the method reaches.
+//   - A method of a generic interface: 2, wherever the interface is named.
+//   - A generic type in a field of a plain struct: all its methods, wherever generic code names the
+//     struct.
+//
+// So these rules hold here, and in the packages topology and store:
+//
+//   - A new operator is a function, or a method with a type parameter of its own
+//     (topology/constraints.go).
+//   - Generic types have few methods, and embed nothing that has methods. For example, topology's
+//     typedNode embeds fields, a node without its methods.
+//   - Names, faults, declarations, wiring and error texts are plain code. The plain methods of
+//     Stream and Topic only convert to flow and topicSpec, which hold serdes and operators as any.
+//   - An operator that only encodes and decodes is plain too: sources, sinks and delays. It reaches
+//     the present key and value through the pointers of a [Port], and their serdes through a
+//     [Codec]. Nothing is boxed.
+//   - Stores are typed fronts on package rows, whose structs have no generic types in their fields
+//     (internal/state/rows/tree.go).
+//   - A small generic function with a closure gets the directive go:noinline. Otherwise each caller
+//     and each wrapper compiles the closure again.
+//
+// TestProgramsCompileFewFunctions in package topology bounds the number of functions for two small
+// topologies, and "make buildtime" measures the time. To see what has grown, run:
+//
+//	go tool nm -size $(go list -export -f '{{.Export}}' ./topology/testdata/lean)
 package operator

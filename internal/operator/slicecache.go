@@ -9,7 +9,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// sliceCache computes closed windows from the slices in a store, in the order of a state.Cursor.
+// sliceCache computes closed windows from the slices in a store, in the order of a state.Cursor. So
+// Final reads them as it reads other windows, with the same steps and bookmarks.
 //
 // It keeps the slices of the last window. For the next one it drops those that have left, and reads
 // those that have come. So a slice is read once, however many windows it is in. All of it can be

@@ -20,6 +20,8 @@ import (
 // internals are the private fields of a database that its guard needs. Badger's API does not say
 // which bytes a read or a compaction uses. Only this file knows the fields. It finds them by name
 // and type, so a Badger with other fields gives an error.
+//
+// Run "make damage" after an upgrade of Badger: the guard also follows its debug messages.
 type internals struct {
 	db       reflect.Value
 	lock     *sync.RWMutex // guards the memtables

@@ -1,7 +1,3 @@
-// Package replica keeps the local stores of a task. It opens them, decides whether to trust them,
-// catches up with their changelogs, and writes checkpoints. Tasks, standbys and topologytest use a
-// Replica. Global tables, which have one store for many partitions, share the trust checks and the
-// bulk load. The package knows neither a Kafka client nor Badger.
 package replica
 
 import (

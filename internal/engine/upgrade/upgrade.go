@@ -1,15 +1,3 @@
-// Package upgrade checks whether the topology of an application can continue with the state of
-// earlier runs.
-//
-// The metadata of each committed offset lists the stores and repartition topics that are complete
-// up to this offset. From these lists a start finds out:
-//
-//   - which state continues
-//   - which state is new
-//   - which state has another name or format now
-//   - which state is incomplete, because another version of the application went on without it
-//
-// If the application must not continue, the error says how to repair the state.
 package upgrade
 
 import (

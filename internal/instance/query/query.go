@@ -1,6 +1,9 @@
 // Package query answers questions about the state of a running application. A question about a
 // partition goes to the task that has it: in this process, or in the instance to which the group
 // has assigned the task. That instance is asked over HTTP, and asks nobody else.
+//
+// Queries and entries are encoded keys and values, so they go to other instances as they are. A
+// stale read may also go to a standby. Packages worker and standby say how each reads its stores.
 package query
 
 import (

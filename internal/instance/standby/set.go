@@ -1,6 +1,3 @@
-// Package standby keeps the standbys and warm-ups of an instance: replicas of tasks that run
-// elsewhere, which follow the changelogs. They write nothing to Kafka, fence no producer, call no
-// Init, and never end the instance.
 package standby
 
 import (

@@ -1,6 +1,3 @@
-// Package worker runs tasks. A worker is a goroutine with a Kafka client of its own. It owns some
-// tasks of the instance: it fetches their inputs, takes the records through their operators, and
-// commits offsets, state and output together.
 package worker
 
 import (

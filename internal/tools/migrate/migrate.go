@@ -1,5 +1,7 @@
 // Package migrate changes the rows of a savepoint while it is restored: it moves them to more
 // partitions, converts their values, or takes them from a file.
+//
+// A migration is a function from rows to rows. It runs twice: for the plan, and for the write.
 package migrate
 
 import (

@@ -1,0 +1,40 @@
+// Package upgrade checks whether the topology of an application can continue with the state of
+// earlier runs.
+//
+// The metadata of each committed offset lists the stores and repartition topics that are complete
+// up to this offset. From these lists a start finds out:
+//
+//   - which state continues
+//   - which state is new
+//   - which state has another name or format now
+//   - which state is incomplete, because another version of the application went on without it
+//
+// If the application must not continue, the error says how to repair the state.
+//
+// # Rules
+//
+// A start compares all committed offsets with the topology. Each task compares its own offsets
+// again when it opens, because another version may have run meanwhile.
+//
+//   - A store in the list continues.
+//   - A store that is in no list is new if its changelog is empty. Otherwise another version has
+//     left it behind, and the start is refused.
+//   - Stores of other versions stay in the list, with the offset up to which they are complete.
+//   - If a store has other inputs now, its operator takes its clocks from the offsets of the former
+//     inputs: see Former.
+//   - If a repartition topic has another name now, and records are left in the old one, the start
+//     is refused.
+//
+// A repartition topic with partial aggregates, or without values, has a name of its own: see
+// graph.Topic.Variants. So every release checks such a switch as it checks a renamed topic.
+//
+// # JSON types
+//
+// Rows have no version, because other releases and Kafka Streams read them. So the JSON types of
+// stores are recorded in a topic of their own: see shapes.go. A task records them when it opens,
+// with the end of its changelog partition. A partition has one writer, so this offset tells whether
+// a build has written a row.
+//
+// The record also has the text of the store's format, which says more than the hash in the offsets.
+// If only the text differs, the newest rows decide: see format.go.
+package upgrade

@@ -1,0 +1,52 @@
+// Package worker runs tasks. A worker is a goroutine with a Kafka client of its own. It owns some
+// tasks of the instance: it fetches their inputs, takes the records through their operators, and
+// commits offsets, state and output together.
+//
+// # The loop
+//
+// Each round of Worker.run does what other goroutines have asked for, and what is due by time. Then
+// it fetches and processes. The tasks take turns. After every record the worker looks for other
+// work: a commit that is due, a task that moves, or a query. After each run of up to 256 records it
+// also looks at its memory.
+//
+// A queue with more than 10,000 records, or with more than its share of bytes, stops the fetching
+// of its partition. Fetching goes on below half of both.
+//
+// # Invariants
+//
+//   - Only the worker's goroutine uses a running task. Other goroutines post a function to the
+//     mailbox, or read the stores through the gate.
+//   - No record crosses goroutines, except for asynchronous calls. No record takes a lock, except
+//     for a lookup in a global table.
+//   - The tasks of a worker share one transaction, so an abort rolls back all of them.
+//   - Under exactly-once, the worker confirms the markers of an aborted transaction before it
+//     writes again. Otherwise its next commit could commit the aborted records: see package
+//     markers.
+//   - A checkpoint begins only between two transactions, so the disk never has aborted data.
+//
+// # Commits and checkpoints
+//
+// A worker commits after Env.CommitEvery, when a task is revoked or asks for it, and when the dirty
+// entries have used their share of memory. Package exactlyonce runs the cycle, with the worker as
+// its Participant. A checkpoint of a task begins after Env.CheckpointEvery, when memory is short,
+// or for a large query.
+//
+// # Queries
+//
+// A query sees the last commit. It copies the committed rows that only memory has, some thousand at
+// a time, with records in between. If a commit comes in between, the query begins anew and copies
+// all at once. It reads the other rows beside the task, from a snapshot of the backend. If there is
+// too much to copy, a checkpoint begins, and the snapshot after it is the whole result.
+//
+// # Where to look
+//
+//	worker.go, turns.go      the loop, and the turns of the tasks
+//	inputs.go, sink.go       fetching and producing
+//	commit.go, outcome.go    the commit, and what follows from its outcome
+//	open.go, changelogs.go   the restore; loads.go limits the bulk loads
+//	disk.go, damage.go       Badger for replicas; a damaged store
+//	watermark.go, idle.go    requests to the brokers that let event time move
+//	steps.go                 when a step of due work ends
+//	gate.go, answer.go       queries
+//	pause.go, trial.go       pauses, and the sinks of a dual run
+package worker
