@@ -67,7 +67,7 @@ type opener func(d *state.Decl, env state.Env, key, value *codec) state.Live
 func opens(d *state.Decl, key, value *codec, open opener, read func(*reader) any) {
 	d.Open = func(env state.Env) state.Live { return open(d, env, key, value) }
 	d.Read = func(v state.View) any { return read(&reader{decl: d, view: v, key: key, value: value}) }
-	d.DecodeKey = func(name []byte) (any, error) { return key.decode(name[:max(0, len(name)-rows.Tail(d.Kind))]) }
+	d.DecodeKey = func(name []byte) (any, error) { return key.decode(name[:max(0, len(name)-d.Layout.Form.Tail())]) }
 	if !key.binds && !value.binds && serde.Name(key.serde) != "json" && serde.Name(value.serde) != "json" {
 		return
 	}

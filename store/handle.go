@@ -96,7 +96,7 @@ func declare(d *state.Decl, key, value *codec, bound *Bound, opts []Option, open
 	}
 	describe(d, key.typ, key.serde, value.serde)
 	switch {
-	case d.Kind == "versioned":
+	case d.Layout.Form == state.ByVersion:
 		declareHistory(d, *bound)
 	case bound != nil:
 		bound.declare(d)
@@ -113,8 +113,8 @@ func declare(d *state.Decl, key, value *codec, bound *Bound, opts []Option, open
 	opens(d, key, value, open, read)
 }
 
-// describe sets the names of the serdes. It adds a fault for each mistake in the store's name, the
-// type of the keys, and the serdes.
+// describe sets the layout and the names of the serdes. It adds a fault for each mistake in the
+// store's name, the type of the keys, and the serdes.
 func describe(d *state.Decl, keyType reflect.Type, key, value any) {
 	if problem := illegal(d.Name); problem != "" {
 		addFault(d, problem,
@@ -124,6 +124,7 @@ func describe(d *state.Decl, keyType reflect.Type, key, value any) {
 		addFault(d, problem, remedy)
 	}
 	d.KeySerdes, d.ValueSerdes = []any{key}, []any{value}
+	d.Layout = state.Layout{Form: state.FormOf(d.Kind), Key: key, Value: value}
 	if key == nil {
 		addFault(d, "the key has no serde", "give one, such as serde.String()")
 	} else {

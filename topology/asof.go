@@ -48,7 +48,7 @@ func (s Stream[K, V]) JoinAsOf[V2, R any](t VersionedTable[K, V2], f func(V, V2)
 	if s.s == nil {
 		return Stream[K, R]{}
 	}
-	out, delay, ok := addAsOfJoin[K, V, V2, R](s.s, t, "KSTREAM-JOIN-", f != nil, opts)
+	out, delay, ok := addAsOfJoin[K, V, V2, R](s.s, t, opJoin, f != nil, opts)
 	if !ok {
 		return Stream[K, R]{}
 	}
@@ -67,7 +67,7 @@ func (s Stream[K, V]) LeftJoinAsOf[V2, R any](
 	if s.s == nil {
 		return Stream[K, R]{}
 	}
-	out, delay, ok := addAsOfJoin[K, V, V2, R](s.s, t, "KSTREAM-LEFTJOIN-", f != nil, opts)
+	out, delay, ok := addAsOfJoin[K, V, V2, R](s.s, t, opLeftJoin, f != nil, opts)
 	if !ok {
 		return Stream[K, R]{}
 	}
@@ -82,10 +82,10 @@ func (s Stream[K, V]) LeftJoinAsOf[V2, R any](
 // addAsOfJoin adds the node of a join with a versioned table. It also returns the function that
 // puts the delay of WaitFor, if there is one, before the join.
 func addAsOfJoin[K comparable, V, V2, R any](
-	s *stream[K, V], t VersionedTable[K, V2], prefix string, given bool, opts []AsOfOption,
+	s *stream[K, V], t VersionedTable[K, V2], what *op, given bool, opts []AsOfOption,
 ) (*typedNode[K, R], func(*wiring, engine.Receive[K, V]) engine.Receive[K, V], bool) {
 	b := s.at.b
-	out, ok := addLookupJoin[K, V, V2, R](s, t.Table, prefix, given, gather(s.at.b, opts))
+	out, ok := addLookupJoin[K, V, V2, R](s, t.Table, what, given, gather(s.at.b, opts))
 	if ok && t.rows == nil {
 		out.node.fault("it was given a table without history", "use one that Builder.VersionedTable returned")
 		ok = false
@@ -128,10 +128,11 @@ func (f *flow) delayBefore(n *node, o waitOption, nulls bool) func(w *wiring, ne
 	if problem := badName(o.name); problem != "" {
 		b.faults.add(n.id, o.name, problem, nameRemedy, o.place)
 	}
-	n.run.Earliest = holdsBack(o.d)
+	n.waits(holdsBack(o.d))
 	declare := func(key, value any) *state.Decl {
 		d := state.Of(store.NewKeyValue(o.name, buffer.Serde[string](key), buffer.Serde[[]byte](value), store.FiniteKeys(1)))
 		d.Place, d.Expected, d.Derived = o.place, 0, true // bounded by time, not by a number of keys
+		d.Layout = buffer.Waiting(key, value)
 		return d
 	}
 	ref := &storeRef{decl: declare(nil, nil), node: n}

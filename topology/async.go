@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Calls bounds the calls of Stream.LookUpAsync. AtOnce and Timeout must be set.
@@ -47,10 +47,10 @@ func (s Stream[K, V]) LookUpAsync[R any](
 	}
 	b := s.s.at.b
 	o := gather(b, opts)
-	out := add[K, R](b, b.number(graph.AsyncOperator, o), o, s.s.at.node)
+	out := add[K, R](b, b.number(opLookUpAsync, o), o, s.s.at.node)
 	out.node.needs(f != nil)
 	options := operator.AsyncOptions{Limits: calls.limits(out.node), IsRekeyed: s.s.rekeyedBy != nil}
-	rows := addWaitingStore(out.node, name, "calls", serdesAt(s.s, out.node), nil)
+	rows := addWaitingStore(out.node, name, "calls", serdesAt(s.s, out.node), declareCalls)
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		receive, err := operator.LookUpAsync(w.task, out.run, bindWaiting[K, V](w, rows), options, f, out.receive(w))
 		w.fail(err)
@@ -73,3 +73,5 @@ func (c Calls) limits(n *node) calls.Limits {
 	}
 	return calls.Limits(c)
 }
+
+func declareCalls(d *state.Decl, key, value any) { d.Layout = operator.CallsLayout(key, value) }

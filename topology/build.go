@@ -52,6 +52,7 @@ func (b *Builder) Build() (*Topology, error) {
 	for _, n := range b.nodes {
 		g.DeadLetters = deadLetters(g.DeadLetters, n.run)
 	}
+	b.groupStores()
 	g.LinkTopics()
 	b.awaitRows(g)
 	g.Bind = b.binds()
@@ -279,6 +280,7 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 			s.Inputs[i].Follows = s.Inputs[input[n.partitionsLike]]
 		}
 		s.Inputs[i].HasPartitioner, s.Inputs[i].HasOwnTime = n.hasPartitioner, n.hasOwnTime
+		s.Inputs[i].IsCaptured = n.isCaptured
 		// kolk itself writes repartition topics, so they can only differ from other topics.
 		s.Inputs[i].ChecksPartitions = !n.topic.Repartition && (s.Stateful() || len(s.Copartitioned) > 0) ||
 			(len(n.peers) > 1 || n.copiesKeys()) && n.spellingStore() != nil

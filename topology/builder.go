@@ -16,9 +16,8 @@ import (
 type Builder struct {
 	nodes    []*node
 	names    map[string]*node
-	numbered map[string]bool   // the names that number has made
-	prefixes map[string]string // what number was given, by name
-	count    int               // next number for the name of a node
+	numbered map[string]bool // the names that number has made
+	count    int             // next number for the name of a node
 	version  int
 	defaults map[reflect.Type]registered
 	topics   map[string]*topicUse
@@ -42,7 +41,6 @@ func New() *Builder {
 	return &Builder{
 		names: make(map[string]*node), numbered: make(map[string]bool), defaults: make(map[reflect.Type]registered),
 		topics: make(map[string]*topicUse), sources: make(map[string]*topicSource), checked: make(map[*state.Decl]bool),
-		prefixes: make(map[string]string),
 	}
 }
 
@@ -127,7 +125,7 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 }
 
 func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
-	n := b.addOutlet(t.types, b.number("KSTREAM-SOURCE-", o), o).node
+	n := b.addOutlet(t.types, b.number(opSource, o), o).node
 	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &graph.Topic{Name: t.name}, t.partition != nil
 	n.hasOwnTime = t.timed != nil
 	_, n.isCaptured = t.value.s.(captured)
@@ -212,7 +210,7 @@ func (b *Builder) Table[K comparable, V any](
 	if src == nil {
 		return Table[K, V]{}
 	}
-	out := add[K, operator.Change[V]](b, b.number("KTABLE-SOURCE-", o), o, src.node)
+	out := add[K, operator.Change[V]](b, b.number(opTableSource, o), o, src.node)
 	key, value := codec[K]{s: src.topic.key.s, from: src.node}, codec[V]{s: src.topic.value.s, from: src.node}
 	rows := declare[K, V](b, name, bound, o)
 	rows.setOwner(out.node, key, value)

@@ -95,14 +95,14 @@ func cogroup[K comparable, A any, K2 comparable](
 	var parents, at []*node
 	for _, f := range c.feeds {
 		each := settings{place: o.place, onDrop: o.onDrop}
-		nodeName := c.b.number("COGROUPKSTREAM-AGGREGATE-", each)
+		nodeName := c.b.number(opCogroup, each)
 		s := f.join(name, rows)
 		n := add[K2, operator.Change[A]](c.b, nodeName, each, s.at)
 		n.node.needs(f.given && given)
 		feeders, streams = append(feeders, n), append(streams, s)
 		parents, at = append(parents, n.node), append(at, s.at)
 	}
-	out = add[K2, operator.Change[A]](c.b, c.b.number("COGROUPKSTREAM-MERGE-", o), o, parents...)
+	out = add[K2, operator.Change[A]](c.b, c.b.number(opCogroupMerge, o), o, parents...)
 	if c.zero {
 		out.node.fault("it was given a zero grouping",
 			"use one that GroupBy or GroupByKey returned; a fault before this one may be the cause")

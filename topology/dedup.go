@@ -52,7 +52,7 @@ func (s Stream[K, V]) Deduplicate[ID comparable](
 		return s
 	}
 	b, o := s.s.at.b, gather(s.s.at.b, opts)
-	in, out, ref := addStateful[K, V, V](s.s, "KSTREAM-DEDUPLICATE-", name, "window", o)
+	in, out, ref := addStateful[K, V, V](s.s, opDeduplicate, name, "window", o)
 	out.node.needs(id != nil)
 	ms := horizon.Milliseconds()
 	possible := true

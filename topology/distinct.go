@@ -34,7 +34,7 @@ func (g Grouped[K, V]) CountDistinct[M comparable](
 	rows := declare[K, int64](b, name, store.FiniteKeys(1), o)
 	x := addMembers[K, M](g.g, rows.storeRef, limitsOf(bound), o)
 	rows.bounds = []*storeRef{x.second.storeRef}
-	t := tableBehind(x.second, distinctPrefix, x.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
+	t := tableBehind(x.second, opDistinct, x.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d, table := x.open(w), t.open(w)
 		if w.err != nil {
@@ -58,7 +58,7 @@ func (w Windowed[K, V]) CountDistinct[M comparable](
 	o := gather(b, opts)
 	rows := declareWindows[K, int64](b, name, w.spans, o)
 	x := addMembers[K, M](w.g, rows.storeRef, state.Decl{}, o)
-	t := windowsBehind(x.second, distinctPrefix, x.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
+	t := windowsBehind(x.second, opDistinct, x.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
 		windows, _ := t.running(w)
@@ -101,7 +101,7 @@ func (g Grouped[K, V]) AggregateDistinct[M comparable, A any](
 	rows := declare[K, A](b, name, bound, o)
 	limits.Faults = nil // reported for the first store
 	x := addMembers[K, M](g.g, rows.storeRef, limits, o)
-	t := tableBehind(x.second, distinctPrefix, x.key, codec[A]{s: state}, rows, add != nil)
+	t := tableBehind(x.second, opDistinct, x.key, codec[A]{s: state}, rows, add != nil)
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d, table, next := x.open(w), t.open(w), t.at.receive(w)
 		if w.err != nil {
@@ -125,7 +125,7 @@ func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 	o := gather(b, opts)
 	rows := declareWindows[K, A](b, name, w.spans, o)
 	x := addMembers[K, M](w.g, rows.storeRef, state.Decl{}, o)
-	t := windowsBehind(x.second, distinctPrefix, x.key, codec[A]{s: aggregates}, rows, add != nil)
+	t := windowsBehind(x.second, opDistinct, x.key, codec[A]{s: aggregates}, rows, add != nil)
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
 		windows, _ := t.running(w)
@@ -140,8 +140,6 @@ func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 func addingTo[K, M comparable, V, A any](d *operator.Distinct[K, M], add func(K, V, A, Sets[M]) A) func(K, V, A) A {
 	return func(k K, v V, a A) A { return add(k, v, a, Sets[M]{&d.Members}) }
 }
-
-const distinctPrefix = "KSTREAM-DISTINCT-"
 
 // members is the store of the members of distinct counts, with its node.
 type members[K, M comparable, V any] struct {

@@ -52,7 +52,7 @@ func extreme[K comparable, V any, S cmp.Ordered](
 	})
 	rows.bounds = []*storeRef{x.storeRef}
 	in := addSecond(g.repartitioned(name, rows.decl), g.key, x, o)
-	t := tableBehind(x, "KTABLE-EXTREME-", g.key, inherit[V, S](g.value, nil), rows, score != nil)
+	t := tableBehind(x, opExtreme, g.key, inherit[V, S](g.value, nil), rows, score != nil)
 	t.info.regroups = true
 	in.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		e := operator.Extreme[K, V, S]{Store: x.decl.Name, Key: keysOf(w, g.key, x), Score: score, IsMax: isMax,

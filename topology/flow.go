@@ -34,8 +34,8 @@ func streamOf[K comparable, V any](f *flow) Stream[K, V] {
 }
 
 // addNode adds a node behind f that sends records of the same types.
-func (f *flow) addNode(name string, o settings) *outlet {
-	return f.at.b.addOutlet(f.at.types, name, o, f.at.node)
+func (f *flow) addNode(l label, o settings) *outlet {
+	return f.at.b.addOutlet(f.at.types, l, o, f.at.node)
 }
 
 // behind returns f behind a node that keeps keys and values.
@@ -46,13 +46,13 @@ func (f flow) behind(at *outlet) *flow {
 
 // then adds an operator without state that keeps keys and values.
 func (f *flow) then(
-	prefix string, opts []NodeOption, given bool, build func(t *engine.Context, n *graph.Node, next any) any,
+	what *op, opts []NodeOption, given bool, build func(t *engine.Context, n *graph.Node, next any) any,
 ) *flow {
 	if f == nil {
 		return nil
 	}
 	o := f.at.b.gather(opts)
-	out := f.addNode(f.at.b.number(prefix, o), o)
+	out := f.addNode(f.at.b.number(what, o), o)
 	out.node.needs(given)
 	f.at.attach(out.node, func(w *wiring) any { return build(w.task, out.run, out.receive(w)) })
 	return f.behind(out)
@@ -64,7 +64,7 @@ func (f *flow) merge(others []*flow) *flow {
 	}
 	b := f.at.b
 	o := settings{place: caller()}
-	out := b.addOutlet(f.at.types, b.number("KSTREAM-MERGE-", o), o)
+	out := b.addOutlet(f.at.types, b.number(opMerge, o), o)
 	merged := f.behind(out)
 	for i, in := range append([]*flow{f}, others...) {
 		if !sameBuilder(out.node, in != nil, func() *Builder { return in.at.b }, "stream") {

@@ -79,6 +79,7 @@ type foreignNodes struct {
 	republish, responseSink        *node // right side: answers again after updates, writes answers
 	subscribed                     *node // right side: the source of subscriptions
 	resolver                       *node // left side: joins answers with the left rows
+	forTools                       *graph.ForeignJoin
 }
 
 func joinForeign[K comparable, V any, K2 comparable, V2, R any](
@@ -112,7 +113,8 @@ func joinForeign[K comparable, V any, K2 comparable, V2, R any](
 	x.right = right
 	x.findPartitioner()
 	registrationSource, responseSource := x.addNodes(name, o)
-	out := add[K, operator.Change[R]](b, named.name, named, x.resolver)
+	out := add[K, operator.Change[R]](b, opResolve.named(named.name), named, x.resolver)
+	out.main = x.registration
 	x.declareSubscriptions(b, name, o)
 	to := newTable(out, left.key, inherit[V, R](left.value, out.node), tableInfo{boundedBy: []*tableInfo{left.info}})
 	to.info.addStore = func() *storeRef {
@@ -169,7 +171,9 @@ func (x *foreignJoin[K, V, K2, V2, R]) findPartitioner() {
 }
 
 func (x *foreignJoin[K, V, K2, V2, R]) addNode(name string, o settings, parents ...*node) *node {
-	return add[K2, operator.Subscription](x.left.at.b, name, o, parents...).node
+	n := add[K2, operator.Subscription](x.left.at.b, opForeign.named(name), o, parents...).node
+	n.main = x.registration
+	return n
 }
 
 // addNodes adds all nodes between registration and the result. It returns the sources of the two
@@ -193,6 +197,9 @@ func (x *foreignJoin[K, V, K2, V2, R]) addNodes(name string, o settings) (regist
 	}
 	read(registrationSource, x.registrationSink, x.right.at.node.sources()[0])
 	read(responseSource, x.responseSink, x.left.at.node.sources()[0])
+	x.forTools = &graph.ForeignJoin{Name: name, Subscriptions: registrationSource.run, Responses: responseSource.run,
+		Resolver: x.resolver.run}
+	registrationSource.run.Foreign, responseSource.run.Foreign, x.resolver.run.Foreign = x.forTools, x.forTools, x.forTools
 	return registrationSource, responseSource
 }
 
@@ -208,8 +215,10 @@ func (x *foreignJoin[K, V, K2, V2, R]) declareSubscriptions(b *Builder, name str
 	rows.complete = func() {
 		complete()
 		rows.decl.KeySerdes, rows.keyType = []any{x.foreignSerde, x.keySerde}, nil
+		rows.decl.Layout = operator.SubscriptionLayout(x.foreignSerde)
+		x.forTools.Keys = map[*graph.Node]any{x.forTools.Subscriptions: x.foreignSerde, x.forTools.Responses: x.keySerde}
 	}
-	x.subscriptions = rows.decl
+	x.subscriptions, x.forTools.Store = rows.decl, rows.decl.Name
 	x.receive.uses(rows.decl)
 	x.republish.uses(rows.decl)
 }

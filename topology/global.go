@@ -49,9 +49,9 @@ func (b *Builder) GlobalTable[K comparable, V any](
 	o, spec := gather(b, opts), specOf[K, V](t.spec)
 	b.useTopic(spec, o.place)
 	forSource := settings{place: o.place, onError: o.onError}
-	in := add[K, V](b, b.number("KSTREAM-SOURCE-", forSource), forSource)
+	in := add[K, V](b, b.number(opSource, forSource), forSource)
 	in.kind, in.topic = source, &graph.Topic{Name: spec.name}
-	out := add[K, V](b, b.number("KTABLE-SOURCE-", o), o, in.node)
+	out := add[K, V](b, b.number(opTableSource, o), o, in.node)
 	out.run.Serdes = spec.forTools()
 	if o.onError.Kind == graph.DeadLetter {
 		out.node.fault("a global table belongs to no transaction, so it can send nothing to a dead letter topic",
@@ -141,7 +141,7 @@ func (t GlobalTable[K, V]) Store() store.KeyValueHandle[K, V] {
 func (s Stream[K, V]) JoinGlobal[K2 comparable, V2, R any](
 	t GlobalTable[K2, V2], key func(K, V) (k2 K2, ok bool), f func(V, V2) R, opts ...LookupOption,
 ) Stream[K, R] {
-	return joinGlobal(s.s, t, "KSTREAM-JOIN-", key, operator.Inner(f), f != nil, opts)
+	return joinGlobal(s.s, t, opJoin, key, operator.Inner(f), f != nil, opts)
 }
 
 // LeftJoinGlobal is JoinGlobal, but records without a key to look up, or without a row, are kept: f
@@ -149,12 +149,12 @@ func (s Stream[K, V]) JoinGlobal[K2 comparable, V2, R any](
 func (s Stream[K, V]) LeftJoinGlobal[K2 comparable, V2, R any](
 	t GlobalTable[K2, V2], key func(K, V) (k2 K2, ok bool), f func(V, *V2) R, opts ...LookupOption,
 ) Stream[K, R] {
-	return joinGlobal(s.s, t, "KSTREAM-LEFTJOIN-", key, operator.Left(f), f != nil, opts)
+	return joinGlobal(s.s, t, opLeftJoin, key, operator.Left(f), f != nil, opts)
 }
 
 // joinGlobal adds a join with a global table. The join accepts records with a null key.
 func joinGlobal[K comparable, V any, K2 comparable, V2, R any](
-	s *stream[K, V], t GlobalTable[K2, V2], prefix string, key func(K, V) (K2, bool), joiner operator.Joiner[V, V2, R],
+	s *stream[K, V], t GlobalTable[K2, V2], what *op, key func(K, V) (K2, bool), joiner operator.Joiner[V, V2, R],
 	given bool, opts []LookupOption,
 ) Stream[K, R] {
 	if s == nil {
@@ -162,7 +162,7 @@ func joinGlobal[K comparable, V any, K2 comparable, V2, R any](
 	}
 	o := gather(s.at.b, opts)
 	b := s.at.b
-	out := add[K, R](b, b.number(prefix, o), o, s.at.node)
+	out := add[K, R](b, b.number(what, o), o, s.at.node)
 	out.node.needs(key != nil && given)
 	out.nullKeys = true
 	if !sameBuilder(out.node, t.g != nil, func() *Builder { return t.g.b }, "global table") {

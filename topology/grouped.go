@@ -98,7 +98,7 @@ func combined[K comparable, V any](
 
 // aggregate adds the node and the table of an aggregation. run returns its operator, behind the
 // node from.
-func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, value codec[A], bound store.Bound,
+func aggregate[K comparable, V, A any](g *grouped[K, V], what *op, name string, value codec[A], bound store.Bound,
 	opts []StateOption, given bool, m *merging[V],
 	run func(w *wiring, from *node, n *graph.Node, rows state.Table[K, A], old bool,
 		next engine.Receive[K, operator.Change[A]]) engine.Receive[K, V]) Table[K, A] {
@@ -107,7 +107,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, va
 	}
 	b := g.s.at.b
 	o := gather(b, opts)
-	nodeName := b.number(prefix, o)
+	nodeName := b.number(what, o)
 	rows := declare[K, A](b, name, bound, o)
 	s := combined(g, name, rows.decl, m, func() operator.Life { return operator.Life{TTL: rows.decl.TTL} })
 	out := add[K, operator.Change[A]](b, nodeName, o, s.at.node)
@@ -132,7 +132,7 @@ func aggregate[K comparable, V, A any](g *grouped[K, V], prefix, name string, va
 
 // Count counts the records of each key.
 func (g Grouped[K, V]) Count[B bounds](name string, bound B, opts ...StateOption) Table[K, int64] {
-	return aggregate(g.g, "KSTREAM-AGGREGATE-", name, codec[int64]{s: serde.Int64()}, store.Bound(bound), opts,
+	return aggregate(g.g, opAggregate, name, codec[int64]{s: serde.Int64()}, store.Bound(bound), opts,
 		true, &merging[V]{},
 		func(w *wiring, from *node, n *graph.Node, rows state.Table[K, int64], _ bool,
 			next engine.Receive[K, operator.Change[int64]]) engine.Receive[K, V] {
@@ -142,7 +142,7 @@ func (g Grouped[K, V]) Count[B bounds](name string, bound B, opts ...StateOption
 
 // Reduce combines the values of each key. The first value is taken as it is.
 func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V, opts ...StateOption) Table[K, V] {
-	return aggregate(g.g, "KSTREAM-REDUCE-", name, valueCodec(g.g), store.Bound(bound), opts, f != nil, &merging[V]{f},
+	return aggregate(g.g, opReduce, name, valueCodec(g.g), store.Bound(bound), opts, f != nil, &merging[V]{f},
 		folding(operator.Fold[K, V, V]{First: func(v V) V { return v }, Add: func(_ K, v, sum V) V { return f(sum, v) }}))
 }
 
@@ -159,7 +159,7 @@ func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V
 func (g Grouped[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {
-	return aggregate(g.g, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, bound, opts, add != nil, nil,
+	return aggregate(g.g, opAggregate, name, codec[A]{s: state}, bound, opts, add != nil, nil,
 		folding(operator.Fold[K, V, A]{Add: add}))
 }
 
@@ -167,7 +167,7 @@ func (g Grouped[K, V]) Aggregate[A any](
 func (g Grouped[K, V]) AggregateFrom[A any](
 	name string, state serde.Serde[A], bound store.Bound, start func() A, add func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {
-	return aggregate(g.g, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, bound, opts,
+	return aggregate(g.g, opAggregate, name, codec[A]{s: state}, bound, opts,
 		start != nil && add != nil, nil, folding(operator.Fold[K, V, A]{Start: start, Add: add}))
 }
 

@@ -59,7 +59,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 	}
 	topic := &graph.Topic{Name: name, Repartition: true}
 	o := settings{place: g.o.place, partitions: g.o.partitions}
-	sink := add[K, operator.Change[V]](b, b.number("KSTREAM-SINK-", o), o, g.at.node)
+	sink := add[K, operator.Change[V]](b, b.number(opRowSink, o), o, g.at.node)
 	x := &repartitionSerdes{declared: serdes{eraseKey(g.key), erase(g.value)}}
 	sink.kind, sink.topic, sink.binds, sink.run.Serdes = sinkNode, topic, x.binds(serde.Owns), &x.forTools
 	serdes := func(w *wiring, topic string) (key, value operator.Codec) {
@@ -74,7 +74,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 		w.fail(err)
 		return port.Receive(send)
 	})
-	out := fromTopic((*outlet)(sink), b.number("KSTREAM-SOURCE-", o), topic, owner, false, o, serdes)
+	out := fromTopic((*outlet)(sink), b.number(opRowSource, o), topic, owner, false, o, serdes)
 	out.node.setKeys(x.declared.key)
 	b.later = append(b.later, func() {
 		x.resolve(sink.node, out.node)
@@ -84,13 +84,13 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 }
 
 func aggregateTable[K comparable, V, A any](
-	g *groupedTable[K, V], prefix, name string, value codec[A], bound store.Bound, o settings, given bool,
+	g *groupedTable[K, V], what *op, name string, value codec[A], bound store.Bound, o settings, given bool,
 	fold operator.TableFold[K, V, A],
 ) Table[K, A] {
 	b := g.at.b
 	rows := declare[K, A](b, name, bound, o)
 	in := g.repartitioned(name, rows.decl)
-	out := add[K, operator.Change[A]](b, b.number(prefix, o), o, in.node)
+	out := add[K, operator.Change[A]](b, b.number(what, o), o, in.node)
 	out.node.needs(given)
 	if value.from == nil {
 		value.from = out.node
@@ -114,7 +114,7 @@ func (g GroupedTable[K, V]) Count[B bounds](name string, bound B, opts ...StateO
 	if g.g == nil {
 		return Table[K, int64]{}
 	}
-	return aggregateTable(g.g, "KTABLE-AGGREGATE-", name, codec[int64]{s: serde.Int64()}, store.Bound(bound),
+	return aggregateTable(g.g, opRowAggregate, name, codec[int64]{s: serde.Int64()}, store.Bound(bound),
 		gather(g.g.at.b, opts), true,
 		operator.TableFold[K, V, int64]{
 			Add:    func(_ K, _ V, n int64) int64 { return operator.Increase(n, 1) },
@@ -130,7 +130,7 @@ func (g GroupedTable[K, V]) Reduce[B bounds](
 	if g.g == nil {
 		return Table[K, V]{}
 	}
-	return aggregateTable(g.g, "KTABLE-REDUCE-", name, g.g.value, store.Bound(bound), gather(g.g.at.b, opts),
+	return aggregateTable(g.g, opRowReduce, name, g.g.value, store.Bound(bound), gather(g.g.at.b, opts),
 		add != nil && remove != nil, operator.TableFold[K, V, V]{
 			First: func(v V) V { return v }, Add: func(_ K, v, sum V) V { return add(sum, v) },
 			Remove: func(_ K, v, sum V) V { return remove(sum, v) }})
@@ -144,6 +144,6 @@ func (g GroupedTable[K, V]) Aggregate[A any](
 	if g.g == nil {
 		return Table[K, A]{}
 	}
-	return aggregateTable(g.g, "KTABLE-AGGREGATE-", name, codec[A]{s: state}, bound, gather(g.g.at.b, opts),
+	return aggregateTable(g.g, opRowAggregate, name, codec[A]{s: state}, bound, gather(g.g.at.b, opts),
 		add != nil && remove != nil, operator.TableFold[K, V, A]{Add: add, Remove: remove})
 }

@@ -31,7 +31,7 @@ func (f *flow) inOrder(name string, wait time.Duration, opts []NodeOption) *flow
 		return nil
 	}
 	o := f.at.b.gather(opts)
-	nodeName := f.at.b.number("KSTREAM-INORDER-", o)
+	nodeName := f.at.b.number(opInOrder, o)
 	if f.rekeyedBy != nil {
 		f = f.repartition(name, nil, nil, settings{place: o.place}, nil)
 	}

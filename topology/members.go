@@ -50,7 +50,7 @@ func (x *second) describe(key any, decode func([]byte) (any, error), partitioner
 	if value == nil {
 		value = serde.Bytes()
 	}
-	rank.Declare(d, x.first.decl, layout)
+	rank.Declare(d, x.first.decl, key, layout)
 	d.KeySerdes, d.ValueSerdes, d.DecodeKey, d.KeyPartitioner = []any{key}, []any{value}, decode, partitioner
 }
 
@@ -60,7 +60,7 @@ func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.StoreName
 // at-least-once the store is written after the table: a member is not known before it is counted.
 func addSecond[K comparable, V any](from *typedNode[K, V], key codec[K], x *second, o settings) *typedNode[K, V] {
 	b, plain := from.b, settings{place: o.place}
-	out := add[K, V](b, b.number("KSTREAM-MEMBERS-", plain), plain, from.node)
+	out := add[K, V](b, b.number(opMembers, plain), plain, from.node)
 	out.node.uses(x.decl)
 	out.copartitioned = append(out.copartitioned, []*node{from.node})
 	from.attach(out.node, func(w *wiring) engine.Receive[K, V] { return out.receive(w) })
@@ -83,11 +83,12 @@ func keysOf[K comparable](w *wiring, key codec[K], x *second) serde.Serde[K] {
 
 // tableBehind adds the node and the table of an operator behind the node of its second store.
 func tableBehind[K comparable, A any](
-	x *second, prefix string, key codec[K], value codec[A], rows *tableStore[K, A], given bool,
+	x *second, what *op, key codec[K], value codec[A], rows *tableStore[K, A], given bool,
 ) *table[K, A] {
 	b := x.node.b
-	out := add[K, operator.Change[A]](b, b.number(prefix, rows.o), rows.o, x.node)
+	out := add[K, operator.Change[A]](b, b.number(what, rows.o), rows.o, x.node)
 	out.node.needs(given)
+	out.main = x.node
 	if value.from == nil {
 		value.from = out.node
 	}
@@ -97,11 +98,12 @@ func tableBehind[K comparable, A any](
 
 // windowsBehind is tableBehind for windows.
 func windowsBehind[K comparable, A any](
-	x *second, prefix string, key codec[K], value codec[A], rows *windowStore[K, A], given bool,
+	x *second, what *op, key codec[K], value codec[A], rows *windowStore[K, A], given bool,
 ) *windowTable[K, A] {
 	b := x.node.b
-	out := add[window.Key[K], operator.Change[A]](b, b.number(prefix, rows.o), rows.o, x.node)
+	out := add[window.Key[K], operator.Change[A]](b, b.number(what, rows.o), rows.o, x.node)
 	out.node.needs(given)
+	out.main = x.node
 	if rows.spans.check(out.node); rows.spans.w.Kind() == span.Sliding {
 		out.node.fault("each new sliding window would need a copy of the members of another one", "use window.Hopping")
 	}

@@ -28,11 +28,11 @@ func (g Grouped[K, V]) AggregateWithMerge[A any](
 ) Table[K, A] {
 	given := add != nil && merge != nil
 	if !hasPartials(g.g, nil) {
-		return aggregate(g.g, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, bound, opts, given, nil,
+		return aggregate(g.g, opAggregate, name, codec[A]{s: state}, bound, opts, given, nil,
 			folding(operator.Fold[K, V, A]{Add: add}))
 	}
 	parts, to := g.g.partials(name, state, add, span.Windows{})
-	t := aggregate(parts, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, bound, opts, given, nil, folding(merges(merge)))
+	t := aggregate(parts, opAggregate, name, codec[A]{s: state}, bound, opts, given, nil, folding(merges(merge)))
 	to(t.t.info)
 	return t
 }
@@ -44,11 +44,11 @@ func (w Windowed[K, V]) AggregateWithMerge[A any](
 ) WindowTable[K, A] {
 	given := add != nil && merge != nil
 	if !hasPartials(w.g, w.spans) {
-		return aggregateWindows(w.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts, given, w.g,
+		return aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts, given, w.g,
 			fixed(operator.Fold[K, V, A]{Add: add}), nil, nil)
 	}
 	parts, to := w.g.partials(name, state, add, w.spans.w)
-	t := aggregateWindows(w.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts, given, parts,
+	t := aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts, given, parts,
 		fixed(merges(merge)), nil, nil)
 	to(t.t.info)
 	return t
@@ -73,7 +73,8 @@ func hasPartials[K comparable, V any](g *grouped[K, V], x *spans) bool {
 func (g *grouped[K, V]) partials[A any](
 	name string, state serde.Serde[A], f func(K, V, A) A, windows span.Windows,
 ) (parts *grouped[K, A], to func(*tableInfo)) {
-	out := add[K, A](g.s.at.b, name+"-partials", settings{place: g.o.place, derived: true}, g.s.at.node)
+	out := add[K, A](g.s.at.b, opPartials.named(name+"-partials"), settings{place: g.o.place, derived: true},
+		g.s.at.node)
 	s := &stream[K, A]{at: out, key: g.s.key, value: codec[A]{s: state, from: out.node}, fromKey: g.s.fromKey,
 		rekeyedBy: g.s.rekeyedBy}
 	sendingOwn(s)
@@ -109,7 +110,7 @@ func (g Grouped[K, V]) WithoutValues[N nothing]() Grouped[K, N] {
 		return Grouped[K, N]{}
 	}
 	s, isNull := g.g.s, operator.IsNull[V]()
-	at := addOperator(s.at, "KSTREAM-MAPVALUES-", settings{place: g.g.o.place}, true, func(v V) N {
+	at := addOperator(s.at, opMapValues, settings{place: g.g.o.place}, true, func(v V) N {
 		if isNull != nil && isNull(v) {
 			return nil
 		}

@@ -41,6 +41,7 @@ type node struct {
 	outputs       map[string]output // of a processor, by name
 	formats       formats           // see sendsOwn; nil for most nodes
 	partOf        *node             // the operator whose results the node sends, or nil
+	main          *node             // stands for all nodes of an operator with several stores; else nil
 }
 
 // topicNode has what is set only for sources and sinks.
@@ -137,18 +138,17 @@ func (w *wiring) fail(err error) {
 	}
 }
 
-// number returns the name of a node. A node without a given name gets the next number. A node with
+// number returns the label of a node. A node without a given name gets the next number. A node with
 // a name uses up a number too, so that naming one node does not rename the others.
-func (b *Builder) number(prefix string, o settings) string {
+func (b *Builder) number(x *op, o settings) label {
 	n := b.count
 	b.count++
 	if o.named {
-		b.prefixes[o.name] = prefix
-		return o.name
+		return x.named(o.name)
 	}
-	name := fmt.Sprintf("%s%010d", prefix, n)
-	b.numbered[name], b.prefixes[name] = true, prefix
-	return name
+	name := fmt.Sprintf("%s%010d", x.prefix, n)
+	b.numbered[name] = true
+	return x.named(name)
 }
 
 // nameByContent renames the nodes that only have a number, if they own a store or use a topic. The
@@ -188,7 +188,7 @@ func (b *Builder) nameByContent() {
 				}
 			}
 			// The user has not declared a node that turns a table into a stream, so it has no name.
-			if strings.HasPrefix(n.run.Name, "KTABLE-TOSTREAM-") && !b.numbered[n.parents[0].run.Name] {
+			if strings.HasPrefix(n.run.Name, opToStream.prefix) && !b.numbered[n.parents[0].run.Name] {
 				rename(n, n.parents[0].run.Name+"-stream")
 			}
 		}
@@ -196,21 +196,23 @@ func (b *Builder) nameByContent() {
 }
 
 // numberPart is number for one of several nodes of an operator: a given name gets an ending.
-func (b *Builder) numberPart(prefix, ending string, o settings) string {
+func (b *Builder) numberPart(x *op, ending string, o settings) label {
 	o.name += ending
-	return b.number(prefix, o)
+	return b.number(x, o)
 }
 
 // add adds a node to the graph.
 //
 //go:noinline
-func add[K comparable, V any](b *Builder, name string, o settings, parents ...*node) *typedNode[K, V] {
-	return (*typedNode[K, V])(b.addOutlet(typesOf[K, V](), name, o, parents...))
+func add[K comparable, V any](b *Builder, l label, o settings, parents ...*node) *typedNode[K, V] {
+	return (*typedNode[K, V])(b.addOutlet(typesOf[K, V](), l, o, parents...))
 }
 
-func (b *Builder) addOutlet(t types, name string, o settings, parents ...*node) *outlet {
+func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *outlet {
+	name := l.name
 	n := &node{b: b, id: len(b.nodes), parents: parents,
-		run: &graph.Node{Name: name, Operator: b.prefixes[name], Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
+		run: &graph.Node{Name: name, Traits: l.op.traits, Operator: l.op.prefix, Place: o.place,
+			OnError: o.onError, OnDrop: o.onDrop}}
 	if b.built != nil {
 		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}
@@ -284,10 +286,10 @@ func (p *typedNode[K, V]) receive(w *wiring) engine.Receive[K, V] {
 
 // addOperator adds an operator without state. build makes the operator from f, the user's function.
 func addOperator[K comparable, V any, K2 comparable, V2, F any](
-	from *typedNode[K, V], prefix string, o settings, given bool, f F,
+	from *typedNode[K, V], what *op, o settings, given bool, f F,
 	build func(*engine.Context, *graph.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
 ) *typedNode[K2, V2] {
-	out := add[K2, V2](from.b, from.b.number(prefix, o), o, from.node)
+	out := add[K2, V2](from.b, from.b.number(what, o), o, from.node)
 	out.node.needs(given)
 	from.attach(out.node, func(w *wiring) engine.Receive[K, V] { return build(w.task, out.run, f, out.receive(w)) })
 	return out

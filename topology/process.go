@@ -26,7 +26,7 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 	if s.s == nil {
 		return Processed[K2, V2]{}
 	}
-	out := stage[K2, V2](s.s.at.node, name, newProcessor != nil, gather(s.s.at.b, opts))
+	out := stage[K2, V2](s.s.at.node, opProcess.named(name), newProcessor != nil, gather(s.s.at.b, opts))
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		r, err := operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
 		w.fail(err)
@@ -42,7 +42,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 	if s.s == nil {
 		return Processed[K, V2]{}
 	}
-	out := stage[K, V2](s.s.at.node, name, newProcessor != nil, gather(s.s.at.b, opts))
+	out := stage[K, V2](s.s.at.node, opProcessValues.named(name), newProcessor != nil, gather(s.s.at.b, opts))
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		r, err := operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.node.named(w))
 		w.fail(err)
@@ -54,12 +54,12 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 }
 
 // stage adds the node of a user's processor.
-func stage[K comparable, V any](from *node, name string, given bool, o settings) *typedNode[K, V] {
+func stage[K comparable, V any](from *node, l label, given bool, o settings) *typedNode[K, V] {
 	b := from.b
 	b.count++
-	out := add[K, V](b, name, o, from)
+	out := add[K, V](b, l, o, from)
 	out.node.needs(given)
-	out.outputs, out.run.Operator = make(map[string]output), graph.ProcessorOperator
+	out.outputs = make(map[string]output)
 	for _, h := range o.handles {
 		d := state.Of(h)
 		if d == nil {
@@ -173,7 +173,7 @@ func (p Processed[K, V]) Output[K2 comparable, V2 any](out processor.Output[K2, 
 			"give one of them another name", o.place)
 		return Stream[K2, V2]{}
 	}
-	at := add[K2, V2](n.b, n.run.Name+"-"+out.Name(), o, n)
+	at := add[K2, V2](n.b, opOutput.named(n.run.Name+"-"+out.Name()), o, n)
 	sendsOwn(at.node, codec[K2]{}, codec[V2]{})
 	if out.Name() == "" {
 		at.node.fault("the output has no name", "make outputs with processor.NewOutput, and name them")

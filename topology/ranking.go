@@ -131,10 +131,7 @@ func byScore[V any, S cmp.Ordered](n int, score func(V) S) ranks[V] {
 
 func byTime[V any](n int) ranks[V] { return ranks[V]{n, byTimes, true, operator.ByTime[V]} }
 
-const (
-	byTimes       = "time"
-	rankingPrefix = "KSTREAM-TOP-"
-)
+const byTimes = "time"
 
 // index is the second store of a ranking, with its node.
 type index[K comparable, V any] struct {
@@ -178,7 +175,7 @@ func rankByKey[K comparable, V any](
 ) Ranking[K, V] {
 	rows := declare[Slot[K], V](g.s.at.b, name, bound, o)
 	x := addIndex(contenders(g, rows.storeRef, r), rows.storeRef, r, o)
-	t := tableBehind(x.second, rankingPrefix, x.slot, g.s.value, rows, r.given)
+	t := tableBehind(x.second, opTop, x.slot, g.s.value, rows, r.given)
 	t.fromValue = x.from
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		top, table, next := x.open(w), t.open(w), t.at.receive(w)
@@ -207,7 +204,7 @@ func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[
 		return g
 	}
 	s, b, plain := g.s, g.s.at.b, settings{place: g.o.place}
-	out := add[K, V](b, b.number("KSTREAM-CONTENDERS-", plain), plain, s.at.node)
+	out := add[K, V](b, b.number(opContenders, plain), plain, s.at.node)
 	if first.decl.TTL > 0 && r.by != byTimes {
 		out.node.fault("HotKeys would leave out records that get a slot when better ones have expired",
 			"leave HotKeys out, or use store.FiniteKeys")
@@ -226,8 +223,8 @@ func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[
 // addLists adds the table of Ranking.Lists. o has the options of the ranking.
 func addLists[K comparable, V any](slots *table[Slot[K], V], x index[K, V], o, plain settings) *table[K, []V] {
 	b, first := slots.at.b, x.second.first
-	out := add[K, operator.Change[[]V]](b, b.number("KTABLE-ONCOMMIT-", plain), plain, slots.at.node)
-	plain.store = o.store
+	out := add[K, operator.Change[[]V]](b, b.number(opLists, plain), plain, slots.at.node)
+	out.main, plain.store = x.second.node, o.store
 	rows, value := declare[K, []V](b, first.decl.Name+"-lists", store.FiniteKeys(1), plain), codec[[]V]{from: out.node}
 	rows.setOwner(out.node, x.key, value)
 	rows.bounds = []*storeRef{first}
@@ -264,7 +261,7 @@ func rankByWindow[K comparable, V any](from Windowed[K, V], name string, r ranks
 	b := from.g.s.at.b
 	rows := declareWindows[Slot[K], V](b, name, from.spans, o)
 	x := addIndex(from.g, rows.storeRef, r, o)
-	t := windowsBehind(x.second, rankingPrefix, x.slot, from.g.s.value, rows, r.given)
+	t := windowsBehind(x.second, opTop, x.slot, from.g.s.value, rows, r.given)
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		top := x.open(w)
 		windows, _ := t.running(w)
@@ -275,7 +272,7 @@ func rankByWindow[K comparable, V any](from Windowed[K, V], name string, r ranks
 	})
 	return WindowRanking[K, V]{t, func(plain settings) *windowStream[K, []V] {
 		slots := t.result()
-		out := add[window.Key[K], []V](b, b.number("KSTREAM-MAPVALUES-", plain), plain, slots.node)
+		out := add[window.Key[K], []V](b, b.number(opFinalLists, plain), plain, slots.node)
 		slots.attach(out.node, func(w *wiring) engine.Receive[window.Key[Slot[K]], V] {
 			sorted, next := operator.Sorted(w.task, out.run, x.open(w)), out.receive(w)
 			return func(r *engine.Rec, k window.Key[Slot[K]], _ V) {

@@ -30,7 +30,7 @@ func (s WindowStream[K, V]) Regroup[K2 comparable, V2 any](
 	from := s.s
 	o := gather(from.at.b, opts)
 	plain := settings{place: o.place}
-	out := add[K2, V2](from.at.b, from.at.b.number("KSTREAM-REGROUP-", plain), plain, from.at.node)
+	out := add[K2, V2](from.at.b, from.at.b.number(opRegroup, plain), plain, from.at.node)
 	out.node.needs(f != nil)
 	x := regrouped(out.node, from.spans)
 	if x == nil {
@@ -54,7 +54,7 @@ func (s WindowStream[K, V]) Regroup[K2 comparable, V2 any](
 // regrouped completes the node of a Regroup, and returns the windows behind it; nil after a fault.
 func regrouped(n *node, from *spans) *spans {
 	final := n.parents[0]
-	for final.run.Operator == "KSTREAM-FILTER-" || final.run.Operator == "KSTREAM-MAPVALUES-" {
+	for final.run.IsRowByRow {
 		final = final.parents[0]
 	}
 	switch {
@@ -64,12 +64,12 @@ func regrouped(n *node, from *spans) *spans {
 		n.fault(fmt.Sprintf("Regroup needs windows that all keys share, but these are %s", from),
 			"use tumbling, hopping or calendar windows; or call Map, and group the results into new windows")
 		return nil
-	case final.run.Operator != graph.FinalOperator:
+	case final.run.Sends != graph.Finals:
 		n.fault("Regroup gets updates, so it would count a window several times", "call it on the result of Final")
 		return nil
 	}
 	// The node gets the start of the first window that is open. That window must stay open behind the
 	// topic, where it closes at its last millisecond.
-	n.run.Regroups, n.run.Earliest = true, func(start int64) int64 { return span.Sub(from.w.End(start), 2) }
+	n.run.Earliest = func(start int64) int64 { return span.Sub(from.w.End(start), 2) }
 	return &spans{spec: from.spec, w: from.w.Regrouped()}
 }

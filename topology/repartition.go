@@ -59,11 +59,14 @@ func (f *flow) repartition(
 	b.count += 3
 	topic := &graph.Topic{Name: name, Repartition: true}
 	o.derived = true
-	filter := f.addNode(name+"-repartition-filter", o).node
-	sink := b.addOutlet(types, name+"-repartition-sink", o, filter)
+	filter := f.addNode(opRelay.named(name+"-repartition-filter"), o).node
+	sink := b.addOutlet(types, opRelay.named(name+"-repartition-sink"), o, filter)
 	x := &repartitionSerdes{declared: serdes{f.key, f.value}, isUnchanged: f.fromValue != nil && combine == nil}
 	sink.kind, sink.topic, sink.binds, sink.run.Serdes = sinkNode, topic, x.binds(serde.Owns), &x.forTools
-	out := fromTopic(sink, name+"-repartition-source", topic, owner, partition != nil, o, x.readers)
+	out := fromTopic(sink, opRelay.named(name+"-repartition-source"), topic, owner, partition != nil, o, x.readers)
+	if combine != nil {
+		sink.run.Traits = opPartials.traits
+	}
 	out.node.setKeys(f.key)
 	out.keepsKeys = f.fromKey != nil
 	b.later = append(b.later, func() {
@@ -126,10 +129,10 @@ func (x *repartitionSerdes) readers(w *wiring, topic string) (key, value operato
 
 // fromTopic adds the source of the repartition topic that sink writes.
 func fromTopic(
-	sink *outlet, name string, topic *graph.Topic, owner *state.Decl, hasPartitioner bool, o settings,
+	sink *outlet, l label, topic *graph.Topic, owner *state.Decl, hasPartitioner bool, o settings,
 	serdes func(w *wiring, topic string) (key, value operator.Codec),
 ) *outlet {
-	out := sink.b.addOutlet(sink.types, name, o)
+	out := sink.b.addOutlet(sink.types, l, o)
 	out.kind, out.topic, out.declared, out.owner, out.from, out.partitions, out.hasPartitioner = source, topic, topic.Name,
 		owner, sink.node, o.partitions, hasPartitioner
 	out.reader = func(w *wiring) {

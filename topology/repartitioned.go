@@ -63,12 +63,13 @@ func (s *topicSource) repartition() *topicSource {
 	o := settings{place: s.opts.place, derived: true, onError: s.opts.onError, onDrop: s.opts.onDrop,
 		partitions: gather(b, s.topic.repartitioned).partitions}
 	topic := &graph.Topic{Name: name, Repartition: true}
-	sink := b.addOutlet(s.topic.types, name+"-repartition-sink", settings{place: o.place, derived: true}, s.node)
+	sink := b.addOutlet(s.topic.types, opRelay.named(name+"-repartition-sink"),
+		settings{place: o.place, derived: true}, s.node)
 	sink.kind, sink.topic = sinkNode, topic
 	described := s.topic.forTools()
 	sink.run.Serdes = &graph.Serdes{Key: described.Key, Value: described.Value, Origin: s.topic.name}
-	out := &topicSource{node: fromTopic(sink, name+"-repartition-source", topic, nil, false, o, nil).node,
-		topic: new(*s.topic), opts: s.opts}
+	from := fromTopic(sink, opRelay.named(name+"-repartition-source"), topic, nil, false, o, nil)
+	out := &topicSource{node: from.node, topic: new(*s.topic), opts: s.opts}
 	out.topic.timed, out.topic.partition = nil, nil
 	out.origin, out.reader = s.node, out.wire
 	out.setKeys(s.topic.key)

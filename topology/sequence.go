@@ -32,7 +32,7 @@ func (s Stream[K, V]) Sequence[R any](
 		return Stream[K, R]{}
 	}
 	o := gather(s.s.at.b, opts)
-	in, out, ref := addStateful[K, V, R](s.s, "KSTREAM-SEQUENCE-", name, "keyvalue", o)
+	in, out, ref := addStateful[K, V, R](s.s, opSequence, name, "keyvalue", o)
 	out.node.needs(f != nil)
 	pattern, ok := p.compile(out.node)
 	for _, rule := range o.onDrop {
@@ -53,7 +53,7 @@ func (s Stream[K, V]) Sequence[R any](
 			return
 		}
 		fresh := operator.SequenceStore(name, key, value, pattern, o.store...)
-		fresh.Own = true
+		fresh.Own, fresh.Layout = true, operator.SequenceLayout(key)
 		ref.set(out.node, fresh, o)
 	}
 	out.run.Earliest = holdsBack(time.Millisecond) // a match that ends with a ThenNot is sent when its time is over

@@ -29,7 +29,7 @@ func (s side[K, V]) partner(w *wiring) operator.Lookup[K, V] {
 // addUpdates adds the node that sends the updates of a table as events, without the deletes.
 func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *typedNode[K, V] {
 	b, o := from.b, gather(from.b, []NodeOption(nil))
-	out := add[K, V](b, b.number("KTABLE-TOSTREAM-", o), o, from.node)
+	out := add[K, V](b, b.number(opToStream, o), o, from.node)
 	from.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		return operator.Updates(out.receive(w))
 	})
@@ -39,7 +39,7 @@ func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *ty
 // addChanges adds the node that sends each change of a table as an event. f returns the values.
 func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R, o settings) *typedNode[K, R] {
 	b := from.at.b
-	out := add[K, R](b, b.number("KTABLE-TOSTREAM-", o), o, from.at.node)
+	out := add[K, R](b, b.number(opToStream, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true
 	event := func(k K, old, now *V) R { return f(k, Change[V]{old, now}) }
@@ -54,7 +54,7 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 	from side[K, V], f func(K, V) (K2, V2), o settings,
 ) *typedNode[K2, operator.Change[V2]] {
 	b := from.at.b
-	out := add[K2, operator.Change[V2]](b, b.number("KTABLE-SELECT-", o), o, from.at.node)
+	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {

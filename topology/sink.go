@@ -45,7 +45,7 @@ func (f *flow) toTable(t *topicSpec, opts []SinkOption) *node {
 	b := f.at.b
 	o := b.gather(opts)
 	through := settings{place: o.place}
-	mid := f.addNode(b.number("KTABLE-TOSTREAM-", through), through)
+	mid := f.addNode(b.number(opToStream, through), through)
 	f.at.attach(mid.node, mid.receive)
 	return f.behind(mid).write(t, nil, o, operator.TableSink)
 }
@@ -56,7 +56,7 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 ) *node {
 	b := f.at.b
 	b.useTopic(t, o.place)
-	n := f.addNode(b.number("KSTREAM-SINK-", o), o).node
+	n := f.addNode(b.number(opSink, o), o).node
 	n.kind, n.topic, n.dynamic = sinkNode, &graph.Topic{Name: t.name}, choose != nil
 	n.binds, n.run.Serdes = t.binds(serde.Writes), t.forTools()
 	f.at.attach(n, func(w *wiring) any {

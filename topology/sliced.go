@@ -40,14 +40,14 @@ func (g Grouped[K, V]) Sliced[S windows](w S) Sliced[K, V] {
 
 // Count counts the records of each key and window.
 func (s Sliced[K, V]) Count(name string, opts ...StateOption) SlicedTable[K, int64] {
-	return aggregateSlices(s.g, s.spans, "KSTREAM-AGGREGATE-", name, codec[int64]{s: serde.Int64()}, opts, true,
+	return aggregateSlices(s.g, s.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true,
 		counting[K, V], func(_ K, earlier, later int64) int64 { return operator.Increase(earlier, later) }, &merging[V]{})
 }
 
 // Reduce combines the values of each key and window. f also merges slices, so it must be
 // associative: f(f(a, b), c) must equal f(a, f(b, c)).
 func (s Sliced[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) SlicedTable[K, V] {
-	return aggregateSlices(s.g, s.spans, "KSTREAM-REDUCE-", name, valueCodec(s.g), opts, f != nil,
+	return aggregateSlices(s.g, s.spans, opReduce, name, valueCodec(s.g), opts, f != nil,
 		reducing[K](f), func(_ K, earlier, later V) V { return f(earlier, later) }, &merging[V]{f})
 }
 
@@ -62,11 +62,11 @@ func (s Sliced[K, V]) Aggregate[A any](
 ) SlicedTable[K, A] {
 	given := add != nil && merge != nil
 	if !hasPartials(s.g, s.spans) {
-		return aggregateSlices(s.g, s.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts, given,
+		return aggregateSlices(s.g, s.spans, opAggregate, name, codec[A]{s: state}, opts, given,
 			fixed(operator.Fold[K, V, A]{Add: add}), merge, nil)
 	}
 	parts, to := s.g.partials(name, state, add, s.spans.w)
-	t := aggregateSlices(parts, s.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts, given,
+	t := aggregateSlices(parts, s.spans, opAggregate, name, codec[A]{s: state}, opts, given,
 		fixed(merges(merge)), merge, nil)
 	to(t.table.t.info)
 	return t
@@ -85,13 +85,13 @@ func (t SlicedTable[K, V]) Store() store.WindowHandle[K, V] { return t.table.Sto
 
 // aggregateSlices is aggregateWindows for a store with slices.
 func aggregateSlices[K comparable, V, A any](
-	g *grouped[K, V], x *spans, prefix, name string, value codec[A], opts []StateOption, given bool,
+	g *grouped[K, V], x *spans, what *op, name string, value codec[A], opts []StateOption, given bool,
 	fold folds[K, V, A], merge func(k K, earlier, later A) A, m *merging[V],
 ) SlicedTable[K, A] {
 	if g == nil {
 		return SlicedTable[K, A]{}
 	}
-	t, s := addWindowTable(x, prefix, name, value, opts, given, g, m)
+	t, s := addWindowTable(x, what, name, value, opts, given, g, m)
 	n, rows, final := t.at.node, t.kept.rows.storeRef, t.result()
 	checkSliced(n, x.w)
 	type forgetting struct{ *node }

@@ -37,7 +37,7 @@ func (f *flow) split(build func(*engine.Context, *graph.Node, []operator.Branch)
 		return nil
 	}
 	o := settings{place: caller()}
-	at := f.addNode(f.at.b.number("KSTREAM-BRANCH-", o), o)
+	at := f.addNode(f.at.b.number(opBranch, o), o)
 	s := &split{at: f.behind(at)}
 	f.at.attach(at.node, func(w *wiring) any {
 		branches := make([]operator.Branch, len(s.branches))
@@ -77,7 +77,7 @@ func (s *split) branch(name string, given bool, take any) *flow {
 	}
 	n := s.at.at.node
 	n.b.count++
-	out := s.at.addNode(n.run.Name+"-"+name, settings{place: caller()})
+	out := s.at.addNode(opRelay.named(n.run.Name+"-"+name), settings{place: caller()})
 	if name == "" {
 		out.node.fault("the branch has no name", "name it; the name shows in descriptions and errors")
 	}

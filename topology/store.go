@@ -130,11 +130,11 @@ func addDeclaredStore(n *node, d *state.Decl, o settings) *storeRef {
 
 // addStateful adds the node of an operator with one store, which is called name. The caller must
 // set complete of the storeRef. in is s, or the stream behind the repartition topic that s needs.
-func addStateful[K comparable, V, R any](s *stream[K, V], prefix, name, kind string, o settings) (
+func addStateful[K comparable, V, R any](s *stream[K, V], what *op, name, kind string, o settings) (
 	in *stream[K, V], out *typedNode[K, R], ref *storeRef,
 ) {
 	b := s.at.b
-	nodeName := b.number(prefix, o)
+	nodeName := b.number(what, o)
 	ref = &storeRef{decl: &state.Decl{Name: name, Kind: kind, Place: o.place}, isUsed: true}
 	b.stores = append(b.stores, ref)
 	if in = s; in.rekeyedBy != nil {
@@ -176,7 +176,9 @@ func (b *Builder) checkStores() {
 	}
 	for _, n := range b.nodes {
 		for _, d := range n.stores {
-			claim(d, n.id)
+			if claim(d, n.id); d.Layout.Form == 0 && len(b.faults) == 0 { // a fault leaves declarations incomplete
+				n.fault("its store "+d.Name+" does not declare the layout of its rows", "report this as a fault of kolk")
+			}
 		}
 	}
 }

@@ -48,23 +48,23 @@ func withNewNode[K comparable, V any](s *stream[K, V], at *typedNode[K, V]) *str
 // apply adds an operator without state. build makes the operator from f, the user's function.
 // derive returns the stream behind the operator.
 func apply[K comparable, V any, K2 comparable, V2, F, O any](
-	s Stream[K, V], prefix string, opts []O, given bool, f F,
+	s Stream[K, V], what *op, opts []O, given bool, f F,
 	build func(*engine.Context, *graph.Node, F, engine.Receive[K2, V2]) engine.Receive[K, V],
 	derive func(*stream[K, V], *typedNode[K2, V2]) *stream[K2, V2],
 ) Stream[K2, V2] {
 	if s.s == nil {
 		return Stream[K2, V2]{}
 	}
-	return Stream[K2, V2]{derive(s.s, addOperator(s.s.at, prefix, gather(s.s.at.b, opts), given, f, build))}
+	return Stream[K2, V2]{derive(s.s, addOperator(s.s.at, what, gather(s.s.at.b, opts), given, f, build))}
 }
 
 // keeping adds an operator that keeps the records for which keep returns true.
 //
 //go:noinline
 func keeping[K comparable, V any](
-	s Stream[K, V], prefix string, opts []NodeOption, given bool, keep func(*engine.Rec, K, V) bool,
+	s Stream[K, V], what *op, opts []NodeOption, given bool, keep func(*engine.Rec, K, V) bool,
 ) Stream[K, V] {
-	return streamOf[K, V](flowOf(s.s).then(prefix, opts, given, func(t *engine.Context, n *graph.Node, next any) any {
+	return streamOf[K, V](flowOf(s.s).then(what, opts, given, func(t *engine.Context, n *graph.Node, next any) any {
 		return operator.Keep(t, n, keep, next.(engine.Receive[K, V]))
 	}))
 }
@@ -73,7 +73,7 @@ func keeping[K comparable, V any](
 //
 //go:noinline
 func (s Stream[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Stream[K, V] {
-	return keeping(s, "KSTREAM-FILTER-", opts, keep != nil, func(_ *engine.Rec, k K, v V) bool { return keep(k, v) })
+	return keeping(s, opFilter, opts, keep != nil, func(_ *engine.Rec, k K, v V) bool { return keep(k, v) })
 }
 
 // FilterValues is Filter with a function of the value only. A method expression such as Order.Paid
@@ -81,7 +81,7 @@ func (s Stream[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Stream[K,
 //
 //go:noinline
 func (s Stream[K, V]) FilterValues(keep func(V) bool, opts ...NodeOption) Stream[K, V] {
-	return keeping(s, "KSTREAM-FILTER-", opts, keep != nil, func(_ *engine.Rec, _ K, v V) bool { return keep(v) })
+	return keeping(s, opFilter, opts, keep != nil, func(_ *engine.Rec, _ K, v V) bool { return keep(v) })
 }
 
 // FilterRecord is Filter with a function of the whole record: it sees null keys, the time and the
@@ -89,24 +89,24 @@ func (s Stream[K, V]) FilterValues(keep func(V) bool, opts ...NodeOption) Stream
 //
 //go:noinline
 func (s Stream[K, V]) FilterRecord(keep func(processor.Record[K, V]) bool, opts ...NodeOption) Stream[K, V] {
-	return keeping(s, "KSTREAM-FILTER-", opts, keep != nil,
+	return keeping(s, opFilter, opts, keep != nil,
 		func(r *engine.Rec, k K, v V) bool { return keep(operator.RecordOf(r, k, v)) })
 }
 
 // Map turns each record into one record with a new key and value. If the result is grouped or
 // joined by key, it goes through a repartition topic.
 func (s Stream[K, V]) Map[K2 comparable, V2 any](f func(K, V) (K2, V2), opts ...NodeOption) Stream[K2, V2] {
-	return apply(s, "KSTREAM-MAP-", opts, f != nil, f, operator.Map, withNewKeys)
+	return apply(s, opMap, opts, f != nil, f, operator.Map, withNewKeys)
 }
 
 // MapValues changes the value of each record.
 func (s Stream[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) Stream[K, V2] {
-	return apply(s, "KSTREAM-MAPVALUES-", opts, f != nil, f, operator.MapValues, withNewValues)
+	return apply(s, opMapValues, opts, f != nil, f, operator.MapValues, withNewValues)
 }
 
 // MapWithKey changes the value of each record; f also gets the key, which stays as it is.
 func (s Stream[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) Stream[K, V2] {
-	return apply(s, "KSTREAM-MAPVALUES-", opts, f != nil, f, operator.MapWithKey, withNewValues)
+	return apply(s, opMapValues, opts, f != nil, f, operator.MapWithKey, withNewValues)
 }
 
 // MapRecord changes the whole record, including its time and headers. Like Map it may change the
@@ -114,7 +114,7 @@ func (s Stream[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) St
 func (s Stream[K, V]) MapRecord[K2 comparable, V2 any](
 	f func(processor.Record[K, V]) processor.Record[K2, V2], opts ...NodeOption,
 ) Stream[K2, V2] {
-	return apply(s, "KSTREAM-MAP-", opts, f != nil, f, operator.MapRecord, withNewKeys)
+	return apply(s, opMap, opts, f != nil, f, operator.MapRecord, withNewKeys)
 }
 
 // MapRecordValues changes value, time and headers, but not the key. So no repartition topic is
@@ -122,26 +122,26 @@ func (s Stream[K, V]) MapRecord[K2 comparable, V2 any](
 func (s Stream[K, V]) MapRecordValues[V2 any](
 	f func(processor.FixedKeyRecord[K, V]) processor.FixedKeyRecord[K, V2], opts ...NodeOption,
 ) Stream[K, V2] {
-	return apply(s, "KSTREAM-MAPVALUES-", opts, f != nil, f, operator.MapRecordValues, withNewValues)
+	return apply(s, opMapValues, opts, f != nil, f, operator.MapRecordValues, withNewValues)
 }
 
 // TryMapValues is MapValues with a function that can fail. The policy of OnError decides about
 // failed records; the default is the policy of the application.
 func (s Stream[K, V]) TryMapValues[V2 any](f func(V) (V2, error), opts ...TryOption) Stream[K, V2] {
-	return apply(s, "KSTREAM-MAPVALUES-", opts, f != nil, f, operator.TryMapValues, withNewValues)
+	return apply(s, opMapValues, opts, f != nil, f, operator.TryMapValues, withNewValues)
 }
 
 // FlatMap turns each record into any number of records with new keys. A nil sequence means none.
 func (s Stream[K, V]) FlatMap[K2 comparable, V2 any](
 	f func(K, V) iter.Seq2[K2, V2], opts ...NodeOption,
 ) Stream[K2, V2] {
-	return apply(s, "KSTREAM-FLATMAP-", opts, f != nil, f, operator.FlatMap, withNewKeys)
+	return apply(s, opFlatMap, opts, f != nil, f, operator.FlatMap, withNewKeys)
 }
 
 // FlatMapValues turns each record into any number of records with the same key. strings.FieldsSeq
 // fits as f; slices.Values returns a sequence for a slice. A nil sequence means none.
 func (s Stream[K, V]) FlatMapValues[V2 any](f func(V) iter.Seq[V2], opts ...NodeOption) Stream[K, V2] {
-	return apply(s, "KSTREAM-FLATMAPVALUES-", opts, f != nil, f, operator.FlatMapValues, withNewValues)
+	return apply(s, opFlatMapValues, opts, f != nil, f, operator.FlatMapValues, withNewValues)
 }
 
 // SelectKey gives each record a new key. The key is not null; use MapRecord for null keys.
@@ -153,7 +153,7 @@ func (s Stream[K, V]) SelectKey[K2 comparable](key func(K, V) K2, opts ...NodeOp
 }
 
 func selectKey[K comparable, V any, K2 comparable](s *stream[K, V], key func(K, V) K2, o settings) *stream[K2, V] {
-	out := withNewKeys(s, addOperator(s.at, "KSTREAM-KEY-SELECT-", o, key != nil, key, operator.SelectKey))
+	out := withNewKeys(s, addOperator(s.at, opSelectKey, o, key != nil, key, operator.SelectKey))
 	out.value, out.fromValue = s.value, s.fromValue
 	return out
 }
@@ -163,7 +163,7 @@ func selectKey[K comparable, V any, K2 comparable](s *stream[K, V], key func(K, 
 //
 //go:noinline
 func (s Stream[K, V]) Peek(f func(K, V), opts ...NodeOption) Stream[K, V] {
-	return keeping(s, "KSTREAM-PEEK-", opts, f != nil, func(_ *engine.Rec, k K, v V) bool { f(k, v); return true })
+	return keeping(s, opPeek, opts, f != nil, func(_ *engine.Rec, k K, v V) bool { f(k, v); return true })
 }
 
 // Merge combines streams of the same types into one. The records of one partition keep their order.

@@ -240,6 +240,7 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 	out := j.out.node
 	out.copartitioned = append(out.copartitioned, []*node{left.at.node, right.at.node})
 	fromLeft.nullKeys, fromRight.nullKeys = j.keepLeft, j.keepRight
+	inLeft.main, inRight.main, fromLeft.main, fromRight.main = out, out, out, out
 	inLeft.uses(stores.left.decl)
 	inRight.uses(stores.right.decl)
 	fromLeft.reads(stores.right.decl)
@@ -249,7 +250,7 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 		if o.unmatchedLate {
 			wait *= 2
 		}
-		out.run.Earliest = func(at int64) int64 { return span.Sub(at, wait) }
+		out.waits(func(at int64) int64 { return span.Sub(at, wait) })
 		fromLeft.uses(stores.unmatched.decl)
 		fromRight.uses(stores.unmatched.decl)
 	}
@@ -267,21 +268,21 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 
 // nodeNames returns the names of the five nodes. As in Kafka Streams, there is one node for the
 // store of each side, one for the join of each side, and one that merges the results.
-func (j *streamJoin) nodeNames(b *Builder, o settings) [5]string {
-	left, leftEnding := "KSTREAM-JOINTHIS-", "-this-join"
+func (j *streamJoin) nodeNames(b *Builder, o settings) [5]label {
+	left, leftEnding := opJoinThis, "-this-join"
 	if j.keepRight {
-		left, leftEnding = "KSTREAM-OUTERTHIS-", "-outer-this-join"
+		left, leftEnding = opOuterThis, "-outer-this-join"
 	}
-	right, rightEnding := "KSTREAM-JOINOTHER-", "-other-join"
+	right, rightEnding := opJoinOther, "-other-join"
 	if j.keepLeft {
-		right, rightEnding = "KSTREAM-OUTEROTHER-", "-outer-other-join"
+		right, rightEnding = opOuterOther, "-outer-other-join"
 	}
-	return [5]string{
-		b.numberPart("KSTREAM-WINDOWED-", "-this-windowed", o),
-		b.numberPart("KSTREAM-WINDOWED-", "-other-windowed", o),
+	return [5]label{
+		b.numberPart(opJoinBuffer, "-this-windowed", o),
+		b.numberPart(opJoinBuffer, "-other-windowed", o),
 		b.numberPart(left, leftEnding, o),
 		b.numberPart(right, rightEnding, o),
-		b.numberPart("KSTREAM-MERGE-", "-merge", o),
+		b.numberPart(opMerge, "-merge", o),
 	}
 }
 
@@ -321,7 +322,7 @@ func (j *streamJoin) settle() {
 		// NewWindow rejects.
 		d := state.Of(store.NewWindow(ref.decl.Name, buffer.Serde[string](key), buffer.Serde[[]byte](value),
 			time.Millisecond, time.Millisecond, j.o.store...))
-		buffer.DeclareJoin(d, j.spec.Retention())
+		buffer.DeclareJoin(d, key, value, j.spec.Retention())
 		j.complete(ref, d, serde.Name(key), serde.Name(value))
 	}
 	j.stores.left.keys, j.stores.left.keyType = key, j.left.key.typ.Of
@@ -330,7 +331,7 @@ func (j *streamJoin) settle() {
 	if j.stores.unmatched != nil {
 		d := state.Of(store.NewKeyValue(j.stores.unmatched.decl.Name, buffer.Serde[string](key),
 			buffer.Serde[[]byte](left), store.FiniteKeys(1), j.o.store...))
-		buffer.DeclareUnmatched(d)
+		buffer.DeclareUnmatched(d, key)
 		d.ValueSerdes = []any{left, right}
 		j.complete(j.stores.unmatched, d, serde.Name(key), serde.Name(left)+"|"+serde.Name(right))
 	}

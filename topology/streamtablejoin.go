@@ -15,7 +15,7 @@ func (s Stream[K, V]) JoinTable[V2, R any](t Table[K, V2], f func(V, V2) R, opts
 	if s.s == nil {
 		return Stream[K, R]{}
 	}
-	out, ok := addLookupJoin[K, V, V2, R](s.s, t, "KSTREAM-JOIN-", f != nil, gather(s.s.at.b, opts))
+	out, ok := addLookupJoin[K, V, V2, R](s.s, t, opJoin, f != nil, gather(s.s.at.b, opts))
 	if !ok {
 		return Stream[K, R]{}
 	}
@@ -31,7 +31,7 @@ func (s Stream[K, V]) LeftJoinTable[V2, R any](t Table[K, V2], f func(V, *V2) R,
 	if s.s == nil {
 		return Stream[K, R]{}
 	}
-	out, ok := addLookupJoin[K, V, V2, R](s.s, t, "KSTREAM-LEFTJOIN-", f != nil, gather(s.s.at.b, opts))
+	out, ok := addLookupJoin[K, V, V2, R](s.s, t, opLeftJoin, f != nil, gather(s.s.at.b, opts))
 	if !ok {
 		return Stream[K, R]{}
 	}
@@ -44,10 +44,10 @@ func (s Stream[K, V]) LeftJoinTable[V2, R any](t Table[K, V2], f func(V, *V2) R,
 
 // addLookupJoin adds the node of a join of a stream with a table.
 func addLookupJoin[K comparable, V, V2, R any](
-	s *stream[K, V], t Table[K, V2], prefix string, given bool, o settings,
+	s *stream[K, V], t Table[K, V2], what *op, given bool, o settings,
 ) (out *typedNode[K, R], ok bool) {
 	b := s.at.b
-	out = add[K, R](b, b.number(prefix, o), o, s.at.node)
+	out = add[K, R](b, b.number(what, o), o, s.at.node)
 	out.node.needs(given)
 	if !sameBuilder(out.node, t.t != nil, func() *Builder { return t.t.at.b }, "table") {
 		return out, false

@@ -9,7 +9,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
-	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -161,7 +160,7 @@ func (t *tableInfo) versions() string {
 	for ; t != nil; t = t.parent {
 		switch {
 		case !t.stored():
-		case t.rows.decl.Kind == "versioned":
+		case t.rows.decl.Layout.Form == state.ByVersion:
 			return t.rows.decl.Name
 		default:
 			return "" // a plain store has no versions
@@ -235,7 +234,7 @@ func addBufferNode[K comparable, V any](
 	from *typedNode[K, operator.Change[V]], name string, u until, o settings,
 ) *typedNode[K, operator.Change[V]] {
 	o.derived = false
-	out := add[K, operator.Change[V]](from.b, name, o, from.node)
+	out := add[K, operator.Change[V]](from.b, opSuppress.named(name), o, from.node)
 	if !u.closes && u.limit < time.Millisecond {
 		out.node.fault(fmt.Sprintf("rows are to wait for %v", u.limit), "give at least a millisecond")
 	}
@@ -256,7 +255,6 @@ func suppressionOf[K comparable, V any](
 	n *node, name string, key codec[K], value codec[V], u until, o settings,
 ) *suppression[K, V] {
 	d := &state.Decl{Name: name, Place: o.place, Expected: o.maxRecords, Derived: true}
-	buffer.DeclareSuppressed(d)
 	s := &suppression[K, V]{ref: &storeRef{decl: d, node: n, isUsed: true}, key: key, value: value, u: u, o: o}
 	n.uses(d)
 	s.ref.complete = func() {
@@ -272,8 +270,8 @@ func suppressionOf[K comparable, V any](
 			return
 		}
 		s.key.s, s.value.s = ks, vs
-		d.Key, d.Value, d.Version = serde.Name(ks), serde.Name(vs), n.b.version
-		d.KeySerdes, d.ValueSerdes = []any{ks}, []any{vs}
+		d.Version = n.b.version
+		buffer.DeclareSuppressed(d, ks, vs)
 	}
 	return s
 }

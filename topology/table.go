@@ -122,7 +122,7 @@ func (s Stream[K, V]) ToTable[B bounds](name string, bound B, opts ...StateOptio
 	}
 	b := s.s.at.b
 	o := gather(b, opts)
-	nodeName := b.number("KSTREAM-TOTABLE-", o)
+	nodeName := b.number(opToTable, o)
 	rows := declare[K, V](b, name, store.Bound(bound), o)
 	in := s.s
 	if in.rekeyedBy != nil {
@@ -146,7 +146,7 @@ func (t Table[K, V]) Filter(keep func(K, V) bool, opts ...NodeOption) Table[K, V
 		return t
 	}
 	from, o := t.t, gather(t.t.at.b, opts)
-	out := add[K, operator.Change[V]](from.at.b, from.at.b.number("KTABLE-FILTER-", o), o, from.at.node)
+	out := add[K, operator.Change[V]](from.at.b, from.at.b.number(opTableFilter, o), o, from.at.node)
 	out.node.needs(keep != nil)
 	to := newTable(out, from.key, from.value, tableInfo{parent: from.info, skipsDeletes: true})
 	to.fromKey, to.fromValue = from.fromKey, from.fromValue
@@ -181,7 +181,7 @@ func (t Table[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) Tab
 }
 
 func mapTable[K comparable, V, V2 any](from *table[K, V], f func(K, V) V2, o settings) *table[K, V2] {
-	out := add[K, operator.Change[V2]](from.at.b, from.at.b.number("KTABLE-MAPVALUES-", o), o, from.at.node)
+	out := add[K, operator.Change[V2]](from.at.b, from.at.b.number(opTableMapValues, o), o, from.at.node)
 	out.node.needs(f != nil)
 	to := newTable(out, from.key, inherit[V, V2](from.value, out.node), tableInfo{parent: from.info})
 	to.fromKey = from.fromKey
@@ -237,7 +237,7 @@ func (t Table[K, V]) OnCommit() Table[K, V] {
 		return t
 	}
 	from, o := t.t, gather(t.t.at.b, []NodeOption(nil))
-	out := add[K, operator.Change[V]](from.at.b, from.at.b.number("KTABLE-ONCOMMIT-", o), o, from.at.node)
+	out := add[K, operator.Change[V]](from.at.b, from.at.b.number(opOnCommit, o), o, from.at.node)
 	to := newTable(out, from.key, from.value, tableInfo{parent: from.info, onlyDelays: true, skipsDeletes: true})
 	keys := func(w *wiring) serde.Serde[K] { return rowKeys(w, from.info, from.key) }
 	to.kept.lookup = onCommit(from.at, out, keys, to.info, from.lookup)

@@ -113,12 +113,12 @@ func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operat
 	}
 }
 
-// joinNames returns the names of the three nodes of a join of tables. They are numbered as in Kafka
-// Streams.
-func joinNames(b *Builder, o settings) (merged, left, right string) {
-	merged = b.number("KTABLE-MERGE-", o)
-	left = b.numberPart("KTABLE-JOINTHIS-", "-join-this", o)
-	return merged, left, b.numberPart("KTABLE-JOINOTHER-", "-join-other", o)
+// joinNames returns the labels of the three nodes of a join of tables. They are numbered as in
+// Kafka Streams.
+func joinNames(b *Builder, o settings) (merged, left, right label) {
+	merged = b.number(opTableMerge, o)
+	left = b.numberPart(opTableJoinThis, "-join-this", o)
+	return merged, left, b.numberPart(opTableJoinOther, "-join-other", o)
 }
 
 // checkExpiry reports a fault if both sides of a left or outer join read a table with a TTL from

@@ -45,7 +45,7 @@ func (b *Builder) VersionedTable[K comparable, V any](
 	if src == nil {
 		return VersionedTable[K, V]{}
 	}
-	out := add[K, operator.Change[V]](b, b.number("KTABLE-SOURCE-", o), o, src.node)
+	out := add[K, operator.Change[V]](b, b.number(opTableSource, o), o, src.node)
 	if o.sourceChangelog {
 		out.node.fault("a table with history cannot be restored from its source topic, where compaction leaves one "+
 			"record of each key", "leave SourceIsChangelog out")

@@ -16,9 +16,9 @@ type waitingStore struct {
 
 // addWaitingStore declares the store of n. layout names the layout of the rows in the store's
 // format. serdes is called by Build, and reports its own faults. adapt completes the declaration,
-// and may be nil.
+// at least by its Layout.
 func addWaitingStore(
-	n *node, name, layout string, serdes func() (key, value any, ok bool), adapt func(d *state.Decl, key any),
+	n *node, name, layout string, serdes func() (key, value any, ok bool), adapt func(d *state.Decl, key, value any),
 ) *waitingStore {
 	b := n.b
 	if problem := badName(name); problem != "" {
@@ -36,9 +36,8 @@ func addWaitingStore(
 			store.FiniteKeys(1)))
 		d.Place, d.Version, d.Key = n.run.Place, b.version, layout+"("+serde.Name(s.key)+")"
 		d.Expected, d.Derived, d.Own = 0, true, true // the operator bounds the store
-		if adapt != nil {
-			adapt(d, s.key)
-		}
+		d.Layout = state.Layout{}                    // the rows are not those of a user's store
+		adapt(d, s.key, s.value)
 		*s.decl = *d
 	}
 	return s

@@ -56,15 +56,16 @@ func joinWithin[K comparable, V, V2, R any](
 	if s.s == nil {
 		return Stream[K, R]{}
 	}
-	prefix := "KSTREAM-JOIN-"
+	what := opJoin
 	if isLeft {
-		prefix = "KSTREAM-LEFTJOIN-"
+		what = opLeftJoin
 	}
-	out, ok := addLookupJoin[K, V, V2, R](s.s, t, prefix, given, gather(s.s.at.b, opts))
+	out, ok := addLookupJoin[K, V, V2, R](s.s, t, what, given, gather(s.s.at.b, opts))
 	if !ok {
 		return Stream[K, R]{}
 	}
-	rows := addWaitingStore(out.node, name, "awaiting", serdesAt(s.s, out.node), func(d *state.Decl, key any) {
+	rows := addWaitingStore(out.node, name, "awaiting", serdesAt(s.s, out.node), func(d *state.Decl, key, _ any) {
+		d.Layout = state.Layout{Form: state.ByKey, Key: key, IsInternal: true}
 		d.Elements, d.KeySerdes, d.KeyPartitioner = new(state.Elements), []any{key}, keyPartitionerOf[K](out.node)
 		d.DecodeKey = func(b []byte) (any, error) { return key.(serde.Serde[K]).Decode(b) }
 	})
@@ -95,8 +96,8 @@ func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func
 		n.fault(fmt.Sprintf("records wait for %v", wait), "give at least one millisecond, or use JoinTable")
 	}
 	ofStream := n.sources()
-	n.parents, n.nullKeys, n.run.Earliest = append(n.parents, table.node), isLeft, holdsBack(wait)
-	n.run.GetsUpdates = true
+	n.parents, n.nullKeys, n.run.GetsUpdates = append(n.parents, table.node), isLeft, true
+	n.waits(holdsBack(wait))
 	sharesSource := slices.ContainsFunc(table.node.sources(), func(src *node) bool {
 		return slices.Contains(ofStream, src)
 	})

@@ -32,13 +32,13 @@ func (g Grouped[K, V]) Windowed[S windows](w S) Windowed[K, V] {
 
 // Count counts the records of each key and window.
 func (w Windowed[K, V]) Count(name string, opts ...StateOption) WindowTable[K, int64] {
-	return aggregateWindows(w.spans, "KSTREAM-AGGREGATE-", name, codec[int64]{s: serde.Int64()}, opts, true, w.g,
+	return aggregateWindows(w.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true, w.g,
 		counting[K, V], nil, &merging[V]{})
 }
 
 // Reduce combines the values of each key and window. The first value is taken as it is.
 func (w Windowed[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) WindowTable[K, V] {
-	return aggregateWindows(w.spans, "KSTREAM-REDUCE-", name, valueCodec(w.g), opts, f != nil, w.g,
+	return aggregateWindows(w.spans, opReduce, name, valueCodec(w.g), opts, f != nil, w.g,
 		reducing[K](f), nil, &merging[V]{f})
 }
 
@@ -47,7 +47,7 @@ func (w Windowed[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOpt
 func (w Windowed[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], add func(K, V, A) A, opts ...StateOption,
 ) WindowTable[K, A] {
-	return aggregateWindows(w.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts, add != nil, w.g,
+	return aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts, add != nil, w.g,
 		fixed(operator.Fold[K, V, A]{Add: add}), nil, nil)
 }
 
@@ -55,7 +55,7 @@ func (w Windowed[K, V]) Aggregate[A any](
 func (w Windowed[K, V]) AggregateFrom[A any](
 	name string, state serde.Serde[A], start func() A, add func(K, V, A) A, opts ...StateOption,
 ) WindowTable[K, A] {
-	return aggregateWindows(w.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts,
+	return aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts,
 		start != nil && add != nil, w.g, fixed(operator.Fold[K, V, A]{Start: start, Add: add}), nil, nil)
 }
 
@@ -98,14 +98,14 @@ func (g Grouped[K, V]) Sessions[S sessions](w S) Sessions[K, V] {
 
 // Count counts the records of each session.
 func (s Sessions[K, V]) Count(name string, opts ...StateOption) WindowTable[K, int64] {
-	return aggregateWindows(s.spans, "KSTREAM-AGGREGATE-", name, codec[int64]{s: serde.Int64()}, opts, true, s.g,
+	return aggregateWindows(s.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true, s.g,
 		counting[K, V], func(_ K, earlier, later int64) int64 { return earlier + later }, nil)
 }
 
 // Reduce combines the values of each session. The first value is taken as it is. When a record
 // merges sessions, f combines their results too.
 func (s Sessions[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) WindowTable[K, V] {
-	return aggregateWindows(s.spans, "KSTREAM-REDUCE-", name, valueCodec(s.g), opts, f != nil, s.g,
+	return aggregateWindows(s.spans, opReduce, name, valueCodec(s.g), opts, f != nil, s.g,
 		reducing[K](f), func(_ K, earlier, later V) V { return f(earlier, later) }, nil)
 }
 
@@ -122,20 +122,20 @@ func (s Sessions[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOpt
 func (s Sessions[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], add func(K, V, A) A, merge func(k K, earlier, later A) A, opts ...StateOption,
 ) WindowTable[K, A] {
-	return aggregateWindows(s.spans, "KSTREAM-AGGREGATE-", name, codec[A]{s: state}, opts,
+	return aggregateWindows(s.spans, opAggregate, name, codec[A]{s: state}, opts,
 		add != nil && merge != nil, s.g, fixed(operator.Fold[K, V, A]{Add: add}), merge, nil)
 }
 
 // aggregateWindows adds the node and the table of an aggregation in windows or sessions. merge is
 // for sessions, and m for HotKeys.
 func aggregateWindows[K comparable, V, A any](
-	x *spans, prefix, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V],
+	x *spans, what *op, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V],
 	fold folds[K, V, A], merge func(k K, earlier, later A) A, m *merging[V],
 ) WindowTable[K, A] {
 	if g == nil {
 		return WindowTable[K, A]{}
 	}
-	t, s := addWindowTable(x, prefix, name, value, opts, given, g, m)
+	t, s := addWindowTable(x, what, name, value, opts, given, g, m)
 	s.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		return t.feed(w, t.at.node, fold(w.records(s.at.node)), merge)
 	})
@@ -145,11 +145,11 @@ func aggregateWindows[K comparable, V, A any](
 // addWindowTable is aggregateWindows without the operator. It also returns the stream that feeds
 // it.
 func addWindowTable[K comparable, V, A any](
-	x *spans, prefix, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V], m *merging[V],
+	x *spans, what *op, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V], m *merging[V],
 ) (*windowTable[K, A], *stream[K, V]) {
 	b := g.s.at.b
 	o := gather(b, opts)
-	nodeName := b.number(prefix, o)
+	nodeName := b.number(what, o)
 	rows := declareWindows[K, A](b, name, x, o)
 	if x.w.Kind() == span.Sliding {
 		m = nil

@@ -80,7 +80,7 @@ func (s WindowStream[K, V]) Filter(keep func(window.Key[K], V) bool, opts ...Nod
 		return s
 	}
 	out := *s.s
-	out.at = addOperator(s.s.at, "KSTREAM-FILTER-", gather(s.s.at.b, opts), keep != nil, keep, operator.Filter)
+	out.at = addOperator(s.s.at, opFilter, gather(s.s.at.b, opts), keep != nil, keep, operator.Filter)
 	return WindowStream[K, V]{&out}
 }
 
@@ -89,7 +89,7 @@ func (s WindowStream[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) 
 	if s.s == nil {
 		return WindowStream[K, V2]{}
 	}
-	at := addOperator(s.s.at, "KSTREAM-MAPVALUES-", gather(s.s.at.b, opts), f != nil, f, operator.MapValues)
+	at := addOperator(s.s.at, opMapValues, gather(s.s.at.b, opts), f != nil, f, operator.MapValues)
 	return WindowStream[K, V2]{&windowStream[K, V2]{
 		at: at, key: s.s.key, value: inherit[V, V2](s.s.value, at.node), spans: s.s.spans,
 	}}
@@ -101,7 +101,7 @@ func (s WindowStream[K, V]) MapWithKey[V2 any](f func(window.Key[K], V) V2, opts
 	if s.s == nil {
 		return WindowStream[K, V2]{}
 	}
-	at := addOperator(s.s.at, "KSTREAM-MAPVALUES-", gather(s.s.at.b, opts), f != nil, f, operator.MapWithKey)
+	at := addOperator(s.s.at, opMapValues, gather(s.s.at.b, opts), f != nil, f, operator.MapWithKey)
 	return WindowStream[K, V2]{&windowStream[K, V2]{
 		at: at, key: s.s.key, value: inherit[V, V2](s.s.value, at.node), spans: s.s.spans,
 	}}
@@ -114,7 +114,7 @@ func (s WindowStream[K, V]) Map[K2 comparable, V2 any](
 	if s.s == nil {
 		return Stream[K2, V2]{}
 	}
-	at := addOperator(s.s.at, "KSTREAM-MAP-", gather(s.s.at.b, opts), f != nil, f, operator.Map)
+	at := addOperator(s.s.at, opMap, gather(s.s.at.b, opts), f != nil, f, operator.Map)
 	return Stream[K2, V2]{&stream[K2, V2]{
 		at: at, key: inherit[K, K2](s.s.key, at.node), value: inherit[V, V2](s.s.value, at.node), rekeyedBy: at.node,
 	}}
@@ -127,7 +127,7 @@ func (s WindowStream[K, V]) ByKey[V2 any](f func(window.Key[K], V) V2, opts ...N
 	if s.s == nil {
 		return Stream[K, V2]{}
 	}
-	at := addOperator(s.s.at, "KSTREAM-MAP-", gather(s.s.at.b, opts), f != nil,
+	at := addOperator(s.s.at, opMap, gather(s.s.at.b, opts), f != nil,
 		func(k window.Key[K], v V) (K, V2) { return k.Key, f(k, v) }, operator.Map)
 	return Stream[K, V2]{&stream[K, V2]{at: at, key: s.s.key, value: inherit[V, V2](s.s.value, at.node)}}
 }

@@ -61,7 +61,7 @@ func windowTableOf[K comparable, V any](
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {
 			o := gather(at.b, []NodeOption(nil))
-			t.kept.final = add[window.Key[K], V](at.b, at.b.number("KTABLE-TOSTREAM-", o), o, at.node)
+			t.kept.final = add[window.Key[K], V](at.b, at.b.number(opFinal, o), o, at.node)
 			t.kept.final.run.Earliest, t.kept.final.run.Operator = rows.spans.earliest, graph.FinalOperator
 			t.kept.final.formats, t.kept.final.partOf = at.formats, at.node
 			rows.final = true
@@ -82,7 +82,7 @@ func derived[K comparable, V, V2 any](
 // results makes the results of closed windows available on to. They are computed from those of
 // from.
 func results[K comparable, V, V2, F any](
-	from *windowTable[K, V], to *windowTable[K, V2], prefix string, f F,
+	from *windowTable[K, V], to *windowTable[K, V2], what *op, f F,
 	build func(*engine.Context, *graph.Node, F, engine.Receive[window.Key[K], V2]) engine.Receive[window.Key[K], V],
 ) {
 	if from.result == nil {
@@ -90,7 +90,7 @@ func results[K comparable, V, V2, F any](
 	}
 	to.result = func() *typedNode[window.Key[K], V2] {
 		if to.kept.final == nil {
-			to.kept.final = addOperator(from.result(), prefix, gather(to.at.b, []NodeOption(nil)), true, f, build)
+			to.kept.final = addOperator(from.result(), what, gather(to.at.b, []NodeOption(nil)), true, f, build)
 		}
 		return to.kept.final
 	}
@@ -145,7 +145,7 @@ func (t WindowTable[K, V]) Filter(keep func(window.Key[K], V) bool, opts ...Node
 		return t
 	}
 	from, o := t.t, gather(t.t.at.b, opts)
-	out := add[window.Key[K], operator.Change[V]](from.at.b, from.at.b.number("KTABLE-FILTER-", o), o, from.at.node)
+	out := add[window.Key[K], operator.Change[V]](from.at.b, from.at.b.number(opTableFilter, o), o, from.at.node)
 	out.node.needs(keep != nil)
 	to := derived(from, out, from.value, tableInfo{skipsDeletes: true})
 	to.kept.lookup = func(w *wiring) operator.Lookup[window.Key[K], V] {
@@ -154,7 +154,7 @@ func (t WindowTable[K, V]) Filter(keep func(window.Key[K], V) bool, opts ...Node
 	from.at.attach(out.node, func(w *wiring) engine.Receive[window.Key[K], operator.Change[V]] {
 		return operator.FilterTable(w.task, out.run, keep, to.of(w), out.receive(w))
 	})
-	results(from, to, "KSTREAM-FILTER-", keep, operator.Filter)
+	results(from, to, opFilter, keep, operator.Filter)
 	return WindowTable[K, V]{to}
 }
 
@@ -166,7 +166,7 @@ func (t WindowTable[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) W
 	}
 	from, o := t.t, gather(t.t.at.b, opts)
 	withKey := func(_ window.Key[K], v V) V2 { return f(v) }
-	out := add[window.Key[K], operator.Change[V2]](from.at.b, from.at.b.number("KTABLE-MAPVALUES-", o), o, from.at.node)
+	out := add[window.Key[K], operator.Change[V2]](from.at.b, from.at.b.number(opTableMapValues, o), o, from.at.node)
 	out.node.needs(f != nil)
 	to := derived(from, out, inherit[V, V2](from.value, out.node), tableInfo{})
 	to.kept.lookup = func(w *wiring) operator.Lookup[window.Key[K], V2] {
@@ -175,7 +175,7 @@ func (t WindowTable[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) W
 	from.at.attach(out.node, func(w *wiring) engine.Receive[window.Key[K], operator.Change[V]] {
 		return operator.MapTable(w.task, out.run, withKey, to.of(w), out.receive(w))
 	})
-	results(from, to, "KSTREAM-MAPVALUES-", withKey, operator.MapFinal)
+	results(from, to, opMapValues, withKey, operator.MapFinal)
 	return WindowTable[K, V2]{to}
 }
 
@@ -186,7 +186,7 @@ func (t WindowTable[K, V]) OnCommit() WindowTable[K, V] {
 		return t
 	}
 	from, o := t.t, gather(t.t.at.b, []NodeOption(nil))
-	out := add[window.Key[K], operator.Change[V]](from.at.b, from.at.b.number("KTABLE-ONCOMMIT-", o), o, from.at.node)
+	out := add[window.Key[K], operator.Change[V]](from.at.b, from.at.b.number(opOnCommit, o), o, from.at.node)
 	to := derived(from, out, from.value, tableInfo{onlyDelays: true, skipsDeletes: true})
 	keys := func(w *wiring) serde.Serde[window.Key[K]] {
 		return keySerde(from.spans, rowKeys(w, from.info, from.key))

@@ -11,14 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // findTopics looks up the user's topics, creates the internal topics that are missing, and checks
@@ -89,13 +88,13 @@ func (c *Cluster) internalTopics(counts map[string]int32) (specs []changelog.Spe
 
 // KindOf returns the kind of a store's changelog.
 func KindOf(d *state.Decl) changelog.Kind {
-	switch d.Kind {
-	case "versioned":
+	switch l := d.Layout; {
+	case l.Form == state.ByVersion:
 		return changelog.Versioned
-	case "window", "session":
-		return changelog.Windowed
-	case "join":
+	case l.IsAppended:
 		return changelog.JoinBuffer
+	case l.Form.Tail() > 0:
+		return changelog.Windowed
 	}
 	return changelog.KeyValue
 }

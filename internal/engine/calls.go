@@ -54,14 +54,13 @@ type caller struct {
 // the order of their records.
 func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
 	s := t.Sub
-	branch := s.Downstream(n)
-	delete(branch, n)
+	flow := graph.NewFlow(graph.Parents, s)
 	x := caller{Caller: c, node: n}
-	stateful := slices.DeleteFunc(slices.Clone(s.Nodes), func(m *graph.Node) bool { return !branch[m] || !s.KeepsState(m) })
+	stateful := slices.DeleteFunc(flow.Downstream(nil, n)[1:], func(m *graph.Node) bool { return !s.KeepsState(m) })
 	for _, in := range s.Inputs {
 		isRival := false
-		for other := range s.ReachedBeside(in.Node, n) {
-			isRival = isRival || slices.ContainsFunc(stateful, func(m *graph.Node) bool {
+		for _, other := range flow.Downstream(func(m *graph.Node) bool { return m == n }, in.Node) {
+			isRival = isRival || other != n && slices.ContainsFunc(stateful, func(m *graph.Node) bool {
 				return m == other || m.DependsOn(other) || other.DependsOn(m)
 			})
 		}

@@ -70,17 +70,16 @@ func (t *Context) AddEventTimer(p EventTimer) *Work {
 // sortEventTimers sorts the event timers so that each operator comes after all operators upstream
 // of it.
 func (t *Task) sortEventTimers() {
-	upstream := make(map[*Work]map[*graph.Node]bool, len(t.eventTimers))
+	upstream := make(map[*Work][]*graph.Node, len(t.eventTimers))
 	for _, p := range t.eventTimers {
-		upstream[p] = make(map[*graph.Node]bool)
-		p.Node.AddUpstream(upstream[p])
+		upstream[p] = p.Node.Upstream()
 	}
 	slices.SortStableFunc(t.eventTimers, func(a, b *Work) int {
 		return cmp.Compare(len(upstream[a]), len(upstream[b]))
 	})
 	for _, p := range t.eventTimers {
 		for _, other := range t.eventTimers {
-			if other != p && other.Due != nil && upstream[p][other.Node] && other.Node != p.Node {
+			if other != p && other.Due != nil && slices.Contains(upstream[p], other.Node) && other.Node != p.Node {
 				p.upstream = append(p.upstream, other)
 			}
 		}

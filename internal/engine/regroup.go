@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
@@ -12,12 +14,11 @@ import (
 // NoteDue returns the function to call before each commit for a node with Regroups. It sets the
 // node's DueClock to the last stream time at which nothing upstream is due; to -1 if nothing waits.
 func (t *Context) NoteDue(n *graph.Node) func() {
-	clock, upstream := t.Clock(n.DueClock()), make(map[*graph.Node]bool)
-	n.AddUpstream(upstream)
+	clock, upstream := t.Clock(n.DueClock()), n.Upstream()
 	note := func() {
 		due := int64(noTimer)
 		for _, p := range t.eventTimers {
-			if upstream[p.Node] && p.Due != nil && p.Time.Received() >= 0 {
+			if p.Due != nil && p.Time.Received() >= 0 && slices.Contains(upstream, p.Node) {
 				due = min(due, p.Due())
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // pendingCall is a record whose result has not been sent. Its row is laid out like those of Delay:
@@ -43,12 +44,21 @@ const (
 	isRepaired       // strict serdes cannot read the source
 	isSourceValue    // the source has the same value, so its header is null
 	isKeyWrittenNull // the record has a key, which its serde writes as null
-	// staysInPartition is set if the key does not say where the row belongs. Savepoints know this bit.
+	// staysInPartition is set if the key does not say where the row belongs.
 	staysInPartition = 1 << 31
 
 	// longestSource keeps a large record from being in its row twice, which brokers could refuse.
 	longestSource = 64 << 10
 )
+
+// CallsLayout returns the layout of the store of a LookUpAsync, for the serdes of its records.
+func CallsLayout(key, value any) state.Layout {
+	l := buffer.Waiting(key, value)
+	l.Stays = func(name []byte) bool {
+		return len(name) >= 4 && binary.BigEndian.Uint32(name[len(name)-4:])&staysInPartition != 0
+	}
+	return l
+}
 
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, from: t.OwedSince(r)}

@@ -201,6 +201,7 @@ func DedupStore[ID comparable](name string, horizon int64, id serde.Serde[ID], o
 	width := time.Duration(horizon+1) * time.Millisecond
 	d := state.Of(store.NewWindow[ID, mark](name, id, marks{}, width, 2*width+time.Millisecond, opts...))
 	d.Key, d.Cell = serde.Name(id), horizon+1 // if the horizon changes, entries are restored into the new cells
+	d.Layout = state.Layout{Form: state.ByWindow, Key: id, IsByID: true, IsInternal: true}
 	d.IsLate = func(at, streamTime int64) bool { return at < span.Sub(streamTime, horizon) }
 	of := *d
 	open := func(env state.Env, id serde.Serde[ID]) state.Live {

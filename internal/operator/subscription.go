@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -100,6 +101,30 @@ func splitSubscription(src []byte) (s Subscription, err error) {
 	}
 	s.key = rest
 	return s, nil
+}
+
+// RedirectSubscription returns an encoded subscription whose responses go to another partition.
+// route gets the key and the partition of the left row.
+func RedirectSubscription(b []byte, route func(key []byte, old int32) (int32, error)) ([]byte, error) {
+	if len(b) == 0 {
+		return b, nil
+	}
+	s, err := splitSubscription(b)
+	if err != nil || s.partition < 0 {
+		return b, err
+	}
+	s.partition, err = route(s.key, s.partition)
+	return s.append(nil), err
+}
+
+// SubscriptionLayout returns the layout of the subscription store, for the serde of foreign keys.
+func SubscriptionLayout(foreign any) state.Layout {
+	return state.Layout{Form: state.ByKey, Key: foreign, IsInternal: true, Margins: func(name []byte) (head, tail int) {
+		if len(name) < 4 {
+			return 4, 0
+		}
+		return 4, len(name) - 4 - int(binary.BigEndian.Uint32(name))
+	}}
 }
 
 // SubscriptionKeys returns the serde of the subscription store's keys. They are bytes already: the

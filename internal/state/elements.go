@@ -5,9 +5,8 @@ import "github.com/kolkstreams/kolk/internal/state/element"
 // Elements describes a store with many rows for each key, named as package element says. The key
 // serde and DecodeKey of its Decl are those of the record's key alone.
 type Elements struct {
-	// Serde is the serde of the elements, and the value serde of the Decl is that of their values.
-	// If it is nil, only the operator understands them: people see bytes, and nothing converts
-	// them.
+	// Serde is the serde of the elements. If it is nil, only the operator understands them, and people
+	// see bytes.
 	Serde any
 }
 

@@ -35,6 +35,8 @@ type Decl struct {
 	Expected int64  // number of entries, from FiniteKeys or Expect; 0 if unknown
 	// KeySerdes and ValueSerdes are the serdes whose bytes are in the rows, for their JSON types.
 	KeySerdes, ValueSerdes []any
+	// Layout describes the rows to tools.
+	Layout Layout
 	// Elements is set if the store has many rows for each key.
 	Elements *Elements
 	// IsIndexed says that another store describes the rows, so only their operator may write them.

@@ -117,11 +117,7 @@ func (d *Driver) changelog(decl *state.Decl, partition int32) (l *log, end int64
 // compacts reports whether the changelog of a store is compacted. The changelogs of joins of
 // streams and of versioned tables keep all records.
 func compacts(decl *state.Decl) bool {
-	switch decl.Kind {
-	case "keyvalue", "window", "session", "suppress", "unmatched":
-		return true
-	}
-	return decl.Elements != nil
+	return !decl.Layout.IsAppended && decl.Layout.Form != state.ByVersion
 }
 
 // feed gives a task the new records of its inputs that it may read.

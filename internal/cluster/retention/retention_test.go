@@ -12,7 +12,7 @@ import (
 
 func TestKeeperKnowsWhatHasExpired(t *testing.T) {
 	r := newKeeper()
-	d := &state.Decl{Name: "s", Kind: "window", Retention: 1000}
+	d := &state.Decl{Name: "s", Layout: state.Layout{Form: state.ByWindow}, Retention: 1000}
 	now := time.UnixMilli(1_000_000_000_000)
 	r.found("log", cluster.Changelog{Store: d, Topic: changelog.Topic{Retention: 25 * time.Hour}})
 	r.found("table", cluster.Changelog{Store: &state.Decl{Kind: "keyvalue"}, Topic: changelog.Topic{Retention: time.Hour}})

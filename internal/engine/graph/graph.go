@@ -117,6 +117,8 @@ type Input struct {
 	HasPartitioner bool
 	// HasOwnTime is set if a function of the user gives the records their event times.
 	HasOwnTime bool
+	// IsCaptured is set if the values are change events of a database, which may stand for deletes.
+	IsCaptured bool
 	// Linked is set for a user's topic that has a watermark: see Graph.LinkTopics.
 	Linked bool
 }
@@ -135,8 +137,8 @@ type Output struct {
 type Node struct {
 	Name  string
 	Place string // file:line of the declaration
-	// Operator is the prefix with which Kafka Streams numbers such a node, as "KSTREAM-MAP-". It is
-	// empty for buffers, and for the inner nodes of repartitions and foreign-key joins.
+	Traits
+	// Operator is the prefix with which Kafka Streams numbers such a node.
 	Operator string
 	// Grace is how long after its end a window or session of the node's store closes, in ms.
 	Grace int64
@@ -154,11 +156,14 @@ type Node struct {
 	GetsUpdates bool
 	// WrittenStore is the name of the first store that the node writes; empty if there is none.
 	WrittenStore string
+	// Together are the names of all stores that the nodes of the operator write. The rows of a key in
+	// one of them are right only with those in the others.
+	Together []string
 	// Earliest returns the earliest event time that the node may still send once its inputs have
 	// reached the time at, both in ms. It is nil for nodes that hold nothing back.
 	Earliest func(at int64) int64
-	// Regroups is set if the node sends final results to be aggregated in the same windows again.
-	Regroups bool
+	// Foreign is set for the sources and the resolver of a foreign-key join.
+	Foreign *ForeignJoin
 	// Placing is set for sources.
 	Placing func(app string) Placing
 	// Serdes is set for the sources of users' topics, for global tables, and for most sinks.

@@ -14,17 +14,18 @@ func (out *Output) writes(in *Input) bool { return !out.Dynamic && out.Topic == 
 // ends. A link makes results wait, so a topic gets one only if that helps: its records keep their
 // event times, reach an operator that goes by event time, and do not come back in a loop.
 func (g *Graph) LinkTopics() {
+	flow := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
 	for _, to := range g.Subs {
 		for _, in := range to.Inputs {
 			if in.Repartition || in.HasOwnTime {
 				continue
 			}
-			reached := make(map[*Input]*Sub)
-			g.reach(to, in, reached)
 			var subs []*Sub
 			isTimed := false
-			for in, s := range reached {
-				subs, isTimed = append(subs, s), isTimed || s.GoesByTime(in)
+			for _, n := range flow.Downstream(nil, in.Node) {
+				if next, s := flow.Input[n], flow.Sub[n]; next != nil {
+					subs, isTimed = append(subs, s), isTimed || s.GoesByTime(next)
+				}
 			}
 			if !isTimed || len(outputsTo(in, subs)) > 0 {
 				continue
@@ -48,23 +49,6 @@ func outputsTo(in *Input, subs []*Sub) (found []*Output) {
 	return found
 }
 
-// reach adds an input of s to a set, and all inputs downstream of it.
-func (g *Graph) reach(s *Sub, in *Input, reached map[*Input]*Sub) {
-	reached[in] = s
-	for i, out := range s.Outputs {
-		if in.Outputs != nil && !slices.Contains(in.Outputs, i) {
-			continue
-		}
-		for _, to := range g.Subs {
-			for _, next := range to.Inputs {
-				if out.writes(next) && reached[next] == nil {
-					g.reach(to, next, reached)
-				}
-			}
-		}
-	}
-}
-
 // GoesByTime reports whether the records of an input reach state that is kept until stream time has
 // moved on. A processor with a store counts, because it may have a timer.
 func (s *Sub) GoesByTime(in *Input) bool {
@@ -73,13 +57,9 @@ func (s *Sub) GoesByTime(in *Input) bool {
 			return true
 		}
 	}
-	upstream := make(map[*Node]bool)
-	for _, n := range s.Nodes {
-		if n.Earliest != nil || len(n.Stores) > 0 {
-			n.AddUpstream(upstream)
-		}
-	}
-	return upstream[in.Node]
+	return slices.ContainsFunc(s.Nodes, func(n *Node) bool {
+		return (n.Earliest != nil || len(n.Stores) > 0) && slices.Contains(n.Upstream(), in.Node)
+	})
 }
 
 // IsSource reports whether only others write the topic of an input.
@@ -87,18 +67,13 @@ func (g *Graph) IsSource(in *Input) bool { return !in.IsInternal() && len(output
 
 // UpstreamFirst returns the sub-topologies, each before those that it feeds, except in loops.
 func (g *Graph) UpstreamFirst() []*Sub {
+	readers := func(from *Sub) []*Sub {
+		isFed := func(in *Input) bool { return len(outputsTo(in, []*Sub{from})) > 0 }
+		return slices.DeleteFunc(slices.Clone(g.Subs), func(to *Sub) bool { return !slices.ContainsFunc(to.Inputs, isFed) })
+	}
 	below := make(map[*Sub]int)
 	for _, s := range g.Subs {
-		subs := []*Sub{s}
-		for i := 0; i < len(subs); i++ {
-			isFed := func(in *Input) bool { return len(outputsTo(in, subs[i:i+1])) > 0 }
-			for _, to := range g.Subs {
-				if !slices.Contains(subs, to) && slices.ContainsFunc(to.Inputs, isFed) {
-					subs = append(subs, to)
-				}
-			}
-		}
-		below[s] = len(subs)
+		below[s] = len(Walk(readers, s))
 	}
 	return slices.SortedStableFunc(slices.Values(g.Subs), func(a, b *Sub) int { return below[b] - below[a] })
 }

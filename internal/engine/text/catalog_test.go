@@ -33,7 +33,7 @@ func TestEveryTopicAndStoreOfARelease(t *testing.T) {
 					t.Fatalf("%s: %s, %v", s.Decl.Name, row, err)
 				}
 				key, value, at, err := s.Record(row)
-				if s.IsInternal && err != nil {
+				if s.Decl.Layout.IsInternal && err != nil {
 					continue
 				}
 				if kinds[s.Decl.Kind] = true; !bytes.Equal(key, r.Key) || !bytes.Equal(value, r.Value) || at != r.Time ||

@@ -10,8 +10,7 @@ import (
 
 // The index would take a loaded slot for free, and give it to the next record.
 func TestSlotsOfARankingCannotBeLoaded(t *testing.T) {
-	texts := []any{serde.String()}
-	d := &state.Decl{Name: "top", Kind: "keyvalue", Value: serde.Name(texts[0]), KeySerdes: texts, ValueSerdes: texts}
+	d := &state.Decl{Name: "top", Layout: state.Layout{Form: state.ByKey, Key: serde.String(), Value: serde.String()}}
 	row := Row{Key: []byte(`"k"`), Value: []byte(`"v"`)}
 	if _, value, _, err := newStore(t.Context(), d, serde.Target{}).Record(row); err != nil || string(value) != "v" {
 		t.Fatalf("without an index: %q, %v", value, err)

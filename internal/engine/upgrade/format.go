@@ -113,7 +113,7 @@ func countMisfits(ctx context.Context, app string, d *state.Decl, rows map[strin
 			continue
 		}
 		_, err := store.Value.Decode(rows[name])
-		if key, _, _, _ := store.Split([]byte(name)); err == nil && !isOneWay {
+		if key, _, _, _ := d.Split([]byte(name)); err == nil && !isOneWay {
 			err = checkKey(store.Key, key)
 		}
 		if engine.IsOutage(err) {

@@ -117,18 +117,28 @@ func New(g *graph.Graph) *Plan {
 			p.span, ttl = max(p.span, d.Retention), max(ttl, d.TTL)
 		}
 		p.timed[s] = slices.ContainsFunc(s.Inputs, s.GoesByTime)
-		p.after[s] = map[*graph.Sub]bool{s: true}
-		for more := true; more; {
-			more = false
-			for to, links := range p.writers {
-				if !p.after[s][to] && slices.ContainsFunc(links, func(l link) bool { return p.after[s][l.from] }) {
-					p.after[s][to], more = true, true
-				}
-			}
+		p.after[s] = make(map[*graph.Sub]bool)
+	}
+	for _, to := range g.Subs {
+		for _, from := range p.upstream(to, nil) {
+			p.after[from][to] = true
 		}
 	}
 	p.span = cmp.Or(p.span, ttl)
 	return p
+}
+
+// upstream returns s and the sub-topologies before it, without going through the links that skips
+// returns true for. skips may be nil.
+func (p *Plan) upstream(s *graph.Sub, skips func(link) bool) []*graph.Sub {
+	return graph.Walk(func(to *graph.Sub) (from []*graph.Sub) {
+		for _, l := range p.writers[to] {
+			if skips == nil || !skips(l) {
+				from = append(from, l.from)
+			}
+		}
+		return from
+	}, s)
 }
 
 // Needed reports whether a sub-topology needs a watermark: its repartition topics, or others
@@ -138,13 +148,11 @@ func New(g *graph.Graph) *Plan {
 // A single writer whose records meet another input would need one too. But 96d1b14 has none there.
 // If it took over such a task, it would expire the windows that were held back, unsent.
 func (p *Plan) Needed(s *graph.Sub, tasks func(*graph.Sub) int32) bool {
-	return p.needed(s, tasks, nil)
+	return slices.ContainsFunc(p.upstream(s, nil), func(x *graph.Sub) bool { return p.needsOwn(x, tasks) })
 }
 
-func (p *Plan) needed(s *graph.Sub, tasks func(*graph.Sub) int32, path []*graph.Sub) bool {
-	if slices.Contains(path, s) {
-		return false
-	}
+// needsOwn is Needed without the sub-topologies upstream.
+func (p *Plan) needsOwn(s *graph.Sub, tasks func(*graph.Sub) int32) bool {
 	var from []*graph.Sub
 	n := int32(0)
 	for _, l := range p.writers[s] {
@@ -156,8 +164,7 @@ func (p *Plan) needed(s *graph.Sub, tasks func(*graph.Sub) int32, path []*graph.
 			n += tasks(l.from)
 		}
 	}
-	return n > 1 || slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.AwaitsRows }) ||
-		slices.ContainsFunc(from, func(w *graph.Sub) bool { return p.needed(w, tasks, append(path, s)) })
+	return n > 1 || slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 }
 
 // Meets reports whether the records that a sub-topology writes meet those of other tasks in a
@@ -352,7 +359,7 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 	// In a cycle, the records of f.of come back to it through l.from. If each of the two waited for
 	// the other's clock, both clocks would stand still. One of them may wait, if it has a reason.
 	isCycle := f.plan.after[f.of][l.from]
-	mayWait := !isCycle || f.of.GoesByTime(f.via) && !f.plan.follows(l.from, f.of, make(map[*graph.Sub]bool))
+	mayWait := !isCycle || f.of.GoesByTime(f.via) && !f.plan.follows(l.from, f.of)
 	internal := false
 	for _, in := range l.from.Inputs {
 		if !l.carries(in) {
@@ -389,12 +396,10 @@ func (f *finder) lowest(l link) (at int64, by Holder) {
 }
 
 // follows reports whether the clock of s may depend on that of another sub-topology.
-func (p *Plan) follows(s, other *graph.Sub, seen map[*graph.Sub]bool) bool {
-	seen[s] = true
-	return s == other || slices.ContainsFunc(p.writers[s], func(l link) bool {
-		isRelayed := func(in *graph.Input) bool { return in.HasUpstream() && l.carries(in) }
-		return !seen[l.from] && slices.ContainsFunc(l.from.Inputs, isRelayed) && p.follows(l.from, other, seen)
-	})
+func (p *Plan) follows(s, other *graph.Sub) bool {
+	return slices.Contains(p.upstream(s, func(l link) bool {
+		return !slices.ContainsFunc(l.from.Inputs, func(in *graph.Input) bool { return in.HasUpstream() && l.carries(in) })
+	}), other)
 }
 
 // earliest returns the earliest event time that the topic may still get once l.from has reached at.

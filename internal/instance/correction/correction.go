@@ -61,7 +61,7 @@ func (x *correction) parse(ctx context.Context) (err error) {
 	case x.sub == nil || d.Source != "":
 		return fmt.Errorf("store %q is restored from topic %s, which would undo the correction; "+
 			"produce the row, or a tombstone, to that topic", d.Name, x.store.Changelog)
-	case x.store.IsInternal || d.Derived || d.Read == nil:
+	case d.Layout.IsInternal || d.Derived || d.Read == nil:
 		return fmt.Errorf("only its operator can write store %q; its entries expire, or follow the table upstream", d.Name)
 	case d.IsIndexed:
 		return fmt.Errorf("only its operator can write store %q, because an index has the order of its slots", d.Name)
@@ -176,7 +176,7 @@ func (x *correction) locate(ctx context.Context) error {
 // look returns the entries that the request is about.
 func (x *correction) look(ask func(*state.Question, visitor) error) (found []state.Found, err error) {
 	q := state.Question{Op: state.OpGet, Key: x.key, Lo: math.MaxInt64}
-	if x.store.IsWindowed() || x.store.Decl.Kind == "versioned" && x.Op == Erase {
+	if x.store.IsWindowed() || x.store.Decl.Layout.Form == state.ByVersion && x.Op == Erase {
 		q = state.Question{Op: state.OpFetch, Key: x.key, Hi: math.MaxInt64}
 	}
 	hasElements := x.store.Element != nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Remainder is a place that may keep the data of an erased key.
@@ -19,10 +20,10 @@ func (x *correction) describe() {
 	p := &x.plan
 	p.Entries, p.Digest = len(x.found), x.digest()
 	for _, f := range x.found[:min(len(x.found), 20)] {
-		if x.store.Decl.Kind == "versioned" {
+		if x.store.Decl.Layout.Form == state.ByVersion {
 			f.At = f.Lo
 		}
-		row, _ := x.store.Row(x.store.Join(f.Key, f.Lo, f.Hi), f.Value, f.At) // raw if it cannot be decoded
+		row, _ := x.store.Row(x.store.Decl.Join(f.Key, f.Lo, f.Hi), f.Value, f.At) // raw if it cannot be decoded
 		p.Before = append(p.Before, row)
 	}
 	if x.Op == Set {
@@ -36,9 +37,9 @@ func (x *correction) describe() {
 		}
 	}
 	table, isTable := x.sub.Tables[x.Store]
-	reached := reach(x.in.Cluster().Graph, table.Node)
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.Choices, x.in.Cluster().Graph.Subs...)
 	var streamFed []string
-	p.Downstream, streamFed = x.downstream(reached)
+	p.Downstream, streamFed = x.downstream(flow, flow.Downstream(nil, table.Node))
 	warn(!isTable, "a processor writes this store: it is not told of the correction, and nothing is sent downstream")
 	warn(table.IsDerived, "these rows are computed from another table, whose next update replaces the correction or "+
 		"builds on it; if that table is wrong too, correct only that one")
@@ -50,38 +51,12 @@ func (x *correction) describe() {
 	warn(x.IsAtLeastOnce && len(p.Downstream) > 0, "at-least-once, a failed commit can send the update twice")
 }
 
-// reach returns the nodes that get the updates of a node, also through topics.
-func reach(g *graph.Graph, from *graph.Node) map[*graph.Node]bool {
-	nodes, topics := map[*graph.Node]bool{from: true}, make(map[string]bool)
-	for before := 0; before < len(nodes); {
-		before = len(nodes)
-		for _, sub := range g.Subs {
-			for _, in := range sub.Inputs {
-				if topics[in.Full("")] {
-					nodes[in.Node] = true
-				}
-			}
-			for _, n := range sub.Nodes {
-				if slices.ContainsFunc(n.Parents, func(p *graph.Node) bool { return nodes[p] }) {
-					nodes[n] = true
-				}
-			}
-			for _, out := range sub.Outputs {
-				topics[out.Full("")] = topics[out.Full("")] || nodes[out.Node]
-			}
-		}
-	}
-	return nodes
-}
-
 // downstream returns the stores and the user's topics that updates reach, and those of the stores
 // that take them as events.
-func (x *correction) downstream(nodes map[*graph.Node]bool) (all, streamFed []string) {
+func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, streamFed []string) {
 	for _, sub := range x.in.Cluster().Graph.Subs {
 		for _, d := range sub.Stores {
-			isReached := slices.ContainsFunc(sub.Nodes, func(n *graph.Node) bool {
-				return nodes[n] && (n.WrittenStore == d.Name || slices.Contains(n.Stores, d.Name))
-			})
+			isReached := slices.ContainsFunc(flow.Writers[d.Name], func(n *graph.Node) bool { return slices.Contains(nodes, n) })
 			if isReached && d.Name != x.Store && !d.Derived {
 				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived {
 					streamFed = append(streamFed, "store "+d.Name)
@@ -89,7 +64,7 @@ func (x *correction) downstream(nodes map[*graph.Node]bool) (all, streamFed []st
 			}
 		}
 		for _, out := range sub.Outputs {
-			if nodes[out.Node] && !out.Repartition {
+			if slices.Contains(nodes, out.Node) && !out.Repartition {
 				all = append(all, "topic "+out.Name)
 			}
 		}

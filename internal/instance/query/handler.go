@@ -290,7 +290,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 		return err
 	}
 	q.Del(maxStaleParameter)
-	ignored, err := checkParameters(q, at.decl.Kind)
+	ignored, err := checkParameters(q, at.decl.Layout.Form)
 	if err != nil {
 		return err
 	}

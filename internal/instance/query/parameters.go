@@ -13,14 +13,14 @@ import (
 // ignoredHeader names the parameters of a request that had no effect.
 const ignoredHeader = "Kolk-Ignored"
 
-// parametersOf returns the parameters that a kind of store takes.
-func parametersOf(kind string) []string {
-	switch kind {
-	case "window", "session":
+// parametersOf returns the parameters that a form of store takes.
+func parametersOf(form state.Form) []string {
+	switch form {
+	case state.ByWindow, state.BySession:
 		return []string{"key", "from", "to", "limit"}
-	case "versioned":
+	case state.ByVersion:
 		return []string{"key", "at", "limit"}
-	case "map", "list", "timers":
+	case state.ByElement:
 		return []string{"key", "element", "limit", "cursor"}
 	}
 	return []string{"key", "from", "to", "prefix", "limit", "cursor"}
@@ -29,8 +29,8 @@ func parametersOf(kind string) []string {
 // checkParameters refuses parameters that were meant to select entries, but would not: misspelt
 // ones, and those of other kinds of stores. It returns the names of all other unknown parameters.
 // They pass, because they may be for a proxy or for Authorize.
-func checkParameters(q url.Values, kind string) (ignored []string, err error) {
-	known, selectors := parametersOf(kind), []string{"key", "from", "to", "prefix", "at", "cursor"}
+func checkParameters(q url.Values, form state.Form) (ignored []string, err error) {
+	known, selectors := parametersOf(form), []string{"key", "from", "to", "prefix", "at", "cursor"}
 	if slices.Contains(known, "element") {
 		selectors = append(selectors, "element")
 	}

@@ -11,8 +11,10 @@ type Join = rows.Join
 // JoinKind is the kind of the store of one side of a join.
 const JoinKind = "join"
 
-// DeclareJoin completes the declaration of the store of one side of a join. retention is in ms.
-func DeclareJoin(d *state.Decl, retention int64) {
+// DeclareJoin completes the declaration of the store of one side of a join. key and value are the
+// serdes of its records. retention is in ms.
+func DeclareJoin(d *state.Decl, key, value any, retention int64) {
+	d.Layout = state.Layout{Form: state.ByWindow, Key: key, Value: value, IsInternal: true, IsBare: true, IsAppended: true}
 	d.Segmented = true
 	d.Kind, d.Retention, d.Ends, d.Read = JoinKind, retention, nil, nil
 	d.Beyond = 1 // a record whose age is exactly the retention can still find a partner

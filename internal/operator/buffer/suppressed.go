@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
+	"github.com/kolkstreams/kolk/serde"
 )
 
 // Suppressed is the store of a suppression. It has one row for each key with an update that waits.
@@ -22,8 +23,11 @@ var _ state.Live = (*Suppressed)(nil)
 // SuppressKind is the kind of a suppression's store.
 const SuppressKind = "suppress"
 
-// DeclareSuppressed completes the declaration of a suppression's store.
-func DeclareSuppressed(d *state.Decl) {
+// DeclareSuppressed completes the declaration of a suppression's store. key and value are the
+// serdes of its table.
+func DeclareSuppressed(d *state.Decl, key, value any) {
+	d.Key, d.Value, d.KeySerdes, d.ValueSerdes = serde.Name(key), serde.Name(value), []any{key}, []any{value}
+	d.Layout = state.Layout{Form: state.ByKey, Key: key, Value: value, Rewrite: rewrite, IsInternal: true, IsBare: true}
 	d.Kind, d.Format, d.Upgrade = SuppressKind, valueVersion, upgradeValue
 	d.Open = func(env state.Env) state.Live {
 		return &Suppressed{Ordered: rows.NewOrdered(d.Name, env, rows.Layout{

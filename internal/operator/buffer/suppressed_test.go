@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 
@@ -19,7 +20,7 @@ type suppressedFixture struct {
 
 func openSuppressed(disk *memstore.Disk) suppressedFixture {
 	d := &state.Decl{Name: "s"}
-	DeclareSuppressed(d)
+	DeclareSuppressed(d, serde.String(), serde.String())
 	back := disk.Open()
 	return suppressedFixture{d.Open(state.Env{Backend: back, Budget: state.NewBudget(0)}).(*Suppressed), disk, back}
 }

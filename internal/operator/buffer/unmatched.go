@@ -45,8 +45,11 @@ const unmatchedPrefix = 9
 // UnmatchedKind is the kind of the store of a join's unmatched records.
 const UnmatchedKind = "unmatched"
 
-// DeclareUnmatched completes the declaration of the store of a join's unmatched records.
-func DeclareUnmatched(d *state.Decl) {
+// DeclareUnmatched completes the declaration of the store of a join's unmatched records. key is the
+// serde of their keys.
+func DeclareUnmatched(d *state.Decl, key any) {
+	d.Layout = state.Layout{Form: state.ByKey, Key: key, IsInternal: true, IsBare: true,
+		Margins: func([]byte) (head, tail int) { return unmatchedPrefix, 0 }}
 	d.Kind, d.Expected, d.Read = UnmatchedKind, 0, nil
 	d.Open = func(env state.Env) state.Live {
 		return &Unmatched{Ordered: rows.NewOrdered(d.Name, env, rows.Layout{Verify: verifyUnmatched,

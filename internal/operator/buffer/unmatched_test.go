@@ -9,10 +9,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"pgregory.net/rapid"
-
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
+	"pgregory.net/rapid"
 )
 
 // unmatchedFixture is an Unmatched with its backend and changelog.
@@ -35,7 +34,7 @@ func newUnmatchedFixture(t testing.TB) *unmatchedFixture {
 
 func (f *unmatchedFixture) start() {
 	d := &state.Decl{Name: "unmatched"}
-	DeclareUnmatched(d)
+	DeclareUnmatched(d, nil)
 	f.backend, f.finish = f.disk.Open(), nil
 	f.rows = d.Open(state.Env{Backend: f.backend, Budget: f.budget, KeepsAborted: true}).(*Unmatched)
 	for _, r := range f.log[f.applied:] {
@@ -210,7 +209,7 @@ func TestRestoreForgetsUnmatchedRecordsOfFailedCommit(t *testing.T) {
 // again, a transaction that is too large would never get smaller.
 func TestAbortedTransactionIsNotWrittenAgain(t *testing.T) {
 	d := &state.Decl{Name: "unmatched"}
-	DeclareUnmatched(d)
+	DeclareUnmatched(d, nil)
 	rows := d.Open(state.Env{Backend: memstore.NewDisk().Open(), Budget: state.NewBudget(1 << 40)}).(*Unmatched)
 	flush := func() (written int) {
 		if err := rows.Flush(func(_, _ []byte, _ int64) error { written++; return nil }); err != nil {

@@ -11,7 +11,8 @@ import (
 
 // BenchmarkNewIDs does what a deduplication does for a new id, without the work of the backend.
 func BenchmarkNewIDs(b *testing.B) {
-	s := Open(&state.Decl{Name: "ids", Kind: "window", Retention: 100_000}, state.Env{Backend: memstore.New()})
+	s := Open(&state.Decl{Name: "ids", Layout: state.Layout{Form: state.ByWindow}, Retention: 100_000},
+		state.Env{Backend: memstore.New()})
 	var raw, id []byte
 	for i := uint64(1); b.Loop(); i++ {
 		raw = binary.BigEndian.AppendUint64(raw[:0], i*0x9e3779b97f4a7c15)

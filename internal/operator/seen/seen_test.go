@@ -9,17 +9,17 @@ import (
 	"strings"
 	"testing"
 
-	"pgregory.net/rapid"
-
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/bloom"
 	"github.com/kolkstreams/kolk/internal/testing/statetest"
+	"pgregory.net/rapid"
 )
 
 const retention = 100_000
 
 func openSet(env state.Env) *Set {
-	return Open(&state.Decl{Name: "ids", Kind: "window", Retention: retention - 1, Beyond: 1}, env)
+	return Open(&state.Decl{Name: "ids", Layout: state.Layout{Form: state.ByWindow}, Retention: retention - 1,
+		Beyond: 1}, env)
 }
 
 func newFixture(t testing.TB, open statetest.Open, budget *state.Budget) *statetest.Fixture[*Set] {

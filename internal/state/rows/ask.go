@@ -50,7 +50,7 @@ func (s *Timed) Ask(q *state.Question, _ int64, room int) state.Answer {
 	switch q.Op {
 	case state.OpGet:
 		p := Place{At: q.Lo}
-		if s.tail == sessionTail {
+		if s.tail == state.SessionTail {
 			p = Place{At: q.Hi, From: q.Lo}
 		}
 		if p.At < first || p.From < 0 {
@@ -64,7 +64,7 @@ func (s *Timed) Ask(q *state.Question, _ int64, room int) state.Answer {
 		a.visit = func(visit func(state.Found) bool) error { return a.one(name, visit) }
 	case state.OpFetch:
 		a.lo, a.hi, a.until = max(q.Lo, first), q.Hi, math.MaxInt64
-		if s.tail == sessionTail {
+		if s.tail == state.SessionTail {
 			a.hi, a.until = math.MaxInt64, q.Hi
 		}
 		a.from = appendPlace(bytes.Clone(q.Key), Place{At: a.lo}, s.tail)
@@ -113,7 +113,7 @@ func (a *timedAnswer) wants(name []byte) bool {
 func (a *timedAnswer) found(name, row []byte) state.Found {
 	p := placeOf(name, a.tail)
 	f := state.Found{Key: name[:len(name)-a.tail], Value: row[timeSize:], At: timeOf(row), Lo: p.At}
-	if a.tail == sessionTail {
+	if a.tail == state.SessionTail {
 		f.Lo, f.Hi = p.From, p.At
 	}
 	return f

@@ -60,7 +60,7 @@ func (t *Table) Edit(f state.Found, value []byte) state.Edit {
 func (s *Timed) Edit(f state.Found, value []byte) state.Edit {
 	e, value := s.decodeEdit(&s.Memory, f, value)
 	p := Place{At: f.Lo}
-	if s.tail == sessionTail {
+	if s.tail == state.SessionTail {
 		p, e.At = Place{At: f.Hi, From: f.Lo}, f.Hi
 	}
 	if value == nil {

@@ -69,11 +69,12 @@ func TestRangeSeesTheTransactionAfterBillionsOfRanges(t *testing.T) {
 
 // A session moves with each record. Its former places must not make the next search longer.
 func TestRangesDoNotPassWhatTheTransactionAddedAndDeleted(t *testing.T) {
-	s := NewTimed(&state.Decl{Name: "visits", Kind: "session", Retention: 1 << 20}, state.Env{Backend: memstore.New()})
+	s := NewTimed(&state.Decl{Name: "visits", Layout: state.Layout{Form: state.BySession}, Retention: 1 << 20},
+		state.Env{Backend: memstore.New()})
 	key := []byte("k")
 	find := func() (ends []int64) {
 		s.Each(Query{Key: key, Hi: math.MaxInt64, Until: math.MaxInt64}, func(f Found) bool {
-			ends = append(ends, placeOf(f.Name, sessionTail).At)
+			ends = append(ends, placeOf(f.Name, state.SessionTail).At)
 			return true
 		})
 		return ends

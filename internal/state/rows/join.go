@@ -371,7 +371,7 @@ func (s *Join) lookup(name []byte) (*part, packed.Ref) {
 }
 
 // joinSuffix is the length of time and number at the end of a name.
-const joinSuffix = 12
+const joinSuffix = state.WindowTail
 
 func appendJoinName(dst, key []byte, at int64, number uint32) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, key...), uint64(at))

@@ -30,30 +30,13 @@ type Place struct {
 	From int64 // a session's start; 0 for windows
 }
 
-// A name is the encoded key followed by the place, as in Kafka Streams. A window's place is its
-// start and a sequence number, which is always 0 here. A session's place is its end and its start.
-const (
-	windowTail  = 12
-	sessionTail = 16
-)
-
-// Tail returns the length of the place at the end of a name, for a state.Decl.Kind. It is 0 for
-// stores that are not Timed.
-func Tail(kind string) int {
-	switch kind {
-	case "window":
-		return windowTail
-	case "session":
-		return sessionTail
-	}
-	return 0
-}
-
-// NewTimed opens a store of the kind "window" or "session".
+// NewTimed opens a store of windows or sessions. A name is the encoded key followed by the place,
+// as in Kafka Streams. A window's place is its start and a sequence number, which is always 0 here.
+// A session's place is its end and its start.
 func NewTimed(d *state.Decl, env state.Env) *Timed {
 	s := &Timed{}
 	s.Memory.init(d.Name, env, 0)
-	s.segmented.init(&s.Memory, d.Retention+d.Beyond, Tail(d.Kind))
+	s.segmented.init(&s.Memory, d.Retention+d.Beyond, d.Layout.Form.Tail())
 	return s
 }
 
@@ -65,7 +48,7 @@ func (s *Timed) Name(key []byte, p Place) []byte {
 
 func appendPlace(b []byte, p Place, tail int) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(p.At))
-	if tail == windowTail {
+	if tail == state.WindowTail {
 		return append(b, 0, 0, 0, 0)
 	}
 	return binary.BigEndian.AppendUint64(b, uint64(p.From))
@@ -74,7 +57,7 @@ func appendPlace(b []byte, p Place, tail int) []byte {
 func placeOf(name []byte, tail int) (p Place) {
 	n := len(name) - tail
 	p.At = int64(binary.BigEndian.Uint64(name[n:]))
-	if tail == sessionTail {
+	if tail == state.SessionTail {
 		p.From = int64(binary.BigEndian.Uint64(name[n+8:]))
 	}
 	return p
@@ -95,7 +78,7 @@ func (s *Timed) Parse(name []byte) (key []byte, p Place, err error) {
 	if key, p = s.Split(name); p.At < 0 || p.From < 0 {
 		return nil, p, fmt.Errorf("key %x lies before 1970", name)
 	}
-	if s.tail == windowTail && name[n+8]|name[n+9]|name[n+10]|name[n+11] != 0 {
+	if s.tail == state.WindowTail && name[n+8]|name[n+9]|name[n+10]|name[n+11] != 0 {
 		return nil, p, fmt.Errorf("key %x has a sequence number, as in a store that keeps duplicates", name)
 	}
 	if s.CheckKey != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/packed"
 )
 
@@ -131,7 +132,7 @@ func (k *keyPage) fill(p *part) {
 	}
 	at := placeOf(next, g.tail).At
 	k.from, k.isLast = next, at > k.to || at < 0 // negative after the largest time
-	k.isInWindow = g.tail == windowTail && len(k.names) > 0 && placeOf(k.names[0], g.tail).At == at
+	k.isInWindow = g.tail == state.WindowTail && len(k.names) > 0 && placeOf(k.names[0], g.tail).At == at
 }
 
 // addStored adds the names before next that only the backend has. It returns an earlier next if

@@ -19,9 +19,11 @@ import (
 type forecast struct {
 	c      *admin.Client
 	inputs map[string]input
-	times  map[uint32]map[int32]int64 // stream times, by store and partition
-	routes map[[3]string]*route       // by topic, node and reason
-	lock   string                     // see cluster.LockOf
+	// near stays within a task. far also goes through the topics that have a watermark.
+	near, far *graph.Flow
+	times     map[uint32]map[int32]int64 // stream times, by store and partition
+	routes    map[[3]string]*route       // by topic, node and reason
+	lock      string                     // see cluster.LockOf
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -51,7 +53,10 @@ func newForecast(ctx context.Context, c *admin.Client) (*forecast, error) {
 				isInternal: isListed && strings.HasPrefix(o.Topic, c.Application+"-")}
 		}
 	}
-	for _, s := range c.Resolved().Subs {
+	subs := c.Resolved().Subs
+	f.near = graph.NewFlow(graph.Parents, subs...)
+	f.far = graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, subs...)
+	for _, s := range subs {
 		for _, in := range s.Inputs {
 			if topic := in.Full(c.Application); !c.Topics.IsMissing(topic) {
 				f.inputs[topic] = input{c.Topics.Count(topic), in.IsInternal(), s, in.Node}
@@ -109,101 +114,50 @@ func (f *forecast) routeOf(in input, l *Letter) *route {
 		warn(true, "this build has no node %q, so it is not known what took the record before", l.Node)
 		return r
 	}
-	took := tookBefore(s, in.node, l)
-	dropsIt := func(n *graph.Node) bool { return storeOf(s, n).Cell > 0 && slices.Contains(took, n) }
-	reached := reach(s, in.node, dropsIt)
-	for _, n := range reached {
-		d := storeOf(s, n)
+	took := f.tookBefore(in.node, l)
+	dropsIt := func(n *graph.Node) bool { return f.near.StoreOf(n).Layout.IsByID && slices.Contains(took, n) }
+	var sources []*graph.Node // behind the sinks that the record reaches
+	for _, n := range f.near.Downstream(dropsIt, in.node) {
+		d, topic := f.near.StoreOf(n), ""
+		if out := f.near.Output[n]; out != nil {
+			topic, sources = out.Name, append(sources, f.far.After[n]...)
+		}
 		switch {
 		case dropsIt(n):
 			warn(false, "dropped as a duplicate by %q", d.Name)
 			continue
-		case n.Operator == "KTABLE-SOURCE-" || n.Operator == "KSTREAM-TOTABLE-":
-			if d.Kind != "versioned" {
+		case n.ReplacesRows:
+			if d.Layout.Form != state.ByVersion {
 				warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Name))
 			}
-		case slices.Contains(took, n) && (d.Name != "" || sinkTopic(s, n) != ""):
-			warn(true, "may count twice in %q", cmp.Or(d.Name, sinkTopic(s, n)))
+		case slices.Contains(took, n) && (d.Name != "" || topic != ""):
+			warn(true, "may count twice in %q", cmp.Or(d.Name, topic))
 		}
 		if d.IsLate != nil && !slices.Contains(r.near, d) {
 			r.near = append(r.near, d)
 		}
 	}
-	f.follow(r, s, reached, map[*graph.Input]bool{})
+	for _, n := range f.far.Downstream(nil, sources...) {
+		if d := f.far.StoreOf(n); d.IsLate != nil && !slices.Contains(r.far, d) {
+			r.far = append(r.far, d)
+		}
+	}
 	return r
 }
 
 // tookBefore returns the nodes that may have processed a record, or a part of it, although it
 // became a letter.
-func tookBefore(s *graph.Sub, source *graph.Node, l *Letter) []*graph.Node {
+func (f *forecast) tookBefore(source *graph.Node, l *Letter) []*graph.Node {
 	hasFailed := func(n *graph.Node) bool { return n.Name == l.Node }
 	var took []*graph.Node
-	for _, n := range reach(s, source, hasFailed) {
-		d := storeOf(s, n)
-		// These may also fail themselves after their first results.
-		sendsSeveral := n.Operator == graph.ProcessorOperator || strings.Contains(n.Operator, "FLATMAP")
-		isPartlyLate := hasFailed(n) && l.Reason == "late" && d.Cell == 0 // other windows may have been open
-		if sendsSeveral || isPartlyLate {
-			took = append(took, reach(s, n, nil)...) // its other results went on
+	for _, n := range f.near.Downstream(hasFailed, source) {
+		d := f.near.StoreOf(n)
+		isPartlyLate := hasFailed(n) && l.Reason == "late" && !d.Layout.IsByID // other windows may have been open
+		if n.SendsSeveral || isPartlyLate {
+			took = append(took, f.near.Downstream(nil, n)...) // its other results went on
 		} else if !hasFailed(n) || l.Reason == "duplicate" {
 			took = append(took, n)
 		}
 	}
 	return took
-}
-
-// follow adds the stores downstream of the repartition topics that some nodes write.
-func (f *forecast) follow(r *route, s *graph.Sub, nodes []*graph.Node, visited map[*graph.Input]bool) {
-	for _, next := range f.c.Resolved().Subs {
-		for _, in := range next.Inputs {
-			feeds := func(o *graph.Output) bool { return o.Feeds(in) && slices.Contains(nodes, o.Node) }
-			if visited[in] || !slices.ContainsFunc(s.Outputs, feeds) {
-				continue
-			}
-			visited[in] = true
-			reached := reach(next, in.Node, nil)
-			for _, n := range reached {
-				if d := storeOf(next, n); d.IsLate != nil && !slices.Contains(r.far, d) {
-					r.far = append(r.far, d)
-				}
-			}
-			f.follow(r, next, reached, visited)
-		}
-	}
-}
-
-// reach returns a node and those downstream of it, up to and with the nodes that stop a record.
-func reach(s *graph.Sub, from *graph.Node, stops func(*graph.Node) bool) []*graph.Node {
-	all := []*graph.Node{from}
-	for i := 0; i < len(all); i++ {
-		if stops != nil && stops(all[i]) {
-			continue
-		}
-		for _, n := range s.Nodes {
-			if slices.Contains(n.Parents, all[i]) && !slices.Contains(all, n) {
-				all = append(all, n)
-			}
-		}
-	}
-	return all
-}
-
-// storeOf returns the store that a node writes; an empty one if there is none.
-func storeOf(s *graph.Sub, n *graph.Node) *state.Decl {
-	for _, d := range s.Stores {
-		if d.Name == n.WrittenStore {
-			return d
-		}
-	}
-	return new(state.Decl)
-}
-
-// sinkTopic returns the topic that a node writes; empty if it is no sink.
-func sinkTopic(s *graph.Sub, n *graph.Node) string {
-	for _, o := range s.Outputs {
-		if o.Node == n {
-			return o.Name
-		}
-	}
-	return ""
 }

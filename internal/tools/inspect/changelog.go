@@ -21,7 +21,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
-	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/extsort"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -55,7 +54,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // entryOf takes a row of a backend apart.
 func entryOf(d *state.Decl, name, row []byte) entry {
-	if len(row) < 8 || d.Kind == buffer.JoinKind || d.Kind == buffer.UnmatchedKind || d.Kind == buffer.SuppressKind {
+	if len(row) < 8 || d.Layout.IsBare {
 		return entry{name, row, state.NoTime, forever}
 	}
 	return entry{name, row[8:], timeIn(row), forever}
@@ -163,11 +162,8 @@ func (r *reader) PutSegment(s state.Segment, name, row []byte) error {
 
 // place returns the time by which an entry of a segment expires.
 func (r *reader) place(name []byte) int64 {
-	_, start, end, _ := r.Split(name)
-	if r.Decl.Kind == "session" {
-		return end
-	}
-	return start
+	_, start, end, _ := r.Decl.Split(name)
+	return r.Decl.Layout.Form.ExpiresBy(start, end)
 }
 
 func (r *reader) horizon() int64 { return r.task.Horizon(r.slot, r.observed) }
@@ -178,7 +174,7 @@ func (r *reader) hasExpired(name []byte) bool { return r.Decl.Segmented && r.pla
 // read visits the entries of a range. A later one replaces an earlier one of its name.
 // Versions come in the order of time.
 func (r *reader) read(ctx context.Context, span changelog.Range, visit func(entry) error) error {
-	if r.visit = visit; !r.Decl.NoLoad {
+	if r.visit = visit; r.Decl.Layout.Form != state.ByVersion {
 		return r.load(ctx, span)
 	}
 	versions, err := r.logs.sorter()
@@ -240,7 +236,7 @@ func (r *reader) take(rec *engine.Record) (err error) {
 		}
 		return r.global.Load(r, rec)
 	}
-	if r.Decl.NoLoad && rec.Key != nil {
+	if r.Decl.Layout.Form == state.ByVersion && rec.Key != nil {
 		r.observed = max(r.observed, rec.Time)
 		return r.visit(entry{rec.Key, rec.Value, rec.Time, forever})
 	}

@@ -101,7 +101,7 @@ func (x *comparison) addLocal(ctx context.Context, disk state.SegmentedBackend, 
 	for _, n := range disk.Segments(slot) {
 		err = cmp.Or(err, disk.ScanSegment(state.Segment{Slot: slot, Number: n}, nil, nil, false, visit))
 	}
-	if x.Decl.Segmented || x.Decl.NoLoad { // see segment.Clock, and history in package store
+	if x.Decl.Segmented || x.Decl.Layout.Form == state.ByVersion { // see segment.Clock, and history in package store
 		err = cmp.Or(err, disk.Scan(slot+1, []byte("h"), []byte("p"), false, func(name, row []byte) bool {
 			if name[0] == 'o' && len(row) >= 8 {
 				x.observed = max(x.observed, timeIn(row))

@@ -53,13 +53,13 @@ func (in Instance) get(ctx context.Context, path string, out any) error {
 
 // Scan visits the entries for the parameters q.
 func (in Instance) Scan(ctx context.Context, store, kind string, q url.Values, visit func(Row, error) error) error {
-	t, err := times(kind, q)
+	t, err := times(kind, state.FormOf(kind), q)
 	if err != nil {
 		return err
 	}
 	q = maps.Clone(q)
 	for name, ms := range t {
-		if _, isTime := parameters(kind); isTime && q.Has(name) {
+		if _, isTime := parameters(state.FormOf(kind)); isTime && q.Has(name) {
 			q.Set(name, strconv.FormatInt(ms, 10))
 		}
 	}

@@ -28,22 +28,22 @@ type selection struct {
 	from, to, at             int64
 }
 
-// parameters returns what a kind of store takes. isTime says that all but "key" are times.
-func parameters(kind string) (names []string, isTime bool) {
-	switch kind {
-	case "window", "session", "join":
+// parameters returns what a form of store takes. isTime says that all but "key" are times.
+func parameters(form state.Form) (names []string, isTime bool) {
+	switch form {
+	case state.ByWindow, state.BySession:
 		return []string{"key", "from", "to"}, true
-	case "versioned":
+	case state.ByVersion:
 		return []string{"key", "at"}, true
-	case "map", "list", "timers":
+	case state.ByElement:
 		return []string{"key"}, false
 	}
 	return []string{"key", "from", "to", "prefix"}, false
 }
 
 // times checks that a kind of store takes the parameters, and returns those that are times.
-func times(kind string, q url.Values) (map[string]int64, error) {
-	known, isTime := parameters(kind)
+func times(kind string, form state.Form, q url.Values) (map[string]int64, error) {
+	known, isTime := parameters(form)
 	all := map[string]int64{"from": 0, "to": forever, "at": forever}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
 		if name == "key" {
@@ -64,7 +64,7 @@ func times(kind string, q url.Values) (map[string]int64, error) {
 }
 
 func selectionOf(s *text.Store, q url.Values) (x selection, err error) {
-	t, err := times(s.Decl.Kind, q)
+	t, err := times(s.Decl.Kind, s.Decl.Layout.Form, q)
 	if err != nil {
 		return x, err
 	}
@@ -85,7 +85,7 @@ func (x *selection) has(r *reader, e entry) bool {
 	if r.Decl.IsAuxiliary(e.name) {
 		return false
 	}
-	key, start, _, _ := r.Split(e.name)
+	key, start, _, _ := r.Decl.Split(e.name)
 	place := r.place(e.name)
 	if x.key == nil { // the sessions of one key need only overlap the times
 		start = place
@@ -101,7 +101,7 @@ func (c *Changelogs) Scan(ctx context.Context, s *text.Store, q url.Values, visi
 	return c.scan(ctx, s, q, func(_ int32, e entry) error {
 		decoded, err := s.Row(e.name, e.value, e.at)
 		row := Row{Row: decoded}
-		if s.Decl.NoLoad {
+		if s.Decl.Layout.Form == state.ByVersion {
 			row.From, row.Time = row.Time, time.Time{}
 		}
 		if e.until != forever {

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/text"
-	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/serde"
@@ -23,19 +21,18 @@ func (m *migration) convert(f *savepoint.Fill) error {
 		return savepoint.Refuse("this build has no cli.ConvertValues for store %s; add one to Service.Migrations", d.Name)
 	case f.Saved == nil || f.Saved.Role != savepoint.Changelog:
 		return savepoint.Refuse("the savepoint has no changelog of store %s; keep the name and the store.Version", d.Name)
-	case d.Cell > 0 || d.Kind == buffer.UnmatchedKind || isSequence(d) || isSubscriptions(d) ||
-		d.Elements != nil && d.Elements.Serde == nil:
+	case d.Layout.Value == nil:
 		return savepoint.Refuse("store %s has a layout of its operator, which cannot be converted; use serde.Converted, "+
 			"or give the operator another name and lose its state", d.Name)
 	}
 	from := text.NewCodec(text.ReadOnly(m.ctx), given.Old, serde.Target{Topic: f.Saved.Name, Use: serde.Owns})
-	to := text.NewCodec(m.ctx, unbuffered(d.ValueSerdes[0]), serde.Target{Topic: f.Topic, Use: serde.Owns})
+	to := text.NewCodec(m.ctx, d.Layout.Value, serde.Target{Topic: f.Topic, Use: serde.Owns})
 	if got := reflect.TypeOf(given.Convert).Out(0); got != to.Type() {
 		return savepoint.Refuse("cli.ConvertValues for store %s returns %v; let it return %v", d.Name, got, to.Type())
 	}
 	old := *d
-	if old.Value, old.ValueSerdes = from.Name(), []any{given.Old}; isWaiting(d) {
-		old.Value = serde.Name(buffer.Serde[[]byte](given.Old))
+	if old.Value, old.ValueSerdes = from.Name(), []any{given.Old}; d.Layout.ValueName != nil {
+		old.Value = d.Layout.ValueName(given.Old)
 	}
 	f.Reader, f.Changes = &old, append(f.Changes, "converted")
 	convert := func(b *[]byte) error {
@@ -51,12 +48,9 @@ func (m *migration) convert(f *savepoint.Fill) error {
 		}
 		return err
 	}
-	isBuffered := isWaiting(d) || d.Kind == buffer.SuppressKind
 	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) (err error) {
-		if isBuffered && r.Value != nil {
-			v, parseErr := buffer.ParseValue(r.Value)
-			err = cmp.Or(parseErr, convert(&v.Prior), convert(&v.Old), convert(&v.New))
-			r.Value = v.Append(nil)
+		if d.Layout.Rewrite != nil && r.Value != nil {
+			r.Value, err = d.Layout.Rewrite(r.Value, convert)
 		} else if !d.IsAuxiliary(r.Key) {
 			err = convert(&r.Value)
 		}
@@ -72,7 +66,7 @@ func (m *migration) convert(f *savepoint.Fill) error {
 // decodeFirst refuses serdes that cannot read the first row. Formats do not tell all serdes apart:
 // they have only the first word of a name.
 func decodeFirst(f *savepoint.Fill, store *text.Store) {
-	isRead := store.IsInternal
+	isRead := f.Decl.Layout.IsInternal
 	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) error {
 		if !isRead && r.Value != nil && !f.Decl.IsAuxiliary(r.Key) {
 			if _, err := store.Row(r.Key, r.Value, r.Time); err != nil {
@@ -88,10 +82,9 @@ func decodeFirst(f *savepoint.Fill, store *text.Store) {
 // checkSubscribed refuses new values for the left table of a foreign-key join.
 func (m *migration) checkSubscribed(f *savepoint.Fill) error {
 	for _, n := range f.Sub.Nodes {
-		join, ok := strings.CutSuffix(n.Name, "-subscription-response-resolver")
-		if ok && slices.Contains(n.Lookups, f.Decl.Name) {
+		if j := n.Foreign; j != nil && n == j.Resolver && slices.Contains(n.Lookups, f.Decl.Name) {
 			return savepoint.Refuse("store %s is the left table of the foreign-key join %s, whose subscriptions have hashes "+
-				"of its rows; send new rows to the input instead, or use serde.Converted", f.Decl.Name, join)
+				"of its rows; send new rows to the input instead, or use serde.Converted", f.Decl.Name, j.Name)
 		}
 	}
 	return nil
@@ -100,8 +93,8 @@ func (m *migration) checkSubscribed(f *savepoint.Fill) error {
 // fromSource makes a changelog for a table that had topology.SourceIsChangelog.
 func (m *migration) fromSource(f *savepoint.Fill, store *text.Store) error {
 	topic, _ := m.catalog.Topic(f.Saved.Name)
-	if strings.Contains(topic.Value.Name(), "debezium") ||
-		slices.ContainsFunc(m.Feeders(f), func(in *savepoint.Position) bool { return in.Input.HasOwnTime }) {
+	needsSource := func(in *savepoint.Position) bool { return in.Input.IsCaptured || in.Input.HasOwnTime }
+	if slices.ContainsFunc(m.Feeders(f), needsSource) {
 		return savepoint.Refuse("table %s takes times or deletes from its values, so only its source can make rows of the "+
 			"saved records; keep topology.SourceIsChangelog, and restore when %s is a new, empty topic", f.Decl.Name,
 			f.Saved.Name)

@@ -71,9 +71,7 @@ func parse(line text.Line, store *text.Store) (r engine.Record, err error) {
 		return r, line.Wrap(err)
 	}
 	if r.Time == state.NoTime { // the clock would make the results of older records look newer
-		if r.Time = max(0, row.Start.UnixMilli()); store.Decl.Kind == "session" {
-			r.Time = row.End.UnixMilli()
-		}
+		r.Time = max(0, store.Decl.Layout.Form.ExpiresBy(row.Start.UnixMilli(), row.End.UnixMilli()))
 	}
 	return r, nil
 }
@@ -94,7 +92,7 @@ func Export(ctx context.Context, s *savepoint.Savepoint, store *text.Store, memo
 	sorter := &extsort.Sorter{Dir: dir, Memory: memory}
 	defer sorter.Discard()
 	const head = 4 + 8 // of a key: the partition, and the time of a version
-	isVersioned, be := store.Decl.Kind == "versioned", binary.BigEndian
+	isVersioned, be := store.Decl.Layout.Form == state.ByVersion, binary.BigEndian
 	var prefix [head]byte
 	var value []byte // time | 1 and the value, unless it is null
 	err = s.Rows(t)(ctx, func(p int32, r *engine.Record) error {
@@ -125,7 +123,7 @@ func Export(ctx context.Context, s *savepoint.Savepoint, store *text.Store, memo
 		if err = cmp.Or(err, ctx.Err()); r == nil || err != nil {
 			return err
 		}
-		value, _ := cut(r.Value(), 9, 0)
+		value, _ := state.Cut(r.Value(), 9, 0)
 		if value == nil && !isVersioned {
 			continue
 		}

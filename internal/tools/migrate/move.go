@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -28,9 +29,7 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 	if f.Saved.Records() == 0 {
 		return nil
 	}
-	if isSubscriptions(f.Decl) {
-		m.redirect(f, m.Feeders(f))
-	}
+	m.redirect(f, m.Feeders(f))
 	if !slices.ContainsFunc(m.Feeders(f), hasChanged) {
 		return nil
 	}
@@ -42,7 +41,7 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 	given := m.funcOf(f.Decl.Name)
 	mayWander := (given.Key != nil || given.Partition != nil) && placesByValue(store)
 	f.Rows = f.Rows.Through(func(old int32, r *engine.Record, emit savepoint.Emit) error {
-		if staysInPartition(f.Decl, r.Key) {
+		if stays := f.Decl.Layout.Stays; stays != nil && stays(r.Key) {
 			return emit(old, r)
 		}
 		to, err := place(r, old)
@@ -64,7 +63,7 @@ func (m *migration) move(f *savepoint.Fill, store *text.Store) error {
 
 // placesByValue reports whether a function of the user gets the values of rows. The elements of a
 // key must stay together, so it gets none of theirs.
-func placesByValue(s *text.Store) bool { return !s.IsInternal && s.Decl.Elements == nil }
+func placesByValue(s *text.Store) bool { return !s.Decl.Layout.IsInternal && s.Decl.Elements == nil }
 
 // place returns the new partition of a row. old is -1 if it had none.
 type place func(r *engine.Record, old int32) (int32, error)
@@ -79,18 +78,18 @@ func (m *migration) placer(f *savepoint.Fill, store *text.Store) (*savepoint.Pos
 				"equal partition counts before and after", d.Name, in.Topic, other.Topic)
 		}
 	}
-	keyOf, router := keyCutter(d), m.router(in, unbuffered(d.KeySerdes[0]), f.Topic)
+	router := m.router(in, d.Layout.Key, f.Topic)
 	switch given := m.funcOf(d.Name); {
 	case given.Key != nil || given.Partition != nil:
 		return in, placeWith(given, store, router), nil
-	case d.Cell > 0: // an id does not say which key its duplicates have
+	case d.Layout.IsByID:
 		return in, func(*engine.Record, int32) (int32, error) { return everywhere, nil }, nil
 	}
 	if err := errors.Join(m.checkProcessor(f, in), m.checkProducers(f, in)); err != nil {
 		return nil, nil, err
 	}
 	return in, func(r *engine.Record, old int32) (int32, error) {
-		key, err := keyOf(r.Key)
+		key, err := d.KeyOf(r.Key)
 		if err != nil {
 			return 0, err
 		}
@@ -100,15 +99,14 @@ func (m *migration) placer(f *savepoint.Fill, store *text.Store) (*savepoint.Pos
 
 // placeWith places rows with a function of the user.
 func placeWith(given Func, store *text.Store, router *router) place {
-	keyOf := keyCutter(store.Decl)
 	return func(r *engine.Record, old int32) (int32, error) {
 		if r.Value == nil {
 			return everywhere, nil
 		}
 		var key, value any
-		b, err := keyOf(r.Key)
+		b, err := store.Decl.KeyOf(r.Key)
 		if err == nil {
-			b, err = cut(b, 0, router.tail)
+			b, err = state.Cut(b, 0, router.tail)
 		}
 		if err == nil {
 			key, err = router.from.Decode(b)
@@ -142,9 +140,9 @@ func (m *migration) checkProcessor(f *savepoint.Fill, in *savepoint.Position) er
 		return nil
 	}
 	if in.Was > 1 {
-		keyOf, seen := keyCutter(f.Decl), make(map[string]bool)
+		seen := make(map[string]bool)
 		err := m.Savepoint.Rows(f.Saved)(m.ctx, func(_ int32, r *engine.Record) error {
-			key, _ := keyOf(r.Key)
+			key, _ := f.Decl.KeyOf(r.Key)
 			if seen[string(key)] = true; math.Pow(float64(in.Was), float64(len(seen))) >= 1e9 {
 				return admin.ErrStop
 			}
@@ -189,33 +187,28 @@ func (m *migration) checkProducers(f *savepoint.Fill, in *savepoint.Position) er
 // table of its join has grown.
 func (m *migration) redirect(f *savepoint.Fill, inputs []*savepoint.Position) {
 	for _, left := range m.Positions {
-		if !strings.Contains(left.Input.Ending, "response") || !hasChanged(left) ||
-			!slices.ContainsFunc(inputs, func(in *savepoint.Position) bool {
-				return in.Input.Name == left.Input.Name && strings.Contains(in.Input.Ending, "registration")
-			}) || f.Decl != nil && f.Decl.Name != left.Input.Name+subscriptionStore {
+		j := left.Input.Node.Foreign
+		if j == nil || left.Input.Node != j.Responses || !hasChanged(left) || f.Decl != nil && f.Decl.Name != j.Store ||
+			!slices.ContainsFunc(inputs, func(in *savepoint.Position) bool { return in.Input.Node == j.Subscriptions }) {
 			continue
 		}
 		router := m.inputRouter(left)
 		f.Changes = append(f.Changes, "redirected")
 		f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) (err error) {
-			if r.Value, err = redirect(r.Value, router); err != nil {
+			if r.Value, err = operator.RedirectSubscription(r.Value, router.route); err != nil {
 				return savepoint.Refuse("join %s: the left row of subscription %.80q cannot move: %w; the key alone must "+
-					"decide its partition", left.Input.Name, r.Key, err)
+					"decide its partition", j.Name, r.Key, err)
 			}
 			return emit(p, r)
 		})
 	}
 }
 
-const subscriptionStore = "-subscription-store"
-
 // inputRouter returns the router for the keys in an internal topic.
 func (m *migration) inputRouter(in *savepoint.Position) *router {
 	var key any
-	if s, err := m.catalog.Store(in.Input.Name + subscriptionStore); err == nil && in.Input.Follows != nil {
-		if key = s.Decl.KeySerdes[0]; strings.Contains(in.Input.Ending, "response") {
-			key = s.Decl.KeySerdes[1]
-		}
+	if j := in.Input.Node.Foreign; j != nil {
+		key = j.Keys[in.Input.Node]
 	}
 	return m.router(in, key, in.Topic)
 }

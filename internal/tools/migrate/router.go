@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/serde"
@@ -47,7 +48,7 @@ func (r *router) route(key []byte, old int32) (int32, error) {
 	if n, ok := r.trivial(old); ok {
 		return n, nil
 	}
-	key, err := cut(key, 0, r.tail)
+	key, err := state.Cut(key, 0, r.tail)
 	if err != nil {
 		return 0, err
 	}

@@ -256,7 +256,7 @@ const sampleSize = 500
 // but ends when a record needs the row.
 func (p *planner) sample(ctx context.Context, d *state.Decl, r changelog.Range) (fault, err error) {
 	store, err := p.catalog.Store(d.Name)
-	if err != nil || store.IsInternal {
+	if err != nil || d.Layout.IsInternal {
 		return nil, err
 	}
 	faults := make(map[string]error) // by key

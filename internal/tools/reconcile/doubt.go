@@ -42,7 +42,7 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 			continue
 		}
 		x := doubt{why: d.why, concerns: func(diff.Row) bool { return true }}
-		if d.concerns != nil && j.keepsKeys(d.node, t.upstream) {
+		if d.concerns != nil && j.keepsKeys(d.node, t.upstream) && !j.endsInSlots(t.upstream) {
 			x.concerns = d.concerns
 		} else if reach, ok := j.reach(d.node, t); ok && d.before > 0 {
 			sure := time.UnixMilli(d.before + reach).UTC()
@@ -54,20 +54,12 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 	return own
 }
 
-// storeOf returns the store that a node writes, or an empty declaration.
-func (j *job) storeOf(n *graph.Node) *state.Decl {
-	if s, err := j.catalog.Store(n.WrittenStore); err == nil {
-		return s.Decl
-	}
-	return new(state.Decl)
-}
-
 // reach returns for how many ms a record of a source can change the rows of a target. ok is false
 // if there is no limit.
 func (j *job) reach(source *graph.Node, t *target) (ms int64, ok bool) {
 	for n := range t.upstream {
-		if d := j.storeOf(n); j.upstream(n)[source] && d.Name != "" {
-			if d.Kind != "window" && d.Kind != "join" || isProcessor(n) {
+		if d := j.StoreOf(n); j.upstream(n)[source] && d.Name != "" {
+			if d.Layout.Form != state.ByWindow || n.IsProcessor {
 				return 0, false
 			}
 			ms += d.Retention
@@ -78,42 +70,43 @@ func (j *job) reach(source *graph.Node, t *target) (ms int64, ok bool) {
 
 // graceOf returns by how many ms a record may be behind at a node, if the node goes by event time.
 func (j *job) graceOf(n *graph.Node) (ms int64, ok bool) {
-	d := j.storeOf(n)
-	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Earliest != nil && !isFinal(n) && !n.Regroups
+	d := j.StoreOf(n)
+	return max(n.Grace, d.Cell-1), d.Retention > 0 || n.Holds == graph.UntilEventTime && !isFinal(n)
 }
 
 // doubtOperators finds the operators whose results depend on more than other orders can show.
 func (j *job) doubtOperators(v *view) {
-	for _, n := range j.all {
+	for _, n := range j.Nodes {
 		up := j.upstream(n)
 		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
 		_, isTimed := j.graceOf(n)
 		switch {
-		case n.Operator == graph.AsyncOperator:
+		case n.Holds == graph.UntilAnswer:
 			v.doubts.add(n, "%q calls a service, whose answers may have changed", n.Name)
-		case isProcessor(n) && (isRacy || len(j.sub[n].Inputs) > 1),
-			isRacy && n.Earliest != nil && !isFinal(n) && !n.Regroups && !is(n, "KSTREAM-INORDER"):
+		case isRacy && n.Order == graph.ClockOrder, n.IsProcessor && len(j.Sub[n].Inputs) > 1:
 			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
 		case slices.ContainsFunc(n.Parents, sendsUpdates) && seesCommits:
 			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)
-		case slices.ContainsFunc(n.Parents, sendsUpdates) && isRacy &&
-			!(is(n, "KSTREAM-SINK") && is(n.Parents[0], "KTABLE-TOSTREAM")):
+		case slices.ContainsFunc(n.Parents, sendsUpdates) && isRacy && !j.writesTable(n):
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
 		case isTimed && up.has(func(m *graph.Node) bool {
-			return m.Earliest != nil && j.sub[m] != j.sub[n] || j.input[m] != nil && j.input[m].Linked || j.isLoop(m)
+			return m.Earliest != nil && j.Sub[m] != j.Sub[n] || j.Input[m] != nil && j.Input[m].Linked || j.isLoop(m)
 		}):
 			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
 		}
 	}
 }
 
-// isComputed reports whether a node makes a table that is more than the rows of one topic.
-func isComputed(n *graph.Node) bool {
-	return !is(n, "", "KSTREAM-SOURCE", "KTABLE-SOURCE", "KTABLE-FILTER", "KTABLE-MAPVALUES") ||
-		n.Operator == "" && n.WrittenStore != ""
+// writesTable reports whether a node writes the updates of a table to a user's topic, of which only
+// the last row of each key is compared.
+func (j *job) writesTable(n *graph.Node) bool {
+	return j.Output[n] != nil && !j.Output[n].Repartition && sendsUpdates(n.Parents[0])
 }
+
+// isComputed reports whether a node makes a table that is more than the rows of one topic.
+func isComputed(n *graph.Node) bool { return !n.IsRowByRow }
 
 const useSavepoint = "give --start a later savepoint"
 
@@ -121,7 +114,7 @@ const useSavepoint = "give --start a later savepoint"
 func (j *job) doubtHistory(v *view) {
 	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
 		c, in, start := v.after[p], j.inputs[p.Topic], j.saved(j.Start, p.Topic).Committed(p.Number)
-		sub := j.sub[in.Node]
+		sub := j.Sub[in.Node]
 		if c.Moved() || c.Meta.Foreign {
 			v.doubts.add(in.Node, "another program has set the offsets of %s", p.Topic)
 		}
@@ -137,7 +130,7 @@ func (j *job) doubtHistory(v *view) {
 		}
 		for _, slot := range in.Stores {
 			d := sub.Stores[slot]
-			for _, n := range j.writers[d.Name] {
+			for _, n := range j.Writers[d.Name] {
 				if lacks(d.Full()) {
 					v.doubts.add(n, "store %s was added later, or offsets were moved; %s", d.Name, useSavepoint)
 				}
@@ -161,7 +154,7 @@ func (j *job) doubtHistory(v *view) {
 // doubtClocks doubts the nodes of a sub-topology that go by event time.
 func (j *job) doubtClocks(v *view, sub *graph.Sub, format string) {
 	for _, n := range sub.Nodes {
-		if _, isTimed := j.graceOf(n); isTimed || isProcessor(n) || j.storeOf(n).TTL > 0 {
+		if _, isTimed := j.graceOf(n); isTimed || n.IsProcessor || j.StoreOf(n).TTL > 0 {
 			v.doubts.add(n, format, n.Name)
 		}
 	}
@@ -175,7 +168,7 @@ func (j *job) doubtCorrections(v *view) error {
 		if unknown != nil || j.Start != nil && e.Time.Before(j.Start.Created) {
 			continue
 		}
-		for _, n := range j.writers[e.Store] {
+		for _, n := range j.Writers[e.Store] {
 			v.doubts = append(v.doubts, &doubt{node: n,
 				why: fmt.Sprintf("`state %s` has changed a row of %s at %s; %s", e.Op, e.Store,
 					e.Time.UTC().Format(time.RFC3339), useSavepoint),

@@ -71,7 +71,7 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 			return MisuseError{err}
 		}
 		x.job, x.target = j, j.allTargets()[slices.Index(j.catalog.Stores(), s)]
-		if s.IsInternal || len(x.target.upstream) == 0 {
+		if s.Decl.Layout.IsInternal || len(x.target.upstream) == 0 {
 			return misuse("%s is a global table, or an operator's own; explain a store downstream", x.target.name)
 		}
 		if s.Element != nil {
@@ -91,7 +91,7 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 }
 
 func (x *explainer) isOwn(id []byte) bool {
-	key, start, _, _ := x.target.store.Split(id)
+	key, start, _, _ := x.target.store.Decl.Split(id)
 	return bytes.Equal(key, x.key) && (!x.target.hasWindows() || x.inPeriod(start))
 }
 
@@ -203,7 +203,7 @@ func (x *explainer) step(t *local.Task, rec *engine.Rec, from local.Origin) erro
 		}
 		return nil
 	})
-	if x.target.store.Decl.Kind == "session" {
+	if x.target.store.Decl.Layout.Form == state.BySession {
 		steps = withGrownSession(steps)
 	}
 	for _, s := range steps {

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/internal/tools/sheet"
 )
@@ -293,15 +294,16 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 // without a column for their ends.
 func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
 	column := slices.IndexFunc(f.values, func(x *field) bool { return x.path == "end" })
-	i := slices.IndexFunc(f.all, func(n *graph.Node) bool {
-		d := f.storeOf(n)
-		return f.t.upstream[n] && (d.Ends != nil || d.Kind == "session" && column >= 0) && d.Cell == 0 && !isProcessor(n)
+	i := slices.IndexFunc(f.Nodes, func(n *graph.Node) bool {
+		d := f.StoreOf(n)
+		return f.t.upstream[n] && (d.Ends != nil || d.Layout.Form == state.BySession && column >= 0) &&
+			!d.Layout.IsByID && !n.IsProcessor
 	})
 	if i < 0 || f.clock == nil {
 		return nil
 	}
-	d, grace := f.storeOf(f.all[i]), int64(0)
-	for _, n := range f.writers[d.Name] {
+	d, grace := f.StoreOf(f.Nodes[i]), int64(0)
+	for _, n := range f.Writers[d.Name] {
 		grace = max(grace, n.Grace)
 	}
 	earliest, _ := v.before.clocks(d, nil)

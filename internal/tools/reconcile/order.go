@@ -14,7 +14,7 @@ import (
 
 // live is the order of an application that keeps up with its producers.
 func (j *job) live() (o local.Order) {
-	for _, n := range j.all {
+	for _, n := range j.Nodes {
 		if grace, ok := j.graceOf(n); ok && j.isRacy(j.upstream(n)) && (o.Disorder == 0 || grace < o.Disorder) {
 			o.Disorder = grace + 1
 		}

@@ -217,7 +217,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 // hasOnePlace reports whether each key of a target belongs into one partition.
 func (j *job) hasOnePlace(t *target) bool {
 	return t.store != nil && t.store.Decl.KeyPartitioner != nil && !t.upstream.has(func(n *graph.Node) bool {
-		return isProcessor(n) || j.input[n] != nil && j.input[n].HasPartitioner
+		return n.IsProcessor || j.Input[n] != nil && j.Input[n].HasPartitioner
 	})
 }
 
@@ -239,12 +239,9 @@ func (j *job) hasExpired(v *view, t *target, row diff.Row) bool {
 	if t.store == nil || !t.hasWindows() {
 		return false
 	}
-	d, at := t.store.Decl, row.Start
-	if d.Kind == "session" {
-		at = row.End
-	}
+	d := t.store.Decl
 	_, latest := v.after.clocks(d, row.Partition)
-	return at.UnixMilli() <= latest-d.Retention
+	return d.Layout.Form.ExpiresBy(row.Start.UnixMilli(), row.End.UnixMilli()) <= latest-d.Retention
 }
 
 // hasMoved reports whether the application may have taken records while it was read.
@@ -261,8 +258,8 @@ func (j *job) hasMoved(v *view) bool {
 // orders of the records that were on their way.
 func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
 	return !t.hasEvents && j.hasMoved(v) && t.upstream.has(func(n *graph.Node) bool {
-		d := j.storeOf(n)
+		d := j.StoreOf(n)
 		earliest, _ := v.before.clocks(d, nil)
-		return d.Kind == "session" && row.End.UnixMilli() >= earliest-n.Grace
+		return d.Layout.Form == state.BySession && row.End.UnixMilli() >= earliest-n.Grace
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
@@ -34,7 +35,7 @@ func (t *target) hasTimes() bool   { return t.hasEvents || t.hasWindows() }
 // time returns the start of a row's window, or the time of an event.
 func (t *target) time(id []byte) (at int64) {
 	if t.store != nil {
-		_, at, _, _ = t.store.Split(id)
+		_, at, _, _ = t.store.Decl.Split(id)
 	} else if len(id) >= 8 {
 		at = int64(binary.BigEndian.Uint64(id[len(id)-8:]))
 	}
@@ -62,15 +63,15 @@ func (t *target) row(id []byte) diff.Row {
 func (j *job) allTargets() (all []*target) {
 	for _, s := range j.catalog.Stores() {
 		t := &target{name: "store " + s.Decl.Name, log: s.Changelog, store: s, key: s.Key, value: s.Value,
-			upstream: j.upstream(j.writers[s.Decl.Name]...)}
+			upstream: j.upstream(j.Writers[s.Decl.Name]...)}
 		switch {
-		case s.IsInternal:
+		case s.Decl.Layout.IsInternal:
 			t.unfit = "its rows are an operator's own, and show in the results downstream"
 		case s.Element != nil:
 			t.unfit = "it has many rows for each key, which show in the results downstream"
 		case s.Decl.Source != "":
 			t.unfit = "its input is its changelog"
-		case s.Decl.Kind == "versioned":
+		case s.Decl.Layout.Form == state.ByVersion:
 			t.unfit = "its changelog forgets versions"
 		}
 		all = append(all, t)
@@ -97,13 +98,12 @@ func (j *job) topicTarget(out *graph.Output) *target {
 	topic, _ := j.catalog.Topic(out.Name)
 	t := &target{name: "topic " + out.Name, log: out.Name, key: topic.Key, value: topic.Value, hasEvents: true,
 		upstream: j.upstream(sinks...), tail: span.TailOf(reflect.ValueOf(out.Node.Serdes.Key).Elem().Interface())}
-	seen, isMixed := make(nodes), len(sinks) > 1
-	for left := sinks; len(left) > 0; left = left[1:] {
-		if n := left[0]; sendsUpdates(n) {
+	isMixed := len(sinks) > 1
+	for _, n := range j.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
+		if sendsUpdates(n) {
 			t.hasEvents = false
-		} else if !isFinal(n) && !seen[n] {
-			seen[n], isMixed = true, isMixed || changesKeys(n) || len(j.senders[n]) > 1
-			left = append(left, j.senders[n]...)
+		} else if !isFinal(n) {
+			isMixed = isMixed || changesKeys(n) || len(j.Before[n]) > 1
 		}
 	}
 	switch {

@@ -60,9 +60,9 @@ func (j *job) newWitness(v *view) *witness {
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
 		room: j.Memory / 1024, seed: maphash.MakeSeed()}
 	for _, in := range j.inputs {
-		for _, n := range j.sub[in.Node].Nodes {
+		for _, n := range j.Sub[in.Node].Nodes {
 			if _, ok := j.graceOf(n); ok && in.Repartition && j.upstream(n)[in.Node] {
-				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.storeOf(n)})
+				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n)})
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func (j *job) tableInputs() map[string]*tableInput {
 	all := make(map[string]*tableInput)
 	for _, topic := range j.userInputs() {
 		t := &tableInput{values: make(map[uint64]uint64)}
-		for _, n := range j.all {
+		for _, n := range j.Nodes {
 			// The graph does not say which global table a join reads.
 			if in := j.inputs[topic]; in == nil && joinsTable(n) && len(n.Lookups) == 0 ||
 				in != nil && j.tableOf(n)[in.Node] && !j.upstream(n.Parents...)[in.Node] {
@@ -173,9 +173,9 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 				"whether they count depends on the speed of other partitions", n.Name)
 		}
 		key, at := r.Key, int64(-1)
-		if n.store.Cell > 0 {
+		if n.store.Layout.IsByID {
 			key = nil // its duplicates may have other keys
-		} else if n.store.Kind == "window" {
+		} else if n.store.Layout.Form == state.ByWindow && n.store.Ends != nil {
 			at = r.Time
 		}
 		w.doubtKey(n.late, to.Full(w.Env.App), key, at)
@@ -192,9 +192,9 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 		return
 	}
 	policy := w.Env.OnProcess
-	if w.input[n] != nil {
+	if w.Input[n] != nil {
 		policy = w.Env.OnDecode
-	} else if is(n, "KSTREAM-SINK") {
+	} else if w.Output[n] != nil {
 		policy = w.Env.OnProduce
 	}
 	isNamed := in != nil && !in.Repartition &&
@@ -332,10 +332,10 @@ func (w *witness) doubtTasks(r *local.Replay) {
 		}
 		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
 		for _, n := range t.Sub.Nodes {
-			if isProcessor(n) && t.NextWall(w.Env.Wall()) != math.MaxInt64 || t.HasSchedule(n, engine.WallClock) {
+			if n.IsProcessor && t.NextWall(w.Env.Wall()) != math.MaxInt64 || t.HasSchedule(n, engine.WallClock) {
 				w.v.doubts.add(n, "%q may have a timer of the wall clock", n.Name)
 			}
-			if ttl := w.storeOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, t.StreamTime()-ttl)) {
+			if ttl := w.StoreOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, t.StreamTime()-ttl)) {
 				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Name)
 			}
 		}

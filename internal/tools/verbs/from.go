@@ -51,16 +51,17 @@ func (e *Env) setStarts(g *graph.Graph, starts map[string]graph.Start) (changed 
 	forAll, hasAll := starts[""]
 	delete(starts, "")
 	_, outputs := g.UserTopics()
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
 	for _, s := range g.Subs {
 		for _, in := range s.Inputs {
 			start, isNamed := starts[in.Name]
-			switch {
-			case in.Repartition || feeds(g, in.Node, "KTABLE-SOURCE-"):
+			switch fills, isWhole := fillsTable(flow, in); {
+			case in.Repartition || isWhole:
 			case isNamed:
 				delete(starts, in.Name)
 				in.Start, changed = start, append(changed, in)
 			case !hasAll:
-			case feeds(g, in.Node, "KSTREAM-TOTABLE-") || slices.Contains(outputs, in.Name):
+			case fills || slices.Contains(outputs, in.Name):
 				e.Log.Info("--from leaves out a topic that fills a table, or that the application writes", "topic", in.Name)
 			default:
 				in.Start, changed = forAll, append(changed, in)
@@ -74,41 +75,13 @@ func (e *Env) setStarts(g *graph.Graph, starts map[string]graph.Start) (changed 
 	return changed, nil
 }
 
-// feeds reports whether the records of a node reach an operator of this kind before any other
-// store.
-func feeds(g *graph.Graph, from *graph.Node, operator string) bool {
-	if from.Operator == operator || from.WrittenStore != "" {
-		return from.Operator == operator
+// fillsTable reports whether the records of an input become the rows of a table before they reach
+// any other store. isWhole is set if that table needs the whole topic.
+func fillsTable(flow *graph.Flow, in *graph.Input) (fills, isWhole bool) {
+	for _, n := range flow.Downstream(func(n *graph.Node) bool { return n.WrittenStore != "" }, in.Node) {
+		fills, isWhole = fills || n.ReplacesRows, isWhole || n.NeedsWholeTopic
 	}
-	return slices.ContainsFunc(receivers(g, from), func(n *graph.Node) bool { return feeds(g, n, operator) })
-}
-
-// receivers returns the nodes that get the records of a node, also through a repartition topic.
-func receivers(g *graph.Graph, from *graph.Node) (next []*graph.Node) {
-	for _, s := range g.Subs {
-		for _, n := range s.Nodes {
-			if slices.Contains(n.Parents, from) {
-				next = append(next, n)
-			}
-		}
-		for _, out := range s.Outputs {
-			if out.Node == from && out.Repartition {
-				next = append(next, sourcesOf(g, out.Topic)...)
-			}
-		}
-	}
-	return next
-}
-
-func sourcesOf(g *graph.Graph, topic graph.Topic) (nodes []*graph.Node) {
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if in.Full("") == topic.Full("") {
-				nodes = append(nodes, in.Node)
-			}
-		}
-	}
-	return nodes
+	return fills, isWhole
 }
 
 func parseStart(position string) (graph.Start, error) {

@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/spf13/cobra"
 )
 
 func restoreCommand(e *Env) *cobra.Command {
@@ -94,18 +93,18 @@ func restoreOptions(m migrate.Options, from, rows []string) (o savepoint.Restore
 // readTablesWhole keeps a --from without a topic away from the tables that would stay empty.
 func readTablesWhole(g *graph.Graph, s *savepoint.Savepoint, rows []string, o *savepoint.RestoreOptions) (
 	notes []string) {
-	var isLoaded func(*graph.Node) bool // a file has its results
-	isLoaded = func(n *graph.Node) bool {
-		return slices.ContainsFunc(rows, func(arg string) bool { return strings.HasPrefix(arg, n.WrittenStore+"=") }) ||
-			slices.ContainsFunc(receivers(g, n), isLoaded)
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
+	isLoaded := func(n *graph.Node) bool { // a file has its results
+		return slices.ContainsFunc(rows, func(arg string) bool { return strings.HasPrefix(arg, n.WrittenStore+"=") })
 	}
 	names := func(topic string) bool {
 		return slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic == topic && !f.IsOffset })
 	}
 	for _, sub := range g.Subs {
 		for _, in := range sub.Inputs {
+			fills, _ := fillsTable(flow, in)
 			if _, was := s.Source(sub, in); was == 0 && !in.IsInternal() && names("") && !names(in.Name) &&
-				(feeds(g, in.Node, "KTABLE-SOURCE-") || feeds(g, in.Node, "KSTREAM-TOTABLE-")) && !isLoaded(in.Node) {
+				fills && !slices.ContainsFunc(flow.Downstream(nil, in.Node), isLoaded) {
 				o.From = append([]savepoint.From{{Topic: in.Name}}, o.From...)
 				notes = append(notes, in.Name+" fills a table that gets no rows, so it is read from its beginning.")
 			}

@@ -9,8 +9,6 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -20,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/inspect"
 	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/spf13/cobra"
 )
 
 func stateCommand(e *Env) *cobra.Command {
@@ -159,16 +158,16 @@ func stateScanCommand(e *Env) *cobra.Command {
 	return cmd
 }
 
-// entryTable returns a table with the columns of a kind of store, and the function that adds a row.
-func entryTable(out *output.Printer, kind string) (*output.Table, func(inspect.Row)) {
-	switch kind {
-	case "window", "session", "join":
+// entryTable returns a table with the columns of a form of store, and the function that adds a row.
+func entryTable(out *output.Printer, form state.Form) (*output.Table, func(inspect.Row)) {
+	switch form {
+	case state.ByWindow, state.BySession:
 		t := out.Table("key", "start", "end", "value", "time")
 		return t, func(r inspect.Row) { t.Row(r.Key, r.Start, r.End, r.Value, r.Time) }
-	case "map", "list", "timers":
+	case state.ByElement:
 		t := out.Table("key", "element", "value", "time")
 		return t, func(r inspect.Row) { t.Row(r.Key, r.Element, r.Value, r.Time) }
-	case "versioned":
+	case state.ByVersion:
 		t := out.Table("key", "value", "from", "to")
 		return t, func(r inspect.Row) { t.Row(r.Key, r.Value, r.From, r.To) }
 	}
@@ -200,13 +199,13 @@ func (r *stateReader) list(cmd *cobra.Command, store string, q url.Values) error
 		for _, url := range urls {
 			in, kind := inspect.Instance{Client: c, URL: url}, ""
 			if kind, err = in.Kind(ctx, store); err == nil {
-				table, add = entryTable(&r.Out, kind)
+				table, add = entryTable(&r.Out, state.FormOf(kind))
 				return in.Scan(ctx, store, kind, q, visit)
 			}
 		}
 		return err
 	}, func(c *inspect.Changelogs, s *text.Store) error {
-		table, add = entryTable(&r.Out, s.Decl.Kind)
+		table, add = entryTable(&r.Out, s.Decl.Layout.Form)
 		return c.Scan(ctx, s, q, visit)
 	})
 	if err == nil || r.rows > 0 {

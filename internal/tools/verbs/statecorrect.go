@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/inspect"
 	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/spf13/cobra"
 )
 
 func stateCorrectCommand(e *Env, op string) *cobra.Command {
@@ -124,15 +124,15 @@ func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool)
 }
 
 func showCorrected(out *output.Printer, p *correction.Plan) {
-	kind := "keyvalue"
+	form := state.ByKey
 	if p.Entries == 0 {
 		out.Say("no entry of this key")
 	} else if !p.Before[0].Start.IsZero() {
-		kind = "window"
+		form = state.ByWindow
 	} else if p.Before[0].Element != nil {
-		kind = "map"
+		form = state.ByElement
 	}
-	t, add := entryTable(out, kind)
+	t, add := entryTable(out, form)
 	for _, row := range p.Before {
 		add(inspect.Row{Row: row})
 	}

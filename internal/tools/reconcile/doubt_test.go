@@ -1,0 +1,81 @@
+package reconcile
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+var (
+	words = topology.NewTopic("words", serde.String(), serde.String())
+	few   = store.FiniteKeys(10)
+)
+
+// witnessOf returns a witness that has seen nothing yet.
+func witnessOf(t *testing.T, b *topology.Builder) *witness {
+	t.Helper()
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := graph.GraphOf(top)
+	j := &job{flow: newFlow(g), graph: g, catalog: text.New(t.Context(), g, "app"), inputs: map[string]*graph.Input{}}
+	for _, in := range j.Input {
+		j.inputs[in.Full("app")] = in
+	}
+	return &witness{job: j, v: new(view), failed: map[string]int{}, keys: map[*doubt]map[string][]int64{}, room: 10}
+}
+
+// excuses reports whether a doubt about the key "a" of the input concerns a row of a store.
+func (w *witness) excuses(store, key string) bool {
+	w.doubtKey(w.v.doubts.add(w.inputs["words"].Node, "skipped"), "words", []byte("a"), -1)
+	all := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers[store]...)})
+	return slices.ContainsFunc(all, func(d doubt) bool { return d.concerns(diff.Row{Key: []byte(key)}) })
+}
+
+func TestDoubtAboutAKeyConcernsItsSlots(t *testing.T) {
+	b := topology.New()
+	b.Default(serde.JSON[[]string]())
+	topology.Last(b.Stream(words).GroupByKey(), "last", few, 3).Lists().Store()
+	w := witnessOf(t, b)
+	if !w.excuses("last", `{"Key":"a","Index":0}`) {
+		t.Error("the slot of the key counts as different")
+	}
+	if !w.excuses("last-lists", `"a"`) || w.excuses("last-lists", `"b"`) {
+		t.Error("the doubt does not concern the list of its key alone")
+	}
+}
+
+// Such a join stays in one sub-topology.
+func TestDoubtAboutARowConcernsThoseThatReferToItInTheSameTable(t *testing.T) {
+	b := topology.New()
+	staff := b.Table("staff", words, few)
+	staff.JoinForeign("bosses", staff, func(_, boss string) (string, bool) { return boss, true },
+		func(_, boss string) string { return boss }).Stored("joined")
+	if !witnessOf(t, b).excuses("joined", `"b"`) {
+		t.Error("a row that refers to the key counts as different")
+	}
+}
+
+func TestFailureAtARepartitionTopicGoesByThePolicyForProducing(t *testing.T) {
+	for _, skipsProduce := range []bool{true, false} {
+		b := topology.New()
+		b.Stream(words).Repartition("again").GroupByKey().Count("counts", few)
+		w := witnessOf(t, b)
+		if w.Env.OnProcess.Kind = graph.Skip; skipsProduce {
+			w.Env.OnProcess, w.Env.OnProduce = w.Env.OnProduce, w.Env.OnProcess
+		}
+		w.dropped(engine.Drop{Reason: "skipped", Node: "again-repartition-sink", Topic: "words"}, local.Origin{})
+		if isDoubted := len(w.v.doubts) > 0; isDoubted == skipsProduce {
+			t.Errorf("the policy for producing skips: %v; the record is doubted: %v", skipsProduce, isDoubted)
+		}
+	}
+}
