@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/element"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -129,7 +130,7 @@ func (s *keyValue[K, V]) between(from, to K, reverse bool) iter.Seq2[K, V] {
 
 // Prefix visits the keys whose encoded form starts with prefix.
 func (s *keyValue[K, V]) Prefix(prefix []byte) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { s.each(prefix, rows.After(prefix), false, yield) }
+	return func(yield func(K, V) bool) { s.each(prefix, element.After(prefix), false, yield) }
 }
 
 // All visits all entries.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/state/rows"
+	"github.com/kolkstreams/kolk/internal/state/element"
 )
 
 // Errors of readers for a partition that cannot answer now. Wait a little, and ask again.
@@ -250,7 +250,7 @@ func (r *reader) all(ctx context.Context, q state.Question) results {
 
 // prefix returns the entries whose encoded keys start with prefix.
 func (r *reader) prefix(ctx context.Context, prefix []byte) results {
-	return r.all(ctx, state.Question{Op: state.OpRange, From: prefix, To: rows.After(prefix)})
+	return r.all(ctx, state.Question{Op: state.OpRange, From: prefix, To: element.After(prefix)})
 }
 
 // between returns the entries between two keys, both included. A nil key is the end of the store.

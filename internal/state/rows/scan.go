@@ -256,15 +256,3 @@ func (b *backing) fill() bool {
 	}
 	return true
 }
-
-// After returns the smallest key after all keys that start with prefix, or nil if there is none.
-func After(prefix []byte) []byte {
-	for i := len(prefix) - 1; i >= 0; i-- {
-		if prefix[i] < 0xff {
-			end := bytes.Clone(prefix[:i+1])
-			end[i]++
-			return end
-		}
-	}
-	return nil
-}
