@@ -57,3 +57,20 @@ func BenchmarkJoinTableWithin(b *testing.B) {
 	slices.Sort(ratios)
 	b.ReportMetric(ratios[len(ratios)/2], "median-ratio")
 }
+
+// No record finds a row. Each is stored, and waits until its time is over.
+func BenchmarkJoinTableWithinTime(b *testing.B) {
+	p := newPipe(b, graph.Policy{}, func(b *topology.Builder) {
+		b.Stream(numbers).JoinTableWithin("early", b.Table("t", sums, store.FiniteKeys(1000)), time.Second,
+			func(v, row int64) int64 { return v + row })
+	})
+	p.prepare(250)
+	b.ReportAllocs()
+	for i := 0; i < b.N; i += batch {
+		for j := range p.recs {
+			p.recs[j].Time = int64(i + j)
+		}
+		p.process(b)
+		p.commit(b)
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -20,12 +21,14 @@ func Sequence[K comparable, V, R any](
 	t *engine.Context, n *graph.Node, name string, p *Pattern[V], key serde.Serde[K], value serde.Serde[V],
 	f func(K, Match[V]) R, next engine.Receive[K, R],
 ) (engine.Receive[K, V], error) {
-	rows, err := Store[store.KeyValue[sequenceRow[K], sequenceState]](t, name)
+	states, err := Store[store.KeyValue[sequenceRow[K], sequenceState]](t, name)
 	if err != nil {
 		return nil, err
 	}
+	table := t.StoreNamed(name).(*rows.Table)
 	s := &sequence[K, V, R]{
-		Pattern: p, task: t, node: n, rows: rows, due: newDueQueue(rows, sequenceRows[K]{key}, 512),
+		Pattern: p, task: t, node: n, rows: states, keys: sequenceRows[K]{key}, table: table,
+		due:   rows.NewQueue(table, appendDueHead(nil, 0)),
 		clock: t.Time(name, ""), in: newInputFilter[K, V](t, n), late: t.Counter(n, string(processor.Late)),
 		overflow: t.Counter(n, string(processor.Overflow)), last: len(p.Steps) - 1,
 	}
@@ -46,7 +49,7 @@ func Sequence[K comparable, V, R any](
 		}
 	}
 	s.work = t.AddEventTimer(engine.EventTimer{
-		Node: n, Time: s.clock, Due: func() int64 { return span.Add(s.due.first(), 1) }, Run: s.endDue,
+		Node: n, Time: s.clock, Due: func() int64 { at, _ := s.due.First(); return span.Add(at, 1) }, Run: s.endDue,
 	})
 	return s.receive, nil
 }
@@ -60,7 +63,10 @@ type sequence[K comparable, V, R any] struct {
 	task       *engine.Context
 	node       *graph.Node
 	rows       store.KeyValue[sequenceRow[K], sequenceState]
-	due        *dueQueue[K]
+	keys       sequenceRows[K]
+	table      *rows.Table // of rows
+	due        *rows.Queue // its dueRows
+	nameBuf    []byte
 	clock      *engine.OperatorTime
 	work       *engine.Work
 	in         *inputFilter[V]
@@ -330,7 +336,7 @@ func (s *sequence[K, V, R]) save(at int64, dueRowDeleted bool) {
 		if s.isStored {
 			s.rows.Delete(sequenceRow[K]{key: s.key})
 			if !dueRowDeleted {
-				s.rows.Delete(sequenceRow[K]{dueRow, previous, s.key})
+				s.deleteDue(s.dueName(previous, s.key))
 			}
 		}
 		return
@@ -345,36 +351,46 @@ func (s *sequence[K, V, R]) save(at int64, dueRowDeleted bool) {
 		s.task.Throw(err)
 	}
 	s.buf = b
-	when := time.UnixMilli(at)
 	if list {
-		row := sequenceRow[K]{dueRow, due, s.key}
-		s.rows.PutAt(row, nil, when)
-		if err := s.due.insert(row); err != nil {
-			s.task.Throw(err)
-		}
+		s.due.Set(s.dueName(due, s.key), []byte{}, at)
 	}
 	// The new dueRow is written first, and the old one is deleted last. If the store refuses the
 	// partial matches, there is one dueRow too many, which does no harm.
-	s.rows.PutAt(sequenceRow[K]{key: s.key}, b, when)
+	s.rows.PutAt(sequenceRow[K]{key: s.key}, b, time.UnixMilli(at))
 	if list && s.isStored && !dueRowDeleted {
-		s.rows.Delete(sequenceRow[K]{dueRow, previous, s.key})
+		s.deleteDue(s.dueName(previous, s.key))
 	}
 }
+
+// dueName returns the name of a dueRow. The next call overwrites it.
+func (s *sequence[K, V, R]) dueName(due int64, k K) []byte {
+	b, err := s.keys.Encode(s.nameBuf[:0], sequenceRow[K]{dueRow, due, k})
+	if !s.table.TakesKey(b, err) {
+		s.table.RefuseKey(k, b, err)
+	}
+	s.nameBuf = b
+	return b
+}
+
+func (s *sequence[K, V, R]) deleteDue(name []byte) { s.due.Set(name, nil, s.table.Env().Now()) }
 
 // endDue ends the partial matches whose time is over, ordered by time, then by encoded key, then by
 // their beginning.
 func (s *sequence[K, V, R]) endDue(r *engine.Rec) {
-	for s.due.has(s.clock.Now()) && !s.work.Pause() {
-		row, _ := s.due.next(s.clock.Now())
-		s.endDueRow(r, row)
+	for at, name := s.due.First(); at < s.clock.Now() && !s.work.Pause(); at, name = s.due.First() {
+		row, err := s.keys.Decode(name)
+		if err != nil {
+			s.table.Fail("decode key %x: %w", name, err)
+		}
+		s.endDueRow(r, row, name)
 	}
 }
 
 // endDueRow is endDueKey in the context of a timer.
-func (s *sequence[K, V, R]) endDueRow(r *engine.Rec, row sequenceRow[K]) {
+func (s *sequence[K, V, R]) endDueRow(r *engine.Rec, row sequenceRow[K], name []byte) {
 	previous := *r
 	*r = engine.Rec{Time: row.due, Input: -1}
-	s.endDueKey(r, row)
+	s.endDueKey(r, row, name)
 	*r = previous // not deferred: the error of a panic must not name the present record
 }
 
@@ -389,22 +405,19 @@ func (s *sequence[K, V, R]) endDueOf(r *engine.Rec, k K) bool {
 	case s.Not.Is != nil:
 		s.work.Finish() // the results are ordered by time
 	default:
-		s.endDueRow(r, sequenceRow[K]{dueRow, s.dueAt, k})
+		s.endDueRow(r, sequenceRow[K]{dueRow, s.dueAt, k}, s.dueName(s.dueAt, k))
 	}
 	return true
 }
 
 // endDueKey ends the partial matches of a key when its dueRow is due.
-func (s *sequence[K, V, R]) endDueKey(r *engine.Rec, row sequenceRow[K]) {
+func (s *sequence[K, V, R]) endDueKey(r *engine.Rec, row sequenceRow[K], name []byte) {
 	s.task.SetNode(s.node)
 	s.key = row.key
+	s.deleteDue(name)
 	if s.load(); !s.isStored || s.dueAt != row.due {
-		if _, ok := s.rows.Get(row); ok {
-			s.rows.Delete(row)
-		}
 		return
 	}
-	s.rows.Delete(row)
 	upTo := s.clock.Now() - 1
 	if s.Not.Is != nil {
 		upTo = row.due // results are ordered by time, and other keys may come before this key's later matches

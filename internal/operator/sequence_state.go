@@ -19,7 +19,7 @@ import (
 // dueRows are sorted by time.
 type sequenceRow[K comparable] struct {
 	kind rowKind
-	due  int64 // time of a dueRow or bound
+	due  int64 // time of a dueRow
 	key  K
 }
 
@@ -28,7 +28,6 @@ type rowKind uint8
 const (
 	partialRow rowKind = iota
 	dueRow
-	bound // sorts before all dueRows of a time; never stored
 )
 
 type sequenceRows[K comparable] struct{ key serde.Serde[K] }
@@ -45,12 +44,14 @@ func (s sequenceRows[K]) Encode(dst []byte, r sequenceRow[K]) ([]byte, error) {
 	if r.kind == partialRow {
 		dst = append(dst, 0)
 	} else {
-		dst = binary.BigEndian.AppendUint64(append(dst, 1), uint64(r.due))
-	}
-	if r.kind == bound {
-		return dst, nil
+		dst = appendDueHead(dst, r.due)
 	}
 	return s.key.Encode(dst, r.key)
+}
+
+// appendDueHead appends what the names of all dueRows of a time begin with.
+func appendDueHead(dst []byte, due int64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, 1), uint64(due))
 }
 
 func (s sequenceRows[K]) Decode(src []byte) (r sequenceRow[K], err error) {

@@ -137,9 +137,8 @@ func TestSequenceRows(t *testing.T) {
 		if got, err := s.Decode(b); err != nil || got != r {
 			t.Errorf("%+v became %+v, %v", r, got, err)
 		}
-		begin, err := s.Encode(nil, sequenceRow[string]{kind: bound, due: r.due})
-		if err != nil || r.kind == dueRow && bytes.Compare(begin, b) > 0 {
-			t.Errorf("bound %x is behind %x, %v", begin, b, err)
+		if head := appendDueHead(nil, r.due); r.kind == dueRow && !bytes.HasPrefix(b, head) {
+			t.Errorf("%x does not begin with %x", b, head)
 		}
 	}
 	for _, b := range [][]byte{nil, {1}, {1, 0, 0, 0}, {2, 'a'}} {

@@ -77,9 +77,9 @@ func (w *waitList) storeFresh() {
 		number, at := w.next(key), int64(0)
 		for _, x := range f.byKey[text] {
 			name := waitName(key, number)
-			w.put(append(element.Index(nil, deadlines, x.row.Since), name...), []byte{0}, x.row.Time)
+			w.deadlines.Set(append(element.Index(nil, deadlines, x.row.Since), name...), []byte{0}, x.row.Time)
 			w.put([]byte(name), x.row.Append(nil), x.row.Time)
-			number, at, w.oldest = number+1, x.row.Time, min(w.oldest, x.row.Since)
+			number, at = number+1, x.row.Time
 		}
 		w.put(element.Header(nil, key), binary.BigEndian.AppendUint64(nil, number), at)
 	}

@@ -1,15 +1,16 @@
 package operator
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
-	"iter"
 	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -32,10 +33,10 @@ type waitList struct {
 	resend func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error)
 
 	fresh       freshRecords
-	oldest      int64 // no stored record waits since earlier
-	isExact     bool  // and one waits since then, or none if oldest is never
-	mayHaveMark bool  // there may be a row in releases
-	isDirect    bool  // the task has called run, outside of a record
+	table       *rows.Table // of rows
+	deadlines   *rows.Queue
+	mayHaveMark bool // there may be a row in releases
+	isDirect    bool // the task has called run, outside of a record
 }
 
 // The queues of the store.
@@ -51,14 +52,22 @@ func newWaitList(
 	if w.waitingRows, err = openWaitingRows(t, n, store); err != nil {
 		return nil, err
 	}
+	w.table = t.StoreNamed(store).(*rows.Table)
+	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
 	w.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: w.time, Due: w.due, Run: w.run})
 	o.BeforeCommit(w.storeFresh)
 	return w, nil
 }
 
-func (w *waitList) mayHaveRecords() bool { return min(w.oldest, w.fresh.oldest) != never }
+// oldest returns the earliest time since which a record may wait; never if none waits.
+func (w *waitList) oldest() int64 {
+	stored, _ := w.deadlines.First()
+	return min(stored, w.fresh.oldest)
+}
 
-func (w *waitList) mayBeDue() bool { return min(w.oldest, w.fresh.oldest) < w.time.Now()-w.Wait }
+func (w *waitList) mayHaveRecords() bool { return w.oldest() != never }
+
+func (w *waitList) mayBeDue() bool { return w.oldest() < w.time.Now()-w.Wait }
 
 // observe moves stream time to a record or an update, and does what is due then.
 func (w *waitList) observe(r *engine.Rec) {
@@ -72,30 +81,14 @@ func (w *waitList) observe(r *engine.Rec) {
 // within one.
 func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Pause() }
 
-func (w *waitList) due() int64 {
-	if !w.isExact {
-		from := w.oldest
-		w.oldest, w.isExact = never, true
-		for name := range w.queue(deadlines, from) {
-			w.oldest, _, _ = w.cutIndex(name)
-			break
-		}
-	}
-	return span.Add(span.Add(min(w.oldest, w.fresh.oldest), w.Wait), 1)
-}
+func (w *waitList) due() int64 { return span.Add(span.Add(w.oldest(), w.Wait), 1) }
 
-func (w *waitList) queue(which int, from int64) iter.Seq2[string, []byte] {
-	return w.rows.Range(string(element.Index(nil, which, from)), string(element.Index(nil, which+1, 0)[:1]))
-}
-
-func (w *waitList) cutIndex(name string) (at int64, key, rest []byte) {
-	b := []byte(name)
-	at, _, _ = element.CutIndex(b)
-	key, rest, ok := element.Cut(b)
+func (w *waitList) cut(name []byte) (key, rest []byte) {
+	key, rest, ok := element.Cut(name)
 	if !ok {
-		w.must(b, errNoWaitRow)
+		w.must(name, errNoWaitRow)
 	}
-	return at, key, rest
+	return key, rest
 }
 
 func (w *waitList) run(r *engine.Rec) {
@@ -107,8 +100,8 @@ func (w *waitList) run(r *engine.Rec) {
 		return
 	}
 	w.mayHaveMark = false
-	for name, from := range w.queue(releases, 0) {
-		_, key, _ := w.cutIndex(name)
+	for name, from := range w.rows.Prefix(element.Index(nil, releases, 0)[:1]) {
+		key, _ := w.cut([]byte(name))
 		w.rows.Delete(name)
 		w.releaseFrom(r, key, w.number(key, from))
 	}
@@ -119,29 +112,33 @@ func (w *waitList) expire(r *engine.Rec) {
 	if w.task.SetNode(w.node); w.fresh.oldest < w.time.Now()-w.Wait {
 		w.storeFresh()
 	}
-	for index := range w.queue(deadlines, w.oldest) {
-		since, key, rest := w.cutIndex(index)
-		if w.oldest, w.isExact = since, true; since >= w.time.Now()-w.Wait || w.pause() {
+	for {
+		since, index := w.deadlines.First()
+		if since >= w.time.Now()-w.Wait || w.pause() {
 			return
 		}
+		key, rest := w.cut(bytes.Clone(index))
 		number := w.number(key, rest)
 		name := waitName(key, number)
 		// Under at-least-once, a crash may have left only some rows of a commit.
 		if value, ok := w.rows.Get(name); ok && w.parse(name, value).Since == since {
 			w.sendStored(r, key, name, value, true)
 		} else {
-			w.rows.Delete(index)
+			w.deleteDeadline(since, name)
 		}
 		if number+1 >= w.next(key) {
 			w.renumber(key, number)
 		}
 	}
-	w.oldest, w.isExact = never, true
+}
+
+func (w *waitList) deleteDeadline(since int64, name string) {
+	w.deadlines.Set(append(element.Index(nil, deadlines, since), name...), nil, w.table.Env().Now())
 }
 
 // release sends the records of a key whose row has come.
 func (w *waitList) release(r *engine.Rec, key []byte) {
-	if w.oldest == never || w.next(key) == 0 || w.releaseFrom(r, key, 0) {
+	if stored, _ := w.deadlines.First(); stored == never || w.next(key) == 0 || w.releaseFrom(r, key, 0) {
 		w.releaseFresh(r, key)
 	}
 }
@@ -184,8 +181,7 @@ func (w *waitList) sendStored(r *engine.Rec, key []byte, name string, value []by
 		return false
 	}
 	w.rows.Delete(name)
-	w.rows.Delete(string(element.Index(nil, deadlines, row.Since)) + name)
-	w.isExact = w.isExact && row.Since > w.oldest
+	w.deleteDeadline(row.Since, name)
 	return true
 }
 

@@ -2,7 +2,6 @@ package collection
 
 import (
 	"bytes"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -19,10 +18,8 @@ type Timers struct {
 	base
 	// Due is the time of the first index row, once Start was called; the largest time if there is
 	// none.
-	Due int64
-	// page has the names of all index rows before end, in order. A nil end is the end of the index.
-	page  []string
-	end   []byte
+	Due   int64
+	queue *rows.Queue
 	index []byte // scratch space
 
 	firing   []byte // name of the timer whose function runs, if isFiring
@@ -30,48 +27,27 @@ type Timers struct {
 	isFiring bool
 }
 
-// pageSize is how many index rows are read at a time. Memory has at most twice as many.
-const pageSize = 128
-
-var indexStart = element.Index(nil, 0, math.MinInt64)
-
 // NewTimers opens a store of timers.
 func NewTimers(d *state.Decl, env state.Env) *Timers {
-	t := &Timers{end: indexStart}
+	t := &Timers{}
 	t.open(d, env)
+	t.queue = rows.NewQueue(t.Table, element.Index(nil, 0, 0))
 	return t
 }
 
 // Start sets Due. Call it when the store is restored, and after each Rollback.
 func (t *Timers) Start() {
-	t.page, t.end = nil, indexStart
+	t.queue.Reset()
 	t.refresh()
 }
 
 // Rollback implements state.Live.
 func (t *Timers) Rollback() {
-	t.page, t.end = nil, indexStart
+	t.queue.Reset()
 	t.Table.Rollback()
 }
 
-// refresh reads the next page if the last one is used up, and sets Due.
-func (t *Timers) refresh() {
-	if from := t.end; len(t.page) == 0 && from != nil {
-		t.end = nil
-		t.Scan(from, element.Index(nil, 1, math.MinInt64), false, func(f rows.Found) bool {
-			if len(t.page) == pageSize {
-				t.end = bytes.Clone(f.Name)
-				return false
-			}
-			t.page = append(t.page, string(f.Name))
-			return true
-		})
-	}
-	if t.Due = math.MaxInt64; len(t.page) > 0 {
-		t.index = append(t.index[:0], t.page[0]...)
-		t.Due, _, _ = element.CutIndex(t.index)
-	}
-}
+func (t *Timers) refresh() { t.Due, _ = t.queue.First() }
 
 // setIndex adds or deletes the index row of a timer.
 func (t *Timers) setIndex(name []byte, at int64, exists bool) {
@@ -80,19 +56,7 @@ func (t *Timers) setIndex(name []byte, at int64, exists bool) {
 	if exists {
 		value = []byte{}
 	}
-	if t.Set(t.index, value, t.Env().Now()); t.end != nil && bytes.Compare(t.index, t.end) >= 0 {
-		return
-	}
-	row := string(t.index)
-	switch i, has := slices.BinarySearch(t.page, row); {
-	case exists && !has:
-		if t.page = slices.Insert(t.page, i, row); len(t.page) > 2*pageSize {
-			t.end = []byte(t.page[pageSize])
-			t.page = slices.Delete(t.page, pageSize, len(t.page))
-		}
-	case has && !exists:
-		t.page = slices.Delete(t.page, i, i+1)
-	}
+	t.queue.Set(t.index, value, t.Env().Now())
 }
 
 // When returns when a timer is due, and the time of its index row.
@@ -152,7 +116,9 @@ func (t *Timers) Delete(name []byte) bool {
 // Fire takes the first index row. If its timer is due at this time, Fire deletes the timer and
 // calls f.
 func (t *Timers) Fire(f func(key, name []byte, at int64) error) error {
-	t.firing, t.firingAt = append(t.firing[:0], t.page[0][len(indexStart):]...), t.Due
+	_, first := t.queue.First()
+	t.firingAt, first, _ = element.CutIndex(first)
+	t.firing = append(t.firing[:0], first...)
 	key, prefix := t.keyOf(t.firing)
 	at, _, ok := t.When(t.firing)
 	isDue := ok && at == t.firingAt

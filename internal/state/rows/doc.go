@@ -10,6 +10,8 @@
 //   - Join has the records of one side of a join of two streams, by key and time.
 //   - Ordered has entries that wait for their turn, all in memory.
 //
+// A Queue finds the earliest of those rows of a Table that are named by a time.
+//
 // A typed front encodes keys and values, and calls one of them. It may keep dirty values in their
 // Go type: see Cells.
 package rows
