@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/twmb/avro"
+
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 )
 
 type (
@@ -75,14 +77,14 @@ func recordsOf(types map[string]*node, union *node) (records []*node) {
 }
 
 func isCalled(o, r *node) bool {
-	return alike(shortName(o), shortName(r)) || slices.ContainsFunc(o.Aliases, func(alias string) bool {
+	return fold.Equal(shortName(o), shortName(r)) || slices.ContainsFunc(o.Aliases, func(alias string) bool {
 		return alias == fullName(r) || alias == shortName(r) || o.Namespace+"."+alias == fullName(r)
 	})
 }
 
 func haveCommonField(a, b *node) bool {
 	return slices.ContainsFunc(a.Fields, func(f avro.SchemaField) bool {
-		return slices.ContainsFunc(b.Fields, func(g avro.SchemaField) bool { return alike(f.Name, g.Name) })
+		return slices.ContainsFunc(b.Fields, func(g avro.SchemaField) bool { return fold.Equal(f.Name, g.Name) })
 	})
 }
 
@@ -93,7 +95,7 @@ func eventField(types map[string]*node, o, r *node) (found *avro.SchemaField) {
 		if len(records) != 1 || len(notNull(&f.Type)) != 1 {
 			return nil
 		}
-		if slices.Contains(records[0].Aliases, fullName(r)) || found == nil && alike(f.Name, shortName(r)) {
+		if slices.Contains(records[0].Aliases, fullName(r)) || found == nil && fold.Equal(f.Name, shortName(r)) {
 			found = &o.Fields[i]
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 )
 
@@ -223,7 +224,7 @@ func (v *view) otherCase(path string, t reflect.Type, x avro.SchemaField, o, r *
 	var found []int
 	for j, f := range r.Fields {
 		switch {
-		case !alike(f.Name, x.Name) || slices.ContainsFunc(o.Fields, func(g avro.SchemaField) bool { return v.isFor(g, f) }):
+		case !fold.Equal(f.Name, x.Name) || slices.ContainsFunc(o.Fields, func(g avro.SchemaField) bool { return v.isFor(g, f) }):
 		case strings.EqualFold(f.Name, x.Name):
 			found = append(found, j)
 		case strings.HasPrefix(f.Name, "_"): // MongoDB's _id is not the id
@@ -237,7 +238,7 @@ func (v *view) otherCase(path string, t reflect.Type, x avro.SchemaField, o, r *
 	if len(found) == 0 {
 		return -1
 	}
-	twin := func(g avro.SchemaField) bool { return g.Name != x.Name && alike(g.Name, x.Name) }
+	twin := func(g avro.SchemaField) bool { return g.Name != x.Name && fold.Equal(g.Name, x.Name) }
 	if len(found) > 1 || slices.ContainsFunc(o.Fields, twin) {
 		v.at.Topic.Notice("names", fmt.Sprintf("field %s is not read, because its name is ambiguous: %s has %.300s",
 			path, fullName(r), fieldNames(r)), "put the exact name into the avro tag of the field")
@@ -246,11 +247,6 @@ func (v *view) otherCase(path string, t reflect.Type, x avro.SchemaField, o, r *
 	v.misread = cmp.Or(v.misread, fmt.Errorf("field %s: put the name %s into its tag", path, r.Fields[found[0]].Name))
 	return found[0]
 }
-
-var separators = strings.NewReplacer("_", "", "-", "")
-
-// alike reports whether names are equal, ignoring letter case, underscores and hyphens.
-func alike(a, b string) bool { return strings.EqualFold(separators.Replace(a), separators.Replace(b)) }
 
 func fieldNames(record *node) string {
 	var names []string

@@ -3,6 +3,8 @@ package jsonplan
 import (
 	"strings"
 	"unsafe"
+
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 )
 
 // unknown is the index of a name that no field has.
@@ -70,7 +72,7 @@ func (d *decoder) find(n *node, name []byte, hash uint32) int {
 		return declined
 	case strings.EqualFold(n.fields[similar].name, view(name)):
 		return similar
-	case !d.mode.keepsDelimiters && equalFold(n.fields[similar].name, name):
+	case !d.mode.keepsDelimiters && fold.Equal(n.fields[similar].name, view(name)):
 		return similar
 	}
 	return unknown
@@ -83,29 +85,9 @@ const beyondASCII = 1
 func hashOf(name []byte) uint32 {
 	hash, all := uint32(0), byte(0)
 	for _, c := range name {
-		if all |= c; !isDelimiter(c) {
+		if all |= c; !fold.IsDelimiter(c) {
 			hash = (hash + uint32(c|0x20)) * 16777619
 		}
 	}
 	return hash<<1 | uint32(all>>7)
-}
-
-func isDelimiter(c byte) bool { return c == '_' || c == '-' }
-
-// equalFold compares ASCII names without case, dashes and underscores.
-func equalFold(a string, b []byte) bool {
-	var left, right [64]byte
-	return string(appendFolded(left[:0], a)) == string(appendFolded(right[:0], view(b)))
-}
-
-func appendFolded(dst []byte, name string) []byte {
-	for _, c := range []byte(name) {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if !isDelimiter(c) {
-			dst = append(dst, c)
-		}
-	}
-	return dst
 }

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
@@ -191,7 +192,7 @@ func (r *rules) keepCase(node int, old *shape.Type, oldNode int, seen map[[2]int
 		m := &r.nodes[node].Members[i]
 		for _, o := range old.Nodes[oldNode].Members {
 			if m.Name != o.Name {
-				m.OneCase = m.OneCase || equalFold(m.Name, o.Name)
+				m.OneCase = m.OneCase || fold.Equal(m.Name, o.Name)
 			} else if !seen[[2]int{m.Node, o.Node}] {
 				r.keepCase(m.Node, old, o.Node, seen)
 			}

@@ -7,32 +7,15 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 )
-
-// equalFold compares as the option case:ignore does: without letter case, dashes and underscores.
-func equalFold(a, b string) bool {
-	for {
-		for a != "" && isDelimiter(a[0]) {
-			a = a[1:]
-		}
-		for b != "" && isDelimiter(b[0]) {
-			b = b[1:]
-		}
-		_, i := utf8.DecodeRuneInString(a)
-		_, j := utf8.DecodeRuneInString(b)
-		if i == 0 || !strings.EqualFold(a[:i], b[:j]) {
-			return a == b
-		}
-		a, b = a[i:], b[j:]
-	}
-}
 
 // matches reports whether a name is another spelling of a field's. A tag says where delimiters
 // stand. A name that is hidden, by a leading underscore as MongoDB's _id, is no part of the data.
 func (r *rules) matches(f *shape.Member, name string, isHidden bool) bool {
 	if f.AnyCase || r.anyDelimiter || !f.Tagged && !isHidden {
-		return !f.OneCase && equalFold(f.Name, name)
+		return !f.OneCase && fold.Equal(f.Name, name)
 	}
 	return !f.OneCase && strings.EqualFold(f.Name, name)
 }
@@ -52,10 +35,8 @@ func (r *rules) hasField(is func(shape.Member) bool) bool {
 	return slices.ContainsFunc(r.nodes, func(n shape.Node) bool { return slices.ContainsFunc(n.Members, is) })
 }
 
-func isDelimiter(c byte) bool { return c == '_' || c == '-' }
-
 func hasName(n *shape.Node, name string) bool {
-	return slices.ContainsFunc(n.Members, func(m shape.Member) bool { return equalFold(m.Name, name) })
+	return slices.ContainsFunc(n.Members, func(m shape.Member) bool { return fold.Equal(m.Name, name) })
 }
 
 func namesOf(n *shape.Node) (names []string) {
@@ -78,13 +59,13 @@ func list(names []string) string {
 // nameIndex has the fields of a type at all levels, by the sum of the weights of their names.
 type nameIndex [256][]*shape.Member
 
-// weights are equal for bytes that equalFold takes as equal. Where a byte alone does not tell, the
+// weights are equal for bytes that fold.Equal takes as equal. Where a byte alone does not tell, the
 // weight is unclear.
 var weights = func() (w [256]uint64) {
 	for c := range w {
 		if c >= utf8.RuneSelf || c == '\\' {
 			w[c] = unclear
-		} else if lower := uint64(c | 0x20); !isDelimiter(byte(c)) {
+		} else if lower := uint64(c | 0x20); !fold.IsDelimiter(byte(c)) {
 			w[c] = lower * lower * lower % 251
 		}
 	}

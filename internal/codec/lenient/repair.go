@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 )
 
@@ -228,7 +229,7 @@ func (p *repair) rename(n *shape.Node, m member, taken []string) *shape.Node {
 	isHidden := p.text[m.start+1] == '_'
 	for i := range n.Members {
 		switch f := &n.Members[i]; {
-		case f.OneCase || taken[i] == f.Name || !equalFold(f.Name, m.name):
+		case f.OneCase || taken[i] == f.Name || !fold.Equal(f.Name, m.name):
 		case p.folds && !p.matches(f, m.name, isHidden):
 			if !isHidden && p.problem == "" {
 				p.problem = fmt.Sprintf("the member %.60q is not read, because the tag in %v has %q", m.name, n.Go, f.Name)

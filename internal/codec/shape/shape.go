@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/codec/fold"
 )
 
 // Type is the shape of a JSON serde, with what the serde declares about its former types.
@@ -268,15 +270,13 @@ func (n *Node) member(name string) *Member {
 	return nil
 }
 
-var delimiters = strings.NewReplacer("-", "", "_", "")
-
 // reader returns the node into which a member of an object is decoded; 0 if it is dropped.
 func (n *Node) reader(name string) int {
 	if m := n.member(name); m != nil {
 		return m.Node
 	}
 	for _, m := range n.Members {
-		if m.AnyCase && strings.EqualFold(delimiters.Replace(m.Name), delimiters.Replace(name)) {
+		if m.AnyCase && fold.Equal(m.Name, name) {
 			return m.Node
 		}
 	}
