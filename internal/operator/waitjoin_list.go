@@ -60,10 +60,7 @@ func newWaitList(
 }
 
 // oldest returns the earliest time since which a record may wait; never if none waits.
-func (w *waitList) oldest() int64 {
-	stored, _ := w.deadlines.First()
-	return min(stored, w.fresh.oldest)
-}
+func (w *waitList) oldest() int64 { return min(w.deadlines.Bound, w.fresh.oldest) }
 
 func (w *waitList) mayHaveRecords() bool { return w.oldest() != never }
 
@@ -81,7 +78,10 @@ func (w *waitList) observe(r *engine.Rec) {
 // within one.
 func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Pause() }
 
-func (w *waitList) due() int64 { return span.Add(span.Add(w.oldest(), w.Wait), 1) }
+func (w *waitList) due() int64 {
+	stored, _ := w.deadlines.First()
+	return span.Add(span.Add(min(stored, w.fresh.oldest), w.Wait), 1)
+}
 
 func (w *waitList) cut(name []byte) (key, rest []byte) {
 	key, rest, ok := element.Cut(name)
@@ -138,7 +138,7 @@ func (w *waitList) deleteDeadline(since int64, name string) {
 
 // release sends the records of a key whose row has come.
 func (w *waitList) release(r *engine.Rec, key []byte) {
-	if stored, _ := w.deadlines.First(); stored == never || w.next(key) == 0 || w.releaseFrom(r, key, 0) {
+	if w.deadlines.Bound == never || w.next(key) == 0 || w.releaseFrom(r, key, 0) {
 		w.releaseFresh(r, key)
 	}
 }

@@ -14,6 +14,9 @@ import (
 // It keeps the first names in memory, so that the table is not searched for each row. So all these
 // rows must be written with Set, and Reset must follow a rollback or a restore.
 type Queue struct {
+	// Bound is a time that no row is before. It is that of the first row after a call of First.
+	Bound int64
+
 	table    *Table
 	from     []byte // what the names of the time 0 begin with
 	pageSize int    // how many names are read at a time; memory has at most twice as many
@@ -37,16 +40,21 @@ func NewQueue(t *Table, zero []byte) *Queue {
 }
 
 // Reset forgets what was read.
-func (q *Queue) Reset() { q.page, q.unread = q.page[:0], q.from[:1] }
+func (q *Queue) Reset() { q.Bound, q.page, q.unread = math.MinInt64, q.page[:0], q.from[:1] }
 
 // First returns the time and the name of the earliest row; the largest time and nil if there is
 // none. The name is valid until a row is added or First returns another one.
 func (q *Queue) First() (at int64, name []byte) {
-	if len(q.page) == 0 && (q.unread == nil || !q.read()) {
-		return math.MaxInt64, nil
+	if at = math.MaxInt64; len(q.page) > 0 || q.unread != nil && q.read() {
+		name = q.names[q.page[0]]
+		at = q.timeOf(name)
 	}
-	name = q.names[q.page[0]]
-	return int64(binary.BigEndian.Uint64(name[1:]) ^ binary.BigEndian.Uint64(q.from[1:])), name
+	q.Bound = at
+	return at, name
+}
+
+func (q *Queue) timeOf(name []byte) int64 {
+	return int64(binary.BigEndian.Uint64(name[1:]) ^ binary.BigEndian.Uint64(q.from[1:]))
 }
 
 // read reads the next page, and reports whether it has a row.
@@ -75,6 +83,7 @@ func (q *Queue) Set(name, value []byte, at int64) {
 	}
 	switch i, has := q.search(name); {
 	case value != nil && !has:
+		q.Bound = min(q.Bound, q.timeOf(name))
 		if q.insert(i, name); len(q.page) > 2*q.pageSize {
 			q.page, q.unread = q.page[:q.pageSize], bytes.Clone(q.names[q.page[q.pageSize]])
 		}

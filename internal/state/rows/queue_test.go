@@ -78,6 +78,11 @@ func TestQueueAgainstAModel(t *testing.T) {
 				q.Set(name, []byte{}, 0)
 				model[string(name)] = at
 			}
+			for _, at := range model {
+				if at < q.Bound {
+					rt.Fatalf("a row at %d is before the bound %d", at, q.Bound)
+				}
+			}
 			if len(q.names) > 2*q.pageSize+1 {
 				rt.Fatalf("%d names are held, with pages of %d", len(q.names), q.pageSize)
 			}
