@@ -14,7 +14,9 @@ import (
 	"strings"
 )
 
-// parseAvro returns the Connect schema from which a converter has made the last Avro schema.
+// parseAvro returns the Connect schema from which a converter has made the last Avro schema. It
+// reads only what decides the bytes. twmb/avro would refuse schemas whose values are readable: with
+// a wrong default, a scale outside of the precision, or a type that is defined twice.
 func parseAvro(texts []string) (s *schema, err error) {
 	known := make(records)
 	for _, text := range texts {
