@@ -16,8 +16,11 @@ OUT ?= bin/contender
 .DEFAULT_GOAL := help
 .PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench buildtime benchpage nexmark growth contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
+##@ Daily work
+
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s:\n", n++ ? "\n" : "", substr($$0, 5) } \
+		/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## compile everything, in all modules
 	@.ci/each go build ./...
@@ -60,6 +63,12 @@ bundle: ## format and build the web page, after a change of its sources
 
 page: ## the web page in Chromium, against three instances; leaves screenshots in internal/tools/page/_web/build/shots
 	@.ci/page test
+
+clean: ## remove what builds and tests left here and in Go's test cache; jars stay in KOLK_CACHE
+	@rm -rf bin integration/bin integration/results*.json cover*.html
+	@go clean -testcache
+
+##@ Long runs and measurements
 
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity
@@ -160,7 +169,3 @@ takeover: ## seconds from kill -9 to the first record processed elsewhere, commi
 
 soak: ## a minute of 30 minutes of event time a second, with ever new keys: prints what is kept, and fails if that grows (ARGS=-h: more)
 	@cd integration && go run ./cmd/soak $(ARGS)
-
-clean: ## remove what builds and tests left here and in Go's test cache; jars stay in KOLK_CACHE
-	@rm -rf bin integration/bin integration/results*.json cover*.html
-	@go clean -testcache
