@@ -59,10 +59,12 @@ func (a *App) pause(ctx context.Context, r pause.Request) error {
 
 func (a *App) withPauses(doing string, f func(*pause.Client) error) error {
 	settings := a.settings()
-	c, err := pause.Open((&cluster.Cluster{Config: settings.Cluster(doing)}).Control())
+	c, err := cluster.New(settings.Cluster(doing))
 	if err == nil {
 		defer c.Close()
-		err = f(c)
+		client := pause.NewClient(c)
+		defer client.Close()
+		err = f(client)
 	}
 	if err != nil {
 		return fmt.Errorf("kolk: %s: %w", doing, public(err))

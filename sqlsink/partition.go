@@ -1,15 +1,14 @@
 package sqlsink
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -140,14 +139,14 @@ func (p *partition) locate(ctx context.Context, cl *kgo.Client) error {
 		return p.ofKafka(err)
 	}
 	// In this order, the progress of another writer cannot look like a fault.
-	admin, first := kadm.NewClient(cl), position{topicID: idText(id)}
-	if first.next, err = p.offsetIn(admin.ListStartOffsets(ctx, p.topic)); err != nil {
+	first := position{topicID: idText(id)}
+	if first.next, err = p.list(ctx, cl, cluster.First); err != nil {
 		return err
 	}
 	if err := p.withTurn(ctx, func(ctx context.Context) error { return p.load(ctx, first) }); err != nil {
 		return err
 	}
-	end, err := p.offsetIn(admin.ListEndOffsets(ctx, p.topic))
+	end, err := p.list(ctx, cl, cluster.Written)
 	switch {
 	case err != nil:
 		return err
@@ -164,10 +163,7 @@ func (p *partition) locate(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-func (p *partition) offsetIn(all kadm.ListedOffsets, err error) (int64, error) {
-	o, ok := all.Lookup(p.topic, p.index)
-	if !ok { // otherwise err is about other partitions
-		o.Err = cmp.Or(err, error(kerr.UnknownTopicOrPartition))
-	}
-	return o.Offset, p.ofKafka(o.Err)
+func (p *partition) list(ctx context.Context, cl *kgo.Client, b cluster.Bound) (int64, error) {
+	offset, err := cluster.List(ctx, cl, b, p.topic).At(p.topic, p.index)
+	return offset, p.ofKafka(err)
 }

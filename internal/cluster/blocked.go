@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Blocked describes an input partition that cannot be read to its end. A fetch does not tell: it
@@ -69,16 +67,16 @@ func (c *Cluster) WatchInputs(ctx context.Context) {
 // findBlocked looks at all partitions of some topics. before is the result of the last look.
 func (c *Cluster) findBlocked(ctx context.Context, topics []string, before blockedInputs) blockedInputs {
 	// The order matters: only a transaction keeps the last stable offset below an earlier end.
-	ends, _ := c.Admin.ListEndOffsets(ctx, topics...) // a missing end counts as 0
-	stables, err := c.Admin.ListCommittedOffsets(ctx, topics...)
-	if stables == nil {
+	ends, stables := List(ctx, c.Client, Written, topics...), List(ctx, c.Client, Stable, topics...)
+	if stables.found == nil {
 		return nil // there is not even metadata: WatchBrokers reports that
 	}
 	found, now := make(blockedInputs), time.Now()
 	for _, topic := range topics {
 		for p := range c.Topics.Count(topic) {
-			b := Blocked{End: ends[topic][p].Offset, Producer: -1, since: now}
-			if b.Stable, b.Err = listedOffset(stables, err, topic, p); b.Err == nil && b.Stable >= b.End {
+			b := Blocked{Producer: -1, since: now}
+			b.End, _ = ends.At(topic, p) // without an end, no transaction shows
+			if b.Stable, b.Err = stables.At(topic, p); b.Err == nil && b.Stable >= b.End {
 				continue
 			}
 			tp := exactlyonce.TopicPartition{Topic: topic, Partition: p}
@@ -110,15 +108,4 @@ func (c *Cluster) nameProducers(ctx context.Context, found blockedInputs) {
 			found[tp] = b
 		}
 	})
-}
-
-// listedOffset returns the offset of one partition, or -1 and the reason why there is none. err is
-// that of the whole request. It may be about the leader of another partition.
-func listedOffset(listed kadm.ListedOffsets, err error, topic string, p int32) (int64, error) {
-	l, ok := listed.Lookup(topic, p)
-	if ok && l.Err == nil {
-		return l.Offset, nil
-	}
-	const wholeTopic = -1
-	return -1, cmp.Or(l.Err, listed[topic][wholeTopic].Err, err, error(kerr.UnknownTopicOrPartition))
 }

@@ -1,5 +1,19 @@
 // Package cluster asks the brokers: for topics and their limits, for the ends of partitions, and
 // for committed offsets.
+//
+// Each kind of request has one place:
+//
+//   - [List] asks for first offsets, last stable offsets and high watermarks.
+//   - [Cluster.FetchCommitted] asks for the offsets of a group.
+//   - [Table] creates, reads and writes a small compacted topic.
+//   - [Cluster.Retry] repeats a request, with a policy of package retry.
+//
+// Only the packages changelog and exactlyonce, which import nothing of kolk, have their own.
+//
+// Answers have errors by partition. A partition without an answer is never at offset 0, at its end,
+// or without a committed offset. Say that "orders/1" has no leader: [Listing.At] gives the task of
+// partition 0 its end, and the task of partition 1 an error. A caller that needs all partitions
+// asks [Listing.Err].
 package cluster
 
 import (
@@ -78,18 +92,28 @@ const connectWithin = time.Minute
 // credentials take a moment to reach all brokers.
 const loginAttempts = 10
 
+// New returns a Cluster that has sent no request yet. It knows no topics, and has no Changelogs.
+func New(cfg Config) (_ *Cluster, err error) {
+	c := &Cluster{Config: cfg, Members: func() []string { return nil }}
+	if c.Client, err = kgo.NewClient(c.Options("admin")...); err != nil {
+		return nil, fmt.Errorf("kolk: make a Kafka client: %w; check Config.Kafka", err)
+	}
+	c.Admin = kadm.NewClient(c.Client)
+	c.Topics = newTopics(c.Admin, c.Application)
+	return c, nil
+}
+
 // Open connects to the brokers, and finds or creates the topics of the graph.
 func Open(ctx context.Context, cfg Config) (_ *Cluster, err error) {
-	c := &Cluster{Config: cfg, Members: func() []string { return nil }}
+	c, err := New(cfg)
+	if err != nil {
+		return nil, err
+	}
 	defer func() {
 		if err != nil {
 			c.Close()
 		}
 	}()
-	if c.Client, err = kgo.NewClient(c.Options("admin")...); err != nil {
-		return nil, fmt.Errorf("kolk: make a Kafka client: %w; check Config.Kafka", err)
-	}
-	c.Admin = kadm.NewClient(c.Client)
 	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}
@@ -189,13 +213,18 @@ func (c *Cluster) connect(ctx context.Context) error {
 // Retry calls f again for up to a minute while f fails with a temporary error. Brokers restart, and
 // a new cluster needs some time before it has a group coordinator.
 func (c *Cluster) Retry(ctx context.Context, what string, f func() error) error {
-	return retry.Policy{If: IsTemporary, Pause: 100 * time.Millisecond, Within: connectWithin}.Do(ctx, func() error {
-		err := f()
-		if IsTemporary(err) {
+	return c.Retries(what).Do(ctx, f)
+}
+
+// Retries returns the policy of Retry.
+func (c *Cluster) Retries(what string) retry.Policy {
+	return retry.Policy{Pause: 100 * time.Millisecond, Within: connectWithin, If: func(err error) bool {
+		mayPass := IsTemporary(err)
+		if mayPass {
 			c.Log.Debug("request failed for now; trying again", "what", what, "error", err)
 		}
-		return err
-	})
+		return mayPass
+	}}
 }
 
 // stalled is called while a restore makes no progress. The transaction of an instance that died may

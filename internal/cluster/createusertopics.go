@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -20,12 +19,11 @@ import (
 // deadLetters are the topics of the error policies, which a start does not need; names may be
 // empty.
 func CreateTopics(ctx context.Context, cfg Config, partitions int32, deadLetters ...string) (err error) {
-	c := &Cluster{Config: cfg}
-	if c.Client, err = kgo.NewClient(c.Options("create")...); err != nil {
-		return fmt.Errorf("kolk: make a client: %w", err)
+	c, err := New(cfg)
+	if err != nil {
+		return err
 	}
 	defer c.Close()
-	c.Admin = kadm.NewClient(c.Client)
 	if err := c.connect(ctx); err != nil {
 		return err
 	}

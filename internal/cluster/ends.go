@@ -3,15 +3,15 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
+	"sync"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Ends are offsets by topic and partition.
@@ -29,43 +29,40 @@ func (c *Cluster) Ends(ctx context.Context, inputs []*graph.Input) (Ends, error)
 			users = append(users, i.Full(c.Application))
 		}
 	}
-	out := make(Ends)
-	take := func(topics []string, list func(context.Context, ...string) (kadm.ListedOffsets, error)) error {
-		if len(topics) == 0 {
-			return nil
-		}
-		listed, err := list(ctx, topics...)
-		for _, topic := range topics {
-			out[topic] = make(map[int32]int64)
-			for p, l := range listed[topic] { // also partitions that are new, and that no task has read
-				out[topic][p] = l.Offset
-			}
-			for p := range c.Topics.Count(topic) {
-				if _, err := listedOffset(listed, err, topic, p); err != nil {
-					return fmt.Errorf("look up the end of %s/%d: %w", topic, p, err)
-				}
-			}
-		}
-		if err == nil {
-			err = listed.Error()
-		}
-		if err != nil {
-			return fmt.Errorf("look up the ends of inputs: %w", err)
-		}
-		return nil
-	}
-	if err := take(users, c.Admin.ListCommittedOffsets); err != nil {
+	out, err := c.EndsOf(ctx, Stable, users)
+	if err != nil {
 		return nil, err
 	}
-	return out, take(internal, c.Admin.ListEndOffsets)
+	rest, err := c.EndsOf(ctx, Written, internal)
+	maps.Copy(out, rest)
+	return out, err
+}
+
+// EndsOf asks once for the ends of some topics. It fails unless each of their partitions has one.
+func (c *Cluster) EndsOf(ctx context.Context, b Bound, topics []string) (Ends, error) {
+	l, to := List(ctx, c.Client, b, topics...), make(Ends)
+	err := l.Err()
+	for _, topic := range topics {
+		to[topic] = make(map[int32]int64)
+		// The answer may have partitions that are new, or come from a broker that knows too few.
+		for p := range max(c.Topics.Count(topic), int32(len(l.Partitions(topic)))) {
+			end, missing := l.At(topic, p)
+			if to[topic][p] = end; missing != nil && err == nil {
+				err = fmt.Errorf("%s/%d: %w", topic, p, missing)
+			}
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look up the ends of %s: %w", strings.Join(topics, ", "), err)
+	}
+	return to, nil
 }
 
 // EndOf returns where the committed records of an input's partition end. A partition without a
 // leader gives an error: without its end, a task would take the partition for read, and go on
 // without its records.
 func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, error) {
-	listed, err := c.Admin.ListCommittedOffsets(ctx, topic)
-	end, err := listedOffset(listed, err, topic, p)
+	end, err := List(ctx, c.Client, Stable, topic).At(topic, p)
 	if err != nil {
 		return 0, fmt.Errorf("look up the end of %s/%d: %w", topic, p, err)
 	}
@@ -133,9 +130,9 @@ func (c *Cluster) hasRead(ctx context.Context, s *graph.Sub) (bool, error) {
 		return false, err
 	}
 	for until := time.Now().Add(c.CommitEvery + time.Second); ; {
-		got, err := c.Admin.FetchOffsets(ctx, c.Application)
+		got, err := c.FetchCommitted(ctx, c.Application, false)
 		if err != nil {
-			return false, fmt.Errorf("read committed offsets: %w", err)
+			return false, err
 		}
 		behind, err := c.isBehind(ctx, ends, got)
 		if err != nil {
@@ -152,28 +149,22 @@ func (c *Cluster) hasRead(ctx context.Context, s *graph.Sub) (bool, error) {
 
 // isBehind reports whether a partition has records past its committed offset, or its task has
 // more to send.
-func (c *Cluster) isBehind(ctx context.Context, ends Ends, committed kadm.OffsetResponses) (bool, error) {
+func (c *Cluster) isBehind(ctx context.Context, ends Ends, committed GroupOffsets) (bool, error) {
 	for topic, parts := range ends {
-		var starts kadm.ListedOffsets
+		starts := sync.OnceValue(func() Listing { return List(ctx, c.Client, First, topic) })
 		for p, end := range parts {
-			o, ok := committed.Lookup(topic, p)
-			switch {
-			case ok && o.Err != nil:
-				return false, fmt.Errorf("read the committed offset of %s/%d: %w", topic, p, o.Err)
-			case ok && o.At >= 0:
-				m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata)) // other metadata has no steps
-				_, owes := m.Owed()
-				if _, isUnfinished := m.Unfinished(); o.At < end || isUnfinished || owes {
+			switch o := committed.At(topic, p); {
+			case o.Err != nil:
+				return false, o.Err
+			case o.Next >= 0:
+				_, owes := o.Meta.Owed()
+				if _, isUnfinished := o.Meta.Unfinished(); o.Next < end || isUnfinished || owes {
 					return true, nil
 				}
 			case end > 0: // no task has read the partition yet, or all of its records were deleted
-				if starts == nil {
-					var err error
-					if starts, err = c.Admin.ListStartOffsets(ctx, topic); err != nil {
-						return false, fmt.Errorf("look up where the partitions of %s begin: %w", topic, err)
-					}
-				}
-				if s, ok := starts.Lookup(topic, p); !ok || s.Err != nil || s.Offset < end {
+				if start, err := starts().At(topic, p); err != nil {
+					return false, fmt.Errorf("look up the first offset of %s/%d: %w", topic, p, err)
+				} else if start < end {
 					return true, nil
 				}
 			}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -26,11 +25,12 @@ func isFollower(ctx context.Context) bool { return ctx.Value(followerKey{}) != n
 // Commits says how far the owners of all tasks have committed. Many goroutines may use it.
 type Commits struct {
 	offsets *Offsets
-	ends    kadm.ListedOffsets
-	err     error
-	// These two are read first. They lack the partitions whose look-up has failed.
-	written kadm.ListedOffsets // high watermarks
-	stable  kadm.OffsetResponses
+	err     error // why offsets is nil
+	ends    Listing
+	// These are read first. They lack the partitions whose look-up has failed.
+	written   Listing // high watermarks
+	stable    GroupOffsets
+	hasStable bool
 }
 
 // marksWithin keeps a broker that is down from using up the time for the partitions of others.
@@ -50,13 +50,13 @@ func (c *Cluster) Commits(ctx context.Context) (out Commits) {
 	first, cancel := context.WithTimeout(ctx, marksWithin)
 	defer cancel()
 	if hasSource {
-		out.stable, _ = c.Admin.FetchOffsets(kadm.RequireStable(first), c.Application)
+		stable, err := c.FetchCommitted(first, c.Application, true)
+		out.stable, out.hasStable = stable, err == nil
 	}
-	out.written, _ = c.Admin.ListEndOffsets(first, topics...)
-	if out.offsets, out.err = c.Offsets(ctx, false); out.err != nil {
-		return out
+	out.written = List(first, c.Client, Written, topics...)
+	if out.offsets, out.err = c.Offsets(ctx, false); out.err == nil {
+		out.ends = List(ctx, c.Client, Stable, topics...)
 	}
-	out.ends, out.err = c.Admin.ListCommittedOffsets(ctx, topics...)
 	return out
 }
 
@@ -69,7 +69,7 @@ func (c Commits) Task(s *graph.Sub, partition int32) (*Offsets, []int64, error) 
 	var ends []int64
 	for _, d := range s.Stores {
 		topic := graph.LogTopic(c.offsets.c.Application, d)
-		end, err := listedOffset(c.ends, c.err, topic, partition)
+		end, err := c.ends.At(topic, partition)
 		if err != nil {
 			return nil, nil, fmt.Errorf("look up the end of %s/%d: %w", topic, partition, err)
 		}
@@ -83,10 +83,9 @@ func (c Commits) Task(s *graph.Sub, partition int32) (*Offsets, []int64, error) 
 // Cluster.Commits was called. It is math.MaxInt64 if none is known. Task must have succeeded.
 func (c Commits) Marks(s *graph.Sub, partition int32) (marks []int64) {
 	for _, d := range s.Stores {
-		mark, err := listedOffset(c.written, nil, graph.LogTopic(c.offsets.c.Application, d), partition)
-		if d.Source != "" && c.stable != nil {
-			o, _ := c.stable.Lookup(d.Source, partition)
-			mark, err = max(0, c.offsets.At(d.Source, partition).Next), o.Err
+		mark, err := c.written.At(graph.LogTopic(c.offsets.c.Application, d), partition)
+		if d.Source != "" && c.hasStable {
+			mark, err = max(0, c.offsets.At(d.Source, partition).Next), c.stable.At(d.Source, partition).Err
 			if errors.Is(err, kerr.UnstableOffsetCommit) { // the next commit may have ended already
 				mark, err = mark+1, nil
 			}

@@ -89,12 +89,6 @@ func (c *Cluster) Confirm(ctx context.Context, s *graph.Sub) error {
 	return err
 }
 
-// CommittedTopics returns the topics for which the group has offsets.
-func (c *Cluster) CommittedTopics(ctx context.Context) ([]string, error) {
-	got, err := c.groupOffsets(ctx)
-	return got.Partitions().Topics(), err
-}
-
 // mayLackOffsets reports whether it is no sign of harm if an input of s has no committed offsets. A
 // match may be new. So may an anchor, as long as the offsets of its matches are there.
 func (o *Offsets) mayLackOffsets(s *graph.Sub, in *graph.Input) bool {

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -199,12 +197,11 @@ func (o *Offsets) downstreamState(ctx context.Context, s suspect) (string, error
 
 // hasFormerInput reports whether the store has state from an input that no longer feeds the store.
 func (o *Offsets) hasFormerInput(ctx context.Context, s *graph.Sub, d *state.Decl) (found bool, err error) {
-	got, err := o.c.groupOffsets(ctx)
-	got.Each(func(r kadm.OffsetResponse) {
-		reads := slices.ContainsFunc(s.Inputs, func(i *graph.Input) bool { return i.Full(o.c.Application) == r.Topic })
-		c := committedOf(exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)})
+	got, err := o.c.Committed(ctx, false)
+	for _, c := range got {
+		reads := slices.ContainsFunc(s.Inputs, func(i *graph.Input) bool { return i.Full(o.c.Application) == c.Topic })
 		found = found || !reads && c.Meta.Part(meta.NameHash(d.Full())) != nil
-	})
+	}
 	return found, err
 }
 
@@ -245,7 +242,7 @@ func (o *Offsets) downstream(ctx context.Context, s suspect) ([]reachedSub, erro
 }
 
 // logEnds are the first offsets and the ends of the internal topics.
-type logEnds struct{ start, end kadm.ListedOffsets }
+type logEnds struct{ start, end Listing }
 
 // internalEnds asks for the ends of all changelogs and repartition topics, once.
 func (o *Offsets) internalEnds(ctx context.Context) (_ *logEnds, err error) {
@@ -272,28 +269,9 @@ func (o *Offsets) internalEnds(ctx context.Context) (_ *logEnds, err error) {
 // endsOf asks for the ends of internal topics. It leaves out topics that do not exist. A partition
 // without a leader gives an error: nobody knows whether it has records.
 func (o *Offsets) endsOf(ctx context.Context, names []string) (*logEnds, error) {
-	ends := &logEnds{}
-	if len(names) == 0 {
-		return ends, nil
-	}
-	list := func(ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffsets, error) {
-		got, err := ask(ctx, names...)
-		got.Each(func(l kadm.ListedOffset) {
-			if l.Err != nil && !IsGone(l.Err) {
-				err = cmp.Or(err, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, l.Err))
-			}
-		})
-		if err != nil {
-			return nil, fmt.Errorf("look up the ends of internal topics: %w", err)
-		}
-		return got, nil
-	}
-	var err error
-	if ends.start, err = list(o.c.Admin.ListStartOffsets); err != nil {
-		return nil, err
-	}
-	if ends.end, err = list(o.c.Admin.ListCommittedOffsets); err != nil {
-		return nil, err
+	ends := &logEnds{List(ctx, o.c.Client, First, names...), List(ctx, o.c.Client, Stable, names...)}
+	if err := cmp.Or(ends.start.ErrUnlessGone(), ends.end.ErrUnlessGone()); err != nil {
+		return nil, fmt.Errorf("look up the ends of internal topics: %w", err)
 	}
 	return ends, nil
 }
@@ -305,8 +283,8 @@ func (o *Offsets) wasUsed(ctx context.Context, topic string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	for partition := range ends.end[topic] {
-		if start, ok := ends.start.Lookup(topic, partition); ok && start.Err == nil && start.Offset > 0 {
+	for _, partition := range ends.end.Partitions(topic) {
+		if start, _ := ends.start.At(topic, partition); start > 0 {
 			return true, nil
 		}
 	}
@@ -322,7 +300,7 @@ func (o *Offsets) hasRecord(ctx context.Context, topic string, only []int32) (bo
 	if err != nil {
 		return false, err
 	}
-	for partition := range ends.end[topic] {
+	for _, partition := range ends.end.Partitions(topic) {
 		if only != nil && !slices.Contains(only, partition) {
 			continue
 		}
@@ -337,21 +315,16 @@ func (o *Offsets) hasRecord(ctx context.Context, topic string, only []int32) (bo
 // offset or later.
 func (o *Offsets) hasRecordFrom(ctx context.Context, ends *logEnds, topic string, partition int32,
 	from int64) (bool, error) {
-	start, ok := ends.start.Lookup(topic, partition)
-	end, ok2 := ends.end.Lookup(topic, partition)
-	if !ok || !ok2 || start.Err != nil || end.Err != nil || end.Offset <= max(start.Offset, from) {
+	start, startErr := ends.start.At(topic, partition)
+	end, endErr := ends.end.At(topic, partition)
+	if startErr != nil || endErr != nil || end <= max(start, from) { // after endsOf, an error means that it is gone
 		return false, nil
 	}
-	logRange := changelog.Range{Topic: topic, Partition: partition, From: changelog.FromStart, End: end.Offset}
-	if from > start.Offset {
+	logRange := changelog.Range{Topic: topic, Partition: partition, From: changelog.FromStart, End: end}
+	if from > start {
 		logRange.From = from
 	}
-	_, err := o.c.Changelogs.Restore(ctx, logRange, func(r []changelog.Record) error {
-		if len(r) > 0 {
-			return errFound
-		}
-		return nil
-	}, nil)
+	_, err := o.c.scan(ctx, logRange, func(changelog.Record) error { return errFound })
 	if errors.Is(err, errFound) {
 		return true, nil
 	}

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,8 +63,8 @@ func TestEndsOfTopicsThatDoNotExistAreLeftOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, offsets := range map[string]kadm.ListedOffsets{"starts": got.start, "ends": got.end} {
-		if _, ok := offsets.Lookup("app-gone-changelog", 0); ok || len(offsets["app-counts-changelog"]) != 2 {
+	for what, offsets := range map[string]Listing{"starts": got.start, "ends": got.end} {
+		if len(offsets.Partitions("app-gone-changelog")) > 0 || len(offsets.Partitions("app-counts-changelog")) != 2 {
 			t.Errorf("the %s are %v", what, offsets)
 		}
 	}

@@ -7,9 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -53,16 +50,17 @@ func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 		}
 		return c.newOffsets(got)
 	}
-	got, err := c.groupOffsets(ctx)
+	got, err := c.groupOffsets(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	found := make(map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset, len(parts))
 	for _, tp := range parts {
-		found[tp] = exactlyonce.CommittedOffset{Offset: -1}
-		if r, ok := got.Lookup(tp.Topic, tp.Partition); ok && r.Err == nil && r.At >= 0 {
-			found[tp] = exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)}
+		o := got.At(tp.Topic, tp.Partition)
+		if o.Err != nil {
+			return nil, o.Err
 		}
+		found[tp] = exactlyonce.CommittedOffset{Offset: o.Next, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
 	}
 	return c.newOffsets(found)
 }
@@ -76,7 +74,7 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 				return nil, err
 			}
 			if m := o.by[tp].Meta; m.IsOfFormerTopic(o.c.Topics.ID(tp.Topic)) {
-				o.by[tp] = committedOf(exactlyonce.CommittedOffset{Offset: -1, LeaderEpoch: -1})
+				o.by[tp] = notCommitted
 			}
 			continue
 		}
@@ -117,16 +115,14 @@ func committedOf(c exactlyonce.CommittedOffset) meta.Committed {
 	return out
 }
 
-// groupOffsets returns all offsets that the group has committed. It does not wait for transactions.
-func (c *Cluster) groupOffsets(ctx context.Context) (got kadm.OffsetResponses, err error) {
-	err = c.Retry(ctx, "committed offsets", func() (err error) {
-		got, err = c.Admin.FetchOffsets(ctx, c.Application)
+// groupOffsets is FetchCommitted for the application. It waits for the coordinator, but not for a
+// single partition.
+func (c *Cluster) groupOffsets(ctx context.Context, stable bool) (got GroupOffsets, err error) {
+	err = c.Retry(ctx, "committed offsets", func() error {
+		got, err = c.FetchCommitted(ctx, c.Application, stable)
 		return err
 	})
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a new group has no offsets
-		return nil, fmt.Errorf("read the committed offsets of group %s: %w", c.Application, err)
-	}
-	return got, nil
+	return got, err
 }
 
 // At returns what is committed for a partition of an input.
@@ -149,50 +145,45 @@ func (o *Offsets) Task(s *graph.Sub, partition int32) []meta.Committed {
 
 // All implements upgrade.Past.
 func (o *Offsets) All(ctx context.Context) (out []meta.Committed, err error) {
-	got, err := o.c.groupOffsets(ctx)
-	got.Each(func(r kadm.OffsetResponse) {
-		out = append(out, committedOf(exactlyonce.CommittedOffset{Offset: r.At,
-			Metadata: exactlyonce.SplitMetadata(r.Metadata)}))
-	})
+	got, err := o.c.Committed(ctx, false)
+	for _, c := range got {
+		out = append(out, c.Committed)
+	}
 	return out, err
 }
 
 // Parts implements upgrade.Past.
 func (o *Offsets) Parts(ctx context.Context, s *graph.Sub, partition int32, asked func(name uint32) bool) (
 	out []meta.Part, err error) {
-	find := func(r kadm.OffsetResponse) []meta.Part {
-		c := committedOf(exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)})
+	find := func(c Offset) []meta.Part {
 		return slices.DeleteFunc(c.Meta.Parts, func(p meta.Part) bool { return !asked(p.Name) })
 	}
-	got, err := o.c.groupOffsets(ctx)
+	var inputs []string
 	for _, in := range s.Inputs {
-		delete(got, in.Full(o.c.Application))
+		inputs = append(inputs, in.Full(o.c.Application))
 	}
 	for _, in := range o.c.Resolved().Sub(s.ID).Inputs {
 		if in.IsMatch() { // s lacks them if it is that of a standby
-			delete(got, in.Name)
+			inputs = append(inputs, in.Name)
 		}
 	}
-	var topics []string
-	for topic, offsets := range got {
-		if len(find(offsets[partition])) > 0 {
-			topics = append(topics, topic)
-		}
-	}
-	if err != nil || len(topics) == 0 {
+	former, err := o.c.Committed(ctx, false)
+	former = slices.DeleteFunc(former, func(c Offset) bool {
+		return c.Partition != partition || slices.Contains(inputs, c.Topic) || len(find(c)) == 0
+	})
+	if err != nil || len(former) == 0 {
 		return nil, err
 	}
 	// The answer says which offsets open transactions hold, but not what these offsets list.
-	stable, err := o.c.groupOffsets(kadm.RequireStable(ctx))
+	stable, err := o.c.groupOffsets(ctx, true)
 	if err != nil {
 		return nil, err
 	}
-	for _, topic := range topics {
-		r := stable[topic][partition]
-		if r.Err != nil && !IsGone(r.Err) {
-			return nil, fmt.Errorf("read the committed offset of former input %s/%d: %w", topic, partition, r.Err)
+	for _, c := range former {
+		if c = stable.At(c.Topic, partition); c.Err != nil {
+			return nil, c.Err
 		}
-		out = append(out, find(r)...)
+		out = append(out, find(c)...)
 	}
 	return out, nil
 }

@@ -11,12 +11,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -24,8 +22,7 @@ import (
 // shapesTopic is the compacted topic with the JSON types of the stores, as far as it was read. If
 // the brokers refuse the topic, or it has no leader, the application runs without it.
 type shapesTopic struct {
-	c    *Cluster
-	name string
+	Table
 	turn chan struct{} // has an element while the fields below are used; held during requests
 
 	isOff  bool
@@ -53,11 +50,12 @@ func decodeShape(value []byte) (r shapeRecord, ok bool) {
 
 // openShapesTopic finds or creates the topic, and reads it.
 func (c *Cluster) openShapesTopic(ctx context.Context) (*shapesTopic, error) {
-	t := &shapesTopic{c: c, name: graph.ShapesTopic(c.Application), turn: make(chan struct{}, 1),
-		next: changelog.FromStart, shapes: make(map[string]map[string]shapeRecord)}
+	t := &shapesTopic{Table: c.shapesTable(), turn: make(chan struct{}, 1), next: changelog.FromStart,
+		shapes: make(map[string]map[string]shapeRecord)}
+	t.isFound = true
 	err := t.try(ctx, func(ctx context.Context) error {
-		found, err := c.ensure(ctx, []changelog.Spec{c.shapesSpec()})
-		if t.id = found[t.name].ID; err == nil && len(found) > 0 {
+		found, err := c.ensure(ctx, []changelog.Spec{t.Spec})
+		if t.id = found[t.Name].ID; err == nil && len(found) > 0 {
 			err = t.read(ctx)
 		}
 		return err
@@ -109,7 +107,7 @@ func (t *shapesTopic) without(err error) error {
 		return err
 	}
 	t.isOff = true
-	t.c.Notice(notice.Notice{Subject: "topic " + t.name,
+	t.c.Notice(notice.Notice{Subject: "topic " + t.Name,
 		Problem: "the JSON types of the stores are not recorded, so a changed type can destroy state: " + problem,
 		Remedy:  remedy})
 	return nil
@@ -125,11 +123,11 @@ func (t *shapesTopic) refresh(ctx context.Context) error {
 }
 
 func (t *shapesTopic) read(ctx context.Context) error {
-	_, end, err := t.c.Changelogs.End(ctx, t.name, 0)
+	now, err := t.Range(ctx, Written)
 	if err != nil {
 		return err
 	}
-	t.next, err = t.c.scan(ctx, changelog.Range{Topic: t.name, ID: t.id, From: t.next, End: end},
+	t.next, err = t.c.scan(ctx, changelog.Range{Topic: t.Name, ID: t.id, From: t.next, End: now.End},
 		func(r changelog.Record) error {
 			partition, id := path.Split(string(r.Key))
 			if t.shapes[partition] == nil {
@@ -163,32 +161,12 @@ func (t *shapesTopic) write(ctx context.Context, key string, value []byte) error
 		return nil
 	}
 	err := t.try(ctx, func(ctx context.Context) error {
-		done := make(chan error, 1)
-		// With ctx, the end of one task would fail the records of other tasks too.
-		t.c.Client.Produce(context.Background(), &kgo.Record{Topic: t.name, Key: []byte(key), Value: value},
-			func(_ *kgo.Record, err error) { done <- err })
-		select {
-		case err := <-done:
-			return err
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		_, err := t.Write(ctx, map[string][]byte{key: value})
+		return err
 	})
 	if err == nil {
 		return nil
 	}
 	defer t.lock()()
-	return t.without(fmt.Errorf("write to topic %s: %w", t.name, err))
-}
-
-// scan calls visit for the committed records of a range, and returns the next offset.
-func (c *Cluster) scan(ctx context.Context, r changelog.Range, visit func(changelog.Record) error) (int64, error) {
-	return c.Changelogs.Restore(ctx, r, func(records []changelog.Record) error {
-		for _, record := range records {
-			if err := visit(record); err != nil {
-				return err
-			}
-		}
-		return nil
-	}, nil)
+	return t.without(fmt.Errorf("write to topic %s: %w", t.Name, err))
 }

@@ -7,16 +7,16 @@ import (
 
 // Specs returns the internal topics that a start creates. counts is from graph.PartitionCounts.
 func Specs(cfg Config, counts map[string]int32) []changelog.Spec {
-	specs, _ := (&Cluster{Config: cfg}).internalTopics(counts)
+	c := &Cluster{Config: cfg}
+	specs, _ := c.internalTopics(counts)
 	if cfg.Graph.HasShapes() {
-		specs = append(specs, cfg.shapesSpec())
+		specs = append(specs, c.shapesTable().Spec)
 	}
 	return specs
 }
 
-func (c *Config) shapesSpec() changelog.Spec {
-	return changelog.Spec{Name: graph.ShapesTopic(c.Application), Kind: changelog.KeyValue, Partitions: 1,
-		Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "the JSON types"}
+func (c *Cluster) shapesTable() Table {
+	return c.Table(graph.ShapesTopic(c.Application), "the JSON types")
 }
 
 // MustCompact reports whether a user's topic needs cleanup.policy=compact.

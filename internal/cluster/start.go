@@ -1,12 +1,9 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -44,11 +41,10 @@ func (c *Cluster) Beginning(ctx context.Context, topic string, p int32, at graph
 		at.At = time.Now().UnixMilli() - at.Back
 	}
 	if at.At > 0 { // brokers take negative times for commands
-		listed, err := c.Admin.ListOffsetsAfterMilli(ctx, at.At, topic)
-		offset, why := listedOffset(listed, err, topic, p)
-		if offset < 0 { // also if no record is that late, and the request for the end has failed
+		offset, err := List(ctx, c.Client, Bound(at.At), topic).At(topic, p)
+		if err != nil {
 			return 0, fmt.Errorf("look up the offset of %s/%d at %s: %w", topic, p,
-				time.UnixMilli(at.At).UTC().Format(time.RFC3339), cmp.Or(why, err, error(kerr.OffsetNotAvailable)))
+				time.UnixMilli(at.At).UTC().Format(time.RFC3339), err)
 		}
 		return offset, nil
 	}

@@ -1,16 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
@@ -21,39 +16,24 @@ func (o *Offsets) Unread(ctx context.Context) ([]upgrade.Unread, error) {
 	if o.unread != nil {
 		return o.unread, nil
 	}
-	got, err := o.c.groupOffsets(kadm.RequireStable(ctx))
-	if err != nil {
+	left, err := o.c.groupOffsets(ctx, true)
+	left = slices.DeleteFunc(left, func(c Offset) bool { return !o.isFormerRepartition(c.Topic) })
+	// Another version may just have committed an offset, in a transaction that is about to end.
+	if err = cmp.Or(err, left.Err()); err != nil {
 		return nil, err
 	}
-	var names []string
-	var left []kadm.OffsetResponse
-	var unstable error // another version has just committed an offset, and its transaction is about to end
-	got.Each(func(r kadm.OffsetResponse) {
-		switch {
-		case !o.isFormerRepartition(r.Topic):
-		case errors.Is(r.Err, kerr.UnstableOffsetCommit):
-			unstable = r.Err
-		case r.Err == nil && r.At >= 0:
-			names, left = append(names, r.Topic), append(left, r)
-		}
-	})
-	if unstable != nil {
-		return nil, fmt.Errorf("read the offsets of former repartition topics: %w", unstable)
-	}
-	slices.Sort(names)
-	ends, err := o.endsOf(ctx, slices.Compact(names))
+	ends, err := o.endsOf(ctx, left.Topics())
 	if err != nil {
 		return nil, err
 	}
 	out := []upgrade.Unread{}
-	for _, r := range left {
-		found, err := o.hasRecordFrom(ctx, ends, r.Topic, r.Partition, r.At)
+	for _, c := range left {
+		found, err := o.hasRecordFrom(ctx, ends, c.Topic, c.Partition, c.Next)
 		if err != nil {
 			return nil, err
 		}
 		if found {
-			c := committedOf(exactlyonce.CommittedOffset{Offset: r.At, Metadata: exactlyonce.SplitMetadata(r.Metadata)})
-			out = append(out, upgrade.Unread{Topic: r.Topic, Meta: c.Meta})
+			out = append(out, upgrade.Unread{Topic: c.Topic, Meta: c.Meta})
 		}
 	}
 	o.unread = out

@@ -3,8 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,61 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/rebalance"
 )
-
-// Offset is a committed offset of the application's group.
-type Offset struct {
-	Topic     string
-	Partition int32
-	meta.Committed
-	Metadata string // what Meta was decoded from
-}
-
-// Committed returns all offsets of the group, by topic and partition. With stable it waits up to a
-// minute for a moment at which no transaction holds one.
-func (c *Client) Committed(ctx context.Context, stable bool) ([]Offset, error) {
-	if stable {
-		ctx = kadm.RequireStable(ctx)
-	}
-	return c.committedBy(ctx, c.Application)
-}
-
-func (c *Client) committedBy(ctx context.Context, group string) (all []Offset, err error) {
-	err = c.Retry(ctx, "committed offsets", func() error {
-		got, err := c.Admin.FetchOffsets(ctx, group)
-		all = nil
-		for _, r := range got.Sorted() {
-			if r.Err != nil && !cluster.IsGone(r.Err) {
-				return fmt.Errorf("%s/%d: %w", r.Topic, r.Partition, r.Err)
-			}
-			if r.Err != nil || r.At < 0 {
-				continue
-			}
-			o := Offset{r.Topic, r.Partition, meta.Committed{Next: r.At, LeaderEpoch: r.LeaderEpoch,
-				Meta: meta.Meta{PartitionTime: -1}}, exactlyonce.SplitMetadata(r.Metadata)}
-			if m, err := meta.DecodeMeta(o.Metadata); err == nil {
-				o.Known, o.Meta = true, m
-			}
-			all = append(all, o)
-		}
-		return err
-	})
-	return all, groupError("read the committed offsets of", group, err)
-}
-
-func groupError(doing, group string, err error) error {
-	switch {
-	case err == nil || errors.Is(err, kerr.GroupIDNotFound):
-		return nil
-	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		return fmt.Errorf("%s group %s: %w; grant DESCRIBE on the group", doing, group, err)
-	}
-	return fmt.Errorf("%s group %s: %w", doing, group, err)
-}
 
 // Group is the consumer group of an application.
 type Group struct {
@@ -118,5 +64,5 @@ func (c *Client) GroupWithin(ctx context.Context, patience time.Duration) (Group
 		g.State, g.Members = found.State, append(g.Members, member)
 	}
 	slices.SortStableFunc(g.Members, func(a, b Member) int { return cmp.Compare(a.Process, b.Process) })
-	return g, groupError("describe", c.Application, err)
+	return g, cluster.GroupError("describe", c.Application, err)
 }

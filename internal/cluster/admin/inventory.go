@@ -101,10 +101,10 @@ func (c *Client) Inventory(ctx context.Context) (inv Inventory, err error) {
 	if _, ok := groups[c.Application]; ok {
 		inv.Groups = []string{c.Application}
 	}
-	offsets := make(map[string][]Offset)
+	offsets := make(map[string][]cluster.Offset)
 	for _, g := range names(groups.Groups(), []string{c.Application}) {
 		if strings.HasPrefix(g+"-", c.Application+"-") || strings.HasPrefix(c.Application, g+"-") {
-			offsets[g], err = c.committedBy(ctx, g)
+			offsets[g], err = c.CommittedBy(ctx, g, false, c.Retries("committed offsets"))
 			if err != nil && (g == c.Application || !errors.Is(err, kerr.GroupAuthorizationFailed)) {
 				return inv, err
 			}
@@ -185,11 +185,11 @@ const (
 )
 
 // claimOf says whether a topic is an internal one of an application, by the offsets of its group.
-func claimOf(app string, offsets []Offset, t Topic) (c claim) {
-	if i := slices.IndexFunc(offsets, func(o Offset) bool { return cluster.LockOf(&o.Meta) == ResetLock }); i >= 0 {
-		offsets = []Offset{{Committed: offsets[i].Committed}} // the others are partly deleted
+func claimOf(app string, offsets []cluster.Offset, t Topic) (c claim) {
+	if i := slices.IndexFunc(offsets, func(o cluster.Offset) bool { return cluster.LockOf(&o.Meta) == ResetLock }); i >= 0 {
+		offsets = []cluster.Offset{{Committed: offsets[i].Committed}} // the others are partly deleted
 	}
-	isRead := slices.ContainsFunc(offsets, func(o Offset) bool { return o.Topic == t.Name })
+	isRead := slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Topic == t.Name })
 	switch {
 	case kindOf(app, t.Name) == "", t.Kind == Changelog && isRead: // a source can serve as a changelog
 		return no
@@ -212,8 +212,8 @@ func claimOf(app string, offsets []Offset, t Topic) (c claim) {
 }
 
 // isGone reports whether a listed repartition topic has no offsets. They would list its stores.
-func isGone(app string, offsets []Offset, p meta.Part) bool {
-	return !slices.ContainsFunc(offsets, func(o Offset) bool {
+func isGone(app string, offsets []cluster.Offset, p meta.Part) bool {
+	return !slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
 		return o.Partition == 0 && Topic{Name: o.Topic}.PartName(app) == p.Name
 	})
 }

@@ -6,10 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,19 +16,12 @@ import (
 // Topic returns the name of an application's control topic.
 func Topic(app string) string { return app + "-control-topic" }
 
-// Conn says how to reach a control topic, and how to create it.
-type Conn struct {
-	Application string
-	Options     []kgo.Opt
-	Replicas    int16
-	Config      map[string]string
-}
-
-// Entry is the last record of a key.
-type Entry struct {
-	Value  []byte
-	Time   time.Time
-	Offset int64
+// Table returns the control topic of an application.
+func Table(c *cluster.Cluster) cluster.Table {
+	t := c.Table(Topic(c.Application), "pauses and corrections")
+	// Each start reads the topic, and only closed segments are compacted.
+	t.Overrides = map[string]string{"segment.ms": "86400000"}
+	return t
 }
 
 // ErrHidden means that the brokers do not even say whether the topic exists.
@@ -59,32 +50,23 @@ func find(ctx context.Context, client *kgo.Client, topic string) (id [16]byte, e
 }
 
 // Create creates the topic unless it exists. It refuses a topic that would lose records.
-func Create(ctx context.Context, client *kgo.Client, c Conn) (isNew bool, err error) {
-	topic := Topic(c.Application)
-	_, exists, err := find(ctx, client, topic)
+func Create(ctx context.Context, c *cluster.Cluster) (isNew bool, err error) {
+	t := Table(c)
+	_, exists, err := find(ctx, c.Client, t.Name)
 	if err != nil {
-		return false, topicError("look up", topic, err)
+		return false, topicError("look up", t.Name, err)
 	}
-	// Each start reads the topic, and only closed segments are compacted.
-	_, err = changelog.Ensure(ctx, kadm.NewClient(client), []changelog.Spec{{Name: topic, Kind: changelog.KeyValue,
-		Partitions: 1, Replicas: c.Replicas, Common: c.Config, Overrides: map[string]string{"segment.ms": "86400000"},
-		For: "pauses and corrections"}})
-	return !exists, err
+	return !exists, t.Create(ctx)
 }
 
-// Read returns the committed entries whose keys have a prefix; none if there is no topic.
-func Read(ctx context.Context, c Conn, prefix string) (map[string]Entry, error) {
-	client, err := kgo.NewClient(c.Options...)
+// Read returns the committed entries whose keys have a prefix; none if there is no topic. It waits
+// for open transactions.
+func Read(ctx context.Context, c *cluster.Cluster, prefix string) (map[string]cluster.Entry, error) {
+	r, err := Table(c).Range(ctx, cluster.Written)
 	if err != nil {
 		return nil, err
 	}
-	defer client.Close()
-	l := NewLog(client, c, prefix)
-	defer l.Close()
-	l.isolation = kgo.ReadCommitted()
-	err = l.Retry(ctx)
-	entries, _ := l.Entries()
-	return entries, err
+	return Table(c).Entries(ctx, r, prefix)
 }
 
 func topicError(doing, topic string, err error) error {

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -26,19 +26,17 @@ const (
 
 // Log follows the topic once Sync has found it. It is safe for concurrent use.
 type Log struct {
-	client    *kgo.Client
-	conn      Conn
-	topic     string
-	prefixes  []string
-	isolation kgo.IsolationLevel
+	c        *cluster.Cluster
+	topic    string
+	prefixes []string
 
 	turn    chan struct{} // has an element during a Sync, which owns the next two fields
 	synced  time.Time     // when the last Sync began that has succeeded
 	missing time.Time     // since when a known topic is not found
 
 	mu       sync.Mutex
-	reader   *reader          // nil while there is no topic
-	entries  map[string]Entry // is replaced, never changed
+	reader   *reader                  // nil while there is no topic
+	entries  map[string]cluster.Entry // is replaced, never changed
 	changed  chan struct{}
 	isClosed bool
 }
@@ -52,9 +50,9 @@ type reader struct {
 }
 
 // NewLog returns a log of the keys with these prefixes. They must not be written in transactions,
-// which the log does not wait for. The client is used for metadata.
-func NewLog(client *kgo.Client, c Conn, prefixes ...string) *Log {
-	return &Log{client: client, conn: c, topic: Topic(c.Application), prefixes: prefixes,
+// which the log does not wait for.
+func NewLog(c *cluster.Cluster, prefixes ...string) *Log {
+	return &Log{c: c, topic: Topic(c.Application), prefixes: prefixes,
 		turn: make(chan struct{}, 1), changed: make(chan struct{})}
 }
 
@@ -79,7 +77,7 @@ func (l *Log) current() reader {
 }
 
 // Entries returns what was read, and a channel that is closed when there is more.
-func (l *Log) Entries() (map[string]Entry, <-chan struct{}) {
+func (l *Log) Entries() (map[string]cluster.Entry, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.entries, l.changed
@@ -116,7 +114,7 @@ func (l *Log) Retry(ctx context.Context) error {
 
 func (l *Log) sync(ctx context.Context) error {
 	before := l.current()
-	id, exists, err := find(ctx, l.client, l.topic)
+	id, exists, err := find(ctx, l.c.Client, l.topic)
 	switch {
 	case err != nil || !exists && before.Client == nil:
 		return err
@@ -124,20 +122,16 @@ func (l *Log) sync(ctx context.Context) error {
 		return l.forget()
 	}
 	l.missing = time.Time{}
-	ends, err := kadm.NewClient(l.client).ListEndOffsets(ctx, l.topic)
-	if err = errors.Join(err, ends.Error()); err != nil {
+	end, err := cluster.List(ctx, l.c.Client, cluster.Written, l.topic).At(l.topic, 0)
+	if err != nil {
 		return err
 	}
-	end, ok := ends.Lookup(l.topic, 0)
-	if !ok {
-		return kerr.UnknownTopicOrPartition
-	}
-	if before.Client == nil || before.id != id || before.next > end.Offset {
-		if err := l.open(ctx, id, end.Offset); err != nil {
+	if before.Client == nil || before.id != id || before.next > end {
+		if err := l.open(ctx, id, end); err != nil {
 			return err
 		}
 	}
-	return l.reach(ctx, end.Offset)
+	return l.reach(ctx, end)
 }
 
 func (l *Log) forget() error {
@@ -172,19 +166,19 @@ func (l *Log) reach(ctx context.Context, end int64) error {
 }
 
 func (l *Log) open(ctx context.Context, id [16]byte, end int64) error {
-	starts, err := kadm.NewClient(l.client).ListStartOffsets(ctx, l.topic)
-	if err = errors.Join(err, starts.Error()); err != nil {
+	start, err := cluster.List(ctx, l.c.Client, cluster.First, l.topic).At(l.topic, 0)
+	if err != nil {
 		return err
 	}
-	client, err := kgo.NewClient(append(slices.Clone(l.conn.Options),
+	client, err := kgo.NewClient(append(l.c.Options("control"),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: {0: kgo.NewOffset().AtStart()}}),
-		kgo.FetchIsolationLevel(l.isolation), kgo.KeepControlRecords(), kgo.FetchMinBytes(1),
+		kgo.FetchIsolationLevel(kgo.ReadUncommitted()), kgo.KeepControlRecords(), kgo.FetchMinBytes(1),
 		kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		return err
 	}
 	r := &reader{Client: client, id: id}
-	if l.replace(r); starts[l.topic][0].Offset >= end { // no record would bring the reader there
+	if l.replace(r); start >= end { // no record would bring the reader there
 		l.change(r, func() { r.next, l.entries = end, nil })
 	}
 	go l.follow(r, end)
@@ -215,7 +209,7 @@ func (l *Log) change(r *reader, f func()) {
 
 // follow shows nothing before it has come to end, so that nobody acts on the past.
 func (l *Log) follow(r *reader, end int64) {
-	entries, next := make(map[string]Entry), int64(0)
+	entries, next := make(map[string]cluster.Entry), int64(0)
 	for {
 		fetches := r.PollFetches(context.Background())
 		if fetches.IsClientClosed() {
@@ -228,7 +222,7 @@ func (l *Log) follow(r *reader, end int64) {
 			case k.Value == nil:
 				delete(entries, key)
 			case slices.ContainsFunc(l.prefixes, func(p string) bool { return strings.HasPrefix(key, p) }):
-				entries[key] = Entry{slices.Clone(k.Value), k.Timestamp, k.Offset}
+				entries[key] = cluster.Entry{Value: slices.Clone(k.Value), Time: k.Timestamp, Offset: k.Offset}
 			}
 		})
 		l.change(r, func() {
@@ -249,31 +243,23 @@ func (l *Log) Put(ctx context.Context, values map[string]any) (err error) {
 	if len(values) == 0 || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	r := l.current()
-	if r.Client == nil {
+	t := Table(l.c)
+	if t.Writer = l.current().Client; t.Writer == nil {
 		return kerr.UnknownTopicOrPartition
 	}
-	var records []*kgo.Record
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		k := &kgo.Record{Topic: l.topic, Key: []byte(key)}
-		if v := values[key]; v != nil {
-			if k.Value, err = json.Marshal(v, json.Deterministic(true), json.FormatNilMapAsNull(true)); err != nil {
+	encoded := make(map[string][]byte)
+	for key, v := range values {
+		if encoded[key] = nil; v != nil {
+			if encoded[key], err = json.Marshal(v, json.Deterministic(true), json.FormatNilMapAsNull(true)); err != nil {
 				return err
 			}
 		}
-		records = append(records, k)
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestWithin)
 	defer cancel()
-	done := make(chan error, 1) // the client ignores the context once a record is on its way
-	go func() { done <- r.ProduceSync(ctx, records...).FirstErr() }()
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
+	next, err := t.Write(ctx, encoded)
 	if err != nil {
 		return err
 	}
-	return l.reach(ctx, records[len(records)-1].Offset+1)
+	return l.reach(ctx, next)
 }

@@ -234,7 +234,8 @@ func (w *Watcher) order(ctx context.Context) ([]string, error) {
 	if sum <= maxPartitions && len(names) <= maxTopics {
 		return names, nil
 	}
-	read, err := w.c.CommittedTopics(ctx)
+	committed, err := w.c.Committed(ctx, false)
+	read := committed.Topics()
 	var old, rest []string
 	for _, name := range names {
 		if slices.Contains(read, name) {

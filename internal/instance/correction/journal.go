@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 )
 
@@ -42,17 +43,17 @@ func (e Entry) Concerns(store string, key []byte) bool {
 }
 
 // Journal returns the corrections of an application, the oldest first.
-func Journal(ctx context.Context, cluster interface{ Control() control.Conn }) ([]Entry, error) {
-	found, err := control.Read(ctx, cluster.Control(), journalPrefix)
+func Journal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
+	found, err := control.Read(ctx, c, journalPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("read the journal of corrections: %w", err)
 	}
 	all := make([]Entry, len(found))
-	byOffset := func(a, b control.Entry) int { return cmp.Compare(a.Offset, b.Offset) }
+	byOffset := func(a, b cluster.Entry) int { return cmp.Compare(a.Offset, b.Offset) }
 	for i, record := range slices.SortedFunc(maps.Values(found), byOffset) {
 		if err := json.Unmarshal(record.Value, &all[i]); err != nil {
 			return nil, fmt.Errorf("read the journal of corrections, offset %d of %s: %w", record.Offset,
-				control.Topic(cluster.Control().Application), err)
+				control.Topic(c.Application), err)
 		}
 	}
 	return all, nil

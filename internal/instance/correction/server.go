@@ -174,10 +174,10 @@ func (x *correction) mayWrite(earlier Entry, offsets map[string]int64) bool {
 // openJournal reads the journal, and makes sure that it can be written: a record that the brokers
 // refuse in a transaction would end the instance.
 func openJournal(ctx context.Context, c *cluster.Cluster) ([]Entry, error) {
-	if _, err := control.Create(ctx, c.Client, c.Control()); err != nil {
+	if _, err := control.Create(ctx, c); err != nil {
 		return nil, err
 	}
-	log := control.NewLog(c.Client, c.Control())
+	log := control.NewLog(c)
 	defer log.Close()
 	if err := log.Retry(ctx); err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package globals
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -93,11 +91,11 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 		return err
 	}
 	t.observer.Opened(t.Global)
-	ends, err := t.list(env.Cluster.Admin.ListCommittedOffsets)
+	ends, err := t.list(cluster.Stable)
 	if err != nil {
 		return fmt.Errorf("look up the ends of topic %s: %w", decl.Topic, err)
 	}
-	starts, err := t.list(env.Cluster.Admin.ListStartOffsets)
+	starts, err := t.list(cluster.First)
 	if err != nil {
 		return fmt.Errorf("look up where the partitions of topic %s begin: %w", decl.Topic, err)
 	}
@@ -137,28 +135,24 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 }
 
 // list asks for an offset of each partition of the topic.
-func (t *table) list(ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (got kadm.ListedOffsets,
-	err error) {
+func (t *table) list(b cluster.Bound) (got cluster.Listing, err error) {
 	env := t.g.env
-	err = env.Cluster.Retry(env.Context, "offsets of a global table", func() (err error) {
-		if got, err = ask(env.Context, t.Table.Topic); err == nil {
-			err = got.Error()
-		}
-		return err
+	err = env.Cluster.Retry(env.Context, "offsets of a global table", func() error {
+		got = cluster.List(env.Context, env.Cluster.Client, b, t.Table.Topic)
+		return got.Err()
 	})
 	return got, err
 }
 
 // copies reports the partitions that have something to copy, and returns them.
-func (t *table) copies(starts, ends kadm.ListedOffsets) (all []report.Restore, done func()) {
+func (t *table) copies(starts, ends cluster.Listing) (all []report.Restore, done func()) {
 	topic := t.Table.Topic
 	for partition, next := range t.next {
-		start, _ := starts.Lookup(topic, int32(partition))
-		end, _ := ends.Lookup(topic, int32(partition))
-		if next < end.Offset {
+		start, _ := starts.At(topic, int32(partition)) // positions has checked both
+		end, _ := ends.At(topic, int32(partition))
+		if next < end {
 			c := report.Restore{Store: t.Table.Store.Name, Progress: &changelog.Progress{}}
-			c.Progress.Plan(changelog.Range{Topic: topic, Partition: int32(partition), From: next, End: end.Offset},
-				start.Offset)
+			c.Progress.Plan(changelog.Range{Topic: topic, Partition: int32(partition), From: next, End: end}, start)
 			all = append(all, c)
 		}
 	}
@@ -167,7 +161,7 @@ func (t *table) copies(starts, ends kadm.ListedOffsets) (all []report.Restore, d
 
 // positions returns the offsets at which the copy on disk goes on. A *replica.StaleError says that
 // the copy does not fit the topic.
-func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
+func (t *table) positions(starts, ends cluster.Listing) ([]int64, error) {
 	topic, c := t.Table.Topic, t.g.env.Cluster
 	next := make([]int64, max(int(c.Topics.Count(topic)), len(t.next))) // the topic may have grown since the start
 	saved, err := meta.DecodeCheckpoint(t.disk.Data())
@@ -187,16 +181,16 @@ func (t *table) positions(starts, ends kadm.ListedOffsets) ([]int64, error) {
 		t.currentAt = time.UnixMilli(saved.At)
 	}
 	for p := range next {
-		start, ok := starts.Lookup(topic, int32(p))
-		end, ok2 := ends.Lookup(topic, int32(p))
-		if !ok || !ok2 {
+		start, startErr := starts.At(topic, int32(p))
+		end, endErr := ends.At(topic, int32(p))
+		if startErr != nil || endErr != nil {
 			return nil, fmt.Errorf("look up where %s/%d begins and ends: the broker did not answer for it", topic, p)
 		}
-		if next[p] = start.Offset; saved.Stores == nil {
+		if next[p] = start; saved.Stores == nil {
 			continue
 		}
 		next[p] = saved.Stores[strconv.Itoa(p)].Next
-		why := replica.Bounds{Start: start.Offset, End: end.Offset}.Stale(topic, int32(p), next[p])
+		why := replica.Bounds{Start: start, End: end}.Stale(topic, int32(p), next[p])
 		if next[p] < 0 {
 			why = "it has rows that topic " + topic + " has lost"
 		}

@@ -58,7 +58,7 @@ var noOrder = new(Order)
 
 // NewAgent returns an agent that has sent no request yet.
 func NewAgent(c *cluster.Cluster, host Host) *Agent {
-	a := &Agent{c: c, host: host, log: control.NewLog(c.Client, c.Control(), prefixes...),
+	a := &Agent{c: c, host: host, log: control.NewLog(c, prefixes...),
 		wake: make(chan struct{}, 1), acks: make(map[string]any)}
 	a.order.Store(orderOf(roleOf(nil, host.IsDual), nil))
 	return a
@@ -242,7 +242,7 @@ func (a *Agent) watch(ctx context.Context) {
 		if ends, err := a.c.Ends(ctx, inputsOf(a.c.Resolved())); err == nil {
 			a.ends.Store(&ends)
 		}
-		if _, err := members(ctx, a.c.Admin, a.c.Application); errors.Is(err, ErrOldMember) {
+		if _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
 			n.Problem, n.Remedy = "it does not hold: "+err.Error(), "what that member has processed stays processed"
 		}
 	}

@@ -13,9 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 var (
@@ -27,26 +25,15 @@ var (
 
 // Client pauses and resumes an application. It is safe for concurrent use.
 type Client struct {
-	conn   control.Conn
-	client *kgo.Client
-	admin  *kadm.Client
-	log    *control.Log
+	cluster *cluster.Cluster
+	log     *control.Log
 }
 
-// Open returns a client that has sent no request yet.
-func Open(c control.Conn) (*Client, error) {
-	client, err := kgo.NewClient(c.Options...)
-	if err != nil {
-		return nil, err
-	}
-	return &Client{c, client, kadm.NewClient(client), control.NewLog(client, c, prefixes...)}, nil
-}
+// NewClient returns a client that has sent no request yet. A result of cluster.New is enough.
+func NewClient(c *cluster.Cluster) *Client { return &Client{c, control.NewLog(c, prefixes...)} }
 
-// Close closes the connections. Pauses stay.
-func (c *Client) Close() {
-	c.log.Close()
-	c.client.Close()
-}
+// Close ends the reading of the control topic. Pauses stay, and the Cluster stays open.
+func (c *Client) Close() { c.log.Close() }
 
 // List returns the pauses, without leases that have expired by this machine's clock.
 func (c *Client) List(ctx context.Context) ([]Pause, error) {
@@ -60,15 +47,16 @@ func (c *Client) List(ctx context.Context) ([]Pause, error) {
 // Members returns the size of the group, or ErrOldMember.
 func (c *Client) Members(ctx context.Context) (n int, err error) {
 	err = patiently.Do(ctx, func() error {
-		n, err = members(ctx, c.admin, c.conn.Application)
+		n, err = members(ctx, c.cluster)
 		return err
 	})
 	return n, err
 }
 
 // members sees no old member during a rebalance, in which brokers hide the subscriptions.
-func members(ctx context.Context, admin *kadm.Client, app string) (int, error) {
-	groups, err := admin.DescribeGroups(ctx, app)
+func members(ctx context.Context, c *cluster.Cluster) (int, error) {
+	app := c.Application
+	groups, err := c.Admin.DescribeGroups(ctx, app)
 	if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return 0, fmt.Errorf("describe group %s: %w", app, err)
 	}
@@ -85,17 +73,9 @@ func members(ctx context.Context, admin *kadm.Client, app string) (int, error) {
 // of a dead instance.
 var patiently = retry.Policy{If: cluster.IsTemporary, Pause: 20 * time.Millisecond, Within: 2 * time.Minute}
 
-// Committed returns the offsets of the group. With kadm.RequireStable it waits for transactions.
-func (c *Client) Committed(ctx context.Context) (got kadm.OffsetResponses, err error) {
-	err = patiently.Do(ctx, func() error {
-		got, err = c.admin.FetchOffsets(ctx, c.conn.Application)
-		got.DeleteFunc(func(o kadm.OffsetResponse) bool { return cluster.IsGone(o.Err) || o.Err == nil && o.At < 0 })
-		return cmp.Or(err, got.Error())
-	})
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return nil, fmt.Errorf("read the committed offsets of group %s: %w", c.conn.Application, err)
-	}
-	return got, nil
+// Committed returns the offsets of the group. With stable it waits for transactions.
+func (c *Client) Committed(ctx context.Context, stable bool) (cluster.GroupOffsets, error) {
+	return c.cluster.CommittedBy(ctx, c.cluster.Application, stable, patiently)
 }
 
 // Prepare refuses old members, and creates the topic. It gives running instances the time to find a
@@ -106,7 +86,7 @@ func (c *Client) Prepare(ctx context.Context) error {
 		return err
 	}
 	return patiently.Do(ctx, func() error {
-		isNew, err := control.Create(ctx, c.client, c.conn)
+		isNew, err := control.Create(ctx, c.cluster)
 		if err != nil {
 			return err
 		}
@@ -116,7 +96,7 @@ func (c *Client) Prepare(ctx context.Context) error {
 		if err := c.log.Retry(ctx); err != nil || c.log.Exists() {
 			return err
 		}
-		return fmt.Errorf("find topic %s: %w", control.Topic(c.conn.Application), kerr.UnknownTopicOrPartition)
+		return fmt.Errorf("find topic %s: %w", control.Topic(c.cluster.Application), kerr.UnknownTopicOrPartition)
 	})
 }
 
@@ -139,7 +119,7 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 
 // Held is a pause that holds.
 type Held struct {
-	Offsets   kadm.OffsetResponses
+	Offsets   cluster.GroupOffsets
 	Unread    int64 // offsets that are left in the topics between sub-topologies; 0 if IsStopped
 	IsStopped bool  // no instance ran
 	Acks      []Ack
@@ -160,7 +140,7 @@ func (c *Client) latest(p Pause) (Pause, error) {
 func (c *Client) Wait(ctx context.Context, p Pause) (h Held, err error) {
 	defer func() {
 		if err != nil && ctx.Err() != nil {
-			err = fmt.Errorf("the pause of %s does not hold yet: %s: %w", c.conn.Application,
+			err = fmt.Errorf("the pause of %s does not hold yet: %s: %w", c.cluster.Application,
 				cmp.Or(p.Waits, "no instance has answered; check whether they run, and their notices"), ctx.Err())
 		}
 	}()
@@ -211,7 +191,7 @@ func (c *Client) held(ctx context.Context, p Pause) (h Held, err error) {
 	if _, err := c.Members(ctx); err != nil {
 		return h, err
 	}
-	h.Offsets, err = c.Committed(kadm.RequireStable(ctx))
+	h.Offsets, err = c.Committed(ctx, true)
 	return h, err
 }
 
@@ -226,9 +206,9 @@ func (c *Client) Check(ctx context.Context, p Pause, h Held) error {
 		return err
 	}
 	now, err := c.held(ctx, p)
-	for _, o := range append(now.Offsets.Sorted(), h.Offsets.Sorted()...) {
-		a, b := h.Offsets[o.Topic][o.Partition], now.Offsets[o.Topic][o.Partition]
-		if err == nil && (a.At != b.At || a.Metadata != b.Metadata) {
+	for _, o := range slices.Concat(now.Offsets, h.Offsets) {
+		a, b := h.Offsets.At(o.Topic, o.Partition), now.Offsets.At(o.Topic, o.Partition)
+		if err == nil && (a.Next != b.Next || a.Stamped != b.Stamped) {
 			err = fmt.Errorf("%w: %s/%d was committed meanwhile; look at the notices of the instances, and try again",
 				ErrEnded, o.Topic, o.Partition)
 		}

@@ -9,8 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -30,14 +29,14 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err := c.mayPause(ctx, g); err != nil || r.At == nil {
 		return r, err
 	}
-	committed, err := c.Committed(ctx)
+	committed, err := c.Committed(ctx, false)
 	if err != nil {
 		return r, err
 	}
 	var topics []string
-	for topic := range committed { // without a graph, former inputs cannot be told from present ones
-		if len(g.Subs) == 0 && !graph.IsInternalName(c.conn.Application, topic) ||
-			len(g.Matching(c.conn.Application, topic)) > 0 {
+	for _, topic := range committed.Topics() { // without a graph, former inputs cannot be told from present ones
+		if len(g.Subs) == 0 && !graph.IsInternalName(c.cluster.Application, topic) ||
+			len(g.Matching(c.cluster.Application, topic)) > 0 {
 			topics = append(topics, topic)
 		}
 	}
@@ -47,7 +46,7 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 		}
 	}
 	if topics = slices.Compact(slices.Sorted(slices.Values(topics))); len(topics) == 0 {
-		return r, fmt.Errorf("%w: %s has read no topic yet; pause without offsets", ErrOffsets, c.conn.Application)
+		return r, fmt.Errorf("%w: %s has read no topic yet; pause without offsets", ErrOffsets, c.cluster.Application)
 	}
 	if r.Others, err = c.Ends(ctx, topics); err != nil {
 		return r, err
@@ -72,7 +71,7 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 }
 
 func (c *Client) mayPause(ctx context.Context, g *graph.Graph) error {
-	app := c.conn.Application
+	app := c.cluster.Application
 	if usesControlTopic(g, app) {
 		return fmt.Errorf("pauses are stored in topic %s, which the topology uses; give yours another name",
 			control.Topic(app))
@@ -84,24 +83,20 @@ func (c *Client) mayPause(ctx context.Context, g *graph.Graph) error {
 	return cmp.Or(err, role.Retired(app))
 }
 
-// Ends returns the last stable offsets of at least one topic.
+// Ends returns the last stable offsets of some topics.
 func (c *Client) Ends(ctx context.Context, topics []string) (Offsets, error) {
-	ends := make(Offsets)
-	err := patiently.Do(ctx, func() error {
-		listed, err := c.admin.ListCommittedOffsets(ctx, topics...)
-		if err = cmp.Or(err, listed.Error()); err != nil {
-			return fmt.Errorf("look up the ends of %s: %w", strings.Join(topics, ", "), err)
-		}
-		listed.Each(func(o kadm.ListedOffset) { ends.Raise(o.Topic, o.Partition, o.Offset) })
-		return nil
+	var ends cluster.Ends
+	err := patiently.Do(ctx, func() (err error) {
+		ends, err = c.cluster.EndsOf(ctx, cluster.Stable, topics)
+		return err
 	})
-	return ends, err
+	return Offsets(ends), err
 }
 
-func passed(at Offsets, committed kadm.OffsetResponses) error {
-	for _, o := range committed.Sorted() {
-		if limit, ok := at[o.Topic][o.Partition]; ok && o.At > limit {
-			return fmt.Errorf("%w: %s/%d has passed offset %d, and is at %d", ErrOffsets, o.Topic, o.Partition, limit, o.At)
+func passed(at Offsets, committed cluster.GroupOffsets) error {
+	for _, o := range committed {
+		if limit, ok := at[o.Topic][o.Partition]; ok && o.Next > limit {
+			return fmt.Errorf("%w: %s/%d has passed offset %d, and is at %d", ErrOffsets, o.Topic, o.Partition, limit, o.Next)
 		}
 	}
 	return nil

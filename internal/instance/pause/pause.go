@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
@@ -104,7 +104,7 @@ type Pause struct {
 	Waits string // what the stage has waited for lately; may be empty
 
 	notes   [Paused + 1]note
-	renewed control.Entry
+	renewed cluster.Entry
 }
 
 func (p *Pause) key(note any) string { return fmt.Sprint(pausePrefix, p.Name, "/", note) }
@@ -132,7 +132,7 @@ func (r *Request) limit(topic string, partition int32, isSource bool) int64 {
 }
 
 // parse returns the pauses in the order of their names. A request that cannot be read stops all.
-func parse(entries map[string]control.Entry) (all []Pause) {
+func parse(entries map[string]cluster.Entry) (all []Pause) {
 	for key, e := range entries {
 		name, ok := strings.CutPrefix(key, pausePrefix)
 		if !ok || strings.Contains(name, "/") {
@@ -221,7 +221,7 @@ type Ack struct {
 	Between   []string                     `json:",omitzero"` // see graph.Graph.Between
 }
 
-func ackOf(entries map[string]control.Entry, task string) (a Ack, ok bool) {
+func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {
 	ok = json.Unmarshal(entries[ackPrefix+task].Value, &a) == nil
 	return a, ok
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
@@ -17,11 +17,11 @@ role/10/z {"IsStarted":true,"Heir":"first","HeirGeneration":3}
 role/10/a {"IsStarted":true,"Heir":"second","HeirGeneration":3}
 `
 
-func entriesOf(text string) map[string]control.Entry {
-	entries := make(map[string]control.Entry)
+func entriesOf(text string) map[string]cluster.Entry {
+	entries := make(map[string]cluster.Entry)
 	for i, line := range strings.Split(text, "\n") {
 		key, value, _ := strings.Cut(line, " ")
-		entries[key] = control.Entry{Value: []byte(value), Offset: int64(i)}
+		entries[key] = cluster.Entry{Value: []byte(value), Offset: int64(i)}
 	}
 	return entries
 }

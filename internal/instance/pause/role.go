@@ -38,7 +38,7 @@ type Role struct {
 	key string
 }
 
-func roleOf(entries map[string]control.Entry, isDual bool) Role {
+func roleOf(entries map[string]cluster.Entry, isDual bool) Role {
 	var r Role
 	for key, e := range entries {
 		var n int
@@ -62,7 +62,7 @@ func roleOf(entries map[string]control.Entry, isDual bool) Role {
 func (c *Client) Role(ctx context.Context) (Role, error) {
 	err := c.log.Retry(ctx)
 	entries, _ := c.log.Entries()
-	return roleOf(entries, graph.IsDual(c.conn.Application)), err
+	return roleOf(entries, graph.IsDual(c.cluster.Application)), err
 }
 
 // SetRole replaces the role of a generation. It fails if another client has done so first.
@@ -72,9 +72,9 @@ func (c *Client) SetRole(ctx context.Context, generation int, r Role) (Role, err
 		return r, err
 	}
 	entries, _ := c.log.Entries()
-	if r = roleOf(entries, graph.IsDual(c.conn.Application)); r.key != key {
+	if r = roleOf(entries, graph.IsDual(c.cluster.Application)); r.key != key {
 		return r, fmt.Errorf("another dualrun command has changed %s meanwhile; let it end, and run this one again",
-			c.conn.Application)
+			c.cluster.Application)
 	}
 	return r, nil
 }
@@ -92,29 +92,19 @@ func (r *Role) Retired(app string) error {
 
 // RoleIn reads the role of an application once.
 func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
-	log := control.NewLog(c.Client, c.Control(), rolePrefix)
-	defer log.Close()
-	err := log.Retry(ctx)
-	entries, _ := log.Entries()
-	return roleOf(entries, graph.IsDual(c.Application)), err
+	client := NewClient(c)
+	defer client.Close()
+	return client.Role(ctx)
 }
 
 // RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
 // with which every dual run begins.
 func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
-	all, err := allOffsets(ctx, c)
+	all, err := c.Committed(ctx, false)
 	return len(all) > 0 && !slices.ContainsFunc(all, isRestored), err
 }
 
-func allOffsets(ctx context.Context, c *cluster.Cluster) ([]meta.Committed, error) {
-	offsets, err := c.Offsets(ctx, false)
-	if err != nil {
-		return nil, err
-	}
-	return offsets.All(ctx)
-}
-
-func isRestored(o meta.Committed) bool {
+func isRestored(o cluster.Offset) bool {
 	return o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
 }
 
@@ -133,7 +123,7 @@ func IsDual(ctx context.Context, cfg cluster.Config) (bool, error) {
 		return true, err
 	}
 	defer c.Close()
-	all, err := allOffsets(ctx, c)
+	all, err := c.Committed(ctx, false)
 	if err != nil || len(all) == 0 && ReservesNames || slices.ContainsFunc(all, isRestored) {
 		return true, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -13,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/cluster/control"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
@@ -36,9 +37,11 @@ func (w *World) pauseContext() context.Context {
 }
 
 func (w *World) pauseClient(cable *Cable) *pause.Client {
-	c, err := pause.Open(control.Conn{Application: "app",
-		Options: []kgo.Opt{kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(cable.dial(w))}})
+	conn, err := cluster.New(cluster.Config{Application: "app", Brokers: w.Fake.ListenAddrs(),
+		Kafka: []kgo.Opt{kgo.Dialer(cable.dial(w))}, Log: slog.New(slog.DiscardHandler)})
 	w.OK(err)
+	w.T.Cleanup(conn.Close)
+	c := pause.NewClient(conn)
 	w.T.Cleanup(c.Close)
 	return c
 }

@@ -45,7 +45,7 @@ func TestReadOnlyClientSeesAnApplicationAndChangesNothing(t *testing.T) {
 		c := w.readOnly(countingValues())
 		_, err := c.Offsets(ctx, true)
 		w.OK(err)
-		_, err = c.Ranges(ctx, admin.Stable, log)
+		_, err = c.Ranges(ctx, cluster.Stable, log)
 		same("true 2 <nil> true", c.Topics.IsMissing(log), c.Topics.Count(log), c.TopicFaults, cluster.IsGone(err))
 		stop()
 
@@ -76,7 +76,7 @@ func TestReadOnlyClientSeesAnApplicationAndChangesNothing(t *testing.T) {
 		w.OK(errors.Join(owner.BeginTransaction(),
 			owner.ProduceSync(ctx, &kgo.Record{Topic: log, Key: []byte("c")}).FirstErr()))
 		time.AfterFunc(5*time.Second, func() { _ = owner.EndTransaction(ctx, kgo.TryCommit) })
-		for i, end := range []admin.End{admin.Stable, admin.Written} {
+		for i, end := range []cluster.Bound{cluster.Stable, cluster.Written} {
 			ranges, err := c.Ranges(ctx, end, log)
 			w.OK(err)
 			n := 0

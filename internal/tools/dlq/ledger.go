@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -38,47 +37,33 @@ func (g *ledger) identity(origin [16]byte, at position) identity {
 	return identity{origin, at.offset < g.resets[at.log]}
 }
 
-func ledgerRanges(ctx context.Context, c *admin.Client) ([]changelog.Range, error) {
-	return ledgerOf(ctx, c, c.Application)
+func ledgerTable(c *admin.Client, app string) cluster.Table {
+	return c.Table(admin.ReplayedTopic(app), "replayed dead letters")
 }
 
-func ledgerOf(ctx context.Context, c *admin.Client, app string) ([]changelog.Range, error) {
-	ranges, err := c.Ranges(ctx, admin.Stable, admin.ReplayedTopic(app))
-	if cluster.IsGone(err) {
-		return nil, nil
-	}
-	return ranges, err
-}
-
-func readLedger(ctx context.Context, c *admin.Client, ranges []changelog.Range) (*ledger, error) {
-	return readLedgerUntil(ctx, c, ranges, math.MaxInt64)
-}
-
-// readLedgerUntil reads the entries that were written before a time, in ms.
-func readLedgerUntil(ctx context.Context, c *admin.Client, ranges []changelog.Range, until int64) (*ledger, error) {
+// readLedger reads the entries that were written before a time, in ms.
+func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until int64) (*ledger, error) {
 	g := &ledger{resets: make(map[string]int64), replayed: make(map[identity]position)}
 	origins := make(map[position][16]byte)
-	for _, in := range ranges {
-		err := c.Read(ctx, in, func(r changelog.Record) error {
-			if r.Timestamp >= until {
-				return nil
-			}
-			var at position
-			var origin []byte
-			key := string(r.Key)
-			if _, err := fmt.Sscanf(key, replayedKey, &at.log, &at.offset, &origin); err == nil && len(origin) == 16 {
-				origins[at] = [16]byte(origin)
-			} else if _, err := fmt.Sscanf(key, resetKey, &at.log, &at.offset); err == nil {
-				g.resets[at.log] = max(g.resets[at.log], at.offset)
-			} else {
-				return fmt.Errorf("read which dead letters were replayed: %s@%d has the unknown key %.80q; "+
-					"use the release of kolk that wrote it", in, r.Offset, key)
-			}
+	err := c.Read(ctx, in, func(r changelog.Record) error {
+		if r.Timestamp >= until {
 			return nil
-		})
-		if err != nil {
-			return nil, err
 		}
+		var at position
+		var origin []byte
+		key := string(r.Key)
+		if _, err := fmt.Sscanf(key, replayedKey, &at.log, &at.offset, &origin); err == nil && len(origin) == 16 {
+			origins[at] = [16]byte(origin)
+		} else if _, err := fmt.Sscanf(key, resetKey, &at.log, &at.offset); err == nil {
+			g.resets[at.log] = max(g.resets[at.log], at.offset)
+		} else {
+			return fmt.Errorf("read which dead letters were replayed: %s@%d has the unknown key %.80q; "+
+				"use the release of kolk that wrote it", in, r.Offset, key)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	for at, origin := range origins {
 		g.replayed[g.identity(origin, at)] = at
@@ -89,16 +74,15 @@ func readLedgerUntil(ctx context.Context, c *admin.Client, ranges []changelog.Ra
 // writer is the only writer of an application's ledger: a new one fences the one before.
 type writer struct {
 	*kgo.Client
-	topic, id string
+	ledger cluster.Table
+	id     string
 }
 
 const commitWithin = time.Minute
 
 func newWriter(ctx context.Context, c *admin.Client) (_ *writer, err error) {
-	w := &writer{topic: admin.ReplayedTopic(c.Application), id: c.Application + "-dlq-replay"}
-	_, err = changelog.Ensure(ctx, c.Admin, []changelog.Spec{{Name: w.topic, Kind: changelog.KeyValue, Partitions: 1,
-		Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "replayed dead letters"}})
-	if err != nil {
+	w := &writer{ledger: ledgerTable(c, c.Application), id: c.Application + "-dlq-replay"}
+	if err := w.ledger.Create(ctx); err != nil {
 		return nil, err
 	}
 	// After a kill, the application waits at the open transaction until its timeout.
@@ -116,7 +100,7 @@ func newWriter(ctx context.Context, c *admin.Client) (_ *writer, err error) {
 }
 
 func (w *writer) entry(format string, args ...any) *kgo.Record {
-	return &kgo.Record{Topic: w.topic, Key: fmt.Appendf(nil, format, args...), Value: []byte("{}")}
+	return &kgo.Record{Topic: w.ledger.Name, Key: fmt.Appendf(nil, format, args...), Value: []byte("{}")}
 }
 
 // commit writes records in one transaction. After an error the writer must not be used again: it
@@ -167,7 +151,7 @@ func (w *writer) explain(err error) error {
 // Retire keeps the letters that exist now from being replayed. After a reset their records are read
 // again, so they would count twice.
 func Retire(ctx context.Context, c *admin.Client) error {
-	ranges, err := letterRanges(ctx, c, admin.Written)
+	ranges, err := letterRanges(ctx, c, cluster.Written)
 	ranges = slices.DeleteFunc(ranges, func(r changelog.Range) bool { return r.End == 0 })
 	if err != nil || len(ranges) == 0 {
 		return err
@@ -185,7 +169,7 @@ func Retire(ctx context.Context, c *admin.Client) error {
 }
 
 // letterRanges leaves out the topics that do not exist.
-func letterRanges(ctx context.Context, c *admin.Client, end admin.End) (all []changelog.Range, err error) {
+func letterRanges(ctx context.Context, c *admin.Client, end cluster.Bound) (all []changelog.Range, err error) {
 	for _, topic := range c.DeadLetters {
 		ranges, err := c.Ranges(ctx, end, topic)
 		if err != nil && !cluster.IsGone(err) {

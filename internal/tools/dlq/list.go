@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -37,7 +38,7 @@ type Listing struct {
 
 // List reads all dead letter topics of the client.
 func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options) (*Listing, error) {
-	ranges, err := c.Ranges(ctx, admin.Stable, c.DeadLetters...)
+	ranges, err := c.Ranges(ctx, cluster.Stable, c.DeadLetters...)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +46,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 	if err != nil {
 		return nil, err
 	}
-	entries, err := ledgerRanges(ctx, c)
+	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +92,7 @@ const largestLedger = 20_000
 // Newest returns up to n letters of the application from the ends of the partitions, the latest
 // event time first. Their state is Unknown if the ledger is long or may not be read.
 func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) (out []Letter, err error) {
-	ranges, err := letterRanges(ctx, c, admin.Stable)
+	ranges, err := letterRanges(ctx, c, cluster.Stable)
 	if err != nil || len(ranges) == 0 {
 		return nil, err
 	}
@@ -102,10 +103,10 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 	if err != nil {
 		return nil, err
 	}
-	entries, err := ledgerRanges(ctx, c)
-	isUnknown := cluster.IsDenied(err) || len(entries) > 0 && entries[0].End > largestLedger
+	entries, err := ledgerTable(c, c.Application).Range(ctx, cluster.Stable)
+	isUnknown := cluster.IsDenied(err) || entries.End > largestLedger
 	if isUnknown {
-		entries = nil
+		entries = changelog.Range{}
 	} else if err != nil {
 		return nil, err
 	}
@@ -137,8 +138,8 @@ func newScanner(ctx context.Context, c *admin.Client, ranges []changelog.Range, 
 }
 
 // scan visits the letters with the selected IDs. entries is the range of the ledger.
-func (s *scanner) scan(ctx context.Context, entries []changelog.Range, visit func(*Letter) error) error {
-	g, err := readLedger(ctx, s.c, entries)
+func (s *scanner) scan(ctx context.Context, entries changelog.Range, visit func(*Letter) error) error {
+	g, err := readLedger(ctx, s.c, entries, math.MaxInt64)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -35,9 +35,9 @@ func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
 	}
 	defer w.Close()
 	// Only now that the former writer is fenced does the ledger stay as it is.
-	var entries []changelog.Range
+	var entries changelog.Range
 	err = c.Retry(ctx, "ledger", func() (err error) {
-		entries, err = c.Ranges(ctx, admin.Written, w.topic)
+		entries, err = w.ledger.Range(ctx, cluster.Written)
 		return err
 	})
 	if err != nil {
@@ -85,10 +85,10 @@ func (x *Listing) OtherReaders(ctx context.Context) map[string][]string {
 	}
 	groups, _ := c.Admin.ListGroups(ctx)
 	delete(groups, c.Application)
-	offsets := c.Admin.FetchManyOffsets(ctx, groups.Groups()...)
+	offsets := c.TopicsOfGroups(ctx, groups.Groups())
 	for _, group := range groups.Groups() {
 		for topic := range out {
-			if len(offsets[group].Fetched[topic]) > 0 {
+			if slices.Contains(offsets[group], topic) {
 				out[topic] = append(out[topic], group)
 			}
 		}

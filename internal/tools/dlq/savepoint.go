@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 )
 
@@ -16,10 +18,10 @@ import (
 // whose later records a restore does not have.
 func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.Time, ends map[string][]int64,
 	isInput func(topic string) bool) (lacking, doubled []string, err error) {
-	entries, err := ledgerOf(ctx, c, app)
-	now, nowErr := readLedger(ctx, c, entries)
-	then, thenErr := readLedgerUntil(ctx, c, entries, created.UnixMilli())
-	ranges, rangesErr := letterRanges(ctx, c, admin.Stable)
+	entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
+	now, nowErr := readLedger(ctx, c, entries, math.MaxInt64)
+	then, thenErr := readLedger(ctx, c, entries, created.UnixMilli())
+	ranges, rangesErr := letterRanges(ctx, c, cluster.Stable)
 	if err := cmp.Or(err, nowErr, thenErr, rangesErr); err != nil {
 		return nil, nil, err
 	}

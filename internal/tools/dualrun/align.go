@@ -43,22 +43,23 @@ func (r *Run) catchUp(ctx context.Context, p pair) error {
 }
 
 func (v *Version) reachEnds(ctx context.Context) error {
-	committed, err := v.Pauses.Committed(ctx)
-	topics := v.inputs(func(in *graph.Input) bool { return committed[in.Full(v.Application)] != nil })
+	committed, err := v.Pauses.Committed(ctx, false)
+	read := committed.Topics()
+	topics := v.inputs(func(in *graph.Input) bool { return slices.Contains(read, in.Full(v.Application)) })
 	if err != nil || len(topics) == 0 {
 		return err
 	}
 	ends, err := v.Pauses.Ends(ctx, topics)
 	for err == nil {
 		var lag int64
-		for _, o := range committed.Sorted() {
-			lag += max(0, ends[o.Topic][o.Partition]-o.At)
+		for _, o := range committed {
+			lag += max(0, ends[o.Topic][o.Partition]-o.Next)
 		}
 		if lag == 0 {
 			return nil
 		}
 		retry.Sleep(ctx, 200*time.Millisecond)
-		if committed, err = v.Pauses.Committed(ctx); ctx.Err() != nil {
+		if committed, err = v.Pauses.Committed(ctx, false); ctx.Err() != nil {
 			return fmt.Errorf("%s is still %d offsets behind; look at `status --application %[1]s`, or raise --wait: %[3]w",
 				v.Application, lag, ctx.Err())
 		}
@@ -77,8 +78,8 @@ type cut struct {
 func (r *Run) atCut(ctx context.Context, p pair, f func(context.Context, *cut) error) (err error) {
 	topics := r.New.inputs(r.New.Graph.IsSource)
 	err = p.each(func(_ int, v *Version) error {
-		committed, err := v.Pauses.Committed(ctx)
-		for topic := range committed {
+		committed, err := v.Pauses.Committed(ctx, false)
+		for _, topic := range committed.Topics() {
 			if !graph.IsInternalName(v.Application, topic) && !slices.Contains(topics, topic) {
 				topics = append(topics, topic)
 			}

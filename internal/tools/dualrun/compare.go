@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -57,7 +58,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	if err != nil || len(outputs) == 0 {
 		return nil, err
 	}
-	read := func(ctx context.Context, end admin.End) error {
+	read := func(ctx context.Context, end cluster.Bound) error {
 		for _, x := range outputs {
 			if err := x.read(ctx, r.New.Client, end); err != nil {
 				return err
@@ -66,14 +67,14 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 		return nil
 	}
 	for range 3 {
-		if err := read(ctx, admin.Stable); err != nil {
+		if err := read(ctx, cluster.Stable); err != nil {
 			return nil, err
 		}
 	}
 	var apart error
 	err = r.atCut(ctx, both, func(ctx context.Context, c *cut) error {
 		apart = c.apart
-		return errors.Join(read(ctx, admin.Written), c.check(ctx))
+		return errors.Join(read(ctx, cluster.Written), c.check(ctx))
 	})
 	for _, x := range outputs {
 		if err != nil {
@@ -157,7 +158,7 @@ func (x *output) log(side int) *diff.Log { return []*diff.Log{&x.logs.Want, &x.l
 // readersAtOnce is how many partitions are read at a time, since the application may be waiting.
 const readersAtOnce = 8
 
-func (x *output) read(ctx context.Context, c *admin.Client, end admin.End) error {
+func (x *output) read(ctx context.Context, c *admin.Client, end cluster.Bound) error {
 	ranges, err := c.Ranges(ctx, end, x.names[:]...)
 	if err != nil {
 		return err

@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -80,8 +77,8 @@ func (p *Cutover) check(ctx context.Context) error {
 
 // findUndone goes by the numbers of corrections in each store, because journals do not tell keys.
 func (p *Cutover) findUndone(ctx context.Context) error {
-	given, err := correction.Journal(ctx, p.from)
-	taken, takenErr := correction.Journal(ctx, p.to)
+	given, err := correction.Journal(ctx, p.from.Cluster)
+	taken, takenErr := correction.Journal(ctx, p.to.Cluster)
 	isShared := func(e correction.Entry) bool { return e.Time.Before(p.r.New.Role.Copied) }
 	given = slices.DeleteFunc(given, isShared)
 	lacks := make(map[[2]string]int)
@@ -107,7 +104,7 @@ func (v *Version) notLive() error {
 // checkHeir refuses a version that cannot go on where it is.
 func (p *Cutover) checkHeir(ctx context.Context) error {
 	const remedy = "start its build as a new dual run instead"
-	committed, err := p.to.Pauses.Committed(ctx)
+	committed, err := p.to.Pauses.Committed(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -130,15 +127,15 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 			return refuse("%s needs the records of %s, which %s has not written; give --resend", p.To, topic, p.From)
 		}
 	}
-	maps.DeleteFunc(committed, func(topic string, _ map[int32]kadm.OffsetResponse) bool {
+	topics := slices.DeleteFunc(committed.Topics(), func(topic string) bool {
 		return !p.to.Graph.Reads(p.To, topic) // it may be a former input
 	})
-	ranges, err := p.to.Ranges(ctx, admin.Written, slices.Collect(maps.Keys(committed))...)
+	ranges, err := p.to.Ranges(ctx, cluster.Written, topics...)
 	for _, r := range ranges {
-		o, ok := committed.Lookup(r.Topic, r.Partition)
-		if ok && o.At < r.From && !graph.IsInternalName(p.To, r.Topic) {
+		next := committed.At(r.Topic, r.Partition).Next
+		if next >= 0 && next < r.From && !graph.IsInternalName(p.To, r.Topic) {
 			return refuse("%s would go on at %s, which retention has deleted; %s", p.To,
-				engine.RecordName(r.Topic, r.Partition, o.At), remedy)
+				engine.RecordName(r.Topic, r.Partition, next), remedy)
 		}
 	}
 	return err

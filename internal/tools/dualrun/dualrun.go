@@ -59,10 +59,7 @@ func (r *Run) open(ctx context.Context, name string) (v *Version, err error) {
 	if v.Client, err = admin.Open(ctx, c); err != nil {
 		return nil, err
 	}
-	if v.Pauses, err = pause.Open(v.Control()); err != nil {
-		v.Close()
-		return nil, err
-	}
+	v.Pauses = pause.NewClient(v.Cluster)
 	if v.Role, err = v.Pauses.Role(ctx); err != nil {
 		v.close()
 		return nil, err

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -62,7 +61,7 @@ func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
 	}
 	offsets, err := r.New.Committed(ctx, false)
 	p.HasState = r.New.Role.Generation > 0 && len(offsets) > 0 &&
-		!slices.ContainsFunc(offsets, func(o admin.Offset) bool { return cluster.LockOf(&o.Meta) != "" })
+		!slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return cluster.LockOf(&o.Meta) != "" })
 	return p, err
 }
 
@@ -74,7 +73,7 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 		return refuse("the savepoint is of %s in cluster %s; give one of %s in this cluster", s.Application, s.Cluster,
 			p.r.Old.Application)
 	}
-	ranges, err := c.Ranges(ctx, admin.Written, c.inputs(c.Graph.IsSource)...)
+	ranges, err := c.Ranges(ctx, cluster.Written, c.inputs(c.Graph.IsSource)...)
 	if err != nil {
 		return err
 	}
@@ -137,7 +136,7 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 		var ranges []changelog.Range
 		err := r.New.Retry(ctx, "topics", func() (err error) {
 			if _, err = r.New.EnsureTrial(ctx, name); err == nil {
-				ranges, err = r.New.Ranges(ctx, admin.Written, own)
+				ranges, err = r.New.Ranges(ctx, cluster.Written, own)
 			}
 			return err
 		})

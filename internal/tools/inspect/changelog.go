@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -101,7 +102,7 @@ func (c *Changelogs) subOf(s *text.Store) *graph.Sub {
 
 // rangesOf returns the partitions that a task, or a global table, restores a store from.
 func (c *Changelogs) rangesOf(ctx context.Context, s *text.Store, partition int32) ([]changelog.Range, error) {
-	all, err := c.Ranges(ctx, admin.Written, s.Changelog)
+	all, err := c.Ranges(ctx, cluster.Written, s.Changelog)
 	if c.subOf(s) != nil {
 		all = slices.DeleteFunc(all, func(r changelog.Range) bool { return r.Partition != partition })
 	}

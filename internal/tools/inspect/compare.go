@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -68,7 +68,7 @@ func (x *comparison) addChangelog(ctx context.Context) error {
 			return err
 		}
 		// Any record up to now may have made compaction remove one of those.
-		now, err := x.logs.Ranges(ctx, admin.Stable, span.Topic)
+		now, err := x.logs.Ranges(ctx, cluster.Stable, span.Topic)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -45,7 +46,7 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 		return nil, nil
 	}
 	topic, _ := catalog.Topic(in.Topic)
-	ranges, err := c.Ranges(ctx, admin.Written, in.Topic)
+	ranges, err := c.Ranges(ctx, cluster.Written, in.Topic)
 	for _, r := range ranges {
 		if err != nil || int(r.Partition) >= len(in.Offsets) {
 			break
@@ -129,13 +130,13 @@ func (m *migration) noteLate(in *savepoint.Position) error {
 		return nil
 	}
 	var behind int64
-	ranges, err := m.Client.Ranges(m.ctx, admin.Stable, in.Topic)
+	ranges, err := m.Client.Ranges(m.ctx, cluster.Stable, in.Topic)
 	for _, r := range ranges {
 		if err == nil && r.Partition >= in.Was && r.Partition < in.Partitions {
 			r.From = min(in.Offsets[r.Partition], r.End)
 			err = m.Client.Read(m.ctx, r, func(first changelog.Record) error {
 				behind = max(behind, in.Committed(r.Partition).Meta.PartitionTime-first.Timestamp)
-				return admin.ErrStop
+				return cluster.ErrStop
 			})
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -144,11 +144,11 @@ func (m *migration) checkProcessor(f *savepoint.Fill, in *savepoint.Position) er
 		err := m.Savepoint.Rows(f.Saved)(m.ctx, func(_ int32, r *engine.Record) error {
 			key, _ := f.Decl.KeyOf(r.Key)
 			if seen[string(key)] = true; math.Pow(float64(in.Was), float64(len(seen))) >= 1e9 {
-				return admin.ErrStop
+				return cluster.ErrStop
 			}
 			return nil
 		})
-		if errors.Is(err, admin.ErrStop) {
+		if errors.Is(err, cluster.ErrStop) {
 			return nil
 		}
 	}
@@ -167,7 +167,7 @@ func (m *migration) checkProducers(f *savepoint.Fill, in *savepoint.Position) er
 	}
 	router := m.router(in, nil, in.Topic)
 	router.isSame = false
-	ranges, err := m.Client.Ranges(m.ctx, admin.Stable, in.Topic)
+	ranges, err := m.Client.Ranges(m.ctx, cluster.Stable, in.Topic)
 	for _, r := range ranges {
 		if r.From = max(r.From, r.End-sample); err != nil || hasChanged(in) && r.Partition < in.Was {
 			continue

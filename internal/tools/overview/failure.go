@@ -9,10 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 )
@@ -47,7 +44,6 @@ func RecordFailure(ctx context.Context, cfg admin.Config, e *kolk.RecordError) e
 		return err
 	}
 	defer c.Close()
-	defer context.AfterFunc(ctx, c.Client.Close)() // a record that is on its way ignores ctx
 	committed, err := c.Committed(ctx, false)
 	if err != nil {
 		return err
@@ -62,18 +58,21 @@ func RecordFailure(ctx context.Context, cfg admin.Config, e *kolk.RecordError) e
 			}
 		}
 	}
-	r := &kgo.Record{Topic: admin.FailuresTopic(c.Application), Key: []byte(e.Task)}
-	if r.Value, err = Marshal(f); err != nil {
+	value, err := Marshal(f)
+	if err != nil {
 		return err
 	}
+	t := failuresTable(c)
 	return c.Retry(ctx, "failure", func() error {
-		_, err := changelog.Ensure(ctx, c.Admin, []changelog.Spec{{Name: r.Topic, Kind: changelog.KeyValue, Partitions: 1,
-			Replicas: c.Internal.Replicas, Common: c.Internal.Config, For: "failures"}})
-		if err != nil {
-			return err
+		if err = t.Create(ctx); err == nil {
+			_, err = t.Write(ctx, map[string][]byte{e.Task: value})
 		}
-		return c.Client.ProduceSync(ctx, r).FirstErr()
+		return err
 	})
+}
+
+func failuresTable(c *admin.Client) cluster.Table {
+	return c.Table(admin.FailuresTopic(c.Application), "failures")
 }
 
 // cut limits a text that may have a whole record.
@@ -85,21 +84,19 @@ func cut(text string) string {
 }
 
 func readFailures(ctx context.Context, c *admin.Client) (map[string]failure, error) {
-	ranges, err := c.Ranges(ctx, admin.Stable, admin.FailuresTopic(c.Application))
-	if cluster.IsGone(err) {
-		return nil, nil
-	} else if err != nil || len(ranges) == 0 {
+	r, err := failuresTable(c).Range(ctx, cluster.Stable)
+	if err != nil {
 		return nil, err
 	}
-	r, byTask := ranges[0], make(map[string]failure)
 	r.From = max(r.From, r.End-failuresRead)
-	return byTask, c.Read(ctx, r, func(record changelog.Record) error {
-		var f failure
-		if delete(byTask, string(record.Key)); json.Unmarshal(record.Value, &f) == nil && f.Version == failureVersion {
-			byTask[string(record.Key)] = f
+	entries, err := failuresTable(c).Entries(ctx, r, "")
+	byTask := make(map[string]failure)
+	for task, e := range entries {
+		if f := (failure{}); json.Unmarshal(e.Value, &f) == nil && f.Version == failureVersion {
+			byTask[task] = f
 		}
-		return nil
-	})
+	}
+	return byTask, err
 }
 
 // holds reports whether a task has not got past its failure.

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/rebalance"
@@ -163,28 +164,34 @@ func (f *facts) readOffsets(ctx context.Context, c *admin.Client) error {
 	if err != nil || len(topics) == 0 {
 		return err
 	}
-	ends, endsErr := c.Admin.ListEndOffsets(ctx, topics...)
-	starts, startsErr := c.Admin.ListStartOffsets(ctx, topics...)
+	ends := cluster.List(ctx, c.Client, cluster.Written, topics...)
+	starts := cluster.List(ctx, c.Client, cluster.First, topics...)
+	lag := func(topic string, p int32, next int64) int64 { // 0 if it is not known
+		start, _ := starts.At(topic, p)
+		end, _ := ends.At(topic, p)
+		if next = max(next, start); next < 0 {
+			return 0
+		}
+		return max(0, end-next)
+	}
 	f.partitions = make(map[string]map[int32]span)
 	for _, topic := range topics {
 		f.partitions[topic] = make(map[int32]span)
-		for p, end := range ends[topic] {
-			if end.Err != nil && len(committed) > 0 { // internal topics come with the first start
-				err = fmt.Errorf("topic %s: %w", topic, end.Err)
-			}
-			if p >= 0 {
-				f.partitions[topic][p] = span{lag: max(0, end.Offset-starts[topic][p].Offset)}
-			}
+		for _, p := range ends.Partitions(topic) {
+			f.partitions[topic][p] = span{lag: lag(topic, p, -1)}
 		}
 	}
 	for _, o := range committed {
 		if of := f.partitions[o.Topic]; of != nil {
-			left := span{committed: &o.Next, lag: min(of[o.Partition].lag, max(0, ends[o.Topic][o.Partition].Offset-o.Next))}
+			left := span{committed: &o.Next, lag: lag(o.Topic, o.Partition, o.Next)}
 			if o.Meta.PartitionTime >= 0 {
 				left.at = time.UnixMilli(o.Meta.PartitionTime)
 			}
 			of[o.Partition] = left
 		}
 	}
-	return cmp.Or(endsErr, startsErr, err)
+	if len(committed) == 0 { // internal topics come with the first start
+		return cmp.Or(ends.ErrUnlessGone(), starts.ErrUnlessGone())
+	}
+	return cmp.Or(ends.Err(), starts.Err())
 }

@@ -28,10 +28,7 @@ func pauseOf(all []kolk.PauseHealth) (out *Pause) {
 
 // readPause finds a pause also when no instance answers.
 func readPause(ctx context.Context, c *admin.Client) (*Pause, error) {
-	client, err := pause.Open(c.Control())
-	if err != nil {
-		return nil, err
-	}
+	client := pause.NewClient(c.Cluster)
 	defer client.Close()
 	found, err := client.List(ctx)
 	if errors.Is(err, control.ErrHidden) { // ACLs by exact name, and perhaps no such topic

@@ -194,7 +194,7 @@ func (p *planner) checkInputs(ctx context.Context) error {
 		}
 	}
 	// The offsets come second, because a running application deletes what it has read.
-	ranges, err := p.c.Ranges(ctx, admin.Stable, slices.DeleteFunc(topics, p.c.Topics.IsMissing)...)
+	ranges, err := p.c.Ranges(ctx, cluster.Stable, slices.DeleteFunc(topics, p.c.Topics.IsMissing)...)
 	if err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (p *planner) verdict(ctx context.Context, s *graph.Sub, d *state.Decl) (str
 	case d.Source != "":
 		return Kept, nil
 	}
-	ranges, err := p.c.Ranges(ctx, admin.Stable, topic)
+	ranges, err := p.c.Ranges(ctx, cluster.Stable, topic)
 	if err != nil {
 		return "", err
 	}

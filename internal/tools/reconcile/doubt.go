@@ -162,7 +162,7 @@ func (j *job) doubtClocks(v *view, sub *graph.Sub, format string) {
 
 // doubtCorrections reads the journal of `state set` and `state erase`.
 func (j *job) doubtCorrections(v *view) error {
-	journal, err := correction.Journal(j.ctx, j.c)
+	journal, err := correction.Journal(j.ctx, j.c.Cluster)
 	for _, e := range journal {
 		s, unknown := j.catalog.Store(e.Store)
 		if unknown != nil || j.Start != nil && e.Time.Before(j.Start.Created) {

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -280,7 +281,7 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 	if f.End != nil {
 		return false, nil
 	}
-	ranges, err := f.c.Ranges(f.ctx, admin.Stable, slices.DeleteFunc(f.userInputs(), func(topic string) bool {
+	ranges, err := f.c.Ranges(f.ctx, cluster.Stable, slices.DeleteFunc(f.userInputs(), func(topic string) bool {
 		return f.inputs[topic] == nil || !f.t.upstream[f.inputs[topic].Node]
 	})...)
 	if err == nil {

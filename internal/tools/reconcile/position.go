@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -130,7 +130,7 @@ func (j *job) awaitRepartitions(v *view) error {
 			}
 			continue
 		}
-		left, err := j.c.Ranges(j.ctx, admin.Written, topics...)
+		left, err := j.c.Ranges(j.ctx, cluster.Written, topics...)
 		for moved := time.Now(); err == nil; {
 			was := slices.Clone(left)
 			if left, err = j.unread(left); !slices.Equal(was, left) {
@@ -163,7 +163,7 @@ func (j *job) unread(ranges []changelog.Range) (left []changelog.Range, _ error)
 		if r.From = max(r.From, now[partitionOf(r)].Next); r.From >= r.End {
 			continue
 		}
-		err := j.c.Read(j.ctx, r, func(changelog.Record) error { left = append(left, r); return admin.ErrStop })
+		err := j.c.Read(j.ctx, r, func(changelog.Record) error { left = append(left, r); return cluster.ErrStop })
 		if errors.Is(err, changelog.ErrTruncated) { // read and purged meanwhile
 			left = append(left, r)
 		} else if err != nil {
@@ -246,7 +246,7 @@ func (j *job) readTarget(v *view, t *target, visit visitor) error {
 			return cannotTell("%s is another topic than in the savepoint %s; use a later one", t.log, s.Dir)
 		}
 	}
-	ranges, err := j.c.Ranges(j.ctx, admin.Written, t.log)
+	ranges, err := j.c.Ranges(j.ctx, cluster.Written, t.log)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -24,7 +24,7 @@ func (j *job) startOf(p local.Partition) int64 {
 
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) error {
-	all, err := j.c.Ranges(j.ctx, admin.Written, j.userInputs()...)
+	all, err := j.c.Ranges(j.ctx, cluster.Written, j.userInputs()...)
 	v.ranges = make(map[local.Partition]local.Range)
 	for _, r := range all {
 		p := partitionOf(r)
@@ -71,9 +71,9 @@ func (j *job) fetch(recs []engine.Record, p local.Partition, r local.Range, room
 		if len(recs) < len(batch)/2 {
 			detach(recs)
 		}
-		return admin.ErrStop
+		return cluster.ErrStop
 	}, nil)
-	if errors.Is(err, admin.ErrStop) {
+	if errors.Is(err, cluster.ErrStop) {
 		return recs, recs[len(recs)-1].Offset + 1, nil
 	}
 	return nil, next, unlessDeleted(err)

@@ -20,7 +20,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // ErrRefused means that nothing was changed, because somebody has to act or decide first.
@@ -46,7 +45,7 @@ type Plan struct {
 
 	c          *admin.Client
 	inputs     []string
-	tombstones []*kgo.Record
+	tombstones map[string][]byte
 }
 
 // Prepare returns the plan. It changes nothing.
@@ -67,8 +66,8 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err := p.choose(ctx, inv, o); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }); i >= 0 {
-		if err := p.findCorrections(ctx, p.Keep[i].Name); err != nil {
+	if slices.ContainsFunc(p.Keep, func(t admin.Topic) bool { return t.Kind == admin.Control }) {
+		if err := p.findCorrections(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +84,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		return c.Topics.IsMissing(topic) || has(p.Delete, topic)
 	})
 	for _, topic := range p.inputs {
-		ranges, _ := c.Ranges(ctx, admin.Stable, topic) // a warning must not stand in the way
+		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
 		for _, r := range ranges {
 			if r.From > 0 && !slices.Contains(p.Truncated, topic) {
 				p.Truncated = append(p.Truncated, topic)
@@ -202,7 +201,7 @@ func (p *Plan) checkACLs(ctx context.Context) error {
 }
 
 // locks returns a lock for each partition that a task reads.
-func (p *Plan) locks(ctx context.Context, offsets []admin.Offset) (locks kadm.OffsetsList, err error) {
+func (p *Plan) locks(ctx context.Context, offsets []cluster.Offset) (locks kadm.OffsetsList, err error) {
 	var parts []uint32
 	topics := slices.Clone(p.inputs)
 	for _, t := range p.Delete {
@@ -241,7 +240,7 @@ func (p *Plan) locks(ctx context.Context, offsets []admin.Offset) (locks kadm.Of
 
 // lock fails if an instance has joined meanwhile: brokers take offsets from outside only for an
 // empty group.
-func (p *Plan) lock(ctx context.Context, offsets []admin.Offset) error {
+func (p *Plan) lock(ctx context.Context, offsets []cluster.Offset) error {
 	c := p.c
 	locks, err := p.locks(ctx, offsets)
 	if err != nil {

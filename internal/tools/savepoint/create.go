@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -88,15 +89,15 @@ func (x *copier) approach(ctx context.Context) error {
 			return nil
 		}
 		last = took
-		if _, err := x.look(ctx, admin.Stable); err != nil {
+		if _, err := x.look(ctx, cluster.Stable); err != nil {
 			return err
 		}
 	}
 }
 
-func (x *copier) look(ctx context.Context, end admin.End) ([]admin.Offset, error) {
+func (x *copier) look(ctx context.Context, end cluster.Bound) ([]cluster.Offset, error) {
 	x.located = time.Now()
-	offsets, err := x.c.Committed(ctx, end == admin.Written)
+	offsets, err := x.c.Committed(ctx, end == cluster.Written)
 	if err != nil {
 		return nil, err
 	}
@@ -117,17 +118,17 @@ func (x *copier) cut(ctx context.Context) (err error) {
 		}()
 	}
 	x.Created = time.Now().UTC().Truncate(time.Millisecond)
-	var seen [2][]admin.Offset
+	var seen [2][]cluster.Offset
 	var copied int64
 	for i := range seen {
-		if seen[i], err = x.look(ctx, admin.Written); err != nil {
+		if seen[i], err = x.look(ctx, cluster.Written); err != nil {
 			return err
 		}
 		if copied, err = x.copyLogs(ctx, Changelog, Input, Internal); err != nil {
 			return err
 		}
 	}
-	isSame := func(a, b admin.Offset) bool { return a.Next == b.Next && a.Metadata == b.Metadata }
+	isSame := func(a, b cluster.Offset) bool { return a.Next == b.Next && a.Metadata == b.Metadata }
 	if copied > 0 || !slices.EqualFunc(seen[0], seen[1], isSame) {
 		return changed("the state")
 	}
@@ -138,7 +139,7 @@ func (x *copier) cut(ctx context.Context) (err error) {
 }
 
 // namesIn returns the topics that have offsets, and the stores that these list.
-func namesIn(offsets []admin.Offset) map[uint32]bool {
+func namesIn(offsets []cluster.Offset) map[uint32]bool {
 	names := make(map[uint32]bool)
 	for _, o := range offsets {
 		names[meta.NameHash(o.Topic)] = true

@@ -255,7 +255,7 @@ func (p *Plan) findRanges(ctx context.Context) error {
 		for _, f := range found {
 			existing = append(existing, f.Name)
 		}
-		ranges, err := p.Client.Ranges(ctx, admin.Written, existing...)
+		ranges, err := p.Client.Ranges(ctx, cluster.Written, existing...)
 		p.ranges = make(map[string][]changelog.Range)
 		for _, r := range ranges {
 			p.ranges[r.Topic] = append(p.ranges[r.Topic], r)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -193,7 +192,7 @@ func (p *Plan) checkLeftOut(ctx context.Context) error {
 			continue
 		}
 		if anchors := p.Client.Graph.Matching(p.Application, t.Name); len(anchors) > 0 {
-			if _, err := p.Client.Ranges(ctx, admin.Written, t.Name); !cluster.IsGone(err) {
+			if _, err := p.Client.Ranges(ctx, cluster.Written, t.Name); !cluster.IsGone(err) {
 				return cmp.Or(err, Refuse("%s matches a pattern but cannot be read now, so it would lose its offsets, and "+
 					"count twice later; give it %d partitions (docs/sources.md has other causes), or take it out of the pattern",
 					t.Name, anchors[0].Pattern.Partitions))
@@ -253,7 +252,7 @@ func (p *Plan) noteOutputs(ctx context.Context) error {
 		if t.Role != Output || !p.isSame(t.Name, t) {
 			continue
 		}
-		ranges, err := p.Client.Ranges(ctx, admin.Written, t.Name)
+		ranges, err := p.Client.Ranges(ctx, cluster.Written, t.Name)
 		if err != nil {
 			return err
 		}

@@ -56,17 +56,17 @@ func Survey(ctx context.Context, c *admin.Client) (*Manifest, error) {
 	if err := m.findTables(c.Graph, logs); err != nil {
 		return nil, err
 	}
-	return m, m.locate(ctx, c, offsets, admin.Stable)
+	return m, m.locate(ctx, c, offsets, cluster.Stable)
 }
 
 // checkOffsets refuses what a start would refuse. A restore would hide it.
-func checkOffsets(ctx context.Context, c *admin.Client, offsets []admin.Offset) error {
+func checkOffsets(ctx context.Context, c *admin.Client, offsets []cluster.Offset) error {
 	for _, o := range offsets {
 		if verb := cluster.LockOf(&o.Meta); verb != "" {
 			return Refuse("`%s` has not finished, so the state is incomplete; run it again first", verb)
 		}
 	}
-	if !slices.ContainsFunc(offsets, func(o admin.Offset) bool { return o.Known && !o.Meta.Foreign }) {
+	if !slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Known && !o.Meta.Foreign }) {
 		return Refuse("group %s has no offsets that kolk has committed; check the name, or run the application first",
 			c.Application)
 	}
@@ -81,7 +81,7 @@ func checkOffsets(ctx context.Context, c *admin.Client, offsets []admin.Offset) 
 	return err
 }
 
-func rolesOf(c *admin.Client, offsets []admin.Offset) map[string]Role {
+func rolesOf(c *admin.Client, offsets []cluster.Offset) map[string]Role {
 	roles := make(map[string]Role)
 	inputs, outputs := c.Graph.UserTopics()
 	for _, name := range append(outputs, c.DeadLetters...) {
@@ -109,7 +109,7 @@ func rolesOf(c *admin.Client, offsets []admin.Offset) map[string]Role {
 }
 
 // listedLogs returns the values of Part.Log with which offsets list each store as complete.
-func listedLogs(offsets []admin.Offset) map[uint32]map[uint16]bool {
+func listedLogs(offsets []cluster.Offset) map[uint32]map[uint16]bool {
 	logs := make(map[uint32]map[uint16]bool)
 	for _, o := range offsets {
 		for _, p := range o.Meta.Parts {
@@ -154,7 +154,7 @@ func (t *Topic) id() (id [16]byte) {
 }
 
 // locate sets the committed offsets, and then looks up the bounds of all partitions.
-func (m *Manifest) locate(ctx context.Context, c *admin.Client, offsets []admin.Offset, end admin.End) error {
+func (m *Manifest) locate(ctx context.Context, c *admin.Client, offsets []cluster.Offset, end cluster.Bound) error {
 	byName := make(map[string]*Topic)
 	for _, t := range m.Topics {
 		byName[t.Name] = t

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
@@ -53,7 +53,7 @@ func (p *Plan) isBlank(ctx context.Context, f *Fill) (isBlank bool, err error) {
 			}); isBlank {
 				return nil
 			}
-			return admin.ErrStop
+			return cluster.ErrStop
 		})
 	}
 	return isBlank, err
@@ -91,7 +91,7 @@ func (p *Plan) lostRows(ctx context.Context, t *Topic, r changelog.Range) (int, 
 	next, stop := iter.Pull(func(yield func(int64) bool) {
 		readErr = p.Client.Read(ctx, r, func(r changelog.Record) error {
 			if !yield(r.Offset) {
-				return admin.ErrStop
+				return cluster.ErrStop
 			}
 			return nil
 		})

@@ -40,11 +40,8 @@ func catchUpCommand(e *Env) *cobra.Command {
 	})
 }
 
-func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *migrate.CatchUp) error {
-	pauses, err := pause.Open(c.Control())
-	if err != nil {
-		return err
-	}
+func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *migrate.CatchUp) (err error) {
+	pauses := pause.NewClient(c.Cluster)
 	defer pauses.Close()
 	if all, err := pauses.List(ctx); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -39,7 +40,7 @@ func (e *Env) startFrom(ctx context.Context, t *Target, values []string) error {
 	defer c.Close()
 	offsets, err := c.Committed(ctx, false)
 	for _, in := range changed {
-		if slices.ContainsFunc(offsets, func(o admin.Offset) bool { return o.Topic == in.Full(t.Application) }) {
+		if slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Topic == in.Full(t.Application) }) {
 			e.Log.Warn("--from has no effect where offsets are committed", "topic", in.Name,
 				"to start again with empty state", e.Command("reset"))
 		}

@@ -21,12 +21,14 @@ func (e *Env) withPauses(f func(*Target, *pause.Client) error) error {
 	if err != nil {
 		return err
 	}
-	c, err := pause.Open((&cluster.Cluster{Config: t.Kafka()}).Control())
+	c, err := cluster.New(t.Kafka())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	err = f(t, c)
+	client := pause.NewClient(c)
+	defer client.Close()
+	err = f(t, client)
 	if errors.Is(err, pause.ErrRetired) || errors.Is(err, pause.ErrOldMember) || errors.Is(err, pause.ErrOffsets) {
 		return exitError{err, Negative}
 	}
@@ -117,8 +119,8 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 		} else if err != nil {
 			return err
 		}
-		for _, o := range h.Offsets.Sorted() {
-			plan.PausedAt.Raise(o.Topic, o.Partition, o.At)
+		for _, o := range h.Offsets {
+			plan.PausedAt.Raise(o.Topic, o.Partition, o.Next)
 		}
 		if plan.Unread = h.Unread; h.Unread > 0 {
 			e.Out.Say("%d offsets between sub-topologies stay unread.", h.Unread)

@@ -69,10 +69,7 @@ func (t *Target) isAtLeastOnce() bool { return t.Given.Guarantee == kolk.AtLeast
 // createSavepoint pauses the application if it runs.
 func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, dir string) (
 	*savepoint.Savepoint, error) {
-	pauses, err := pause.Open(c.Control())
-	if err != nil {
-		return nil, err
-	}
+	pauses := pause.NewClient(c.Cluster)
 	defer pauses.Close()
 	n, err := pauses.Members(ctx)
 	if n > 0 { // now, so that it does not count as a part of the pause

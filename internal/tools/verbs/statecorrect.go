@@ -164,7 +164,7 @@ func stateJournalCommand(e *Env) *cobra.Command {
 	return &cobra.Command{Use: "journal", Short: "List the corrections that were made",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return e.withAdmin(cmd.Context(), func(_ *Target, c *admin.Client) error {
-				all, err := correction.Journal(cmd.Context(), c)
+				all, err := correction.Journal(cmd.Context(), c.Cluster)
 				if err != nil {
 					return err
 				}

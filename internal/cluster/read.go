@@ -1,4 +1,4 @@
-package admin
+package cluster
 
 import (
 	"cmp"
@@ -7,31 +7,15 @@ import (
 	"fmt"
 
 	"github.com/kolkstreams/kolk/changelog"
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// End says where a range ends.
-type End bool
-
-// The ends of a partition.
-const (
-	// Stable is the last stable offset. A read never waits, but may lack the latest commits.
-	Stable End = false
-	// Written is the high watermark. A read has every commit so far, and waits for open transactions.
-	Written End = true
-)
-
 // Ranges returns what each partition of some topics has now. If a topic does not exist,
-// cluster.IsGone holds for the error.
-func (c *Client) Ranges(ctx context.Context, end End, topics ...string) (all []changelog.Range, err error) {
+// IsGone holds for the error.
+func (c *Cluster) Ranges(ctx context.Context, end Bound, topics ...string) (all []changelog.Range, err error) {
 	if len(topics) == 0 {
 		return nil, nil
-	}
-	listEnds := c.Admin.ListCommittedOffsets
-	if end == Written {
-		listEnds = c.Admin.ListEndOffsets
 	}
 	var gone error // not worth a minute of retries
 	err = c.Retry(ctx, "ends of partitions", func() error {
@@ -40,25 +24,25 @@ func (c *Client) Ranges(ctx context.Context, end End, topics ...string) (all []c
 			return err
 		}
 		for _, topic := range topics {
-			if err := found[topic].Err; cluster.IsGone(err) {
+			if err := found[topic].Err; IsGone(err) {
 				gone = fmt.Errorf("topic %s does not exist: %w", topic, err)
 				return nil
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", topic, err)
 			}
 		}
-		starts, err := c.Admin.ListStartOffsets(ctx, topics...)
-		ends, endsErr := listEnds(ctx, topics...)
+		starts, ends := List(ctx, c.Client, First, topics...), List(ctx, c.Client, end, topics...)
 		all = nil
 		for _, topic := range topics {
 			for p := range int32(len(found[topic].Partitions)) {
-				from, hasFrom := starts.Lookup(topic, p)
-				to, hasTo := ends.Lookup(topic, p)
-				if !hasFrom || !hasTo || from.Err != nil || to.Err != nil {
-					return fmt.Errorf("%s/%d: %w", topic, p, cmp.Or[error](from.Err, to.Err, err, endsErr, kerr.LeaderNotAvailable))
+				from, fromErr := starts.At(topic, p)
+				to, toErr := ends.At(topic, p)
+				if err := cmp.Or(fromErr, toErr); IsGone(err) { // only the metadata proves that
+					return fmt.Errorf("%s/%d: its leader does not know it: %w", topic, p, kerr.LeaderNotAvailable)
+				} else if err != nil {
+					return fmt.Errorf("%s/%d: %w", topic, p, err)
 				}
-				all = append(all, changelog.Range{Topic: topic, Partition: p, ID: found[topic].ID, From: from.Offset,
-					End: max(from.Offset, to.Offset)})
+				all = append(all, changelog.Range{Topic: topic, Partition: p, ID: found[topic].ID, From: from, End: max(from, to)})
 			}
 		}
 		return nil
@@ -75,14 +59,15 @@ var ErrStop = errors.New("enough was read")
 // Read calls visit for the committed records of a range, and returns its error as it is. Read waits
 // up to two minutes for an open transaction. If the records at From were deleted meanwhile, the
 // error wraps changelog.ErrTruncated.
-func (c *Client) Read(ctx context.Context, r changelog.Range, visit func(changelog.Record) error) error {
+func (c *Cluster) Read(ctx context.Context, r changelog.Range, visit func(changelog.Record) error) error {
+	if r.Topic == "" { // a Table without a topic
+		return nil
+	}
 	var stopped error
-	_, err := c.Changelogs.Restore(cluster.AsFollower(ctx), r, func(records []changelog.Record) error {
-		for i := 0; i < len(records) && stopped == nil; i++ {
-			stopped = visit(records[i])
-		}
+	_, err := c.scan(AsFollower(ctx), r, func(record changelog.Record) error {
+		stopped = visit(record)
 		return stopped
-	}, nil)
+	})
 	switch {
 	case errors.Is(stopped, ErrStop):
 		return nil
@@ -92,8 +77,20 @@ func (c *Client) Read(ctx context.Context, r changelog.Range, visit func(changel
 	return fmt.Errorf("read %s from offset %d to %d: %w", r, r.From, r.End, withGrant(errors.Unwrap(err)))
 }
 
+// scan calls visit for the committed records of a range, and returns the next offset.
+func (c *Cluster) scan(ctx context.Context, r changelog.Range, visit func(changelog.Record) error) (int64, error) {
+	return c.Changelogs.Restore(ctx, r, func(records []changelog.Record) error {
+		for _, record := range records {
+			if err := visit(record); err != nil {
+				return err
+			}
+		}
+		return nil
+	}, nil)
+}
+
 func withGrant(err error) error {
-	if cluster.IsDenied(err) {
+	if IsDenied(err) {
 		return fmt.Errorf("%w; grant READ", err)
 	}
 	return err
@@ -101,7 +98,7 @@ func withGrant(err error) error {
 
 // LimitFetches makes the fetches of Read fit into memory. A small record takes many times its size
 // there. No Read may be under way.
-func (c *Client) LimitFetches(memory int64) error {
+func (c *Cluster) LimitFetches(memory int64) error {
 	r, err := changelog.NewReader(changelog.Config{Opts: c.Options("read"), FetchBytes: int(min(memory/128, 8<<20))})
 	if err == nil {
 		c.Changelogs.Close()

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Bound names an offset that every partition has. A positive Bound is a time in ms: it names the
+// first record that is at least that late, or else the high watermark.
+type Bound int64
+
+const (
+	// Stable is the last stable offset. A read up to it never waits, but may lack the latest commits.
+	Stable Bound = -iota
+	// Written is the high watermark. A read up to it has every commit so far, and waits for open
+	// transactions.
+	Written
+	// First is the first offset that is not deleted.
+	First
+)
+
+// Listing is what the leaders have answered to List.
+type Listing struct {
+	topics []string
+	found  kadm.ListedOffsets
+	err    error // of the request; it may be about the leader of any partition
+}
+
+// List asks once for an offset of each partition of some topics.
+func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Listing {
+	l, admin := Listing{topics: topics}, kadm.NewClient(client)
+	switch {
+	case len(topics) == 0: // the request would be for all topics of the cluster
+	case b == Stable:
+		l.found, l.err = admin.ListCommittedOffsets(ctx, topics...)
+	case b == Written:
+		l.found, l.err = admin.ListEndOffsets(ctx, topics...)
+	case b == First:
+		l.found, l.err = admin.ListStartOffsets(ctx, topics...)
+	default:
+		l.found, l.err = admin.ListOffsetsAfterMilli(ctx, int64(b), topics...)
+	}
+	return l
+}
+
+// wholeTopic is the partition under which kadm keeps the error of a topic.
+const wholeTopic = -1
+
+// At returns the offset of one partition, or -1 and the reason why there is none. Other partitions
+// may lack a leader.
+func (l Listing) At(topic string, p int32) (int64, error) {
+	o, ok := l.found.Lookup(topic, p)
+	if ok && o.Err == nil && o.Offset >= 0 {
+		return o.Offset, nil
+	}
+	var silence error = kerr.UnknownTopicOrPartition
+	if ok {
+		silence = kerr.OffsetNotAvailable
+	}
+	return -1, cmp.Or(o.Err, l.found[topic][wholeTopic].Err, l.err, silence)
+}
+
+// Partitions returns the partitions of a topic that the answer names, with or without an offset.
+func (l Listing) Partitions(topic string) []int32 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.found[topic])), func(p int32) bool { return p == wholeTopic })
+}
+
+// Err returns an error unless every partition has its offset.
+func (l Listing) Err() error { return l.errUnless(func(error) bool { return false }) }
+
+// ErrUnlessGone is like Err, but accepts topics that do not exist.
+func (l Listing) ErrUnlessGone() error { return l.errUnless(IsGone) }
+
+func (l Listing) errUnless(accepts func(error) bool) error {
+	if l.found == nil { // not even the metadata has come
+		return l.err
+	}
+	for _, topic := range l.topics {
+		for _, p := range append(l.Partitions(topic), 0) { // every topic has a partition 0
+			if _, err := l.At(topic, p); err != nil && !accepts(err) {
+				return fmt.Errorf("%s/%d: %w", topic, p, err)
+			}
+		}
+	}
+	return l.err
+}

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestBoundsDifferByDeletedRecordsAndOpenTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := openVirtual(t, kfake.SeedTopics(1, "one"))
+		began := time.Now()
+		for i := range 3 {
+			r := &kgo.Record{Topic: "one", Timestamp: began.Add(time.Duration(i) * time.Second)}
+			must(t, c.Client.ProduceSync(t.Context(), r).FirstErr())
+		}
+		_, err := c.Admin.DeleteRecords(t.Context(), kadm.OffsetsList{{Topic: "one", At: 1}}.Offsets())
+		must(t, err)
+		producer, err := kgo.NewClient(append(c.Options("other"), kgo.TransactionalID("other"))...)
+		must(t, err)
+		defer producer.Close()
+		must(t, producer.BeginTransaction())
+		must(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "one"}).FirstErr())
+		for b, want := range map[Bound]int64{First: 1, Stable: 3, Written: 4, Bound(began.UnixMilli() + 1500): 2} {
+			if got, err := List(t.Context(), c.Client, b, "one").At("one", 0); got != want || err != nil {
+				t.Errorf("bound %d is at %d, %v; want %d", b, got, err, want)
+			}
+		}
+	})
+}
+
+func TestPartitionWithoutLeaderFailsOnlyThoseWhoNeedIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, fake := openVirtual(t)
+		fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "words", Partitions: []int32{1}, Count: -1,
+			Err: kerr.NotLeaderForPartition})
+		l := List(t.Context(), c.Client, Stable, "words", "totals", "gone")
+		for _, x := range []struct {
+			topic     string
+			partition int32
+			want      int64
+			err       error
+		}{
+			{"words", 0, 0, nil}, {"totals", 2, 0, nil}, {"words", 1, -1, kerr.NotLeaderForPartition},
+			{"words", 2, -1, kerr.UnknownTopicOrPartition}, {"gone", 0, -1, kerr.UnknownTopicOrPartition},
+		} {
+			if got, err := l.At(x.topic, x.partition); got != x.want || !errors.Is(err, x.err) {
+				t.Errorf("%s/%d ends at %d, %v; want %d, %v", x.topic, x.partition, got, err, x.want, x.err)
+			}
+		}
+		_, err := c.EndsOf(t.Context(), Written, []string{"totals", "words"})
+		for _, err := range []error{l.Err(), l.ErrUnlessGone(), err} {
+			if !errors.Is(err, kerr.NotLeaderForPartition) {
+				t.Errorf("all partitions together give %v", err)
+			}
+		}
+		if l = List(t.Context(), c.Client, Stable, "totals", "gone"); !IsGone(l.Err()) || l.ErrUnlessGone() != nil {
+			t.Errorf("a topic that does not exist gives %v, and %v where that is accepted", l.Err(), l.ErrUnlessGone())
+		}
+		if l = List(t.Context(), c.Client, Stable); l.Err() != nil || len(l.Partitions("totals")) > 0 {
+			t.Errorf("no topics give %+v", l)
+		}
+	})
+}
+
+// An input without an offset begins again, so an offset that is not known must not count as none.
+func TestOffsetThatCannotBeReadIsNotMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, fake := openVirtual(t)
+		failing := "words"
+		fake.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			group := kmsg.OffsetFetchResponseGroup{Group: "app"}
+			for _, topic := range []string{"words", "totals"} {
+				p := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: 1, Offset: 7}
+				if topic == failing {
+					p.Offset, p.ErrorCode = -1, kerr.UnknownServerError.Code
+				}
+				group.Topics = append(group.Topics, kmsg.OffsetFetchResponseGroupTopic{Topic: topic, TopicID: c.Topics.ID(topic),
+					Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{p}})
+			}
+			resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+			resp.Groups = append(resp.Groups, group)
+			return resp, nil, true
+		})
+		if o, err := c.Offsets(t.Context(), false); err == nil {
+			t.Errorf("the input is at %d", o.At("words", 1).Next)
+		} else if !errors.Is(err, kerr.UnknownServerError) {
+			t.Error(err)
+		}
+		failing = "totals" // no input
+		if o, err := c.Offsets(t.Context(), false); err != nil || o.At("words", 1).Next != 7 || o.At("words", 0).Next != -1 {
+			t.Errorf("got %+v, %v", o, err)
+		}
+	})
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
