@@ -20,7 +20,7 @@
 //
 // # Checkpoints
 //
-// Every checkpoint has a number, which is also Badger's version of the rows that the checkpoint
+// Every checkpoint has a new number, which is also Badger's version of the rows that the checkpoint
 // writes. Apply writes the rows first, sorted by key. Then it writes the checkpoint record, in a
 // transaction of its own. The record holds the number of rows in each store, the list of segments,
 // and the caller's data. The checkpoint is valid once its record is written. A checkpoint of up to

@@ -14,6 +14,13 @@
 //
 // A user's topic that the topology writes and reads can count as a repartition topic here: see
 // graph.Graph.LinkTopics.
+//
+// This package decides which tasks have a watermark (Plan.Needed), and which sources wait for a
+// slower one (Plan.Limits). An operator that sends earlier times than it has received says so in
+// graph.Node.Earliest. No task waits for a clock that depends on its own.
+//
+// Package worker asks the brokers. Package engine moves the clocks (watermark.go), and has the
+// rules for Regroup (regroup.go) and for times of the future (future.go).
 package watermark
 
 import (

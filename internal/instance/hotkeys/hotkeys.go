@@ -1,5 +1,7 @@
 // Package hotkeys finds the keys that most records of a task have, and the largest entries of its
 // stores. Neither takes more memory when there are more keys.
+//
+// The package only reports. The option topology.HotKeys is implemented by operator.Combiner.
 package hotkeys
 
 import (

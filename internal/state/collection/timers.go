@@ -12,6 +12,10 @@ import (
 // Timers has timers for each key. An element is the name of a timer. Its value is the time at which
 // it is due, and the time of its index row.
 //
+// The index rows order the timers by time, and memory has one page of them. They are in the
+// changelog too, so the store alone says what is left to fire. At-least-once, the store is written
+// in a round after the other stores of its processor: see graph.Sub.Rounds.
+//
 // The index row of a timer that is postponed stays until its own time has come, and moves then. So
 // a timeout that each record renews costs one row in each commit.
 type Timers struct {

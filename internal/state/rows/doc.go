@@ -14,4 +14,23 @@
 //
 // A typed front encodes keys and values, and calls one of them. It may keep dirty values in their
 // Go type: see Cells.
+//
+// # Rows in memory
+//
+// Memory has one row for each entry in use: key, time and value, as bytes without pointers (package
+// packed). So the garbage collector has nothing to follow. The rows of Join and Ordered have no
+// time before their value.
+//
+//   - A row has the committed value. Dirty writes lie beside the rows (changes.go). A commit copies
+//     them into the rows, and an abort drops them. Queries see the rows, and so never a dirty
+//     write.
+//   - A row stays in memory until a checkpoint has written it. When there is no room, written rows
+//     leave chunk by chunk, the oldest chunk first. Rows that were used lately stay for another
+//     round.
+//   - A Bloom filter knows the keys that are only on disk. So a key that was never written seldom
+//     costs a read of the disk. The filter of a Join has keys without their times.
+//   - Timed has a table of rows for each segment, and Join has several. A segment is dropped as a
+//     whole when all its entries have expired (segmented.go).
+//   - The rows of Ordered never leave memory: these are the rows of Suppress, and the unmatched
+//     records of outer joins. Heaps beside them say which row is next.
 package rows

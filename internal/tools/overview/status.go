@@ -1,5 +1,10 @@
 // Package overview describes a whole application: what Kafka and each instance say of it, and what
 // needs attention. The web page and the verb status show the same Status.
+//
+// Each instance samples its workers' reports every 5 s, at the same wall times, so histories add
+// up. Only a request makes it read the group and ask its peers. The verb status runs the same code
+// from outside. The group decides who owns a task, and the committed offsets stand in for an owner
+// that does not answer.
 package overview
 
 import "time"
