@@ -1,19 +1,3 @@
-// Package cluster asks the brokers: for topics and their limits, for the ends of partitions, and
-// for committed offsets.
-//
-// Each kind of request has one place:
-//
-//   - [List] asks for first offsets, last stable offsets and high watermarks.
-//   - [Cluster.FetchCommitted] asks for the offsets of a group.
-//   - [Table] creates, reads and writes a small compacted topic.
-//   - [Cluster.Retry] repeats a request, with a policy of package retry.
-//
-// Only the packages changelog and exactlyonce, which import nothing of kolk, have their own.
-//
-// Answers have errors by partition. A partition without an answer is never at offset 0, at its end,
-// or without a committed offset. Say that "orders/1" has no leader: [Listing.At] gives the task of
-// partition 0 its end, and the task of partition 1 an error. A caller that needs all partitions
-// asks [Listing.Err].
 package cluster
 
 import (

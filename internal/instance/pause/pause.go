@@ -1,8 +1,3 @@
-// Package pause pauses an application through its control topic.
-//
-// A Client writes a request. Each instance has an Agent, which turns all requests into an Order for
-// its workers, and writes their acknowledgements. The agent that has the first task moves each
-// request from stage to stage. So a client needs no topology, and may die at any time.
 package pause
 
 import (

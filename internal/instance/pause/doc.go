@@ -1,0 +1,32 @@
+// Package pause pauses an application through its control topic.
+//
+// A Client writes a request. Each instance has an Agent, which turns all requests into an Order for
+// its workers, and writes their acknowledgements. The agent that has the first task moves each
+// request from stage to stage. So a client needs no topology, and may die at any time.
+//
+// # Stages
+//
+// Instances look for the control topic every 2 s, and follow it once it exists. Each task waits
+// until the topic is read to its end before it opens. A request leaves a stage when all tasks have
+// acknowledged it:
+//
+//   - Approaching: tasks cut their fetches at the offsets. The stage ends when all are there.
+//   - Draining: tasks take no source records, wall timers or watermarks, and commit at once. The
+//     stage ends when the topics between sub-topologies end where the tasks rest. A pause at
+//     offsets also waits until no watermark would move a clock.
+//   - Stopping: tasks commit once more, and then have nothing to commit. When all have done so, the
+//     application is paused.
+//
+// # Leases
+//
+// Each holder has its own pause, and the strictest counts. Instances time a lease from when they
+// read its last renewal. The holder relies on no clock: unchanged offset metadata proves that
+// nothing was committed.
+//
+// # Dual runs
+//
+// The same topic has the Role of an application in a dual run. A task that is not live gets a sink
+// that redirects, and a change of role reopens the task. dualrun.Cutover lists the steps by which
+// the role moves. Equal offsets do not mean equal final results, so acknowledgements have each
+// operator's clock and next due time.
+package pause
