@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/instance/query"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -31,10 +32,8 @@ type App struct {
 	// declared is graph without the changes for a dual run.
 	declared *graph.Graph
 	config   Config
-	status   *status
-	// figures records what the instance reports, and passes the reports on to status.
-	figures *figures.Recorder
-	ran     atomic.Bool
+	status   *report.Status
+	ran      atomic.Bool
 	// instance is what answers queries; nil unless the App runs.
 	instance atomic.Pointer[instance.Instance]
 	queries  *query.Service
@@ -55,8 +54,8 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		return nil, err
 	}
 	c.Logger = c.Logger.With("application", c.Application)
-	s := newStatus(c.Hooks, c.Logger)
-	a := &App{graph: g, declared: graph.GraphOf(t), config: c, status: s, figures: figures.New(c.Application, s)}
+	a := &App{graph: g, declared: graph.GraphOf(t), config: c,
+		status: report.NewStatus(c.Hooks.forStatus(), c.Logger)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
@@ -68,7 +67,7 @@ func New(t *topology.Topology, c Config) (*App, error) {
 	host.Set(&a.hosted, &host.Inside{
 		Settings: a.settings,
 		Instance: a.instance.Load,
-		Work:     a.figures.Work,
+		Snapshot: a.snapshot,
 		Mount:    func(r ...serve.Route) { a.routes = append(a.routes, r...) },
 	})
 	return a, nil
@@ -113,10 +112,10 @@ func (a *App) Run(ctx context.Context) error {
 	err := a.run(ctx)
 	if err != nil {
 		err = public(err)
-		a.status.fail(err)
+		a.status.Fail(err)
 		return err
 	}
-	a.status.set(Stopped, "the context of Run ended")
+	a.status.Set(report.Stopped, "the context of Run ended")
 	return nil
 }
 
@@ -138,8 +137,8 @@ func (a *App) run(ctx context.Context) (err error) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+
 			"if there are others, set HTTP.URL", "listen", a.config.HTTP.Listen)
 	}
-	a.status.setURL(server.URL())
-	a.status.set(Joining, "connecting to the brokers")
+	a.status.SetURL(server.URL())
+	a.status.Set(report.Joining, "connecting to the brokers")
 	settings := a.settings()
 	settings.URL = server.URL()
 	ctx, drain := a.withDrain(ctx)
@@ -157,7 +156,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		err = drain()
 	case err = <-in.Err():
 	}
-	a.status.set(Stopping, "committing and handing tasks over")
+	a.status.Set(report.Stopping, "committing and handing tasks over")
 	late := in.Stop(err == nil)
 	if err == nil {
 		select {
@@ -186,8 +185,8 @@ func (a *App) settings() instance.Config {
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, Planned: a.status.planned,
-		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.figures, Log: c.Logger, KafkaLog: c.KafkaLogger,
+		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, Planned: a.status.Planned,
+		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.status, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}
 }
 
@@ -196,59 +195,41 @@ func (a *App) settings() instance.Config {
 // the App stops or fails.
 func (a *App) WaitReady(ctx context.Context) error {
 	for {
-		h, changed := a.status.snapshot()
+		s := a.status.Snapshot()
 		switch {
-		case h.Ready && h.State == Running: // a promoted standby answers no query until it runs
+		case s.IsReady && s.State == report.Running: // a promoted standby answers no query until it runs
 			return nil
-		case h.State == Failed:
-			return fmt.Errorf("kolk: not ready: %w", h.Err)
-		case h.State == Stopped:
+		case s.State == report.Failed:
+			return fmt.Errorf("kolk: not ready: %w", s.Err)
+		case s.State == report.Stopped:
 			return fmt.Errorf("kolk: not ready: %w", ErrClosed)
 		}
 		select {
-		case <-changed:
+		case <-s.Changed:
 		case <-ctx.Done():
-			return fmt.Errorf("kolk: not ready, %s: %w", h.Reason, context.Cause(ctx))
+			return fmt.Errorf("kolk: not ready, %s: %w", s.Reason, context.Cause(ctx))
 		}
 	}
 }
 
 // Health returns the current state of the App, its tasks and its stores.
-func (a *App) Health() Health {
-	h, _ := a.status.snapshot()
-	a.addStandbys(&h)
-	a.addPauses(&h)
-	if id := a.queries.NoAddress(); id != "" {
-		h.add("instance "+id, "queries of its state fail, because the group does not know its address",
-			"set HTTP.URL of each instance, or name a host in HTTP.Listen")
-	}
-	return h
-}
+func (a *App) Health() Health { return healthOf(a.snapshot()) }
 
 // Metrics returns the present metrics. Packages metrics/promcollector and metrics/otelproducer give
 // them to Prometheus and OpenTelemetry.
-func (a *App) Metrics() metrics.Snapshot {
-	return a.figures.Snapshot(a.state())
-}
-
-func (a *App) state() figures.App {
-	h := a.Health()
-	return figures.App{State: h.State.String(), Reason: h.Reason, IsReady: h.Ready, Notices: len(h.Notices),
-		RestoreLeft: h.RestoreLeft, Standbys: a.status.standbys(), MissingStandbys: h.MissingStandbys,
-		PlannedMoves: len(h.PlannedMoves), IsPaused: a.isPaused()}
-}
+func (a *App) Metrics() metrics.Snapshot { return figures.Metrics(a.config.Application, a.snapshot()) }
 
 // Live returns the handler of a liveness probe. It answers 503 if the App has failed or stopped, or
 // if a worker hangs: only then does a restart help. An App that restores, lags or waits for its
 // group or for brokers is alive.
-func (a *App) Live() http.Handler { return a.figures.Handler(figures.Live, a.state) }
+func (a *App) Live() http.Handler { return figures.Handler(figures.Live, a.snapshot) }
 
 // Ready returns the handler of a readiness probe. It answers 503 unless Health.Ready is true.
-func (a *App) Ready() http.Handler { return a.figures.Handler(figures.Ready, a.state) }
+func (a *App) Ready() http.Handler { return figures.Handler(figures.Ready, a.snapshot) }
 
 // Started returns the handler of a startup probe. It answers 503 until the group has assigned tasks
 // for the first time.
-func (a *App) Started() http.Handler { return a.figures.Handler(figures.Started, a.state) }
+func (a *App) Started() http.Handler { return figures.Handler(figures.Started, a.snapshot) }
 
 // Store returns a reader of a store, wherever the state is: in this instance or in others. See
 // package store for the readers. The reader may be made before Run, and used by many goroutines.
@@ -280,7 +261,7 @@ func (a *App) running() (query.Instance, error) {
 	if in := a.instance.Load(); in != nil {
 		return in, nil
 	}
-	if h := a.Health(); h.State == Failed || h.State == Stopped || h.State == Stopping {
+	if a.status.Snapshot().State >= report.Stopping {
 		return nil, ErrClosed
 	}
 	return nil, fmt.Errorf("%w: the application has not joined its group yet", store.ErrRestoring)

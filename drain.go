@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 )
 
 // withDrain returns the context of Run for the instance, and a function that drains the instance
@@ -30,7 +31,7 @@ func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() er
 		if !drains() {
 			return nil
 		}
-		a.status.set(Stopping, "draining: tasks run here until other instances can take them")
+		a.status.Set(report.Stopping, "draining: tasks run here until other instances can take them")
 		return a.instance.Load().Drain(draining)
 	}
 }

@@ -3,6 +3,7 @@ package kolk
 import (
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -20,10 +21,8 @@ const (
 	Failed
 )
 
-var stateNames = [...]string{"created", "joining", "restoring", "running", "stopping", "stopped", "failed"}
-
 // String returns the name of the state in lower case.
-func (s State) String() string { return stateNames[s] }
+func (s State) String() string { return report.State(s).String() }
 
 // MarshalText returns the name of the state.
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
@@ -38,10 +37,8 @@ const (
 	TaskRunning
 )
 
-var taskStateNames = [...]string{"closed", "restoring", "running"}
-
 // String returns the name of the state in lower case.
-func (s TaskState) String() string { return taskStateNames[s] }
+func (s TaskState) String() string { return report.TaskState(s).String() }
 
 // MarshalText returns the name of the state.
 func (s TaskState) MarshalText() ([]byte, error) { return []byte(s.String()), nil }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -48,15 +49,20 @@ type Drop struct {
 	Source     processor.Metadata // where the record was read; empty for a record of a timer
 }
 
-func (h *Hooks) state(from, to State) {
+// forStatus returns the hooks that the status of the instance calls.
+func (h *Hooks) forStatus() report.Hooks {
+	return report.Hooks{State: h.state, Task: h.task, Commit: h.commit, Checkpoint: h.checkpoint, Restoring: h.restoring}
+}
+
+func (h *Hooks) state(from, to report.State) {
 	if h.OnState != nil {
-		h.OnState(from, to)
+		h.OnState(State(from), State(to))
 	}
 }
 
-func (h *Hooks) task(task string, from, to TaskState) {
+func (h *Hooks) task(task string, from, to report.TaskState) {
 	if h.OnTask != nil {
-		h.OnTask(task, from, to)
+		h.OnTask(task, TaskState(from), TaskState(to))
 	}
 }
 

@@ -71,24 +71,3 @@ func (a *App) withPauses(doing string, f func(*pause.Client) error) error {
 	}
 	return nil
 }
-
-func (a *App) addPauses(h *Health) {
-	for _, p := range a.pauses().Pauses {
-		h.Pauses = append(h.Pauses, PauseHealth{p.Holder, p.Reason, p.Since, p.Stage.String()})
-	}
-	if in := a.instance.Load(); h.State == Running && in != nil && in.IsTrial() {
-		h.Reason += "; another version writes the real outputs"
-	}
-	if h.State == Running && a.isPaused() {
-		h.Reason += "; the application is paused" // probes show this to everybody, so without its reason
-	}
-}
-
-func (a *App) isPaused() bool { return a.pauses().Stage >= pause.Draining }
-
-func (a *App) pauses() *pause.Order {
-	if in := a.instance.Load(); in != nil {
-		return in.Pauses()
-	}
-	return new(pause.Order)
-}

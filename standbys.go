@@ -1,8 +1,6 @@
 package kolk
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -39,40 +37,4 @@ type StandbyHealth struct {
 type PlannedMove struct {
 	Task string
 	From string // id of the instance that has the task; empty during the hand-over
-}
-
-// Replica implements report.Observer.
-func (s *status) Replica(r report.Replica) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.replicas[r.Task] = r; r.State == report.ReplicaClosed {
-		delete(s.replicas, r.Task)
-	}
-}
-
-// standbys returns the standbys and warm-ups in order.
-func (s *status) standbys() (out []report.Replica) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.health.State > Stopping {
-		return nil
-	}
-	for _, id := range slices.Sorted(maps.Keys(s.replicas)) {
-		out = append(out, s.replicas[id])
-	}
-	return out
-}
-
-// addStandbys completes h with standbys and planned moves.
-func (a *App) addStandbys(h *Health) {
-	for _, r := range a.status.standbys() {
-		h.Standbys = append(h.Standbys,
-			StandbyHealth{Task: r.Task, WarmUp: r.IsWarmUp, State: StandbyState(r.State), Lag: r.Lag, Age: r.Age()})
-	}
-	if in := a.instance.Load(); in != nil {
-		h.MissingStandbys = in.MissingStandbys()
-		for _, m := range in.PlannedMoves() {
-			h.PlannedMoves = append(h.PlannedMoves, PlannedMove(m))
-		}
-	}
 }

@@ -43,7 +43,7 @@ type Config struct {
 	Standbys     int
 	CloseTimeout time.Duration
 	URL          string // at which other instances ask this one about its state; empty if they cannot
-	Observer     report.Observer
+	Observer     *report.Status
 	Log          *slog.Logger
 	KafkaLog     *slog.Logger
 	// Planned is called with each assignment, before its tasks open. warm says which need no restore.

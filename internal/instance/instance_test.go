@@ -20,7 +20,7 @@ import (
 )
 
 // start runs a topology on an in-process broker.
-func start(t *testing.T, b *topology.Builder, o report.Observer, dir string, vn *kfake.VirtualNetwork,
+func start(t *testing.T, b *topology.Builder, o *report.Status, dir string, vn *kfake.VirtualNetwork,
 	brokers []string) *Instance {
 	t.Helper()
 	top, err := b.Build()
@@ -71,14 +71,14 @@ func TestInstanceRunsTheTasksThatItIsAssigned(t *testing.T) {
 			JoinGlobal(names, func(k, _ string) (string, bool) {
 				return k, true
 			}, func(word, name string) string { return name + " " + word }).To(texts)
-		observer := new(reporttest.Observer)
+		observer := reporttest.New()
 		in := start(t, b, observer, t.TempDir(), &vn, fake.ListenAddrs())
 		send("words", "speaks")
 		<-time.After(time.Minute)
-		if got := observer.State("1_0"); got != report.TaskRunning {
+		if got := observer.Snapshot().Tasks["1_0"].State; got != report.TaskRunning {
 			t.Errorf("the task is in state %d", got)
 		}
-		if n := observer.Notices(); len(n) != 1 || n["global table names"].Problem == "" { // its topic is not compacted
+		if n := reporttest.Notices(observer); len(n) != 1 || n["global table names"].Problem == "" { // its topic is not compacted
 			t.Errorf("notices: %+v", n)
 		}
 		if err := in.Stop(true); err != nil {

@@ -4,17 +4,15 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Move is a task that is to move here, and the process that has it.
-type Move struct{ Task, From string }
-
 // PlannedMoves returns the tasks that wait for a warm-up of this instance.
-func (in *Instance) PlannedMoves() (out []Move) {
+func (in *Instance) PlannedMoves() (out []report.Move) {
 	for _, id := range in.assignment().Incoming {
 		owner, _ := in.Owner(in.subOf(id.Sub), id.Partition)
-		out = append(out, Move{id.String(), owner.Process})
+		out = append(out, report.Move{Task: id.String(), From: owner.Process})
 	}
 	return out
 }

@@ -42,7 +42,7 @@ func TestStateCountsAfterAnInterruptedOpening(t *testing.T) {
 			b := topology.New()
 			b.Stream(topology.NewTopic("words", serde.String(), serde.String())).GroupByKey().
 				Count("counts", store.FiniteKeys(10))
-			in := start(t, b, new(reporttest.Observer), dir, &vn, fake.ListenAddrs())
+			in := start(t, b, reporttest.New(), dir, &vn, fake.ListenAddrs())
 			<-time.After(5 * time.Second)
 			return in
 		}

@@ -27,7 +27,7 @@ func TestStandbyCountsForMemtablesAndKeepsItsDirectory(t *testing.T) {
 		defer fake.Close()
 		b := topology.New()
 		b.Stream(texts).GroupByKey().Count("counts", store.FiniteKeys(10))
-		in := start(t, b, new(reporttest.Observer), t.TempDir(), &vn, fake.ListenAddrs())
+		in := start(t, b, reporttest.New(), t.TempDir(), &vn, fake.ListenAddrs())
 		defer in.Stop(true)
 		<-time.After(5 * time.Second)
 		r := in.replica(rebalance.TaskID{})

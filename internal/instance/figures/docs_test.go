@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/instance/figures"
-	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/metrics"
 )
 
 func families() []metrics.Family {
-	return figures.New("shop", new(reporttest.Observer)).Snapshot(figures.App{State: "running"}).Families
+	return figures.Metrics("shop", report.Snapshot{}).Families
 }
 
 // The page has a row for each metric, with the kind, the labels and the help that the collector sends.

@@ -33,17 +33,16 @@ type Restore struct {
 }
 
 // Probe answers a question about the application. It returns a reason if the answer is no.
-type Probe func(*Recorder, App) (no string)
+type Probe func(report.Snapshot) (no string)
 
 // Live asks whether the process should go on. The answer is no only if a restart helps.
-func Live(r *Recorder, app App) (no string) {
-	switch app.State {
-	case "failed", "stopped":
-		return cmp.Or(app.Reason, app.State)
-	case "stopping":
+func Live(s report.Snapshot) (no string) {
+	if s.State >= report.Stopped {
+		return why(s)
+	} else if s.State == report.Stopping {
 		return ""
 	}
-	for i, busy := range r.workers {
+	for i, busy := range s.Workers {
 		since, hasEnded := busy()
 		switch {
 		case hasEnded:
@@ -56,25 +55,27 @@ func Live(r *Recorder, app App) (no string) {
 }
 
 // Ready asks whether all tasks of the instance run.
-func Ready(_ *Recorder, app App) (no string) {
-	if app.IsReady {
+func Ready(s report.Snapshot) (no string) {
+	if s.IsReady {
 		return ""
 	}
-	return cmp.Or(app.Reason, app.State)
+	return why(s)
 }
 
 // Started asks whether the group has assigned tasks to the instance, now or before.
-func Started(r *Recorder, app App) (no string) {
-	if r.hasTasks {
+func Started(s report.Snapshot) (no string) {
+	if s.WasAssigned {
 		return ""
 	}
-	return cmp.Or(app.Reason, app.State)
+	return why(s)
 }
 
+func why(s report.Snapshot) string { return cmp.Or(s.Reason, s.State.String()) }
+
 // Handler returns a handler that answers a probe: 200 for yes, and 503 for no.
-func (r *Recorder) Handler(ask Probe, state func() App) http.Handler {
+func Handler(ask Probe, snapshot func() report.Snapshot) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		a := r.answer(ask, state())
+		a := viewOf(snapshot()).answer(ask)
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("Cache-Control", "no-store")
 		if !a.OK {
@@ -84,20 +85,13 @@ func (r *Recorder) Handler(ask Probe, state func() App) http.Handler {
 	})
 }
 
-func (r *Recorder) answer(ask Probe, app App) Answer {
-	v, done := r.view(app)
-	defer done()
-	a := Answer{State: app.State, Reason: ask(r, app)}
+func (v *view) answer(ask Probe) Answer {
+	a := Answer{State: v.State.String(), Reason: ask(v.Snapshot), Running: v.CountTasks(report.TaskRunning)}
 	if a.OK = a.Reason == ""; a.OK {
-		a.Reason = app.Reason
+		a.Reason = v.Reason
 	}
-	if app.RestoreLeft > 0 {
-		a.Left = app.RestoreLeft.Round(time.Second).String()
-	}
-	for _, t := range v.tasks {
-		if t.state == report.TaskRunning {
-			a.Running++
-		}
+	if v.RestoreLeft > 0 {
+		a.Left = v.RestoreLeft.Round(time.Second).String()
 	}
 	v.eachRestore(func(s changelog.State, store, _ string) {
 		if s.Done {

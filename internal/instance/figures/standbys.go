@@ -9,7 +9,7 @@ var standbyKinds = map[bool]string{false: "standby", true: "warmup"}
 func (v *view) foldStandbys(fold func(float64, report.Replica) float64, labels ...string) {
 	for isWarmUp, kind := range standbyKinds {
 		value := 0.0
-		for _, r := range v.app.Standbys {
+		for _, r := range v.Replicas {
 			if r.IsWarmUp == isWarmUp {
 				value = fold(value, r)
 			}

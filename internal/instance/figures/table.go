@@ -1,7 +1,7 @@
 package figures
 
 import (
-	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,27 +17,24 @@ type metric struct {
 	read func(*view)
 }
 
-// view is the recorder while a snapshot is taken. Its lock is held.
-type view struct {
-	*Recorder
-	tasks   map[string]*task
-	globals []report.GlobalState
-	app     App
-	now     time.Time
-	add     func(metrics.Series)
-	// taskStarted is task.started of the task that is being visited; zero if there is none.
-	taskStarted time.Time
-}
-
 // set adds a series.
 func (v *view) set(value float64, labels ...string) {
 	v.add(metrics.Series{Values: labels, Value: value, Started: v.taskStarted})
 }
 
+// setIf adds a series that is 1 or 0.
+func (v *view) setIf(isTrue bool, labels ...string) {
+	value := 0.0
+	if isTrue {
+		value = 1
+	}
+	v.set(value, labels...)
+}
+
 // allTasks visits the tasks. Series that are set meanwhile belong to the visited one.
-func (v *view) allTasks(visit func(*task)) {
-	for _, t := range v.tasks {
-		v.taskStarted = t.started
+func (v *view) allTasks(visit func(report.TaskStatus)) {
+	for _, t := range v.Tasks {
+		v.taskStarted = t.Started
 		visit(t)
 	}
 	v.taskStarted = time.Time{}
@@ -48,9 +45,9 @@ func (v *view) allTasks(visit func(*task)) {
 // key.
 var table = []metric{
 	histogram("kolk_checkpoint_duration_seconds", "Time to write the committed changes of a task to its local stores.",
-		func(v *view) { v.distributions(v.checkpoints) }, "result"),
+		func(v *view) { v.distributions(v.CheckpointTimes) }, "result"),
 	histogram("kolk_commit_duration_seconds", "Time to commit offsets, state and output together.",
-		func(v *view) { v.distributions(v.commits) }, "result"),
+		func(v *view) { v.distributions(v.CommitTimes) }, "result"),
 	counter("kolk_dead_letters_total", "Records that an operator has sent to a topic for dead letters.",
 		func(v *view) {
 			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.DeadLetters), w.Node.Name, p) })
@@ -76,14 +73,14 @@ var table = []metric{
 		}, "topic", "partition"),
 	counter("kolk_join_misses_total", "Records for which a join has found nothing.",
 		func(v *view) {
-			v.eachTask(func(t *task, p string) {
+			v.eachTask(func(t report.TaskStatus, p string) {
 				for _, m := range t.Misses {
 					v.set(float64(m.Count), m.Node, p, m.Cause)
 				}
 			})
 		}, "operator", "partition", "cause"),
 	gauge("kolk_notices", "Problems that somebody should look at.",
-		func(v *view) { v.set(float64(v.app.Notices)) }),
+		func(v *view) { v.set(float64(len(v.Notices))) }),
 	counter("kolk_operator_busy_seconds_total",
 		"Time that an operator has worked, estimated from a sample of its records.",
 		func(v *view) {
@@ -94,18 +91,12 @@ var table = []metric{
 			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.Records), w.Node.Name, p) })
 		}, "operator", "partition"),
 	gauge("kolk_paused", "1 while a pause keeps the application from reading its inputs, else 0.",
-		func(v *view) {
-			if v.app.IsPaused {
-				v.set(1)
-			} else {
-				v.set(0)
-			}
-		}),
+		func(v *view) { v.setIf(v.IsPaused) }),
 	gauge("kolk_planned_moves", "Tasks that move to this instance when their warm-ups have caught up.",
-		func(v *view) { v.set(float64(v.app.PlannedMoves)) }),
+		func(v *view) { v.set(float64(len(v.PlannedMoves))) }),
 	counter("kolk_rebalances_total", "Assignments of tasks by the consumer group.",
 		func(v *view) {
-			for cause, n := range v.rebalances {
+			for cause, n := range v.Rebalances {
 				v.set(float64(n), cause)
 			}
 		}, "cause"),
@@ -119,7 +110,7 @@ var table = []metric{
 		}, "store", "partition"),
 	gauge("kolk_restore_left_seconds",
 		"Estimated time until all tasks of the instance are restored, or 0 if they are or if there is no estimate.",
-		func(v *view) { v.set(v.app.RestoreLeft.Seconds()) }),
+		func(v *view) { v.set(v.RestoreLeft.Seconds()) }),
 	counter("kolk_restore_records_total", "Records that were restored to a store.",
 		func(v *view) {
 			v.eachRestore(func(s changelog.State, store, p string) { v.set(float64(s.Records), store, p) })
@@ -135,7 +126,7 @@ var table = []metric{
 	gauge("kolk_standbys", "Standbys and warm-ups on this instance.",
 		(*view).countStandbys, "kind", "state"),
 	gauge("kolk_standbys_missing", "Standbys of this instance's tasks for which the group has no instance.",
-		func(v *view) { v.set(float64(v.app.MissingStandbys)) }),
+		func(v *view) { v.set(float64(v.MissingStandbys)) }),
 	gauge("kolk_state", "1 for the state that the application is in, and 0 for all others.",
 		(*view).states, "state"),
 	gauge("kolk_store_bytes", "Size of the keys and values in a store at the last commit.",
@@ -148,7 +139,7 @@ var table = []metric{
 		}, "store", "partition"),
 	counter("kolk_store_expired_entries_total", "Entries that a store has removed for their age.",
 		func(v *view) {
-			v.eachTask(func(t *task, p string) {
+			v.eachTask(func(t report.TaskStatus, p string) {
 				for slot, n := range t.Expired {
 					v.set(float64(n), t.Stores[slot].Name, p)
 				}
@@ -194,7 +185,7 @@ func (v *view) dropped() {
 			v.set(float64(n), w.Node.Name, p, reason)
 		}
 	})
-	for _, g := range v.globals {
+	for _, g := range v.Globals {
 		for reason, n := range g.Dropped {
 			v.set(float64(n), g.Table.Node.Name, "", reason)
 		}
@@ -212,41 +203,33 @@ func (v *view) lag(in report.Input) time.Duration {
 
 // states adds a series for each state of kolk.State.
 func (v *view) states() {
-	for _, state := range []string{"created", "joining", "restoring", "running", "stopping", "stopped", "failed"} {
-		value := 0.0
-		if state == v.app.State {
-			value = 1
-		}
-		v.set(value, state)
+	for state := range report.Failed + 1 {
+		v.setIf(state == v.State, state.String())
 	}
 }
 
 func (v *view) countTasks() {
-	count := make(map[report.TaskState]int)
-	for _, t := range v.tasks {
-		count[t.state]++
+	for _, state := range []report.TaskState{report.TaskRestoring, report.TaskRunning} {
+		v.set(float64(v.CountTasks(state)), state.String())
 	}
-	v.set(float64(count[report.TaskRestoring]), "restoring")
-	v.set(float64(count[report.TaskRunning]), "running")
 }
 
-func (v *view) distributions(by map[string]*durations) {
-	for result, d := range by {
-		v.add(metrics.Series{Values: []string{result}, Distribution: d.distribution()})
-	}
+func (v *view) distributions(o report.Outcomes) {
+	v.add(metrics.Series{Values: []string{"ok"}, Distribution: o.Succeeded.Distribution()})
+	v.add(metrics.Series{Values: []string{"failed"}, Distribution: o.Failed.Distribution()})
 }
 
 // eachTask visits the tasks that run or have run.
-func (v *view) eachTask(visit func(t *task, partition string)) {
-	v.allTasks(func(t *task) {
-		if t.ID != "" {
+func (v *view) eachTask(visit func(t report.TaskStatus, partition string)) {
+	v.allTasks(func(t report.TaskStatus) {
+		if t.HasReport {
 			visit(t, partition(t.Partition))
 		}
 	})
 }
 
 func (v *view) hottestKeys() {
-	v.eachTask(func(t *task, p string) {
+	v.eachTask(func(t report.TaskStatus, p string) {
 		for _, in := range t.Inputs {
 			share := 0.0
 			for _, k := range t.HotKeys {
@@ -260,7 +243,7 @@ func (v *view) hottestKeys() {
 }
 
 func (v *view) largestEntries() {
-	v.eachTask(func(t *task, p string) {
+	v.eachTask(func(t report.TaskStatus, p string) {
 		for _, s := range t.Stores {
 			size := int64(0)
 			for _, e := range t.LargeEntries {
@@ -274,7 +257,7 @@ func (v *view) largestEntries() {
 }
 
 func (v *view) eachInput(visit func(in report.Input, partition string)) {
-	v.eachTask(func(t *task, p string) {
+	v.eachTask(func(t report.TaskStatus, p string) {
 		for _, in := range t.Inputs {
 			visit(in, p)
 		}
@@ -282,7 +265,7 @@ func (v *view) eachInput(visit func(in report.Input, partition string)) {
 }
 
 func (v *view) eachOperator(visit func(w engine.NodeStats, partition string)) {
-	v.eachTask(func(t *task, p string) {
+	v.eachTask(func(t report.TaskStatus, p string) {
 		for _, w := range t.Nodes {
 			visit(w, p)
 		}
@@ -292,12 +275,12 @@ func (v *view) eachOperator(visit func(w engine.NodeStats, partition string)) {
 // eachStore visits the stores of tasks, and those of global tables. The latter have no partition:
 // each instance has the whole table.
 func (v *view) eachStore(visit func(store, partition string, entries, bytes int64)) {
-	v.eachTask(func(t *task, p string) {
+	v.eachTask(func(t report.TaskStatus, p string) {
 		for _, s := range t.Stores {
 			visit(s.Name, p, s.Entries, s.Bytes)
 		}
 	})
-	for _, g := range v.globals {
+	for _, g := range v.Globals {
 		visit(g.Store.Name, "", g.Store.Entries, g.Store.Bytes)
 	}
 }
@@ -305,17 +288,15 @@ func (v *view) eachStore(visit func(store, partition string, entries, bytes int6
 // eachRestore visits the restores of tasks, and the copies of global tables. Some may not have
 // begun yet.
 func (v *view) eachRestore(visit func(s changelog.State, store, partition string)) {
-	all := func(restores []report.Restore) {
-		for i, s := range report.States(restores) {
-			visit(s, restores[i].Store, partition(s.Partition))
+	all := func(restores []report.RestoreState) {
+		for _, r := range restores {
+			visit(r.State, r.Store, partition(r.Partition))
 		}
 	}
-	v.allTasks(func(t *task) { all(t.restores) })
-	for _, g := range v.globals {
+	v.allTasks(func(t report.TaskStatus) { all(t.Restores) })
+	for _, g := range v.Globals {
 		all(g.Copies)
 	}
 }
 
-func sortSeries(all []metrics.Series) {
-	slices.SortFunc(all, func(a, b metrics.Series) int { return slices.Compare(a.Values, b.Values) })
-}
+func partition(n int32) string { return strconv.Itoa(int(n)) }

@@ -75,7 +75,7 @@ func TestTableFollowsItsTopic(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer dir.Close()
-			observer := new(reporttest.Observer)
+			observer := reporttest.New()
 			cfg := cluster.Config{Application: "app", Process: dir.Process(), Graph: g, Brokers: fake.ListenAddrs(),
 				Kafka:              []kgo.Opt{kgo.Dialer(vn.DialContext)},
 				TransactionTimeout: time.Second, Notice: observer.Notice, Log: slog.New(slog.DiscardHandler)}

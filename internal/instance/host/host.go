@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/kolkstreams/kolk/internal/instance"
-	"github.com/kolkstreams/kolk/internal/instance/figures"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
 
@@ -15,8 +15,8 @@ type Inside struct {
 	Settings func() instance.Config
 	// Instance returns nil unless the App runs.
 	Instance func() *instance.Instance
-	// Work returns the counts of the tasks.
-	Work func() figures.Work
+	// Snapshot returns the status of the instance.
+	Snapshot func() report.Snapshot
 	// Mount adds routes to the built-in server and to App.Handler, before either is made.
 	Mount func(...serve.Route)
 	// Beside has functions that run as long as Run does, a drain included.

@@ -9,28 +9,25 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
+// GlobalTask stands for the task in the copies of global tables.
+const GlobalTask = "global"
+
 // Global takes the reports on a global table.
 type Global struct {
-	watch func(ctx context.Context, copies []Restore) (done func())
+	watch func(ctx context.Context, task string, copies []Restore) (done func())
 
-	mu    sync.Mutex
-	open  *engine.Global // nil while the table is closed
-	state GlobalState
+	mu     sync.Mutex
+	open   *engine.Global // nil while the table is closed
+	copies []Restore
+	state  GlobalState // without Copies
 }
 
 // GlobalState is what the reports on a global table say together.
 type GlobalState struct {
 	Table   *graph.GlobalTable
 	Store   Store            // its size is that of the table when it was last open
-	Copies  []Restore        // one for each partition that is or was copied
+	Copies  []RestoreState   // one for each partition that is or was copied
 	Dropped map[string]int64 // records that are not rows, by reason
-}
-
-// NewGlobal returns a Global without reports. Copying calls watch.
-func NewGlobal(table *graph.GlobalTable, watch func(ctx context.Context, copies []Restore) (done func())) *Global {
-	return &Global{watch: watch, state: GlobalState{
-		Table: table, Store: Store{Name: table.Store.Name, Expected: table.Store.Expected}, Dropped: make(map[string]int64),
-	}}
 }
 
 // Opened says where the rows are from now on; nil before the table is closed.
@@ -44,9 +41,9 @@ func (g *Global) Opened(table *engine.Global) {
 // Copying is called before partitions of the topic are copied, and done after it.
 func (g *Global) Copying(ctx context.Context, copies []Restore) (done func()) {
 	g.mu.Lock()
-	g.state.Copies = copies
+	g.copies = copies
 	g.mu.Unlock()
-	return g.watch(ctx, copies)
+	return g.watch(ctx, GlobalTask, copies)
 }
 
 // Dropped counts a record that is not a row.
@@ -62,7 +59,7 @@ func (g *Global) State() GlobalState {
 	defer g.mu.Unlock()
 	g.measure()
 	s := g.state
-	s.Dropped = maps.Clone(s.Dropped)
+	s.Copies, s.Dropped = States(g.copies), maps.Clone(s.Dropped)
 	return s
 }
 

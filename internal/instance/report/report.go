@@ -1,65 +1,18 @@
-// Package report has what the parts of a running instance say about themselves. Package kolk makes
-// Health, hooks and log lines of the reports. Package internal/instance/figures makes metrics of them.
+// Package report has what the parts of a running instance say about themselves.
+//
+// The parts report to one Status. The Status alone keeps the tasks, restores, replicas, global
+// tables and notices of the instance, and derives its state and its readiness. It also writes log
+// lines and calls hooks, never with its lock. All that shows an instance is a function of a
+// Snapshot: kolk.Health, the metrics and probes of package figures, and the report for the page.
 package report
 
 import (
-	"context"
 	"time"
 
-	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
-
-// Observer takes reports. Its methods may be called from several goroutines.
-type Observer interface {
-	// Notice sets the notice of a subject. A notice without a problem ends the one before.
-	Notice(notice.Notice)
-	// Joining says what the instance does before its group has assigned tasks.
-	Joining(reason string)
-	// Assigned says whether the group has assigned tasks to the instance.
-	Assigned(bool)
-	// Worker is called when a worker starts. busy returns for how long the worker has been overdue
-	// because of a function that does not return, and whether the worker has ended.
-	Worker(index int, busy func() (since time.Duration, hasEnded bool))
-	// Rebalanced is called each time the group has assigned tasks, before Assigned.
-	Rebalanced(cause string)
-	// TaskState is called when a task changes its state.
-	TaskState(task string, worker int, to TaskState)
-	// Task is called several times a second for each task that runs.
-	Task(Task)
-	// Replica is called at least once a second for each standby and warm-up, and at last with
-	// ReplicaClosed. It must neither block nor call hooks.
-	Replica(Replica)
-	// Count adds to the numbers of commits and of processed records.
-	Count(commits, records int64)
-	// Commit is called after each commit of a worker. The error says why nothing was committed.
-	Commit(worker int, took time.Duration, err error)
-	// Checkpoint is called after each checkpoint of a task.
-	Checkpoint(task string, rows int, took time.Duration, err error)
-	// Restoring is called before a task restores stores, and done after it. The caller keeps the
-	// progress up to date.
-	Restoring(ctx context.Context, task string, restores []Restore) (done func())
-	// Global is called before a global table is copied.
-	Global(*graph.GlobalTable) *Global
-}
-
-// Restore is the restore of a store, or the copy of a partition of a global table.
-type Restore struct {
-	Store    string
-	Progress *changelog.Progress
-}
-
-// States returns the states of the restores of a task, or of the copies of a global table.
-func States(all []Restore) []changelog.State {
-	progress := make([]*changelog.Progress, len(all))
-	for i, r := range all {
-		progress[i] = r.Progress
-	}
-	return changelog.States(progress)
-}
 
 // TaskState is the state of a task.
 type TaskState int
@@ -70,6 +23,9 @@ const (
 	TaskRestoring
 	TaskRunning
 )
+
+// String returns the name of the state in lower case.
+func (s TaskState) String() string { return [...]string{"closed", "restoring", "running"}[s] }
 
 // Task is the state of a task that runs.
 type Task struct {

@@ -67,7 +67,7 @@ type Env struct {
 	Watermarks *Watermarks
 	Pauses     *pause.Agent
 	Host       Host
-	Observer   report.Observer
+	Observer   *report.Status
 	Log        *slog.Logger
 }
 

@@ -49,7 +49,7 @@ type follower struct {
 	w        *World
 	env      *worker.Env
 	cable    Cable
-	seen     reporttest.Observer
+	seen     *report.Status
 	log      logtest.Buffer
 	replicas map[rebalance.TaskID]*replica.Replica
 }
@@ -63,8 +63,8 @@ var firstTask rebalance.TaskID
 func (w *World) follower(b *topology.Builder, c kolk.Config) *follower {
 	top, err := b.Build()
 	w.OK(err)
-	f := &follower{w: w, replicas: make(map[rebalance.TaskID]*replica.Replica)}
-	env := &worker.Env{Context: w.T.Context(), Graph: graph.GraphOf(top), Host: f, Observer: &f.seen,
+	f := &follower{w: w, seen: reporttest.New(), replicas: make(map[rebalance.TaskID]*replica.Replica)}
+	env := &worker.Env{Context: w.T.Context(), Graph: graph.GraphOf(top), Host: f, Observer: f.seen,
 		Config: worker.Config{Application: "app", Guarantee: exactlyonce.Guarantee(c.Guarantee), MaxAhead: c.MaxAhead,
 			Memory: c.Memory, MinFreeDisk: 1, CheckpointEvery: 2 * time.Second, CommitEvery: time.Second},
 		Budget: state.NewBudget(c.Memory / 4), Limits: worker.Limits{Pending: 1 << 20}, Loads: worker.NewLoads(1),
@@ -123,7 +123,7 @@ func (f *follower) has(want string) {
 	if f.replicas[firstTask].Sub.Stores[0].Segmented {
 		q = &state.Question{Op: state.OpAll, Hi: math.MaxInt64}
 	}
-	if age := time.Since(f.seen.ReplicaOf("0_0").CurrentAt); age > 10*time.Second {
+	if age := time.Since(f.seen.Snapshot().Replicas["0_0"].CurrentAt); age > 10*time.Second {
 		f.w.T.Errorf("the last round began %v ago", age)
 	}
 	err := f.Ask(f.w.T.Context(), firstTask, 0, q, math.MaxInt64, func(e state.Found) bool { got += string(e.Key); return true })
@@ -238,8 +238,8 @@ func TestStandbyPastTheLastStableOffsetHasLostNothing(t *testing.T) {
 		w.OK(owner.Stop())
 		f := w.follower(counting(), own).follow().warm()
 		f.has("ab")
-		if f.wasWiped(false); strings.Contains(fmt.Sprint(f.seen.Notices()), "lost") {
-			w.T.Errorf("notices: %v", f.seen.Notices())
+		if f.wasWiped(false); strings.Contains(fmt.Sprint(reporttest.Notices(f.seen)), "lost") {
+			w.T.Errorf("notices: %v", reporttest.Notices(f.seen))
 		}
 	})
 }
@@ -360,7 +360,7 @@ func TestStandbyIsAsOldAsItsLastRound(t *testing.T) {
 		f.cable.Unplug()
 		f.becomes(rebalance.Loading, 35*time.Second)
 		err := f.Ask(w.T.Context(), firstTask, 0, &state.Question{Op: state.OpRange}, 20*time.Second, nil)
-		if age := time.Since(f.seen.ReplicaOf("0_0").CurrentAt); !errors.Is(err, state.ErrRestoring) || age < 30*time.Second {
+		if age := time.Since(f.seen.Snapshot().Replicas["0_0"].CurrentAt); !errors.Is(err, state.ErrRestoring) || age < 30*time.Second {
 			w.T.Errorf("a query at the age of %v: %v", age, err)
 		}
 		w.Wait(2 * time.Minute)
@@ -401,11 +401,11 @@ func TestPromotionLetsTheBulkLoadEnd(t *testing.T) {
 		defer w.Wait(time.Minute) // for the broker
 		f.follow()
 		w.Wait(2 * time.Second)
-		if r := f.seen.ReplicaOf("0_0"); r.State != report.ReplicaLoading || r.Lag == 0 {
+		if r := f.seen.Snapshot().Replicas["0_0"]; r.State != report.ReplicaLoading || r.Lag == 0 {
 			w.T.Errorf("during the load: %+v", r)
 		}
 		f.isPromotedWith(1)
-		if r := f.seen.ReplicaOf("0_0"); r.State != report.ReplicaClosed {
+		if r := f.seen.Snapshot().Replicas["0_0"]; r.State != report.ReplicaClosed {
 			w.T.Errorf("after the promotion: %+v", r)
 		}
 	})
@@ -433,12 +433,12 @@ func TestStandbyThatDoesNotCatchUpHasFailed(t *testing.T) {
 		f.follow()
 		w.Wait(4 * time.Minute)
 		f.becomes(rebalance.Loading, 0).becomes(rebalance.Failed, 2*time.Minute)
-		if n := f.seen.Notices()["standby of task 0_0"]; !strings.Contains(n.Problem, "does not catch up") {
+		if n := reporttest.Notices(f.seen)["standby of task 0_0"]; !strings.Contains(n.Problem, "does not catch up") {
 			w.T.Errorf("notice: %+v", n)
 		}
 		away.Remove()
-		if f.warm().has("a"); f.seen.Notices()["standby of task 0_0"].Problem != "" {
-			w.T.Errorf("notices: %+v", f.seen.Notices())
+		if f.warm().has("a"); reporttest.Notices(f.seen)["standby of task 0_0"].Problem != "" {
+			w.T.Errorf("notices: %+v", reporttest.Notices(f.seen))
 		}
 	})
 }
@@ -473,8 +473,8 @@ func TestDamagedStandbyIsReadAgain(t *testing.T) {
 		w.flipBalance(f.env.TaskDir(f.replicas[firstTask].Sub, 0), ".sst")
 		err := f.Ask(w.T.Context(), firstTask, 0, &state.Question{Op: state.OpGet, Key: []byte("b")}, time.Minute,
 			func(state.Found) bool { return true })
-		if f.warm().has("ab"); !errors.Is(err, state.ErrRestoring) || f.seen.Notices()["local store of task 0_0"].Problem == "" {
-			w.T.Errorf("the query: %v; notices: %v", err, f.seen.Notices())
+		if f.warm().has("ab"); !errors.Is(err, state.ErrRestoring) || reporttest.Notices(f.seen)["local store of task 0_0"].Problem == "" {
+			w.T.Errorf("the query: %v; notices: %v", err, reporttest.Notices(f.seen))
 		}
 	})
 }

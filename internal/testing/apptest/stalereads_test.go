@@ -104,7 +104,7 @@ func TestOwnerThatMayBeEvictedRefusesReadsWithABound(t *testing.T) {
 func (f *follower) isWithin(want bool) {
 	f.w.T.Helper()
 	err := f.Ask(f.w.T.Context(), firstTask, 0, &state.Question{Op: state.OpRange}, 3*time.Second, func(state.Found) bool { return true })
-	if age := f.seen.ReplicaOf("0_0").Age(); (err == nil) != want || (age <= 3*time.Second) != want {
+	if age := f.seen.Snapshot().Replicas["0_0"].Age(); (err == nil) != want || (age <= 3*time.Second) != want {
 		f.w.T.Errorf("at the age of %v: %v; want an answer: %v", age, err, want)
 	}
 }

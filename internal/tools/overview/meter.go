@@ -8,9 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
-	"github.com/kolkstreams/kolk/metrics"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -24,7 +22,7 @@ const (
 // meter makes rates and a history of the counts that the workers report anyway.
 type meter struct {
 	mu      sync.Mutex
-	last    figures.Work // at the last sample
+	last    report.Snapshot // at the last sample
 	at      time.Time
 	periods []period // between the samples, the newest last
 	trends  map[string][]level
@@ -63,7 +61,7 @@ func increase[T ~int64](from, to T) T {
 	return to - from
 }
 
-func recordsOf(t report.Task) (n int64) {
+func recordsOf(t report.TaskStatus) (n int64) {
 	for _, in := range t.Inputs {
 		n += in.Records
 	}
@@ -78,7 +76,7 @@ func workOf(n engine.NodeStats) nodeWork {
 	return w
 }
 
-func lagSeconds(t report.Task) (most float64) {
+func lagSeconds(t report.TaskStatus) (most float64) {
 	for _, in := range t.Inputs {
 		if in.Lag > 0 && !in.Time.IsZero() {
 			most = max(most, time.Since(in.Time).Seconds())
@@ -88,7 +86,7 @@ func lagSeconds(t report.Task) (most float64) {
 }
 
 // since returns what was done since the last sample.
-func (m *meter) since(w figures.Work) period {
+func (m *meter) since(w report.Snapshot) period {
 	p := period{time.Since(m.at).Seconds(), map[string]int64{}, map[string]nodeWork{}, map[string]int64{}}
 	before := make(map[*graph.Node]nodeWork)
 	for id, t := range w.Tasks {
@@ -111,16 +109,19 @@ func (m *meter) since(w figures.Work) period {
 	return p
 }
 
-// sample ends a period. work is called under the lock: older counts would look like a new start.
-func (m *meter) sample(work func() figures.Work, globals []Store) {
+// sample ends a period. It calls snapshot under the lock: older counts would look like a new start.
+func (m *meter) sample(snapshot func() report.Snapshot, globals []Store) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	w, now := work(), time.Now()
+	w, now := snapshot(), time.Now()
 	p := m.since(w)
 	s := sample{Time: now.Round(sampleEvery).Unix(), Entries: map[string]int64{}, Globals: map[string]int64{},
-		Commit: mean(m.last.Commits, w.Commits), Checkpoint: mean(m.last.Checkpoints, w.Checkpoints)}
-	maps.DeleteFunc(m.trends, func(id string, _ []level) bool { return w.Tasks[id].ID == "" })
+		Commit: mean(m.last.CommitTimes, w.CommitTimes), Checkpoint: mean(m.last.CheckpointTimes, w.CheckpointTimes)}
+	maps.DeleteFunc(m.trends, func(id string, _ []level) bool { return !w.Tasks[id].HasReport })
 	for id, t := range w.Tasks {
+		if !t.HasReport {
+			continue
+		}
 		l := level{at: now, lag: float64(t.Lag), lagSeconds: lagSeconds(t)}
 		for _, st := range t.Stores {
 			l.entries = append(l.entries, st.Entries)
@@ -147,7 +148,9 @@ func keep[T any](all []T, v T) []T { return append(all[max(0, len(all)+1-samples
 
 func perSecond(n int64, seconds float64) float64 { return float64(n) / max(1, seconds) }
 
-func mean(from, to metrics.Distribution) *float64 {
+// mean returns the mean duration of what has succeeded between two moments; nil if nothing has.
+func mean(before, after report.Outcomes) *float64 {
+	from, to := before.Succeeded.Distribution(), after.Succeeded.Distribution()
 	if to.Count == from.Count {
 		return nil
 	}
@@ -161,10 +164,10 @@ func (m *meter) history() []sample {
 }
 
 // complete adds to a report what Health does not have.
-func (m *meter) complete(r *instanceReport, work func() figures.Work) {
+func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	w := work()
+	w := snapshot()
 	previous, current := m.periods[len(m.periods)-1], m.since(w)
 	seconds := previous.seconds + current.seconds
 	r.Instance.Detail, r.Nodes = "full", make(map[string]NodeStats)

@@ -18,7 +18,6 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
@@ -115,10 +114,10 @@ func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, node := newMeter(), &graph.Node{Name: "n"}
 		var records, lag, entries int64
-		work := func() figures.Work {
-			return figures.Work{Tasks: map[string]report.Task{"0_0": {ID: "0_0", Lag: lag,
-				Inputs: []report.Input{{Records: records}}, Stores: []report.Store{{Name: "s", Entries: entries}},
-				Nodes: []engine.NodeStats{{Node: node, Records: records, Dropped: map[string]int64{"skipped": 3}}}}}}
+		work := func() report.Snapshot {
+			return report.Snapshot{Tasks: map[string]report.TaskStatus{"0_0": {HasReport: true, Task: report.Task{
+				ID: "0_0", Lag: lag, Inputs: []report.Input{{Records: records}}, Stores: []report.Store{{Name: "s", Entries: entries}},
+				Nodes: []engine.NodeStats{{Node: node, Records: records, Dropped: map[string]int64{"skipped": 3}}}}}}}
 		}
 		after := func(samples int, lagStep int64) []float64 {
 			for range samples {
@@ -216,16 +215,16 @@ func TestPictureConnectsEveryKindOfState(t *testing.T) {
 
 // BenchmarkLargeApplication has 500 tasks in one instance, each with all 300 nodes.
 func BenchmarkLargeApplication(b *testing.B) {
-	f, m, w := healthy(500), newMeter(), figures.Work{Tasks: make(map[string]report.Task)}
+	f, m, w := healthy(500), newMeter(), report.Snapshot{Tasks: make(map[string]report.TaskStatus)}
 	var nodes []engine.NodeStats
 	for i := range 300 {
 		nodes = append(nodes, engine.NodeStats{Node: &graph.Node{Name: fmt.Sprint("node-", i)}, Records: 1})
 	}
 	for i := range 500 {
 		id := fmt.Sprint("0_", i)
-		w.Tasks[id] = report.Task{ID: id, Nodes: nodes, Stores: make([]report.Store, 1)}
+		w.Tasks[id] = report.TaskStatus{HasReport: true, Task: report.Task{ID: id, Nodes: nodes, Stores: make([]report.Store, 1)}}
 	}
-	work := func() figures.Work { return w }
+	work := func() report.Snapshot { return w }
 	b.Run("sample", func(b *testing.B) {
 		for b.Loop() {
 			m.sample(work, nil)

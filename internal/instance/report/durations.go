@@ -1,4 +1,4 @@
-package figures
+package report
 
 import (
 	"slices"
@@ -11,20 +11,28 @@ import (
 // milliseconds, and a checkpoint of a large store takes seconds.
 var bounds = []float64{0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60}
 
-// durations counts events by duration.
-type durations struct {
+// Outcomes counts commits or checkpoints by result and duration.
+type Outcomes struct{ Succeeded, Failed Durations }
+
+// Durations counts events by duration.
+type Durations struct {
 	sum    time.Duration
 	counts [14]uint64 // one more than bounds
 }
 
-func (d *durations) add(took time.Duration) {
+func (o *Outcomes) add(took time.Duration, err error) {
+	d := &o.Succeeded
+	if err != nil {
+		d = &o.Failed
+	}
 	bucket, _ := slices.BinarySearch(bounds, took.Seconds())
 	d.counts[bucket]++
 	d.sum += took
 }
 
-func (d *durations) distribution() metrics.Distribution {
-	out := metrics.Distribution{Sum: d.sum.Seconds(), Bounds: bounds, Counts: slices.Clone(d.counts[:])}
+// Distribution returns the counts as a metric has them.
+func (d Durations) Distribution() metrics.Distribution {
+	out := metrics.Distribution{Sum: d.sum.Seconds(), Bounds: bounds, Counts: d.counts[:]}
 	for _, n := range d.counts {
 		out.Count += n
 	}

@@ -13,13 +13,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/report/reporttest"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // series returns the series of a metric as text, one a line.
-func series(t *testing.T, r *figures.Recorder, name string) string {
+func series(t *testing.T, r *report.Status, name string) string {
 	t.Helper()
-	for _, f := range r.Snapshot(figures.App{State: "running", Notices: 2}).Families {
+	for _, f := range figures.Metrics("shop", r.Snapshot()).Families {
 		if f.Name != name {
 			continue
 		}
@@ -40,7 +41,7 @@ func series(t *testing.T, r *figures.Recorder, name string) string {
 	return ""
 }
 
-func check(t *testing.T, r *figures.Recorder, name, want string) {
+func check(t *testing.T, r *report.Status, name, want string) {
 	t.Helper()
 	if got := series(t, r, name); got != want {
 		t.Errorf("%s: got\n%s\nwant\n%s", name, got, want)
@@ -48,7 +49,7 @@ func check(t *testing.T, r *figures.Recorder, name, want string) {
 }
 
 func TestSeriesOfATaskDisappearWhenItMoves(t *testing.T) {
-	r := figures.New("shop", new(reporttest.Observer))
+	r := reporttest.New()
 	for p := range int32(2) {
 		id := fmt.Sprintf("0_%d", p)
 		r.TaskState(id, 0, report.TaskRestoring)
@@ -63,7 +64,8 @@ func TestSeriesOfATaskDisappearWhenItMoves(t *testing.T) {
 	check(t, r, "kolk_store_entries", "totals 0 7")
 	check(t, r, "kolk_store_bytes", "totals 0 70")
 	check(t, r, "kolk_tasks", "restoring 1\nrunning 1")
-	for _, f := range r.Snapshot(figures.App{State: "stopped"}).Families {
+	r.Set(report.Stopped, "")
+	for _, f := range figures.Metrics("shop", r.Snapshot()).Families {
 		if f.Name == "kolk_store_entries" && len(f.Series) != 0 {
 			t.Errorf("a stopped application has the series %v", f.Series)
 		}
@@ -72,7 +74,7 @@ func TestSeriesOfATaskDisappearWhenItMoves(t *testing.T) {
 
 func TestLagInSecondsIsZeroAtTheEndOfAnInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, at := figures.New("shop", new(reporttest.Observer)), time.Now()
+		r, at := reporttest.New(), time.Now()
 		r.TaskState("0_0", 0, report.TaskRunning)
 		r.Task(report.Task{ID: "0_0", Inputs: []report.Input{
 			{Topic: "behind", Lag: 3, Time: at, Records: 5},
@@ -88,7 +90,7 @@ func TestLagInSecondsIsZeroAtTheEndOfAnInput(t *testing.T) {
 }
 
 func TestHotKeysAndLargeEntriesAreNumbersWithoutKeys(t *testing.T) {
-	r := figures.New("shop", new(reporttest.Observer))
+	r := reporttest.New()
 	r.TaskState("0_3", 0, report.TaskRunning)
 	r.Task(report.Task{
 		ID: "0_3", Partition: 3,
@@ -106,7 +108,7 @@ func TestHotKeysAndLargeEntriesAreNumbersWithoutKeys(t *testing.T) {
 }
 
 func TestDurationsAreCountedByBucket(t *testing.T) {
-	r := figures.New("shop", new(reporttest.Observer))
+	r := reporttest.New()
 	r.Commit(0, 4*time.Millisecond, nil)
 	r.Commit(1, 5*time.Millisecond, nil)
 	r.Commit(0, 20*time.Millisecond, nil)
@@ -118,7 +120,7 @@ func TestDurationsAreCountedByBucket(t *testing.T) {
 }
 
 func TestOperatorsAndGlobalTables(t *testing.T) {
-	r := figures.New("shop", new(reporttest.Observer))
+	r := reporttest.New()
 	r.TaskState("0_3", 0, report.TaskRunning)
 	r.Task(report.Task{ID: "0_3", Partition: 3,
 		Nodes: []engine.NodeStats{{Node: &graph.Node{Name: "totals"}, Records: 9, Busy: 1500 * time.Millisecond,
@@ -126,6 +128,9 @@ func TestOperatorsAndGlobalTables(t *testing.T) {
 		Misses: []engine.MissCount{{Node: "enrich", Cause: "no_row", Count: 4}}})
 	g := r.Global(&graph.GlobalTable{Store: &state.Decl{Name: "colors"}, Node: &graph.Node{Name: "colors"}})
 	g.Dropped("null_key")
+	r.Notice(notice.Notice{Subject: "worker 0", Problem: "it is slow"})
+	r.Notice(notice.Notice{Subject: "worker 1", Problem: "it is slow"})
+	r.Assigned(true)
 	r.Rebalanced("start")
 	r.Rebalanced("members")
 	r.Rebalanced("members")
@@ -142,7 +147,7 @@ func TestOperatorsAndGlobalTables(t *testing.T) {
 
 func TestCountersOfATaskStartAgainWhenItReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := figures.New("shop", new(reporttest.Observer))
+		r := reporttest.New()
 		r.Rebalanced("joined")
 		for range 2 {
 			<-time.After(time.Hour)
@@ -150,7 +155,7 @@ func TestCountersOfATaskStartAgainWhenItReturns(t *testing.T) {
 			r.Task(report.Task{ID: "0_0", Inputs: []report.Input{{Topic: "orders"}}})
 			want := map[string]time.Time{"kolk_input_records_total": time.Now(), "kolk_rebalances_total": {}}
 			<-time.After(time.Minute)
-			for _, f := range r.Snapshot(figures.App{State: "running"}).Families {
+			for _, f := range figures.Metrics("shop", r.Snapshot()).Families {
 				if at, ok := want[f.Name]; ok && !f.Series[0].Started.Equal(at) {
 					t.Errorf("%s started at %v, want %v", f.Name, f.Series[0].Started, at)
 				}

@@ -1,0 +1,138 @@
+package report
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// Notice sets the notice of a subject. A notice without a problem ends the one before.
+func (s *Status) Notice(n notice.Notice) {
+	s.locked(func() []func() { return s.setNotices([]notice.Notice{n}) })
+}
+
+// setNotices sets or ends notices, and returns their log lines. The caller holds the lock.
+func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
+	for _, n := range slices.Concat(lists...) {
+		old, had := s.notices[n.Subject]
+		if s.notices[n.Subject] = n; n.Problem == "" {
+			delete(s.notices, n.Subject)
+		}
+		switch {
+		case n.Problem == "" && had:
+			logs = append(logs, func() { s.log.Info("notice cleared", "subject", n.Subject, "was", old.Problem) })
+		case n.Problem != "" && !had:
+			logs = append(logs, func() { s.log.Warn("notice", "subject", n.Subject, "problem", n.Problem, "remedy", n.Remedy) })
+		}
+	}
+	return logs
+}
+
+// ends returns the ends of a task's notices that its next report no longer has.
+func ends(last, next []notice.Notice) (out []notice.Notice) {
+	for _, old := range last {
+		if !slices.ContainsFunc(next, func(n notice.Notice) bool { return n.Subject == old.Subject }) {
+			out = append(out, notice.Notice{Subject: old.Subject})
+		}
+	}
+	return out
+}
+
+// keyLogs returns a log line for each fault of keys that is new. The lines leave the problem out,
+// because it shows keys. The caller holds the lock.
+func (s *Status) keyLogs(r Task) (logs []func()) {
+	once := func(key, message string, args ...any) {
+		if !s.isLogged[key] {
+			s.isLogged[key], logs = true, append(logs, func() { s.log.Warn(message+"; see the notice in Health", args...) })
+		}
+	}
+	for _, p := range r.PartitionChecks {
+		if e := p.Example; p.Misplaced > 0 {
+			once(p.Topic, "keys are in wrong partitions", "topic", p.Topic,
+				"partition", e.Partition, "offset", e.Offset, "wanted", e.Expected, "remedy", p.Remedy())
+		}
+	}
+	for _, n := range keycheck.SpellingNotices(r.PartitionChecks) {
+		once(n.Subject, "equal keys have different bytes", "subject", n.Subject, "remedy", n.Remedy)
+	}
+	return logs
+}
+
+// slowNotice is how long a partition may hold a task back, without moving, before it gets a notice.
+const slowNotice = time.Minute
+
+// findNotices returns the notices that follow from the tasks and the global tables. Nobody sets or
+// ends these, and they are not logged.
+func (s *Snapshot) findNotices() (out []notice.Notice) {
+	slow := make(map[string]notice.Notice)
+	var checks []keycheck.PartitionCheck
+	for _, t := range sorted(s.Tasks) {
+		if t.HotKey.Problem != "" && (t.Skew == 0 || t.Skew > 1.5) {
+			out = append(out, t.HotKey)
+		}
+		if t.LargeEntry.Problem != "" {
+			out = append(out, t.LargeEntry)
+		}
+		for _, r := range t.Restores {
+			if !r.StalledSince.IsZero() {
+				out = append(out, notice.Notice{Subject: "task " + t.ID,
+					Problem: "the restore of store " + r.Store + " stands still",
+					Remedy:  "check whether the changelog's leader answers, and for transactions of a dead instance"})
+			}
+		}
+		for _, st := range t.Stores {
+			out = append(out, st.overBound("store "+st.Name+" of task "+t.ID, ", or a TTL")...)
+		}
+		if p := t.Slowest; p != nil && time.Since(p.Since) >= slowNotice {
+			n := p.notice()
+			slow[n.Subject] = n
+		}
+		checks = append(checks, t.PartitionChecks...)
+	}
+	for _, g := range s.Globals {
+		subject := "global table " + g.Store.Name
+		out = append(out, g.Store.overBound(subject, "")...)
+		for _, r := range g.Copies {
+			if !r.StalledSince.IsZero() {
+				out = append(out, notice.Notice{Subject: subject,
+					Problem: fmt.Sprintf("the copy of partition %d of topic %s stands still", r.Partition, r.Topic),
+					Remedy:  "check whether the topic's leader answers, and for transactions that nobody ends"})
+			}
+		}
+	}
+	out = append(out, sorted(slow)...)
+	for _, n := range keycheck.KeyNotices(checks) {
+		out = append(out, notice.Notice(n))
+	}
+	return out
+}
+
+// overBound returns a notice if a store has many more entries than it was declared to have.
+func (st Store) overBound(subject, alternative string) []notice.Notice {
+	if st.Expected <= 0 || st.Entries <= 2*st.Expected {
+		return nil
+	}
+	return []notice.Notice{{Subject: subject,
+		Problem: fmt.Sprintf("it has more than twice the %d entries that it was declared with", st.Expected),
+		Remedy:  "check whether its keys grow with time; declare the right number" + alternative}}
+}
+
+func (p *Slow) notice() notice.Notice {
+	return notice.Notice{Subject: fmt.Sprintf("partition %d of topic %s", p.Partition, p.Topic),
+		Problem: fmt.Sprintf("its event time has not moved for %v; "+
+			"final results behind repartition topics wait for it, and are %v behind",
+			time.Since(p.Since).Round(time.Second), p.Behind.Round(time.Second)),
+		Remedy: "check whether the task that reads the partition runs, and whether it is restoring or has much lag"}
+}
+
+// sorted returns the values of a map in the order of their keys.
+func sorted[V any](m map[string]V) (out []V) {
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		out = append(out, m[key])
+	}
+	return out
+}

@@ -1,0 +1,84 @@
+package report
+
+import (
+	"context"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+)
+
+// Restore is the restore of a store, or the copy of a partition of a global table.
+type Restore struct {
+	Store    string
+	Progress *changelog.Progress
+}
+
+// RestoreState is a Restore at one moment.
+type RestoreState struct {
+	Store string
+	changelog.State
+}
+
+// States returns the states of the restores of a task, or of the copies of a global table.
+func States(all []Restore) (out []RestoreState) {
+	for i, s := range progressOf(all) {
+		out = append(out, RestoreState{all[i].Store, s})
+	}
+	return out
+}
+
+func progressOf(all []Restore) []changelog.State {
+	progress := make([]*changelog.Progress, len(all))
+	for i, r := range all {
+		progress[i] = r.Progress
+	}
+	return changelog.States(progress)
+}
+
+// Restoring is called before a task restores stores, and done after it. The caller keeps the
+// progress up to date.
+func (s *Status) Restoring(ctx context.Context, task string, all []Restore) (done func()) {
+	s.mu.Lock()
+	if t, isKnown := s.now.Tasks[task]; isKnown {
+		t.restores = all
+		s.now.Tasks[task] = t
+	}
+	s.mu.Unlock()
+	return s.hooks.Restoring(ctx, task, all)
+}
+
+// logRestoresEvery is the time between two lines in the log while tasks are being restored.
+const logRestoresEvery = 10 * time.Second
+
+// summary returns the restores of all tasks together. The caller holds the lock.
+func (s *Status) summary() changelog.Summary {
+	var tasks [][]changelog.State
+	for _, t := range s.now.Tasks {
+		tasks = append(tasks, progressOf(t.restores))
+	}
+	return changelog.Summarize(tasks)
+}
+
+// logRestores logs how far the restores are. It returns when the instance is no longer in the state
+// Restoring that began at since.
+func (s *Status) logRestores(since time.Time) {
+	tick := time.NewTicker(logRestoresEvery)
+	defer tick.Stop()
+	for {
+		s.mu.Lock()
+		changed, isOver := s.changed, s.now.State != Restoring || s.now.Since != since
+		s.mu.Unlock()
+		if isOver {
+			return
+		}
+		select {
+		case <-changed:
+		case <-tick.C:
+			s.mu.Lock()
+			sum, reason := s.summary(), s.now.Reason
+			s.mu.Unlock()
+			s.log.Info("restoring", "tasks", sum.Tasks, "remaining_records", sum.Remaining,
+				"records_per_second", int64(sum.Rate), "left", sum.Left.Round(time.Second), "reason", reason)
+		}
+	}
+}

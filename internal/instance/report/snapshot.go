@@ -1,0 +1,106 @@
+package report
+
+import (
+	"maps"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// Snapshot is an instance at one moment. kolk.Health explains the fields that it has too. Snapshots
+// share the slices and maps inside the reports of tasks, so nobody may change those.
+type Snapshot struct {
+	Started, Since time.Time // of the Status, and of State
+	State          State
+	Reason         string
+	Err            error
+	Changed        <-chan struct{} // closed when State or Reason changes
+	URL            string
+	IsReady        bool
+	WasAssigned    bool // the group has assigned tasks at least once
+	RestoreLeft    time.Duration
+	Notices        []notice.Notice
+
+	Tasks    map[string]TaskStatus // by id; also while they are restored
+	Replicas map[string]Replica    // by task
+	Globals  []GlobalState
+	Workers  map[int]Busy
+
+	Commits, Records             int64
+	CommitTimes, CheckpointTimes Outcomes
+	Rebalances                   map[string]int64 // by cause
+
+	// Nobody reports the rest. Package kolk asks the instance for it.
+	MissingStandbys int
+	PlannedMoves    []Move
+	Pauses          []Pause
+	IsPaused        bool
+}
+
+// TaskStatus is a task with its last report.
+type TaskStatus struct {
+	Task
+	HasReport bool // else Task has only ID and Worker
+	State     TaskState
+	Started   time.Time // when the task came to this instance
+	Skew      float64
+	Restores  []RestoreState
+
+	restores   []Restore
+	isPromoted bool // the task opens without a restore
+}
+
+// Busy returns for how long a worker has been overdue because of a function that does not return,
+// and whether the worker has ended.
+type Busy func() (since time.Duration, hasEnded bool)
+
+// Move is a task that is to move to this instance, and the instance that has the task.
+type Move struct{ Task, From string }
+
+// Pause is a pause of the application.
+type Pause struct {
+	Holder, Reason string
+	Since          time.Time
+	Stage          string
+}
+
+// CountTasks returns the number of tasks in a state.
+func (s *Snapshot) CountTasks(state TaskState) (n int) {
+	for _, t := range s.Tasks {
+		if t.State == state {
+			n++
+		}
+	}
+	return n
+}
+
+// Snapshot returns what the reports say now.
+func (s *Status) Snapshot() Snapshot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := s.now
+	out.Changed, out.IsReady, out.RestoreLeft = s.changed, s.isReady(), s.summary().Left
+	out.Tasks, out.Replicas = maps.Clone(out.Tasks), maps.Clone(out.Replicas)
+	out.Workers, out.Rebalances = maps.Clone(out.Workers), maps.Clone(out.Rebalances)
+	if out.State > Stopping {
+		out.Replicas = nil
+	}
+	if _, ok := s.notices[notice.Brokers]; ok && out.State < Stopping {
+		out.Reason = "no broker answers" // without the error: probes show the reason to everybody
+	}
+	records := make(map[string]int64)
+	for id, t := range out.Tasks {
+		records[id] = t.Records
+	}
+	skew := hotkeys.Skew(records)
+	for id, t := range out.Tasks {
+		t.Skew, t.Restores = skew[id], States(t.restores)
+		out.Tasks[id] = t
+	}
+	for _, g := range s.globals {
+		out.Globals = append(out.Globals, g.State())
+	}
+	out.Notices = append(out.findNotices(), sorted(s.notices)...)
+	return out
+}
