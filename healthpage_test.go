@@ -26,7 +26,8 @@ func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
 		c.HTTP.Token = "secret"
 		r := w.Start(kolk.Counting(), c).Ready()
 		w.Wait(time.Second)
-		kolk.SetNotice(r.App, notice.Notice{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"})
+		kolk.SetNotice(r.App, notice.Notice{Kind: notice.Damage, Subject: "the disk",
+			Problem: "it is <nearly> full", Remedy: "make room"})
 		ask := func(token string) (int, string) {
 			request := httptest.NewRequest(http.MethodGet, "/health", nil)
 			request.Header.Set("Authorization", token)
@@ -69,7 +70,7 @@ func TestHealthIsShownToThoseWhoMayAsk(t *testing.T) {
 		}
 		want := []kolk.Notice{{Subject: "the disk", Problem: "it is <nearly> full", Remedy: "make room"}}
 		if got.State != "running" || !got.Ready || len(got.Tasks) != 2 || restored != 3 || entries != 3 ||
-			!slices.Equal(got.Notices, want) {
+			!slices.Equal(got.Notices, want) || !strings.Contains(text, `"Kind": "damage"`) {
 			t.Errorf("%s", text)
 		}
 	})
@@ -84,7 +85,8 @@ func TestHealthAsText(t *testing.T) {
 			Dropped: map[string]int64{"late": 2, "ahead": 1}, HotKeys: []kolk.HotKey{{Key: "\xff", Share: 0.5}},
 		}},
 	}
-	text, err := json.Marshal(h, kolk.HealthFormat)
+	text, err := json.Marshal(h, kolk.HealthFormat([]notice.Notice{
+		{Kind: notice.Keys, Subject: "topic words", Problem: "late", Remedy: "wait"}}))
 	const want = `{
   "State": "restoring",
   "Since": "1970-01-01T00:00:00.000Z",
@@ -92,7 +94,8 @@ func TestHealthAsText(t *testing.T) {
     {
       "Subject": "topic words",
       "Problem": "late",
-      "Remedy": "wait"
+      "Remedy": "wait",
+      "Kind": "keys"
     }
   ],
   "Tasks": [

@@ -14,7 +14,7 @@ import (
 func (a *App) snapshot() report.Snapshot {
 	s := a.status.Snapshot()
 	if id := a.queries.NoAddress(); id != "" {
-		s.Notices = append(s.Notices, notice.Notice{Subject: "instance " + id,
+		s.Notices = append(s.Notices, notice.Notice{Kind: notice.NoAddress, Subject: "instance " + id,
 			Problem: "queries of its state fail, because the group does not know its address",
 			Remedy:  "set HTTP.URL of each instance, or name a host in HTTP.Listen"})
 	}

@@ -142,13 +142,12 @@ func (m *member) ofKafka(err error) error {
 
 // report sets or ends the notice of a partition. All that wait for the database share one.
 func (m *member) report(index int32, err error) {
-	var n notice.Notice
+	n := notice.Notice{Kind: notice.Sink}
 	if p, ok := errors.AsType[problem](err); ok {
-		n = notice.Notice{Subject: fmt.Sprintf("sink %s: %s/%d", m.name, m.topic, index), Problem: p.Error(),
-			Remedy: p.remedy}
+		n.Subject, n.Problem, n.Remedy = fmt.Sprintf("sink %s: %s/%d", m.name, m.topic, index), p.Error(), p.remedy
 	} else if err != nil {
-		n = notice.Notice{Subject: "sink " + m.name + ": database", Problem: "the sink waits: " + err.Error(),
-			Remedy: "check the database, and its locks and grants on " + m.table + "; the sink keeps trying"}
+		n.Subject, n.Problem = "sink "+m.name+": database", "the sink waits: "+err.Error()
+		n.Remedy = "check the database, and its locks and grants on " + m.table + "; the sink keeps trying"
 	}
 	if index == ofGroup && err != nil {
 		n.Subject = "sink " + m.name
@@ -164,5 +163,5 @@ func (m *member) report(index int32, err error) {
 			return
 		}
 	}
-	m.cfg.Observer.Notice(notice.Notice{Subject: old})
+	m.cfg.Observer.Notice(notice.End(old))
 }

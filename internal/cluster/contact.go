@@ -45,12 +45,13 @@ func (c *Cluster) WatchBrokers(ctx context.Context) {
 		}
 		if err == nil {
 			if silent >= lookUps {
-				c.Notice(notice.Notice{Subject: notice.Brokers})
+				c.Notice(notice.End("brokers"))
 			}
 			silent = 0
 		} else if silent++; silent >= lookUps {
-			c.Notice(notice.Notice{Subject: notice.Brokers, Problem: fmt.Sprintf("no broker answers: %v", err),
-				Remedy: "check the brokers, the network to them, and the credentials for TLS and SASL; kolk keeps trying"})
+			c.Notice(notice.Notice{Kind: notice.Brokers, Subject: "brokers",
+				Problem: fmt.Sprintf("no broker answers: %v", err),
+				Remedy:  "check the brokers, the network to them, and the credentials for TLS and SASL; kolk keeps trying"})
 		}
 	}
 }

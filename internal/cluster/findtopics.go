@@ -49,7 +49,7 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 		}
 		for _, note := range topic.Notes {
 			if c.IsReadOnly {
-				c.Notice(notice.Notice{Subject: "topic " + name, Problem: note})
+				c.Notice(notice.Notice{Kind: notice.TopicSettings, Subject: "topic " + name, Problem: note})
 			} else {
 				c.Log.Warn("internal topic differs from what kolk would create", "topic", name, "difference", note)
 			}
@@ -241,7 +241,8 @@ func (c *Cluster) CheckGlobals(ctx context.Context) error {
 		for _, kv := range t.Configs {
 			c.Topics.readTombstoneLife(t.Name, kv)
 			if v := kv.MaybeValue(); kv.Key == "cleanup.policy" && v != "compact" {
-				c.Notice(notice.Notice{Subject: "global table " + tables[t.Name],
+				c.Notice(notice.Notice{Kind: notice.TopicSettings, Subject: "global table " + tables[t.Name],
+					Store: tables[t.Name],
 					Problem: fmt.Sprintf("its topic %s has cleanup.policy=%s: rows whose records the broker deletes are missing "+
 						"after the next copy", t.Name, v),
 					Remedy: fmt.Sprintf(alterToCompact, t.Name)})

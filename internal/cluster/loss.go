@@ -19,7 +19,8 @@ const LossRemedy = "set unclean.leader.election.enable=false, and min.insync.rep
 // LostChanges sets a notice for a changelog, or a topic that serves as one, that has lost its last
 // records: a restore does not find the changes.
 func (c *Cluster) LostChanges(d *state.Decl, topic string, partition int32, from int64) {
-	c.Notice(notice.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, from),
+	c.Notice(notice.Notice{Kind: notice.DataLoss, Store: d.Name,
+		Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, from),
 		Problem: fmt.Sprintf("the broker lost the changes of store %q from offset %d on; "+
 			"a restore finds older values of their keys, until the keys change again", d.Name, from),
 		Remedy: "if that matters, " + upgrade.Reset + "; " + LossRemedy})
@@ -29,7 +30,8 @@ func (c *Cluster) LostChanges(d *state.Decl, topic string, partition int32, from
 // first records are gone. Compaction does not move the beginning of a log, so somebody has deleted
 // them.
 func (c *Cluster) LostBeginning(d *state.Decl, topic string, partition int32, start int64) {
-	c.Notice(notice.Notice{Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, start),
+	c.Notice(notice.Notice{Kind: notice.DataLoss, Store: d.Name,
+		Subject: fmt.Sprintf("changelog %s/%d, offset %d", topic, partition, start),
 		Problem: fmt.Sprintf("the records before offset %d were deleted; "+
 			"store %q was restored without the entries that were not written since", start, d.Name),
 		Remedy: "if that matters, " + upgrade.Reset + "; " +

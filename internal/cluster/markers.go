@@ -5,15 +5,11 @@ import (
 	"maps"
 
 	"github.com/kolkstreams/kolk/internal/cluster/markers"
-	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Markers returns the cluster as package markers needs it.
 func (c *Cluster) Markers() markers.Brokers {
-	return markers.Brokers{Client: c.Client, Log: c.Log, Written: c.writtenTopics,
-		Notice: func(subject, problem, remedy string) {
-			c.Notice(notice.Notice{Subject: subject, Problem: problem, Remedy: remedy})
-		}}
+	return markers.Brokers{Client: c.Client, Log: c.Log, Written: c.writtenTopics, Notice: c.Notice}
 }
 
 // WatchMarkers sets notices for transactions of the application whose markers are lost, until ctx

@@ -60,7 +60,7 @@ func (c *Cluster) OpenShapes(ctx context.Context, s *graph.Sub, partition int32,
 			return err
 		}
 		if n != nil {
-			c.Notice(notice.Notice(*n))
+			c.Notice(*n)
 		}
 	}
 	return nil
@@ -172,7 +172,7 @@ func (l shapeLog) Newest(ctx context.Context, visit func(key, value []byte)) err
 func (l shapeLog) compareFormat(ctx context.Context, d *state.Decl, onDisk string) error {
 	n, err := upgrade.CompareFormat(ctx, l.c.Application, d, l, onDisk)
 	if n != nil {
-		l.c.Notice(notice.Notice(*n))
+		l.c.Notice(*n)
 	}
 	return err
 }
@@ -214,7 +214,7 @@ func (l shapeLog) sample(ctx context.Context, d *state.Decl) error {
 		}
 	}
 	if names := slices.Sorted(maps.Keys(found)); len(names) > 0 {
-		l.c.Notice(notice.Notice{Subject: upgrade.ShapeSubject(d),
+		l.c.Notice(notice.Notice{Kind: notice.ChangedFormat, Store: d.Name, Subject: upgrade.ShapeSubject(d),
 			Problem: fmt.Sprintf("stored rows have members that the type drops: %q", names[:min(len(names), sampleNames)]),
 			Remedy: "nothing, if they are not needed; else deploy serde.Converted at once: a value loses them when it " +
 				"is next written"})

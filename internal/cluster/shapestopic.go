@@ -107,7 +107,7 @@ func (t *shapesTopic) without(err error) error {
 		return err
 	}
 	t.isOff = true
-	t.c.Notice(notice.Notice{Subject: "topic " + t.Name,
+	t.c.Notice(notice.Notice{Kind: notice.UnrecordedTypes, Subject: "topic " + t.Name,
 		Problem: "the JSON types of the stores are not recorded, so a changed type can destroy state: " + problem,
 		Remedy:  remedy})
 	return nil

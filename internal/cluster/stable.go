@@ -31,14 +31,15 @@ func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 	c.sweep()
 	began, logged := time.Now(), false
 	subject := "inputs of task " + task
-	defer c.Notice(notice.Notice{Subject: subject})
+	defer c.Notice(notice.End(subject))
 	got, err := exactlyonce.StableOffsets(ctx, c.Client, c.Application, inputs, exactlyonce.StableOptions{
 		TopicID: c.Topics.ID,
 		Fence: func(ctx context.Context, unstable map[exactlyonce.TopicPartition]exactlyonce.CommittedOffset) error {
 			if time.Since(began) >= c.TransactionTimeout+timeoutsLate {
 				// Neither a fence nor the timeout has ended it. More fences would only hit producers that have
 				// gone on.
-				c.Notice(notice.Notice{Subject: subject, Problem: "a transaction that does not end holds their offsets",
+				c.Notice(notice.Notice{Kind: notice.HeldOffsets, Task: task, Subject: subject,
+					Problem: "a transaction that does not end holds their offsets",
 					Remedy: "look for a hanging transaction on __consumer_offsets with the verb `doctor`, " +
 						"which can end it by its true outcome, or with kafka-transactions.sh find-hanging; " +
 						"if the brokers lost its commit marker (KAFKA-20734), an abort makes its records count twice " +

@@ -32,7 +32,7 @@ func (in *Instance) hang() (longest time.Duration, err error) {
 func (in *Instance) watchWorkers() {
 	for limit := report.HangsAfter; retry.Sleep(in.env.Context, hangLook); {
 		since, err := in.hang()
-		n := notice.Notice{Subject: report.Functions}
+		n := notice.Notice{Kind: notice.Hang, Subject: "functions of the topology"}
 		if since >= time.Minute {
 			n.Problem = err.Error()
 			n.Remedy = "restart the process, and give the function's calls a timeout and Context.Context; nothing is lost"

@@ -24,7 +24,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -103,7 +102,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)
-	if err := env.Retry(env.Context, "patterns", func() error { return env.Patterns.Start(env.Context) }); err != nil {
+	start := func() error { return env.Patterns.Start(env.Context) }
+	if err := env.Retry(env.Context, worker.Owner{Name: "patterns"}, start); err != nil {
 		return nil, err
 	}
 	env.Retention = retention.New(env.Cluster)
@@ -184,7 +184,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 	}
 	env.Moved, env.Since = found.Moved, found.Since
 	for _, n := range found.Notices {
-		env.Observer.Notice(notice.Notice(n))
+		env.Observer.Notice(n)
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 func (in *Instance) bindSerdes() error {
 	env := in.env
 	waiting := slices.Clone(env.Graph.Bind)
-	return env.Retry(env.Context, "the topology", func() error {
+	return env.Retry(env.Context, worker.Owner{Name: "the topology"}, func() error {
 		var errs []error
 		waiting = slices.DeleteFunc(waiting, func(bind func(context.Context, string) error) bool {
 			err := bind(env.ForSerdes(env.Context), env.Application)

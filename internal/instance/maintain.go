@@ -84,7 +84,7 @@ func (in *Instance) useNewPartitions(found map[string]int32) map[string]int32 {
 			continue
 		}
 		isUsed = true
-		env.Observer.Notice(notice.Notice{Subject: "output " + topic,
+		env.Observer.Notice(notice.Notice{Kind: notice.GrownOutput, Subject: "output " + topic,
 			Problem: fmt.Sprintf("it has got more partitions, %d instead of %d: new records of a key may lie in another "+
 				"partition than its old ones", n, env.Cluster.Topics.Count(topic)),
 			Remedy: "whoever keeps the last record of each key must take the newest over all partitions; if that cannot be, " +

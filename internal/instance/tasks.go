@@ -281,7 +281,8 @@ func (in *Instance) Resumed() {
 
 // Notice implements rebalance.Listener.
 func (in *Instance) Notice(problem, remedy string) {
-	in.env.Observer.Notice(notice.Notice{Subject: "group " + in.env.Application, Problem: problem, Remedy: remedy})
+	in.env.Observer.Notice(notice.Notice{Kind: notice.Group, Subject: "group " + in.env.Application,
+		Problem: problem, Remedy: remedy})
 }
 
 // release takes tasks from their workers and waits: after a commit, or without one. If the time is

@@ -1,9 +1,54 @@
 // Package notice has what kolk tells the people who run it. It imports nothing of kolk, so every
 // layer can make a notice.
+//
+// The texts of a notice are for people. Programs go by its kind, and by its task, store and node.
+// A new notice needs a kind from the table in kinds.go, and a test in internal/testing/lint fails
+// without one. That test also makes docs/notices.md of the table.
 package notice
 
-// Notice is something that a person should look at. The subject identifies the notice.
-type Notice struct{ Subject, Problem, Remedy string }
+// Notice is something that a person should look at. The subject identifies the notice: a later one
+// with the same subject replaces it, or ends it if it has no problem. Other builds read the JSON.
+type Notice struct {
+	Subject, Problem, Remedy string
+	Kind                     Kind
+	// Task, Store and Node say where the problem is. Each may be empty.
+	Task  string `json:",omitzero"`
+	Store string `json:",omitzero"`
+	Node  string `json:",omitzero"`
+}
 
-// Brokers is the subject of the notice that no broker answers.
-const Brokers = "brokers"
+// End returns what ends the notice of a subject.
+func End(subject string) Notice { return Notice{Subject: subject} }
+
+// The severities.
+const (
+	Critical = "critical" // records are not processed, or may not be
+	Warning  = "warning"
+	Info     = "info"
+)
+
+// Kind is the name of a row in the table of kinds. Other builds read it, so it never changes.
+type Kind string
+
+type row struct {
+	severity string
+	command  []string
+}
+
+var table = make(map[Kind]row)
+
+func define(name Kind, severity string, command ...string) Kind {
+	table[name] = row{severity, command}
+	return name
+}
+
+// Severity says how bad a notice is. A kind that only a later build knows is a warning.
+func (k Kind) Severity() string {
+	if r, ok := table[k]; ok {
+		return r.severity
+	}
+	return Warning
+}
+
+// Command returns the words of the verb that helps with a notice; nil if none does.
+func (k Kind) Command() []string { return table[k].command }

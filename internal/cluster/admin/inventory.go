@@ -61,7 +61,7 @@ type Topic struct {
 
 // Collision returns the notice for a topic of Inventory.Shared.
 func (t Topic) Collision() notice.Notice {
-	return notice.Notice{Subject: "topic " + t.Name,
+	return notice.Notice{Kind: notice.SharedName, Subject: "topic " + t.Name,
 		Problem: "application " + t.Other + " may use the same name, and their state would mix",
 		Remedy:  "give the store or operator another name in one of the two"}
 }

@@ -22,6 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Brokers is the cluster that an application writes to.
@@ -30,7 +32,7 @@ type Brokers struct {
 	// Written returns the number of partitions of each topic that the application writes to.
 	Written func() map[string]int32
 	// Notice sets a notice, or ends it if the problem is empty.
-	Notice func(subject, problem, remedy string)
+	Notice func(notice.Notice)
 	Log    *slog.Logger
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 const (
@@ -135,7 +137,7 @@ func (g *Guard) Check(ctx context.Context) error {
 // settle repairs markers until all urgent ones are confirmed.
 func (g *Guard) settle(ctx context.Context) error {
 	subject, began := "transactions of "+g.id, time.Now()
-	defer g.brokers.Notice(subject, "", "")
+	defer g.brokers.Notice(notice.End(subject))
 	var unknownSince time.Time
 	return patiently.Do(ctx, func() error {
 		found, err := g.look(ctx, time.Now())
@@ -159,8 +161,9 @@ func (g *Guard) settle(ctx context.Context) error {
 			return found[0].err()
 		}
 		if isTemporary(err) && time.Since(began) >= patience {
-			g.brokers.Notice(subject, "the worker waits until the end of its last transaction is confirmed: "+err.Error(),
-				"bring back the brokers that are down, and keep this instance's state directory until then")
+			g.brokers.Notice(notice.Notice{Kind: notice.Marker, Subject: subject,
+				Problem: "the worker waits until the end of its last transaction is confirmed: " + err.Error(),
+				Remedy:  "bring back the brokers that are down, and keep this instance's state directory until then"})
 		}
 		return err
 	})
@@ -216,9 +219,10 @@ func (g *Guard) judge(ctx context.Context, e *entry, txn transaction, v *view) (
 	if v.err != nil {
 		e.wasOffline = e.wasOffline || v.err == kerr.LeaderNotAvailable
 		if e.wasOffline && !isTemporary(v.err) {
-			g.brokers.Notice("transactions in "+e.Partition.String(), fmt.Sprintf("the partition had no leader, so the "+
-				"brokers may have lost a transaction marker (KAFKA-20734), and kolk cannot check that: %v", v.err),
-				"look for duplicate or missing records there; grant READ on the topic, so that kolk repairs the next case")
+			g.brokers.Notice(notice.Notice{Kind: notice.Marker, Subject: "transactions in " + e.Partition.String(),
+				Problem: fmt.Sprintf("the partition had no leader, so the brokers may have lost a transaction marker "+
+					"(KAFKA-20734), and kolk cannot check that: %v", v.err),
+				Remedy: "look for duplicate or missing records there; grant READ on the topic, so that kolk repairs the next case"})
 		}
 		return nil, v.err
 	}

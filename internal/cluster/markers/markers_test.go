@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 const id = "app-p-0"
@@ -54,7 +56,7 @@ func run(t *testing.T, name string, test func(*bed), opts ...kfake.Opt) {
 				kgo.RecordPartitioner(kgo.ManualPartitioner())}
 			b.brokers = Brokers{Client: b.client(), Log: slog.New(slog.DiscardHandler),
 				Written: func() map[string]int32 { return map[string]int32{"out": 1} },
-				Notice:  func(subject, problem, remedy string) { b.locked(func() { b.notices[subject] = problem + remedy }) }}
+				Notice:  func(n notice.Notice) { b.locked(func() { b.notices[n.Subject] = n.Problem + n.Remedy }) }}
 			b.ok(b.restart())
 			b.reopen()
 			test(b)

@@ -12,6 +12,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // watchEvery is long enough for a guard to repair its own markers first.
@@ -70,7 +72,7 @@ func (w *watcher) stillOpen(ctx context.Context) map[int64][]partition {
 	for o := range w.noticed {
 		if !open[o] {
 			delete(w.noticed, o)
-			w.Notice(o.subject(), "", "")
+			w.Notice(notice.End(o.subject()))
 		}
 	}
 	w.open = open
@@ -96,8 +98,8 @@ func (w *watcher) report(ctx context.Context, still map[int64][]partition) {
 			if l := findLost(txn, p, v); l != nil {
 				o := opening{p, l.open.ProducerID, l.open.CurrentTxnStartOffset}
 				w.noticed[o] = true
-				w.Notice(o.subject(), l.problem().Error(), "start the instance that wrote it, with its state directory; "+
-					"if that is gone: "+l.remedy())
+				w.Notice(notice.Notice{Kind: notice.Marker, Subject: o.subject(), Problem: l.problem().Error(),
+					Remedy: "start the instance that wrote it, with its state directory; if that is gone: " + l.remedy()})
 			}
 		}
 	}

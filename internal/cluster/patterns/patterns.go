@@ -172,7 +172,7 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 		} else {
 			problem = fmt.Sprintf("it matches %#q, but is not read: %s", t.anchors[0].Pattern.Expr, problem)
 		}
-		w.notice("input "+name, problem, remedy)
+		w.c.Notice(notice.Notice{Kind: notice.Pattern, Subject: "input " + name, Problem: problem, Remedy: remedy})
 	}
 	slices.SortFunc(fit, func(a, b graph.Match) int { return strings.Compare(a.Topic, b.Topic) })
 	names := w.byPattern(order[:min(len(order), maxTopics)])
@@ -214,7 +214,7 @@ func (w *Watcher) list(ctx context.Context, isFirst bool) error {
 	for name, t := range w.topics {
 		if t.missed >= goneAfter {
 			w.c.Log.Warn("a topic that matched a pattern was deleted, or may no longer be described", "topic", name)
-			w.notice("input "+name, "", "")
+			w.c.Notice(notice.End("input " + name))
 			delete(w.topics, name)
 		} else if t.missed > 0 {
 			w.Wake()
@@ -282,12 +282,9 @@ func (w *Watcher) byPattern(topics []string) map[string][]string {
 		if out[key] = names; len(names) == 0 {
 			problem = fmt.Sprintf("no topic matches %#q", anchor.Pattern.Expr)
 		}
-		w.notice("pattern "+anchor.Name, problem, "create a topic, and grant READ on it; the pattern is a regular "+
-			"expression for the whole name, so any text is `.*`, not `*`")
+		w.c.Notice(notice.Notice{Kind: notice.Pattern, Subject: "pattern " + anchor.Name, Problem: problem,
+			Remedy: "create a topic, and grant READ on it; the pattern is a regular " +
+				"expression for the whole name, so any text is `.*`, not `*`"})
 	}
 	return out
-}
-
-func (w *Watcher) notice(subject, problem, remedy string) {
-	w.c.Notice(notice.Notice{Subject: subject, Problem: problem, Remedy: remedy})
 }

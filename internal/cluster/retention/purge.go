@@ -74,7 +74,7 @@ func (k *Keeper) purge(ctx context.Context, p *purger, what string,
 	}
 	ctx, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
-	n := notice.Notice{Subject: what}
+	n := notice.Notice{Kind: notice.Retention, Subject: what}
 	if err := del(ctx, k.admin, due); err != nil {
 		k.log.Info(what+" were not deleted", "error", err)
 		if !cluster.IsDenied(err) {

@@ -239,7 +239,7 @@ func (k *Keeper) tryLift(ctx context.Context, topic string, d *state.Decl, at in
 		k.log.Info("a changelog's limit of age was not raised", "topic", topic, "error", err)
 		return
 	}
-	n := notice.Notice{Subject: subject(topic)}
+	n := notice.Notice{Kind: notice.Retention, Subject: subject(topic)}
 	if e, ok := errors.AsType[*changelog.TopicError](err); ok {
 		n.Problem, n.Remedy = e.Problem, e.Remedy
 	} else if err != nil {
@@ -290,7 +290,7 @@ func (k *Keeper) Clean(ctx context.Context) {
 		case k.isShort(topic, at, now) || isBehind && isDue:
 			k.tryLift(ctx, topic, s.store, at)
 		case !isBehind:
-			k.notice(notice.Notice{Subject: subject(topic)}) // ends the notice of an earlier failure
+			k.notice(notice.End(subject(topic))) // of an earlier failure
 		}
 	}
 }

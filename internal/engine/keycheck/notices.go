@@ -5,17 +5,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// KeyNotice says why the keys of a topic do not meet equal ones. Problem shows keys.
-type KeyNotice struct{ Subject, Problem, Remedy string }
-
-// KeyNotices returns the notices for what tasks have found in their samples of keys.
-func KeyNotices(checks []PartitionCheck) (out []KeyNotice) {
+// KeyNotices returns the notices for what tasks have found in their samples of keys. Their
+// problems show keys.
+func KeyNotices(checks []PartitionCheck) (out []notice.Notice) {
 	topics := sumByTopic(checks)
 	for _, topic := range slices.Sorted(maps.Keys(topics)) {
 		if p := topics[topic]; p.Misplaced > 0 {
-			out = append(out, KeyNotice{"topic " + topic, p.Problem(), p.Remedy()})
+			out = append(out,
+				notice.Notice{Kind: notice.Keys, Subject: "topic " + topic, Problem: p.Problem(), Remedy: p.Remedy()})
 		}
 	}
 	return append(out, SpellingNotices(checks)...)
@@ -23,7 +24,7 @@ func KeyNotices(checks []PartitionCheck) (out []KeyNotice) {
 
 // SpellingNotices returns those KeyNotices that are about the bytes of keys: at most one for each
 // group of co-partitioned topics.
-func SpellingNotices(checks []PartitionCheck) (out []KeyNotice) {
+func SpellingNotices(checks []PartitionCheck) (out []notice.Notice) {
 	if !slices.ContainsFunc(checks, func(p PartitionCheck) bool { return !p.Spelling.isOwn() }) {
 		return nil
 	}
@@ -48,7 +49,8 @@ func SpellingNotices(checks []PartitionCheck) (out []KeyNotice) {
 			}
 		}
 		if subject, problem := spellingProblem(group); problem != "" {
-			out = append(out, KeyNotice{subject, problem, spellingRemedy(group)})
+			out = append(out,
+				notice.Notice{Kind: notice.Keys, Subject: subject, Problem: problem, Remedy: spellingRemedy(group)})
 		}
 	}
 	return out

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -25,7 +26,8 @@ import (
 
 // CompareFormat checks a partition of a store for a change of format that the hash does not show.
 // onDisk is the format in the local checkpoint, or empty. Call it before OpenShapes.
-func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog, onDisk string) (*Notice, error) {
+func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
+	onDisk string) (*notice.Notice, error) {
 	was, now := recordedFormat(d, log.Shapes()), meta.StoreFormat(d)
 	if was == "" {
 		was = onDisk
@@ -61,7 +63,8 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 		return nil, fmt.Errorf("%w: store %q: %s; go back to the build that wrote the rows; %s", ErrIncompatible, d.Name,
 			problem, startEmpty(d))
 	}
-	return &Notice{Subject: "format of store " + d.Name, Problem: problem,
+	return &notice.Notice{Kind: notice.ChangedFormat, Store: d.Name, Subject: "format of store " + d.Name,
+		Problem: problem,
 		Remedy: "nothing, if the serdes still read the old values and write the same keys; else go back at once; or, " +
 			Reset}, nil
 }

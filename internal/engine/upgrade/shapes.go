@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -97,7 +98,7 @@ func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[s
 // OpenShapes compares the JSON types of a store when its task opens, and records them. Another
 // build may have had the task since the start. If that build has only added to the types, there is
 // a notice and no error: in a rolling deploy, a task may return to an old instance.
-func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (notice *Notice, err error) {
+func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (_ *notice.Notice, err error) {
 	own, ok := ShapeOf(d)
 	if !ok {
 		return nil, nil
@@ -149,7 +150,7 @@ func OpenShapes(ctx context.Context, app string, d *state.Decl, log ShapeLog) (n
 	if added.count() == 0 {
 		return nil, nil
 	}
-	return &Notice{Subject: ShapeSubject(d),
+	return &notice.Notice{Kind: notice.ChangedFormat, Store: d.Name, Subject: ShapeSubject(d),
 		Problem: "this instance loses some of what a newer build has stored: " + texts(append(added.keys, added.values...)),
 		Remedy:  "finish the deploy; the next start of this build is refused"}, nil
 }

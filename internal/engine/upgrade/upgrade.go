@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -52,15 +53,12 @@ type Unread struct {
 	Meta  meta.Meta
 }
 
-// Notice describes something that does not prevent the start, but that users should know.
-type Notice struct{ Subject, Problem, Remedy string }
-
 // Result is the result of Compare.
 type Result struct {
 	// Faults are the reasons why the application must not start. Each wraps ErrIncompatible or
 	// ErrMovedOffsets.
 	Faults  []error
-	Notices []Notice
+	Notices []notice.Notice
 	// Since lists the repartition topics that were added to a running application. It maps the name
 	// of a topic to the event time in ms from which on the topic is complete.
 	Since map[string]int64
@@ -137,14 +135,18 @@ func Compare(
 		if err := r.renamed(f, lost); err != nil {
 			out.Faults = append(out.Faults, err)
 		}
-		out.Notices = append(out.Notices, Notice{Subject: f.subject(),
+		n := notice.Notice{Kind: notice.NewState, Subject: f.subject(),
 			Problem: fmt.Sprintf("it is new in a running application: it has what came after %s",
 				time.UnixMilli(f.time).UTC().Format(time.RFC3339)),
-			Remedy: "nothing, if that is enough; else run this version as another application; or, " + Reset})
+			Remedy: "nothing, if that is enough; else run this version as another application; or, " + Reset}
+		if f.store != nil {
+			n.Store = f.store.Name
+		}
+		out.Notices = append(out.Notices, n)
 	}
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		if !r.hasStore(baseOf(name)) { // users may keep older versions of a store as long as they want
-			out.Notices = append(out.Notices, Notice{Subject: "store " + name,
+			out.Notices = append(out.Notices, notice.Notice{Kind: notice.RemovedStore, Subject: "store " + name,
 				Problem: fmt.Sprintf("the topology no longer has it, but its changelog %s-%s-changelog exists", app, name),
 				Remedy:  "delete the topic once you will not go back to a version that has the store"})
 		}

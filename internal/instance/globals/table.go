@@ -48,7 +48,8 @@ type table struct {
 func (t *table) open(decl *graph.GlobalTable) error {
 	env := t.g.env
 	if !decl.Store.InMemory {
-		t.dir = &worker.Disk{Env: env, Path: env.Dir.Global(decl.Store.Full()), Owner: "global table " + decl.Store.Name,
+		t.dir = &worker.Disk{Env: env, Path: env.Dir.Global(decl.Store.Full()),
+			Owner:     worker.Owner{Name: "global table " + decl.Store.Name, Store: decl.Store.Name},
 			Memtables: func() int64 { return max(1<<20, env.Memory/16/int64(len(env.Graph.Globals))) }}
 	}
 	for {
@@ -83,7 +84,7 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 		return err
 	}
 	env := t.g.env
-	err = env.Retry(env.Context, fmt.Sprintf("global table %q", decl.Store.Name), func() (err error) {
+	err = env.Retry(env.Context, t.owner(), func() (err error) {
 		t.Global, err = engine.OpenGlobal(env.Context, decl, state.Env{Backend: t.disk, Budget: env.Budget})
 		return err
 	})
@@ -245,7 +246,7 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 	env := t.g.env
 	why, err := t.Check(r)
 	if engine.IsOutage(err) {
-		err = env.Retry(t.g.ctx, fmt.Sprintf("global table %q", t.Table.Store.Name), func() (err error) {
+		err = env.Retry(t.g.ctx, t.owner(), func() (err error) {
 			why, err = t.Check(r)
 			return err
 		})
@@ -348,14 +349,19 @@ func (g *Tables) Has(topic string, partition int32, offset int64) bool {
 	})
 }
 
+// owner names the table in the notice of an outage.
+func (t *table) owner() worker.Owner {
+	return worker.Owner{Name: fmt.Sprintf("global table %q", t.Table.Store.Name), Store: t.Table.Store.Name}
+}
+
 // lostRows goes on with the new records of a topic that has lost records. The copy has rows that
 // other copies lack. The next start makes the copy anew.
 func (t *table) lostRows(loss *kgo.ErrDataLoss) error {
 	p := loss.Partition
 	t.next[p] = min(t.next[p], loss.ResetTo)
 	t.hasLostRows = true
-	t.g.env.Observer.Notice(notice.Notice{Subject: fmt.Sprintf("global table %s, %s/%d, offset %d", t.Table.Store.Name,
-		loss.Topic, p, loss.ResetTo),
+	t.g.env.Observer.Notice(notice.Notice{Kind: notice.DataLoss, Store: t.Table.Store.Name,
+		Subject: fmt.Sprintf("global table %s, %s/%d, offset %d", t.Table.Store.Name, loss.Topic, p, loss.ResetTo),
 		Problem: fmt.Sprintf("the broker lost the records from offset %d on; their rows stay in this copy of the table "+
 			"until the next start", loss.ResetTo),
 		Remedy: "write the lost rows again, then start all instances again; " + cluster.LossRemedy})

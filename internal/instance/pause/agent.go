@@ -96,7 +96,7 @@ func (a *Agent) sync(ctx context.Context, began time.Time) (ok bool) {
 	if usesControlTopic(a.c.Graph, a.c.Application) {
 		return true
 	}
-	n := notice.Notice{Subject: "topic " + control.Topic(a.c.Application)}
+	n := notice.Notice{Kind: notice.Pause, Subject: "topic " + control.Topic(a.c.Application)}
 	err := a.log.Sync(ctx)
 	a.refresh()
 	switch {
@@ -225,7 +225,7 @@ func (a *Agent) write(ctx context.Context) {
 	if err == nil && o.WantsAcks && a.host.Leads() {
 		err = a.coordinate(ctx, o)
 	}
-	n := notice.Notice{Subject: "acknowledgement of the pause"}
+	n := notice.Notice{Kind: notice.Pause, Subject: "acknowledgement of the pause"}
 	if err != nil && ctx.Err() == nil && o.WantsAcks {
 		n.Problem = err.Error()
 		n.Remedy = "check the leaders of these topics, and the ACLs of the application; kolk keeps trying"
@@ -237,7 +237,7 @@ func (a *Agent) write(ctx context.Context) {
 
 // watch looks for what a pause would hide: growing lag, and members that ignore it.
 func (a *Agent) watch(ctx context.Context) {
-	n := notice.Notice{Subject: "pause"}
+	n := notice.Notice{Kind: notice.Pause, Subject: "pause"}
 	if a.Order().Stage > None {
 		if ends, err := a.c.Ends(ctx, inputsOf(a.c.Resolved())); err == nil {
 			a.ends.Store(&ends)

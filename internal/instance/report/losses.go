@@ -114,7 +114,11 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 // lossNotice returns the notice for an operator. It has no problem if the loss does not matter.
 func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	reason := processor.Reason(k.reason)
-	n := notice.Notice{Subject: operatorName(k.node) + Reason + k.reason}
+	n := notice.Notice{Kind: notice.Dropped, Subject: operatorName(k.node) + ", reason " + k.reason,
+		Node: k.node.Name, Store: k.node.WrittenStore}
+	if reason == processor.Skipped {
+		n.Kind = notice.Skipped
+	}
 	why, isLoss := lossReasons[reason]
 	if !isLoss || !c.matters(k.goesOn, hasNotice) {
 		return n
@@ -135,7 +139,7 @@ func operatorName(n *graph.Node) string {
 	if n.WrittenStore != "" && n.WrittenStore != n.Name {
 		at = fmt.Sprintf("store %s, %s", n.WrittenStore, at)
 	}
-	return fmt.Sprintf(Operator+"%s (%s)", n.Name, at)
+	return fmt.Sprintf("operator %s (%s)", n.Name, at)
 }
 
 // percent formats a share. It never rounds a part to 0 % or 100 %.

@@ -36,7 +36,7 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 func ends(last, next []notice.Notice) (out []notice.Notice) {
 	for _, old := range last {
 		if !slices.ContainsFunc(next, func(n notice.Notice) bool { return n.Subject == old.Subject }) {
-			out = append(out, notice.Notice{Subject: old.Subject})
+			out = append(out, notice.End(old.Subject))
 		}
 	}
 	return out
@@ -79,13 +79,13 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 		}
 		for _, r := range t.Restores {
 			if !r.StalledSince.IsZero() {
-				out = append(out, notice.Notice{Subject: "task " + t.ID,
-					Problem: "the restore of store " + r.Store + " stands still",
-					Remedy:  "check whether the changelog's leader answers, and for transactions of a dead instance"})
+				out = append(out, notice.Notice{Kind: notice.StalledRestore, Task: t.ID, Store: r.Store,
+					Subject: "task " + t.ID, Problem: "the restore of store " + r.Store + " stands still",
+					Remedy: "check whether the changelog's leader answers, and for transactions of a dead instance"})
 			}
 		}
 		for _, st := range t.Stores {
-			out = append(out, st.overBound("store "+st.Name+" of task "+t.ID, ", or a TTL")...)
+			out = append(out, st.overBound("store "+st.Name+" of task "+t.ID, t.ID, ", or a TTL")...)
 		}
 		if p := t.Slowest; p != nil && time.Since(p.Since) >= slowNotice {
 			n := p.notice()
@@ -95,34 +95,31 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 	}
 	for _, g := range s.Globals {
 		subject := "global table " + g.Store.Name
-		out = append(out, g.Store.overBound(subject, "")...)
+		out = append(out, g.Store.overBound(subject, "", "")...)
 		for _, r := range g.Copies {
 			if !r.StalledSince.IsZero() {
-				out = append(out, notice.Notice{Subject: subject,
+				out = append(out, notice.Notice{Kind: notice.StalledRestore, Subject: subject, Store: r.Store,
 					Problem: fmt.Sprintf("the copy of partition %d of topic %s stands still", r.Partition, r.Topic),
 					Remedy:  "check whether the topic's leader answers, and for transactions that nobody ends"})
 			}
 		}
 	}
-	out = append(out, sorted(slow)...)
-	for _, n := range keycheck.KeyNotices(checks) {
-		out = append(out, notice.Notice(n))
-	}
-	return out
+	return slices.Concat(out, sorted(slow), keycheck.KeyNotices(checks))
 }
 
 // overBound returns a notice if a store has many more entries than it was declared to have.
-func (st Store) overBound(subject, alternative string) []notice.Notice {
+func (st Store) overBound(subject, task, alternative string) []notice.Notice {
 	if st.Expected <= 0 || st.Entries <= 2*st.Expected {
 		return nil
 	}
-	return []notice.Notice{{Subject: subject,
+	return []notice.Notice{{Kind: notice.OverBound, Subject: subject, Task: task, Store: st.Name,
 		Problem: fmt.Sprintf("it has more than twice the %d entries that it was declared with", st.Expected),
 		Remedy:  "check whether its keys grow with time; declare the right number" + alternative}}
 }
 
 func (p *Slow) notice() notice.Notice {
-	return notice.Notice{Subject: fmt.Sprintf("partition %d of topic %s", p.Partition, p.Topic),
+	return notice.Notice{Kind: notice.SlowPartition,
+		Subject: fmt.Sprintf("partition %d of topic %s", p.Partition, p.Topic),
 		Problem: fmt.Sprintf("its event time has not moved for %v; "+
 			"final results behind repartition topics wait for it, and are %v behind",
 			time.Since(p.Since).Round(time.Second), p.Behind.Round(time.Second)),

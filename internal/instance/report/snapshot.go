@@ -2,6 +2,7 @@ package report
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
@@ -86,7 +87,8 @@ func (s *Status) Snapshot() Snapshot {
 	if out.State > Stopping {
 		out.Replicas = nil
 	}
-	if _, ok := s.notices[notice.Brokers]; ok && out.State < Stopping {
+	set, isOfBrokers := sorted(s.notices), func(n notice.Notice) bool { return n.Kind == notice.Brokers }
+	if slices.ContainsFunc(set, isOfBrokers) && out.State < Stopping {
 		out.Reason = "no broker answers" // without the error: probes show the reason to everybody
 	}
 	records := make(map[string]int64)
@@ -101,6 +103,6 @@ func (s *Status) Snapshot() Snapshot {
 	for _, g := range s.globals {
 		out.Globals = append(out.Globals, g.State())
 	}
-	out.Notices = append(out.findNotices(), sorted(s.notices)...)
+	out.Notices = append(out.findNotices(), set...)
 	return out
 }

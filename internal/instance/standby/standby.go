@@ -56,7 +56,8 @@ func newStandby(s *Set, id rebalance.TaskID, lease *replica.Lease) *standby {
 func (b *standby) subject() string { return "standby of task " + b.id.String() }
 
 func (b *standby) logs(ctx context.Context) *worker.Changelogs {
-	return &worker.Changelogs{Env: b.env, Context: ctx, Replica: b.lease.Replica, Subject: b.subject()}
+	return &worker.Changelogs{Env: b.env, Context: ctx, Replica: b.lease.Replica,
+		Owner: worker.Owner{Name: b.subject(), Task: b.id.String()}}
 }
 
 // unreported keeps the checkpoints of a standby out of the hooks and metrics of tasks.
@@ -99,7 +100,7 @@ func (b *standby) attempt() time.Duration {
 	}
 	err = cmp.Or(context.Cause(ctx), err)
 	if damage := worker.DamageOf(b.lease.Backend()); damage != nil {
-		err = cmp.Or(b.env.ReportDamage("task "+b.id.String(), b.dir(), damage.Error()), damage)
+		err = cmp.Or(b.env.ReportDamage(worker.TaskOwner(b.id.String()), b.dir(), damage.Error()), damage)
 	}
 	pause := b.failed(err)
 	if b.lease.Close(); isDiskFull(err) && b.wanted.Err() == nil {

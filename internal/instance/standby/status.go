@@ -139,7 +139,7 @@ func (b *standby) failed(err error) (pause time.Duration) {
 
 // watch judges the standby from outside, because a round may hang.
 func (b *standby) watch() {
-	defer b.env.Observer.Notice(notice.Notice{Subject: b.subject()})
+	defer b.env.Observer.Notice(notice.End(b.subject()))
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -149,7 +149,7 @@ func (b *standby) watch() {
 		case <-tick.C:
 		}
 		b.checkDisk()
-		n := notice.Notice{Subject: b.subject()}
+		n := notice.Notice{Kind: notice.Standby, Task: b.id.String(), Subject: b.subject()}
 		b.update(func() {
 			if b.judge(); b.State == report.ReplicaFailed {
 				n.Problem, n.Remedy = b.problem()

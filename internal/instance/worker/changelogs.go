@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Changelogs reads the changelogs of a task from the brokers. It implements replica.Log.
@@ -22,7 +23,7 @@ type Changelogs struct {
 	Env     *Env
 	Context context.Context
 	Replica *replica.Replica
-	Subject string // who reads, for notices
+	Owner   Owner // who reads
 	// BeginLoad, if it is set, replaces Env.Loads.
 	BeginLoad func() (done func(), err error)
 
@@ -46,8 +47,10 @@ func (c *Changelogs) wait(what string, f func() error) error {
 
 // reportWait sets a notice for a task that has not been opened for long.
 func (c *Changelogs) reportWait(err error) {
-	c.Env.notice(c.Subject, fmt.Sprintf("it cannot be opened yet: %v", err),
-		"check whether all brokers answer, and look for hanging transactions; the task is opened as soon as it can be")
+	c.Env.Observer.Notice(notice.Notice{Kind: notice.Unopened, Subject: c.Owner.Name, Task: c.Owner.Task,
+		Problem: fmt.Sprintf("it cannot be opened yet: %v", err),
+		Remedy: "check whether all brokers answer, and look for hanging transactions; " +
+			"the task is opened as soon as it can be"})
 }
 
 // Compare refuses state that does not fit the topology: another version of the application may have
@@ -162,7 +165,7 @@ func (c *Changelogs) Load(slots []int, written func() float64, load func() error
 }
 
 // Retry implements replica.Log.
-func (c *Changelogs) Retry(f func() error) error { return c.Env.Retry(c.Context, c.Subject, f) }
+func (c *Changelogs) Retry(f func() error) error { return c.Env.Retry(c.Context, c.Owner, f) }
 
 // Lost implements replica.Log.
 func (c *Changelogs) Lost(slot int, b replica.Bounds, isEnd bool) {

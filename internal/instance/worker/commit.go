@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -285,13 +286,14 @@ func (w *Worker) subject() string { return fmt.Sprintf("worker %d", w.index) }
 func (w *Worker) resetFailures() {
 	w.failures, w.encodeFailures = 0, 0
 	w.overdueTimer.Reset(w.env.CommitEvery + overdueAfter)
-	w.env.notice(w.subject(), "", "")
+	w.env.Observer.Notice(notice.End(w.subject()))
 }
 
 // reportOverdue sets a notice when no commit has ended for long. It runs in a goroutine of its own,
 // because the worker may be waiting for a broker or for user code.
 func (w *Worker) reportOverdue() {
-	w.env.notice(w.subject(), fmt.Sprintf("no commit has ended for more than %v", w.env.CommitEvery+overdueAfter),
-		"check whether the brokers answer, above all the coordinators of the group and of transactions, "+
-			"and whether a function takes long; nothing is lost")
+	w.env.Observer.Notice(notice.Notice{Kind: notice.Commits, Subject: w.subject(),
+		Problem: fmt.Sprintf("no commit has ended for more than %v", w.env.CommitEvery+overdueAfter),
+		Remedy: "check whether the brokers answer, above all the coordinators of the group and of transactions, " +
+			"and whether a function takes long; nothing is lost"})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
@@ -27,10 +28,13 @@ func DamageOf(b state.Backend) error {
 }
 
 // ReportDamage sets the notice of a damaged store. It returns an error if restores do not help.
-func (env *Env) ReportDamage(owner, dir, cause string) error {
-	env.notice("local store of "+owner,
-		fmt.Sprintf("it was found damaged at %s, and is read from Kafka again: %s", time.Now().Format(time.RFC3339), cause),
-		"check the disk, and whether another program writes to the state directory; this notice stays until the next start")
+func (env *Env) ReportDamage(owner Owner, dir, cause string) error {
+	env.Observer.Notice(notice.Notice{Kind: notice.Damage, Task: owner.Task, Store: owner.Store,
+		Subject: "local store of " + owner.Name,
+		Problem: fmt.Sprintf("it was found damaged at %s, and is read from Kafka again: %s",
+			time.Now().Format(time.RFC3339), cause),
+		Remedy: "check the disk, and whether another program writes to the state directory; " +
+			"this notice stays until the next start"})
 	return env.Dir.Damaged(dir, cause)
 }
 
@@ -133,7 +137,7 @@ func (t *Task) reopen() {
 	env := t.worker.env
 	defer t.Close()
 	if cause := DamageOf(t.disk); cause != nil {
-		if err := env.ReportDamage("task "+t.id(), env.TaskDir(t.sub, t.taskID.Partition), cause.Error()); err != nil {
+		if err := env.ReportDamage(TaskOwner(t.id()), env.TaskDir(t.sub, t.taskID.Partition), cause.Error()); err != nil {
 			env.Host.Fail(err)
 			return
 		}

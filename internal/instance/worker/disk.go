@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 )
@@ -19,14 +20,14 @@ import (
 type Disk struct {
 	Env   *Env
 	Path  string
-	Owner string // such as "task 0_1"
+	Owner Owner
 	// Memtables returns the memory that the backend writes into.
 	Memtables func() int64
 	// Budget is for the index of the read cache. Without it there is no such cache.
 	Budget *state.Budget
 }
 
-func (d *Disk) log() *slog.Logger { return d.Env.Log.With("of", d.Owner, "dir", d.Path) }
+func (d *Disk) log() *slog.Logger { return d.Env.Log.With("of", d.Owner.Name, "dir", d.Path) }
 
 // Open implements replica.Disk.
 func (d *Disk) Open(beforeWipe func(why string) error) (state.Backend, error) {
@@ -102,7 +103,7 @@ func (env *Env) TaskDir(sub *graph.Sub, partition int32) string {
 func (env *Env) NewReplica(sub *graph.Sub, partition int32) *replica.Replica {
 	id := sub.TaskID(partition)
 	reach, _ := env.Dir.Reach(env.Dir.Folder(sub, partition), partition)
-	disk := Disk{Env: env, Path: env.TaskDir(sub, partition), Owner: "task " + id, Budget: env.Budget.ForCache(),
+	disk := Disk{Env: env, Path: env.TaskDir(sub, partition), Owner: TaskOwner(id), Budget: env.Budget.ForCache(),
 		Memtables: func() int64 { return env.memtables(sub) }}
 	return replica.New(replica.Config{App: env.Application, Sub: sub, Partition: partition,
 		Cluster: env.Cluster.ID, Topics: env.Cluster.Topics, Disk: &taskDisk{disk, sub, partition}, Cache: disk.Budget,
@@ -150,6 +151,6 @@ func (env *Env) ReportAside() {
 	if path, isUsed := env.Dir.Aside(); isUsed {
 		problem = "their changelogs were deleted or have lost records, so " + path + " may have the last copy of some state"
 	}
-	env.notice("stores that were set aside", problem,
-		"kolk does not use them again; move the directory elsewhere, or delete it if you do not need that state")
+	env.Observer.Notice(notice.Notice{Kind: notice.SetAside, Subject: "stores that were set aside", Problem: problem,
+		Remedy: "kolk does not use them again; move the directory elsewhere, or delete it if you do not need that state"})
 }

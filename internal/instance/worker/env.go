@@ -102,14 +102,22 @@ func (env *Env) notice(subject, problem, remedy string) {
 	env.Observer.Notice(notice.Notice{Subject: subject, Problem: problem, Remedy: remedy})
 }
 
-// Retry calls f again while a serde gets no answer from its server, such as a schema registry. The
-// subject names who waits, for the notice.
-func (env *Env) Retry(ctx context.Context, subject string, f func() error) error {
-	defer env.outage(subject, nil)
+// Owner says in notices who has a store, or who waits for a server.
+type Owner struct {
+	Name        string // such as "task 0_1"
+	Task, Store string // empty if the owner is no task, or no global table
+}
+
+// TaskOwner returns a task as an Owner.
+func TaskOwner(id string) Owner { return Owner{Name: "task " + id, Task: id} }
+
+// Retry calls f again while a serde gets no answer from its server, such as a schema registry.
+func (env *Env) Retry(ctx context.Context, who Owner, f func() error) error {
+	defer env.outage(who, nil)
 	return retry.Policy{If: engine.IsOutage, Pause: firstWait, MaxPause: longestWait}.Do(ctx, func() error {
 		err := f()
 		if engine.IsOutage(err) && ctx.Err() == nil {
-			env.outage(subject, err)
+			env.outage(who, err)
 		}
 		return err
 	})
@@ -122,8 +130,8 @@ const (
 )
 
 // outage sets the notice of an outage that serdes meet, or ends the notice if err is nil.
-func (env *Env) outage(subject string, err error) {
-	n := notice.Notice{Subject: report.SerdesOf + subject}
+func (env *Env) outage(who Owner, err error) {
+	n := notice.Notice{Kind: notice.Outage, Subject: "serdes of " + who.Name, Task: who.Task, Store: who.Store}
 	if err != nil {
 		n.Problem = err.Error()
 		n.Remedy = "check whether the server of this error answers, and accepts the application: a schema registry, " +

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // gapNoticeLife is for how long after a gap was accepted each new owner of the task has a notice.
@@ -44,11 +45,12 @@ func (o *opener) acceptGaps() error {
 	}
 	for gap, text := range gapTexts {
 		if at := o.Accepted(gap); at >= 0 && now-at < gapNoticeLife.Milliseconds() {
-			o.env.notice(fmt.Sprintf("state from %s: %s", strings.Join(topics, ", "), text.name),
-				fmt.Sprintf("Config.AllowMovedOffsets accepted %s at %s: %s", text.name,
+			o.env.Observer.Notice(notice.Notice{Kind: notice.AcceptedGap,
+				Subject: fmt.Sprintf("state from %s: %s", strings.Join(topics, ", "), text.name),
+				Problem: fmt.Sprintf("Config.AllowMovedOffsets accepted %s at %s: %s", text.name,
 					time.UnixMilli(at).UTC().Format(time.RFC3339), text.effect),
-				"unset Config.AllowMovedOffsets if it is still set; Since of each store says from when on it is right; "+
-					"if that is not enough, "+upgrade.Reset)
+				Remedy: "unset Config.AllowMovedOffsets if it is still set; Since of each store says from when on it is right; " +
+					"if that is not enough, " + upgrade.Reset})
 		}
 	}
 	return nil

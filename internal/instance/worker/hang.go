@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // calls says which functions of the application a worker waits for. Any goroutine may read it.
@@ -64,8 +66,9 @@ func (o *opener) watchInit(begin func() error) error {
 	reported := make(chan struct{})
 	late := time.AfterFunc(time.Minute, func() {
 		defer close(reported)
-		o.env.notice(o.subject(), "the Init of a processor has not returned for more than a minute",
-			"give its calls a timeout; the task runs when Init has returned")
+		o.env.Observer.Notice(notice.Notice{Kind: notice.SlowInit, Task: o.id(), Subject: o.subject(),
+			Problem: "the Init of a processor has not returned for more than a minute",
+			Remedy:  "give its calls a timeout; the task runs when Init has returned"})
 	})
 	defer func() {
 		if !late.Stop() {

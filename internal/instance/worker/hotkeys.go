@@ -77,9 +77,9 @@ func (t *Task) inputKey(input int) func([]byte) string {
 // writes the topic.
 func hotNotice(task string, k report.HotKey, isInternal bool) notice.Notice {
 	n := notice.Notice{
-		Subject: "task " + task,
-		Problem: fmt.Sprintf("%.0f %% %s %s of topic %s, so it has more to do than other tasks, "+
-			"and more instances do not help", 100*k.Share, report.HaveHotKey, k.Key, k.Topic),
+		Kind: notice.HotKey, Task: task, Subject: "task " + task,
+		Problem: fmt.Sprintf("%.0f %% of its records have the key %s of topic %s, so it has more to do than other tasks, "+
+			"and more instances do not help", 100*k.Share, k.Key, k.Topic),
 		Remedy: "if a Count or Reduce reads the topic, give its GroupBy the option topology.HotKeys; " +
 			"leave the key out with Filter if nobody needs it",
 	}

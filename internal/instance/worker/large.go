@@ -37,6 +37,7 @@ func (t *Task) warnOfLarge(slot int, topic string, size int64) {
 // largeNotice says that an entry will soon be too large for its changelog.
 func (t *Task) largeNotice(d *state.Decl, entry string, size, limit int64) notice.Notice {
 	return notice.Notice{
+		Kind: notice.LargeEntry, Task: t.id(), Store: d.Name,
 		Subject: fmt.Sprintf("store %s of task %s", d.Name, t.id()),
 		Problem: fmt.Sprintf("%s has %d bytes; its changelog takes records of up to %d bytes, "+
 			"and Run ends when an entry is larger", entry, size, limit),

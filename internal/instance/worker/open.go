@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Open opens the task in the background and hands it to its worker.
@@ -56,7 +57,7 @@ func (t *Task) tryOpen() bool {
 	w, began := t.worker, time.Now()
 	stop := context.AfterFunc(w.env.Context, t.cancel) // the worker closes a running task after the last commit
 	o := opener{Task: t, env: w.env}
-	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Subject: o.subject()}
+	o.logs = &Changelogs{Env: w.env, Context: t.ctx, Replica: t.replica.Replica, Owner: TaskOwner(o.id())}
 	if err := o.open(); err != nil {
 		if !t.becomesOutdated(err) && t.ctx.Err() == nil && t.unlessDamaged(err) != nil {
 			w.env.Host.Fail(fmt.Errorf("task %s: open: %w", t.id(), statedir.OpenError(err)))
@@ -79,7 +80,7 @@ type opener struct {
 }
 
 func (o *opener) open() error {
-	defer o.env.notice(o.subject(), "", "")
+	defer o.env.Observer.Notice(notice.End(o.subject()))
 	if err := o.replica.Wait(o.ctx); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -112,8 +113,9 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 	if isCommit {
 		w.env.Patterns.Wake() // a match may have been deleted
 		if w.backOff(); !(out.TimedOut && w.reportSlowTimer()) && w.failures >= 5 {
-			w.env.notice(w.subject(), fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),
-				"look at the brokers; nothing is lost, records are processed again")
+			w.env.Observer.Notice(notice.Notice{Kind: notice.Commits, Subject: w.subject(),
+				Problem: fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),
+				Remedy:  "look at the brokers; nothing is lost, records are processed again"})
 		}
 	}
 	return true

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 const (
@@ -72,10 +74,10 @@ func (w *Worker) reportSlowTimer() bool {
 	if !w.slow.isTimer {
 		return false
 	}
-	w.env.notice(w.subject(),
-		fmt.Sprintf("a timer of task %s, or a function for one result, takes so long that the transaction times out",
+	w.env.Observer.Notice(notice.Notice{Kind: notice.SlowTimer, Task: w.slow.task.String(), Subject: w.subject(),
+		Problem: fmt.Sprintf("a timer of task %s, or a function for one result, takes so long that the transaction times out",
 			w.slow.task),
-		fmt.Sprintf("do less in one call, or raise Config.TransactionTimeout above %v; nothing is lost",
-			w.env.TransactionTimeout))
+		Remedy: fmt.Sprintf("do less in one call, or raise Config.TransactionTimeout above %v; nothing is lost",
+			w.env.TransactionTimeout)})
 	return true
 }

@@ -254,14 +254,14 @@ func (w *Worker) waitForSerde(t *Task, err error) {
 func (w *Worker) beginSerdeWait(t *Task, err error) {
 	t.retryAfter = min(max(2*t.retryAfter, firstWait), longestWait)
 	t.retryAt = time.Now().Add(t.retryAfter)
-	w.env.outage("task "+t.id(), err)
+	w.env.outage(TaskOwner(t.id()), err)
 }
 
 // endSerdeWait is called when a task goes on. It ends what waitForSerde began.
 func (w *Worker) endSerdeWait(t *Task) {
 	if !t.retryAt.IsZero() {
 		t.retryAfter, t.retryAt = 0, time.Time{}
-		w.env.outage("task "+t.id(), nil)
+		w.env.outage(TaskOwner(t.id()), nil)
 	}
 }
 

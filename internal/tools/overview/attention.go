@@ -9,14 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Within a severity, causes come before their effects.
 var (
-	severities = []string{Critical, Warning, Info}
+	severities = []string{notice.Critical, notice.Warning, notice.Info}
 	kinds      = strings.Fields("failure brokers down instance unowned restore pause records hot-key notice lag bound " +
 		"standbys versions")
 )
@@ -89,51 +87,44 @@ func union(set []string, more ...string) []string {
 	return set
 }
 
+// Notices are alike if they differ only in these.
 var (
-	taskIn   = regexp.MustCompile(`\btask (\d+_\d+)`)
-	nodeIn   = regexp.MustCompile("^" + report.Operator + `(\S+)`)
-	storeIn  = regexp.MustCompile(`\b(?:store|global table) ([\w.-]+)`)
 	position = regexp.MustCompile(`(task |worker |partition |offset |/)[\d_]+`)
 	amount   = regexp.MustCompile(`\d[\d.hms]*`)
 )
 
-func find(re *regexp.Regexp, text string) string {
-	if m := re.FindStringSubmatch(text); m != nil {
-		return m[1]
+// notice adds a notice of a member. Some kinds join the problems that the other checks find.
+func (t *triage) notice(m *member, n notice.Notice) {
+	if n.Kind == "" {
+		n = ofRelease(n)
 	}
-	return ""
-}
-
-// notice ranks a notice by its words, which are all that older releases give.
-func (t *triage) notice(m *member, n kolk.Notice) {
-	a := Attention{Severity: Warning, Kind: "notice", Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
-		Instances: []string{m.id()}, Node: find(nodeIn, n.Subject)}
-	name, id := find(storeIn, n.Subject), find(taskIn, n.Subject)
-	if slices.ContainsFunc(t.s.Stores, func(s Store) bool { return s.Name == name }) {
-		a.Store = name
+	a := Attention{Severity: n.Kind.Severity(), Kind: "notice", Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
+		Instances: []string{m.id()}, Node: n.Node}
+	if words := n.Kind.Command(); words != nil {
+		a.Command = t.command(words...)
 	}
-	if id != "" {
-		id = t.taskID(m, id).String()
-		a.Tasks = []string{id}
+	if slices.ContainsFunc(t.s.Stores, func(s Store) bool { return s.Name == n.Store }) {
+		a.Store = n.Store
+	}
+	if n.Task != "" {
+		n.Task = t.taskID(m, n.Task).String()
+		a.Tasks = []string{n.Task}
 	}
 	key := position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
-	switch {
-	case strings.HasPrefix(n.Problem, report.OverBound):
+	switch n.Kind {
+	case notice.OverBound:
 		return // checkStores has the sum of all tasks
-	case n.Subject == notice.Brokers:
-		a.Severity, a.Kind, key = Critical, "brokers", ""
-	case strings.Contains(n.Problem, report.HaveHotKey):
-		a.Kind, a.Command, key = "hot-key", t.command("state", "top"), id
-	case strings.HasPrefix(n.Problem, report.StalledRestore), strings.HasPrefix(n.Problem, report.StalledCopy):
-		a.Severity, a.Kind, a.Command = Critical, "restore", t.command("doctor")
-	case strings.HasSuffix(n.Subject, report.Reason+"skipped") && t.s.Nodes[a.Node].RecentFailures > 0:
-		return // checkRecords has it
-	case a.Node != "":
+	case notice.Brokers:
+		a.Kind, key = "brokers", ""
+	case notice.HotKey:
+		a.Kind, key = "hot-key", n.Task
+	case notice.StalledRestore:
+		a.Kind = "restore"
+	case notice.Dropped, notice.Skipped:
+		if n.Kind == notice.Skipped && t.s.Nodes[n.Node].RecentFailures > 0 {
+			return // checkRecords has it
+		}
 		a.Kind, key = "records", n.Subject
-	case strings.HasPrefix(n.Subject, report.SerdesOf), n.Subject == report.Functions:
-		a.Severity = Critical
-	case strings.Contains(n.Subject+n.Problem, "transaction"):
-		a.Command = t.command("doctor")
 	}
 	t.add(key, a)
 }
@@ -142,33 +133,33 @@ func (t *triage) checkGroup() {
 	app := "application " + t.application
 	switch {
 	case t.kafkaErr != nil:
-		t.add("", Attention{Severity: Critical, Kind: "brokers", Subject: notice.Brokers, Problem: t.kafkaErr.Error(),
+		t.add("", Attention{Severity: notice.Critical, Kind: "brokers", Subject: "brokers", Problem: t.kafkaErr.Error(),
 			Remedy:  "check the brokers, the network and the credentials; status --instance URL needs no broker",
 			Command: t.command("doctor")})
 	case len(t.members) == 0 && t.offsetsErr == nil && !slices.ContainsFunc(t.s.Tasks, hasCommitted):
-		t.add("", Attention{Severity: Critical, Kind: "down", Subject: app,
+		t.add("", Attention{Severity: notice.Critical, Kind: "down", Subject: app,
 			Problem: "no instance runs, and the group has no committed offsets",
 			Remedy:  "check the application's name and the brokers; if it is new or was reset, start it"})
 	case len(t.members) == 0:
-		a := Attention{Severity: Critical, Kind: "down", Subject: app, Remedy: "deal with the failure, and start them",
+		a := Attention{Severity: notice.Critical, Kind: "down", Subject: app, Remedy: "deal with the failure, and start them",
 			Problem: fmt.Sprintf("no instance runs; the lag is %d", t.s.Lag)}
-		if len(t.items) == 0 || t.items[0].Severity != Critical {
+		if len(t.items) == 0 || t.items[0].Severity != notice.Critical {
 			a.Remedy, a.Command = "start the instances; if they end again, the last line of their log says why, "+
 				"and plan says whether a start is refused", t.command("plan")
 		}
 		t.add("", a)
 	}
 	if t.kafkaErr == nil && t.offsetsErr != nil {
-		t.add("offsets", Attention{Severity: Warning, Kind: "brokers", Subject: "inputs", Command: t.command("doctor"),
+		t.add("offsets", Attention{Severity: notice.Warning, Kind: "brokers", Subject: "inputs", Command: t.command("doctor"),
 			Problem: "lag and tasks may be incomplete: " + t.offsetsErr.Error(),
 			Remedy:  "check that the topics exist and have leaders, and the ACLs"})
 	}
 	if t.kafkaErr == nil && t.pauseErr != nil {
-		t.add("unread", Attention{Severity: Info, Kind: "pause", Subject: app, Command: t.command("doctor"),
+		t.add("unread", Attention{Severity: notice.Info, Kind: "pause", Subject: app, Command: t.command("doctor"),
 			Problem: "a pause may not show: " + t.pauseErr.Error(), Remedy: "check the topic's leader, and the ACLs"})
 	}
 	if p := t.s.Pause; p != nil {
-		a := Attention{Severity: Warning, Kind: "pause", Subject: app, Problem: "it is paused",
+		a := Attention{Severity: notice.Warning, Kind: "pause", Subject: app, Problem: "it is paused",
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
 		if strings.HasPrefix(p.Reason, byVerb) {
 			a.Remedy, a.Command = "wait for the verb; after a cut-over, give the other version as --application", ""
@@ -187,19 +178,20 @@ func hasCommitted(t Task) bool {
 
 func (t *triage) checkInstances() {
 	for _, in := range t.s.Instances {
-		a := Attention{Severity: Info, Kind: "instance", Subject: "instance " + in.Name, Instances: []string{in.ID}}
+		a := Attention{Severity: notice.Info, Kind: "instance", Subject: "instance " + in.Name, Instances: []string{in.ID}}
 		switch {
 		case in.State == "unreachable":
-			a.Severity, a.Problem = Critical, "it does not answer: "+in.Reason
+			a.Severity, a.Problem = notice.Critical, "it does not answer: "+in.Reason
 			a.Remedy = "if it has died, start it again; others take its tasks after the session timeout; " +
 				"if only you cannot reach it, use status --instance URL"
 		case in.State == "failed":
-			a.Severity, a.Problem, a.Remedy = Critical, "it has failed: "+in.Reason, "correct the cause, and start it again"
+			a.Severity, a.Problem = notice.Critical, "it has failed: "+in.Reason
+			a.Remedy = "correct the cause, and start it again"
 		case in.ID == notStarted:
-			a.Severity, a.Problem = Warning, "it has not joined the group, so it shows only itself: "+in.Reason
+			a.Severity, a.Problem = notice.Warning, "it has not joined the group, so it shows only itself: "+in.Reason
 			a.Remedy, a.Command = "if this lasts, read its log; ask Kafka or another instance", t.command("status")
 		case in.State == "joining" && time.Since(in.Since) > time.Minute:
-			a.Severity, a.Problem = Warning, "it has been joining for more than a minute: "+in.Reason
+			a.Severity, a.Problem = notice.Warning, "it has been joining for more than a minute: "+in.Reason
 			a.Remedy, a.Command = "read its log, and check the cluster", t.command("doctor")
 		case in.State == "gone":
 			a.Problem = "it left the group at " + in.Since.UTC().Format("15:04:05 UTC")
@@ -229,7 +221,7 @@ func (t *triage) checkTasks() {
 			isSlipping[t.taskID(&m, id).String()] = t.s.Pause == nil
 		}
 		if m.report.MissingStandbys > 0 {
-			t.add("", Attention{Severity: Warning, Kind: "standbys", Subject: "standbys", Instances: []string{m.id()},
+			t.add("", Attention{Severity: notice.Warning, Kind: "standbys", Subject: "standbys", Instances: []string{m.id()},
 				Problem: "tasks have fewer standbys than configured, so a failover may need a restore",
 				Remedy:  "start another instance, or lower --standbys"})
 		}
@@ -238,15 +230,15 @@ func (t *triage) checkTasks() {
 	for _, task := range slices.SortedStableFunc(slices.Values(t.s.Tasks), mostLagFirst) {
 		switch {
 		case task.State == "unowned" && len(t.members) > 0:
-			t.addOf(task, "", Attention{Severity: Critical, Kind: "unowned", Problem: "no instance runs it",
+			t.addOf(task, "", Attention{Severity: notice.Critical, Kind: "unowned", Problem: "no instance runs it",
 				Remedy:  "a move takes seconds; if this lasts, look for missing topics and for instances of different builds",
 				Command: t.command("doctor")})
 		case slices.ContainsFunc(task.Restores, func(r Restore) bool { return r.StalledSeconds > 0 }): // it has a notice
 		case task.State == "restoring":
-			t.addOf(task, "", Attention{Severity: Info, Kind: "restore", Problem: "it is being restored" + Progress(task),
+			t.addOf(task, "", Attention{Severity: notice.Info, Kind: "restore", Problem: "it is being restored" + Progress(task),
 				Remedy: "wait; a restart would not be faster"})
 		case isSlipping[task.ID]:
-			a := Attention{Severity: Warning, Kind: "lag",
+			a := Attention{Severity: notice.Warning, Kind: "lag",
 				Problem: fmt.Sprintf("its lag has been growing for a minute, and is %d records", task.Lag),
 				Remedy:  "add instances or workers, or speed up the busiest operator; neither spreads a hot key"}
 			if task.Waiting != "" {
@@ -256,7 +248,7 @@ func (t *triage) checkTasks() {
 		}
 		// Under load the owner has a notice, which has taken this key already.
 		if k := task.HotKeys; len(k) > 0 && k[0].Share >= 0.5 && task.Skew > 1.5 && task.Rate >= 10 {
-			t.addOf(task, task.ID, Attention{Severity: Info, Kind: "hot-key", Command: t.command("state", "top"),
+			t.addOf(task, task.ID, Attention{Severity: notice.Info, Kind: "hot-key", Command: t.command("state", "top"),
 				Problem: fmt.Sprintf("%.0f %% of its records have the key %s of topic %s", 100*k[0].Share, k[0].Key, k[0].Topic),
 				Remedy:  "nothing, while the task keeps up; more instances will not help it, but topology.HotKeys may"})
 		}
@@ -286,7 +278,7 @@ func (t *triage) checkRecords() {
 		if n.RecentFailures == 0 {
 			continue
 		}
-		a := Attention{Severity: Warning, Kind: "records", Subject: "operator " + name, Node: name,
+		a := Attention{Severity: notice.Warning, Kind: "records", Subject: "operator " + name, Node: name,
 			Problem: fmt.Sprintf("records have failed or were skipped: %d in the last ten minutes", n.RecentFailures),
 			Remedy:  `the log has the errors, on lines with "records skipped"; a dead letter topic would keep the records`}
 		if n.DeadLetters > 0 {
@@ -310,11 +302,11 @@ func (t *triage) checkStores() {
 		if s.Bound == 0 || s.Entries <= s.Bound {
 			continue
 		}
-		a := Attention{Severity: Info, Kind: "bound", Subject: "store " + s.Name, Store: s.Name,
+		a := Attention{Severity: notice.Info, Kind: "bound", Subject: "store " + s.Name, Store: s.Name,
 			Problem: fmt.Sprintf("it has %d entries, but was declared with %d", s.Entries, s.Bound),
 			Remedy:  "check whether its keys grow with time; declare the right number, or a TTL"}
 		if s.Entries-s.Bound > s.Bound { // the declared number is approximate
-			a.Severity = Warning
+			a.Severity = notice.Warning
 		}
 		t.add(s.Name, a)
 	}
@@ -330,7 +322,7 @@ func (t *triage) checkVersions() {
 		builds = append(builds, t.members[i].Release()) // it has not said more
 	}
 	if len(builds) > 1 {
-		t.add("", Attention{Severity: Warning, Kind: "versions", Subject: "application " + t.application,
+		t.add("", Attention{Severity: notice.Warning, Kind: "versions", Subject: "application " + t.application,
 			Problem: "instances have different builds: " + strings.Join(builds, "; "),
 			Remedy:  "finish the deploy, or roll it back"})
 	}

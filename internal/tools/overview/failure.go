@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 const (
@@ -127,7 +128,8 @@ func (t *triage) checkFailures() {
 		}
 	}
 	for _, f := range open {
-		a := Attention{Severity: Critical, Kind: "failure", Subject: "task " + f.Task, Tasks: []string{f.Task}, Node: f.Node,
+		a := Attention{Severity: notice.Critical, Kind: "failure", Subject: "task " + f.Task, Tasks: []string{f.Task},
+			Node:    f.Node,
 			Problem: fmt.Sprintf("ended an instance at %s: %s at %q: %s", f.At.Format(time.RFC3339), f.Stage, f.Node, f.Error)}
 		if f.Skip == "" {
 			a.Problem = "an error " + a.Problem
@@ -139,7 +141,7 @@ func (t *triage) checkFailures() {
 		t.add(f.Task, a)
 	}
 	if t.failuresErr != nil && len(t.members) == 0 {
-		t.add("", Attention{Severity: Info, Kind: "failure", Subject: "topic " + admin.FailuresTopic(t.application),
+		t.add("", Attention{Severity: notice.Info, Kind: "failure", Subject: "topic " + admin.FailuresTopic(t.application),
 			Problem: "the last failures cannot be read: " + t.failuresErr.Error(), Remedy: "read the logs of the instances"})
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -59,7 +60,7 @@ func (r *Reader) FromInstance(ctx context.Context, base string) (*Status, error)
 	}
 	m := member{admin.Member{ID: base, Description: rebalance.Description{Host: base}}, report}
 	s = (&facts{application: r.Application, members: []member{m}}).status(r.Command)
-	s.Attention = append(s.Attention, Attention{Severity: Info, Kind: "instance", Subject: "instance " + base,
+	s.Attention = append(s.Attention, Attention{Severity: notice.Info, Kind: "instance", Subject: "instance " + base,
 		Problem: "it reports only on itself", Remedy: "for all instances, leave --instance out"})
 	return s, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -80,7 +81,7 @@ func (f *facts) state(s *Status) string {
 		return "unknown"
 	case len(f.members) == 0:
 		return "down"
-	case len(s.Attention) > 0 && s.Attention[0].Severity == Critical:
+	case len(s.Attention) > 0 && s.Attention[0].Severity == notice.Critical:
 		return "degraded"
 	case s.Pause != nil:
 		return "paused"

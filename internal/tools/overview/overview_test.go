@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -68,7 +69,8 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 			eachTask(f, func(r *instanceReport, t *Task) {
 				t.Stores[0].Entries, t.State, t.Restores = 5, "restoring", []Restore{{StalledSeconds: 40}}
 				r.Notices = append(r.Notices,
-					kolk.Notice{Subject: "task " + t.ID, Problem: "the restore of store sums stands still"})
+					notice.Notice{Kind: notice.StalledRestore, Task: t.ID, Subject: "task " + t.ID,
+						Problem: "the restore of store sums stands still"})
 			})
 		},
 		"degraded; critical unowned task 0_1 (and 249 more): doctor": func(f *facts, _, _ *member) {
@@ -87,7 +89,7 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 		},
 		"running; warning records operator price: dlq list": func(_ *facts, a, b *member) {
 			a.report.Nodes = map[string]NodeStats{"price": {RecentFailures: 1, DeadLetters: 1}}
-			b.report.Notices = []kolk.Notice{{Subject: "operator price (main.go:1), reason skipped"}}
+			b.report.Notices = []notice.Notice{{Kind: notice.Skipped, Node: "price", Subject: "operator price (main.go:1), reason skipped"}}
 		},
 		"running; warning standbys standbys; warning versions application shop": func(_ *facts, a, b *member) {
 			a.Version, a.report.MissingStandbys, b.report.MissingStandbys = 1, 1, 1
@@ -108,6 +110,41 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 			t.Errorf("%d tasks, %v\ngot  %s\nwant %s", len(s.Tasks), err, got, want)
 		}
 	}
+}
+
+// The texts are those of 598abfd, which sends no kinds.
+func TestNoticesOfAReleasedBuildAreRankedByTheirWords(t *testing.T) {
+	for _, c := range [][3]string{
+		{"brokers", "no broker answers: refused", "critical brokers [] ,,"},
+		{"serdes of task 0_1", "the transaction has failed", "critical notice [0_1] ,,"},
+		{"functions of the topology", "task 0_1 hangs", "critical notice [] ,,"},
+		{"task 0_1", "the restore of store sums stands still", "critical restore [0_1] ,,doctor"},
+		{"global table sums", "the copy of partition 1 of topic in stands still", "critical restore [] sums,,doctor"},
+		{"task 0_1", "75 % of its records have the key a of topic in", "warning hot-key [0_1] ,,state top"},
+		{"operator n (store sums, main.go:1), reason late", "2.0 % of the last", "warning records [] sums,n,"},
+		{"operator price (main.go:1), reason skipped", "2.0 % of the last", "warning records [] ,price,"},
+		{"operator failing (main.go:1), reason skipped", "2.0 % of the last", ""},
+		{"store sums of task 0_1", "it has more than twice the 1000 entries", ""},
+		{"store sums of task 0_1", "the entry of key a has 600000 bytes", "warning notice [0_1] sums,,"},
+		{"calls of score, task 0_1", "1 records wait for the end of an outage: transaction", "warning notice [0_1] ,,"},
+	} {
+		f, got := healthy(2), ""
+		f.members[0].report.Notices = []notice.Notice{{Subject: c[0], Problem: c[1]}}
+		f.members[0].report.Nodes = map[string]NodeStats{"failing": {RecentFailures: 1}}
+		for _, a := range f.status(joined).Attention {
+			if a.Problem == c[1] {
+				got = fmt.Sprintf("%s %s %v %s,%s,%s", a.Severity, a.Kind, a.Tasks, a.Store, a.Node, a.Command)
+			}
+		}
+		same(t, c[0], got, c[2])
+	}
+}
+
+func TestKindOfALaterBuildIsAWarning(t *testing.T) {
+	f := healthy(2)
+	f.members[0].report.Notices = []notice.Notice{{Kind: "later", Subject: "serdes of task 0_1", Problem: "they are slow"}}
+	same(t, "attention", f.status(joined).Attention, []Attention{{Severity: "warning", Kind: "notice",
+		Subject: "serdes of task 0_1", Problem: "they are slow", Instances: []string{"a"}}})
 }
 
 func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // api is the prefix of the JSON routes.
@@ -25,7 +26,7 @@ type instanceReport struct {
 	MissingStandbys int                  `json:"missing_standbys"`
 	Globals         []Store              `json:"globals"`
 	Nodes           map[string]NodeStats `json:"nodes"`
-	Notices         []kolk.Notice        `json:"notices"`
+	Notices         []notice.Notice      `json:"notices"`
 	Pause           *Pause               `json:"pause"`
 	Slipping        []string             `json:"slipping"`     // tasks whose lag grows, in records or in time
 	DeadLetters     []string             `json:"dead_letters"` // topics
@@ -38,11 +39,11 @@ func Marshal(v any) ([]byte, error) {
 }
 
 // reportOf returns the part of a report that every release can give.
-func reportOf(h kolk.Health) instanceReport {
+func reportOf(h kolk.Health, notices []notice.Notice) instanceReport {
 	r := instanceReport{
 		Instance: Instance{URL: h.URL, State: h.State.String(), Reason: h.Reason, Since: h.Since, Detail: "health",
 			RestoreLeftSeconds: h.RestoreLeft.Seconds()},
-		Standbys: make(map[string]Standby), MissingStandbys: h.MissingStandbys, Notices: h.Notices,
+		Standbys: make(map[string]Standby), MissingStandbys: h.MissingStandbys, Notices: notices,
 		Pause: pauseOf(h.Pauses),
 	}
 	for _, t := range h.Tasks {
@@ -100,11 +101,14 @@ func fetchReport(ctx context.Context, c *serve.Client, base string, isOld bool) 
 			return r, err
 		}
 	}
-	var h kolk.Health
+	var h struct {
+		kolk.Health
+		Notices []notice.Notice
+	}
 	if err = c.JSON(ctx, base, "/health", &h, healthFormat); err == nil && h.Since.IsZero() {
 		err = fmt.Errorf("%s is no instance of kolk", base)
 	}
-	return reportOf(h), err
+	return reportOf(h.Health, h.Notices), err
 }
 
 func isUnreachable(err error) bool {

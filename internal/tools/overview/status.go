@@ -34,16 +34,9 @@ type Pause struct {
 	Holds  bool      `json:"holds"` // every task has acknowledged it
 }
 
-// The values of Attention.Severity.
-const (
-	Critical = "critical" // records are not processed, or may not be
-	Warning  = "warning"
-	Info     = "info"
-)
-
 // Attention is a problem with its remedy. Its texts may have keys.
 type Attention struct {
-	Severity  string   `json:"severity"`
+	Severity  string   `json:"severity"` // see package notice
 	Kind      string   `json:"kind"`
 	Subject   string   `json:"subject"`
 	Problem   string   `json:"problem"`

@@ -41,7 +41,7 @@ type Store struct {
 	Topic   string `json:"topic"`
 }
 
-// Notice is a notice that the instances would have.
+// Notice is the JSON of a notice that the instances would have.
 type Notice struct {
 	Subject string `json:"subject"`
 	Problem string `json:"problem"`
@@ -99,8 +99,8 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err 
 }
 
 func (p *planner) notice(n notice.Notice) {
-	if n.Problem != "" && !slices.Contains(p.Notices, Notice(n)) {
-		p.Notices = append(p.Notices, Notice(n))
+	if shown := (Notice{n.Subject, n.Problem, n.Remedy}); n.Problem != "" && !slices.Contains(p.Notices, shown) {
+		p.Notices = append(p.Notices, shown)
 	}
 }
 
@@ -152,7 +152,7 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	}
 	p.refuse(errors.Join(found.Faults...))
 	for _, n := range found.Notices {
-		p.notice(notice.Notice(n))
+		p.notice(n)
 	}
 	if allowMoved {
 		strict, err := c.CheckState(ctx, false)
@@ -161,7 +161,7 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 		}
 		for _, fault := range strict.Faults {
 			if !slices.Contains(p.Refusals, fault.Error()) {
-				p.notice(notice.Notice{Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
+				p.notice(notice.Notice{Kind: notice.AcceptedGap, Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
 			}
 		}
 	}

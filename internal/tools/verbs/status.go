@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
 	"github.com/kolkstreams/kolk/internal/tools/shell"
@@ -128,7 +129,7 @@ func statusVerdict(s *overview.Status) error {
 	switch {
 	case s.State == "unknown" && len(s.Instances) == 0:
 		return exit(CannotTell, "the brokers cannot be asked")
-	case len(s.Attention) > 0 && s.Attention[0].Severity != overview.Info:
+	case len(s.Attention) > 0 && s.Attention[0].Severity != notice.Info:
 		return exit(Negative, "the application needs attention")
 	case slices.ContainsFunc(s.Instances, func(in overview.Instance) bool { return in.State == "unknown" }):
 		return exit(CannotTell, "not every instance can be asked")

@@ -1,0 +1,212 @@
+package notice
+
+// This is the table of kinds: name, severity, and the verb that helps. The comments become
+// docs/notices.md. That of a group is a heading. That of a kind has the meaning, examples of
+// subjects, and perhaps the page with the details. After a change, run:
+//
+//	go test ./internal/testing/lint -run Notice -update
+
+// Outages and hangs.
+var (
+	// No broker has answered for about 20 seconds.
+	// Subject: `brokers`
+	Brokers = define("brokers", Critical)
+	// A serde or a function reports an outage.
+	// Subject: `serdes of task 0_3`
+	// See: services.md
+	Outage = define("outage", Critical)
+	// `LookUpAsync` has an outage, or calls that do not return after their timeout.
+	// Subject: `calls of score, task 0_3`
+	// See: services.md#many-calls-at-a-time
+	Calls = define("calls", Critical)
+	// A function has not returned for a minute.
+	// Subject: `functions of the topology`
+	// See: services.md#a-function-that-does-not-return
+	Hang = define("hang", Critical)
+	// The restore of a store, or the copy of a global table, stands still.
+	// Subject: `task 0_3`, `global table rates`
+	StalledRestore = define("stalled-restore", Critical, "doctor")
+)
+
+// Tasks that do not start.
+var (
+	// The instance waits for its group, which has members of another program or lacks topics.
+	// Subject: `group shop`
+	Group = define("group", Warning)
+	// The brokers do not give what the task needs to open.
+	// Subject: `task 0_3`, `standby of task 0_3`
+	Unopened = define("unopened", Warning, "doctor")
+	// A transaction that does not end holds the offsets of the task.
+	// Subject: `inputs of task 0_3`
+	HeldOffsets = define("held-offsets", Warning, "doctor")
+	// The `Init` of a processor has not returned for a minute.
+	// Subject: `task 0_3`
+	SlowInit = define("slow-init", Warning)
+)
+
+// Tasks that wait.
+var (
+	// For 15 seconds, the task has waited for records that the broker has, for the rows of a
+	// `Repartitioned` table, or for a partition that it is far ahead of.
+	// Subject: `inputs of task 0_3`
+	// See: event-time.md#a-partition-that-lags
+	Waiting = define("waiting", Warning)
+	// An input partition has had no leader that answers for one to two minutes.
+	// Subject: `input orders/3`
+	SilentLeader = define("silent-leader", Warning)
+	// A producer upstream has kept a transaction open for a minute. The records behind it count as
+	// lag.
+	// Subject: `input orders/3`
+	// See: alerts.md#kolkinputstuck
+	OpenTransaction = define("open-transaction", Warning, "doctor")
+	// Watermarks could not be looked up for 15 seconds.
+	// Subject: `watermarks of worker 0`
+	Watermarks = define("watermarks", Warning)
+	// Final results wait for a partition whose event time has not moved for a minute.
+	// Subject: `partition 3 of topic orders`
+	// See: event-time.md#a-partition-that-lags
+	SlowPartition = define("slow-partition", Warning)
+)
+
+// Commits.
+var (
+	// Five commits in a row have failed, or none has ended for long.
+	// Subject: `worker 0`
+	Commits = define("commits", Warning, "doctor")
+	// A timer takes so long that the transaction times out.
+	// Subject: `worker 0`
+	// See: steps.md
+	SlowTimer = define("slow-timer", Warning)
+	// The brokers have lost the end of a transaction, may have lost it, or do not confirm it.
+	// Subject: `transaction in totals/3, offset 912`, `transactions in totals/3`, `transactions of
+	// <id>`
+	// See: requirements.md
+	Marker = define("marker", Warning, "doctor")
+)
+
+// Records.
+var (
+	// An operator loses more than 1 % of its recent records, or a left join finds hardly any partner.
+	// Subject: `operator totals (main.go:31), reason late`
+	Dropped = define("dropped", Warning)
+	// More than 1 % of the recent records of an operator fail, and the policy is `Skip` or
+	// `DeadLetter`.
+	// Subject: `operator price (main.go:20), reason skipped`
+	// See: errors.md
+	Skipped = define("skipped", Warning)
+	// A record has moved the time of a partition into the future.
+	// Subject: `event time of orders/3`
+	// See: event-time.md
+	FutureTime = define("future-time", Warning)
+	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
+	// Subject: `topic orders`, `keys of topics orders and users`
+	// See: keys.md
+	Keys = define("keys", Warning)
+	// Records do not fit their Go type in names, encoding or precision. The notice stays until the
+	// next start.
+	// Subject: `values of topic orders: names`
+	// See: formats.md
+	Serde = define("serde", Warning)
+	// One key has at least half of the records of a busy task.
+	// Subject: `task 0_3`
+	// See: hot-keys.md
+	HotKey = define("hot-key", Warning, "state", "top")
+)
+
+// Stores.
+var (
+	// A store has more than twice the entries that it was declared with. `status` compares the sum of
+	// all tasks instead.
+	// Subject: `store totals of task 0_3`, `global table rates`
+	OverBound = define("over-bound", Warning)
+	// An entry has more than half the size that its changelog takes.
+	// Subject: `store carts of task 0_3`
+	// See: operations.md#large-entries
+	LargeEntry = define("large-entry", Warning)
+	// Each record copies a large aggregate.
+	// Subject: `aggregates of store carts`
+	// See: large-aggregates.md
+	CostlyAggregates = define("costly-aggregates", Warning)
+	// A store on disk was damaged, and is read from Kafka again. The notice stays until the next
+	// start.
+	// Subject: `local store of task 0_3`
+	// See: operations.md
+	Damage = define("damage", Warning)
+	// The state directory may have the last copy of state whose changelog is gone.
+	// Subject: `stores that were set aside`
+	// See: recovery.md
+	SetAside = define("set-aside", Warning)
+	// The brokers have lost records, or somebody has deleted those of a changelog.
+	// Subject: `input orders/3, offset 912`, `changelog <topic>/3, offset 912`, `global table rates,
+	// rates/0, offset 912`
+	// See: recovery.md
+	DataLoss = define("data-loss", Warning)
+	// `Config.AllowMovedOffsets` has accepted a gap in the state within the last seven days.
+	// Subject: `state from orders: <gap>`
+	// See: recovery.md
+	AcceptedGap = define("accepted-gap", Warning)
+)
+
+// Changed topologies.
+var (
+	// A store or a repartition topic is new in a running application, so it lacks earlier records.
+	// Subject: `store totals`, `topic <name>`
+	// See: changing.md
+	NewState = define("new-state", Warning)
+	// The topology no longer has a store whose changelog exists.
+	// Subject: `store totals`
+	// See: changing.md
+	RemovedStore = define("removed-store", Warning)
+	// Stored rows have another format or other members than this build writes.
+	// Subject: `format of store totals`, `JSON type of store totals`
+	// See: changing.md
+	ChangedFormat = define("changed-format", Warning)
+	// The JSON types of the stores cannot be recorded, so a changed type is not refused.
+	// Subject: `topic <name>`
+	// See: security.md
+	UnrecordedTypes = define("unrecorded-types", Warning)
+)
+
+// Topics.
+var (
+	// The topic of a global table is not compacted. `plan` and `doctor` also name internal topics
+	// that differ from what kolk would create.
+	// Subject: `global table rates`, `topic <name>`
+	TopicSettings = define("topic-settings", Warning)
+	// Another application may use the name of an internal topic. Only `plan` and `doctor` look for
+	// that.
+	// Subject: `topic <name>`
+	SharedName = define("shared-name", Warning)
+	// kolk cannot raise a changelog's limit of age, or may not delete records that it no longer
+	// needs.
+	// Subject: `changelog <topic>`, `expired records of changelogs`, `processed records of
+	// repartition topics`
+	Retention = define("retention", Warning)
+	// An output topic has got more partitions, so a key may be in two.
+	// Subject: `output totals`
+	GrownOutput = define("grown-output", Warning)
+	// No topic matches a pattern, or a matching topic is not read.
+	// Subject: `pattern <name>`, `input orders-eu`
+	// See: sources.md
+	Pattern = define("pattern", Warning)
+)
+
+// Instances.
+var (
+	// A standby or a warm-up does not catch up, or has given its disk space to the tasks.
+	// Subject: `standby of task 0_3`
+	// See: scaling.md
+	Standby = define("standby", Warning)
+	// Queries fail, because the group does not know the address of an instance.
+	// Subject: `instance 5d0c7a`
+	// See: queries.md#several-instances
+	NoAddress = define("no-address", Warning)
+	// The instance cannot look for a pause or acknowledge one, or a member of the group ignores it.
+	// Subject: `topic shop-control-topic`, `acknowledgement of the pause`, `pause`
+	// See: pause.md
+	Pause = define("pause", Warning)
+	// A SQL sink waits for its group, its database or a record.
+	// Subject: `sink <name>`, `sink <name>: database`, `sink <name>: totals/3`
+	// See: sql-sink.md
+	Sink = define("sink", Warning)
+)
