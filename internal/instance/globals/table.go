@@ -84,7 +84,7 @@ func (t *table) fill(decl *graph.GlobalTable) (err error) {
 		return err
 	}
 	env := t.g.env
-	err = env.Retry(env.Context, t.owner(), func() (err error) {
+	err = env.Retry(env.Context, ownerOf(decl), func() (err error) {
 		t.Global, err = engine.OpenGlobal(env.Context, decl, state.Env{Backend: t.disk, Budget: env.Budget})
 		return err
 	})
@@ -246,7 +246,7 @@ func (t *table) check(partition int32, r *engine.Record, isNew bool) (ok bool, e
 	env := t.g.env
 	why, err := t.Check(r)
 	if engine.IsOutage(err) {
-		err = env.Retry(t.g.ctx, t.owner(), func() (err error) {
+		err = env.Retry(t.g.ctx, ownerOf(t.Table), func() (err error) {
 			why, err = t.Check(r)
 			return err
 		})
@@ -349,9 +349,9 @@ func (g *Tables) Has(topic string, partition int32, offset int64) bool {
 	})
 }
 
-// owner names the table in the notice of an outage.
-func (t *table) owner() worker.Owner {
-	return worker.Owner{Name: fmt.Sprintf("global table %q", t.Table.Store.Name), Store: t.Table.Store.Name}
+// ownerOf names a table in the notice of an outage.
+func ownerOf(decl *graph.GlobalTable) worker.Owner {
+	return worker.Owner{Name: fmt.Sprintf("global table %q", decl.Store.Name), Store: decl.Store.Name}
 }
 
 // lostRows goes on with the new records of a topic that has lost records. The copy has rows that
