@@ -67,7 +67,7 @@ type base struct{ contextNode }
 // forward sends r to next. While next runs, r replaces the current record of the task.
 func forward[K comparable, V any](p *engine.ContextNode, next engine.Receive[K, V], r Record[K, V]) {
 	t := engine.TaskOf(p)
-	if t.IsPaused() {
+	if t.IsInitializing() {
 		t.Throw(errors.New("a record was forwarded in Init or Close, which belong to no transaction: forward it in " +
 			"Process or in a timer"))
 	}
@@ -138,9 +138,9 @@ func (c *base) failTypes(name string) {
 // records arrive, these timers stand still, unless kolk.Config.CloseIdle is set.
 func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *Timer {
 	t := engine.TaskOf(&c.contextNode)
-	clock := engine.StreamClock
+	clock := engine.PeriodicTimers
 	if kind == WallTime {
-		clock = engine.WallClock
+		clock = engine.PeriodicWallTimers
 	}
 	timer, err := t.Every(d.Milliseconds(), clock, engine.NodeOf(&c.contextNode), func(now int64) error {
 		return f(instant(now))

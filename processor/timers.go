@@ -36,15 +36,15 @@ func (c *base) Timers[K comparable](
 func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at int64) error) {
 	t, n := engine.TaskOf(&c.contextNode), engine.NodeOf(&c.contextNode)
 	timers := t.StoreNamed(name).(*collection.Timers)
-	s := engine.Schedule{Store: name, Node: n, Due: &timers.Due, Fire: func() error { return timers.Fire(f) }}
+	kind := engine.KeyedTimers
 	if clock == WallTime {
-		s.Kind = engine.WallClock
+		kind = engine.KeyedWallTimers
 	}
 	switch {
-	case !t.IsPaused():
+	case !t.IsInitializing():
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
 			"open them in Init", n.Name, name))
-	case !t.AddSchedule(s):
+	case !t.AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }):
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
 			"function", n.Name, name))
 	}

@@ -171,16 +171,21 @@ func TestStoredLookUpKeepsWhatItsSerdesWriteAsNull(t *testing.T) {
 		return did
 	}
 	task.Add(0, []engine.Record{{Key: []byte(`"-"`), Time: 5}}, 1, 1)
-	for !task.HasCalls() && step() {
+	for !hasCalls(task) && step() {
 	}
 	w.commit()
 	if err := task.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	for task.HasCalls() {
+	for hasCalls(task) {
 		if !step() {
 			<-woken
 		}
 	}
 	w.wants("out", "-=-|-@5")
+}
+
+func hasCalls(task *engine.Task) bool {
+	all, _ := task.Agenda()
+	return slices.ContainsFunc(all, func(p engine.Pending) bool { return p.Kind == engine.CallResults && p.Due != engine.Never })
 }

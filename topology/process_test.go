@@ -257,7 +257,7 @@ func TestInitSeesWindowsOfLastCommit(t *testing.T) {
 	w.commit()
 	task := w.tasks[0]
 	task.AddWatermark(engine.Watermark{At: 5000, Ends: []int64{2, 0}})
-	for task.Advancing() {
+	for task.Wait(0).Reason == engine.DueFirst {
 		if _, err := task.Process(0); err != nil {
 			t.Fatal(err)
 		}

@@ -45,16 +45,20 @@ func (t *Task) SetAheadLimit(limit int64) bool {
 	return true
 }
 
-// Ahead reports whether the task needs a new limit from SetAheadLimit, and whether it already waits
-// for one.
-func (t *Task) Ahead() (needs, waits bool) {
+// NeedsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
+// it has to wait for one.
+func (t *Task) NeedsAheadLimit() bool {
 	a, most := &t.ahead, t.env.AheadRecords
-	if most <= 0 {
-		return false, false
-	}
-	past := a.past()
-	return past >= most/2 || a.taken-a.checked >= checkAfter*most, past >= most
+	return most > 0 && (a.past() >= most/2 || a.taken-a.checked >= checkAfter*most)
 }
+
+// isAligned reports whether the records of an input wait for the slowest source.
+func (t *Task) isAligned(input int) bool {
+	return t.env.AheadRecords > 0 && !t.Sub.Inputs[input].HasUpstream()
+}
+
+// mustWait reports whether the task has taken most records past the limit, and at is past it too.
+func (a *ahead) mustWait(at, most int64) bool { return at > a.limit && a.past() >= most }
 
 // past returns how many records past the limit were taken.
 func (a *ahead) past() int64 {
@@ -65,9 +69,9 @@ func (a *ahead) past() int64 {
 }
 
 // take counts a record with an event time, and returns true. It returns false if the record must
-// wait, because the task has taken most records past the limit.
+// wait.
 func (a *ahead) take(at, most int64) bool {
-	if at > a.limit && a.past() >= most {
+	if a.mustWait(at, most) {
 		return false
 	}
 	a.taken++

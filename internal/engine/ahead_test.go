@@ -3,6 +3,8 @@ package engine_test
 import (
 	"math"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine"
 )
 
 // ahead returns a task that takes three records past the limit.
@@ -16,7 +18,7 @@ func TestTaskThatIsFarAheadWaits(t *testing.T) {
 	// The record of 90 is late. The task is as far ahead as before.
 	w.add(0, 0, "k=v@50", "k=v@200", "k=v@90", "k=v@210", "k=v@220", "k=v@230", "k=v@80", "k=v@240")
 	w.run()
-	if _, waits := w.Ahead(); w.Next(0) != 4 || !waits {
+	if waits := w.Wait(0).Reason == engine.Alignment; w.Next(0) != 4 || !waits {
 		t.Errorf("the task has taken %d records, want 4; waits: %v", w.Next(0), waits)
 	}
 	w.SetAheadLimit(225)
@@ -32,13 +34,13 @@ func TestTaskThatWaitsForNobodyStillNeedsNewLimits(t *testing.T) {
 	for round := range 2 {
 		w.SetAheadLimit(math.MaxInt64)
 		for n := range 30 {
-			if needs, _ := w.Ahead(); needs {
+			if w.NeedsAheadLimit() {
 				t.Errorf("round %d: the task needs a new limit after %d records, want 30", round, n)
 			}
 			w.add(0, w.Next(0), "k=v@50")
 			w.run()
 		}
-		if needs, waits := w.Ahead(); !needs || waits {
+		if needs, waits := w.NeedsAheadLimit(), w.Wait(0).Reason == engine.Alignment; !needs || waits {
 			t.Errorf("round %d: after 30 records, the task needs a new limit: %v, and waits: %v", round, needs, waits)
 		}
 	}

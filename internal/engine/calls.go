@@ -35,16 +35,14 @@ type Caller interface {
 
 // calling is what a task knows of calls, beside its callers.
 type calling struct {
-	lasting     map[*graph.Node]any
-	inputFrom   int64 // event time of the present record's input before this record
-	lag         int64 // by how much stream time has moved since the record whose result is being sent
-	awaitsCalls bool
+	lasting   map[*graph.Node]any
+	inputFrom int64 // event time of the present record's input before this record
+	lag       int64 // by how much stream time has moved since the record whose result is being sent
 }
 
 // caller is a Caller that is registered with a task.
 type caller struct {
 	Caller
-	node       *graph.Node
 	stateful   []*graph.Node // downstream
 	feedsState bool
 	rivals     []bool // by input: its records meet the results in state, without passing the node
@@ -55,7 +53,7 @@ type caller struct {
 func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
 	s := t.Sub
 	flow := graph.NewFlow(graph.Parents, s)
-	x := caller{Caller: c, node: n}
+	x := &caller{Caller: c}
 	stateful := slices.DeleteFunc(flow.Downstream(nil, n)[1:], func(m *graph.Node) bool { return !s.KeepsState(m) })
 	for _, in := range s.Inputs {
 		isRival := false
@@ -67,7 +65,12 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
 		x.rivals = append(x.rivals, isRival)
 	}
 	x.stateful, x.feedsState = stateful, len(stateful) > 0
-	t.callers = append(t.callers, x)
+	t.agenda.add(CallResults, Item{Node: n, store: n.WrittenStore, calls: x, Due: func() int64 {
+		if c.IsEmpty() {
+			return Never
+		}
+		return 0
+	}})
 	return x.feedsState
 }
 
@@ -117,76 +120,68 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 	return input, ok && slices.Contains(s.offsets, offset)
 }
 
-// serveCallers lets a caller go on, and reports whether one could. If not, it sets awaitsCalls.
-func (t *Task) serveCallers() bool {
-	for i := range t.callers {
-		if c := &t.callers[i]; c.CanGoOn() {
-			t.goOn(c)
-			return true
+// anyCaller returns the first caller for which f holds, or nil.
+func (t *Task) anyCaller(f func(*caller) bool) *caller {
+	for _, x := range t.agenda.of(CallResults) {
+		if f(x.calls) {
+			return x.calls
 		}
 	}
-	t.awaitsCalls = t.heldByCalls()
-	return false
+	return nil
 }
+
+// readyCaller returns a caller that can go on, or nil.
+func (t *Task) readyCaller() *caller { return t.anyCaller((*caller).CanGoOn) }
 
 func (t *Task) goOn(c *caller) {
 	defer func() { t.lag = 0 }()
-	t.awaitsCalls = false
 	c.GoOn()
 	t.settle()
 }
 
-func (t *Task) callerCanGoOn() bool { return slices.ContainsFunc(t.callers, caller.CanGoOn) }
-
 // heldByCalls reports whether the task may neither take a record nor move its clocks.
 func (t *Task) heldByCalls() bool {
-	return slices.ContainsFunc(t.callers, func(c caller) bool {
+	return t.anyCaller(func(c *caller) bool {
 		return c.IsFull() || c.feedsState && !c.IsEmpty() && t.hasWatermarkToFollow()
-	})
+	}) != nil
 }
 
 // overtakesCalls reports whether the next record of an input must wait for results.
 func (t *Task) overtakesCalls(input int) bool {
-	t.inputFrom = t.trustedTime(input)
 	at := min(t.queues[input].time, t.watermarks.limit)
-	isDue := at >= t.due || slices.ContainsFunc(t.expiry, func(x expiry) bool { return at >= x.next })
-	t.awaitsCalls = slices.ContainsFunc(t.callers, func(c caller) bool {
+	return t.anyCaller(func(c *caller) bool {
 		if !c.feedsState || c.IsEmpty() {
 			return false
 		}
-		// Any result may set a timer that is due before the next one.
-		setsTimers := func(n *graph.Node) bool { return t.HasSchedule(n, StreamClock) }
-		return isDue || c.rivals[input] || at > t.streamTime && slices.ContainsFunc(c.stateful, setsTimers)
-	})
-	return t.awaitsCalls
+		// Any result may set a keyed timer that is due before the next one.
+		getsTimers := func(x *Item) bool { return slices.Contains(c.stateful, x.Node) }
+		return c.rivals[input] || at >= firstDue(t.agenda.span(Expiry, PeriodicTimers)) ||
+			at > t.streamTime && slices.ContainsFunc(t.agenda.of(KeyedTimers), getsTimers)
+	}) != nil
 }
 
-// HasCalls reports whether results of calls have not been sent yet.
-func (t *Task) HasCalls() bool {
-	return slices.ContainsFunc(t.callers, func(c caller) bool { return !c.IsEmpty() })
-}
-
-// AwaitsCalls reports whether the last Process did nothing because calls have to end first.
-func (t *Task) AwaitsCalls() bool { return t.awaitsCalls }
+// hasCalls reports whether results of calls have not been sent yet.
+func (t *Task) hasCalls() bool { return firstDue(t.agenda.of(CallResults)) != Never }
 
 // CallTroubles visits the operators whose calls do not end.
 func (t *Task) CallTroubles(visit func(n *graph.Node, problem, remedy string)) {
-	for _, c := range t.callers {
-		if problem, remedy := c.Trouble(); problem != "" {
-			visit(c.node, problem, remedy)
+	for _, x := range t.agenda.of(CallResults) {
+		if problem, remedy := x.calls.Trouble(); problem != "" {
+			visit(x.Node, problem, remedy)
 		}
 	}
 }
 
 // saveCalls is the last thing before a commit. It also ends a hold that a former owner has left.
 func (t *Task) saveCalls() {
-	if t.callers == nil && t.clocks[meta.OwedClock] == nil {
+	callers := t.agenda.of(CallResults)
+	if len(callers) == 0 && t.clocks[meta.OwedClock] == nil {
 		return
 	}
 	from := int64(math.MaxInt64)
-	for _, c := range t.callers {
-		t.context().SetNode(c.node)
-		from = min(from, c.Save())
+	for _, x := range callers {
+		t.context().SetNode(x.Node)
+		from = min(from, x.calls.Save())
 	}
 	if owed := t.context().Clock(meta.OwedClock); from == math.MaxInt64 {
 		*owed = -1
@@ -199,5 +194,5 @@ func (t *Task) saveCalls() {
 // task does not have, as after a restore to more partitions.
 func (t *Task) owesNothingMore() bool {
 	c := t.clocks[meta.OwedClock]
-	return c != nil && *c.at >= 0 && !t.HasCalls()
+	return c != nil && *c.at >= 0 && !t.hasCalls()
 }

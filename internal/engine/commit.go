@@ -36,7 +36,7 @@ func (t *Task) Prepare() (err error) {
 // results that are due at once for this reason. The entries of these results expire only after the
 // commit.
 func (t *Task) runDue() {
-	for _, p := range t.eventTimers {
+	for _, p := range t.agenda.of(HeldResults) {
 		if now := p.Time.Now(); p.Run != nil && now >= 0 && p.Due() <= now {
 			t.hasUncommitted = true
 			t.setTimerRec(now)
@@ -236,12 +236,6 @@ func (t *Task) Rollback() (err error) {
 		*q = queue{
 			partitionTime: t.lastCommit.partitions[i], next: t.lastCommit.next[i], position: t.lastCommit.next[i],
 			end: q.end, idleSince: -1, started: q.started, passed: q.taken(),
-		}
-	}
-	for i := range t.expiry {
-		t.expiry[i].next = 0
-		if t.steps.done >= 0 {
-			t.expiry[i].next = nextMultiple(t.steps.done, t.expiry[i].bucket)
 		}
 	}
 	for _, c := range t.counters {

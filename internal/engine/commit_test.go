@@ -88,7 +88,7 @@ func TestFirstCommitHasNoChanges(t *testing.T) {
 		w.build = func(w *world, task *engine.Context) error {
 			task.OnBegin(func() error { w.store.put("begin", "1"); return nil })
 			task.BeforeCommit(func() { w.store.put("commit", "1") })
-			_, err := task.Every(10, engine.WallClock, w.operator(), func(int64) error { w.store.put("timer", "1"); return nil })
+			_, err := task.Every(10, engine.PeriodicWallTimers, w.operator(), func(int64) error { w.store.put("timer", "1"); return nil })
 			return err
 		}
 	})

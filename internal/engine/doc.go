@@ -2,16 +2,28 @@
 // operators. It keeps the operators' stores, clocks and timers. At a commit, it says what must go
 // to the changelogs, and which offsets the commit must contain.
 //
-// The package has no Kafka client and starts no goroutine. Package internal/instance/worker drives it
-// against a broker, and package topologytest drives it without one. The only public package that it
-// imports is serde, so all others can import it.
+// The package has no Kafka client and starts no goroutine. Package worker drives it against a
+// broker, and package local without one. Beside it in this layer are:
 //
-// A task's methods are called in this order, on one goroutine:
+//	graph      the built topology, and what its operators declare
+//	meta       what a task stores beside rows: the metadata of offsets and checkpoints
+//	keycheck   samples of keys, for notices
+//	replica    the local stores of a task, and their restore
+//	watermark  event time downstream of repartition topics
+//	upgrade    compares existing state with the topology
+//	text       keys, values and rows as JSON
+//	local      runs all tasks in one goroutine
+//
+// # Two faces
+//
+// Operators see a task as a [Context]. Drivers see it as a [Task], and call its methods in this
+// order, on one goroutine:
 //
 //	Open                     opens the stores and builds the operators
 //	Restore                  applies changelog records to the stores
-//	Start                    sets where each input goes on, and the clocks
+//	Start, Begin             set where each input goes on, and the clocks; call Init
 //	Add, Process             take records, and process them one at a time; results go to Env.Output
+//	Wait                     says why Process would do nothing, and until when
 //	AddWatermark, CloseIdle  move the clocks without a record
 //	Punctuate                fires the timers that follow the wall clock
 //	Prepare, Flush           before a commit: take the last results and the dirty entries
@@ -22,6 +34,13 @@
 //	Close                    closes the operators; a last checkpoint may follow
 //	Release                  gives the memory of the stores back
 //
-// If an operator fails, it panics with an unexported type, and Process or another method of Task
-// returns the error. So the functions in between need not return errors.
+// # Invariants
+//
+//   - All that a task must do without a further record is an [Item] of its agenda.
+//   - [Task.Wait] is the only answer to why a task does not go on. Drivers test no feature.
+//   - Between two steps, a task takes no record and moves no clock.
+//   - Stores and offset metadata say all that is left to do. So Rollback and a new owner build new
+//     operators, and go on alike.
+//   - If an operator fails, it panics with an unexported type, and the method of Task that the
+//     driver has called returns the error. So the functions in between return no errors.
 package engine

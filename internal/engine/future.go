@@ -99,8 +99,7 @@ func (t *Task) IsMisled(input int) bool {
 	if t.trust.present[input] < 0 || !t.isFuture(t.queues[input].partitionTime) {
 		return false
 	}
-	usesStreamTime := len(t.expiry) > 0 || min(t.due, t.scheduled(StreamClock)) != noTimer ||
-		t.env.Watermarks && len(t.times) > 0
+	usesStreamTime := firstDue(t.agenda.onStream()) != Never || t.env.Watermarks && len(t.times) > 0
 	return usesStreamTime || t.env.AheadRecords > 0 && t.isFuture(t.trustedTime(input)) ||
 		slices.ContainsFunc(t.times, func(o *OperatorTime) bool { return t.isFuture(o.Received()) })
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -26,7 +27,7 @@ const NoLimit = math.MaxInt64
 
 type halt struct {
 	Halt
-	isStrict  bool  // Process must ask mayTake
+	isStrict  bool  // an input is stopped
 	restSince int64 // wall clock, ms
 }
 
@@ -59,7 +60,7 @@ func (t *Task) SetHalt(h Halt) (mustFetch bool) {
 // postpone makes all that goes by the wall clock due later, by some ms.
 func (t *Task) postpone(by int64) {
 	for _, tm := range t.timers {
-		if tm.kind == WallClock {
+		if tm.kind.IsOnWall() {
 			tm.due = span.Add(tm.due, by)
 		}
 	}
@@ -90,32 +91,6 @@ func (t *Task) withinLimit(input int, recs []Record, position int64) ([]Record, 
 	return recs, min(position, limit)
 }
 
-// mayTake reports whether the next record is of an input that is not stopped.
-func (t *Task) mayTake(now int64) bool {
-	for i := range t.queues {
-		if !t.IsStopped(i) && t.queues[i].len() > 0 { // else nothing is decoded, which could drop records
-			next := t.choose(now)
-			return next >= 0 && !t.IsStopped(next)
-		}
-	}
-	return false
-}
-
-// WaitsBehindStopped reports whether the earliest decoded record is of a stopped input.
-func (t *Task) WaitsBehindStopped() bool {
-	best := -1
-	for i := range t.queues {
-		q := &t.queues[i]
-		if q.len() > 0 && !q.known {
-			return false
-		}
-		if isHeld, _ := t.holds(i); q.known && !isHeld && (best < 0 || q.time < t.queues[best].time) {
-			best = i
-		}
-	}
-	return best >= 0 && t.IsStopped(best)
-}
-
 // ForceWatermark gives a resting task a watermark that holds at once.
 func (t *Task) ForceWatermark(at int64) { t.watermarks.goal = max(t.watermarks.goal, at) }
 
@@ -128,7 +103,7 @@ type StoreClock struct {
 
 // Owes reports whether the operator has yet to send what another one has passed.
 func (c StoreClock) Owes(other StoreClock) bool {
-	return c.HasCalls || c.Due != noTimer && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
+	return c.HasCalls || c.Due != Never && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
 }
 
 // StoreClocks returns the clocks by the names of their stores.
@@ -140,23 +115,19 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	t.pin()
 	clocks = make(map[string]StoreClock)
 	for slot, d := range t.Sub.Stores {
-		// A processor goes by the timers of the task.
-		c := StoreClock{Now: t.streamTime, Due: min(t.due, t.scheduled(StreamClock))}
-		for _, x := range t.expiry {
-			if x.slot == slot && t.expired[slot] != nil {
-				c.Due = min(c.Due, x.next)
+		time := cmp.Or(t.writers[slot], &t.clock) // a processor goes by the timers of the task
+		c := StoreClock{Now: time.Now(), Due: Never, Delay: t.restored[slot].delay}
+		for _, x := range t.agenda.items {
+			switch {
+			case x.kind == CallResults && x.store == d.Name:
+				c.HasCalls = x.Due() != Never
+			case x.Time != time || x.kind == HeldResults && time.Received() < 0:
+			case x.kind != Expiry || x.store == d.Name && !t.isSilent(x):
+				c.Due = min(c.Due, x.Due())
 			}
 		}
-		if o := t.writers[slot]; o != nil {
-			c = StoreClock{Now: o.Now(), Due: noTimer, Delay: t.restored[slot].delay}
-		}
-		for _, w := range t.eventTimers {
-			if w.Time == t.writers[slot] && w.Due != nil && w.Time.Received() >= 0 {
-				c.Due = min(c.Due, w.Due())
-			}
-		}
-		if slices.ContainsFunc(t.callers, func(x caller) bool { return x.node.WrittenStore == d.Name && !x.IsEmpty() }) {
-			c.Due, c.HasCalls = c.Now, true
+		if c.HasCalls {
+			c.Due = c.Now
 		}
 		clocks[d.Name] = c
 	}

@@ -1,10 +1,8 @@
 package engine
 
 import (
-	"cmp"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
@@ -20,30 +18,6 @@ import (
 // Stream time moves only when something is due. If a task holds nothing back, its stream time
 // stands still. The new stream times are part of the next commit, as after a record.
 
-// EventTimer is the stream time of an operator, with the work that the operator must do when this
-// time has moved.
-type EventTimer struct {
-	Node *graph.Node
-	// Time is the operator's stream time. It is -1 before the operator's first record. Until then
-	// the wall clock does not move it.
-	Time *OperatorTime
-	// Due returns the stream time at which the operator next has something to send or to end. It
-	// returns the largest time if the operator holds nothing back. Due is nil for operators that
-	// never do.
-	Due func() int64
-	// Run does what is due at Time, until Work.Pause says to stop. It is nil if Due is nil.
-	Run func(r *Rec)
-}
-
-// Work is an EventTimer that is registered with a task.
-type Work struct {
-	EventTimer
-	pause
-	upstream   []*Work // the operators upstream that may hold something back
-	passed     int64   // how many ms of the idle time have already moved this clock
-	wasBlocked bool    // an operator upstream held something back when the step began
-}
-
 // idle is a period without records.
 type idle struct {
 	// since is when all inputs had been read to their ends, on the clock of IdleDue; -1 if they
@@ -57,45 +31,11 @@ type idle struct {
 // inputs end, and after it comes a commit.
 const idleStep = 1000
 
-// AddEventTimer registers the stream time of an operator. Sub.Build calls it.
-func (t *Context) AddEventTimer(p EventTimer) *Work {
-	w := &Work{EventTimer: p}
-	if p.Run != nil {
-		w.pause = pause{task: t.task(), isApart: t.Sub.IsApart(p.Node), isShared: t.isShared(p.Time)}
-	}
-	t.eventTimers = append(t.eventTimers, w)
-	return w
-}
-
-// sortEventTimers sorts the event timers so that each operator comes after all operators upstream
-// of it.
-func (t *Task) sortEventTimers() {
-	upstream := make(map[*Work][]*graph.Node, len(t.eventTimers))
-	for _, p := range t.eventTimers {
-		upstream[p] = p.Node.Upstream()
-	}
-	slices.SortStableFunc(t.eventTimers, func(a, b *Work) int {
-		return cmp.Compare(len(upstream[a]), len(upstream[b]))
-	})
-	for _, p := range t.eventTimers {
-		for _, other := range t.eventTimers {
-			if other != p && other.Due != nil && slices.Contains(upstream[p], other.Node) && other.Node != p.Node {
-				p.upstream = append(p.upstream, other)
-			}
-		}
-	}
-}
-
-// hasPending reports whether the operator holds something back.
-func (p *Work) hasPending() bool {
-	return p.Time.Now() >= 0 && p.Due != nil && p.Due() != noTimer
-}
-
 // isBlocked reports whether an operator upstream holds something back. What that operator sends
 // later has old event times. These records would be late if this operator's stream time went on
 // before they come.
-func (p *Work) isBlocked() bool {
-	return slices.ContainsFunc(p.upstream, (*Work).hasPending)
+func (t *Task) isBlocked(x *Item) bool {
+	return slices.ContainsFunc(x.upstream, func(up *Item) bool { return t.pendingAt(up) != Never })
 }
 
 // AtEnd records that an input ends at an offset. The caller has just asked the broker. The end
@@ -122,7 +62,7 @@ func (t *Task) caughtUp() bool {
 // finds all of its inputs read to their ends.
 func (t *Task) IdleDue(now int64) (due int64, err error) {
 	if t.env.CloseIdle <= 0 || t.failed != nil || t.commitFirst {
-		return noTimer, t.failed
+		return Never, t.failed
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
@@ -131,37 +71,26 @@ func (t *Task) IdleDue(now int64) (due int64, err error) {
 
 func (t *Task) idleDue(now int64) int64 {
 	if t.steps.isUnfinished || t.halt.Rests {
-		return noTimer
+		return Never
 	}
-	if t.streamTime < 0 || t.streamTime < t.newest || !t.caughtUp() || t.HasCalls() {
+	if t.streamTime < 0 || t.streamTime < t.newest || !t.caughtUp() || t.hasCalls() {
 		t.idle.since = -1
-		return noTimer
+		return Never
 	}
 	if t.idle.since < 0 {
 		t.idle = idle{since: now}
-		for _, p := range t.eventTimers {
-			p.passed = 0
+		for _, x := range t.agenda.items {
+			x.passed = 0
 		}
 	}
-	due := int64(noTimer)
-	at := func(passed, clock, when int64) {
-		if when != noTimer {
-			due = min(due, span.Add(passed, max(0, when-clock)))
+	due := int64(Never)
+	for _, x := range t.agenda.items {
+		if at := t.pendingAt(x); x.Time != nil && at != Never && !t.isBlocked(x) {
+			due = min(due, span.Add(x.passed, max(0, at-x.Time.Now())))
 		}
 	}
-	at(t.idle.passed, t.streamTime, min(t.due, t.scheduled(StreamClock)))
-	for _, x := range t.expiry {
-		if t.stores[x.slot].Stats().Entries > 0 {
-			at(t.idle.passed, t.streamTime, x.next)
-		}
-	}
-	for _, p := range t.eventTimers {
-		if p.hasPending() && !p.isBlocked() {
-			at(p.passed, p.Time.Now(), p.Due())
-		}
-	}
-	if due == noTimer {
-		return noTimer
+	if due == Never {
+		return Never
 	}
 	if t.idle.passed > 0 {
 		due = max(due, span.Add(t.idle.passed, min(t.env.CloseIdle, idleStep)))
@@ -188,10 +117,10 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 	t.context().SetWeight(1)
 	t.beginStep(t.streamTime)
 	passed := now - t.idle.since
-	for _, p := range t.eventTimers {
+	for _, p := range t.agenda.items {
 		// This must be known before any operator runs. An operator that gets old records in this
 		// step must not move its own clock on in the same step.
-		p.wasBlocked = p.isBlocked()
+		p.wasBlocked = t.isBlocked(p)
 	}
 	t.streamTime = span.Add(t.streamTime, passed-t.idle.passed)
 	t.newest = max(t.newest, t.streamTime)
@@ -200,10 +129,10 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 	}
 	t.idle.passed, t.hasUncommitted = passed, true
 	*t.context().Clock(meta.IdleClock) = t.streamTime
-	for _, p := range t.eventTimers {
+	for _, p := range t.agenda.items {
 		by := passed - p.passed
 		p.passed = passed
-		if p.wasBlocked || p.Time.Now() < 0 {
+		if p.kind != HeldResults || p.wasBlocked || p.Time.Now() < 0 {
 			continue
 		}
 		p.Time.skip(by)
@@ -212,6 +141,6 @@ func (t *Task) CloseIdle(now int64) (did bool, err error) {
 			p.run()
 		}
 	}
-	t.expireAndFire()
+	t.runStreamItems()
 	return true, nil
 }

@@ -25,7 +25,7 @@ type holder struct {
 
 func hold(t *engine.Context, n *graph.Node, wait int64, next func(at int64)) *holder {
 	h := &holder{time: t.Time(n.Name, ""), wait: wait, next: next}
-	t.AddEventTimer(engine.EventTimer{Node: n, Time: h.time,
+	t.AddItem(engine.Item{Node: n, Time: h.time,
 		Due: func() int64 {
 			if len(h.held) == 0 {
 				return math.MaxInt64
@@ -292,7 +292,7 @@ func TestIdleChain(t *testing.T) {
 // When stream time moves without a record, it fires timers and lets entries expire.
 func TestIdleTimers(t *testing.T) {
 	var fired []int64
-	w := ticking(t, 100, engine.StreamClock, &fired)
+	w := ticking(t, 100, engine.PeriodicTimers, &fired)
 	if due := w.idle(); due != notDue {
 		t.Errorf("due at %d though it is off", due)
 	}
@@ -300,7 +300,7 @@ func TestIdleTimers(t *testing.T) {
 	w = newWorld(t, 1, func(w *world) {
 		w.env.CloseIdle = 250
 		w.build = func(w *world, task *engine.Context) error {
-			_, err := task.Every(100, engine.StreamClock, w.operator(), func(now int64) error {
+			_, err := task.Every(100, engine.PeriodicTimers, w.operator(), func(now int64) error {
 				fired = append(fired, now)
 				return nil
 			})
@@ -323,7 +323,7 @@ func TestIdleBrokenStore(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.env.CloseIdle = 1
 		w.build = func(w *world, task *engine.Context) error {
-			task.AddEventTimer(engine.EventTimer{Node: w.operator(), Time: task.Time("operator", ""),
+			task.AddItem(engine.Item{Node: w.operator(), Time: task.Time("operator", ""),
 				Due: func() int64 { w.store.check(); return notDue }, Run: func(*engine.Rec) {}})
 			return nil
 		}

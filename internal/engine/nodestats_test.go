@@ -59,7 +59,7 @@ func TestWorkOfTimersIsMeasured(t *testing.T) {
 			w.operator().Parents = w.nodes[:1]
 			w.build = func(w *world, task *engine.Context) error {
 				second := func(int64) error { <-time.After(time.Second); return nil }
-				for _, kind := range []engine.ClockKind{engine.StreamClock, engine.WallClock} {
+				for _, kind := range []engine.Kind{engine.PeriodicTimers, engine.PeriodicWallTimers} {
 					if _, err := task.Every(1000, kind, w.operator(), second); err != nil {
 						return err
 					}

@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"math"
 	"runtime/debug"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -66,8 +65,8 @@ func StackOf(err error) string {
 type unwind struct{ err error }
 
 // Process takes the next record through the operators, goes on with what is due, or moves the
-// clocks one step towards a watermark. It returns false if there is nothing to do, or if the task
-// must wait for other inputs or tasks. now is the time of a monotonic clock, in ms.
+// clocks one step towards a watermark. If it returns false, Wait says why. now is the time of a
+// monotonic clock, in ms.
 //
 // After an error, Failed reports whether the task must be rolled back or closed. If not, Process
 // may be called again later.
@@ -81,35 +80,47 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.resume()
 		return true, nil
 	}
-	if t.callers != nil && (t.serveCallers() || t.awaitsCalls) {
-		return !t.awaitsCalls, nil
+	hasCallers := len(t.agenda.of(CallResults)) > 0
+	if hasCallers {
+		if c := t.readyCaller(); c != nil {
+			t.goOn(c)
+			return true, nil
+		}
+		if t.heldByCalls() {
+			return false, nil
+		}
 	}
-	if t.schedules != nil && t.reachScheduled(t.streamTime, t.streamTime) || t.env.Watermarks && t.advance() {
+	hasTimers := len(t.agenda.of(KeyedTimers)) > 0
+	if hasTimers && t.reachTimer(t.streamTime, t.streamTime) || t.env.Watermarks && t.advance() {
 		return true, nil
 	}
-	if t.halt.isStrict && !t.mayTake(now) {
+	if t.halt.isStrict && !t.hasRecords() { // so nothing is decoded, which could drop records
 		return false, nil
 	}
 	if t.timing.left == 0 {
 		t.context().SetWeight(timedEvery)
 	}
+	for i := range t.queues {
+		t.decodeHead(i)
+	}
 	i := 0
-	if len(t.queues) == 1 {
-		t.decodeHead(0)
-		if !t.queues[0].known {
+	if len(t.queues) > 1 {
+		var w Wait
+		if i, w = t.choose(now); w.Reason != NoReason {
 			return false, nil
 		}
-	} else if i = t.choose(now); i < 0 {
-		return false, nil
-	}
-	if t.callers != nil && t.overtakesCalls(i) {
-		return false, nil
 	}
 	q := &t.queues[i]
-	if t.schedules != nil && t.reachScheduled(min(q.time, t.watermarks.limit), min(t.streamTime, t.trustedTime(i))) {
+	if !q.known || hasCallers && t.overtakesCalls(i) {
+		return false, nil
+	}
+	if hasCallers {
+		t.inputFrom = t.trustedTime(i)
+	}
+	if hasTimers && t.reachTimer(min(q.time, t.watermarks.limit), min(t.streamTime, t.trustedTime(i))) {
 		return true, nil
 	}
-	if most := t.env.AheadRecords; most > 0 && !t.Sub.Inputs[i].HasUpstream() && !t.ahead.take(q.time, most) {
+	if t.isAligned(i) && !t.ahead.take(q.time, t.env.AheadRecords) {
 		return false, nil
 	}
 	t.beginStep(min(t.streamTime, t.trustedTime(i)))
@@ -136,7 +147,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.context().SetWeight(0)
 		t.timing.left = timedEvery - 1
 	}
-	t.expireAndFire()
+	t.runStreamItems()
 	t.settle()
 	t.processed++
 	return true, nil
@@ -145,48 +156,6 @@ func (t *Task) Process(now int64) (did bool, err error) {
 // Processed returns how many records Process has taken through the operators since the task was
 // opened. Steps towards a watermark do not count.
 func (t *Task) Processed() int64 { return t.processed }
-
-// expireAndFire does what the present stream time requires: it lets entries expire and fires
-// timers.
-func (t *Task) expireAndFire() {
-	s := &t.steps
-	if t.schedules != nil {
-		t.fireScheduled(StreamClock, t.streamTime)
-	}
-	for i := range t.expiry {
-		if x := &t.expiry[i]; t.streamTime >= x.next && !s.isUnfinished {
-			t.expire(x)
-		}
-	}
-	if t.streamTime >= t.due && !s.isUnfinished {
-		t.fire(StreamClock, t.streamTime)
-	}
-	if !s.isUnfinished {
-		s.done, s.fired = t.streamTime, 0
-	}
-}
-
-// expire removes the expired entries of a store, until the step ends.
-func (t *Task) expire(x *expiry) {
-	t.setTimerRec(t.streamTime)
-	before := t.context().SetWeight(0) // no operator does this work
-	for !t.yield() {
-		if !t.stores[x.slot].Expire(t.streamTime, 1) {
-			x.next = nextMultiple(t.streamTime, x.bucket)
-			break
-		}
-	}
-	t.context().SetWeight(before)
-}
-
-// nextMultiple returns the first multiple of step after a time; the largest time if there is none.
-func nextMultiple(at, step int64) int64 {
-	n := at/step + 1
-	if n > math.MaxInt64/step {
-		return math.MaxInt64
-	}
-	return n * step
-}
 
 // setTimerRec replaces the current record with the context of a timer at a time.
 func (t *Task) setTimerRec(at int64) {

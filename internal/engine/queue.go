@@ -100,8 +100,8 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.expireByStreamTime()
 	t.lastCommit = t.markCommitted()
 	t.resumeTimers()
-	for i := range t.expiry {
-		t.expiry[i].next = nextMultiple(t.steps.done, t.expiry[i].bucket)
+	for _, x := range t.agenda.of(Expiry) {
+		t.planExpiry(x, t.steps.done)
 	}
 }
 
@@ -197,50 +197,6 @@ func (t *Task) Position(input int) int64 { return t.queues[input].position }
 
 // Lag returns the number of offsets from the next one to process of an input to its last known end.
 func (t *Task) Lag(input int) int64 { return max(0, t.queues[input].end-t.queues[input].next) }
-
-// choose returns the input whose head has the earliest event time. It returns -1 if all queues are
-// empty, or if the task must wait for an empty one. For equal times it takes the input that was
-// declared first, so that the order does not depend on the speed of fetching.
-func (t *Task) choose(now int64) int {
-	best, waits := -1, false
-	for i := range t.queues {
-		q := &t.queues[i]
-		t.decodeHead(i)
-		switch isHeld, _ := t.holds(i); {
-		case isHeld:
-		case !q.known:
-			// waitsFor comes first, so that the task begins to wait for every empty queue at once.
-			waits = q.started && !t.AtLimit(i) && t.waitsFor(q, now) || waits
-		case best < 0 || q.time < t.queues[best].time:
-			best = i
-		}
-	}
-	// No queue has a record, so the task does not wait for any of them yet.
-	if best < 0 {
-		for i := range t.queues {
-			t.queues[i].idleSince = -1
-		}
-	}
-	if waits {
-		return -1
-	}
-	return best
-}
-
-// waitsFor reports whether the task must wait for q, which is empty.
-func (t *Task) waitsFor(q *queue, now int64) bool {
-	if t.env.MaxIdle < 0 {
-		return false
-	}
-	if q.position < q.end {
-		q.idleSince = -1
-		return true
-	}
-	if q.idleSince < 0 {
-		q.idleSince = now
-	}
-	return now-q.idleSince < t.env.MaxIdle
-}
 
 // decodeHead decodes records until one is not dropped or the queue is empty.
 func (t *Task) decodeHead(input int) {

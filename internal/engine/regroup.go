@@ -16,13 +16,13 @@ import (
 func (t *Context) NoteDue(n *graph.Node) func() {
 	clock, upstream := t.Clock(n.DueClock()), n.Upstream()
 	note := func() {
-		due := int64(noTimer)
-		for _, p := range t.eventTimers {
-			if p.Due != nil && p.Time.Received() >= 0 && slices.Contains(upstream, p.Node) {
+		due := int64(Never)
+		for _, p := range t.agenda.of(HeldResults) {
+			if p.Time.Received() >= 0 && slices.Contains(upstream, p.Node) {
 				due = min(due, p.Due())
 			}
 		}
-		if *clock = max(due-1, 0); due == noTimer {
+		if *clock = max(due-1, 0); due == Never {
 			*clock = -1
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // One move of stream time can close millions of windows. So what is due is done in steps, and a
 // commit can come between two of them. Before each result, expired entry or timer, Env.Yield says
 // whether the step ends. The task then takes no record and moves no clock until the rest is done,
-// in the order that one step would have had: operators, expiry, timers.
+// in the order of the agenda.
 //
 // A commit between two steps notes in the metadata of the offsets what the next owner needs to go
 // on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
@@ -23,10 +23,15 @@ type steps struct {
 	isResumed bool // the step goes on with what an earlier one has left
 	isFirst   bool // the next item is the first of such a step, which must get something done
 	// direct is the operator that the task itself has called: no record is half processed.
-	direct    *Work
-	finishing bool // see Work.Finish
-	firing    firing
-	// room is how many more operators may pause in this step. It holds if isMeasured: see hasRoom.
+	direct    *Item
+	finishing bool // see Item.Finish
+	// rest are the items from the one on in which a step has ended, if that is one of periodic timers
+	// or of the wall clock. now is the time at which they run, and timers are the periodic timers
+	// that the first has yet to look at.
+	rest   []*Item
+	now    int64
+	timers []*Timer
+	// room is how many more operators may yield in this step. It holds if isMeasured: see hasRoom.
 	room       int
 	isMeasured bool
 }
@@ -72,15 +77,15 @@ func (t *Task) readSteps(input int, m *meta.Meta) {
 		if offset, ok := m.Clocks[meta.StepOffset]; ok {
 			s.input, s.offset = input, offset
 		}
-		t.pauseAll()
+		t.yieldAll()
 	}
 }
 
-// pauseAll makes new operators look for what their predecessors have left.
-func (t *Task) pauseAll() {
-	for _, w := range t.eventTimers {
+// yieldAll makes new operators look for what their predecessors have left.
+func (t *Task) yieldAll() {
+	for _, w := range t.agenda.of(HeldResults) {
 		if t.steps.isUnfinished && w.Run != nil && w.Time.Now() >= 0 {
-			w.isPaused, w.rec = true, Rec{Time: w.Time.Now(), Input: t.steps.input, Offset: t.steps.offset, Kept: true}
+			w.hasYielded, w.rec = true, Rec{Time: w.Time.Now(), Input: t.steps.input, Offset: t.steps.offset, Kept: true}
 		}
 	}
 }
@@ -126,30 +131,32 @@ func (t *Task) resume() {
 	s.isMeasured = false
 	defer func() { s.isResumed, s.isFirst = false, false }()
 	t.context().SetWeight(1)
-	for w := t.nextPaused(); w != nil; w = t.nextPaused() {
+	for w := t.nextYielded(); w != nil; w = t.nextYielded() {
 		t.rec = w.rec
 		t.doing.set(&t.rec)
 		if w.run(); s.isUnfinished {
 			return
 		}
 	}
-	switch {
-	case s.firing.rest != nil: // timers come last
-		t.fireRest()
+	switch rest := s.rest; {
+	case rest != nil:
+		s.rest = nil
+		t.runItems(rest, s.now)
 	case t.env.Watermarks:
 		t.followLimit()
 	default:
-		t.expireAndFire()
+		t.runStreamItems()
 	}
 	t.settle()
 }
 
-// nextPaused returns the operator that goes on first; nil if none is paused. A paused operator
-// downstream of another has not ended its work on the last result of that one.
-func (t *Task) nextPaused() *Work {
-	for _, w := range t.eventTimers {
-		if w.isPaused && !slices.ContainsFunc(t.eventTimers, func(below *Work) bool {
-			return below.isPaused && slices.Contains(below.upstream, w)
+// nextYielded returns the operator that goes on first; nil if none has yielded. One that has
+// yielded downstream of another has not ended its work on the last result of that one.
+func (t *Task) nextYielded() *Item {
+	operators := t.agenda.of(HeldResults)
+	for _, w := range operators {
+		if w.hasYielded && !slices.ContainsFunc(operators, func(below *Item) bool {
+			return below.hasYielded && slices.Contains(below.upstream, w)
 		}) {
 			return w
 		}
@@ -157,40 +164,40 @@ func (t *Task) nextPaused() *Work {
 	return nil
 }
 
-// pause is what a Work knows of steps.
-type pause struct {
-	task     *Task
-	isPaused bool
-	rec      Rec  // the context in which the work became due
-	isApart  bool // see graph.Sub.IsApart
-	isShared bool // see IsShared
+// stepping is what an Item knows of steps.
+type stepping struct {
+	task       *Task
+	hasYielded bool
+	rec        Rec  // the context in which the work became due
+	isApart    bool // see graph.Sub.IsApart
+	isShared   bool // see IsShared
 }
 
 // run does what is due, outside of a record.
-func (w *Work) run() {
+func (w *Item) run() {
 	s := &w.task.steps
-	w.isPaused, s.direct = false, w
+	w.hasYielded, s.direct = false, w
 	w.Run(&w.task.rec)
 	s.direct = nil
 }
 
-// Pause reports whether the operator must return before its next item. The task calls Run for the
+// Yield reports whether the operator must return before its next item. The task calls Run for the
 // rest. Until then the operator can still get what follows from the present record, or from a
 // commit. It must call Finish before it does anything that has to come after the rest.
-func (w *Work) Pause() bool {
+func (w *Item) Yield() bool {
 	t := w.task
 	s := &t.steps
 	if s.finishing || w.isShared || !w.isApart && s.direct != w || !t.yield() {
 		return false
 	}
-	if !w.isPaused {
+	if !w.hasYielded {
 		if !t.hasRoom() {
 			return false
 		}
 		s.room--
 		// Downstream of OnCommit, an operator catches up with all records since the last commit.
 		s.from = min(s.from, t.clocks[w.Time.name].committed)
-		w.isPaused, w.rec = true, t.rec
+		w.hasYielded, w.rec = true, t.rec
 		w.rec.Headers = slices.Clone(t.rec.Headers)
 		if t.rec.Input >= 0 {
 			s.input, s.offset = t.rec.Input, t.rec.Offset
@@ -199,29 +206,29 @@ func (w *Work) Pause() bool {
 	return true
 }
 
-// IsPaused reports whether the operator has left work for a later step.
-func (w *Work) IsPaused() bool { return w.isPaused }
+// HasYielded reports whether the operator has left work for a later step.
+func (w *Item) HasYielded() bool { return w.hasYielded }
 
 // IsShared reports whether a processor may open the operator's store. It could change what is left
-// to do, so the operator never pauses.
-func (w *Work) IsShared() bool { return w.isShared }
+// to do, so the operator never yields.
+func (w *Item) IsShared() bool { return w.isShared }
 
 // Finish does at once all that the operator has left for later steps.
-func (w *Work) Finish() {
-	if !w.isPaused {
+func (w *Item) Finish() {
+	if !w.hasYielded {
 		return
 	}
 	t := w.task
 	rec, node, finishing := t.rec, t.node, t.steps.finishing
-	t.rec, t.steps.finishing, w.isPaused = w.rec, true, false
+	t.rec, t.steps.finishing, w.hasYielded = w.rec, true, false
 	w.Run(&t.rec)
 	t.rec, t.steps.finishing = rec, finishing
 	t.context().SetNode(node)
 }
 
-// Bookmark says where a paused operator goes on in a store of windows or sessions: at the time At
-// of the store's order, after Count entries of this time. Both are -1 if nothing is left. They are
-// committed with the offsets, and no entry from At on expires.
+// Bookmark says where an operator that has yielded goes on in a store of windows or sessions: at the
+// time At of the store's order, after Count entries of this time. Both are -1 if nothing is left.
+// They are committed with the offsets, and no entry from At on expires.
 type Bookmark struct{ At, Count *int64 }
 
 // Bookmark returns the bookmark of a store.

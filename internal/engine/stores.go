@@ -38,9 +38,6 @@ func (t *Task) openStore(slot int, d *state.Decl) error {
 	t.keeps = append(t.keeps, keep)
 	t.stores = append(t.stores, live)
 	t.restored = append(t.restored, restored{newest: -1})
-	if d.TTL > 0 {
-		t.expiry = append(t.expiry, expiry{slot: slot, bucket: max(1, d.TTL/8)})
-	}
 	return nil
 }
 

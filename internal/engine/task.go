@@ -125,7 +125,6 @@ type taskStores struct {
 	parts    []part
 	writers  []*OperatorTime // time of the store's operator; nil if unknown
 	restored []restored
-	expiry   []expiry
 	expired  []func(key []byte) // called for entries that the store removes; nil if nobody asks
 }
 
@@ -142,8 +141,9 @@ type taskInputs struct {
 
 // taskTimes has the event times of a task, in ms.
 type taskTimes struct {
-	streamTime int64 // newest, or the watermark if that is earlier
-	newest     int64 // largest event time that the task has read; -1 before the first record
+	streamTime int64        // newest, or the watermark if that is earlier
+	newest     int64        // largest event time that the task has read; -1 before the first record
+	clock      OperatorTime // the two above, for the items that go by them
 	watermarks watermarks
 	ahead      ahead
 	trust      trust
@@ -159,9 +159,7 @@ type operators struct {
 	timers       []*Timer
 	lastTimer    int64 // number of the timer that was started last
 	due          int64 // earliest stream time at which a timer is due
-	eventTimers  []*Work
-	callers      []caller
-	schedules    []Schedule
+	agenda       agenda
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error
@@ -194,20 +192,13 @@ type progress struct {
 	retentionShortened bool
 
 	hasBegun bool // Begin was called
-	// isPaused is set while operators are built, begin, or are closed. What they send then belongs to
+	// isInitializing is set while operators are built, begin, or are closed. What they send then belongs to
 	// no transaction.
-	isPaused   bool
-	isDecoding bool // a source is decoding a record; the record has changed nothing yet
+	isInitializing bool
+	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
 	// isRestoring is set while a restore decodes a record that was processed before. If a policy
 	// drops this record, it is not counted, logged or sent again.
 	isRestoring bool
-}
-
-// expiry says when to look for expired entries in a store with a TTL: at next, and then at every
-// multiple of bucket. Both are stream times in ms.
-type expiry struct {
-	slot         int
-	bucket, next int64
 }
 
 // restored is what the event times of the records restored to a store say.
@@ -252,6 +243,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
 			nodes: make(map[*graph.Node]*nodeCounters), timing: timing{left: timedEvery - 1}},
 	}
+	t.clock = OperatorTime{now: &t.streamTime, received: &t.newest}
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {
 			return nil, fmt.Errorf("task %s: store %q: %w", t.ID, d.Name, err)
@@ -292,18 +284,20 @@ func (t *Task) now() int64 {
 func (t *Task) build() (err error) {
 	defer t.recoverError("open", &err)
 	t.closeGlobals()
-	t.operators = operators{due: noTimer}
+	t.operators = operators{due: Never}
+	t.addPeriodicTimers()
+	t.addExpiry()
 	clear(t.expired)
 	t.idle.since = -1
 	t.rec, t.node = Rec{Input: -1}, nil
-	t.isPaused = true
-	defer func() { t.isPaused = false }()
+	t.isInitializing = true
+	defer func() { t.isInitializing = false }()
 	if err := t.Sub.Build.(func(*Context) error)(t.context()); err != nil {
 		t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
 		return t.failed
 	}
-	t.sortEventTimers()
-	t.pauseAll()
+	t.sortOperators()
+	t.yieldAll()
 	for i := range t.queues {
 		if t.queues[i].reader == nil && t.Sub.Inputs[i].Pattern == nil {
 			t.failed = fmt.Errorf("task %s: nothing reads input %s", t.ID, t.Sub.Inputs[i].Name)
@@ -317,8 +311,8 @@ func (t *Task) build() (err error) {
 // stores are restored and all inputs are started. After an error, Rollback tries again.
 func (t *Task) Begin() (err error) {
 	defer t.recoverError("open", &err)
-	t.hasBegun, t.isPaused = true, true
-	defer func() { t.isPaused = false }()
+	t.hasBegun, t.isInitializing = true, true
+	defer func() { t.isInitializing = false }()
 	for _, f := range t.begins {
 		if err := f(); err != nil {
 			t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
@@ -331,9 +325,9 @@ func (t *Task) Begin() (err error) {
 	return nil
 }
 
-// IsPaused reports whether operators are being built, begin, or are being closed. They must not
+// IsInitializing reports whether operators are being built, begin, or are being closed. They must not
 // send anything then.
-func (t *progress) IsPaused() bool { return t.isPaused }
+func (t *progress) IsInitializing() bool { return t.isInitializing }
 
 // boundSerde is a serde that was bound to a topic. The task keeps it, because each Rollback builds
 // the operators again.
@@ -473,8 +467,8 @@ func (t *Task) Release() {
 // closeOperators calls all closers, even if one of them fails, and returns the first error.
 func (t *Task) closeOperators() (first error) {
 	closers := t.closers
-	t.closers, t.isPaused = nil, true
-	defer func() { t.isPaused = false }()
+	t.closers, t.isInitializing = nil, true
+	defer func() { t.isInitializing = false }()
 	for _, f := range closers {
 		if err := t.closeOne(f); err != nil && first == nil {
 			first = err

@@ -2,30 +2,17 @@ package engine
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// ClockKind is the kind of time that a timer follows.
-type ClockKind uint8
-
-// The two kinds of time.
-const (
-	StreamClock ClockKind = iota
-	WallClock
-)
-
-// noTimer is the due time of something that is never due.
-const noTimer = math.MaxInt64
-
 // Timer is a schedule that Every has started.
 type Timer struct {
 	every, due int64 // ms
 	number     int64 // counts the timers since the operators were built
-	kind       ClockKind
+	kind       Kind  // PeriodicTimers or PeriodicWallTimers
 	node       *graph.Node
 	f          func(now int64) error
 	stopped    bool
@@ -42,21 +29,21 @@ func (tm *Timer) Stop() { tm.stopped = true }
 // An operator may start a timer of stream time when it begins, when stream time is already known
 // from a commit. This timer is first due at the next multiple. So a restart or a rollback causes no
 // additional calls.
-func (t *Context) Every(every int64, kind ClockKind, n *graph.Node, f func(now int64) error) (*Timer, error) {
+func (t *Context) Every(every int64, kind Kind, n *graph.Node, f func(now int64) error) (*Timer, error) {
 	if every < 1 {
 		return nil, fmt.Errorf("a timer's interval must be at least 1 ms, not %d", every)
 	}
 	t.lastTimer++
 	tm := &Timer{number: t.lastTimer, every: every, kind: kind, node: n, f: f}
-	if kind == WallClock {
+	if kind == PeriodicWallTimers {
 		tm.due = span.Add(t.env.Wall(), every)
 	} else {
-		if t.isPaused {
+		if t.isInitializing {
 			tm.resume(t.task().firedUpTo(tm))
 		}
 		t.due = min(t.due, tm.due)
 	}
-	// Remove stopped timers, in a new slice: fire may be iterating over the old one.
+	// Remove stopped timers, in a new slice: firePeriodic may be iterating over the old one.
 	if slices.ContainsFunc(t.timers, isStopped) {
 		t.timers = slices.DeleteFunc(slices.Clone(t.timers), isStopped)
 	}
@@ -84,9 +71,9 @@ func (t *Task) firedUpTo(tm *Timer) int64 {
 
 // resumeTimers calls resume for all timers of stream time.
 func (t *Task) resumeTimers() {
-	t.due = noTimer
+	t.due = Never
 	for _, tm := range t.timers {
-		if tm.kind == StreamClock {
+		if tm.kind == PeriodicTimers {
 			tm.resume(t.firedUpTo(tm))
 			t.due = min(t.due, tm.due)
 		}
@@ -104,7 +91,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	t.beginStep(t.steps.from)
-	t.fire(WallClock, wall)
+	t.runItems(t.agenda.onWall(), wall)
 	return nil
 }
 
@@ -112,88 +99,91 @@ func (t *Task) Punctuate(wall int64) (err error) {
 // is none. wall is the present time. If the clock was set back, each timer is due after one
 // interval at the latest.
 func (t *Task) NextWall(wall int64) int64 {
-	next := int64(noTimer)
 	if t.steps.isUnfinished || t.halt.Rests {
-		return next
+		return Never
 	}
 	for _, tm := range t.timers {
-		if tm.kind == WallClock && !tm.stopped {
+		if tm.kind.IsOnWall() {
 			tm.due = min(tm.due, span.Add(wall, tm.every))
-			next = min(next, tm.due)
 		}
 	}
-	return min(next, t.scheduled(WallClock))
+	return firstDue(t.agenda.onWall())
 }
 
-// firing is a loop over the timers, which may take several steps.
-type firing struct {
-	kind ClockKind
-	now  int64
-	rest []*Timer // nil if there is no loop
+// addPeriodicTimers adds an item for the periodic timers of each clock.
+func (t *Task) addPeriodicTimers() {
+	t.agenda.add(PeriodicTimers, Item{Time: &t.clock, Due: func() int64 { return t.due },
+		Run: func(*Rec) { t.firePeriodic(PeriodicTimers) }})
+	t.agenda.add(PeriodicWallTimers, Item{Due: func() int64 { return t.nextPeriodic(PeriodicWallTimers) },
+		Run: func(*Rec) { t.firePeriodic(PeriodicWallTimers) }})
 }
 
-// fire calls the timers of a kind that are due. Timers that they start are not called in the same
-// loop. So a timer that replaces itself cannot run for ever.
-func (t *Task) fire(kind ClockKind, now int64) {
-	t.steps.firing = firing{kind, now, t.timers}
-	if t.timers == nil {
-		t.steps.firing.rest = []*Timer{} // there may be schedules
-	}
-	t.fireRest()
-}
-
-// fireRest goes on with the loop of fire, until the step ends.
-func (t *Task) fireRest() {
-	s := &t.steps
-	kind, now := s.firing.kind, s.firing.now
-	for ; len(s.firing.rest) > 0; s.firing.rest = s.firing.rest[1:] {
-		tm := s.firing.rest[0]
-		if tm.kind != kind || tm.stopped {
-			continue
+// nextPeriodic returns when the first timer of a kind is due.
+func (t *Task) nextPeriodic(kind Kind) int64 {
+	due := int64(Never)
+	for _, tm := range t.timers {
+		if tm.kind == kind && !tm.stopped {
+			due = min(due, tm.due)
 		}
-		if tm.due > now || tm.due == noTimer {
+	}
+	return due
+}
+
+// firePeriodic calls the timers of a kind that are due, until the step ends. Timers that they start
+// are not called in the same loop. So a timer that replaces itself cannot run for ever.
+func (t *Task) firePeriodic(kind Kind) {
+	s, now := &t.steps, t.steps.now
+	if s.timers == nil {
+		s.timers = t.timers
+	}
+	for ; len(s.timers) > 0; s.timers = s.timers[1:] {
+		tm := s.timers[0]
+		if tm.kind != kind || tm.stopped || tm.due > now || tm.due == Never {
 			continue
 		}
 		if t.yield() {
 			return
 		}
-		if kind == StreamClock {
-			tm.due, s.fired = nextMultiple(now, tm.every), tm.number
-		} else {
+		if kind.IsOnWall() {
 			missed := (now - tm.due) / tm.every
 			tm.due = span.Add(tm.due+missed*tm.every, tm.every)
+		} else {
+			tm.due, s.fired = nextMultiple(now, tm.every), tm.number
 		}
-		t.hasUncommitted = true
-		t.setTimerRec(now)
-		t.call(tm, now)
-	}
-	if kind == WallClock {
-		t.fireScheduled(kind, now)
+		t.call(tm.node, now, func() error { return tm.f(now) })
 	}
 	if !s.isUnfinished {
-		s.firing.rest = nil
+		s.timers = nil
 	}
-	if kind == StreamClock {
-		s.done, s.fired, t.due = now, 0, noTimer
-		for _, tm := range t.timers {
-			if tm.kind == StreamClock && !tm.stopped {
-				t.due = min(t.due, tm.due)
-			}
-		}
+	if !kind.IsOnWall() {
+		s.done, s.fired, t.due = now, 0, t.nextPeriodic(kind)
 	}
 }
 
-func (t *Task) call(tm *Timer, now int64) {
+// call runs the function of a node's timer at a time.
+func (t *Task) call(n *graph.Node, at int64, f func() error) {
 	var err error
-	t.context().SetNode(tm.node)
-	before := t.context().SetWeight(1)
-	if t.context().Guarded(tm.node) {
-		t.context().Guard(tm.node, &t.rec, func() { err = tm.f(now) })
+	c := t.context()
+	t.hasUncommitted = true
+	t.setTimerRec(at)
+	c.SetNode(n)
+	before := c.SetWeight(1)
+	if c.Guarded(n) {
+		c.Guard(n, &t.rec, func() { err = f() })
 	} else {
-		err = tm.f(now)
+		err = f()
 	}
-	t.context().SetWeight(before)
+	c.SetWeight(before)
 	if err != nil {
-		t.context().Fail("process", tm.node, &t.rec, err)
+		c.Fail("process", n, &t.rec, err)
 	}
+}
+
+// nextMultiple returns the first multiple of step after a time; Never if there is none.
+func nextMultiple(at, step int64) int64 {
+	n := at/step + 1
+	if n > Never/step {
+		return Never
+	}
+	return n * step
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // ticking returns a world with a timer that appends the time of each call to fired.
-func ticking(t *testing.T, every int64, kind engine.ClockKind, fired *[]int64) *world {
+func ticking(t *testing.T, every int64, kind engine.Kind, fired *[]int64) *world {
 	return newWorld(t, 1, func(w *world) {
 		w.build = func(w *world, task *engine.Context) error {
 			_, err := task.Every(every, kind, w.operator(), func(now int64) error {
@@ -39,7 +39,7 @@ func TestStreamTimers(t *testing.T) {
 		{math.MaxInt64, []int64{3, math.MaxInt64, math.MaxInt64}, []int64{3}},
 	} {
 		var fired []int64
-		w := ticking(t, c.every, engine.StreamClock, &fired)
+		w := ticking(t, c.every, engine.PeriodicTimers, &fired)
 		for i, at := range c.times {
 			w.add(0, int64(i), fmt.Sprintf("k=v@%d", at))
 			w.run()
@@ -52,7 +52,7 @@ func TestStreamTimers(t *testing.T) {
 
 func TestWallTimers(t *testing.T) {
 	var fired []int64
-	w := ticking(t, 10, engine.WallClock, &fired)
+	w := ticking(t, 10, engine.PeriodicWallTimers, &fired)
 	start := w.wall
 	for _, step := range []int64{0, 3, 3, 4, 100, 9, 1} {
 		w.wall += step
@@ -85,7 +85,7 @@ func TestWallTimers(t *testing.T) {
 
 func TestNoWallTimer(t *testing.T) {
 	var fired []int64
-	w := ticking(t, 10, engine.StreamClock, &fired)
+	w := ticking(t, 10, engine.PeriodicTimers, &fired)
 	if w.NextWall(w.wall) != math.MaxInt64 {
 		t.Errorf("next at %d", w.NextWall(w.wall))
 	}
@@ -94,7 +94,7 @@ func TestNoWallTimer(t *testing.T) {
 func TestTimersAfterTheirRecord(t *testing.T) {
 	w := newWorld(t, 1, func(w *world) {
 		w.build = func(w *world, task *engine.Context) error {
-			_, err := task.Every(10, engine.StreamClock, w.operator(), func(now int64) error {
+			_, err := task.Every(10, engine.PeriodicTimers, w.operator(), func(now int64) error {
 				task.Emit("ticks", -1, nil, nil, now, nil)
 				return nil
 			})
@@ -111,7 +111,7 @@ func TestTimersThatStopAndStart(t *testing.T) {
 	var again func(task *engine.Context, n *graph.Node, name string) error
 	again = func(task *engine.Context, n *graph.Node, name string) error {
 		var tm *engine.Timer
-		tm, err := task.Every(10, engine.StreamClock, n, func(now int64) error {
+		tm, err := task.Every(10, engine.PeriodicTimers, n, func(now int64) error {
 			fired = append(fired, fmt.Sprintf("%s@%d", name, now))
 			tm.Stop()
 			// A timer that replaces itself must not run for ever.
@@ -133,7 +133,7 @@ func TestTimersThatStopAndStart(t *testing.T) {
 func TestTimerInterval(t *testing.T) {
 	w := newWorld(t, 1, nil)
 	for _, every := range []int64{0, -1, math.MinInt64} {
-		if _, err := w.context().Every(every, engine.WallClock, w.operator(), nil); err == nil || !strings.Contains(err.Error(), "at least 1 ms") {
+		if _, err := w.context().Every(every, engine.PeriodicWallTimers, w.operator(), nil); err == nil || !strings.Contains(err.Error(), "at least 1 ms") {
 			t.Errorf("every %d: %v", every, err)
 		}
 	}
@@ -143,7 +143,7 @@ func TestTimerInterval(t *testing.T) {
 func TestTimersGoOn(t *testing.T) {
 	times := []int64{4, 8, 12, 13, 14, 25, 26}
 	var want []int64
-	w := ticking(t, 10, engine.StreamClock, &want)
+	w := ticking(t, 10, engine.PeriodicTimers, &want)
 	for i, at := range times {
 		w.add(0, int64(i), fmt.Sprintf("k=v@%d", at))
 	}
@@ -151,7 +151,7 @@ func TestTimersGoOn(t *testing.T) {
 
 	for cut := range times {
 		var fired []int64
-		w := ticking(t, 10, engine.StreamClock, &fired)
+		w := ticking(t, 10, engine.PeriodicTimers, &fired)
 		w.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		add := func(from, to int) {
 			for i := from; i < to; i++ {
@@ -177,7 +177,7 @@ func TestTimersGoOn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w = ticking(t, 10, engine.StreamClock, &fired)
+		w = ticking(t, 10, engine.PeriodicTimers, &fired)
 		w.Start(0, int64(cut), int64(cut), meta)
 		add(cut, len(times))
 		if !slices.Equal(fired, want) {
@@ -198,7 +198,7 @@ func (w *world) cutAfterRollback(t *testing.T) string {
 func TestTimerThatFails(t *testing.T) {
 	boom := errors.New("boom")
 	build := func(w *world, task *engine.Context) error {
-		_, err := task.Every(10, engine.StreamClock, w.operator(), func(int64) error { return boom })
+		_, err := task.Every(10, engine.PeriodicTimers, w.operator(), func(int64) error { return boom })
 		return err
 	}
 	w := newWorld(t, 1, func(w *world) { w.build = build })

@@ -159,8 +159,8 @@ func (t *Task) advance() bool {
 	operators, timers := t.dueAfter(m.limit)
 	switch {
 	case m.limit < 0:
-		timers = noTimer // there is no stream time yet from which to count steps
-	case timers != noTimer:
+		timers = Never // there is no stream time yet from which to count steps
+	case timers != Never:
 		// A timer makes up for all missed times with one call. After a record with a wrong event
 		// time, there may be years of them. So the clocks get there in few steps.
 		timers = max(timers, m.limit+(min(m.goal, t.newest)-m.limit)/timerSteps)
@@ -173,7 +173,7 @@ func (t *Task) advance() bool {
 
 // followLimit moves the clocks up to the limit, and does what is due then.
 func (t *Task) followLimit() {
-	for _, p := range t.eventTimers {
+	for _, p := range t.agenda.of(HeldResults) {
 		if p.Time.follow() && p.Run != nil {
 			t.setTimerRec(p.Time.Now())
 			if p.run(); t.steps.isUnfinished {
@@ -185,7 +185,7 @@ func (t *Task) followLimit() {
 		t.streamTime, t.hasUncommitted = at, true
 	}
 	if t.streamTime > t.steps.done {
-		t.expireAndFire()
+		t.runStreamItems()
 	}
 	t.settle()
 }
@@ -202,25 +202,23 @@ func (t *Task) settle() {
 }
 
 // dueAfter returns the first time after at when an operator has something to do, and the first when
-// a timer is due or entries expire. Times later than all received records do not count. noTimer
+// a timer is due or entries expire. Times later than all received records do not count. Never
 // means that there is no such time.
 func (t *Task) dueAfter(at int64) (operators, timers int64) {
-	operators, timers = noTimer, noTimer
-	for _, p := range t.eventTimers {
-		if p.Due != nil && p.Time.Received() >= 0 {
-			if due := p.Due(); due > at && due <= p.Time.Received() {
+	operators, timers = Never, Never
+	for _, x := range t.agenda.items {
+		switch {
+		case x.Time == nil || x.Time.Received() < 0:
+		case x.kind >= Expiry:
+			timers = min(timers, x.Due())
+		default:
+			if due := x.Due(); due > at && due <= x.Time.Received() {
 				operators = min(operators, due)
 			}
 		}
 	}
-	if due := t.scheduled(StreamClock); due > at && due <= t.newest {
-		operators = min(operators, due)
-	}
-	for _, x := range t.expiry {
-		timers = min(timers, x.next)
-	}
-	if timers = min(timers, t.due); timers <= at || timers > t.newest {
-		timers = noTimer
+	if timers <= at || timers > t.newest {
+		timers = Never
 	}
 	return operators, timers
 }
@@ -239,23 +237,12 @@ func (t *Task) NeedsWatermark() (needs, waits bool, err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	operators, timers := t.dueAfter(known)
-	return true, min(operators, timers) != noTimer, nil
+	return true, min(operators, timers) != Never, nil
 }
 
 // HeldBack returns how far stream time is behind the largest event time that the task has read, in
 // ms. Only a watermark can hold it back.
 func (t *Task) HeldBack() int64 { return t.newest - t.streamTime }
-
-// Advancing reports whether Process can move the task's clocks towards a watermark, take
-// another step, or send the result of a call, even without a record.
-func (t *Task) Advancing() bool {
-	if t.halt.IsFrozen {
-		return false
-	}
-	s, due := t.nextScheduled(StreamClock)
-	return t.steps.isUnfinished || t.callerCanGoOn() ||
-		(s != nil && due <= t.streamTime || t.hasWatermarkToFollow()) && !t.heldByCalls()
-}
 
 func (t *Task) hasWatermarkToFollow() bool {
 	m := &t.watermarks

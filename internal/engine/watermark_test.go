@@ -52,15 +52,15 @@ func TestClockMovesInSteps(t *testing.T) {
 	w.run()
 	w.AddWatermark(engine.Watermark{At: 1000, Ends: []int64{3}})
 	for _, want := range []string{"out/0 =100@110", "out/0 =300@310"} {
-		if !w.Advancing() || !w.step() {
+		if !w.isDue() || !w.step() {
 			t.Fatalf("the clocks stand still before %s", want)
 		}
 		equal(t, "sent", w.took(), []string{want})
 		w.commit()
 	}
 	w.run()
-	if w.StreamTime() != 500 || len(w.sent) > 0 || w.Advancing() {
-		t.Errorf("stream time %d, sent %q, advancing %v: a clock is never later than the largest time received", w.StreamTime(), w.sent, w.Advancing())
+	if w.StreamTime() != 500 || len(w.sent) > 0 || w.isDue() {
+		t.Errorf("stream time %d, sent %q, advancing %v: a clock is never later than the largest time received", w.StreamTime(), w.sent, w.isDue())
 	}
 }
 
@@ -79,8 +79,8 @@ func TestAbortTakesTheClockBack(t *testing.T) {
 	if err := w.Rollback(); err != nil {
 		t.Fatal(err)
 	}
-	if w.StreamTime() != -1 || w.Advancing() {
-		t.Errorf("stream time %d after an abort, advancing %v", w.StreamTime(), w.Advancing())
+	if w.StreamTime() != -1 || w.isDue() {
+		t.Errorf("stream time %d after an abort, advancing %v", w.StreamTime(), w.isDue())
 	}
 	w.add(0, 1, "k=v@500")
 	w.AddWatermark(engine.Watermark{At: 450, Ends: []int64{2}})
@@ -174,7 +174,7 @@ func TestTimersMakeUpForYearsInFewCalls(t *testing.T) {
 			w := newWorld(t, 1, func(w *world) {
 				w.env.Watermarks = true
 				w.build = func(w *world, task *engine.Context) error {
-					_, err := task.Every(60_000, engine.StreamClock, w.operator(), func(now int64) error { calls = append(calls, now); return nil })
+					_, err := task.Every(60_000, engine.PeriodicTimers, w.operator(), func(now int64) error { calls = append(calls, now); return nil })
 					return err
 				}
 			})

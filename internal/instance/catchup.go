@@ -4,11 +4,12 @@ import (
 	"context"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // CatchUp is Worker.CatchUp for an instance that is alone, and has one worker.
-func (in *Instance) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) (map[string]int64, bool) {
+func (in *Instance) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) ([]engine.Pending, bool) {
 	return in.workers[0].CatchUp(ctx, stable)
 }
 

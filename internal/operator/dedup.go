@@ -35,7 +35,7 @@ func Deduplicate[K comparable, V any, ID comparable](
 	// Ids from before floor are forgotten, even if a longer horizon would include them.
 	floor := t.Clock(name + ":floor")
 	d := &dedup[ID]{rows: rows, horizon: horizon, width: horizon + 1, clock: t.Time(name, timeSuffix), input: -1}
-	t.AddEventTimer(engine.EventTimer{Node: n, Time: d.clock})
+	t.AddItem(engine.Item{Node: n, Time: d.clock})
 	noKeys, late, duplicates := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
 		t.Counter(n, string(processor.Duplicate))
 	call, recordsIn := call2(t, n, id), t.OwnRecordsIn(n)

@@ -36,7 +36,7 @@ type delayer struct {
 	DelayOptions
 	task   *engine.Context
 	node   *graph.Node
-	work   *engine.Work
+	work   *engine.Item
 	rows   store.KeyValue[string, []byte]
 	isNull func() bool
 	// in has the record that has arrived, and out one that has waited. pass and send send them.
@@ -65,7 +65,7 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 		number: t.Clock(d.Store + "/number"),
 	}
 	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
-	w.work = t.AddEventTimer(engine.EventTimer{
+	w.work = t.AddItem(engine.Item{
 		Node: n, Time: w.time, Due: w.due, Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 	})
 	return w.in.Receive(w.receive), nil
@@ -170,7 +170,7 @@ func (w *delayer) release(r *engine.Rec, dueUpTo int64) {
 		if err != nil {
 			fatalUnreadable(w.task, w.Store, key, err)
 		}
-		if row.Time > dueUpTo || w.work.Pause() {
+		if row.Time > dueUpTo || w.work.Yield() {
 			w.oldest = row.Time
 			return
 		}

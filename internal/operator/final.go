@@ -32,7 +32,7 @@ type finalResults[K comparable, A any] struct {
 
 // finalCursor says how far the results of closed windows have been sent.
 type finalCursor[K comparable, A any] struct {
-	work     *engine.Work
+	work     *engine.Item
 	bookmark engine.Bookmark
 	rows     state.Cursor[K, A]
 	upTo     int64 // rows has the windows that are closed at this time; -1 if nothing is selected
@@ -84,11 +84,11 @@ func (f *finalResults[K, A]) closedUpTo(at int64) int64 {
 // nil.
 func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Context, n *graph.Node, delay int64) {
 	if f == nil {
-		t.AddEventTimer(engine.EventTimer{Node: n, Time: time})
+		t.AddItem(engine.Item{Node: n, Time: time})
 		return
 	}
 	at := func() int64 { return f.closedUpTo(span.Sub(time.Now(), delay)) }
-	f.work = t.AddEventTimer(engine.EventTimer{
+	f.work = t.AddItem(engine.Item{
 		Node: n, Time: time, Due: func() int64 { return f.nextClose(at(), delay) },
 		Run: func(r *engine.Rec) { f.sendUpTo(r, at()) },
 	})
@@ -148,7 +148,7 @@ func (f *finalResults[K, A]) sendSelected(r *engine.Rec) {
 		if next != *b.At {
 			*b.At, *b.Count = next, 0
 		}
-		if f.work.Pause() {
+		if f.work.Yield() {
 			if f.end != nil {
 				next = f.end(next)
 			}

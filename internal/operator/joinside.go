@@ -18,7 +18,7 @@ type joinWaits struct {
 	spec      span.Join
 	unmatched *buffer.Unmatched // nil for an inner join
 	time      *engine.OperatorTime
-	work      *engine.Work
+	work      *engine.Item
 	// With UnmatchedLate: the time of the oldest waiting record as Kafka Streams tracks it; -1 if
 	// it tracks none. Otherwise minTime is nil.
 	minTime *int64
@@ -49,11 +49,11 @@ func newJoinWaits(
 	if isLate {
 		j.minTime = t.Clock(store + ":least")
 	}
-	timer := engine.EventTimer{Node: n, Time: j.time}
+	timer := engine.Item{Node: n, Time: j.time}
 	if unmatched != nil {
 		timer.Due, timer.Run = j.due, j.sendDue
 	}
-	j.work = t.AddEventTimer(timer)
+	j.work = t.AddItem(timer)
 	return j
 }
 
@@ -100,7 +100,7 @@ func (j *joinWaits) sendDue(r *engine.Rec) {
 			return
 		}
 		// The partners that sendRow looks for would expire before the next step.
-		if !j.sides[row.Side()].looksAgain && j.work.Pause() {
+		if !j.sides[row.Side()].looksAgain && j.work.Yield() {
 			return
 		}
 		j.sendRow(r, row)
@@ -167,7 +167,7 @@ func (h *joinHalf) partners(key []byte, at int64) []rows.Partner {
 func (h *joinHalf) observe(r *engine.Rec) {
 	j := h.join
 	j.task.SetNode(h.node)
-	if j.work.IsPaused() && (r.Time != j.time.Received() || j.minTime != nil) {
+	if j.work.HasYielded() && (r.Time != j.time.Received() || j.minTime != nil) {
 		j.work.Finish()
 	}
 	if j.time.Observe(r.Time) && j.unmatched != nil && j.minTime == nil {

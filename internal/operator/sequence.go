@@ -48,7 +48,7 @@ func Sequence[K comparable, V, R any](
 			}
 		}
 	}
-	s.work = t.AddEventTimer(engine.EventTimer{
+	s.work = t.AddItem(engine.Item{
 		Node: n, Time: s.clock, Due: func() int64 { at, _ := s.due.First(); return span.Add(at, 1) }, Run: s.endDue,
 	})
 	return s.receive, nil
@@ -68,7 +68,7 @@ type sequence[K comparable, V, R any] struct {
 	due        *rows.Queue // its dueRows
 	nameBuf    []byte
 	clock      *engine.OperatorTime
-	work       *engine.Work
+	work       *engine.Item
 	in         *inputFilter[V]
 	late       *engine.Counter
 	overflow   *engine.Counter
@@ -107,7 +107,7 @@ func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
 	if s.clock.Observe(r.Time) {
 		s.endDue(r)
 	}
-	if s.work.IsPaused() && !s.endDueOf(r, k) {
+	if s.work.HasYielded() && !s.endDueOf(r, k) {
 		return
 	}
 	s.key, s.value, s.time, s.evictedAt = k, v, r.Time, -1
@@ -377,7 +377,7 @@ func (s *sequence[K, V, R]) deleteDue(name []byte) { s.due.Set(name, nil, s.tabl
 // endDue ends the partial matches whose time is over, ordered by time, then by encoded key, then by
 // their beginning.
 func (s *sequence[K, V, R]) endDue(r *engine.Rec) {
-	for at, name := s.due.First(); at < s.clock.Now() && !s.work.Pause(); at, name = s.due.First() {
+	for at, name := s.due.First(); at < s.clock.Now() && !s.work.Yield(); at, name = s.due.First() {
 		row, err := s.keys.Decode(name)
 		if err != nil {
 			s.table.Fail("decode key %x: %w", name, err)

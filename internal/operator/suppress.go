@@ -32,7 +32,7 @@ type suppressor[K comparable, V any] struct {
 	node   *graph.Node
 	rows   *buffer.Suppressed
 	time   *engine.OperatorTime
-	work   *engine.Work
+	work   *engine.Item
 	next   engine.Receive[K, Change[V]]
 	isNull func(V) bool
 	keyBuf []byte
@@ -56,10 +56,10 @@ func Suppress[K comparable, V any](
 		change Change[V]
 	)
 	run := guarded(t, n, func() { x.wait(rec, key, change) })
-	x.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: x.time, Due: x.due, Run: x.release})
+	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
-		if x.work.IsPaused() && (r.Time > x.time.Received() || x.full()) {
+		if x.work.HasYielded() && (r.Time > x.time.Received() || x.full()) {
 			x.work.Finish()
 		}
 		x.time.Observe(r.Time)
@@ -79,7 +79,7 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
 		s.task.Throw(fmt.Errorf("keep a row in store %q: encode the key: %w", s.Store, err))
 	}
 	s.keyBuf = key
-	if s.work.IsPaused() && s.meetsDue(r, k, key) {
+	if s.work.HasYielded() && s.meetsDue(r, k, key) {
 		s.work.Finish()
 	}
 	update := bufferedValue(s.task, r)
@@ -144,7 +144,7 @@ func (s *suppressor[K, V]) release(r *engine.Rec) {
 		return
 	}
 	before := s.task.SetWeight(1)
-	for s.isDue() && !s.work.Pause() {
+	for s.isDue() && !s.work.Yield() {
 		row, _ := s.rows.First()
 		s.send(r, row.Name)
 	}

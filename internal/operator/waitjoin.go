@@ -74,7 +74,7 @@ func JoinWithin[K comparable, V, V2, R any](
 		}
 		t.SetNode(n)
 		row, _, ok, done := lookup(r, k)
-		if ok && done && !w.work.IsPaused() {
+		if ok && done && !w.work.HasYielded() {
 			*found = row
 			join(r, k, v, found)
 		} else if done {

@@ -49,7 +49,7 @@ func (w *waitList) add(r *engine.Rec, key, value []byte, hasRow bool) {
 func (w *waitList) releaseFresh(r *engine.Rec, key []byte) {
 	f := &w.fresh
 	for list := f.byKey[string(key)]; len(list) > 0; list = list[1:] {
-		if w.work.IsPaused() || w.pause() {
+		if w.work.HasYielded() || w.pause() {
 			f.byKey[string(key)] = list
 			w.pausesAt(r, key, firstNumber)
 			return

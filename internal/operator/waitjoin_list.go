@@ -27,7 +27,7 @@ import (
 type waitList struct {
 	waitingRows
 	WaitJoin
-	work *engine.Work
+	work *engine.Item
 	time *engine.OperatorTime
 	// resend passes a record on: without a row if its time is over. ok is false if it has no row.
 	resend func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error)
@@ -54,7 +54,7 @@ func newWaitList(
 	}
 	w.table = t.StoreNamed(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
-	w.work = t.AddEventTimer(engine.EventTimer{Node: n, Time: w.time, Due: w.due, Run: w.run})
+	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run})
 	o.BeforeCommit(w.storeFresh)
 	return w, nil
 }
@@ -76,7 +76,7 @@ func (w *waitList) observe(r *engine.Rec) {
 
 // pause reports whether the step ends. If the rest of a record may change rows, it cannot end
 // within one.
-func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Pause() }
+func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Yield() }
 
 func (w *waitList) due() int64 {
 	stored, _ := w.deadlines.First()
@@ -96,7 +96,7 @@ func (w *waitList) run(r *engine.Rec) {
 	if w.isDirect = true; w.mayBeDue() {
 		w.expire(r)
 	}
-	if !w.mayHaveMark || w.work.IsPaused() {
+	if !w.mayHaveMark || w.work.HasYielded() {
 		return
 	}
 	w.mayHaveMark = false
@@ -156,7 +156,7 @@ func (w *waitList) releaseFrom(r *engine.Rec, key []byte, from uint64) bool {
 
 // pausesAt reports whether the step ends in the middle of a release, and notes where that goes on.
 func (w *waitList) pausesAt(r *engine.Rec, key []byte, number string) bool {
-	if !w.work.IsPaused() && !w.pause() {
+	if !w.work.HasYielded() && !w.pause() {
 		return false
 	}
 	w.storeFresh()

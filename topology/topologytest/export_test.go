@@ -1,5 +1,7 @@
 package topologytest
 
+import "github.com/kolkstreams/kolk/internal/engine"
+
 // Entries returns how many entries all stores have together.
 func (d *Driver) Entries() (n int64) {
 	for _, t := range d.tasks {
@@ -38,7 +40,10 @@ func (d *Driver) CatchUpWithCalls(wait func()) {
 		wait()
 		hasCalls = false
 		for _, t := range d.tasks {
-			hasCalls = hasCalls || t.HasCalls()
+			all, _ := t.Agenda()
+			for _, p := range all {
+				hasCalls = hasCalls || p.Kind == engine.CallResults && p.Due != engine.Never
+			}
 		}
 	}
 }

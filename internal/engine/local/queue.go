@@ -70,7 +70,7 @@ func (o *outbox) keep(b []byte) []byte {
 
 // origin returns that of the record that the task is processing.
 func (t *running) origin() (o Origin) {
-	if t.Task.Task == nil || t.IsPaused() {
+	if t.Task.Task == nil || t.IsInitializing() {
 		return o
 	}
 	rec := t.Rec()
@@ -187,7 +187,7 @@ func (t *running) next() (first *queue, _ error) {
 
 // hasWork reports whether a task can go on without a record of its sources.
 func (t *running) hasWork() (bool, error) {
-	if t.Advancing() {
+	if t.Wait(t.Env().Wall()).Reason == engine.DueFirst {
 		return true, nil
 	}
 	for _, q := range t.internal {

@@ -3,31 +3,33 @@ package worker
 import (
 	"context"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine"
 )
 
 // CatchUp is for a worker that has all tasks of its application. It reports whether they have done
 // and committed all that follows from the records up to the last stable offsets. It brings commits
 // and watermarks forward, so call it until then.
 //
-// pending has the operators that wait for an event time, with that time.
-func (w *Worker) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) (pending map[string]int64,
+// pending has the agendas of the tasks.
+func (w *Worker) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) (pending []engine.Pending,
 	ok bool) {
-	result := make(chan map[string]int64, 1)
+	result := make(chan []engine.Pending, 1)
 	w.do(ctx, func() {
 		switch {
 		case w.state != processing || !w.hasReadAll(stable):
 		case w.hasWork():
 			w.commitNow = true
 		case w.hasLastWatermarks(ctx):
-			result <- w.pendingWork()
+			if all, ok := w.agendas(); ok {
+				result <- all
+			}
 		}
 	})
 	select {
-	case pending = <-result:
+	case pending, ok = <-result:
 	default:
 	}
-	return pending, pending != nil
+	return pending, ok
 }
 
 func (w *Worker) hasReadAll(stable func(topic string, p int32) int64) bool {
@@ -36,7 +38,7 @@ func (w *Worker) hasReadAll(stable func(topic string, p int32) int64) bool {
 		tasks += int(w.env.Cluster.Topics.Tasks(s))
 	}
 	for _, t := range w.tasks {
-		if t.sub != g.Sub(t.sub.ID) || t.Advancing() || t.waitsForSerde() {
+		if t.sub != g.Sub(t.sub.ID) || t.waitsFor(w.clock.uptime()).Reason != engine.NoInput {
 			return false
 		}
 		for _, i := range t.inputs {
@@ -58,19 +60,15 @@ func (w *Worker) hasLastWatermarks(ctx context.Context) bool {
 	return true
 }
 
-// pendingWork returns nil if a task fails.
-func (w *Worker) pendingWork() map[string]int64 {
-	pending := make(map[string]int64)
+// agendas returns false if a task fails.
+func (w *Worker) agendas() (all []engine.Pending, ok bool) {
 	for _, t := range w.tasks {
-		err := t.PendingWork(func(n *graph.Node, due int64) {
-			if first, ok := pending[n.Name]; !ok || due < first {
-				pending[n.Name] = due
-			}
-		})
+		pending, err := t.Agenda()
 		if err != nil {
 			w.failed(t, err)
-			return nil
+			return nil, false
 		}
+		all = append(all, pending...)
 	}
-	return pending
+	return all, true
 }

@@ -6,19 +6,19 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // inputs are the partitions that a worker fetches.
 type inputs struct {
-	routes  map[string]map[int32]route // by topic and partition
-	paused  map[route]bool             // because the queue of the task is long
-	buffer  []engine.Record
-	isStuck bool // no task could take a record, though some have records
-	most    int  // bytes of records in the queue of an input, before fetching pauses
+	routes map[string]map[int32]route // by topic and partition
+	paused map[route]bool             // because the queue of the task is long
+	buffer []engine.Record
+	most   int // bytes of records in the queue of an input, before fetching pauses
 	// The client's settings: how many bytes a fetch may take in all, and from a partition.
 	fetchAll, fetchEach int32
 }
@@ -90,25 +90,13 @@ func (w *Worker) pollWait() time.Duration {
 		wait = min(wait, reportEvery-time.Since(w.reports.last))
 	}
 	wait = w.untilWatermark(w.untilIdle(wait))
-	now := w.clock.wall()
+	now, uptime := w.clock.wall(), w.clock.uptime()
 	for _, t := range w.tasks {
 		if next := t.NextWall(now); next < now+wait.Milliseconds() {
 			wait = time.Duration(next-now) * time.Millisecond
 		}
-		if _, waits := t.Ahead(); waits || t.AwaitsCalls() {
-			continue // until the other sources have come as far, or a call wakes the worker
-		}
-		if left := time.Until(t.retryAt); left > 0 {
-			wait = min(wait, left)
-			continue
-		}
-		for _, i := range t.inputs {
-			if t.Buffered(i) > 0 && !t.IsStopped(i) {
-				if !w.inputs.isStuck {
-					return 0
-				}
-				wait = min(wait, max(time.Millisecond, min(w.env.MaxIdle, 20*time.Millisecond)))
-			}
+		if until := t.waitsFor(uptime).Until; until < uptime+wait.Milliseconds() {
+			wait = time.Duration(until-uptime) * time.Millisecond
 		}
 	}
 	return max(wait, 0)
@@ -140,7 +128,6 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 		r.task.epochs[r.input] = last.LeaderEpoch
 		r.task.keys.inputs[r.input].Read(recs)
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
-		w.inputs.isStuck = false
 		clear(recs)
 		w.inputs.buffer = recs
 		if r.task.Buffered(r.input) > pauseAbove || r.task.BufferedBytes(r.input) > w.inputs.most ||

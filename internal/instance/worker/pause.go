@@ -71,7 +71,6 @@ func (w *Worker) followOrder() {
 	if w.isFrozen() {
 		w.failures = 0 // no commit is to come
 	}
-	w.inputs.isStuck = false
 }
 
 // followOrder reports whether the inputs must be fetched again.
@@ -121,17 +120,17 @@ func (t *Task) isBusy() bool {
 	if at, ok := w.pausing.order.Watermarks[t.id()]; ok && !w.isFrozen() {
 		t.ForceWatermark(at) // each time, because an abort takes it back
 	}
-	mayCall := !w.isFrozen() && time.Since(w.pausing.since) < callsFor
-	if (t.Advancing() || t.HasCalls() && mayCall) && t.retryAt.IsZero() {
-		return true
-	}
-	hasRecords := slices.ContainsFunc(t.inputs, func(i int) bool {
-		return !t.IsStopped(i) && (t.Buffered(i) > 0 || t.Lag(i) > 0 && !t.AtLimit(i))
-	})
-	if !hasRecords || t.Processed() != a.processed && t.retryAt.IsZero() {
+	reason := t.waitsFor(w.clock.uptime()).Reason
+	if reason == engine.Paused || reason != engine.Outage && t.Processed() != a.processed {
 		a.processed, a.moved = t.Processed(), time.Now()
 	}
-	return hasRecords && !t.WaitsBehindStopped() && time.Since(a.moved) < blockedAfter
+	switch reason {
+	case engine.Paused:
+		return false
+	case engine.NoReason, engine.DueFirst:
+		return true
+	}
+	return time.Since(a.moved) < blockedAfter || reason == engine.Calls && time.Since(w.pausing.since) < callsFor
 }
 
 func (t *Task) acknowledge() (err error) {
@@ -172,12 +171,6 @@ func (t *Task) lagInPause(i int) int64 {
 		return t.Lag(i)
 	}
 	return max(t.Lag(i), t.worker.env.Pauses.End(t.topic(i), t.taskID.Partition)-t.Next(i))
-}
-
-// waitsForResume reports whether a pause keeps the task from taking records.
-func (t *Task) waitsForResume() bool {
-	return t.worker.isResting() ||
-		slices.ContainsFunc(t.inputs, func(i int) bool { return t.AtLimit(i) && t.Buffered(i) == 0 })
 }
 
 // Present returns the watermarks, by id of the sub-topology.

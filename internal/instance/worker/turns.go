@@ -39,7 +39,6 @@ func (w *Worker) process() {
 	if w.state != processing {
 		return
 	}
-	w.inputs.isStuck = true
 	for idle := 0; idle < len(w.tasks); idle++ {
 		if w.turns.next >= len(w.tasks) {
 			w.turns = turns{share: w.turns.longest}
@@ -100,7 +99,6 @@ func (w *Worker) takeRun(t *Task, now int64) (n int, ok bool) {
 			break
 		}
 		n++
-		w.inputs.isStuck = false
 		w.reports.records += t.Processed() - before
 		if w.countRecord() {
 			w.commitNow = true

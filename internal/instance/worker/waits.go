@@ -3,7 +3,6 @@ package worker
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -32,7 +31,7 @@ type wait struct {
 
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
 func (t *Task) reportWaits(r *report.Task, now time.Time) {
-	reason, remedy := t.waitsFor()
+	reason, remedy := t.explain(t.waitsFor(t.worker.clock.uptime()))
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
 		x.reason, x.since, x.processed = reason, now, t.Processed()
 	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
@@ -65,25 +64,37 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	}
 }
 
-// waitsFor returns why the task cannot take its next record. There is no remedy if the wait is as
-// configured, or has a notice of its own.
-func (t *Task) waitsFor() (reason, remedy string) {
-	hasRecords := slices.ContainsFunc(t.inputs, func(i int) bool { return t.Buffered(i) > 0 })
-	switch _, isAhead := t.Ahead(); {
-	case t.worker.state == waitingForGroup:
+// waitsFor is engine.Task.Wait, with the reasons that only the worker knows.
+func (t *Task) waitsFor(now int64) engine.Wait {
+	if t.worker.state == waitingForGroup {
+		return engine.Wait{Reason: engine.CommitRefused, Until: engine.Never}
+	}
+	w := t.Wait(now)
+	if w.Reason != engine.Paused && !t.retryAt.IsZero() {
+		left := time.Until(t.retryAt) + time.Millisecond - 1 // rounded up
+		return engine.Wait{Reason: engine.Outage, Until: now + left.Milliseconds()}
+	}
+	return w
+}
+
+// explain returns a wait in words. There is no remedy if the wait is as configured, or has a notice
+// of its own.
+func (t *Task) explain(w engine.Wait) (reason, remedy string) {
+	switch w.Reason {
+	case engine.CommitRefused:
 		return "the group has refused a commit, and must assign the tasks again", ""
-	case t.waitsForResume():
+	case engine.Paused:
 		return "the application is paused", ""
-	case !t.retryAt.IsZero():
+	case engine.Outage:
 		return "a serde or a function has reported an outage", ""
-	case t.Unfinished():
+	case engine.DueFirst:
 		return "the task first sends the results that are due", ""
-	case t.AwaitsCalls():
+	case engine.Calls:
 		return "the task waits for the calls of a LookUpAsync", ""
-	case t.RowRound() != nil:
+	case engine.Rows:
 		return "a stream waits until the rows of a Repartitioned table have passed their repartition topic",
 			"check whether the tasks that read the table's topic run, or have much lag"
-	case isAhead && hasRecords:
+	case engine.Alignment:
 		slowest := "another partition"
 		if by := t.wait.slowest; by.Input != nil {
 			slowest = fmt.Sprintf("%s/%d", by.Input.Name, by.Partition)
@@ -91,18 +102,13 @@ func (t *Task) waitsFor() (reason, remedy string) {
 		return "the task waits because it is far ahead of " + slowest + " in event time",
 			"check whether the task that reads that partition runs, is restoring or has much lag; " +
 				"this task goes on when the partition has stood still for a minute"
+	case engine.Unfetched:
+		return "the task waits for records of " + t.partitionName(w.Input) + " that the broker has not delivered",
+			"check whether the leader of the partition answers, and whether a quota slows the application down"
+	case engine.MaxIdle:
+		return "the task waits for a record of " + t.partitionName(w.Input) + ", for Config.MaxIdle at most", ""
 	}
-	for _, i := range t.inputs {
-		switch {
-		case t.Buffered(i) > 0 || t.sub.Inputs[i].Pattern != nil:
-		case t.Lag(i) > 0:
-			return "the task waits for records of " + t.partitionName(i) + " that the broker has not delivered",
-				"check whether the leader of the partition answers, and whether a quota slows the application down"
-		case hasRecords && t.worker.env.MaxIdle > 0:
-			reason = "the task waits for a record of " + t.partitionName(i) + ", for Config.MaxIdle at most"
-		}
-	}
-	return reason, ""
+	return "", ""
 }
 
 // blockedNotice describes a blocked partition, and reports whether it has been so for too long.

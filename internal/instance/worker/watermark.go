@@ -242,17 +242,12 @@ func (w *Worker) noticeWatermarks(problem string) {
 
 // untilWatermark returns wait, or less if a question for watermarks is due before.
 func (w *Worker) untilWatermark(wait time.Duration) time.Duration {
-	for _, t := range w.tasks {
-		if t.Advancing() && !t.waitsForSerde() {
-			return 0
-		}
-	}
 	q := &w.watermarks
 	if q.isOpen || !q.isNeeded {
 		return wait
 	}
 	due := q.next
-	if !q.isWaiting && q.relay.After(due) {
+	if !q.isWaiting && q.relay.After(due) && !due.After(time.Now()) { // at next, a task may have begun to wait
 		due = q.relay
 	}
 	return min(wait, max(0, time.Until(due)))
@@ -280,9 +275,8 @@ func (w *Worker) askWatermarks() {
 		if !needs {
 			t.slow = slowInput{}
 		}
-		needsLimit, _ := t.Ahead() // true before the task has to wait
 		t.wait.round = t.RowRound()
-		needsLimit = needsLimit || t.wait.round != nil
+		needsLimit := t.NeedsAheadLimit() || t.wait.round != nil
 		q.isNeeded = q.isNeeded || needs || needsLimit
 		q.isWaiting = q.isWaiting || waits || needsLimit || needs && t.HeldBack() > all.slack[t.sub.Declared()]
 		if needs && all.feeds[t.sub.Declared()] {

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance"
@@ -39,7 +41,16 @@ type Config struct {
 // Summary says what became of the input.
 type Summary struct {
 	Records int
-	Pending map[string]int64 // operators that wait for an event time, with that time
+	Pending []engine.Pending // of all tasks
+}
+
+// Waiting returns the first pending work of each node and kind, by name of the node.
+func (s Summary) Waiting() []engine.Pending {
+	all := slices.DeleteFunc(slices.Clone(s.Pending), func(p engine.Pending) bool { return p.Due == engine.Never })
+	slices.SortFunc(all, func(a, b engine.Pending) int {
+		return cmp.Or(cmp.Compare(a.Node.Name, b.Node.Name), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Due, b.Due))
+	})
+	return slices.CompactFunc(all, func(a, b engine.Pending) bool { return a.Node == b.Node && a.Kind == b.Kind })
 }
 
 // session is one call of Run.

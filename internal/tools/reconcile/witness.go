@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"hash/maphash"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -330,11 +329,14 @@ func (w *witness) doubtTasks(r *local.Replay) {
 		if max(t.StreamTime(), 0) < clocks[t.ID] {
 			w.doubtClocks(w.v, t.Sub, "the application's stream time at %q is later than the input explains")
 		}
+		agenda, _ := t.Agenda() // a broken store has ended the recomputation before
+		for _, p := range agenda {
+			if p.Kind.IsOnWall() {
+				w.v.doubts.add(p.Node, "%q may have a timer of the wall clock", p.Node.Name)
+			}
+		}
 		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
 		for _, n := range t.Sub.Nodes {
-			if n.IsProcessor && t.NextWall(w.Env.Wall()) != math.MaxInt64 || t.HasSchedule(n, engine.WallClock) {
-				w.v.doubts.add(n, "%q may have a timer of the wall clock", n.Name)
-			}
 			if ttl := w.StoreOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, t.StreamTime()-ttl)) {
 				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Name)
 			}

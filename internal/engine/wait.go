@@ -1,0 +1,157 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// Reason says why a task takes no record.
+type Reason uint8
+
+// The reasons. Process can go on at once for the first two.
+const (
+	NoReason    Reason = iota
+	DueFirst           // results, timers or a watermark come first
+	NoInput            // all is done: there is no record, and no step or call is under way
+	FirstCommit        // see CommitFirst
+	Paused             // see Halt
+	Calls              // calls in the background are under way
+	Rows               // a stream waits for the rows of a table: see RowRound
+	Alignment          // the task is far ahead of the slowest source: see SetAheadLimit
+	Unfetched          // the broker has records of an input that the task has not got
+	MaxIdle            // an input is empty, and another one is not
+	// Only a driver knows these two.
+	Outage        // a serde or a function has reported one
+	CommitRefused // the group must assign the tasks again
+)
+
+// Wait is the one answer to why a task does not go on. The poll's timeout, Health, the
+// acknowledgement of a pause and dev all go by it, and know no single feature.
+type Wait struct {
+	Reason Reason
+	Input  int // for Unfetched and MaxIdle
+	// Until is when Process can go on without an event such as a fetch, on the clock of Process: 0 if
+	// it can now, and Never if it needs an event.
+	Until int64
+}
+
+// Wait returns why Process would take no record at the time now. It runs no user code. It asks what
+// Process asks, in the same order, so the answer is never out of date.
+func (t *Task) Wait(now int64) Wait {
+	switch {
+	case t.halt.IsFrozen:
+		return Wait{Reason: Paused, Until: Never}
+	case t.commitFirst:
+		return Wait{Reason: FirstCommit, Until: Never}
+	case t.steps.isUnfinished || t.readyCaller() != nil:
+		return Wait{Reason: DueFirst}
+	case t.heldByCalls():
+		return Wait{Reason: Calls, Until: Never}
+	case t.hasTimerBy(t.streamTime) || t.hasWatermarkToFollow():
+		return Wait{Reason: DueFirst}
+	}
+	w := t.waitForRecord(now)
+	if w.Until > 0 && t.hasCalls() {
+		w.Reason = Calls
+	}
+	return w
+}
+
+// waitForRecord is Wait for a task that has nothing to do but records.
+func (t *Task) waitForRecord(now int64) Wait {
+	if !t.hasRecords() {
+		return t.waitForFetch()
+	}
+	if slices.ContainsFunc(t.queues, func(q queue) bool { return q.len() > 0 && !q.known }) {
+		return Wait{}
+	}
+	i, w := t.choose(now)
+	switch {
+	case w.Reason != NoReason:
+		return w
+	case t.overtakesCalls(i):
+		return Wait{Reason: Calls, Until: Never}
+	case t.hasTimerBy(min(t.queues[i].time, t.watermarks.limit)):
+		return Wait{Reason: DueFirst}
+	case t.isAligned(i) && t.ahead.mustWait(t.queues[i].time, t.env.AheadRecords):
+		return Wait{Reason: Alignment, Until: Never}
+	}
+	return Wait{}
+}
+
+// waitForFetch is Wait for a task without records that it may take.
+func (t *Task) waitForFetch() Wait {
+	w := Wait{Reason: NoInput, Until: Never}
+	for i := range t.queues {
+		switch q := &t.queues[i]; {
+		case t.IsStopped(i) || t.AtLimit(i) || t.halt.Rests && q.position >= q.end:
+			w.Reason = Paused
+		case q.started && q.position < q.end:
+			return Wait{Reason: Unfetched, Input: i, Until: Never}
+		}
+	}
+	return w
+}
+
+// hasRecords reports whether an input that is not stopped has a record in its queue.
+func (t *Task) hasRecords() bool {
+	for i := range t.queues {
+		if t.queues[i].len() > 0 && !t.IsStopped(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// choose returns the input whose head has the earliest event time, or why the task must not take
+// it yet. For equal times it takes the input that was declared first, so that the order does not
+// depend on the speed of fetching. The heads must be decoded.
+func (t *Task) choose(now int64) (best int, w Wait) {
+	best = -1
+	isHeld := false
+	for i := range t.queues {
+		q := &t.queues[i]
+		switch waits, _ := t.holds(i); {
+		case waits:
+			isHeld = true
+		case !q.known:
+		case best < 0 || q.time < t.queues[best].time:
+			best = i
+		}
+	}
+	for i := range t.queues { // all of them, so that the task begins to wait for every empty queue at once
+		if q := &t.queues[i]; best < 0 {
+			q.idleSince = -1
+		} else if !q.known && q.started && !t.AtLimit(i) {
+			if until := t.waitsUntil(q, now); until > max(now, w.Until) {
+				w = Wait{Reason: MaxIdle, Input: i, Until: until}
+			}
+		}
+	}
+	switch {
+	case best < 0 && isHeld:
+		return best, Wait{Reason: Rows, Until: Never}
+	case best < 0:
+		return best, Wait{Reason: NoInput, Until: Never}
+	case t.IsStopped(best):
+		return best, Wait{Reason: Paused, Until: Never}
+	case w.Reason == MaxIdle && t.queues[w.Input].idleSince < 0:
+		w.Reason = Unfetched
+	}
+	return best, w
+}
+
+// waitsUntil returns until when the task must wait for q, which is empty.
+func (t *Task) waitsUntil(q *queue, now int64) int64 {
+	switch {
+	case t.env.MaxIdle < 0:
+		return now
+	case q.position < q.end:
+		q.idleSince = -1
+		return Never
+	case q.idleSince < 0:
+		q.idleSince = now
+	}
+	return span.Add(q.idleSince, t.env.MaxIdle)
+}
