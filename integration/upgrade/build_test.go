@@ -20,6 +20,7 @@ const root = "../.."
 var commits = map[string]string{
 	"098006a": "098006a3fc23689f95c12ec64d9d416eadbe7adf",
 	"96d1b14": "96d1b14c677af1e7d152c3db14bf99a0fe57e6fa",
+	"598abfd": "598abfd1112113cd9b24b0f9dcaf65c268976e74",
 }
 
 func must(t *testing.T, err error) {

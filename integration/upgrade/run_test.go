@@ -27,13 +27,16 @@ type run struct {
 	fail context.CancelCauseFunc
 }
 
-func newRun(t *testing.T, app string, atLeastOnce bool) *run {
+func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	ctx, fail := context.WithCancelCause(ctx)
 	seeds := kafka.Shared(t).Seeds()
 	r := &run{Driver: everystate.NewDriver(ctx, t, app, kgo.SeedBrokers(seeds...)), t: t, fail: fail,
 		args: []string{"-app", app, "-brokers", strings.Join(seeds, ","), fmt.Sprint("-at-least-once=", atLeastOnce)}}
+	if r.Scope = scope; scope != everystate.BaseOnly {
+		r.args = append(r.args, "-extended", fmt.Sprint("-without-base=", scope == everystate.ExtensionOnly))
+	}
 	r.CreateTopics()
 	r.FillGlobal()
 	return r

@@ -1,13 +1,8 @@
 package upgrade
 
 import (
-	"archive/zip"
-	"bytes"
-	"encoding/json/v2"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -30,22 +25,20 @@ const (
 
 func TestMain(m *testing.M) { kafka.Main(m) }
 
-// Every case must have the output of an uninterrupted run, which is in output.txt.
+// Every case must have the output of an uninterrupted run.
 func TestUpgrade(t *testing.T) {
 	if *record != "" {
 		recordRelease(t, *record)
 		return
 	}
-	want, err := os.ReadFile(testdata + "/output.txt")
-	must(t, err)
-	try := func(name string, atLeastOnce, inShortForm bool, body func(*run)) {
+	try := func(name string, scope everystate.Scope, atLeastOnce, inShortForm bool, body func(*run)) {
 		if !*all && (!inShortForm || atLeastOnce) {
 			return
 		}
 		t.Run(name+map[bool]string{false: "_exactly-once", true: "_at-least-once"}[atLeastOnce], func(t *testing.T) {
 			t.Parallel()
-			r := newRun(t, kafka.Shared(t).Name(t), atLeastOnce)
-			hasRegistry := !strings.HasPrefix(name, everystate.Releases[0])
+			r := newRun(t, kafka.Shared(t).Name(t), scope, atLeastOnce)
+			hasRegistry := !strings.HasPrefix(name, everystate.Releases[0]) && scope != everystate.ExtensionOnly
 			if hasRegistry {
 				r.useRegistry()
 			}
@@ -54,22 +47,23 @@ func TestUpgrade(t *testing.T) {
 			if hasRegistry {
 				got = r.checkFormats(got)
 			}
-			if diff := cmp.Diff(strings.Split(strings.TrimSuffix(string(want), "\n"), "\n"), got); diff != "" {
+			if diff := cmp.Diff(r.Uninterrupted(testdata), got); diff != "" {
 				t.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
 			}
 		})
 	}
 	main := buildMain(t)
-	try("main_uninterrupted", false, false, func(r *run) { r.steps(main, r.t.TempDir(), 0, end) })
+	try("main_uninterrupted", everystate.Both, false, false, func(r *run) { r.steps(main, r.t.TempDir(), 0, end) })
 	for i, release := range everystate.Releases {
-		old := buildRelease(t, release)
-		try(release+"_uninterrupted", false, false, func(r *run) { r.steps(old, r.t.TempDir(), 0, end) })
-		isFirst := i == 0 // no later release shares a group with it, or uses its local stores
+		old, scope := buildRelease(t, release), everystate.ScopeOf(release)
+		try(release+"_uninterrupted", scope, false, false, func(r *run) { r.steps(old, r.t.TempDir(), 0, end) })
+		isFirst := i == 0 // no later release uses its local stores
+		isLatest := i == len(everystate.Releases)-1
 		for _, atLeastOnce := range []bool{false, true} {
 			for _, ending := range []string{"stop", "kill"} {
 				for _, disk := range []string{"disk", "no-disk"} {
 					name := fmt.Sprint(release, "_", ending, "_", disk)
-					try(name, atLeastOnce, isFirst && ending == "kill" && disk == "disk", func(r *run) {
+					try(name, scope, atLeastOnce, isFirst && ending == "kill" && disk == "disk", func(r *run) {
 						dir := r.firstHalf(old, ending == "kill", atLeastOnce)
 						if disk == "no-disk" {
 							dir = r.t.TempDir()
@@ -81,11 +75,16 @@ func TestUpgrade(t *testing.T) {
 					})
 				}
 			}
-			if !isFirst {
-				try(release+"_one-group", atLeastOnce, true, func(r *run) { r.oneGroup(old, main) })
-				try(release+"_leads", atLeastOnce, false, func(r *run) { r.ledBy(old, main, main) })
-				try(release+"_follows", atLeastOnce, false, func(r *run) { r.ledBy(main, old, main) })
-				try(release+"_rollback", atLeastOnce, true, func(r *run) { r.rollBack(old, main) })
+			if isLatest {
+				try(release+"_one-group", scope, atLeastOnce, true, func(r *run) { r.oneGroup(old, main) })
+				try(release+"_leads", scope, atLeastOnce, false, func(r *run) { r.ledBy(old, main, main) })
+				try(release+"_follows", scope, atLeastOnce, false, func(r *run) { r.ledBy(main, old, main) })
+				try(release+"_rollback", scope, atLeastOnce, true, func(r *run) { r.rollBack(old, main) })
+			}
+		}
+		for _, m := range everystate.Moments {
+			if isLatest && m.Kind != everystate.Stopped {
+				try(release+"_rollback-at-"+m.Name, everystate.ExtensionOnly, false, false, func(r *run) { r.rollBackAt(m, old, main) })
 			}
 		}
 	}
@@ -100,6 +99,8 @@ func (r *run) firstHalf(binary string, kill, atLeastOnce bool) string {
 	case atLeastOnce: // a kill before the commit would rightly repeat results
 		in := r.start(binary, dir, static)
 		r.Process(0, half)
+		r.AwaitHalf()
+		r.Settle()
 		in.kill()
 	default:
 		in := r.start(binary, dir, static, "-hang-at", everystate.KillAt)
@@ -151,35 +152,19 @@ func (r *run) rollBack(old, main string) {
 	r.steps(old, dir, lastMinute, end).keptLocalStores()
 }
 
+// rollBackAt lets the release go on from a moment at which main has left the extension.
+func (r *run) rollBackAt(m everystate.Moment, old, main string) {
+	dir := r.t.TempDir()
+	r.reach(m, main, dir).leave(m)
+	if m.Kind == everystate.Paused {
+		r.call(old, "resume")
+	}
+	r.steps(old, dir, m.Step+1, end).keptLocalStores()
+}
+
 func (in *instance) keptLocalStores() {
 	in.t.Helper()
 	if in.said("; it is read from ") {
 		in.t.Error("a local store was wiped")
 	}
-}
-
-// recordRelease writes what a release has stored after the first half, and its uninterrupted output.
-func recordRelease(t *testing.T, release string) {
-	binary, dir := buildRelease(t, release), t.TempDir()
-	write := func(name string, content []byte) {
-		path := filepath.Join(testdata, name)
-		must(t, os.MkdirAll(filepath.Dir(path), 0o755))
-		must(t, os.WriteFile(path, content, 0o644))
-	}
-	r := newRun(t, kafka.Shared(t).Name(t), false)
-	r.steps(binary, t.TempDir(), 0, end)
-	write("output.txt", []byte(strings.Join(r.Output(), "\n")+"\n"))
-
-	r = newRun(t, "app", false)
-	in := r.start(binary, dir)
-	r.Process(0, half)
-	text, err := json.Marshal(r.Record(), json.Deterministic(true))
-	must(t, err)
-	in.stop()
-	write(release+"/kafka.json", append(bytes.ReplaceAll(text, []byte(`]}]},"`), []byte("]}]},\n\"")), '\n'))
-	var packed bytes.Buffer
-	archive := zip.NewWriter(&packed)
-	must(t, archive.AddFS(os.DirFS(dir)))
-	must(t, archive.Close())
-	write(release+"/statedir.zip", packed.Bytes())
 }

@@ -22,6 +22,8 @@ import (
 // additions extend the topology by what later releases have.
 var additions []func(b *topology.Builder, app string)
 
+var withoutBase = flag.Bool("without-base", false, "run only what later releases add")
+
 // verbs is the main function if the arguments begin with a verb.
 var verbs func()
 
@@ -53,6 +55,9 @@ func main() {
 			select {}
 		}
 	})
+	if *withoutBase {
+		b = topology.New()
+	}
 	for _, add := range additions {
 		add(b, c.Application)
 	}

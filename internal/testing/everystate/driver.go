@@ -1,8 +1,13 @@
 package everystate
 
 import (
+	"bytes"
 	"context"
+	"encoding/base64"
+	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
 )
 
 // Driver feeds the application and reads what it has written, on a real or an in-process broker.
@@ -18,6 +25,8 @@ type Driver struct {
 	App string
 	// Group is App, unless the state was restored under a name that begins with App.
 	Group string
+	// Scope says which inputs are sent, and which results are awaited.
+	Scope Scope
 	// Ignores leaves records out of Output; it may be nil.
 	Ignores func(*kgo.Record) bool
 
@@ -62,11 +71,17 @@ func (d *Driver) Until(what string, holds func() bool) {
 	}
 }
 
-// CreateTopics creates the inputs and the output.
+// CreateTopics creates the inputs and the outputs.
 func (d *Driver) CreateTopics() {
-	for policy, names := range map[string][]string{
-		"delete": {"events", "out"}, "compact": {"prices", "rates", "owners", "shops", "names"},
-	} {
+	streams, tables := "out", ""
+	if d.Scope != ExtensionOnly {
+		streams, tables = "out events", "prices rates owners shops names"
+	}
+	if d.Scope != BaseOnly {
+		streams += " bids claims orders feed-1 feed-2 out-ranking out-sliced out-sessions out-timers out-release"
+		tables += " sellers lots customers"
+	}
+	for policy, names := range map[string][]string{"delete": strings.Fields(streams), "compact": strings.Fields(tables)} {
 		for i := range names {
 			names[i] = d.App + "." + names[i]
 		}
@@ -79,6 +94,9 @@ func (d *Driver) CreateTopics() {
 
 // FillGlobal writes the global table. Call it before the first start.
 func (d *Driver) FillGlobal() {
+	if d.Scope == ExtensionOnly {
+		return
+	}
 	for _, key := range keysAt(Half) {
 		r := &kgo.Record{Topic: d.App + ".names", Key: []byte(key), Value: []byte("n" + key), Timestamp: epoch}
 		d.ok(d.client.ProduceSync(d.ctx, r).FirstErr())
@@ -86,7 +104,16 @@ func (d *Driver) FillGlobal() {
 }
 
 // Send produces the records of a step.
-func (d *Driver) Send(step int) { d.ok(d.client.ProduceSync(d.ctx, input(d.App, step)...).FirstErr()) }
+func (d *Driver) Send(step int) {
+	var records []*kgo.Record
+	if d.Scope != ExtensionOnly {
+		records = input(d.App, step)
+	}
+	if d.Scope != BaseOnly {
+		records = append(records, extensionInput(d.App, step)...)
+	}
+	d.ok(d.client.ProduceSync(d.ctx, records...).FirstErr())
+}
 
 // Process sends the steps from first to before end, and waits for each.
 func (d *Driver) Process(first, end int) {
@@ -106,10 +133,43 @@ func (d *Driver) topics() kadm.TopicDetails {
 }
 
 // consumed matches the topics for which the group commits offsets.
-var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repartition$|-subscription-.*-topic$`)
+var consumed = regexp.MustCompile(`^\.(events|prices|rates|owners|shops)$|-repartition$|-subscription-.*-topic$|` +
+	`^\.(bids|claims|orders|feed-.|sellers|lots|customers)$`)
 
-// Settle waits until the application has committed the ends of its inputs and repartition topics.
+// Settle waits until the application has committed the ends of its inputs and repartition topics,
+// and has no steps or calls left.
 func (d *Driver) Settle() {
+	d.t.Helper()
+	d.settle(func(o kadm.OffsetResponses) bool { return Left(o) == Stopped })
+}
+
+// AwaitCalls waits until the ends of the inputs are committed with calls under way.
+func (d *Driver) AwaitCalls() {
+	d.t.Helper()
+	d.settle(func(o kadm.OffsetResponses) bool { return Left(o) == CallsUnderWay })
+}
+
+// Committed returns the offsets of the group.
+func (d *Driver) Committed() kadm.OffsetResponses {
+	committed, err := d.admin.FetchOffsets(d.ctx, d.Group)
+	d.ok(err)
+	return committed
+}
+
+// Left returns BetweenSteps, CallsUnderWay or Stopped, by the clocks in the metadata of offsets.
+func Left(offsets kadm.OffsetResponses) (kind MomentKind) {
+	offsets.Each(func(o kadm.OffsetResponse) {
+		raw, _ := base64.StdEncoding.DecodeString(exactlyonce.SplitMetadata(o.Metadata))
+		if bytes.Contains(raw, []byte(":step:done")) {
+			kind = BetweenSteps
+		} else if bytes.Contains(raw, []byte(":owed")) {
+			kind = max(kind, CallsUnderWay)
+		}
+	})
+	return kind
+}
+
+func (d *Driver) settle(also func(kadm.OffsetResponses) bool) {
 	d.t.Helper()
 	inputs := slices.DeleteFunc(d.topics().Names(), func(name string) bool {
 		return !consumed.MatchString(name[len(d.App):]) || name[len(d.App)] != '.' && !strings.HasPrefix(name, d.Group+"-")
@@ -118,7 +178,7 @@ func (d *Driver) Settle() {
 		// In this order, no record can be on its way between two tasks.
 		committed, fetchErr := d.admin.FetchOffsets(d.ctx, d.Group)
 		ends, err := d.admin.ListEndOffsets(d.ctx, inputs...)
-		settled := fetchErr == nil && err == nil
+		settled := fetchErr == nil && err == nil && also(committed)
 		ends.Each(func(end kadm.ListedOffset) {
 			settled = settled && end.Err == nil && max(0, committed[end.Topic][end.Partition].At) >= end.Offset
 		})
@@ -159,11 +219,33 @@ func (d *Driver) read(topics ...string) (out []*kgo.Record, ends kadm.ListedOffs
 }
 
 // Output returns the results of all steps, sorted.
-func (d *Driver) Output() (lines []string) {
-	d.Until("the watermark has closed the last window", func() bool {
+func (d *Driver) Output() []string {
+	var last []string
+	if d.Scope != ExtensionOnly {
+		last = append(last, "regrouped all 200-250 ")
+	}
+	if d.Scope != BaseOnly {
+		last = append(last, "regroup all 200-250 ", "called all 200-250 ")
+	}
+	return d.outputWith(last...)
+}
+
+// AwaitHalf waits for the results of the first half that only a watermark makes due.
+func (d *Driver) AwaitHalf() {
+	if d.Scope != BaseOnly {
+		d.outputWith("regroup all 0-50 ")
+	}
+}
+
+func (d *Driver) isOutput(topic string) bool { return strings.HasPrefix(topic, d.App+".out") }
+
+// outputWith returns the results, as soon as a line begins with each prefix.
+func (d *Driver) outputWith(prefixes ...string) (lines []string) {
+	outputs := slices.DeleteFunc(d.topics().Names(), func(name string) bool { return !d.isOutput(name) })
+	d.Until(fmt.Sprintf("watermarks have closed the windows %q", prefixes), func() bool {
 		lines = nil
 		last := make(map[string]string)
-		records, _ := d.read(d.App + ".out")
+		records, _ := d.read(outputs...)
 		if d.Ignores != nil {
 			records = slices.DeleteFunc(records, d.Ignores)
 		}
@@ -175,8 +257,26 @@ func (d *Driver) Output() (lines []string) {
 			}
 		}
 		lines = slices.AppendSeq(lines, maps.Values(last))
-		return slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "regrouped all 200-250 ") })
+		return !slices.ContainsFunc(prefixes, func(prefix string) bool {
+			return !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, prefix) })
+		})
 	})
 	slices.Sort(lines)
 	return lines
+}
+
+// OutputFiles have the output of an uninterrupted run of each part.
+var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt"}
+
+// Uninterrupted returns the Output that every run must have.
+func (d *Driver) Uninterrupted(testdata string) (want []string) {
+	for scope, file := range OutputFiles {
+		if d.Scope == scope || d.Scope == Both {
+			text, err := os.ReadFile(filepath.Join(testdata, file))
+			d.ok(err)
+			want = append(want, strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")...)
+		}
+	}
+	slices.Sort(want)
+	return want
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/topology"
 )
 
 // This file has an input whose results are the same with 1, 2, 4 and 8 partitions. Before each
@@ -19,14 +17,6 @@ import (
 
 // Inputs are the topics that the application reads, without its name.
 var Inputs = []string{"events", "prices", "rates", "owners", "shops", "names"}
-
-// Growing is Topology with a deduplication whose duplicates share their key.
-func Growing(app string) *topology.Builder {
-	p := &program{Builder: Topology(app, func(_, _ string) {}), app: app}
-	p.send("distinct", p.Stream(p.topic("events")).
-		Deduplicate("distinct", 30*time.Second, func(k, v string) string { return k + v[:1] }))
-	return p.Builder
-}
 
 // spread returns one key for each of eight partitions.
 func spread(prefix string) []string {

@@ -3,6 +3,7 @@ package everystate
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,7 +12,7 @@ import (
 )
 
 // Releases are the released commits, oldest first. Each has a directory in testdata.
-var Releases = []string{"098006a", "96d1b14"}
+var Releases = []string{"098006a", "96d1b14", "598abfd"}
 
 // Recording is what an application has left in Kafka.
 type Recording struct {
@@ -25,12 +26,15 @@ type Recording struct {
 type Topic struct {
 	ID         [16]byte
 	Config     map[string]*string
-	Partitions [Partitions]struct {
-		End       int64
-		Committed int64
-		Metadata  string // empty if no offset is committed
-		Records   []Record
-	}
+	Partitions []Partition
+}
+
+// Partition is a partition of a Topic.
+type Partition struct {
+	End       int64
+	Committed int64
+	Metadata  string // empty if no offset is committed
+	Records   []Record
 }
 
 // Record is a committed record of a Topic.
@@ -41,8 +45,8 @@ type Record struct {
 	Headers      []kgo.RecordHeader `json:",omitempty"`
 }
 
-// Record reads what the application has in Kafka. One instance must be running.
-func (d *Driver) Record() *Recording {
+// Record reads what the application has in Kafka. One instance must be running, which end ends.
+func (d *Driver) Record(end func()) *Recording {
 	brokers, err := d.admin.BrokerMetadata(d.ctx)
 	d.ok(err)
 	out := &Recording{Cluster: brokers.Cluster, Topics: make(map[string]*Topic)}
@@ -51,6 +55,8 @@ func (d *Driver) Record() *Recording {
 	subscription, _ := groups[d.App].Members[0].Join.AsConsumer()
 	assignment, _ := groups[d.App].Members[0].Assigned.AsConsumer()
 	out.Subscription, out.Assignment = subscription.UserData, assignment.UserData
+	end()
+	d.abortTransactions()
 
 	topics := d.topics()
 	records, ends := d.read(topics.Names()...)
@@ -65,9 +71,10 @@ func (d *Driver) Record() *Recording {
 				topic.Config[entry.Key] = entry.Value
 			}
 		}
-		for i := range int32(Partitions) {
-			p, offset := &topic.Partitions[i], committed[c.Name][i]
-			p.End, p.Committed, p.Metadata = ends[c.Name][i].Offset, offset.At, offset.Metadata
+		for i := range int32(len(topics[c.Name].Partitions)) {
+			offset := committed[c.Name][i]
+			topic.Partitions = append(topic.Partitions,
+				Partition{End: ends[c.Name][i].Offset, Committed: offset.At, Metadata: offset.Metadata})
 		}
 		out.Topics[c.Name] = topic
 	}
@@ -78,11 +85,26 @@ func (d *Driver) Record() *Recording {
 	return out
 }
 
+// abortTransactions ends what a killed instance has left open, as its successor would.
+func (d *Driver) abortTransactions() {
+	open, err := d.admin.ListTransactions(d.ctx, nil, []string{"Ongoing"})
+	d.ok(err)
+	for id := range open {
+		if strings.HasPrefix(id, d.App+"-") {
+			client := d.connect(kgo.TransactionalID(id))
+			_, _, err := client.ProducerID(d.ctx)
+			client.Close()
+			d.ok(err)
+		}
+	}
+}
+
 // Replay writes the records and offsets of a recording to its topics, which must be empty. Records
-// keep their offsets, except in the output: the gaps of transaction markers are filled with copies
-// of a neighbour, which change nothing in a changelog.
+// keep their offsets, except in outputs and where they are still unread: the gaps of transaction
+// markers are filled with copies of a neighbour, which change nothing in a changelog. A changelog
+// with only markers gets an aborted transaction.
 func (d *Driver) Replay(from *Recording) {
-	var records []*kgo.Record
+	var records, aborted []*kgo.Record
 	var offsets kadm.Offsets
 	for name, topic := range from.Topics {
 		for i, p := range topic.Partitions {
@@ -91,6 +113,9 @@ func (d *Driver) Replay(from *Recording) {
 			}
 			if len(p.Records) == 0 { // only markers
 				if p.Metadata == "" {
+					for n := int64(0); p.End > 0 && n < max(1, p.End-1); n++ { // the abort takes an offset too
+						aborted = append(aborted, &kgo.Record{Topic: name, Partition: int32(i), Key: []byte("aborted")})
+					}
 					continue
 				}
 				p.Records = []Record{{Key: []byte("never read")}}
@@ -99,7 +124,8 @@ func (d *Driver) Replay(from *Recording) {
 				n, exists := slices.BinarySearchFunc(p.Records, offset, func(r Record, at int64) int {
 					return cmp.Compare(r.Offset, at)
 				})
-				if r := p.Records[min(n, len(p.Records)-1)]; exists || name != d.App+".out" {
+				willBeRead := d.isOutput(name) || strings.HasSuffix(name, "-repartition") && offset >= p.Committed
+				if r := p.Records[min(n, len(p.Records)-1)]; exists || !willBeRead {
 					records = append(records, &kgo.Record{Topic: name, Partition: int32(i), Key: r.Key, Value: r.Value,
 						Headers: r.Headers, Timestamp: time.UnixMilli(r.Time)})
 				}
@@ -109,5 +135,10 @@ func (d *Driver) Replay(from *Recording) {
 	client := d.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer client.Close()
 	d.ok(client.ProduceSync(d.ctx, records...).FirstErr())
+	aborter := d.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("replay"))
+	defer aborter.Close()
+	d.ok(aborter.BeginTransaction())
+	d.ok(aborter.ProduceSync(d.ctx, aborted...).FirstErr())
+	d.ok(aborter.EndTransaction(d.ctx, kgo.TryAbort))
 	d.ok(d.admin.CommitAllOffsets(d.ctx, d.App, offsets))
 }

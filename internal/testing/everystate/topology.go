@@ -39,6 +39,14 @@ func Topology(app string, peek func(key, value string)) *topology.Builder {
 	return p.Builder
 }
 
+// Growing is Topology with a deduplication whose duplicates share their key.
+func Growing(app string) *topology.Builder {
+	p := &program{Builder: Topology(app, func(_, _ string) {}), app: app}
+	p.send("distinct", p.Stream(p.topic("events")).
+		Deduplicate("distinct", 30*time.Second, func(k, v string) string { return k + v[:1] }))
+	return p.Builder
+}
+
 func (p *program) topic(name string) topology.Topic[string, string] {
 	return topology.NewTopic(p.app+"."+name, serde.String(), serde.String())
 }

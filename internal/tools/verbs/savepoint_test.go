@@ -154,7 +154,7 @@ func TestSavepointOfWhatReleasesStoredGoesOn(t *testing.T) {
 func savepointRelog(w *apptest.World, r *everystate.Recording) {
 	logs := make(map[uint16]uint16)
 	for name, topic := range r.Topics {
-		created, err := w.Admin.CreateTopic(w.T.Context(), everystate.Partitions, 1, topic.Config, name)
+		created, err := w.Admin.CreateTopic(w.T.Context(), int32(len(topic.Partitions)), 1, topic.Config, name)
 		w.OK(err)
 		logs[meta.LogHash(topic.ID)] = meta.LogHash(created.ID)
 	}

@@ -1,0 +1,128 @@
+package everystate_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/logtest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// Each release has processed the first half of the input, or has left it at a moment. The rest must
+// give the output of an uninterrupted run.
+func TestStateOfReleasesOpens(t *testing.T) {
+	t.Parallel()
+	for i, release := range everystate.Releases {
+		moments := []everystate.Moment{{Name: "app", Step: everystate.Half - 1}}
+		if everystate.ScopeOf(release) != everystate.BaseOnly {
+			moments = append(moments, everystate.Moments...)
+		}
+		for _, m := range moments {
+			for _, hasDisk := range []bool{true, false} {
+				if testing.Short() && (!hasDisk || m.Kind == everystate.BetweenSteps && m.Name != "ranking") {
+					continue
+				}
+				t.Run(fmt.Sprint(release, " ", m.Name, " disk=", hasDisk), func(t *testing.T) {
+					t.Parallel()
+					runRelease(t, release, m.Name, func(w *releaseWorld) {
+						// The checkpoints of the first release do not say which rows belong to which store.
+						w.goOn(m, hasDisk, hasDisk && i == 0)
+					})
+				})
+			}
+		}
+	}
+}
+
+func (w *releaseWorld) goOn(m everystate.Moment, hasDisk, isWiped bool) {
+	d := w.driver
+	d.Replay(&w.recorded)
+	if left := everystate.Left(d.Committed()); left != m.Kind && m.Kind != everystate.Paused {
+		w.T.Fatalf("the offsets are of a moment of kind %d, want %d", left, m.Kind)
+	}
+	c := w.Config(d.App)
+	if hasDisk {
+		c.StateDir = w.stateDir
+		if m.Kind == everystate.CallsUnderWay || m.Kind == everystate.BetweenSteps {
+			isWiped = !w.keepBoot()
+		}
+	}
+	var log logtest.Buffer
+	c.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	r := w.Start(w.topology(), c).Ready()
+	if wiped := strings.Contains(log.String(), "; it is read from "); wiped != isWiped {
+		w.T.Errorf("local stores were wiped: %v\n%s", wiped, log.String())
+	}
+	if notices := r.App.Health().Notices; len(notices) > 0 {
+		w.T.Errorf("notices: %+v", notices)
+	}
+	if m.Kind == everystate.Paused {
+		w.checkPause(r.App)
+		w.OK(r.App.Resume(w.T.Context()))
+	}
+	w.finish(m.Step + 1)
+}
+
+// checkPause checks that the recorded pause still holds the input back.
+func (w *releaseWorld) checkPause(app *kolk.App) {
+	w.Wait(30 * time.Second)
+	if pauses := app.Health().Pauses; len(pauses) != 1 || pauses[0].Stage != "paused" {
+		w.T.Errorf("pauses: %+v", pauses)
+	}
+	bids := w.driver.App + ".bids"
+	for i, p := range w.recorded.Topics[bids].Partitions {
+		if at := w.driver.Committed()[bids][int32(i)].At; at != p.Committed || at == p.End {
+			w.T.Errorf("partition %d is at %d of %d, and was paused at %d", i, at, p.End, p.Committed)
+		}
+	}
+}
+
+// The savepoint has the extension with calls under way. Only the outputs of the recording are used.
+func TestSavepointOfReleasesGoesOn(t *testing.T) {
+	t.Parallel()
+	for _, release := range everystate.Releases {
+		if everystate.ScopeOf(release) == everystate.BaseOnly {
+			continue
+		}
+		runRelease(t, release, "savepoint", func(w *releaseWorld) {
+			d := w.driver
+			var outputs []*kgo.Record
+			for name, topic := range w.recorded.Topics {
+				for _, p := range topic.Partitions {
+					for _, r := range p.Records {
+						if strings.HasPrefix(name, d.App+".out") {
+							outputs = append(outputs, &kgo.Record{Topic: name, Key: r.Key, Value: r.Value})
+						}
+					}
+				}
+			}
+			d.Produce(outputs)
+			d.Group, w.WrapConn = d.App+"2", nil // the inputs are other topics, as on another cluster
+			c := w.Config(d.Group)
+			c.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+			env := &verbs.Env{Service: verbs.Service{Config: c,
+				Topology: func(*registry.Registry) (*topology.Topology, error) { return w.topology().Build() }}}
+			var out logtest.Buffer
+			root := env.Root("program")
+			root.SetOut(&out)
+			root.SetErr(&out)
+			ctx, cancel := context.WithTimeout(w.T.Context(), 5*time.Minute)
+			defer cancel()
+			if env.Execute(ctx, root, []string{"savepoint", "restore", w.stateDir, "--execute"}) != 0 {
+				w.T.Fatal(out.String())
+			}
+			w.Start(w.topology(), w.Config(d.Group)).Ready()
+			w.finish(everystate.Half)
+		})
+	}
+}

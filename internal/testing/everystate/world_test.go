@@ -1,0 +1,146 @@
+package everystate_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/store/badgerstore"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// releaseWorld has the topics of a release's recording, still empty.
+type releaseWorld struct {
+	*apptest.World
+	driver   *everystate.Driver
+	recorded everystate.Recording
+	stateDir string // as the release has left it
+}
+
+// runRelease runs body for a recording: that of the base if name is "app", else one of the extension.
+func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) {
+	w := &releaseWorld{World: &apptest.World{T: t}, stateDir: t.TempDir()}
+	scope, packed, recording := everystate.ExtensionOnly, name+".zip", w.stateDir
+	if name == "app" {
+		scope, packed, recording = everystate.BaseOnly, "statedir.zip", "testdata/"+release
+	}
+	written, err := everystate.Unpack(filepath.Join("testdata", release, packed), w.stateDir)
+	w.OK(err)
+	w.OK(json.Unmarshal(w.file(recording, "kafka.json"), &w.recorded))
+	// A checkpoint is trusted only for a while after it was written.
+	apptest.RunAt(t, written.Add(10*time.Minute), nil, func(world *apptest.World) {
+		w.World = world
+		var toBroker, toClient []string
+		for name, topic := range w.recorded.Topics {
+			created, err := w.Admin.CreateTopic(w.T.Context(), int32(len(topic.Partitions)), 1, topic.Config, name)
+			w.OK(err)
+			toBroker = append(toBroker, string(topic.ID[:]), string(created.ID[:]))
+			toClient = append(toClient, string(created.ID[:]), string(topic.ID[:]))
+		}
+		requests, responses := strings.NewReplacer(toBroker...), strings.NewReplacer(toClient...)
+		w.WrapConn = func(c net.Conn) net.Conn { return &topicIDConn{Conn: c, requests: requests, responses: responses} }
+		ctx, cancel := context.WithTimeout(w.T.Context(), 5*time.Minute)
+		defer cancel()
+		w.driver = everystate.NewDriver(ctx, w.T, name, kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext))
+		w.driver.Scope = scope
+		body(w)
+	}, kfake.ClusterID(w.recorded.Cluster))
+}
+
+func (w *releaseWorld) file(path ...string) []byte {
+	w.T.Helper()
+	content, err := os.ReadFile(filepath.Join(path...))
+	w.OK(err)
+	return content
+}
+
+// keepBoot makes it look as if the machine had not been started anew since the release was killed.
+// It reports whether the stores can then be trusted: some systems have no id for a boot.
+func (w *releaseWorld) keepBoot() bool {
+	type mark struct {
+		Format   int    `json:"format"`
+		State    string `json:"state"`
+		Boot     string `json:"boot"`
+		Memtable int64  `json:"memtable"`
+		Sum      uint32 `json:"sum"`
+	}
+	var now mark
+	dir := w.T.TempDir()
+	s, err := badgerstore.OpenOrWipe(dir, badgerstore.Config{MinFree: 1})
+	w.OK(err)
+	w.OK(json.Unmarshal(w.file(dir, "STATE"), &now))
+	w.OK(s.Close(false))
+	paths, err := filepath.Glob(filepath.Join(w.stateDir, w.driver.App, "tasks/*/STATE"))
+	w.OK(err)
+	for _, path := range paths {
+		var m mark
+		w.OK(json.Unmarshal(w.file(path), &m))
+		m.Boot = now.Boot
+		m.Sum = max(1, crc32.Checksum(fmt.Appendln(nil, m.Format, m.State, m.Boot, m.Memtable), crc32.MakeTable(crc32.Castagnoli)))
+		text, err := json.Marshal(m)
+		w.OK(errors.Join(err, os.WriteFile(path, text, 0o644)))
+	}
+	return now.Boot != ""
+}
+
+// topology declares what was recorded.
+func (w *releaseWorld) topology() *topology.Builder {
+	if w.driver.Scope == everystate.BaseOnly {
+		return everystate.Topology(w.driver.App, func(_, _ string) {})
+	}
+	return everystate.Extend(topology.New(), w.driver.App, func(context.Context, string) {})
+}
+
+// finish processes the steps from first on. The output must be that of an uninterrupted run.
+func (w *releaseWorld) finish(first int) {
+	w.T.Helper()
+	w.driver.Settle()
+	w.driver.Process(first, everystate.Steps)
+	if diff := cmp.Diff(w.driver.Uninterrupted("testdata"), w.driver.Output()); diff != "" {
+		w.T.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
+	}
+}
+
+// topicIDConn shows an instance the topic ids of a recording. Offsets and checkpoints refer to
+// them, and kfake chooses its own.
+type topicIDConn struct {
+	net.Conn
+	requests, responses *strings.Replacer
+	unread              strings.Reader
+}
+
+func (c *topicIDConn) Write(request []byte) (int, error) {
+	return io.WriteString(c.Conn, c.requests.Replace(string(request)))
+}
+
+func (c *topicIDConn) Read(p []byte) (int, error) {
+	if c.unread.Len() == 0 {
+		var response bytes.Buffer
+		_, err := io.CopyN(&response, c.Conn, 4)
+		if err == nil {
+			_, err = io.CopyN(&response, c.Conn, int64(binary.BigEndian.Uint32(response.Bytes())))
+		}
+		if err != nil {
+			return 0, err
+		}
+		c.unread.Reset(c.responses.Replace(response.String()))
+	}
+	return c.unread.Read(p)
+}

@@ -1,0 +1,145 @@
+package everystate_test
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/store/badgerstore"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// A rollback and a rolling deploy need the last release to read what is written today. If this test
+// fails, see docs/stored-formats.md.
+func TestStateIsWrittenAsByTheLastRelease(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"app", "stopped", "calls"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			runRelease(t, everystate.Releases[len(everystate.Releases)-1], name, (*releaseWorld).writeAgain)
+		})
+	}
+}
+
+func (w *releaseWorld) writeAgain() {
+	d, declare := w.driver, w.topology
+	var isStalled atomic.Bool
+	if d.App == "calls" {
+		declare = func() *topology.Builder {
+			return everystate.Extend(topology.New(), d.App, func(ctx context.Context, at string) {
+				if at == "calls" && isStalled.Load() {
+					<-ctx.Done()
+				}
+			})
+		}
+	}
+	c := w.Config(d.App)
+	c.Standbys = 1
+	w.OK(os.Mkdir(filepath.Join(c.StateDir, d.App), 0o755))
+	w.OK(os.WriteFile(filepath.Join(c.StateDir, d.App, "process"), w.file(w.stateDir, d.App, "process"), 0o644))
+	d.FillGlobal()
+	r := w.Start(declare(), c).Ready()
+	d.Process(0, everystate.Half-1)
+	if d.Scope == everystate.ExtensionOnly { // as the release did
+		w.OK(r.Stop())
+		isStalled.Store(true)
+		r = w.Start(declare(), c).Ready()
+	}
+	d.Send(everystate.Half - 1)
+	if d.AwaitHalf(); d.App == "calls" {
+		d.AwaitCalls()
+	} else {
+		d.Settle()
+	}
+	got := d.Record(func() { w.OK(r.Stop()) })
+	if diff := cmp.Diff(storedInKafka(d.App, &w.recorded), storedInKafka(d.App, got)); diff != "" {
+		w.T.Errorf("Kafka (-release +now):\n%s", diff)
+	}
+	if d.App == "calls" { // the release was killed
+		return
+	}
+	if diff := cmp.Diff(w.storedOnDisk(w.stateDir), w.storedOnDisk(c.StateDir)); diff != "" {
+		w.T.Errorf("the state directory (-release +now):\n%s", diff)
+	}
+}
+
+// storedInKafka returns the bytes that do not depend on when the commits were.
+func storedInKafka(app string, from *everystate.Recording) map[string]string {
+	out := map[string]string{"assignment": fmt.Sprintf("%q", from.Assignment)}
+	if app == "app" { // after a restart, it has the offsets of the local stores
+		out["subscription"] = fmt.Sprintf("%q", from.Subscription)
+	}
+	for name, topic := range from.Topics {
+		for i, p := range topic.Partitions {
+			at := fmt.Sprint(name, "/", i)
+			metadata := exactlyonce.SplitMetadata(p.Metadata)
+			if mark := p.Metadata[len(metadata):max(len(metadata), len(p.Metadata)-11)]; app == "app" {
+				out[at+" stamp"] = mark
+			} else if mark != "" { // a task that only follows a watermark may commit without a transaction
+				out["stamp"] = mark
+			}
+			if strings.HasPrefix(name, app+".") {
+				out[at+" metadata"] = metadata
+				continue
+			}
+			for _, r := range p.Records {
+				if name == "app-closed-store-changelog" || name == "app-throttle-changelog" || name == app+"-json-shapes-topic" {
+					r.Time = 0 // of the wall clock
+				}
+				key, value := fmt.Sprintf("%s %q", at, r.Key), fmt.Sprintf("%q %q at %d", r.Value, r.Headers, r.Time)
+				switch {
+				case name == "app-hot-repartition": // one mark for each record that was combined
+					n := uint64(1)
+					if len(r.Headers) == 1 && r.Headers[0].Key == "kolk.combined" {
+						n, _ = binary.Uvarint(r.Headers[0].Value)
+					}
+					out[key] += strings.Repeat("|", int(n))
+				case strings.HasSuffix(name, "-partials-repartition"): // likewise
+					var bids, sum int
+					if _, err := fmt.Sscanf(string(r.Value), `{"bids":%d,"sum":%d}`, &bids, &sum); err != nil {
+						out[key+" "+value] = err.Error()
+					}
+					out[fmt.Sprintf("%s %q", key, r.Headers)] += strings.Repeat("|", bids)
+				case !strings.HasSuffix(name, "-changelog"):
+					out[key+" "+value] += "|"
+				case r.Value == nil:
+					delete(out, key)
+				default:
+					out[key] = value
+				}
+			}
+		}
+	}
+	return out
+}
+
+// storedOnDisk returns the files and checkpoint data of the tasks, without offsets, wall clock times,
+// checksums and memory sizes.
+func (w *releaseWorld) storedOnDisk(dir string) map[string]string {
+	varying := regexp.MustCompile(`(^|"(?:at|next|memtable|sum)":)\d+`)
+	out := make(map[string]string)
+	files, err := filepath.Glob(filepath.Join(dir, w.driver.App, "tasks/*_[01].reach"))
+	if len(files) == 0 {
+		w.T.Fatalf("no tasks in %s: %v", dir, err)
+	}
+	for _, reach := range files {
+		task := strings.TrimSuffix(reach, ".reach")
+		mark := w.file(task, "STATE")
+		s, err := badgerstore.OpenOrWipe(task, badgerstore.Config{MinFree: 1})
+		w.OK(err)
+		out[filepath.Base(task)] = string(varying.ReplaceAll(slices.Concat(w.file(reach), mark, s.Data()), []byte("${1}0")))
+		w.OK(s.Close(false))
+	}
+	return out
+}
