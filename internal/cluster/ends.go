@@ -73,35 +73,33 @@ func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, erro
 // UpstreamCheck finds out whether everything that was in the application's inputs has been
 // processed by the sub-topologies before another one. Each sub-topology is asked for once.
 type UpstreamCheck struct {
-	c       *Cluster
-	graph   *graph.Graph
-	visited map[*graph.Sub]bool // asked for, or being asked for
-	done    map[*graph.Sub]bool
+	c     *Cluster
+	graph *graph.Graph
+	done  map[*graph.Sub]bool
 }
 
 // NewUpstreamCheck begins a check.
 func (c *Cluster) NewUpstreamCheck() *UpstreamCheck {
-	return &UpstreamCheck{c: c, graph: c.Resolved(), visited: make(map[*graph.Sub]bool),
-		done: make(map[*graph.Sub]bool)}
+	return &UpstreamCheck{c: c, graph: c.Resolved(), done: make(map[*graph.Sub]bool)}
 }
 
 // IsDone reports whether everything that was in the inputs of all sub-topologies before s has
 // reached the inputs of s. The order matters: first the end of a topic, then the offsets that its
 // readers have committed, and then the same for the topics that they write.
 func (a *UpstreamCheck) IsDone(ctx context.Context, s *graph.Sub) (bool, error) {
-	for _, writer := range a.writers(s) {
-		if !a.visited[writer] {
-			a.visited[writer] = true
-			ok, err := a.IsDone(ctx, writer)
-			if err == nil && ok {
-				ok, err = a.c.hasRead(ctx, writer)
-			}
+	// A sub-topology has more upstream of it than its writers have. In a cycle, the farthest is first.
+	upstream := graph.Walk(a.writers, a.writers(s)...)
+	slices.Reverse(upstream)
+	slices.SortStableFunc(upstream, func(x, y *graph.Sub) int {
+		return len(graph.Walk(a.writers, x)) - len(graph.Walk(a.writers, y))
+	})
+	for _, writer := range upstream {
+		if _, isKnown := a.done[writer]; !isKnown {
+			ok, err := a.c.hasRead(ctx, writer)
 			if err != nil {
 				return false, err
 			}
 			a.done[writer] = ok
-		} else if _, isKnown := a.done[writer]; !isKnown {
-			continue // the topics form a circle, and the writer is being asked for further up
 		}
 		if !a.done[writer] {
 			return false, nil

@@ -214,31 +214,26 @@ type reachedSub struct {
 // downstream returns the sub-topology of a suspect and all others that records from it have reached
 // through repartition topics. A topic that never had a record leads nowhere: at the first start a
 // sub-topology may have state long before another one that feeds it has read a record.
-func (o *Offsets) downstream(ctx context.Context, s suspect) ([]reachedSub, error) {
-	out := []reachedSub{{s.sub, s.topic}}
-	visited := map[*graph.Sub]bool{s.sub: true}
-	for i := 0; i < len(out); i++ {
-		for _, output := range out[i].sub.Outputs {
-			for _, next := range o.c.Resolved().Subs {
-				reads := slices.ContainsFunc(next.Inputs, func(n *graph.Input) bool {
-					return output.Repartition && n.Topic == output.Topic
-				})
-				if !reads || visited[next] {
+func (o *Offsets) downstream(ctx context.Context, s suspect) (out []reachedSub, err error) {
+	by := map[*graph.Sub]string{s.sub: s.topic}
+	readers := func(from *graph.Sub) (next []*graph.Sub) {
+		for _, output := range from.Outputs {
+			for _, to := range o.c.Resolved().Subs {
+				if err != nil || by[to] != "" || !output.Repartition || !slices.ContainsFunc(to.Inputs, output.Feeds) {
 					continue
 				}
-				topic := output.Full(o.c.Application)
-				used, err := o.wasUsed(ctx, topic)
-				if err != nil {
-					return nil, err
-				}
-				if used {
-					visited[next] = true
-					out = append(out, reachedSub{next, topic})
+				topic, isUsed := output.Full(o.c.Application), false
+				if isUsed, err = o.wasUsed(ctx, topic); isUsed {
+					by[to], next = topic, append(next, to)
 				}
 			}
 		}
+		return next
 	}
-	return out, nil
+	for _, sub := range graph.Walk(readers, s.sub) {
+		out = append(out, reachedSub{sub, by[sub]})
+	}
+	return out, err
 }
 
 // logEnds are the first offsets and the ends of the internal topics.

@@ -3,15 +3,18 @@ package reconcile
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 var (
@@ -62,6 +65,33 @@ func TestDoubtAboutARowConcernsThoseThatReferToItInTheSameTable(t *testing.T) {
 		func(_, boss string) string { return boss }).Stored("joined")
 	if !witnessOf(t, b).excuses("joined", `"b"`) {
 		t.Error("a row that refers to the key counts as different")
+	}
+}
+
+// The join brings both aggregations into one sub-topology.
+func TestDoubtAboutAKeyConcernsAllThatIsRegrouped(t *testing.T) {
+	b := topology.New()
+	counts := b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("counts")
+	totals := counts.Final().Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("totals")
+	counts.Join(totals, func(n, _ int64) int64 { return n })
+	if !witnessOf(t, b).excuses("totals", `"all"`) {
+		t.Error("the total counts as different")
+	}
+}
+
+type idle struct{}
+
+func (idle) Process(*processor.FixedKeyContext[string, string], processor.FixedKeyRecord[string, string]) error {
+	return nil
+}
+
+// A correction of the processor's store raises a doubt at the processor itself.
+func TestNamedOutputsOfAProcessorHaveOtherKeys(t *testing.T) {
+	b := topology.New()
+	p := b.Stream(words).ProcessValues("p", func() idle { return idle{} })
+	p.Output(processor.NewOutput[string, string]("side"))
+	if w := witnessOf(t, b); w.keepsKeys(w.named("p"), w.upstream(w.named("p-side"))) {
+		t.Error("the output has the keys of the processor")
 	}
 }
 

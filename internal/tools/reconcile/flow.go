@@ -13,14 +13,13 @@ type nodes map[*graph.Node]bool
 type flow struct {
 	*graph.Flow // of records alone
 	withStores  *graph.Flow
-	sub         map[*graph.Node]*graph.Sub
 	known       map[*graph.Node]nodes
 }
 
 func newFlow(g *graph.Graph) *flow {
 	const records = graph.Parents | graph.Repartitions
 	return &flow{graph.NewFlow(records, g.Subs...), graph.NewFlow(records|graph.SharedStores, g.Subs...),
-		graph.NewFlow(0, g.Subs...).Sub, make(map[*graph.Node]nodes)}
+		make(map[*graph.Node]nodes)}
 }
 
 // upstream returns some nodes, and all that their results depend on.

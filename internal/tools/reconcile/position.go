@@ -52,7 +52,7 @@ func (j *job) position(stable bool) (position, error) {
 	for topic, in := range j.inputs {
 		for n := range j.c.Topics.Count(topic) {
 			c := at(topic, n)
-			c.Meta = c.Meta.ForInput(j.sub[in.Node], in)
+			c.Meta = c.Meta.ForInput(j.Sub[in.Node], in)
 			p[local.Partition{Topic: topic, Number: n}], hasRun = c, hasRun || c.Next >= 0
 		}
 	}
@@ -66,7 +66,7 @@ func (j *job) position(stable bool) (position, error) {
 func (j *job) goal(at position) local.Goal {
 	g := local.Goal{Offsets: map[local.Partition]int64{}, Clocks: map[string]int64{}, Idle: map[string]int64{}}
 	for p, c := range at {
-		task := j.sub[j.inputs[p.Topic].Node].TaskID(p.Number)
+		task := j.Sub[j.inputs[p.Topic].Node].TaskID(p.Number)
 		g.Offsets[p], g.Clocks[task] = c.Next, max(g.Clocks[task], c.Meta.StreamTime())
 		if idle := c.Meta.IdleTime(); idle >= 0 {
 			g.Idle[task] = max(g.Idle[task], idle)
