@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -91,10 +92,8 @@ func (r replicas) isDamaged() bool {
 // awaitGlobals waits until no replica of a global table is damaged.
 func (o *opener) awaitGlobals() error {
 	for o.globals = o.env.Globals.load(); o.globals.isDamaged(); o.globals = o.env.Globals.load() {
-		select {
-		case <-o.ctx.Done():
+		if !retry.Sleep(o.ctx, firstWait) {
 			return o.ctx.Err()
-		case <-time.After(firstWait):
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -126,10 +127,7 @@ func (w *Worker) backOff() {
 	w.failures++
 	w.gate.open()
 	defer w.gate.close()
-	select {
-	case <-w.ctx.Done():
-	case <-time.After(min(time.Second, 10*time.Millisecond<<min(w.failures, 10))):
-	}
+	retry.Sleep(w.ctx, min(time.Second, 10*time.Millisecond<<min(w.failures, 10)))
 }
 
 // countEncodeFailure counts commits in a row that failed because a store could not encode a value.

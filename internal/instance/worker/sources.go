@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -108,7 +109,7 @@ func (t *Task) becomesOutdated(err error) bool {
 		}
 		patterns.Wake()
 		for until := time.Now().Add(outdatedWithin); !t.isOutdated() && t.ctx.Err() == nil && time.Now().Before(until); {
-			time.Sleep(firstWait)
+			retry.Sleep(t.ctx, firstWait)
 		}
 	}
 	return t.isOutdated()

@@ -259,11 +259,11 @@ func (j *job) letterTopics() []string {
 
 // doubtLetters compares the dead letters of both sides.
 func (w *witness) doubtLetters() error {
-	ranges, err := w.c.Ranges(w.ctx, admin.Written, w.letterTopics()...)
+	ranges, err := w.c.Ranges(w.ctx, cluster.Written, w.letterTopics()...)
 	if err != nil || len(ranges) == 0 {
 		return err
 	}
-	_, err = w.c.Ranges(w.ctx, admin.Written, admin.ReplayedTopic(w.Env.App))
+	_, err = w.c.Ranges(w.ctx, cluster.Written, admin.ReplayedTopic(w.Env.App))
 	hasReplayed := !cluster.IsGone(err)
 	for _, r := range ranges {
 		period := r
