@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // inputs are the partitions that a worker fetches.
@@ -188,8 +189,10 @@ func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 		problem += fmt.Sprintf("; task %s has processed those before offset %d, and they stay in state and results", t.id(),
 			processed)
 	}
-	w.env.notice(fmt.Sprintf("input %s/%d, offset %d", loss.Topic, loss.Partition, loss.ResetTo), problem,
-		fmt.Sprintf("send again what was at offset %d and later; %s", max(processed, loss.ResetTo), cluster.LossRemedy))
+	w.env.Observer.Notice(notice.Notice{Kind: notice.DataLoss, Task: t.id(),
+		Subject: fmt.Sprintf("input %s/%d, offset %d", loss.Topic, loss.Partition, loss.ResetTo), Problem: problem,
+		Remedy: fmt.Sprintf("send again what was at offset %d and later; %s",
+			max(processed, loss.ResetTo), cluster.LossRemedy)})
 }
 
 // resumeFetching fetches again what was paused, once the queue of the task has become short.

@@ -35,11 +35,12 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	if x := &t.wait; reason != x.reason || t.Processed() != x.processed {
 		x.reason, x.since, x.processed = reason, now, t.Processed()
 	} else if r.Waiting = reason; remedy != "" && now.Sub(x.since) >= longWait {
-		r.Notices = append(r.Notices, notice.Notice{Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
+		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Waiting, Task: t.id(),
+			Subject: "inputs of task " + t.id(), Problem: reason, Remedy: remedy})
 	}
 	t.CallTroubles(func(n *graph.Node, problem, remedy string) {
-		r.Notices = append(r.Notices,
-			notice.Notice{Subject: fmt.Sprintf("calls of %s, task %s", n.Name, t.id()), Problem: problem, Remedy: remedy})
+		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Calls, Task: t.id(), Node: n.Name,
+			Subject: fmt.Sprintf("calls of %s, task %s", n.Name, t.id()), Problem: problem, Remedy: remedy})
 	})
 	for n, i := range t.inputs {
 		if t.IsMisled(i) {
@@ -113,9 +114,9 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 
 // blockedNotice describes a blocked partition, and reports whether it has been so for too long.
 func blockedNotice(partition string, b cluster.Blocked) (n notice.Notice, isDue bool) {
-	n.Subject = "input " + partition
+	n = notice.Notice{Kind: notice.OpenTransaction, Subject: "input " + partition}
 	if b.Err != nil {
-		n.Problem = fmt.Sprintf("its leader does not say where it ends: %v", b.Err)
+		n.Kind, n.Problem = notice.SilentLeader, fmt.Sprintf("its leader does not say where it ends: %v", b.Err)
 		n.Remedy = "check whether the partition has a leader, and whether this broker answers; kolk keeps trying"
 		return n, b.For >= longWait
 	}
@@ -132,7 +133,7 @@ func blockedNotice(partition string, b cluster.Blocked) (n notice.Notice, isDue 
 
 // futureNotice describes a partition whose time is of the future: see engine.Task.IsMisled.
 func futureNotice(partition string, at int64) notice.Notice {
-	return notice.Notice{Subject: "event time of " + partition,
+	return notice.Notice{Kind: notice.FutureTime, Subject: "event time of " + partition,
 		Problem: fmt.Sprintf("a record of %s has moved it into the future, so records of the present may be late or expired",
 			time.UnixMilli(at).UTC().Format(time.RFC3339)),
 		Remedy: "set Config.MaxAhead and restart all instances: watermarks then ignore this time; if such a notice stays, " +

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // Tasks behind repartition topics go by a watermark: see package internal/engine/watermark. The committed
@@ -236,8 +237,9 @@ func (w *Worker) endLimits() {
 }
 
 func (w *Worker) noticeWatermarks(problem string) {
-	w.env.notice("watermarks of "+w.subject(), problem,
-		"check whether all input partitions have a leader, and whether the group's coordinator answers; kolk keeps trying")
+	w.env.Observer.Notice(notice.Notice{Kind: notice.Watermarks, Subject: "watermarks of " + w.subject(), Problem: problem,
+		Remedy: "check whether all input partitions have a leader, and whether the group's coordinator answers; " +
+			"kolk keeps trying"})
 }
 
 // untilWatermark returns wait, or less if a question for watermarks is due before.
