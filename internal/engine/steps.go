@@ -15,6 +15,11 @@ import (
 // A commit between two steps notes in the metadata of the offsets what the next owner needs to go
 // on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
 // in their store: see Bookmark.
+// The notes are named clocks, such as meta.StepDone, so they need no new layout. They also hold the
+// watermarks downstream back.
+//
+// Within a record, an operator yields only if the graph shows that this changes no result. The rest
+// of the record is then processed first.
 
 // steps says how far a task has come with what is due.
 type steps struct {

@@ -10,9 +10,9 @@ import (
 )
 
 // With Config.CloseIdle stream time goes on without records. A worker cannot know what it could not
-// fetch. So before it moves stream time, it asks the brokers where the inputs end. Stream time goes
-// on to the moment at which the question was asked: the answer proves that there were no records
-// then.
+// fetch. So before it moves stream time, it asks the brokers where the inputs end, and whether
+// records are on their way through repartition topics. Stream time goes on to the moment at which
+// the question was asked: the answer proves that there were no records then.
 
 // brokerRequest is a question to the brokers that a worker asks again and again.
 type brokerRequest struct {
