@@ -186,7 +186,9 @@ const (
 
 // claimOf says whether a topic is an internal one of an application, by the offsets of its group.
 func claimOf(app string, offsets []cluster.Offset, t Topic) (c claim) {
-	if i := slices.IndexFunc(offsets, func(o cluster.Offset) bool { return cluster.LockOf(&o.Meta) == ResetLock }); i >= 0 {
+	if i := slices.IndexFunc(offsets, func(o cluster.Offset) bool {
+		return cluster.LockOf(&o.Meta) == ResetLock
+	}); i >= 0 {
 		offsets = []cluster.Offset{{Committed: offsets[i].Committed}} // the others are partly deleted
 	}
 	isRead := slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Topic == t.Name })
