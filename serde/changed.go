@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
 	"github.com/kolkstreams/kolk/internal/codec/lenient"
 	"github.com/kolkstreams/kolk/internal/codec/shape"
 )
@@ -116,6 +117,14 @@ func (c *changed[T]) Bind(ctx context.Context, at Target) (Serde[T], error) {
 		}
 	}
 	return &changed[T]{inner, c.shape, old, isOld}, err
+}
+
+// JSONPlan lets a store keep aggregates decoded. With Converted, Decode may call the user's code.
+func (c *changed[T]) JSONPlan() *jsonplan.Plan {
+	if c.old != nil || c.shape.Err != nil {
+		return nil
+	}
+	return jsonplan.OfSerde(c.inner)
 }
 
 // These methods let package shape find the JSON types of a store.

@@ -56,7 +56,8 @@
 //
 // Numbers and structs of numbers are the cheapest values, because a transaction encodes each of
 // them only once. A processor's other values are encoded at each write. The aggregates of operators
-// mostly stay decoded until the commit, also with maps and slices: see docs/large-aggregates.md.
+// stay decoded until the commit where that changes no result, or with KeepDecoded: see
+// docs/large-aggregates.md.
 //
 // An entry must fit into one record of the changelog. For a value that keeps growing, use NewMap or
 // NewList, which have a row for each element. NewTimers declares a store of timers by key.

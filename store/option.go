@@ -20,6 +20,24 @@ type Option interface {
 // a restart restores it.
 func InMemory() Option { return option{set: func(d *state.Decl) { d.InMemory = true }} }
 
+// KeepDecoded keeps the aggregates of an operator decoded until the commit, although kolk cannot
+// prove that this gives the results of a trip through the serde for each record. Use it for a
+// large aggregate, if Health has the notice "aggregates of store". You vouch for two things:
+//
+//   - The serde gives back all that the functions look at. It does not round, it leaves out no
+//     field that they read, and it writes only a nil pointer as null. The functions treat nil and
+//     empty maps and slices alike, and times in all zones.
+//   - Each map, slice and pointer in an aggregate belongs to that one place. The functions copy
+//     what they take from the program or the record, and what they put into a second place.
+//
+// Otherwise results depend on the moments of commits, and keys can change each other's aggregates.
+// A value that the serde refuses stops the application only if it is still there at the commit.
+//
+// KeepDecoded changes nothing that is stored, so you can add and remove it with any deploy. It has
+// no effect on the stores of processors and tables, nor if Config.OnProcessError lets a task go on.
+// See docs/large-aggregates.md.
+func KeepDecoded() Option { return option{set: func(d *state.Decl) { d.KeepsDecoded = true }} }
+
 // Changelog sets a topic configuration of the changelog, such as "segment.bytes". It takes
 // precedence over kolk.Config.InternalTopics. Build rejects "cleanup.policy" and
 // "message.timestamp.type", because the store could not be restored from a changelog with other

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"unsafe"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
+	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -15,9 +17,9 @@ type values[V any] struct {
 	cells   []V
 	isPlain bool // each write goes into a cell: see keepsDecoded
 	buf     []byte
-	// kept is set for aggregates that are not plain. It works on now and before.
-	kept        *rows.Keeper
-	now, before V
+	// kept is set for aggregates that are not plain. It works on now.
+	kept *rows.Keeper
+	now  V
 }
 
 func (c *values[V]) init(m *rows.Memory, t *rows.Types, value *codec) {
@@ -28,8 +30,7 @@ func (c *values[V]) init(m *rows.Memory, t *rows.Types, value *codec) {
 		// Only its serde knows whether a value is null. Operators know it of pointers.
 		_, hasNulls := value.serde.(interface{ IsNull(V) bool })
 		if !c.isPlain && (!hasNulls || value.typ.Kind() == reflect.Pointer) {
-			c.kept = rows.NewKeeper(m, value, &c.now, &c.before)
-			c.kept.IsJSON = serde.Name(value.serde) == "json"
+			c.kept = rows.NewKeeper(m, value, jsonplan.OfSerde(value.serde), &c.now)
 		}
 		return c.kept
 	}
@@ -106,7 +107,7 @@ func (c *values[V]) modify(
 	if k != nil {
 		c.now = v
 		k.Lend(cell, len(value))
-		v, c.before = c.now, c.now
+		v = c.now
 	}
 	v, at, keep := f(v, at, ok)
 	if cell = rows.NoCell; k != nil {
@@ -146,7 +147,7 @@ func (c *values[V]) Drop(cell int32) {
 // Reset implements rows.Cells.
 func (c *values[V]) Reset() {
 	var zero V
-	c.now, c.before = zero, zero
+	c.now = zero
 	c.kept.Reset()
 	if c.cells = rows.Emptied(c.cells); cap(c.buf) > mostScratch {
 		c.buf = nil
@@ -169,7 +170,7 @@ func (c *values[V]) Held() int64 {
 // The serde must not write values as null either. Storing such a value is a delete, and the store
 // notices that only when it encodes the value.
 func keepsDecoded[V any](s serde.Serde[V]) bool {
-	if !pointerFree(reflect.TypeFor[V]()) {
+	if !deep.IsPointerFree(reflect.TypeFor[V]()) {
 		return false
 	}
 	if _, nullable := s.(serde.Nullable[V]); nullable {
@@ -178,24 +179,4 @@ func keepsDecoded[V any](s serde.Serde[V]) bool {
 	var zero V
 	b, err := s.Encode(nil, zero)
 	return err == nil && b != nil
-}
-
-func pointerFree(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Bool,
-		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
-		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64, reflect.Uintptr,
-		reflect.Float32, reflect.Float64, reflect.Complex64, reflect.Complex128:
-		return true
-	case reflect.Array:
-		return pointerFree(t.Elem())
-	case reflect.Struct:
-		for i := range t.NumField() {
-			if !pointerFree(t.Field(i).Type) {
-				return false
-			}
-		}
-		return true
-	}
-	return false
 }

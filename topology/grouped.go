@@ -140,7 +140,8 @@ func (g Grouped[K, V]) Count[B bounds](name string, bound B, opts ...StateOption
 		})
 }
 
-// Reduce combines the values of each key. The first value is taken as it is.
+// Reduce combines the values of each key. The first value is taken as it is. See Aggregate for what
+// f may do with the sum.
 func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V, opts ...StateOption) Table[K, V] {
 	return aggregate(g.g, opReduce, name, valueCodec(g.g), store.Bound(bound), opts, f != nil, &merging[V]{f},
 		folding(operator.Fold[K, V, V]{First: func(v V) V { return v }, Add: func(_ K, v, sum V) V { return f(sum, v) }}))
@@ -152,10 +153,13 @@ func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V
 //
 // A map in the zero A is nil: make it in add, or use AggregateFrom.
 //
-// Most aggregates stay decoded until the commit. One with maps, slices or pointers is copied for
-// each update that is sent on, so call OnCommit directly behind a large one. add must not put one
-// map, slice or pointer into several elements, nor one that other code changes. This holds for all
-// Aggregate methods: see docs/large-aggregates.md.
+// add gets what the serde would decode if it had encoded the last aggregate. So add may put the
+// program's or the record's maps and slices into the aggregate, and a field that the serde leaves
+// out is zero again. Only an A of numbers and booleans always stays decoded until the commit.
+//
+// With serde.JSON, most types do not need the serde for that. For a large aggregate, call OnCommit
+// directly on the result, or each update is copied. For other serdes and types, see
+// store.KeepDecoded. This holds for every Aggregate and Reduce: see docs/large-aggregates.md.
 func (g Grouped[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {

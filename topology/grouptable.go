@@ -137,7 +137,8 @@ func (g GroupedTable[K, V]) Reduce[B bounds](
 }
 
 // Aggregate folds the rows of each key into an A. It starts with the zero A. remove must undo what
-// add did. If a function returns a nil pointer, the aggregate is deleted.
+// add did. If a function returns a nil pointer, the aggregate is deleted. See Grouped.Aggregate
+// for what the functions may do.
 func (g GroupedTable[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], bound store.Bound, add, remove func(K, V, A) A, opts ...StateOption,
 ) Table[K, A] {

@@ -47,11 +47,12 @@ func logVisit(_, op string, a visitLog) visitLog {
 	return a
 }
 
-// pastProbation returns a world in which the key k has a count of 70, which is not committed.
-func pastProbation(t *testing.T, s serde.Serde[visitLog], onCommit bool, policy graph.PolicyKind) *world {
+// countedTo70 returns a world in which the key k has a count of 70, which is not committed.
+func countedTo70(t *testing.T, s serde.Serde[visitLog], onCommit bool, policy graph.PolicyKind,
+	opts ...topology.StateOption) *world {
 	t.Helper()
 	w := run(t, func(b *topology.Builder) {
-		table := b.Stream(visitsIn).GroupByKey().Aggregate("visits", s, store.FiniteKeys(9), logVisit)
+		table := b.Stream(visitsIn).GroupByKey().Aggregate("visits", s, store.FiniteKeys(9), logVisit, opts...)
 		if onCommit {
 			table = table.OnCommit()
 		}
@@ -83,7 +84,7 @@ func TestRecordIsSkippedIfItsAggregateCannotBeEncoded(t *testing.T) {
 		"panic":  visitsUnless(func(a visitLog) (bool, error) { return len(a.Pages) > 0 && a.Pages[1] == "", nil }),
 	} {
 		t.Run(op, func(t *testing.T) {
-			w := pastProbation(t, s, false, graph.Skip)
+			w := countedTo70(t, s, false, graph.Skip)
 			w.send("in", "k="+op+"@5", "k=add@5")
 			w.wants("out", "k=71 old:true nil:false@5")
 			w.commit()
@@ -100,7 +101,7 @@ func (resetIsNull) IsNull(a visitLog) bool { return a.Count == 0 }
 func TestAggregateThatIsWrittenAsNullIsDeletedAtOnce(t *testing.T) {
 	s := visitsUnless(func(a visitLog) (bool, error) { return a.Count == 0, nil })
 	for op, s := range map[string]serde.Serde[visitLog]{"reset": s, "zero": resetIsNull{s}} {
-		w := pastProbation(t, s, false, graph.Stop)
+		w := countedTo70(t, s, false, graph.Stop)
 		if op == "zero" {
 			w.send("in", "k=home@5") // so the value is not empty
 		}
@@ -114,17 +115,17 @@ func TestAggregateThatIsWrittenAsNullIsDeletedAtOnce(t *testing.T) {
 }
 
 func TestNilSliceComesBackAsTheSerdeReadsIt(t *testing.T) {
-	w := pastProbation(t, visitJSON, false, graph.Stop)
+	w := countedTo70(t, visitJSON, false, graph.Stop)
 	w.send("in", "k=forget@5", "k=add@5")
 	w.wants("out", "k=71 old:true nil:true@5 k=72 old:true nil:false@5")
 }
 
 func TestValueThatOnCommitHasSentIsNotStoredAfterAnOutage(t *testing.T) {
 	outages := 0
-	w := pastProbation(t, visitsUnless(func(visitLog) (bool, error) {
+	w := countedTo70(t, visitsUnless(func(visitLog) (bool, error) {
 		outages--
 		return outages >= 0, &serde.Outage{Err: errors.New("no registry")}
-	}), true, graph.Stop)
+	}), true, graph.Stop, store.KeepDecoded())
 	w.send("in", "k=home@5", "k=add@5")
 	outages = 1
 	if err := w.tasks[0].Prepare(); err != nil {

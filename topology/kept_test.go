@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -208,26 +210,44 @@ func countedBaskets(bytes *int) serde.Serde[basket] {
 	}, basketJSON.Decode)}
 }
 
+// namedJSON has the name of serde.JSON, which proves nothing.
 type namedJSON struct{ serde.Serde[basket] }
 
 func (namedJSON) String() string { return "json" }
 
 func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
+	const checks = "need a check or a copy.*store.KeepDecoded"
 	for _, c := range []struct {
 		name           string
 		final, updates bool
 		policy         graph.PolicyKind
+		json           serde.Serde[basket] // if nil, another serde with KeepDecoded
 		notice         string
 	}{
-		{name: "OnCommit"},
-		{name: "Final", final: true},
-		{name: "every update", updates: true, notice: "call OnCommit or Final"},
-		{name: "Skip", policy: graph.Skip, notice: "Config.OnProcessError"},
+		{name: "OnCommit", json: basketJSON, notice: checks},
+		{name: "Final", json: serde.Removed(basketJSON, "Old"), final: true, notice: checks},
+		{name: "every update", json: basketJSON, updates: true, notice: "is sent downstream; call OnCommit or Final"},
+		{name: "Skip", json: basketJSON, policy: graph.Skip, notice: "function that fails.*Config.OnProcessError"},
+		{name: "JSONWith", json: serde.JSONWith[basket](json.Deterministic(false)), notice: checks},
+		{name: "OnCommit with the option"},
+		{name: "Final with the option", final: true},
+		{name: "every update with the option", updates: true, notice: "is sent downstream; call OnCommit or Final"},
 	} {
-		var encoded, last int
+		var encoded, last, moves int
 		var notices []string
+		var seen map[string]int
+		watched := func(key string, v []byte, a basket) basket {
+			if reflect.ValueOf(a.Seen).Pointer() != reflect.ValueOf(seen).Pointer() {
+				seen, moves = a.Seen, moves+1
+			}
+			return fill(key, v, a)
+		}
 		w := run(t, func(b *topology.Builder) {
-			table := basketsByKey(b).Windowed(window.Tumbling(time.Second)).Aggregate("baskets", countedBaskets(&encoded), fill)
+			s, opts := c.json, []topology.StateOption(nil)
+			if s == nil {
+				s, opts = countedBaskets(&encoded), append(opts, store.KeepDecoded())
+			}
+			table := basketsByKey(b).Windowed(window.Tumbling(time.Second)).Aggregate("baskets", s, watched, opts...)
 			results := table.OnCommit().Stream()
 			if c.final {
 				results = table.Final()
@@ -253,9 +273,42 @@ func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 		if last != n || encoded > 50*n {
 			t.Errorf("%s: the result has %d of %d members, and %d bytes were encoded", c.name, last, n, encoded)
 		}
+		if !c.updates && c.policy == graph.Stop && moves > 2 {
+			t.Errorf("%s: the function has got %d different maps", c.name, moves)
+		}
 		if c.notice == "" && notices != nil || c.notice != "" && (len(notices) != 1 ||
-			!strings.Contains(notices[0], "store baskets") || !strings.Contains(notices[0], c.notice)) {
+			!regexp.MustCompile("store baskets.*"+c.notice).MatchString(notices[0])) {
 			t.Errorf("%s: notices %q", c.name, notices)
+		}
+	}
+}
+
+func TestNoticeAboutAnAggregateThatIsEncodedNamesTheOption(t *testing.T) {
+	var encoded int
+	var notice string
+	w := run(t, func(b *topology.Builder) {
+		basketsByKey(b).Aggregate("baskets", countedBaskets(&encoded), store.FiniteKeys(9), fill).OnCommit()
+	}, func(w *world) {
+		w.env.Context = usertopic.WithNotices(context.Background(), func(_, problem, remedy string) {
+			notice = problem + "; " + remedy
+		})
+	})
+	w.send("in", "k=see "+strings.Repeat("x", 40<<10)+"@5")
+	w.send("in", slices.Repeat([]string{"k=see y@5"}, 1000)...)
+	if !strings.Contains(notice, "encoded each time; add the option store.KeepDecoded()") || encoded < 1000*40<<10 {
+		t.Errorf("%d bytes were encoded, and the notice is %q", encoded, notice)
+	}
+}
+
+// A commit between the two records would find the value, so the first must fail without one too.
+func TestValueThatJSONRefusesFailsItsRecord(t *testing.T) {
+	for _, op := range []string{"nan", "see \xff"} {
+		w := run(t, func(b *topology.Builder) {
+			basketsByKey(b).Aggregate("baskets", basketJSON, store.FiniteKeys(9), fill).OnCommit()
+		})
+		w.send("in", slices.Repeat([]string{"k=see a@5"}, 70)...)
+		if err := w.try("in", "k="+op+"@5", "k=clear@5"); err == nil || !strings.Contains(err.Error(), "in/0@70") {
+			t.Errorf("%q: the record did not fail: %v", op, err)
 		}
 	}
 }

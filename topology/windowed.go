@@ -118,7 +118,8 @@ func (s Sessions[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOpt
 //
 //	add(k, v, merge(k, zero, session))
 //
-// So merge must return later if earlier is the zero A.
+// So merge must return later if earlier is the zero A. See Grouped.Aggregate for what add and merge
+// may do with the aggregates that they get.
 func (s Sessions[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], add func(K, V, A) A, merge func(k K, earlier, later A) A, opts ...StateOption,
 ) WindowTable[K, A] {

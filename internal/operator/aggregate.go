@@ -4,8 +4,8 @@ import (
 	"errors"
 	"math"
 	"reflect"
-	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -67,7 +67,6 @@ func Aggregate[K comparable, V, A any](
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, V] {
 	in, isNull, kept := newInputFilter[K, V](t, n), IsNull[A](), keep(t, n, rows, false)
-	fold.Add = ownValues(kept, fold.Add)
 	var (
 		key    K
 		value  V
@@ -76,7 +75,7 @@ func Aggregate[K comparable, V, A any](
 	)
 	// If A has pointers, Add may change the old aggregate in place. So the old value for the update
 	// is read separately.
-	readsOld := old && !immutable(reflect.TypeFor[A]())
+	readsOld := old && !deep.IsShareable(reflect.TypeFor[A]())
 	step := func(previous A, previousAt int64, ok bool) (A, int64, bool) {
 		at = ts
 		if ok {
@@ -143,25 +142,4 @@ func (in *inputFilter[V]) reject(r *engine.Rec, v V) bool {
 		return false
 	}
 	return true
-}
-
-// immutable reports whether a value of type t cannot be changed through a copy of it.
-func immutable(t reflect.Type) bool {
-	return !contains(t, reflect.Pointer, reflect.Slice, reflect.Map, reflect.Interface, reflect.Chan, reflect.Func,
-		reflect.UnsafePointer)
-}
-
-// contains reports whether t is of one of the kinds, or has a part that is.
-func contains(t reflect.Type, kinds ...reflect.Kind) bool {
-	switch t.Kind() {
-	case reflect.Array:
-		return contains(t.Elem(), kinds...)
-	case reflect.Struct:
-		for f := range t.Fields() {
-			if contains(f.Type, kinds...) {
-				return true
-			}
-		}
-	}
-	return slices.Contains(kinds, t.Kind())
 }

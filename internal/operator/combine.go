@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -178,7 +179,7 @@ func combine[K comparable, V, P any](
 	if IsExact[K]() {
 		byKey = make(map[K]int)
 	}
-	decodesKeys := !immutable(reflect.TypeFor[K]()) // what a key points to may change before the commit
+	decodesKeys := !deep.IsShareable(reflect.TypeFor[K]()) // what a key points to may change before the commit
 	c.last.at, c.clearKeys = math.MinInt64, func() { clear(byKey); clear(rows); rows = rows[:0] }
 	c.sendPartial = func(r *engine.Rec, i int) {
 		k, err := rows[i].key, error(nil)
@@ -190,7 +191,7 @@ func combine[K comparable, V, P any](
 		rows[i].partial = *new(P)
 	}
 	if p.grows {
-		c.weighPartial = func(i int) int64 { return weigh(&rows[i].partial) }
+		c.weighPartial = func(i int) int64 { return deep.Size(&rows[i].partial) }
 	}
 	return &Combiner[K, V]{Flush: c.flush, Receive: func(r *engine.Rec, k K, v V) {
 		c.enter(r)
@@ -291,7 +292,7 @@ type reduced[V any] struct {
 func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[V],
 	sum func(sum, v V) V, life Life, next engine.Receive[K, V]) *Combiner[K, V] {
 	// sum may change a value in place, which other operators have too. So such values wait encoded.
-	copies := sum != nil && !isShareable(reflect.TypeFor[V]())
+	copies := sum != nil && !deep.IsShareable(reflect.TypeFor[V]())
 	// Under a policy, a value that cannot be encoded must fail alone.
 	encodes := copies || t.ErrorPolicy(n, "produce").Kind != graph.Stop
 	valueOf := func(p *reduced[V]) V {
@@ -305,7 +306,7 @@ func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serd
 	call, isNull := call2(t, n, sum), IsNull[V]()
 	return combine(t, key, life, combinable[K, V, reduced[V]]{
 		single: next, isAlone: isNull, // windows add null values, other aggregates drop them
-		grows: sum != nil && !hasFixedSize(reflect.TypeFor[V]()),
+		grows: sum != nil && !deep.HasFixedSize(reflect.TypeFor[V]()),
 		add: func(r *engine.Rec, _ K, v V, to *reduced[V], records int64) outcome {
 			if records > 0 && sum != nil {
 				var done bool

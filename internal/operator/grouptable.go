@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -81,14 +82,13 @@ func AggregateTable[K comparable, V, A any](
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, Change[V]] {
 	noKeys, isNull, kept := t.Counter(n, string(processor.NullKey)), IsNull[A](), keep(t, n, rows, false)
-	fold.Add, fold.Remove = ownValues(kept, fold.Add), ownValues(kept, fold.Remove)
 	var (
 		key    K
 		change Change[V]
 		c      Change[A]
 		at, ts int64
 	)
-	readsOld := old && !immutable(reflect.TypeFor[A]())
+	readsOld := old && !deep.IsShareable(reflect.TypeFor[A]())
 	step := func(previous A, previousAt int64, ok bool) (A, int64, bool) {
 		if old && !readsOld {
 			c.Old, c.HasOld = previous, ok

@@ -1,11 +1,11 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
+	"strings"
 
-	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -27,31 +27,44 @@ func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper
 	}
 	k, isSent := s.Keeper(), sendsEach(t.Sub, n)
 	k.IsSent, k.IsGuarded = k.IsSent || isSent || copies, k.IsGuarded || t.Guarded(n)
+	k.IsTrusted = t.Sub.Stores[slot].KeepsDecoded
 	k.Slow = func(bytes int64) {
-		why, remedy := whyCopied(k, isSent)
+		why, remedy := whyCostly(k, isSent)
 		usertopic.Notice(t.Env().Context, "aggregates of store "+t.Sub.Stores[slot].Name,
-			fmt.Sprintf("each record copies %d KiB of them, because %s", bytes>>10, why),
+			fmt.Sprintf("each record copies or checks %d KiB of them, because %s", bytes>>10, why),
 			remedy+"keep a row for each element (docs/large-aggregates.md)")
 	}
 	return k
 }
 
-func whyCopied(k *rows.Keeper, isSent bool) (why, remedy string) {
-	switch {
-	case k.MustTry():
-		return "only the serde can tell whether a record has to be skipped",
-			"set Config.OnProcessError to Stop, or use serde.JSON and a type without marshalers, or "
-	case k.IsOff():
-		return "they are decoded and encoded each time",
-			"use a lossless serde and a type that has only exported fields and no interfaces, or "
-	case isSent:
-		return "every update is sent downstream", "call OnCommit or Final directly on the aggregation, or "
-	case k.IsGuarded:
-		return "a function that fails must leave them as they were", "set Config.OnProcessError to Stop, or "
-	case k.IsInPlace():
-		return "few records have the same key between two commits", "raise Config.CommitEvery, or "
+// whyCostly returns the cause of the work for each record, and the remedies that can end it.
+func whyCostly(k *rows.Keeper, isSent bool) (why, remedy string) {
+	var remedies []string
+	if isSent {
+		why, remedies = "every update is sent downstream", []string{"call OnCommit or Final directly on the aggregation"}
 	}
-	return "sessions, sliding windows or references to shared memory need a copy", ""
+	if k.IsGuarded {
+		why = cmp.Or(why, "a function that fails must leave them as they were")
+		remedies = append(remedies, "set Config.OnProcessError to Stop")
+	}
+	if !k.IsTrusted && (k.IsOff() || why == "") {
+		remedies = append(remedies, "add the option store.KeepDecoded() if its contract holds")
+	}
+	switch {
+	case k.IsOff():
+		why = "they are decoded and encoded each time"
+	case why != "":
+	case k.IsSent:
+		why = "sliding windows need a copy"
+	case k.IsTrusted:
+		why, remedies = "few records have the same key between two commits", []string{"raise Config.CommitEvery"}
+	default:
+		why = "their elements need a check or a copy, or few records have the same key between two commits"
+	}
+	if remedies == nil {
+		return why, ""
+	}
+	return why, strings.Join(remedies, " and ") + ", or "
 }
 
 // sendsEach reports whether anything but OnCommit looks at the updates of an aggregation.
@@ -75,34 +88,4 @@ func settle(t *engine.Context) {
 			s.Settle()
 		}
 	}
-}
-
-// ownValues returns add for aggregates that are changed in place. The aggregate may keep a part of
-// the record's value, which others may change later, so add gets a copy.
-func ownValues[K comparable, V, A any](k *rows.Keeper, add func(K, V, A) A) func(K, V, A) A {
-	own := new(V)
-	copyOwn := copier(k, own)
-	if copyOwn == nil {
-		return add
-	}
-	return func(key K, v V, a A) A {
-		*own = v
-		copyOwn()
-		return add(key, *own, a)
-	}
-}
-
-// copier returns the function that makes a variable a copy, or nil if the keeper needs none.
-func copier(k *rows.Keeper, variable any) func() {
-	if k == nil || !k.IsInPlace() || !k.HasNested() {
-		return nil
-	}
-	v := reflect.ValueOf(variable).Elem()
-	switch plan := deep.For(v.Type()); {
-	case plan == nil:
-		k.IsSent = k.IsSent || !immutable(v.Type())
-	case plan.HasReferences():
-		return func() { plan.Copy(v) }
-	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -42,10 +43,7 @@ func NewCommitBuffer[K comparable, V any](t *engine.Context, key serde.Serde[K],
 //   - time.Time: a moment has the same bytes in every time zone, but == also compares the zones.
 //   - float64: 0 equals -0, but their bytes differ. NaN does not equal itself.
 //   - any: == panics if both fields hold a slice.
-func IsExact[K comparable]() bool {
-	t := reflect.TypeFor[K]()
-	return immutable(t) && !contains(t, reflect.Float32, reflect.Float64, reflect.Complex64, reflect.Complex128)
-}
+func IsExact[K comparable]() bool { return deep.IsExact(reflect.TypeFor[K]()) }
 
 // find returns the index of a key's row, if the row is held, and the encoded key.
 func (h *CommitBuffer[K, V]) find(k K) (i int, held bool, name string, err error) {

@@ -31,7 +31,7 @@ func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key s
 			plan.Copy(reflect.ValueOf(own).Elem())
 			return *own
 		}
-		if addShared := add; !isShareable(reflect.TypeFor[A]()) {
+		if addShared := add; !deep.IsShareable(reflect.TypeFor[A]()) {
 			// The partial may keep a part of the value, which other operators have too.
 			add = func(k K, v V, sum A) A { return addShared(k, copyOf(v), sum) }
 		}
@@ -48,11 +48,11 @@ func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key s
 			next(r, key, sum)
 		}
 	}
-	isDamaged := t.Guarded(n) && !isShareable(reflect.TypeFor[A]()) // by an add that fails
+	isDamaged := t.Guarded(n) && !deep.IsShareable(reflect.TypeFor[A]()) // by an add that fails
 	checks := t.ErrorPolicy(n, "produce").Kind != graph.Stop
 	life.HoldsFirst = true
 	c := combine(t, key, life, combinable[K, V, folded[V, A]]{
-		single: single, grows: checks || !hasFixedSize(reflect.TypeFor[A]()),
+		single: single, grows: checks || !deep.HasFixedSize(reflect.TypeFor[A]()),
 		add: func(r *engine.Rec, key K, value V, to *folded[V, A], _ int64) outcome {
 			if k, v, sum = key, value, to.sum; isDamaged || checks {
 				value = copyOf(value) // others may change it before it is added again

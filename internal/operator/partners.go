@@ -3,8 +3,8 @@ package operator
 import (
 	"bytes"
 	"reflect"
-	"time"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -30,7 +30,7 @@ const (
 
 func newPartnerValues[V any](s serde.Serde[V]) partnerValues[V] {
 	c := partnerValues[V]{serde: s}
-	if t := reflect.TypeFor[V](); t.Size() <= longestPartner && isUnchanging(t) {
+	if t := reflect.TypeFor[V](); t.Size() <= longestPartner && deep.IsShareable(t) {
 		c.recent = make([]decodedPartner[V], recentPartners)
 	}
 	return c
@@ -56,21 +56,4 @@ func (c *partnerValues[V]) decode(number uint32, encoded []byte) (V, error) {
 		p.encoded, *p.value = append(p.encoded[:0], encoded...), v
 	}
 	return *p.value, nil
-}
-
-// isUnchanging reports whether nothing that is done to a copy of a value can change the value.
-func isUnchanging(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Pointer, reflect.UnsafePointer, reflect.Map, reflect.Slice, reflect.Interface, reflect.Chan, reflect.Func:
-		return false
-	case reflect.Array:
-		return isUnchanging(t.Elem())
-	case reflect.Struct:
-		for i := range t.NumField() {
-			if !isUnchanging(t.Field(i).Type) {
-				return t.ConvertibleTo(reflect.TypeFor[time.Time]()) // its location is never changed
-			}
-		}
-	}
-	return true
 }

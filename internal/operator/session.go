@@ -3,9 +3,11 @@ package operator
 import (
 	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 )
@@ -17,13 +19,14 @@ type SessionAggregate[K comparable, A any] struct {
 	Spec span.Sessions
 
 	isMutable bool // user functions can change aggregates in place
+	kept      *rows.Keeper
 }
 
 // NewSessionAggregate prepares s for a task.
 func NewSessionAggregate[K comparable, A any](
 	t *engine.Context, n *graph.Node, s SessionAggregate[K, A],
 ) *SessionAggregate[K, A] {
-	s.isMutable = !immutable(reflect.TypeFor[A]())
+	s.isMutable = !deep.IsShareable(reflect.TypeFor[A]())
 	s.setTime(t, span.Add(s.Spec.Gap(), s.Spec.Grace()))
 	if s.Final != nil {
 		rows := s.Rows
@@ -40,6 +43,7 @@ func (s *SessionAggregate[K, A]) oldValue(k K, x *session[A]) (c Change[A]) {
 	switch {
 	case !s.Old:
 	case s.isMutable: // a function may have changed x.value in place
+		s.kept.SkipOld()
 		c.Old, c.HasOld = s.Rows.Lookup(k, x.start, x.end)
 	default:
 		c.Old, c.HasOld = x.value, true
@@ -64,7 +68,7 @@ func AggregateSessions[K comparable, V, A any](
 	t := s.task
 	noKeys, late, expired := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.Late)),
 		t.Counter(n, string(processor.Expired))
-	keep(t, n, s.Rows, true)
+	s.kept = keep(t, n, s.Rows, false)
 	cut := t.Misses(n, string(processor.Cut), "")
 	m := &merger[K, V, A]{fold: fold, isNull: IsNull[A]()}
 	m.limit, m.limited = s.Spec.Limit()
@@ -94,10 +98,12 @@ func AggregateSessions[K comparable, V, A any](
 		m.closed = s.observe(r)
 		t.SetNode(n)
 		m.reset(k, v, at)
+		s.kept.Borrow(true)
 		s.Rows.Find(k, max(0, span.Sub(at, gap)), span.Add(at, gap), found)
 		near := len(m.found)
 		m.chooseSessions()
 		if m.end < m.closed {
+			s.kept.Borrow(false)
 			t.Drop(late, r)
 			return
 		}
@@ -110,7 +116,8 @@ func AggregateSessions[K comparable, V, A any](
 				same = s.oldValue(k, x)
 			}
 		}
-		if !run(r) {
+		done := run(r)
+		if s.kept.Borrow(false); !done {
 			return
 		}
 		if !admitted {

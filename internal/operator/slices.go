@@ -134,7 +134,7 @@ func newSliceCache(t *engine.Context, n *graph.Node) *sliceCache {
 // A nil pointer becomes nil.
 func freezer[A any](t *engine.Context, s serde.Serde[A]) (freeze func(A) (_ any, size int64), thaw func(any) A) {
 	typ, isNull := reflect.TypeFor[A](), IsNull[A]()
-	plan, isShared, isFixed := deep.For(typ), isShareable(typ), hasFixedSize(typ)
+	plan, isShared, isFixed := deep.For(typ), deep.IsShareable(typ), deep.HasFixedSize(typ)
 	freeze = func(a A) (any, int64) {
 		switch {
 		case isFixed:
@@ -142,7 +142,7 @@ func freezer[A any](t *engine.Context, s serde.Serde[A]) (freeze func(A) (_ any,
 		case isNull != nil && isNull(a):
 			return nil, 0
 		case isShared || plan != nil:
-			return a, weigh(a)
+			return a, deep.Size(a)
 		}
 		b, err := s.Encode(nil, a)
 		throwIf(t, "encode the aggregate of some slices", err)

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -107,7 +108,8 @@ type windowStep[K comparable, V, A any] struct {
 }
 
 func newWindowStep[K comparable, V, A any](fold Fold[K, V, A], old bool) *windowStep[K, V, A] {
-	return &windowStep[K, V, A]{fold: fold, old: old, isMutable: !immutable(reflect.TypeFor[A]()), isNull: IsNull[A]()}
+	return &windowStep[K, V, A]{fold: fold, old: old, isMutable: !deep.IsShareable(reflect.TypeFor[A]()),
+		isNull: IsNull[A]()}
 }
 
 // start returns the initial aggregate.
@@ -248,7 +250,6 @@ func newWindowUpdate[K comparable, V, A any](
 ) *windowUpdate[K, V, A] {
 	t := w.task
 	kept := keep(t, n, w.Rows, w.Spec.Kind() == span.Sliding)
-	fold.Add = ownValues(kept, fold.Add)
 	u := &windowUpdate[K, V, A]{
 		windowStep: newWindowStep(fold, w.Old), w: w, node: n, late: t.Counter(n, string(processor.Late)),
 		expired: t.Counter(n, string(processor.Expired)), kept: kept,

@@ -64,6 +64,8 @@ type Decl struct {
 	// set if restoring a record needs the records before it.
 	NoLoad   bool
 	InMemory bool // the backend is in memory
+	// KeepsDecoded says that the user vouches for aggregates that stay decoded: see rows.Keeper.
+	KeepsDecoded bool
 	// Segmented says that the backend has the store's rows in segments, except for a few.
 	Segmented bool
 	// Source is the user's topic that serves as changelog. If it is empty, the store has a

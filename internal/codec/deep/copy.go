@@ -1,116 +1,99 @@
+// Package deep looks into Go values of any type. It tells what a type has in it, estimates the
+// memory of a value, and copies plain data. It knows no serde: package jsonplan says what a trip
+// through JSON makes of a value.
+//
+// A reference is a pointer, a slice or a map. Plain data are numbers, strings and times, and
+// structs with exported fields, arrays and references of these.
 package deep
 
 import (
-	"maps"
 	"reflect"
+	"slices"
 )
 
-// Copy replaces each reference in v by one to a copy. Slices keep their capacity, up to twice their
-// length, so that an append need not copy them again.
+// Plan copies the values of one type. It has scratch space, so only one goroutine may use it.
+type Plan struct {
+	typ     reflect.Type
+	elem    *Plan
+	fields  []*Plan
+	entries *Map
+	hasRefs bool
+}
+
+// For returns the plan of a type, or nil if its values are not plain data. A recursive type has no
+// plan, because its values may have cycles. Nor has a struct with a field that JSON leaves out.
+func For(t reflect.Type) *Plan { return plan(t, nil) }
+
+func plan(t reflect.Type, outer []reflect.Type) *Plan {
+	if slices.Contains(outer, t) {
+		return nil
+	}
+	p, outer := &Plan{typ: t, hasRefs: !IsShareable(t)}, append(outer, t)
+	switch t.Kind() {
+	case reflect.Interface, reflect.Func, reflect.Chan, reflect.UnsafePointer:
+		return nil
+	case reflect.Struct:
+		for i := 0; t != timeType && i < t.NumField(); i++ {
+			f := t.Field(i)
+			of, isEmbedded := plan(f.Type, outer), f.Anonymous && f.Type.Kind() == reflect.Struct
+			if of == nil || f.Tag.Get("json") == "-" || !f.IsExported() && !isEmbedded {
+				return nil
+			}
+			p.fields = append(p.fields, of)
+		}
+	case reflect.Map:
+		if key := plan(t.Key(), outer); key == nil || key.hasRefs {
+			return nil
+		}
+		p.entries = NewMap(t)
+		fallthrough
+	case reflect.Array, reflect.Pointer, reflect.Slice:
+		if p.elem = plan(t.Elem(), outer); p.elem == nil {
+			return nil
+		}
+	}
+	return p
+}
+
+// HasReferences reports whether a copy by assignment can share memory that may be changed.
+func (p *Plan) HasReferences() bool { return p.hasRefs }
+
+// Copy replaces each reference in v, which must be addressable, by one to a copy.
 func (p *Plan) Copy(v reflect.Value) {
-	switch {
-	case p.has&hasRefs == 0:
-		return
-	case p.kind == reflect.Struct || p.kind == reflect.Array:
-	case v.IsNil():
-		return
-	case p.kind == reflect.Map:
-		p.copyMap(v)
-		return
-	case p.kind == reflect.Pointer:
-		to := reflect.New(p.elem.typ)
+	switch kind := v.Kind(); {
+	case !p.hasRefs:
+	case kind == reflect.Struct:
+		for i, f := range p.fields {
+			f.Copy(v.Field(i))
+		}
+	case kind != reflect.Array && v.IsNil():
+	case kind == reflect.Map && !p.elem.hasRefs:
+		p.entries.Clone(v)
+	case kind == reflect.Map:
+		p.entries.Rebuild(v, func() bool { p.elem.Copy(p.entries.Elem); return true })
+	case kind == reflect.Pointer:
+		Clone(v)
+		p.elem.Copy(v.Elem())
+	default:
+		if kind == reflect.Slice {
+			Clone(v)
+		}
+		for i := 0; p.elem.hasRefs && i < v.Len(); i++ {
+			p.elem.Copy(v.Index(i))
+		}
+	}
+}
+
+// Clone replaces a pointer or a slice by one to a shallow copy. A slice keeps its capacity, up to
+// twice its length, so that an append need not copy it again. Its spare capacity is zero.
+func Clone(v reflect.Value) {
+	if v.Kind() == reflect.Pointer {
+		to := reflect.New(v.Type().Elem())
 		to.Elem().Set(v.Elem())
 		v.Set(to)
-	default:
-		to := reflect.MakeSlice(p.typ, v.Len(), min(v.Cap(), 2*v.Len()))
-		reflect.Copy(to, v)
-		v.Set(to)
-	}
-	p.each(v, hasRefs, copyPart)
-}
-
-func copyPart(p *Plan, v reflect.Value) bool {
-	p.Copy(v)
-	return true
-}
-
-func (p *Plan) copyMap(v reflect.Value) {
-	if p.cloneMap != nil {
-		v.Set(p.cloneMap(v))
 		return
 	}
-	to := reflect.MakeMapWithSize(p.typ, v.Len())
-	for it := v.MapRange(); it.Next(); {
-		p.k.SetIterKey(it)
-		p.v.SetIterValue(it)
-		p.elem.Copy(p.v)
-		to.SetMapIndex(p.k, p.v)
-	}
+	to := reflect.MakeSlice(v.Type(), v.Len(), min(v.Cap(), 2*v.Len()))
+	reflect.Copy(to, v)
 	v.Set(to)
-}
-
-// fastMaps has the usual sets and counters. maps.Clone does not hash their keys again.
-var fastMaps = map[reflect.Type]func(reflect.Value) reflect.Value{}
-
-func init() {
-	addMapsBy[string]()
-	addMapsBy[int]()
-	addMapsBy[int64]()
-	addMapsBy[uint64]()
-}
-
-func addMapsBy[K comparable]() {
-	addMap[K, struct{}]()
-	addMap[K, bool]()
-	addMap[K, int]()
-	addMap[K, int64]()
-	addMap[K, float64]()
-	addMap[K, string]()
-}
-
-func addMap[K comparable, V any]() {
-	t := reflect.TypeFor[map[K]V]()
-	fastMaps[t] = func(v reflect.Value) reflect.Value {
-		return reflect.ValueOf(maps.Clone(v.Convert(t).Interface().(map[K]V)))
-	}
-}
-
-// Adopt is for a value that a function has made of before, in place. It copies what a reference
-// leads to unless before had the same memory in that place, because others may have it too. It does
-// not look at nested references.
-//
-// Adopt returns false if a reference has become nil or empty: only the serde knows which of the two
-// the function would get next.
-func (p *Plan) Adopt(v, before reflect.Value) bool {
-	switch {
-	case p.has&hasRefs == 0:
-		return true
-	case p.kind == reflect.Struct:
-		for i, f := range p.fields {
-			if f.has&hasRefs != 0 && !f.Adopt(v.Field(i), before.Field(i)) {
-				return false
-			}
-		}
-		return true
-	case p.kind == reflect.Array:
-		for i := range v.Len() {
-			if !p.elem.Adopt(v.Index(i), before.Index(i)) {
-				return false
-			}
-		}
-		return true
-	case p.kind == reflect.Slice && v.Len() == 0:
-		return before.Len() == 0 && v.Pointer() == before.Pointer()
-	case p.kind == reflect.Slice && v.Pointer()-before.Pointer() < uintptr(before.Cap())*p.elem.typ.Size():
-		return true
-	case p.kind == reflect.Pointer && v.Pointer() == before.Pointer():
-		// The function may have changed references behind the pointer, which are nested.
-		return true
-	case p.kind == reflect.Map && v.Pointer() == before.Pointer():
-		return true
-	case p.kind == reflect.Map && v.Len() == 0:
-		return false
-	}
-	p.Copy(v)
-	return true
 }

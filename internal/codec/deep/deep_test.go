@@ -1,8 +1,6 @@
 package deep
 
 import (
-	"log/slog"
-	"math"
 	"reflect"
 	"testing"
 	"time"
@@ -54,11 +52,11 @@ func TestCopySharesNothing(t *testing.T) {
 		copied := original
 		p, v := of(&copied)
 		p.Copy(v)
-		if !reflect.DeepEqual(copied, original) || !p.Equal(v, reflect.ValueOf(original)) {
+		if !reflect.DeepEqual(copied, original) {
 			t.Fatalf("the copy is %+v", copied)
 		}
-		if change(&copied); !reflect.DeepEqual(original, sample()) || p.Equal(v, reflect.ValueOf(original)) {
-			t.Errorf("change %d has reached the original, or Equal misses it", i)
+		if change(&copied); !reflect.DeepEqual(original, sample()) || reflect.DeepEqual(copied, original) {
+			t.Errorf("change %d has reached the original, or has changed nothing", i)
 		}
 	}
 }
@@ -73,61 +71,34 @@ func TestOnlyPlainDataHasAPlan(t *testing.T) {
 	}
 }
 
-func TestChecks(t *testing.T) {
-	for i, c := range []struct {
-		change              func(o *order)
-		nilMap, valid, tree bool
+func TestWhatATypeHasInIt(t *testing.T) {
+	type stamp time.Time
+	for _, c := range []struct {
+		value                                any
+		shareable, fixed, pointerFree, exact bool
 	}{
-		{func(*order) {}, false, true, true},
-		{func(o *order) { o.ByName["b"].Users = nil }, true, true, true},
-		{func(o *order) { *o.Lines[0].Price = math.NaN() }, false, false, true},
-		{func(o *order) { o.Counts["\xff"] = 1 }, false, false, true},
-		{func(o *order) { o.At = o.At.AddDate(9000, 0, 0) }, false, false, true},
-		{func(o *order) { o.ByName["c"] = o.ByName["b"] }, false, true, false},
-		{func(o *order) { o.Pair[0] = make([]byte, 4); o.Pair[1] = o.Pair[0][2:] }, false, true, false},
+		{[2]struct{ n, m int }{}, true, true, true, true},
+		{struct{ F [1]float32 }{}, true, true, true, false},
+		{struct{ S string }{}, true, false, false, true},
+		{struct{ At time.Time }{}, true, true, false, false},
+		{stamp{}, true, true, false, false},
+		{struct{ x any }{}, false, false, false, false},
+		{[1]map[int]int{}, false, false, false, false},
+		{chain{}, false, false, false, false},
 	} {
-		o := sample()
-		c.change(&o)
-		if p, v := of(&o); p.HasNilMap(v) != c.nilMap || p.IsValid(v) != c.valid || p.IsTree(v) != c.tree {
-			t.Errorf("case %d: nil map %t, valid %t, tree %t", i, p.HasNilMap(v), p.IsValid(v), p.IsTree(v))
-		}
-	}
-	if !For(reflect.TypeFor[order]()).HasTwins() || For(reflect.TypeFor[map[string][]int]()).HasTwins() {
-		t.Error("only an order has lines in two places")
-	}
-}
-
-func TestMarshalersAndOddKeysHaveOwnRules(t *testing.T) {
-	for typ, want := range map[reflect.Type]bool{
-		reflect.TypeFor[order](): false, reflect.TypeFor[*time.Time](): false, reflect.TypeFor[map[time.Time]int](): true,
-		reflect.TypeFor[[]struct{ Level *slog.Level }](): true, reflect.TypeFor[map[slog.Level]int](): true,
-	} {
-		if For(typ).HasOwnRules() != want {
-			t.Errorf("%v: want %t", typ, want)
+		typ := reflect.TypeOf(c.value)
+		got := [...]bool{IsShareable(typ), HasFixedSize(typ), IsPointerFree(typ), IsExact(typ)}
+		if want := [...]bool{c.shareable, c.fixed, c.pointerFree, c.exact}; got != want {
+			t.Errorf("%v: got %v, want %v", typ, got, want)
 		}
 	}
 }
 
 func TestSizeGrowsWithContent(t *testing.T) {
 	o := sample()
-	p, v := of(&o)
-	before := p.Size(v)
+	before := Size(o)
 	o.ByName["b"].Tags[0] = string(make([]byte, 1001))
-	if got := p.Size(v) - before; got != 1000 {
+	if got := Size(o) - before; got != 1000 {
 		t.Errorf("1000 bytes more count as %d", got)
-	}
-}
-
-func TestAdoptCopiesOnlyForeignMemory(t *testing.T) {
-	type lists struct{ Own, Foreign []int }
-	scratch := []int{1, 2}
-	before := lists{Own: make([]int, 2, 8)}
-	after := lists{append(before.Own[1:], 3), scratch}
-	p, v := of(&after)
-	if !p.Adopt(v, reflect.ValueOf(before)) || &after.Own[0] != &before.Own[1] || &after.Foreign[0] == &scratch[0] {
-		t.Errorf("adopted as %v", after)
-	}
-	if after.Own = nil; p.Adopt(v, reflect.ValueOf(before)) {
-		t.Error("a list that has become nil was adopted")
 	}
 }

@@ -40,8 +40,9 @@ type node struct {
 	typ       reflect.Type
 	key, elem *node
 
-	fields []field
-	hashes []uint32 // of the names of the fields
+	fields    []field
+	hashes    []uint32 // of the names of the fields
+	unwritten []field  // unexported, or tagged "-"; only their type, size and offset are set
 }
 
 type field struct {
@@ -158,6 +159,8 @@ func (c compiler) addFields(n *node, t reflect.Type, offset uintptr) bool {
 		tag, hasTag := sf.Tag.Lookup("json")
 		switch {
 		case tag == "-", !sf.IsExported() && !sf.Anonymous && !hasTag:
+			of := &node{typ: sf.Type, size: sf.Type.Size()}
+			n.unwritten = append(n.unwritten, field{node: of, offset: offset + sf.Offset})
 			continue
 		case sf.Anonymous && !hasTag:
 			if sf.Type.Kind() != reflect.Struct || implements(sf.Type, marshalers...) ||

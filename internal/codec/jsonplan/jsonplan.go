@@ -6,6 +6,32 @@
 // its own, and declining is always right.
 //
 // Values are passed as pointers that do not escape, so they can stay on the caller's stack.
+//
+// # Trips
+//
+// A Trip computes Decode(Append(v)) without the text, for a type in which no code of others takes
+// part. It walks the nodes of the encoder. If Take does not decline, four things hold:
+//
+//  1. Append accepts v, and writes the same text for the result. Trip.Text bounds its length.
+//  2. The result equals what Decode returns, except in the capacity of slices. Their spare part
+//     is zero.
+//  3. The result is a tree, and its memory is either new or was lent.
+//  4. No memory behind a reference of v has changed.
+//
+// 1 and 2 follow by induction over the type. Integers, booleans, finite floats and valid UTF-8 come
+// back bit for bit, also as map keys, and JSON refuses other floats and strings. A UTC time comes
+// back as it is, and any other makes the real trip. A field that is not written, or is omitted for
+// its value, becomes zero. Any other nil map or slice becomes empty. Take declines where a second
+// trip would write another text, as for a pointer to a nil pointer.
+//
+// For 3, Lend lists the references of a tree. Take keeps a reference only if the list has its
+// memory for the same place in the type, and strikes that entry. It copies all others, because it
+// cannot tell new memory from memory that others have. For example, after a.Best = a.Run it keeps
+// Run and copies Best. After a.Run = append(a.Run[1:], x) it keeps Run, unless append has moved it.
+//
+// For 4, Take writes only to the variable itself and to its own copies. It walks lent memory dry,
+// and copies it if anything would change. Go does not tell which elements a function has written,
+// so the dry walk visits all of them, unless their type has only integers and booleans.
 package jsonplan
 
 import (

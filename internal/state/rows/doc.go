@@ -15,6 +15,27 @@
 // A typed front encodes keys and values, and calls one of them. It may keep dirty values in their
 // Go type: see Cells.
 //
+// # Decoded aggregates
+//
+// A value without pointers always goes into a cell. For other aggregates a Keeper decides. The
+// reference is a store that encodes at each write and decodes at each read. A program cannot tell
+// the two apart unless a function keeps its aggregate, or relies on the capacity of a slice:
+//
+//  1. A cell has what the serde would decode, in memory that the program does not have. A write
+//     establishes this with jsonplan.Trip, or else it encodes. So a value that the serde refuses,
+//     or that may be too large, fails its own record.
+//  2. A read returns a copy. The exception is the function whose result replaces the cell: it gets
+//     the cell itself, if its failure ends the transaction. Err then prevents a flush.
+//  3. The function's result goes downstream as it is, and Trip does not change it. If operators see
+//     each update, the cell shares no memory with the result.
+//  4. Otherwise the cell keeps memory of the result, which only OnCommit holds. The next function
+//     for the entry changes that memory, but its result also replaces the held one. OnCommit calls
+//     Settle before it sends, which encodes and drops all cells.
+//
+// By 1 and 2, each function gets what the reference would give it. By 3 and 4, so does each
+// operator downstream, and none reaches a cell. A commit only replaces cells by their bytes, so its
+// moment changes nothing. With store.KeepDecoded, the user vouches for 1 in place of Trip.
+//
 // # Rows in memory
 //
 // Memory has one row for each entry in use: key, time and value, as bytes without pointers (package

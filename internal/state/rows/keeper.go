@@ -4,78 +4,70 @@ import (
 	"cmp"
 	"errors"
 	"reflect"
+	"unsafe"
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
+	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
 )
 
-// Keeper keeps the aggregates of a store in cells, although they have maps, slices or strings. Its
-// rule is that a function gets what it would get if each write encoded the aggregate. Where the
-// keeper has a doubt, the write does encode it.
-//
-// The typed front has two variables, now and before, through which it passes values to the keeper.
+// Keeper keeps the aggregates of a store in cells, although they have references or strings. The
+// package comment has its invariants. The typed front passes values in its variable now.
 type Keeper struct {
 	// IsSent is set if operators downstream see each update. Then the store keeps a copy.
 	IsSent bool
 	// IsGuarded is set if the task goes on after a failed function. Then the function gets a copy.
 	IsGuarded bool
-	// IsJSON is set if the keeper knows which values the serde refuses.
-	IsJSON bool
-	// Slow is called once if much is copied for each record, with the average in bytes.
+	// IsTrusted is set by store.KeepDecoded.
+	IsTrusted bool
+	// Slow is called once if much is done for each record, with the average in bytes.
 	Slow func(bytes int64)
 
-	m           *Memory
-	codec       Codec
-	plan        *deep.Plan // nil if the type is not plain data
-	now, before reflect.Value
-	cells       []keptCell
-	held        int64
-	writes      uint64
-	unsettled   error // why Settle has left a cell
-	isLossy     bool  // the serde has given back another value than it got
-	isTangled   bool  // references may lead to the same memory, which only a copy separates
-	isLent      bool  // a function has a cell, or has failed with it
-	skipsCopy   bool
-	hasRead     bool
-	copied      struct{ bytes, records int64 }
+	m          *Memory
+	codec      Codec
+	trip       *jsonplan.Trip // nil if only the serde knows what a trip gives
+	plan       *deep.Plan     // nil if the type is not plain data
+	now        reflect.Value
+	hasRefs    bool
+	cells      []keptCell
+	held       int64
+	unsettled  error // why Settle has left a cell
+	isLent     bool  // a function has a cell, or has failed with it
+	isBorrowed bool  // reads lend their cells: see Borrow
+	skipsCopy  bool
+	hasRead    bool
+	work       struct{ bytes, records int64 }
 }
 
 type keptCell struct {
-	size         int64
-	writes, next int64 // the cell is measured again at the write with the number next
+	size, text   int64 // when the cell was last measured: its memory, and Trip.Text
+	writes, next int64 // without a trip, the cell is measured again at the write with the number next
 }
 
 const (
-	probation = 64 // so many first writes are compared with what the serde makes of them
-	// Slow is called if slowRecords in a row copy slowBytes on average. That takes ten times as
+	// Slow is called if slowRecords in a row work on slowBytes on average. That takes ten times as
 	// long as the rest of a record's way, or more.
 	slowRecords = 1000
 	slowBytes   = 32 << 10
 )
 
-// NewKeeper returns the keeper of a store. now and before point to the variables of the front.
-func NewKeeper(m *Memory, value Codec, now, before any) *Keeper {
-	k := &Keeper{m: m, codec: value, now: reflect.ValueOf(now).Elem(), before: reflect.ValueOf(before).Elem()}
-	if k.plan = deep.For(k.now.Type()); k.plan != nil {
-		k.isTangled = k.plan.HasTwins()
-	}
-	return k
+// NewKeeper returns the keeper of a store. json is the plan of its serde, or nil. now points to the
+// variable of the front.
+func NewKeeper(m *Memory, value Codec, json *jsonplan.Plan, now any) *Keeper {
+	v := reflect.ValueOf(now).Elem()
+	return &Keeper{m: m, codec: value, trip: json.NewTrip(), plan: deep.For(v.Type()), now: v,
+		hasRefs: !deep.IsShareable(v.Type())}
 }
 
-// IsOff reports whether each write encodes, because of the type or the serde.
-func (k *Keeper) IsOff() bool { return k.plan == nil || k.isLossy || k.m.encodes || k.MustTry() }
+func (k *Keeper) address() unsafe.Pointer { return unsafe.Pointer(k.now.UnsafeAddr()) }
 
-// MustTry reports whether only the serde can tell that a record has to be skipped. The commit would
-// be too late for that: operators downstream would have the value, and fail with it.
-func (k *Keeper) MustTry() bool {
-	return k.IsGuarded && k.plan != nil && (!k.IsJSON || k.plan.HasOwnRules())
+// IsUnchecked reports whether a cell is the very value that the function has returned.
+func (k *Keeper) IsUnchecked() bool { return k.IsTrusted && !k.IsGuarded && !k.IsSent }
+
+// IsOff reports whether each write encodes. If the task goes on after a failure, a value that the
+// serde refuses must fail at once: operators downstream would have it by the commit.
+func (k *Keeper) IsOff() bool {
+	return k.m.encodes || k.trip == nil && (!k.IsTrusted || k.IsGuarded || k.IsSent && k.hasRefs && k.plan == nil)
 }
-
-// IsInPlace reports whether a function changes the cell itself, and nothing is copied.
-func (k *Keeper) IsInPlace() bool { return !k.IsOff() && !k.IsSent && !k.IsGuarded && !k.isTangled }
-
-// HasNested reports whether aggregates can keep references in places that the keeper does not look
-// at for each record. Then the caller must give the function a copy of the record's value.
-func (k *Keeper) HasNested() bool { return k.plan != nil && k.plan.HasNested() }
 
 // SkipOld says that the next read is for the old value of an update. A cell needs no copy for that
 // while nothing is sent: it was written since the last Settle, so OnCommit has an older value.
@@ -86,82 +78,90 @@ func (k *Keeper) SkipOld() {
 	}
 }
 
+// Borrow says whether the reads that follow are for the function that merges sessions. Unchecked
+// cells are lent to it. k may be nil.
+func (k *Keeper) Borrow(is bool) {
+	if k != nil {
+		k.isLent = is && k.IsUnchecked() && k.m.open.loops == 0
+		k.isBorrowed = k.isLent
+	}
+}
+
 // Read is called for each read but that of Lend. If the value is from a cell, the front has put it
 // into now, and Read makes it a copy. Otherwise size is the length of the encoded value.
 func (k *Keeper) Read(cell int32, size int) {
 	if cell == NoCell {
-		k.copied.bytes += int64(size)
-	} else if !k.skipsCopy {
+		k.work.bytes += int64(size)
+	} else if !k.skipsCopy && !k.isBorrowed {
 		k.copy(cell)
 	}
 	k.skipsCopy, k.hasRead = false, k.hasRead || cell != NoCell || size > 0
 }
 
 func (k *Keeper) copy(cell int32) {
-	if k.plan.HasReferences() {
+	switch {
+	case !k.hasRefs:
+		return
+	case k.trip != nil && !k.IsUnchecked():
+		if k.trip.Copy(k.address()) {
+			return
+		}
+	case k.plan != nil:
 		k.plan.Copy(k.now)
-		k.copied.bytes += k.cells[cell].size
+		k.work.bytes += k.cells[cell].size
+		return
 	}
+	var v any
+	b, err := k.m.cells.Encoded(cell)
+	if err == nil {
+		v, err = k.codec.Decode(b)
+	}
+	if err != nil {
+		k.m.Refuse("copy an aggregate through its serde: %w", err)
+	}
+	if k.now.SetZero(); v != nil {
+		k.now.Set(reflect.ValueOf(v))
+	}
+	k.work.bytes += int64(len(b))
 }
 
 // Lend is Read for the function of an aggregation. Wrote must follow, unless it panics.
 func (k *Keeper) Lend(cell int32, size int) {
-	if cell != NoCell && !k.IsGuarded && k.m.open.loops == 0 {
+	if k.skipsCopy = false; cell != NoCell && !k.IsGuarded && k.m.open.loops == 0 {
 		k.isLent = true
-		return
+	} else {
+		k.Read(cell, size)
 	}
-	k.Read(cell, size)
+	if k.trip != nil && !k.IsSent && !k.IsUnchecked() {
+		k.trip.Lend(k.address())
+	}
 }
 
 // Takes reports whether now may go into the entry's cell, and makes now the store's own. If not,
-// the front must encode the value. existed says that the function has got the value in before.
+// the front must encode the value. existed says that the function has got an aggregate from Lend.
 func (k *Keeper) Takes(e *Entry, existed bool) bool {
-	k.count()
-	if k.IsOff() || !existed {
-		return false
-	}
-	if k.IsInPlace() && k.m.open.loops == 0 {
-		return k.plan.Adopt(k.now, k.before) && k.isFaithful()
-	}
-	// A copy does not pay for an entry that is written only once.
-	return (e.row.Has(open) || !k.plan.HasReferences()) && !k.plan.HasEmptied(k.now, k.before) && k.takesCopy()
+	// A cell does not pay for an entry that is written only once.
+	return k.takes(existed && (!k.IsSent || !k.hasRefs || e.row.Has(open)))
 }
 
 // TakesMoved is Takes for a session, which is written under another name than it was read.
 func (k *Keeper) TakesMoved() bool {
-	k.count()
-	hasRead := k.hasRead
+	hasRead := k.hasRead && (k.isBorrowed || !k.IsUnchecked()) // a processor may keep what it puts
 	k.hasRead = false
-	return hasRead && !k.IsOff() && k.takesCopy()
+	return k.takes(hasRead)
 }
 
-func (k *Keeper) takesCopy() bool {
-	if k.plan.HasNilMap(k.now) || k.IsGuarded && !k.plan.IsValid(k.now) || !k.isFaithful() {
+func (k *Keeper) takes(pays bool) bool {
+	switch k.count(); {
+	case !pays || k.IsOff():
 		return false
+	case k.IsUnchecked():
+	case k.trip != nil:
+		return k.trip.Take(k.address()) && k.trip.Text <= mostValue
+	case k.hasRefs:
+		k.plan.Copy(k.now)
 	}
-	k.plan.Copy(k.now)
 	return true
-}
-
-// isFaithful reports whether the serde gives back what now has, as far as the keeper knows.
-func (k *Keeper) isFaithful() bool {
-	if k.plan.IsEmpty(k.now) { // the serde may write it as null, which is a delete
-		return false
-	}
-	if k.writes++; k.writes > probation && k.writes&(k.writes-1) != 0 {
-		return true
-	}
-	b, err := k.codec.Encode(k.now.Interface())
-	if err != nil || b == nil {
-		k.isLossy = err == nil || k.IsGuarded
-		return false
-	}
-	back, err := k.codec.Decode(b)
-	if err == nil && k.plan.Equal(k.now, reflect.ValueOf(back)) {
-		return true
-	}
-	k.isLossy = k.isLossy || err == nil
-	return false
 }
 
 // Wrote is called when now has gone into a cell, or with NoCell after any other write.
@@ -172,18 +172,21 @@ func (k *Keeper) Wrote(cell int32) {
 	if int(cell) == len(k.cells) {
 		k.cells = append(k.cells, keptCell{})
 	}
+	// Measuring takes time in proportion to the size, so not each write does it.
 	c := &k.cells[cell]
-	if c.writes++; c.writes >= c.next {
-		// Measuring takes time in proportion to the size, so large cells are measured less often.
-		k.resize(c, k.plan.Size(k.now))
-		c.next = c.writes + max(1, min(c.writes, c.size/512))
-		if k.IsInPlace() && k.plan.HasNested() && (!k.plan.IsTree(k.now) || k.plan.HasNilMap(k.now)) {
-			k.isTangled = true
-			_ = k.m.settle(cell) // the commit tries again
+	if k.trip != nil && !k.IsUnchecked() {
+		if text := k.trip.Text; c.text == 0 || max(text-c.text, c.text-text) > c.text/16+longRow {
+			c.text = text
+			k.resize(c, deep.Size(k.now.Interface()))
 		}
+		return
 	}
-	if !k.IsInPlace() && k.plan.HasReferences() {
-		k.copied.bytes += c.size
+	if c.writes++; c.writes >= c.next {
+		k.resize(c, deep.Size(k.now.Interface()))
+		c.next = c.writes + min(c.writes, 16+c.size/128)
+	}
+	if k.IsSent && k.hasRefs {
+		k.work.bytes += c.size
 	}
 }
 
@@ -196,15 +199,18 @@ func (k *Keeper) resize(c *keptCell, size int64) {
 }
 
 func (k *Keeper) count() {
-	c := &k.copied
-	if c.records++; c.records < slowRecords {
+	w := &k.work
+	if w.records++; w.records < slowRecords {
 		return
 	}
-	if c.bytes >= slowBytes*slowRecords && k.Slow != nil {
-		k.Slow(c.bytes / c.records)
+	if k.trip != nil {
+		w.bytes, k.trip.Work = w.bytes+k.trip.Work, 0
+	}
+	if w.bytes >= slowBytes*slowRecords && k.Slow != nil {
+		k.Slow(w.bytes / w.records)
 		k.Slow = nil
 	}
-	c.bytes, c.records = 0, 0
+	w.bytes, w.records = 0, 0
 }
 
 // Keeper returns the keeper of the store, and makes it at the first call. It may return nil.
@@ -261,7 +267,7 @@ func (k *Keeper) Drop(cell int32) {
 // Reset is called at the end of a transaction.
 func (k *Keeper) Reset() {
 	if k != nil {
-		k.cells, k.held, k.isLent, k.unsettled = Emptied(k.cells), 0, false, nil
+		k.cells, k.held, k.isLent, k.isBorrowed, k.unsettled = Emptied(k.cells), 0, false, false, nil
 	}
 }
 

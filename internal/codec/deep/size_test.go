@@ -1,4 +1,4 @@
-package operator
+package deep
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWeighFollowsEverythingOnce(t *testing.T) {
+func TestSizeFollowsEverythingOnce(t *testing.T) {
 	type link struct {
 		next, previous *link
 		text           string
@@ -24,7 +24,7 @@ func TestWeighFollowsEverythingOnce(t *testing.T) {
 		"an interface":   {struct{ x any }{&text}, 10_000, 10_100},
 		"a ring":         {ring, 10_000, 60_000},
 	} {
-		if got := weigh(c.value); got < c.least || got > c.most {
+		if got := Size(c.value); got < c.least || got > c.most {
 			t.Errorf("%s weighs %d, want %d to %d", what, got, c.least, c.most)
 		}
 	}

@@ -1,40 +1,14 @@
-package operator
+package deep
 
-import (
-	"reflect"
-	"time"
-)
+import "reflect"
 
-var timeType = reflect.TypeFor[time.Time]()
-
-// isShareable is immutable, except that it also accepts times: nobody changes a time zone.
-func isShareable(t reflect.Type) bool {
-	switch {
-	case t == timeType:
-	case t.Kind() == reflect.Array:
-		return isShareable(t.Elem())
-	case t.Kind() == reflect.Struct:
-		for f := range t.Fields() {
-			if !isShareable(f.Type) {
-				return false
-			}
-		}
-	default:
-		return immutable(t)
-	}
-	return true
-}
-
-// hasFixedSize reports whether all values of a type need the same memory.
-func hasFixedSize(t reflect.Type) bool { return isShareable(t) && !contains(t, reflect.String) }
-
-// weigh estimates the memory of a value in bytes, with all that it points to.
-func weigh(v any) int64 {
+// Size estimates the memory of a value in bytes, with all that it points to.
+func Size(v any) int64 {
 	var s scale
 	return s.beyond(reflect.ValueOf(&v).Elem(), 0)
 }
 
-// scale has the pointers that weigh has followed.
+// scale has the pointers that Size has followed.
 type scale struct{ seen map[uintptr]bool }
 
 // Pointers are remembered from the depth shallow on, so that most values need no map. Beyond the
@@ -87,7 +61,7 @@ func (s *scale) beyond(v reflect.Value, depth int) (n int64) {
 }
 
 func (s *scale) elements(v reflect.Value, depth int) (n int64) {
-	if v.Len() > 1 && hasFixedSize(v.Type().Elem()) {
+	if v.Len() > 1 && HasFixedSize(v.Type().Elem()) {
 		return 0
 	}
 	for i := range v.Len() {
@@ -99,7 +73,7 @@ func (s *scale) elements(v reflect.Value, depth int) (n int64) {
 func (s *scale) entries(v reflect.Value, depth int) int64 {
 	key, value := v.Type().Key(), v.Type().Elem()
 	n := 48 + int64(max(8, v.Len()*3/2))*int64(key.Size()+value.Size()+1) // tables are not full
-	if hasFixedSize(key) && hasFixedSize(value) {
+	if HasFixedSize(key) && HasFixedSize(value) {
 		return n
 	}
 	for it := v.MapRange(); it.Next(); {
