@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -38,10 +39,10 @@ var (
 func wrapped(payload string) string { return `{"schema":{"type":"struct"},"payload": ` + payload + `}` }
 
 // reads checks the value of a text, in Go's JSON. A want that begins with ! is a part of the error.
-func reads[T any](t *testing.T, s serde.Serde[T], at serde.Target, text, want, notice string) {
+func reads[T any](t *testing.T, s serde.Serde[T], at serde.Target, text, want, wantNotice string) {
 	t.Helper()
 	var noticed string
-	ctx := usertopic.WithNotices(t.Context(), func(_, problem, remedy string) { noticed += problem + "; " + remedy })
+	ctx := usertopic.WithNotices(t.Context(), func(n notice.Notice) { noticed += n.Problem + "; " + n.Remedy })
 	s, err := serde.Bind(ctx, s, at)
 	if err != nil {
 		t.Fatal(err)
@@ -52,8 +53,8 @@ func reads[T any](t *testing.T, s serde.Serde[T], at serde.Target, text, want, n
 	if fails != (err != nil) || fails && !strings.Contains(err.Error(), part) || !fails && string(got) != want {
 		t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
 	}
-	if (notice == "") != (noticed == "") || !strings.Contains(noticed, notice) {
-		t.Errorf("%s: notice %q, want %q", text, noticed, notice)
+	if (wantNotice == "") != (noticed == "") || !strings.Contains(noticed, wantNotice) {
+		t.Errorf("%s: notice %q, want %q", text, noticed, wantNotice)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -257,8 +258,8 @@ func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 			results.MapValues(func(a basket) string { last = max(last, len(a.Seen)); return "" })
 		}, func(w *world) {
 			w.env.OnProcess.Kind = c.policy
-			w.env.Context = usertopic.WithNotices(context.Background(), func(subject, problem, remedy string) {
-				notices = append(notices, subject+": "+problem+"; "+remedy)
+			w.env.Context = usertopic.WithNotices(context.Background(), func(n notice.Notice) {
+				notices = append(notices, n.Subject+": "+n.Problem+"; "+n.Remedy)
 			})
 		})
 		const n = 2000
@@ -285,18 +286,18 @@ func TestGrowingAggregateIsNotEncodedForEachRecord(t *testing.T) {
 
 func TestNoticeAboutAnAggregateThatIsEncodedNamesTheOption(t *testing.T) {
 	var encoded int
-	var notice string
+	var noticed string
 	w := run(t, func(b *topology.Builder) {
 		basketsByKey(b).Aggregate("baskets", countedBaskets(&encoded), store.FiniteKeys(9), fill).OnCommit()
 	}, func(w *world) {
-		w.env.Context = usertopic.WithNotices(context.Background(), func(_, problem, remedy string) {
-			notice = problem + "; " + remedy
+		w.env.Context = usertopic.WithNotices(context.Background(), func(n notice.Notice) {
+			noticed = n.Problem + "; " + n.Remedy
 		})
 	})
 	w.send("in", "k=see "+strings.Repeat("x", 40<<10)+"@5")
 	w.send("in", slices.Repeat([]string{"k=see y@5"}, 1000)...)
-	if !strings.Contains(notice, "encoded each time; add the option store.KeepDecoded()") || encoded < 1000*40<<10 {
-		t.Errorf("%d bytes were encoded, and the notice is %q", encoded, notice)
+	if !strings.Contains(noticed, "encoded each time; add the option store.KeepDecoded()") || encoded < 1000*40<<10 {
+		t.Errorf("%d bytes were encoded, and the notice is %q", encoded, noticed)
 	}
 }
 

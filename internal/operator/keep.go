@@ -9,6 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 )
@@ -30,9 +31,10 @@ func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper
 	k.IsTrusted = t.Sub.Stores[slot].KeepsDecoded
 	k.Slow = func(bytes int64) {
 		why, remedy := whyCostly(k, isSent)
-		usertopic.Notice(t.Env().Context, "aggregates of store "+t.Sub.Stores[slot].Name,
-			fmt.Sprintf("each record copies or checks %d KiB of them, because %s", bytes>>10, why),
-			remedy+"keep a row for each element (docs/large-aggregates.md)")
+		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.CostlyAggregates, Store: t.Sub.Stores[slot].Name,
+			Subject: "aggregates of store " + t.Sub.Stores[slot].Name,
+			Problem: fmt.Sprintf("each record copies or checks %d KiB of them, because %s", bytes>>10, why),
+			Remedy:  remedy + "keep a row for each element (docs/large-aggregates.md)"})
 	}
 	return k
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -65,7 +66,7 @@ func generics(t *testing.T, schema string, opts ...registry.Option) *topic[entri
 
 func (c *topic[T]) start(use serde.Use) (serde.Serde[T], error) {
 	reg, _ := seed(c.t, "s", c.schema)
-	ctx := usertopic.WithNotices(c.t.Context(), func(_, problem, remedy string) { c.notices += problem + ": " + remedy })
+	ctx := usertopic.WithNotices(c.t.Context(), func(n notice.Notice) { c.notices += n.Problem + ": " + n.Remedy })
 	return serde.Bind(ctx, c.serde(reg.With(registry.Subject("s")), c.opts...), serde.Target{Topic: "t", Key: c.key, Use: use})
 }
 
@@ -414,7 +415,7 @@ func TestBytesOfBothEncodingsAreNeverMisread(t *testing.T) {
 func TestStoreThatLosesTimesHasANotice(t *testing.T) {
 	reg, _ := seed(t, "old-value", `{"type":"record","name":"Time","fields":[]}`)
 	var notices string
-	ctx := usertopic.WithNotices(t.Context(), func(_, _, remedy string) { notices += remedy })
+	ctx := usertopic.WithNotices(t.Context(), func(n notice.Notice) { notices += n.Remedy })
 	_, err := serde.Bind(ctx, avro.For[time.Time](reg), serde.Target{Topic: "old", Use: serde.Owns})
 	if err != nil || !strings.Contains(notices, "store.Version") {
 		t.Errorf("%v, notices %q", err, notices)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/jsonschema"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -120,11 +121,11 @@ func TestOnlyUsersTopicsAreReadLeniently(t *testing.T) {
 			t.Errorf("in a store: %+v, %v", v, err)
 		}
 	}
-	var notice string
-	ctx := usertopic.WithNotices(t.Context(), func(_, problem, _ string) { notice = problem })
+	var noticed string
+	ctx := usertopic.WithNotices(t.Context(), func(n notice.Notice) { noticed = n.Problem })
 	s, _ := serde.Bind(ctx, jsonschema.For[item](reg), serde.Target{Topic: "orders", Use: serde.Reads})
-	if _, err := s.Decode([]byte(firstID + `{"sku":1}`)); err != nil || !strings.Contains(notice, `["sku"]`) {
-		t.Errorf("notice %q, %v", notice, err)
+	if _, err := s.Decode([]byte(firstID + `{"sku":1}`)); err != nil || !strings.Contains(noticed, `["sku"]`) {
+		t.Errorf("notice %q, %v", noticed, err)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/protobuf"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -27,7 +28,7 @@ func produced[M proto.Message](t *testing.T, schema string, opts ...registry.Opt
 	reg, fake := registrytest.New()
 	fake.SeedSchema("t-value", 1, 1, sr.Schema{Schema: schema, Type: sr.TypeProtobuf})
 	var notices string
-	ctx := usertopic.WithNotices(t.Context(), func(_, problem, remedy string) { notices += problem + ": " + remedy })
+	ctx := usertopic.WithNotices(t.Context(), func(n notice.Notice) { notices += n.Problem + ": " + n.Remedy })
 	s, err := serde.Bind(ctx, protobuf.For[M](reg, opts...), serde.Target{Topic: "t"})
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 type (
@@ -61,7 +62,7 @@ func TestPlansChangeNoValueErrorRepairOrNotice(t *testing.T) {
 		texts := []string{randomText(r, 3), randomText(r, 3), randomText(r, 3)}
 		isKey, isCopied := r.IntN(5) == 0, r.IntN(2) == 0
 		read := func(opts json.Options) (seen []any) {
-			ctx := usertopic.WithNotices(context.Background(), func(_, problem, _ string) { seen = append(seen, problem) })
+			ctx := usertopic.WithNotices(context.Background(), func(n notice.Notice) { seen = append(seen, n.Problem) })
 			var repairs usertopic.Repairs
 			repairs.Wanted.Store(isCopied)
 			reader := NewReader(typ, usertopic.New(ctx, "in", isKey), &repairs, opts)

@@ -6,25 +6,27 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 // listener takes notices until its context ends.
 type listener struct {
-	ctx    context.Context
-	notice func(subject, problem, remedy string)
+	ctx context.Context
+	set func(notice.Notice)
 }
 
 type listenerKey struct{}
 
-// WithNotices returns a context for Bind. Serdes that are bound with it call notice.
-func WithNotices(ctx context.Context, notice func(subject, problem, remedy string)) context.Context {
-	return context.WithValue(ctx, listenerKey{}, &listener{ctx, notice})
+// WithNotices returns a context for Bind. Serdes that are bound with it call set.
+func WithNotices(ctx context.Context, set func(notice.Notice)) context.Context {
+	return context.WithValue(ctx, listenerKey{}, &listener{ctx, set})
 }
 
 // Notice sets a notice in the application of ctx, if there is one, until it stops.
-func Notice(ctx context.Context, subject, problem, remedy string) {
+func Notice(ctx context.Context, n notice.Notice) {
 	if l, ok := ctx.Value(listenerKey{}).(*listener); ok {
-		l.notice(subject, problem, remedy)
+		l.set(n)
 	}
 }
 
@@ -35,10 +37,8 @@ type Topic struct {
 
 	mu        sync.Mutex
 	listeners []*listener
-	notices   []notice
+	notices   []notice.Notice
 }
-
-type notice struct{ about, problem, remedy string }
 
 // New returns a Topic whose notices go to the application of ctx, if there is one.
 func New(ctx context.Context, name string, key bool) *Topic {
@@ -58,7 +58,7 @@ func (t *Topic) Attach(ctx context.Context) {
 	}
 	t.listeners = append(slices.DeleteFunc(t.listeners, func(l *listener) bool { return l.ctx.Err() != nil }), l)
 	for _, n := range t.notices {
-		t.send(l, n)
+		l.send(n)
 	}
 }
 
@@ -68,24 +68,25 @@ func (t *Topic) Notice(about, problem, remedy string) {
 	if t == nil {
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if slices.ContainsFunc(t.notices, func(n notice) bool { return n.about == about }) {
-		return
-	}
-	n := notice{about, problem, remedy}
-	t.notices = append(t.notices, n)
-	for _, l := range t.listeners {
-		t.send(l, n)
-	}
-}
-
-func (t *Topic) send(l *listener, n notice) {
 	what := "values"
 	if t.Key {
 		what = "keys"
 	}
+	n := notice.Notice{Kind: notice.Serde, Subject: what + " of topic " + t.Name + ": " + about, Problem: problem,
+		Remedy: remedy + "; this notice stays until the next start"}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if slices.ContainsFunc(t.notices, func(old notice.Notice) bool { return old.Subject == n.Subject }) {
+		return
+	}
+	t.notices = append(t.notices, n)
+	for _, l := range t.listeners {
+		l.send(n)
+	}
+}
+
+func (l *listener) send(n notice.Notice) {
 	if l.ctx.Err() == nil {
-		l.notice(what+" of topic "+t.Name+": "+n.about, n.problem, n.remedy+"; this notice stays until the next start")
+		l.set(n)
 	}
 }

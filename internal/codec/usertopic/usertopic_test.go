@@ -4,12 +4,14 @@ import (
 	"context"
 	"slices"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/notice"
 )
 
 func TestEachRunningApplicationGetsANoticeOnce(t *testing.T) {
 	var got []string
 	app := func(ctx context.Context, name string) context.Context {
-		return WithNotices(ctx, func(subject, problem, _ string) { got = append(got, name+", "+subject+", "+problem) })
+		return WithNotices(ctx, func(n notice.Notice) { got = append(got, name+", "+n.Subject+", "+n.Problem) })
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	topic, second := New(app(ctx, "first"), "in", true), app(t.Context(), "second")

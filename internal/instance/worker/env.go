@@ -98,10 +98,6 @@ type Host interface {
 	FreeDisk(since time.Time) (wait func())
 }
 
-func (env *Env) notice(subject, problem, remedy string) {
-	env.Observer.Notice(notice.Notice{Subject: subject, Problem: problem, Remedy: remedy})
-}
-
 // Owner says in notices who has a store, or who waits for a server.
 type Owner struct {
 	Name        string // such as "task 0_1"

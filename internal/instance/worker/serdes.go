@@ -15,5 +15,5 @@ func (env *Env) ForSerdes(ctx context.Context) context.Context {
 		trial = env.Application
 	}
 	ctx = usertopic.Trial(ctx, trial)
-	return usertopic.WithNotices(engine.WithDrain(ctx, engine.DrainOf(env.Context)), env.notice)
+	return usertopic.WithNotices(engine.WithDrain(ctx, engine.DrainOf(env.Context)), env.Observer.Notice)
 }
