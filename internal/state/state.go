@@ -1,16 +1,3 @@
-// Package state is the interface between the engine and the stores. It says how to open a store
-// from its handle, and how to move the store's bytes between the layers. Engine and backends see
-// only bytes. Operators use the typed interfaces, such as Table and Windows.
-//
-// A store has four layers, from the newest to the oldest:
-//
-//   - dirty entries, written by the open transaction
-//   - committed entries that the backend does not have yet
-//   - frozen entries, which a checkpoint is writing to the backend
-//   - the backend, as of the last checkpoint
-//
-// A Live is the memory of one store, with the first three layers. A Backend holds the rows of all
-// stores of a task.
 package state
 
 import (
