@@ -13,9 +13,9 @@ import (
 // pause, a cut-over, and the summary of dev.
 //
 // The items are sorted by Kind, and operators from upstream to downstream. Work that is due at the
-// same time is done in this order. For example, a record moves stream time to 12:00. The window that
-// ends then sends its result, a keyed timer of 12:00 fires, entries expire, and a periodic timer
-// comes last. So the keyed timer still finds the entries, and the periodic one does not.
+// same time is done in this order. For example, a record moves stream time to 12:00. The window
+// that ends then sends its result, a keyed timer of 12:00 fires, entries expire, and a periodic
+// timer comes last. So the keyed timer still finds the entries, and the periodic one does not.
 
 // Kind is a kind of work.
 type Kind uint8

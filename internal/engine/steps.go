@@ -231,9 +231,9 @@ func (w *Item) Finish() {
 	t.context().SetNode(node)
 }
 
-// Bookmark says where an operator that has yielded goes on in a store of windows or sessions: at the
-// time At of the store's order, after Count entries of this time. Both are -1 if nothing is left.
-// They are committed with the offsets, and no entry from At on expires.
+// Bookmark says where an operator that has yielded goes on in a store of windows or sessions: at
+// the time At of the store's order, after Count entries of this time. Both are -1 if nothing is
+// left. They are committed with the offsets, and no entry from At on expires.
 type Bookmark struct{ At, Count *int64 }
 
 // Bookmark returns the bookmark of a store.

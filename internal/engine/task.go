@@ -192,8 +192,8 @@ type progress struct {
 	retentionShortened bool
 
 	hasBegun bool // Begin was called
-	// isInitializing is set while operators are built, begin, or are closed. What they send then belongs to
-	// no transaction.
+	// isInitializing is set while operators are built, begin, or are closed. What they send then
+	// belongs to no transaction.
 	isInitializing bool
 	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
 	// isRestoring is set while a restore decodes a record that was processed before. If a policy
@@ -325,8 +325,8 @@ func (t *Task) Begin() (err error) {
 	return nil
 }
 
-// IsInitializing reports whether operators are being built, begin, or are being closed. They must not
-// send anything then.
+// IsInitializing reports whether operators are being built, begin, or are being closed. They must
+// not send anything then.
 func (t *progress) IsInitializing() bool { return t.isInitializing }
 
 // boundSerde is a serde that was bound to a topic. The task keeps it, because each Rollback builds

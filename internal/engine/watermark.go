@@ -62,7 +62,8 @@ type OperatorTime struct {
 	doneUpTo int64
 }
 
-// Time returns the stream time of the operator that writes a store. suffix is one of meta.ClockSuffixes.
+// Time returns the stream time of the operator that writes a store. suffix is one of
+// meta.ClockSuffixes.
 func (t *Context) Time(store, suffix string) *OperatorTime {
 	o := &OperatorTime{name: store + suffix, now: t.Clock(store + suffix)}
 	if o.received = o.now; t.env.Watermarks {

@@ -7,7 +7,8 @@
 //   - the transactional id, so that the transaction of a dead owner is ended at once
 //   - the stores and repartition topics that are complete up to the offset, with their formats and
 //     retentions
-//   - the offset itself, which reveals a move by another tool, and the gaps that a user has accepted
+//   - the offset itself, which reveals a move by another tool, and the gaps that a user has
+//     accepted
 //
 // What Kafka Streams reads stands first. A release commits the names in Meta.Clocks again that it
 // does not know, but drops those in Meta.Sent. So a fact that must not go stale belongs in Sent.

@@ -18,8 +18,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
-// Tasks behind repartition topics go by a watermark: see package internal/engine/watermark. The committed
-// offsets of all instances say how far the tasks before a topic have come.
+// Tasks behind repartition topics go by a watermark: see package internal/engine/watermark. The
+// committed offsets of all instances say how far the tasks before a topic have come.
 
 // Watermarks asks the brokers for watermarks, for all workers of an instance. The keys of its maps
 // are declared sub-topologies.
