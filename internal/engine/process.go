@@ -123,7 +123,14 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	if t.isAligned(i) && !t.ahead.take(q.time, t.env.AheadRecords) {
 		return false, nil
 	}
+	t.take(i)
+	return true, nil
+}
+
+// take passes the head of an input's queue to the operators, and does what is due after it.
+func (t *Task) take(i int) {
 	t.beginStep(min(t.streamTime, t.trustedTime(i)))
+	q := &t.queues[i]
 	r := &q.recs[q.head]
 	t.rec = Rec{
 		Time: q.time, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
@@ -150,7 +157,6 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	t.runStreamItems()
 	t.settle()
 	t.processed++
-	return true, nil
 }
 
 // Processed returns how many records Process has taken through the operators since the task was

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
@@ -64,7 +65,8 @@ func (t *Task) writeSteps(input int, m *meta.Meta) {
 		m.Clocks = make(map[string]int64)
 	}
 	c := m.Clocks
-	c[meta.StreamClock], c[meta.StepDone], c[meta.StepTime], c[meta.StepFired], c[meta.StepFrom] = s.done, s.done, t.streamTime, s.fired, s.from
+	c[meta.StreamClock], c[meta.StepDone] = s.done, s.done
+	c[meta.StepTime], c[meta.StepFired], c[meta.StepFrom] = t.streamTime, s.fired, s.from
 	if input == s.input {
 		c[meta.StepOffset] = s.offset
 	}
@@ -176,6 +178,13 @@ type stepping struct {
 	rec        Rec  // the context in which the work became due
 	isApart    bool // see graph.Sub.IsApart
 	isShared   bool // see IsShared
+}
+
+// isShared reports whether a processor may open the store to which an operator's time belongs.
+func (t *Context) isShared(o *OperatorTime) bool {
+	p, _ := t.task().owner(o.name)
+	opens := func(n *graph.Node) bool { return slices.Contains(n.Stores, p.store) }
+	return p != nil && slices.ContainsFunc(t.Sub.Nodes, opens)
 }
 
 // run does what is due, outside of a record.

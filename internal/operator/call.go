@@ -28,7 +28,9 @@ func call1[A, R any](t *engine.Context, n *graph.Node, f func(A) R) func(*engine
 }
 
 // call2 is call1 for two arguments.
-func call2[A, B, R any](t *engine.Context, n *graph.Node, f func(A, B) R) func(*engine.Rec, A, B) (result R, done bool) {
+func call2[A, B, R any](
+	t *engine.Context, n *graph.Node, f func(A, B) R,
+) func(*engine.Rec, A, B) (result R, done bool) {
 	if !t.Guarded(n) {
 		return func(_ *engine.Rec, a A, b B) (R, bool) {
 			t.SetNode(n)

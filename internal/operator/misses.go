@@ -32,7 +32,9 @@ type missCounters[K comparable] struct {
 
 // newMissCounters returns the counters of a join. drops reports whether the join drops records
 // without a row.
-func newMissCounters[K comparable](t *engine.Context, n *graph.Node, reason MissReason[K], drops bool) *missCounters[K] {
+func newMissCounters[K comparable](
+	t *engine.Context, n *graph.Node, reason MissReason[K], drops bool,
+) *missCounters[K] {
 	return &missCounters[K]{t, reason, newMisses(t, n, processor.NullKey, drops), newMisses(t, n, processor.NoRow, drops),
 		newMisses(t, n, processor.RowNewer, drops), newMisses(t, n, processor.Expired, drops)}
 }

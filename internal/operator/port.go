@@ -115,7 +115,9 @@ func (t *Type) BindIn(task *engine.Context, s any, topic string, key bool, use s
 // BindSerde is Type.BindIn with types.
 //
 //go:noinline
-func BindSerde[T any](t *engine.Context, s serde.Serde[T], topic string, key bool, use serde.Use) (serde.Serde[T], error) {
+func BindSerde[T any](
+	t *engine.Context, s serde.Serde[T], topic string, key bool, use serde.Use,
+) (serde.Serde[T], error) {
 	bound, err := TypeOf[T]().BindIn(t, s, topic, key, use)
 	s, _ = bound.(serde.Serde[T])
 	return s, err

@@ -9,7 +9,8 @@ import (
 // JoinTable joins each record with the table's row of the same key. A record without a row is
 // dropped. If reason is not nil, it gives the reason that is counted.
 func JoinTable[K comparable, V, V2, R any](
-	t *engine.Context, n *graph.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, V2) R, next engine.Receive[K, R],
+	t *engine.Context, n *graph.Node, lookup Lookup[K, V2], reason MissReason[K], f func(V, V2) R,
+	next engine.Receive[K, R],
 ) engine.Receive[K, V] {
 	in, missing, call := newInputFilter[K, V](t, n), newMissCounters(t, n, reason, true), call2(t, n, f)
 	return func(r *engine.Rec, k K, v V) {

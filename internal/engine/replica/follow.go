@@ -18,7 +18,8 @@ var ErrEarly = errors.New("no committed offset has the stream time of its stores
 func (r *Replica) CanFollow(committed []meta.Committed, ends []int64) (bool, error) {
 	isKnown := slices.ContainsFunc(committed, func(c meta.Committed) bool { return c.Known && !c.Meta.Foreign })
 	for slot, d := range r.Sub.Stores {
-		if r.limit(slot, ends[slot], committed) > 0 && (!isKnown || d.Source == "" && meta.ClocksLost(r.Sub, slot, committed)) {
+		if r.limit(slot, ends[slot], committed) > 0 &&
+			(!isKnown || d.Source == "" && meta.ClocksLost(r.Sub, slot, committed)) {
 			return false, ErrEarly
 		}
 	}

@@ -123,7 +123,7 @@ func TestErrorsPageListsDropReasons(t *testing.T) {
 			reasons = append(reasons, literalsIn(v)...)
 		}
 	}
-	for _, v := range nodesOf[*ast.ValueSpec](t, "internal/engine") {
+	for _, v := range nodesOf[*ast.ValueSpec](t, "internal/engine/graph") {
 		if v.Names[0].Name == "Lossy" {
 			lossy = literalsIn(v)
 		}
