@@ -211,8 +211,7 @@ func add[K comparable, V any](b *Builder, l label, o settings, parents ...*node)
 func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *outlet {
 	name := l.name
 	n := &node{b: b, id: len(b.nodes), parents: parents,
-		run: &graph.Node{Name: name, Traits: l.op.traits, Operator: l.op.prefix, Place: o.place,
-			OnError: o.onError, OnDrop: o.onDrop}}
+		run: &graph.Node{Name: name, Traits: l.op.traits, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
 	if b.built != nil {
 		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}

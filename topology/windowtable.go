@@ -62,7 +62,7 @@ func windowTableOf[K comparable, V any](
 		if t.kept.final == nil {
 			o := gather(at.b, []NodeOption(nil))
 			t.kept.final = add[window.Key[K], V](at.b, at.b.number(opFinal, o), o, at.node)
-			t.kept.final.run.Earliest, t.kept.final.run.Operator = rows.spans.earliest, graph.FinalOperator
+			t.kept.final.run.Earliest = rows.spans.earliest
 			t.kept.final.formats, t.kept.final.partOf = at.formats, at.node
 			rows.final = true
 		}

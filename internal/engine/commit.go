@@ -104,7 +104,7 @@ func (t *Task) Observed(slot int) (at state.Times, ok bool, err error) {
 		at.Expiry -= longer - d.Retention - d.Beyond
 	}
 	if o := t.writers[slot]; o != nil {
-		at.IsDated = d.Kind != "session"
+		at.IsDated = d.Layout.Form != state.BySession
 		if at.Stream = o.Now(); at.Stream < 0 {
 			at.Stream = o.Received()
 		}

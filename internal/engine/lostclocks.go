@@ -10,7 +10,7 @@ import (
 func (t *Task) rebuildClocks(slot int) {
 	o, r := t.writers[slot], t.restored[slot]
 	// The changelog of a suppression has wall clock times, which would close all of its windows.
-	if o == nil || t.Sub.Stores[slot].Kind == "suppress" {
+	if o == nil || t.Sub.Stores[slot].Layout.HasWallTimes {
 		return
 	}
 	at := min(r.newest, t.committedWatermark()) // results after the watermark were not sent yet

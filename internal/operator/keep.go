@@ -75,10 +75,10 @@ func sendsEach(sub *graph.Sub, n *graph.Node) bool {
 		switch {
 		case !slices.Contains(child.Parents, n):
 			return false
-		case child.Operator == "COGROUPKSTREAM-MERGE-":
+		case child.OnlyForwards:
 			return sendsEach(sub, child)
 		}
-		return child.Operator != "KTABLE-ONCOMMIT-" && child.Operator != graph.FinalOperator
+		return child.Holds != graph.UntilCommit && child.Sends != graph.Finals
 	})
 }
 

@@ -49,6 +49,8 @@ type Layout struct {
 	IsBare bool
 	// IsAppended is set if each changelog record is a row of its own, so compaction gains nothing.
 	IsAppended bool
+	// HasWallTimes is set if changelog records have the time of their sending, and no event time.
+	HasWallTimes bool
 }
 
 // Form says by what the entries of a store are told apart.

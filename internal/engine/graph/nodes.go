@@ -62,6 +62,3 @@ func (s *Sub) KeepsState(n *Node) bool {
 	return n.WrittenStore != "" || len(n.Lookups)+len(n.Stores) > 0 || n.IsProcessor ||
 		slices.ContainsFunc(s.Outputs, func(o *Output) bool { return o.Node == n && (o.Repartition || o.Linked) })
 }
-
-// FinalOperator is Node.Operator for final results.
-const FinalOperator = "FINAL-"

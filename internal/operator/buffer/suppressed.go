@@ -27,7 +27,8 @@ const SuppressKind = "suppress"
 // serdes of its table.
 func DeclareSuppressed(d *state.Decl, key, value any) {
 	d.Key, d.Value, d.KeySerdes, d.ValueSerdes = serde.Name(key), serde.Name(value), []any{key}, []any{value}
-	d.Layout = state.Layout{Form: state.ByKey, Key: key, Value: value, Rewrite: rewrite, IsInternal: true, IsBare: true}
+	d.Layout = state.Layout{Form: state.ByKey, Key: key, Value: value, Rewrite: rewrite, IsInternal: true, IsBare: true,
+		HasWallTimes: true}
 	d.Kind, d.Format, d.Upgrade = SuppressKind, valueVersion, upgradeValue
 	d.Open = func(env state.Env) state.Live {
 		return &Suppressed{Ordered: rows.NewOrdered(d.Name, env, rows.Layout{

@@ -44,7 +44,8 @@ func guesses(s source) (found []ast.Node) {
 func TestToolsGoByDeclarations(t *testing.T) {
 	for _, s := range sources(t) {
 		// The rest of package text is about the wire formats of users' serdes, which only their names tell.
-		isTool := s.below("internal/tools", "internal/instance", "internal/cluster") || s.path == "internal/engine/text/store.go"
+		isTool := s.below("internal/tools", "internal/instance", "internal/cluster") ||
+			s.path == "internal/engine/text/store.go"
 		if s.test() || !isTool {
 			continue
 		}
