@@ -376,3 +376,22 @@ func TestKeepDecodedSparesTheSerdeAndChangesNoResult(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinGetsACopyOfAnAggregateThatOnlyItsSerdeCanCopy(t *testing.T) {
+	texts := serde.JSON[map[string]bool]()
+	private := serde.Func(func(dst []byte, a privateSet) ([]byte, error) { return texts.Encode(dst, a.members) },
+		func(src []byte) (a privateSet, err error) { a.members, err = texts.Decode(src); return a, err })
+	w := run(t, func(b *topology.Builder) {
+		sets := b.Stream(visitsIn).GroupByKey().AggregateFrom("all", private, store.FiniteKeys(9),
+			func() privateSet { return privateSet{map[string]bool{}} },
+			func(_, v string, a privateSet) privateSet { a.members[v] = true; return a }, store.KeepDecoded())
+		b.Stream(topology.NewTopic("asks", serde.String(), serde.String())).
+			JoinTable(sets, func(_ string, a privateSet) string {
+				defer clear(a.members)
+				return fmt.Sprint(len(a.members))
+			}).To(visitsOut)
+	})
+	w.send("in", "k=a@5", "k=b@5", "k=c@5")
+	w.send("asks", "k=?@5", "k=?@5")
+	w.wants("out", "k=3@5 k=3@5")
+}
