@@ -60,7 +60,10 @@ func (w *Worker) followOrder() {
 		w.commitDueAt.Store(0)
 		w.timer.Reset(w.env.CommitEvery)
 	}
-	*p = pausing{order: o, stage: o.Stage, since: time.Now(), stopsLoops: stopsLoops}
+	if o != p.order {
+		p.since = time.Now()
+	}
+	p.order, p.stage, p.stopsLoops = o, o.Stage, stopsLoops
 	w.clock.read()
 	for _, t := range w.tasks {
 		if t.followOrder() {

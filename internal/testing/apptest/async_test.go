@@ -215,7 +215,7 @@ func TestWindowsWaitForLookUps(t *testing.T) {
 
 func TestPauseWaitsForLookUpsOrLeavesThemStored(t *testing.T) {
 	t.Parallel()
-	for takes, want := range map[time.Duration]int{6 * time.Second: 10, 20 * time.Second: 0} {
+	for takes, want := range map[time.Duration]int{6 * time.Second: 10, 17 * time.Second: 0} {
 		Run(t, asyncTopics, func(w *World) {
 			r := w.Start(lookingUp(topology.Calls{AtOnce: 8, Timeout: time.Minute},
 				answerAfter(func(string) time.Duration { return takes })), w.Config("app")).Ready()
