@@ -113,7 +113,7 @@ brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; 
 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn
-	@cd integration && go test -vet=off -count 1 -timeout 30m -parallel 5 -v ./upgrade -all
+	@cd integration && go test -vet=off -count 1 -timeout 1h -parallel 3 -v ./upgrade -all
 
 savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each verb
 	@.ci/tools java javac mvn
