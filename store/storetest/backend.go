@@ -56,6 +56,17 @@ func failAt(n int, fired *bool) func(string) error {
 	}
 }
 
+// armedAt is failAt for the steps that run while *armed is set.
+func armedAt(n int, armed, fired *bool) func(string) error {
+	fault := failAt(n, fired)
+	return func(step string) error {
+		if !*armed {
+			return nil
+		}
+		return fault(step)
+	}
+}
+
 func backendRandom(t *testing.T, open OpenBackend) {
 	root := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -234,17 +245,10 @@ func (r *random) apply() {
 
 // crash lets a write fail at a random step, and looks at what is there afterwards.
 func (r *random) crash() {
-	var fired bool
+	var armed, fired bool
 	r.close(false)
 	step := rapid.IntRange(0, 12).Draw(r.t, "step")
-	armed := false
-	at := failAt(step, &fired)
-	r.reopen(func(s string) error {
-		if armed {
-			return at(s)
-		}
-		return nil
-	})
+	r.reopen(armedAt(step, &armed, &fired))
 	c := r.checkpoint()
 	armed = true
 	err := c.applyTo(r.b)

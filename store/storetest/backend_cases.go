@@ -220,15 +220,9 @@ func backendCrash(t *testing.T, open OpenBackend) {
 	for turn, c := range history(segmented) {
 		for step := 0; ; step++ {
 			mustClose(t, b, false)
-			var fired bool
-			armed, at := false, failAt(step, &fired)
+			var armed, fired bool
 			var err error
-			b, err = open(dir, func(s string) error {
-				if !armed {
-					return nil
-				}
-				return at(s)
-			})
+			b, err = open(dir, armedAt(step, &armed, &fired))
 			if err != nil {
 				t.Fatalf("checkpoint %d, step %d: open: %v", turn, step, err)
 			}
@@ -266,14 +260,8 @@ func backendLoadCrash(t *testing.T, open OpenBackend) {
 	mustClose(t, probe, true)
 	for step := 0; ; step++ {
 		dir := t.TempDir()
-		var fired bool
-		armed, at := false, failAt(step, &fired)
-		b, err := open(dir, func(s string) error {
-			if !armed {
-				return nil
-			}
-			return at(s)
-		})
+		var armed, fired bool
+		b, err := open(dir, armedAt(step, &armed, &fired))
 		if err != nil {
 			t.Fatalf("open: %v", err)
 		}

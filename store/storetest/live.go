@@ -4,7 +4,6 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -124,28 +123,16 @@ func keyValues[K comparable, V any](t *testing.T, open OpenBackend, name string,
 	fails := new(bool)
 	values.serde = fallible[V]{values.serde, fails}
 	t.Run(name, func(t *testing.T) {
-		root := t.TempDir()
-		rapid.Check(t, func(rt *rapid.T) {
-			dir, err := os.MkdirTemp(root, "live")
-			if err != nil {
-				rt.Fatal(err)
-			}
-			defer os.RemoveAll(dir)
-			w := &liveWorld[K, V]{t: rt, root: dir, openBackend: open, keyKind: keys, values: values, fails: fails,
+		checkWorlds(t, open, 80, func(base *world) kind {
+			w := &liveWorld[K, V]{world: base, keyKind: keys, values: values, fails: fails,
 				keys: keys.keys(), now: rows{}, committed: rows{}, stream: 1000, committedStream: 1000}
 			bound := store.FiniteKeys(100)
-			if rapid.Bool().Draw(rt, "ttl") {
+			if rapid.Bool().Draw(w.t, "ttl") {
 				w.ttl = 100
 				bound = store.TTL(time.Duration(w.ttl) * time.Millisecond)
 			}
 			w.handle = store.NewKeyValue("rows", keys.serde, values.serde, bound)
-			w.limit, w.others = drawMemory(rt)
-			w.open()
-			defer func() { w.backend.Close(false) }()
-			for range rapid.IntRange(1, 80).Draw(rt, "operations") {
-				w.step()
-			}
-			w.settle()
+			return w
 		})
 	})
 }

@@ -21,12 +21,12 @@ import (
 func (w *liveWorld[K, V]) step() {
 	w.time = max(0, w.stream+rapid.Int64Range(-130, 10).Draw(w.t, "record time"))
 	w.stream = max(w.stream, w.time)
-	switch rapid.SampledFrom([]string{
+	switch op := rapid.SampledFrom([]string{
 		"write", "write", "write", "write", "get", "get", "range", "range", "loop", "len", "reader",
 		"ask", "collect", "collect", "hear",
 		"flush", "commit", "commit", "rollback", "freeze", "apply", "apply", "crash", "lose",
 		"time", "expire", "expire", "settle",
-	}).Draw(w.t, "op") {
+	}).Draw(w.t, "op"); op {
 	case "write":
 		w.writeOne()
 	case "get":
@@ -50,26 +50,16 @@ func (w *liveWorld[K, V]) step() {
 		w.collect()
 	case "hear":
 		w.hear()
-	case "flush":
-		w.flush()
-	case "commit":
-		w.commit()
-	case "rollback":
-		w.rollback()
 	case "freeze":
 		w.freeze()
 	case "apply":
 		w.apply()
-	case "crash":
-		w.crash()
-	case "lose":
-		w.lose()
 	case "time":
 		w.stream += rapid.Int64Range(1, 60).Draw(w.t, "later")
 	case "expire":
 		w.expire()
-	case "settle":
-		w.settle()
+	default:
+		w.move(op)
 	}
 	if !slices.Equal(w.deleted, w.wantDeleted) {
 		w.t.Fatalf("told of expired %q, want %q", w.deleted, w.wantDeleted)
@@ -276,9 +266,7 @@ func (w *liveWorld[K, V]) readCommitted() {
 	}
 	read := func(from iter.Seq2[store.Entry[K, V], error]) (got []string) {
 		for e, err := range from {
-			if err != nil {
-				w.t.Fatal(err)
-			}
+			w.must(err)
 			got = append(got, fmt.Sprintf("%q=%q@%d", w.name(e.Key), w.bytes(e.Value), e.Time.UnixMilli()))
 		}
 		return got

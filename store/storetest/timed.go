@@ -2,7 +2,6 @@ package storetest
 
 import (
 	"encoding/binary"
-	"os"
 	"testing"
 	"time"
 
@@ -48,40 +47,16 @@ func Session(t *testing.T, open OpenBackend) {
 var timedKeys = []string{"", "\x00", "\x00\x00\x00\x00\x00\x00\x00\x01", "a", "a\x00", "a\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00", "ab", "\xff", "key", "key2"}
 
 func timedStores(t *testing.T, open OpenBackend, declare func(*timedWorld) *state.Decl) {
-	root := t.TempDir()
-	rapid.Check(t, func(rt *rapid.T) {
-		dir, err := os.MkdirTemp(root, "timed")
-		if err != nil {
-			rt.Fatal(err)
-		}
-		defer os.RemoveAll(dir)
-		w := &timedWorld{t: rt, root: dir, openBackend: open, keys: serde.String(), written: map[timedKey]bool{}, now: timedRows{}, committed: timedRows{}, observed: -1, committedObserved: -1}
-		w.retention = rapid.SampledFrom([]int64{20, 150_000, 400_000}).Draw(rt, "retention")
-		w.limit, w.others = drawMemory(rt)
+	checkWorlds(t, open, 80, func(base *world) kind {
+		w := &timedWorld{world: base, keys: serde.String(), written: map[timedKey]bool{}, now: timedRows{},
+			committed: timedRows{}, observed: -1, committedObserved: -1}
+		w.retention = rapid.SampledFrom([]int64{20, 150_000, 400_000}).Draw(w.t, "retention")
 		w.decl = declare(w)
 		if len(w.decl.Faults) > 0 {
-			rt.Fatal(w.decl.Faults)
+			w.t.Fatal(w.decl.Faults)
 		}
-		w.open()
-		defer func() { w.backend.Close(false) }()
-		for range rapid.IntRange(1, 80).Draw(rt, "operations") {
-			w.step()
-		}
-		w.settle()
+		return w
 	})
-}
-
-// drawMemory returns the limit of the memory budget, and how much of it other stores use.
-func drawMemory(t *rapid.T) (limit, others int64) {
-	switch rapid.IntRange(0, 3).Draw(t, "memory") {
-	case 1: // none: everything that can be evicted is, and nothing is known of it
-		return 1, 0
-	case 2: // other stores use all memory except the part that is reserved for filters
-		return 1 << 20, 1 << 20
-	case 3: // the same, with room for one filter
-		return 12_000, 12_000
-	}
-	return 0, 0
 }
 
 // spot is a place in time: a window's start, or a session's end and start.

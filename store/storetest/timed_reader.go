@@ -35,9 +35,7 @@ func (w *timedWorld) readCommitted() {
 	lo, hi := w.window()
 	var got []string
 	for e, err := range r.Fetch(ctx, k.key, time.UnixMilli(lo), time.UnixMilli(hi)) {
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		w.must(err)
 		got = append(got, fmt.Sprintf("%q %v %s", e.Key.Key, place(e.Key), e.Value))
 	}
 	touches := w.touching(lo, hi)
@@ -46,9 +44,7 @@ func (w *timedWorld) readCommitted() {
 	}
 	got = nil
 	for e, err := range r.All(ctx, time.UnixMilli(lo), time.UnixMilli(hi)) {
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		w.must(err)
 		got = append(got, fmt.Sprintf("%q %v %s", e.Key.Key, place(e.Key), e.Value))
 	}
 	same(w.t, fmt.Sprintf("what a reader finds in [%d, %d]", lo, hi), got,

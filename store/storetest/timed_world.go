@@ -1,15 +1,11 @@
 package storetest
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 
 	"pgregory.net/rapid"
 
@@ -22,61 +18,37 @@ type timedKey struct {
 	spot
 }
 
+func (a timedKey) compare(b timedKey) int {
+	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.from, b.from), cmp.Compare(a.key, b.key))
+}
+
 type timedRows map[timedKey]modelRow
 
-// timedWorld is a window or session store, its backend and its changelog, with what they should hold.
+// timedWorld is the kind of window and session stores.
 type timedWorld struct {
-	t           *rapid.T
-	root        string
-	dir         int
-	openBackend OpenBackend
-	keys        serde.Serde[string]
-	fails       bool // the serde of the values fails
-	retention   int64
-	limit       int64
-	others      int64 // what other stores have of the budget
-	decl        *state.Decl
-	sessions    bool
-	tail        func([]byte, spot) []byte
-	opened      func(state.Live)
-
-	backend state.SegmentedBackend
-	budget  *state.Budget
-	live    state.SegmentedLive
-	store   timedStore
-	log     []logged
+	*world
+	keys      serde.Serde[string]
+	fails     bool // the serde of the values fails
+	retention int64
+	decl      *state.Decl
+	sessions  bool
+	tail      func([]byte, spot) []byte
+	opened    func(state.Live)
+	store     timedStore
 
 	now, committed              timedRows
 	observed, committedObserved int64
 	time                        int64
 	written                     map[timedKey]bool // ever
 	fresh                       []timedKey
-	flushed                     []logged
-	frozen                      timedFrozen
-	frozenTo                    int
-	hasFrozen                   bool
 }
 
-type timedFrozen struct {
-	batches  []state.Batch
-	segments []state.SegmentBatch
-	drop     []state.Segment
-}
-
-func (w *timedWorld) open() {
-	dir := filepath.Join(w.root, fmt.Sprint(w.dir))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		w.t.Fatal(err)
-	}
-	b, err := w.openBackend(dir, nil)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.backend, w.budget = b.(state.SegmentedBackend), state.NewBudget(w.limit)
-	w.budget.Add(w.others)
-	live := w.decl.Open(state.Env{Slot: liveSlot, Backend: b, Budget: w.budget, Now: func() int64 { return w.time }, StreamTime: func() int64 { return w.time }, Drop: func(string) {}})
-	w.live = live.(state.SegmentedLive)
+func (w *timedWorld) open(env state.Env) state.Live {
+	now := func() int64 { return w.time }
+	env.Now, env.StreamTime, env.Drop = now, now, func(string) {}
+	live := w.decl.Open(env)
 	w.opened(live)
+	return live
 }
 
 func (w *timedWorld) name(k timedKey) string { return string(w.tail([]byte(k.key), k.spot)) }
@@ -86,9 +58,7 @@ func (w *timedWorld) gone(at, observed int64) bool { return at <= observed-w.ret
 // draw is an entry, or a key and a place around the observed time.
 func (w *timedWorld) draw() timedKey {
 	if len(w.now) > 0 && rapid.Bool().Draw(w.t, "there is an entry") {
-		return rapid.SampledFrom(slices.SortedFunc(maps.Keys(w.now), func(a, b timedKey) int {
-			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.from, b.from), cmp.Compare(a.key, b.key))
-		})).Draw(w.t, "entry")
+		return rapid.SampledFrom(slices.SortedFunc(maps.Keys(w.now), timedKey.compare)).Draw(w.t, "entry")
 	}
 	k := timedKey{key: rapid.SampledFrom(timedKeys).Draw(w.t, "key")}
 	reach := w.retention + w.retention/4 + 10
@@ -104,8 +74,8 @@ func (w *timedWorld) draw() timedKey {
 
 func (w *timedWorld) step() {
 	w.time++
-	switch rapid.SampledFrom([]string{"write", "write", "write", "write", "write", "get", "get", "one", "one", "all", "all", "first", "loop",
-		"flush", "commit", "commit", "rollback", "freeze", "apply", "apply", "crash", "lose", "reader", "settle", "len"}).Draw(w.t, "op") {
+	switch op := rapid.SampledFrom([]string{"write", "write", "write", "write", "write", "get", "get", "one", "one", "all", "all", "first", "loop",
+		"flush", "commit", "commit", "rollback", "freeze", "apply", "apply", "crash", "lose", "reader", "settle", "len"}).Draw(w.t, "op"); op {
 	case "write":
 		w.write()
 	case "get":
@@ -124,27 +94,14 @@ func (w *timedWorld) step() {
 		} else {
 			w.all(w.write)
 		}
-	case "flush":
-		w.flush()
-	case "commit":
-		w.commit()
-	case "rollback":
-		w.live.Rollback()
-		w.now, w.observed, w.fresh, w.flushed = maps.Clone(w.committed), w.committedObserved, nil, nil
 	case "freeze":
 		w.freeze()
-	case "apply":
-		w.apply()
-	case "crash":
-		w.crash()
-	case "lose":
-		w.lose()
 	case "reader":
 		w.readCommitted()
-	case "settle":
-		w.settle()
 	case "len":
 		w.count()
+	default:
+		w.move(op)
 	}
 }
 
@@ -228,9 +185,7 @@ func (w *timedWorld) want(from timedRows, observed int64, wants func(timedKey) b
 			keys = append(keys, k)
 		}
 	}
-	slices.SortFunc(keys, func(a, b timedKey) int {
-		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.from, b.from), cmp.Compare(a.key, b.key))
-	})
+	slices.SortFunc(keys, timedKey.compare)
 	for _, k := range keys {
 		out = append(out, fmt.Sprintf("%q %v %s", k.key, k.spot, from[k].value))
 	}
@@ -294,52 +249,26 @@ func (w *timedWorld) first() {
 	}
 }
 
-func (w *timedWorld) flush() {
-	var got []logged
-	if err := w.live.Flush(func(key, value []byte, at int64) error {
-		got = append(got, logged{key, value, at})
-		return nil
-	}); err != nil {
-		w.t.Fatal(err)
+func (w *timedWorld) takeFresh() (records []logged) {
+	for _, k := range w.fresh {
+		records = append(records, record(w.now, k, w.name(k)))
 	}
-	if len(got) != len(w.fresh) {
-		w.t.Fatalf("flush gave %d records, want %d: %v", len(got), len(w.fresh), w.fresh)
-	}
-	for i, k := range w.fresh {
-		r, ok := w.now[k]
-		switch {
-		case string(got[i].key) != w.name(k):
-			w.t.Fatalf("flush gave key %x at %d, want %x", got[i].key, i, w.name(k))
-		case ok && (got[i].value == nil || string(got[i].value) != r.value || got[i].at != r.at):
-			w.t.Fatalf("flush gave %v=%q@%d, want %q@%d", k, got[i].value, got[i].at, r.value, r.at)
-		case !ok && got[i].value != nil:
-			w.t.Fatalf("flush gave %v=%q, want a delete", k, got[i].value)
-		}
-	}
-	w.flushed, w.fresh = append(w.flushed, got...), nil
+	w.fresh = nil
+	return records
 }
 
-func (w *timedWorld) commit() {
-	w.flush()
-	for _, r := range w.flushed {
-		w.log = append(w.log, logged{bytes.Clone(r.key), bytes.Clone(r.value), r.at})
-	}
-	w.flushed = nil
-	w.live.Committed()
-	w.committed, w.committedObserved = maps.Clone(w.now), w.observed
-	if s := w.live.Stats(); s.Dirty != 0 {
-		w.t.Fatalf("%d dirty bytes after a commit", s.Dirty)
-	}
+func (w *timedWorld) keep() { w.committed, w.committedObserved = maps.Clone(w.now), w.observed }
+
+func (w *timedWorld) revert() {
+	w.now, w.observed, w.fresh = maps.Clone(w.committed), w.committedObserved, nil
 }
 
+// freeze also checks that no expired row goes to disk.
 func (w *timedWorld) freeze() {
-	if w.hasFrozen {
+	if w.frozen != nil {
 		return
 	}
-	w.frozen.batches = slices.Clone(w.live.Freeze())
-	segments, drop := w.live.FreezeSegments()
-	w.frozen.segments, w.frozen.drop = slices.Clone(segments), slices.Clone(drop)
-	w.frozenTo, w.hasFrozen = len(w.log), true
+	w.world.freeze()
 	for _, b := range w.frozen.segments {
 		for _, r := range b.Rows {
 			if at := w.timeOf(r.Key); w.gone(at, w.committedObserved) {
@@ -355,85 +284,6 @@ func (w *timedWorld) timeOf(name []byte) int64 {
 		n = 16
 	}
 	return int64(binary.BigEndian.Uint64(name[len(name)-n:]))
-}
-
-func (w *timedWorld) apply() {
-	if !w.hasFrozen {
-		return
-	}
-	w.toDisk()
-	w.backend.Switch()
-	w.live.Applied()
-	w.frozen, w.hasFrozen = timedFrozen{}, false
-}
-
-func (w *timedWorld) toDisk() {
-	for _, b := range w.frozen.segments {
-		for _, r := range b.Rows {
-			old, ok, err := w.backend.GetSegment(b.Segment, r.Key, nil)
-			if err != nil {
-				w.t.Fatal(err)
-			}
-			was := int64(-1)
-			if ok {
-				was = int64(len(r.Key) + len(old))
-			}
-			if r.Known && r.Was != was {
-				w.t.Fatalf("segment %v: row %x was %d bytes, the batch says %d", b.Segment, r.Key, was, r.Was)
-			}
-		}
-	}
-	if err := w.backend.ApplySegments(w.frozen.batches, w.frozen.segments, w.frozen.drop, []byte(strconv.Itoa(w.frozenTo))); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *timedWorld) restart() {
-	w.live.Close()
-	if used, reserved := w.budget.Used(), w.budget.Reserved(); used != w.others || reserved != 0 {
-		w.t.Fatalf("a closed store holds %d bytes, and %d for filters", used-w.others, reserved)
-	}
-	w.backend.Close(false)
-	w.open()
-	w.now, w.observed = maps.Clone(w.committed), w.committedObserved
-	w.fresh, w.flushed, w.frozen, w.hasFrozen = nil, nil, timedFrozen{}, false
-}
-
-func (w *timedWorld) crash() {
-	if w.hasFrozen && rapid.Bool().Draw(w.t, "applied") {
-		w.toDisk()
-	}
-	w.restart()
-	from := 0
-	if data := w.backend.Data(); data != nil {
-		n, err := strconv.Atoi(string(data))
-		if err != nil {
-			w.t.Fatal(err)
-		}
-		from = n
-	}
-	for _, r := range w.log[from:] {
-		if err := w.live.Restore(r.key, r.value, r.at); err != nil {
-			w.t.Fatal(err)
-		}
-	}
-}
-
-func (w *timedWorld) lose() {
-	w.dir++
-	w.restart()
-	to, err := w.backend.Load()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	for _, r := range w.log {
-		if err := w.live.Load(to, r.key, r.value, r.at); err != nil {
-			w.t.Fatal(err)
-		}
-	}
-	if err := to.Finish([]byte(strconv.Itoa(len(w.log)))); err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 // count checks that the store's count is exact, except that expired entries may count too. They
@@ -461,18 +311,17 @@ func (w *timedWorld) settle() {
 	w.apply()
 	var got, want []string
 	var rows, size int64
-	for _, n := range w.backend.Segments(liveSlot) {
+	backend := w.backend.(state.SegmentedBackend)
+	for _, n := range backend.Segments(liveSlot) {
 		live := false
-		if err := w.backend.ScanSegment(state.Segment{Slot: liveSlot, Number: n}, nil, nil, false, func(key, value []byte) bool {
+		w.must(backend.ScanSegment(state.Segment{Slot: liveSlot, Number: n}, nil, nil, false, func(key, value []byte) bool {
 			rows, size = rows+1, size+int64(len(key)+len(value))
 			if at := w.timeOf(key); !w.gone(at, w.observed) {
 				got = append(got, fmt.Sprintf("%x=%q@%d", key, value[8:], binary.BigEndian.Uint64(value)))
 				live = true
 			}
 			return true
-		}); err != nil {
-			w.t.Fatal(err)
-		}
+		}))
 		if last := (n+1)*max(w.retention/2, 60_000) - 1; !live && w.gone(last, w.observed) {
 			w.t.Fatalf("segment %d has expired and is still there, observed %d", n, w.observed)
 		}
@@ -483,12 +332,7 @@ func (w *timedWorld) settle() {
 		}
 	}
 	same(w.t, "rows of the backend", got, want)
-	if n, b := w.backend.Count(liveSlot); n != rows || b != size {
-		w.t.Fatalf("the backend counts %d rows of %d bytes, has %d of %d", n, b, rows, size)
-	}
-	if s := w.live.Stats(); s.Entries != rows || s.Bytes != size-8*rows || s.Pending != 0 {
-		w.t.Fatalf("stats %+v, want %d entries of %d bytes", s, rows, size-8*rows)
-	}
+	w.counted(rows, size)
 	if w.observed >= 0 {
 		row, ok, err := w.backend.Get(liveSlot+1, []byte("observed"), nil)
 		if err != nil || !ok || int64(binary.BigEndian.Uint64(row)) != w.observed {

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
 	"time"
 
 	"pgregory.net/rapid"
@@ -24,43 +21,25 @@ type liveVersioned struct {
 	state.Versions[string, []byte]
 }
 
-// versionedWorld is a versioned store, its backend and its changelog, with what they should hold.
+// versionedWorld is the kind of versioned stores.
 type versionedWorld struct {
-	t              *rapid.T
-	root           string
-	dir            int
-	openBackend    OpenBackend
-	handle         store.VersionedHandle[string, []byte]
-	history, limit int64
-	others         int64 // what other stores have of the budget
-
-	backend state.Backend
-	budget  *state.Budget
+	*world
+	handle  store.VersionedHandle[string, []byte]
+	history int64
 	store   liveVersioned
-	log     []logged
 	drops   int
 
 	now, committed *versions
-	fresh, flushed []logged // what Flush is to give, and what it gave in this transaction
-	frozen         []state.Batch
-	frozenTo       int
-	hasFrozen      bool
+	// fresh has every put that was taken, in order, and after each that is not the newest of its key
+	// the newest once more.
+	fresh []logged
 }
 
 var versionedKeys = []string{"", "\x00", "a", "a\x00", "a\x01\x00\x00\x00\x00\x00\x00\x00\x05", "b", "\xff", "key"}
 
-func (w *versionedWorld) open() {
-	dir := filepath.Join(w.root, fmt.Sprint(w.dir))
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		w.t.Fatal(err)
-	}
-	b, err := w.openBackend(dir, nil)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.backend, w.budget = b, state.NewBudget(w.limit)
-	w.budget.Add(w.others)
-	w.store = w.make(b, w.budget)
+func (w *versionedWorld) open(env state.Env) state.Live {
+	w.store = w.make(env.Backend, env.Budget)
+	return w.store.Live
 }
 
 func (w *versionedWorld) make(b state.Backend, budget *state.Budget) liveVersioned {
@@ -80,8 +59,8 @@ func (w *versionedWorld) make(b state.Backend, budget *state.Budget) liveVersion
 
 // step does one random thing and checks what can be seen of it.
 func (w *versionedWorld) step() {
-	switch rapid.SampledFrom([]string{"put", "put", "put", "put", "delete", "write", "read", "read", "reader", "flush", "commit", "commit", "rollback",
-		"freeze", "apply", "apply", "crash", "lose", "compacted"}).Draw(w.t, "op") {
+	switch op := rapid.SampledFrom([]string{"put", "put", "put", "put", "delete", "write", "read", "read", "reader", "flush", "commit", "commit", "rollback",
+		"freeze", "apply", "apply", "crash", "lose", "compacted"}).Draw(w.t, "op"); op {
 	case "put":
 		key, at, value := w.key(), w.time(), w.value()
 		w.putAnd(key, value, at, func() bool { return w.store.Put(key, value, time.UnixMilli(at)) })
@@ -98,25 +77,14 @@ func (w *versionedWorld) step() {
 		w.read(w.store, w.now, w.key(), w.time())
 	case "reader":
 		w.readCommitted()
-	case "flush":
-		w.flush()
-	case "commit":
-		w.commit()
-	case "rollback":
-		w.store.Rollback()
-		w.now, w.fresh, w.flushed = w.committed.clone(), nil, nil
-	case "freeze":
-		w.freeze()
-	case "apply":
-		w.apply()
-	case "crash":
-		w.crash()
-	case "lose":
+	case "lose": // without a bulk load
 		w.dir++
 		w.restart()
 		w.restore(w.store, w.log)
 	case "compacted":
 		w.compacted()
+	default:
+		w.move(op)
 	}
 	if got, want := w.store.Stats().Entries, int64(len(w.now.live())); got != want {
 		w.t.Fatalf("Stats count %d entries, want %d", got, want)
@@ -211,9 +179,7 @@ func (w *versionedWorld) readCommitted() {
 	reader := state.Of(w.handle).Read(View{Stores: []state.Live{w.store.Live}}).(store.VersionedReader[string, []byte])
 	key, at := w.key(), w.time()
 	v, ok, err := reader.AsOf(context.Background(), key, time.UnixMilli(at))
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	w.must(err)
 	w.same(fmt.Sprintf("committed %q as of %d", key, at), v, ok, w.committed, key, at)
 	if v, ok, err = reader.Get(context.Background(), key); err != nil {
 		w.t.Fatal(err)
@@ -221,101 +187,13 @@ func (w *versionedWorld) readCommitted() {
 	w.same(fmt.Sprintf("committed %q", key), v, ok, w.committed, key, math.MaxInt64)
 }
 
-// flush checks what Flush gives: every put that was taken, in order, and after each that is not the newest of its key the newest once more.
-func (w *versionedWorld) flush() {
-	var got []logged
-	err := w.store.Flush(func(key, value []byte, at int64) error {
-		got = append(got, logged{key, value, at})
-		return nil
-	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if len(got) != len(w.fresh) {
-		w.t.Fatalf("flush gave %d records, want %d", len(got), len(w.fresh))
-	}
-	for i, want := range w.fresh {
-		if !bytes.Equal(got[i].key, want.key) || (got[i].value == nil) != (want.value == nil) || !bytes.Equal(got[i].value, want.value) || got[i].at != want.at {
-			w.t.Fatalf("flush gave %q=%q@%d as number %d, want %q=%q@%d", got[i].key, got[i].value, got[i].at, i, want.key, want.value, want.at)
-		}
-	}
-	w.flushed = append(w.flushed, got...)
-	w.fresh = nil
+func (w *versionedWorld) takeFresh() (records []logged) {
+	records, w.fresh = w.fresh, nil
+	return records
 }
 
-func (w *versionedWorld) commit() {
-	w.flush()
-	for _, r := range w.flushed {
-		w.log = append(w.log, logged{bytes.Clone(r.key), bytes.Clone(r.value), r.at})
-	}
-	w.flushed = nil
-	w.store.Committed()
-	w.committed = w.now.clone()
-	if s := w.store.Stats(); s.Dirty != 0 {
-		w.t.Fatalf("%d dirty bytes after a commit", s.Dirty)
-	}
-}
-
-func (w *versionedWorld) freeze() {
-	if !w.hasFrozen {
-		w.frozen, w.frozenTo, w.hasFrozen = slices.Clone(w.store.Freeze()), len(w.log), true
-	}
-}
-
-func (w *versionedWorld) apply() {
-	if !w.hasFrozen {
-		return
-	}
-	w.checkpoint()
-	w.backend.Switch()
-	w.store.Applied()
-	w.frozen, w.hasFrozen = nil, false
-}
-
-func (w *versionedWorld) checkpoint() {
-	exact := liveWorld[string, []byte]{t: w.t, backend: w.backend}
-	for _, b := range w.frozen {
-		exact.exact(b)
-	}
-	if err := w.backend.Apply(w.frozen, []byte(strconv.Itoa(w.frozenTo))); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// crash loses the process: with the checkpoint that was under way or without it.
-func (w *versionedWorld) crash() {
-	if w.hasFrozen && rapid.Bool().Draw(w.t, "applied") {
-		w.checkpoint()
-	}
-	w.restart()
-	from := 0
-	if data := w.backend.Data(); data != nil {
-		n, err := strconv.Atoi(string(data))
-		if err != nil {
-			w.t.Fatal(err)
-		}
-		from = n
-	}
-	w.restore(w.store, w.log[from:])
-}
-
-func (w *versionedWorld) restart() {
-	w.store.Close()
-	if used, reserved := w.budget.Used(), w.budget.Reserved(); used != w.others || reserved != 0 {
-		w.t.Fatalf("a closed store holds %d bytes, and %d for filters", used-w.others, reserved)
-	}
-	w.backend.Close(false)
-	w.open()
-	w.now, w.fresh, w.flushed, w.frozen, w.hasFrozen = w.committed.clone(), nil, nil, nil, false
-}
-
-func (w *versionedWorld) restore(s liveVersioned, log []logged) {
-	for _, r := range log {
-		if err := s.Restore(r.key, r.value, r.at); err != nil {
-			w.t.Fatal(err)
-		}
-	}
-}
+func (w *versionedWorld) keep()   { w.committed = w.now.clone() }
+func (w *versionedWorld) revert() { w.now, w.fresh = w.committed.clone(), nil }
 
 // compacted restores another store from what a broker may have left of the changelog: the newest values are the same.
 func (w *versionedWorld) compacted() {
@@ -331,13 +209,9 @@ func (w *versionedWorld) compacted() {
 		}
 	}
 	dir, err := os.MkdirTemp(w.root, "other")
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	w.must(err)
 	b, err := w.openBackend(dir, nil)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	w.must(err)
 	defer b.Close(false)
 	s := w.make(b, nil)
 	w.restore(s, left)
