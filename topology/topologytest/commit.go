@@ -38,8 +38,7 @@ func (d *Driver) commit(acknowledged bool) {
 	for again := true; again; {
 		for _, t := range d.tasks {
 			d.running = t
-			if err := t.Prepare(); err != nil {
-				d.fail("topologytest: %v", err)
+			if !d.check(t.Prepare()) {
 				return
 			}
 		}
@@ -69,8 +68,7 @@ func (d *Driver) closeRegrouped() bool {
 			continue
 		}
 		times, err := d.group.Times(t.Env(), true)
-		if err != nil {
-			d.fail("topologytest: %v", err)
+		if !d.check(err) {
 			return false
 		}
 		if plan == nil {
@@ -92,8 +90,7 @@ func (d *Driver) commitTask(t *task, cause int, acknowledged bool) bool {
 		}
 		return nil
 	}, acknowledged)
-	if err != nil {
-		d.fail("topologytest: %v", err)
+	if !d.check(err) {
 		return false
 	}
 	for _, x := range t.sent {
@@ -114,9 +111,7 @@ func (d *Driver) checkpoint(t *task) {
 		_, end := d.changelog(decl, t.Partition)
 		t.Replica.Advance(slot, end)
 	}
-	if err := t.Replica.Checkpoint(); err != nil {
-		d.fail("topologytest: %v", err)
-	}
+	d.check(t.Replica.Checkpoint())
 }
 
 // Abort aborts the open transaction, and then processes the records since the last commit again,
@@ -140,8 +135,7 @@ func (d *Driver) Abort() {
 		if err == nil {
 			err = d.group.Seek(&t.Task) // also resets the end of each input
 		}
-		if err != nil {
-			d.fail("topologytest: %v", err)
+		if !d.check(err) {
 			return
 		}
 	}
@@ -165,8 +159,7 @@ func (d *Driver) stage() bool {
 		if err == nil {
 			err = t.Flush(func(*state.Decl, []byte, []byte, int64) error { return nil })
 		}
-		if err != nil {
-			d.fail("topologytest: %v", err)
+		if !d.check(err) {
 			return false
 		}
 	}
@@ -214,9 +207,7 @@ func (d *Driver) Restart() {
 func (d *Driver) shut(t *task) {
 	d.t.Helper()
 	d.running = t
-	if err := t.Close(); err != nil {
-		d.fail("topologytest: %v", err)
-	}
+	d.check(t.Close())
 }
 
 // close closes the tasks at the end of the test.

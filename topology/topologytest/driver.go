@@ -167,6 +167,15 @@ func (d *Driver) fail(format string, args ...any) {
 	d.t.Fatalf(format, args...)
 }
 
+// check fails the test if there is an error, and reports whether the driver may go on.
+func (d *Driver) check(err error) bool {
+	if err != nil {
+		d.t.Helper()
+		d.fail("topologytest: %v", err)
+	}
+	return err == nil
+}
+
 // env returns the environment for a task.
 func (d *Driver) env() engine.Env {
 	globals := make(map[string]*engine.Global, len(d.globals))
@@ -260,8 +269,7 @@ func (d *Driver) Advance(by time.Duration) {
 	d.wall = until
 	for _, t := range d.tasks {
 		d.running = t
-		if err := t.Punctuate(d.wall); err != nil {
-			d.fail("topologytest: %v", err)
+		if !d.check(t.Punctuate(d.wall)) {
 			return
 		}
 	}
@@ -275,8 +283,7 @@ func (d *Driver) idle(until int64) bool {
 	next := int64(math.MaxInt64)
 	for _, t := range d.tasks {
 		due, err := t.IdleDue(d.wall)
-		if err != nil {
-			d.fail("topologytest: %v", err)
+		if !d.check(err) {
 			return false
 		}
 		next = min(next, due)
@@ -287,8 +294,7 @@ func (d *Driver) idle(until int64) bool {
 	d.wall = max(d.wall, next)
 	for _, t := range d.tasks {
 		d.running = t
-		if _, err := t.CloseIdle(d.wall); err != nil {
-			d.fail("topologytest: %v", err)
+		if _, err := t.CloseIdle(d.wall); !d.check(err) {
 			return false
 		}
 	}

@@ -49,8 +49,7 @@ func (d *Driver) rollbackGlobals() bool {
 				}
 			}
 		}
-		if err := g.Apply(gone); err != nil {
-			d.fail("topologytest: %v", err)
+		if !d.check(g.Apply(gone)) {
 			return false
 		}
 		clear(g.next)
@@ -76,8 +75,7 @@ func (d *Driver) feedGlobals() bool {
 				}
 				row := e.Record
 				why, err := g.Check(&row)
-				if err != nil {
-					d.fail("topologytest: %v", err)
+				if !d.check(err) {
 					return false
 				}
 				if why == "" {
@@ -86,8 +84,7 @@ func (d *Driver) feedGlobals() bool {
 					d.drops = append(d.drops, Dropped{Raw: e.raw(), Task: "global", Node: g.Table.Node.Name, Reason: reason(why)})
 				}
 			}
-			if err := g.Apply(batch); err != nil {
-				d.fail("topologytest: %v", err)
+			if !d.check(g.Apply(batch)) {
 				return false
 			}
 		}

@@ -62,27 +62,25 @@ func (out *Output[K, V]) Map() map[K]V {
 // Next fails the test unless the next record has this key and value.
 func (out *Output[K, V]) Next(key K, value V) {
 	out.d.t.Helper()
-	g, ok := out.next()
-	switch {
-	case out.d.failed:
-	case !ok:
-		out.d.fail("topic %s: there is no further record, want %s", out.topic, show(key, value, false))
-	case g.NullKey || !reflect.DeepEqual(g.Key, key) || g.Deleted || !reflect.DeepEqual(g.Value, value):
-		out.d.fail("topic %s: the next record is %s, want %s", out.topic, g, show(key, value, false))
-	}
+	out.expect(key, value, false)
 }
 
 // NextDeleted fails the test unless the next record has this key and a null value.
 func (out *Output[K, V]) NextDeleted(key K) {
 	out.d.t.Helper()
-	g, ok := out.next()
 	var none V
+	out.expect(key, none, true)
+}
+
+func (out *Output[K, V]) expect(key K, value V, deleted bool) {
+	out.d.t.Helper()
+	g, ok := out.next()
 	switch {
 	case out.d.failed:
 	case !ok:
-		out.d.fail("topic %s: there is no further record, want %s", out.topic, show(key, none, true))
-	case g.NullKey || !reflect.DeepEqual(g.Key, key) || !g.Deleted:
-		out.d.fail("topic %s: the next record is %s, want %s", out.topic, g, show(key, none, true))
+		out.d.fail("topic %s: there is no further record, want %s", out.topic, show(key, value, deleted))
+	case g.NullKey || !reflect.DeepEqual(g.Key, key) || g.Deleted != deleted || !reflect.DeepEqual(g.Value, value):
+		out.d.fail("topic %s: the next record is %s, want %s", out.topic, g, show(key, value, deleted))
 	}
 }
 

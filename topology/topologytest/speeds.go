@@ -94,8 +94,7 @@ func (d *Driver) turn(i int) (did bool) {
 		d.askWatermark(t)
 	}
 	n, err := t.Run(1 + r.IntN(speed))
-	if err != nil {
-		d.fail("topologytest: %v", err)
+	if !d.check(err) {
 		return false
 	}
 	if !t.HasUncommitted() {
@@ -129,8 +128,7 @@ func (d *Driver) askWatermark(t *task) {
 		return committed, ends
 	})
 	times, err := d.group.Times(t.Env(), d.speeds.idle)
-	if err != nil {
-		d.fail("topologytest: %v", err)
+	if !d.check(err) {
 		return
 	}
 	if t.Env().AheadRecords > 0 {
@@ -144,8 +142,7 @@ func (d *Driver) askWatermark(t *task) {
 // commitAlone commits the transaction of one task.
 func (d *Driver) commitAlone(t *task, acknowledged bool) {
 	d.t.Helper()
-	if err := t.Prepare(); err != nil {
-		d.fail("topologytest: %v", err)
+	if !d.check(t.Prepare()) {
 		return
 	}
 	d.commitTask(t, -1, acknowledged)
@@ -155,9 +152,7 @@ func (d *Driver) commitAlone(t *task, acknowledged bool) {
 func (d *Driver) abort(t *task) {
 	d.t.Helper()
 	t.sent = nil
-	if err := t.Rollback(); err != nil {
-		d.fail("topologytest: %v", err)
-	}
+	d.check(t.Rollback())
 }
 
 // reopen opens a task again. With wipe its disk is empty.
@@ -168,8 +163,7 @@ func (d *Driver) reopen(i int, wipe bool) {
 	if wipe {
 		t.disk = memstore.NewDisk()
 	}
-	if err := d.open(t, previous.Sub, previous.Partition); err != nil {
-		d.fail("topologytest: %v", err)
+	if !d.check(d.open(t, previous.Sub, previous.Partition)) {
 		return
 	}
 	d.tasks[i] = t

@@ -47,8 +47,7 @@ func (d *Driver) openAll(wipe bool) bool {
 					t.disk = previous.disk
 				}
 			}
-			if err := d.open(t, sub, p); err != nil {
-				d.fail("topologytest: %v", err)
+			if !d.check(d.open(t, sub, p)) {
 				return false
 			}
 			d.tasks = append(d.tasks, t)
@@ -153,8 +152,7 @@ func (d *Driver) run() (didWork bool) {
 		for _, t := range d.tasks {
 			d.running = t
 			did, err := t.Run(maxRecords + 1 - n)
-			if err != nil {
-				d.fail("topologytest: %v", err)
+			if !d.check(err) {
 				return false
 			}
 			progress, didWork = progress || did > 0, didWork || did > 0

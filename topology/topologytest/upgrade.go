@@ -42,8 +42,7 @@ func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 		return nil
 	}
 	found, err := upgrade.Compare(context.Background(), d.graph, Application, d.count, (*past)(d), all.allowMoved)
-	if err != nil {
-		d.fail("topologytest: %v", err)
+	if !d.check(err) {
 		return nil
 	}
 	faults := found.Faults
@@ -76,9 +75,7 @@ type past Driver
 // Task implements upgrade.Past.
 func (p *past) Task(s *graph.Sub, partition int32) []meta.Committed {
 	committed, err := p.group.Committed(s, partition)
-	if err != nil {
-		(*Driver)(p).fail("topologytest: %v", err)
-	}
+	(*Driver)(p).check(err)
 	return committed
 }
 
