@@ -389,11 +389,9 @@ func (c *Config) validateTimes(f *faults) {
 
 // onDisk returns the name of a store that needs StateDir; empty if there is none.
 func onDisk(g *graph.Graph) string {
-	for _, s := range g.Subs {
-		for _, d := range s.Stores {
-			if !d.InMemory {
-				return d.Name
-			}
+	for _, d := range g.Stores() {
+		if !d.InMemory {
+			return d.Name
 		}
 	}
 	for _, t := range g.Globals {

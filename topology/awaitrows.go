@@ -20,10 +20,8 @@ func (n *node) awaitedOrigins() []*node {
 // awaitRows makes the streams of joins wait for the rows of Repartitioned and Debezium tables.
 func (b *Builder) awaitRows(g *graph.Graph) {
 	inputs := make(map[*graph.Node]*graph.Input)
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			inputs[in.Node] = in
-		}
+	for _, in := range g.Inputs() {
+		inputs[in.Node] = in
 	}
 	for _, n := range b.nodes {
 		if n.joinedTable == nil {

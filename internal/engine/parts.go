@@ -61,7 +61,7 @@ func (t *Task) listParts() {
 	for i, in := range t.Sub.Inputs {
 		f := &t.inputParts[i]
 		for slot := range t.Sub.Stores {
-			if in.Stores == nil || slices.Contains(in.Stores, slot) {
+			if in.Feeds(slot) {
 				f.parts = append(f.parts, slot)
 			}
 		}

@@ -119,11 +119,9 @@ func (panics) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, arg
 // countPartitions computes the number of partitions of each topic.
 func (d *Driver) countPartitions() bool {
 	user := make(map[string]int32)
-	for _, s := range d.graph.Subs {
-		for _, in := range s.Inputs {
-			if !in.IsInternal() {
-				user[in.Name] = cmp.Or(in.Match.Partitions, d.partitions(in.Name))
-			}
+	for _, in := range d.graph.Inputs() {
+		if !in.IsInternal() {
+			user[in.Name] = cmp.Or(in.Match.Partitions, d.partitions(in.Name))
 		}
 	}
 	count, bad := graph.PartitionCounts(d.graph, Application, user)

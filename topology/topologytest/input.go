@@ -1,6 +1,7 @@
 package topologytest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -36,14 +37,7 @@ func (d *Driver) reads(topic string) bool {
 			return true
 		}
 	}
-	for _, s := range d.graph.Subs {
-		for _, in := range s.Inputs {
-			if in.Full(Application) == topic {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.Contains(d.graph.InputTopics(Application), topic)
 }
 
 // Send sends a record.

@@ -58,18 +58,16 @@ func (d *Driver) Changelog(storeName string) []Raw {
 	if d.failed {
 		return nil
 	}
-	for _, s := range d.graph.Subs {
-		for _, decl := range s.Stores {
-			if decl.Name != storeName {
-				continue
-			}
-			if decl.Source != "" {
-				d.fail("topologytest: store %q has no changelog of its own: topic %s is it", storeName, decl.Source)
-				return nil
-			}
-			l, _ := d.changelog(decl, 0)
-			return l.written()
+	for _, decl := range d.graph.Stores() {
+		if decl.Name != storeName {
+			continue
 		}
+		if decl.Source != "" {
+			d.fail("topologytest: store %q has no changelog of its own: topic %s is it", storeName, decl.Source)
+			return nil
+		}
+		l, _ := d.changelog(decl, 0)
+		return l.written()
 	}
 	d.fail("topologytest: the topology has no store %q", storeName)
 	return nil

@@ -130,9 +130,7 @@ func (p *past) Used(_ context.Context, o *graph.Output) (bool, error) {
 // Unread implements upgrade.Past.
 func (p *past) Unread(context.Context) (out []upgrade.Unread, err error) {
 	for at, c := range p.group.Offsets {
-		reads := slices.ContainsFunc(p.graph.Subs, func(s *graph.Sub) bool {
-			return slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.Full(Application) == at.Topic })
-		})
+		reads := slices.Contains(p.graph.InputTopics(Application), at.Topic)
 		if l := p.logs[at.Topic]; reads || l == nil || l.end(at.Number) <= c.Next {
 			continue
 		}

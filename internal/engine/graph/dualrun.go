@@ -37,11 +37,9 @@ func RealTopic(app, topic string) string {
 
 // Between returns the users' topics that tasks write and read again.
 func (g *Graph) Between() (topics []string) {
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if !in.IsInternal() && !g.IsSource(in) {
-				topics = append(topics, in.Name)
-			}
+	for _, in := range g.Inputs() {
+		if !in.IsInternal() && !g.IsSource(in) {
+			topics = append(topics, in.Name)
 		}
 	}
 	return topics

@@ -180,6 +180,38 @@ type Serdes struct {
 	Origin     string // the user's topic whose bytes the records have; else empty
 }
 
+// Inputs returns the inputs of all sub-topologies.
+func (g *Graph) Inputs() (all []*Input) {
+	for _, s := range g.Subs {
+		all = append(all, s.Inputs...)
+	}
+	return all
+}
+
+// Outputs returns the outputs of all sub-topologies.
+func (g *Graph) Outputs() (all []*Output) {
+	for _, s := range g.Subs {
+		all = append(all, s.Outputs...)
+	}
+	return all
+}
+
+// Stores returns the stores of all sub-topologies. Those of global tables are not among them.
+func (g *Graph) Stores() (all []*state.Decl) {
+	for _, s := range g.Subs {
+		all = append(all, s.Stores...)
+	}
+	return all
+}
+
+// InputTopics returns the full names of Inputs.
+func (g *Graph) InputTopics(app string) (names []string) {
+	for _, in := range g.Inputs() {
+		names = append(names, in.Full(app))
+	}
+	return names
+}
+
 // UserTopics returns the names of the topics that the graph reads and writes, without internal
 // ones, and without those that records name or patterns match. A name may be in both lists, and
 // more than once.
@@ -204,11 +236,9 @@ func (g *Graph) UserTopics() (inputs, outputs []string) {
 
 // Reading returns some declared inputs, and the matches of their patterns.
 func (g *Graph) Reading(declared []*Input) (out []*Input) {
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if slices.Contains(declared, cmp.Or(in.Match.Anchor, in)) {
-				out = append(out, in)
-			}
+	for _, in := range g.Inputs() {
+		if slices.Contains(declared, cmp.Or(in.Match.Anchor, in)) {
+			out = append(out, in)
 		}
 	}
 	return out
@@ -243,9 +273,7 @@ func (g *Graph) Sub(id int) *Sub {
 
 // Reads reports whether a task of an application reads a topic.
 func (g *Graph) Reads(app, topic string) bool {
-	return len(g.Matching(app, topic)) > 0 || slices.ContainsFunc(g.Subs, func(s *Sub) bool {
-		return slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.Full(app) == topic })
-	})
+	return len(g.Matching(app, topic)) > 0 || slices.Contains(g.InputTopics(app), topic)
 }
 
 // Start says where an input begins at the first start on its topic: at its first record, or as the

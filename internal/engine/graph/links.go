@@ -15,24 +15,22 @@ func (out *Output) writes(in *Input) bool { return !out.Dynamic && out.Topic == 
 // event times, reach an operator that goes by event time, and do not come back in a loop.
 func (g *Graph) LinkTopics() {
 	flow := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
-	for _, to := range g.Subs {
-		for _, in := range to.Inputs {
-			if in.Repartition || in.HasOwnTime {
-				continue
+	for _, in := range g.Inputs() {
+		if in.Repartition || in.HasOwnTime {
+			continue
+		}
+		var subs []*Sub
+		isTimed := false
+		for _, n := range flow.Downstream(nil, in.Node) {
+			if next, s := flow.Input[n], flow.Sub[n]; next != nil {
+				subs, isTimed = append(subs, s), isTimed || s.GoesByTime(next)
 			}
-			var subs []*Sub
-			isTimed := false
-			for _, n := range flow.Downstream(nil, in.Node) {
-				if next, s := flow.Input[n], flow.Sub[n]; next != nil {
-					subs, isTimed = append(subs, s), isTimed || s.GoesByTime(next)
-				}
-			}
-			if !isTimed || len(outputsTo(in, subs)) > 0 {
-				continue
-			}
-			for _, out := range outputsTo(in, g.Subs) {
-				in.Linked, out.Linked = true, true
-			}
+		}
+		if !isTimed || len(outputsTo(in, subs)) > 0 {
+			continue
+		}
+		for _, out := range outputsTo(in, g.Subs) {
+			in.Linked, out.Linked = true, true
 		}
 	}
 }
@@ -53,7 +51,7 @@ func outputsTo(in *Input, subs []*Sub) (found []*Output) {
 // moved on. A processor with a store counts, because it may have a timer.
 func (s *Sub) GoesByTime(in *Input) bool {
 	for slot, d := range s.Stores {
-		if max(d.Retention, d.TTL) > 0 && (in.Stores == nil || slices.Contains(in.Stores, slot)) {
+		if max(d.Retention, d.TTL) > 0 && in.Feeds(slot) {
 			return true
 		}
 	}
@@ -95,11 +93,9 @@ func (n *Node) DueClock() string {
 // GetsRegrouped reports whether a sub-topology reads the results of a node with Regroups. Its tasks
 // cannot do without a watermark: nothing else tells them that a window has all its results.
 func (g *Graph) GetsRegrouped(s *Sub) bool {
-	for _, from := range g.Subs {
-		for _, out := range from.Outputs {
-			if slices.ContainsFunc(s.Inputs, out.Feeds) && out.Node.DueClock() != "" {
-				return true
-			}
+	for _, out := range g.Outputs() {
+		if slices.ContainsFunc(s.Inputs, out.Feeds) && out.Node.DueClock() != "" {
+			return true
 		}
 	}
 	return false

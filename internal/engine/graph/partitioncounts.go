@@ -3,6 +3,7 @@ package graph
 import (
 	"fmt"
 	"maps"
+	"slices"
 )
 
 // PartitionFault describes a topic whose partition count does not fit the graph.
@@ -30,28 +31,24 @@ type PartitionFault struct{ Topic, Problem, Remedy string }
 func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]int32, []PartitionFault) {
 	l := partitionCounter{app: app, g: g, n: make(map[string]int32), explicit: make(map[string]bool),
 		user: make(map[string]bool)}
-	for topic, n := range count {
-		l.n[topic] = n
-	}
+	maps.Copy(l.n, count)
 	var internal, followers []*Input
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if in.Pattern != nil {
-				l.n[in.Full(app)] = in.Pattern.Partitions
-			}
-			if !in.Repartition {
-				l.user[in.Full(app)] = true
-				continue
-			}
-			delete(l.n, in.Full(app)) // the topology decides, not an existing topic
-			if in.Follows != nil {
-				followers = append(followers, in)
-				continue
-			}
-			internal = append(internal, in)
-			if in.Partitions > 0 {
-				l.n[in.Full(app)], l.explicit[in.Full(app)] = in.Partitions, true
-			}
+	for _, in := range g.Inputs() {
+		if in.Pattern != nil {
+			l.n[in.Full(app)] = in.Pattern.Partitions
+		}
+		if !in.Repartition {
+			l.user[in.Full(app)] = true
+			continue
+		}
+		delete(l.n, in.Full(app)) // the topology decides, not an existing topic
+		if in.Follows != nil {
+			followers = append(followers, in)
+			continue
+		}
+		internal = append(internal, in)
+		if in.Partitions > 0 {
+			l.n[in.Full(app)], l.explicit[in.Full(app)] = in.Partitions, true
 		}
 	}
 	for progress := true; progress; {
@@ -106,11 +103,8 @@ func (l *partitionCounter) wanted(in *Input) int32 {
 	var peers int32
 	for _, s := range l.g.Subs {
 		for _, c := range s.Copartitioned {
-			names, has := l.names(s, c), false
-			for _, other := range names {
-				has = has || other == name
-			}
-			if !has {
+			names := l.names(s, c)
+			if !slices.Contains(names, name) {
 				continue
 			}
 			for _, other := range names {
@@ -190,11 +184,9 @@ func (l *partitionCounter) match() {
 func FillPartitionCounts(g *Graph, app string, count map[string]int32, n int32) map[string]int32 {
 	l := partitionCounter{app: app, g: g, n: make(map[string]int32)}
 	maps.Copy(l.n, count)
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if in.Partitions > 0 {
-				l.n[in.Full(app)] = in.Partitions
-			}
+	for _, in := range g.Inputs() {
+		if in.Partitions > 0 {
+			l.n[in.Full(app)] = in.Partitions
 		}
 	}
 	l.spread()

@@ -32,11 +32,9 @@ type Match struct {
 
 // Anchors returns the inputs that have a pattern.
 func (g *Graph) Anchors() (out []*Input) {
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if in.Pattern != nil {
-				out = append(out, in)
-			}
+	for _, in := range g.Inputs() {
+		if in.Pattern != nil {
+			out = append(out, in)
 		}
 	}
 	return out

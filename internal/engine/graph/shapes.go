@@ -34,5 +34,5 @@ func SourceShape(d *state.Decl) string {
 
 // HasShapes reports whether the graph uses the ShapesTopic.
 func (g *Graph) HasShapes() bool {
-	return slices.ContainsFunc(g.Subs, func(s *Sub) bool { return slices.ContainsFunc(s.Stores, HasShape) })
+	return slices.ContainsFunc(g.Stores(), HasShape)
 }

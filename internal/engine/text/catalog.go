@@ -55,14 +55,12 @@ func NewRegistering(ctx context.Context, g *graph.Graph, app string) *Catalog {
 		c.add(t.Topic, t.Node.Serdes, serde.Reads)
 		c.stores = append(c.stores, newStore(ctx, t.Store, serde.Target{Topic: t.Topic, Use: serde.Copies}))
 	}
-	for _, s := range g.Subs {
-		for _, out := range s.Outputs {
-			use := serde.Writes
-			if out.Repartition {
-				use = serde.Owns
-			}
-			c.add(out.Full(app), out.Node.Serdes, use)
+	for _, out := range g.Outputs() {
+		use := serde.Writes
+		if out.Repartition {
+			use = serde.Owns
 		}
+		c.add(out.Full(app), out.Node.Serdes, use)
 	}
 	return c
 }

@@ -266,7 +266,7 @@ func (r *comparison) findNewTopic(s *graph.Sub, slot int) *finding {
 	}
 	for _, in := range s.Inputs {
 		topic := in.Full(r.app)
-		if since, ok := r.added[topic]; ok && (in.Stores == nil || slices.Contains(in.Stores, slot)) {
+		if since, ok := r.added[topic]; ok && in.Feeds(slot) {
 			return &finding{app: r.app, input: topic, next: -1, time: since}
 		}
 	}

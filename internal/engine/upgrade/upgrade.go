@@ -186,10 +186,8 @@ func (r *comparison) compareAll(ctx context.Context, counts map[string]int32) (a
 // they have a changelog. It maps their full names to their formats: see comparison.
 func (r *comparison) lost(ctx context.Context) (map[string]uint64, error) {
 	formats := maps.Clone(r.formats)
-	for _, s := range r.graph.Subs {
-		for _, d := range s.Stores {
-			delete(formats, meta.NameHash(d.Full()))
-		}
+	for _, d := range r.graph.Stores() {
+		delete(formats, meta.NameHash(d.Full()))
 	}
 	if len(formats) == 0 {
 		return nil, nil
@@ -245,17 +243,13 @@ func baseOf(name string) string { return version.ReplaceAllString(name, "") }
 
 // hasStore reports whether the topology has a store with this name, in any version.
 func (r *comparison) hasStore(name string) bool {
-	return slices.ContainsFunc(r.graph.Subs, func(s *graph.Sub) bool {
-		return slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return cmp.Or(d.OldName, d.Name) == name })
-	})
+	return slices.ContainsFunc(r.graph.Stores(), func(d *state.Decl) bool { return cmp.Or(d.OldName, d.Name) == name })
 }
 
 // allFormats returns the formats of all stores.
 func (r *comparison) allFormats() (out []string) {
-	for _, s := range r.graph.Subs {
-		for _, d := range s.Stores {
-			out = append(out, meta.StoreFormat(d))
-		}
+	for _, d := range r.graph.Stores() {
+		out = append(out, meta.StoreFormat(d))
 	}
 	return out
 }

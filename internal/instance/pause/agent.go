@@ -239,7 +239,7 @@ func (a *Agent) write(ctx context.Context) {
 func (a *Agent) watch(ctx context.Context) {
 	n := notice.Notice{Kind: notice.Pause, Subject: "pause"}
 	if a.Order().Stage > None {
-		if ends, err := a.c.Ends(ctx, inputsOf(a.c.Resolved())); err == nil {
+		if ends, err := a.c.Ends(ctx, a.c.Resolved().Inputs()); err == nil {
 			a.ends.Store(&ends)
 		}
 		if _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
@@ -252,11 +252,4 @@ func (a *Agent) watch(ctx context.Context) {
 // usesControlTopic reports whether one of the user's topics has the name of the control topic.
 func usesControlTopic(g *graph.Graph, app string) bool {
 	return slices.Contains(slices.Concat(g.UserTopics()), control.Topic(app))
-}
-
-func inputsOf(g *graph.Graph) (all []*graph.Input) {
-	for _, s := range g.Subs {
-		all = append(all, s.Inputs...)
-	}
-	return all
 }

@@ -105,7 +105,7 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 // written returns the inputs so that Cluster.Ends gives their high watermarks: the markers of the
 // last commit may still be on their way.
 func (r *round) written() (all []*graph.Input) {
-	for _, in := range inputsOf(r.graph) {
+	for _, in := range r.graph.Inputs() {
 		all = append(all, &graph.Input{Topic: in.Topic, Linked: true})
 	}
 	return all

@@ -40,7 +40,7 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 			topics = append(topics, topic)
 		}
 	}
-	for _, in := range inputsOf(g) {
+	for _, in := range g.Inputs() {
 		if !in.IsInternal() {
 			topics = append(topics, in.Name)
 		}

@@ -134,10 +134,8 @@ func (env *Env) RemoveUnused(dir string) error {
 			env.Log.Warn("store did not close", "dir", dir, "error", err)
 		}
 	}
-	isLast := slices.ContainsFunc(env.Graph.Subs, func(sub *graph.Sub) bool {
-		return slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool {
-			return data.IsLogGone(env.Cluster.Topics, env.Application, d)
-		})
+	isLast := slices.ContainsFunc(env.Graph.Stores(), func(d *state.Decl) bool {
+		return data.IsLogGone(env.Cluster.Topics, env.Application, d)
 	})
 	if isLast {
 		return env.Dir.SetAside(dir)

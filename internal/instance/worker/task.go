@@ -324,7 +324,7 @@ func (t *Task) report() report.Task {
 func (t *Task) since(slot int) (at time.Time) {
 	since := t.Since(slot)
 	for i, in := range t.sub.Inputs {
-		if later, ok := t.worker.env.Since[t.topic(i)]; ok && (in.Stores == nil || slices.Contains(in.Stores, slot)) {
+		if later, ok := t.worker.env.Since[t.topic(i)]; ok && in.Feeds(slot) {
 			since = max(since, later)
 		}
 	}

@@ -66,11 +66,9 @@ func (s *session) createTopics(ctx context.Context) error {
 // createChosenTopics makes the broker create a topic of ToEach when the application looks it up.
 func (s *session) createChosenTopics() {
 	var sinks []string
-	for _, sub := range s.graph.Subs {
-		for _, out := range sub.Outputs {
-			if out.Dynamic && !slices.Contains(sinks, out.Name) {
-				sinks = append(sinks, out.Name)
-			}
+	for _, out := range s.graph.Outputs() {
+		if out.Dynamic && !slices.Contains(sinks, out.Name) {
+			sinks = append(sinks, out.Name)
 		}
 	}
 	if len(sinks) == 0 {

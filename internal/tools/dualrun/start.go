@@ -35,12 +35,10 @@ func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
 	case !r.Old.Role.IsLive:
 		return nil, r.Old.notLive()
 	}
-	for _, s := range g.Subs {
-		for _, d := range s.Stores {
-			if slices.Contains(p.Between, d.Source) {
-				return nil, refuse("store %s is restored from %s, which the old version writes; "+
-					"leave out topology.SourceIsChangelog", d.Name, d.Source)
-			}
+	for _, d := range g.Stores() {
+		if slices.Contains(p.Between, d.Source) {
+			return nil, refuse("store %s is restored from %s, which the old version writes; "+
+				"leave out topology.SourceIsChangelog", d.Name, d.Source)
 		}
 	}
 	if _, err := r.Old.Pauses.Members(ctx); err != nil {
@@ -195,11 +193,9 @@ func (p *Start) Finish(ctx context.Context) error {
 
 // inputs returns some of the topics that the version reads if it has the new topology.
 func (v *Version) inputs(keep func(*graph.Input) bool) (topics []string) {
-	for _, s := range v.Resolved().Subs {
-		for _, in := range s.Inputs {
-			if keep(in) {
-				topics = append(topics, in.Full(v.Application))
-			}
+	for _, in := range v.Resolved().Inputs() {
+		if keep(in) {
+			topics = append(topics, in.Full(v.Application))
 		}
 	}
 	return topics

@@ -121,11 +121,9 @@ func (p *planner) refuse(err error) {
 	} else if e, ok := errors.AsType[*state.Unbound](err); ok {
 		p.refused = append(p.refused, e.Topic)
 	}
-	for _, s := range p.c.Graph.Subs {
-		for _, d := range s.Stores {
-			if upgrade.IsAbout(err, d) {
-				p.refused = append(p.refused, graph.LogTopic(p.c.Application, d))
-			}
+	for _, d := range p.c.Graph.Stores() {
+		if upgrade.IsAbout(err, d) {
+			p.refused = append(p.refused, graph.LogTopic(p.c.Application, d))
 		}
 	}
 }
@@ -187,12 +185,7 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 // checkInputs finds records that were deleted before they were read. A task ends at its first fetch
 // then.
 func (p *planner) checkInputs(ctx context.Context) error {
-	var topics []string
-	for _, s := range p.c.Resolved().Subs {
-		for _, in := range s.Inputs {
-			topics = append(topics, in.Full(p.c.Application))
-		}
-	}
+	topics := p.c.Resolved().InputTopics(p.c.Application)
 	// The offsets come second, because a running application deletes what it has read.
 	ranges, err := p.c.Ranges(ctx, cluster.Stable, slices.DeleteFunc(topics, p.c.Topics.IsMissing)...)
 	if err != nil {

@@ -14,12 +14,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // ErrRefused means that nothing was changed, because somebody has to act or decide first.
@@ -71,13 +72,9 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 			return nil, err
 		}
 	}
+	p.inputs = c.Resolved().InputTopics(c.Application)
 	for _, o := range offsets {
 		p.inputs = append(p.inputs, o.Topic)
-	}
-	for _, s := range c.Resolved().Subs {
-		for _, in := range s.Inputs {
-			p.inputs = append(p.inputs, in.Full(c.Application))
-		}
 	}
 	slices.Sort(p.inputs)
 	p.inputs = slices.DeleteFunc(slices.Compact(p.inputs), func(topic string) bool {

@@ -87,12 +87,7 @@ func rolesOf(c *admin.Client, offsets []cluster.Offset) map[string]Role {
 	for _, name := range append(outputs, c.DeadLetters...) {
 		roles[name] = Output
 	}
-	read := slices.Clone(inputs)
-	for _, s := range c.Resolved().Subs {
-		for _, in := range s.Inputs {
-			read = append(read, in.Full(c.Application))
-		}
-	}
+	read := slices.Concat(inputs, c.Resolved().InputTopics(c.Application))
 	for _, o := range offsets {
 		read = append(read, o.Topic)
 	}
@@ -132,16 +127,14 @@ func (m *Manifest) findTables(g *graph.Graph, logs map[uint32]map[uint16]bool) e
 			t.Tables = append(t.Tables, name)
 		}
 	}
-	for _, s := range g.Subs {
-		for _, d := range s.Stores {
-			name := meta.NameHash(d.Full())
-			switch t := m.Log(d); {
-			case t == nil && logs[name] != nil:
-				return Refuse("the changelog %s of store %s was deleted, or this client may not describe it; grant READ, "+
-					"or see docs/recovery.md", graph.LogTopic(m.Application, d), d.Name)
-			case t != nil && d.Source != "" && !slices.Contains(t.Tables, name):
-				t.Tables = append(t.Tables, name)
-			}
+	for _, d := range g.Stores() {
+		name := meta.NameHash(d.Full())
+		switch t := m.Log(d); {
+		case t == nil && logs[name] != nil:
+			return Refuse("the changelog %s of store %s was deleted, or this client may not describe it; grant READ, "+
+				"or see docs/recovery.md", graph.LogTopic(m.Application, d), d.Name)
+		case t != nil && d.Source != "" && !slices.Contains(t.Tables, name):
+			t.Tables = append(t.Tables, name)
 		}
 	}
 	return nil

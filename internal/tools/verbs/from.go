@@ -53,20 +53,18 @@ func (e *Env) setStarts(g *graph.Graph, starts map[string]graph.Start) (changed 
 	delete(starts, "")
 	_, outputs := g.UserTopics()
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...)
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			start, isNamed := starts[in.Name]
-			switch fills, isWhole := fillsTable(flow, in); {
-			case in.Repartition || isWhole:
-			case isNamed:
-				delete(starts, in.Name)
-				in.Start, changed = start, append(changed, in)
-			case !hasAll:
-			case fills || slices.Contains(outputs, in.Name):
-				e.Log.Info("--from leaves out a topic that fills a table, or that the application writes", "topic", in.Name)
-			default:
-				in.Start, changed = forAll, append(changed, in)
-			}
+	for _, in := range g.Inputs() {
+		start, isNamed := starts[in.Name]
+		switch fills, isWhole := fillsTable(flow, in); {
+		case in.Repartition || isWhole:
+		case isNamed:
+			delete(starts, in.Name)
+			in.Start, changed = start, append(changed, in)
+		case !hasAll:
+		case fills || slices.Contains(outputs, in.Name):
+			e.Log.Info("--from leaves out a topic that fills a table, or that the application writes", "topic", in.Name)
+		default:
+			in.Start, changed = forAll, append(changed, in)
 		}
 	}
 	for topic := range starts {
