@@ -1,7 +1,6 @@
 package statedir
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -48,14 +47,5 @@ func Label(dir string) []byte {
 
 // SetLabel replaces the label. A crash of the machine leaves the old one or the new one.
 func SetLabel(dir string, data []byte) error {
-	path := filepath.Join(dir, labelName)
-	f, err := os.Create(path + ".new")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return replaceFile(filepath.Join(dir, labelName), data, 0o666)
 }

@@ -98,31 +98,23 @@ func (d *Dir) identify() error {
 		return fmt.Errorf("%w: read %s: %w", Err, path, err)
 	}
 	d.process = newProcessID()
-	if err := replaceFile(path, []byte(d.process+"\n")); err != nil {
+	if err := replaceFile(path, []byte(d.process+"\n"), 0o600); err != nil {
 		return fmt.Errorf("%w: write %s: %w; is the disk full or read-only?", Err, path, err)
 	}
 	return nil
 }
 
-func replaceFile(path string, text []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".tmp-*")
+// replaceFile writes a file whole or not at all. The lock keeps other writers out.
+func replaceFile(path string, data []byte, perm os.FileMode) error {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(text)
-	if e := f.Sync(); err == nil {
-		err = e
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
 	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		os.Remove(f.Name())
-	}
-	return err
+	return os.Rename(f.Name(), path)
 }
 
 // findFolders gives the folders on disk to the tasks that have their stores now. A folder keeps its

@@ -152,7 +152,7 @@ func TestErrorOfFullDiskHasTheRemedy(t *testing.T) {
 func TestDamagedProcessIDIsReplaced(t *testing.T) {
 	for _, text := range []string{"\x00\x00\x00", "12\xb4abc\n", "12\x14abc\n"} {
 		d := &Dir{path: t.TempDir()}
-		err := errors.Join(replaceFile(filepath.Join(d.path, "process"), []byte(text)), d.identify())
+		err := errors.Join(replaceFile(filepath.Join(d.path, "process"), []byte(text), 0o600), d.identify())
 		if err != nil || len(d.Process()) != 16 {
 			t.Errorf("%q gives the id %q, %v", text, d.Process(), err)
 		}
