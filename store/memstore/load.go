@@ -1,11 +1,8 @@
 package memstore
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-
-	"github.com/tidwall/btree"
 
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -52,20 +49,10 @@ func put[K comparable](l *loader, into map[K]*rows, k K, key, value []byte) erro
 	}
 	r := into[k]
 	if r == nil {
-		r = &rows{write: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+		r = r.writable()
 		into[k] = r
 	}
-	var old item
-	var had bool
-	if value == nil {
-		old, had = r.write.Delete(item{key: key})
-	} else {
-		old, had = r.write.Set(item{key: bytes.Clone(key), value: append([]byte{}, value...)})
-		r.bytes += int64(len(key) + len(value))
-	}
-	if had {
-		r.bytes -= int64(len(old.key) + len(old.value))
-	}
+	r.set(key, value)
 	return nil
 }
 

@@ -135,29 +135,35 @@ func (r *rows) len() int64 {
 	return int64(r.read.Len())
 }
 
+// writable returns a copy of r that may be changed. r may be nil.
+func (r *rows) writable() *rows {
+	if r == nil {
+		return &rows{write: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	}
+	return &rows{write: r.write.Copy(), bytes: r.bytes}
+}
+
+// set copies a row into the tree for writes. A nil value deletes.
+func (r *rows) set(key, value []byte) {
+	var old item
+	var had bool
+	if value == nil {
+		old, had = r.write.Delete(item{key: key})
+	} else {
+		one := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
+		old, had = r.write.Set(item{key: one[:len(key):len(key)], value: one[len(key):]})
+		r.bytes += int64(len(one))
+	}
+	if had {
+		r.bytes -= int64(len(old.key) + len(old.value))
+	}
+}
+
 // apply returns a copy of r with the given changes. r may be nil.
 func (r *rows) apply(changes []state.Row) *rows {
-	n := &rows{}
-	if r == nil {
-		n.write = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-	} else {
-		n.write, n.bytes = r.write.Copy(), r.bytes
-	}
+	n := r.writable()
 	for _, c := range changes {
-		var old item
-		var had bool
-		if c.Value == nil {
-			old, had = n.write.Delete(item{key: c.Key})
-		} else {
-			one := make([]byte, len(c.Key)+len(c.Value))
-			copy(one, c.Key)
-			copy(one[len(c.Key):], c.Value)
-			old, had = n.write.Set(item{key: one[:len(c.Key):len(c.Key)], value: one[len(c.Key):]})
-			n.bytes += int64(len(one))
-		}
-		if had {
-			n.bytes -= int64(len(old.key) + len(old.value))
-		}
+		n.set(c.Key, c.Value)
 	}
 	n.read = n.write.Copy()
 	return n
