@@ -11,7 +11,7 @@ import (
 // PlannedMoves returns the tasks that wait for a warm-up of this instance.
 func (in *Instance) PlannedMoves() (out []report.Move) {
 	for _, id := range in.assignment().Incoming {
-		owner, _ := in.Owner(in.subOf(id.Sub), id.Partition)
+		owner, _ := in.Owner(in.env.Graph.Sub(id.Sub), id.Partition)
 		out = append(out, report.Move{Task: id.String(), From: owner.Process})
 	}
 	return out
@@ -20,7 +20,7 @@ func (in *Instance) PlannedMoves() (out []report.Move) {
 // MissingStandbys returns how many standbys of this instance's tasks the group has not placed.
 func (in *Instance) MissingStandbys() (n int) {
 	for _, id := range in.assignment().Tasks {
-		if sub := in.subOf(id.Sub); in.cfg.Standbys > 0 && sub.Stateful() {
+		if sub := in.env.Graph.Sub(id.Sub); in.cfg.Standbys > 0 && sub.Stateful() {
 			n += max(0, in.cfg.Standbys-len(in.Standbys(sub, id.Partition)))
 		}
 	}
@@ -42,9 +42,4 @@ func (in *Instance) Standbys(sub *graph.Sub, partition int32) (out []state.Owner
 		}
 	}
 	return out
-}
-
-func (in *Instance) subOf(id int) *graph.Sub {
-	subs := in.env.Graph.Subs
-	return subs[slices.IndexFunc(subs, func(s *graph.Sub) bool { return s.ID == id })]
 }

@@ -113,11 +113,7 @@ func (in *Instance) joinGroup() error {
 
 // members returns the ids of the processes in the group's last assignment.
 func (in *Instance) members() (processes []string) {
-	group := in.group.Load()
-	if group == nil {
-		return nil
-	}
-	for _, p := range group.Assignment().Peers {
+	for _, p := range in.Peers() {
 		processes = append(processes, p.Process)
 	}
 	return processes
@@ -248,7 +244,7 @@ func (in *Instance) Reopen(old *worker.Task) {
 // replica returns the replica of a task. Once the instance has joined, tasks.mu must be held.
 func (in *Instance) replica(id rebalance.TaskID) *replica.Replica {
 	if in.tasks.replicas[id] == nil {
-		in.tasks.replicas[id] = in.env.NewReplica(in.subOf(id.Sub), id.Partition)
+		in.tasks.replicas[id] = in.env.NewReplica(in.env.Graph.Sub(id.Sub), id.Partition)
 	}
 	return in.tasks.replicas[id]
 }
