@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -280,35 +281,35 @@ func (p *partials[V]) decode(src []byte) error {
 	if len(src) == 0 || src[0] != sequenceVersion {
 		return fmt.Errorf("partial matches of an unknown version in %d bytes", len(src))
 	}
-	in := reader{src: src[1:]}
-	p.dueAt = in.signed()
-	p.next = in.unsigned()
-	for n := in.count(); n > 0 && !in.short; n-- {
+	in := wire.Reader{Rest: src[1:]}
+	p.dueAt = in.Varint()
+	p.next = in.Uvarint()
+	for n := readCount(&in); n > 0 && !in.IsBad; n-- {
 		var r takenRecord[V]
-		if size := in.count(); size > 0 {
-			r.raw = in.bytes(size - 1)
+		if size := readCount(&in); size > 0 {
+			r.raw = in.Bytes(int64(size - 1))
 		}
 		p.recs = append(p.recs, r)
 	}
-	for n := in.count(); n > 0 && !in.short; n-- {
-		flags := in.bytes(1)
-		if in.short {
+	for n := readCount(&in); n > 0 && !in.IsBad; n-- {
+		flags := in.Byte()
+		if in.IsBad {
 			break
 		}
-		x := partial{step: in.count(), count: in.count(), limit: p.width + 1, gap: flags[0]&gapFlag != 0}
-		if flags[0]&limitFlag != 0 {
-			x.limit = in.count()
+		x := partial{step: readCount(&in), count: readCount(&in), limit: p.width + 1, gap: flags&gapFlag != 0}
+		if flags&limitFlag != 0 {
+			x.limit = readCount(&in)
 		}
-		x.begin, x.end = p.next-in.unsigned(), p.next-in.unsigned()
-		x.first = in.signed()
-		x.last = x.first + in.signed()
+		x.begin, x.end = p.next-in.Uvarint(), p.next-in.Uvarint()
+		x.first = in.Varint()
+		x.last = x.first + in.Varint()
 		if x.step >= p.width {
 			return fmt.Errorf("a partial match is at step %d of %d", x.step, p.width)
 		}
 		for s := range p.width {
 			ref := int32(-1)
 			if s <= x.step {
-				ref = int32(in.count()) - 1
+				ref = int32(readCount(&in)) - 1
 			}
 			if int(ref) >= len(p.recs) {
 				return fmt.Errorf("a partial match has record %d of %d", ref, len(p.recs))
@@ -321,63 +322,18 @@ func (p *partials[V]) decode(src []byte) error {
 		p.parts = append(p.parts, x)
 	}
 	switch {
-	case in.short:
+	case in.IsBad:
 		return errShortPartials
-	case len(in.src) > 0:
-		return fmt.Errorf("%d bytes follow the partial matches", len(in.src))
+	case len(in.Rest) > 0:
+		return fmt.Errorf("%d bytes follow the partial matches", len(in.Rest))
 	}
 	return nil
 }
 
-// reader reads numbers from src. If src ends too early, short is set and all further numbers are
-// 0.
-type reader struct {
-	src   []byte
-	short bool
-}
-
-func (r *reader) unsigned() uint64 {
-	v, n := binary.Uvarint(r.src)
-	r.skip(n)
-	if n <= 0 {
-		return 0
+// readCount reads a number that must fit into an int32.
+func readCount(in *wire.Reader) int {
+	if v := in.Uvarint(); in.Require(v <= math.MaxInt32) {
+		return int(v)
 	}
-	return v
-}
-
-func (r *reader) signed() int64 {
-	v, n := binary.Varint(r.src)
-	r.skip(n)
-	if n <= 0 {
-		return 0
-	}
-	return v
-}
-
-// count reads a number that must fit into an int32.
-func (r *reader) count() int {
-	v := r.unsigned()
-	if v > math.MaxInt32 {
-		r.skip(0)
-		return 0
-	}
-	return int(v)
-}
-
-func (r *reader) bytes(n int) []byte {
-	if n > len(r.src) {
-		r.skip(0)
-		return nil
-	}
-	b := r.src[:n:n]
-	r.src = r.src[n:]
-	return b
-}
-
-func (r *reader) skip(n int) {
-	if n <= 0 {
-		r.src, r.short = nil, true
-		return
-	}
-	r.src = r.src[n:]
+	return 0
 }

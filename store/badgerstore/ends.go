@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
 const endsName = "ENDS"
@@ -167,10 +169,10 @@ func checkLog(path string, end uint32) error {
 			return fmt.Errorf("log %s has %d of its %d bytes", path, len(b), end)
 		}
 		for b = b[valueLogHeader:end]; len(b) > 0; {
-			d := decoder{b: b[min(2, len(b)):]}
-			n, _ := d.uvarint()+d.uvarint(), d.uvarint()
-			n += uint64(len(b) - len(d.b))
-			if d.bad || n+4 > uint64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
+			d := wire.Reader{Rest: b[min(2, len(b)):]}
+			n, _ := d.Uvarint()+d.Uvarint(), d.Uvarint()
+			n += uint64(len(b) - len(d.Rest))
+			if d.IsBad || n+4 > uint64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
 				return fmt.Errorf("log %s has a wrong checksum at byte %d", path, int(end)-len(b))
 			}
 			b = b[n+4:]

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -138,65 +139,30 @@ func decodeRecord(b []byte, number uint64) (*record, error) {
 	if len(b) < 4 || crc32.ChecksumIEEE(b[:len(b)-4]) != binary.BigEndian.Uint32(b[len(b)-4:]) {
 		return nil, errors.New("the checkpoint's record has a wrong checksum")
 	}
-	d := decoder{b: b[:len(b)-4]}
-	if f := d.byte(); f != recordFormat {
+	d := wire.Reader{Rest: b[:len(b)-4]}
+	if f := d.Byte(); f != recordFormat {
 		return nil, errors.New("the checkpoint's record was written by a newer kolk, in an unknown format")
 	}
 	r := &record{number: number, slots: map[uint16]count{}}
-	for n := d.uvarint(); n > 0 && !d.bad; n-- {
-		slot := uint16(d.uvarint())
-		r.slots[slot] = d.count()
+	for n := d.Uvarint(); n > 0 && !d.IsBad; n-- {
+		slot := uint16(d.Uvarint())
+		r.slots[slot] = readCount(&d)
 	}
-	for n := d.uvarint(); n > 0 && !d.bad; n-- {
+	for n := d.Uvarint(); n > 0 && !d.IsBad; n-- {
 		var s segmentInfo
-		s.Slot, s.Number, s.born = uint16(d.uvarint()), d.varint(), d.uvarint()
-		s.count = d.count()
+		s.Slot, s.Number, s.born = uint16(d.Uvarint()), d.Varint(), d.Uvarint()
+		s.count = readCount(&d)
 		r.segments = append(r.segments, s)
 	}
-	if d.byte() == 1 {
-		r.data = append([]byte{}, d.b...)
+	if d.Byte() == 1 {
+		r.data = append([]byte{}, d.Rest...)
 	}
-	if d.bad {
+	if d.IsBad {
 		return nil, errors.New("the checkpoint's record ends early")
 	}
 	return r, nil
 }
 
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
-		d.bad = true
-		return 0
-	}
-	v := d.b[0]
-	d.b = d.b[1:]
-	return v
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) count() count {
-	return count{rows: int64(d.uvarint()), bytes: int64(d.uvarint())}
+func readCount(d *wire.Reader) count {
+	return count{rows: int64(d.Uvarint()), bytes: int64(d.Uvarint())}
 }

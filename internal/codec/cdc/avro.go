@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
 // parseAvro returns the Connect schema from which a converter has made the last Avro schema. It
@@ -111,39 +113,16 @@ var logicalTypes = map[string]string{
 
 // avroToJSON returns what the JsonConverter writes for the same value.
 func avroToJSON(src []byte, s *schema) (value, error) {
-	t := transcoder{src: src, out: make([]byte, 0, 2*len(src)+128*len(s.Fields))}
-	if t.value(s); t.isBad || len(t.src) > 0 {
+	t := transcoder{Reader: wire.Reader{Rest: src}, out: make([]byte, 0, 2*len(src)+128*len(s.Fields))}
+	if t.value(s); t.IsBad || len(t.Rest) > 0 {
 		return nil, errors.New("the bytes are no value of their Avro schema: check that the registry is the connector's")
 	}
 	return t.out, nil
 }
 
 type transcoder struct {
-	src, out []byte
-	isBad    bool
-}
-
-func (t *transcoder) require(ok bool) bool {
-	t.isBad = t.isBad || !ok
-	return !t.isBad
-}
-
-func (t *transcoder) long() int64 {
-	n, size := binary.Varint(t.src)
-	if !t.require(size > 0) {
-		return 0
-	}
-	t.src = t.src[size:]
-	return n
-}
-
-// take returns the next n bytes. If they are missing, it returns enough zeros for any number.
-func (t *transcoder) take(n int64) (b []byte) {
-	if !t.require(n >= 0 && n <= int64(len(t.src))) {
-		return make([]byte, 8)
-	}
-	b, t.src = t.src[:n], t.src[n:]
-	return b
+	wire.Reader
+	out []byte
 }
 
 func (t *transcoder) text(b []byte) {
@@ -160,31 +139,31 @@ func (t *transcoder) float(f float64, bits int) {
 
 func (t *transcoder) value(s *schema) {
 	if s.isUnion {
-		if branch := t.long(); t.require(branch == 0 || branch == 1) && branch == s.nullBranch {
+		if branch := t.Varint(); t.Require(branch == 0 || branch == 1) && branch == s.nullBranch {
 			t.out = append(t.out, "null"...)
 			return
 		}
 	}
 	switch s.Type {
 	case "boolean":
-		t.out = strconv.AppendBool(t.out, t.take(1)[0] != 0)
+		t.out = strconv.AppendBool(t.out, t.Byte() != 0)
 	case "int", "long":
-		t.out = strconv.AppendInt(t.out, t.long(), 10)
+		t.out = strconv.AppendInt(t.out, t.Varint(), 10)
 	case "float":
-		t.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(t.take(4)))), 32)
+		t.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(t.Fixed(4)))), 32)
 	case "double":
-		t.float(math.Float64frombits(binary.LittleEndian.Uint64(t.take(8))), 64)
+		t.float(math.Float64frombits(binary.LittleEndian.Uint64(t.Fixed(8))), 64)
 	case "string":
-		t.text(t.take(t.long()))
+		t.text(t.Bytes(t.Varint()))
 	case "bytes":
-		t.out = append(base64.StdEncoding.AppendEncode(append(t.out, '"'), t.take(t.long())), '"')
+		t.out = append(base64.StdEncoding.AppendEncode(append(t.out, '"'), t.Bytes(t.Varint())), '"')
 	case "array":
 		t.blocks(s, '[', ']')
 	case "map":
 		t.blocks(s, '{', '}')
 	case "struct":
 		t.out = append(t.out, '{')
-		for i := 0; i < len(s.Fields) && !t.isBad; i++ {
+		for i := 0; i < len(s.Fields) && !t.IsBad; i++ {
 			t.out, _ = jsontext.AppendQuote(t.out, s.Fields[i].Field)
 			t.out = append(t.out, ':')
 			t.value(&s.Fields[i])
@@ -196,13 +175,13 @@ func (t *transcoder) value(s *schema) {
 
 func (t *transcoder) blocks(s *schema, begin, end byte) {
 	t.out = append(t.out, begin)
-	for n := t.long(); n != 0; n = t.long() {
+	for n := t.Varint(); n != 0; n = t.Varint() {
 		if n < 0 { // the size in bytes follows
-			n, _ = -n, t.long()
+			n, _ = -n, t.Varint()
 		}
-		for ; n != 0 && !t.isBad; n-- {
+		for ; n != 0 && !t.IsBad; n-- {
 			if s.Type == "map" {
-				t.text(t.take(t.long()))
+				t.text(t.Bytes(t.Varint()))
 				t.out = append(t.out, ':')
 			}
 			t.value(s.Items)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -79,58 +80,31 @@ func appendSized(dst, b []byte) []byte {
 	return append(appendSize(dst, int32(len(b))), b...)
 }
 
-// parser reads fields from b. After the first field that does not fit, bad is set and all further
-// fields are zero. Returned slices share memory with b.
-type parser struct {
-	b   []byte
-	bad bool
-}
+// parser reads the fields of a row. Returned slices share memory with the row.
+type parser struct{ wire.Reader }
 
-func (p *parser) take(n int) []byte {
-	if p.bad || n < 0 || n > len(p.b) {
-		p.bad = true
-		return nil
-	}
-	out := p.b[:n:n]
-	p.b = p.b[n:]
-	return out
-}
-
-func (p *parser) int64() int64 {
-	if b := p.take(8); b != nil {
-		return int64(binary.BigEndian.Uint64(b))
-	}
-	return 0
-}
-
-func (p *parser) int32() int32 {
-	if b := p.take(4); b != nil {
-		return int32(binary.BigEndian.Uint32(b))
-	}
-	return 0
-}
+func parserOf(b []byte) parser { return parser{wire.Reader{Rest: b}} }
 
 // sized reads a size and as many bytes; nil for null.
 func (p *parser) sized() []byte {
-	n := p.int32()
+	n := p.Int32()
 	if n == sizeNull {
 		return nil
 	}
-	return p.take(int(n))
+	return p.Bytes(int64(n))
 }
 
 // context reads the fields about the row's record.
 func (p *parser) context(v *Value) {
-	v.Time, v.Offset = p.int64(), p.int64()
-	v.Topic = string(p.take(int(p.int32())))
-	v.Partition = p.int32()
-	n := int(p.int32())
-	if n < -1 || n > len(p.b)/8 { // each header has at least its two sizes
-		p.bad = true
+	v.Time, v.Offset = p.Int64(), p.Int64()
+	v.Topic = string(p.Bytes(int64(p.Int32())))
+	v.Partition = p.Int32()
+	n := int(p.Int32())
+	if !p.Require(n >= -1 && n <= len(p.Rest)/8) { // each header has at least its two sizes
 		return
 	}
 	for range n {
-		v.Headers = append(v.Headers, engine.Header{Key: string(p.take(int(p.int32()))), Value: p.sized()})
+		v.Headers = append(v.Headers, engine.Header{Key: string(p.Bytes(int64(p.Int32()))), Value: p.sized()})
 	}
 }
 
@@ -138,7 +112,7 @@ func (p *parser) context(v *Value) {
 func (p *parser) change(v *Value) { v.Old, v.New = p.sized(), p.sized() }
 
 func (p *parser) end(version string) error {
-	if p.bad || len(p.b) > 0 {
+	if p.IsBad || len(p.Rest) > 0 {
 		return errors.New("a row of a suppression is damaged, or its changelog is that of something else: it cannot be " +
 			"read as " + version)
 	}
@@ -147,19 +121,19 @@ func (p *parser) end(version string) error {
 
 // ParseValue decodes a row of version 3.
 func ParseValue(b []byte) (v Value, err error) {
-	p := parser{b: b}
+	p := parserOf(b)
 	p.context(&v)
-	if n := p.int32(); n == sizeUnknown {
+	if n := p.Int32(); n == sizeUnknown {
 		v.priorUnknown = true
 	} else if n != sizeNull {
-		v.Prior = p.take(int(n))
+		v.Prior = p.Bytes(int64(n))
 	}
-	if n := p.int32(); n == sizeEqual {
+	if n := p.Int32(); n == sizeEqual {
 		v.Old = v.Prior
 	} else if n != sizeNull {
-		v.Old = p.take(int(n))
+		v.Old = p.Bytes(int64(n))
 	}
-	v.New, v.Since = p.sized(), p.int64()
+	v.New, v.Since = p.sized(), p.Int64()
 	return v, p.end("version 3")
 }
 
@@ -175,11 +149,11 @@ func upgradeValue(r state.Logged) ([]byte, error) {
 		return r.Value, nil
 	case 2:
 		v := Value{}
-		p := parser{b: r.Value}
+		p := parserOf(r.Value)
 		p.context(&v)
-		q := parser{b: p.sized()}
+		q := parserOf(p.sized())
 		q.change(&v)
-		v.Prior, v.Since = p.sized(), p.int64()
+		v.Prior, v.Since = p.sized(), p.Int64()
 		if q.end("") == nil && p.end("") == nil {
 			return v.Append(nil), nil
 		}
@@ -189,10 +163,10 @@ func upgradeValue(r state.Logged) ([]byte, error) {
 		return r.Value, nil
 	case 1:
 		v := Value{priorUnknown: true}
-		p := parser{b: r.Value}
-		v.Since = p.int64()
+		p := parserOf(r.Value)
+		v.Since = p.Int64()
 		p.context(&v)
-		q := parser{b: p.sized()}
+		q := parserOf(p.sized())
 		q.change(&v)
 		if err := errors.Join(p.end("version 1"), q.end("version 1")); err != nil {
 			return nil, err
@@ -200,8 +174,8 @@ func upgradeValue(r state.Logged) ([]byte, error) {
 		return v.Append(nil), nil
 	case 0:
 		v := Value{priorUnknown: true, Time: r.At, Offset: r.Offset, Topic: r.Topic, Partition: r.Partition}
-		p := parser{b: r.Value}
-		v.Since = p.int64()
+		p := parserOf(r.Value)
+		v.Since = p.Int64()
 		p.change(&v)
 		if err := p.end("version 0"); err != nil {
 			return nil, err
