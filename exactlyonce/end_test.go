@@ -16,14 +16,15 @@ import (
 
 // Only EndTxn fails, and it does so for good. The cycle must end, and its error must say why.
 func TestEndTxnIsBounded(t *testing.T) {
-	for name, cause := range map[string]error{"cut": io.EOF, "loading": kerr.CoordinatorLoadInProgress,
-		"busy": kerr.ConcurrentTransactions} {
+	for name, cause := range map[string]error{"cut": io.EOF,
+		"loading": kerr.CoordinatorLoadInProgress, "busy": kerr.ConcurrentTransactions} {
 		for version, opts := range map[string][]kfake.Opt{"version 2": nil, "version 1": {oldVersions()}} {
 			t.Run(name+", "+version, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b, c := newBenchOn(t, new(kfake.VirtualNetwork), opts...), newCounter(0)
 					cfg := b.config()
-					cfg.Timeout, cfg.Client = 5*time.Minute, append(cfg.Client, kgo.RequestRetries(20))
+					cfg.Timeout = 5 * time.Minute
+					cfg.Client = append(cfg.Client, kgo.RequestRetries(20), kgo.AlwaysRetryEOF()) // or a cut is not repeated
 					c.d = b.open(cfg, c)
 					if code, ok := cause.(*kerr.Error); ok {
 						b.k.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.EndTxn}, Err: code, Count: -1})
@@ -78,7 +79,7 @@ func TestStopDuringEndTxn(t *testing.T) {
 					b.cut.arm(kmsg.EndTxn, false, nil)
 				} else {
 					b.k.ControlKey(int16(kmsg.EndTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
-						b.k.SleepControl(func() { sleep(t.Context(), test.answerAfter) })
+						b.k.SleepControl(func() { <-time.After(test.answerAfter) })
 						return nil, nil, false
 					})
 				}
@@ -89,6 +90,7 @@ func TestStopDuringEndTxn(t *testing.T) {
 				if took := out.Total - time.Second; took > test.within+100*time.Millisecond {
 					t.Errorf("the commit took %v after the stop", took)
 				}
+				<-time.After(test.answerAfter) // the control of the fake broker ends
 			})
 		})
 	}

@@ -45,7 +45,8 @@ const deadlines, releases = 0, 1
 var errNoWaitRow = errors.New("the row is not that of a join whose records wait")
 
 func newWaitList(
-	t *engine.Context, n *graph.Node, store string, o WaitJoin, resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
+	t *engine.Context, n *graph.Node, store string, o WaitJoin,
+	resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
 ) (w *waitList, err error) {
 	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true,
 		fresh: freshRecords{byKey: make(map[string][]freshRecord), oldest: never}}

@@ -224,7 +224,8 @@ func (v *view) otherCase(path string, t reflect.Type, x avro.SchemaField, o, r *
 	var found []int
 	for j, f := range r.Fields {
 		switch {
-		case !fold.Equal(f.Name, x.Name) || slices.ContainsFunc(o.Fields, func(g avro.SchemaField) bool { return v.isFor(g, f) }):
+		case !fold.Equal(f.Name, x.Name) ||
+			slices.ContainsFunc(o.Fields, func(g avro.SchemaField) bool { return v.isFor(g, f) }):
 		case strings.EqualFold(f.Name, x.Name):
 			found = append(found, j)
 		case strings.HasPrefix(f.Name, "_"): // MongoDB's _id is not the id

@@ -64,7 +64,7 @@
 // process. The next process finds the damage.
 //
 // These checks read private fields of Badger and follow its debug messages. So the first Open of a
-// process logs a warning if the program was built with a version that this package is not tested with.
+// process logs a warning if the program has a version that this package is not tested with.
 //
 // # Limits
 //

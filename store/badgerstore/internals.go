@@ -182,7 +182,7 @@ func checkDamageFields(item, table reflect.Type) {
 	checkField[*fb.TableIndex](table, "_index")
 }
 
-// checkField panics unless a path of names leads from t to a T, through pointers and values of maps.
+// checkField panics unless a path of names leads from t to a T, through pointers and maps.
 func checkField[T any](t reflect.Type, path ...string) {
 	at := t
 	for _, name := range path {
