@@ -29,4 +29,6 @@
 //
 // The public packages store and window belong to this layer too. Package store has the typed
 // fronts, and its packages badgerstore and memstore are the backends.
+//
+// Every store of a built topology has a Layout. Tools take rows apart by it alone.
 package state

@@ -138,8 +138,6 @@ type Node struct {
 	Name  string
 	Place string // file:line of the declaration
 	Traits
-	// Operator is the prefix with which Kafka Streams numbers such a node.
-	Operator string
 	// Grace is how long after its end a window or session of the node's store closes, in ms.
 	Grace int64
 	// Parents are the nodes of the same sub-topology that send records to this node.
