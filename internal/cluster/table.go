@@ -74,8 +74,8 @@ func (t Table) Entries(ctx context.Context, r changelog.Range, prefix string) (m
 // value deletes its key. Write returns when ctx ends. After an error the values may still be
 // written.
 func (t Table) Write(ctx context.Context, values map[string][]byte) (next int64, err error) {
-	if len(values) == 0 {
-		return 0, nil
+	if len(values) == 0 || ctx.Err() != nil {
+		return 0, ctx.Err()
 	}
 	var records []*kgo.Record
 	for _, key := range slices.Sorted(maps.Keys(values)) {

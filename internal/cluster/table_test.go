@@ -80,3 +80,21 @@ func TestWriteToTableEndsWithItsContextAndFailsNoOther(t *testing.T) {
 		must(t, <-other)
 	})
 }
+
+func TestNothingIsWrittenToTableAfterTheContextHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := openVirtual(t)
+		table := c.Table("app-facts", "facts")
+		must(t, table.Create(t.Context()))
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, err := table.Write(ctx, map[string][]byte{"a": {1}}); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v", err)
+		}
+		synctest.Wait()
+		must(t, c.Client.Flush(t.Context()))
+		if got, err := entriesOf(t.Context(), table, ""); err != nil || len(got) > 0 {
+			t.Errorf("the table has %v, %v", got, err)
+		}
+	})
+}
