@@ -53,18 +53,23 @@ func List(ctx context.Context, client *kgo.Client, b Bound, topics ...string) Li
 // wholeTopic is the partition under which kadm keeps the error of a topic.
 const wholeTopic = -1
 
+// errUnknownToLeader takes the place of a leader's "unknown topic": only metadata proves that a
+// topic is gone.
+var errUnknownToLeader = fmt.Errorf("its leader does not know it: %w", kerr.LeaderNotAvailable)
+
 // At returns the offset of one partition, or -1 and the reason why there is none. Other partitions
 // may lack a leader.
 func (l Listing) At(topic string, p int32) (int64, error) {
-	o, ok := l.found.Lookup(topic, p)
-	if ok && o.Err == nil && o.Offset >= 0 {
+	switch o, ok := l.found.Lookup(topic, p); {
+	case !ok:
+		return -1, cmp.Or[error](l.found[topic][wholeTopic].Err, l.err, kerr.UnknownTopicOrPartition)
+	case IsGone(o.Err):
+		return -1, errUnknownToLeader
+	case o.Err != nil || o.Offset < 0:
+		return -1, cmp.Or[error](o.Err, l.err, kerr.OffsetNotAvailable)
+	default:
 		return o.Offset, nil
 	}
-	var silence error = kerr.UnknownTopicOrPartition
-	if ok {
-		silence = kerr.OffsetNotAvailable
-	}
-	return -1, cmp.Or(o.Err, l.found[topic][wholeTopic].Err, l.err, silence)
 }
 
 // Partitions returns the partitions of a topic that the answer names, with or without an offset.

@@ -25,6 +25,7 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 		"no leader, and the end is asked for":   {Keys: []kmsg.Key{kmsg.ListOffsets}, When: asksFor(-1), Err: kerr.NotLeaderForPartition},
 		"a failing disk":                        {Keys: []kmsg.Key{kmsg.ListOffsets}, When: asksFor(-1), Err: kerr.KafkaStorageError},
 		"an unknown error":                      {Keys: []kmsg.Key{kmsg.ListOffsets}, When: asksFor(-1), Err: kerr.UnknownServerError},
+		"the leader does not know the topic":    {Keys: []kmsg.Key{kmsg.ListOffsets}, Err: kerr.UnknownTopicOrPartition},
 		"the leader is being elected":           {Keys: []kmsg.Key{kmsg.Metadata}, Err: kerr.LeaderNotAvailable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -41,8 +42,12 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 				store := &state.Decl{Name: "counts"}
 				fault.Topic, fault.Count = log, -1
 				cut := fake.Fault(fault)
-				if found, err := o.HasRecord(t.Context(), store, r.Partition); !errors.Is(err, fault.Err) || !IsTemporary(err) {
-					t.Errorf("got %v, %v; want the error %v, which passes", found, err, fault.Err)
+				want := fault.Err
+				if IsGone(want) { // the metadata has the topic
+					want = kerr.LeaderNotAvailable
+				}
+				if found, err := o.HasRecord(t.Context(), store, r.Partition); !errors.Is(err, want) || !IsTemporary(err) {
+					t.Errorf("got %v, %v; want the error %v, which passes", found, err, want)
 				}
 				cut.Remove()
 				if found, err := o.HasRecord(t.Context(), store, r.Partition); !found || err != nil {

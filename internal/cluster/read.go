@@ -8,7 +8,6 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Ranges returns what each partition of some topics has now. If a topic does not exist,
@@ -37,8 +36,8 @@ func (c *Cluster) Ranges(ctx context.Context, end Bound, topics ...string) (all 
 			for p := range int32(len(found[topic].Partitions)) {
 				from, fromErr := starts.At(topic, p)
 				to, toErr := ends.At(topic, p)
-				if err := cmp.Or(fromErr, toErr); IsGone(err) { // only the metadata proves that
-					return fmt.Errorf("%s/%d: its leader does not know it: %w", topic, p, kerr.LeaderNotAvailable)
+				if err := cmp.Or(fromErr, toErr); IsGone(err) { // the metadata above has it
+					return fmt.Errorf("%s/%d: %w", topic, p, errUnknownToLeader)
 				} else if err != nil {
 					return fmt.Errorf("%s/%d: %w", topic, p, err)
 				}
