@@ -89,6 +89,9 @@ func (d *Driver) CreateTopics() {
 			map[string]*string{"cleanup.policy": &policy, "retention.ms": new("-1")}, names...)
 		d.ok(err)
 		d.ok(got.Error())
+		for _, name := range names { // a busy broker learns of them later than an instance waits
+			d.awaitPartitions(name, Partitions)
+		}
 	}
 }
 
