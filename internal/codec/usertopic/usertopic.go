@@ -38,6 +38,7 @@ type Topic struct {
 	mu        sync.Mutex
 	listeners []*listener
 	notices   []notice.Notice
+	abouts    []string // of the notices
 }
 
 // New returns a Topic whose notices go to the application of ctx, if there is one.
@@ -68,18 +69,18 @@ func (t *Topic) Notice(about, problem, remedy string) {
 	if t == nil {
 		return
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if slices.Contains(t.abouts, about) { // first, because a serde may call for each record
+		return
+	}
 	what := "values"
 	if t.Key {
 		what = "keys"
 	}
 	n := notice.Notice{Kind: notice.Serde, Subject: what + " of topic " + t.Name + ": " + about, Problem: problem,
 		Remedy: remedy + "; this notice stays until the next start"}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if slices.ContainsFunc(t.notices, func(old notice.Notice) bool { return old.Subject == n.Subject }) {
-		return
-	}
-	t.notices = append(t.notices, n)
+	t.notices, t.abouts = append(t.notices, n), append(t.abouts, about)
 	for _, l := range t.listeners {
 		l.send(n)
 	}

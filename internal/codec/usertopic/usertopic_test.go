@@ -27,3 +27,11 @@ func TestEachRunningApplicationGetsANoticeOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// A serde repeats its notice for each record that it repairs.
+func TestRepeatedNoticeAllocatesNothing(t *testing.T) {
+	topic := New(t.Context(), "orders", false)
+	if n := testing.AllocsPerRun(10, func() { topic.Notice("names", "a", "rename the field") }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
