@@ -110,7 +110,8 @@ func (t *triage) notice(m *member, n notice.Notice) {
 		n.Task = t.taskID(m, n.Task).String()
 		a.Tasks = []string{n.Task}
 	}
-	key := position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
+	// Two builds may rank the same words differently, and the milder one must not hide the other.
+	key := a.Severity + position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
 	switch n.Kind {
 	case notice.OverBound:
 		return // checkStores has the sum of all tasks

@@ -126,6 +126,10 @@ func TestNoticesOfAReleasedBuildAreRankedByTheirWords(t *testing.T) {
 		{"operator failing (main.go:1), reason skipped", "2.0 % of the last", ""},
 		{"store sums of task 0_1", "it has more than twice the 1000 entries", ""},
 		{"store sums of task 0_1", "the entry of key a has 600000 bytes", "warning notice [0_1] sums,,"},
+		{"input in/1", "a transaction of producer 7 has been open", "warning notice [] ,,doctor"},
+		{"inputs of task 0_1", "a transaction that does not end holds their offsets", "warning notice [0_1] ,,doctor"},
+		{"transaction in out/1, offset 9", "it is open", "warning notice [] ,,doctor"},
+		{"transactions of shop-1", "the worker waits", "warning notice [] ,,doctor"},
 		{"calls of score, task 0_1", "1 records wait for the end of an outage: transaction", "warning notice [0_1] ,,"},
 	} {
 		f, got := healthy(2), ""
@@ -137,6 +141,16 @@ func TestNoticesOfAReleasedBuildAreRankedByTheirWords(t *testing.T) {
 			}
 		}
 		same(t, c[0], got, c[2])
+	}
+}
+
+// In a rolling deploy, two builds may rank the same words differently.
+func TestWarningOfAnotherBuildDoesNotHideACriticalNotice(t *testing.T) {
+	for _, kind := range []notice.Kind{"", "later"} {
+		f, problem := healthy(2), "1 records wait for the end of an outage: refused"
+		f.members[0].report.Notices = []notice.Notice{{Kind: kind, Subject: "calls of score, task 0_0", Problem: problem}}
+		f.members[1].report.Notices = []notice.Notice{{Kind: notice.Calls, Subject: "calls of score, task 0_1", Problem: problem}}
+		same(t, "state beside the kind "+string(kind), f.status(joined).State, "degraded")
 	}
 }
 

@@ -20,6 +20,7 @@ var releasedWords = []struct {
 	{notice.StalledRestore, regexp.MustCompile(`^[^:]*: the (restore of store|copy of partition)`)},
 	{notice.Skipped, regexp.MustCompile(`^operator .*, reason skipped: `)},
 	{notice.Dropped, regexp.MustCompile(`^operator `)},
+	{notice.Marker, regexp.MustCompile(`^transactions? |^input[^:]*: a transaction `)}, // for its command
 }
 
 // releasedPlaces finds the node, the store and the task in a subject.
