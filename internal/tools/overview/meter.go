@@ -110,7 +110,7 @@ func (m *meter) since(w report.Snapshot) period {
 }
 
 // sample ends a period. It calls snapshot under the lock: older counts would look like a new start.
-func (m *meter) sample(snapshot func() report.Snapshot, globals []Store) {
+func (m *meter) sample(snapshot func() report.Snapshot) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	w, now := snapshot(), time.Now()
@@ -134,9 +134,9 @@ func (m *meter) sample(snapshot func() report.Snapshot, globals []Store) {
 	for _, n := range p.nodes {
 		s.DropRate += perSecond(n.dropped, p.seconds)
 	}
-	for _, g := range globals {
-		if len(g.Restores) == 0 {
-			s.Globals[g.Name] = g.Entries
+	for _, g := range w.Globals {
+		if !slices.ContainsFunc(g.Copies, func(r report.RestoreState) bool { return !r.Done }) {
+			s.Globals[g.Store.Name] = g.Store.Entries
 		}
 	}
 	older := &m.periods[len(m.periods)-1]
@@ -170,7 +170,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 	w := snapshot()
 	previous, current := m.periods[len(m.periods)-1], m.since(w)
 	seconds := previous.seconds + current.seconds
-	r.Instance.Detail, r.Nodes = "full", make(map[string]NodeStats)
+	r.Instance.Detail, r.Notices, r.Nodes = "full", w.Notices, make(map[string]NodeStats)
 	for i := range r.Tasks {
 		t := &r.Tasks[i]
 		t.Rate, t.LagSeconds = perSecond(previous.records[t.ID]+current.records[t.ID], seconds), lagSeconds(w.Tasks[t.ID])

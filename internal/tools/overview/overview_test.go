@@ -174,7 +174,7 @@ func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
 			for range samples {
 				<-time.After(sampleEvery)
 				records, lag, entries = records+50, lag+lagStep, entries+10
-				m.sample(work, nil)
+				m.sample(work)
 			}
 			r := instanceReport{Tasks: []Task{{ID: "0_0", Lag: lag, Stores: []TaskStore{{Entries: entries}}}}}
 			m.complete(&r, work)
@@ -278,7 +278,7 @@ func BenchmarkLargeApplication(b *testing.B) {
 	work := func() report.Snapshot { return w }
 	b.Run("sample", func(b *testing.B) {
 		for b.Loop() {
-			m.sample(work, nil)
+			m.sample(work)
 		}
 	})
 	b.Run("status", func(b *testing.B) {

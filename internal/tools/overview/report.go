@@ -38,13 +38,13 @@ func Marshal(v any) ([]byte, error) {
 	return json.Marshal(v, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
 }
 
-// reportOf returns the part of a report that every release can give.
-func reportOf(h kolk.Health, notices []notice.Notice) instanceReport {
+// reportOf returns the part of a report that every release can give, except for the notices: those of
+// Health have no kinds.
+func reportOf(h kolk.Health) instanceReport {
 	r := instanceReport{
 		Instance: Instance{URL: h.URL, State: h.State.String(), Reason: h.Reason, Since: h.Since, Detail: "health",
 			RestoreLeftSeconds: h.RestoreLeft.Seconds()},
-		Standbys: make(map[string]Standby), MissingStandbys: h.MissingStandbys, Notices: notices,
-		Pause: pauseOf(h.Pauses),
+		Standbys: make(map[string]Standby), MissingStandbys: h.MissingStandbys, Pause: pauseOf(h.Pauses),
 	}
 	for _, t := range h.Tasks {
 		r.Tasks = append(r.Tasks, taskOf(t))
@@ -108,7 +108,9 @@ func fetchReport(ctx context.Context, c *serve.Client, base string, isOld bool) 
 	if err = c.JSON(ctx, base, "/health", &h, healthFormat); err == nil && h.Since.IsZero() {
 		err = fmt.Errorf("%s is no instance of kolk", base)
 	}
-	return reportOf(h.Health, h.Notices), err
+	r = reportOf(h.Health)
+	r.Notices = h.Notices
+	return r, err
 }
 
 func isUnreachable(err error) bool {

@@ -93,7 +93,7 @@ func cached(d time.Duration, answer func(context.Context) (any, error)) http.Han
 func (s *server) run(ctx context.Context) {
 	defer s.HTTP.Close()
 	for retry.Sleep(ctx, time.Until(time.Now().Add(time.Second).Truncate(sampleEvery).Add(sampleEvery))) {
-		s.meter.sample(s.inside.Snapshot, reportOf(s.app.Health(), nil).Globals)
+		s.meter.sample(s.inside.Snapshot)
 		s.group()
 	}
 }
@@ -128,7 +128,7 @@ var version = sync.OnceValue(func() string {
 })
 
 func (s *server) report() instanceReport {
-	r := reportOf(s.app.Health(), s.inside.Snapshot().Notices)
+	r := reportOf(s.app.Health())
 	s.meter.complete(&r, s.inside.Snapshot)
 	r.Instance.ID = s.id()
 	r.Instance.Name, r.Instance.Version, r.Instance.Topology = s.settings.InstanceID, version(), s.topology.ID
