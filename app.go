@@ -185,7 +185,7 @@ func (a *App) settings() instance.Config {
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
-		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys, Planned: a.status.Planned,
+		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys,
 		Workers: c.Workers, CloseTimeout: c.CloseTimeout, Observer: a.status, Log: c.Logger, KafkaLog: c.KafkaLogger,
 	}
 }

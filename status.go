@@ -23,11 +23,8 @@ func (a *App) snapshot() report.Snapshot {
 		return s
 	}
 	order := in.Pauses()
-	s.MissingStandbys, s.PlannedMoves, s.IsPaused = in.MissingStandbys(), in.PlannedMoves(), order.Stage >= pause.Draining
-	for _, p := range order.Pauses {
-		s.Pauses = append(s.Pauses,
-			report.Pause{Holder: p.Holder, Reason: p.Reason, Since: p.Since, Stage: p.Stage.String()})
-	}
+	s.Pauses, s.IsPaused = order.Pauses, order.Stage >= pause.Draining
+	s.MissingStandbys, s.PlannedMoves = in.MissingStandbys(), in.PlannedMoves()
 	if s.State == report.Running && in.IsTrial() {
 		s.Reason += "; another version writes the real outputs"
 	}
@@ -59,7 +56,7 @@ func healthOf(s report.Snapshot) Health {
 		h.PlannedMoves = append(h.PlannedMoves, PlannedMove(m))
 	}
 	for _, p := range s.Pauses {
-		h.Pauses = append(h.Pauses, PauseHealth(p))
+		h.Pauses = append(h.Pauses, PauseHealth{p.Holder, p.Reason, p.Since, p.Stage.String()})
 	}
 	return h
 }

@@ -46,9 +46,6 @@ func (in *Instance) Drain(ctx context.Context) error {
 
 // reportPlan says what an assignment means for readiness. Call it before the new tasks are opened.
 func (in *Instance) reportPlan() {
-	if in.cfg.Planned == nil {
-		return
-	}
 	isStateful := make(map[int]bool)
 	for _, s := range in.member.SubTopologies {
 		isStateful[s.ID] = s.Stateful
@@ -57,5 +54,5 @@ func (in *Instance) reportPlan() {
 	for _, id := range a.Tasks {
 		warm[id.String()] = in.cfg.Standbys > 0 && (!isStateful[id.Sub] || grades[id] == rebalance.Warm)
 	}
-	in.cfg.Planned(a.Settled, warm)
+	in.env.Observer.Planned(a.Settled, warm)
 }

@@ -45,8 +45,6 @@ type Config struct {
 	Observer     *report.Status
 	Log          *slog.Logger
 	KafkaLog     *slog.Logger
-	// Planned is called with each assignment, before its tasks open. warm says which need no restore.
-	Planned func(isSettled bool, warm map[string]bool)
 }
 
 // Cluster returns the settings for the connection of a process to the brokers.

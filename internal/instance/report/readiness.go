@@ -13,7 +13,7 @@ type readiness struct {
 	warm        map[string]bool // tasks that are about to open without a restore
 }
 
-// Planned implements instance.Config.Planned.
+// Planned is called with each assignment, before its tasks open. warm says which need no restore.
 func (s *Status) Planned(isSettled bool, warm map[string]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

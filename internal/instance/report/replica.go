@@ -4,10 +4,9 @@ import "time"
 
 // Replica is the state of a standby or a warm-up.
 type Replica struct {
-	Task      string
-	Partition int32
-	IsWarmUp  bool // the task is to move here
-	State     ReplicaState
+	Task     string
+	IsWarmUp bool // the task is to move here
+	State    ReplicaState
 	// Lag is the number of changelog offsets that the current round has still to read.
 	Lag int64
 	// CurrentAt is when the last finished round began; zero if there is none.

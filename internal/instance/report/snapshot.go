@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -35,7 +36,7 @@ type Snapshot struct {
 	// Nobody reports the rest. Package kolk asks the instance for it.
 	MissingStandbys int
 	PlannedMoves    []Move
-	Pauses          []Pause
+	Pauses          []pause.Pause
 	IsPaused        bool
 }
 
@@ -58,13 +59,6 @@ type Busy func() (since time.Duration, hasEnded bool)
 
 // Move is a task that is to move to this instance, and the instance that has the task.
 type Move struct{ Task, From string }
-
-// Pause is a pause of the application.
-type Pause struct {
-	Holder, Reason string
-	Since          time.Time
-	Stage          string
-}
 
 // CountTasks returns the number of tasks in a state.
 func (s *Snapshot) CountTasks(state TaskState) (n int) {

@@ -85,7 +85,7 @@ func (s *Set) Retain(replicas, tasks []rebalance.TaskID) {
 func (s *Set) forget(b *standby) {
 	if s.kept[b.id] == b {
 		delete(s.kept, b.id)
-		s.env.Observer.Replica(report.Replica{Task: b.Task, Partition: b.Partition})
+		s.env.Observer.Replica(report.Replica{Task: b.Task})
 	}
 }
 

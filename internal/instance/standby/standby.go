@@ -46,7 +46,7 @@ type standby struct {
 
 func newStandby(s *Set, id rebalance.TaskID, lease *replica.Lease) *standby {
 	b := &standby{set: s, env: s.env, id: id, lease: lease, gate: gate{turn: make(chan struct{}, 1)}}
-	b.Replica = report.Replica{Task: id.String(), Partition: id.Partition, State: report.ReplicaLoading}
+	b.Replica = report.Replica{Task: id.String(), State: report.ReplicaLoading}
 	b.progressAt, b.isQueued = time.Now(), true
 	b.ctx, b.cancel = context.WithCancel(cluster.AsFollower(s.env.Context))
 	b.wanted, b.promote = context.WithCancel(b.ctx)
