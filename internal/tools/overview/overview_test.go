@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
@@ -149,7 +150,8 @@ func TestWarningOfAnotherBuildDoesNotHideACriticalNotice(t *testing.T) {
 	for _, kind := range []notice.Kind{"", "later"} {
 		f, problem := healthy(2), "1 records wait for the end of an outage: refused"
 		f.members[0].report.Notices = []notice.Notice{{Kind: kind, Subject: "calls of score, task 0_0", Problem: problem}}
-		f.members[1].report.Notices = []notice.Notice{{Kind: notice.Calls, Subject: "calls of score, task 0_1", Problem: problem}}
+		f.members[1].report.Notices = []notice.Notice{
+			{Kind: notice.Calls, Subject: "calls of score, task 0_1", Problem: problem}}
 		same(t, "state beside the kind "+string(kind), f.status(joined).State, "degraded")
 	}
 }
@@ -159,6 +161,16 @@ func TestKindOfALaterBuildIsAWarning(t *testing.T) {
 	f.members[0].report.Notices = []notice.Notice{{Kind: "later", Subject: "serdes of task 0_1", Problem: "they are slow"}}
 	same(t, "attention", f.status(joined).Attention, []Attention{{Severity: "warning", Kind: "notice",
 		Subject: "serdes of task 0_1", Problem: "they are slow", Instances: []string{"a"}}})
+}
+
+func TestHistoryLeavesOutAGlobalTableWhileItIsCopied(t *testing.T) {
+	m, done := newMeter(), report.RestoreState{State: changelog.State{Done: true}}
+	m.sample(func() report.Snapshot {
+		return report.Snapshot{Globals: []report.GlobalState{
+			{Store: report.Store{Name: "whole", Entries: 7}, Copies: []report.RestoreState{done}},
+			{Store: report.Store{Name: "partial", Entries: 3}, Copies: []report.RestoreState{done, {}}}}}
+	})
+	same(t, "entries", m.history()[0].Globals, map[string]int64{"whole": 7})
 }
 
 func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
