@@ -38,8 +38,8 @@ func Marshal(v any) ([]byte, error) {
 	return json.Marshal(v, json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
 }
 
-// reportOf returns the part of a report that every release can give, except for the notices: those of
-// Health have no kinds.
+// reportOf returns the part of a report that every release can give, except for the notices: those
+// of Health have no kinds.
 func reportOf(h kolk.Health) instanceReport {
 	r := instanceReport{
 		Instance: Instance{URL: h.URL, State: h.State.String(), Reason: h.Reason, Since: h.Since, Detail: "health",
