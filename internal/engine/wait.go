@@ -12,7 +12,7 @@ type Reason uint8
 // The reasons. Process can go on at once for the first two.
 const (
 	NoReason    Reason = iota
-	DueFirst           // results, timers or a watermark come first
+	DueFirst           // results, timers or a watermark are due, even without a record
 	NoInput            // all is done: there is no record, and no step or call is under way
 	FirstCommit        // see CommitFirst
 	Paused             // see Halt
@@ -72,9 +72,8 @@ func (t *Task) waitForRecord(now int64) Wait {
 		return w
 	case t.overtakesCalls(i):
 		return Wait{Reason: Calls, Until: Never}
-	case t.hasTimerBy(min(t.queues[i].time, t.watermarks.limit)):
-		return Wait{Reason: DueFirst}
-	case t.isAligned(i) && t.ahead.mustWait(t.queues[i].time, t.env.AheadRecords):
+	case t.isAligned(i) && t.ahead.mustWait(t.queues[i].time, t.env.AheadRecords) &&
+		!t.hasTimerBy(min(t.queues[i].time, t.watermarks.limit)): // timers before the record do not wait
 		return Wait{Reason: Alignment, Until: Never}
 	}
 	return Wait{}

@@ -4,13 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -82,5 +85,60 @@ func TestNoPolicySkipsTheErrorOfAHook(t *testing.T) {
 	}
 	if !errors.Is(err, full) {
 		t.Errorf("got %v", err)
+	}
+}
+
+var alarms = store.NewTimers("alarms", serde.String())
+
+// alarm passes records on, and rings 400 ms after one with the value "set".
+type alarm struct{ timers *store.Timers[string] }
+
+func (a *alarm) Init(ctx *processor.Context[string, string]) error {
+	a.timers = ctx.Timers(alarms, processor.StreamTime, func(key, _ string, at time.Time) error {
+		ctx.Forward(processor.Record[string, string]{Key: key, Value: "ring", Time: at})
+		return nil
+	})
+	return nil
+}
+
+func (a *alarm) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	if r.Value == "set" {
+		a.timers.Set(r.Key, "ring", r.Time.Add(400*time.Millisecond))
+	}
+	ctx.Forward(r)
+	return nil
+}
+
+// The timer of 500 lies before the record of 1000, which is decoded early. That is no reason to
+// take the record of 300 before another task has taken that of 200.
+func TestTimerBeforeARecordDoesNotMoveItsTaskAhead(t *testing.T) {
+	b, text := topology.New(), serde.String()
+	b.Stream(topology.NewTopic("a", text, text)).Merge(b.Stream(topology.NewTopic("b", text, text))).
+		Process("alarm", func() *alarm { return new(alarm) }, alarms).To(topology.NewTopic("out", text, text))
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	times := map[local.Partition][]int64{{Topic: "a"}: {1000}, {Topic: "b"}: {100, 300}, {Topic: "a", Number: 1}: {200}}
+	c, goal := config(t)
+	c.Graph = graph.GraphOf(top)
+	for p, all := range times {
+		c.Ranges[p], goal.Offsets[p] = local.Range{End: int64(len(all))}, int64(len(all))
+	}
+	c.Fetch = func(p local.Partition, r local.Range) ([]engine.Record, int64, error) {
+		rec := engine.Record{Key: []byte("k"), Value: []byte("x"), Time: times[p][r.From], Offset: r.From}
+		if rec.Time == 100 {
+			rec.Value = []byte("set")
+		}
+		return []engine.Record{rec}, r.From + 1, nil
+	}
+	var got []int64
+	c.Output = func(_ string, rec engine.Record) error { got = append(got, rec.Time); return nil }
+	r, err := local.Open(c)
+	if err == nil {
+		err = errors.Join(r.Advance(goal), r.Close())
+	}
+	if want := []int64{100, 200, 300, 500, 1000}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("results at %v, want %v; %v", got, want, err)
 	}
 }
