@@ -323,13 +323,14 @@ func (w *witness) doubtInputs() {
 }
 
 // doubtTasks looks at the clocks after a recomputation.
-func (w *witness) doubtTasks(r *local.Replay) {
+func (w *witness) doubtTasks(r *local.Replay) (err error) {
 	clocks := w.goal(w.v.after).Clocks
 	for t := range r.Tasks {
 		if max(t.StreamTime(), 0) < clocks[t.ID] {
 			w.doubtClocks(w.v, t.Sub, "the application's stream time at %q is later than the input explains")
 		}
-		agenda, _ := t.Agenda() // a broken store has ended the recomputation before
+		agenda, agendaErr := t.Agenda()
+		err = cmp.Or(err, agendaErr)
 		for _, p := range agenda {
 			if p.Kind.IsOnWall() {
 				w.v.doubts.add(p.Node, "%q may have a timer of the wall clock", p.Node.Name)
@@ -350,6 +351,7 @@ func (w *witness) doubtTasks(r *local.Replay) {
 			}
 		}
 	}
+	return err
 }
 
 // hadRecords reports whether a node may have had records up to an event time.
@@ -369,8 +371,7 @@ func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 func (w *witness) finish(r *local.Replay) error {
 	w.doubtInputs()
 	w.doubtHistory(w.v)
-	err := cmp.Or(w.doubtCorrections(w.v), w.doubtLetters())
-	w.doubtTasks(r)
+	err := cmp.Or(w.doubtCorrections(w.v), w.doubtLetters(), w.doubtTasks(r))
 	w.doubtOperators(w.v)
 	return err
 }
