@@ -114,9 +114,6 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	if !q.known || hasCallers && t.overtakesCalls(i) {
 		return false, nil
 	}
-	if hasCallers {
-		t.inputFrom = t.trustedTime(i)
-	}
 	if hasTimers && t.reachTimer(min(q.time, t.watermarks.limit), min(t.streamTime, t.trustedTime(i))) {
 		return true, nil
 	}
@@ -129,7 +126,8 @@ func (t *Task) Process(now int64) (did bool, err error) {
 
 // take passes the head of an input's queue to the operators, and does what is due after it.
 func (t *Task) take(i int) {
-	t.beginStep(min(t.streamTime, t.trustedTime(i)))
+	t.inputFrom = t.trustedTime(i)
+	t.beginStep(min(t.streamTime, t.inputFrom))
 	q := &t.queues[i]
 	r := &q.recs[q.head]
 	t.rec = Rec{

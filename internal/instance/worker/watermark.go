@@ -249,7 +249,7 @@ func (w *Worker) untilWatermark(wait time.Duration) time.Duration {
 		return wait
 	}
 	due := q.next
-	if !q.isWaiting && q.relay.After(due) && !due.After(time.Now()) { // at next, a task may have begun to wait
+	if !q.isWaiting && q.relay.After(due) {
 		due = q.relay
 	}
 	return min(wait, max(0, time.Until(due)))
