@@ -27,7 +27,7 @@ type Caller interface {
 	// GoOn starts the calls for stored records, and sends at most one result.
 	GoOn()
 	// Save stores the records whose results were not sent. It returns the earliest time that
-	// Task.OwedSince has given for them, or the largest time if there are none.
+	// Context.OwedSince has given for them, or the largest time if there are none.
 	Save() (from int64)
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)

@@ -23,7 +23,7 @@ type Counter struct {
 
 	harmless    bool   // see Misses.Harmless
 	records     int64  // like n, but a record that was dropped for several of its windows counts once
-	recordsIn   *int64 // see Task.RecordsIn
+	recordsIn   *int64 // see Context.RecordsIn
 	last        int64  // value of recordsIn at the last drop
 	maxLateness int64  // see Loss.MaxLateness
 

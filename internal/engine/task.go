@@ -220,7 +220,7 @@ type committedTimes struct {
 	next       []int64
 }
 
-// clock is a number that is committed with the offsets: see Task.Clock.
+// clock is a number that is committed with the offsets: see Context.Clock.
 type clock struct {
 	at        *int64
 	committed int64 // value at the last commit

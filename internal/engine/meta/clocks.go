@@ -80,6 +80,7 @@ const (
 	StepOffset = stepPrefix + "offset"
 )
 
+// IsStepClock reports whether a name is StreamClock or one of the above.
 func IsStepClock(name string) bool { return name == StreamClock || strings.HasPrefix(name, stepPrefix) }
 
 // Unfinished reports whether the offset was committed between two steps. Downstream tasks must then
@@ -90,8 +91,10 @@ func (m *Meta) Unfinished() (from int64, is bool) {
 	return m.Clocks[StepFrom], hasDone && hasStream && done == stream
 }
 
+// BookmarkPrefix begins the names of the clocks of an engine.Bookmark.
 const BookmarkPrefix = ":at:"
 
+// BookmarkName returns the name of the clock with the time of a store's bookmark, by NameHash.
 func BookmarkName(part uint32) string { return fmt.Sprintf("%s%x", BookmarkPrefix, part) }
 
 // StreamClock is the name of the task's stream time in the metadata of offsets. It is written only

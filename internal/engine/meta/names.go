@@ -26,6 +26,7 @@ const (
 	TopicEntry  = "/topic"  // the offset is of a match, with this part of a topic id
 )
 
+// ShortID returns the part of a topic id that TopicEntry has.
 func ShortID(id [16]byte) int64 { return int64(binary.BigEndian.Uint64(id[8:]) >> 1) }
 
 // IsOfFormerTopic reports whether an offset was meant for a deleted topic of the same name. Most
