@@ -17,7 +17,7 @@ type part struct {
 	meta.Part
 	store     string                          // name of the store; empty for a topic
 	topic     *graph.Topic                    // nil for a store
-	clocks    [len(meta.ClockSuffixes)]*int64 // by index in meta.ClockSuffixes; nil if the store's operator has no such clock
+	clocks    [len(meta.ClockSuffixes)]*int64 // by suffix; nil if the store's operator has no such clock
 	retention int64                           // as declared, in ms; see also state.Keep.Retention
 }
 
@@ -74,9 +74,9 @@ func (t *Task) listParts() {
 	}
 }
 
-// owner returns the part that has a clock, and the clock's index in meta.ClockSuffixes. The index is -1
-// if the clock belongs to no store. The name of a clock is the store's name and a suffix, as in
-// "totals:time". Names of stores contain neither ':' nor '/'.
+// owner returns the part that has a clock, and the clock's index in meta.ClockSuffixes. The index
+// is -1 if the clock belongs to no store. The name of a clock is the store's name and a suffix, as
+// in "totals:time". Names of stores contain neither ':' nor '/'.
 func (t *Task) owner(clock string) (p *part, index int) {
 	end := strings.IndexAny(clock, ":/")
 	if end < 0 {
