@@ -322,23 +322,8 @@ func (n *node) uses(d *state.Decl) {
 
 // sources returns the source nodes from which n gets its records, without a topic in between.
 func (n *node) sources() []*node {
-	var out []*node
-	seen := make(map[*node]bool)
-	var walk func(*node)
-	walk = func(n *node) {
-		if seen[n] {
-			return
-		}
-		seen[n] = true
-		if n.kind == source {
-			out = append(out, n)
-			return
-		}
-		for _, p := range n.parents {
-			walk(p)
-		}
-	}
-	walk(n)
+	out := graph.Walk(func(n *node) []*node { return n.parents }, n)
+	out = slices.DeleteFunc(out, func(n *node) bool { return n.kind != source })
 	slices.SortFunc(out, func(a, b *node) int { return a.id - b.id })
 	return out
 }

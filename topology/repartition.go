@@ -2,6 +2,7 @@ package topology
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/shape"
@@ -158,17 +159,13 @@ func fromTopic(
 // nullKeysWanted reports whether a node after n needs records with a null key. Nodes behind further
 // repartition topics count too.
 func (n *node) nullKeysWanted() bool {
-	reached := map[*node]bool{n: true}
-	for _, x := range n.b.nodes[n.id:] { // parents come before their children
-		if x.from != nil && reached[x.from] {
-			reached[x] = true
+	senders := func(x *node) []*node {
+		if x.from != nil {
+			return []*node{x.from}
 		}
-		for _, p := range x.parents {
-			reached[x] = reached[x] || reached[p]
-		}
-		if reached[x] && x.nullKeys {
-			return true
-		}
+		return x.parents
 	}
-	return false
+	return slices.ContainsFunc(n.b.nodes, func(x *node) bool {
+		return x.nullKeys && slices.Contains(graph.Walk(senders, x), n)
+	})
 }
