@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -9,10 +11,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -106,6 +110,38 @@ func TestFailureAtARepartitionTopicGoesByThePolicyForProducing(t *testing.T) {
 		w.dropped(engine.Drop{Reason: "skipped", Node: "again-repartition-sink", Topic: "words"}, local.Origin{})
 		if isDoubted := len(w.v.doubts) > 0; isDoubted == skipsProduce {
 			t.Errorf("the policy for producing skips: %v; the record is doubted: %v", skipsProduce, isDoubted)
+		}
+	}
+}
+
+// ticking starts a timer of the wall clock.
+type ticking struct{ idle }
+
+func (ticking) Init(ctx *processor.FixedKeyContext[string, string]) error {
+	ctx.Every(time.Hour, processor.WallTime, func(time.Time) error { return nil })
+	return nil
+}
+
+func TestWallTimerConcernsAllWhoShareItsStoreAndNoOthers(t *testing.T) {
+	b, shared := topology.New(), store.NewKeyValue("shared", serde.String(), serde.String(), few)
+	in := b.Stream(words)
+	in.ProcessValues("ticking", func() ticking { return ticking{} }, shared)
+	in.ProcessValues("sharing", func() idle { return idle{} }, shared)
+	in.ProcessValues("apart", func() idle { return idle{} })
+	w := witnessOf(t, b)
+	r, err := local.Open(local.Config{Graph: w.graph, Memory: 1 << 20,
+		Env: engine.Env{App: "app", Context: t.Context(), Log: slog.New(slog.DiscardHandler),
+			Partitions: func(string) int32 { return 1 }, Wall: func() int64 { return 1 << 40 }},
+		Disk: func() (state.Backend, error) { return memstore.New(), nil }})
+	if err == nil {
+		err = errors.Join(w.doubtTasks(r), r.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]int{"ticking": 1, "sharing": 1, "apart": 0} {
+		if got := w.doubtsOf(w.v, &target{upstream: w.upstream(w.named(name))}); len(got) != want {
+			t.Errorf("%s has %d doubts, want %d", name, len(got), want)
 		}
 	}
 }
