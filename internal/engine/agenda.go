@@ -181,8 +181,12 @@ func (t *Task) Agenda() (all []Pending, err error) {
 		}
 	}
 	for _, tm := range t.timers {
-		if !tm.stopped {
+		switch {
+		case tm.stopped:
+		case tm.kind.IsOnWall():
 			all = append(all, Pending{tm.node, tm.kind, tm.due})
+		case t.streamTime >= 0: // a timer that has not fired yet is due at any time
+			all = append(all, Pending{tm.node, tm.kind, max(tm.due, t.streamTime)})
 		}
 	}
 	return all, nil

@@ -21,6 +21,7 @@ func (w *Worker) CatchUp(ctx context.Context, stable func(topic string, p int32)
 			w.commitNow = true
 		case w.hasLastWatermarks(ctx):
 			if all, ok := w.agendas(); ok {
+				w.holdsWallTimers = false
 				result <- all
 			}
 		}
@@ -38,7 +39,9 @@ func (w *Worker) hasReadAll(stable func(topic string, p int32) int64) bool {
 		tasks += int(w.env.Cluster.Topics.Tasks(s))
 	}
 	for _, t := range w.tasks {
-		if t.sub != g.Sub(t.sub.ID) || t.waitsFor(w.clock.uptime()).Reason != engine.NoInput {
+		reason := t.waitsFor(w.clock.uptime()).Reason
+		w.holdsWallTimers = w.holdsWallTimers || reason == engine.Calls
+		if t.sub != g.Sub(t.sub.ID) || reason != engine.NoInput {
 			return false
 		}
 		for _, i := range t.inputs {

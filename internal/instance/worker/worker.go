@@ -37,6 +37,8 @@ type Worker struct {
 	brokerRequests
 	reports reports
 	pausing pausing
+	// holdsWallTimers is set while CatchUp waits for calls. Timers could start new ones for ever.
+	holdsWallTimers bool
 }
 
 // brokerRequests are what the worker asks the brokers.

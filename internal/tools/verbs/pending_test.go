@@ -178,6 +178,9 @@ var pendingMoves = map[string]func(r pendingRig){
 	"pause": func(r pendingRig) {
 		r.ok("pause", "--execute").says("shop is paused")
 		before := len(r.w.Read("out"))
+		if r.kind.isDue && before != pendingKeys {
+			r.t.Errorf("the pause began after %d results, between two steps", before)
+		}
 		produce(r.w, pendingLater())
 		if r.w.Wait(3 * time.Minute); len(r.w.Read("out")) != before {
 			r.t.Errorf("%d results after a pause that began with %d", len(r.w.Read("out")), before)
@@ -248,4 +251,36 @@ func (k pendingWork) checkDev(t *testing.T) {
 	if got := strings.Count(o.stdout, "\n"); got != want {
 		t.Errorf("dev prints %d results, want %d:\n%s%s", got, want, o.stdout, o.stderr)
 	}
+}
+
+func TestDevNamesNoTimerOfATaskWithoutRecords(t *testing.T) {
+	kind := pendingKinds["periodic timers"]
+	b := offlineBinary(t, kind.builder(0))
+	b.stdin = `{"key":"k","value":"x","time":"2023-11-01T10:00:00Z"}`
+	b.ok("dev", "--partitions", "2").says(kind.left)
+}
+
+// ticker sends a record each millisecond.
+type ticker struct{}
+
+func (ticker) Init(ctx *processor.Context[string, string]) error {
+	ctx.Every(time.Millisecond, processor.WallTime, func(now time.Time) error {
+		ctx.Forward(processor.Record[string, string]{Key: "later", Value: "x", Time: now})
+		return nil
+	})
+	return nil
+}
+
+func (ticker) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	ctx.Forward(r)
+	return nil
+}
+
+func TestDevEndsAlthoughTimersKeepStartingCalls(t *testing.T) {
+	kind := pendingWork{declare: func(in migrateStream, slow time.Duration) migrateStream {
+		return pendingKinds["calls"].declare(in.Process("tick", func() ticker { return ticker{} }).Stream, slow)
+	}}
+	b := offlineBinary(t, kind.builder(time.Millisecond))
+	b.stdin = `{"key":"k","value":"x"}`
+	devPrints(b.ok("dev").says("End of input"), `out  "k"  "x"`)
 }
