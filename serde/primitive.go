@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 )
 
 func wrongSize(what string, want, got int) error {
@@ -17,7 +19,7 @@ func String() Serde[string] { return text[string]{} }
 // StringOf returns the serde of String for a named string type, such as CustomerID.
 func StringOf[T ~string]() Serde[T] { return text[T]{} }
 
-type text[T ~string] struct{}
+type text[T ~string] struct{ deep.Lossless }
 
 func (text[T]) String() string                         { return "string" }
 func (text[T]) Encode(dst []byte, v T) ([]byte, error) { return append(nonNil(dst), v...), nil }
@@ -53,7 +55,7 @@ func Int64() Serde[int64] { return int64s[int64]{} }
 // Int64Of returns the serde of Int64 for a named integer type.
 func Int64Of[T ~int64]() Serde[T] { return int64s[T]{} }
 
-type int64s[T ~int64] struct{}
+type int64s[T ~int64] struct{ deep.Lossless }
 
 func (int64s[T]) String() string { return "int64" }
 func (int64s[T]) Encode(dst []byte, v T) ([]byte, error) {
@@ -69,7 +71,7 @@ func (int64s[T]) Decode(src []byte) (T, error) {
 // Int32 returns a serde with four bytes, big-endian, like Java's IntegerSerde.
 func Int32() Serde[int32] { return int32s{} }
 
-type int32s struct{}
+type int32s struct{ deep.Lossless }
 
 func (int32s) String() string { return "int32" }
 func (int32s) Encode(dst []byte, v int32) ([]byte, error) {
@@ -85,7 +87,7 @@ func (int32s) Decode(src []byte) (int32, error) {
 // Int16 returns a serde with two bytes, big-endian, like Java's ShortSerde.
 func Int16() Serde[int16] { return int16s{} }
 
-type int16s struct{}
+type int16s struct{ deep.Lossless }
 
 func (int16s) String() string { return "int16" }
 func (int16s) Encode(dst []byte, v int16) ([]byte, error) {
@@ -101,7 +103,7 @@ func (int16s) Decode(src []byte) (int16, error) {
 // Float64 returns a serde with the eight bytes of IEEE 754, big-endian, like Java's DoubleSerde.
 func Float64() Serde[float64] { return float64s{} }
 
-type float64s struct{}
+type float64s struct{ deep.Lossless }
 
 func (float64s) String() string { return "float64" }
 func (float64s) Encode(dst []byte, v float64) ([]byte, error) {
@@ -117,7 +119,7 @@ func (float64s) Decode(src []byte) (float64, error) {
 // Float32 returns a serde with the four bytes of IEEE 754, big-endian, like Java's FloatSerde.
 func Float32() Serde[float32] { return float32s{} }
 
-type float32s struct{}
+type float32s struct{ deep.Lossless }
 
 func (float32s) String() string { return "float32" }
 func (float32s) Encode(dst []byte, v float32) ([]byte, error) {
@@ -133,7 +135,7 @@ func (float32s) Decode(src []byte) (float32, error) {
 // Bool returns a serde with one byte: 1 for true, 0 for false.
 func Bool() Serde[bool] { return bools{} }
 
-type bools struct{}
+type bools struct{ deep.Lossless }
 
 func (bools) String() string { return "bool" }
 func (bools) Encode(dst []byte, v bool) ([]byte, error) {
@@ -155,7 +157,7 @@ func (bools) Decode(src []byte) (bool, error) {
 // UUID returns a serde with the 36 characters of the text form, like Java's UUIDSerde.
 func UUID() Serde[[16]byte] { return uuids{} }
 
-type uuids struct{}
+type uuids struct{ deep.Lossless }
 
 func (uuids) String() string { return "uuid" }
 

@@ -54,10 +54,10 @@
 // count by a key of twelve bytes takes about 48 bytes. A function may change a slice that it got
 // from the store: the store does not change, even if the function fails half-way.
 //
-// Numbers and structs of numbers are the cheapest values, because a transaction encodes each of
-// them only once. A processor's other values are encoded at each write. The aggregates of operators
-// stay decoded until the commit where that changes no result, or with KeepDecoded: see
-// docs/large-aggregates.md.
+// For processors and tables, numbers and structs of numbers are the cheapest values, because a
+// transaction encodes each of them only once. So their serde must give them back unchanged. Other
+// values are encoded at each write. The aggregates of operators stay decoded until the commit where
+// that changes no result, or with KeepDecoded: see docs/large-aggregates.md.
 //
 // An entry must fit into one record of the changelog. For a value that keeps growing, use NewMap or
 // NewList, which have a row for each element. NewTimers declares a store of timers by key.

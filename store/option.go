@@ -22,7 +22,8 @@ func InMemory() Option { return option{set: func(d *state.Decl) { d.InMemory = t
 
 // KeepDecoded keeps the aggregates of an operator decoded until the commit, although kolk cannot
 // prove that this gives the results of a trip through the serde for each record. Use it for a
-// large aggregate, if Health has the notice "aggregates of store". You vouch for two things:
+// large aggregate, if Health has the notice "aggregates of store", or for a small one whose serde
+// is slow. You vouch for two things:
 //
 //   - The serde gives back all that the functions look at. It does not round, it leaves out no
 //     field that they read, and it writes only a nil pointer as null. The functions treat nil and
@@ -34,8 +35,9 @@ func InMemory() Option { return option{set: func(d *state.Decl) { d.InMemory = t
 // A value that the serde refuses stops the application only if it is still there at the commit.
 //
 // KeepDecoded changes nothing that is stored, so you can add and remove it with any deploy. It has
-// no effect on the stores of processors and tables, nor if Config.OnProcessError lets a task go on.
-// See docs/large-aggregates.md.
+// no effect on the stores of processors and tables. If Config.OnProcessError lets a task go on, it
+// only affects aggregates of numbers and booleans, partial aggregates and merged slices. See
+// docs/large-aggregates.md.
 func KeepDecoded() Option { return option{set: func(d *state.Decl) { d.KeepsDecoded = true }} }
 
 // Changelog sets a topic configuration of the changelog, such as "segment.bytes". It takes

@@ -15,7 +15,8 @@ type values[V any] struct {
 	serde   serde.Serde[V]
 	m       *rows.Memory
 	cells   []V
-	isPlain bool // each write goes into a cell: see keepsDecoded
+	isPlain bool            // each write goes into a cell: see keepsDecoded
+	floats  jsonplan.Floats // of a plain aggregate: the serde refuses them unless they are finite
 	buf     []byte
 	// kept is set for aggregates that are not plain. It works on now.
 	kept *rows.Keeper
@@ -26,7 +27,10 @@ func (c *values[V]) init(m *rows.Memory, t *rows.Types, value *codec) {
 	c.serde, c.m = value.serde.(serde.Serde[V]), m
 	c.isPlain = keepsDecoded(c.serde)
 	m.SetCells(c)
-	t.NewKeeper = func() *rows.Keeper {
+	t.NewKeeper = func(isTrusted bool) *rows.Keeper {
+		if c.isPlain && !isTrusted {
+			c.floats, c.isPlain = jsonplan.Lossless(value.serde)
+		}
 		// Only its serde knows whether a value is null. Operators know it of pointers.
 		_, hasNulls := value.serde.(interface{ IsNull(V) bool })
 		if !c.isPlain && (!hasNulls || value.typ.Kind() == reflect.Pointer) {
@@ -74,7 +78,7 @@ func (c *values[V]) encode(name []byte, v V) []byte {
 
 // prepare does the part of a write that can fail, and returns the argument for put.
 func (c *values[V]) prepare(name []byte, v V) []byte {
-	if c.isPlain && !c.m.Encodes() {
+	if c.isPlain && !c.m.Encodes() && c.floats.AreFinite(unsafe.Pointer(&v)) {
 		return nil
 	}
 	return c.encode(name, v)
@@ -169,6 +173,8 @@ func (c *values[V]) Held() int64 {
 //
 // The serde must not write values as null either. Storing such a value is a delete, and the store
 // notices that only when it encodes the value.
+//
+// For an aggregate that is not enough: its serde must be lossless too, or the user must vouch.
 func keepsDecoded[V any](s serde.Serde[V]) bool {
 	if !deep.IsPointerFree(reflect.TypeFor[V]()) {
 		return false

@@ -89,7 +89,7 @@ func combined[K comparable, V any](
 	s := g.at(name, rows, func(t *engine.Context, n *graph.Node, key, value, next any) (any, func()) {
 		l := life()
 		l.HoldsFirst = g.o.ending != "" // in the topics of releases, the updates stay as they were
-		c := operator.NewCombiner(t, n, typed[K](key), typed[V](value), m.sum, l, next.(engine.Receive[K, V]))
+		c := operator.NewCombiner(t, n, typed[K](key), typed[V](value), rows, m.sum, l, next.(engine.Receive[K, V]))
 		return c.Receive, c.Flush
 	})
 	s.at.counted = s.at.counted || m.sum == nil
@@ -155,7 +155,7 @@ func (g Grouped[K, V]) Reduce[B bounds](name string, bound B, f func(sum, v V) V
 //
 // add gets what the serde would decode if it had encoded the last aggregate. So add may put the
 // program's or the record's maps and slices into the aggregate, and a field that the serde leaves
-// out is zero again. Only an A of numbers and booleans always stays decoded until the commit.
+// out is zero again.
 //
 // With serde.JSON, most types do not need the serde for that. For a large aggregate, call OnCommit
 // directly on the result, or each update is copied. For other serdes and types, see

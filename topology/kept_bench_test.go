@@ -26,6 +26,14 @@ func addBid(_, v int64, d daySets) daySets {
 	return d
 }
 
+type (
+	centsTotal struct{ Count, Cents int64 }
+	meanTotal  struct{ Count, Sum float64 }
+)
+
+func addCents(_, v int64, a centsTotal) centsTotal { return centsTotal{a.Count + 1, a.Cents + v} }
+func addMean(_, v int64, a meanTotal) meanTotal    { return meanTotal{a.Count + 1, a.Sum + float64(v)} }
+
 func aggregating[A any](add func(k, v int64, a A) A, opts ...topology.StateOption) func(*topology.Builder) {
 	return func(b *topology.Builder) {
 		b.Stream(numbers).GroupByKey().Aggregate("all", serde.JSON[A](), store.FiniteKeys(9), add, opts...).OnCommit()
@@ -33,11 +41,13 @@ func aggregating[A any](add func(k, v int64, a A) A, opts ...topology.StateOptio
 }
 
 func TestProvedAggregateIsChangedWithoutAnAllocation(t *testing.T) {
-	p := newPipe(t, graph.Policy{}, aggregating(addBid))
-	p.prepare(1)
-	p.process(t)
-	if n := testing.AllocsPerRun(10, func() { p.process(t) }); n > 5 { // those of the queue
-		t.Errorf("%v allocations for %d records", n, batch)
+	for i, declare := range []func(*topology.Builder){aggregating(addBid), aggregating(addCents), aggregating(addMean)} {
+		p := newPipe(t, graph.Policy{}, declare)
+		p.prepare(1)
+		p.process(t)
+		if n := testing.AllocsPerRun(10, func() { p.process(t) }); n > 5 { // those of the queue
+			t.Errorf("aggregate %d: %v allocations for %d records", i, n, batch)
+		}
 	}
 }
 
@@ -65,6 +75,10 @@ func BenchmarkLargeAggregate(b *testing.B) {
 		name    string
 		declare func(*topology.Builder)
 	}{
+		{"integers", aggregating(addCents)},
+		{"integers-option", aggregating(addCents, store.KeepDecoded())},
+		{"floats", aggregating(addMean)},
+		{"floats-option", aggregating(addMean, store.KeepDecoded())},
 		{"q15", aggregating(addBid)},
 		{"strings", aggregating(count)},
 		{"nested", aggregating(nest)},

@@ -57,6 +57,25 @@ type (
 		Sum  roundedSum
 	}
 	roundedSum float64
+
+	plainNumbers struct {
+		Counts [3]int
+		Most   int8 `json:",omitzero"`
+		Sum    float64
+		Last   struct{ Low, High float64 }
+	}
+	floatNumbers struct {
+		Means [2]float64
+		Sign  float64 `json:",omitzero"`
+	}
+	omittedNumbers struct {
+		Count int
+		Alert int `json:"-"`
+	}
+	roundedNumbers struct {
+		Count int
+		Sum   roundedSum
+	}
 )
 
 // MarshalJSON rounds only large sums, so most samples come back as they were.
@@ -187,7 +206,8 @@ type aggregateCase struct {
 	opts                    []topology.StateOption
 }
 
-const aggregateShapes = 8
+// The shapes below aggregateShapes keep all their aggregates in a store.
+const aggregateShapes, hotShape, slicedShape = 8, 8, 9
 
 // declareAggregate declares one of the operators that keep aggregates.
 func declareAggregate[A any](b *topology.Builder, c aggregateCase, s serde.Serde[A], add func(string, string, A) A,
@@ -196,6 +216,7 @@ func declareAggregate[A any](b *topology.Builder, c aggregateCase, s serde.Serde
 	g, keys := in.GroupByKey(), store.FiniteKeys(9)
 	var table topology.Table[string, A]
 	var windows topology.WindowTable[string, A]
+	later := func(_ string, _, later A) A { return later }
 	switch c.shape {
 	case 0, 1:
 		table = g.Aggregate("all", s, keys, add, c.opts...)
@@ -210,8 +231,15 @@ func declareAggregate[A any](b *topology.Builder, c aggregateCase, s serde.Serde
 		windows = g.Windowed(window.Sliding(50*time.Millisecond)).Aggregate("all", s, add, c.opts...)
 	case 6:
 		windows = g.Cogroup(add).Windowed(window.Tumbling(time.Second)).Aggregate("all", s, c.opts...)
+	case hotShape:
+		table = in.GroupBy(func(k, _ string) string { return k }, topology.HotKeys()).
+			AggregateWithMerge("all", s, keys, add, later, c.opts...)
+	case slicedShape:
+		merges := 0
+		merge := func(k string, earlier, _ A) A { merges++; return add(k, strconv.Itoa(merges), earlier) }
+		g.Sliced(window.Hopping(400*time.Millisecond, 50*time.Millisecond)).Aggregate("all", s, add, merge, c.opts...).
+			Final().ByKey(func(k window.Key[string], a A) string { take(fmt.Sprint(k), nil, &a); return "" })
 	default:
-		later := func(_ string, _, later A) A { return later }
 		windows = g.Sessions(window.Sessions(time.Second)).Aggregate("all", s, add, later, c.opts...)
 	}
 	if c.onCommit {
@@ -293,16 +321,20 @@ func sameStories(t *testing.T, c aggregateCase, got, want []string) {
 type atEachAccess[A any] struct{ serde.Serde[A] }
 
 func (atEachAccess[A]) IsNull(A) bool { return false }
+func (atEachAccess[A]) Null() (a A)   { return a }
 
 func equalsATrip[A any](t *testing.T) {
-	isCall := func(line string) bool { return !strings.HasPrefix(line[1:], " gets ") }
-	for seed := range uint64(aggregateShapes * 8) {
+	isNoCall := func(line string) bool { return !strings.HasPrefix(line[1:], " gets ") }
+	for seed := range uint64((slicedShape + 1) * 8) {
 		c := aggregateCase{seed: seed, shape: seed >> 3, onCommit: seed&1 != 0, skips: seed&2 != 0, spoils: seed&4 != 0}
+		c.skips = c.skips && c.shape != hotShape // a refused partial aggregate is an error of the sink
 		s := serde.JSON[A]()
 		got := story(t, c, s, 30)
 		sameStories(t, c, got, story[A](t, c, atEachAccess[A]{s}, 30))
-		if !c.onCommit { // else commits decide when operators downstream change the program's memory
-			sameStories(t, c, slices.DeleteFunc(got, isCall), slices.DeleteFunc(story(t, c, s, 1), isCall))
+		// Commits decide where partial aggregates end, and when OnCommit lets others change the program's memory.
+		if c.shape != hotShape && !(c.onCommit && c.spoils) {
+			other := story(t, c, s, 1+int(seed%3)*2)
+			sameStories(t, c, slices.DeleteFunc(got, isNoCall), slices.DeleteFunc(other, isNoCall))
 		}
 	}
 }
@@ -313,6 +345,10 @@ func TestRandomFunctionsSeeWhatATripThroughTheSerdeGives(t *testing.T) {
 	t.Run("pointer", equalsATrip[*cardParts])
 	t.Run("omitted field", equalsATrip[omittedParts])
 	t.Run("rounding marshaler", equalsATrip[roundedParts])
+	t.Run("plain numbers", equalsATrip[plainNumbers])
+	t.Run("floats", equalsATrip[floatNumbers])
+	t.Run("numbers with an omitted field", equalsATrip[omittedNumbers])
+	t.Run("numbers with a rounding marshaler", equalsATrip[roundedNumbers])
 }
 
 // privateSet has no plan: only its serde can copy it.

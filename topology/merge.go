@@ -14,15 +14,14 @@ import (
 // later, and must keep neither.
 //
 // With HotKeys, the tasks before the repartition topic add the records of a key to a partial
-// aggregate, which begins as the zero A and stays decoded until their next commit. Only partial
-// aggregates go through the topic, `<application>-<name>-partials-repartition`, so the values need
-// no serde. merge adds each to the stored aggregate. Without HotKeys merge is not called, and the
-// stored rows are the same.
+// aggregate, which begins as the zero A and waits for their next commit. Only partial aggregates go
+// through the topic, `<application>-<name>-partials-repartition`, so the values need no serde.
+// merge adds each to the stored aggregate. Without HotKeys merge is not called, and the stored rows
+// are the same.
 //
 // add may be called more than once for a value, and must not return a nil pointer. A value whose
 // type has interfaces or unexported fields is not copied, so nobody may change it. A late record
-// becomes a dead letter as a partial aggregate. For partial aggregates, add must keep the contract
-// of store.KeepDecoded, except that it may use parts of the value. See docs/hot-keys.md.
+// becomes a dead letter as a partial aggregate. See docs/hot-keys.md.
 func (g Grouped[K, V]) AggregateWithMerge[A any](
 	name string, state serde.Serde[A], bound store.Bound, add func(K, V, A) A, merge func(k K, earlier, later A) A,
 	opts ...StateOption,
@@ -91,7 +90,7 @@ func (g *grouped[K, V]) partials[A any](
 			value, err := operator.BindSerde(w.task, state, topic, false, serde.Owns)
 			w.fail(err)
 			life := operator.Life{Windows: windows, TTL: t.rows.decl.TTL}
-			c := operator.NewPartials(w.task, out.run, key, value, f, life, out.receive(w))
+			c := operator.NewPartials(w.task, out.run, key, value, t.rows.decl, f, life, out.receive(w))
 			w.commitFlushes = append(w.commitFlushes, commitFlush{out.id, c.Flush})
 			return c.Receive
 		})

@@ -100,7 +100,8 @@ func aggregateSlices[K comparable, V, A any](
 		slices, err := operator.Store[state.Windows[K, A]](w.task, name)
 		key, _ := t.key.find(n.b)
 		value, _ := t.value.find(n.b)
-		how := operator.Slices[K, A]{Key: bind(w, key, rows, true), Value: bind(w, value, rows, false), Merge: merge}
+		how := operator.Slices[K, A]{Store: t.info.rows.decl, Key: bind(w, key, rows, true),
+			Value: bind(w, value, rows, false), Merge: merge}
 		if w.fail(err); w.err != nil {
 			return nil
 		}

@@ -189,7 +189,8 @@ func TestSlicesNeedFewMergesAndDecodings(t *testing.T) {
 	x := run(t, func(b *topology.Builder) {
 		b.Stream(viewsOfPages).GroupByKey().Sliced(hops(100, 1, 0)).Aggregate("sums", watchedInts{serde.Int64(), &decodings},
 			func(_, _ string, n int64) int64 { adds++; return n + 1 },
-			func(_ string, a, b int64) int64 { merges++; return a + b }).Final().To(countTopic("out", hops(100, 1, 0)))
+			func(_ string, a, b int64) int64 { merges++; return a + b }, store.KeepDecoded()).
+			Final().To(countTopic("out", hops(100, 1, 0)))
 	})
 	for at := range 1000 {
 		x.send("views", fmt.Sprint("a=v@", at))

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -49,14 +50,15 @@ type combinable[K comparable, V, P any] struct {
 	grows bool
 }
 
-// outcome is what has become of a record that was to be combined. Unless it was added, the partial
-// is as it was, and is sent.
+// outcome is what has become of a record that was to be combined. After any outcome but added, the
+// partial is sent.
 type outcome uint8
 
 const (
-	added  outcome = iota
-	failed         // the node's policy has handled the record
-	alone          // the record must be sent by itself
+	added     outcome = iota
+	addedLast         // the partial has the record, and can take no more
+	failed            // the node's policy has handled the record; the partial is as it was
+	alone             // the record must be sent by itself; the partial is as it was
 )
 
 // combining is the part of a Combiner that needs no types.
@@ -230,9 +232,13 @@ func combine[K comparable, V, P any](
 			}
 		}
 		result := p.add(r, k, v, &rows[i].partial, c.rows[i].records)
-		if result == added {
+		if result == added || result == addedLast {
 			c.count(r, i)
-		} else if c.send(i); result == alone {
+		}
+		if result != added {
+			c.send(i)
+		}
+		if result == alone {
 			p.single(r, k, v)
 		}
 	}}
@@ -287,10 +293,10 @@ type reduced[V any] struct {
 }
 
 // NewCombiner returns the Combiner of a Count or a Reduce. key and value are the serdes of the
-// repartition topic. sum is the function of a Reduce. It is nil for a count: then one of the values
-// is sent, with the number of records in a header.
+// repartition topic, and d is the store behind it. sum is the function of a Reduce. It is nil for a
+// count: then one of the values is sent, with the number of records in a header.
 func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[V],
-	sum func(sum, v V) V, life Life, next engine.Receive[K, V]) *Combiner[K, V] {
+	d *state.Decl, sum func(sum, v V) V, life Life, next engine.Receive[K, V]) *Combiner[K, V] {
 	// sum may change a value in place, which other operators have too. So such values wait encoded.
 	copies := sum != nil && !deep.IsShareable(reflect.TypeFor[V]())
 	// Under a policy, a value that cannot be encoded must fail alone.
@@ -303,19 +309,26 @@ func NewCombiner[K comparable, V any](t *engine.Context, n *graph.Node, key serd
 		throwIf(t, "decode a combined value", err)
 		return v
 	}
-	call, isNull := call2(t, n, sum), IsNull[V]()
+	call, isNull, trip := call2(t, n, sum), IsNull[V](), newRoundTrip(t, d, value)
 	return combine(t, key, life, combinable[K, V, reduced[V]]{
 		single: next, isAlone: isNull, // windows add null values, other aggregates drop them
 		grows: sum != nil && !deep.HasFixedSize(reflect.TypeFor[V]()),
 		add: func(r *engine.Rec, _ K, v V, to *reduced[V], records int64) outcome {
+			var err error
 			if records > 0 && sum != nil {
+				if v, err = trip.take(v); err != nil { // sum gets v as it would come from the topic
+					return alone
+				}
 				var done bool
 				if v, done = call(r, valueOf(to), v); !done {
 					return failed
 				}
 			}
+			if sum != nil && !copies {
+				v, err = trip.take(v)
+			}
 			var encoded []byte
-			if isNull != nil && isNull(v) || encodes && !tryEncode(value, &encoded, v) {
+			if err != nil || isNull != nil && isNull(v) || encodes && !tryEncode(value, &encoded, v) {
 				return alone
 			}
 			if copies {

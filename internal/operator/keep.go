@@ -22,21 +22,29 @@ func keep(t *engine.Context, n *graph.Node, front any, copies bool) *rows.Keeper
 	if slot < 0 {
 		return nil
 	}
-	s, ok := t.Stores()[slot].(interface{ Keeper() *rows.Keeper })
-	if !ok || s.Keeper() == nil {
+	s, ok := t.Stores()[slot].(interface {
+		Keeper(isTrusted bool) *rows.Keeper
+	})
+	d := t.Sub.Stores[slot]
+	if !ok || s.Keeper(d.KeepsDecoded) == nil {
 		return nil
 	}
-	k, isSent := s.Keeper(), sendsEach(t.Sub, n)
-	k.IsSent, k.IsGuarded = k.IsSent || isSent || copies, k.IsGuarded || t.Guarded(n)
-	k.IsTrusted = t.Sub.Stores[slot].KeepsDecoded
+	k, isSent := s.Keeper(d.KeepsDecoded), sendsEach(t.Sub, n)
+	k.IsSent, k.IsGuarded, k.IsTrusted = k.IsSent || isSent || copies, k.IsGuarded || t.Guarded(n), d.KeepsDecoded
 	k.Slow = func(bytes int64) {
 		why, remedy := whyCostly(k, isSent)
-		usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.CostlyAggregates, Store: t.Sub.Stores[slot].Name,
-			Subject: "aggregates of store " + t.Sub.Stores[slot].Name,
-			Problem: fmt.Sprintf("each record copies or checks %d KiB of them, because %s", bytes>>10, why),
-			Remedy:  remedy + "keep a row for each element (docs/large-aggregates.md)"})
+		noticeCostly(t, d.Name, bytes, why, remedy)
 	}
 	return k
+}
+
+const addKeepDecoded = "add the option store.KeepDecoded() if its contract holds"
+
+func noticeCostly(t *engine.Context, store string, bytes int64, why, remedy string) {
+	usertopic.Notice(t.Env().Context, notice.Notice{Kind: notice.CostlyAggregates, Store: store,
+		Subject: "aggregates of store " + store,
+		Problem: fmt.Sprintf("each record copies or checks %d KiB of them, because %s", bytes>>10, why),
+		Remedy:  remedy + "keep a row for each element (docs/large-aggregates.md)"})
 }
 
 // whyCostly returns the cause of the work for each record, and the remedies that can end it.
@@ -50,7 +58,7 @@ func whyCostly(k *rows.Keeper, isSent bool) (why, remedy string) {
 		remedies = append(remedies, "set Config.OnProcessError to Stop")
 	}
 	if !k.IsTrusted && (k.IsOff() || why == "") {
-		remedies = append(remedies, "add the option store.KeepDecoded() if its contract holds")
+		remedies = append(remedies, addKeepDecoded)
 	}
 	switch {
 	case k.IsOff():

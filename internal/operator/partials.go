@@ -6,6 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -21,9 +22,9 @@ type folded[V, A any] struct {
 
 // NewPartials returns the Combiner of an aggregate with a merge function. It sends partial
 // aggregates only, which begin as the zero A. key and value are the serdes of the repartition
-// topic.
+// topic, and d is the store behind it.
 func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[A],
-	add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
+	d *state.Decl, add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
 	copyOf := func(v V) V { return v }
 	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() {
 		copyOf = func(v V) V {
@@ -42,7 +43,7 @@ func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key s
 		sum, zero A
 		encoded   []byte
 	)
-	run := guarded(t, n, func() { sum = add(k, v, sum) })
+	run, trip := guarded(t, n, func() { sum = add(k, v, sum) }), newRoundTrip(t, d, value)
 	single := func(r *engine.Rec, key K, value V) {
 		if k, v, sum = key, value, zero; r.NullKey || run(r) {
 			next(r, key, sum)
@@ -54,19 +55,23 @@ func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key s
 	c := combine(t, key, life, combinable[K, V, folded[V, A]]{
 		single: single, grows: checks || !deep.HasFixedSize(reflect.TypeFor[A]()),
 		add: func(r *engine.Rec, key K, value V, to *folded[V, A], _ int64) outcome {
-			if k, v, sum = key, value, to.sum; isDamaged || checks {
+			if k, v, sum = key, value, trip.lend(to.sum); isDamaged || checks {
 				value = copyOf(value) // others may change it before it is added again
 			}
 			if run(r) {
-				if to.sum = sum; isDamaged || checks {
+				if isDamaged || checks {
 					to.values = append(to.values, value)
+				}
+				var err error
+				if to.sum, err = trip.take(sum); err != nil {
+					return addedLast // the sink decides, as it would at a commit
 				}
 				return added
 			}
 			if isDamaged {
 				to.sum = zero
 				for _, earlier := range to.values {
-					to.sum = add(key, earlier, to.sum)
+					to.sum, _ = trip.take(add(key, earlier, trip.lend(to.sum))) // each has made the trip before
 				}
 			}
 			return failed

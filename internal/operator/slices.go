@@ -14,6 +14,7 @@ import (
 
 // Slices says how windows are put together from the slices in their store.
 type Slices[K comparable, A any] struct {
+	Store *state.Decl
 	// Key and Value are the serdes of the store.
 	Key   serde.Serde[K]
 	Value serde.Serde[A]
@@ -104,8 +105,14 @@ func newSliceCursor[K comparable, A any](
 		}
 		return m
 	}
+	trip := newRoundTrip(t, how.Store, how.Value)
 	c.merge = func(key, earlier, later any) (any, int64) {
-		return freeze(how.Merge(key.(K), thaw(earlier), thaw(later)))
+		a, err := trip.take(how.Merge(key.(K), trip.lend(thaw(earlier)), thaw(later)))
+		if err == errNull {
+			return nil, 0
+		}
+		throwIf(t, "encode the aggregate of some slices", err)
+		return freeze(a)
 	}
 	return c
 }

@@ -52,3 +52,10 @@ func IsPointerFree(t reflect.Type) bool { return partsOf(t)&^hasFloats == 0 }
 // IsExact reports whether a type consists of integers, booleans and strings. So == compares the
 // content of two values.
 func IsExact(t reflect.Type) bool { return partsOf(t)&^hasStrings == 0 }
+
+// Lossless marks a serde that embeds it: its values have no references, it refuses none, and each
+// comes back bit for bit. A user's serde cannot have the mark, even if it embeds such a serde.
+type Lossless struct{}
+
+// IsLossless has a parameter that only this module can name.
+func (Lossless) IsLossless(Lossless) {}

@@ -66,6 +66,40 @@ func OfSerde(s any) *Plan {
 	return (*Plan)(v.Field(0).UnsafePointer())
 }
 
+// Lossless reports whether a serde provably gives back each value bit for bit, except that it
+// refuses a value if one of floats is not finite. Such values have no references.
+func Lossless(s any) (floats Floats, is bool) {
+	if _, is = s.(interface{ IsLossless(deep.Lossless) }); !is {
+		t := OfSerde(s).NewTrip()
+		is = t != nil && floats.add(t.root, 0)
+	}
+	return floats, is
+}
+
+// Floats has the offsets of float64 fields. Checking them is much cheaper than a Take.
+type Floats []uintptr
+
+// add adds the floats of a step, and reports whether all its other parts are exact.
+func (f *Floats) add(s *step, offset uintptr) bool {
+	if s.kind == kindFloat && s.size == 8 {
+		*f = append(*f, offset)
+		return true
+	}
+	return s.isExact || s.kind == kindStruct && !slices.ContainsFunc(s.parts, func(p part) bool {
+		return p.step == nil || p.omitZero || !f.add(p.step, offset+p.offset)
+	})
+}
+
+// AreFinite reports whether JSON accepts the floats of the value at v.
+func (f Floats) AreFinite(v unsafe.Pointer) bool {
+	for _, offset := range f {
+		if !(math.Abs(*(*float64)(unsafe.Add(v, offset))) <= math.MaxFloat64) {
+			return false
+		}
+	}
+	return true
+}
+
 // NewTrip returns a Trip, or nil if code of others takes part in the trip or the type is recursive.
 // p may be nil.
 func (p *Plan) NewTrip() *Trip {

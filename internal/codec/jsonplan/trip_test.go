@@ -119,7 +119,7 @@ func memories(t *testing.T, v reflect.Value) (all []uintptr) {
 }
 
 func TestTripOfRandomTypesAndChangesEqualsThatOfJSONv2(t *testing.T) {
-	var valid, taken int
+	var valid, taken, lossless int
 	for seed := range uint64(2000) {
 		r := source{rand.New(rand.NewPCG(seed, 1))}
 		typ := r.typ(1 + r.IntN(3))
@@ -152,6 +152,12 @@ func TestTripOfRandomTypesAndChangesEqualsThatOfJSONv2(t *testing.T) {
 			} else if isTaken {
 				t.Fatalf("seed %d: %v %s was taken, but JSON gives %s, %v", seed, typ, was, text, err)
 			}
+			if floats, is := Lossless(struct{ plan *Plan }{Of(typ)}); is {
+				lossless++
+				if floats.AreFinite(returned.Addr().UnsafePointer()) != (err == nil) || err == nil && dump(want.Elem()) != was {
+					t.Fatalf("seed %d: %v is lossless, but %s comes back as %s, %v", seed, typ, was, dump(want.Elem()), err)
+				}
+			}
 			if !isTaken {
 				cell = want.Elem()
 				continue
@@ -174,7 +180,8 @@ func TestTripOfRandomTypesAndChangesEqualsThatOfJSONv2(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d of %d valid values taken", taken, valid); taken < 5000 || taken < valid*9/10 {
+	if t.Logf("%d of %d valid values taken, %d lossless", taken, valid, lossless); taken < 5000 ||
+		taken < valid*9/10 || lossless < 500 {
 		t.Error("Take declines so often that little is compared")
 	}
 }

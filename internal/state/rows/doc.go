@@ -17,9 +17,10 @@
 //
 // # Decoded aggregates
 //
-// A value without pointers always goes into a cell. For other aggregates a Keeper decides. The
-// reference is a store that encodes at each write and decodes at each read. A program cannot tell
-// the two apart unless a function keeps its aggregate, or relies on the capacity of a slice:
+// An aggregate of numbers and booleans always goes into a cell if its serde is lossless. For other
+// aggregates a Keeper decides. The reference is a store that encodes at each write and decodes at
+// each read. A program cannot tell the two apart unless a function keeps its aggregate, or relies
+// on the capacity of a slice:
 //
 //  1. A cell has what the serde would decode, in memory that the program does not have. A write
 //     establishes this with jsonplan.Trip, or else it encodes. So a value that the serde refuses,

@@ -16,8 +16,8 @@ type Codec interface {
 type Types struct {
 	state.Fronts
 	Key, Value Codec
-	// NewKeeper makes the front keep aggregates decoded. It returns nil if the front does so anyway.
-	NewKeeper func() *Keeper
+	// NewKeeper makes the front keep aggregates decoded. It returns nil if the front needs no keeper.
+	NewKeeper func(isTrusted bool) *Keeper
 	keeper    *Keeper
 }
 

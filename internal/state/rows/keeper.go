@@ -10,8 +10,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/jsonplan"
 )
 
-// Keeper keeps the aggregates of a store in cells, although they have references or strings. The
-// package comment has its invariants. The typed front passes values in its variable now.
+// Keeper keeps the aggregates of a store in cells, where a trip through the serde may change them.
+// The package comment has its invariants. The typed front passes values in its variable now.
 type Keeper struct {
 	// IsSent is set if operators downstream see each update. Then the store keeps a copy.
 	IsSent bool
@@ -19,8 +19,7 @@ type Keeper struct {
 	IsGuarded bool
 	// IsTrusted is set by store.KeepDecoded.
 	IsTrusted bool
-	// Slow is called once if much is done for each record, with the average in bytes.
-	Slow func(bytes int64)
+	Meter
 
 	m          *Memory
 	codec      Codec
@@ -28,6 +27,7 @@ type Keeper struct {
 	plan       *deep.Plan     // nil if the type is not plain data
 	now        reflect.Value
 	hasRefs    bool
+	isFixed    bool // a cell has no memory beyond itself, so it needs no keptCell
 	cells      []keptCell
 	held       int64
 	unsettled  error // why Settle has left a cell
@@ -35,7 +35,15 @@ type Keeper struct {
 	isBorrowed bool  // reads lend their cells: see Borrow
 	skipsCopy  bool
 	hasRead    bool
-	work       struct{ bytes, records int64 }
+}
+
+// Meter adds up the work that is done on aggregates.
+type Meter struct {
+	// Slow is called once if much is done for each record, with the average in bytes.
+	Slow func(bytes int64)
+	// Bytes is the work since the last average.
+	Bytes   int64
+	records int64
 }
 
 type keptCell struct {
@@ -55,7 +63,7 @@ const (
 func NewKeeper(m *Memory, value Codec, json *jsonplan.Plan, now any) *Keeper {
 	v := reflect.ValueOf(now).Elem()
 	return &Keeper{m: m, codec: value, trip: json.NewTrip(), plan: deep.For(v.Type()), now: v,
-		hasRefs: !deep.IsShareable(v.Type())}
+		hasRefs: !deep.IsShareable(v.Type()), isFixed: deep.HasFixedSize(v.Type())}
 }
 
 func (k *Keeper) address() unsafe.Pointer { return unsafe.Pointer(k.now.UnsafeAddr()) }
@@ -91,7 +99,7 @@ func (k *Keeper) Borrow(is bool) {
 // into now, and Read makes it a copy. Otherwise size is the length of the encoded value.
 func (k *Keeper) Read(cell int32, size int) {
 	if cell == NoCell {
-		k.work.bytes += int64(size)
+		k.Bytes += int64(size)
 	} else if !k.skipsCopy && !k.isBorrowed {
 		k.copy(cell)
 	}
@@ -108,7 +116,7 @@ func (k *Keeper) copy(cell int32) {
 		}
 	case k.plan != nil:
 		k.plan.Copy(k.now)
-		k.work.bytes += k.cells[cell].size
+		k.Bytes += k.cells[cell].size
 		return
 	}
 	var v any
@@ -122,17 +130,17 @@ func (k *Keeper) copy(cell int32) {
 	if k.now.SetZero(); v != nil {
 		k.now.Set(reflect.ValueOf(v))
 	}
-	k.work.bytes += int64(len(b))
+	k.Bytes += int64(len(b))
 }
 
 // Lend is Read for the function of an aggregation. Wrote must follow, unless it panics.
 func (k *Keeper) Lend(cell int32, size int) {
-	if k.skipsCopy = false; cell != NoCell && !k.IsGuarded && k.m.open.loops == 0 {
+	if k.skipsCopy = false; cell != NoCell && k.hasRefs && !k.IsGuarded && k.m.open.loops == 0 {
 		k.isLent = true
 	} else {
 		k.Read(cell, size)
 	}
-	if k.trip != nil && !k.IsSent && !k.IsUnchecked() {
+	if k.trip != nil && k.hasRefs && !k.IsSent && !k.IsUnchecked() {
 		k.trip.Lend(k.address())
 	}
 }
@@ -152,8 +160,8 @@ func (k *Keeper) TakesMoved() bool {
 }
 
 func (k *Keeper) takes(pays bool) bool {
-	switch k.count(); {
-	case !pays || k.IsOff():
+	switch k.Count(k.trip); {
+	case !pays && !k.isFixed || k.IsOff():
 		return false
 	case k.IsUnchecked():
 	case k.trip != nil:
@@ -166,7 +174,7 @@ func (k *Keeper) takes(pays bool) bool {
 
 // Wrote is called when now has gone into a cell, or with NoCell after any other write.
 func (k *Keeper) Wrote(cell int32) {
-	if k.isLent = false; cell == NoCell {
+	if k.isLent = false; cell == NoCell || k.isFixed {
 		return
 	}
 	if int(cell) == len(k.cells) {
@@ -186,7 +194,7 @@ func (k *Keeper) Wrote(cell int32) {
 		c.next = c.writes + min(c.writes, 16+c.size/128)
 	}
 	if k.IsSent && k.hasRefs {
-		k.work.bytes += c.size
+		k.Bytes += c.size
 	}
 }
 
@@ -198,25 +206,25 @@ func (k *Keeper) resize(c *keptCell, size int64) {
 	}
 }
 
-func (k *Keeper) count() {
-	w := &k.work
-	if w.records++; w.records < slowRecords {
+// Count is called for each record. It adds the work of trip, which may be nil.
+func (m *Meter) Count(trip *jsonplan.Trip) {
+	if m.records++; m.records < slowRecords {
 		return
 	}
-	if k.trip != nil {
-		w.bytes, k.trip.Work = w.bytes+k.trip.Work, 0
+	if trip != nil {
+		m.Bytes, trip.Work = m.Bytes+trip.Work, 0
 	}
-	if w.bytes >= slowBytes*slowRecords && k.Slow != nil {
-		k.Slow(w.bytes / w.records)
-		k.Slow = nil
+	if m.Bytes >= slowBytes*slowRecords && m.Slow != nil {
+		m.Slow(m.Bytes / m.records)
+		m.Slow = nil
 	}
-	w.bytes, w.records = 0, 0
+	m.Bytes, m.records = 0, 0
 }
 
 // Keeper returns the keeper of the store, and makes it at the first call. It may return nil.
-func (t *Types) Keeper() *Keeper {
+func (t *Types) Keeper(isTrusted bool) *Keeper {
 	if t.keeper == nil && t.NewKeeper != nil {
-		t.keeper = t.NewKeeper()
+		t.keeper = t.NewKeeper(isTrusted)
 	}
 	return t.keeper
 }
@@ -259,7 +267,7 @@ func (k *Keeper) Err() error {
 
 // Drop is called for a cell that is no longer needed.
 func (k *Keeper) Drop(cell int32) {
-	if k != nil {
+	if k != nil && !k.isFixed {
 		k.resize(&k.cells[cell], 0)
 	}
 }

@@ -167,7 +167,7 @@ func TestUnencodableState(t *testing.T) {
 				return math.Inf(1)
 			}
 			return sum + 1
-		})
+		}, store.KeepDecoded())
 		return b
 	}
 	panics := serde.Func(func(dst []byte, v float64) ([]byte, error) {
