@@ -52,13 +52,7 @@ func (c *Cluster) leaderAnswered(tp exactlyonce.TopicPartition) {
 func (c *Cluster) WatchInputs(ctx context.Context) {
 	c.blocked.Store(new(blockedInputs))
 	for len(c.Graph.Subs) > 0 && retry.Sleep(ctx, inputsEvery) {
-		var topics []string
-		for _, s := range c.Resolved().Subs {
-			for _, in := range s.Inputs {
-				topics = append(topics, in.Full(c.Application))
-			}
-		}
-		found := c.findBlocked(ctx, topics, *c.blocked.Load())
+		found := c.findBlocked(ctx, c.Resolved().InputTopics(c.Application), *c.blocked.Load())
 		c.nameProducers(ctx, found)
 		c.blocked.Store(&found)
 	}

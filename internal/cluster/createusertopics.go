@@ -84,11 +84,9 @@ func (c *Cluster) createUserTopics(ctx context.Context, partitions int32, deadLe
 // mustCompact reports whether a table that is restored or copied from the topic would lose rows if
 // the topic deleted records.
 func (c *Cluster) mustCompact(topic string) bool {
-	for _, s := range c.Graph.Subs {
-		for _, d := range s.Stores {
-			if d.Source == topic {
-				return true
-			}
+	for _, d := range c.Graph.Stores() {
+		if d.Source == topic {
+			return true
 		}
 	}
 	return slices.ContainsFunc(c.Graph.Globals, func(g *graph.GlobalTable) bool { return g.Topic == topic })

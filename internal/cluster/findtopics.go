@@ -112,18 +112,14 @@ func (t *Topics) findUserTopics(ctx context.Context, g *graph.Graph) error {
 	}
 	// All inputs come first: a topic that is also written counts as read. If it gets more partitions,
 	// the application must not simply write to them.
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if !in.IsInternal() {
-				add(in.Name, "read")
-			}
+	for _, in := range g.Inputs() {
+		if !in.IsInternal() {
+			add(in.Name, "read")
 		}
 	}
-	for _, s := range g.Subs {
-		for _, out := range s.Outputs {
-			if !out.Repartition && !out.Dynamic {
-				add(out.Name, "written")
-			}
+	for _, out := range g.Outputs() {
+		if !out.Repartition && !out.Dynamic {
+			add(out.Name, "written")
 		}
 	}
 	for _, t := range g.Globals {
@@ -186,11 +182,9 @@ const alterToCompact = "kafka-configs.sh --bootstrap-server BROKER:9092 --alter 
 func (t *Topics) checkSources(ctx context.Context, g *graph.Graph) error {
 	var names []string
 	stores := make(map[string]string)
-	for _, s := range g.Subs {
-		for _, d := range s.Stores {
-			if d.Source != "" && stores[d.Source] == "" {
-				names, stores[d.Source] = append(names, d.Source), d.Name
-			}
+	for _, d := range g.Stores() {
+		if d.Source != "" && stores[d.Source] == "" {
+			names, stores[d.Source] = append(names, d.Source), d.Name
 		}
 	}
 	if len(names) == 0 {

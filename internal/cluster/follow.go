@@ -41,11 +41,9 @@ const marksWithin = 2 * time.Second
 func (c *Cluster) Commits(ctx context.Context) (out Commits) {
 	hasSource := false
 	var topics []string
-	for _, s := range c.Graph.Subs {
-		for _, d := range s.Stores {
-			topics = append(topics, graph.LogTopic(c.Application, d))
-			hasSource = hasSource || d.Source != ""
-		}
+	for _, d := range c.Graph.Stores() {
+		topics = append(topics, graph.LogTopic(c.Application, d))
+		hasSource = hasSource || d.Source != ""
 	}
 	first, cancel := context.WithTimeout(ctx, marksWithin)
 	defer cancel()

@@ -28,10 +28,8 @@ func (c *Cluster) writtenTopics() map[string]int32 {
 	for _, topic := range c.Graph.DeadLetters {
 		written[topic] = true
 	}
-	for _, s := range c.Graph.Subs {
-		for _, out := range s.Outputs {
-			written[out.Full(c.Application)] = true
-		}
+	for _, out := range c.Graph.Outputs() {
+		written[out.Full(c.Application)] = true
 	}
 	maps.DeleteFunc(counts, func(topic string, _ int32) bool { return !written[topic] })
 	return counts

@@ -30,15 +30,13 @@ var _ upgrade.Past = (*Offsets)(nil)
 // Offsets reads the committed offsets of all inputs. With stable it waits for open transactions.
 func (c *Cluster) Offsets(ctx context.Context, stable bool) (*Offsets, error) {
 	var parts []exactlyonce.TopicPartition
-	for _, s := range c.Resolved().Subs {
-		for _, i := range s.Inputs {
-			topic := i.Full(c.Application)
-			if c.Topics.IsMissing(topic) {
-				continue
-			}
-			for p := range c.Topics.Count(topic) {
-				parts = append(parts, exactlyonce.TopicPartition{Topic: topic, Partition: p})
-			}
+	for _, i := range c.Resolved().Inputs() {
+		topic := i.Full(c.Application)
+		if c.Topics.IsMissing(topic) {
+			continue
+		}
+		for p := range c.Topics.Count(topic) {
+			parts = append(parts, exactlyonce.TopicPartition{Topic: topic, Partition: p})
 		}
 	}
 	if stable {

@@ -37,11 +37,9 @@ func ACLs(g *graph.Graph, app string, deadLetters []string, role Role) (all []AC
 		}
 	}
 	inputs, outputs := g.UserTopics()
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if in.IsMatch() {
-				inputs = append(inputs, in.Name)
-			}
+	for _, in := range g.Inputs() {
+		if in.IsMatch() {
+			inputs = append(inputs, in.Name)
 		}
 	}
 	both := []string{"READ", "WRITE", configs}

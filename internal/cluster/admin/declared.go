@@ -67,11 +67,9 @@ func declaredTopics(cfg Config, partitions int32) (all []Declared, err error) {
 	for _, in := range g.Anchors() {
 		all = append(all, Declared{Name: in.Pattern.Expr, Use: Pattern, Partitions: in.Pattern.Partitions})
 	}
-	for _, s := range g.Subs {
-		for _, out := range s.Outputs {
-			if out.Dynamic {
-				all = append(all, Declared{Name: "(" + out.Node.Name + ")", Use: Chosen})
-			}
+	for _, out := range g.Outputs() {
+		if out.Dynamic {
+			all = append(all, Declared{Name: "(" + out.Node.Name + ")", Use: Chosen})
 		}
 	}
 	for _, s := range cluster.Specs(cfg.Config, counts) {

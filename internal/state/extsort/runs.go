@@ -220,6 +220,24 @@ func (s *Sorter) Rows() (Merged, error) {
 	return m, nil
 }
 
+// Each visits Rows until the first error. key and value are valid during the call.
+func (s *Sorter) Each(visit func(key, value []byte) error) error {
+	rows, err := s.Rows()
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	for {
+		row, err := rows.Next()
+		if row == nil || err != nil {
+			return err
+		}
+		if err := visit(row.Key(), row.Value()); err != nil {
+			return err
+		}
+	}
+}
+
 // Discard removes the files and the rows in memory.
 func (s *Sorter) Discard() error {
 	_ = s.wait() // the rows are not needed any more

@@ -218,24 +218,14 @@ func shortened(b []byte) []byte {
 
 // number gives equal records the keys 1, 2 and so on, so that a repeated one is a difference.
 func (x *output) number(side int) error {
-	rows, err := x.streams[side].Rows()
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
 	var last []byte
-	for n := uint64(0); ; n++ {
-		row, err := rows.Next()
-		if row == nil || err != nil {
-			return err
-		}
-		if key := row.Key()[:len(row.Key())-8]; !bytes.Equal(key, last) {
+	var n uint64
+	return x.streams[side].Each(func(key, value []byte) error {
+		if key, n = key[:len(key)-8], n+1; !bytes.Equal(key, last) {
 			last, n = append(last[:0], key...), 0
 		}
-		if err := x.log(side).Put(binary.BigEndian.AppendUint64(last, n), row.Value()); err != nil {
-			return err
-		}
-	}
+		return x.log(side).Put(binary.BigEndian.AppendUint64(last, n), value)
+	})
 }
 
 func (x *output) compare(ctx context.Context, o CompareOptions) error {

@@ -192,7 +192,7 @@ func (r *reader) read(ctx context.Context, span changelog.Range, visit func(entr
 		return err
 	}
 	var last entry
-	err = each(versions, func(key, value []byte) error {
+	err = versions.Each(func(key, value []byte) error {
 		name, from := cutName(key)
 		if bytes.Equal(name, last.name) {
 			last.until = timeIn(from)
@@ -265,21 +265,4 @@ func tempDir() (string, error) {
 func (c *Changelogs) sorter() (*extsort.Sorter, error) {
 	dir, err := tempDir()
 	return &extsort.Sorter{Dir: dir, Memory: min(c.Memory/16, 64<<20)}, err
-}
-
-func each(s *extsort.Sorter, visit func(key, value []byte) error) error {
-	rows, err := s.Rows()
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for {
-		row, err := rows.Next()
-		if row == nil || err != nil {
-			return err
-		}
-		if err := visit(row.Key(), row.Value()); err != nil {
-			return err
-		}
-	}
 }

@@ -154,7 +154,7 @@ func (r *reader) scan(ctx context.Context, x *selection, visit func(entry) error
 			return err
 		}
 	}
-	return each(rows, func(name, row []byte) error {
+	return rows.Each(func(name, row []byte) error {
 		if row == nil || r.hasExpired(name) || r.Decl.TTL > 0 && timeIn(row) <= r.task.CommittedTime()-r.Decl.TTL {
 			return nil
 		}

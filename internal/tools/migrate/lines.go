@@ -113,26 +113,15 @@ func Export(ctx context.Context, s *savepoint.Savepoint, store *text.Store, memo
 	if err != nil {
 		return err
 	}
-	rows, err := sorter.Rows()
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for {
-		r, err := rows.Next()
-		if err = cmp.Or(err, ctx.Err()); r == nil || err != nil {
-			return err
+	return sorter.Each(func(key, sorted []byte) error {
+		value, _ := state.Cut(sorted, 9, 0)
+		if value == nil && !isVersioned || ctx.Err() != nil {
+			return ctx.Err()
 		}
-		value, _ := state.Cut(r.Value(), 9, 0)
-		if value == nil && !isVersioned {
-			continue
-		}
-		row, err := store.Row(r.Key()[head:], value, int64(be.Uint64(r.Value())))
+		row, err := store.Row(key[head:], value, int64(be.Uint64(sorted)))
 		if err != nil && t.Role == savepoint.Changelog { // else it is a skipped record, and has raw bytes
 			return fmt.Errorf("export row %s: %w", row.Key, err)
 		}
-		if err := visit(row); err != nil {
-			return err
-		}
-	}
+		return visit(row)
+	})
 }

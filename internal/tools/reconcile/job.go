@@ -80,10 +80,8 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
 	j.Env.Partitions, j.Env.Wall = c.Topics.Partitions, func() int64 { return wall }
 	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			j.inputs[in.Full(c.Application)] = in
-		}
+	for _, in := range g.Inputs() {
+		j.inputs[in.Full(c.Application)] = in
 	}
 	if err := errors.Join(j.checkSavepoint(j.Start), j.checkSavepoint(j.End)); err != nil {
 		return err
@@ -131,11 +129,9 @@ func (j *job) mayBeCompacted(topic string) bool {
 
 // userInputs returns the users' topics that tasks and global tables read.
 func (j *job) userInputs() (topics []string) {
-	for _, s := range j.graph.Subs {
-		for _, in := range s.Inputs {
-			if !in.IsInternal() {
-				topics = append(topics, in.Name)
-			}
+	for _, in := range j.graph.Inputs() {
+		if !in.IsInternal() {
+			topics = append(topics, in.Name)
 		}
 	}
 	for _, g := range j.graph.Globals {

@@ -76,11 +76,9 @@ func (j *job) allTargets() (all []*target) {
 		}
 		all = append(all, t)
 	}
-	for _, s := range j.graph.Subs {
-		for _, out := range s.Outputs {
-			if !out.Repartition && !slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+out.Name }) {
-				all = append(all, j.topicTarget(out))
-			}
+	for _, out := range j.graph.Outputs() {
+		if !out.Repartition && !slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+out.Name }) {
+			all = append(all, j.topicTarget(out))
 		}
 	}
 	return all
@@ -88,11 +86,9 @@ func (j *job) allTargets() (all []*target) {
 
 func (j *job) topicTarget(out *graph.Output) *target {
 	var sinks []*graph.Node
-	for _, s := range j.graph.Subs {
-		for _, other := range s.Outputs {
-			if other.Topic == out.Topic {
-				sinks = append(sinks, other.Node)
-			}
+	for _, other := range j.graph.Outputs() {
+		if other.Topic == out.Topic {
+			sinks = append(sinks, other.Node)
 		}
 	}
 	topic, _ := j.catalog.Topic(out.Name)
