@@ -99,6 +99,41 @@ func TestNamedOutputsOfAProcessorHaveOtherKeys(t *testing.T) {
 	}
 }
 
+// A processor may use the row of any key, for results and rows of any key.
+func TestCorrectionOfAProcessorsStoreConcernsAllKeys(t *testing.T) {
+	b, rates := topology.New(), store.NewKeyValue("rates", serde.String(), serde.String(), few)
+	in := b.Stream(words)
+	in.ProcessValues("p", func() idle { return idle{} }, rates).GroupByKey().Count("priced", few)
+	in.GroupByKey().Count("counts", few)
+	w := witnessOf(t, b)
+	for _, corrected := range []string{"rates", "counts"} {
+		d := w.v.doubts.add(w.Writers[corrected][0], "corrected")
+		d.concerns = func(r diff.Row) bool { return string(r.Key) == `"a"` }
+	}
+	for name, want := range map[string]bool{"rates": true, "priced": true, "counts": false} {
+		d := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers[name]...)})[0]
+		if got := d.concerns(diff.Row{Key: []byte(`"b"`)}); got != want {
+			t.Errorf("the correction concerns another key of %s: %v, want %v", name, got, want)
+		}
+	}
+}
+
+// With HotKeys, the function of the user runs at the sink of the repartition topic.
+func TestFailureAtACombiningSinkIsDoubtedIfEitherPolicyStops(t *testing.T) {
+	skip := graph.Policy{Kind: graph.Skip}
+	for _, kinds := range [][2]graph.Policy{{{}, skip}, {skip, {}}, {skip, skip}} {
+		b := topology.New()
+		b.Stream(words).GroupBy(func(_, v string) string { return v }, topology.HotKeys()).
+			Reduce("sums", few, func(sum, v string) string { return sum + v })
+		w := witnessOf(t, b)
+		w.Env.OnProcess, w.Env.OnProduce = kinds[0], kinds[1]
+		w.dropped(engine.Drop{Reason: "skipped", Node: w.graph.Outputs()[0].Node.Name, Topic: "words"}, local.Origin{})
+		if isDoubted := len(w.v.doubts) > 0; isDoubted != slices.ContainsFunc(kinds[:], stops) {
+			t.Errorf("policies for processing and producing %v: the record is doubted: %v", kinds, isDoubted)
+		}
+	}
+}
+
 func TestFailureAtARepartitionTopicGoesByThePolicyForProducing(t *testing.T) {
 	for _, skipsProduce := range []bool{true, false} {
 		b := topology.New()

@@ -59,9 +59,10 @@ func (f *flow) isLoop(n *graph.Node) bool {
 	return f.Input[n] != nil && f.upstream(f.Before[n]...).has(func(m *graph.Node) bool { return f.Sub[m] == f.Sub[n] })
 }
 
-// keepsKeys reports whether the records of a node keep their keys on the way through some nodes.
+// keepsKeys reports whether the records of a node keep their keys on the way through some nodes. A
+// processor's own state is no exception: it may use the row of any key for any result.
 func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {
-	return !through.has(func(n *graph.Node) bool {
+	return !from.IsProcessor && !through.has(func(n *graph.Node) bool {
 		return n != from && f.upstream(n)[from] && (changesKeys(n) || f.Sub[n] != f.Sub[from])
 	})
 }

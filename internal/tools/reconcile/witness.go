@@ -193,8 +193,8 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 	policy := w.Env.OnProcess
 	if w.Input[n] != nil {
 		policy = w.Env.OnDecode
-	} else if w.Output[n] != nil {
-		policy = w.Env.OnProduce
+	} else if w.Output[n] != nil && (n.Holds == graph.HoldsNothing || !stops(policy)) {
+		policy = w.Env.OnProduce // a sink that combines records also runs a function, so either may apply
 	}
 	isNamed := in != nil && !in.Repartition &&
 		slices.Contains(w.Env.SkipRecords, engine.RecordName(d.Topic, d.Partition, d.Offset))
