@@ -67,8 +67,7 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 		known.SeedSchema(f.AppID+"-sums-changelog-value", 1, 2, sr.Schema{Schema: contract.AvroTotal})
 		orders := topology.NewTopic(f.In[0], serde.String(), avro.For[order](reg))
 		b.Stream(orders).GroupByKey().
-			Aggregate("sums", avro.For[total](reg, registry.WithSchema(contract.AvroTotal)), store.FiniteKeys(keys), add,
-				store.KeepDecoded()).
+			Aggregate("sums", avro.For[total](reg, registry.WithSchema(contract.AvroTotal)), store.FiniteKeys(keys), add).
 			Stream().
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
@@ -107,7 +106,7 @@ func revenue(orders topology.Stream[string, []byte], windows window.Spec, out st
 	orders.GroupBy(func(_ string, order []byte) string { return string(order[8:]) }).Windowed(windows).
 		Aggregate("revenue", takingsSerde, func(_ string, order []byte, t takings) takings {
 			return takings{t.orders + 1, t.amount + int64(binary.BigEndian.Uint64(order))}
-		}, store.KeepDecoded()).Final().To(topology.NewTopic(out, window.KeySerde(serde.String(), windows), takingsSerde))
+		}).Final().To(topology.NewTopic(out, window.KeySerde(serde.String(), windows), takingsSerde))
 }
 
 // order and total are the input and the state of the scenario avro.
