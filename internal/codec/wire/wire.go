@@ -37,6 +37,9 @@ func (r *Reader) Fixed(n int64) []byte {
 // Byte reads a byte.
 func (r *Reader) Byte() byte { return r.Fixed(1)[0] }
 
+// Uint16 reads two bytes, the highest first.
+func (r *Reader) Uint16() uint16 { return binary.BigEndian.Uint16(r.Fixed(2)) }
+
 // Int32 reads four bytes, the highest first.
 func (r *Reader) Int32() int32 { return int32(binary.BigEndian.Uint32(r.Fixed(4))) }
 
@@ -56,4 +59,16 @@ func (r *Reader) Uvarint() uint64 {
 func (r *Reader) Varint() int64 {
 	v := r.Uvarint()
 	return int64(v>>1) ^ -int64(v&1)
+}
+
+// Counted reads bytes that are preceded by their number, as a Uvarint.
+func (r *Reader) Counted() []byte { return r.Bytes(r.Count()) }
+
+// Count reads a Uvarint that counts bytes, or entries of at least one byte. A number larger than the
+// rest is bad: damage must not cause a nearly endless loop.
+func (r *Reader) Count() int64 {
+	if n := r.Uvarint(); r.Require(n <= uint64(len(r.Rest))) {
+		return int64(n)
+	}
+	return 0
 }

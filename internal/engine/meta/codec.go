@@ -9,6 +9,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
 // MaxMeta is the length, in bytes, that the text of Encode may have. Brokers accept 4096 bytes by
@@ -194,73 +196,73 @@ func DecodeMeta(text string) (Meta, error) {
 	if err != nil || len(b) < 9 || b[0] != 1 && b[0] != streamsVersion && b[0] != metaVersion {
 		return Meta{}, fmt.Errorf("%w: %.40q", ErrMeta, text)
 	}
-	d := decoder{b: b[1:]}
-	m := Meta{PartitionTime: int64(d.uint64()), Foreign: b[0] != metaVersion}
+	d := wire.Reader{Rest: b[1:]}
+	m := Meta{PartitionTime: d.Int64(), Foreign: b[0] != metaVersion}
 	if !m.Foreign {
 		m.decodeV1(&d)
 	}
-	if b[0] == streamsVersion && len(d.b) > 0 {
+	if b[0] == streamsVersion && len(d.Rest) > 0 {
 		m.Sent = make(map[string]int64)
-		for range d.uint32() {
-			name := string(d.take(uint64(d.uint32())))
-			m.Sent[name] = int64(d.uint64())
-			if d.bad {
+		for range uint32(d.Int32()) {
+			name := string(d.Bytes(int64(d.Int32())))
+			m.Sent[name] = d.Int64()
+			if d.IsBad {
 				break
 			}
 		}
 	}
-	if len(d.b) > 0 && !d.bad {
+	if len(d.Rest) > 0 && !d.IsBad {
 		m.Foreign = false
-		version := d.byte()
+		version := d.Byte()
 		if version > metaVersion && version <= lastMetaVersion {
 			return Meta{}, Newer("metadata layout", uint64(version))
 		}
-		d.bad = version != metaVersion
+		d.Require(version == metaVersion)
 		m.decode(&d)
-		if err := d.skipExtensions(); err != nil {
+		if err := skipExtensions(&d); err != nil {
 			return Meta{}, err
 		}
 	}
-	if d.bad || len(d.b) > 2 {
+	if d.IsBad || len(d.Rest) > 2 {
 		return Meta{}, fmt.Errorf("%w: damaged: %.40q", ErrMeta, text)
 	}
 	return m, nil
 }
 
 // decode reads the fields that follow those of Kafka Streams.
-func (m *Meta) decode(d *decoder) {
-	without := int(d.byte())
+func (m *Meta) decode(d *wire.Reader) {
+	without := int(d.Byte())
 	m.Forgot = without&(forgot|withoutLeft) != 0
-	m.TransactionalID = string(d.take(d.uvarint()))
-	for range d.count() {
-		m.Inputs = append(m.Inputs, d.uint32())
+	m.TransactionalID = string(d.Counted())
+	for range d.Count() {
+		m.Inputs = append(m.Inputs, uint32(d.Int32()))
 	}
-	for range d.count() {
+	for range d.Count() {
 		if m.Clocks == nil {
 			m.Clocks = make(map[string]int64)
 		}
-		name := string(d.take(d.uvarint()))
-		m.Clocks[name] = int64(d.uint64())
+		name := string(d.Counted())
+		m.Clocks[name] = d.Int64()
 	}
 	last, retention := m.PartitionTime, int64(0)
-	for range d.count() {
-		format := d.uint64()
+	for range d.Count() {
+		format := uint64(d.Int64())
 		clocks := uint16(format)
 		group := Part{Format: format &^ math.MaxUint16, Since: -1, Left: -1}
-		for range d.count() {
+		for range d.Count() {
 			p := group
-			p.Name, p.Clocks = d.uint32(), noClocks
+			p.Name, p.Clocks = uint32(d.Int32()), noClocks
 			if without&withoutLogs == 0 {
-				p.Log = d.uint16()
+				p.Log = d.Uint16()
 			}
 			if without&withoutFields != 0 {
-				p.Format = uint64(d.uint16())
+				p.Format = uint64(d.Uint16())
 			}
-			retention += d.varint()
+			retention += d.Varint()
 			p.Retention = retention
 			for clock := range p.Clocks {
 				if clocks&(1<<clock) != 0 {
-					last += d.varint()
+					last += d.Varint()
 					p.Clocks[clock] = last
 				}
 			}
@@ -272,11 +274,10 @@ func (m *Meta) decode(d *decoder) {
 	m.decodeMarks(d, func(p *Part, at int64) { p.Since = at })
 }
 
-func (m *Meta) decodeMarks(d *decoder, set func(*Part, int64)) {
-	for range d.count() {
-		i, at := d.uvarint(), int64(d.uvarint())
-		if i >= uint64(len(m.Parts)) {
-			d.bad = true
+func (m *Meta) decodeMarks(d *wire.Reader, set func(*Part, int64)) {
+	for range d.Count() {
+		i, at := d.Uvarint(), int64(d.Uvarint())
+		if !d.Require(i < uint64(len(m.Parts))) {
 			return
 		}
 		set(&m.Parts[i], at)

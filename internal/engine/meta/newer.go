@@ -3,6 +3,8 @@ package meta
 import (
 	"errors"
 	"fmt"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
 // ErrNewer is the error for stored bytes that only a later release can read. They are not damaged,
@@ -22,10 +24,10 @@ const lastMetaVersion = 0x7f
 // skipExtensions reads the fields that later releases append to offset metadata, up to the padding.
 // Each has a tag (1 byte, not 0), a length (uvarint) and its bytes. A reader may skip a field with
 // an odd tag, and must know one with an even tag.
-func (d *decoder) skipExtensions() error {
-	for !d.bad && len(d.b) > 0 && d.b[0] != 0 {
-		tag := d.byte()
-		if d.take(d.uvarint()); tag%2 == 0 && !d.bad {
+func skipExtensions(d *wire.Reader) error {
+	for !d.IsBad && len(d.Rest) > 0 && d.Rest[0] != 0 {
+		tag := d.Byte()
+		if d.Counted(); tag%2 == 0 && !d.IsBad {
 			return Newer("metadata field", uint64(tag))
 		}
 	}

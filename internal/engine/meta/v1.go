@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -18,25 +19,25 @@ import (
 var storeVersion = regexp.MustCompile(`-v[0-9]+$`)
 
 // decodeV1 reads the fields that follow the partition time.
-func (m *Meta) decodeV1(d *decoder) {
+func (m *Meta) decodeV1(d *wire.Reader) {
 	m.V1, m.Clocks = true, make(map[string]int64)
-	for range d.count() {
-		if name, at := string(d.take(d.uvarint())), int64(d.uint64()); at != -1 {
+	for range d.Count() {
+		if name, at := string(d.Counted()), d.Int64(); at != -1 {
 			m.Clocks[name] = at
 		}
 	}
 	var stores []string
-	for range d.count() {
-		name, hash := string(d.take(d.uvarint())), d.uint64()
+	for range d.Count() {
+		name, hash := string(d.Counted()), uint64(d.Int64())
 		stores = append(stores, name)
 		m.Parts = append(m.Parts, Part{Name: NameHash(name), Format: hash &^ math.MaxUint16, Log: uint16(hash),
 			Since: -1, Left: -1, Clocks: noClocks})
 	}
-	m.TransactionalID = string(d.take(d.uvarint()))
-	for range d.count() {
-		m.Inputs = append(m.Inputs, d.uint32())
+	m.TransactionalID = string(d.Counted())
+	for range d.Count() {
+		m.Inputs = append(m.Inputs, uint32(d.Int32()))
 	}
-	d.bad = d.bad || len(d.b) > 0
+	d.Require(len(d.Rest) == 0)
 
 	for name, at := range m.Clocks {
 		store := name[:strings.IndexAny(name+":", ":/")]

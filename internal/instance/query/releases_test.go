@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -18,10 +19,10 @@ func TestRequestsOfReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	requests := wireReader{b: stored}
+	requests := wire.Reader{Rest: stored}
 	for _, want := range []state.Question{{Op: state.OpGet, Key: []byte("k")}, {Op: state.OpRange, From: []byte("a"), To: []byte("z")},
 		{Op: state.OpFetch, Key: []byte("k"), Lo: -1, Hi: 1000}, {Op: state.OpAll}} {
-		request := requests.bytes()
+		request := requests.Counted()
 		if format, got, err := readQuestion(request); err != nil || format != "format" || !cmp.Equal(got, want, cmpopts.EquateEmpty()) {
 			t.Errorf("read %q, %+v, %v; want %+v", format, got, err, want)
 		}

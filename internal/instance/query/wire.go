@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -50,62 +51,23 @@ func appendQuestion(b []byte, format string, q *state.Question) []byte {
 
 // readQuestion reads what appendQuestion has written.
 func readQuestion(b []byte) (format string, q state.Question, err error) {
-	r := wireReader{b: b}
-	if v := r.byte(); v > wireVersion {
+	r := wire.Reader{Rest: b}
+	if v := r.Byte(); v > wireVersion {
 		return "", q, fmt.Errorf("%w: the query was written by a newer kolk, in version %d", state.ErrMoved, v)
-	} else if v != wireVersion && r.err == nil {
+	} else if v != wireVersion && !r.IsBad {
 		return "", q, fmt.Errorf("%w: the instance reads questions of version %d, and not %d", state.ErrMoved, wireVersion, v)
 	}
-	format = string(r.bytes())
-	q.Op = state.Op(r.byte())
-	q.Key, q.From = r.bytes(), r.bytes()
-	if r.byte() != 0 {
-		q.To = append([]byte{}, r.bytes()...)
+	format = string(r.Counted())
+	q.Op = state.Op(r.Byte())
+	q.Key, q.From = r.Counted(), r.Counted()
+	if r.Byte() != 0 {
+		q.To = append([]byte{}, r.Counted()...)
 	}
-	q.Lo, q.Hi = r.varint(), r.varint()
-	if r.err != nil || len(r.b) > 0 {
+	q.Lo, q.Hi = r.Varint(), r.Varint()
+	if r.IsBad || len(r.Rest) > 0 {
 		return "", q, fmt.Errorf("%w: %w", state.ErrQuestion, errWire)
 	}
 	return format, q, nil
-}
-
-// wireReader reads fields until the first that is not there. From then on it returns zeros.
-type wireReader struct {
-	b   []byte
-	err error
-}
-
-func (r *wireReader) fail() { r.b, r.err = nil, errWire }
-
-func (r *wireReader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail()
-		return 0
-	}
-	c := r.b[0]
-	r.b = r.b[1:]
-	return c
-}
-
-func (r *wireReader) bytes() []byte {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 || n > uint64(len(r.b)-size) {
-		r.fail()
-		return nil
-	}
-	v := r.b[size : size+int(n) : size+int(n)]
-	r.b = r.b[size+int(n):]
-	return v
-}
-
-func (r *wireReader) varint() int64 {
-	n, size := binary.Varint(r.b)
-	if size <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
 }
 
 // appendEntry appends an entry without its value, which follows the key's bytes. So a large value
