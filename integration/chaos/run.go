@@ -71,9 +71,6 @@ func (o *Options) fill() {
 		if o.Calm {
 			o.Kinds = CalmKinds
 		}
-		if o.Other != "" { // 96d1b14 does not check what it reads from disk
-			o.Kinds = slices.DeleteFunc(slices.Clone(o.Kinds), func(k Kind) bool { return k == Damage || k == KillDamage })
-		}
 		if o.Guarantee == AtLeastOnce {
 			// A process that was frozen in the middle of a commit goes on to write its changelog
 			// when it is thawed. Without transactions, this overwrites the changes of the new
