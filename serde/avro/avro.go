@@ -173,7 +173,7 @@ func (f typed[T]) encoder(own, with *avro.Schema) (encodeFunc[T], error) {
 		if err := writable(view.own, s); err != nil {
 			return nil, err
 		}
-		if f.at.Owned && !f.at.Key && view.changes > 0 { // 96d1b14 could not read the rows
+		if f.at.Owned && !f.at.Key && view.changes > 0 { // 598abfd refuses it, so a rollback would fail
 			return nil, errors.New("a time or a decimal has another type in the registered schema")
 		}
 	}

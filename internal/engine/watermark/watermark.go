@@ -152,7 +152,7 @@ func (p *Plan) upstream(s *graph.Sub, skips func(link) bool) []*graph.Sub {
 // upstream, bring together the records of several tasks, or a stream waits for rows, or results of
 // windows are aggregated again. tasks returns the number of tasks of a sub-topology.
 //
-// A single writer whose records meet another input would need one too. But 96d1b14 has none there.
+// A single writer whose records meet another input would need one too. But 598abfd has none there.
 // If it took over such a task, it would expire the windows that were held back, unsent.
 func (p *Plan) Needed(s *graph.Sub, tasks func(*graph.Sub) int32) bool {
 	return slices.ContainsFunc(p.upstream(s, nil), func(x *graph.Sub) bool { return p.needsOwn(x, tasks) })
