@@ -15,12 +15,12 @@ func (t *Context) OnEdited(f func(store string, e state.Edit)) { t.edited = f }
 // first. A table sends each change downstream as an update. Call Correct between two records, and
 // not between two steps. After an error the task must be rolled back.
 func (t *Task) Correct(slot int, entries []state.Found, value []byte) error {
-	before := t.skipped()
+	before := t.Dropped()["skipped"]
 	err := t.edit(slot, entries, value)
 	if err == nil {
 		err = t.Prepare()
 	}
-	if err == nil && t.skipped() > before {
+	if err == nil && t.Dropped()["skipped"] > before {
 		return errors.New("an operator downstream fails for the row, and its policy would skip the update")
 	}
 	return err
@@ -53,15 +53,6 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
 		t.edited(d.Name, e)
 	}
 	return nil
-}
-
-func (t *Task) skipped() (n int64) {
-	for _, c := range t.counters {
-		if c.Reason == "skipped" {
-			n += c.Count()
-		}
-	}
-	return n
 }
 
 // Horizon returns the earliest time whose entries have not expired in a store, if its latest entry

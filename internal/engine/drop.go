@@ -76,13 +76,13 @@ func (t *Context) Counter(n *graph.Node, reason string) *Counter {
 	return c
 }
 
-// Counters returns all counters of the task, in no particular order.
-func (t *Task) Counters() []*Counter {
-	out := make([]*Counter, 0, len(t.counters))
+// Dropped returns how many records were dropped since the task was opened, by reason.
+func (t *Task) Dropped() map[string]int64 {
+	sums := make(map[string]int64)
 	for _, c := range t.counters {
-		out = append(out, c)
+		sums[c.Reason] += c.Count()
 	}
-	return out
+	return sums
 }
 
 // Drop counts a dropped record and applies the node's policy for the reason. It does not return if

@@ -85,9 +85,6 @@ func (t *Task) addTrust(input int, m *meta.Meta) {
 	if t.env.AheadRecords == 0 || at == m.PartitionTime {
 		return
 	}
-	if m.Clocks == nil {
-		m.Clocks = make(map[string]int64)
-	}
 	if m.Clocks[meta.TrustedClock] = at; t.trust.sent > at {
 		m.Clocks[meta.SentClock] = max(m.Clocks[meta.SentClock], t.trust.sent)
 	}

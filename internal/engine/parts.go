@@ -158,7 +158,7 @@ func (t *Task) meta(input int) meta.Meta {
 	f := &t.inputParts[input]
 	m := meta.Meta{PartitionTime: t.queues[input].partitionTime, TransactionalID: t.env.TransactionalID, Inputs: t.hashes,
 		Parts: make([]meta.Part, 0, len(f.parts)+len(f.formerParts)), Forgot: f.forgot,
-		Sent: map[string]int64{meta.OffsetEntry: t.queues[input].next}}
+		Sent: map[string]int64{meta.OffsetEntry: t.queues[input].next}, Clocks: make(map[string]int64)}
 	for k, i := range f.parts {
 		p := &t.parts[i]
 		out := p.Part
@@ -181,16 +181,10 @@ func (t *Task) meta(input int) meta.Meta {
 	m.Parts = append(m.Parts, f.listFormerParts()...)
 	for name, c := range t.clocks {
 		if c.owner == nil && *c.at != -1 {
-			if m.Clocks == nil {
-				m.Clocks = make(map[string]int64)
-			}
 			m.Clocks[name] = *c.at
 		}
 	}
 	if t.streamTime < t.newest {
-		if m.Clocks == nil {
-			m.Clocks = make(map[string]int64)
-		}
 		m.Clocks[meta.StreamClock] = t.streamTime
 	}
 	t.addTrust(input, &m)

@@ -73,8 +73,8 @@ func TestPolicies(t *testing.T) {
 			}
 			equal(t, "drops", reasons, c.drops)
 			var count int64
-			for _, counter := range w.Counters() {
-				count += counter.Count()
+			for _, n := range w.Dropped() {
+				count += n
 			}
 			if count != int64(len(c.drops)) {
 				t.Errorf("%d counted", count)

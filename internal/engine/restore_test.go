@@ -107,7 +107,11 @@ func TestExpiry(t *testing.T) {
 func TestSourceRow(t *testing.T) {
 	row := func(w *world, text string) string {
 		r := rec(3, text)
-		key, value, at, ok, err := w.SourceRow(0, &r, 50)
+		ok, err := w.SourceRow(0, &r, 50)
+		if !ok {
+			r = engine.Record{} // it is no row
+		}
+		key, value, at := r.Key, r.Value, r.Time
 		if err != nil {
 			return err.Error()
 		}

@@ -61,9 +61,6 @@ func (t *Task) writeSteps(input int, m *meta.Meta) {
 	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see addSource
 		return
 	}
-	if m.Clocks == nil {
-		m.Clocks = make(map[string]int64)
-	}
 	c := m.Clocks
 	c[meta.StreamClock], c[meta.StepDone] = s.done, s.done
 	c[meta.StepTime], c[meta.StepFired], c[meta.StepFrom] = t.streamTime, s.fired, s.from

@@ -195,7 +195,7 @@ func (r *Replica) restoreStore(slot int, toRead Range, loader state.Loader) erro
 // changelog, or -1.
 func (r *Replica) restoreRecord(slot, source int, loader state.Loader, rec *engine.Record) (err error) {
 	if source >= 0 {
-		isRow, err := r.decodeSource(source, rec)
+		isRow, err := r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime)
 		if engine.IsOutage(err) {
 			isRow, err = r.retrySource(source, rec)
 		}
@@ -206,10 +206,7 @@ func (r *Replica) restoreRecord(slot, source int, loader state.Loader, rec *engi
 	if err := Upgrade(r.App, r.Sub.Stores[slot], r.Partition, rec); err != nil {
 		return fmt.Errorf("offset %d: %w", rec.Offset, err)
 	}
-	if loader != nil {
-		return r.task.Load(loader, slot, rec.Key, rec.Value, rec.Time)
-	}
-	return r.task.Restore(slot, rec.Key, rec.Value, rec.Time)
+	return r.task.Load(loader, slot, rec.Key, rec.Value, rec.Time)
 }
 
 // Upgrade converts the value of a changelog record to the present layout of its store.
@@ -221,19 +218,10 @@ func Upgrade(app string, d *state.Decl, partition int32, rec *engine.Record) (er
 	return err
 }
 
-// decodeSource makes a row of a record of the user's topic. It reports whether the record is a row.
-func (r *Replica) decodeSource(source int, rec *engine.Record) (bool, error) {
-	key, value, at, isRow, err := r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime)
-	if isRow {
-		rec.Key, rec.Value, rec.Time = key, value, at
-	}
-	return isRow, err
-}
-
 // retrySource is a function of its own, so that only an outage allocates the closure.
 func (r *Replica) retrySource(source int, rec *engine.Record) (isRow bool, err error) {
 	err = r.log.Retry(func() (err error) {
-		isRow, err = r.decodeSource(source, rec)
+		isRow, err = r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime)
 		return err
 	})
 	return isRow, err

@@ -291,7 +291,7 @@ func (t *Task) report() report.Task {
 	r := report.Task{
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.worker.index, Nodes: t.NodeStats(),
 		ClosedIdle: t.closedIdle, Slowest: t.slow.report(t.HeldBack()),
-		Dropped: make(map[string]int64), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
+		Dropped: t.Dropped(), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i)}
 		if at := t.PartitionTime(i); at >= 0 {
@@ -312,9 +312,6 @@ func (t *Task) report() report.Task {
 		}
 	}
 	t.expired = r.Expired
-	for _, c := range t.Counters() {
-		r.Dropped[c.Reason] += c.Count()
-	}
 	t.reportKeys(&r, time.Now())
 	t.reportWaits(&r, time.Now())
 	return r

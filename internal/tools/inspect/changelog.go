@@ -242,11 +242,9 @@ func (r *reader) take(rec *engine.Record) (err error) {
 		return r.visit(entry{rec.Key, rec.Value, rec.Time, forever})
 	}
 	if source := r.task.SourceOf(r.slot); source >= 0 {
-		key, value, at, isRow, err := r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime)
-		if !isRow {
+		if isRow, err := r.task.SourceRow(source, rec, r.committed[source].Meta.PartitionTime); !isRow {
 			return err
 		}
-		rec.Key, rec.Value, rec.Time = key, value, at
 	}
 	if err := replica.Upgrade(r.logs.Application, r.Decl, r.task.Partition, rec); err != nil {
 		return err
