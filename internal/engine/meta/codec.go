@@ -285,7 +285,7 @@ func (m *Meta) decodeMarks(d *wire.Reader, set func(*Part, int64)) {
 }
 
 // toggleBookmarked changes the format of the stores that have a bookmark, or changes it back.
-// 96d1b14 knows no bookmarks, and would lose or repeat final results. It refuses another format.
+// 598abfd stores and expects that. It makes 96d1b14, which knows no bookmarks, refuse the store.
 func (m *Meta) toggleBookmarked(parts []Part) {
 	if _, is := m.Clocks[StepDone]; !is {
 		return
