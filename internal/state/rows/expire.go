@@ -136,16 +136,8 @@ func (m *Memory) Expire(streamTime int64, limit int) (more bool) {
 
 // timeNow returns the time of an entry's last write, and whether the entry has a value.
 func (m *Memory) timeNow(row packed.Row) (at int64, ok bool) {
-	switch {
-	case row == nil:
-		return 0, false
-	case row.Has(open):
-		c := &m.open.list[row.Link()]
-		return c.at, c.has
-	case !row.Has(present):
-		return 0, false
-	}
-	return timeOf(row.Value()[m.lead():]), true
+	_, _, at, ok = m.read(row)
+	return at, ok
 }
 
 // expel removes an expired entry. Before, it calls Env.Deleted. During the call, Lookup still

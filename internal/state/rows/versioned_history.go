@@ -91,13 +91,7 @@ func (h *history) set(r *Table, name, value []byte, at int64) {
 	}
 }
 
-func (h *history) del(r *Table, name []byte) {
-	if !h.restoring {
-		r.Set(name, nil, 0)
-	} else if err := r.Restore(name, nil, 0); err != nil {
-		r.Fail("restore: %w", err)
-	}
-}
+func (h *history) del(r *Table, name []byte) { h.set(r, name, nil, 0) }
 
 func appendKey(dst, key []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(key))), key...)
@@ -135,20 +129,17 @@ type old struct {
 
 // under returns the latest of the ended versions of a key that began at t or before.
 func (h *history) under(key []byte, t int64) (v old, ok bool) {
-	from := endedName(nil, key, 0)
-	to := append(endedName(nil, key, t), 0)
-	h.past.Scan(from, to, true, func(f Found) bool {
-		v, ok = h.read(f), true
-		return false
-	})
-	return v, ok
+	return h.first(endedName(nil, key, 0), append(endedName(nil, key, t), 0), true)
 }
 
 // over returns the earliest of the ended versions of a key that began after t.
 func (h *history) over(key []byte, t int64) (v old, ok bool) {
-	from := append(endedName(nil, key, t), 0)
-	to := append(endedName(nil, key, math.MaxInt64), 0)
-	h.past.Scan(from, to, false, func(f Found) bool {
+	return h.first(append(endedName(nil, key, t), 0), append(endedName(nil, key, math.MaxInt64), 0), false)
+}
+
+// first returns the first ended version that a scan finds.
+func (h *history) first(from, to []byte, reverse bool) (v old, ok bool) {
+	h.past.Scan(from, to, reverse, func(f Found) bool {
 		v, ok = h.read(f), true
 		return false
 	})
