@@ -125,17 +125,15 @@ func (b *Builder) checkInternalTopics() {
 // declared with different numbers.
 func (b *Builder) checkPartitions(n *node, group []*node) {
 	var wants *node
-	for _, g := range group {
-		for _, s := range g.sources() {
-			switch {
-			case s.partitions == 0:
-			case wants == nil:
-				wants = s
-			case wants.partitions != s.partitions:
-				n.fault(fmt.Sprintf("its inputs must have equal numbers of partitions, but %s is to have %d and %s is to have %d",
-					wants.topic.Name, wants.partitions, s.topic.Name, s.partitions),
-					"give both the same Partitions")
-			}
+	for _, s := range sourcesOf(group) {
+		switch {
+		case s.partitions == 0:
+		case wants == nil:
+			wants = s
+		case wants.partitions != s.partitions:
+			n.fault(fmt.Sprintf("its inputs must have equal numbers of partitions, but %s is to have %d and %s is to have %d",
+				wants.topic.Name, wants.partitions, s.topic.Name, s.partitions),
+				"give both the same Partitions")
 		}
 	}
 }
@@ -144,21 +142,19 @@ func (b *Builder) checkPartitions(n *node, group []*node) {
 // not.
 func (b *Builder) checkPartitioners(n *node, group []*node) {
 	var own, usual *node
-	for _, g := range group {
-		for _, s := range g.sources() {
-			switch by := s.placedBy(); {
-			case by.hasPartitioner:
-				own = s
-			case usual != nil && usual.placedBy().hash != by.hash:
-				odd := by
-				if by.hash == graph.Java {
-					odd = usual.placedBy()
-				}
-				n.fault(fmt.Sprintf("its inputs must be co-partitioned, but %s and %s have different partitioners",
-					usual.topic.Name, s.topic.Name), "add .Repartitioned() to the Topic of "+odd.topic.Name)
-			default:
-				usual = s
+	for _, s := range sourcesOf(group) {
+		switch by := s.placedBy(); {
+		case by.hasPartitioner:
+			own = s
+		case usual != nil && usual.placedBy().hash != by.hash:
+			odd := by
+			if by.hash == graph.Java {
+				odd = usual.placedBy()
 			}
+			n.fault(fmt.Sprintf("its inputs must be co-partitioned, but %s and %s have different partitioners",
+				usual.topic.Name, s.topic.Name), "add .Repartitioned() to the Topic of "+odd.topic.Name)
+		default:
+			usual = s
 		}
 	}
 	if own != nil && usual != nil {
@@ -263,11 +259,9 @@ func (b *Builder) sub(id int, p subTopology) *graph.Sub {
 	for _, n := range p.nodes {
 		for _, group := range n.copartitioned {
 			var inputs []int
-			for _, g := range group {
-				for _, src := range g.sources() {
-					if !slices.Contains(inputs, input[src]) {
-						inputs = append(inputs, input[src])
-					}
+			for _, src := range sourcesOf(group) {
+				if !slices.Contains(inputs, input[src]) {
+					inputs = append(inputs, input[src])
 				}
 			}
 			if len(inputs) > 1 {

@@ -154,9 +154,7 @@ func bindToSource[K comparable](w *wiring, n *node, key serde.Serde[K], use serd
 	if source.topic.IsInternal() {
 		use, key = serde.Owns, typed[K](source.keysOf(eraseKey(codec[K]{s: key})))
 	}
-	s, err := operator.BindSerde(w.task, key, source.topic.Full(w.task.Env().App), true, use)
-	w.fail(err)
-	return s
+	return bindAt(w, key, source.topic.Full(w.task.Env().App), true, use)
 }
 
 // rowKeys returns the serde by whose bytes the rows of a table are told apart; nil if == does it.
@@ -206,4 +204,13 @@ func encodesAlike(declared, bound any) bool {
 // serde, it may write other bytes for this topic, as serdes of a schema registry do.
 func (b *Builder) copiesBytes(u *anyCodec, c anyCodec, bound any) bool {
 	return u != nil && c.s != nil && serde.Same(c.s, bound) && serde.Same(anyCodec{s: u.s, typ: c.typ}.find(b), c.s)
+}
+
+// bindAt binds a serde to a topic, once for each task.
+//
+//go:noinline
+func bindAt[T any](w *wiring, s serde.Serde[T], topic string, key bool, use serde.Use) serde.Serde[T] {
+	bound, err := operator.TypeOf[T]().BindIn(w.task, s, topic, key, use)
+	w.fail(err)
+	return typed[T](bound)
 }

@@ -230,16 +230,13 @@ func (x *foreignJoin[K, V, K2, V2, R]) foreign(w *wiring) serde.Serde[K2] {
 }
 
 func (x *foreignJoin[K, V, K2, V2, R]) primary(w *wiring) serde.Serde[K] {
-	s, err := operator.BindSerde(w.task, x.keySerde, x.registrationTopic.Full(w.task.Env().App)+"-pk", true, serde.Owns)
-	w.fail(err)
-	return s
+	return bindAt(w, x.keySerde, x.registrationTopic.Full(w.task.Env().App)+"-pk", true, serde.Owns)
 }
 
 // digest returns the function that hashes rows of the left table. It hashes the stored bytes if the
 // table is stored.
 func (x *foreignJoin[K, V, K2, V2, R]) digest(w *wiring) operator.Digest[K, V] {
-	s, err := operator.BindSerde(w.task, x.valueSerde, x.registrationTopic.Full(w.task.Env().App)+"-vh", false, serde.Owns)
-	w.fail(err)
+	s := bindAt(w, x.valueSerde, x.registrationTopic.Full(w.task.Env().App)+"-vh", false, serde.Owns)
 	d := operator.Digest[K, V]{Value: s}
 	if rows := x.left.open(w); rows != nil {
 		d.Rows, _ = rows.(state.Encoder[K])
@@ -270,8 +267,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) wireLeft(w *wiring) engine.Receive[K, ope
 // kept in w.
 func (x *foreignJoin[K, V, K2, V2, R]) rightSide(w *wiring) (operator.SubscriptionRows, *operator.Responder[V2]) {
 	full := x.responseTopic.Full(w.task.Env().App)
-	value, err := operator.BindSerde(w.task, x.rightSerde, full, false, serde.Owns)
-	w.fail(err)
+	value := bindAt(w, x.rightSerde, full, false, serde.Owns)
 	to := &operator.Responder[V2]{Topic: full, Sink: x.responseSink.run, Value: value}
 	w.fail(to.Open(w.task))
 	rows, err := operator.Store[operator.SubscriptionRows](w.task, x.subscriptions.Name)
@@ -301,8 +297,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
 	// sent.
 	left := side[K, V]{lookup: x.left.lookup}.partner(w)
 	key, digest, subscriber := x.primary(w), x.digest(w), x.subscriber(w, x.resolver)
-	value, err := operator.BindSerde(w.task, x.rightSerde, x.responseTopic.Full(w.task.Env().App), false, serde.Owns)
-	w.fail(err)
+	value := bindAt(w, x.rightSerde, x.responseTopic.Full(w.task.Env().App), false, serde.Owns)
 	if w.err != nil {
 		return
 	}

@@ -175,10 +175,8 @@ func joinGlobal[K comparable, V any, K2 comparable, V2, R any](
 }
 
 func (g *globalTable[K, V]) lookup(w *wiring) operator.Lookup[K, V] {
-	key, err := operator.BindSerde(w.task, typed[K](g.topic.key.s), g.topic.name, true, serde.Copies)
-	w.fail(err)
-	value, err := operator.BindSerde(w.task, typed[V](g.topic.value.s), g.topic.name, false, serde.Copies)
-	w.fail(err)
+	key := bindAt(w, typed[K](g.topic.key.s), g.topic.name, true, serde.Copies)
+	value := bindAt(w, typed[V](g.topic.value.s), g.topic.name, false, serde.Copies)
 	l, err := operator.Global(w.task, state.Of(g.handle).Name, key, value)
 	w.fail(err)
 	return l

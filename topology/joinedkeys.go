@@ -57,11 +57,7 @@ func (n *node) copartitionedSources() []*node {
 			groups = append(groups, []*node{x, x.partitionsLike})
 		}
 		for _, group := range x.copartitioned {
-			var sources []*node
-			for _, g := range group {
-				sources = append(sources, g.sources()...)
-			}
-			groups = append(groups, sources)
+			groups = append(groups, sourcesOf(group))
 		}
 	}
 	reached := map[*node]bool{n: true}

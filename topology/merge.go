@@ -85,10 +85,8 @@ func (g *grouped[K, V]) partials[A any](
 		out.run.OnDrop = t.node.run.OnDrop
 		g.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 			topic := source.topic.Full(w.task.Env().App)
-			key, err := operator.BindSerde(w.task, typed[K](source.keySerde().s), topic, true, serde.Owns)
-			w.fail(err)
-			value, err := operator.BindSerde(w.task, state, topic, false, serde.Owns)
-			w.fail(err)
+			key := bindAt(w, typed[K](source.keySerde().s), topic, true, serde.Owns)
+			value := bindAt(w, state, topic, false, serde.Owns)
 			life := operator.Life{Windows: windows, TTL: t.rows.decl.TTL}
 			c := operator.NewPartials(w.task, out.run, key, value, t.rows.decl, f, life, out.receive(w))
 			w.commitFlushes = append(w.commitFlushes, commitFlush{out.id, c.Flush})

@@ -312,12 +312,9 @@ func (n *node) reads(d *state.Decl) {
 //
 //go:noinline
 func (n *node) uses(d *state.Decl) {
-	for _, previous := range n.stores {
-		if previous == d {
-			return
-		}
+	if !slices.Contains(n.stores, d) {
+		n.stores = append(n.stores, d)
 	}
-	n.stores = append(n.stores, d)
 }
 
 // sources returns the source nodes from which n gets its records, without a topic in between.
@@ -326,4 +323,12 @@ func (n *node) sources() []*node {
 	out = slices.DeleteFunc(out, func(n *node) bool { return n.kind != source })
 	slices.SortFunc(out, func(a, b *node) int { return a.id - b.id })
 	return out
+}
+
+// sourcesOf returns the sources of each node of a group, in order. A source may be there twice.
+func sourcesOf(group []*node) (all []*node) {
+	for _, n := range group {
+		all = append(all, n.sources()...)
+	}
+	return all
 }

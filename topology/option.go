@@ -321,7 +321,6 @@ func (b *Builder) gather(options any) settings {
 		if p.Kind == graph.DeadLetter {
 			if problem := badTopic(p.Topic); problem != "" {
 				wrong(p.Topic, "dead letter topic: "+problem, "name an existing topic")
-				return
 			}
 		}
 	}

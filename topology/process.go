@@ -28,9 +28,7 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 	}
 	out := stage[K2, V2](s.s.at.node, opProcess.named(name), newProcessor != nil, gather(s.s.at.b, opts))
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		r, err := operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
-		w.fail(err)
-		return r
+		return operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
 	})
 	return Processed[K2, V2]{Stream[K2, V2]{sendingOwn(withNewKeys(s.s, out))}}
 }
@@ -44,9 +42,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 	}
 	out := stage[K, V2](s.s.at.node, opProcessValues.named(name), newProcessor != nil, gather(s.s.at.b, opts))
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		r, err := operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.node.named(w))
-		w.fail(err)
-		return r
+		return operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.node.named(w))
 	})
 	after := sendingOwn(withNewValues(s.s, out))
 	after.fromKey = nil // the processor may forward keys and values from earlier records
@@ -79,12 +75,7 @@ func stage[K comparable, V any](from *node, l label, given bool, o settings) *ty
 
 // owns reports whether the store belongs to an operator or a table, and not to the user.
 func (b *Builder) owns(d *state.Decl) bool {
-	for _, s := range b.stores {
-		if s.decl == d {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.stores, func(s *storeRef) bool { return s.decl == d })
 }
 
 // checkDeclared reports the faults of a store that the user declared.
@@ -127,8 +118,7 @@ func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 	if !sources[0].topic.Repartition {
 		use = serde.Reads
 	}
-	bound, err := operator.BindSerde(w.task, key, topic, true, use)
-	w.fail(err)
+	bound := bindAt(w, key, topic, true, use)
 	if use == serde.Reads && !encodesAlike(key, bound) {
 		return nil // the records may come from producers that encode keys differently
 	}
@@ -163,23 +153,22 @@ func (p Processed[K, V]) Output[K2 comparable, V2 any](out processor.Output[K2, 
 		return Stream[K2, V2]{}
 	}
 	n, o := p.s.at.node, gather(p.s.at.b, []NodeOption(nil))
-	if previous, ok := n.outputs[out.Name()]; ok {
-		if at, ok := previous.typed.(*typedNode[K2, V2]); ok {
-			return Stream[K2, V2]{&stream[K2, V2]{
-				at: at, key: codec[K2]{from: at.node}, value: codec[V2]{from: at.node}, rekeyedBy: at.node,
-			}}
+	previous, exists := n.outputs[out.Name()]
+	at, fits := previous.typed.(*typedNode[K2, V2])
+	switch {
+	case !exists:
+		at = add[K2, V2](n.b, opOutput.named(n.run.Name+"-"+out.Name()), o, n)
+		sendsOwn(at.node, codec[K2]{}, codec[V2]{})
+		if out.Name() == "" {
+			at.node.fault("the output has no name", "make outputs with processor.NewOutput, and name them")
 		}
+		if n.b.built == nil {
+			n.outputs[out.Name()] = output{(*outlet)(at), at}
+		}
+	case !fits:
 		n.b.faults.add(len(n.b.nodes), n.run.Name, "two outputs are named "+out.Name()+" and have different types",
 			"give one of them another name", o.place)
 		return Stream[K2, V2]{}
-	}
-	at := add[K2, V2](n.b, opOutput.named(n.run.Name+"-"+out.Name()), o, n)
-	sendsOwn(at.node, codec[K2]{}, codec[V2]{})
-	if out.Name() == "" {
-		at.node.fault("the output has no name", "make outputs with processor.NewOutput, and name them")
-	}
-	if n.b.built == nil {
-		n.outputs[out.Name()] = output{(*outlet)(at), at}
 	}
 	return Stream[K2, V2]{&stream[K2, V2]{
 		at: at, key: codec[K2]{from: at.node}, value: codec[V2]{from: at.node}, rekeyedBy: at.node,

@@ -30,10 +30,6 @@ type storeRef struct {
 	keyType reflect.Type
 }
 
-func (r *storeRef) setKeys[K comparable](s serde.Serde[K]) {
-	r.keys, r.keyType = s, reflect.TypeFor[K]()
-}
-
 // tableStore is a storeRef together with the handle for users of the store.
 type tableStore[K comparable, V any] struct {
 	*storeRef

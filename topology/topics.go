@@ -24,16 +24,14 @@ func (t *Topology) Topics(application string) Topics {
 	g := graph.GraphOf(t)
 	var out Topics
 	out.Inputs, out.Outputs = g.UserTopics()
-	for _, s := range g.Subs {
-		for _, in := range s.Inputs {
-			if in.IsInternal() {
-				out.Internal = append(out.Internal, in.Full(application))
-			}
+	for _, in := range g.Inputs() {
+		if in.IsInternal() {
+			out.Internal = append(out.Internal, in.Full(application))
 		}
-		for _, d := range s.Stores {
-			if d.Source == "" {
-				out.Internal = append(out.Internal, graph.Changelog(application, d))
-			}
+	}
+	for _, d := range g.Stores() {
+		if d.Source == "" {
+			out.Internal = append(out.Internal, graph.Changelog(application, d))
 		}
 	}
 	if g.HasShapes() {

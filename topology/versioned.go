@@ -53,7 +53,7 @@ func (b *Builder) VersionedTable[K comparable, V any](
 	ks, vs := typed[K](src.topic.key.s), typed[V](src.topic.value.s)
 	rows := &versions[K, V]{handle: store.NewVersioned(name, ks, vs, bound, history, o.store...), history: history}
 	rows.storeRef = addDeclaredStore(out.node, state.Of(rows.handle), o)
-	rows.setKeys(ks)
+	rows.keys, rows.keyType = ks, src.topic.key.typ.Of
 	rows.decl.KeyPartitioner = keyPartitionerOf[K](out.node)
 	key, value := codec[K]{s: src.topic.key.s, from: src.node}, codec[V]{s: src.topic.value.s, from: src.node}
 	tab := newTable(out, key, value, tableInfo{rows: rows.storeRef, isAlwaysStored: true})

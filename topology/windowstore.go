@@ -37,23 +37,16 @@ func declareWindows[K comparable, V any](b *Builder, name string, x *spans, o se
 
 // setOwner sets the node that owns the store, and its serdes. See tableStore.setOwner.
 func (r *windowStore[K, V]) setOwner(n *node, key codec[K], value codec[V]) {
-	r.node = n
-	r.complete = func() {
-		ks, ok := key.require(n, "key")
-		vs, ok2 := value.require(n, "value")
-		if !ok || !ok2 {
-			return
-		}
-		fresh := r.declared(r.decl.Name, ks, vs)
+	setStoreOwner(r.storeRef, n, serdes{erase(key), erase(value)}, func(key, value any) {
+		fresh := r.declared(r.decl.Name, typed[K](key), typed[V](value))
 		if len(r.spans.faults()) > 0 {
 			fresh.Faults = nil // follow from the faults of the windows, which are already reported
 		}
-		r.setKeys(ks)
 		fresh.IsLate = r.spans.isLate
 		fresh.KeyPartitioner = keyPartitionerOf[K](n)
 		r.set(n, fresh, r.o)
 		*state.Of(r.windows) = *fresh
-	}
+	})
 }
 
 // declared returns the declaration of the store with the given serdes.

@@ -76,19 +76,19 @@ func (w *delayer) due() int64 {
 	if w.oldest == 0 { // 0: not determined since the start
 		w.oldest = never
 		for key, value := range w.rows.Range("\x00", "\x01") {
-			w.oldest = w.timeOf(key, value)
+			w.oldest = w.mustParse(key, value).Time
 			break
 		}
 	}
 	return span.Add(w.oldest, w.Wait)
 }
 
-func (w *delayer) timeOf(key string, value []byte) int64 {
+func (w *delayer) mustParse(key string, value []byte) buffer.Value {
 	row, err := w.parse(key, value)
 	if err != nil {
 		fatalUnreadable(w.task, w.Store, key, err)
 	}
-	return row.Time
+	return row
 }
 
 func (w *delayer) receive(r *engine.Rec) {
@@ -111,7 +111,7 @@ func (w *delayer) receive(r *engine.Rec) {
 	if w.before == 0 {
 		w.before = -1
 		for key, value := range w.rows.RangeBackward("\x00", "\x01") {
-			w.before = w.timeOf(key, value)
+			w.before = w.mustParse(key, value).Time
 			break
 		}
 	}
@@ -166,10 +166,7 @@ func (w *delayer) release(r *engine.Rec, dueUpTo int64) {
 	from := binary.BigEndian.AppendUint64([]byte{0}, uint64(max(w.oldest, 0)))
 	w.oldest = math.MaxInt64
 	for key, value := range w.rows.Range(string(from), "\x01") {
-		row, err := w.parse(key, value)
-		if err != nil {
-			fatalUnreadable(w.task, w.Store, key, err)
-		}
+		row := w.mustParse(key, value)
 		if row.Time > dueUpTo || w.work.Yield() {
 			w.oldest = row.Time
 			return

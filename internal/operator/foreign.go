@@ -103,7 +103,7 @@ type Subscriber[K comparable, V any, K2 comparable] struct {
 	count                int32
 	continues            bool           // the task continues after a record that cannot be written
 	nullKeys             *engine.Misses // counts rows without a foreign key
-	extract              func(*engine.Rec, K, V) (optionalKey[K2], bool)
+	extract              func(*engine.Rec, K, V) (Row[K2], bool)
 	key                  []byte
 	value                []byte
 	newKeyBuf, oldKeyBuf []byte // buffers for foreign keys
@@ -161,12 +161,12 @@ func (s *Subscriber[K, V, K2]) Resubscribe(r *engine.Rec, k K, row Row[V]) (gone
 // newForeignKey returns the foreign key of a new value. done is false if the record has failed.
 func (s *Subscriber[K, V, K2]) newForeignKey(r *engine.Rec, k K, v V) (f foreignKey, done bool) {
 	key, done := s.extract(r, k, v)
-	if !done || !key.ok {
+	if !done || !key.Exists {
 		return f, done
 	}
 	s.task.SetNode(s.Sink)
 	if err := recoverIf(s.continues, func() (err error) {
-		f, err = s.encode(key.key, &s.newKeyBuf)
+		f, err = s.encode(key.Value, &s.newKeyBuf)
 		return err
 	}); err != nil {
 		s.task.Fail("produce", s.Sink, r, err)

@@ -55,19 +55,13 @@ func Global[K comparable, V any](
 	}, nil
 }
 
-// optionalKey is a key that a user's function has returned. ok is false if there is none.
-type optionalKey[K comparable] struct {
-	key K
-	ok  bool
-}
-
-// callKey is call2 for a function that returns a key.
+// callKey is call2 for a function that may return a key.
 func callKey[K comparable, V any, K2 comparable](
 	t *engine.Context, n *graph.Node, keyOf func(K, V) (K2, bool),
-) func(*engine.Rec, K, V) (optionalKey[K2], bool) {
-	return call2(t, n, func(k K, v V) optionalKey[K2] {
+) func(*engine.Rec, K, V) (Row[K2], bool) {
+	return call2(t, n, func(k K, v V) Row[K2] {
 		key, ok := keyOf(k, v)
-		return optionalKey[K2]{key, ok}
+		return Row[K2]{key, ok}
 	})
 }
 
@@ -90,12 +84,12 @@ func JoinGlobal[K comparable, V any, K2 comparable, V2, R any](
 			return
 		}
 		var row Row[V2]
-		if !found.ok {
+		if !found.Exists {
 			missing.nullKey(r)
 		} else {
 			t.SetNode(n)
-			if row.Value, _, row.Exists, _ = lookup(r, found.key); !row.Exists {
-				missing.noRowFor(r, found.key)
+			if row.Value, _, row.Exists, _ = lookup(r, found.Value); !row.Exists {
+				missing.noRowFor(r, found.Value)
 			}
 		}
 		if !row.Exists && !joiner.KeepLeft {

@@ -219,16 +219,16 @@ func TestBound(t *testing.T) {
 	var at serde.Target
 	s := binding{serde.String(), &at}
 	start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		if got, err := operator.BindSerde[string](b.context(), s, "topic", true, serde.Reads); err != nil ||
+		if got, err := operator.TypeOf[string]().BindIn(b.context(), s, "topic", true, serde.Reads); err != nil ||
 			got != serde.String() || at != (serde.Target{Topic: "topic", Key: true, Use: serde.Reads}) {
 			t.Errorf("got %v, %v, bound to %+v", got, err, at)
 		}
 		at = serde.Target{}
-		if got, err := operator.BindSerde[string](b.context(), s, "topic", true, serde.Reads); err != nil ||
+		if got, err := operator.TypeOf[string]().BindIn(b.context(), s, "topic", true, serde.Reads); err != nil ||
 			got != serde.String() || at != (serde.Target{}) {
 			t.Errorf("asked again, as after a rollback: %v, %v, bound to %+v", got, err, at)
 		}
-		if _, err := operator.BindSerde[string](b.context(), s, "gone", false, serde.Reads); err == nil ||
+		if _, err := operator.TypeOf[string]().BindIn(b.context(), s, "gone", false, serde.Reads); err == nil ||
 			!strings.Contains(err.Error(), `value of topic "gone"`) {
 			t.Errorf("got %v", err)
 		}

@@ -112,17 +112,6 @@ func (t *Type) BindIn(task *engine.Context, s any, topic string, key bool, use s
 	return task.Bound(at, s, func() (any, error) { return t.bind(ctx, s, at) })
 }
 
-// BindSerde is Type.BindIn with types.
-//
-//go:noinline
-func BindSerde[T any](
-	t *engine.Context, s serde.Serde[T], topic string, key bool, use serde.Use,
-) (serde.Serde[T], error) {
-	bound, err := TypeOf[T]().BindIn(t, s, topic, key, use)
-	s, _ = bound.(serde.Serde[T])
-	return s, err
-}
-
 // PointerTo returns s, which may be nil, as a *serde.Serde[T].
 func (t *Type) PointerTo(s any) any {
 	p := reflect.New(t.serde.Elem())

@@ -11,7 +11,7 @@ import (
 // Process returns the function that calls a user's processor.
 func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 comparable, V2 any](
 	t *engine.Context, n *graph.Node, newProcessor func() P, next engine.Receive[K2, V2], outputs map[string]any,
-) (engine.Receive[K, V], error) {
+) engine.Receive[K, V] {
 	ctx := new(processor.Context[K2, V2])
 	engine.Bind(ctx, t, n, next, outputs)
 	var p P
@@ -22,7 +22,7 @@ func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 compar
 		}
 		return p, nil
 	})
-	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, RecordOf(r, k, v)) }), nil
+	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, RecordOf(r, k, v)) })
 }
 
 // ProcessValues returns the function that calls a user's processor that cannot change keys. check
@@ -31,7 +31,7 @@ func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 compar
 func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 any](
 	t *engine.Context, n *graph.Node, newProcessor func() P, check func(K) error, next engine.Receive[K, V2],
 	outputs map[string]any,
-) (engine.Receive[K, V], error) {
+) engine.Receive[K, V] {
 	ctx := new(processor.FixedKeyContext[K, V2])
 	engine.Bind(ctx, t, n, next, outputs)
 	engine.SetCheck(ctx, check)
@@ -43,7 +43,7 @@ func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 
 		}
 		return p, nil
 	})
-	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, fixedKeyRecord(r, k, v)) }), nil
+	return receiveOrFail(t, n, func(r *engine.Rec, k K, v V) error { return p.Process(ctx, fixedKeyRecord(r, k, v)) })
 }
 
 // makeProcessor calls begin when the task begins. begin makes a processor and calls its Init. The

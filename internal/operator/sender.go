@@ -103,10 +103,6 @@ func (f Format) try(v any) (b []byte, err error) {
 	if f.encode == nil {
 		return nil, errors.ErrUnsupported
 	}
-	defer func() {
-		if p := recover(); p != nil {
-			err = &engine.PanicError{Value: p}
-		}
-	}()
-	return f.encode(v)
+	err = recoverIf(true, func() (err error) { b, err = f.encode(v); return err })
+	return b, err
 }

@@ -142,12 +142,7 @@ func (s *sequence[K, V, R]) send(r *engine.Rec, k K) {
 }
 
 // deadline returns the last time at which a match that began at first can take a record.
-func (s *sequence[K, V, R]) deadline(first int64) int64 {
-	if first > math.MaxInt64-s.Within {
-		return math.MaxInt64
-	}
-	return first + s.Within
-}
+func (s *sequence[K, V, R]) deadline(first int64) int64 { return span.Add(first, s.Within) }
 
 // load reads the partial matches of s.key.
 func (s *sequence[K, V, R]) load() {

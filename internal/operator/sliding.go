@@ -113,12 +113,12 @@ loop:
 			if right == nil {
 				right = x
 			}
-			if !s.addToExisting(r, k, v, x.start, closed) {
+			if !s.addToWindow(r, k, v, x.start, nil, closed) {
 				return
 			}
 		case end == t:
 			hasLeft = true
-			if !s.addToExisting(r, k, v, x.start, closed) {
+			if !s.addToWindow(r, k, v, x.start, nil, closed) {
 				return
 			}
 			if x.at == t {
@@ -146,8 +146,10 @@ loop:
 		}
 		s.u.send(r, s.u.at)
 	default:
-		seeded := before >= 0 && before >= t-s.length && left != nil
-		if !s.addToWindow(r, k, v, t-s.length, seeded, left, closed) {
+		if before < 0 || before < t-s.length {
+			left = nil // it has no record of this window
+		}
+		if !s.addToWindow(r, k, v, t-s.length, left, closed) {
 			return
 		}
 	}
@@ -172,7 +174,7 @@ func (s *slider[K, V, A]) addEarlyRecord(r *engine.Rec, k K, v V, closed int64) 
 			}
 		case x.start <= t:
 			right = x
-			if !s.addToExisting(r, k, v, x.start, closed) {
+			if !s.addToWindow(r, k, v, x.start, nil, closed) {
 				return
 			}
 		default:
@@ -186,7 +188,7 @@ func (s *slider[K, V, A]) addEarlyRecord(r *engine.Rec, k K, v V, closed int64) 
 		s.createRight(r, k, v, right)
 	}
 	if s.createRightOf(r, k, v, before, closed) {
-		s.addToWindow(r, k, v, 0, false, nil, closed)
+		s.addToWindow(r, k, v, 0, nil, closed)
 	}
 }
 
@@ -202,19 +204,12 @@ func (s *slider[K, V, A]) createRightOf(r *engine.Rec, k K, v V, before, closed 
 			return true
 		}
 	}
-	return s.addToWindow(r, k, v, start, false, nil, closed)
+	return s.addToWindow(r, k, v, start, nil, closed)
 }
 
-// addToExisting adds the record to an existing window.
-func (s *slider[K, V, A]) addToExisting(r *engine.Rec, k K, v V, start, closed int64) bool {
-	return s.addToWindow(r, k, v, start, false, nil, closed)
-}
-
-// addToWindow adds the record to a window. If the window is new and seeded is true, its initial
-// value is that of seed.
-func (s *slider[K, V, A]) addToWindow(
-	r *engine.Rec, k K, v V, start int64, seeded bool, seed *slideWindow[A], closed int64,
-) bool {
+// addToWindow adds the record to a window. If the window is new and there is a seed, its initial
+// value is that of the seed.
+func (s *slider[K, V, A]) addToWindow(r *engine.Rec, k K, v V, start int64, seed *slideWindow[A], closed int64) bool {
 	end := span.Add(start, s.length)
 	if end < closed {
 		if !s.planning {
@@ -223,7 +218,7 @@ func (s *slider[K, V, A]) addToWindow(
 		return true
 	}
 	s.u.setRecord(k, v, r.Time)
-	if s.u.seeded = seeded; seeded {
+	if s.u.seeded = seed != nil; s.u.seeded {
 		s.u.seed, s.u.seedStart = seed.value, seed.start
 	}
 	if s.planning {

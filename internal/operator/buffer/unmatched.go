@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
 )
@@ -80,27 +81,18 @@ func verifyUnmatched(name, value []byte) error {
 // unmatchedValues iterates over the records in a row's value.
 func unmatchedValues(list []byte) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		if len(list) < 5 || list[0] != 1 {
-			yield(nil, errUnmatched)
-			return
+		in := wire.Reader{Rest: list}
+		in.Require(in.Byte() == 1)
+		for range uint32(in.Int32()) {
+			record := in.Bytes(int64(in.Int32()))
+			if !in.Require(len(record) > 0) {
+				break
+			}
+			if !yield(record[1:], nil) { // after the side
+				return
+			}
 		}
-		count, rest := binary.BigEndian.Uint32(list[1:]), list[5:]
-		for range count {
-			if len(rest) < 5 {
-				yield(nil, errUnmatched)
-				return
-			}
-			n := binary.BigEndian.Uint32(rest)
-			if n < 1 || uint64(n) > uint64(len(rest)-4) {
-				yield(nil, errUnmatched)
-				return
-			}
-			if !yield(rest[5:4+n], nil) {
-				return
-			}
-			rest = rest[4+n:]
-		}
-		if len(rest) > 0 {
+		if in.IsBad || len(in.Rest) > 0 {
 			yield(nil, errUnmatched)
 		}
 	}
