@@ -64,8 +64,8 @@ func (r *Reader) Varint() int64 {
 // Counted reads bytes that are preceded by their number, as a Uvarint.
 func (r *Reader) Counted() []byte { return r.Bytes(r.Count()) }
 
-// Count reads a Uvarint that counts bytes, or entries of at least one byte. A number larger than the
-// rest is bad: damage must not cause a nearly endless loop.
+// Count reads a Uvarint that counts bytes, or entries of at least one byte. A number larger than
+// the rest is bad: damage must not cause a nearly endless loop.
 func (r *Reader) Count() int64 {
 	if n := r.Uvarint(); r.Require(n <= uint64(len(r.Rest))) {
 		return int64(n)
