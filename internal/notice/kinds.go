@@ -123,7 +123,7 @@ var (
 	// Subject: `store carts of task 0_3`
 	// See: operations.md#large-entries
 	LargeEntry = define("large-entry", Warning)
-	// Each record copies a large aggregate.
+	// Each record copies, checks or decodes a large aggregate.
 	// Subject: `aggregates of store carts`
 	// See: large-aggregates.md
 	CostlyAggregates = define("costly-aggregates", Warning)
