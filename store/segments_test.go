@@ -27,13 +27,13 @@ func TestManySmallSegments(t *testing.T) {
 		t.Errorf("a segment with one row takes %d bytes", size)
 	}
 	n := int64(0)
-	windows.Starting(0, segments*60_000, func(_ string, start, value, _ int64) bool {
-		if value != n || start != n*60_000 {
+	opened := live.(state.Opener).Opened().(store.Window[string, int64])
+	for k, value := range opened.All(time.UnixMilli(0), time.UnixMilli(segments*60_000)) {
+		if start := k.Start().UnixMilli(); value != n || start != n*60_000 {
 			t.Fatalf("window %d has the value %d", start, value)
 		}
 		n++
-		return true
-	})
+	}
 	if n != segments {
 		t.Errorf("%d windows", n)
 	}

@@ -77,14 +77,6 @@ func (s *sessions[K, V]) Remove(key K, start, end int64) {
 	unset(s.rows, s.keys.encode(key), rows.Place{At: end, From: start})
 }
 
-// Ending visits the sessions of all keys.
-func (s *sessions[K, V]) Ending(from, to int64, visit func(key K, start, end int64, value V) bool) {
-	s.rows.Each(rows.Query{Lo: from, Hi: to, Until: math.MaxInt64}, func(f rows.Found) bool {
-		key, p := s.rows.Split(f.Name)
-		return visit(s.keys.decode(key), p.From, p.At, s.values.get(f.Name, f.Value, f.Cell, true))
-	})
-}
-
 // First returns the earliest end of a session that is not before from.
 func (s *sessions[K, V]) First(from int64) (end int64, ok bool) { return s.rows.First(from) }
 

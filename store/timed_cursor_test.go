@@ -14,7 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 
-// A cursor has the entries of Starting, over many pages, wherever they are: in the backend, in
+// A cursor has the entries of All, over many pages, wherever they are: in the backend, in
 // memory or in the open transaction. Commits and checkpoints in between change nothing.
 func TestCursorReadsInPages(t *testing.T) {
 	for _, memory := range []int64{64 << 10, 1 << 30} {
@@ -32,10 +32,10 @@ func TestCursorReadsInPages(t *testing.T) {
 			}
 		}
 		var got, want []state.Timed[string, int64]
-		windows.Starting(1, 160_000, func(key string, start, value, at int64) bool {
-			want = append(want, state.Timed[string, int64]{Key: key, Value: value, At: start, Written: at})
-			return true
-		})
+		opened := f.live.(state.Opener).Opened().(store.Window[string, int64])
+		for k, i := range opened.All(time.UnixMilli(1), time.UnixMilli(160_000)) {
+			want = append(want, state.Timed[string, int64]{Key: k.Key, Value: i, At: k.Start().UnixMilli(), Written: i})
+		}
 		c := windows.Cursor()
 		c.Select(1, 160_000)
 		for _, ok := c.Peek(); ok; _, ok = c.Peek() {
@@ -46,7 +46,7 @@ func TestCursorReadsInPages(t *testing.T) {
 			}
 		}
 		if len(want) < 4000 || !slices.Equal(got, want) {
-			t.Errorf("with %d bytes of memory: %d entries differ from the %d of Starting", memory, len(got), len(want))
+			t.Errorf("with %d bytes of memory: %d entries differ from the %d of All", memory, len(got), len(want))
 		}
 	}
 }

@@ -76,14 +76,6 @@ func (s *windows[K, V]) Fetch(key K, from, to int64, backward bool, visit func(s
 	})
 }
 
-// Starting visits the windows of all keys.
-func (s *windows[K, V]) Starting(from, to int64, visit func(key K, start int64, value V, at int64) bool) {
-	s.rows.Each(rows.Query{Lo: from, Hi: to, Until: math.MaxInt64}, func(f rows.Found) bool {
-		key, p := s.rows.Split(f.Name)
-		return visit(s.keys.decode(key), p.At, s.values.get(f.Name, f.Value, f.Cell, true), f.At)
-	})
-}
-
 // First returns the earliest start of a window that is not before from.
 func (s *windows[K, V]) First(from int64) (start int64, ok bool) { return s.rows.First(from) }
 

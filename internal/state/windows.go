@@ -16,12 +16,9 @@ type Windows[K comparable, V any] interface {
 	// Fetch visits the windows of one key that start in [from, to], ordered by start, until visit
 	// returns false. It sees the store as it was at the call, so visit may write.
 	Fetch(key K, from, to int64, backward bool, visit func(start int64, value V, at int64) bool)
-	// Starting visits the windows of all keys that start in [from, to], ordered by start, then by
-	// encoded key.
-	Starting(from, to int64, visit func(key K, start int64, value V, at int64) bool)
 	// First returns the earliest start of a window, of any key, that is not before from.
 	First(from int64) (start int64, ok bool)
-	// Cursor returns a cursor with the order of Starting.
+	// Cursor returns a cursor over all keys, ordered by start, then by encoded key.
 	Cursor() Cursor[K, V]
 }
 
@@ -40,12 +37,9 @@ type Sessions[K comparable, V any] interface {
 	Put(key K, start, end int64, value V) bool
 	// Remove deletes exactly this session.
 	Remove(key K, start, end int64)
-	// Ending visits the sessions of all keys that end in [from, to], ordered by end, then by start,
-	// then by encoded key.
-	Ending(from, to int64, visit func(key K, start, end int64, value V) bool)
 	// First returns the earliest end of a session, of any key, that is not before from.
 	First(from int64) (end int64, ok bool)
-	// Cursor returns a cursor with the order of Ending.
+	// Cursor returns a cursor over all keys, ordered by end, then by start, then by encoded key.
 	Cursor() Cursor[K, V]
 }
 

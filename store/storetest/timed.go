@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"encoding/binary"
+	"iter"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // Window checks window stores over a backend, which must be a state.SegmentedBackend, against a
@@ -69,7 +71,6 @@ type timedStore interface {
 	put(key string, p spot, value string) // does not read
 	remove(key string, p spot)
 	one(key string, lo, hi int64, visit func(p spot, value string) bool)
-	all(lo, hi int64, visit func(key string, p spot, value string) bool)
 	First(from int64) (at int64, ok bool)
 }
 
@@ -104,10 +105,6 @@ func (s windowStore) one(key string, lo, hi int64, visit func(spot, string) bool
 	s.Fetch(key, lo, hi, false, func(start int64, v string, _ int64) bool { return visit(spot{at: start}, v) })
 }
 
-func (s windowStore) all(lo, hi int64, visit func(string, spot, string) bool) {
-	s.Starting(lo, hi, func(key string, start int64, v string, _ int64) bool { return visit(key, spot{at: start}, v) })
-}
-
 type sessionStore struct{ state.Sessions[string, string] }
 
 func (s sessionStore) get(key string, p spot) (string, bool) { return s.Lookup(key, p.from, p.at) }
@@ -134,6 +131,7 @@ func (s sessionStore) one(key string, lo, hi int64, visit func(spot, string) boo
 	s.Find(key, lo, hi, func(start, end int64, v string) bool { return visit(spot{end, start}, v) })
 }
 
-func (s sessionStore) all(lo, hi int64, visit func(string, spot, string) bool) {
-	s.Ending(lo, hi, func(key string, start, end int64, v string) bool { return visit(key, spot{end, start}, v) })
+// allKeys is a window or session store as processors use it.
+type allKeys interface {
+	All(from, to time.Time) iter.Seq2[window.Key[string], string]
 }

@@ -15,12 +15,6 @@ import (
 func (w *timedWorld) readCommitted() {
 	r := w.decl.Read(View{Stores: []state.Live{w.live}}).(store.WindowReader[string, string])
 	ctx := context.Background()
-	place := func(k window.Key[string]) spot {
-		if w.sessions {
-			return spot{k.End().UnixMilli(), k.Start().UnixMilli()}
-		}
-		return spot{at: k.Start().UnixMilli()}
-	}
 	k := w.draw()
 	start := k.at
 	if w.sessions {
@@ -36,7 +30,7 @@ func (w *timedWorld) readCommitted() {
 	var got []string
 	for e, err := range r.Fetch(ctx, k.key, time.UnixMilli(lo), time.UnixMilli(hi)) {
 		w.must(err)
-		got = append(got, fmt.Sprintf("%q %v %s", e.Key.Key, place(e.Key), e.Value))
+		got = append(got, fmt.Sprintf("%q %v %s", e.Key.Key, w.place(e.Key), e.Value))
 	}
 	touches := w.touching(lo, hi)
 	if want := w.want(w.committed, w.committedObserved, func(o timedKey) bool { return o.key == k.key && touches(o) }); !slices.Equal(got, want) {
@@ -45,8 +39,15 @@ func (w *timedWorld) readCommitted() {
 	got = nil
 	for e, err := range r.All(ctx, time.UnixMilli(lo), time.UnixMilli(hi)) {
 		w.must(err)
-		got = append(got, fmt.Sprintf("%q %v %s", e.Key.Key, place(e.Key), e.Value))
+		got = append(got, fmt.Sprintf("%q %v %s", e.Key.Key, w.place(e.Key), e.Value))
 	}
 	same(w.t, fmt.Sprintf("what a reader finds in [%d, %d]", lo, hi), got,
 		w.want(w.committed, w.committedObserved, func(o timedKey) bool { return o.at >= lo && o.at <= hi }))
+}
+
+func (w *timedWorld) place(k window.Key[string]) spot {
+	if w.sessions {
+		return spot{k.End().UnixMilli(), k.Start().UnixMilli()}
+	}
+	return spot{at: k.Start().UnixMilli()}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -226,11 +227,10 @@ func (w *timedWorld) all(busy func()) {
 	lo, hi := w.window()
 	want := w.want(w.now, w.observed, func(k timedKey) bool { return k.at >= lo && k.at <= hi })
 	var got []string
-	w.store.all(lo, hi, func(key string, p spot, v string) bool {
-		got = append(got, fmt.Sprintf("%q %v %s", key, p, v))
+	for k, v := range w.live.(state.Opener).Opened().(allKeys).All(time.UnixMilli(lo), time.UnixMilli(hi)) {
+		got = append(got, fmt.Sprintf("%q %v %s", k.Key, w.place(k), v))
 		busy()
-		return true
-	})
+	}
 	if !slices.Equal(got, want) {
 		w.t.Fatalf("entries in [%d, %d]:\n%q\nwant\n%q", lo, hi, got, want)
 	}
