@@ -170,9 +170,9 @@ func checkLog(path string, end uint32) error {
 		}
 		for b = b[valueLogHeader:end]; len(b) > 0; {
 			d := wire.Reader{Rest: b[min(2, len(b)):]}
-			n, _ := d.Uvarint()+d.Uvarint(), d.Uvarint()
-			n += uint64(len(b) - len(d.Rest))
-			if d.IsBad || n+4 > uint64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
+			n, _ := d.Count()+d.Count(), d.Uvarint()
+			n += int64(len(b) - len(d.Rest))
+			if d.IsBad || n+4 > int64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
 				return fmt.Errorf("log %s has a wrong checksum at byte %d", path, int(end)-len(b))
 			}
 			b = b[n+4:]
