@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -16,8 +17,8 @@ func TestLogEntryOfAnyHugeLengthIsDamage(t *testing.T) {
 		if err := os.WriteFile(path, log, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if checkLog(path, uint32(len(log))) == nil {
-			t.Errorf("a key of 2^64-%d bytes passes", less+1)
+		if err := checkLog(path, uint32(len(log))); err == nil || !strings.Contains(err.Error(), "wrong checksum") {
+			t.Errorf("a key of 2^64-%d bytes: %v", less+1, err)
 		}
 	}
 }
