@@ -257,7 +257,7 @@ type GlobalTable struct {
 	Store *state.Decl
 	// Check may ask a server about the topic's serdes until ctx ends.
 	Check func(ctx context.Context) (RowCheck, error)
-	// Respells is set if that key may differ from the record's.
+	// Respells is set if the key that a RowCheck returns may differ from the record's.
 	Respells bool
 }
 

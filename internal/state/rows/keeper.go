@@ -233,15 +233,15 @@ func (t *Types) Keeper(isTrusted bool) *Keeper {
 // its own. If that fails, the next Flush fails too.
 func (t *Types) Settle() {
 	if k := t.keeper; k != nil && len(k.cells) > 0 && !k.IsSent {
-		k.unsettled = cmp.Or(k.unsettled, k.m.settle(NoCell))
+		k.unsettled = cmp.Or(k.unsettled, k.m.settle())
 	}
 }
 
-// settle encodes one cell, or all of them if only is NoCell.
-func (m *Memory) settle(only int32) error {
+// settle encodes all cells.
+func (m *Memory) settle() error {
 	for i := m.open.sent; i < len(m.open.list); i++ {
 		c := &m.open.list[i]
-		if c.cell == NoCell || only != NoCell && c.cell != only || c.isOld {
+		if c.cell == NoCell || c.isOld {
 			continue
 		}
 		if err := m.encodeCell(int32(i), c); err != nil {

@@ -137,9 +137,11 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	if p.refuse(c.TopicFaults); c.TopicFaults != nil {
 		return nil
 	}
-	var found cluster.StateCheck
+	var found, strict cluster.StateCheck
 	err := c.Retry(ctx, "offsets", func() (err error) {
-		found, err = c.CheckState(ctx, allowMoved)
+		if found, err = c.CheckState(ctx, allowMoved); err == nil && allowMoved {
+			strict, err = c.CheckState(ctx, false)
+		}
 		return err
 	})
 	if errors.Is(err, upgrade.ErrIncompatible) {
@@ -152,15 +154,9 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 	for _, n := range found.Notices {
 		p.notice(n)
 	}
-	if allowMoved {
-		strict, err := c.CheckState(ctx, false)
-		if err != nil {
-			return err
-		}
-		for _, fault := range strict.Faults {
-			if !slices.Contains(p.Refusals, fault.Error()) {
-				p.notice(notice.Notice{Kind: notice.AcceptedGap, Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
-			}
+	for _, fault := range strict.Faults {
+		if !slices.Contains(p.Refusals, fault.Error()) {
+			p.notice(notice.Notice{Kind: notice.AcceptedGap, Subject: "accepted by AllowMovedOffsets", Problem: fault.Error()})
 		}
 	}
 	if err := c.CompareShapes(ctx); errors.Is(err, upgrade.ErrIncompatible) {

@@ -89,12 +89,11 @@ func (idle) Process(*processor.FixedKeyContext[string, string], processor.FixedK
 	return nil
 }
 
-// A correction of the processor's store raises a doubt at the processor itself.
 func TestNamedOutputsOfAProcessorHaveOtherKeys(t *testing.T) {
 	b := topology.New()
 	p := b.Stream(words).ProcessValues("p", func() idle { return idle{} })
 	p.Output(processor.NewOutput[string, string]("side"))
-	if w := witnessOf(t, b); w.keepsKeys(w.named("p"), w.upstream(w.named("p-side"))) {
+	if w := witnessOf(t, b); !changesKeys(w.named("p-side")) {
 		t.Error("the output has the keys of the processor")
 	}
 }
