@@ -55,9 +55,9 @@ func (t *Task) SourceRow(input int, r *Record, partitionTime int64) (ok bool, er
 	q.partitionTime = partitionTime
 	t.rec, t.node, t.isRestoring = t.record(input, r), t.Sub.Inputs[input].Node, true
 	t.isDecoding = true
-	at, ok := q.reader.Decode(r)
+	at, isDecoded := q.reader.Decode(r)
 	t.isDecoding = false
-	if !ok {
+	if !isDecoded {
 		return false, nil
 	}
 	// The record was dropped because its event time was too far ahead. Otherwise partitionTime

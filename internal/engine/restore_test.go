@@ -134,3 +134,9 @@ func TestSourceRow(t *testing.T) {
 		}
 	}
 }
+
+func TestSourceRecordThatCannotBeEncodedIsNoRow(t *testing.T) {
+	if ok, err := newWorld(t, 1, nil).SourceRow(0, new(rec(3, "a=no row@5")), 50); ok || !errors.Is(err, errBad) {
+		t.Errorf("got %v, %v", ok, err)
+	}
+}

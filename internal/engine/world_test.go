@@ -118,7 +118,12 @@ func (r *reader) Decode(in *engine.Record) (int64, bool) {
 	return in.Time, true
 }
 
-func (r *reader) Row() (key, value []byte, err error) { return []byte(r.key), []byte(r.value), nil }
+func (r *reader) Row() (key, value []byte, err error) {
+	if r.value == "no row" {
+		return nil, nil, errBad
+	}
+	return []byte(r.key), []byte(r.value), nil
+}
 
 func (r *reader) DecodeKey(key []byte) (any, error) { return string(key), nil }
 

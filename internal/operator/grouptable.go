@@ -76,7 +76,7 @@ type TableFold[K comparable, V, A any] struct {
 // Suppose that the node's policy lets the task continue after a failed record. Then the old row is
 // removed even if adding the new one fails. Likewise the new row is added even if removing the old
 // one fails. Otherwise one bad row would make the aggregate wrong for ever. For example, the next
-// update would remove a value that was never added.
+// update would remove a value that was never added. The functions may then be called twice.
 func AggregateTable[K comparable, V, A any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
@@ -120,9 +120,13 @@ func AggregateTable[K comparable, V, A any](
 	}
 	run, continues := guarded(t, n, func() { rows.Modify(key, step) }), t.Guarded(n)
 	apply := func(r *engine.Rec, in Change[V]) (done bool) {
-		if !continues || !in.HasOld || !in.HasNew {
-			change = in
+		if change = in; !continues || !in.HasOld || !in.HasNew {
 			return run(r)
+		}
+		// First as one write, without the policy. The serde must not get the aggregate between Remove
+		// and Add, such as the mean of no rows.
+		if run(nil) {
+			return true
 		}
 		change = Change[V]{Old: in.Old, HasOld: true}
 		removed := run(r)

@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 )
 
 // If the group stays the same, one Change has the old and the new value. Otherwise the old value is
@@ -39,5 +40,31 @@ func TestAggregateTable(t *testing.T) {
 	}
 	if got, want := strings.Join(b.sent, " "), "k=->- k=->2 k=2>4 k=4>0"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// Between Remove and Add the mean is NaN, which JSON refuses.
+func TestUpdateOfAGroupsOnlyRowIsOneWrite(t *testing.T) {
+	type mean struct{ Sum, Count, Mean float64 }
+	by := func(sign float64) func(_, v string, m mean) mean {
+		return func(_, v string, m mean) mean {
+			m.Sum, m.Count = m.Sum+sign*float64(len(v)), m.Count+sign
+			m.Mean = m.Sum / m.Count
+			return m
+		}
+	}
+	for _, policy := range []graph.PolicyKind{graph.Stop, graph.Skip} {
+		b := start(t, policy, func(b *bench) operator.SourceReceive[string, string] {
+			table, err := operator.Store[state.Table[string, mean]](b.context(), "means")
+			if err != nil {
+				t.Fatal(err)
+			}
+			fold := operator.TableFold[string, string, mean]{Add: by(1), Remove: by(-1)}
+			return changes(operator.AggregateTable(b.context(), b.node, table, fold, true, seen[mean](b)))
+		}, state.Of(store.NewKeyValue("means", serde.String(), serde.JSON[mean](), store.FiniteKeys(10))))
+		err := b.send("k=>ab", "k=ab>abcd")
+		if got, want := strings.Join(b.sent, " "), "k=->{2 1 2} k={2 1 2}>{4 1 4}"; got != want || err != nil || b.drops != nil {
+			t.Errorf("policy %v: got %s, %v and the drops %v; want %s", policy, got, err, b.drops, want)
+		}
 	}
 }

@@ -41,11 +41,12 @@ func (b *bench) Emit(topic string, partition int32, key, value []byte, at int64,
 var rows = store.NewKeyValue("rows", serde.String(), serde.Int64(), store.FiniteKeys(10))
 
 // start opens a task that reads strings. wire returns the operator after the source.
-func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.SourceReceive[string, string]) *bench {
+func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.SourceReceive[string, string],
+	more ...*state.Decl) *bench {
 	t.Helper()
 	b := &bench{node: &graph.Node{Name: "node"}}
 	source := &graph.Node{Name: "source"}
-	sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}, Node: source}}, Nodes: []*graph.Node{source, b.node}, Stores: []*state.Decl{state.Of(rows)}}
+	sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}, Node: source}}, Nodes: []*graph.Node{source, b.node}, Stores: append(more, state.Of(rows))}
 	sub.Build = func(task *engine.Context) error {
 		b.Task = (*engine.Task)(task)
 		task.Read(0, operator.SourceFor(task, source, serde.String(), serde.String(), wire(b)))
