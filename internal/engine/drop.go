@@ -120,12 +120,9 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 // event describes a record for the hooks.
 func (t *Context) event(n *graph.Node, reason string, r *Rec) Drop {
 	d := Drop{Task: t.ID, Reason: reason, Time: r.Time, Partition: t.Partition, Offset: r.Offset, Key: r.RawKey,
-		Value: r.RawValue, Headers: r.Headers}
+		Value: r.RawValue, Headers: r.Headers, Topic: t.Topic(r)}
 	if n != nil {
 		d.Node = n.Name
-	}
-	if r.Input >= 0 {
-		d.Topic = t.Sub.Inputs[r.Input].Full(t.env.App)
 	}
 	return d
 }

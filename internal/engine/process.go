@@ -239,8 +239,7 @@ func (t *Task) recordError(stage string, n *graph.Node, err error) error {
 	if n != nil {
 		e.Node = n.Name
 	}
-	if t.rec.Input >= 0 {
-		e.Topic = t.Sub.Inputs[t.rec.Input].Full(t.env.App)
+	if e.Topic = t.Topic(&t.rec); e.Topic != "" {
 		e.TopicID = t.topicID(e.Topic)
 	}
 	return e
@@ -252,7 +251,7 @@ func (t *Task) Last() (topic string, offset int64) {
 	if t.rec.Input < 0 {
 		return "", -1
 	}
-	return t.Sub.Inputs[t.rec.Input].Full(t.env.App), t.rec.Offset
+	return t.Topic(&t.rec), t.rec.Offset
 }
 
 // Fatal ends the task's work with an error. It does not return.

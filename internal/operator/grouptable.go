@@ -76,7 +76,7 @@ type TableFold[K comparable, V, A any] struct {
 // Suppose that the node's policy lets the task continue after a failed record. Then the old row is
 // removed even if adding the new one fails. Likewise the new row is added even if removing the old
 // one fails. Otherwise one bad row would make the aggregate wrong for ever. For example, the next
-// update would remove a value that was never added. The functions may then be called twice.
+// update would remove a value that was never added.
 func AggregateTable[K comparable, V, A any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
@@ -87,6 +87,9 @@ func AggregateTable[K comparable, V, A any](
 		change Change[V]
 		c      Change[A]
 		at, ts int64
+		// isRefused is set if the serde has refused the result of Remove, such as the mean of no rows.
+		// That is no failure yet: Add goes on from it, as it would in one write.
+		isRefused bool
 	)
 	readsOld := old && !deep.IsShareable(reflect.TypeFor[A]())
 	step := func(previous A, previousAt int64, ok bool) (A, int64, bool) {
@@ -96,6 +99,9 @@ func AggregateTable[K comparable, V, A any](
 		// As in Kafka Streams, Remove is called only if there is an aggregate. If Remove returns
 		// null, the new row begins a new aggregate.
 		a, has := previous, ok
+		if isRefused {
+			a = c.New
+		}
 		if at = ts; ok && (change.HasOld || change.HasNew) {
 			at = max(ts, previousAt)
 		}
@@ -119,25 +125,31 @@ func AggregateTable[K comparable, V, A any](
 		return a, at, has
 	}
 	run, continues := guarded(t, n, func() { rows.Modify(key, step) }), t.Guarded(n)
+	remove := guarded(t, n, func() {
+		defer func() {
+			if c.HasNew { // Remove has returned
+				isRefused = isRefusal(recover())
+			}
+		}()
+		rows.Modify(key, step)
+	})
 	apply := func(r *engine.Rec, in Change[V]) (done bool) {
-		if change = in; !continues || !in.HasOld || !in.HasNew {
+		if change, isRefused = in, false; !continues || !in.HasOld || !in.HasNew {
 			return run(r)
 		}
-		// First as one write, without the policy. The serde must not get the aggregate between Remove
-		// and Add, such as the mean of no rows.
-		if run(nil) {
-			return true
-		}
 		change = Change[V]{Old: in.Old, HasOld: true}
-		removed := run(r)
-		before, had := c.Old, c.HasOld
+		removed := remove(r) && !isRefused
+		first := c
 		if removed {
 			ts = at // the entry may be gone now, and its time may be later than the record's
 		}
 		change = Change[V]{New: in.New, HasNew: true}
-		added := run(r)
-		c.Old, c.HasOld = before, had
-		return removed || added
+		if !run(r) {
+			c = first
+			return removed
+		}
+		c.Old, c.HasOld = first.Old, first.HasOld
+		return true
 	}
 	return func(r *engine.Rec, k K, in Change[V]) {
 		if r.NullKey {
@@ -157,4 +169,13 @@ func AggregateTable[K comparable, V, A any](
 		next(r, k, c)
 		r.Time = now
 	}
+}
+
+// isRefusal reports whether a recovered panic says that a store has refused a value. Other panics
+// go on.
+func isRefusal(p any) bool {
+	if f, ok := p.(state.Failed); p != nil && (!ok || engine.IsOutage(f)) {
+		panic(p)
+	}
+	return p != nil
 }

@@ -1,6 +1,7 @@
 package operator_test
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -66,5 +67,50 @@ func TestUpdateOfAGroupsOnlyRowIsOneWrite(t *testing.T) {
 		if got, want := strings.Join(b.sent, " "), "k=->{2 1 2} k={2 1 2}>{4 1 4}"; got != want || err != nil || b.drops != nil {
 			t.Errorf("policy %v: got %s, %v and the drops %v; want %s", policy, got, err, b.drops, want)
 		}
+	}
+}
+
+// aggregateUnderSkip returns the updates of a JSON aggregate for some changes of one row.
+func aggregateUnderSkip[A any](t *testing.T, fold operator.TableFold[string, string, A], rows ...string) string {
+	b := start(t, graph.Skip, func(b *bench) operator.SourceReceive[string, string] {
+		table, err := operator.Store[state.Table[string, A]](b.context(), "all")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return changes(operator.AggregateTable(b.context(), b.node, table, fold, false, seen[A](b)))
+	}, state.Of(store.NewKeyValue("all", serde.String(), serde.JSON[A](), store.FiniteKeys(10))))
+	if err := b.send(rows...); err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(b.sent, " ")
+}
+
+func TestRefusedAggregateIsNotSent(t *testing.T) {
+	by := func(sign float64) func(_, v string, sum float64) float64 {
+		return func(_, v string, sum float64) float64 {
+			x, _ := strconv.ParseFloat(v, 64)
+			return sum + sign*x
+		}
+	}
+	got := aggregateUnderSkip(t, operator.TableFold[string, string, float64]{Add: by(1), Remove: by(-1)}, "k=>2", "k=2>NaN")
+	if want := "k=->2 k=->0"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestAddGetsACopyOfWhatRemoveReturnsUnderSkip(t *testing.T) {
+	type limits = map[string]int
+	defaults := limits{}
+	got := aggregateUnderSkip(t, operator.TableFold[string, string, limits]{
+		Remove: func(_, _ string, _ limits) limits { return defaults },
+		Add: func(_, v string, l limits) limits {
+			if l == nil {
+				l = limits{}
+			}
+			l[v]++
+			return l
+		}}, "k=>a", "k=a>b")
+	if want := "k=->map[a:1] k=->map[b:1]"; got != want || len(defaults) > 0 {
+		t.Errorf("got %s, want %s; the program's map is %v", got, want, defaults)
 	}
 }
