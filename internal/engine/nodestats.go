@@ -99,10 +99,7 @@ func (t *Task) NodeStats() []NodeStats {
 	}
 	out := make([]NodeStats, 0, len(t.Sub.Nodes))
 	for _, n := range t.Sub.Nodes {
-		w := t.nodes[n]
-		if w == nil {
-			w = new(nodeCounters)
-		}
+		w := t.context().countersOf(n)
 		if isSource := len(n.Parents) == 0; isSource || w.hasRecords || w.busy > 0 || dropped[n] != nil {
 			out = append(out, NodeStats{
 				Node: n, Records: t.totalRecordsIn(n), Busy: w.busy, Dropped: dropped[n], DeadLetters: w.deadLetters,

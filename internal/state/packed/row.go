@@ -73,12 +73,6 @@ func (r Row) Value() []byte {
 	return r[value:end:end]
 }
 
-// Content returns the key and the value as one slice.
-func (r Row) Content() []byte {
-	key, _, end := r.spans()
-	return r[key:end:end]
-}
-
 // Size returns the memory that the row takes.
 func (r Row) Size() int {
 	_, _, end := r.spans()
