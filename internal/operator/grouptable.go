@@ -76,20 +76,19 @@ type TableFold[K comparable, V, A any] struct {
 // Suppose that the node's policy lets the task continue after a failed record. Then the old row is
 // removed even if adding the new one fails. Likewise the new row is added even if removing the old
 // one fails. Otherwise one bad row would make the aggregate wrong for ever. For example, the next
-// update would remove a value that was never added.
+// update would remove a value that was never added. If the serde refuses the result of Remove, such
+// as the mean of no rows, that is no failure yet: Add goes on from it, as it would in one write.
 func AggregateTable[K comparable, V, A any](
 	t *engine.Context, n *graph.Node, rows state.Table[K, A], fold TableFold[K, V, A], old bool,
 	next engine.Receive[K, Change[A]],
 ) engine.Receive[K, Change[V]] {
 	noKeys, isNull, kept := t.Counter(n, string(processor.NullKey)), IsNull[A](), keep(t, n, rows, false)
 	var (
-		key    K
-		change Change[V]
-		c      Change[A]
-		at, ts int64
-		// isRefused is set if the serde has refused the result of Remove, such as the mean of no rows.
-		// That is no failure yet: Add goes on from it, as it would in one write.
-		isRefused bool
+		key       K
+		change    Change[V]
+		c         Change[A]
+		at, ts    int64
+		isRefused bool // by the serde: the result of Remove
 	)
 	readsOld := old && !deep.IsShareable(reflect.TypeFor[A]())
 	step := func(previous A, previousAt int64, ok bool) (A, int64, bool) {
@@ -110,14 +109,10 @@ func AggregateTable[K comparable, V, A any](
 			has = isNull == nil || !isNull(a)
 		}
 		if change.HasNew {
-			switch {
-			case has:
-				a = fold.Add(key, change.New, a)
-			case fold.First != nil:
+			if !has && fold.First != nil {
 				a = fold.First(change.New)
-			default:
-				var zero A
-				a = fold.Add(key, change.New, zero)
+			} else {
+				a = fold.Add(key, change.New, a) // the zero A if there is none
 			}
 			has = isNull == nil || !isNull(a)
 		}
@@ -125,14 +120,7 @@ func AggregateTable[K comparable, V, A any](
 		return a, at, has
 	}
 	run, continues := guarded(t, n, func() { rows.Modify(key, step) }), t.Guarded(n)
-	remove := guarded(t, n, func() {
-		defer func() {
-			if c.HasNew { // Remove has returned
-				isRefused = isRefusal(recover())
-			}
-		}()
-		rows.Modify(key, step)
-	})
+	remove := guarded(t, n, func() { isRefused = isRefusedWrite(func() { rows.Modify(key, step) }, &c.HasNew) })
 	apply := func(r *engine.Rec, in Change[V]) (done bool) {
 		if change, isRefused = in, false; !continues || !in.HasOld || !in.HasNew {
 			return run(r)
@@ -171,11 +159,19 @@ func AggregateTable[K comparable, V, A any](
 	}
 }
 
-// isRefusal reports whether a recovered panic says that a store has refused a value. Other panics
-// go on.
-func isRefusal(p any) bool {
-	if f, ok := p.(state.Failed); p != nil && (!ok || engine.IsOutage(f)) {
-		panic(p)
-	}
-	return p != nil
+// isRefusedWrite runs a write, and reports whether the store has refused its value. The write sets
+// hasValue when the user's function has returned one. Other failures go on as panics.
+func isRefusedWrite(write func(), hasValue *bool) (is bool) {
+	defer func() {
+		if !*hasValue {
+			return
+		}
+		p := recover()
+		f, ok := p.(state.Failed)
+		if is = p != nil; is && (!ok || engine.IsOutage(f)) {
+			panic(p)
+		}
+	}()
+	write()
+	return false
 }

@@ -34,7 +34,8 @@ func newRoundTrip[A any](t *engine.Context, d *state.Decl, s serde.Serde[A]) *ro
 		p.json = jsonplan.OfSerde(s).NewTrip()
 	}
 	p.meter.Slow = func(bytes int64) {
-		noticeCostly(t, d.Name, bytes, "aggregates that are merged must come back as their serde reads them", addKeepDecoded+", or ")
+		noticeCostly(t, d.Name, bytes, "merged slices and partial aggregates must come back as their serde reads them",
+			addKeepDecoded+", or ")
 	}
 	return p
 }
