@@ -47,7 +47,7 @@ func (b *Bed) Make(ctx context.Context, job string) (err error) {
 		return err
 	}
 	if b.client, err = kgo.NewClient(kgo.SeedBrokers(b.Seeds...), kgo.ProducerLinger(0),
-		kgo.UnknownTopicRetries(-1), // a busy broker learns of new topics late
+		kgo.UnknownTopicRetries(100), // a busy broker learns of new topics late
 		kgo.MaxBufferedRecords(100_000)); err != nil {
 		return err
 	}
