@@ -80,8 +80,8 @@
 //
 // # If EndTxn fails
 //
-// The client repeats an EndTxn that gets no answer, for ten seconds. If it fails all the same, the
-// broker may have committed the transaction, or not. The driver closes the client and opens a
+// The client repeats an EndTxn that gets no answer, for ten seconds. If the call still fails, the
+// outcome of the transaction is unknown. The driver closes the client and opens a
 // new one with the same transactional id. After that the transaction has ended, committed or
 // aborted. To find out which, the driver reads the group's stable offsets and looks for its own.
 // Every transaction ends the metadata of its offsets with a number of its own, the stamp (see

@@ -7,7 +7,7 @@
 //   - dirty entries, written by the open transaction
 //   - committed entries that the backend does not have yet
 //   - frozen entries, which a checkpoint is writing to the backend
-//   - the backend, as of the last checkpoint
+//   - the backend, which has the rows of the last checkpoint
 //
 // A Live is the memory of one store, with the first three layers. A Backend holds the rows of all
 // stores of a task.

@@ -99,8 +99,8 @@ func (j *job) doubtOperators(v *view) {
 	}
 }
 
-// writesTable reports whether a node writes the updates of a table to a user's topic, of which only
-// the last row of each key is compared.
+// writesTable reports whether a node writes the updates of a table to a user's topic. In such a
+// topic, reconcile compares only the last row of each key.
 func (j *job) writesTable(n *graph.Node) bool {
 	return j.Output[n] != nil && !j.Output[n].Repartition && sendsUpdates(n.Parents[0])
 }
