@@ -74,8 +74,10 @@ func open(t *testing.T, p script) (*stage, error) {
 		t.Fatal(err)
 	}
 	s := &stage{wall: 1000}
-	s.Task, err = engine.Open(graph.GraphOf(top).Subs[0], 2, engine.Env{App: "app", Context: context.WithValue(t.Context(), contextKey{}, "task's"), Log: slog.New(slog.DiscardHandler), Output: s,
-		Partitions: func(string) int32 { return 3 }, Disk: memstore.New(), Wall: func() int64 { return s.wall }})
+	s.Task, err = engine.Open(graph.GraphOf(top).Subs[0], 2,
+		engine.Env{App: "app", Context: context.WithValue(t.Context(), contextKey{}, "task's"),
+			Log: slog.New(slog.DiscardHandler), Output: s,
+			Partitions: func(string) int32 { return 3 }, Disk: memstore.New(), Wall: func() int64 { return s.wall }})
 	if err == nil {
 		s.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
 		err = s.Begin()

@@ -36,8 +36,9 @@ func newPipe(tb testing.TB, policy graph.Policy, declare func(b *topology.Builde
 	if err != nil {
 		tb.Fatal(err)
 	}
-	task, err := engine.Open(graph.GraphOf(top).Subs[0], 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: discard{},
-		Partitions: func(string) int32 { return 8 }, Disk: memstore.New(), Memory: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: policy, OnProduce: policy})
+	task, err := engine.Open(graph.GraphOf(top).Subs[0], 0,
+		engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: discard{},
+			Partitions: func(string) int32 { return 8 }, Disk: memstore.New(), Memory: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: policy, OnProduce: policy})
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -188,5 +188,8 @@ func TestStoredLookUpKeepsWhatItsSerdesWriteAsNull(t *testing.T) {
 
 func hasCalls(task *engine.Task) bool {
 	all, _ := task.Agenda()
-	return slices.ContainsFunc(all, func(p engine.Pending) bool { return p.Kind == engine.CallResults && p.Due != engine.Never })
+	return slices.ContainsFunc(all, func(p engine.Pending) bool {
+		return p.Kind == engine.CallResults &&
+			p.Due != engine.Never
+	})
 }

@@ -57,7 +57,10 @@ func TestWhatIsStored(t *testing.T) {
 	if got := stored(g); got != "t" {
 		t.Errorf("with a TTL: stored %q", got)
 	}
-	g = graph.GraphOf(build(t, func(b *topology.Builder) { b.Table("t", words, few, topology.SourceIsChangelog()).Store() }))
+	g = graph.GraphOf(build(t, func(b *topology.Builder) {
+		b.Table("t", words, few,
+			topology.SourceIsChangelog()).Store()
+	}))
 	if d := g.Subs[0].Stores[0]; d.Source != "words" {
 		t.Errorf("the source is not the changelog: %+v", d)
 	}

@@ -83,7 +83,8 @@ func run(t *testing.T, declare func(b *topology.Builder), change ...func(*world)
 // start is run for a topology that is already built.
 func start(t *testing.T, top *topology.Topology, change ...func(*world)) *world {
 	t.Helper()
-	w := &world{t: t, graph: graph.GraphOf(top), counts: map[string]int32{}, next: map[string]int64{}, sent: map[string][]emitted{},
+	w := &world{t: t, graph: graph.GraphOf(top), counts: map[string]int32{}, next: map[string]int64{},
+		sent:       map[string][]emitted{},
 		changelogs: map[string][]emitted{}}
 	w.env = engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: w,
 		Partitions: func(topic string) int32 {

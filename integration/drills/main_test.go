@@ -62,7 +62,8 @@ type site struct {
 func TestDrills(t *testing.T) {
 	chosen := choose(t)
 	s := &site{program: filepath.Join(t.TempDir(), "shop"), slots: make(chan struct{}, max(1, *atOnce))}
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", s.program, "./internal/testing/shoptest/shop")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", s.program,
+		"./internal/testing/shoptest/shop")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build shop: %v\n%s", err, out)
 	}

@@ -58,7 +58,8 @@ func buildRelease(t *testing.T, release string) string {
 	add("program/main.go", "program/main.go")
 	add(root+"/internal/testing/everystate/topology.go", "internal/testing/everystate/topology.go")
 	for _, r := range everystate.Releases[:slices.Index(everystate.Releases, release)+1] {
-		for from, to := range map[string]string{root + "/internal/testing/everystate": "internal/testing/everystate", "program": "program"} {
+		for from, to := range map[string]string{root + "/internal/testing/everystate": "internal/testing/everystate",
+			"program": "program"} {
 			name := "/since_" + r + ".go"
 			if _, err := os.Stat(from + name); err == nil {
 				add(from+name, to+name)

@@ -52,7 +52,8 @@ func recordRelease(t *testing.T, release string) {
 		})
 	}
 	as("savepoint", everystate.ExtensionOnly, func(r *run, dir string) {
-		m := everystate.Moments[slices.IndexFunc(everystate.Moments, func(m everystate.Moment) bool { return m.Name == "calls" })]
+		m := everystate.Moments[slices.IndexFunc(everystate.Moments,
+			func(m everystate.Moment) bool { return m.Name == "calls" })]
 		in := r.reach(m, binary, r.t.TempDir())
 		r.call(binary, "savepoint", "create", dir)
 		must(r.t, os.WriteFile(filepath.Join(dir, "kafka.json"), r.encode(r.Record(in.kill)), 0o644)) // for the outputs

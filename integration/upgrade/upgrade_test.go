@@ -84,7 +84,8 @@ func TestUpgrade(t *testing.T) {
 		}
 		for _, m := range everystate.Moments {
 			if isLatest && m.Kind != everystate.Stopped {
-				try(release+"_rollback-at-"+m.Name, everystate.ExtensionOnly, false, false, func(r *run) { r.rollBackAt(m, old, main) })
+				try(release+"_rollback-at-"+m.Name, everystate.ExtensionOnly, false, false,
+					func(r *run) { r.rollBackAt(m, old, main) })
 			}
 		}
 	}

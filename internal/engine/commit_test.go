@@ -41,7 +41,8 @@ func TestCommit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(cut) != 1 || cut[0].Next != 3 || m.PartitionTime != 9 || m.Clocks["sums"] != 9 || m.Part(meta.NameHash("rows")) == nil || m.TransactionalID != "tx" {
+	if len(cut) != 1 || cut[0].Next != 3 || m.PartitionTime != 9 || m.Clocks["sums"] != 9 ||
+		m.Part(meta.NameHash("rows")) == nil || m.TransactionalID != "tx" {
 		t.Errorf("cut %+v: %+v", cut, m)
 	}
 	dirty, _, _ := w.UnwrittenBytes()
@@ -88,7 +89,8 @@ func TestFirstCommitHasNoChanges(t *testing.T) {
 		w.build = func(w *world, task *engine.Context) error {
 			task.OnBegin(func() error { w.store.put("begin", "1"); return nil })
 			task.BeforeCommit(func() { w.store.put("commit", "1") })
-			_, err := task.Every(10, engine.PeriodicWallTimers, w.operator(), func(int64) error { w.store.put("timer", "1"); return nil })
+			_, err := task.Every(10, engine.PeriodicWallTimers, w.operator(),
+				func(int64) error { w.store.put("timer", "1"); return nil })
 			return err
 		}
 	})
@@ -231,7 +233,8 @@ func TestRollbackAfterFailure(t *testing.T) {
 	}
 	if w.Position(0) != 1 || w.StreamTime() != 5 || *w.context().Clock("sums") != 5 || w.store.get("a") != "1" ||
 		w.HasUncommitted() {
-		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Position(0), w.StreamTime(), *w.context().Clock("sums"), w.store.get("a"))
+		t.Errorf("position %d, stream time %d, clock %v, row %q", w.Position(0), w.StreamTime(),
+			*w.context().Clock("sums"), w.store.get("a"))
 	}
 	w.add(0, 1, "a=2@50")
 	w.run()
@@ -242,8 +245,10 @@ func TestClocksComeBack(t *testing.T) {
 	w := newWorld(t, 2, nil)
 	w.Start(0, 4, 4, meta.Meta{PartitionTime: 30, Clocks: map[string]int64{"x": 20, "y": 7}})
 	w.Start(1, 9, 9, meta.Meta{PartitionTime: 10, Clocks: map[string]int64{"x": 25}})
-	if w.StreamTime() != 30 || *w.context().Clock("x") != 25 || *w.context().Clock("y") != 7 || *w.context().Clock("z") != -1 {
-		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Clock("x"), *w.context().Clock("y"), *w.context().Clock("z"))
+	if w.StreamTime() != 30 || *w.context().Clock("x") != 25 || *w.context().Clock("y") != 7 ||
+		*w.context().Clock("z") != -1 {
+		t.Errorf("stream time %d, clocks %d, %d, %d", w.StreamTime(), *w.context().Clock("x"), *w.context().Clock("y"),
+			*w.context().Clock("z"))
 	}
 	*w.context().Clock("z") = 3
 	if err := w.Rollback(); err != nil {
@@ -286,16 +291,19 @@ func TestClose(t *testing.T) {
 
 func TestOpenThatFails(t *testing.T) {
 	open := func(build func(*engine.Context) error) error {
-		_, err := engine.Open(&graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "orders"}, Node: &graph.Node{}}}, Build: build}, 0, engine.Env{})
+		_, err := engine.Open(&graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "orders"}, Node: &graph.Node{}}},
+			Build: build}, 0, engine.Env{})
 		return err
 	}
 	if err := open(func(*engine.Context) error { return errBad }); !errors.Is(err, errBad) {
 		t.Errorf("error %v", err)
 	}
-	if err := open(func(*engine.Context) error { return nil }); err == nil || !strings.Contains(err.Error(), "nothing reads input orders") {
+	if err := open(func(*engine.Context) error { return nil }); err == nil ||
+		!strings.Contains(err.Error(), "nothing reads input orders") {
 		t.Errorf("error %v", err)
 	}
-	if err := open(func(*engine.Context) error { panic("in init") }); err == nil || !strings.Contains(err.Error(), "in init") {
+	if err := open(func(*engine.Context) error { panic("in init") }); err == nil ||
+		!strings.Contains(err.Error(), "in init") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -32,7 +32,8 @@ func (c *copied) Restore(key, value []byte, _ int64) error {
 func newGlobal(t *testing.T) (*Global, *copied) {
 	t.Helper()
 	live := &copied{rows: map[string]string{}}
-	table := &graph.GlobalTable{Topic: "colors", Node: &graph.Node{Name: "palette"}, Store: &state.Decl{Name: "palette", Open: func(state.Env) state.Live { return live }},
+	table := &graph.GlobalTable{Topic: "colors", Node: &graph.Node{Name: "palette"},
+		Store: &state.Decl{Name: "palette", Open: func(state.Env) state.Live { return live }},
 		Check: func(context.Context) (graph.RowCheck, error) {
 			return func(key, value []byte) ([]byte, []byte, error) {
 				if string(value) == "bad" {

@@ -28,7 +28,8 @@ func TestRebuiltClocksStopAtTheCommittedWatermark(t *testing.T) {
 	}
 	task.Start(0, 9, 9, meta.Meta{PartitionTime: -1})
 	task.Start(1, 1, 1, held)
-	got := [...]int64{expiry, *(*engine.Context)(task).Clock("rows:time"), *sent, *(*engine.Context)(task).Clock("rows:received"), task.HeldBack()}
+	got := [...]int64{expiry, *(*engine.Context)(task).Clock("rows:time"), *sent,
+		*(*engine.Context)(task).Clock("rows:received"), task.HeldBack()}
 	if want := [...]int64{20, 20, 18, 50, 30}; got != want {
 		t.Errorf("expiry, stream time, sent, received, held back: got %v, want %v", got, want)
 	}

@@ -24,7 +24,8 @@ func failing(w *world, r *engine.Rec, key, value string) {
 }
 
 func TestPolicies(t *testing.T) {
-	stop, skip, dead := graph.Policy{Kind: graph.Stop}, graph.Policy{Kind: graph.Skip}, graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
+	stop, skip, dead := graph.Policy{Kind: graph.Stop}, graph.Policy{Kind: graph.Skip},
+		graph.Policy{Kind: graph.DeadLetter, Topic: "dead"}
 	for _, c := range []struct {
 		name  string
 		value string
@@ -41,8 +42,13 @@ func TestPolicies(t *testing.T) {
 		{"decode skips", "bad", func(w *world) { w.env.OnDecode = skip }, nil, []string{"skipped"}, false},
 		{"decode to dead letters", "bad", func(w *world) { w.nodes[0].OnError = dead }, []string{"dead/0 k=bad@7"}, []string{"skipped"}, false},
 		{"drops pass", "drop", func(*world) {}, nil, []string{"late", "late"}, false},
-		{"a drop to dead letters goes once", "drop", func(w *world) { w.operator().OnDrop = []graph.DropRule{{Policy: dead}} }, []string{"dead/0 k=drop@7"}, []string{"late", "late"}, false},
-		{"a drop for another reason", "drop", func(w *world) { w.operator().OnDrop = []graph.DropRule{{Policy: stop, Reasons: []string{"expired"}}} }, nil, []string{"late", "late"}, false},
+		{"a drop to dead letters goes once", "drop",
+			func(w *world) { w.operator().OnDrop = []graph.DropRule{{Policy: dead}} }, []string{"dead/0 k=drop@7"},
+			[]string{"late", "late"}, false},
+		{"a drop for another reason", "drop", func(w *world) {
+			w.operator().OnDrop = []graph.DropRule{{Policy: stop,
+				Reasons: []string{"expired"}}}
+		}, nil, []string{"late", "late"}, false},
 		{"a drop stops", "drop", func(w *world) {
 			w.operator().OnDrop = []graph.DropRule{{Policy: stop, Reasons: []string{"expired", "late"}}}
 		}, nil, []string{"late"}, true},

@@ -70,7 +70,8 @@ func TestClocksOfAFormerInputAreThoseOfTheOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	task.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
-	if at, sent := *(*engine.Context)(task).Clock("rows:time"), *(*engine.Context)(task).Clock("rows"); at != 4 || sent != 1 {
+	if at, sent := *(*engine.Context)(task).Clock("rows:time"), *(*engine.Context)(task).Clock("rows"); at != 4 ||
+		sent != 1 {
 		t.Errorf("the clock is %d, and results were sent up to %d; want 4 and 1", at, sent)
 	}
 }

@@ -133,7 +133,8 @@ func TestTimersThatStopAndStart(t *testing.T) {
 func TestTimerInterval(t *testing.T) {
 	w := newWorld(t, 1, nil)
 	for _, every := range []int64{0, -1, math.MinInt64} {
-		if _, err := w.context().Every(every, engine.PeriodicWallTimers, w.operator(), nil); err == nil || !strings.Contains(err.Error(), "at least 1 ms") {
+		if _, err := w.context().Every(every, engine.PeriodicWallTimers, w.operator(), nil); err == nil ||
+			!strings.Contains(err.Error(), "at least 1 ms") {
 			t.Errorf("every %d: %v", every, err)
 		}
 	}

@@ -21,9 +21,10 @@ func TestWaitNamesTheReason(t *testing.T) {
 		move func(*world)
 		want engine.Wait
 	}{
-		"nothing":          {func(*world) {}, never(engine.NoInput, 0)},
-		"no first commit":  {func(w *world) { both(w); w.CommitFirst() }, never(engine.FirstCommit, 0)},
-		"one empty input":  {func(w *world) { w.add(0, 0, "k=v@10") }, engine.Wait{Reason: engine.MaxIdle, Input: 1, Until: 1050}},
+		"nothing":         {func(*world) {}, never(engine.NoInput, 0)},
+		"no first commit": {func(w *world) { both(w); w.CommitFirst() }, never(engine.FirstCommit, 0)},
+		"one empty input": {func(w *world) { w.add(0, 0, "k=v@10") },
+			engine.Wait{Reason: engine.MaxIdle, Input: 1, Until: 1050}},
 		"only lag":         {func(w *world) { w.AtEnd(1, 5) }, never(engine.Unfetched, 1)},
 		"lag and a record": {func(w *world) { w.add(0, 0, "k=v@10"); w.AtEnd(1, 5) }, never(engine.Unfetched, 1)},
 		"far ahead":        {both, never(engine.Alignment, 0)},

@@ -60,7 +60,8 @@ func TestClockMovesInSteps(t *testing.T) {
 	}
 	w.run()
 	if w.StreamTime() != 500 || len(w.sent) > 0 || w.isDue() {
-		t.Errorf("stream time %d, sent %q, advancing %v: a clock is never later than the largest time received", w.StreamTime(), w.sent, w.isDue())
+		t.Errorf("stream time %d, sent %q, advancing %v: a clock is never later than the largest time received",
+			w.StreamTime(), w.sent, w.isDue())
 	}
 }
 
@@ -174,7 +175,8 @@ func TestTimersMakeUpForYearsInFewCalls(t *testing.T) {
 			w := newWorld(t, 1, func(w *world) {
 				w.env.Watermarks = true
 				w.build = func(w *world, task *engine.Context) error {
-					_, err := task.Every(60_000, engine.PeriodicTimers, w.operator(), func(now int64) error { calls = append(calls, now); return nil })
+					_, err := task.Every(60_000, engine.PeriodicTimers, w.operator(),
+						func(now int64) error { calls = append(calls, now); return nil })
 					return err
 				}
 			})

@@ -78,7 +78,8 @@ func TestInstanceRunsTheTasksThatItIsAssigned(t *testing.T) {
 		if got := observer.Snapshot().Tasks["1_0"].State; got != report.TaskRunning {
 			t.Errorf("the task is in state %d", got)
 		}
-		if n := reporttest.Notices(observer); len(n) != 1 || n["global table names"].Problem == "" { // its topic is not compacted
+		if n := reporttest.Notices(observer); len(n) != 1 ||
+			n["global table names"].Problem == "" { // its topic is not compacted
 			t.Errorf("notices: %+v", n)
 		}
 		if err := in.Stop(true); err != nil {

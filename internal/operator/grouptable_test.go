@@ -16,7 +16,8 @@ import (
 // removed from its group first.
 func TestGroupTable(t *testing.T) {
 	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		return changes(operator.GroupTable(b.context(), b.node, func(k, v string) (string, string) { return v[:1], v }, serde.String(), seen[string](b)))
+		return changes(operator.GroupTable(b.context(), b.node, func(k, v string) (string, string) { return v[:1], v },
+			serde.String(), seen[string](b)))
 	})
 	if err := b.send("k=>a1", "k=a1>a2", "k=a2>b1", "k=b1>", "k=>"); err != nil {
 		t.Fatal(err)
@@ -64,7 +65,8 @@ func TestUpdateOfAGroupsOnlyRowIsOneWrite(t *testing.T) {
 			return changes(operator.AggregateTable(b.context(), b.node, table, fold, true, seen[mean](b)))
 		}, state.Of(store.NewKeyValue("means", serde.String(), serde.JSON[mean](), store.FiniteKeys(10))))
 		err := b.send("k=>ab", "k=ab>abcd")
-		if got, want := strings.Join(b.sent, " "), "k=->{2 1 2} k={2 1 2}>{4 1 4}"; got != want || err != nil || b.drops != nil {
+		if got, want := strings.Join(b.sent, " "), "k=->{2 1 2} k={2 1 2}>{4 1 4}"; got != want || err != nil ||
+			b.drops != nil {
 			t.Errorf("policy %v: got %s, %v and the drops %v; want %s", policy, got, err, b.drops, want)
 		}
 	}
@@ -92,7 +94,8 @@ func TestRefusedAggregateIsNotSent(t *testing.T) {
 			return sum + sign*x
 		}
 	}
-	got := aggregateUnderSkip(t, operator.TableFold[string, string, float64]{Add: by(1), Remove: by(-1)}, "k=>2", "k=2>NaN")
+	got := aggregateUnderSkip(t, operator.TableFold[string, string, float64]{Add: by(1), Remove: by(-1)}, "k=>2",
+		"k=2>NaN")
 	if want := "k=->2 k=->0"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -46,14 +46,16 @@ func start(t *testing.T, policy graph.PolicyKind, wire func(b *bench) operator.S
 	t.Helper()
 	b := &bench{node: &graph.Node{Name: "node"}}
 	source := &graph.Node{Name: "source"}
-	sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}, Node: source}}, Nodes: []*graph.Node{source, b.node}, Stores: append(more, state.Of(rows))}
+	sub := &graph.Sub{Inputs: []*graph.Input{{Topic: graph.Topic{Name: "in"}, Node: source}},
+		Nodes: []*graph.Node{source, b.node}, Stores: append(more, state.Of(rows))}
 	sub.Build = func(task *engine.Context) error {
 		b.Task = (*engine.Task)(task)
 		task.Read(0, operator.SourceFor(task, source, serde.String(), serde.String(), wire(b)))
 		return nil
 	}
 	task, err := engine.Open(sub, 0, engine.Env{App: "app", Context: context.Background(), Log: slog.New(slog.DiscardHandler), Output: b, Partitions: func(string) int32 { return 3 },
-		Disk: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: graph.Policy{Kind: policy}, Dropped: func(d engine.Drop) { b.drops = append(b.drops, d.Reason) }})
+		Disk: memstore.New(), Wall: func() int64 { return 0 }, OnProcess: graph.Policy{Kind: policy},
+		Dropped: func(d engine.Drop) { b.drops = append(b.drops, d.Reason) }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,10 +143,11 @@ func TestRecordIsPutBack(t *testing.T) {
 	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		nowhere := func(*engine.Rec, string, string) {}
 		look := func(r *engine.Rec, _, _ string) { seen = append(seen, *r) }
-		later := operator.MapRecord(b.context(), b.node, func(r processor.Record[string, string]) processor.Record[string, string] {
-			r.Time, r.NullKey, r.Headers = r.Time.Add(time.Hour), true, r.Headers.With("a", nil)
-			return r
-		}, nowhere)
+		later := operator.MapRecord(b.context(), b.node,
+			func(r processor.Record[string, string]) processor.Record[string, string] {
+				r.Time, r.NullKey, r.Headers = r.Time.Add(time.Hour), true, r.Headers.With("a", nil)
+				return r
+			}, nowhere)
 		table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")
 		if err != nil {
 			t.Fatal(err)
@@ -153,7 +156,8 @@ func TestRecordIsPutBack(t *testing.T) {
 		count := operator.Count[string, string](b.context(), b.node, table, &one,
 			func(r *engine.Rec, k string, c operator.Change[int64]) {})
 		var children []operator.Child
-		for _, r := range []engine.Receive[string, string]{later, look, count, look, operator.SelectKey(b.context(), b.node, func(_, v string) string { return v }, nowhere), look} {
+		for _, r := range []engine.Receive[string, string]{later, look, count, look,
+			operator.SelectKey(b.context(), b.node, func(_, v string) string { return v }, nowhere), look} {
 			children = append(children, operator.Child{Receive: r})
 		}
 		return events(operator.NewPort[string, string]().FanOut(children).(engine.Receive[string, string]))

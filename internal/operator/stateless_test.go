@@ -19,21 +19,24 @@ func TestImpossibleRecords(t *testing.T) {
 		want string
 	}{
 		"time": {func(b *bench) engine.Receive[string, string] {
-			return operator.MapRecord(b.context(), b.node, func(r processor.Record[string, string]) processor.Record[string, string] {
-				r.Time = time.Time{}
-				return r
-			}, nowhere)
+			return operator.MapRecord(b.context(), b.node,
+				func(r processor.Record[string, string]) processor.Record[string, string] {
+					r.Time = time.Time{}
+					return r
+				}, nowhere)
 		}, "before 1970"},
 		"time of values": {func(b *bench) engine.Receive[string, string] {
-			return operator.MapRecordValues(b.context(), b.node, func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
-				r.Time = time.Time{}
-				return r
-			}, nowhere)
+			return operator.MapRecordValues(b.context(), b.node,
+				func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
+					r.Time = time.Time{}
+					return r
+				}, nowhere)
 		}, "before 1970"},
 		"key": {func(b *bench) engine.Receive[string, string] {
-			return operator.MapRecordValues(b.context(), b.node, func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
-				return processor.FixedKeyRecord[string, string]{Time: r.Time}
-			}, nowhere)
+			return operator.MapRecordValues(b.context(), b.node,
+				func(r processor.FixedKeyRecord[string, string]) processor.FixedKeyRecord[string, string] {
+					return processor.FixedKeyRecord[string, string]{Time: r.Time}
+				}, nowhere)
 		}, "without a key"},
 	} {
 		err := start(t, graph.Stop,

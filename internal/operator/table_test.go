@@ -44,7 +44,8 @@ func TestTableOperators(t *testing.T) {
 		want string
 	}{
 		{"mapping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.MapTable(b.context(), b.node, length, operator.DerivedTable[string, int64]{Old: true}, seen[int64](b))
+			return operator.MapTable(b.context(), b.node, length, operator.DerivedTable[string, int64]{Old: true},
+				seen[int64](b))
 		}, "k=->1 k=1>3 k=3>-"},
 		{"mapping without old values", func(b *bench) engine.Receive[string, operator.Change[string]] {
 			return operator.MapTable(b.context(), b.node, length, operator.DerivedTable[string, int64]{}, seen[int64](b))
@@ -58,7 +59,8 @@ func TestTableOperators(t *testing.T) {
 				seen[int64](b))
 		}, "k=->1 k=1>3 k=3>-"},
 		{"filter", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.FilterTable(b.context(), b.node, short, operator.DerivedTable[string, string]{Old: true}, seen[string](b))
+			return operator.FilterTable(b.context(), b.node, short, operator.DerivedTable[string, string]{Old: true},
+				seen[string](b))
 		}, "k=->a k=a>-"},
 		{"filter without old values", func(b *bench) engine.Receive[string, operator.Change[string]] {
 			return operator.FilterTable(b.context(), b.node, short, operator.DerivedTable[string, string]{}, seen[string](b))
@@ -82,7 +84,8 @@ func TestLookupThrough(t *testing.T) {
 		base := func(_ *engine.Rec, k string) (string, int64, bool, bool) { return k + k, 1, k != "none", true }
 		lookup := operator.FilterLookup(b.context(), b.node, func(_ string, n int64) bool { return n < 5 },
 			operator.MapLookup(b.context(), b.node, func(_, v string) int64 { return int64(len(v)) }, base))
-		return events(operator.JoinTable(b.context(), b.node, lookup, nil, func(v string, n int64) string { return fmt.Sprint(v, n) },
+		return events(operator.JoinTable(b.context(), b.node, lookup, nil,
+			func(v string, n int64) string { return fmt.Sprint(v, n) },
 			func(_ *engine.Rec, k, v string) { b.sent = append(b.sent, k+"="+v) }))
 	})
 	if err := b.send("ab=v", "abc=v", "none=v"); err != nil {

@@ -61,9 +61,10 @@ func TestJoinSides(t *testing.T) {
 func TestTimesOfJoinedRows(t *testing.T) {
 	var rec *engine.Rec
 	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		join := operator.JoinLeft(b.context(), b.node, pairs("left"), has("R"), false, false, func(r *engine.Rec, k string, _ operator.Change[string]) {
-			b.sent = append(b.sent, fmt.Sprint(k, r.Time))
-		})
+		join := operator.JoinLeft(b.context(), b.node, pairs("left"), has("R"), false, false,
+			func(r *engine.Rec, k string, _ operator.Change[string]) {
+				b.sent = append(b.sent, fmt.Sprint(k, r.Time))
+			})
 		return changes(func(r *engine.Rec, k string, c operator.Change[string]) { rec = r; join(r, k, c) })
 	})
 	for range 11 {
@@ -118,7 +119,8 @@ func TestJoinLookup(t *testing.T) {
 						b.sent = append(b.sent, fmt.Sprint(v, at, done))
 					}
 				}
-				for _, look := range []operator.Lookup[string, string]{operator.JoinLookup(b.context(), b.node, pairs(kind), failing, has("")), operator.JoinLookup(b.context(), b.node, pairs(kind), has(""), failing)} {
+				for _, look := range []operator.Lookup[string, string]{operator.JoinLookup(b.context(), b.node, pairs(kind),
+					failing, has("")), operator.JoinLookup(b.context(), b.node, pairs(kind), has(""), failing)} {
 					if _, _, ok, done := look(r, "k"); ok || done {
 						t.Error("a look-up that failed has a row")
 					}
@@ -157,14 +159,16 @@ func TestFailedOldValueKeepsUpdate(t *testing.T) {
 			return operator.JoinLeft(b.context(), b.node, pair, has("R"), false, false, seen[string](b))
 		}, "k=->aR k=->cR"},
 		{"mapping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.MapTable(b.context(), b.node, check, operator.DerivedTable[string, string]{Old: true}, seen[string](b))
+			return operator.MapTable(b.context(), b.node, check, operator.DerivedTable[string, string]{Old: true},
+				seen[string](b))
 		}, "k=->a k=a>- k=->c"},
 		{"filter", func(b *bench) engine.Receive[string, operator.Change[string]] {
 			return operator.FilterTable(b.context(), b.node, func(k, v string) bool { return check(k, v) != "" },
 				operator.DerivedTable[string, string]{Old: true}, seen[string](b))
 		}, "k=->a k=a>- k=->c"},
 		{"grouping", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.GroupTable(b.context(), b.node, func(k, v string) (string, string) { return k, check(k, v) }, serde.String(), seen[string](b))
+			return operator.GroupTable(b.context(), b.node, func(k, v string) (string, string) { return k, check(k, v) },
+				serde.String(), seen[string](b))
 		}, "k=->a k=a>- k=->c"},
 		{"aggregate", func(b *bench) engine.Receive[string, operator.Change[string]] {
 			table, err := operator.Store[state.Table[string, int64]](b.context(), "rows")

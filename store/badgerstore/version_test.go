@@ -23,7 +23,8 @@ func TestTestedBadgerIsThatOfGoMod(t *testing.T) {
 	mod, err := os.ReadFile("../../go.mod")
 	must(t, err)
 	if !bytes.Contains(mod, []byte(badgerModule+" "+testedBadger+"\n")) {
-		t.Errorf("go.mod does not require Badger %s: read what has changed for the guard, then change testedBadger", testedBadger)
+		t.Errorf("go.mod does not require Badger %s: read what has changed for the guard, then change testedBadger",
+			testedBadger)
 	}
 }
 
@@ -39,8 +40,9 @@ func TestUntestedBadgerGivesOneWarning(t *testing.T) {
 		"later":              {"v4.99.0", nil, "v4.99.0"},
 		"replaced by tested": {"v4.99.0", &tested, ""},
 		"replaced by older":  {testedBadger, &debug.Module{Path: badgerModule, Version: "v4.2.0"}, "v4.2.0"},
-		"fork":               {testedBadger, &debug.Module{Path: "example.com/badger/v4", Version: testedBadger}, "example.com/badger"},
-		"directory":          {testedBadger, &debug.Module{Path: "../badger"}, "../badger"},
+		"fork": {testedBadger, &debug.Module{Path: "example.com/badger/v4", Version: testedBadger},
+			"example.com/badger"},
+		"directory": {testedBadger, &debug.Module{Path: "../badger"}, "../badger"},
 	} {
 		versionCheck = sync.Once{}
 		readBuildInfo = func() (*debug.BuildInfo, bool) {
@@ -53,7 +55,8 @@ func TestUntestedBadgerGivesOneWarning(t *testing.T) {
 		for range 2 {
 			closeStore(t, open(t, t.TempDir(), cfg), true)
 		}
-		if n := strings.Count(log.String(), "level=WARN"); n != min(len(test.found), 1) || !strings.Contains(log.String(), test.found) {
+		if n := strings.Count(log.String(), "level=WARN"); n != min(len(test.found), 1) ||
+			!strings.Contains(log.String(), test.found) {
 			t.Errorf("%s: the log has %q", name, &log)
 		}
 	}

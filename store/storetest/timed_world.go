@@ -75,8 +75,10 @@ func (w *timedWorld) draw() timedKey {
 
 func (w *timedWorld) step() {
 	w.time++
-	switch op := rapid.SampledFrom([]string{"write", "write", "write", "write", "write", "get", "get", "one", "one", "all", "all", "first", "loop",
-		"flush", "commit", "commit", "rollback", "freeze", "apply", "apply", "crash", "lose", "reader", "settle", "len"}).Draw(w.t, "op"); op {
+	switch op := rapid.SampledFrom([]string{"write", "write", "write", "write", "write", "get", "get", "one", "one",
+		"all", "all", "first", "loop",
+		"flush", "commit", "commit", "rollback", "freeze", "apply", "apply", "crash", "lose", "reader", "settle",
+		"len"}).Draw(w.t, "op"); op {
 	case "write":
 		w.write()
 	case "get":

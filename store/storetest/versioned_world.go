@@ -59,7 +59,8 @@ func (w *versionedWorld) make(b state.Backend, budget *state.Budget) liveVersion
 
 // step does one random thing and checks what can be seen of it.
 func (w *versionedWorld) step() {
-	switch op := rapid.SampledFrom([]string{"put", "put", "put", "put", "delete", "write", "read", "read", "reader", "flush", "commit", "commit", "rollback",
+	switch op := rapid.SampledFrom([]string{"put", "put", "put", "put", "delete", "write", "read", "read", "reader",
+		"flush", "commit", "commit", "rollback",
 		"freeze", "apply", "apply", "crash", "lose", "compacted"}).Draw(w.t, "op"); op {
 	case "put":
 		key, at, value := w.key(), w.time(), w.value()

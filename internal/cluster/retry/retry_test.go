@@ -20,11 +20,14 @@ func TestAttemptsFollowThePolicy(t *testing.T) {
 		want     []time.Duration // of the attempts
 		wantErrs []error
 	}{
-		"success":        {Policy{Pause: s}, []error{io.EOF, io.EOF, nil}, time.Hour, []time.Duration{0, s, 2 * s}, nil},
-		"lasting error":  {Policy{If: isEOF, Pause: s}, []error{io.EOF, io.ErrShortWrite}, time.Hour, []time.Duration{0, s}, []error{io.ErrShortWrite}},
-		"growing pauses": {Policy{Pause: s, MaxPause: 3 * s, Within: 9 * s}, []error{io.EOF}, time.Hour, []time.Duration{0, s, 3 * s, 6 * s, 9 * s}, []error{io.EOF}},
-		"context ends":   {Policy{Pause: 2 * s}, []error{io.EOF}, 3 * s, []time.Duration{0, 2 * s}, []error{io.EOF, context.DeadlineExceeded}},
-		"context ended":  {Policy{}, []error{io.EOF}, 0, []time.Duration{0}, []error{io.EOF, context.DeadlineExceeded}},
+		"success": {Policy{Pause: s}, []error{io.EOF, io.EOF, nil}, time.Hour, []time.Duration{0, s, 2 * s}, nil},
+		"lasting error": {Policy{If: isEOF, Pause: s}, []error{io.EOF, io.ErrShortWrite}, time.Hour,
+			[]time.Duration{0, s}, []error{io.ErrShortWrite}},
+		"growing pauses": {Policy{Pause: s, MaxPause: 3 * s, Within: 9 * s}, []error{io.EOF}, time.Hour,
+			[]time.Duration{0, s, 3 * s, 6 * s, 9 * s}, []error{io.EOF}},
+		"context ends": {Policy{Pause: 2 * s}, []error{io.EOF}, 3 * s, []time.Duration{0, 2 * s},
+			[]error{io.EOF, context.DeadlineExceeded}},
+		"context ended": {Policy{}, []error{io.EOF}, 0, []time.Duration{0}, []error{io.EOF, context.DeadlineExceeded}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)

@@ -11,7 +11,8 @@ import (
 // Wherever the bytes are cut, the fields before the cut are read, and all others are zero.
 func TestFieldsOfCutBytes(t *testing.T) {
 	be := binary.BigEndian
-	fields := [][]byte{{7}, be.AppendUint32(nil, math.MaxUint32), be.AppendUint64(nil, 1<<40), binary.AppendUvarint(nil, 300),
+	fields := [][]byte{{7}, be.AppendUint32(nil, math.MaxUint32), be.AppendUint64(nil, 1<<40),
+		binary.AppendUvarint(nil, 300),
 		binary.AppendVarint(nil, math.MinInt64), []byte("abc"), {1}}
 	values := []int64{7, -1, 1 << 40, 300, math.MinInt64, 3, 1}
 	all := slices.Concat(fields...)

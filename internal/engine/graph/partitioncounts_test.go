@@ -26,7 +26,8 @@ func sub(inputs []*graph.Input, writes ...string) *graph.Sub {
 }
 
 func alike(s *graph.Sub, inputs ...int) *graph.Sub {
-	s.Copartitioned = append(s.Copartitioned, graph.Copartition{Node: &graph.Node{Name: "join", Place: "main.go:7"}, Inputs: inputs})
+	s.Copartitioned = append(s.Copartitioned, graph.Copartition{Node: &graph.Node{Name: "join", Place: "main.go:7"},
+		Inputs: inputs})
 	return s
 }
 
@@ -60,13 +61,16 @@ func TestPartitionCountsOfForeignJoins(t *testing.T) {
 		wantLeft, wantRight int32
 	}{
 		{"users' topics", foreign(user("a"), user("b"), nil, "", ""), "a", "b", 4, 6},
-		{"repartition topics", append(foreign(again("l", 0), again("r", 0), nil, "", ""), sub([]*graph.Input{user("a")}, "l"), sub([]*graph.Input{user("b")}, "r")),
+		{"repartition topics", append(foreign(again("l", 0), again("r", 0), nil, "", ""),
+			sub([]*graph.Input{user("a")}, "l"), sub([]*graph.Input{user("b")}, "r")),
 			"app-l-repartition", "app-r-repartition", 4, 6},
 		{"the left side writes the right one's", foreign(user("a"), again("r", 0), nil, "r", ""), "a", "app-r-repartition", 4, 4},
 		{"the right side writes the left one's", foreign(again("l", 0), user("b"), nil, "", "l"), "app-l-repartition", "b", 6, 6},
-		{"the result is joined with a repartition topic", append(foreign(user("a"), user("b"), again("z", 0), "", ""), sub([]*graph.Input{user("b")}, "z")),
+		{"the result is joined with a repartition topic",
+			append(foreign(user("a"), user("b"), again("z", 0), "", ""), sub([]*graph.Input{user("b")}, "z")),
 			"a", "app-z-repartition", 4, 4},
-		{"both are repartition topics", append(foreign(again("l", 0), user("b"), again("z", 0), "", ""), sub([]*graph.Input{user("a")}, "l"), sub([]*graph.Input{user("b")}, "z")),
+		{"both are repartition topics", append(foreign(again("l", 0), user("b"), again("z", 0), "", ""),
+			sub([]*graph.Input{user("a")}, "l"), sub([]*graph.Input{user("b")}, "z")),
 			"app-l-repartition", "app-z-repartition", 6, 6},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -83,7 +87,9 @@ func TestPartitionCountsOfForeignJoins(t *testing.T) {
 		})
 	}
 	subs := foreign(user("a"), user("b"), user("c"), "", "")
-	if _, bad := graph.PartitionCounts(&graph.Graph{Subs: subs}, "app", map[string]int32{"a": 4, "b": 6, "c": 5}); len(bad) != 1 || bad[0].Topic != "c" || !strings.Contains(bad[0].Problem, "a has 4") {
+	if _, bad := graph.PartitionCounts(&graph.Graph{Subs: subs}, "app",
+		map[string]int32{"a": 4, "b": 6, "c": 5}); len(bad) != 1 || bad[0].Topic != "c" ||
+		!strings.Contains(bad[0].Problem, "a has 4") {
 		t.Errorf("misfits %+v", bad)
 	}
 }
@@ -96,25 +102,33 @@ func TestPartitionCounts(t *testing.T) {
 		want  map[string]int32
 		bad   string // words in the topic, problem and remedy of the misfit
 	}{
-		{"the largest source", []*graph.Sub{sub([]*graph.Input{user("a"), user("b")}, "r"), sub([]*graph.Input{again("r", 0)})},
+		{"the largest source", []*graph.Sub{sub([]*graph.Input{user("a"), user("b")}, "r"),
+			sub([]*graph.Input{again("r", 0)})},
 			map[string]int32{"a": 3, "b": 5}, map[string]int32{"a": 3, "b": 5, "app-r-repartition": 5}, ""},
-		{"what is there does not count", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{again("r", 0)})},
+		{"what is there does not count", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"),
+			sub([]*graph.Input{again("r", 0)})},
 			map[string]int32{"a": 3, "app-r-repartition": 9}, map[string]int32{"a": 3, "app-r-repartition": 3}, ""},
 		{"asked for", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{again("r", 7)})},
 			map[string]int32{"a": 3}, map[string]int32{"a": 3, "app-r-repartition": 7}, ""},
-		{"a chain, in any order", []*graph.Sub{sub([]*graph.Input{again("s", 0)}), sub([]*graph.Input{again("r", 0)}, "s"), sub([]*graph.Input{user("a")}, "r")},
+		{"a chain, in any order", []*graph.Sub{sub([]*graph.Input{again("s", 0)}), sub([]*graph.Input{again("r", 0)}, "s"),
+			sub([]*graph.Input{user("a")}, "r")},
 			map[string]int32{"a": 4}, map[string]int32{"a": 4, "app-r-repartition": 4, "app-s-repartition": 4}, ""},
-		{"a chain after one that was asked for", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{again("r", 2)}, "s"), sub([]*graph.Input{again("s", 0)})},
+		{"a chain after one that was asked for", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"),
+			sub([]*graph.Input{again("r", 2)}, "s"), sub([]*graph.Input{again("s", 0)})},
 			map[string]int32{"a": 4}, map[string]int32{"a": 4, "app-r-repartition": 2, "app-s-repartition": 2}, ""},
-		{"joined with a topic of the user's", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), alike(sub([]*graph.Input{again("r", 0), user("b")}), 0, 1)},
+		{"joined with a topic of the user's", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"),
+			alike(sub([]*graph.Input{again("r", 0), user("b")}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, map[string]int32{"a": 4, "b": 6, "app-r-repartition": 6}, ""},
-		{"two repartition topics joined", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{user("b")}, "s"), alike(sub([]*graph.Input{again("r", 0), again("s", 0)}), 0, 1)},
+		{"two repartition topics joined", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"),
+			sub([]*graph.Input{user("b")}, "s"), alike(sub([]*graph.Input{again("r", 0), again("s", 0)}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, map[string]int32{"a": 4, "b": 6, "app-r-repartition": 6, "app-s-repartition": 6}, ""},
-		{"one of them asked for", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{user("b")}, "s"), alike(sub([]*graph.Input{again("r", 3), again("s", 0)}), 0, 1)},
+		{"one of them asked for", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{user("b")}, "s"),
+			alike(sub([]*graph.Input{again("r", 3), again("s", 0)}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, map[string]int32{"a": 4, "b": 6, "app-r-repartition": 3, "app-s-repartition": 3}, ""},
 		{"topics of the user's that differ", []*graph.Sub{alike(sub([]*graph.Input{user("a"), user("b")}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, nil, `b it has 6 partitions and a has 4 at "join" (main.go:7)`},
-		{"asked for against the user's", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), alike(sub([]*graph.Input{user("b"), again("r", 3)}), 0, 1)},
+		{"asked for against the user's", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"),
+			alike(sub([]*graph.Input{user("b"), again("r", 3)}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, nil, "app-r-repartition it has 3 partitions and b has 6 leave out topology.Partitions"},
 		{"a circle", []*graph.Sub{sub([]*graph.Input{again("r", 0)}, "s"), sub([]*graph.Input{again("s", 0)}, "r")},
 			nil, nil, "app-r-repartition follows from nothing give topology.Partitions"},
@@ -157,7 +171,9 @@ func TestTasks(t *testing.T) {
 }
 
 func TestTopicNames(t *testing.T) {
-	for want, topic := range map[string]graph.Topic{"orders": {Name: "orders"}, "app-words-repartition": {Name: "words", Repartition: true}, "app-words-v2-repartition": {Name: "words", Repartition: true, Version: 2}} {
+	for want, topic := range map[string]graph.Topic{"orders": {Name: "orders"},
+		"app-words-repartition":    {Name: "words", Repartition: true},
+		"app-words-v2-repartition": {Name: "words", Repartition: true, Version: 2}} {
 		if got := topic.Full("app"); got != want {
 			t.Errorf("%s, not %s", got, want)
 		}

@@ -48,7 +48,8 @@ func TestFlowFollowsOnlyItsEdges(t *testing.T) {
 		}
 	}
 	isWriter := func(n *Node) bool { return n == writer }
-	if got := names(NewFlow(Parents|Repartitions, first, second).Upstream(isWriter, second.Nodes[0])); got != "internal writer" {
+	if got := names(NewFlow(Parents|Repartitions, first, second).Upstream(isWriter,
+		second.Nodes[0])); got != "internal writer" {
 		t.Errorf("up to the writer: %q", got)
 	}
 }

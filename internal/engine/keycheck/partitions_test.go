@@ -57,7 +57,8 @@ func TestPartitionCheck(t *testing.T) {
 		{byJava, false, 1000, ""},
 		{byLibrdkafka, false, 1000, "librdkafka"},
 		{bySarama, false, 1000, "sarama"},
-		{func(key []byte, n int32) int32 { return (graph.Partition(key, n) + 1) % n }, false, 1000, "let its producers hash keys"},
+		{func(key []byte, n int32) int32 { return (graph.Partition(key, n) + 1) % n }, false, 1000,
+			"let its producers hash keys"},
 		{byLibrdkafka, true, 1000, "PartitionedBy"},
 		{byLibrdkafka, false, 4, "let its producers hash keys"}, // too few keys for a likely cause
 	} {

@@ -9,7 +9,9 @@ import (
 )
 
 func TestSaved(t *testing.T) {
-	s := meta.CheckpointData{Format: 2, Cluster: "c", At: 5, Stores: map[string]meta.CheckpointStore{"rows-v2": {TopicID: "t", Next: 7}}, Inputs: map[string]string{"orders": "o"}, StoreFormats: map[string]string{"rows": "kind=keyvalue"}}
+	s := meta.CheckpointData{Format: 2, Cluster: "c", At: 5,
+		Stores: map[string]meta.CheckpointStore{"rows-v2": {TopicID: "t", Next: 7}},
+		Inputs: map[string]string{"orders": "o"}, StoreFormats: map[string]string{"rows": "kind=keyvalue"}}
 	b, err := s.Encode()
 	if err != nil {
 		t.Fatal(err)

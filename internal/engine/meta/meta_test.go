@@ -43,8 +43,10 @@ func TestMetaOfKafkaStreams(t *testing.T) {
 }
 
 // someMeta has a value in each field.
-var someMeta = meta.Meta{PartitionTime: 3, Sent: map[string]int64{"a": 1}, TransactionalID: "id", Inputs: []uint32{7}, Clocks: map[string]int64{"b": 2},
-	Parts: []meta.Part{{Name: 5, Format: 1 << 40, Log: 9, Retention: 60, Since: 4, Left: 8, Clocks: [7]int64{1, -1, -1, -1, -1, -1, -1}}}}
+var someMeta = meta.Meta{PartitionTime: 3, Sent: map[string]int64{"a": 1}, TransactionalID: "id",
+	Inputs: []uint32{7}, Clocks: map[string]int64{"b": 2},
+	Parts: []meta.Part{{Name: 5, Format: 1 << 40, Log: 9, Retention: 60, Since: 4, Left: 8,
+		Clocks: [7]int64{1, -1, -1, -1, -1, -1, -1}}}}
 
 func TestMetaThatIsNone(t *testing.T) {
 	good, err := base64.StdEncoding.DecodeString(someMeta.Encode())
@@ -78,7 +80,8 @@ func sortParts(m meta.Meta) meta.Meta {
 func TestMetaRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		part := rapid.Custom(func(t *rapid.T) meta.Part {
-			p := meta.Part{Name: rapid.Uint32().Draw(t, "name"), Format: rapid.SampledFrom([]uint64{0, 1 << 16, 5 << 30}).Draw(t, "format"), Log: rapid.Uint16().Draw(t, "log"),
+			p := meta.Part{Name: rapid.Uint32().Draw(t, "name"),
+				Format: rapid.SampledFrom([]uint64{0, 1 << 16, 5 << 30}).Draw(t, "format"), Log: rapid.Uint16().Draw(t, "log"),
 				Retention: rapid.Int64Range(0, math.MaxInt64).Draw(t, "retention"), Since: rapid.Int64Min(-1).Draw(t, "since"), Left: rapid.Int64Min(-1).Draw(t, "left")}
 			for i := range p.Clocks {
 				p.Clocks[i] = rapid.OneOf(rapid.Just(int64(-1)), rapid.Int64()).Draw(t, "clock")
@@ -120,11 +123,13 @@ func TestMetaOfManyStoresFits(t *testing.T) {
 		formats uint64
 	}{"one format": {300, 1}, "a format each": {300, 200}, "clocks a year apart": {365 * 24 * 3600_000, 1}} {
 		t.Run(name, func(t *testing.T) {
-			m := meta.Meta{PartitionTime: 1_700_000_000_000, Sent: map[string]int64{}, TransactionalID: strings.Repeat("x", 60), Inputs: []uint32{1}}
+			m := meta.Meta{PartitionTime: 1_700_000_000_000, Sent: map[string]int64{},
+				TransactionalID: strings.Repeat("x", 60), Inputs: []uint32{1}}
 			for i := range 200 {
 				at := m.PartitionTime - int64(i*7%200)*c.apart
 				m.Sent[strings.Repeat("x", 40)+strconv.Itoa(i)] = at
-				m.Parts = append(m.Parts, meta.Part{Name: uint32(i), Format: (1 + uint64(i)%c.formats) << 40, Log: 7, Retention: 3600_000 + int64(uint64(i)%c.formats)*1000, Since: -1, Left: -1,
+				m.Parts = append(m.Parts, meta.Part{Name: uint32(i), Format: (1 + uint64(i)%c.formats) << 40, Log: 7,
+					Retention: 3600_000 + int64(uint64(i)%c.formats)*1000, Since: -1, Left: -1,
 					Clocks: [7]int64{at - 60_000, at, -1, -1, -1, -1, -1}})
 			}
 			text := m.Encode()
@@ -154,7 +159,8 @@ func TestMetaOfManyStoresFits(t *testing.T) {
 func TestMetaSaysThatItForgotStores(t *testing.T) {
 	m := meta.Meta{PartitionTime: 3}
 	for i := range 600 {
-		m.Parts = append(m.Parts, meta.Part{Name: uint32(i), Since: -1, Left: 8, Clocks: [7]int64{-1, -1, -1, -1, -1, -1, -1}})
+		m.Parts = append(m.Parts, meta.Part{Name: uint32(i), Since: -1, Left: 8,
+			Clocks: [7]int64{-1, -1, -1, -1, -1, -1, -1}})
 	}
 	for range 2 {
 		got, err := meta.DecodeMeta(m.Encode())

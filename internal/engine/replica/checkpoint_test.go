@@ -49,7 +49,8 @@ func TestCheckpointKeepsItsRowsIfItCannotClear(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := New(Config{App: "app", Sub: graph.GraphOf(top).Subs[0], Topics: quiet{}, Logger: slog.New(slog.DiscardHandler)}, 0)
+	r := New(Config{App: "app", Sub: graph.GraphOf(top).Subs[0], Topics: quiet{},
+		Logger: slog.New(slog.DiscardHandler)}, 0)
 	r.disk = disk
 	if err := r.Open(quiet{}, nil); err != nil {
 		t.Fatal(err)

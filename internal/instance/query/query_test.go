@@ -199,7 +199,8 @@ func TestDeadMachineIsUnreachable(t *testing.T) {
 		g, counts := counting(t)
 		a := &fake{id: "a", owners: map[int32]state.Owner{
 			0: {Process: "b", URL: "http://b"}, 1: {Process: "b", URL: "http://b"}}}
-		s := New(Config{Application: "app", Graph: g, Instance: func() (Instance, error) { return a, nil }, Transport: silent{}})
+		s := New(Config{Application: "app", Graph: g, Instance: func() (Instance, error) { return a, nil },
+			Transport: silent{}})
 		r := state.Read(counts, s.View(state.Of(counts))).(store.KeyValueReader[string, int64])
 		if _, _, err := r.Get(t.Context(), "a"); !errors.Is(err, store.ErrUnreachable) {
 			t.Errorf("error %v", err)
@@ -222,8 +223,9 @@ func TestInstanceWithoutTheStoreIsAskedAgainLater(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := New(Config{Application: "app", Graph: graph.GraphOf(top), Instance: func() (Instance, error) { return w.b, nil },
-		Log: slog.New(slog.DiscardHandler)})
+	old := New(Config{Application: "app", Graph: graph.GraphOf(top),
+		Instance: func() (Instance, error) { return w.b, nil },
+		Log:      slog.New(slog.DiscardHandler)})
 	server := httptest.NewServer(old.Handler())
 	defer server.Close()
 	w.a.owners = map[int32]state.Owner{1: {Process: "b", URL: server.URL}}

@@ -39,7 +39,8 @@ func (p *peer) Standbys(*graph.Sub, int32) []state.Owner {
 	return []state.Owner{{Process: "first", URL: "http://first", IsHere: p.id == "first"}, {Process: "second", URL: "http://second"}}
 }
 
-func (p *peer) Ask(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Question, visit func(state.Found) bool) (bool, error) {
+func (p *peer) Ask(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Question,
+	visit func(state.Found) bool) (bool, error) {
 	if !p.hasTask || p.err != nil {
 		return p.hasTask, p.err
 	}
@@ -52,7 +53,8 @@ func (p *peer) Ask(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Q
 	return true, p.cutOff
 }
 
-func (p *peer) AskStandby(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Question, visit func(state.Found) bool) error {
+func (p *peer) AskStandby(ctx context.Context, _ *graph.Sub, _ int32, _ int, _ *state.Question,
+	visit func(state.Found) bool) error {
 	if maxAge, _ := stale.MaxAge(ctx); p.age == 0 || p.age > maxAge {
 		return state.ErrRestoring
 	}

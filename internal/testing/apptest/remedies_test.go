@@ -46,7 +46,8 @@ func (x *incident) send(letters string) {
 	x.OK(err)
 	x.SendN(len(letters), func(i int) *kgo.Record {
 		b := []byte{letters[i]}
-		return &kgo.Record{Topic: "words", Key: b, Value: b, Partition: graph.Partition(b, int32(len(topics["words"].Partitions)))}
+		return &kgo.Record{Topic: "words", Key: b, Value: b,
+			Partition: graph.Partition(b, int32(len(topics["words"].Partitions)))}
 	})
 }
 

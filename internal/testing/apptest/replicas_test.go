@@ -360,7 +360,8 @@ func TestStandbyIsAsOldAsItsLastRound(t *testing.T) {
 		f.cable.Unplug()
 		f.becomes(rebalance.Loading, 35*time.Second)
 		err := f.Ask(w.T.Context(), firstTask, 0, &state.Question{Op: state.OpRange}, 20*time.Second, nil)
-		if age := time.Since(f.seen.Snapshot().Replicas["0_0"].CurrentAt); !errors.Is(err, state.ErrRestoring) || age < 30*time.Second {
+		if age := time.Since(f.seen.Snapshot().Replicas["0_0"].CurrentAt); !errors.Is(err, state.ErrRestoring) ||
+			age < 30*time.Second {
 			w.T.Errorf("a query at the age of %v: %v", age, err)
 		}
 		w.Wait(2 * time.Minute)
@@ -473,7 +474,8 @@ func TestDamagedStandbyIsReadAgain(t *testing.T) {
 		w.flipBalance(f.env.TaskDir(f.replicas[firstTask].Sub, 0), ".sst")
 		err := f.Ask(w.T.Context(), firstTask, 0, &state.Question{Op: state.OpGet, Key: []byte("b")}, time.Minute,
 			func(state.Found) bool { return true })
-		if f.warm().has("ab"); !errors.Is(err, state.ErrRestoring) || reporttest.Notices(f.seen)["local store of task 0_0"].Problem == "" {
+		if f.warm().has("ab"); !errors.Is(err, state.ErrRestoring) ||
+			reporttest.Notices(f.seen)["local store of task 0_0"].Problem == "" {
 			w.T.Errorf("the query: %v; notices: %v", err, reporttest.Notices(f.seen))
 		}
 	})

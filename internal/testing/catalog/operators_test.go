@@ -219,12 +219,15 @@ var operators = map[string]func(b kit){
 	"Sliced.Aggregate":            func(b kit) { b.g().Sliced(hops).Aggregate("sums", str, add, add) },
 	"SlicedTable.Final":           func(b kit) { b.g().Sliced(hops).Count("counts").Final() },
 	"Grouped.Cogroup":             func(b kit) { b.g().Cogroup(add).Aggregate("sums", str, few) },
-	"Cogrouped.And":               func(b kit) { b.g().Cogroup(add).And(b.right().GroupByKey(), add).Aggregate("s", str, few) },
-	"Cogrouped.Aggregate":         func(b kit) { b.g().Cogroup(add).Aggregate("sums", str, few).OnCommit() },
-	"Cogrouped.Windowed":          func(b kit) { b.g().Cogroup(add).Windowed(hours).Aggregate("sums", str).Final() },
-	"WindowedCogroup.Aggregate":   func(b kit) { b.g().Cogroup(add).Windowed(hours).Aggregate("sums", str) },
-	"Cogrouped.Sessions":          func(b kit) { b.g().Cogroup(add).Sessions(gaps).Aggregate("s", str, add).Final() },
-	"SessionCogroup.Aggregate":    func(b kit) { b.g().Cogroup(add).Sessions(gaps).Aggregate("sums", str, add) },
+	"Cogrouped.And": func(b kit) {
+		b.g().Cogroup(add).And(b.right().GroupByKey(), add).Aggregate("s", str,
+			few)
+	},
+	"Cogrouped.Aggregate":       func(b kit) { b.g().Cogroup(add).Aggregate("sums", str, few).OnCommit() },
+	"Cogrouped.Windowed":        func(b kit) { b.g().Cogroup(add).Windowed(hours).Aggregate("sums", str).Final() },
+	"WindowedCogroup.Aggregate": func(b kit) { b.g().Cogroup(add).Windowed(hours).Aggregate("sums", str) },
+	"Cogrouped.Sessions":        func(b kit) { b.g().Cogroup(add).Sessions(gaps).Aggregate("s", str, add).Final() },
+	"SessionCogroup.Aggregate":  func(b kit) { b.g().Cogroup(add).Sessions(gaps).Aggregate("sums", str, add) },
 
 	"Top":                 func(b kit) { topology.Top(b.hot(), "best", few, 3, score) },
 	"Last":                func(b kit) { topology.Last(b.g(), "last", few, 3) },

@@ -58,7 +58,8 @@ func runRelease(t *testing.T, release, name string, body func(w *releaseWorld)) 
 		w.WrapConn = func(c net.Conn) net.Conn { return &topicIDConn{Conn: c, requests: requests, responses: responses} }
 		ctx, cancel := context.WithTimeout(w.T.Context(), 5*time.Minute)
 		defer cancel()
-		w.driver = everystate.NewDriver(ctx, w.T, name, kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext))
+		w.driver = everystate.NewDriver(ctx, w.T, name, kgo.SeedBrokers(w.Fake.ListenAddrs()...),
+			kgo.Dialer(w.Net.DialContext))
 		w.driver.Scope = scope
 		body(w)
 	}, kfake.ClusterID(w.recorded.Cluster))
@@ -93,7 +94,8 @@ func (w *releaseWorld) keepBoot() bool {
 		var m mark
 		w.OK(json.Unmarshal(w.file(path), &m))
 		m.Boot = now.Boot
-		m.Sum = max(1, crc32.Checksum(fmt.Appendln(nil, m.Format, m.State, m.Boot, m.Memtable), crc32.MakeTable(crc32.Castagnoli)))
+		m.Sum = max(1, crc32.Checksum(fmt.Appendln(nil, m.Format, m.State, m.Boot, m.Memtable),
+			crc32.MakeTable(crc32.Castagnoli)))
 		text, err := json.Marshal(m)
 		w.OK(errors.Join(err, os.WriteFile(path, text, 0o644)))
 	}

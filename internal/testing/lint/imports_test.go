@@ -104,23 +104,26 @@ var foreign = map[string]rule{
 		production: "debezium internal/tools/dev internal/tools/setup serde/registry serde/registry/registrytest serde/avro serde/protobuf serde/jsonschema",
 		tests:      "internal/testing/apptest",
 	},
-	"github.com/twmb/avro":              {production: "serde/avro"},
-	"github.com/dgraph-io":              {production: "internal/state/scratch store/badgerstore"},
-	"github.com/klauspost/compress":     {production: "internal/tools/savepoint store/badgerstore"},
-	"golang.org/x/sys":                  {production: "internal/state/diskfree store/badgerstore"},
-	"github.com/tidwall/btree":          {production: "internal/state/rows store/memstore"},
-	"github.com/linkedin/goavro":        {production: "serde/avro"},
-	"google.golang.org/protobuf":        {production: "serde/protobuf internal/engine/text store/badgerstore"}, // Badger's manifest
-	"github.com/google/jsonschema-go":   {production: "serde/jsonschema"},
-	"github.com/santhosh-tekuri":        {production: "serde/jsonschema"}, // validates
-	"github.com/bufbuild/protocompile":  {production: "serde/protobuf"},   // reads schemas
-	"github.com/jhump/protoreflect":     {production: "serde/protobuf"},   // prints them
-	"github.com/prometheus":             {production: "metrics/promcollector internal/tools/verbs", tests: "internal/testing/apptest"},
+	"github.com/twmb/avro":          {production: "serde/avro"},
+	"github.com/dgraph-io":          {production: "internal/state/scratch store/badgerstore"},
+	"github.com/klauspost/compress": {production: "internal/tools/savepoint store/badgerstore"},
+	"golang.org/x/sys":              {production: "internal/state/diskfree store/badgerstore"},
+	"github.com/tidwall/btree":      {production: "internal/state/rows store/memstore"},
+	"github.com/linkedin/goavro":    {production: "serde/avro"},
+	"google.golang.org/protobuf":    {production: "serde/protobuf internal/engine/text store/badgerstore"},
+	// Badger's manifest
+	"github.com/google/jsonschema-go":  {production: "serde/jsonschema"},
+	"github.com/santhosh-tekuri":       {production: "serde/jsonschema"}, // validates
+	"github.com/bufbuild/protocompile": {production: "serde/protobuf"},   // reads schemas
+	"github.com/jhump/protoreflect":    {production: "serde/protobuf"},   // prints them
+	"github.com/prometheus": {production: "metrics/promcollector internal/tools/verbs",
+		tests: "internal/testing/apptest"},
 	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest"},
 	"github.com/twmb/franz-go/plugin":   {production: "tracing"},
 	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},
-	"github.com/anishathalye/porcupine": {tests: "internal/testing/apptest"}, // checks whether a history of reads and writes is linearizable
-	"pgregory.net/rapid":                {production: "store/storetest internal/testing/statetest", tests: "*"},
+	"github.com/anishathalye/porcupine": {tests: "internal/testing/apptest"},
+	// checks whether a history of reads and writes is linearizable
+	"pgregory.net/rapid": {production: "store/storetest internal/testing/statetest", tests: "*"},
 }
 
 // listed is what go list tells of a package.

@@ -46,7 +46,8 @@ func TestOwnRequestsAreFound(t *testing.T) {
 	const text = `package p
 var _ = []any{c.Admin.ListEndOffsets, a.ListOffsetsAfterMilli(ctx), kmsg.NewPtrListOffsetsRequest(), a.FetchOffsets(ctx),
 	a.ListTopics(ctx), a.CommitOffsets(ctx), kmsg.ListOffsets}`
-	for path, want := range map[string]int{"sqlsink/p.go": 4, "internal/cluster/list.go": 1, "internal/cluster/committed.go": 3} {
+	for path, want := range map[string]int{"sqlsink/p.go": 4, "internal/cluster/list.go": 1,
+		"internal/cluster/committed.go": 3} {
 		if got := ownRequests(parsed(t, path, text)); len(got) != want {
 			t.Errorf("%s: got %q, want %d", path, got, want)
 		}

@@ -17,7 +17,8 @@ import (
 func TestLagIsNotMadeOfAFirstOffsetThatIsNotKnown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var net kfake.VirtualNetwork
-		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(net.Listen), kfake.SeedTopics(2, "in"))
+		fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(net.Listen),
+			kfake.SeedTopics(2, "in"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,13 +33,15 @@ func TestLagIsNotMadeOfAFirstOffsetThatIsNotKnown(t *testing.T) {
 			t.Fatal(err)
 		}
 		const first = -2
-		fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "in", Partitions: []int32{1}, Count: -1, Err: kerr.KafkaStorageError,
+		fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "in", Partitions: []int32{1}, Count: -1,
+			Err: kerr.KafkaStorageError,
 			When: func(r kmsg.Request) bool {
 				return r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp == first
 			}})
 		f := facts{subs: []rebalance.SubTopology{{Topics: []string{"in"}}}}
 		err = f.readOffsets(t.Context(), c)
-		if got := f.partitions["in"]; !errors.Is(err, kerr.KafkaStorageError) || len(got) != 2 || got[0].lag != 1 || got[1].lag != 0 {
+		if got := f.partitions["in"]; !errors.Is(err, kerr.KafkaStorageError) || len(got) != 2 || got[0].lag != 1 ||
+			got[1].lag != 0 {
 			t.Errorf("got %+v, %v; want the lags 1 and 0, and the error", got, err)
 		}
 	})

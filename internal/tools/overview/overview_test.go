@@ -90,7 +90,8 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 		},
 		"running; warning records operator price: dlq list": func(_ *facts, a, b *member) {
 			a.report.Nodes = map[string]NodeStats{"price": {RecentFailures: 1, DeadLetters: 1}}
-			b.report.Notices = []notice.Notice{{Kind: notice.Skipped, Node: "price", Subject: "operator price (main.go:1), reason skipped"}}
+			b.report.Notices = []notice.Notice{{Kind: notice.Skipped, Node: "price",
+				Subject: "operator price (main.go:1), reason skipped"}}
 		},
 		"running; warning standbys standbys; warning versions application shop": func(_ *facts, a, b *member) {
 			a.Version, a.report.MissingStandbys, b.report.MissingStandbys = 1, 1, 1
@@ -179,8 +180,9 @@ func TestMeterGivesRatesAndTrendsAndForgets(t *testing.T) {
 		var records, lag, entries int64
 		work := func() report.Snapshot {
 			return report.Snapshot{Tasks: map[string]report.TaskStatus{"0_0": {HasReport: true, Task: report.Task{
-				ID: "0_0", Lag: lag, Inputs: []report.Input{{Records: records}}, Stores: []report.Store{{Name: "s", Entries: entries}},
-				Nodes: []engine.NodeStats{{Node: node, Records: records, Dropped: map[string]int64{"skipped": 3}}}}}}}
+				ID: "0_0", Lag: lag, Inputs: []report.Input{{Records: records}},
+				Stores: []report.Store{{Name: "s", Entries: entries}},
+				Nodes:  []engine.NodeStats{{Node: node, Records: records, Dropped: map[string]int64{"skipped": 3}}}}}}}
 		}
 		after := func(samples int, lagStep int64) []float64 {
 			for range samples {
@@ -285,7 +287,8 @@ func BenchmarkLargeApplication(b *testing.B) {
 	}
 	for i := range 500 {
 		id := fmt.Sprint("0_", i)
-		w.Tasks[id] = report.TaskStatus{HasReport: true, Task: report.Task{ID: id, Nodes: nodes, Stores: make([]report.Store, 1)}}
+		w.Tasks[id] = report.TaskStatus{HasReport: true,
+			Task: report.Task{ID: id, Nodes: nodes, Stores: make([]report.Store, 1)}}
 	}
 	work := func() report.Snapshot { return w }
 	b.Run("sample", func(b *testing.B) {

@@ -76,7 +76,10 @@ func TestDoubtAboutARowConcernsThoseThatReferToItInTheSameTable(t *testing.T) {
 func TestDoubtAboutAKeyConcernsAllThatIsRegrouped(t *testing.T) {
 	b := topology.New()
 	counts := b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("counts")
-	totals := counts.Final().Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("totals")
+	totals := counts.Final().Regroup(func(_ window.Key[string], n int64) (string, int64) {
+		return "all",
+			n
+	}).Count("totals")
 	counts.Join(totals, func(n, _ int64) int64 { return n })
 	if !witnessOf(t, b).excuses("totals", `"all"`) {
 		t.Error("the total counts as different")

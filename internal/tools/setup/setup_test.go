@@ -205,7 +205,8 @@ func TestEveryFieldOfConfigHasAVariable(t *testing.T) {
 var update = flag.Bool("update", false, "write the table of docs/settings.md")
 
 func TestPageListsEverySetting(t *testing.T) {
-	const path, mark = "../../../docs/settings.md", "<!-- The rest is generated: go test ./internal/tools/setup -run Page -update -->\n"
+	const path, mark = "../../../docs/settings.md",
+		"<!-- The rest is generated: go test ./internal/tools/setup -run Page -update -->\n"
 	page := string(must(os.ReadFile(path)))
 	want, _, _ := strings.Cut(page, mark)
 	want += mark

@@ -209,7 +209,8 @@ func TestDevServesAfterTheInput(t *testing.T) {
 func TestDevIsLeftOutByItsTag(t *testing.T) {
 	// -export compiles the packages.
 	out, err := exec.Command("go", "list", "-tags", "kolk_nodev", "-deps", "-export", "../../../cli").CombinedOutput()
-	if deps := string(out); err != nil || !strings.Contains(deps, "internal/tools/verbs") || strings.Contains(deps, "fake") {
+	if deps := string(out); err != nil || !strings.Contains(deps, "internal/tools/verbs") ||
+		strings.Contains(deps, "fake") {
 		t.Errorf("%v: %s", err, out)
 	}
 }

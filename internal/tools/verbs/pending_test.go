@@ -147,7 +147,8 @@ func (k pendingWork) builder(slow time.Duration) func() *topology.Builder {
 }
 
 func pendingLater() []*kgo.Record {
-	return []*kgo.Record{{Topic: "in", Key: []byte("later"), Value: []byte("x"), Timestamp: pendingStart.Add(9 * time.Hour)}}
+	return []*kgo.Record{{Topic: "in", Key: []byte("later"), Value: []byte("x"),
+		Timestamp: pendingStart.Add(9 * time.Hour)}}
 }
 
 func (k pendingWork) input() (all []*kgo.Record) {
