@@ -1,3 +1,4 @@
-// Package catalog builds and runs every exported operator of package topology, and checks what its
-// nodes and stores declare to the tools. It has only tests.
+// Package catalog has an entry for every exported operator of package topology: how to declare it,
+// and a plain model of its results. Draw makes a topology and its input of these entries, and
+// Case.Check judges what an application has made of them. The models share no code with the engine.
 package catalog
