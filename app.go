@@ -139,7 +139,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	}
 	a.status.SetURL(server.URL())
 	a.status.Set(report.Joining, "connecting to the brokers")
-	settings := a.settings()
+	settings := host.Of(a).Settings()
 	settings.URL = server.URL()
 	ctx, drain := a.withDrain(ctx)
 	in, err := instance.Start(ctx, settings)

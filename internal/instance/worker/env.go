@@ -34,6 +34,9 @@ type Config struct {
 
 	Memory, MinFreeDisk int64
 	AllowMovedOffsets   bool
+	// CommitAfter ends each transaction after so many records and items of due work, unless it is 0.
+	// Only the simulator sets it.
+	CommitAfter int
 
 	OnDecode, OnProcess, OnProduce graph.Policy
 	SkipRecords                    []string

@@ -100,6 +100,9 @@ func (w *Worker) limitNext(out exactlyonce.Outcome) {
 	default:
 		w.maxRecords = 0
 	}
+	if most := w.env.CommitAfter; most > 0 && (w.maxRecords == 0 || w.maxRecords > most) {
+		w.maxRecords = most
+	}
 }
 
 // handleAborted goes on after an abort. The records of the transaction are processed again.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -35,7 +34,8 @@ type Watermarks struct {
 
 	Pauses *pause.Agent // is set before tasks run
 
-	mu      sync.Mutex
+	// turn guards the rest. It is held over requests, and virtual time would stop at a mutex.
+	turn    chan struct{}
 	order   *pause.Order // at the last question
 	graph   *graph.Graph // as it was resolved at the last question
 	plan    *watermark.Plan
@@ -78,7 +78,8 @@ func (m *Watermarks) aheadOf(s *graph.Sub, commitEvery time.Duration) int64 {
 // NewWatermarks finds out which tasks need watermarks.
 func NewWatermarks(c *cluster.Cluster, cfg Config) *Watermarks {
 	m := &Watermarks{c: c, cfg: cfg, plan: watermark.New(c.Graph), needed: make(map[*graph.Sub]bool),
-		feeds: make(map[*graph.Sub]bool), waits: make(map[*graph.Sub]bool), slack: make(map[*graph.Sub]int64)}
+		feeds: make(map[*graph.Sub]bool), waits: make(map[*graph.Sub]bool), slack: make(map[*graph.Sub]int64),
+		turn: make(chan struct{}, 1)}
 	for _, s := range c.Graph.Subs {
 		m.needed[s] = m.plan.Needed(s, c.Topics.Tasks)
 	}
@@ -122,8 +123,8 @@ func (m *Watermarks) resolve() {
 // answer.
 func (m *Watermarks) ask(ctx context.Context) (map[*graph.Sub]subWatermark, error) {
 	called := time.Now()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	m.turn <- struct{}{}
+	defer func() { <-m.turn }()
 	if m.asked.After(called) {
 		return m.answers, nil
 	}

@@ -147,7 +147,7 @@ func New(env *Env, index int) (*Worker, error) {
 	now := time.Now()
 	w := &Worker{env: env, index: index, mailbox: mailbox{done: make(chan struct{})}, clock: clock{start: now}}
 	w.inputs.init()
-	w.commits.intervalStart = now
+	w.commits.intervalStart, w.maxRecords = now, env.CommitAfter
 	w.clock.read()
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.timer = time.AfterFunc(env.CommitEvery, func() {
