@@ -14,7 +14,19 @@ type Cable struct {
 	conns []net.Conn
 }
 
-func (c *Cable) dial(w *World) func(context.Context, string, string) (net.Conn, error) {
+// Dialer opens a connection to a broker.
+type Dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// dial is the Dialer of instances.
+func (w *World) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := w.Net.DialContext(ctx, network, addr)
+	if err == nil && w.WrapConn != nil {
+		conn = w.WrapConn(conn)
+	}
+	return conn, err
+}
+
+func (c *Cable) through(dial Dialer) Dialer {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		c.mu.Lock()
 		off := c.off
@@ -22,11 +34,8 @@ func (c *Cable) dial(w *World) func(context.Context, string, string) (net.Conn, 
 		if off {
 			return nil, fmt.Errorf("unplugged")
 		}
-		conn, err := w.Net.DialContext(ctx, network, addr)
+		conn, err := dial(ctx, network, addr)
 		if err == nil {
-			if w.WrapConn != nil {
-				conn = w.WrapConn(conn)
-			}
 			c.mu.Lock()
 			c.conns = append(c.conns, conn)
 			c.mu.Unlock()

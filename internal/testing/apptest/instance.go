@@ -39,10 +39,23 @@ func (w *World) Start(b *topology.Builder, c kolk.Config) *Instance {
 	w.T.Helper()
 	top, err := b.Build()
 	w.OK(err)
-	r := &Instance{w: w, Cable: new(Cable), ended: make(chan struct{})}
-	c.Kafka = append(c.Kafka, kgo.Dialer(r.Cable.dial(w)))
-	r.App, err = kolk.New(top, c)
+	r, err := Launch(top, c, w.dial, nil)
 	w.OK(err)
+	r.w, w.apps = w, append(w.apps, r)
+	return r
+}
+
+// Launch runs a topology outside of a World, so Failed, Started and Ready cannot be used. setUp is
+// called before Run, and may be nil.
+func Launch(top *topology.Topology, c kolk.Config, dial Dialer, setUp func(*kolk.App)) (_ *Instance, err error) {
+	r := &Instance{Cable: new(Cable), ended: make(chan struct{})}
+	c.Kafka = append(c.Kafka, kgo.Dialer(r.Cable.through(dial)))
+	if r.App, err = kolk.New(top, c); err != nil {
+		return nil, err
+	}
+	if setUp != nil {
+		setUp(r.App)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var result error
 	go func() {
@@ -54,9 +67,11 @@ func (w *World) Start(b *topology.Builder, c kolk.Config) *Instance {
 		<-r.ended
 		return result
 	}
-	w.apps = append(w.apps, r)
-	return r
+	return r, nil
 }
+
+// Ended is closed when Run has returned.
+func (r *Instance) Ended() <-chan struct{} { return r.ended }
 
 // Failed waits until Run ends by itself, and returns its error.
 func (r *Instance) Failed() error {

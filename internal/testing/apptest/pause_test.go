@@ -38,7 +38,7 @@ func (w *World) pauseContext() context.Context {
 
 func (w *World) pauseClient(cable *Cable) *pause.Client {
 	conn, err := cluster.New(cluster.Config{Application: "app", Brokers: w.Fake.ListenAddrs(),
-		Kafka: []kgo.Opt{kgo.Dialer(cable.dial(w))}, Log: slog.New(slog.DiscardHandler)})
+		Kafka: []kgo.Opt{kgo.Dialer(cable.through(w.dial))}, Log: slog.New(slog.DiscardHandler)})
 	w.OK(err)
 	w.T.Cleanup(conn.Close)
 	c := pause.NewClient(conn)

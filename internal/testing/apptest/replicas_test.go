@@ -72,7 +72,7 @@ func (w *World) follower(b *topology.Builder, c kolk.Config) *follower {
 	env.Dir, err = statedir.Open(c.StateDir, "app", env.Graph)
 	w.OK(err)
 	env.Cluster, err = cluster.Open(env.Context, cluster.Config{Application: "app", Graph: env.Graph, Brokers: c.Brokers,
-		Kafka: []kgo.Opt{kgo.Dialer(f.cable.dial(w))}, Internal: cluster.InternalTopics{Config: c.InternalTopics.Config},
+		Kafka: []kgo.Opt{kgo.Dialer(f.cable.through(w.dial))}, Internal: cluster.InternalTopics{Config: c.InternalTopics.Config},
 		TransactionTimeout: time.Minute, Notice: f.seen.Notice, Log: env.Log})
 	w.OK(err)
 	env.Watermarks = worker.NewWatermarks(env.Cluster, env.Config)
