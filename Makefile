@@ -5,6 +5,7 @@ export KAFKA
 
 FAULTS ?= 20
 SEED ?= 1
+HISTORIES ?= 5000
 NODES ?= 1
 VERSIONS ?= 3.4.1,3.9.1,4.2.2,4.4.0
 LEADERLESS ?= 4.2.2,4.3.1,4.4.0
@@ -14,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench buildtime benchpage nexmark growth contender cdc sink chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench buildtime benchpage nexmark growth contender cdc sink simulate chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
 ##@ Daily work
 
@@ -94,6 +95,15 @@ growth: ## how the CPU time of an event grows with longer lists, more windows an
 
 contender: ## build kolk's program for the benchmark at OUT=path
 	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender
+
+simulate: ## random applications and faults in virtual time: HISTORIES=5000 with new seeds, or from SEED=n; HISTORY=name runs one; KAFKA_HISTORIES=50 on a real broker (ARGS: see CONTRIBUTING.md)
+ifdef KAFKA_HISTORIES
+	@.ci/tools java javac mvn
+	@cd integration && go test -tags simulator -vet=off -count 1 -timeout 0 -v ./simulator $(WHICH) -histories $(KAFKA_HISTORIES) $(ARGS)
+else
+	@cd internal/testing/simulator && go test -vet=off -count 1 -timeout 0 -run TestSimulation $(WHICH) -histories $(HISTORIES) $(ARGS)
+endif
+simulate: WHICH = $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) $(if $(HISTORY),-history '$(HISTORY)')
 
 chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=20 SEED=1, JOB=flights for one job, NODES=3 for three brokers (ARGS=-h: more)
 	@.ci/tools java javac mvn

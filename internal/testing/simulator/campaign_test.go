@@ -1,0 +1,131 @@
+package simulator_test
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/simulator"
+)
+
+// runsFixedSet says whether TestSimulation runs the fixed set if no flag asks for histories.
+const runsFixedSet = false
+
+// The fixed set is the seeds from 1 on.
+const fixedSet, shortSet = 400, 30
+
+var (
+	histories  = flag.Int("histories", 0, "how many histories to run; 0 means the fixed set")
+	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
+	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
+	fixed      = flag.Bool("fixed", runsFixedSet, "run the fixed set")
+	failures   = flag.Int("failures", 1, "stop after so many failed histories; 0 means never")
+	shrinkFor  = flag.Duration("shrink", time.Minute, "how long to shrink each failure; 0 means not at all")
+	processes  = flag.Int("processes", runtime.GOMAXPROCS(0), "how many run histories; 0 means this one, for profiles")
+	hangsAfter = flag.Duration("hang", 2*time.Minute, "real time after which a history has failed")
+)
+
+// campaign runs many histories.
+type campaign struct {
+	mu       sync.Mutex
+	waiting  []string
+	coverage simulator.Coverage
+	failed   map[string]string // the first line of the failure, by history
+	took     time.Duration     // virtual
+	cpu      time.Duration
+}
+
+func TestSimulation(t *testing.T) {
+	if os.Getenv(childEnv) != "" {
+		serve(t)
+		return
+	}
+	c := &campaign{waiting: chosen(), failed: make(map[string]string)}
+	var all sync.WaitGroup
+	for range max(1, *processes) {
+		all.Go(func() { c.work(t) })
+	}
+	all.Wait()
+	n := c.coverage.Histories
+	if *histories > 0 && *only == "" {
+		fmt.Print(c.coverage.String())
+	}
+	fmt.Printf("%d histories, %d failed; %v of virtual time, %v of CPU time\n", n, len(c.failed), c.took.Round(time.Second),
+		c.cpu.Round(time.Second))
+	for _, name := range slices.Sorted(maps.Keys(c.failed)) {
+		t.Errorf("FAILED %s: %.300s", name, c.failed[name])
+	}
+	if missing := c.coverage.Missing(); n >= 5000 && len(missing) > 0 {
+		t.Errorf("%d pairs of neighbours that Build accepts have not occurred: %v", len(missing), missing)
+	}
+}
+
+// chosen returns the names of the histories that the flags ask for.
+func chosen() []string {
+	switch {
+	case *only != "":
+		return strings.Split(*only, ",")
+	case *histories > 0:
+		names := simulator.Seeds(*firstSeed, *histories)
+		fmt.Printf("seeds %s to %s\n", names[0], names[len(names)-1])
+		return names
+	case *fixed && testing.Short():
+		return simulator.Seeds(1, shortSet)
+	case *fixed:
+		return simulator.Seeds(1, fixedSet)
+	}
+	return nil
+}
+
+func (c *campaign) next() (name string, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.waiting) == 0 || *failures > 0 && len(c.failed) >= *failures {
+		return "", false
+	}
+	name, c.waiting = c.waiting[0], c.waiting[1:]
+	return name, true
+}
+
+func (c *campaign) work(t *testing.T) {
+	runner := &child{t: t}
+	for name, ok := c.next(); ok; name, ok = c.next() {
+		h, err := simulator.Named(name)
+		if err != nil {
+			t.Error(err)
+			continue
+		}
+		r := runner.run(name)
+		c.note(h, r)
+		if r.Failure != "" && !strings.HasPrefix(r.Failure, hang) {
+			h, r = simulator.Shrink(h, r, *shrinkFor, func(h *simulator.History) simulator.Result { return runner.run(h.Name) })
+		}
+		if r.Failure != "" || *only != "" {
+			fmt.Printf("%s\nTo run it again:\n    make simulate HISTORY=%s\n\n", r.Report(h), h.Name)
+		}
+	}
+	runner.close()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cpu += runner.cpu
+}
+
+func (c *campaign) note(h *simulator.History, r simulator.Result) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.coverage.Add(h, r)
+	c.took += r.Took
+	if r.Failure != "" {
+		c.failed[h.Name] = firstLine(r.Failure)
+	}
+	if n := c.coverage.Histories; n%250 == 0 {
+		fmt.Printf("%d histories so far, %d failed\n", n, len(c.failed))
+	}
+}

@@ -1,0 +1,132 @@
+package simulator_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/simulator"
+)
+
+// Histories run in child processes. So one that hangs or panics fails alone, and each child needs
+// only one thread, which is fastest for goroutines that mostly wake each other.
+
+const childEnv = "KOLK_SIMULATOR_CHILD"
+
+// serve runs the histories that standard input names, and writes their results to file 3.
+func serve(t *testing.T) {
+	names, results := json.NewDecoder(os.Stdin), json.NewEncoder(os.NewFile(3, "results"))
+	for name := ""; names.Decode(&name) == nil; {
+		if err := results.Encode(runHere(t, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func runHere(t *testing.T, name string) (r simulator.Result) {
+	h, err := simulator.Named(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !t.Run(name, func(t *testing.T) { r = simulator.Simulate(t, h) }) {
+		t.FailNow()
+	}
+	return r
+}
+
+// child runs histories, one at a time. The zero value starts a process when it needs one.
+type child struct {
+	t       *testing.T
+	cmd     *exec.Cmd
+	names   io.WriteCloser
+	pipe    *os.File
+	results *json.Decoder
+	output  simulator.Output
+	cpu     time.Duration // of the processes that have ended
+}
+
+func (c *child) start() (err error) {
+	c.cmd = exec.Command(os.Args[0], "-test.run=^"+c.t.Name()+"$", "-test.timeout=0")
+	c.cmd.Env = append(os.Environ(), childEnv+"=1", "GOMAXPROCS=1", "GOTRACEBACK=all", "TMPDIR="+c.t.TempDir())
+	c.cmd.Stdout, c.cmd.Stderr = &c.output, &c.output
+	if c.names, err = c.cmd.StdinPipe(); err != nil {
+		return err
+	}
+	pipe, theirs, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer theirs.Close()
+	c.cmd.ExtraFiles, c.pipe, c.results = []*os.File{theirs}, pipe, json.NewDecoder(pipe)
+	return c.cmd.Start()
+}
+
+func (c *child) close() {
+	if c.cmd == nil {
+		return
+	}
+	c.names.Close()
+	c.cmd.Wait()
+	c.pipe.Close()
+	if s := c.cmd.ProcessState; s != nil {
+		c.cpu += s.UserTime() + s.SystemTime()
+	}
+	c.cmd = nil
+}
+
+// run runs a history. If the process ends or hangs, the failure has its stacks.
+func (c *child) run(name string) (r simulator.Result) {
+	if *processes == 0 {
+		return runHere(c.t, name)
+	}
+	if c.cmd == nil {
+		if err := c.start(); err != nil {
+			c.cmd = nil
+			return simulator.Result{Failure: fmt.Sprint("start a process: ", err)}
+		}
+	}
+	c.output.Take()
+	process := c.cmd.Process
+	watch := time.AfterFunc(*hangsAfter, func() { process.Signal(syscall.SIGQUIT) })
+	err := json.NewEncoder(c.names).Encode(name)
+	if err == nil {
+		err = c.results.Decode(&r)
+	}
+	hangs := !watch.Stop()
+	if err == nil && !hangs {
+		return r
+	}
+	c.close()
+	text := strings.TrimSpace(c.output.Take())
+	if hangs {
+		return simulator.Result{Failure: fmt.Sprintf("%s for %v\n%s", hang, *hangsAfter, mutexesFirst(text))}
+	}
+	_, panicked, _ := strings.Cut(text, "panic: ")
+	return simulator.Result{Failure: fmt.Sprintf("the process has ended: %s\n%s", firstLine(panicked), text)}
+}
+
+const hang = "the history has not ended"
+
+// mutexesFirst sorts stacks: first those of goroutines at which virtual time stops.
+func mutexesFirst(stacks string) string {
+	var first, rest []string
+	for stack := range strings.SplitSeq(stacks, "\n\n") {
+		if head := firstLine(stack); strings.Contains(head, "synctest bubble") && !strings.Contains(head, "(durable)") {
+			first = append(first, stack)
+		} else {
+			rest = append(rest, stack)
+		}
+	}
+	return strings.Join(append(first, rest...), "\n\n")
+}
+
+func firstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
+}

@@ -1,0 +1,28 @@
+// Package simulator runs whole applications through random faults, and lets package catalog judge
+// their results.
+//
+// A seed gives a History: a case of the catalogue, the settings that the case leaves open, and some
+// moves, which are faults and commands. Simulate runs it on an in-process broker in virtual time,
+// and Run on any cluster. A history fails if the results are wrong, if they do not come, or if an
+// instance ends with an error. TestSimulation runs many, and shrinks those that fail.
+//
+// A seed does not fix the order of goroutines. So a failure that needs a race may not repeat.
+//
+// # Invariants
+//
+//   - No fault makes the input break the guarantee of event time. A burst shows in all its
+//     partitions at once, and is never delayed if the case has MaxIdle or CloseIdle.
+//   - Faults happen in the instances' connections. Only a new leader needs the broker's help.
+//   - No mutex is held while time passes, here or in kolk: virtual time would stop.
+//   - A killed instance loses its network, and then stops. So its disk has no torn write.
+//
+// # Where to look
+//
+//	history.go               what a seed draws, and what can be left out of it
+//	moves.go                 the table of moves, and the faults
+//	commands.go              moves that are verbs
+//	network.go, refusals.go  connections that break, and responses that are late, lost or changed
+//	run.go                   bursts and moves in their order; the wait for the verdict
+//	fleet.go, topics.go      instances; input and output
+//	shrink.go, coverage.go   what a campaign reports
+package simulator

@@ -1,0 +1,224 @@
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// process is an instance of the application.
+type process struct {
+	*apptest.Instance
+	name, application, dir string
+	isEnding, isKilled     atomic.Bool
+}
+
+// mostInstances limits the instances of an application that run at a time.
+const mostInstances = 4
+
+// config returns the settings of an instance, or of a command.
+func (s *run) config(application, name string) kolk.Config {
+	set := s.Settings
+	c := kolk.Config{Application: application, Brokers: s.Brokers, Workers: 1 + set.MoreWorkers, Standbys: set.Standbys,
+		CommitEvery: set.CommitEvery, CheckpointEvery: set.CheckpointEvery, SessionTimeout: set.SessionTimeout,
+		MaxIdle: s.Case.MaxIdle, CloseIdle: s.Case.CloseIdle, Memory: 8 << 20, MinFreeDisk: 1,
+		StateDir: filepath.Join(s.dir, name), Logger: slog.New(slog.DiscardHandler),
+		Kafka: []kgo.Opt{kgo.DisableClientMetrics()}}
+	if set.AtLeastOnce {
+		c.Guarantee = kolk.AtLeastOnce
+	}
+	if set.FetchBytes > 0 {
+		c.Kafka = append(c.Kafka, kgo.FetchMaxPartitionBytes(int32(set.FetchBytes)))
+	}
+	if os.Getenv("KOLK_LOG") != "" {
+		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", name)
+	}
+	return c
+}
+
+// build returns the topology, whose records and calls cost time.
+func (s *run) build() (*topology.Topology, error) {
+	top, err := s.Case.Build(catalog.Hooks{
+		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
+		Call: func(ctx context.Context, _ string) error {
+			sleep(ctx.Done(), s.cost(s.Settings.Call, &s.nextCall))
+			return ctx.Err()
+		},
+	})
+	if err == nil && !s.Settings.OnDisk {
+		g := graph.GraphOf(top)
+		for _, d := range g.Stores() {
+			d.InMemory = true
+		}
+		for _, t := range g.Globals {
+			t.Store.InMemory = true
+		}
+	}
+	return top, err
+}
+
+// cost returns what a move has planned for the next record or call, or else a time of up to most.
+func (s *run) cost(most time.Duration, next *atomic.Int64) time.Duration {
+	if d := next.Swap(0); d > 0 || most == 0 {
+		return time.Duration(d)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Duration(float64(most) * s.costs.Float64() * s.costs.Float64())
+}
+
+// start starts an instance. It gets an empty disk if dir is empty, or in use.
+func (s *run) start(application, dir string) {
+	top, err := s.build()
+	if !s.check(err) {
+		return
+	}
+	s.starting <- struct{}{}
+	defer func() { <-s.starting }()
+	if len(s.running(application)) >= mostInstances || s.ctx.Err() != nil || s.isRetired(application) {
+		return
+	}
+	in := &process{name: fmt.Sprint("host", len(s.processes())), application: application}
+	c := s.config(application, in.name)
+	if dir != "" && !s.isInUse(dir) {
+		c.StateDir = dir
+	}
+	in.dir, c.Hooks = c.StateDir, &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
+	if s.IsVirtual && s.Settings.AtLeastOnce {
+		c.Kafka = append(c.Kafka, kgo.WithHooks(&earlyID{isKilled: &in.isKilled}))
+	}
+	in.Instance, err = apptest.Launch(top, c, s.net.dialer(in.name), func(a *kolk.App) {
+		settings := host.Of(a).Settings()
+		settings.CommitAfter = s.Settings.CommitAfter
+		host.Of(a).Settings = func() instance.Config { return settings }
+	})
+	if !s.check(err) {
+		return
+	}
+	s.tell("%s of %s starts on the disk of %s", in.name, application, filepath.Base(in.dir))
+	s.mu.Lock()
+	s.all = append(s.all, in)
+	s.mu.Unlock()
+	s.background.Go(func() { s.supervise(in) })
+}
+
+// supervise fails the history if an instance ends by itself, or with an error. Only one that finds
+// no broker at its start may do so, and is started again.
+func (s *run) supervise(in *process) {
+	<-in.Ended()
+	switch err, wasEnding := in.Stop(), in.isEnding.Swap(true); {
+	case in.isKilled.Load() || err == nil && wasEnding:
+	case errors.Is(err, kolk.ErrUnreachable) && len(s.Moves) > 0:
+		if s.tell("%s found no broker", in.name); !wasEnding && s.sleep(time.Second) {
+			s.start(in.application, in.dir)
+		}
+	default:
+		s.check(fmt.Errorf("%s has ended: %v", in.name, err))
+	}
+}
+
+// end begins to end an instance, and reports whether nobody else had. One that is killed cannot
+// reach the brokers any more.
+func (s *run) end(in *process, isKilled bool) bool {
+	if in.isEnding.Swap(true) {
+		return false
+	}
+	if in.isKilled.Store(isKilled); isKilled {
+		s.tell("%s is killed", in.name)
+		in.Cable.Unplug()
+	} else {
+		s.tell("%s stops", in.name)
+	}
+	s.background.Go(func() { in.Stop() })
+	return true
+}
+
+// stop stops the instances of an application, or of all, and waits for them.
+func (s *run) stop(application string) {
+	s.starting <- struct{}{}
+	all := s.running(application)
+	<-s.starting
+	for _, in := range all {
+		s.end(in, false)
+	}
+	for _, in := range all {
+		<-in.Ended()
+	}
+}
+
+func (s *run) processes() []*process {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.all)
+}
+
+// running returns the instances of an application, or of all if it is empty.
+func (s *run) running(application string) []*process {
+	return slices.DeleteFunc(s.processes(), func(in *process) bool {
+		return in.isEnding.Load() || application != "" && in.application != application
+	})
+}
+
+// anyInstance returns nil if none runs.
+func (s *run) anyInstance(r *rand.Rand) *process {
+	n := r.IntN(60)
+	if all := s.running(""); len(all) > 0 {
+		return all[n%len(all)]
+	}
+	return nil
+}
+
+func (s *run) isInUse(dir string) bool {
+	return slices.ContainsFunc(s.processes(), func(in *process) bool { return in.dir == dir && sleep(in.Ended(), 0) })
+}
+
+// freeDisk returns the disk of an instance that has ended, or none.
+func (s *run) freeDisk(r *rand.Rand) string {
+	for _, in := range s.processes() {
+		if !s.isInUse(in.dir) && r.IntN(2) == 0 {
+			return in.dir
+		}
+	}
+	return ""
+}
+
+// tellHealth adds what the instances say of themselves to the story.
+func (s *run) tellHealth() {
+	for _, in := range s.running("") {
+		h := in.App.Health()
+		s.tell("%s is %v: %s", in.name, h.State, h.Reason)
+		for _, n := range h.Notices {
+			s.tell("  notice: %s: %s", n.Subject, n.Problem)
+		}
+		for _, p := range h.Pauses {
+			s.tell("  pause by %s: %s", p.Holder, p.Stage)
+		}
+		for _, t := range h.Tasks {
+			line := fmt.Sprintf("  task %s is %v, lag %d, stream time %d", t.Task, t.State, t.Lag, t.StreamTime.UnixMilli())
+			if t.Slowest != nil {
+				line += fmt.Sprintf(", held back by %s/%d", t.Slowest.Topic, t.Slowest.Partition)
+			}
+			if t.Waiting != "" {
+				line += "; " + t.Waiting
+			}
+			s.tell("%s", line)
+		}
+	}
+}

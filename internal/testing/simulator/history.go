@@ -1,0 +1,158 @@
+package simulator
+
+import (
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+)
+
+// History is a case of the catalogue, the application that runs it, and what happens meanwhile.
+type History struct {
+	// Name is the seed. For each step that has shrunk it, a dot and an index into smaller follow.
+	Name     string
+	Seed     uint64
+	Case     *catalog.Case
+	Settings Settings
+	Moves    []Move
+}
+
+// Settings are what the case leaves open. Each zero value is the plainest, or the default of kolk.
+type Settings struct {
+	MoreInstances, MoreWorkers, MoreBrokers int // than one
+	Standbys                                int
+	AtLeastOnce, OnDisk                     bool
+
+	CommitEvery, CheckpointEvery, SessionTimeout time.Duration
+	CommitAfter                                  int // records and items of due work
+	FetchBytes                                   int // of a partition in one fetch
+
+	Backlog             int           // bursts after the first that are written before the start
+	Latency, Work, Call time.Duration // of a response; the most for a record; the most for a call
+}
+
+// Move is a fault or a command. It begins some time after a burst, and may overlap with others.
+type Move struct {
+	Kind  string
+	Burst int
+	After time.Duration
+	Seed  uint64 // decides whom it hits, and for how long
+}
+
+const ms = time.Millisecond
+
+// pick returns one of the values. A value that is given twice is twice as likely.
+func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+
+// Draw returns the history of a seed.
+func Draw(seed uint64) *History {
+	r := rand.New(rand.NewPCG(seed, 2))
+	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: catalog.Draw(seed)}
+	s := &h.Settings
+	s.MoreInstances, s.MoreWorkers, s.MoreBrokers = pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 2)
+	s.Standbys, s.AtLeastOnce, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) == 0
+	if r.IntN(2) == 0 {
+		s.CommitEvery = pick(r, 0, 10*ms, 300*ms, 2*time.Second)
+		s.CheckpointEvery = pick(r, 0, time.Second)
+		s.SessionTimeout = pick(r, 0, 0, 30*time.Second)
+		s.CommitAfter = pick(r, 0, 1, 3, 7, 20)
+		s.FetchBytes = pick(r, 0, 0, 1)
+	}
+	s.Backlog = pick(r, 0, 0, 0, r.IntN(len(h.Case.Bursts)+1), len(h.Case.Bursts))
+	s.Latency = pick(r, 0, 0, ms, 20*ms)
+	s.Work = pick(r, 0, ms/10, 3*ms, 40*ms)
+	s.Call = pick(r, 0, 20*ms, 200*ms, 2*time.Second)
+	for range pick(r, 0, 1, 2, 3, 4, 6, 8) {
+		h.Moves = append(h.Moves, Move{Kind: drawKind(r), Burst: r.IntN(max(1, len(h.Case.Bursts)-1)),
+			After: time.Duration(r.Int64N(int64(pick(r, 5*ms, 200*ms, 2*time.Second)))), Seed: r.Uint64()})
+	}
+	slices.SortStableFunc(h.Moves, func(a, b Move) int { return a.Burst - b.Burst })
+	return h
+}
+
+// Seeds returns the names of n histories. If first is 0, they begin with a new seed.
+func Seeds(first uint64, n int) (names []string) {
+	if first == 0 {
+		first = 1_000_000 * (1 + rand.Uint64N(1_000_000))
+	}
+	for i := range uint64(n) {
+		names = append(names, fmt.Sprint(first+i))
+	}
+	return names
+}
+
+// Named returns the history with a name.
+func Named(name string) (*History, error) {
+	steps := strings.Split(name, ".")
+	seed, err := strconv.ParseUint(steps[0], 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("history %q does not begin with a seed: %w", name, err)
+	}
+	h := Draw(seed)
+	for _, step := range steps[1:] {
+		want := h.Name + "." + step
+		for s := range h.smaller() {
+			if s.Name == want {
+				h = s
+				break
+			}
+		}
+		if h.Name != want {
+			return nil, fmt.Errorf("there is no history %s; if the catalogue has changed, give the seed alone", want)
+		}
+	}
+	return h, nil
+}
+
+// smaller returns histories that lack a part of h, those that lack most first.
+func (h *History) smaller() iter.Seq[*History] {
+	return func(yield func(*History) bool) {
+		n, goesOn := 0, true
+		offer := func(change func(*History)) {
+			s := *h
+			s.Name, s.Moves = fmt.Sprint(h.Name, ".", n), slices.Clone(h.Moves)
+			change(&s)
+			n, goesOn = n+1, goesOn && yield(&s)
+		}
+		if len(h.Moves) > 1 {
+			offer(func(s *History) { s.Moves = nil })
+		}
+		if h.Settings != (Settings{}) {
+			offer(func(s *History) { s.Settings = Settings{} })
+		}
+		for i := range h.Moves {
+			offer(func(s *History) { s.Moves = slices.Delete(s.Moves, i, i+1) })
+		}
+		for i, v := 0, reflect.ValueOf(h.Settings); i < v.NumField(); i++ {
+			if !v.Field(i).IsZero() {
+				offer(func(s *History) { reflect.ValueOf(&s.Settings).Elem().Field(i).SetZero() })
+			}
+		}
+		for c := range h.Case.Smaller() {
+			if offer(func(s *History) { s.Case = c }); !goesOn {
+				return
+			}
+		}
+	}
+}
+
+// String tells the case, the settings and the moves.
+func (h *History) String() string {
+	var settings, moves []string
+	for f, v := range reflect.ValueOf(h.Settings).Fields() {
+		if !v.IsZero() {
+			settings = append(settings, fmt.Sprint(f.Name, "=", v))
+		}
+	}
+	for _, m := range h.Moves {
+		moves = append(moves, fmt.Sprintf("%s after burst %d", m.Kind, m.Burst))
+	}
+	return fmt.Sprintf("%s\nsettings: %s\nmoves: %s", strings.TrimSpace(h.Case.String()), strings.Join(settings, " "),
+		strings.Join(moves, ", "))
+}

@@ -1,0 +1,175 @@
+package simulator
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// kind is a kind of move. do returns when the move is over. Its random numbers are the move's own,
+// so it does the same if other moves are left out.
+type kind struct {
+	name   string
+	weight int
+	do     func(*run, *rand.Rand)
+}
+
+var kinds = []kind{
+	{"join", 3, (*run).join},
+	{"drain", 3, (*run).drain},
+	{"kill", 4, (*run).kill},
+	{"cut", 2, (*run).cut},
+	{"outage", 4, (*run).outage},
+	{"abort", 3, (*run).abort},
+	{"lost response", 3, (*run).loseResponse},
+	{"slow partition", 5, (*run).slowPartition},
+	{"slow broker", 3, (*run).slowBroker},
+	{"new leader", 1, (*run).newLeader},
+	{"slow record", 1, (*run).slowRecord},
+	{"slow call", 2, (*run).slowCall},
+	{"pause", 2, alone((*run).pause)},
+	{"savepoint", 1, alone((*run).savepoint)},
+	{"dual run", 2, alone((*run).dualRun)},
+}
+
+func drawKind(r *rand.Rand) string {
+	var names []string
+	for _, k := range kinds {
+		names = append(names, slices.Repeat([]string{k.name}, k.weight)...)
+	}
+	return pick(r, names...)
+}
+
+// upTo returns a duration of up to one of the limits, in whole milliseconds.
+func upTo(r *rand.Rand, limits ...time.Duration) time.Duration {
+	return time.Duration(1+r.Int64N(pick(r, limits...).Milliseconds())) * ms
+}
+
+func (s *run) join(r *rand.Rand) { s.start(s.application(), s.freeDisk(r)) }
+
+func (s *run) drain(r *rand.Rand) { s.replace(r, false) }
+
+func (s *run) kill(r *rand.Rand) { s.replace(r, true) }
+
+// replace ends an instance. Another one may follow: on the same disk, or on an empty one.
+func (s *run) replace(r *rand.Rand, isKilled bool) {
+	in := s.anyInstance(r)
+	if in == nil || !s.end(in, isKilled) {
+		return
+	}
+	switch next := r.IntN(3); {
+	case next == 0:
+		<-in.Ended()
+		s.start(in.application, in.dir)
+	case next == 1 || len(s.running(in.application)) == 0:
+		s.sleep(upTo(r, 100*ms, 5*time.Second))
+		s.start(in.application, "")
+	}
+}
+
+// cut takes the network of an instance away, for less or more than a session.
+func (s *run) cut(r *rand.Rand) {
+	if in := s.anyInstance(r); in != nil {
+		d := upTo(r, 3*time.Second, 30*time.Second)
+		s.tell("%s is cut off for %v", in.name, d)
+		s.net.add(d, fault{host: in.name, isDown: true})
+		s.sleep(d)
+	}
+}
+
+// outage takes all brokers away. Then partitions and the group come back one by one, while the
+// producer catches up.
+func (s *run) outage(r *rand.Rand) {
+	d := upTo(r, 3*time.Second, 15*time.Second, 40*time.Second)
+	s.tell("outage for %v", d)
+	s.net.add(d, fault{isDown: true})
+	release, back := s.holdProducer(), d+upTo(r, time.Second)
+	s.moving.Go(func() {
+		s.sleep(back)
+		release()
+	})
+	longest := d
+	for _, p := range s.partitions(r.IntN(2) == 0) {
+		if late := d + upTo(r, time.Second, 6*time.Second); r.IntN(2) == 0 {
+			s.tell("  %s/%d has no leader for %v", p.topic, p.number, late)
+			s.net.add(late, fault{keys: []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}, rewrite: p.noLeader})
+			longest = max(longest, late)
+		}
+	}
+	if late := d + upTo(r, time.Second, 6*time.Second); r.IntN(2) == 0 {
+		s.tell("  the group has no coordinator for %v", late)
+		s.net.add(late, fault{keys: groupKeys, rewrite: groupLoads})
+		longest = max(longest, late)
+	}
+	s.sleep(longest)
+}
+
+// lurks is how long a fault waits for the request that it hits.
+const lurks = time.Minute
+
+func (s *run) abort(r *rand.Rand) {
+	n := 1 + r.IntN(3)
+	s.tell("the next %d transactions abort", n)
+	s.net.add(lurks, fault{keys: []kmsg.Key{kmsg.TxnOffsetCommit}, times: n, rewrite: abortable})
+}
+
+func (s *run) loseResponse(r *rand.Rand) {
+	key := pick(r, kmsg.EndTxn, kmsg.EndTxn, kmsg.Produce, kmsg.TxnOffsetCommit, kmsg.OffsetCommit, kmsg.SyncGroup,
+		kmsg.Fetch, kmsg.ListOffsets)
+	s.tell("the next response to %s is lost", key.Name())
+	s.net.add(lurks, fault{keys: []kmsg.Key{key}, times: 1, isLost: true})
+}
+
+// slowPartition keeps the records of one partition from the instances. Its end may still be known.
+func (s *run) slowPartition(r *rand.Rand) {
+	d, keys := upTo(r, 2*time.Second, 20*time.Second), []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}[:1+r.IntN(2)]
+	if all := s.partitions(r.IntN(3) == 0); len(all) > 0 {
+		p := pick(r, all...)
+		s.tell("%s/%d refuses %s for %v", p.topic, p.number, keyNames(keys), d)
+		s.net.add(d, fault{keys: keys, rewrite: p.noLeader})
+		s.sleep(d)
+	}
+}
+
+// slowBroker delays the responses of a broker. So an instance hears that a partition is empty long
+// after that was true.
+func (s *run) slowBroker(r *rand.Rand) {
+	f := fault{broker: pick(r, s.Brokers...), delay: upTo(r, 500*ms, 4*time.Second), keys: pick(r,
+		[]kmsg.Key{kmsg.Fetch}, []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}, []kmsg.Key{kmsg.ListOffsets},
+		[]kmsg.Key{kmsg.OffsetFetch}, []kmsg.Key{kmsg.Produce, kmsg.EndTxn})}
+	d := upTo(r, 20*time.Second)
+	s.tell("responses of %s to %s take %v, for %v", f.broker, keyNames(f.keys), f.delay, d)
+	s.net.add(d, f)
+	s.sleep(d)
+}
+
+func keyNames(keys []kmsg.Key) (names []string) {
+	for _, k := range keys {
+		names = append(names, k.Name())
+	}
+	return names
+}
+
+func (s *run) newLeader(r *rand.Rand) {
+	if all := s.partitions(true); len(all) > 0 && s.SetLeader != nil {
+		p, broker := pick(r, all...), r.IntN(len(s.Brokers))
+		s.tell("%s leads %s/%d", s.Brokers[broker], p.topic, p.number)
+		s.check(s.SetLeader(p.topic, p.number, broker))
+	}
+}
+
+// slowRecord may let a transaction time out.
+func (s *run) slowRecord(r *rand.Rand) {
+	d := upTo(r, 3*time.Second, 15*time.Second)
+	s.tell("the next record takes %v", d)
+	s.nextWork.Store(int64(d))
+}
+
+// slowCall may outlast the patience of a pause.
+func (s *run) slowCall(r *rand.Rand) {
+	d := upTo(r, 5*time.Second, 28*time.Second)
+	s.tell("the next call takes %v", d)
+	s.nextCall.Store(int64(d))
+}

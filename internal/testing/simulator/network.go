@@ -1,0 +1,275 @@
+package simulator
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+)
+
+// network lies between the instances and the brokers. Faults happen here and not in a broker, so
+// they are the same on every kind of broker.
+type network struct {
+	dial    apptest.Dialer
+	latency time.Duration // of each response
+
+	mu     sync.Mutex
+	faults []*fault
+	conns  map[*conn]bool
+	gate   chan struct{} // responses wait until it is closed; nil if they do not
+}
+
+// fault is what happens to some connections or responses for a while.
+type fault struct {
+	host, broker string     // empty means all
+	keys         []kmsg.Key // nil means all
+	until        time.Time
+	times        int // how many responses it hits; 0 means all
+
+	isDown  bool // connections break, and are refused
+	isLost  bool // the broker does what was asked, and then the connection breaks
+	delay   time.Duration
+	rewrite func(kmsg.Response) (isChanged bool)
+}
+
+// errorTakes is the delay of a rewritten response. A client that asks again at once would stop
+// virtual time.
+const errorTakes = 100 * time.Millisecond
+
+func (f *fault) reaches(c *conn) bool {
+	return (f.host == "" || f.host == c.host) && (f.broker == "" || f.broker == c.broker) && time.Now().Before(f.until)
+}
+
+// add lets a fault last for d.
+func (n *network) add(d time.Duration, f fault) {
+	f.until = time.Now().Add(d)
+	n.mu.Lock()
+	n.faults = append(n.faults, &f)
+	var broken []*conn
+	for c := range n.conns {
+		if f.isDown && f.reaches(c) {
+			broken = append(broken, c)
+		}
+	}
+	n.mu.Unlock()
+	for _, c := range broken {
+		c.Close()
+	}
+}
+
+// heal ends all faults.
+func (n *network) heal() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.faults = nil
+}
+
+// hold keeps all responses back until release is called.
+func (n *network) hold() (release func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	gate := make(chan struct{})
+	n.gate = gate
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.gate = nil
+		close(gate)
+	}
+}
+
+// dialer returns the Dialer of a process.
+func (n *network) dialer(host string) apptest.Dialer {
+	return func(ctx context.Context, kind, addr string) (net.Conn, error) {
+		inner, err := n.dial(ctx, kind, addr)
+		if err != nil {
+			return nil, err
+		}
+		c := &conn{Conn: inner, net: n, host: host, broker: addr, closed: make(chan struct{})}
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if slices.ContainsFunc(n.faults, func(f *fault) bool { return f.isDown && f.reaches(c) }) {
+			inner.Close()
+			return nil, &net.OpError{Op: "dial", Net: kind, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+		}
+		var out net.Conn
+		c.in, out = net.Pipe()
+		n.conns[c] = true
+		go c.pump(out)
+		return c, nil
+	}
+}
+
+// conn is a connection of a client. Requests go straight to the broker. Responses come through
+// pump and a pipe, so that the client's deadlines hold while one is delayed.
+type conn struct {
+	net.Conn
+	in           net.Conn
+	net          *network
+	host, broker string
+	closed       chan struct{}
+
+	// The network's mutex guards these.
+	asked    []request // not answered yet
+	isClosed bool
+}
+
+type request struct {
+	key     kmsg.Key
+	version int16
+}
+
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.in.Read(b)
+	return n, asNetwork(err)
+}
+
+// Write gets one whole request.
+func (c *conn) Write(b []byte) (int, error) {
+	c.net.mu.Lock()
+	isClosed := c.isClosed
+	if !isClosed {
+		c.asked = append(c.asked, request{kmsg.Key(binary.BigEndian.Uint16(b[4:])), int16(binary.BigEndian.Uint16(b[6:]))})
+	}
+	c.net.mu.Unlock()
+	if isClosed {
+		return 0, net.ErrClosed
+	}
+	n, err := c.Conn.Write(b)
+	return n, asNetwork(err)
+}
+
+// asNetwork turns the error of a pipe into that of a socket.
+func asNetwork(err error) error {
+	if err == io.ErrClosedPipe {
+		return net.ErrClosed
+	}
+	return err
+}
+
+func (c *conn) SetReadDeadline(t time.Time) error { return c.in.SetReadDeadline(t) }
+
+func (c *conn) SetDeadline(t time.Time) error {
+	c.SetWriteDeadline(t)
+	return c.SetReadDeadline(t)
+}
+
+// Close leaves the broker's side open while the group has not answered: kfake never ends the
+// session of a member whose response it cannot send.
+func (c *conn) Close() error {
+	c.net.mu.Lock()
+	wasClosed := c.isClosed
+	c.isClosed = true
+	delete(c.net.conns, c)
+	isJoining := slices.ContainsFunc(c.asked, func(q request) bool {
+		return q.key == kmsg.JoinGroup || q.key == kmsg.SyncGroup
+	})
+	c.net.mu.Unlock()
+	if !wasClosed {
+		close(c.closed)
+		c.in.Close()
+	}
+	if !isJoining {
+		c.Conn.Close()
+	}
+	return nil
+}
+
+// pump passes responses on until either side closes.
+func (c *conn) pump(out net.Conn) {
+	defer c.Conn.Close()
+	defer c.Close()
+	for frame := make([]byte, 4, 512); ; frame = frame[:4] {
+		if _, err := io.ReadFull(c.Conn, frame); err != nil {
+			return
+		}
+		size := int(binary.BigEndian.Uint32(frame))
+		frame = slices.Grow(frame, size)[:4+size]
+		if _, err := io.ReadFull(c.Conn, frame[4:]); err != nil {
+			return
+		}
+		q, faults, gate := c.answered()
+		delay := c.net.latency
+		for _, f := range faults {
+			if f.isLost {
+				return
+			}
+			delay += f.delay
+			if changed := rewrite(frame, q, f.rewrite); changed != nil {
+				frame, delay = changed, max(delay, errorTakes)
+			}
+		}
+		if gate != nil {
+			<-gate
+		}
+		if !sleep(c.closed, delay) {
+			return
+		}
+		if _, err := out.Write(frame); err != nil {
+			return
+		}
+	}
+}
+
+// answered returns the request to which a response has come, and what befalls the response.
+func (c *conn) answered() (q request, faults []*fault, gate chan struct{}) {
+	n := c.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	q, c.asked = c.asked[0], c.asked[1:]
+	for _, f := range n.faults {
+		if !f.reaches(c) || f.keys != nil && !slices.Contains(f.keys, q.key) {
+			continue
+		}
+		faults = append(faults, f)
+		if f.times--; f.times == 0 {
+			f.until = time.Time{}
+		}
+	}
+	return q, faults, n.gate
+}
+
+// rewrite returns a response after change; nil if it stays as it is.
+func rewrite(frame []byte, q request, change func(kmsg.Response) bool) []byte {
+	if change == nil {
+		return nil
+	}
+	resp, r := q.key.Response(), kbin.Reader{Src: frame[8:]}
+	if resp.SetVersion(q.version); resp.IsFlexible() {
+		kmsg.SkipTags(&r)
+	}
+	if resp.ReadFrom(r.Src) != nil || !change(resp) {
+		return nil
+	}
+	out := resp.AppendTo(slices.Clone(frame[:len(frame)-len(r.Src)]))
+	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
+	return out
+}
+
+// sleep waits for d, and reports whether done has stayed open.
+func sleep(done <-chan struct{}, d time.Duration) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-done:
+		}
+	}
+	select {
+	case <-done:
+		return false
+	default:
+		return true
+	}
+}

@@ -1,0 +1,297 @@
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+)
+
+// Cluster is the brokers on which a history runs.
+type Cluster struct {
+	Brokers []string // all of them, as they call themselves
+	Dial    apptest.Dialer
+	// Prefix begins the names of all topics and groups of the history.
+	Prefix string
+	// IsVirtual says that the brokers are kfake, which commits in all partitions at once.
+	IsVirtual bool
+	// SetLeader gives a partition to one of Brokers. It is nil if leaders cannot be chosen.
+	SetLeader func(topic string, partition int32, broker int) error
+}
+
+// Result is how a history has ended.
+type Result struct {
+	Failure  string // empty if there is none
+	Story    []string
+	Commands []string      // how each has ended
+	Took     time.Duration // on the history's clock
+}
+
+// run is a history under way.
+type run struct {
+	*History
+	Cluster
+	ctx   context.Context // ends with the first failure, or with the history
+	fail  context.CancelCauseFunc
+	dir   string
+	began time.Time
+	net   *network
+
+	producer *kgo.Client
+	admin    *kadm.Client
+	outputs  outputs
+	took     time.Duration // until the last burst was written
+
+	moving, background sync.WaitGroup
+	// These are locks that are held while time passes. Virtual time would stop at a mutex.
+	starting, commanding chan struct{}
+	nextWork, nextCall   atomic.Int64 // durations
+	holds                atomic.Int32 // of the producer
+
+	mu       sync.Mutex
+	failure  error
+	story    []string
+	costs    *rand.Rand
+	all      []*process
+	live     string   // the application that writes the outputs
+	retired  []string // applications that must not start again
+	drops    []catalog.Drop
+	commands []string
+}
+
+// Run runs a history, with the instances' disks in dir.
+func Run(h *History, c Cluster, dir string) Result {
+	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app",
+		net:   &network{dial: c.Dial, latency: h.Settings.Latency, conns: make(map[*conn]bool)},
+		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
+	s.ctx, s.fail = context.WithCancelCause(context.Background())
+	s.check(s.run())
+	r := Result{Story: s.story, Commands: s.commands, Took: time.Since(s.began)}
+	if s.failure != nil {
+		r.Failure = s.failure.Error()
+	}
+	return r
+}
+
+func (s *run) run() (err error) {
+	s.producer, err = s.client(kgo.TransactionalID(s.Prefix+"producer"), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		return err
+	}
+	defer s.producer.Close()
+	s.admin = kadm.NewClient(s.producer)
+	if err := s.createTopics(); err != nil {
+		return err
+	}
+	s.outputs.next = make(map[partition]int64)
+	s.outputs.client, err = s.client(kgo.ConsumeTopics(s.topics(isOutput)...), kgo.KeepControlRecords(),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(5*time.Second))
+	if err != nil {
+		return err
+	}
+	defer s.outputs.client.Close()
+
+	s.feed()
+	s.moving.Wait()
+	if s.ctx.Err() == nil {
+		s.check(s.settle())
+	}
+	if s.ctx.Err() != nil {
+		s.tellHealth()
+	}
+	s.fail(nil)
+	s.net.heal()
+	s.stop("")
+	s.background.Wait()
+	if _, err := s.readOutputs(); err != nil {
+		return err
+	}
+	return s.judge() // the last commits have changed nothing
+}
+
+// feed starts the application, writes the bursts, and begins the moves that follow each.
+func (s *run) feed() {
+	bursts := s.Case.Bursts
+	backlog, begun := min(s.Settings.Backlog, len(bursts)-1), 0
+	var started, due time.Time
+	for i, b := range bursts {
+		if i > backlog {
+			due = due.Add(b.Pause)
+			s.awaitTurn(due, b.Pause)
+		}
+		if err := s.write(b); err != nil || s.ctx.Err() != nil {
+			s.check(err)
+			return
+		}
+		s.tell("burst %d, %d records", i, len(b.Records))
+		if i < backlog {
+			continue
+		}
+		if i == backlog {
+			started, due = time.Now(), time.Now()
+			for range 1 + s.Settings.MoreInstances {
+				s.start(s.application(), "")
+			}
+		}
+		s.took = time.Since(started)
+		for ; begun < len(s.Moves) && (s.Moves[begun].Burst <= i || i == len(bursts)-1); begun++ {
+			s.begin(s.Moves[begun])
+		}
+	}
+}
+
+// awaitTurn waits until a burst is due. After an outage the producer catches up, at twenty times
+// its usual speed.
+func (s *run) awaitTurn(due time.Time, pause time.Duration) {
+	s.sleep(max(time.Until(due), min(pause/20, time.Second)))
+	for s.holds.Load() > 0 && s.sleep(50*ms) {
+	}
+}
+
+// holdProducer keeps bursts back until release is called, unless the case relies on their moments.
+func (s *run) holdProducer() (release func()) {
+	if s.Case.MaxIdle > 0 || s.Case.CloseIdle > 0 {
+		return func() {}
+	}
+	s.holds.Add(1)
+	return func() { s.holds.Add(-1) }
+}
+
+func (s *run) begin(m Move) {
+	k := kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == m.Kind })]
+	s.moving.Go(func() {
+		if s.sleep(m.After) {
+			k.do(s, rand.New(rand.NewPCG(m.Seed, 0)))
+		}
+	})
+}
+
+const (
+	// staysRight is how long results must be right and complete. It allows for a nudge.
+	staysRight = 15 * time.Second
+	// recovery is added to the patience of a case, for the sessions and transactions of the dead.
+	recovery = 2 * time.Minute
+	// longest limits the wait for an application that never stops sending.
+	longest = 30 * time.Minute
+)
+
+// settle waits until nothing has changed for long enough, and returns the verdict.
+func (s *run) settle() error {
+	if len(s.running(s.application())) == 0 {
+		s.start(s.application(), "")
+	}
+	s.tell("all bursts and moves are over")
+	began := time.Now()
+	verdict, changed, progress := s.judge(), began, int64(-1)
+	for s.sleep(2 * time.Second) {
+		hasNew, err := s.readOutputs()
+		if err != nil {
+			return err
+		}
+		records, isCaughtUp := s.progress()
+		if hasNew || records != progress {
+			verdict, changed, progress = s.judge(), time.Now(), records
+		}
+		wait := staysRight
+		if !isCaughtUp || errors.Is(verdict, catalog.ErrMissing) {
+			wait = s.Case.Patience + recovery
+		}
+		switch {
+		case time.Since(began) > longest:
+			return errors.Join(fmt.Errorf("the application is still busy %v after the last burst", longest), verdict)
+		case time.Since(changed) < wait:
+		case verdict == nil && !isCaughtUp:
+			return fmt.Errorf("the application has not read its input, or is not ready, %v after its last record", wait)
+		default:
+			return s.judge()
+		}
+	}
+	return nil
+}
+
+// progress returns how many records the instances have processed, and whether they have nothing
+// left to read.
+func (s *run) progress() (records int64, isCaughtUp bool) {
+	all := s.running(s.application())
+	isCaughtUp = len(all) > 0
+	for _, in := range all {
+		h := in.App.Health()
+		records += h.Records
+		isCaughtUp = isCaughtUp && h.Ready && !slices.ContainsFunc(h.Tasks, func(t kolk.TaskHealth) bool { return t.Lag > 0 })
+	}
+	return records, isCaughtUp
+}
+
+func (s *run) judge() error {
+	s.mu.Lock()
+	drops := slices.Clone(s.drops)
+	s.mu.Unlock()
+	return s.Case.Check(catalog.Observed{Outputs: slices.Clone(s.outputs.records), Drops: drops,
+		AtLeastOnce: s.Settings.AtLeastOnce, Took: s.took})
+}
+
+// dropped notes a drop. An instance that was killed is dead, whatever its goroutines still do.
+func (s *run) dropped(in *process, d kolk.Drop) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !in.isKilled.Load() {
+		s.drops = append(s.drops, catalog.Drop{Node: d.Node, Reason: d.Reason, Time: d.Time.UnixMilli()})
+	}
+}
+
+// application returns the name of the application that writes the outputs.
+func (s *run) application() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.live
+}
+
+func (s *run) isRetired(application string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Contains(s.retired, application)
+}
+
+// check fails the history if err is not nil, and reports whether it is. The first failure counts.
+func (s *run) check(err error) bool {
+	if err == nil {
+		return true
+	}
+	s.mu.Lock()
+	isFirst := s.failure == nil
+	if isFirst {
+		s.failure = err
+	}
+	s.mu.Unlock()
+	if isFirst {
+		s.tell("the history fails")
+		s.fail(err)
+	}
+	return false
+}
+
+// sleep waits for d, and reports whether the history goes on.
+func (s *run) sleep(d time.Duration) bool { return sleep(s.ctx.Done(), d) }
+
+// tell adds a line to the story.
+func (s *run) tell(format string, args ...any) {
+	line := fmt.Sprintf("%8.3f ", time.Since(s.began).Seconds()) + fmt.Sprintf(format, args...)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.story = append(s.story, line); os.Getenv("KOLK_LOG") != "" {
+		fmt.Fprintln(os.Stderr, line)
+	}
+}

@@ -1,0 +1,149 @@
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+)
+
+// client returns a client that no fault reaches.
+func (s *run) client(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dial), kgo.MetadataMinAge(10*ms),
+		kgo.DisableClientMetrics())...)
+}
+
+// createTopics creates the topics of the user, and returns when they have leaders.
+func (s *run) createTopics() error {
+	r := rand.New(rand.NewPCG(s.Seed, 3))
+	for _, t := range s.Case.Topics {
+		name := s.Prefix + t.Name
+		_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, map[string]*string{"retention.ms": new("-1")}, name)
+		for p := int32(0); p < t.Partitions && s.SetLeader != nil && err == nil; p++ {
+			err = s.SetLeader(name, p, r.IntN(len(s.Brokers)))
+		}
+		if err != nil {
+			return fmt.Errorf("create topic %s: %w", name, err)
+		}
+	}
+	names := s.topics(func(catalog.Topic) bool { return true })
+	for end := time.Now().Add(time.Minute); ; s.sleep(100 * ms) {
+		if _, err := s.ends(names); err == nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+func (s *run) topics(is func(catalog.Topic) bool) (names []string) {
+	for _, t := range s.Case.Topics {
+		if is(t) {
+			names = append(names, s.Prefix+t.Name)
+		}
+	}
+	return names
+}
+
+func isInput(t catalog.Topic) bool  { return t.IsInput }
+func isOutput(t catalog.Topic) bool { return t.IsOutput }
+
+// ends returns up to where readers of committed records can read.
+func (s *run) ends(topics []string) (kadm.ListedOffsets, error) {
+	ends, err := s.admin.ListCommittedOffsets(context.Background(), topics...)
+	return ends, errors.Join(err, ends.Error())
+}
+
+// partitions returns those of the inputs, or of all topics of the history.
+func (s *run) partitions(ofAll bool) (out []partition) {
+	all, err := s.admin.ListTopics(context.Background())
+	s.check(err)
+	for _, t := range all.Sorted() {
+		if strings.HasPrefix(t.Topic, s.Prefix) && (ofAll || slices.Contains(s.topics(isInput), t.Topic)) {
+			for p := range int32(len(t.Partitions)) {
+				out = append(out, partition{t.Topic, t.ID, p})
+			}
+		}
+	}
+	return out
+}
+
+// write writes a burst, which the instances see in all its partitions at once.
+func (s *run) write(b catalog.Burst) error {
+	if len(b.Records) == 0 {
+		return nil
+	}
+	if err := s.producer.BeginTransaction(); err != nil {
+		return err
+	}
+	// A fetch returns whole batches, so small fetches need small batches.
+	size := len(b.Records)
+	if s.Settings.FetchBytes > 0 {
+		size = 1 + size/8
+	}
+	for part := range slices.Chunk(b.Records, size) {
+		var records []*kgo.Record
+		for _, r := range part {
+			records = append(records, &kgo.Record{Topic: s.Prefix + r.Topic, Partition: r.Partition, Key: r.Key,
+				Value: r.Value, Timestamp: time.UnixMilli(r.Time)})
+		}
+		if err := s.producer.ProduceSync(s.ctx, records...).FirstErr(); err != nil {
+			return err
+		}
+	}
+	if s.IsVirtual {
+		return s.producer.EndTransaction(s.ctx, kgo.TryCommit)
+	}
+	// Kafka writes the markers one by one, after it has answered.
+	defer s.net.hold()()
+	err := s.producer.EndTransaction(s.ctx, kgo.TryCommit)
+	for err == nil && !s.isStable(s.topics(isInput)) && s.sleep(5*ms) {
+	}
+	return err
+}
+
+// isStable reports whether no transaction is open in the topics.
+func (s *run) isStable(topics []string) bool {
+	last, err := s.admin.ListEndOffsets(s.ctx, topics...)
+	stable, err2 := s.ends(topics)
+	isStable := errors.Join(err, last.Error(), err2) == nil
+	last.Each(func(o kadm.ListedOffset) { isStable = isStable && stable[o.Topic][o.Partition].Offset >= o.Offset })
+	return isStable
+}
+
+// outputs reads the committed records of the output topics.
+type outputs struct {
+	client  *kgo.Client
+	next    map[partition]int64
+	records []catalog.Record
+}
+
+// readOutputs reads up to the present ends, and reports whether there were new records.
+func (s *run) readOutputs() (hasNew bool, err error) {
+	o, before := &s.outputs, len(s.outputs.records)
+	ends, err := s.ends(s.topics(isOutput))
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	ends.Each(func(end kadm.ListedOffset) {
+		for err == nil && o.next[partition{topic: end.Topic, number: end.Partition}] < end.Offset {
+			fetches := o.client.PollFetches(ctx)
+			err = fetches.Err()
+			for r := range fetches.RecordsAll() {
+				if o.next[partition{topic: r.Topic, number: r.Partition}] = r.Offset + 1; !r.Attrs.IsControl() {
+					o.records = append(o.records, catalog.Record{Topic: strings.TrimPrefix(r.Topic, s.Prefix),
+						Partition: r.Partition, Key: r.Key, Value: r.Value, Time: r.Timestamp.UnixMilli()})
+				}
+			}
+		}
+	})
+	if err != nil {
+		return false, fmt.Errorf("read the outputs: %w", err)
+	}
+	return len(o.records) > before, nil
+}

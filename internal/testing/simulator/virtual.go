@@ -1,0 +1,91 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+)
+
+// Simulate runs a history in virtual time.
+func Simulate(t *testing.T, h *History) (r Result) {
+	apptest.Run(t, nil, func(w *apptest.World) {
+		for i := range h.Settings.MoreBrokers {
+			_, _, err := w.Fake.AddNode(int32(1+i), 9093+i)
+			w.OK(err)
+		}
+		answerEpochs(w)
+		brokers, err := w.Admin.ListBrokers(w.T.Context())
+		w.OK(err)
+		c := Cluster{Dial: w.Net.DialContext, IsVirtual: true,
+			SetLeader: func(topic string, p int32, broker int) error {
+				return w.Fake.MoveTopicPartition(topic, p, brokers[broker].NodeID)
+			}}
+		for _, b := range brokers {
+			c.Brokers = append(c.Brokers, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)))
+		}
+		r = Run(h, c, w.T.TempDir())
+		w.Wait(time.Minute) // for what killed instances have left in the background
+	})
+	return r
+}
+
+// earlyID gets the producer id of a worker before its first record. Without transactions the client
+// would ask for it from a goroutine for each broker, under a mutex, at which virtual time stops.
+type earlyID struct {
+	isKilled *atomic.Bool
+	asking   atomic.Int32 // clients
+}
+
+// OnNewClient implements kgo.HookNewClient. The client cannot be used before the hook has returned.
+func (e *earlyID) OnNewClient(cl *kgo.Client) {
+	if id, _ := cl.OptValue(kgo.ClientID).(string); !strings.Contains(id, "-worker-") {
+		return
+	}
+	e.asking.Add(1)
+	go func() {
+		defer e.asking.Add(-1)
+		for pause := time.Nanosecond; sleep(nil, pause) && !e.isKilled.Load(); pause = 100 * ms {
+			if _, _, err := cl.ProducerID(context.Background()); err == nil || cl.Context().Err() != nil {
+				return
+			}
+		}
+	}()
+}
+
+// OnProduceRecordBuffered implements kgo.HookProduceRecordBuffered.
+func (e *earlyID) OnProduceRecordBuffered(*kgo.Record) {
+	for e.asking.Load() > 0 {
+		sleep(nil, 20*ms)
+	}
+}
+
+// answerEpochs tells clients that a new leader has lost no record. kfake calls the old epoch
+// unknown until the partition has a record of the new one.
+func answerEpochs(w *apptest.World) {
+	w.Fake.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(q kmsg.Request) (kmsg.Response, error, bool) {
+		w.Fake.KeepControl()
+		resp := q.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+		for _, t := range q.(*kmsg.OffsetForLeaderEpochRequest).Topics {
+			out := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
+			for _, p := range t.Partitions {
+				info := w.Fake.PartitionInfo(t.Topic, p.Partition)
+				if info == nil || p.LeaderEpoch > info.Epoch {
+					return nil, nil, false
+				}
+				out.Partitions = append(out.Partitions, kmsg.OffsetForLeaderEpochResponseTopicPartition{
+					Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, EndOffset: info.HighWatermark})
+			}
+			resp.Topics = append(resp.Topics, out)
+		}
+		return resp, nil, true
+	})
+}
