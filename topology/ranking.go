@@ -37,8 +37,8 @@ type Ranking[K comparable, V any] struct {
 // makes the record fail. Records with a null value are dropped and counted.
 //
 // The store name has the slots, and `<name>-index` their order. FiniteKeys counts keys, not slots.
-// With a TTL, each value leaves that long after its event time. Its slot is then free for a later
-// record: the values that it has pushed out do not come back.
+// With a TTL, each value leaves that long after its event time. From then on it does not count
+// against a record, even before it is deleted. The values that it has pushed out do not come back.
 //
 // Top is no method, because Go allows no method of Grouped[K, V] to lead to a Grouped[K, []V].
 func Top[K comparable, V any, S cmp.Ordered](
@@ -165,6 +165,9 @@ func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]
 	return index[K, V]{x, at, s.key, slot, s.fromValue, func(w *wiring) operator.Ranking[K, V] {
 		vs, _ := s.value.find(b)
 		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.rows(w), r.n)
+		if first.decl.TTL > 0 && r.by != byTimes { // else the oldest value has the last place anyway
+			top.ExpireAfter(first.decl.TTL)
+		}
 		return operator.Ranking[K, V]{Top: top, N: r.n, Key: keysOf(w, s.key, x), Value: bind(w, vs, first, false),
 			Order: r.order()}
 	}}

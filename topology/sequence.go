@@ -138,6 +138,10 @@ func (s Stream[K, V]) Sequence[R any](
 // part of has ended. It is dropped and counted as "late"; OnDrop applies. Other records that are
 // out of order are processed normally.
 //
+// Behind a repartition topic, stream time follows a watermark, and records may be far ahead of it.
+// A partial match then ignores a record that is more than d away from it, and waits for stream
+// time. It ends sooner only if its key has MaxPartial of them, and such a record begins another.
+//
 // # After a match
 //
 // Matches of one key share no records. When a match is complete, all partial matches of the key

@@ -99,7 +99,7 @@ func (t *table[K, V]) lookup(w *wiring) operator.Lookup[K, V] {
 		case w.asSent:
 			return operator.StoredAsSent(rows)
 		default:
-			return operator.Stored(rows)
+			return operator.Stored(rows, t.info.rows.decl.TTL)
 		}
 	}
 	return t.kept.lookup(w)

@@ -125,7 +125,7 @@ func (t *windowTable[K, V]) of(w *wiring) operator.DerivedTable[window.Key[K], V
 func (t *windowTable[K, V]) lookup(w *wiring) operator.Lookup[window.Key[K], V] {
 	if t.info.stored() {
 		if rows := t.open(w); rows != nil {
-			return operator.Stored(rows)
+			return operator.Stored(rows, 0)
 		}
 		return nil
 	}

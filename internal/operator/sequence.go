@@ -3,6 +3,7 @@ package operator
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -84,6 +85,9 @@ type sequenceRecord[K comparable, V any] struct {
 	time      int64
 	isStored  bool  // the store has the key
 	evictedAt int64 // first time of a partial match that evictOldest has ended; -1 if there is none
+	// needsRoom is set if the record was left alone, because its key has MaxPartial partial matches
+	// and the time of one is over for the record.
+	needsRoom bool
 	buf       []byte
 }
 
@@ -112,6 +116,10 @@ func (s *sequence[K, V, R]) receive(r *engine.Rec, k K, v V) {
 	}
 	s.key, s.value, s.time, s.evictedAt = k, v, r.Time, -1
 	ok := s.runProcess(r)
+	for ; ok && s.needsRoom; ok = s.runProcess(r) {
+		s.endDueRow(r, sequenceRow[K]{dueRow, s.dueAt, k}, s.dueName(s.dueAt, k))
+		s.key, s.value, s.time = k, v, r.Time
+	}
 	var none V
 	s.value = none
 	if !ok {
@@ -144,6 +152,15 @@ func (s *sequence[K, V, R]) send(r *engine.Rec, k K) {
 // deadline returns the last time at which a match that began at first can take a record.
 func (s *sequence[K, V, R]) deadline(first int64) int64 { return span.Add(first, s.Within) }
 
+// isInReach reports whether the record is within the time of a partial match. Behind a watermark it
+// may be far from it, in both directions. It then leaves the match to the records that are not.
+func (s *sequence[K, V, R]) isInReach(p *partial) bool {
+	return s.time <= s.deadline(p.first) && max(p.first, p.last) <= s.deadline(s.time)
+}
+
+// isOver reports whether the time of a partial match ends before the record.
+func (s *sequence[K, V, R]) isOver(p partial) bool { return s.deadline(p.first) < s.time }
+
 // load reads the partial matches of s.key.
 func (s *sequence[K, V, R]) load() {
 	var b sequenceState
@@ -160,6 +177,10 @@ func (s *sequence[K, V, R]) load() {
 // may begin a new one.
 func (s *sequence[K, V, R]) processRecord() {
 	s.load()
+	s.needsRoom = len(s.parts) >= s.MaxPartial && slices.ContainsFunc(s.parts, s.isOver) && s.matches(&s.Steps[0].Test, -1)
+	if s.needsRoom {
+		return
+	}
 	changed, ended, place := false, false, int32(-1)
 	take := func(i, step int) {
 		if place < 0 {
@@ -181,11 +202,14 @@ func (s *sequence[K, V, R]) processRecord() {
 		s.results = append(s.results, s.f(s.key, s.match(i)))
 		if ended = !s.Overlap; ended {
 			for j := range s.parts {
-				s.parts[j].dead = true
+				s.parts[j].dead = s.parts[j].dead || s.isInReach(&s.parts[j])
 			}
 		}
 	}
 	for i := 0; i < len(s.parts) && !ended; i++ {
+		if !s.isInReach(&s.parts[i]) {
+			continue
+		}
 		if step := s.nextStep(i); step >= 0 {
 			take(i, step)
 		} else if s.skipRecord(i) {
@@ -413,7 +437,7 @@ func (s *sequence[K, V, R]) endDueKey(r *engine.Rec, row sequenceRow[K], name []
 	if s.load(); !s.isStored || s.dueAt != row.due {
 		return
 	}
-	upTo := s.clock.Now() - 1
+	upTo := max(s.clock.Now()-1, row.due)
 	if s.Not.Is != nil {
 		upTo = row.due // results are ordered by time, and other keys may come before this key's later matches
 	}
@@ -429,7 +453,7 @@ func (s *sequence[K, V, R]) endDueKey(r *engine.Rec, row sequenceRow[K], name []
 		s.dueMatch = i
 		s.sendDueMatch(r)
 		for j := range s.parts {
-			if !s.Overlap && s.parts[j].begin <= p.end {
+			if !s.Overlap && s.parts[j].begin <= p.end && s.parts[j].first <= s.deadline(p.first) {
 				s.parts[j].dead = true
 			}
 		}

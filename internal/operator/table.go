@@ -6,6 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -14,12 +15,17 @@ import (
 // and the row counts as deleted.
 type Lookup[K comparable, V any] func(r *engine.Rec, k K) (v V, at int64, ok, done bool)
 
-// Stored returns the Lookup of a stored table.
+// Stored returns the Lookup of a stored table. ttl is that of its rows in ms, or 0. A record may be
+// ahead of stream time, and does not find a row that has expired at its own time.
 //
 //go:noinline
-func Stored[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
-	return func(_ *engine.Rec, k K) (V, int64, bool, bool) {
+func Stored[K comparable, V any](rows state.Table[K, V], ttl int64) Lookup[K, V] {
+	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok := rows.Lookup(k)
+		if ttl > 0 && r != nil && span.Add(at, ttl) <= r.Time {
+			var none V
+			return none, 0, false, true
+		}
 		return v, at, ok, true
 	}
 }

@@ -69,11 +69,12 @@ func JoinWithin[K comparable, V, V2, R any](
 			miss(r, k, v, nullKeys)
 			return
 		}
-		if w.observe(r); o.RowsComeEarly && w.mayHaveRecords() {
-			release(r, k)
-		}
+		w.observe(r)
 		t.SetNode(n)
 		row, _, ok, done := lookup(r, k)
+		if ok && o.RowsComeEarly && w.mayHaveRecords() {
+			release(r, k)
+		}
 		if ok && done && !w.work.HasYielded() {
 			*found = row
 			join(r, k, v, found)

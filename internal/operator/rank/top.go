@@ -31,12 +31,16 @@ func isFull(entry []byte) bool { return len(entry) > len(partly) }
 //
 // The last child is the first with a free slot, or else the one with the last place. The children
 // of level 0 are slots. So a value that does not enter reads the root, and one that enters reads
-// and writes a node on each level. Nothing is kept outside the stores.
+// and writes a node on each level. All that counts is in the stores.
 //
 // Of two values with the same order, the one with the smaller bytes is better.
 type Top struct {
 	Slots, Index Rows
 	n, root      int // number of slots; level of the root
+
+	ttl        int64           // see ExpireAfter
+	known      map[string]ages // by name of the node
+	knownBytes int
 
 	key   []byte
 	start int64
@@ -125,9 +129,16 @@ func (t *Top) lastEntry(row []byte) (entry []byte) {
 }
 
 // Challenge compares an order with that of the last place. place is negative if the order is better
-// or a slot is free. Unless place is positive, slot is the first free one, or that of the last
-// place.
+// or a slot is free. Unless place is positive, slot is the first free one, or that of a value that
+// has expired, or that of the last place.
 func (t *Top) Challenge(order []byte, at int64) (slot, place int) {
+	if t.ttl > 0 {
+		if last := t.lastEntry(t.read(t.root, 0)); isFull(last) {
+			if slot, place, isDecided := t.challengeByAge(last, at); isDecided {
+				return slot, place
+			}
+		}
+	}
 	for {
 		root := t.read(t.root, 0)
 		entry := t.lastEntry(root)
@@ -170,6 +181,7 @@ func (t *Top) Put(slot int, order, value []byte, at int64) {
 // Note tells the index the order of the value in a slot; nil if the slot is free.
 func (t *Top) Note(slot int, order []byte, at int64) {
 	t.entry = append(t.entry[:0], order...)
+	t.forgetAges(slot)
 	for level, child := 0, slot; level <= t.root; level, child = level+1, child/fanOut {
 		if !t.replace(level, child/fanOut, child%fanOut, at) {
 			return
