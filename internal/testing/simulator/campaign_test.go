@@ -95,17 +95,23 @@ func (c *campaign) next() (name string, ok bool) {
 }
 
 func (c *campaign) work(t *testing.T) {
-	runner := &child{t: t}
+	runner := &child{t: t, limit: *hangsAfter}
+	run := func(h *simulator.History) simulator.Result {
+		if *processes == 0 {
+			return runHere(t, h.Name)
+		}
+		return runner.run(h.Name)
+	}
 	for name, ok := c.next(); ok; name, ok = c.next() {
 		h, err := simulator.Named(name)
 		if err != nil {
 			t.Error(err)
 			continue
 		}
-		r := runner.run(name)
+		r := run(h)
 		c.note(h, r)
 		if r.Failure != "" && !strings.HasPrefix(r.Failure, hang) {
-			h, r = simulator.Shrink(h, r, *shrinkFor, func(h *simulator.History) simulator.Result { return runner.run(h.Name) })
+			h, r = simulator.Shrink(h, r, *shrinkFor, run)
 		}
 		if r.Failure != "" || *only != "" {
 			fmt.Printf("%s\nTo run it again:\n    make simulate HISTORY=%s\n\n", r.Report(h), h.Name)

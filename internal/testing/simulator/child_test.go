@@ -7,8 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/testing/simulator"
@@ -18,6 +20,25 @@ import (
 // only one thread, which is fastest for goroutines that mostly wake each other.
 
 const childEnv = "KOLK_SIMULATOR_CHILD"
+
+// stuck names a history that stops virtual time.
+const stuck = "stuck"
+
+func TestHistoryThatHangsOrEndsItsProcessFailsAlone(t *testing.T) {
+	c := &child{t: t, limit: time.Minute}
+	defer c.close()
+	if r := c.run("no seed"); !strings.HasPrefix(r.Failure, "the process has ended") ||
+		!strings.Contains(r.Failure, "does not begin with a seed") {
+		t.Errorf("the failure is %q", r.Failure)
+	}
+	if r := c.run("1"); len(r.Story) == 0 {
+		t.Errorf("the next history has not run: %q", r.Failure)
+	}
+	c.limit = time.Second
+	if r := c.run(stuck); !strings.HasPrefix(r.Failure, hang) || !strings.Contains(r.Failure, "goroutine ") {
+		t.Errorf("the failure is %q", r.Failure)
+	}
+}
 
 // serve runs the histories that standard input names, and writes their results to file 3.
 func serve(t *testing.T) {
@@ -30,6 +51,14 @@ func serve(t *testing.T) {
 }
 
 func runHere(t *testing.T, name string) (r simulator.Result) {
+	if name == stuck {
+		synctest.Test(t, func(*testing.T) {
+			var mu sync.Mutex
+			mu.Lock()
+			time.AfterFunc(time.Second, mu.Unlock)
+			mu.Lock()
+		})
+	}
 	h, err := simulator.Named(name)
 	if err != nil {
 		t.Fatal(err)
@@ -40,9 +69,10 @@ func runHere(t *testing.T, name string) (r simulator.Result) {
 	return r
 }
 
-// child runs histories, one at a time. The zero value starts a process when it needs one.
+// child runs histories, one at a time. It starts a process when it needs one.
 type child struct {
 	t       *testing.T
+	limit   time.Duration // of a history, in real time
 	cmd     *exec.Cmd
 	names   io.WriteCloser
 	pipe    *os.File
@@ -52,7 +82,7 @@ type child struct {
 }
 
 func (c *child) start() (err error) {
-	c.cmd = exec.Command(os.Args[0], "-test.run=^"+c.t.Name()+"$", "-test.timeout=0")
+	c.cmd = exec.Command(os.Args[0], "-test.run=^TestSimulation$", "-test.timeout=0")
 	c.cmd.Env = append(os.Environ(), childEnv+"=1", "GOMAXPROCS=1", "GOTRACEBACK=all", "TMPDIR="+c.t.TempDir())
 	c.cmd.Stdout, c.cmd.Stderr = &c.output, &c.output
 	if c.names, err = c.cmd.StdinPipe(); err != nil {
@@ -82,9 +112,6 @@ func (c *child) close() {
 
 // run runs a history. If the process ends or hangs, the failure has its stacks.
 func (c *child) run(name string) (r simulator.Result) {
-	if *processes == 0 {
-		return runHere(c.t, name)
-	}
 	if c.cmd == nil {
 		if err := c.start(); err != nil {
 			c.cmd = nil
@@ -93,7 +120,7 @@ func (c *child) run(name string) (r simulator.Result) {
 	}
 	c.output.Take()
 	process := c.cmd.Process
-	watch := time.AfterFunc(*hangsAfter, func() { process.Signal(syscall.SIGQUIT) })
+	watch := time.AfterFunc(c.limit, func() { process.Signal(syscall.SIGQUIT) })
 	err := json.NewEncoder(c.names).Encode(name)
 	if err == nil {
 		err = c.results.Decode(&r)
@@ -105,7 +132,7 @@ func (c *child) run(name string) (r simulator.Result) {
 	c.close()
 	text := strings.TrimSpace(c.output.Take())
 	if hangs {
-		return simulator.Result{Failure: fmt.Sprintf("%s for %v\n%s", hang, *hangsAfter, mutexesFirst(text))}
+		return simulator.Result{Failure: fmt.Sprintf("%s for %v\n%s", hang, c.limit, mutexesFirst(text))}
 	}
 	_, panicked, _ := strings.Cut(text, "panic: ")
 	return simulator.Result{Failure: fmt.Sprintf("the process has ended: %s\n%s", firstLine(panicked), text)}

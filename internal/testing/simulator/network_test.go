@@ -1,0 +1,77 @@
+package simulator
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+)
+
+// behindNetwork runs body with a client whose topic has a record in each of two partitions.
+func behindNetwork(t *testing.T, body func(*apptest.World, *network, *kgo.Client)) {
+	apptest.Run(t, map[string]int32{"in": 2}, func(w *apptest.World) {
+		w.SendN(2, func(i int) *kgo.Record { return &kgo.Record{Topic: "in", Partition: int32(i)} })
+		n := &network{dial: w.Net.DialContext, conns: make(map[*conn]bool)}
+		cl, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(n.dialer("host")),
+			kgo.RequestRetries(0), kgo.MetadataMinAge(10*ms), kgo.FetchMaxWait(500*ms))
+		w.OK(err)
+		defer cl.Close()
+		body(w, n, cl)
+	})
+}
+
+func TestPartitionWithoutLeaderComesAfterTheOther(t *testing.T) {
+	behindNetwork(t, func(w *apptest.World, n *network, cl *kgo.Client) {
+		p, began := partition{"in", w.Fake.TopicInfo("in").TopicID, 1}, time.Now()
+		n.add(10*time.Second, fault{keys: []kmsg.Key{kmsg.Fetch}, rewrite: p.noLeader})
+		cl.AddConsumeTopics("in")
+		came := make(map[int32]time.Duration)
+		for len(came) < 2 {
+			cl.PollFetches(w.T.Context()).EachRecord(func(r *kgo.Record) { came[r.Partition] = time.Since(began) })
+		}
+		if came[0] > time.Second || came[1] < 10*time.Second || came[1] > 13*time.Second {
+			w.T.Errorf("the partitions came after %v", came)
+		}
+	})
+}
+
+func TestBrokerDoesWhatWasAskedIfTheResponseIsLost(t *testing.T) {
+	behindNetwork(t, func(w *apptest.World, n *network, cl *kgo.Client) {
+		n.add(lurks, fault{keys: []kmsg.Key{kmsg.CreateTopics}, times: 1, isLost: true})
+		_, err := kadm.NewClient(cl).CreateTopic(w.T.Context(), 1, 1, nil, "lost")
+		if err == nil || w.Fake.TopicInfo("lost") == nil {
+			w.T.Errorf("error %v, topic %v; want both", err, w.Fake.TopicInfo("lost"))
+		}
+		_, err = kadm.NewClient(cl).CreateTopic(w.T.Context(), 1, 1, nil, "answered")
+		w.OK(err)
+	})
+}
+
+func TestCutHitsOnlyItsHostAndEnds(t *testing.T) {
+	behindNetwork(t, func(w *apptest.World, n *network, cl *kgo.Client) {
+		n.add(time.Second, fault{host: "other", isDown: true})
+		w.OK(cl.Ping(w.T.Context()))
+		if n.add(time.Second, fault{host: "host", isDown: true}); cl.Ping(w.T.Context()) == nil {
+			w.T.Error("the broker answers a host that is cut off")
+		}
+		w.Wait(time.Second)
+		w.OK(cl.Ping(w.T.Context()))
+	})
+}
+
+func TestClientCanGiveUpOnADelayedResponse(t *testing.T) {
+	behindNetwork(t, func(w *apptest.World, n *network, cl *kgo.Client) {
+		n.add(time.Minute, fault{keys: []kmsg.Key{kmsg.Metadata}, times: 1, delay: time.Minute})
+		ctx, cancel := context.WithTimeout(w.T.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		if err := cl.Ping(ctx); err == nil || time.Since(began) != time.Second {
+			w.T.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
+}

@@ -1,0 +1,54 @@
+package simulator_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/simulator"
+)
+
+func needsKill(h *simulator.History) bool {
+	return h.Settings.AtLeastOnce && slices.ContainsFunc(h.Moves, func(m simulator.Move) bool { return m.Kind == "kill" })
+}
+
+func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
+	h := simulator.Draw(1)
+	for !needsKill(h) || len(h.Moves) < 4 {
+		h = simulator.Draw(h.Seed + 1)
+	}
+	for _, every := range []int{1, 2} { // a race fails only now and then
+		runs := 0
+		small, r := simulator.Shrink(h, simulator.Result{Failure: "first"}, time.Hour,
+			func(h *simulator.History) (r simulator.Result) {
+				if runs++; needsKill(h) && runs%every == 0 {
+					r.Failure = h.Name
+				}
+				return r
+			})
+		if len(small.Moves) != 1 || small.Settings != (simulator.Settings{AtLeastOnce: true}) || r.Failure != small.Name {
+			t.Errorf("if one of %d runs fails, %s remains with failure %q:\n%v", every, small.Name, r.Failure, small)
+		}
+		for range small.Case.Smaller() {
+			t.Fatalf("the case could be smaller:\n%v", small)
+		}
+		if again, err := simulator.Named(small.Name); err != nil || again.String() != small.String() {
+			t.Errorf("the name %s gives %v and\n%v\nwant\n%v", small.Name, err, again, small)
+		}
+	}
+}
+
+func TestShrinkWithoutTimeRunsNothing(t *testing.T) {
+	h := simulator.Draw(1)
+	if small, r := simulator.Shrink(h, simulator.Result{Failure: "first"}, 0, nil); small != h || r.Failure != "first" {
+		t.Errorf("got %s with failure %q", small.Name, r.Failure)
+	}
+}
+
+func TestWrongNamesAreRefused(t *testing.T) {
+	for _, name := range []string{"", "x", "1.", "1.99999"} {
+		if _, err := simulator.Named(name); err == nil {
+			t.Errorf("%q names a history", name)
+		}
+	}
+}
