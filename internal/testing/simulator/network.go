@@ -22,6 +22,8 @@ import (
 type network struct {
 	dial    apptest.Dialer
 	latency time.Duration // of each response
+	// keepAlive, unless it is nil, is called now and then while a member waits for its group.
+	keepAlive func(group, member string)
 
 	mu     sync.Mutex
 	faults []*fault
@@ -127,6 +129,8 @@ type conn struct {
 type request struct {
 	key     kmsg.Key
 	version int16
+	// answered is nil unless the request waits for the other members of a group.
+	answered chan struct{}
 }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -136,10 +140,15 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // Write gets one whole request.
 func (c *conn) Write(b []byte) (int, error) {
+	q := request{key: kmsg.Key(binary.BigEndian.Uint16(b[4:])), version: int16(binary.BigEndian.Uint16(b[6:]))}
 	c.net.mu.Lock()
 	isClosed := c.isClosed
 	if !isClosed {
-		c.asked = append(c.asked, request{kmsg.Key(binary.BigEndian.Uint16(b[4:])), int16(binary.BigEndian.Uint16(b[6:]))})
+		if (q.key == kmsg.JoinGroup || q.key == kmsg.SyncGroup) && c.net.keepAlive != nil {
+			q.answered = make(chan struct{})
+			go c.net.attend(q, slices.Clone(b))
+		}
+		c.asked = append(c.asked, q)
 	}
 	c.net.mu.Unlock()
 	if isClosed {
@@ -147,6 +156,23 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Write(b)
 	return n, asNetwork(err)
+}
+
+// attend keeps the member alive that has sent a request, until the request is answered.
+func (n *network) attend(q request, frame []byte) {
+	body, r := q.key.Request(), kbin.Reader{Src: frame[12:]}
+	r.NullableString() // the client's id
+	if body.SetVersion(q.version); body.IsFlexible() {
+		kmsg.SkipTags(&r)
+	}
+	for body.ReadFrom(r.Src); sleep(q.answered, 2*time.Second); {
+		switch body := body.(type) {
+		case *kmsg.JoinGroupRequest:
+			n.keepAlive(body.Group, body.MemberID)
+		case *kmsg.SyncGroupRequest:
+			n.keepAlive(body.Group, body.MemberID)
+		}
+	}
 }
 
 // asNetwork turns the error of a pipe into that of a socket.
@@ -171,9 +197,7 @@ func (c *conn) Close() error {
 	wasClosed := c.isClosed
 	c.isClosed = true
 	delete(c.net.conns, c)
-	isJoining := slices.ContainsFunc(c.asked, func(q request) bool {
-		return q.key == kmsg.JoinGroup || q.key == kmsg.SyncGroup
-	})
+	isJoining := slices.ContainsFunc(c.asked, func(q request) bool { return q.answered != nil })
 	c.net.mu.Unlock()
 	if !wasClosed {
 		close(c.closed)
@@ -187,8 +211,13 @@ func (c *conn) Close() error {
 
 // pump passes responses on until either side closes.
 func (c *conn) pump(out net.Conn) {
-	defer c.Conn.Close()
-	defer c.Close()
+	defer func() {
+		c.Close()
+		c.Conn.Close()
+		for len(c.asked) > 0 { // nothing is added any more
+			c.answered()
+		}
+	}()
 	for frame := make([]byte, 4, 512); ; frame = frame[:4] {
 		if _, err := io.ReadFull(c.Conn, frame); err != nil {
 			return
@@ -226,9 +255,11 @@ func (c *conn) answered() (q request, faults []*fault, gate chan struct{}) {
 	n := c.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	q, c.asked = c.asked[0], c.asked[1:]
+	if q, c.asked = c.asked[0], c.asked[1:]; q.answered != nil {
+		close(q.answered)
+	}
 	for _, f := range n.faults {
-		if !f.reaches(c) || f.keys != nil && !slices.Contains(f.keys, q.key) {
+		if c.isClosed || !f.reaches(c) || f.keys != nil && !slices.Contains(f.keys, q.key) {
 			continue
 		}
 		faults = append(faults, f)

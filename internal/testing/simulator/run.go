@@ -29,6 +29,8 @@ type Cluster struct {
 	IsVirtual bool
 	// SetLeader gives a partition to one of Brokers. It is nil if leaders cannot be chosen.
 	SetLeader func(topic string, partition int32, broker int) error
+
+	keepAlive func(group, member string) // see network
 }
 
 // Result is how a history has ended.
@@ -74,7 +76,7 @@ type run struct {
 // Run runs a history, with the instances' disks in dir.
 func Run(h *History, c Cluster, dir string) Result {
 	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app",
-		net:   &network{dial: c.Dial, latency: h.Settings.Latency, conns: make(map[*conn]bool)},
+		net:   &network{dial: c.Dial, latency: h.Settings.Latency, keepAlive: c.keepAlive, conns: make(map[*conn]bool)},
 		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.check(s.run())

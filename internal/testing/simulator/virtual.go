@@ -25,7 +25,7 @@ func Simulate(t *testing.T, h *History) (r Result) {
 		answerEpochs(w)
 		brokers, err := w.Admin.ListBrokers(w.T.Context())
 		w.OK(err)
-		c := Cluster{Dial: w.Net.DialContext, IsVirtual: true,
+		c := Cluster{Dial: w.Net.DialContext, IsVirtual: true, keepAlive: func(group, member string) { heartbeat(w, group, member) },
 			SetLeader: func(topic string, p int32, broker int) error {
 				return w.Fake.MoveTopicPartition(topic, p, brokers[broker].NodeID)
 			}}
@@ -65,6 +65,15 @@ func (e *earlyID) OnNewClient(cl *kgo.Client) {
 func (e *earlyID) OnProduceRecordBuffered(*kgo.Record) {
 	for e.asking.Load() > 0 {
 		sleep(nil, 20*ms)
+	}
+}
+
+// heartbeat stands in for a member that waits for its group. Kafka lets no session end meanwhile.
+// kfake does, and never answers the member, so a group may not form again for many minutes.
+func heartbeat(w *apptest.World, group, member string) {
+	if info := w.Fake.GroupInfo(group); info != nil {
+		q := kmsg.HeartbeatRequest{Group: group, MemberID: member, Generation: info.Epoch}
+		q.RequestWith(w.T.Context(), w.Client) // it is refused if the member is gone
 	}
 }
 
