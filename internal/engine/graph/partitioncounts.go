@@ -51,15 +51,7 @@ func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]i
 			l.n[in.Full(app)], l.explicit[in.Full(app)] = in.Partitions, true
 		}
 	}
-	for progress := true; progress; {
-		progress = false
-		for _, in := range internal {
-			if name := in.Full(app); l.n[name] == 0 {
-				if n := l.wanted(in); n > 0 {
-					l.n[name], progress = n, true
-				}
-			}
-		}
+	for l.countOne(internal, false) || l.countOne(internal, true) {
 	}
 	for _, in := range internal {
 		if l.n[in.Full(app)] == 0 {
@@ -76,6 +68,8 @@ func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]i
 }
 
 type partitionCounter struct {
+	isInCircle bool // inputs without a count are left out
+
 	app      string
 	g        *Graph
 	n        map[string]int32
@@ -142,7 +136,7 @@ func (l *partitionCounter) largestUpstream(topic string) (n int32) {
 				if from == topic {
 					continue
 				}
-				if l.n[from] == 0 {
+				if l.n[from] == 0 && !l.isInCircle {
 					return 0
 				}
 				n = max(n, l.n[from])
@@ -229,4 +223,18 @@ func (s *Sub) Tasks(app string, count map[string]int32) (n int32) {
 		n = max(n, count[in.Full(app)])
 	}
 	return n
+}
+
+// countOne finds the count of one more topic. In a circle, each topic waits for another. One of
+// them then goes by the inputs that are known.
+func (l *partitionCounter) countOne(internal []*Input, isInCircle bool) bool {
+	l.isInCircle = isInCircle
+	for _, in := range internal {
+		if name := in.Full(l.app); l.n[name] == 0 {
+			if l.n[name] = l.wanted(in); l.n[name] > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -132,6 +132,9 @@ func TestPartitionCounts(t *testing.T) {
 			map[string]int32{"a": 4, "b": 6}, nil, "app-r-repartition it has 3 partitions and b has 6 leave out topology.Partitions"},
 		{"a circle", []*graph.Sub{sub([]*graph.Input{again("r", 0)}, "s"), sub([]*graph.Input{again("s", 0)}, "r")},
 			nil, nil, "app-r-repartition follows from nothing give topology.Partitions"},
+		{"a circle of two with a way in", []*graph.Sub{sub([]*graph.Input{user("a"), again("s", 0)}, "r"),
+			sub([]*graph.Input{again("r", 0)}, "s")},
+			map[string]int32{"a": 4}, map[string]int32{"a": 4, "app-r-repartition": 4, "app-s-repartition": 4}, ""},
 		{"a circle with a way in", []*graph.Sub{sub([]*graph.Input{user("a"), again("r", 0)}, "r")},
 			map[string]int32{"a": 4}, map[string]int32{"a": 4, "app-r-repartition": 4}, ""},
 	} {
