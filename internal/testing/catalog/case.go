@@ -8,6 +8,26 @@ import (
 	"github.com/kolkstreams/kolk/processor"
 )
 
+// Case is a topology with its settings and its input. Each operator writes its results to a topic
+// of its own, so Check can name the first one that is wrong. Do not change a Case.
+type Case struct {
+	Topics             []Topic
+	Bursts             []Burst // the first is a backlog: write it before the application starts
+	MaxIdle, CloseIdle time.Duration
+	// Patience is how long results may take after the last burst, without faults and costs.
+	Patience time.Duration
+
+	nodes      []*node // parents come first
+	partitions int
+	end        int64 // the time of the records that make all others due
+	closesAll  bool  // CloseIdle is longer than the input takes
+
+	// derive computes these.
+	slack  int64 // no result is due longer than this after its records
+	newest int64 // of all input
+	hasOld bool  // some record has more lag than its source admits
+}
+
 // Topic is a topic of the user. It must exist before the application starts, and keep all records.
 type Topic struct {
 	Name       string
@@ -32,7 +52,7 @@ type Record struct {
 
 // Hooks let records cost time. Both may be nil.
 type Hooks struct {
-	// Work is called for each record of a source.
+	// Work is called for each record that an operator sends.
 	Work func(node string)
 	// Call is called by the function of each LookUpAsync. After an error the call is tried again.
 	Call func(ctx context.Context, node string) error
@@ -50,7 +70,7 @@ type Observed struct {
 	// Outputs are the committed records of all output topics, each partition in its order.
 	Outputs []Record
 	Drops   []Drop
-	// AtLeastOnce says that records may have been processed twice.
+	// AtLeastOnce says that records may have been processed twice. Check is stricter without it.
 	AtLeastOnce bool
 	// Took is the time from the first start until the last burst was written. If faults have made
 	// it as long as CloseIdle, records may be late.

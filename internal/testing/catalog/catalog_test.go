@@ -5,27 +5,39 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
-	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
-func build(t *testing.T, declare func(kit)) (*topology.Topology, *graph.Graph) {
+// samples returns small cases that have an entry, with most of its options.
+func samples(e *entry, end ending) (all []*Case) {
+	for seed := uint64(0); len(all) < 8; seed++ {
+		r := rand.New(rand.NewPCG(seed, hash(e.name)))
+		d, c := &drawing{Rand: r, partitions: 1}, &Case{partitions: 1}
+		if d.try(func() { d.finish(d.add(e, -1, 0)) }) {
+			c.link(d.choices)
+			(&writer{Case: c, Rand: r}).write(end)
+			c.derive()
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func build(t *testing.T, c *Case) (*topology.Topology, *graph.Graph) {
 	t.Helper()
-	b := kit{topology.New()}
-	b.Default(serde.JSON[[]string]())
-	declare(b)
-	top, err := b.Build()
+	top, err := c.Build(Hooks{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,46 +86,58 @@ func exportedOperators(t *testing.T) (names []string) {
 	return names
 }
 
-func TestEveryExportedOperatorIsBuilt(t *testing.T) {
-	calls := make(map[string][]string) // by entry of the catalog
-	ast.Inspect(parse(t, "operators_test.go"), func(n ast.Node) bool {
-		if entry, ok := n.(*ast.KeyValueExpr); ok {
-			if name, ok := entry.Key.(*ast.BasicLit); ok {
-				ast.Inspect(entry.Value, func(n ast.Node) bool {
-					if s, ok := n.(*ast.SelectorExpr); ok {
-						calls[name.Value] = append(calls[name.Value], s.Sel.Name)
-					}
-					return true
-				})
+// callsOfEntries returns the methods and functions that the code of each entry calls.
+func callsOfEntries(t *testing.T) map[string][]string {
+	calls := make(map[string][]string)
+	paths, _ := filepath.Glob("*.go")
+	for _, path := range paths {
+		ast.Inspect(parse(t, path), func(n ast.Node) bool {
+			if entry, ok := n.(*ast.CompositeLit); ok && len(entry.Elts) > 0 {
+				if name, ok := entry.Elts[0].(*ast.BasicLit); ok {
+					ast.Inspect(entry, func(n ast.Node) bool {
+						if s, ok := n.(*ast.SelectorExpr); ok {
+							calls[name.Value] = append(calls[name.Value], s.Sel.Name)
+						}
+						return true
+					})
+				}
 			}
-		}
-		return true
-	})
-	names := exportedOperators(t)
+			return true
+		})
+	}
+	return calls
+}
+
+func TestEveryExportedOperatorHasAnEntry(t *testing.T) {
+	calls, names := callsOfEntries(t), exportedOperators(t)
 	for _, name := range names {
-		if operators[name] == nil || !slices.Contains(calls[`"`+name+`"`], name[strings.Index(name, ".")+1:]) {
-			t.Errorf("no entry of the catalog builds %s: add one to operators_test.go", name)
+		i := slices.IndexFunc(entries, func(e entry) bool { return e.name == name })
+		if i < 0 || entries[i].model == nil ||
+			!slices.Contains(calls[`"`+name+`"`], name[strings.Index(name, ".")+1:]) {
+			t.Errorf("no entry of the catalog builds %s: add one, with a model", name)
 		}
 	}
-	for name := range operators {
-		if name, _, _ = strings.Cut(name, "/"); !slices.Contains(names, name) {
-			t.Errorf("%s is no exported operator", name)
+	for _, e := range entries {
+		if !slices.Contains(names, e.name) {
+			t.Errorf("%s is no exported operator", e.name)
 		}
 	}
 }
 
 func TestEveryNodeDeclaresItsOperator(t *testing.T) {
-	for name, declare := range operators {
-		t.Run(name, func(t *testing.T) {
-			_, g := build(t, declare)
+	for i := range entries {
+		for _, c := range samples(&entries[i], allGoOn) {
+			_, g := build(t, c)
 			for _, n := range graph.NewFlow(graph.Parents, g.Subs...).Nodes {
 				usesState := n.WrittenStore != "" || len(n.Lookups) > 0
+				// A node that merges the two sides of a join leaves it to them to declare the order.
+				onlyKeepsRows := n.Sends == graph.Updates && (n.IsRowByRow || len(n.Parents) > 1)
 				switch {
 				case n.Sends == 0:
 					t.Errorf("%s does not declare what it sends", n.Name)
 				case (n.Earliest != nil) != (n.Holds == graph.UntilEventTime || n.Regroups):
 					t.Errorf("%s: Holds and Earliest disagree", n.Name)
-				case usesState && n.Order == graph.AnyOrder && !(n.IsRowByRow && n.Sends == graph.Updates):
+				case usesState && n.Order == graph.AnyOrder && !onlyKeepsRows:
 					t.Errorf("%s uses state, but declares that order does not matter", n.Name)
 				case n.IsRowByRow && (n.Holds != graph.HoldsNothing || n.Keys == graph.OtherKeys):
 					t.Errorf("%s is not row by row", n.Name)
@@ -121,32 +145,53 @@ func TestEveryNodeDeclaresItsOperator(t *testing.T) {
 					t.Errorf("%s: %v lacks its own store", n.Name, n.Together)
 				}
 			}
-		})
+		}
 	}
 }
 
-// Each entry here has one operator with stores.
 func TestStoresOfAnOperatorBelongTogether(t *testing.T) {
-	for name, want := range map[string]string{
-		"Stream.OuterJoin":           "pairs-outer-other-join-store pairs-outer-shared-join-store pairs-outer-this-join-store",
-		"Grouped.CountDistinct":      "counts counts-members",
-		"Windowed.AggregateDistinct": "sums sums-members",
-		"Ranking.Lists":              "last last-index last-lists",
-		"WindowTop":                  "best best-index",
-		"GroupedTable.Min":           "least least-scores",
-		"Table.JoinForeign":          "fk-subscription-store joined",
-		"Stream.Process":             "history lists sessions sets table timers windows",
+	for path, want := range map[string]string{
+		"Stream.OuterJoin":           "x-outer-other-join-store x-outer-shared-join-store x-outer-this-join-store",
+		"Grouped.CountDistinct":      "x x-members",
+		"Windowed.AggregateDistinct": "x x-members",
+		"WindowTop":                  "x x-index",
+		"GroupedTable.Min":           "x x-scores",
 	} {
-		_, g := build(t, operators[name])
-		flow := graph.NewFlow(graph.Parents, g.Subs...)
-		for store := range strings.FieldsSeq(want) {
-			if len(flow.Writers[store]) == 0 {
-				t.Errorf("%s: nothing writes %s", name, store)
-			}
-			for _, n := range flow.Writers[store] {
-				if got := strings.Join(slices.Sorted(slices.Values(n.Together)), " "); got != want {
-					t.Errorf("%s: %s has %q, want %q", name, n.Name, got, want)
-				}
+		c := samples(entryNamed(path), nothing)[0]
+		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == path })
+		_, g := build(t, c)
+		checkTogether(t, g, strings.ReplaceAll(want, "x-", c.nodes[i].id+"-"), c.nodes[i].id)
+	}
+	b := topology.New()
+	b.Default(serde.JSON[[]int64]())
+	in, rows := b.Stream(topic("in")), b.Table("rows", topic("rows"), few)
+	topology.Last(in.GroupByKey(), "last", few, 3).Lists().Store()
+	rows.JoinForeign("fk", b.Table("others", topic("others"), few), new(node).foreignKey, innerPair).Stored("joined")
+	newKeeper, stores := site{node: &node{choice: choice{id: "p"}}}.keeper()
+	in.Process("p", newKeeper, stores...)
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"last last-index last-lists", "fk-subscription-store joined",
+		"p-lists p-sessions p-table p-versions p-windows"} {
+		checkTogether(t, graph.GraphOf(top), want, "")
+	}
+}
+
+func checkTogether(t *testing.T, g *graph.Graph, want, id string) {
+	t.Helper()
+	if strings.HasPrefix(want, "x ") {
+		want = id + want[1:]
+	}
+	flow := graph.NewFlow(graph.Parents, g.Subs...)
+	for store := range strings.FieldsSeq(want) {
+		if len(flow.Writers[store]) == 0 {
+			t.Errorf("nothing writes %s", store)
+		}
+		for _, n := range flow.Writers[store] {
+			if got := strings.Join(slices.Sorted(slices.Values(n.Together)), " "); got != want {
+				t.Errorf("%s has %q, want %q", n.Name, got, want)
 			}
 		}
 	}
@@ -154,39 +199,45 @@ func TestStoresOfAnOperatorBelongTogether(t *testing.T) {
 
 // The layouts must fit the rows that the operators write.
 func TestEveryStoreDeclaresItsRows(t *testing.T) {
-	for name, declare := range operators {
-		t.Run(name, func(t *testing.T) {
-			top, g := build(t, declare)
-			d := topologytest.New(t, top)
-			inputs, _ := g.UserTopics()
-			slices.Sort(inputs)
-			for _, after := range []time.Duration{time.Minute, 3 * time.Hour} { // the second record closes windows
-				for _, in := range inputs {
-					d.Input(topic(in)).SendAt(d.At(after), key, value)
-				}
-			}
-			for _, sub := range g.Subs {
-				for _, s := range sub.Stores {
-					rows := d.Changelog(s.Name)
-					if len(rows) == 0 && name != "Stream.LookUpAsync" { // the driver waits for calls
-						t.Errorf("%s has no rows to check", s.Name)
+	for i, e := range entries {
+		t.Run(e.name, func(t *testing.T) {
+			hasRows := map[string]bool{} // by the name of a store of the entry, without the id
+			for _, c := range samples(&entries[i], allGoOn) {
+				_, g := build(t, c)
+				d := drive(t, c)
+				for _, s := range g.Stores() {
+					if slices.ContainsFunc(g.Globals, func(x *graph.GlobalTable) bool { return x.Store == s }) {
+						continue
 					}
-					for _, r := range rows {
-						checkRow(t, s, r.Key, r.Value)
+					has := false
+					for _, r := range d.Changelog(s.Name) {
+						has = checkRow(t, s, r.Key, r.Value) || has
+					}
+					if slices.ContainsFunc(c.nodes, func(n *node) bool { return n.name == e.name && n.id == idIn(s.Name) }) {
+						hasRows[s.Name[3:]] = hasRows[s.Name[3:]] || has
 					}
 					if s.Read != nil && !s.Derived && state.FormOf(s.Kind) != s.Layout.Form {
 						t.Errorf("%s: clients take its kind for another form", s.Name)
 					}
 				}
 			}
+			for store, has := range hasRows {
+				if !has && e.name != "Stream.LookUpAsync" { // the driver waits for calls
+					t.Errorf("the store %q has no rows to check", store)
+				}
+			}
 		})
 	}
 }
 
-func checkRow(t *testing.T, d *state.Decl, name, row []byte) {
+// isKey is also true for the ids of Deduplicate, which are a key and a digit.
+func isKey(s string) bool { return slices.Contains(keys, strings.TrimRight(s, "012")) }
+
+// checkRow returns false for a row that could have values, but has none.
+func checkRow(t *testing.T, d *state.Decl, name, row []byte) bool {
 	t.Helper()
 	l := d.Layout
-	if got, err := d.KeyOf(name); err != nil || string(got[:max(0, len(got)-span.TailOf(l.Key))]) != key {
+	if got, err := d.KeyOf(name); err != nil || !isKey(string(got[:max(0, len(got)-span.TailOf(l.Key))])) {
 		t.Errorf("%s: the key in %q is %q, %v", d.Name, name, got, err)
 	}
 	if k, start, end, err := d.Split(name); err != nil || !l.IsInternal && d.Elements == nil &&
@@ -197,15 +248,14 @@ func checkRow(t *testing.T, d *state.Decl, name, row []byte) {
 		t.Errorf("%s: tools may write its rows, but have no serde", d.Name)
 	}
 	if row == nil || l.Value == nil || d.IsAuxiliary(name) {
-		return
+		return row != nil
 	}
 	found, codec := 0, text.NewCodec(t.Context(), l.Value, serde.Target{})
 	check := func(b *[]byte) error {
 		if *b == nil {
 			return nil
 		}
-		v, err := codec.Decode(*b)
-		if s, isText := v.(string); err != nil || isText && s != value {
+		if v, err := codec.Decode(*b); err != nil { // an int64 has exactly eight bytes
 			t.Errorf("%s: a value in %q is %v, %v", d.Name, row, v, err)
 		}
 		found++
@@ -213,15 +263,17 @@ func checkRow(t *testing.T, d *state.Decl, name, row []byte) {
 	}
 	if l.Rewrite == nil {
 		check(&row)
-	} else if again, err := l.Rewrite(row, check); err != nil || found == 0 || !bytes.Equal(again, row) {
+	} else if again, err := l.Rewrite(row, check); err != nil || !bytes.Equal(again, row) {
 		t.Errorf("%s: %q has %d values, and is rewritten as %q, %v", d.Name, row, found, again, err)
 	}
+	return found > 0
 }
 
 // Its operator could not read such a row, and would stop the task.
 func TestRowsOfALookUpAsyncCannotBeLoaded(t *testing.T) {
-	_, g := build(t, operators["Stream.LookUpAsync"])
-	s, err := text.New(t.Context(), g, "app").Store("calls")
+	c := samples(entryNamed("Stream.LookUpAsync"), nothing)[0]
+	_, g := build(t, c)
+	s, err := text.New(t.Context(), g, "app").Store(c.nodes[len(c.nodes)-1].id)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,10 +284,10 @@ func TestRowsOfALookUpAsyncCannotBeLoaded(t *testing.T) {
 }
 
 func TestBuildRefusesAStoreWithoutALayout(t *testing.T) {
-	b := kit{topology.New()}
-	h := newTable()
+	b := topology.New()
+	h := store.NewKeyValue("table", str, number, few)
 	state.Of(h).Layout = state.Layout{}
-	b.s().ProcessValues("p", func() idle { return idle{} }, h)
+	b.Stream(topic("in")).ProcessValues("p", site{}.relay, h)
 	if _, err := b.Build(); err == nil || !strings.Contains(err.Error(), "store table does not declare the layout") {
 		t.Errorf("got %v", err)
 	}

@@ -1,4 +1,25 @@
 // Package catalog has an entry for every exported operator of package topology: how to declare it,
 // and a plain model of its results. Draw makes a topology and its input of these entries, and
 // Case.Check judges what an application has made of them. The models share no code with the engine.
+//
+// Each operator writes its results to a topic of its own. Check goes through them in order. A model
+// lists what its operator may send, what it must send, and when that is due. Results that do not
+// depend on order go on to the next model as the batch has them, and others as they were sent.
+//
+// # To add an operator
+//
+// Add an entry to the file of its kind. Its traits say what it does with keys and time; graces,
+// input and what is due follow from them. The model often is one that is there: each, aggregate,
+// inWindows, lookUp.
+//
+// # Where to look
+//
+//	entry.go, value.go   what an entry is; keys, values and the user's functions
+//	node.go              options, lags and graces of an entry in a topology
+//	draw.go, pairs.go    what a seed draws
+//	input.go             bursts that keep clear of the exceptions, and their endings
+//	places.go            the guarantee: which partitions meet, and which clocks must move
+//	batch.go, want.go    what a model gets, and what it expects
+//	check.go             the verdict
+//	shrink.go, story.go  for the report of a failure
 package catalog

@@ -1,104 +1,261 @@
 package catalog
 
 import (
-	"fmt"
-	"iter"
 	"math/rand/v2"
-	"strconv"
+	"slices"
 	"time"
-
-	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/topology"
-	"github.com/kolkstreams/kolk/window"
 )
 
-// Case is a topology with its settings and its input.
-type Case struct {
-	Topics             []Topic
-	Bursts             []Burst // the first is a backlog: write it before the application starts
-	MaxIdle, CloseIdle time.Duration
-	// Patience is how long results may take after the last burst, without faults and costs.
-	Patience time.Duration
-}
+// mostNodes is where a topology stops growing.
+const mostNodes = 24
 
-const epoch = 946_512_000_000
-
-// Draw returns the case of a seed.
+// Draw returns the case of a seed. The seed also names a pair of neighbours that the topology has,
+// so any len(candidates()) seeds in a row have all pairs.
 func Draw(seed uint64) *Case {
 	r := rand.New(rand.NewPCG(seed, 1))
-	n, at := 1+r.Int32N(3), int64(epoch)
-	c := &Case{Topics: []Topic{{"in", n, true, false}, {"out", n, false, true}}, Patience: time.Minute}
-	for range 1 + r.IntN(5) {
-		b := Burst{Pause: time.Duration(r.IntN(5)) * time.Second}
-		for range r.IntN(30) {
-			at += r.Int64N(3000)
-			b.Records = append(b.Records, Record{"in", r.Int32N(n), []byte("k"), fmt.Append(nil, r.IntN(4)), at})
-		}
-		c.Bursts = append(c.Bursts, b)
+	d := steered(r, seed)
+	for range r.IntN(6) {
+		d.extend(d.addAny)
 	}
-	var last Burst
-	for key := range 12 {
-		last.Records = append(last.Records, Record{"in", 0, []byte("k"), fmt.Append(nil, key), at + 1e6})
+	c, w := &Case{partitions: d.partitions}, writer{Rand: r}
+	e := oneOf(r, oneGoesOn, oneGoesOn, oneGoesOn, allGoOn, allGoOn, allGoOn, closeIdle, nothing)
+	switch r.IntN(24) {
+	case 0, 1:
+		w.sendOld = true
+	case 2:
+		c.MaxIdle = -1
+	case 3:
+		c.CloseIdle, e = 3*time.Second, closeIdle
+	case 4:
+		d.extend(func() { d.addReckless("Stream.To") })
+	case 5:
+		d.extend(func() { d.addReckless(oneOf(r, "Stream.MapRecord", "Stream.MapRecordValues")) })
+	case 6, 7:
+		c.MaxIdle = oneOf(r, 300*time.Millisecond, 2*time.Second)
 	}
-	c.Bursts = append(c.Bursts, last)
+	if r.IntN(4) > 0 {
+		d.extend(func() { d.addWindow(d.lastStream()) })
+	}
+	c.closesAll = e == closeIdle && c.CloseIdle == 0
+	c.link(d.choices)
+	w.Case = c
+	w.write(e)
+	c.derive()
 	return c
 }
 
-// Build declares the topology.
-func (c *Case) Build(h Hooks) (*topology.Topology, error) {
-	b, s := topology.New(), serde.String()
-	b.Stream(topology.NewTopic("in", s, s)).GroupBy(func(_, v string) string {
-		if h.Work != nil {
-			h.Work("in")
-		}
-		return v
-	}).Windowed(window.Tumbling(10 * time.Second)).Count("counts").Final().
-		Map(func(k window.Key[string], n int64) (string, string) {
-			return fmt.Sprint(k.Key, "@", k.Start().UnixMilli()), strconv.FormatInt(n, 10)
-		}).To(topology.NewTopic("out", s, s))
-	return b.Build()
+// drawing is a topology that grows.
+type drawing struct {
+	*rand.Rand
+	partitions int
+	choices    []choice
+	like       *choice // new windows are like its windows
+	refusal    error   // the last one of Build
 }
 
-// Check returns nil if the results are right and complete.
-func (c *Case) Check(o Observed) error {
-	want, seen := map[string]int{}, map[string]bool{}
-	for _, b := range c.Bursts[:len(c.Bursts)-1] {
-		for _, r := range b.Records {
-			want[fmt.Sprint(string(r.Value), "@", r.Time-r.Time%10_000)]++
+// steered returns a topology with the pair of a seed, unless Build refuses that pair.
+func steered(r *rand.Rand, seed uint64) *drawing {
+	pairs := candidates()
+	d, n := &drawing{Rand: r, partitions: 1 + r.IntN(mostPartitions)}, uint64(len(pairs))
+	// A prime spreads the kinds of operators over short runs of seeds.
+	if p := pairs[seed%n*7919%n]; !d.begin(p, 8) {
+		if d.choices = witness(p); d.choices == nil {
+			d.extend(func() { d.grow(aStream, 3) })
 		}
 	}
-	for _, r := range o.Outputs {
-		n, _ := strconv.Atoi(string(r.Value))
-		key := string(r.Key)
-		if n < want[key] || !o.AtLeastOnce && (n > want[key] || seen[key]) {
-			return fmt.Errorf("%s is %d, want %d once", key, n, want[key])
-		}
-		seen[key] = true
-	}
-	if len(seen) < len(want) {
-		return fmt.Errorf("%w: %d of %d have come", ErrMissing, len(seen), len(want))
-	}
-	return nil
+	return d
 }
 
-// Smaller returns cases that lack a part of c.
-func (c *Case) Smaller() iter.Seq[*Case] {
-	return func(yield func(*Case) bool) {
-		if d := *c; len(d.Bursts) > 2 {
-			d.Bursts = d.Bursts[1:]
-			yield(&d)
+// begin makes a small topology with a pair of neighbours.
+func (d *drawing) begin(p [2]*entry, tries int) bool {
+	for range tries {
+		if d.try(func() { d.finish(d.add(p[1], d.add(p[0], -1, 1), 1)) }) {
+			return true
 		}
+	}
+	return false
+}
+
+// extend changes the topology in a way that Build accepts, if it finds one.
+func (d *drawing) extend(change func()) {
+	for i := 0; (i < 10 || len(d.choices) == 0) && len(d.choices) < mostNodes && !d.try(change); i++ {
 	}
 }
 
-// String tells the topology and the input.
-func (c *Case) String() string { return fmt.Sprintf("%v, %d bursts", c.Topics, len(c.Bursts)) }
+// try makes a change, and takes it back if Build refuses it or if it makes too many records.
+func (d *drawing) try(change func()) bool {
+	before := len(d.choices)
+	change()
+	c := &Case{partitions: d.partitions}
+	if d.isSmall() {
+		c.link(d.choices)
+		if _, d.refusal = c.Build(Hooks{}); d.refusal == nil {
+			return true
+		}
+	}
+	d.choices = d.choices[:before]
+	return false
+}
 
-// Operators returns the operators of the topology.
-func (c *Case) Operators() []string { return []string{"Builder.Stream", "Windowed.Count"} }
+// isSmall estimates how many results a record has.
+func (d *drawing) isSmall() bool {
+	results, sources := make([]int, len(d.choices)), 0
+	for i, c := range d.choices {
+		for _, p := range c.from {
+			results[i] += results[p]
+		}
+		switch {
+		case len(c.from) == 0:
+			results[i], sources = 1, sources+1
+		case c.is&makesWindow != 0 && c.shape != tumbling, len(c.from) > 1 && c.is&hasClock != 0 && c.is&looksUp == 0:
+			results[i] *= 2
+		}
+	}
+	return slices.Max(results) <= 24 && sources <= mostSources
+}
 
-// Pairs returns the operators that follow each other in the topology.
-func (c *Case) Pairs() [][2]string { return PossiblePairs() }
+// add adds a node. If parent is not negative, it is one of the inputs. depth limits the new nodes
+// before it.
+func (d *drawing) add(e *entry, parent, depth int) int {
+	c := choice{entry: e, salt: d.Uint64(), span: oneOf[int64](d.Rand, 2, 4, 6, 10, 20) * grid,
+		spare: oneOf[int64](d.Rand, 0, 0, 0, 0, 0, 1, 4*grid), expires: d.IntN(3) == 0, from: make([]int, len(e.in))}
+	if len(e.in) == 0 {
+		c.span = oneOf[int64](d.Rand, 0, 0, 1, 2, 6) * grid
+	}
+	if e.is&makesWindow != 0 {
+		if c.shape = d.shapeOf(e); d.like != nil {
+			c.span, c.spare = d.like.span, d.like.spare
+			if (c.shape == session) == (d.like.shape == session) {
+				c.shape = d.like.shape
+			}
+		}
+	}
+	slot := -1
+	for parent >= 0 && (slot < 0 || !d.choices[parent].out.fits(e.in[slot])) {
+		slot = d.IntN(len(e.in))
+	}
+	like := d.like
+	for i, k := range e.in {
+		if c.from[i] = parent; i != slot {
+			if k == aWindowTable && parent >= 0 {
+				d.like = d.windowsOf(parent)
+			} else if k == aWindowTable && i > 0 {
+				d.like = d.windowsOf(c.from[0])
+			}
+			c.from[i] = d.find(k, depth)
+		}
+	}
+	d.like, c.id = like, nodeID(len(d.choices))
+	d.choices = append(d.choices, c)
+	return len(d.choices) - 1
+}
 
-// PossiblePairs returns all pairs of neighbours that Build accepts.
-func PossiblePairs() [][2]string { return [][2]string{{"Builder.Stream", "Windowed.Count"}} }
+func (d *drawing) shapeOf(e *entry) shape {
+	switch e.out {
+	case aSessions, aSessionCogroup:
+		return session
+	case aSliced:
+		return hopping
+	}
+	return oneOf(d.Rand, tumbling, tumbling, tumbling, hopping, sliding)
+}
+
+func (d *drawing) windowsOf(i int) *choice {
+	for d.choices[i].is&makesWindow == 0 {
+		i = d.choices[i].from[0]
+	}
+	c := d.choices[i]
+	return &c
+}
+
+// find returns a node of a kind: often one that is there, so that paths part and meet again.
+func (d *drawing) find(k kind, depth int) int {
+	var found []int
+	for i, c := range d.choices {
+		if c.out.fits(k) {
+			found = append(found, i)
+		}
+	}
+	if len(found) > 0 && (d.IntN(2) == 0 || len(d.choices) > mostNodes) {
+		return oneOf(d.Rand, found...)
+	}
+	if k == aTable && len(d.choices) > 0 && d.IntN(4) == 0 { // a stream meets its own table
+		return d.chain(d.find(aStream, 0), oneOf(d.Rand, []string{"Stream.ToTable"},
+			[]string{"Stream.GroupByKey", "Grouped.Count"}, []string{"Stream.GroupByKey", "Grouped.Reduce"})...)
+	}
+	return d.grow(k, depth-d.IntN(2))
+}
+
+// grow adds a node of a kind. Without depth, it takes a shortest way from a source.
+func (d *drawing) grow(k kind, depth int) int {
+	distance := distances()
+	return d.add(d.entry(func(e *entry) bool {
+		return e.out == k && (depth > 0 || !slices.ContainsFunc(e.in, func(in kind) bool {
+			return distance[in] >= distance[k]
+		}))
+	}), -1, depth-1)
+}
+
+// entry draws an entry. Those that move records or hold them come more often.
+func (d *drawing) entry(fits func(*entry) bool) *entry {
+	var found []*entry
+	for i := range entries {
+		if e := &entries[i]; fits(e) {
+			found = append(found, e)
+			if e.is&(holds|delays|viaTopic) != 0 || e.name == "Stream.Merge" || e.name == "Builder.Stream" {
+				found = append(found, e, e)
+			}
+		}
+	}
+	return oneOf(d.Rand, found...)
+}
+
+func (d *drawing) behind(parent int) int {
+	k := d.choices[parent].out
+	return d.add(d.entry(func(e *entry) bool { return slices.ContainsFunc(e.in, k.fits) }), parent, 2)
+}
+
+// finish adds nodes until the results can be written.
+func (d *drawing) finish(i int) int {
+	for !d.choices[i].out.isWritable() {
+		i = d.behind(i)
+	}
+	return i
+}
+
+// addAny adds an operator, mostly behind the last one.
+func (d *drawing) addAny() {
+	d.finish(d.behind(oneOf(d.Rand, len(d.choices)-1, len(d.choices)-1, d.IntN(len(d.choices)))))
+}
+
+func (d *drawing) chain(i int, names ...string) int {
+	for _, name := range names {
+		i = d.add(entryNamed(name), i, 0)
+	}
+	return i
+}
+
+// lastStream returns the results of the last node as a stream.
+func (d *drawing) lastStream() int {
+	i := len(d.choices) - 1
+	if d.choices[i].out == aWindowTable {
+		i = d.chain(i, oneOf(d.Rand, "WindowTable.Final", "WindowTable.Final", "WindowTable.Stream"))
+	}
+	switch d.choices[i].out {
+	case aWindowStream:
+		return d.chain(i, oneOf(d.Rand, "WindowStream.Map", "WindowStream.ByKey"))
+	case aTable, aVersioned:
+		return d.chain(i, oneOf(d.Rand, "Table.Stream", "Table.Changes"))
+	}
+	return i
+}
+
+// addWindow adds final results with the least grace, which show whether a record was late.
+func (d *drawing) addWindow(i int) {
+	d.chain(i, oneOf(d.Rand, "Stream.GroupBy", "Stream.GroupByKey"), "Grouped.Windowed", "Windowed.Reduce",
+		"WindowTable.Final")
+}
+
+func (d *drawing) addReckless(name string) {
+	d.choices[d.chain(d.lastStream(), name)].isReckless = true
+}

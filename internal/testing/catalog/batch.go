@@ -1,0 +1,163 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/processor"
+)
+
+// batch is one run of a node's model. The model reads the results of the parents, and notes what
+// it expects. It knows no clocks.
+type batch struct {
+	*node
+	*judge
+	pass pass
+	expected
+}
+
+// A pass says which results of the parents a model gets.
+type pass int
+
+const (
+	// whole has all that they will ever send, as far as that is certain. Each result of the node must
+	// follow from it.
+	whole pass = iota
+	// sent has what they have sent. What follows from it, and is due, must have come.
+	sent
+)
+
+// expected is what a model says.
+type expected struct {
+	events []want // the records of a stream, or the updates of a table without its deletes
+	rows   []want // of a table, in the end; it has no others
+	// The model does not list the updates, or the rows.
+	anyEvents, anyRows bool
+	// isBlind says that the input is not known. That happens only if records may have been processed
+	// twice, behind a result that depends on order: the topics need not show each attempt.
+	isBlind bool
+	// check is a further test of all that the node has sent.
+	check func(seen []rec) error
+}
+
+func (b *batch) send(r rec)    { b.events = append(b.events, exactly(r)) }
+func (b *batch) expect(w want) { b.events = append(b.events, w) }
+
+// row expects a row whose time does not matter.
+func (b *batch) row(w want) {
+	w.isTimeless = true
+	b.rows = append(b.rows, w)
+}
+
+func (b *batch) parent(i int) *facts { return &b.facts[b.parents[i].index] }
+
+// records returns the records of a parent, or its updates without the deletes.
+func (b *batch) records(i int) []rec {
+	b.isBlind = b.isBlind || b.parent(i).areEventsUnknown
+	return b.parent(i).events[b.pass]
+}
+
+// arrived returns the records that have come, and whether those of each key came in this order.
+func (b *batch) arrived() (records []rec, isOrdered bool) {
+	b.isBlind = b.isBlind || b.parent(0).areEventsUnknown
+	return b.parent(0).events[sent], b.isOrdered && !b.AtLeastOnce
+}
+
+// rowsOf returns the last rows of a parent.
+func (b *batch) rowsOf(i int) []rec {
+	b.anyRows = b.anyRows || b.pass == whole && b.parent(i).areRowsUnknown
+	return b.parent(i).rows[b.pass]
+}
+
+// isExcepted reports whether an exception of the guarantee applies.
+func (b *batch) isExcepted() bool { return b.isExposed || b.allAreExcepted }
+
+// mayBeDropped reports whether an exception applies, and the node has counted a drop between two
+// times.
+func (b *batch) mayBeDropped(from, to int64) bool {
+	return b.isExcepted() && slices.ContainsFunc(b.losses, func(d Drop) bool {
+		id := idIn(d.Node)
+		return from <= d.Time && d.Time <= to && (id == "" || id == b.id)
+	})
+}
+
+// idIn returns the id of a node in a name that Build has made of it, or "".
+func idIn(name string) string {
+	for i := range len(name) - 2 {
+		if id := name[i : i+3]; id[0] == 'n' && strings.Trim(id[1:], "0123456789") == "" {
+			return id
+		}
+	}
+	return ""
+}
+
+func isLoss(d Drop) bool { return d.Reason == processor.Late || d.Reason == processor.Expired }
+
+// hasOwnTime reports whether entries expire only when the watermark of the node's input has come.
+// Otherwise the time of the task decides, which other sources may move.
+func (b *batch) hasOwnTime() bool {
+	hasLimit := b.isRemote && b.partitions > 1
+	return !b.isExcepted() && (hasLimit || !slices.ContainsFunc(b.nodes, func(n *node) bool { return len(n.from) > 1 }))
+}
+
+// mayBeGone reports whether a clock can have reached the end of an entry's TTL.
+func (b *batch) mayBeGone(written, ttl int64) bool {
+	return ttl > 0 && (b.CloseIdle > 0 || written+ttl <= b.newest)
+}
+
+// byName groups records, and keeps their order. The groups are sorted.
+func byName(records []rec) (groups [][]rec) {
+	records = slices.Clone(records)
+	slices.SortStableFunc(records, func(a, b rec) int {
+		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.start, b.start), cmp.Compare(a.end, b.end))
+	})
+	for len(records) > 0 {
+		n := 1
+		for n < len(records) && records[n].name == records[0].name {
+			n++
+		}
+		groups, records = append(groups, records[:n:n]), records[n:]
+	}
+	return groups
+}
+
+func indexByName(records []rec) map[name][]rec {
+	index := map[name][]rec{}
+	for _, r := range records {
+		index[r.name] = append(index[r.name], r)
+	}
+	return index
+}
+
+func byTime(records []rec) []rec {
+	return slices.SortedStableFunc(slices.Values(records), func(a, b rec) int { return cmp.Compare(a.time, b.time) })
+}
+
+func latest(records []rec) (t int64) {
+	for _, r := range records {
+		t = max(t, r.time)
+	}
+	return t
+}
+
+func where(records []rec, keep func(rec) bool) (kept []rec) {
+	for _, r := range records {
+		if keep(r) {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}
+
+func isUpdate(r rec) bool { return !r.isDelete }
+
+// lastRows returns the rows that updates leave.
+func lastRows(updates []rec) (rows []rec) {
+	for _, group := range byName(updates) {
+		if last := group[len(group)-1]; !last.isDelete {
+			rows = append(rows, last)
+		}
+	}
+	return rows
+}

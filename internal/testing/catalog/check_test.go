@@ -1,0 +1,207 @@
+package catalog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/processor"
+)
+
+// example makes a case of one partition. Each operator follows the one before. A source begins a
+// new chain, and an operator with two inputs takes both chains. All spans are 10 s, and sources lag
+// by 1 s. The records read source/key@seconds, and their sums are 1, 2, 4 and so on.
+func example(operators, records string, change ...func(choices []choice)) *Case {
+	var choices []choice
+	other := 0
+	for i, name := range strings.Fields(operators) {
+		name, option, _ := strings.Cut(name, "/")
+		ch := choice{entry: entryNamed(name), id: nodeID(i), span: 10_000, expires: option == "TTL"}
+		if ch.from = [][]int{nil, {i - 1}, {other, i - 1}}[len(ch.in)]; ch.from == nil {
+			other, ch.span = i-1, 1000
+		}
+		for choices = append(choices, ch); ; choices[i].salt++ {
+			c := &Case{partitions: 1}
+			if c.link(choices); strings.Join(c.nodes[i].options, "") == option && !c.nodes[i].chance("untapped", 2) &&
+				c.nodes[i].earlier() > 0 && c.nodes[i].slots() == 1 && c.nodes[i].pick("ttl", 1, 2, 5) == 1 {
+				break
+			}
+		}
+	}
+	for _, f := range change {
+		f(choices)
+	}
+	c := &Case{partitions: 1, end: epoch + 1000_000, Bursts: []Burst{{}}}
+	c.link(choices)
+	for i, field := range strings.Fields(records) {
+		var source int
+		var key rune
+		var seconds float64
+		fmt.Sscanf(field, "%d/%c@%f", &source, &key, &seconds)
+		c.Bursts[0].Records = append(c.Bursts[0].Records, Record{Topic: c.nodes[source].input(), Key: []byte{byte(key)},
+			Value: binary.BigEndian.AppendUint64(nil, 1<<i), Time: epoch + int64(seconds*1000)})
+	}
+	c.derive()
+	return c
+}
+
+// predicted returns what the last model expects if the nodes before it have sent all.
+func predicted(t *testing.T, c *Case) string {
+	j := &judge{Case: c, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
+	for _, r := range observe(c, drive(t, c)).Outputs {
+		j.topics[r.Topic] = append(j.topics[r.Topic], r)
+	}
+	for _, n := range c.nodes {
+		j.judgeNode(n)
+	}
+	e := j.facts[len(c.nodes)-1].expected[whole]
+	if len(e.rows) > 0 {
+		e.events = e.rows
+	}
+	var all []string
+	for _, w := range e.events {
+		for i := range w.options {
+			w.options[i].value = int64(sumOf(w.options[i].value))
+		}
+		all = append(all, strings.ReplaceAll(w.String(), "#0", ""))
+	}
+	return strings.Join(all, ", ")
+}
+
+func TestModelsAgreeWithExamples(t *testing.T) {
+	const grouped = "Builder.Stream Stream.GroupByKey "
+	for _, x := range []struct {
+		operators, records string
+		shape              shape
+		want               string
+	}{
+		{grouped + "Grouped.Windowed Windowed.Reduce WindowTable.Final", "0/a@1 0/a@10 0/a@9.5 0/b@11", tumbling,
+			"a[0,10]=5@9.5, a[10,20]=2@10, b[10,20]=8@11"},
+		{grouped + "Grouped.Windowed Windowed.Count", "0/a@1 0/a@5", hopping,
+			"a[-8,2]=1@1, a[-4,6]=2@5, a[0,10]=2@5, a[4,14]=1@5"},
+		{grouped + "Grouped.Windowed Windowed.Reduce", "0/a@10 0/a@20", sliding,
+			"a[0,10]=1@10, a[10,20]=3@20, a[10.001,20.001]=2@20"},
+		{grouped + "Grouped.Sessions Sessions.Reduce", "0/a@0 0/a@10 0/a@20.5", session,
+			"a[0,10]=3@10, a[20.5,20.5]=4@20.5"},
+		{"Builder.Stream Builder.Stream Stream.OuterJoin", "0/a@0 0/b@1 1/a@10 1/a@10.5", tumbling,
+			"a=5@10, b=2@1, a=8@10.5"},
+		{"Builder.Stream Stream.Deduplicate", "0/a@0 0/a@10 0/a@12", tumbling, "a=1@0, a=4@12"},
+		{"Builder.Stream Stream.ProcessValues/timers", "0/a@3", tumbling, "a=1@13"},
+		// The TTL is 11.5 s. With a lag of 1 s, a gap of 11 s may or may not end an aggregate.
+		{grouped + "Grouped.Reduce/TTL", "0/a@0 0/a@30 0/a@41", tumbling, "a=4 or a=6"},
+		{grouped + "Last/TTL Ranking.Lists", "0/a@0 0/a@3", tumbling, "a=2"},
+	} {
+		c := example(x.operators, x.records, func(choices []choice) {
+			for i := range choices {
+				choices[i].shape = x.shape
+			}
+		})
+		if got := predicted(t, c); got != x.want {
+			t.Errorf("%s of %s:\ngot  %s\nwant %s", x.operators, x.records, got, x.want)
+		}
+	}
+}
+
+// without returns the outputs without the last record of a topic.
+func without(o Observed, topic string) Observed {
+	o.Outputs = slices.Clone(o.Outputs)
+	for i, r := range slices.Backward(o.Outputs) {
+		if r.Topic == topic {
+			o.Outputs = slices.Delete(o.Outputs, i, i+1)
+			break
+		}
+	}
+	return o
+}
+
+func TestOnlyWhatIsDueMustHaveCome(t *testing.T) {
+	const final = " Stream.GroupByKey Grouped.Windowed Windowed.Count WindowTable.Final"
+	for _, x := range []struct {
+		operators, records string
+		isDue              bool
+	}{
+		{"Builder.Stream" + final, "0/a@1 0/b@10.999", false},
+		{"Builder.Stream" + final, "0/a@1 0/b@11", true},
+		{"Builder.Stream Stream.Repartition" + final, "0/a@1", false},
+		{"Builder.Stream Stream.Repartition" + final, "0/a@1 0/b@1000", true},
+	} {
+		c := example(x.operators, x.records)
+		err := c.Check(without(observe(c, drive(t, c)), c.nodes[len(c.nodes)-1].output()))
+		if errors.Is(err, ErrMissing) != x.isDue || !x.isDue && err != nil {
+			t.Errorf("%s of %s: %v", x.operators, x.records, err)
+		}
+	}
+}
+
+func TestLateRecordMustBeCounted(t *testing.T) {
+	c := example("Builder.Stream Stream.GroupByKey Grouped.Windowed Windowed.Reduce WindowTable.Final",
+		"0/a@1 0/a@15 0/a@2")
+	o := observe(c, drive(t, c))
+	if err := c.Check(o); err != nil || len(o.Drops) != 1 {
+		t.Fatalf("%v, with the drops %v", err, o.Drops)
+	}
+	if o.Drops = nil; c.Check(o) == nil {
+		t.Error("a record is lost without a drop")
+	}
+	c = example("Builder.Stream Stream.InOrder", "0/a@1")
+	o = observe(c, drive(t, c))
+	if o.Drops = []Drop{{"n01", processor.Late, epoch}}; c.Check(o) == nil {
+		t.Error("a record is late without an exception")
+	}
+	c.CloseIdle, c.closesAll, o.Took = time.Minute, true, time.Minute
+	if err := c.Check(o); !errors.Is(err, ErrMissing) {
+		t.Errorf("after an outage as long as CloseIdle: %v", err)
+	}
+}
+
+// isPlain reports whether one task takes the records of one source, with one clock and no TTL.
+func isPlain(c *Case) bool {
+	return !slices.ContainsFunc(c.nodes, func(n *node) bool {
+		return n.ttl > 0 || n.has(hasClock) && (n.isBehind || n.isRemote)
+	})
+}
+
+func TestOperatorsAgreeWithTheirModels(t *testing.T) {
+	for i, e := range entries {
+		for _, c := range samples(&entries[i], allGoOn) {
+			if !isPlain(c) {
+				continue
+			}
+			o := observe(c, drive(t, c))
+			for _, o.AtLeastOnce = range []bool{false, true} {
+				if err := c.Check(o); err != nil {
+					t.Errorf("%s: %v\n%v", e.name, err, c)
+				}
+			}
+		}
+	}
+}
+
+func TestWrongResultsAreFound(t *testing.T) {
+	for i, e := range entries {
+		planted := 0
+		for _, c := range samples(&entries[i], allGoOn) {
+			o, n := observe(c, drive(t, c)), c.nodes[len(c.nodes)-1]
+			last := len(o.Outputs) - 1
+			if last < 0 || o.Outputs[last].Topic != n.output() || o.Outputs[last].Value == nil || c.Check(o) != nil {
+				continue
+			}
+			planted++
+			r := o.Outputs[last]
+			if o.Outputs = append(o.Outputs, r); !n.out.isTable() && c.Check(o) == nil && n.name != "Ranking.Slots" {
+				t.Errorf("%s: %v may come twice\n%v", e.name, decode(r), c)
+			}
+			o.Outputs[last].Value = binary.BigEndian.AppendUint64(nil, ^uint64(decode(r).value))
+			if o.Outputs = o.Outputs[:last+1]; c.Check(o) == nil {
+				t.Errorf("%s: %v may have another value\n%v", e.name, decode(r), c)
+			}
+		}
+		if planted == 0 {
+			t.Errorf("%s has no sample with results", e.name)
+		}
+	}
+}

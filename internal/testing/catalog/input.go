@@ -1,0 +1,160 @@
+package catalog
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	epoch = 946_512_000_000 // two days before the clock of testing/synctest begins
+	// grid is the unit of times and spans, so that records often lie on the bounds of windows.
+	grid = 500
+	// mostRecords keeps a history short. The last burst may have more.
+	mostRecords = 240
+)
+
+// An ending says what makes the last results due.
+type ending int
+
+const (
+	oneGoesOn ending = iota
+	allGoOn
+	closeIdle
+	nothing // so entries with a TTL are still there
+)
+
+// writer draws input.
+type writer struct {
+	*Case
+	*rand.Rand
+	newest  [64]int64 // by source partition
+	records int
+	sendOld bool // some records have more lag than the graces allow
+}
+
+func oneOf[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+
+// write draws the bursts. A partition may get no records, a few, or a long history.
+func (w *writer) write(e ending) {
+	bursts, sizes := 1+w.IntN(7), []int{0, 1, 3, 10, 25}
+	pauses := []int64{0, 100, 1000, 3000, 12_000, 25_000}
+	if w.IntN(4) == 0 { // as live records come
+		bursts, sizes, pauses = 10+w.IntN(20), []int{0, 1, 1, 2, 3}, []int64{50, 200, 500, 1000, 1000, 2000}
+	}
+	for i := 0; i < bursts && w.records < mostRecords; i++ {
+		b, before := Burst{Pause: ms(oneOf(w.Rand, pauses...))}, w.newest
+		w.eachPartition(func(n *node, p int) {
+			at := max(epoch, w.newest[n.first+p], newestOf(n.meet[p], &before))
+			switch x := w.IntN(24); {
+			case x == 0 || x < 4 && n.out != aStream && bursts < 10: // as rows of today beside old events
+				at += 200 * grid
+			case x > 17 && w.sendOld && n.out != aVersioned:
+				at = max(epoch, at-w.Int64N(60)*grid)
+			}
+			w.append(&b, n, p, at, min(oneOf(w.Rand, sizes...), max(1, mostRecords-w.records)))
+		})
+		w.Bursts = append(w.Bursts, b)
+	}
+	w.Bursts[0].Pause = 0
+	w.end = newestOf(^sources(0), &w.newest)/grid*grid + 2*w.slack + 120*grid
+	w.end = max(w.end, epoch+2*w.slack+120*grid)
+	if e == oneGoesOn || e == allGoOn {
+		w.goOn(e)
+	}
+}
+
+func (w *writer) goOn(e ending) {
+	b := Burst{Pause: oneOf(w.Rand, 0, time.Second, 12*time.Second)}
+	var chosen *node
+	for chosen == nil || !chosen.isSource() || chosen.out == aGlobal {
+		chosen = oneOf(w.Rand, w.nodes...)
+	}
+	partition := w.IntN(w.partitions)
+	w.eachPartition(func(n *node, p int) {
+		if e == allGoOn || n == chosen && p == partition {
+			w.append(&b, n, p, w.end+n.lagIn+grid, 1+w.IntN(3))
+		}
+	})
+	w.Bursts = append(w.Bursts, b)
+}
+
+func (c *Case) eachPartition(f func(n *node, p int)) {
+	for _, n := range c.nodes {
+		for p := 0; n.isSource() && p < c.partitions; p++ {
+			f(n, p)
+		}
+	}
+}
+
+func newestOf(set sources, newest *[64]int64) (t int64) {
+	for ; set != 0; set &= set - 1 {
+		t = max(t, newest[bits.TrailingZeros64(uint64(set))])
+	}
+	return t
+}
+
+// append adds records from a time on. The first moves the partition's time, which so never stalls.
+func (w *writer) append(b *Burst, n *node, p int, at int64, count int) {
+	gap, newest := 1+w.Int64N(8), &w.newest[n.first+p]
+	isOld := at < *newest
+	for i := range count {
+		at = max(at, (at/grid+w.Int64N(gap+1))*grid-oneOf[int64](w.Rand, 0, 0, 0, 1))
+		t := at - oneOf(w.Rand, 0, 0, n.lagIn, n.lagIn/2)
+		if i == 0 && !isOld {
+			t = max(t, *newest+1)
+			at = max(at, t)
+		}
+		*newest = max(*newest, t)
+		key := oneOf(w.Rand, keys...)
+		for w.partitionOf(key) != p {
+			key = oneOf(w.Rand, keys...)
+		}
+		w.records++
+		r := Record{Topic: n.input(), Partition: int32(p), Key: []byte(key), Time: t}
+		if n.out == aStream || !n.chance("deletes", 2) || w.IntN(5) > 0 {
+			r.Value = binary.BigEndian.AppendUint64(nil, uint64(valueOf(1<<w.IntN(32), uint32(w.records))))
+		}
+		b.Records = append(b.Records, r)
+	}
+}
+
+// eachRecord calls f with the source of each input record, and the number of its burst.
+func (c *Case) eachRecord(f func(n *node, burst int, r Record)) {
+	byTopic := map[string]*node{}
+	for _, n := range c.nodes {
+		byTopic[n.input()] = n
+	}
+	for i, b := range c.Bursts {
+		for _, r := range b.Records {
+			f(byTopic[r.Topic], i, r)
+		}
+	}
+}
+
+// surveyInput finds the newest time, and whether a record has more lag than the graces allow. A
+// partition may have been at its end before each burst, so the lag also counts from its peers.
+func (c *Case) surveyInput() {
+	var newest, before [64]int64
+	last := 0
+	c.hasOld = false
+	c.eachRecord(func(n *node, burst int, r Record) {
+		if burst > last {
+			before, last = newest, burst
+		}
+		own := &newest[n.first+int(r.Partition)]
+		c.hasOld = c.hasOld || r.Time+n.lagIn < max(*own, newestOf(n.meet[r.Partition], &before))
+		*own = max(*own, r.Time)
+	})
+	c.newest = max(epoch, newestOf(^sources(0), &newest))
+}
+
+func (c *Case) goingOn() (set sources) {
+	c.eachRecord(func(n *node, _ int, r Record) {
+		if r.Time >= c.end {
+			set |= 1 << (n.first + int(r.Partition))
+		}
+	})
+	return set
+}

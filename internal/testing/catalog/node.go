@@ -1,0 +1,300 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+const mostPartitions = 3
+
+// choice is what was drawn for a node. All else follows from the choices.
+type choice struct {
+	*entry
+	id      string // names its stores and topics
+	from    []int  // the indexes of its parents
+	salt    uint64 // decides its options and its functions
+	span    int64  // of its window or its wait; for a source, the largest lag
+	shape   shape
+	spare   int64 // grace beyond the least
+	expires bool
+	// isReckless puts the node under an exception: its topic is cut, or no grace allows for its shift.
+	isReckless bool
+}
+
+// node is an entry in a topology.
+type node struct {
+	choice
+	index             int
+	parents, children []*node
+	is                traits // those of the entry, and of its options
+	options           []string
+	isTapped          bool
+
+	lagIn, lag int64 // the most that its input and its results can have
+	grace      int64 // or the wait that takes the lag out
+	ttl        int64
+	delay      int64 // its results are due at most this long after their input records
+	windows    windows
+
+	isRekeyed  bool
+	isHot      bool
+	isOrdered  bool  // the last topic of results before it shows the order in which a key's records come
+	isExposed  bool  // to an exception of the guarantee that follows from the topology or the settings
+	isRemote   bool  // a topic is before it
+	isBehind   bool  // an operator before it holds results
+	isJoined   bool  // it is, or is behind, a join of windowed tables
+	rowTTL     int64 // after which its rows are gone, maybe before their deletes are sent
+	isVolatile bool  // its rows are joined of such rows
+	root       *node // the source, if each record comes straight from there
+
+	places
+}
+
+func (n *node) has(t traits) bool { return n.is&t != 0 }
+func (n *node) isSource() bool    { return len(n.in) == 0 }
+func (n *node) input() string     { return "in-" + n.id }
+func (n *node) output() string    { return "out-" + n.id }
+func (n *node) via() string       { return "via-" + n.id }
+
+// chance is true for one of so many nodes.
+func (n *node) chance(what string, of uint64) bool { return hash(what, n.salt)%of == 0 }
+
+func (n *node) pick(what string, from ...uint64) uint64 {
+	return from[hash(what, n.salt)%uint64(len(from))]
+}
+
+func (n *node) uses(option string) bool { return slices.Contains(n.options, option) }
+
+// crosses reports whether the records of a parent come through a topic.
+func (n *node) crosses(parent int) bool {
+	return n.has(viaTopic) || n.has(needsKey) && n.parents[parent].isRekeyed
+}
+
+// leaders are the parents whose records reach the node.
+func (n *node) leaders() []*node {
+	if n.has(looksUp) {
+		return n.parents[:1]
+	}
+	return n.parents
+}
+
+// awaited are the parents whose watermarks hold the node back.
+func (n *node) awaited() []*node {
+	if n.has(holds) {
+		return n.parents
+	}
+	return n.leaders()
+}
+
+func (n *node) choices() choice { c := n.choice; c.from = slices.Clone(c.from); return c }
+
+// link makes the nodes of the choices.
+func (c *Case) link(choices []choice) {
+	c.nodes, c.slack = nil, 0
+	for i, ch := range choices {
+		n := &node{choice: ch, index: i, is: ch.entry.is}
+		for _, p := range ch.from {
+			n.parents, c.nodes[p].children = append(n.parents, c.nodes[p]), append(c.nodes[p].children, n)
+		}
+		c.nodes = append(c.nodes, n)
+	}
+	for _, n := range c.nodes {
+		n.chooseOptions()
+		c.followKeys(n)
+		n.followLag()
+	}
+	c.shareGraces()
+	for _, n := range c.nodes {
+		n.followWindows()
+		n.isTapped = n.out.isWritable() && !n.isOnlyFinal()
+		c.slack = max(c.slack, n.delay)
+	}
+	c.findPeers()
+}
+
+// isOnlyFinal is true for some aggregates whose updates nobody needs. Operators may then save work.
+func (n *node) isOnlyFinal() bool {
+	return n.out == aWindowTable && n.has(hasClock) && len(n.children) == 1 && n.chance("untapped", 2) &&
+		!n.parents[0].out.isTable() && n.children[0].name == "WindowTable.Final" && n.windows.shape < sliding &&
+		n.name != "Windowed.CountDistinct"
+}
+
+func (n *node) chooseOptions() {
+	offer := func(option string, isTaken bool, t traits) {
+		if isTaken {
+			n.options, n.is = append(n.options, option), n.is|t
+		}
+	}
+	offer("TTL", n.expires && n.has(bounded), hasClock|holds|byTask)
+	switch n.name {
+	case "Builder.Stream", "Builder.Table":
+		offer("Repartitioned", n.chance("Repartitioned", 6), viaTopic)
+	case "Builder.VersionedTable":
+		offer("PartitionedBy", n.chance("PartitionedBy", 4), 0)
+	case "Stream.GroupBy", "Stream.GroupByKey":
+		offer("HotKeys", n.chance("HotKeys", 4), delays)
+		offer("Shared", n.chance("Shared", 4), 0)
+	case "Stream.MapRecord", "Stream.MapRecordValues":
+		offer("earlier times", n.isReckless || n.chance("shift", 3), shifts)
+	case "Stream.To":
+		offer("TimedBy", n.isReckless && n.chance("cut", 2), cuts)
+		offer("loop", n.isReckless && !n.chance("cut", 2), cuts)
+	case "Stream.Process":
+		offer("timers", !n.chance("timers", 3), hasClock|holds|byTask)
+	case "Stream.ProcessValues":
+		offer("timers", !n.chance("timers", 3) && !n.parents[0].isRekeyed, hasClock|holds|byTask)
+	case "Stream.JoinAsOf", "Stream.LeftJoinAsOf":
+		offer("WaitFor", !n.chance("WaitFor", 3), hasClock|holds|sorts)
+	case "WindowTable.LeftJoin", "WindowTable.OuterJoin":
+		offer("Stored", n.chance("Stored", 2), 0)
+	case "Stream.Sequence":
+		offer("ThenNot", n.chance("ThenNot", 2), holds)
+	case "WindowTable.Suppress":
+		offer("UntilWindowCloses", !n.chance("until", 3), closes)
+	}
+}
+
+func (c *Case) followKeys(n *node) {
+	if n.isSource() && !n.has(viaTopic) {
+		n.root = n
+	}
+	n.isRemote, n.isExposed = n.has(viaTopic), n.isReckless
+	n.isOrdered = len(n.parents) == 1 && !n.has(delays)
+	for i, p := range n.parents {
+		crosses := n.crosses(i)
+		n.isExposed = n.isExposed || p.isExposed || c.MaxIdle < 0 && (len(n.parents) > 1 || crosses)
+		n.isBehind = n.isBehind || p.isBehind || p.has(holds)
+		n.isJoined = n.isJoined || p.isJoined || i > 0 && n.out == aWindowTable
+		if i > 0 && n.has(looksUp) {
+			continue
+		}
+		n.isRemote = n.isRemote || p.isRemote || crosses
+		n.isRekeyed = n.isRekeyed || p.isRekeyed && !crosses
+		n.isHot = n.isHot || p.isHot && !p.out.isWritable()
+		n.isOrdered = n.isOrdered && (!crosses || c.partitions == 1) && (p.out.isWritable() || p.isOrdered)
+		if len(n.leaders()) == 1 && !crosses && !p.has(holds) && (!p.has(delays) || p.name == "Stream.LookUpAsync") {
+			n.root = p.root
+		}
+	}
+	n.isRekeyed = n.isRekeyed || n.has(rekeys)
+	n.isHot = n.isHot || n.uses("HotKeys")
+	n.isExposed = n.isExposed || c.MaxIdle < 0 && n.has(viaTopic)
+}
+
+// followLag gives the node the least grace that the guarantee allows: no operator adds lag, and
+// final results have none.
+func (n *node) followLag() {
+	for _, p := range n.leaders() {
+		n.lagIn = max(n.lagIn, p.lag)
+	}
+	if n.isSource() && (n.out != aVersioned || !slices.ContainsFunc(n.children, readsPlainly)) {
+		n.lagIn = n.span
+	}
+	n.lag, n.grace = n.lagIn, n.lagIn+n.spare
+	switch {
+	case n.uses("WaitFor"):
+		n.lag, n.grace = 0, max(n.grace, n.parents[1].lag+1)
+	case n.has(closes | sorts):
+		n.lag = 0
+	case n.has(shifts) && !n.isReckless:
+		n.lag += n.span
+	}
+	if n.uses("TTL") {
+		n.ttl = n.lagIn + grid + int64(n.pick("ttl", 1, 2, 5))*max(n.span, 2*grid)
+	}
+	for _, p := range n.parents {
+		if n.out.isTable() && p.out.isTable() || n.out == aGroupedTable {
+			n.isVolatile = n.isVolatile || p.isVolatile || p.rowTTL > 0 && len(n.parents) > 1
+			n.rowTTL = max(n.rowTTL, p.rowTTL)
+		}
+	}
+	if n.ttl > 0 || n.out == aTable && len(n.parents) == 1 && n.parents[0].ttl > 0 && !n.parents[0].out.isWritable() {
+		n.rowTTL = n.ttl
+		if n.ttl == 0 {
+			n.rowTTL = n.parents[0].ttl
+		}
+	}
+}
+
+// readsPlainly reports whether a node takes a versioned table for a plain one. Such a table gets
+// its rows in order, because the two kinds differ for others.
+func readsPlainly(n *node) bool { return !slices.Contains(n.in, aVersioned) }
+
+// shareGraces gives equal windows equal graces if windowed tables are joined, as Build demands.
+func (c *Case) shareGraces() {
+	if !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.isJoined }) {
+		return
+	}
+	for _, n := range c.nodes {
+		for _, m := range c.nodes {
+			if n.has(makesWindow) && m.has(makesWindow) && n.span == m.span {
+				n.grace = max(n.grace, m.grace)
+			}
+		}
+	}
+}
+
+func (n *node) followWindows() {
+	for _, p := range n.parents {
+		n.delay = max(n.delay, p.delay)
+	}
+	switch {
+	case n.has(makesWindow):
+		n.windows = windows{shape: n.shape, size: n.span, grace: n.grace}
+		n.delay += 2*n.span + n.grace
+	case n.ttl > 0:
+		n.delay += 2 * n.ttl
+	case n.has(holds):
+		n.delay += n.span + 2*n.grace + grid
+	case n.has(shifts):
+		n.delay += n.span
+	}
+	if len(n.parents) > 0 && !n.has(makesWindow) && n.in[0] != aStream && n.in[0] != aTable {
+		n.windows = n.parents[0].windows
+		n.windows.isRegrouped = n.windows.isRegrouped || n.has(regroups)
+	}
+	if len(n.parents) > 0 && n.parents[0].out == aGroupedTable && n.ttl > 0 {
+		n.delay += 2 * n.parents[0].rowTTL
+	}
+}
+
+// derive computes what follows from the nodes and the input.
+func (c *Case) derive() {
+	c.Topics = nil
+	stages := 0
+	for _, n := range c.nodes {
+		add := func(name string, isInput, isOutput bool) {
+			c.Topics = append(c.Topics, Topic{name, int32(c.partitions), isInput, isOutput})
+		}
+		if n.isSource() {
+			add(n.input(), true, false)
+		}
+		if n.has(viaTopic) && n.name[len(n.name)-3:] == ".To" || n.name == "Stream.ToEach" {
+			add(n.via(), false, n.name == "Stream.ToEach")
+		}
+		if n.isTapped {
+			add(n.output(), false, true)
+		}
+		if n.has(holds) {
+			stages++
+		}
+	}
+	c.surveyInput()
+	c.findMoved()
+	c.Patience = time.Duration(2+stages) * (10*time.Second + max(c.MaxIdle, 0))
+	if c.closesAll {
+		c.CloseIdle = time.Minute
+		for _, b := range c.Bursts {
+			c.CloseIdle += b.Pause
+		}
+	}
+	if c.CloseIdle > 0 {
+		c.Patience += c.CloseIdle + ms(c.slack)
+		if slices.ContainsFunc(c.nodes, func(n *node) bool { return n.has(looksUp) && n.has(holds) }) {
+			c.Patience += ms(c.newest - epoch) // a record may wait from the time of the newest row on
+		}
+	}
+}
+
+func nodeID(i int) string { return fmt.Sprintf("n%02d", i) }

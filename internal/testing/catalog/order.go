@@ -1,0 +1,174 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// orderEntries are the operators of one stream that have state.
+var orderEntries = []entry{
+	{"Stream.Process", oneStream, aStream, rekeys, func(s site) any {
+		if a := s.alarms(); s.uses("timers") {
+			return s.stream().Process(s.id, func() *delayer { return &delayer{a} }, a.due, a.copies).Stream
+		}
+		newKeeper, stores := s.keeper()
+		return s.stream().Process(s.id, newKeeper, stores...).Stream
+	}, process},
+	{"Stream.ProcessValues", oneStream, aStream, 0, func(s site) any {
+		if a := s.alarms(); s.uses("timers") {
+			return s.stream().ProcessValues(s.id, func() *keyedDelayer { return &keyedDelayer{a} }, a.due, a.copies).Stream
+		}
+		return s.stream().ProcessValues(s.id, s.relay).Stream
+	}, process},
+	{"Processed.Output", oneStream, aStream, rekeys, func(s site) any {
+		return s.stream().ProcessValues(s.id, s.relay).Output(side)
+	}, filter},
+	{"Stream.ToTable", oneStream, aTable, needsKey | bounded, func(s site) any {
+		return s.stream().ToTable(s.id, s.bound(), s.state()...)
+	}, func(b *batch) { b.keepLast(b.arrived()) }},
+	{"Stream.InOrder", oneStream, aStream, needsKey | hasClock | holds | sorts, func(s site) any {
+		return s.stream().InOrder(s.id, ms(s.grace))
+	}, inOrder},
+	{"Stream.Deduplicate", oneStream, aStream, needsKey | hasClock, func(s site) any {
+		return s.stream().Deduplicate(s.id, ms(s.horizon()), idOf, s.state()...)
+	}, deduplicate},
+	{"Stream.Sequence", oneStream, aStream, needsKey | hasClock, func(s site) any {
+		p := topology.First("a", opens)
+		if s.uses("ThenNot") {
+			p = p.ThenNot("b", answers)
+		} else {
+			p = p.Then("b", answers)
+		}
+		return s.stream().Sequence(s.id, p.Within(ms(s.horizon())).Overlap().MaxPartial(10_000), matched, s.state()...)
+	}, sequence},
+}
+
+// horizon is the span of an operator that has no grace beside it.
+func (n *node) horizon() int64 { return max(n.span, n.grace) }
+
+// keepLast is the model of a table that has the last record of each key.
+func (b *batch) keepLast(records []rec, isOrdered bool) {
+	for _, r := range where(records, isUpdate) {
+		b.send(r)
+	}
+	if !b.out.isTable() {
+		return
+	}
+	for _, group := range byName(records) {
+		if isOrdered {
+			group = group[len(group)-1:]
+		}
+		if group[0].isDelete {
+			continue
+		}
+		w := want{options: group, due: always, isOptional: b.mayBeGone(byTime(group)[0].time, b.ttl)}
+		b.row(b.expiring(w, latest(group)))
+	}
+	if b.ttl > 0 {
+		b.check = func(seen []rec) error { return b.checkExpiry(seen, records, false) }
+	}
+}
+
+func inOrder(b *batch) {
+	for _, r := range b.records(0) {
+		b.expect(exactly(r).at(r.time + b.grace))
+	}
+	b.check = func(seen []rec) error {
+		for _, group := range byName(seen) {
+			for i := 1; i < len(group) && !b.isExcepted() && !b.AtLeastOnce; i++ {
+				if group[i].time < group[i-1].time {
+					return fmt.Errorf("it has sent %v before %v", group[i-1], group[i])
+				}
+			}
+		}
+		return nil
+	}
+}
+
+func idOf(k string, v int64) string { return fmt.Sprint(k, score(v)%3) }
+
+// deduplicate is exact if the order is known. In every order, no two records that it keeps are
+// duplicates of each other, and each other one is a duplicate of one of them.
+func deduplicate(b *batch) {
+	records, isOrdered := b.arrived()
+	twins := func(r rec, others []rec) int {
+		return len(where(others, func(x rec) bool {
+			return x.key == r.key && score(x.value)%3 == score(r.value)%3 &&
+				max(x.time-r.time, r.time-x.time) <= b.horizon()
+		}))
+	}
+	isOrdered = isOrdered && !b.mayBeDropped(always, never)
+	var kept []rec
+	for _, r := range records {
+		switch {
+		case !isOrdered:
+			b.expect(exactly(r).optionalIf(twins(r, records) > 1 || b.mayBeDropped(r.time, r.time)))
+		case twins(r, kept) == 0:
+			kept = append(kept, r)
+			b.send(r)
+		}
+	}
+	b.check = func(seen []rec) error {
+		for _, r := range seen {
+			if twins(r, seen) > 1 && !b.AtLeastOnce {
+				return fmt.Errorf("it has sent %v and a duplicate of it", r)
+			}
+		}
+		for _, r := range records {
+			if twins(r, seen) == 0 && !b.mayBeDropped(r.time, r.time) {
+				return fmt.Errorf("%w: %v, or a duplicate of it", ErrMissing, r)
+			}
+		}
+		return nil
+	}
+}
+
+func opens(v int64) bool   { return score(v)%2 == 0 }
+func answers(v int64) bool { return !opens(v) }
+
+func matched(_ string, m topology.Match[int64]) int64 {
+	if m.Has("b") {
+		return innerPair(m.At("a"), m.At("b"))
+	}
+	return leftPair(m.At("a"), nil)
+}
+
+// sequence follows each partial match on its own, as matches may overlap. A match may be over when
+// an answer comes that is within its lag of the deadline.
+func sequence(b *batch) {
+	records, isOrdered := b.arrived()
+	for _, group := range byName(records) {
+		for i, a := range group {
+			if !opens(a.value) {
+				continue
+			}
+			deadline, others := a.time+b.horizon(), group
+			if isOrdered {
+				others = group[i+1:]
+			}
+			others = where(others, func(r rec) bool { return answers(r.value) && r.time <= deadline })
+			isSure := func(r rec) bool { return isOrdered && !b.isExcepted() && r.time+b.lagIn <= deadline }
+			if b.uses("ThenNot") {
+				if !slices.ContainsFunc(others, isSure) {
+					w := exactly(rec{name: a.name, value: leftPair(a.value, nil), time: deadline}).at(deadline + 1)
+					b.expect(w.optionalIf(len(others) > 0 || b.mayBeDropped(a.time, a.time)))
+				}
+				continue
+			}
+			if len(others) == 0 {
+				continue
+			}
+			w := want{due: always, isOptional: !slices.ContainsFunc(others, isSure)}
+			if isOrdered && !b.isExcepted() {
+				others = others[:1]
+			}
+			for _, r := range others {
+				w.options = append(w.options, r.with(innerPair(a.value, r.value)))
+			}
+			w.options = byTime(w.options)
+			b.expect(w)
+		}
+	}
+}

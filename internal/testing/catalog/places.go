@@ -1,0 +1,146 @@
+package catalog
+
+import (
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// This file says which partitions meet, and which results must have been sent. It is the part of
+// the oracle that states the guarantee of event time.
+
+// sources is a set of source partitions.
+type sources uint64
+
+const mostSources = 64 / mostPartitions
+
+// places are the facts about a node in each partition.
+type places struct {
+	first int // a source's first bit in a set of sources
+	// reach has the sources whose records come here. before adds the tables that joins wait for. meet
+	// has those that reach a clock here or behind.
+	reach, before, meet [mostPartitions]sources
+	// isReached: a source that reaches it goes on. isFree: nothing before it stands still.
+	// isMoved: its clock goes on too.
+	isReached, isFree, isMoved [mostPartitions]bool
+	// isAlone: no topic is before it, and nothing behind it waits for its time. Expiry does not wait.
+	isAlone bool
+}
+
+func (c *Case) partitionOf(key string) int { return partitionOf(key, c.partitions) }
+
+func partitionOf(key string, partitions int) int {
+	return kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, partitions)
+}
+
+// edges calls f for each partition q of each parent from which partition p of n gets records.
+func (c *Case) edges(n *node, parents []*node, f func(p int, parent *node, q int)) {
+	for i, parent := range parents {
+		for p := range c.partitions {
+			for q := range c.partitions {
+				if p == q || n.crosses(i) {
+					f(p, parent, q)
+				}
+			}
+		}
+	}
+}
+
+// findPeers fills meet. For a source it has the partitions from whose newest time the lag of a
+// record counts, once the record's own partition has been at its end.
+func (c *Case) findPeers() {
+	first := 0
+	for _, n := range c.nodes {
+		if n.isSource() {
+			n.first, first = first, first+mostPartitions
+			for p := range c.partitions {
+				if n.reach[p] = 1 << (n.first + p); n.has(viaTopic) {
+					n.reach[p] = (1<<c.partitions - 1) << n.first
+				}
+			}
+			n.before = n.reach
+		}
+		c.edges(n, n.leaders(), func(p int, parent *node, q int) { n.reach[p] |= parent.reach[q] })
+		c.edges(n, n.awaited(), func(p int, parent *node, q int) { n.before[p] |= parent.before[q] })
+	}
+	for _, n := range slices.Backward(c.nodes) {
+		for p := range c.partitions {
+			if n.has(hasClock) {
+				n.meet[p] |= n.reach[p]
+			}
+		}
+		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
+			if parent.meet[q] |= n.meet[p]; n.has(looksUp) && n.has(holds) && parent == n.parents[1] {
+				parent.meet[q] |= n.before[p] // rows meet other rows; the stream does not
+			}
+		})
+		for p := 0; n.isSource() && n.has(viaTopic) && p < c.partitions; p++ {
+			n.meet[p] |= n.meet[0] | n.meet[1] | n.meet[2]
+		}
+	}
+}
+
+// findMoved finds the clocks that the last burst must move.
+func (c *Case) findMoved() {
+	goesOn := c.goingOn()
+	for _, n := range c.nodes {
+		n.isReached, n.isAlone = [mostPartitions]bool{}, !n.isRemote
+		for p := 0; n.isSource() && p < c.partitions; p++ {
+			n.isReached[p] = n.reach[p]&goesOn != 0
+		}
+		c.edges(n, n.leaders(), func(p int, parent *node, q int) {
+			n.isReached[p] = n.isReached[p] || parent.isReached[q] && !n.has(cuts)
+		})
+	}
+	isPulled := make([][mostPartitions]bool, len(c.nodes)) // a clock behind it must go on
+	isAwaited, feedsRegroup := make([]bool, len(c.nodes)), make([]bool, len(c.nodes))
+	for _, n := range slices.Backward(c.nodes) {
+		n.isAlone = n.isAlone && !isAwaited[n.index]
+		waits := n.has(holds) && n.ttl == 0
+		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
+			i := parent.index
+			feedsRegroup[i] = feedsRegroup[i] || feedsRegroup[n.index] || n.has(regroups)
+			if !n.has(cuts) {
+				isAwaited[i] = isAwaited[i] || isAwaited[n.index] || waits
+				isPulled[i][q] = isPulled[i][q] || isPulled[n.index][p] || waits && !n.isAlone && n.isReached[p]
+			}
+		})
+	}
+	for _, n := range c.nodes {
+		n.isFree = [mostPartitions]bool{true, true, true}
+		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
+			n.isFree[p] = n.isFree[p] && parent.isFree[q] && (!parent.has(holds) || parent.isMoved[q])
+		})
+		for p := range c.partitions {
+			n.isMoved[p] = n.isFree[p] && (n.isReached[p] && (!n.isAlone || n.has(byTask)) ||
+				isPulled[n.index][p] && !feedsRegroup[n.index])
+		}
+	}
+}
+
+const (
+	always = math.MinInt64
+	never  = math.MaxInt64
+)
+
+// clock returns a time that the clock of a node must reach in a partition. observed is the largest
+// time that has reached it there.
+func (c *Case) clock(n *node, p int, observed int64) int64 {
+	if n.isJoined {
+		observed = always // its windows close when they have closed in both tables
+	}
+	horizon, clock := c.end-c.slack, int64(always)
+	if !n.isBehind {
+		clock = observed
+	}
+	switch {
+	case c.CloseIdle > 0:
+		return never
+	case !n.isReached[p] || !n.isFree[p]:
+		return clock
+	case n.isMoved[p]:
+		return max(clock, horizon)
+	}
+	return max(clock, min(observed, horizon))
+}

@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/topology"
+)
+
+var (
+	oneTable  = kinds{aTable}
+	twoTables = kinds{aTable, aTable}
+)
+
+var tableEntries = []entry{
+	{"Table.Filter", oneTable, aTable, 0, func(s site) any { return s.table(0).Filter(s.keeps) }, filter},
+	{"Table.MapValues", oneTable, aTable, 0, func(s site) any { return s.table(0).MapValues(step) }, mapValues},
+	{"Table.MapWithKey", oneTable, aTable, 0, func(s site) any { return s.table(0).MapWithKey(stepWithKey) }, mapWithKey},
+	{"Table.Stored", oneTable, aTable, 0, func(s site) any {
+		return s.table(0).MapValues(step).Stored(s.id, s.state()...)
+	}, mapValues},
+	{"Table.Stream", oneTable, aStream, 0, func(s site) any { return s.table(0).Stream() }, same},
+	{"Table.Changes", oneTable, aStream, 0, func(s site) any { return s.table(0).Changes(changed[string]) }, changes},
+	{"Table.To", oneTable, aTable, viaTopic, func(s site) any {
+		s.table(0).To(topic(s.via()))
+		return s.b.Table(s.id, topic(s.via()), few, s.tableState()...)
+	}, same},
+	{"Table.OnCommit", oneTable, aTable, delays, func(s site) any { return s.table(0).OnCommit() }, fewerUpdates},
+	{"Table.Throttle", oneTable, aTable, hasClock | holds, func(s site) any {
+		return s.table(0).Throttle(s.id, ms(s.span))
+	}, fewerUpdates},
+	{"Table.Suppress", oneTable, aTable, hasClock | holds, func(s site) any {
+		return s.table(0).Suppress(s.id, topology.UntilTimeLimit(ms(s.span)))
+	}, fewerUpdates},
+	{"Table.Join", twoTables, aTable, 0, func(s site) any {
+		return s.table(0).Join(s.table(1), innerPair)
+	}, joinTables(inner)},
+	{"Table.LeftJoin", twoTables, aTable, 0, func(s site) any {
+		return s.table(0).LeftJoin(s.table(1), leftPair)
+	}, joinTables(left)},
+	{"Table.OuterJoin", twoTables, aTable, 0, func(s site) any {
+		return s.table(0).OuterJoin(s.table(1), pair)
+	}, joinTables(outer)},
+	{"Table.JoinForeign", twoTables, aTable, viaTopic, func(s site) any {
+		return s.table(0).JoinForeign(s.id, s.table(1), s.foreignKey, innerPair)
+	}, joinTables(inner)},
+	{"Table.LeftJoinForeign", twoTables, aTable, viaTopic, func(s site) any {
+		return s.table(0).LeftJoinForeign(s.id, s.table(1), s.foreignKey, leftPair)
+	}, joinTables(left)},
+}
+
+// eachRow expects what a function makes of the rows of the parent.
+func (b *batch) eachRow(f func(n *node, r rec) (rec, bool)) {
+	for _, r := range b.rowsOf(0) {
+		if r, ok := f(b.node, r); ok && b.out == aWindowTable {
+			b.rows = append(b.rows, exactly(r))
+		} else if ok {
+			b.row(exactly(r))
+		}
+	}
+}
+
+func changed[K any](_ K, c topology.Change[int64]) int64 { return pair(c.Old, c.New) }
+
+// changes pairs each update with the one before. A row may have expired in between. The delete of
+// a row that is not there need not be sent.
+func changes(b *batch) {
+	b.isBlind = b.AtLeastOnce
+	table := b.parents[0]
+	for _, updates := range byName(b.parent(0).seen) {
+		var old *int64
+		for _, u := range updates {
+			value := &u.value
+			if u.isDelete {
+				value = nil
+			}
+			r := rec{name: u.name, value: pair(old, value), time: u.time}
+			w := exactly(r).optionalIf(old == nil && value == nil)
+			if table.rowTTL > 0 && old != nil && value != nil {
+				w.options = append(w.options, r.with(pair(nil, value)))
+			}
+			b.expect(w)
+			old = value
+		}
+	}
+}
+
+// fewerUpdates sends some of the updates, and in the end the last one of each row.
+func fewerUpdates(b *batch) {
+	parent := b.parent(0)
+	if b.anyEvents = parent.areEventsUnknown; !b.anyEvents {
+		for _, r := range parent.events[sent] {
+			r.origin = 0
+			b.expect(exactly(r).optionalIf(true))
+		}
+	}
+	rows := indexByName(parent.rows[sent])
+	for _, updates := range byName(parent.seen) {
+		w := exactly(rec{name: updates[0].name, time: latest(updates), isDelete: true}).optionalIf(true)
+		if row := rows[updates[0].name]; row != nil {
+			w = exactly(row[0])
+		}
+		if b.has(holds) {
+			w.due = latest(updates) + b.lagIn + b.span
+			if b.isExcepted() {
+				w.due = max(w.due, b.end-b.slack) // it may wait from the clock at its arrival on
+			}
+		}
+		b.row(w.optionalIf(b.pass == whole)) // which rows it will have sent is not certain
+	}
+}
+
+// joinTables joins the last rows. A row that has expired may be gone before its delete is sent.
+func joinTables(kind joinKind) func(*batch) {
+	return func(b *batch) {
+		b.anyEvents, b.anyRows = true, b.parents[0].isVolatile || b.parents[1].isVolatile
+		sides := [2]map[name][]rec{indexByName(b.rowsOf(0)), indexByName(b.rowsOf(1))}
+		states := func(side int, n name) []*int64 {
+			switch row := sides[side][n]; {
+			case row == nil:
+				return []*int64{nil}
+			case b.mayBeGone(row[0].time, b.parents[side].rowTTL):
+				return []*int64{&row[0].value, nil}
+			default:
+				return []*int64{&row[0].value}
+			}
+		}
+		for _, group := range byName(slices.Concat(b.rowsOf(0), b.rowsOf(1))) {
+			n, other := group[0].name, group[0].name
+			if l := sides[0][n]; b.has(viaTopic) && l != nil {
+				if key, ok := b.foreignKey(n.key, l[0].value); ok {
+					other.key = key
+				} else {
+					other.key = ""
+				}
+			}
+			w := want{due: always}
+			for _, l := range states(0, n) {
+				for _, r := range states(1, other) {
+					if l != nil && (r != nil || kind >= left) || r != nil && kind == outer {
+						w.options = append(w.options, rec{name: n, value: pair(l, r)})
+					} else {
+						w.isOptional = true
+					}
+				}
+			}
+			if len(w.options) > 0 {
+				b.row(w)
+			}
+		}
+	}
+}

@@ -1,0 +1,225 @@
+package catalog
+
+import (
+	"fmt"
+
+	"github.com/kolkstreams/kolk/window"
+)
+
+// windowEntries aggregate streams in windows.
+var windowEntries = []entry{
+	{"Grouped.Windowed", oneGrouped, aWindowed, makesWindow, func(s site) any {
+		return s.grouped().Windowed(s.windows.spec())
+	}, same},
+	{"Windowed.Count", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().Count(s.id, s.state()...)
+	}, inWindows(count)},
+	{"Windowed.Reduce", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().Reduce(s.id, combine, s.state()...)
+	}, inWindows(total)},
+	{"Windowed.Aggregate", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().Aggregate(s.id, number, add, s.state()...)
+	}, inWindows(total)},
+	{"Windowed.AggregateFrom", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().AggregateFrom(s.id, number, seven, add, s.state()...)
+	}, inWindows(totalFromSeven)},
+	{"Windowed.AggregateWithMerge", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().AggregateWithMerge(s.id, number, add, add, s.state()...)
+	}, inWindows(total)},
+	{"Windowed.CountDistinct", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().CountDistinct(s.id, member, s.state()...)
+	}, func(b *batch) {
+		inWindows(distinct)(b)
+		for i := range b.rows {
+			b.rows[i].isTimeless = true // a record of a known member is no update
+		}
+	}},
+	{"Windowed.AggregateDistinct", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
+		return s.windowed().AggregateDistinct(s.id, number, addMember, s.state()...)
+	}, inWindows(distinct)},
+
+	{"Grouped.Sessions", oneGrouped, aSessions, makesWindow, func(s site) any {
+		return s.grouped().Sessions(s.windows.sessions())
+	}, same},
+	{"Sessions.Count", kinds{aSessions}, aWindowTable, hasClock, func(s site) any {
+		return s.arg[sessions](0).Count(s.id, s.state()...)
+	}, inWindows(count)},
+	{"Sessions.Reduce", kinds{aSessions}, aWindowTable, hasClock, func(s site) any {
+		return s.arg[sessions](0).Reduce(s.id, combine, s.state()...)
+	}, inWindows(total)},
+	{"Sessions.Aggregate", kinds{aSessions}, aWindowTable, hasClock, func(s site) any {
+		return s.arg[sessions](0).Aggregate(s.id, number, add, add, s.state()...)
+	}, inWindows(total)},
+
+	{"Grouped.Sliced", oneGrouped, aSliced, makesWindow, func(s site) any {
+		return s.grouped().Sliced(s.windows.spec())
+	}, same},
+	{"Sliced.Count", kinds{aSliced}, aSlicedTable, hasClock, func(s site) any {
+		return s.arg[sliced](0).Count(s.id, s.state()...)
+	}, inWindows(count)},
+	{"Sliced.Reduce", kinds{aSliced}, aSlicedTable, hasClock, func(s site) any {
+		return s.arg[sliced](0).Reduce(s.id, combine, s.state()...)
+	}, inWindows(total)},
+	{"Sliced.Aggregate", kinds{aSliced}, aSlicedTable, hasClock, func(s site) any {
+		return s.arg[sliced](0).Aggregate(s.id, number, add, add, s.state()...)
+	}, inWindows(total)},
+	{"SlicedTable.Final", kinds{aSlicedTable}, aWindowStream, isFinal, func(s site) any {
+		return s.arg[slicedTable](0).Final()
+	}, final},
+
+	{"Cogrouped.Windowed", kinds{aCogroup}, aWindowedCogroup, makesWindow, func(s site) any {
+		return s.arg[cogroup](0).Windowed(s.windows.spec())
+	}, same},
+	{"WindowedCogroup.Aggregate", kinds{aWindowedCogroup}, aWindowTable, hasClock, func(s site) any {
+		return s.arg[windowedCogroup](0).Aggregate(s.id, number, s.state()...)
+	}, inWindows(total)},
+	{"Cogrouped.Sessions", kinds{aCogroup}, aSessionCogroup, makesWindow, func(s site) any {
+		return s.arg[cogroup](0).Sessions(s.windows.sessions())
+	}, same},
+	{"SessionCogroup.Aggregate", kinds{aSessionCogroup}, aWindowTable, hasClock, func(s site) any {
+		return s.arg[sessionCogroup](0).Aggregate(s.id, number, add, s.state()...)
+	}, inWindows(total)},
+}
+
+const isFinal = hasClock | holds | closes
+
+type shape int
+
+const (
+	tumbling shape = iota
+	hopping
+	sliding
+	session
+)
+
+type windows struct {
+	shape       shape
+	size, grace int64 // the size of sessions is their gap
+	isRegrouped bool  // records bring their windows
+}
+
+// advance does not divide each size.
+func (w windows) advance() int64 {
+	if w.shape == hopping {
+		return max(w.size*2/5/grid, 1) * grid
+	}
+	return w.size
+}
+
+func (w windows) spec() window.Spec {
+	if w.shape == sliding {
+		return window.Sliding(ms(w.size)).Grace(ms(w.grace))
+	}
+	return window.Hopping(ms(w.size), ms(w.advance())).Grace(ms(w.grace))
+}
+
+func (w windows) sessions() window.SessionSpec { return window.Sessions(ms(w.size)).Grace(ms(w.grace)) }
+
+// closing returns the time at which a window closes.
+func (w windows) closing(n name) int64 {
+	switch w.shape {
+	case sliding:
+		return n.end + w.grace + 1
+	case session:
+		return n.end + w.size + w.grace + 1
+	}
+	return n.end + w.grace
+}
+
+// assign returns the records of each window.
+func (w windows) assign(records []rec) [][]rec {
+	if w.isRegrouped {
+		return byName(records)
+	}
+	var all []rec
+	put := func(records []rec, start, end int64) {
+		for _, r := range records {
+			r.start, r.end = start, end
+			all = append(all, r)
+		}
+	}
+	for _, group := range byName(records) {
+		group = byTime(group)
+		first, isMade := 0, map[int64]bool{}
+		for i, r := range group {
+			switch w.shape {
+			case session:
+				if i == len(group)-1 || group[i+1].time-r.time > w.size {
+					put(group[first:i+1], group[first].time, r.time)
+					first = i + 1
+				}
+			case sliding:
+				for _, start := range []int64{r.time - w.size, r.time + 1} {
+					if !isMade[start] {
+						isMade[start] = true
+						put(where(group, func(x rec) bool { return start <= x.time && x.time <= start+w.size }),
+							start, start+w.size)
+					}
+				}
+			default:
+				for start := r.time - r.time%w.advance(); start > r.time-w.size; start -= w.advance() {
+					put(group[i:i+1], start, start+w.size)
+				}
+			}
+		}
+	}
+	return byName(all)
+}
+
+// counted returns the records of a window for which no drop was reported. With HotKeys, one drop
+// stands for many records.
+func (b *batch) counted(records []rec) []rec {
+	return where(records, func(r rec) bool {
+		if b.isHot {
+			return !b.mayBeDropped(r.start, r.end)
+		}
+		return !b.mayBeDropped(r.time, r.time)
+	})
+}
+
+func inWindows(f fold) func(*batch) {
+	return func(b *batch) {
+		records := b.records(0)
+		b.anyEvents = true
+		switch {
+		case b.windows.shape == session && b.isExcepted():
+			b.anyRows = true // a record beside a closed session begins a new one
+			b.check = func(seen []rec) error { return checkSessions(lastRows(seen), b.counted(records)) }
+			return
+		case b.windows.shape == sliding && b.mayBeDropped(always, never):
+			b.anyRows = true // see window.Sliding
+			return
+		}
+		for _, group := range b.windows.assign(records) {
+			w := exactly(f.of(group))
+			if counted := b.counted(group); len(counted) < len(group) {
+				w.most, w.isOptional = new(w.options[0]), len(counted) == 0
+				w.options[0].value, w.options[0].time = f(counted), latest(counted)
+			}
+			b.rows = append(b.rows, w)
+		}
+	}
+}
+
+func checkSessions(sessions, records []rec) error {
+	for _, r := range records {
+		if len(where(sessions, func(s rec) bool { return s.key == r.key && s.start <= r.time && r.time <= s.end })) == 0 {
+			return fmt.Errorf("%w: %v is in no session, and no drop was counted", ErrMissing, r)
+		}
+	}
+	return nil
+}
+
+// final sends each row once.
+func final(b *batch) {
+	rows := b.parent(0).expected[b.pass].rows
+	if b.isBlind = b.parent(0).expected[b.pass].isBlind; b.parents[0].isTapped {
+		rows, b.isBlind = nil, b.parent(0).areRowsUnknown
+		for _, r := range b.rowsOf(0) {
+			rows = append(rows, exactly(r))
+		}
+	}
+	for _, w := range rows {
+		b.expect(w.at(b.windows.closing(w.options[0].name)))
+	}
+}
