@@ -37,8 +37,12 @@ type Calls struct {
 // If the last attempt fails or f panics, the policy of OnError decides; the default is that of the
 // application. A *serde.Outage is retried for as long as it takes, and uses up no retries.
 //
-// In topologytest and in the verb reconcile, each call ends before the next record is taken.
-// docs/services.md has more.
+// State downstream gets what it would get from a blocking call. So if what follows from one input
+// record can reach the same state both through the look-up and beside it, each call does block its
+// worker, and must end within kolk.Config.TransactionTimeout. Describe and the verb plan say so.
+//
+// In the verb reconcile, and in topologytest without DelayCalls, each call ends before the next
+// record is taken. docs/services.md has more.
 func (s Stream[K, V]) LookUpAsync[R any](
 	name string, calls Calls, f func(context.Context, K, V) (R, error), opts ...TryOption,
 ) Stream[K, R] {

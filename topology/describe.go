@@ -9,9 +9,10 @@ import (
 )
 
 // Describe returns the description that Kafka Streams prints for a topology. So viewers made for
-// Kafka Streams can draw it.
+// Kafka Streams can draw it. A LookUpAsync whose calls block has one more line, which says why.
 func (t *Topology) Describe() string {
 	var b strings.Builder
+	blocking := t.blocking()
 	b.WriteString("Topologies:\n")
 	for i, p := range t.subTopologies {
 		if p.global {
@@ -38,10 +39,24 @@ func (t *Topology) Describe() string {
 			if n.kind != source {
 				fmt.Fprintf(&b, "      <-- %s\n", runNames(n.parents))
 			}
+			if why, ok := blocking[n.run]; ok {
+				fmt.Fprintf(&b, "      (%v)\n", why)
+			}
 		}
 		b.WriteByte('\n')
 	}
 	return b.String()
+}
+
+// blocking returns the nodes whose calls block.
+func (t *Topology) blocking() map[*graph.Node]graph.Blocking {
+	all := make(map[*graph.Node]graph.Blocking)
+	if g := graph.GraphOf(t); g != nil {
+		for _, b := range g.BlockingCalls() {
+			all[b.Call] = b
+		}
+	}
+	return all
 }
 
 // topicName returns the name of a topic without that of the application.
@@ -108,7 +123,7 @@ func (t *Topology) draw() picture {
 		}
 		return topics[name]
 	}
-	ids, stores := make(map[*node]string), make(map[string]string)
+	ids, stores, blocking := make(map[*node]string), make(map[string]string), t.blocking()
 	for _, p := range t.subTopologies {
 		var part drawnPart
 		for _, d := range p.stores {
@@ -117,7 +132,11 @@ func (t *Topology) draw() picture {
 		}
 		for _, n := range p.nodes {
 			ids[n] = fmt.Sprintf("n%d", n.id)
-			part.nodes = append(part.nodes, drawn{ids[n], n.run.Name})
+			text := n.run.Name
+			if _, ok := blocking[n.run]; ok {
+				text += " (blocks)"
+			}
+			part.nodes = append(part.nodes, drawn{ids[n], text})
 			for _, parent := range n.parents {
 				pic.arrows = append(pic.arrows, [2]string{ids[parent], ids[n]})
 			}

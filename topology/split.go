@@ -38,6 +38,7 @@ func (f *flow) split(build func(*engine.Context, *graph.Node, []operator.Branch)
 	}
 	o := settings{place: caller()}
 	at := f.addNode(f.at.b.number(opBranch, o), o)
+	at.run.Splits = true
 	s := &split{at: f.behind(at)}
 	f.at.attach(at.node, func(w *wiring) any {
 		branches := make([]operator.Branch, len(s.branches))

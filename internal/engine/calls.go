@@ -45,7 +45,7 @@ type caller struct {
 	Caller
 	stateful   []*graph.Node // downstream
 	feedsState bool
-	rivals     []bool // by input: its records meet the results in state, without passing the node
+	rivals     map[*graph.Node]bool // what they send meets the results in state, without passing the node
 }
 
 // AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep
@@ -53,16 +53,16 @@ type caller struct {
 func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
 	s := t.Sub
 	flow := graph.NewFlow(graph.Parents, s)
-	x := &caller{Caller: c}
+	x := &caller{Caller: c, rivals: make(map[*graph.Node]bool)}
 	stateful := slices.DeleteFunc(flow.Downstream(nil, n)[1:], func(m *graph.Node) bool { return !s.KeepsState(m) })
-	for _, in := range s.Inputs {
+	for _, from := range s.Nodes {
 		isRival := false
-		for _, other := range flow.Downstream(func(m *graph.Node) bool { return m == n }, in.Node) {
+		for _, other := range flow.Downstream(func(m *graph.Node) bool { return m == n }, from) {
 			isRival = isRival || other != n && slices.ContainsFunc(stateful, func(m *graph.Node) bool {
 				return m == other || m.DependsOn(other) || other.DependsOn(m)
 			})
 		}
-		x.rivals = append(x.rivals, isRival)
+		x.rivals[from] = isRival
 	}
 	x.stateful, x.feedsState = stateful, len(stateful) > 0
 	t.agenda.add(CallResults, Item{Node: n, store: n.WrittenStore, calls: x, Due: func() int64 {
@@ -142,8 +142,13 @@ func (t *Task) goOn(c *caller) {
 // heldByCalls reports whether the task may neither take a record nor move its clocks.
 func (t *Task) heldByCalls() bool {
 	return t.anyCaller(func(c *caller) bool {
-		return c.IsFull() || c.feedsState && !c.IsEmpty() && t.hasWatermarkToFollow()
+		return c.IsFull() || c.feedsState && !c.IsEmpty() && (t.hasWatermarkToFollow() || t.hasRivalTimer(c, t.streamTime))
 	}) != nil
+}
+
+// hasRivalTimer reports whether a keyed timer that would overtake results is due by a time.
+func (t *Task) hasRivalTimer(c *caller, at int64) bool {
+	return slices.ContainsFunc(t.agenda.of(KeyedTimers), func(x *Item) bool { return c.rivals[x.Node] && x.Due() <= at })
 }
 
 // overtakesCalls reports whether the next record of an input must wait for results.
@@ -155,7 +160,8 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 		// Any result may set a keyed timer that is due before the next one.
 		getsTimers := func(x *Item) bool { return slices.Contains(c.stateful, x.Node) }
-		return c.rivals[input] || at >= firstDue(t.agenda.span(Expiry, PeriodicTimers)) ||
+		return c.rivals[t.Sub.Inputs[input].Node] || t.hasRivalTimer(c, at) ||
+			at >= firstDue(t.agenda.span(Expiry, PeriodicTimers)) ||
 			at > t.streamTime && slices.ContainsFunc(t.agenda.of(KeyedTimers), getsTimers)
 	}) != nil
 }

@@ -76,6 +76,9 @@ type Env struct {
 	Yield func(items int, isResumed bool) bool
 	// Wake tells the task's goroutine that a call has ended: see Caller. If it is nil, calls block.
 	Wake func()
+	// Delay, in place of Wake, lets a test decide when the result of a call is there: once it has
+	// called end, on the task's goroutine.
+	Delay func(end func())
 	// DeadLettered is called for every record sent to a dead letter topic; may be nil.
 	DeadLettered func(node string, err error)
 }

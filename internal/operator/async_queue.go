@@ -30,8 +30,8 @@ type callQueue struct {
 	pool    *calls.Pool
 	prepare func(*pendingCall) error // sets Do and send
 	skipped *engine.Counter
-	// isBlocking is set in tests and recomputations, whose results must not depend on the speed of
-	// calls.
+	// isBlocking is set if a new record waits for its call: see graph.Blocking. So it does in tests
+	// and recomputations, whose results must not depend on the speed of calls.
 	isBlocking bool
 	inOrder    bool // all results keep their order, not only those of one key
 
@@ -49,7 +49,8 @@ func newCallQueue(
 	t *engine.Context, n *graph.Node, store string, o AsyncOptions, prepare func(*pendingCall) error,
 ) (q *callQueue, err error) {
 	env := t.Env()
-	q = &callQueue{AsyncOptions: o, prepare: prepare, isBlocking: env.Wake == nil,
+	_, blocks := t.Sub.Blocks(n)
+	q = &callQueue{AsyncOptions: o, prepare: prepare, isBlocking: blocks || env.Wake == nil && env.Delay == nil,
 		skipped:  t.Counter(n, string(processor.Skipped)),
 		inMemory: make(map[uint64]*pendingCall), last: make(map[string]*pendingCall)}
 	if q.waitingRows, err = openWaitingRows(t, n, store); err != nil {
@@ -87,7 +88,11 @@ func (q *callQueue) hasRoom() bool {
 }
 
 func (q *callQueue) IsEmpty() bool { return len(q.inMemory) == 0 && !q.hasBacklog() }
-func (q *callQueue) IsFull() bool  { return q.hasBacklog() || !q.hasRoom() }
+
+// IsFull also lets the records that a former owner has stored go before the first blocking call.
+func (q *callQueue) IsFull() bool {
+	return q.hasBacklog() || !q.hasRoom() || q.isBlocking && !q.IsEmpty()
+}
 
 func (q *callQueue) CanGoOn() bool {
 	return len(q.ready) > 0 || q.pool.HasEnded() || q.hasBacklog() && q.hasRoom()
@@ -110,7 +115,7 @@ func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 		return
 	}
 	q.next, q.loaded = q.next+1, q.next+1
-	for q.start(c); q.isBlocking && len(q.ready) > 0; {
+	for q.start(c, q.isBlocking); q.isBlocking && len(q.ready) > 0; {
 		saved := *r
 		*r = q.ready[0].rec()
 		q.sendFirst(r)
@@ -126,7 +131,7 @@ func (q *callQueue) laneOf(c *pendingCall) (lane []byte, ok bool) {
 	return c.key, c.key != nil
 }
 
-func (q *callQueue) start(c *pendingCall) {
+func (q *callQueue) start(c *pendingCall, waits bool) {
 	q.inMemory[c.number], q.bytes, c.Owner = c, q.bytes+c.size(), c
 	if lane, ok := q.laneOf(c); ok {
 		if before := q.last[string(lane)]; before != nil {
@@ -134,11 +139,19 @@ func (q *callQueue) start(c *pendingCall) {
 		}
 		q.last[string(lane)] = c
 	}
-	if !q.isBlocking {
+	switch env := q.task.Env(); {
+	case env.Wake != nil && waits:
+		q.pool.Await(&c.Call)
+	case env.Wake != nil:
 		q.pool.Start(&c.Call)
 		return
+	case env.Delay != nil && !waits:
+		q.pool.Run(&c.Call)
+		env.Delay(func() { q.end(c) })
+		return
+	default:
+		q.pool.Run(&c.Call)
 	}
-	q.pool.Run(&c.Call)
 	q.end(c)
 }
 
@@ -184,7 +197,7 @@ func (q *callQueue) load(r *engine.Rec) {
 			return
 		}
 		q.must([]byte(name), q.prepare(c))
-		if q.start(c); !q.hasRoom() || !q.hasBacklog() || q.isBlocking {
+		if q.start(c, false); !q.hasRoom() || !q.hasBacklog() || c.hasEnded {
 			return
 		}
 	}

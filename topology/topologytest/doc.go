@@ -80,5 +80,8 @@
 // Final results of windows, sessions and joins are the same for every seed. But which of several
 // records is the last one behind a repartition topic may differ.
 //
+// A call of LookUpAsync ends before the next record is taken. With [DelayCalls] its result comes
+// later, as in an application.
+//
 // A Driver and everything that it returns may be used only by the goroutine of the test.
 package topologytest

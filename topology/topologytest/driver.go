@@ -40,7 +40,8 @@ type Driver struct {
 	tasks   []*task
 	globals []*global
 	running *task
-	speeds  *speeds // nil without RandomSpeeds
+	speeds  *speeds  // nil without RandomSpeeds
+	delayed []func() // end the calls that are under way: see DelayCalls
 	closing bool
 	failed  bool
 }
@@ -83,6 +84,9 @@ func New(t TB, top *topology.Topology, opts ...Option) *Driver {
 		return d
 	}
 	d.graph = graph.GraphOf(top)
+	if d.opts.delaysCalls && !d.opts.random {
+		d.opts.fault = "DelayCalls needs the seed of RandomSpeeds: give both, and call CatchUp after sending"
+	}
 	if d.opts.fault != "" {
 		d.fail("topologytest: %s", d.opts.fault)
 		return d
@@ -180,11 +184,15 @@ func (d *Driver) env() engine.Env {
 	for _, g := range d.globals {
 		globals[g.Table.Store.Name] = g.Global
 	}
-	return engine.Env{App: Application, Context: context.Background(), Log: slog.New(slog.DiscardHandler),
+	env := engine.Env{App: Application, Context: context.Background(), Log: slog.New(slog.DiscardHandler),
 		Output: (*sink)(d), Partitions: d.partitions,
 		Wall: func() int64 { return d.wall }, MaxIdle: d.opts.maxIdle, MaxAhead: d.opts.maxAhead,
 		CloseIdle:       d.opts.closeIdle,
 		TransactionalID: Application + "-test", Globals: globals, Dropped: d.dropped, Wake: d.opts.wake}
+	if d.opts.delaysCalls {
+		env.Delay = d.delay
+	}
+	return env
 }
 
 // sink receives the records that the tasks write.

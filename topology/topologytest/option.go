@@ -18,6 +18,7 @@ type options struct {
 	closeIdle         int64
 	random            bool // set by RandomSpeeds
 	seed              uint64
+	delaysCalls       bool
 	yield             func(items int, isResumed bool) bool // see engine.Env.Yield
 	wake              func()                               // see engine.Env.Wake
 	fault             string

@@ -71,6 +71,9 @@ func (d *Driver) catchUp(speed func() int) {
 				quiet = 0
 			}
 		}
+		if d.endSomeCalls() {
+			quiet = 0
+		}
 	}
 	d.pending, d.kept, d.settled = nil, len(d.drops), d.sends
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/serde"
 )
 
 // Limits bounds the calls of a pool.
@@ -44,7 +45,8 @@ type Call struct {
 	ctx      context.Context
 	failures int
 	pause    time.Duration
-	isOutage bool // the last attempt has reported one
+	isOutage bool          // the last attempt has reported one
+	awaited  chan struct{} // closed at the end of a call of Await
 }
 
 // Pool runs calls. One goroutine calls its methods.
@@ -80,6 +82,20 @@ func (p *Pool) Start(c *Call) {
 	c.ctx = p.ctx
 	p.queue.PushBack(c)
 	p.spawn()
+}
+
+// Await is Start, but returns when the call has ended. An outage ends it too, and so does the end
+// of the pool's context, which counts as one: the caller must not stand still for that long.
+func (p *Pool) Await(c *Call) {
+	c.awaited = make(chan struct{})
+	p.Start(c)
+	select {
+	case <-c.awaited:
+	case <-c.ctx.Done():
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		c.Err = &serde.Outage{Err: context.Cause(c.ctx)}
+	}
 }
 
 // Run makes a call and waits for its end. Attempts follow without a pause, and an outage is retried
@@ -223,9 +239,14 @@ func (p *Pool) settle(c *Call, result any, err error) {
 	if c.isOutage {
 		p.outages--
 	}
-	if c.Result, c.Err, c.isOutage = result, err, isOutage; isOutage {
+	c.Result, c.Err, c.isOutage = result, err, isOutage
+	switch hasEnded := !isOutage && !p.countFailure(c); {
+	case c.awaited != nil && (isOutage || hasEnded):
+		close(c.awaited)
+		return
+	case isOutage:
 		p.outages, p.outage = p.outages+1, err
-	} else if !p.countFailure(c) {
+	case hasEnded:
 		if p.ended = append(p.ended, c); !p.hasEnded.Swap(true) {
 			p.wake()
 		}

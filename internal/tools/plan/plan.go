@@ -41,7 +41,7 @@ type Store struct {
 	Topic   string `json:"topic"`
 }
 
-// Notice is the JSON of a notice that the instances would have.
+// Notice is the JSON of a notice. The instances would have most of them too.
 type Notice struct {
 	Subject string `json:"subject"`
 	Problem string `json:"problem"`
@@ -85,6 +85,12 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err 
 			}
 			p.Stores = append(p.Stores, Store{d.Name, verdict, graph.LogTopic(cfg.Application, d)})
 		}
+	}
+	// Only a plan has these notices. In Health they would call a right application degraded for good.
+	for _, b := range cfg.Graph.BlockingCalls() {
+		p.Notices = append(p.Notices, Notice{fmt.Sprintf("operator %s (%s)", b.Call.Name, b.Call.Place), b.String(),
+			"keep calls shorter than Config.TransactionTimeout; for many calls at a time, send all records through the " +
+				"look-up, or put Repartition right after it"})
 	}
 	inv, err := p.c.Inventory(ctx)
 	for _, t := range inv.Topics {

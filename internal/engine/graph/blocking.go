@@ -1,0 +1,67 @@
+package graph
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Blocking says why the calls of a node cannot run in the background: what follows from one
+// input record can reach the same state through them and beside them. A task lets its calls end
+// between two records if it must. But the rest of a record, timer or commit would overtake the
+// calls that it has started.
+type Blocking struct {
+	Call *Node
+	At   *Node // the first node behind Call whose state the other path reaches
+}
+
+// String says why the calls block.
+func (b Blocking) String() string {
+	return fmt.Sprintf("each call blocks, because records of one input reach the state of %s both through it and "+
+		"beside it", b.At.Name)
+}
+
+// Blocks returns why the calls of a node block. ok is false if they do not, or if it makes none.
+func (s *Sub) Blocks(call *Node) (b Blocking, ok bool) {
+	if call.Holds != UntilAnswer {
+		return b, false
+	}
+	flow, upstream := NewFlow(Parents, s), call.Upstream()
+	// A record that comes alone takes only one branch of a split.
+	comesAlone := !slices.ContainsFunc(upstream, (*Node).maySendSeveral)
+	beside := flow.Downstream(func(n *Node) bool {
+		return n == call || comesAlone && n.Splits && slices.Contains(upstream, n)
+	}, upstream...)
+	for _, behind := range flow.Downstream(nil, call)[1:] {
+		if slices.ContainsFunc(beside, func(n *Node) bool { return n != call && flow.sharesState(n, behind) }) {
+			return Blocking{call, behind}, true
+		}
+	}
+	return b, false
+}
+
+// maySendSeveral reports whether a node may send more than one result before its task takes the
+// next record.
+func (n *Node) maySendSeveral() bool {
+	return n.SendsSeveral || n.Holds != HoldsNothing || n.WrittenStore != "" || len(n.Parents) > 1
+}
+
+// sharesState reports whether the order in which two nodes get records can change state, or what is
+// read from it. They may be the same node.
+func (f *Flow) sharesState(a, b *Node) bool {
+	if x, y := f.Output[a], f.Output[b]; x != nil && y != nil {
+		return x.Topic == y.Topic && (x.Repartition || x.Linked)
+	}
+	return a == b && (a.WrittenStore != "" || a.IsProcessor) || a.DependsOn(b) || b.DependsOn(a)
+}
+
+// BlockingCalls returns all nodes whose calls block.
+func (g *Graph) BlockingCalls() (all []Blocking) {
+	for _, s := range g.Subs {
+		for _, n := range s.Nodes {
+			if b, ok := s.Blocks(n); ok {
+				all = append(all, b)
+			}
+		}
+	}
+	return all
+}
