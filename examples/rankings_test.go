@@ -50,3 +50,26 @@ var _ = func(b *topology.Builder, views topology.Topic[string, string], recent w
 		Regroup(func(_ window.Key[string], n int64) (string, int64) { return "site", n }).
 		Reduce("peaks", func(most, n int64) int64 { return max(most, n) }).Final().To(peaks)
 }
+
+type seller struct {
+	Product string
+	Sold    int64
+}
+
+var _ = func(b *topology.Builder, soldProducts topology.Topic[string, string], products store.Bound,
+	best topology.Topic[string, []seller], lotBids topology.Topic[string, lotBid], leaders topology.Topic[string, int64]) {
+	sellers := b.Stream(soldProducts).GroupByKey().Count("sold", products).
+		GroupBy(func(product string, n int64) (string, seller) { return "all", seller{product, n} })
+	topology.TableTop(sellers, "best", products, 3, func(s seller) int64 { return s.Sold }).Lists().To(best)
+
+	b.Table("leading", lotBids, store.FiniteKeys(1000)).
+		GroupBy(func(_ string, b lotBid) (string, string) { return "all", b.Bidder }).
+		CountDistinct("leaders", store.FiniteKeys(1000), func(bidder string) string { return bidder }).To(leaders)
+}
+
+var _ = func(b *topology.Builder, soldProducts topology.Topic[string, string], hours window.Spec,
+	best topology.Topic[window.Key[string], []seller]) {
+	sellers := b.Stream(soldProducts).GroupByKey().Windowed(hours).Count("sold").
+		Regroup(func(k window.Key[string], n int64) (string, seller) { return "all", seller{k.Key, n} })
+	topology.WindowTableTop(sellers, "best", 2, func(s seller) int64 { return s.Sold }).Final().To(best)
+}

@@ -160,8 +160,16 @@ func bindToSource[K comparable](w *wiring, n *node, key serde.Serde[K], use serd
 // rowKeys returns the serde by whose bytes the rows of a table are told apart; nil if == does it.
 // If the rows are not stored, nothing else writes their keys, so the serde may only decode them.
 func rowKeys[K comparable](w *wiring, rows *tableInfo, key codec[K]) serde.Serde[K] {
+	if operator.IsExact[K]() {
+		return nil
+	}
+	return storedKeys(w, rows, key)
+}
+
+// storedKeys returns the serde of a table's keys as its store has it; nil if none is known.
+func storedKeys[K comparable](w *wiring, rows *tableInfo, key codec[K]) serde.Serde[K] {
 	s, ok := key.find(rows.node.b)
-	if !ok || operator.IsExact[K]() {
+	if !ok {
 		return nil
 	}
 	if base := rows.bases()[0]; base.stored() && base.rows.source == nil {

@@ -22,7 +22,7 @@ import (
 //
 // An M must be a type that a key may have. Its serde is found as that of an id in
 // Stream.Deduplicate. Members are equal if their bytes are, and one that is encoded as null does
-// not count.
+// not count. To count the members of rows that change, use GroupedTable.CountDistinct.
 func (g Grouped[K, V]) CountDistinct[M comparable](
 	name string, bound store.Bound, member func(V) M, opts ...StateOption,
 ) Table[K, int64] {
@@ -35,6 +35,7 @@ func (g Grouped[K, V]) CountDistinct[M comparable](
 	x := addMembers[K, M](g.g, rows.storeRef, limitsOf(bound), o)
 	rows.bounds = []*storeRef{x.second.storeRef}
 	t := tableBehind(x.second, opDistinct, x.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
+	t.at.forRows = distinctRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d, table := x.open(w), t.open(w)
 		if w.err != nil {
@@ -59,6 +60,7 @@ func (w Windowed[K, V]) CountDistinct[M comparable](
 	rows := declareWindows[K, int64](b, name, w.spans, o)
 	x := addMembers[K, M](w.g, rows.storeRef, state.Decl{}, o)
 	t := windowsBehind(x.second, opDistinct, x.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
+	t.at.forRows = distinctWindowRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
 		windows, _ := t.running(w)
@@ -102,6 +104,7 @@ func (g Grouped[K, V]) AggregateDistinct[M comparable, A any](
 	limits.Faults = nil // reported for the first store
 	x := addMembers[K, M](g.g, rows.storeRef, limits, o)
 	t := tableBehind(x.second, opDistinct, x.key, codec[A]{s: state}, rows, add != nil)
+	t.at.forRows = distinctRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d, table, next := x.open(w), t.open(w), t.at.receive(w)
 		if w.err != nil {
@@ -126,6 +129,7 @@ func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 	rows := declareWindows[K, A](b, name, w.spans, o)
 	x := addMembers[K, M](w.g, rows.storeRef, state.Decl{}, o)
 	t := windowsBehind(x.second, opDistinct, x.key, codec[A]{s: aggregates}, rows, add != nil)
+	t.at.forRows = distinctWindowRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
 		windows, _ := t.running(w)
@@ -154,22 +158,27 @@ func addMembers[K, M comparable, V any](
 ) members[K, M, V] {
 	s, b := g.at(first.decl.Name, first.decl, nil), g.s.at.b
 	member := idCodec[K, V, M](s)
-	x := declareSecond(b, first, "-members", limits, func() (string, any) {
-		ms, ok := member.find(b)
-		if problem, remedy := state.BadKey[M](); problem != "" {
-			first.node.fault("its members: "+problem, remedy)
-		} else if !ok {
-			first.node.fault(fmt.Sprintf("no serde is known for its members, of type %v", reflect.TypeFor[M]()),
-				"register one with Builder.Default")
-		} else {
-			return "members(" + serde.Name(ms) + ")", ms
-		}
-		return "", nil
-	})
+	x := declareSecond(b, first, "-members", limits, membersLayout("members", member, first))
 	return members[K, M, V]{x, addSecond(s.at, s.key, x, o), s.key, func(w *wiring) *operator.Distinct[K, M] {
 		ms, _ := member.find(b)
 		return &operator.Distinct[K, M]{Store: x.decl.Name, Key: keysOf(w, s.key, x), Members: operator.Members[M]{
 			Sets: rank.Sets{Rows: x.rows(w), Expires: x.decl.TTL > 0}, Member: bind(w, ms, x.storeRef, false),
 		}}
 	}}
+}
+
+// membersLayout returns second.layout for a store with members.
+func membersLayout[M comparable](name string, member codec[M], first *storeRef) func() (string, any) {
+	return func() (string, any) {
+		ms, ok := member.find(first.node.b)
+		if problem, remedy := state.BadKey[M](); problem != "" {
+			first.node.fault("its members: "+problem, remedy)
+		} else if !ok {
+			first.node.fault(fmt.Sprintf("no serde is known for its members, of type %v", reflect.TypeFor[M]()),
+				"register one with Builder.Default")
+		} else {
+			return name + "(" + serde.Name(ms) + ")", ms
+		}
+		return "", nil
+	}
 }

@@ -19,8 +19,7 @@ import (
 //
 // The store name has the results, and `<name>-scores` a small row for each key and score. The bound
 // is that of the scores: FiniteKeys says how many there are, of all keys together. With a TTL, a
-// score leaves when no row has been added with it for that long. So the TTL should be longer than
-// the rows live.
+// score leaves when no row has been added with it for that long; see GroupedTable.
 func (g GroupedTable[K, V]) Min[S cmp.Ordered](
 	name string, bound store.Bound, score func(V) S, opts ...StateOption,
 ) Table[K, S] {
@@ -47,20 +46,22 @@ func extreme[K comparable, V any, S cmp.Ordered](
 	if isMax {
 		layout = "max"
 	}
-	x := declareSecond(g.at.b, rows.storeRef, "-scores", limitsOf(bound), func() (string, any) {
+	x := declareSecond(g.at.b, rows.storeRef, "-scores", g.rows.limits(bound, 1), func() (string, any) {
 		return layout + "(" + reflect.TypeFor[S]().Kind().String() + ")", nil
 	})
 	rows.bounds = []*storeRef{x.storeRef}
-	in := addSecond(g.repartitioned(name, rows.decl), g.key, x, o)
+	in, tracked := addTracker(g, rows.storeRef, x.decl.TTL, o)
+	in = addSecond(in, g.key, x, o)
+	tracked.belongsTo(x.node)
 	t := tableBehind(x, opExtreme, g.key, inherit[V, S](g.value, nil), rows, score != nil)
 	t.info.regroups = true
 	in.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		e := operator.Extreme[K, V, S]{Store: x.decl.Name, Key: keysOf(w, g.key, x), Score: score, IsMax: isMax,
-			Results: t.open(w), Next: t.at.receive(w)}
+			Tracker: tracked.open(w), Results: t.open(w), Next: t.at.receive(w)}
 		if w.err != nil {
 			return nil
 		}
-		return operator.Extremes(w.task, t.at.run, e)
+		return operator.WithoutRowHeader(e.Tracker, operator.Extremes(w.task, t.at.run, e))
 	})
 	return Table[K, S]{t}
 }

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
@@ -12,10 +14,10 @@ import (
 // GroupedTable is a table that is grouped by a new key, ready to be aggregated. When a row changes,
 // its old value is removed from the aggregate, and then the new value is added.
 //
-// If an aggregate has a TTL, it should live longer than the rows in it, for example because the
-// rows have a shorter TTL. An expired aggregate forgets its rows. If such a row is removed later,
-// nothing happens. But if the group has a new aggregate by then, the row is removed from that one,
-// which is wrong from then on.
+// If both an aggregation and the rows have a TTL, the aggregation has the longer of the two. If the
+// rows have none, an expired aggregate forgets its rows. Such a row is in no later aggregate until
+// it is updated, and its removal is ignored. For that, Count, Reduce, Aggregate, Min and Max with a
+// TTL have a small entry for each row in the store `<name>-tracked-rows`.
 type GroupedTable[K comparable, V any] struct{ g *groupedTable[K, V] }
 
 type groupedTable[K comparable, V any] struct {
@@ -24,6 +26,8 @@ type groupedTable[K comparable, V any] struct {
 	value  codec[V]
 	o      settings
 	shared *typedNode[K, operator.Change[V]] // behind the repartition topic of Shared
+	rows   *groupedRows
+	spans  *spans // of a GroupedWindowTable; else nil
 }
 
 // GroupBy groups the rows by the key that f returns, through a repartition topic named after the
@@ -34,9 +38,10 @@ func (t Table[K, V]) GroupBy[K2 comparable, V2 any](f func(K, V) (K2, V2), opts 
 		return GroupedTable[K2, V2]{}
 	}
 	o := gather(t.t.at.b, opts)
-	out := addGrouping(t.t.side(), f, o)
+	keys := func(w *wiring) serde.Serde[K] { return storedKeys(w, t.t.info, t.t.key) }
+	out, rows := addGrouping(t.t.side(), keys, f, o)
 	return GroupedTable[K2, V2]{&groupedTable[K2, V2]{
-		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o,
+		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o, rows: rows,
 	}}
 }
 
@@ -52,6 +57,21 @@ func (g *groupedTable[K, V]) repartitioned(name string, rows *state.Decl) *typed
 }
 
 func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typedNode[K, operator.Change[V]] {
+	return addRowTopic(g, name, owner, operator.Changes[V],
+		func(w *wiring, sink *node, send engine.Receive[K, operator.Change[V]]) engine.Receive[K, operator.Change[V]] {
+			if slices.Contains(g.rows.tracked, sink.topic) {
+				return operator.WithRowHeader(g.rows.key(w), sink.topic, send)
+			}
+			return send
+		})
+}
+
+// addRowTopic adds a repartition topic whose records have the type R. format returns their serde,
+// and convert the operator that makes them.
+func addRowTopic[K comparable, V, R any](
+	g *groupedTable[K, V], name string, owner *state.Decl, format func(serde.Serde[V]) serde.Serde[R],
+	convert func(w *wiring, sink *node, send engine.Receive[K, R]) engine.Receive[K, operator.Change[V]],
+) *typedNode[K, R] {
 	b := g.at.b
 	if g.o.hotKeys {
 		b.faults.add(len(b.nodes), name, "HotKeys is for the records of streams, not for the rows of tables", "leave it out",
@@ -59,12 +79,12 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 	}
 	topic := &graph.Topic{Name: name, Repartition: true}
 	o := settings{place: g.o.place, partitions: g.o.partitions}
-	sink := add[K, operator.Change[V]](b, b.number(opRowSink, o), o, g.at.node)
+	sink := add[K, R](b, b.number(opRowSink, o), o, g.at.node)
 	x := &repartitionSerdes{declared: serdes{eraseKey(g.key), erase(g.value)}}
 	sink.kind, sink.topic, sink.binds, sink.run.Serdes = sinkNode, topic, x.binds(serde.Owns), &x.forTools
 	serdes := func(w *wiring, topic string) (key, value operator.Codec) {
 		key, value = x.bind(w, topic, serde.Owns)
-		return key, operator.TypeOf[operator.Change[V]]().Codec(operator.Changes(typed[V](value.Serde)))
+		return key, operator.TypeOf[R]().Codec(format(typed[V](value.Serde)))
 	}
 	(*outlet)(g.at).attach(sink.node, func(w *wiring) any {
 		full, port := topic.Full(w.task.Env().App), sink.types.newPort()
@@ -72,7 +92,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 		w.built[g.at.node] = key.Serde
 		send, err := operator.Sink(w.task, sink.run, operator.Target{Topic: full, Key: key, Value: value}, port)
 		w.fail(err)
-		return port.Receive(send)
+		return convert(w, sink.node, port.Receive(send).(engine.Receive[K, R]))
 	})
 	out := fromTopic((*outlet)(sink), b.number(opRowSource, o), topic, owner, false, o, serdes)
 	out.node.setKeys(x.declared.key)
@@ -80,7 +100,7 @@ func (g *groupedTable[K, V]) addRepartition(name string, owner *state.Decl) *typ
 		x.resolve(sink.node, out.node)
 		x.forTools.Value = nil // changes are a layout of kolk's own
 	})
-	return (*typedNode[K, operator.Change[V]])(out)
+	return (*typedNode[K, R])(out)
 }
 
 func aggregateTable[K comparable, V, A any](
@@ -88,10 +108,11 @@ func aggregateTable[K comparable, V, A any](
 	fold operator.TableFold[K, V, A],
 ) Table[K, A] {
 	b := g.at.b
-	rows := declare[K, A](b, name, bound, o)
-	in := g.repartitioned(name, rows.decl)
+	rows := declare[K, A](b, name, g.rows.bound(bound), o)
+	in, x := addTracker(g, rows.storeRef, rows.decl.TTL, o)
 	out := add[K, operator.Change[A]](b, b.number(what, o), o, in.node)
 	out.node.needs(given)
+	x.belongsTo(out.node)
 	if value.from == nil {
 		value.from = out.node
 	}
@@ -103,8 +124,17 @@ func aggregateTable[K comparable, V, A any](
 		if table == nil {
 			return nil
 		}
-		operator.Expiry(w.task, out.run, name, table, t.info.sendsOld, next)
-		return operator.AggregateTable(w.task, out.run, table, fold, t.info.sendsOld, next)
+		build := func(
+			fold operator.TableFold[K, V, A], next engine.Receive[K, operator.Change[A]],
+		) engine.Receive[K, operator.Change[V]] {
+			operator.Expiry(w.task, out.run, name, table, t.info.sendsOld, next)
+			return operator.AggregateTable(w.task, out.run, table, fold, t.info.sendsOld, next)
+		}
+		if x == nil {
+			return operator.WithoutRowHeader(nil, build(fold, next))
+		}
+		tracker, key := x.open(w), keysOf(w, g.key, x.second)
+		return operator.WithoutRowHeader(tracker, operator.TrackAggregates(tracker, out.run, name, key, fold, next, build))
 	})
 	return Table[K, A]{t}
 }

@@ -59,8 +59,16 @@ func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.StoreName
 // addSecond adds a node that only owns the second store, for the operator to follow. So
 // at-least-once the store is written after the table: a member is not known before it is counted.
 func addSecond[K comparable, V any](from *typedNode[K, V], key codec[K], x *second, o settings) *typedNode[K, V] {
-	b, plain := from.b, settings{place: o.place}
-	out := add[K, V](b, b.number(opMembers, plain), plain, from.node)
+	plain := settings{place: o.place}
+	return addOwner(from, key, x, from.b.number(opMembers, plain), plain)
+}
+
+// addOwner is addSecond with a label.
+func addOwner[K comparable, V any](
+	from *typedNode[K, V], key codec[K], x *second, l label, o settings,
+) *typedNode[K, V] {
+	b := from.b
+	out := add[K, V](b, l, o, from.node)
 	out.node.uses(x.decl)
 	out.copartitioned = append(out.copartitioned, []*node{from.node})
 	from.attach(out.node, func(w *wiring) engine.Receive[K, V] { return out.receive(w) })

@@ -42,6 +42,8 @@ type node struct {
 	formats       formats           // see sendsOwn; nil for most nodes
 	partOf        *node             // the operator whose results the node sends, or nil
 	main          *node             // stands for all nodes of an operator with several stores; else nil
+	updatesOf     *tableInfo        // the table, if the node is its Stream
+	forRows       string            // the call that does the node's job for the rows of a table, or ""
 }
 
 // topicNode has what is set only for sources and sinks.

@@ -109,6 +109,8 @@ var (
 	opRowAggregate   = &op{"KTABLE-AGGREGATE-", stateRows}
 	opRowReduce      = &op{"KTABLE-REDUCE-", stateRows}
 	opExtreme        = &op{"KTABLE-EXTREME-", stateRows}
+	opTableDistinct  = &op{"KTABLE-DISTINCT-", stateRows}
+	opTableTop       = &op{"KTABLE-TOP-", opTop.traits}
 	opTableJoinThis  = &op{"KTABLE-JOINTHIS-", stateRows}
 	opTableJoinOther = &op{"KTABLE-JOINOTHER-", stateRows}
 	opTableMerge     = &op{"KTABLE-MERGE-", traits{Sends: graph.Updates}}

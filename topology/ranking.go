@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -40,6 +41,8 @@ type Ranking[K comparable, V any] struct {
 // With a TTL, each value leaves that long after its event time. From then on it does not count
 // against a record, even before it is deleted. The values that it has pushed out do not come back.
 //
+// Each record counts for itself. To rank rows that change, such as counts, use TableTop.
+//
 // Top is no method, because Go allows no method of Grouped[K, V] to lead to a Grouped[K, []V].
 func Top[K comparable, V any, S cmp.Ordered](
 	g Grouped[K, V], name string, bound store.Bound, n int, score func(V) S, opts ...StateOption,
@@ -61,9 +64,10 @@ func Last[K comparable, V any](
 	return rankByKey(g.g, name, bound, byTime[V](n), gather(g.g.s.at.b, opts))
 }
 
-// Slots returns the table with a row for each value that is kept. A record that enters is one
-// update, whose old value is the one that it pushes out. So a compacted topic of these updates has
-// at most n records for each key, and its readers sort them.
+// Slots returns the table with a row for each value that is kept. So a compacted topic of its
+// updates has at most n records for each key. With Top and Last, a record that enters is one
+// update, whose old value is the one that it pushes out, and readers sort the slots. Those of
+// TableTop are sorted.
 func (r Ranking[K, V]) Slots() Table[Slot[K], V] { return Table[Slot[K], V]{r.slots} }
 
 // Lists returns the table with the sorted values of each key, the best first. As with OnCommit, it
@@ -133,44 +137,65 @@ func byTime[V any](n int) ranks[V] { return ranks[V]{n, byTimes, true, operator.
 
 const byTimes = "time"
 
-// index is the second store of a ranking, with its node.
-type index[K comparable, V any] struct {
+// slots describes the stores of a ranking, of a stream or of a table.
+type slots[K comparable, V any] struct {
 	second *second
-	at     *typedNode[K, V]
 	key    codec[K]
 	slot   codec[Slot[K]]
-	from   unchanged[V]
-	open   func(*wiring) operator.Ranking[K, V]
+	sorted func(*wiring, *graph.Node) sorter[K, V]
 }
 
-func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V], o settings) index[K, V] {
-	s, b, keys := g.at(first.decl.Name, first.decl, nil), g.s.at.b, &slotKeys[K]{}
-	x := declareSecond(b, first, "-index", state.Decl{}, func() (string, any) {
-		if r.n < 1 || r.n > rank.MaxSlots {
-			first.node.fault(fmt.Sprintf("it is to keep %d values", r.n), "give a number from 1 to 65,536")
+// sorter reads a list: see operator.Sorted.
+type sorter[K comparable, V any] = func(r *engine.Rec, k K, start int64) (list []V, at int64, done bool)
+
+// addSlots declares the index of a ranking with n slots, and adds its node. The caller sets sorted.
+func addSlots[K comparable, V, R any](
+	from *typedNode[K, R], key codec[K], first *storeRef, limits state.Decl, n int, o settings,
+	layout func() (string, any),
+) (slots[K, V], *typedNode[K, R]) {
+	b, keys := from.b, &slotKeys[K]{}
+	x := declareSecond(b, first, "-index", limits, func() (string, any) {
+		if n < 1 || n > rank.MaxSlots {
+			first.node.fault(fmt.Sprintf("it is to keep %d values", n), "give a number from 1 to 65,536")
 		}
-		d := first.decl
-		d.IsIndexed, d.KeyPartitioner = true, slotPartitioner[K](keyPartitionerOf[K](first.node))
-		d.Expected = min(d.Expected, math.MaxInt64/rank.MaxSlots/2) * int64(r.n)
-		return fmt.Sprintf("top(%d,%s)", r.n, r.by), nil
+		first.decl.IsIndexed, first.decl.KeyPartitioner = true, slotPartitioner[K](keyPartitionerOf[K](first.node))
+		return layout()
 	})
-	at := addSecond(s.at, s.key, x, o)
+	at := addSecond(from, key, x, o)
 	b.later = append(b.later, func() {
 		var ok bool
-		if keys.key, ok = s.key.require(first.node, "key"); !ok {
+		if keys.key, ok = key.require(first.node, "key"); !ok {
 			keys.key = serde.JSON[K]() // avoids more faults
 		}
 	})
-	slot := codec[Slot[K]]{s: keys, from: at.node}
-	return index[K, V]{x, at, s.key, slot, s.fromValue, func(w *wiring) operator.Ranking[K, V] {
-		vs, _ := s.value.find(b)
-		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.rows(w), r.n)
+	return slots[K, V]{second: x, key: key, slot: codec[Slot[K]]{s: keys, from: at.node}}, at
+}
+
+// index is the second store of a stream's ranking, with its node.
+type index[K comparable, V any] struct {
+	slots[K, V]
+	at   *typedNode[K, V]
+	from unchanged[V]
+	open func(*wiring) operator.Ranking[K, V]
+}
+
+func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V], o settings) (x index[K, V]) {
+	s := g.at(first.decl.Name, first.decl, nil)
+	x.slots, x.at = addSlots[K, V](s.at, s.key, first, state.Decl{}, r.n, o, func() (string, any) {
+		first.decl.Expected = min(first.decl.Expected, math.MaxInt64/rank.MaxSlots/2) * int64(r.n)
+		return fmt.Sprintf("top(%d,%s)", r.n, r.by), nil
+	})
+	x.from, x.open = s.fromValue, func(w *wiring) operator.Ranking[K, V] {
+		vs, _ := s.value.find(s.at.b)
+		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.second.rows(w), r.n)
 		if first.decl.TTL > 0 && r.by != byTimes { // else the oldest value has the last place anyway
 			top.ExpireAfter(first.decl.TTL)
 		}
-		return operator.Ranking[K, V]{Top: top, N: r.n, Key: keysOf(w, s.key, x), Value: bind(w, vs, first, false),
+		return operator.Ranking[K, V]{Top: top, N: r.n, Key: keysOf(w, s.key, x.second), Value: bind(w, vs, first, false),
 			Order: r.order()}
-	}}
+	}
+	x.sorted = func(w *wiring, n *graph.Node) sorter[K, V] { return operator.Sorted(w.task, n, x.open(w)) }
+	return x
 }
 
 func rankByKey[K comparable, V any](
@@ -179,7 +204,9 @@ func rankByKey[K comparable, V any](
 	rows := declare[Slot[K], V](g.s.at.b, name, bound, o)
 	x := addIndex(contenders(g, rows.storeRef, r), rows.storeRef, r, o)
 	t := tableBehind(x.second, opTop, x.slot, g.s.value, rows, r.given)
-	t.fromValue = x.from
+	if t.fromValue = x.from; r.by != byTimes { // the latest updates of a table are no mistake
+		t.at.forRows = topRows
+	}
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		top, table, next := x.open(w), t.open(w), t.at.receive(w)
 		if w.err != nil {
@@ -192,6 +219,10 @@ func rankByKey[K comparable, V any](
 		to := operator.ResultsByKey(w.task, t.at.run, table, top.Top.Slots, t.info.sendsOld, next)
 		return operator.Top(w.task, t.at.run, top, slotOf[K], to)
 	})
+	return rankingOf(t, x.slots, o)
+}
+
+func rankingOf[K comparable, V any](t *table[Slot[K], V], x slots[K, V], o settings) Ranking[K, V] {
 	var lists *table[K, []V]
 	return Ranking[K, V]{t, func(plain settings) *table[K, []V] {
 		if lists == nil {
@@ -224,9 +255,9 @@ func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[
 }
 
 // addLists adds the table of Ranking.Lists. o has the options of the ranking.
-func addLists[K comparable, V any](slots *table[Slot[K], V], x index[K, V], o, plain settings) *table[K, []V] {
-	b, first := slots.at.b, x.second.first
-	out := add[K, operator.Change[[]V]](b, b.number(opLists, plain), plain, slots.at.node)
+func addLists[K comparable, V any](from *table[Slot[K], V], x slots[K, V], o, plain settings) *table[K, []V] {
+	b, first := from.at.b, x.second.first
+	out := add[K, operator.Change[[]V]](b, b.number(opLists, plain), plain, from.at.node)
 	out.main, plain.store = x.second.node, o.store
 	rows, value := declare[K, []V](b, first.decl.Name+"-lists", store.FiniteKeys(1), plain), codec[[]V]{from: out.node}
 	rows.setOwner(out.node, x.key, value)
@@ -239,13 +270,12 @@ func addLists[K comparable, V any](slots *table[Slot[K], V], x index[K, V], o, p
 	}
 	t := sourceTable(out, x.key, value, rows)
 	t.info.regroups = true
-	slots.at.attach(out.node, func(w *wiring) engine.Receive[Slot[K], operator.Change[V]] {
-		top, take := x.open(w), t.take(w)
-		sorted := operator.Sorted(w.task, out.run, top)
+	from.at.attach(out.node, func(w *wiring) engine.Receive[Slot[K], operator.Change[V]] {
+		sorted, keys, take := x.sorted(w, out.run), keysOf(w, x.key, x.second), t.take(w)
 		if operator.IsExact[K]() {
-			top.Key = nil
+			keys = nil
 		}
-		changed := operator.NewCommitBuffer[K, struct{}](w.task, top.Key, false)
+		changed := operator.NewCommitBuffer[K, struct{}](w.task, keys, false)
 		changed.Next = func(r *engine.Rec, k K, _ operator.Change[struct{}]) {
 			if list, at, done := sorted(r, k, 0); done {
 				r.Time = max(r.Time, at)
@@ -265,6 +295,9 @@ func rankByWindow[K comparable, V any](from Windowed[K, V], name string, r ranks
 	rows := declareWindows[Slot[K], V](b, name, from.spans, o)
 	x := addIndex(from.g, rows.storeRef, r, o)
 	t := windowsBehind(x.second, opTop, x.slot, from.g.s.value, rows, r.given)
+	if r.by != byTimes {
+		t.at.forRows = topWindowRows
+	}
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		top := x.open(w)
 		windows, _ := t.running(w)
@@ -273,11 +306,16 @@ func rankByWindow[K comparable, V any](from Windowed[K, V], name string, r ranks
 		}
 		return operator.Top(w.task, t.at.run, top, slotOf[K], operator.ResultsByWindow(windows, t.at.run))
 	})
+	return windowRankingOf(t, x.slots)
+}
+
+func windowRankingOf[K comparable, V any](t *windowTable[Slot[K], V], x slots[K, V]) WindowRanking[K, V] {
+	b := t.at.b
 	return WindowRanking[K, V]{t, func(plain settings) *windowStream[K, []V] {
 		slots := t.result()
 		out := add[window.Key[K], []V](b, b.number(opFinalLists, plain), plain, slots.node)
 		slots.attach(out.node, func(w *wiring) engine.Receive[window.Key[Slot[K]], V] {
-			sorted, next := operator.Sorted(w.task, out.run, x.open(w)), out.receive(w)
+			sorted, next := x.sorted(w, out.run), out.receive(w)
 			return func(r *engine.Rec, k window.Key[Slot[K]], _ V) {
 				if k.Key.Index > 0 {
 					return // slots are filled from the first
@@ -289,6 +327,6 @@ func rankByWindow[K comparable, V any](from Windowed[K, V], name string, r ranks
 				}
 			}
 		})
-		return &windowStream[K, []V]{at: out, key: x.key, value: codec[[]V]{from: out.node}, spans: from.spans}
+		return &windowStream[K, []V]{at: out, key: x.key, value: codec[[]V]{from: out.node}, spans: t.spans}
 	}}
 }

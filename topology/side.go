@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/serde"
@@ -30,6 +32,9 @@ func (s side[K, V]) partner(w *wiring) operator.Lookup[K, V] {
 func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *typedNode[K, V] {
 	b, o := from.b, gather(from.b, []NodeOption(nil))
 	out := add[K, V](b, b.number(opToStream, o), o, from.node)
+	if i := slices.IndexFunc(b.tables, func(t *tableInfo) bool { return t.node == from.node }); i >= 0 {
+		out.updatesOf = b.tables[i]
+	}
 	from.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		return operator.Updates(out.receive(w))
 	})
@@ -49,18 +54,23 @@ func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R,
 	return out
 }
 
-// addGrouping adds the node that gives the rows of a table new keys and values.
+// addGrouping adds the node that gives the rows of a table new keys and values. keys returns the
+// serde of the old keys.
 func addGrouping[K comparable, V any, K2 comparable, V2 any](
-	from side[K, V], f func(K, V) (K2, V2), o settings,
-) *typedNode[K2, operator.Change[V2]] {
-	b := from.at.b
+	from side[K, V], keys func(*wiring) serde.Serde[K], f func(K, V) (K2, V2), o settings,
+) (*typedNode[K2, operator.Change[V2]], *groupedRows) {
+	b, rows := from.at.b, &groupedRows{table: from.info}
 	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		next := out.receive(w)
 		key, _ := w.built[out.node].(serde.Serde[K2]) // the repartition topic's
-		return operator.GroupTable(w.task, out.run, f, key, next)
+		group := operator.GroupTable(w.task, out.run, f, key, next)
+		if w.built[rows] != nil {
+			return operator.NoteRowKeys(rows.key(w), keys(w), group)
+		}
+		return group
 	})
-	return out
+	return out, rows
 }

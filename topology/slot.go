@@ -12,7 +12,8 @@ import (
 )
 
 // Slot is one of the n places in which a ranking keeps the values of a key. Index is from 0 to n-1.
-// It is not the rank: a value that enters takes the slot of the one that it pushes out.
+// In the ranking of a table it is the rank. In that of a stream it is not: a value that enters
+// takes the slot of the one that it pushes out.
 type Slot[K comparable] struct {
 	Key   K
 	Index int

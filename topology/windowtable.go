@@ -196,7 +196,7 @@ func (t WindowTable[K, V]) OnCommit() WindowTable[K, V] {
 }
 
 // GroupBy groups the rows by another key, as Table.GroupBy does. When a window expires, its row
-// stays in the aggregate of its group.
+// stays in the aggregate of its group. For groups within each window, see Regroup.
 func (t WindowTable[K, V]) GroupBy[K2 comparable, V2 any](
 	f func(window.Key[K], V) (K2, V2), opts ...GroupOption,
 ) GroupedTable[K2, V2] {
@@ -204,9 +204,12 @@ func (t WindowTable[K, V]) GroupBy[K2 comparable, V2 any](
 		return GroupedTable[K2, V2]{}
 	}
 	o := gather(t.t.at.b, opts)
-	out := addGrouping(t.t.side(), f, o)
+	keys := func(w *wiring) serde.Serde[window.Key[K]] {
+		return keySerde(t.t.spans, storedKeys(w, t.t.info, t.t.key))
+	}
+	out, rows := addGrouping(t.t.side(), keys, f, o)
 	return GroupedTable[K2, V2]{&groupedTable[K2, V2]{
-		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o,
+		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o, rows: rows,
 	}}
 }
 

@@ -111,6 +111,11 @@ var (
 	// Subject: `task 0_3`
 	// See: hot-keys.md
 	HotKey = define("hot-key", Warning, "state", "top")
+	// A ranking or a distinct count of a stream gets the updates of a table, so old values of its rows
+	// still count. The notice stays as long as the topology is so.
+	// Subject: `operator best (main.go:31)`
+	// See: rankings.md#rows-that-change
+	RankedUpdates = define("ranked-updates", Warning)
 )
 
 // Stores.

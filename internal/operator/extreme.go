@@ -19,6 +19,7 @@ type Extreme[K comparable, V any, S cmp.Ordered] struct {
 	Key     serde.Serde[K]
 	Score   func(V) S
 	IsMax   bool
+	Tracker *Tracker // nil without a TTL
 	Results state.Table[K, S]
 	Next    engine.Receive[K, Change[S]]
 }
@@ -67,7 +68,10 @@ func Extremes[K comparable, V any, S cmp.Ordered](
 		x.Next(r, k, c)
 		r.Time = now
 	}
-	onMemberExpired(t, n, x.Store, x.Key, func(r *engine.Rec, k K, name []byte) { settle(r, k, nil, name) })
+	onMemberExpired(t, n, x.Store, x.Key, func(r *engine.Rec, k K, name []byte) {
+		x.Tracker.forget(name)
+		settle(r, k, nil, name)
+	})
 	run := guarded(t, n, func() {
 		s = x.Score(row)
 		if name = score.Append(element.Prefix(name[:0], encoded)); !scores.TakesKey(name, nil) {
@@ -85,16 +89,30 @@ func Extremes[K comparable, V any, S cmp.Ordered](
 			return
 		}
 		var added, gone []byte
-		if row = in.Old; in.HasOld && run(nil) && scores.Remove(name) {
+		if row = in.Old; in.HasOld && run(nil) && removeScore(scores, x.Tracker, name) {
 			gone, name, spare = name, spare, name
 		}
 		if row = in.New; in.HasNew && scores.Gone(r.Time) {
 			t.Drop(expired, r)
 		} else if in.HasNew && run(r) {
 			added = name
-			scores.Add(added, r.Time)
+			x.Tracker.added(added, scores.Add(added, r.Time))
 		}
 		t.SetNode(n)
 		settle(r, k, added, gone)
 	}
+}
+
+// removeScore takes the present row out of its score, unless the score never had it. It reports
+// whether no row has the score any more.
+func removeScore(scores *rank.Scores, x *Tracker, name []byte) (isGone bool) {
+	if x == nil || !scores.Has(name) {
+		return scores.Remove(name)
+	}
+	if x.lacks(name) {
+		return false
+	}
+	isGone = scores.Remove(name)
+	x.removed(name, isGone)
+	return isGone
 }

@@ -68,6 +68,16 @@ type TableFold[K comparable, V, A any] struct {
 	First  func(V) A // returns the aggregate of the first row; if nil, Add gets the zero A
 	Add    func(K, V, A) A
 	Remove func(K, V, A) A
+	// Added, unless nil, is set to true when the result of Add or First has been written.
+	Added *bool
+}
+
+// stored is called after a write of a change's new row, if it has one. It returns done.
+func stored(done, hasNew bool, added *bool) bool {
+	if done && hasNew && added != nil {
+		*added = true
+	}
+	return done
 }
 
 // AggregateTable returns the function that aggregates a grouped table. old reports whether updates
@@ -123,7 +133,7 @@ func AggregateTable[K comparable, V, A any](
 	remove := guarded(t, n, func() { isRefused = isRefusedWrite(func() { rows.Modify(key, step) }, &c.HasNew) })
 	apply := func(r *engine.Rec, in Change[V]) (done bool) {
 		if change, isRefused = in, false; !continues || !in.HasOld || !in.HasNew {
-			return run(r)
+			return stored(run(r), in.HasNew, fold.Added)
 		}
 		change = Change[V]{Old: in.Old, HasOld: true}
 		removed := remove(r) && !isRefused
@@ -132,7 +142,7 @@ func AggregateTable[K comparable, V, A any](
 			ts = at // the entry may be gone now, and its time may be later than the record's
 		}
 		change = Change[V]{New: in.New, HasNew: true}
-		if !run(r) {
+		if !stored(run(r), true, fold.Added) {
 			c = first
 			return removed
 		}

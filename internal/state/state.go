@@ -69,6 +69,9 @@ type Decl struct {
 	// Own says that Kafka Streams has no store of this kind. If Kafka Streams has run the
 	// application for a while, the store lacks the records of that time.
 	Own bool
+	// MayLag says that the operator copes with a store that lacks records: see engine.Task.Since.
+	// So releases without the store may run in between.
+	MayLag bool
 	// Faults lists what is wrong with the declaration. Build reports it.
 	Faults []Fault
 	// Place is the file and the line of the declaration, as in "main.go:12".
@@ -205,7 +208,7 @@ type Env struct {
 	// calls it if the entry to modify has expired.
 	//
 	// During the call the entry still exists: Table.Lookup returns it. The store deletes the entry
-	// afterwards. Deleted must not write to the store.
+	// afterwards. Deleted may write to the store only if nothing calls Table.Modify on it.
 	Deleted func(key []byte)
 }
 

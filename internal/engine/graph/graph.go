@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -18,6 +19,9 @@ type Graph struct {
 	// Bind binds the serdes of topics and stores as a task does, but does not keep them. So an
 	// error is found before a task moves to this instance.
 	Bind []func(ctx context.Context, app string) error
+	// Notices say what Build accepts although it is probably a mistake. The check of a start reports
+	// them.
+	Notices []notice.Notice
 }
 
 // Sub is a sub-topology: nodes that are connected without a topic between them. A task runs a Sub

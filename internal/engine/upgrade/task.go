@@ -75,7 +75,7 @@ func (r *comparison) compareTask(
 			}) {
 				f.kind = usedSource
 			}
-		case listed:
+		case listed || d.MayLag:
 			continue
 		default:
 			if f.kind, err = newOrBehind(r.past.HasRecord(ctx, d, partition)); err != nil {

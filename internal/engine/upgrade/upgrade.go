@@ -124,7 +124,7 @@ func Compare(
 	if err != nil {
 		return nil, err
 	}
-	out := &Result{Since: r.added}
+	out := &Result{Since: r.added, Notices: slices.Clone(g.Notices)}
 	for _, f := range found {
 		if err := f.err(allow); err != nil {
 			out.Faults = append(out.Faults, err)

@@ -7,6 +7,8 @@
 //	Sets     key | member       which of 64 sets have the member
 //	Top      key | level, node  the last places below a node of a tournament
 //	Scores   key | score        how many rows have the score
+//
+// The types Board, Tally and Tracked, which keep the rows of tables, describe their own layouts.
 package rank
 
 import (

@@ -14,13 +14,20 @@ type Scores struct {
 	found []byte
 }
 
-// Add counts a score once more.
-func (s *Scores) Add(name []byte, at int64) {
+// Has reports whether a row has a score.
+func (s *Scores) Has(name []byte) bool {
+	n, _ := s.count(name)
+	return n > 0
+}
+
+// Add counts a score once more, and reports whether no row had it.
+func (s *Scores) Add(name []byte, at int64) (isNew bool) {
 	n, previous := s.count(name)
 	if n > 0 {
 		at = max(at, previous)
 	}
 	s.setNumber(name, 0, n+1, at)
+	return n == 0
 }
 
 // Remove counts a score once less, and reports whether no row has it any more.

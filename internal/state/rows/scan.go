@@ -61,18 +61,33 @@ func (m *Memory) seen(v view, it item) (f Found, isStored, has bool) {
 // Scan visits the entries with from <= key < to, in order of key. A nil bound means the end of the
 // store.
 func (t *Table) Scan(from, to []byte, reverse bool, visit func(Found) bool) {
-	m := &t.Memory
-	m.Check()
+	var streamTime int64
+	if t.ages.ttl > 0 {
+		streamTime = t.env.StreamTime()
+	}
+	t.ScanAt(streamTime, from, to, reverse, visit)
+}
+
+// ScanAt is Scan for the entries that have not expired at a stream time.
+func (t *Table) ScanAt(streamTime int64, from, to []byte, reverse bool, visit func(Found) bool) {
+	t.Check()
+	t.scan(t.parts[0], streamTime, from, to, reverse, visit)
+}
+
+// Scan visits the entries with from <= name < to that lie in the segment of a place, in order of
+// name. It visits none if the place has expired.
+func (s *Timed) Scan(p Place, from, to []byte, visit func(Found) bool) {
+	if s.Admits(p) {
+		s.scan(s.part(p.At), 0, from, to, false, visit)
+	}
+}
+
+func (m *Memory) scan(p *part, streamTime int64, from, to []byte, reverse bool, visit func(Found) bool) {
 	if to != nil && bytes.Compare(from, to) >= 0 {
 		return
 	}
-	p := m.parts[0]
-	v := m.begin()
+	v, epoch := m.begin(), m.epoch
 	defer m.end()
-	epoch, streamTime := m.epoch, int64(0)
-	if m.ages.ttl > 0 {
-		streamTime = m.env.StreamTime()
-	}
 	over := overlay{m: m, p: p, view: v, from: from, to: to, reverse: reverse}
 	under := backing{m: m, p: p, from: from, to: to, reverse: reverse}
 	for {

@@ -155,6 +155,7 @@ func TestStoresOfAnOperatorBelongTogether(t *testing.T) {
 		"Grouped.CountDistinct":      "x x-members",
 		"Windowed.AggregateDistinct": "x x-members",
 		"WindowTop":                  "x x-index",
+		"TableTop":                   "x x-index",
 		"GroupedTable.Min":           "x x-scores",
 	} {
 		c := samples(entryNamed(path), nothing)[0]

@@ -192,7 +192,8 @@ func TestWrongResultsAreFound(t *testing.T) {
 			}
 			planted++
 			r := o.Outputs[last]
-			if o.Outputs = append(o.Outputs, r); !n.out.isTable() && c.Check(o) == nil && n.name != "Ranking.Slots" {
+			isSlots := n.name == "Ranking.Slots" || n.name == "WindowRanking.Slots" && n.parents[0].name == "WindowTableTop"
+			if o.Outputs = append(o.Outputs, r); !n.out.isTable() && c.Check(o) == nil && !isSlots {
 				t.Errorf("%s: %v may come twice\n%v", e.name, decode(r), c)
 			}
 			o.Outputs[last].Value = binary.BigEndian.AppendUint64(nil, ^uint64(decode(r).value))

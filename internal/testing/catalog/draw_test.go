@@ -42,7 +42,9 @@ var refusedPairs = strings.Fields(`
 	Builder.VersionedTable>Table.Throttle Builder.VersionedTable>Table.Suppress
 	WindowTable.Join>WindowTable.Final WindowTable.LeftJoin>WindowTable.Final WindowTable.OuterJoin>WindowTable.Final
 	WindowTable.Throttle>WindowTable.Final WindowTable.Suppress>WindowTable.Final
-	WindowTable.Stream>WindowStream.Regroup WindowTable.Changes>WindowStream.Regroup`)
+	WindowTable.Stream>WindowStream.Regroup WindowTable.Changes>WindowStream.Regroup
+	Sessions.Count>WindowTable.Regroup Sessions.Reduce>WindowTable.Regroup Sessions.Aggregate>WindowTable.Regroup
+	SessionCogroup.Aggregate>WindowTable.Regroup`)
 
 func TestMostCasesAreUnderNoException(t *testing.T) {
 	const seeds = 200

@@ -23,7 +23,7 @@ type entry struct {
 }
 
 var entries = slices.Concat(sourceEntries, streamEntries, orderEntries, joinEntries, aggregateEntries, windowEntries,
-	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries)
+	rankingEntries, tableEntries, groupedTableEntries, windowTableEntries, tableRankingEntries)
 
 func entryNamed(name string) *entry {
 	return &entries[slices.IndexFunc(entries, func(e entry) bool { return e.name == name })]
@@ -54,6 +54,7 @@ const (
 	aRanking
 	aWindowRanking
 	aGroupedTable
+	aGroupedWindowTable
 )
 
 func (k kind) fits(slot kind) bool { return k == slot || k == aVersioned && slot == aTable }
@@ -102,6 +103,8 @@ type (
 	windowTable     = topology.WindowTable[string, int64]
 	windowStream    = topology.WindowStream[string, int64]
 	inWindow        = window.Key[string]
+
+	groupedWindowTable = topology.GroupedWindowTable[string, int64]
 )
 
 var (

@@ -92,7 +92,7 @@ func rank(better func(a, b rec) int) func(*batch) {
 
 func entrants(b *batch) {
 	e := b.parent(0).expected[sent]
-	b.events, b.isBlind = e.events, e.isBlind
+	b.events, b.anyEvents, b.check, b.isBlind = e.events, e.anyEvents, e.check, e.isBlind
 }
 
 func lists(b *batch) {

@@ -74,6 +74,7 @@ var shared = map[string]map[string]string{
 		"GroupedTable_Reduce": "GroupedTable_Aggregate",
 
 		"Grouped_CountDistinct":      "Windowed_CountDistinct",
+		"WindowTable_Regroup":        "GroupedWindowTable_CountDistinct",
 		"Windowed_AggregateDistinct": "Grouped_AggregateDistinct Sets_Add",
 		"Top":                        "Last Ranking_Slots Ranking_Lists",
 		"WindowLast":                 "WindowTop WindowRanking_Slots WindowRanking_Final",
