@@ -83,7 +83,8 @@ type child struct {
 
 func (c *child) start() (err error) {
 	c.cmd = exec.Command(os.Args[0], "-test.run=^TestSimulation$", "-test.timeout=0")
-	c.cmd.Env = append(os.Environ(), childEnv+"=1", "GOMAXPROCS=1", "GOTRACEBACK=all", "TMPDIR="+c.t.TempDir())
+	c.cmd.Env = append(os.Environ(), childEnv+"=1", "GOMAXPROCS=1", "GOGC=400",
+		"GOTRACEBACK=all", "TMPDIR="+c.t.TempDir())
 	c.cmd.Stdout, c.cmd.Stderr = &c.output, &c.output
 	if c.names, err = c.cmd.StdinPipe(); err != nil {
 		return err

@@ -22,6 +22,7 @@
 //	moves.go                 the table of moves, and the faults
 //	commands.go              moves that are verbs
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed
+//	frames.go, prefix.go     the wire; how histories share a real broker
 //	run.go                   bursts and moves in their order; the wait for the verdict
 //	fleet.go, topics.go      instances; input and output
 //	shrink.go, coverage.go   what a campaign reports

@@ -27,7 +27,8 @@ type History struct {
 type Settings struct {
 	MoreInstances, MoreWorkers, MoreBrokers int // than one
 	Standbys                                int
-	AtLeastOnce, OnDisk                     bool
+	AtLeastOnce                             bool
+	OnDisk                                  bool // the stores that the case has on disk stay there
 
 	CommitEvery, CheckpointEvery, SessionTimeout time.Duration
 	CommitAfter                                  int // records and items of due work
@@ -56,7 +57,7 @@ func Draw(seed uint64) *History {
 	h := &History{Name: fmt.Sprint(seed), Seed: seed, Case: catalog.Draw(seed)}
 	s := &h.Settings
 	s.MoreInstances, s.MoreWorkers, s.MoreBrokers = pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 1, 2), pick(r, 0, 0, 1, 2)
-	s.Standbys, s.AtLeastOnce, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) == 0
+	s.Standbys, s.AtLeastOnce, s.OnDisk = pick(r, 0, 0, 1), r.IntN(4) == 0, r.IntN(5) < 2
 	if r.IntN(2) == 0 {
 		s.CommitEvery = pick(r, 0, 10*ms, 300*ms, 2*time.Second)
 		s.CheckpointEvery = pick(r, 0, time.Second)

@@ -2,7 +2,6 @@ package simulator
 
 import (
 	"context"
-	"encoding/binary"
 	"io"
 	"net"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -127,8 +125,7 @@ type conn struct {
 }
 
 type request struct {
-	key     kmsg.Key
-	version int16
+	header
 	// answered is nil unless the request waits for the other members of a group.
 	answered chan struct{}
 }
@@ -140,7 +137,7 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // Write gets one whole request.
 func (c *conn) Write(b []byte) (int, error) {
-	q := request{key: kmsg.Key(binary.BigEndian.Uint16(b[4:])), version: int16(binary.BigEndian.Uint16(b[6:]))}
+	q := request{header: headerOf(b)}
 	c.net.mu.Lock()
 	isClosed := c.isClosed
 	if !isClosed {
@@ -160,12 +157,8 @@ func (c *conn) Write(b []byte) (int, error) {
 
 // attend keeps the member alive that has sent a request, until the request is answered.
 func (n *network) attend(q request, frame []byte) {
-	body, r := q.key.Request(), kbin.Reader{Src: frame[12:]}
-	r.NullableString() // the client's id
-	if body.SetVersion(q.version); body.IsFlexible() {
-		kmsg.SkipTags(&r)
-	}
-	for body.ReadFrom(r.Src); sleep(q.answered, 2*time.Second); {
+	body, _, err := decodeRequest(frame)
+	for err == nil && sleep(q.answered, 2*time.Second) {
 		switch body := body.(type) {
 		case *kmsg.JoinGroupRequest:
 			n.keepAlive(body.Group, body.MemberID)
@@ -218,13 +211,10 @@ func (c *conn) pump(out net.Conn) {
 			c.answered()
 		}
 	}()
-	for frame := make([]byte, 4, 512); ; frame = frame[:4] {
-		if _, err := io.ReadFull(c.Conn, frame); err != nil {
-			return
-		}
-		size := int(binary.BigEndian.Uint32(frame))
-		frame = slices.Grow(frame, size)[:4+size]
-		if _, err := io.ReadFull(c.Conn, frame[4:]); err != nil {
+	var frame []byte
+	for {
+		var err error
+		if frame, err = readFrame(c.Conn, frame); err != nil {
 			return
 		}
 		q, faults, gate := c.answered()
@@ -234,8 +224,11 @@ func (c *conn) pump(out net.Conn) {
 				return
 			}
 			delay += f.delay
-			if changed := rewrite(frame, q, f.rewrite); changed != nil {
-				frame, delay = changed, max(delay, errorTakes)
+			if f.rewrite == nil {
+				continue
+			}
+			if resp, head, err := q.decodeResponse(frame); err == nil && f.rewrite(resp) {
+				frame, delay = encode(head, resp), max(delay, errorTakes)
 			}
 		}
 		if gate != nil {
@@ -268,23 +261,6 @@ func (c *conn) answered() (q request, faults []*fault, gate chan struct{}) {
 		}
 	}
 	return q, faults, n.gate
-}
-
-// rewrite returns a response after change; nil if it stays as it is.
-func rewrite(frame []byte, q request, change func(kmsg.Response) bool) []byte {
-	if change == nil {
-		return nil
-	}
-	resp, r := q.key.Response(), kbin.Reader{Src: frame[8:]}
-	if resp.SetVersion(q.version); resp.IsFlexible() {
-		kmsg.SkipTags(&r)
-	}
-	if resp.ReadFrom(r.Src) != nil || !change(resp) {
-		return nil
-	}
-	out := resp.AppendTo(slices.Clone(frame[:len(frame)-len(r.Src)]))
-	binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-	return out
 }
 
 // sleep waits for d, and reports whether done has stayed open.

@@ -75,3 +75,22 @@ func TestClientCanGiveUpOnADelayedResponse(t *testing.T) {
 		}
 	})
 }
+
+func TestClientsWithAPrefixSeeOnlyTheirTopics(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1, "b-in": 2}, func(w *apptest.World) {
+		cl, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(prefixed(w.Net.DialContext, "a-")))
+		w.OK(err)
+		defer cl.Close()
+		admin := kadm.NewClient(cl)
+		_, err = admin.CreateTopic(w.T.Context(), 3, 1, nil, "in")
+		w.OK(err)
+		w.OK(cl.ProduceSync(w.T.Context(), &kgo.Record{Topic: "in"}).FirstErr())
+		topics, err := admin.ListTopics(w.T.Context())
+		w.OK(err)
+		configs, err := admin.DescribeTopicConfigs(w.T.Context(), "in")
+		w.OK(err)
+		if len(topics) != 1 || len(topics["in"].Partitions) != 3 || configs[0].Name != "in" || len(w.Read("a-in")) != 1 {
+			w.T.Errorf("topics %v, configs of %s, records %v", topics, configs[0].Name, w.Read("a-in"))
+		}
+	})
+}

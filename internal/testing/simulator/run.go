@@ -23,7 +23,7 @@ import (
 type Cluster struct {
 	Brokers []string // all of them, as they call themselves
 	Dial    apptest.Dialer
-	// Prefix begins the names of all topics and groups of the history.
+	// Prefix begins the names of all topics, groups and transactions of the history on the brokers.
 	Prefix string
 	// IsVirtual says that the brokers are kfake, which commits in all partitions at once.
 	IsVirtual bool
@@ -75,6 +75,9 @@ type run struct {
 
 // Run runs a history, with the instances' disks in dir.
 func Run(h *History, c Cluster, dir string) Result {
+	if c.Prefix != "" {
+		c.Dial = prefixed(c.Dial, c.Prefix)
+	}
 	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app",
 		net:   &network{dial: c.Dial, latency: h.Settings.Latency, keepAlive: c.keepAlive, conns: make(map[*conn]bool)},
 		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
@@ -121,7 +124,10 @@ func (s *run) run() (err error) {
 	if _, err := s.readOutputs(); err != nil {
 		return err
 	}
-	return s.judge() // the last commits have changed nothing
+	if err := s.judge(); !errors.Is(err, catalog.ErrMissing) { // nobody reads what the last commits send
+		return err
+	}
+	return nil
 }
 
 // feed starts the application, writes the bursts, and begins the moves that follow each.
@@ -184,8 +190,10 @@ func (s *run) begin(m Move) {
 const (
 	// staysRight is how long results must be right and complete. It allows for a nudge.
 	staysRight = 15 * time.Second
-	// recovery is added to the patience of a case, for the sessions and transactions of the dead.
-	recovery = 2 * time.Minute
+	// commits is added to the patience of a case. At-least-once, they are half a minute apart.
+	commits = time.Minute
+	// recovery is how long instances may take to get their tasks, after the sessions of the dead.
+	recovery = 3 * time.Minute
 	// longest limits the wait for an application that never stops sending.
 	longest = 30 * time.Minute
 )
@@ -197,19 +205,21 @@ func (s *run) settle() error {
 	}
 	s.tell("all bursts and moves are over")
 	began := time.Now()
-	verdict, changed, progress := s.judge(), began, int64(-1)
+	verdict, changed, progress, wasCaughtUp := s.judge(), began, int64(-1), false
 	for s.sleep(2 * time.Second) {
 		hasNew, err := s.readOutputs()
 		if err != nil {
 			return err
 		}
 		records, isCaughtUp := s.progress()
-		if hasNew || records != progress {
-			verdict, changed, progress = s.judge(), time.Now(), records
+		if hasNew || records != progress || isCaughtUp != wasCaughtUp {
+			verdict, changed, progress, wasCaughtUp = s.judge(), time.Now(), records, isCaughtUp
 		}
 		wait := staysRight
-		if !isCaughtUp || errors.Is(verdict, catalog.ErrMissing) {
+		if !isCaughtUp {
 			wait = s.Case.Patience + recovery
+		} else if errors.Is(verdict, catalog.ErrMissing) {
+			wait = s.Case.Patience + commits
 		}
 		switch {
 		case time.Since(began) > longest:

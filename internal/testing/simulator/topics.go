@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,13 +24,12 @@ func (s *run) client(opts ...kgo.Opt) (*kgo.Client, error) {
 func (s *run) createTopics() error {
 	r := rand.New(rand.NewPCG(s.Seed, 3))
 	for _, t := range s.Case.Topics {
-		name := s.Prefix + t.Name
-		_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, map[string]*string{"retention.ms": new("-1")}, name)
+		_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, map[string]*string{"retention.ms": new("-1")}, t.Name)
 		for p := int32(0); p < t.Partitions && s.SetLeader != nil && err == nil; p++ {
-			err = s.SetLeader(name, p, r.IntN(len(s.Brokers)))
+			err = s.SetLeader(t.Name, p, r.IntN(len(s.Brokers)))
 		}
 		if err != nil {
-			return fmt.Errorf("create topic %s: %w", name, err)
+			return fmt.Errorf("create topic %s: %w", t.Name, err)
 		}
 	}
 	names := s.topics(func(catalog.Topic) bool { return true })
@@ -45,7 +43,7 @@ func (s *run) createTopics() error {
 func (s *run) topics(is func(catalog.Topic) bool) (names []string) {
 	for _, t := range s.Case.Topics {
 		if is(t) {
-			names = append(names, s.Prefix+t.Name)
+			names = append(names, t.Name)
 		}
 	}
 	return names
@@ -65,7 +63,7 @@ func (s *run) partitions(ofAll bool) (out []partition) {
 	all, err := s.admin.ListTopics(context.Background())
 	s.check(err)
 	for _, t := range all.Sorted() {
-		if strings.HasPrefix(t.Topic, s.Prefix) && (ofAll || slices.Contains(s.topics(isInput), t.Topic)) {
+		if ofAll || slices.Contains(s.topics(isInput), t.Topic) {
 			for p := range int32(len(t.Partitions)) {
 				out = append(out, partition{t.Topic, t.ID, p})
 			}
@@ -90,7 +88,7 @@ func (s *run) write(b catalog.Burst) error {
 	for part := range slices.Chunk(b.Records, size) {
 		var records []*kgo.Record
 		for _, r := range part {
-			records = append(records, &kgo.Record{Topic: s.Prefix + r.Topic, Partition: r.Partition, Key: r.Key,
+			records = append(records, &kgo.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key,
 				Value: r.Value, Timestamp: time.UnixMilli(r.Time)})
 		}
 		if err := s.producer.ProduceSync(s.ctx, records...).FirstErr(); err != nil {
@@ -136,7 +134,7 @@ func (s *run) readOutputs() (hasNew bool, err error) {
 			err = fetches.Err()
 			for r := range fetches.RecordsAll() {
 				if o.next[partition{topic: r.Topic, number: r.Partition}] = r.Offset + 1; !r.Attrs.IsControl() {
-					o.records = append(o.records, catalog.Record{Topic: strings.TrimPrefix(r.Topic, s.Prefix),
+					o.records = append(o.records, catalog.Record{Topic: r.Topic,
 						Partition: r.Partition, Key: r.Key, Value: r.Value, Time: r.Timestamp.UnixMilli()})
 				}
 			}
