@@ -29,6 +29,9 @@ type FixedKeyProcessor[K comparable, V any, V2 any] interface {
 // Init may write to the stores. It must not forward records: every restart and every aborted
 // transaction would send them again. Before the first record of a partition no event time is known,
 // so an entry with a TTL that Init writes then expires with this record.
+//
+// Build rejects an Init that takes the other kind of context than Process. An Init or a Close with
+// any other signature is not called, and Health has a notice.
 type Initializer[K2 comparable, V2 any] interface {
 	Init(ctx *Context[K2, V2]) error
 }

@@ -3,6 +3,7 @@ package topology
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -27,6 +28,7 @@ func (s Stream[K, V]) Process[P processor.Processor[K, V, K2, V2], K2 comparable
 		return Processed[K2, V2]{}
 	}
 	out := stage[K2, V2](s.s.at.node, opProcess.named(name), newProcessor != nil, gather(s.s.at.b, opts))
+	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.Context[K2, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		return operator.Process(w.task, out.run, newProcessor, out.receive(w), out.node.named(w))
 	})
@@ -41,6 +43,7 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 		return Processed[K, V2]{}
 	}
 	out := stage[K, V2](s.s.at.node, opProcessValues.named(name), newProcessor != nil, gather(s.s.at.b, opts))
+	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.FixedKeyContext[K, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		return operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.node.named(w))
 	})
@@ -71,6 +74,13 @@ func stage[K comparable, V any](from *node, l label, given bool, o settings) *ty
 		}
 	}
 	return out
+}
+
+// checkInit reports a processor whose Init takes the other kind of context than ctx.
+func (n *node) checkInit(p, ctx reflect.Type) {
+	if problem, remedy := operator.OtherInit(p, ctx); problem != "" {
+		n.fault(problem, remedy)
+	}
 }
 
 // owns reports whether the store belongs to an operator or a table, and not to the user.

@@ -116,6 +116,11 @@ var (
 	// Subject: `operator best (main.go:31)`
 	// See: rankings.md#rows-that-change
 	RankedUpdates = define("ranked-updates", Warning)
+	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
+	// stays until the next start.
+	// Subject: `Init of processor track (main.go:31)`
+	// See: processors.md#life-cycle
+	UncalledMethod = define("uncalled-method", Warning)
 )
 
 // Stores.

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -17,7 +18,8 @@ func Process[P processor.Processor[K, V, K2, V2], K comparable, V any, K2 compar
 	var p P
 	makeProcessor(t, n, func() (any, error) {
 		p = newProcessor()
-		if i, ok := any(p).(processor.Initializer[K2, V2]); ok {
+		i, ok := any(p).(processor.Initializer[K2, V2])
+		if noticeUncalled(t, n, p, reflect.TypeOf(ctx), ok); ok {
 			return p, i.Init(ctx)
 		}
 		return p, nil
@@ -38,7 +40,8 @@ func ProcessValues[P processor.FixedKeyProcessor[K, V, V2], K comparable, V, V2 
 	var p P
 	makeProcessor(t, n, func() (any, error) {
 		p = newProcessor()
-		if i, ok := any(p).(processor.FixedKeyInitializer[K, V2]); ok {
+		i, ok := any(p).(processor.FixedKeyInitializer[K, V2])
+		if noticeUncalled(t, n, p, reflect.TypeOf(ctx), ok); ok {
 			return p, i.Init(ctx)
 		}
 		return p, nil
