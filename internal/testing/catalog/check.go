@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // Check returns nil if the results keep the guarantee of event time. If some are only missing, the
@@ -62,7 +64,11 @@ func (j *judge) judgeLosses() error {
 	}
 	for _, d := range j.losses {
 		id := idIn(d.Node)
-		if !slices.ContainsFunc(j.nodes, func(n *node) bool { return n.isExposed && (id == "" || id == n.id) }) {
+		mayDrop := func(n *node) bool {
+			byTask := n.ttl > 0 && d.Reason == processor.Expired && !(&batch{node: n, judge: j}).hasOwnTime()
+			return (n.isExposed || byTask) && (id == "" || id == n.id)
+		}
+		if !slices.ContainsFunc(j.nodes, mayDrop) {
 			return fmt.Errorf("%s has dropped a record of %s as %s, although it was within the grace",
 				d.Node, clockText(d.Time), d.Reason)
 		}
