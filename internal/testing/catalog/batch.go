@@ -82,6 +82,25 @@ func (b *batch) mayBeDropped(from, to int64) bool {
 	})
 }
 
+// mayDrop reports whether the guarantee lets the node drop a record. No exception moves the clock
+// of windows that are alone and get one source straight: only their own records do.
+func (b *batch) mayDrop(d Drop) bool {
+	if b.ttl > 0 && d.Reason == processor.Expired && !b.hasOwnTime() {
+		return true
+	}
+	isWindows := b.has(hasClock) && len(b.parents) == 1 && b.parents[0].has(makesWindow)
+	isAwaited := slices.ContainsFunc(b.children, func(c *node) bool { return !c.isAlone || c.has(holds) && !c.has(closes) })
+	if !b.isExcepted() || !isWindows || b.root == nil || isAwaited || b.CloseIdle > 0 {
+		return b.isExcepted()
+	}
+	var observed [mostPartitions]int64
+	return slices.ContainsFunc(b.parent(0).events[sent], func(r rec) bool {
+		clock := &observed[b.partitionOf(r.key)]
+		*clock = max(*clock, r.time)
+		return r.time == d.Time && r.time+b.windows.grace < *clock
+	})
+}
+
 // idIn returns the id of a node in a name that Build has made of it, or "".
 func idIn(name string) string {
 	for i := range len(name) - 2 {
@@ -99,6 +118,14 @@ func isLoss(d Drop) bool { return d.Reason == processor.Late || d.Reason == proc
 func (b *batch) hasOwnTime() bool {
 	hasLimit := b.isRemote && b.partitions > 1
 	return !b.isExcepted() && (hasLimit || !slices.ContainsFunc(b.nodes, func(n *node) bool { return len(n.from) > 1 }))
+}
+
+// afterArrival returns the most that the node's clock can show when a record comes.
+func (b *batch) afterArrival(t int64) int64 {
+	if b.isExcepted() {
+		return max(t, b.newest)
+	}
+	return t + b.lagIn
 }
 
 // mayBeGone reports whether a clock can have reached the end of an entry's TTL.

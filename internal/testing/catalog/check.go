@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/kolkstreams/kolk/processor"
 )
 
 // Check returns nil if the results keep the guarantee of event time. If some are only missing, the
@@ -59,15 +57,12 @@ type facts struct {
 
 // judgeLosses finds drops that no exception explains. The second copy of a record may be late.
 func (j *judge) judgeLosses() error {
-	if j.AtLeastOnce || j.allAreExcepted {
+	if j.AtLeastOnce {
 		return nil
 	}
 	for _, d := range j.losses {
 		id := idIn(d.Node)
-		mayDrop := func(n *node) bool {
-			byTask := n.ttl > 0 && d.Reason == processor.Expired && !(&batch{node: n, judge: j}).hasOwnTime()
-			return (n.isExposed || byTask) && (id == "" || id == n.id)
-		}
+		mayDrop := func(n *node) bool { return (id == "" || id == n.id) && (&batch{node: n, judge: j}).mayDrop(d) }
 		if !slices.ContainsFunc(j.nodes, mayDrop) {
 			return fmt.Errorf("%s has dropped a record of %s as %s, although it was within the grace",
 				d.Node, clockText(d.Time), d.Reason)
@@ -152,6 +147,8 @@ func firstOptions(wants []want) (records []rec) {
 	return records
 }
 
+func isTimeless(w want) bool { return w.isTimeless }
+
 func areCertain(wants []want) bool {
 	return !slices.ContainsFunc(wants, func(w want) bool { return !w.isCertain() })
 }
@@ -198,7 +195,9 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 		return nil
 	}
 	resultOf, extra := match(all.events, results, j.AtLeastOnce, func(want) bool { return true })
-	if extra >= 0 {
+	// Under an exception, one attempt may close a window before a record, and the next one after it.
+	mayDiffer := j.AtLeastOnce && n.has(holds) && (n.isExposed || j.allAreExcepted)
+	if extra >= 0 && !mayDiffer {
 		return wrongResult(results[extra], all.events)
 	}
 	var came []rec
@@ -206,12 +205,12 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 		if at := resultOf[i]; at >= 0 {
 			results[at].origin = w.options[0].origin
 			came = append(came, w.options[0])
-			if w.due > j.newest && j.CloseIdle == 0 && n.has(closes) {
-				return fmt.Errorf("it has sent %v, whose window is still open", results[at])
+			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce {
+				return fmt.Errorf("it has sent %v before any source has reached %s", results[at], clockText(w.due))
 			}
 		}
 	}
-	if areCertain(all.events) {
+	if areCertain(all.events) && !slices.ContainsFunc(all.events, isTimeless) && !mayDiffer {
 		f.events[whole] = firstOptions(all.events)
 	} else {
 		f.areEventsUnknown = j.AtLeastOnce
@@ -292,8 +291,8 @@ func (j *judge) noteRows(n *node, f *facts, seen []rec) {
 	}
 	f.rows = [2][]rec{seen, seen}
 	all := f.expected[whole]
-	isTimeless := slices.ContainsFunc(all.rows, func(w want) bool { return w.isTimeless })
-	if n.out != aWindowTable || all.anyRows || !areCertain(all.rows) || isTimeless && j.AtLeastOnce {
+	if n.out != aWindowTable || all.anyRows || !areCertain(all.rows) ||
+		j.AtLeastOnce && slices.ContainsFunc(all.rows, isTimeless) {
 		f.areRowsUnknown = j.AtLeastOnce && n.out == aWindowTable
 		return
 	}

@@ -127,7 +127,7 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 			f := find(b, r, updates)
 			rows := where(f.rows, isUpdate)
 			mayMiss := f.mayMiss || len(rows) < len(f.rows) || isVague && !table.onlyGrows()
-			w := want{due: f.due, isOptional: mayMiss && kind == inner}
+			w := want{due: f.due, isOptional: mayMiss && kind == inner, isEarlyToo: !b.has(sorts)}
 			switch {
 			case len(rows) == 0 && !isVague:
 			case b.AtLeastOnce || isVague:
@@ -218,7 +218,7 @@ func (n *node) fork() (fork *node, streamIsFirst bool) {
 // versionInTime must find a row that comes within the wait, unless it is deleted or expires.
 func versionInTime(b *batch, r rec, updates map[name][]rec) found {
 	table := b.parents[1]
-	f := found{where(updates[r.name], isUpdate), true, r.time + b.lagIn + b.span + 1}
+	f := found{where(updates[r.name], isUpdate), true, b.afterArrival(r.time) + b.span + 1}
 	for _, row := range updates[r.name] {
 		switch {
 		case row.isDelete:
@@ -231,11 +231,6 @@ func versionInTime(b *batch, r rec, updates map[name][]rec) found {
 	switch {
 	case !f.mayMiss:
 		f.due = always
-	case b.isExcepted():
-		f.due = b.end - b.slack // it waits from the clock at its arrival on
-		if r.time+b.slack >= f.due || b.isAlone {
-			f.due = never
-		}
 	case b.isAlone: // rows may move its clock
 		f.due = max(f.due, latest(b.parent(1).seen)+b.span+1)
 	}

@@ -12,6 +12,8 @@ var orderEntries = []entry{
 	{"Stream.Process", oneStream, aStream, rekeys, func(s site) any {
 		if a := s.alarms(); s.uses("timers") {
 			return s.stream().Process(s.id, func() *delayer { return &delayer{a} }, a.due, a.copies).Stream
+		} else if s.uses("Every") {
+			return s.stream().Process(s.id, func() *sweeper { return &sweeper{a} }, a.copies).Stream
 		}
 		newKeeper, stores := s.keeper()
 		return s.stream().Process(s.id, newKeeper, stores...).Stream

@@ -1,7 +1,10 @@
 package catalog
 
 import (
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/processor"
@@ -24,11 +27,15 @@ func (s site) alarms() alarms {
 		copies: store.NewMap(s.id+"-copies", str, str, number, few, store.InMemory())}
 }
 
-func (a *alarms) set(key string, value int64, at time.Time) {
-	name := fmt.Sprint(value, at.UnixMilli())
+func (a *alarms) keep(key string, value int64, at time.Time) (name string) {
+	name = fmt.Sprint(value, at.UnixMilli())
 	n, _ := a.counts.Get(key, name)
 	a.counts.Put(key, name, n+1)
-	a.timers.Set(key, name, at.Add(a.span))
+	return name
+}
+
+func (a *alarms) set(key string, value int64, at time.Time) {
+	a.timers.Set(key, a.keep(key, value, at), at.Add(a.span))
 }
 
 func (a *alarms) ring(send func(key string, value int64, at time.Time)) func(string, string, time.Time) error {
@@ -71,6 +78,31 @@ func (d *keyedDelayer) Init(ctx *processor.FixedKeyContext[string, int64]) error
 
 func (d *keyedDelayer) Process(_ *processor.FixedKeyContext[string, int64], r keyed) error {
 	d.set(r.Key(), r.Value, r.Time)
+	return nil
+}
+
+// sweeper keeps records until its periodic timer has passed them, and sends them with that time.
+type sweeper struct{ alarms }
+
+func (s *sweeper) Init(ctx *processor.Context[string, int64]) error {
+	s.counts = ctx.Store(s.copies)
+	send := s.ring(func(key string, value int64, at time.Time) { ctx.Forward(record{Key: key, Value: value, Time: at}) })
+	ctx.Every(s.span, processor.StreamTime, func(now time.Time) (err error) {
+		for _, key := range keys {
+			for _, name := range slices.Sorted(maps.Keys(maps.Collect(s.counts.All(key)))) {
+				var value, at int64
+				if fmt.Sscan(name, &value, &at); at <= now.UnixMilli() {
+					err = errors.Join(err, send(key, name, now))
+				}
+			}
+		}
+		return err
+	})
+	return nil
+}
+
+func (s *sweeper) Process(_ *processor.Context[string, int64], r record) error {
+	s.keep(r.Key, r.Value, r.Time)
 	return nil
 }
 
@@ -120,12 +152,21 @@ func (p relay) Process(ctx *processor.FixedKeyContext[string, int64], r keyed) e
 func (s site) relay() relay { return relay{s.node} }
 
 func process(b *batch) {
-	if !b.uses("timers") {
+	if !b.has(holds) {
 		same(b)
 		return
 	}
 	for _, r := range b.records(0) {
-		r.time, r.origin = r.time+b.span, 0
-		b.expect(exactly(r).at(r.time))
+		if r.origin = 0; b.uses("timers") {
+			r.time += b.span
+			b.expect(exactly(r).at(r.time))
+			continue
+		}
+		w := exactly(r).at(b.afterArrival(r.time) + b.span)
+		if w.most = &r; !b.hasOwnTime() {
+			w.due = never // the timer may have fired for the last time before the record came
+		}
+		w.most.time, w.isEarlyToo = never, true
+		b.expect(w)
 	}
 }

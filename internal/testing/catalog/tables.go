@@ -26,7 +26,7 @@ var tableEntries = []entry{
 	}, same},
 	{"Table.OnCommit", oneTable, aTable, delays, func(s site) any { return s.table(0).OnCommit() }, fewerUpdates},
 	{"Table.Throttle", oneTable, aTable, hasClock | holds, func(s site) any {
-		return s.table(0).Throttle(s.id, ms(s.span))
+		return s.table(0).Throttle(s.id, ms(s.span), s.buffer()...)
 	}, fewerUpdates},
 	{"Table.Suppress", oneTable, aTable, hasClock | holds, func(s site) any {
 		return s.table(0).Suppress(s.id, topology.UntilTimeLimit(ms(s.span)))
@@ -46,6 +46,13 @@ var tableEntries = []entry{
 	{"Table.LeftJoinForeign", twoTables, aTable, viaTopic, func(s site) any {
 		return s.table(0).LeftJoinForeign(s.id, s.table(1), s.foreignKey, leftPair)
 	}, joinTables(left)},
+}
+
+func (s site) buffer() []topology.BufferOption {
+	if s.uses("MaxRecords") {
+		return []topology.BufferOption{topology.MaxRecords(2)}
+	}
+	return nil
 }
 
 // eachRow expects what a function makes of the rows of the parent.
@@ -87,10 +94,15 @@ func changes(b *batch) {
 // fewerUpdates sends some of the updates, and in the end the last one of each row.
 func fewerUpdates(b *batch) {
 	parent := b.parent(0)
+	first := indexByName(byTime(parent.seen))
 	if b.anyEvents = parent.areEventsUnknown; !b.anyEvents {
 		for _, r := range parent.events[sent] {
 			r.origin = 0
-			b.expect(exactly(r).optionalIf(true))
+			w := exactly(r).optionalIf(true)
+			if b.has(holds) && !b.uses("MaxRecords") {
+				w.due = first[r.name][0].time + b.span
+			}
+			b.expect(w)
 		}
 	}
 	rows := indexByName(parent.rows[sent])
@@ -100,10 +112,7 @@ func fewerUpdates(b *batch) {
 			w = exactly(row[0])
 		}
 		if b.has(holds) {
-			w.due = latest(updates) + b.lagIn + b.span
-			if b.isExcepted() {
-				w.due = max(w.due, b.end-b.slack) // it may wait from the clock at its arrival on
-			}
+			w.due = b.afterArrival(latest(updates)) + b.span
 		}
 		b.row(w.optionalIf(b.pass == whole)) // which rows it will have sent is not certain
 	}

@@ -14,6 +14,7 @@ type want struct {
 	isOptional bool
 	isTimeless bool  // its time depends on order
 	due        int64 // it must have come once the operator's clock is here
+	isEarlyToo bool  // it may also come before it is due
 	gone       int64 // a row must have been deleted once the clock is here; 0 if it stays
 }
 

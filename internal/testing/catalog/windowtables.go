@@ -36,7 +36,7 @@ var windowTableEntries = []entry{
 		return s.windowTable().OnCommit()
 	}, fewerUpdates},
 	{"WindowTable.Throttle", oneWindowTable, aWindowTable, hasClock | holds, func(s site) any {
-		return s.windowTable().Throttle(s.id, ms(s.span))
+		return s.windowTable().Throttle(s.id, ms(s.span), s.buffer()...)
 	}, fewerUpdates},
 	{"WindowTable.Suppress", oneWindowTable, aWindowTable, hasClock | holds, func(s site) any {
 		if s.has(closes) {
