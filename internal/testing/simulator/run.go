@@ -156,7 +156,11 @@ func (s *run) feed() {
 		}
 		s.took = time.Since(started)
 		for ; begun < len(s.Moves) && (s.Moves[begun].Burst <= i || i == len(bursts)-1); begun++ {
-			s.begin(s.Moves[begun])
+			m := s.Moves[begun]
+			if m.Burst < backlog { // else all these moves would come before the first commit
+				m.After += time.Duration(m.Burst) * 3 * time.Second / time.Duration(backlog)
+			}
+			s.begin(m)
 		}
 	}
 }
