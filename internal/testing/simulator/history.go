@@ -36,6 +36,7 @@ type Settings struct {
 
 	Backlog             int           // bursts after the first that are written before the start
 	Latency, Work, Call time.Duration // of a response; the most for a record; the most for a call
+	Ragged              time.Duration // how much later than the others some partitions of each burst can be fetched
 }
 
 // Move is a fault or a command. It begins some time after a burst, and may overlap with others.
@@ -72,6 +73,10 @@ func Draw(seed uint64) *History {
 	for range pick(r, 0, 1, 2, 3, 4, 6, 8) {
 		h.Moves = append(h.Moves, Move{Kind: drawKind(r), Burst: r.IntN(max(1, len(h.Case.Bursts)-1)),
 			After: time.Duration(r.Int64N(int64(pick(r, 5*ms, 200*ms, 2*time.Second)))), Seed: r.Uint64()})
+	}
+	s.Ragged = pick(r, 0, 0, 0, 300*ms, 3*time.Second)
+	if len(h.topics(isInput)) > 1 && s.Ragged == 0 { // it matters most where topics meet
+		s.Ragged = pick(r, 0, time.Second)
 	}
 	slices.SortStableFunc(h.Moves, func(a, b Move) int { return a.Burst - b.Burst })
 	return h

@@ -133,6 +133,18 @@ func (s *run) slowPartition(r *rand.Rand) {
 	}
 }
 
+// fray keeps some partitions of the next burst from the instances. One slow partition rarely meets
+// the burst in which it matters.
+func (s *run) fray(r *rand.Rand) {
+	for _, p := range s.partitions(false) {
+		d, keys := upTo(r, s.Settings.Ragged), []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}[:1+r.IntN(2)]
+		if r.IntN(3) == 0 {
+			s.tell("  %s/%d refuses %s for %v", p.topic, p.number, keyNames(keys), d)
+			s.net.add(d, fault{keys: keys, rewrite: p.noLeader})
+		}
+	}
+}
+
 // slowBroker delays the responses of a broker. So an instance hears that a partition is empty long
 // after that was true.
 func (s *run) slowBroker(r *rand.Rand) {

@@ -54,7 +54,7 @@ func (f *fault) reaches(c *conn) bool {
 func (n *network) add(d time.Duration, f fault) {
 	f.until = time.Now().Add(d)
 	n.mu.Lock()
-	n.faults = append(n.faults, &f)
+	n.faults = append(slices.DeleteFunc(n.faults, func(f *fault) bool { return time.Now().After(f.until) }), &f)
 	var broken []*conn
 	for c := range n.conns {
 		if f.isDown && f.reaches(c) {

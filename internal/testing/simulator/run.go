@@ -140,6 +140,9 @@ func (s *run) feed() {
 			due = due.Add(b.Pause)
 			s.awaitTurn(due, b.Pause)
 		}
+		if i >= backlog && s.Settings.Ragged > 0 {
+			s.fray(rand.New(rand.NewPCG(s.Seed, uint64(5+i))))
+		}
 		if err := s.write(b); err != nil || s.ctx.Err() != nil {
 			s.check(err)
 			return

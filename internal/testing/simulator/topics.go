@@ -40,8 +40,8 @@ func (s *run) createTopics() error {
 	}
 }
 
-func (s *run) topics(is func(catalog.Topic) bool) (names []string) {
-	for _, t := range s.Case.Topics {
+func (h *History) topics(is func(catalog.Topic) bool) (names []string) {
+	for _, t := range h.Case.Topics {
 		if is(t) {
 			names = append(names, t.Name)
 		}
