@@ -83,14 +83,13 @@ func (b *batch) mayBeDropped(from, to int64) bool {
 }
 
 // mayDrop reports whether the guarantee lets the node drop a record. No exception moves the clock
-// of windows that are alone and get one source straight: only their own records do.
+// of windows that get one source straight, and feed no clock but a TTL: only their own records do.
 func (b *batch) mayDrop(d Drop) bool {
 	if b.ttl > 0 && d.Reason == processor.Expired && !b.hasOwnTime() {
 		return true
 	}
 	isWindows := b.has(hasClock) && len(b.parents) == 1 && b.parents[0].has(makesWindow)
-	isAwaited := slices.ContainsFunc(b.children, func(c *node) bool { return !c.isAlone || c.has(holds) && !c.has(closes) })
-	if !b.isExcepted() || !isWindows || b.root == nil || isAwaited || b.CloseIdle > 0 {
+	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 {
 		return b.isExcepted()
 	}
 	var observed [mostPartitions]int64
@@ -98,6 +97,12 @@ func (b *batch) mayDrop(d Drop) bool {
 		clock := &observed[b.partitionOf(r.key)]
 		*clock = max(*clock, r.time)
 		return r.time == d.Time && r.time+b.windows.grace < *clock
+	})
+}
+
+func (n *node) feedsClock() bool {
+	return slices.ContainsFunc(n.children, func(c *node) bool {
+		return c.has(hasClock) && c.ttl == 0 && !c.has(closes) || c.feedsClock()
 	})
 }
 

@@ -68,7 +68,7 @@ const (
 	rekeys      traits = 1 << iota // its results may be in the partition of another key
 	needsKey                       // so such input goes through a repartition topic
 	viaTopic                       // its input always goes through a topic
-	hasClock                       // it judges lateness, fires or forgets
+	hasClock                       // it judges lateness, fires or forgets; any processor may
 	holds                          // it keeps results until its clock has reached some time
 	delays                         // it keeps results until a commit, or the end of a call
 	looksUp                        // its second input has rows, which do not lead

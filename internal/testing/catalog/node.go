@@ -141,12 +141,12 @@ func (n *node) chooseOptions() {
 		offer("TimedBy", n.isReckless && n.chance("cut", 2), cuts)
 		offer("loop", n.isReckless && !n.chance("cut", 2), cuts)
 	case "Stream.Process":
-		offer("timers", n.pick("timers", 0, 1, 1, 2) == 1, hasClock|holds|byTask)
-		offer("Every", n.pick("timers", 0, 1, 1, 2) == 2, hasClock|holds|byTask)
+		offer("timers", n.pick("timers", 0, 1, 1, 2) == 1, holds|byTask)
+		offer("Every", n.pick("timers", 0, 1, 1, 2) == 2, holds|byTask)
 	case "Table.Throttle", "WindowTable.Throttle":
 		offer("MaxRecords", n.chance("MaxRecords", 5), 0)
 	case "Stream.ProcessValues":
-		offer("timers", !n.chance("timers", 3) && !n.parents[0].isRekeyed, hasClock|holds|byTask)
+		offer("timers", !n.chance("timers", 3) && !n.parents[0].isRekeyed, holds|byTask)
 	case "Stream.JoinAsOf", "Stream.LeftJoinAsOf":
 		offer("WaitFor", !n.chance("WaitFor", 3), hasClock|holds|sorts)
 	case "WindowTable.LeftJoin", "WindowTable.OuterJoin":

@@ -9,7 +9,7 @@ import (
 
 // orderEntries are the operators of one stream that have state.
 var orderEntries = []entry{
-	{"Stream.Process", oneStream, aStream, rekeys, func(s site) any {
+	{"Stream.Process", oneStream, aStream, rekeys | hasClock, func(s site) any {
 		if a := s.alarms(); s.uses("timers") {
 			return s.stream().Process(s.id, func() *delayer { return &delayer{a} }, a.due, a.copies).Stream
 		} else if s.uses("Every") {
@@ -18,13 +18,13 @@ var orderEntries = []entry{
 		newKeeper, stores := s.keeper()
 		return s.stream().Process(s.id, newKeeper, stores...).Stream
 	}, process},
-	{"Stream.ProcessValues", oneStream, aStream, 0, func(s site) any {
+	{"Stream.ProcessValues", oneStream, aStream, hasClock, func(s site) any {
 		if a := s.alarms(); s.uses("timers") {
 			return s.stream().ProcessValues(s.id, func() *keyedDelayer { return &keyedDelayer{a} }, a.due, a.copies).Stream
 		}
 		return s.stream().ProcessValues(s.id, s.relay).Stream
 	}, process},
-	{"Processed.Output", oneStream, aStream, rekeys, func(s site) any {
+	{"Processed.Output", oneStream, aStream, rekeys | hasClock, func(s site) any {
 		return s.stream().ProcessValues(s.id, s.relay).Output(side)
 	}, filter},
 	{"Stream.ToTable", oneStream, aTable, needsKey | bounded, func(s site) any {
@@ -150,7 +150,9 @@ func sequence(b *batch) {
 			if isOrdered {
 				others = group[i+1:]
 			}
-			others = where(others, func(r rec) bool { return answers(r.value) && r.time <= deadline })
+			others = where(others, func(r rec) bool {
+				return answers(r.value) && a.time-b.horizon() <= r.time && r.time <= deadline
+			})
 			isSure := func(r rec) bool { return isOrdered && !b.isExcepted() && r.time+b.lagIn <= deadline }
 			if b.uses("ThenNot") {
 				if !slices.ContainsFunc(others, isSure) {
