@@ -130,7 +130,7 @@ func (s *run) supervise(in *process) {
 			s.start(in.application, in.dir)
 		}
 	default:
-		s.check(fmt.Errorf("%s has ended: %v", in.name, err))
+		s.check(fmt.Errorf("instance %s has ended: %v", in.name, err))
 	}
 }
 

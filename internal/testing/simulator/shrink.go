@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// Shrink returns the smallest history that it finds within a time, and that fails as well. A
-// schedule is never the same twice, so a history that does not always fail gets several tries.
+// Shrink returns the smallest history that it finds within a time, and that fails in the same
+// place. A schedule is never the same twice, so a history that does not always fail gets several
+// tries.
 func Shrink(h *History, r Result, within time.Duration, run func(*History) Result) (*History, Result) {
 	end := time.Now().Add(within)
 	fails := func(h *History, tries int) bool {
 		for ; tries > 0 && time.Now().Before(end); tries-- {
-			if again := run(h); again.Failure != "" {
+			if again := run(h); again.place() == r.place() {
 				r = again
 				return true
 			}
@@ -42,6 +43,12 @@ func Shrink(h *History, r Result, within time.Duration, run func(*History) Resul
 		}
 	}
 	return h, r
+}
+
+// place returns the first word of a failure. If results are wrong, that is their node.
+func (r Result) place() string {
+	word, _, _ := strings.Cut(r.Failure, " ")
+	return word
 }
 
 // Report tells a history and how it has ended.

@@ -19,14 +19,17 @@ func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 	}
 	for _, every := range []int{1, 2} { // a race fails only now and then
 		runs := 0
-		small, r := simulator.Shrink(h, simulator.Result{Failure: "first"}, time.Hour,
+		small, r := simulator.Shrink(h, simulator.Result{Failure: "n1 first"}, time.Hour,
 			func(h *simulator.History) (r simulator.Result) {
 				if runs++; needsKill(h) && runs%every == 0 {
-					r.Failure = h.Name
+					r.Failure = "n1 " + h.Name
+				} else if len(h.Moves) == 0 {
+					r.Failure = "n2 has another fault"
 				}
 				return r
 			})
-		if len(small.Moves) != 1 || small.Settings != (simulator.Settings{AtLeastOnce: true}) || r.Failure != small.Name {
+		if len(small.Moves) != 1 || small.Settings != (simulator.Settings{AtLeastOnce: true}) ||
+			r.Failure != "n1 "+small.Name {
 			t.Errorf("if one of %d runs fails, %s remains with failure %q:\n%v", every, small.Name, r.Failure, small)
 		}
 		for range small.Case.Smaller() {
