@@ -76,6 +76,7 @@ func forward[K comparable, V any](p *engine.ContextNode, next engine.Receive[K, 
 		t.Throw(fmt.Errorf("a record with the time %v was forwarded: times before 1970 cannot be written; give it the "+
 			"time of the record that came in", r.Time.UTC()))
 	}
+	t.NoteForward(engine.NodeOf(p), at)
 	rec := t.Rec()
 	was := *rec
 	rec.Time, rec.NullKey, rec.Headers = at, r.NullKey, engine.ListOf(&r.Headers.headers)
@@ -163,9 +164,10 @@ func (c *base) Metadata() (Metadata, bool) {
 }
 
 // StreamTime returns the largest event time that the task has received, or the zero time before the
-// first record. Behind a repartition topic it may be earlier; see package topology.
+// first record. It is earlier while records for the processor may be on their way: behind a
+// repartition topic, or an operator that holds records back. See docs/event-time.md.
 func (c *base) StreamTime() time.Time {
-	if at := engine.TaskOf(&c.contextNode).StreamTime(); at >= 0 {
+	if at := engine.TaskOf(&c.contextNode).StreamTime(engine.NodeOf(&c.contextNode)); at >= 0 {
 		return instant(at)
 	}
 	return time.Time{}

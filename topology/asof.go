@@ -103,6 +103,7 @@ func addAsOfJoin[K comparable, V, V2, R any](
 			out.node.fault("it waits twice", "give one WaitFor")
 		default:
 			hold := flowOf(s).delayBefore(out.node, o, false)
+			out.run.Rows = t.t.at.run
 			waits, at = true, func(w *wiring, join engine.Receive[K, V]) engine.Receive[K, V] {
 				return hold(w, join).(engine.Receive[K, V])
 			}
@@ -128,7 +129,7 @@ func (f *flow) delayBefore(n *node, o waitOption, nulls bool) func(w *wiring, ne
 	if problem := badName(o.name); problem != "" {
 		b.faults.add(n.id, o.name, problem, nameRemedy, o.place)
 	}
-	n.waits(holdsBack(o.d))
+	n.waits(o.d.Milliseconds(), o.d.Milliseconds())
 	declare := func(key, value any) *state.Decl {
 		d := state.Of(store.NewKeyValue(o.name, buffer.Serde[string](key), buffer.Serde[[]byte](value), store.FiniteKeys(1)))
 		d.Place, d.Expected, d.Derived = o.place, 0, true // bounded by time, not by a number of keys

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // op declares a kind of node. No node can be added without one: see label.
@@ -119,10 +120,13 @@ var (
 	opResolve = &op{"", stateRows}
 )
 
-// waits declares that n holds records back by event time because of an option. earliest is for
-// graph.Node.Earliest.
-func (n *node) waits(earliest func(at int64) int64) {
-	if n.run.Earliest = earliest; n.run.Holds == graph.HoldsNothing {
+// waits declares that n holds records back by event time because of an option, for at most ms. A
+// record that is no more than grace behind leaves it without lag.
+func (n *node) waits(ms, grace int64) {
+	if n.run.Waits = ms; grace > 0 {
+		n.run.Earliest = func(at int64) int64 { return span.Sub(at, grace) }
+	}
+	if n.run.Holds == graph.HoldsNothing {
 		n.run.Holds, n.run.Order, n.run.OnlyForwards = graph.UntilEventTime, graph.ClockOrder, false
 	}
 }

@@ -37,7 +37,6 @@ func (s WindowStream[K, V]) Regroup[K2 comparable, V2 any](
 		return Windowed[K2, V2]{}
 	}
 	from.at.attach(out.node, func(w *wiring) engine.Receive[window.Key[K], V] {
-		w.commitFlushes = append(w.commitFlushes, commitFlush{out.id, w.task.NoteDue(out.run)})
 		next := operator.Map(w.task, out.run, f, out.receive(w))
 		return func(r *engine.Rec, k window.Key[K], v V) {
 			at := r.Time

@@ -250,7 +250,7 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 		if o.unmatchedLate {
 			wait *= 2
 		}
-		out.waits(func(at int64) int64 { return span.Sub(at, wait) })
+		out.waits(wait, j.spec.Grace())
 		fromLeft.uses(stores.unmatched.decl)
 		fromRight.uses(stores.unmatched.decl)
 	}

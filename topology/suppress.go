@@ -8,7 +8,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/buffer"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/window"
 )
 
@@ -146,7 +145,7 @@ func suppressTable[K comparable, V any](from *table[K, V], name, storeName strin
 					"table")
 		}
 	})
-	out.run.Earliest = holdsBack(u.limit)
+	out.run.Waits = u.limit.Milliseconds()
 	s := suppressionOf(out.node, storeName, from.key, from.value, u, o)
 	to.kept.lookup = s.attach(from.at, out, from.lookup, func(x *operator.Suppression[K, V]) {
 		x.SendsDeletes, x.SendsOld = true, to.info.sendsOld
@@ -201,8 +200,8 @@ func suppressWindows[K comparable, V any](
 	out := addBufferNode(from.at, name, u, o)
 	to := derived(from, out, from.value, tableInfo{onlyDelays: true, untilClosed: u.closes})
 	from.info.prefersOld = true
-	if out.run.Earliest = holdsBack(u.limit); u.closes {
-		out.run.Earliest = from.spans.earliest
+	if out.run.Waits = u.limit.Milliseconds(); u.closes {
+		out.run.Earliest, out.run.Waits = from.spans.earliest, 0
 		if from.info.isHeldBack() {
 			out.node.fault("UntilWindowCloses is behind an operator that holds updates back, so a window could be sent "+
 				"again after it has closed", "declare this Suppress before Throttle, OnCommit or the other Suppress")
@@ -218,12 +217,6 @@ func suppressWindows[K comparable, V any](
 		}
 	})
 	return to
-}
-
-// holdsBack returns the function for graph.Node.Earliest of a node that holds records back for d.
-// When stream time is at, such a node may still send records that are d older.
-func holdsBack(d time.Duration) func(at int64) int64 {
-	return func(at int64) int64 { return span.Sub(at, d.Milliseconds()) }
 }
 
 func windowEnd[K comparable](k window.Key[K]) int64 { return k.End().UnixMilli() }

@@ -97,7 +97,8 @@ func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func
 	}
 	ofStream := n.sources()
 	n.parents, n.nullKeys, n.run.GetsUpdates = append(n.parents, table.node), isLeft, true
-	n.waits(holdsBack(wait))
+	n.run.Rows = table.node.run
+	n.waits(wait.Milliseconds(), 0)
 	sharesSource := slices.ContainsFunc(table.node.sources(), func(src *node) bool {
 		return slices.Contains(ofStream, src)
 	})

@@ -34,7 +34,7 @@ func Lag(ctx context.Context, adm *kadm.Client, application string, topics []str
 		if c, ok := committed.Lookup(o.Topic, o.Partition); ok {
 			at = max(0, c.At)
 			m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(c.Metadata)) // other metadata owes nothing
-			if _, owes := m.Owed(); owes {
+			if m.HasCalls() {
 				sum++
 			}
 		}

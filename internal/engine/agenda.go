@@ -9,7 +9,7 @@ import (
 )
 
 // The agenda lists all that a task must do without a further record. A feature registers an Item,
-// and so reaches everything that asks what is due: the steps towards a watermark, CloseIdle, a
+// and so reaches everything that asks what is due: the steps towards a watermark, a nudge, a
 // pause, a cut-over, and the summary of dev.
 //
 // The items are sorted by Kind, and operators from upstream to downstream. Work that is due at the
@@ -22,11 +22,11 @@ type Kind uint8
 
 // The kinds, in the order of the agenda.
 const (
-	HeldResults    Kind = iota // of an operator, by its own stream time
+	HeldResults    Kind = iota // of an operator, by its clock
 	CallResults                // of calls in the background; they are due when the call ends
-	KeyedTimers                // by the task's stream time, as the next two
+	KeyedTimers                // of a processor, by its clock
 	Expiry                     // of the entries of a store with a TTL
-	PeriodicTimers             // all that Every has started
+	PeriodicTimers             // of a processor: all that Every has started
 	PeriodicWallTimers
 	KeyedWallTimers
 	kinds
@@ -40,25 +40,29 @@ const Never = math.MaxInt64
 
 // Item is an entry of the agenda. Operators set the exported fields.
 type Item struct {
-	Node *graph.Node // nil for periodic timers, which have their own
-	// Time is the stream time by which the work is due; nil for calls and the wall clock. It is -1
-	// before the operator's first record. Until then CloseIdle does not move it.
+	Node *graph.Node // nil for periodic timers of the wall clock, which have their own
+	// Time is the clock by which the work is due; nil for calls and the wall clock.
 	Time *OperatorTime
 	// Due returns the time at which the item next has something to send or to end, or Never. An
 	// operator that never holds anything back leaves Due and Run nil.
 	Due func() int64
 	// Run does what is due at Time, until Yield says to stop.
 	Run func(r *Rec)
+	// Hold is as for Context.Hold. If the node has final results, it concerns only those.
+	Hold func() int64
+	// ClosesWindows is set if the item sends the windows of an aggregation before it, once.
+	ClosesWindows bool
 
 	kind  Kind
 	store string       // that has the timers, the entries or the calls
 	fire  func() error // calls and removes the first keyed timer
 	calls *caller
 	stepping
-	upstream   []*Item // the operators upstream
-	passed     int64   // how many ms of the idle time have already moved its clock
-	wasBlocked bool    // an operator upstream held something back when CloseIdle began
-	nextExpiry int64   // when to look for expired entries
+	upstream       []*Item     // the operators upstream
+	holder         *graph.Node // whose output Hold concerns
+	hasClockBehind bool
+	follows        []*caller // see waitsForCalls
+	nextExpiry     int64     // when to look for expired entries
 }
 
 // agenda has the items of a task. Each Rollback builds it again.
@@ -72,7 +76,7 @@ func (a *agenda) of(k Kind) []*Item { return a.span(k, k) }
 
 func (a *agenda) span(first, last Kind) []*Item { return a.items[a.start[first]:a.start[last+1]] }
 
-// onStream and onWall return the items that go by the task's stream time, and by the wall clock.
+// onStream and onWall return the items that go by all records of the task, and by the wall clock.
 func (a *agenda) onStream() []*Item { return a.span(KeyedTimers, PeriodicTimers) }
 func (a *agenda) onWall() []*Item   { return a.span(PeriodicWallTimers, KeyedWallTimers) }
 
@@ -87,28 +91,48 @@ func (a *agenda) add(k Kind, x Item) *Item {
 	return &x
 }
 
-// first returns the item that is due first, and when; nil and Never if none has anything to do.
-func first(items []*Item) (next *Item, due int64) {
-	due = Never
-	for _, x := range items {
-		if at := x.Due(); at < due {
-			next, due = x, at
-		}
-	}
-	return next, due
-}
-
+// firstDue returns when the first of some items is due; Never if none has anything to do.
 func firstDue(items []*Item) int64 {
-	_, due := first(items)
+	due := int64(Never)
+	for _, x := range items {
+		due = min(due, x.Due())
+	}
 	return due
 }
 
-// AddItem registers an operator with a stream time of its own. Sub.Build calls it.
+// AddItem registers an operator with a clock of its own. Sub.Build calls it.
 func (t *Context) AddItem(x Item) *Item {
 	if x.Run != nil {
 		x.stepping = stepping{task: t.task(), isApart: t.Sub.IsApart(x.Node), isShared: t.isShared(x.Time)}
 	}
-	return t.agenda.add(HeldResults, x)
+	var stores []string
+	if p, _ := t.task().owner(x.Time.name); p != nil {
+		stores = []string{p.store}
+	}
+	g := t.task().gateNamed(x.Time.name, x.Node, stores...)
+	if x.Time.gate, g.time = g, x.Time; t.limits.exist {
+		x.Time.limit = &g.limit
+	}
+	item := t.agenda.add(HeldResults, x)
+	if x.Hold != nil {
+		t.task().addHold(item, cmp.Or(t.FinalOf(x.Node), x.Node))
+	}
+	return item
+}
+
+// FinalOf returns the node that sends the final results of an aggregation, or nil.
+func (t *Context) FinalOf(n *graph.Node) *graph.Node {
+	for _, m := range t.Sub.Nodes {
+		if m.Sends == graph.Finals && slices.Contains(m.Parents, n) {
+			return m
+		}
+	}
+	return nil
+}
+
+func (t *Task) addHold(x *Item, n *graph.Node) {
+	x.holder, x.hasClockBehind = n, x.Time.gate.HasClockBehind()
+	t.context().Hold(n, x.Hold)
 }
 
 // sortOperators puts each operator after all operators upstream of it.
@@ -128,15 +152,15 @@ func (t *Task) sortOperators() {
 	}
 }
 
-// runItems runs those of some items that are due at a time, until the step ends. They must go by
-// the same clock of the task.
-func (t *Task) runItems(items []*Item, now int64) {
+// runItems runs those of some items that are due, until the step ends. wall is the time for items of
+// the wall clock.
+func (t *Task) runItems(items []*Item, wall int64) {
 	s := &t.steps
+	s.now = wall
 	for i, x := range items {
-		if s.isUnfinished || s.timers == nil && x.Due() > now {
+		if s.isUnfinished || s.timers == nil && (x.Due() > t.clockOf(x) || x.waitsForCalls()) {
 			continue
 		}
-		s.now = now
 		// The earlier kinds need no position: their stores say what is left.
 		if x.Run(&t.rec); s.isUnfinished && x.kind >= PeriodicTimers {
 			s.rest = items[i:]
@@ -144,18 +168,26 @@ func (t *Task) runItems(items []*Item, now int64) {
 	}
 }
 
-// runStreamItems does what the task's stream time has made due.
-func (t *Task) runStreamItems() {
-	t.runItems(t.agenda.onStream(), t.streamTime)
-	if s := &t.steps; !s.isUnfinished {
-		s.done, s.fired = t.streamTime, 0
+// clockOf returns the time by which runItems runs an item.
+func (t *Task) clockOf(x *Item) int64 {
+	if x.Time == nil {
+		return t.steps.now
 	}
+	return x.Time.Now()
 }
+
+// runStreamItems does what the clocks of processors and stores have made due.
+func (t *Task) runStreamItems() { t.runItems(t.agenda.onStream(), 0) }
 
 // pendingAt returns when an item is due if something waits in it, and Never otherwise.
 func (t *Task) pendingAt(x *Item) int64 {
-	if x.kind == HeldResults && x.Time.Now() < 0 || x.kind == Expiry && t.StoreNamed(x.store).Stats().Entries == 0 {
+	switch {
+	case x.kind == HeldResults && x.Time.Received() < 0,
+		x.kind == Expiry && t.StoreNamed(x.store).Stats().Entries == 0,
+		x.kind == PeriodicTimers && max(t.newest, x.Time.Now()) < 0:
 		return Never
+	case x.kind == PeriodicTimers: // a timer that has not fired yet is due at any time
+		return max(x.Due(), x.Time.Now())
 	}
 	return x.Due()
 }
@@ -176,7 +208,7 @@ func (t *Task) Agenda() (all []Pending, err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	for _, x := range t.agenda.items {
-		if x.Node != nil && !t.isSilent(x) {
+		if x.Node != nil && !t.isSilent(x) && x.kind != PeriodicTimers {
 			all = append(all, Pending{x.Node, x.kind, t.pendingAt(x)})
 		}
 	}
@@ -185,8 +217,8 @@ func (t *Task) Agenda() (all []Pending, err error) {
 		case tm.stopped:
 		case tm.kind.IsOnWall():
 			all = append(all, Pending{tm.node, tm.kind, tm.due})
-		case t.streamTime >= 0: // a timer that has not fired yet is due at any time
-			all = append(all, Pending{tm.node, tm.kind, max(tm.due, t.streamTime)})
+		case tm.item.Time.Now() >= 0: // a timer that has not fired yet is due at any time
+			all = append(all, Pending{tm.node, tm.kind, max(tm.due, tm.item.Time.Now())})
 		}
 	}
 	return all, nil

@@ -6,7 +6,7 @@ package engine
 // Only records of users' topics wait.
 //
 // Internal topics are always read. So tasks that read sources wait only for other such tasks. The
-// slowest of them waits only if it has overtaken the next one: see watermark.Plan.Limits.
+// slowest of them waits only if it has overtaken the next one: see progress.Survey.Turn.
 
 // ahead counts the records that a task has taken past a limit of event time. A limit on time alone
 // would not do: in a topic with few records, a task reads days of event time until it gets the next
@@ -45,9 +45,9 @@ func (t *Task) SetAheadLimit(limit int64) bool {
 	return true
 }
 
-// NeedsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
+// needsAheadLimit reports whether the task needs a new limit from SetAheadLimit. It does so before
 // it has to wait for one.
-func (t *Task) NeedsAheadLimit() bool {
+func (t *Task) needsAheadLimit() bool {
 	a, most := &t.ahead, t.env.AheadRecords
 	return most > 0 && (a.past() >= most/2 || a.taken-a.checked >= checkAfter*most)
 }
@@ -68,12 +68,8 @@ func (a *ahead) past() int64 {
 	return a.taken - a.milestones[0].taken
 }
 
-// take counts a record with an event time, and returns true. It returns false if the record must
-// wait.
-func (a *ahead) take(at, most int64) bool {
-	if a.mustWait(at, most) {
-		return false
-	}
+// take counts a record with an event time.
+func (a *ahead) take(at, most int64) {
 	a.taken++
 	a.newest = max(a.newest, at) // a late record does not mean that the task is less far ahead
 	switch n := len(a.milestones); {
@@ -82,7 +78,6 @@ func (a *ahead) take(at, most int64) bool {
 	case n == 0 || a.taken-a.milestones[n-1].taken >= max(1, most/milestonesKept):
 		a.milestones = append(a.milestones, milestone{a.newest, a.taken})
 	}
-	return true
 }
 
 // rollback returns to an earlier count of records taken, because a transaction was aborted.

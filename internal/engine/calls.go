@@ -1,20 +1,17 @@
 package engine
 
 import (
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // An operator that calls a service in the background takes a record now and sends its result later.
-// Commits do not wait: before each one the operator stores the records that are still under way,
-// and the offsets say from which event time on results are owed.
+// Commits do not wait: before each one the operator stores the records that are still under way.
 //
 // State downstream must not notice the delay. So the results then keep the order of their records,
-// and the task lets the calls end before it does what would overtake them: following a watermark,
-// firing timers of stream time, expiring entries, or taking a record that meets the results.
+// and the oldest one is a hold: timers and expiry behind the calls follow the results, and not the
+// task. What meets the results by another way waits until the calls have ended.
 
 // Caller is such an operator.
 type Caller interface {
@@ -26,31 +23,30 @@ type Caller interface {
 	CanGoOn() bool
 	// GoOn starts the calls for stored records, and sends at most one result.
 	GoOn()
-	// Save stores the records whose results were not sent. It returns the earliest time that
-	// Context.OwedSince has given for them, or the largest time if there are none.
-	Save() (from int64)
+	// Save stores the records whose results were not sent.
+	Save()
+	// Hold returns the watermark at which the oldest of these records came, or Never.
+	Hold() int64
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
 }
 
 // calling is what a task knows of calls, beside its callers.
-type calling struct {
-	lasting   map[*graph.Node]any
-	inputFrom int64 // event time of the present record's input before this record
-	lag       int64 // by how much stream time has moved since the record whose result is being sent
-}
+type calling struct{ lasting map[*graph.Node]any }
 
 // caller is a Caller that is registered with a task.
 type caller struct {
 	Caller
 	stateful   []*graph.Node // downstream
 	feedsState bool
+	gate       *gate                // has the watermark of its input
 	rivals     map[*graph.Node]bool // what they send meets the results in state, without passing the node
 }
 
 // AddCaller registers an operator. Sub.Build calls it. If feedsState is set, all results must keep
-// the order of their records.
-func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
+// the order of their records. watermark has that of the node's input, as it was before the present
+// record.
+func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark *int64) {
 	s := t.Sub
 	flow := graph.NewFlow(graph.Parents, s)
 	x := &caller{Caller: c, rivals: make(map[*graph.Node]bool)}
@@ -71,7 +67,36 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool) {
 		}
 		return 0
 	}})
-	return x.feedsState
+	x.gate = t.task().gateNamed("calls/"+n.Name, n)
+	if x.gate.HasLimit = x.feedsState; !x.feedsState {
+		return false, &t.streamTime
+	}
+	t.Hold(n, c.Hold)
+	return true, &x.gate.limit
+}
+
+// bindCallers is called when all items are registered.
+func (t *Task) bindCallers() {
+	for _, x := range t.agenda.onStream() {
+		x.follows = nil
+		for _, y := range t.agenda.of(CallResults) {
+			isBehind := slices.Contains(y.calls.stateful, x.Node)
+			if isBehind && x.kind == PeriodicTimers || !isBehind && y.calls.rivals[x.Node] && !t.isSilent(x) {
+				x.follows = append(x.follows, y.calls)
+			}
+		}
+	}
+}
+
+// waitsForCalls reports whether an item would overtake results. A periodic timer behind a call comes
+// after the result of the record that has made it due.
+func (x *Item) waitsForCalls() bool {
+	for _, c := range x.follows {
+		if !c.IsEmpty() {
+			return true
+		}
+	}
+	return false
 }
 
 // Lasting returns what create has returned for a node. Unlike operators, it outlives a Rollback.
@@ -85,30 +110,16 @@ func (t *Context) Lasting(n *graph.Node, create func() any) any {
 	return t.lasting[n]
 }
 
-// OwedSince returns the event time at which downstream tasks must stay until the result of a record
-// is sent. r is nil for the records of the last commit.
-func (t *Context) OwedSince(r *Rec) int64 {
-	if r == nil {
-		return max(*t.Clock(meta.OwedClock), 0) - 1
-	}
-	if r.Input < 0 {
-		return min(t.steps.from, r.Time)
-	}
-	// Not stream time: in a cycle of topics, the watermark would then hold itself back.
-	return min(t.inputFrom, r.Time)
-}
+// FormerHold returns the event time from which on 598abfd has owed the results of stored records, if
+// it has made the last commit; else Never.
+func (t *Context) FormerHold() int64 { return t.formerHold }
 
-// BeginResult is called in Caller.GoOn before a result is sent as the record r. from is what
-// OwedSince has returned for it, and streamTime what TimeForTTL has.
-func (t *Context) BeginResult(r *Rec, from, streamTime int64) {
-	t.lag = max(0, t.streamTime-streamTime)
-	t.task().beginStep(from)
+// BeginResult is called in Caller.GoOn before a result is sent as the record r.
+func (t *Context) BeginResult(r *Rec) {
+	t.task().beginStep()
 	t.doing.set(r)
-	t.hasUncommitted, t.inputFrom = true, from
+	t.hasUncommitted = true
 }
-
-// TimeForTTL returns the stream time by which entries count as expired.
-func (t *Context) TimeForTTL() int64 { return t.streamTime - t.lag }
 
 // Origin returns the input with this topic, or -1. isSkipped is set if Env.SkipRecords names the
 // record.
@@ -134,36 +145,27 @@ func (t *Task) anyCaller(f func(*caller) bool) *caller {
 func (t *Task) readyCaller() *caller { return t.anyCaller((*caller).CanGoOn) }
 
 func (t *Task) goOn(c *caller) {
-	defer func() { t.lag = 0 }()
 	c.GoOn()
 	t.settle()
+	t.limits.isStale = t.limits.followsHolds
 }
 
-// heldByCalls reports whether the task may neither take a record nor move its clocks.
-func (t *Task) heldByCalls() bool {
-	return t.anyCaller(func(c *caller) bool {
-		return c.IsFull() || c.feedsState && !c.IsEmpty() && (t.hasWatermarkToFollow() || t.hasRivalTimer(c, t.streamTime))
-	}) != nil
-}
-
-// hasRivalTimer reports whether a keyed timer that would overtake results is due by a time.
-func (t *Task) hasRivalTimer(c *caller, at int64) bool {
-	return slices.ContainsFunc(t.agenda.of(KeyedTimers), func(x *Item) bool { return c.rivals[x.Node] && x.Due() <= at })
-}
-
-// overtakesCalls reports whether the next record of an input must wait for results.
+// overtakesCalls reports whether the next record of an input must wait for results: it meets them, or
+// something that waits for them comes before it.
 func (t *Task) overtakesCalls(input int) bool {
-	at := min(t.queues[input].time, t.watermarks.limit)
-	return t.anyCaller(func(c *caller) bool {
-		if !c.feedsState || c.IsEmpty() {
-			return false
+	for _, x := range t.agenda.onStream() {
+		for _, c := range x.follows {
+			reach := x.Time.reach(t.queues[input].time)
+			if x.kind == PeriodicTimers {
+				reach = max(x.Time.Now(), min(t.newest, c.gate.limit))
+			}
+			if !c.IsEmpty() && x.Due() <= reach {
+				return true
+			}
 		}
-		// Any result may set a keyed timer that is due before the next one.
-		getsTimers := func(x *Item) bool { return slices.Contains(c.stateful, x.Node) }
-		return c.rivals[t.Sub.Inputs[input].Node] || t.hasRivalTimer(c, at) ||
-			at >= firstDue(t.agenda.span(Expiry, PeriodicTimers)) ||
-			at > t.streamTime && slices.ContainsFunc(t.agenda.of(KeyedTimers), getsTimers)
-	}) != nil
+	}
+	from := t.Sub.Inputs[input].Node
+	return t.anyCaller(func(c *caller) bool { return c.rivals[from] && !c.IsEmpty() }) != nil
 }
 
 // hasCalls reports whether results of calls have not been sent yet.
@@ -178,27 +180,10 @@ func (t *Task) CallTroubles(visit func(n *graph.Node, problem, remedy string)) {
 	}
 }
 
-// saveCalls is the last thing before a commit. It also ends a hold that a former owner has left.
+// saveCalls is called before each commit.
 func (t *Task) saveCalls() {
-	callers := t.agenda.of(CallResults)
-	if len(callers) == 0 && t.clocks[meta.OwedClock] == nil {
-		return
-	}
-	from := int64(math.MaxInt64)
-	for _, x := range callers {
+	for _, x := range t.agenda.of(CallResults) {
 		t.context().SetNode(x.Node)
-		from = min(from, x.calls.Save())
+		x.calls.Save()
 	}
-	if owed := t.context().Clock(meta.OwedClock); from == math.MaxInt64 {
-		*owed = -1
-	} else {
-		*owed = max(from, -1) + 1
-	}
-}
-
-// owesNothingMore reports whether the last commit holds downstream tasks back for records that the
-// task does not have, as after a restore to more partitions.
-func (t *Task) owesNothingMore() bool {
-	c := t.clocks[meta.OwedClock]
-	return c != nil && *c.at >= 0 && !t.hasCalls()
 }

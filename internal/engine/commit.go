@@ -24,11 +24,9 @@ func (t *Task) Prepare() (err error) {
 	if t.retentionShortened {
 		t.runDue()
 	}
-	for _, f := range t.beforeCommit {
-		t.setTimerRec(max(t.streamTime, 0))
-		f()
-	}
+	t.flushOperators()
 	t.saveCalls()
+	t.noteHolds()
 	return nil
 }
 
@@ -185,12 +183,12 @@ func (t *Task) CommittedTime() int64 { return t.lastCommit.stream }
 // markCommitted notes the present clocks as committed, also in the stores' Keeps. It returns the
 // clocks and offsets to which a later Rollback returns.
 func (t *Task) markCommitted() committedTimes {
-	s := committedTimes{stream: t.streamTime, newest: t.newest, limit: t.watermarks.limit, taken: t.ahead.taken,
+	s := committedTimes{stream: t.streamTime, newest: t.newest, taken: t.ahead.taken,
 		steps: t.steps.stepMark}
 	s.trust = t.trust.clone()
 	for i := range t.queues {
 		s.partitions = append(s.partitions, t.queues[i].partitionTime)
-		s.next = append(s.next, t.queues[i].next)
+		s.next, s.watermarks = append(s.next, t.queues[i].next), append(s.watermarks, t.committableWatermark(i))
 	}
 	for _, c := range t.clocks {
 		c.committed = *c.at
@@ -200,6 +198,9 @@ func (t *Task) markCommitted() committedTimes {
 			keep.Committed = o.Now()
 		} else {
 			keep.Committed = t.streamTime
+			if c := t.storeClocks[slot]; c != nil {
+				keep.Committed = c.Now()
+			}
 		}
 	}
 	return s
@@ -226,7 +227,7 @@ func (t *Task) Rollback() (err error) {
 		*c.at = c.committed
 	}
 	t.streamTime, t.newest = t.lastCommit.stream, t.lastCommit.newest
-	t.watermarks.limit, t.watermarks.goal = t.lastCommit.limit, t.lastCommit.limit
+	t.resetLimits()
 	t.steps = steps{stepMark: t.lastCommit.steps}
 	t.trust = t.lastCommit.trust.clone()
 	t.ahead.rollback(t.lastCommit.taken)
@@ -235,7 +236,7 @@ func (t *Task) Rollback() (err error) {
 		q := &t.queues[i]
 		*q = queue{
 			partitionTime: t.lastCommit.partitions[i], next: t.lastCommit.next[i], position: t.lastCommit.next[i],
-			end: q.end, idleSince: -1, started: q.started, passed: q.taken(),
+			end: q.end, idleSince: -1, started: q.started, passed: q.taken(), sourceState: q.sourceState,
 		}
 	}
 	for _, c := range t.counters {
@@ -246,7 +247,7 @@ func (t *Task) Rollback() (err error) {
 	if err := t.build(); err != nil {
 		return err
 	}
-	t.expireByStreamTime()
+	t.expireByClocks()
 	if t.hasBegun {
 		return t.Begin()
 	}

@@ -29,7 +29,7 @@ func (t *Task) Correct(slot int, entries []state.Found, value []byte) error {
 func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
-	t.beginStep(t.steps.from)
+	t.beginStep()
 	t.hasUncommitted, t.steps.finishing = true, true // all is done in one transaction
 	defer func() { t.steps.finishing = false }()
 	d := t.Sub.Stores[slot]

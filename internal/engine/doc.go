@@ -9,7 +9,7 @@
 //	meta       what a task stores beside rows: the metadata of offsets and checkpoints
 //	keycheck   samples of keys, for notices
 //	replica    the local stores of a task, and their restore
-//	watermark  event time downstream of repartition topics
+//	progress   watermarks, surveys and barriers
 //	upgrade    compares existing state with the topology
 //	text       keys, values and rows as JSON
 //	local      runs all tasks in one goroutine
@@ -24,7 +24,7 @@
 //	Start, Begin             set where each input goes on, and the clocks; call Init
 //	Add, Process             take records, and process them one at a time; results go to Env.Output
 //	Wait                     says why Process would do nothing, and until when
-//	AddWatermark, CloseIdle  move the clocks without a record
+//	Needs, Question, Answer  get the surveys by which clocks move without a record
 //	Punctuate                fires the timers that follow the wall clock
 //	Prepare, Flush           before a commit: take the last results and the dirty entries
 //	Offsets                  returns the offsets for the transaction, with their metadata
@@ -37,6 +37,7 @@
 // # Invariants
 //
 //   - All that a task must do without a further record is an [Item] of its agenda.
+//   - All that an operator has yet to send is in its hold: see [Context.Hold].
 //   - [Task.Wait] is the only answer to why a task does not go on. Drivers test no feature.
 //   - Between two steps, a task takes no record and moves no clock.
 //   - Stores and offset metadata say all that is left to do. So Rollback and a new owner build new

@@ -13,28 +13,58 @@ func (t *Task) addExpiry() {
 		if d.TTL <= 0 {
 			continue
 		}
-		x := t.agenda.add(Expiry, Item{Time: &t.clock, store: d.Name})
-		if i := slices.IndexFunc(t.Sub.Nodes, func(n *graph.Node) bool { return n.WrittenStore == d.Name }); i >= 0 {
-			x.Node = t.Sub.Nodes[i]
-		}
+		x := t.agenda.add(Expiry, Item{Node: t.writerOf(d.Name), Time: &t.storeClock(slot).OperatorTime, store: d.Name})
 		x.Due = func() int64 { return x.nextExpiry }
 		x.Run = func(*Rec) { t.expire(x, slot) }
-		t.planExpiry(x, t.steps.done)
+	}
+	t.resumeExpiry()
+}
+
+// writerOf returns the operator that writes a store, or nil.
+func (t *Task) writerOf(store string) *graph.Node {
+	for _, writes := range []func(n *graph.Node) bool{
+		func(n *graph.Node) bool { return n.WrittenStore == store },
+		func(n *graph.Node) bool {
+			return slices.Contains(n.Stores, store) || slices.Contains(n.Together, store)
+		},
+	} {
+		if i := slices.IndexFunc(t.Sub.Nodes, writes); i >= 0 {
+			return t.Sub.Nodes[i]
+		}
+	}
+	return nil
+}
+
+// holdDeletes gives the stores whose expiry sends deletes a hold: their next look.
+func (t *Task) holdDeletes() {
+	for _, x := range t.agenda.of(Expiry) {
+		if !t.isSilent(x) {
+			x.Hold = func() int64 { return t.pendingAt(x) }
+			t.addHold(x, x.Node)
+		}
 	}
 }
 
-// planExpiry sets the first look after a stream time.
-func (t *Task) planExpiry(x *Item, after int64) {
-	x.nextExpiry = nextMultiple(after, max(1, t.Sub.Stores[t.byName[x.store]].TTL/8))
+// resumeExpiry plans the first looks. After a commit between two steps, the last one is repeated.
+func (t *Task) resumeExpiry() {
+	for _, x := range t.agenda.of(Expiry) {
+		if t.planExpiry(x); t.steps.isUnfinished && x.Time.Now() >= 0 {
+			x.nextExpiry = x.Time.Now()
+		}
+	}
+}
+
+func (t *Task) planExpiry(x *Item) {
+	x.nextExpiry = nextMultiple(x.Time.Now(), max(1, t.Sub.Stores[t.byName[x.store]].TTL/8))
 }
 
 // expire removes the expired entries of a store, until the step ends.
 func (t *Task) expire(x *Item, slot int) {
-	t.setTimerRec(t.streamTime)
+	t.setTimerRec(x.Time.Now())
 	before := t.context().SetWeight(0) // no operator does this work
 	for !t.yield() {
-		if !t.stores[slot].Expire(t.streamTime, 1) {
-			t.planExpiry(x, t.streamTime)
+		if !t.stores[slot].Expire(x.Time.Now(), 1) {
+			t.planExpiry(x)
 			break
 		}
 	}

@@ -62,7 +62,7 @@ func (t *Context) noteSent(topic string, at int64) {
 	}
 	t.trust.sent = at
 	for i := range t.queues {
-		if at <= t.queues[i].partitionTime { // not t.newest, which CloseIdle and timers move too
+		if at <= t.queues[i].partitionTime {
 			return
 		}
 	}
@@ -75,6 +75,19 @@ func (t *Task) trustedTime(input int) int64 {
 	at := max(t.trust.started[input], t.trust.present[input])
 	if t.isFuture(t.trust.sent) {
 		at = max(at, t.trust.sent)
+	}
+	return min(at, t.queues[input].partitionTime)
+}
+
+// presentTime is trustedTime for the clocks of the task itself. For them, a time also counts once it
+// has reached a clock.
+func (t *Task) presentTime(input int) int64 {
+	at := t.trustedTime(input)
+	for _, o := range t.times {
+		at = max(at, o.Received())
+	}
+	if firstDue(t.agenda.onStream()) != Never {
+		at = Never
 	}
 	return min(at, t.queues[input].partitionTime)
 }
@@ -96,7 +109,7 @@ func (t *Task) IsMisled(input int) bool {
 	if t.trust.present[input] < 0 || !t.isFuture(t.queues[input].partitionTime) {
 		return false
 	}
-	usesStreamTime := firstDue(t.agenda.onStream()) != Never || t.env.Watermarks && len(t.times) > 0
+	usesStreamTime := firstDue(t.agenda.onStream()) != Never || t.limits.exist && len(t.times) > 0
 	return usesStreamTime || t.env.AheadRecords > 0 && t.isFuture(t.trustedTime(input)) ||
 		slices.ContainsFunc(t.times, func(o *OperatorTime) bool { return t.isFuture(o.Received()) })
 }

@@ -16,7 +16,7 @@ type Halt struct {
 	// Stopped says, by input, that no record is taken. Later records of other inputs wait behind its
 	// next one, so the order is the same as without a pause. It may be nil.
 	Stopped []bool
-	// Rests stops wall timers, CloseIdle and new watermarks. Their time does not count afterwards.
+	// Rests stops wall timers and nudges. Their time does not count afterwards.
 	Rests bool
 	// IsFrozen makes the task do nothing, and have nothing to commit. Commit before setting it.
 	IsFrozen bool
@@ -64,8 +64,13 @@ func (t *Task) postpone(by int64) {
 			tm.due = span.Add(tm.due, by)
 		}
 	}
-	if t.idle.since >= 0 {
-		t.idle.since += by
+	for i := range t.queues {
+		if q := &t.queues[i]; q.quietSince >= 0 {
+			q.quietSince += by
+		}
+	}
+	for _, g := range t.limits.gates {
+		g.movedAt += by
 	}
 }
 
@@ -91,9 +96,6 @@ func (t *Task) withinLimit(input int, recs []Record, position int64) ([]Record, 
 	return recs, min(position, limit)
 }
 
-// ForceWatermark gives a resting task a watermark that holds at once.
-func (t *Task) ForceWatermark(at int64) { t.watermarks.goal = max(t.watermarks.goal, at) }
-
 // StoreClock is the stream time of a store's operator, and when it next has something to send.
 // Delay is how long after its end a window closes.
 type StoreClock struct {
@@ -115,13 +117,19 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	t.pin()
 	clocks = make(map[string]StoreClock)
 	for slot, d := range t.Sub.Stores {
-		time := cmp.Or(t.writers[slot], &t.clock) // a processor goes by the timers of the task
-		c := StoreClock{Now: time.Now(), Due: Never, Delay: t.restored[slot].delay}
+		time := t.writers[slot]
+		if c := cmp.Or(t.processors[t.writerOf(d.Name)], t.storeClocks[slot]); time == nil && c != nil {
+			time = &c.OperatorTime
+		}
+		c := StoreClock{Now: t.streamTime, Due: Never, Delay: t.restored[slot].delay}
+		if time != nil {
+			c.Now = time.Now()
+		}
 		for _, x := range t.agenda.items {
 			switch {
 			case x.kind == CallResults && x.store == d.Name:
 				c.HasCalls = x.Due() != Never
-			case x.Time != time || x.kind == HeldResults && time.Received() < 0:
+			case x.Time == nil || x.Time != time || x.kind == HeldResults && time.Received() < 0:
 			case x.kind != Expiry || x.store == d.Name && !t.isSilent(x):
 				c.Due = min(c.Due, x.Due())
 			}

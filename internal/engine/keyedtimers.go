@@ -4,13 +4,12 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Keyed timers are rows of a store. A timer is deleted in the transaction in which it fires, so the
 // store says what is left after a step, an abort or a move.
 //
-// Stream time does not jump over such a timer. Before a record moves it, it goes to each timer in
+// A clock does not jump over such a timer. Before a record moves it, it goes to each timer in
 // between. So timers and records come in the order of their times, and a timer finds the entries
 // that had not expired at its time.
 
@@ -22,12 +21,12 @@ func (t *Context) AddKeyedTimers(n *graph.Node, kind Kind, store string, due *in
 	if slices.ContainsFunc(t.agenda.items, func(x *Item) bool { return x.fire != nil && x.store == store }) {
 		return false
 	}
-	x := Item{Node: n, store: store, fire: fire, Due: func() int64 { return *due },
-		Run: func(*Rec) { t.task().fireKeyed(kind) }}
+	x := t.agenda.add(kind, Item{Node: n, store: store, fire: fire, Due: func() int64 { return *due },
+		Run: func(*Rec) { t.task().fireKeyed(kind) }})
 	if !kind.IsOnWall() {
-		x.Time = &t.clock
+		x.Time, x.Hold = &t.processors[n].OperatorTime, x.Due
+		t.task().addHold(x, n)
 	}
-	t.agenda.add(kind, x)
 	return true
 }
 
@@ -35,33 +34,16 @@ func (t *Context) AddKeyedTimers(n *graph.Node, kind Kind, store string, due *in
 // in the order of their times.
 func (t *Task) fireKeyed(kind Kind) {
 	for {
-		x, due := first(t.agenda.of(kind))
-		if x == nil || due > t.steps.now || t.yield() {
+		var next *Item
+		at := int64(Never)
+		for _, x := range t.agenda.of(kind) {
+			if due := x.Due(); due < at && due <= t.clockOf(x) && !x.waitsForCalls() {
+				next, at = x, due
+			}
+		}
+		if next == nil || t.yield() {
 			return
 		}
-		t.call(x.Node, due, x.fire)
+		t.call(next.Node, kind, at, next.fire)
 	}
-}
-
-// hasTimerBy reports whether a keyed timer of stream time is due by a time.
-func (t *Task) hasTimerBy(at int64) bool {
-	x, due := first(t.agenda.of(KeyedTimers))
-	return x != nil && due <= at
-}
-
-// reachTimer moves stream time to the first keyed timer, if that is due by a time, and does what is
-// due then. from is as for beginStep.
-func (t *Task) reachTimer(by, from int64) bool {
-	if !t.hasTimerBy(by) {
-		return false
-	}
-	t.context().SetWeight(1)
-	t.beginStep(from)
-	if due := firstDue(t.agenda.of(KeyedTimers)); due > t.streamTime {
-		t.streamTime, t.newest, t.hasUncommitted = due, max(t.newest, due), true
-		*t.context().Clock(meta.IdleClock) = due // no offset has this time yet
-	}
-	t.runStreamItems()
-	t.settle()
-	return true
 }

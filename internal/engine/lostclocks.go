@@ -15,7 +15,7 @@ func (t *Task) rebuildClocks(slot int) {
 	}
 	at := min(r.newest, t.committedWatermark()) // results after the watermark were not sent yet
 	*o.now = max(*o.now, at)
-	if t.env.Watermarks {
+	if t.limits.exist {
 		*o.received, t.newest = max(*o.received, r.newest), max(t.newest, r.newest)
 		t.streamTime = max(t.streamTime, at)
 	}

@@ -180,13 +180,14 @@ func (t *Task) meta(input int) meta.Meta {
 	}
 	m.Parts = append(m.Parts, f.listFormerParts()...)
 	for name, c := range t.clocks {
-		if c.owner == nil && *c.at != -1 {
+		if c.owner == nil && c.mark == "" && *c.at != -1 {
 			m.Clocks[name] = *c.at
 		}
 	}
-	if t.streamTime < t.newest {
+	if t.streamTime != t.newest {
 		m.Clocks[meta.StreamClock] = t.streamTime
 	}
+	t.writeMarks(input, &m)
 	t.addTrust(input, &m)
 	t.addSource(input, &m)
 	return m
@@ -239,7 +240,6 @@ func (t *Task) addSource(input int, m *meta.Meta) {
 		m.Sent[meta.TopicEntry] = meta.ShortID(in.Match.ID)
 		// The task may go on without the topic for a while, so only the anchor says where a step is.
 		maps.DeleteFunc(m.Clocks, func(name string, _ int64) bool { return strings.HasPrefix(name, meta.BookmarkPrefix) })
-		delete(m.Clocks, meta.OwedClock)
 	}
 	if n := t.inputParts[input].firstCount; n > 0 {
 		m.Sent[meta.FirstCountEntry] = int64(n)

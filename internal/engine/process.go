@@ -80,18 +80,21 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.resume()
 		return true, nil
 	}
+	if t.hasToFollow() {
+		t.follow()
+		return true, nil
+	}
 	hasCallers := len(t.agenda.of(CallResults)) > 0
 	if hasCallers {
 		if c := t.readyCaller(); c != nil {
 			t.goOn(c)
 			return true, nil
 		}
-		if t.heldByCalls() {
+		if t.anyCaller((*caller).IsFull) != nil {
 			return false, nil
 		}
 	}
-	hasTimers := len(t.agenda.of(KeyedTimers)) > 0
-	if hasTimers && t.reachTimer(t.streamTime, t.streamTime) || t.env.Watermarks && t.advance() {
+	if t.looksAhead && t.isDueBy(-1) && t.step(-1) {
 		return true, nil
 	}
 	if t.halt.isStrict && !t.hasRecords() { // so nothing is decoded, which could drop records
@@ -114,11 +117,15 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	if !q.known || hasCallers && t.overtakesCalls(i) {
 		return false, nil
 	}
-	if hasTimers && t.reachTimer(min(q.time, t.watermarks.limit), min(t.streamTime, t.trustedTime(i))) {
+	isAligned := t.isAligned(i)
+	if isAligned && t.ahead.mustWait(q.time, t.env.AheadRecords) {
+		return false, nil
+	}
+	if t.looksAhead && t.stepBefore(q.time) {
 		return true, nil
 	}
-	if t.isAligned(i) && !t.ahead.take(q.time, t.env.AheadRecords) {
-		return false, nil
+	if isAligned {
+		t.ahead.take(q.time, t.env.AheadRecords)
 	}
 	t.take(i)
 	return true, nil
@@ -126,8 +133,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 
 // take passes the head of an input's queue to the operators, and does what is due after it.
 func (t *Task) take(i int) {
-	t.inputFrom = t.trustedTime(i)
-	t.beginStep(min(t.streamTime, t.inputFrom))
+	t.beginStep()
 	q := &t.queues[i]
 	r := &q.recs[q.head]
 	t.rec = Rec{
@@ -138,7 +144,10 @@ func (t *Task) take(i int) {
 	t.noteTaken(i, q.time)
 	if q.time > t.newest {
 		t.newest = q.time
-		t.streamTime = max(t.streamTime, min(q.time, t.watermarks.limit))
+		t.streamTime = max(t.streamTime, min(q.time, t.limits.least))
+		for _, c := range t.taskClocks {
+			*c.now = max(*c.now, min(q.time, *c.limit))
+		}
 	}
 	if t.timing.weight != 0 {
 		t.context().SetNode(t.Sub.Inputs[i].Node)
@@ -155,6 +164,9 @@ func (t *Task) take(i int) {
 	t.runStreamItems()
 	t.settle()
 	t.processed++
+	if t.limits.followsHolds && q.len() == 0 { // else the limits move before the next record, or at the commit
+		t.limits.isStale = true
+	}
 }
 
 // Processed returns how many records Process has taken through the operators since the task was
@@ -255,7 +267,7 @@ func (t *Task) Last() (topic string, offset int64) {
 }
 
 // Fatal ends the task's work with an error. It does not return.
-func (t *progress) Fatal(err error) { panic(unwind{err}) }
+func (t *activity) Fatal(err error) { panic(unwind{err}) }
 
 // SetNode sets the node whose code runs next, so that errors name the right node, and the time
 // counts for it.

@@ -47,7 +47,21 @@ type queue struct {
 	// nor for an anchor.
 	started bool
 	passed  int64 // how many taken or dropped records are no longer in recs
+	sourceState
 }
+
+// sourceState is what a queue knows for watermarks. It outlives a Rollback.
+type sourceState struct {
+	isOrdered bool    // see progress.Plan.IsOrdered
+	meets     bool    // its records are taken in the order of time with those of other such inputs
+	confirms  []int64 // by input: the records before this offset were on the broker before end was asked for
+	// quietSince is since when the queue has been at its end, and movedAt since when partitionTime has
+	// been seenTime. Both are on the clock of Process, or -1.
+	quietSince, movedAt, seenTime int64
+}
+
+// isAtEnd reports whether the task has processed all records up to the last known end.
+func (q *queue) isAtEnd() bool { return q.len() == 0 && (!q.started || q.position >= q.end) }
 
 func (q *queue) len() int { return len(q.recs) - q.head }
 
@@ -65,11 +79,11 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	q.next, q.position, q.end, q.partitionTime = next, next, end, m.PartitionTime
 	q.started = t.Sub.Inputs[input].Pattern == nil
 	t.newest = max(t.newest, m.PartitionTime)
-	t.streamTime = max(t.streamTime, m.StreamTime())
+	t.streamTime = max(t.streamTime, committedStreamTime(&m))
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
 	for name, at := range m.Clocks {
-		if !meta.IsStepClock(name) && name != meta.TrustedClock {
+		if !meta.IsDerived(name) {
 			c := t.context().Clock(name)
 			*c = max(*c, at)
 		}
@@ -86,23 +100,16 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 			*r.time.now = max(*r.time.now, min(r.newest, m.PartitionTime))
 		}
 	}
-	if c := t.clocks[meta.IdleClock]; c != nil {
-		t.streamTime = max(t.streamTime, *c.at)
-	}
-	t.readSteps(input, &m)
-	t.newest = max(t.newest, t.streamTime)
 	for _, o := range t.times {
 		*o.received = max(*o.received, *o.now)
 	}
-	if t.env.Watermarks {
-		t.watermarks.limit, t.watermarks.goal = t.streamTime, t.streamTime
-	}
-	t.expireByStreamTime()
+	t.readMarks(input, &m)
+	t.readSteps(input, &m)
+	t.bindLimits()
+	t.expireByClocks()
 	t.lastCommit = t.markCommitted()
 	t.resumeTimers()
-	for _, x := range t.agenda.of(Expiry) {
-		t.planExpiry(x, t.steps.done)
-	}
+	t.resumeExpiry()
 }
 
 // CommitFirst makes the task commit before it takes a record, and before it writes or sends
@@ -139,7 +146,7 @@ func (t *Task) Add(input int, recs []Record, position, end int64) {
 	q.position, q.end = max(q.position, position), max(q.end, end)
 	switch {
 	case q.len() > 0:
-		q.idleSince, t.idle.since = -1, -1
+		q.idleSince, q.quietSince = -1, -1
 	case q.next < q.position: // only control records came; the next commit goes past them
 		q.next, t.hasUncommitted = q.position, true
 	}

@@ -64,7 +64,7 @@ func (r *Rec) Keep(at int64, headers []Header) (previous Rec) {
 
 // Rec returns the record that is being processed. It is for code that did not receive the record as
 // an argument, such as a processor's context or a timer.
-func (t *progress) Rec() *Rec { return &t.rec }
+func (t *activity) Rec() *Rec { return &t.rec }
 
 // Receive is the function that an operator's parent calls for each record.
 type Receive[K comparable, V any] func(r *Rec, k K, v V)

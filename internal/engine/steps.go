@@ -16,8 +16,7 @@ import (
 // A commit between two steps notes in the metadata of the offsets what the next owner needs to go
 // on. Buffers and expiry delete what is done, so their stores say what is left. Final results stay
 // in their store: see Bookmark.
-// The notes are named clocks, such as meta.StepDone, so they need no new layout. They also hold the
-// watermarks downstream back.
+// The notes are named clocks, such as meta.StepDone, so they need no new layout.
 //
 // Within a record, an operator yields only if the graph shows that this changes no result. The rest
 // of the record is then processed first.
@@ -32,7 +31,7 @@ type steps struct {
 	direct    *Item
 	finishing bool // see Item.Finish
 	// rest are the items from the one on in which a step has ended, if that is one of periodic timers
-	// or of the wall clock. now is the time at which they run, and timers are the periodic timers
+	// or of the wall clock. now is the time of the wall clock, and timers are the periodic timers
 	// that the first has yet to look at.
 	rest   []*Item
 	now    int64
@@ -45,9 +44,7 @@ type steps struct {
 // stepMark is what a commit keeps of steps.
 type stepMark struct {
 	isUnfinished bool
-	done         int64 // stream time up to which entries have expired and timers have fired
-	fired        int64 // timers up to this number have also fired at the present stream time
-	from         int64 // event time that the inputs had reached before the work became due
+	fired        int64 // periodic timers up to this number have fired at the present time of their clocks
 	input        int   // of the record that has made the work due; -1 if there is none
 	offset       int64
 }
@@ -61,9 +58,14 @@ func (t *Task) writeSteps(input int, m *meta.Meta) {
 	if !s.isUnfinished || t.Sub.Inputs[input].IsMatch() { // see addSource
 		return
 	}
-	c := m.Clocks
-	c[meta.StreamClock], c[meta.StepDone] = s.done, s.done
-	c[meta.StepTime], c[meta.StepFired], c[meta.StepFrom] = t.streamTime, s.fired, s.from
+	c, done := m.Clocks, t.streamTime
+	for _, p := range t.processors {
+		if *p.owed >= 0 {
+			done = min(done, *p.owed-1)
+		}
+	}
+	c[meta.StepFrom] = min(m.FormerHold(), done) // 598abfd takes the input to be there
+	c[meta.StreamClock], c[meta.StepDone], c[meta.StepTime], c[meta.StepFired] = done, done, t.streamTime, s.fired
 	if input == s.input {
 		c[meta.StepOffset] = s.offset
 	}
@@ -73,11 +75,15 @@ func (t *Task) writeSteps(input int, m *meta.Meta) {
 func (t *Task) readSteps(input int, m *meta.Meta) {
 	s := &t.steps
 	if !s.isUnfinished {
-		s.stepMark = stepMark{done: t.streamTime, from: -1, input: -1}
+		s.stepMark = stepMark{input: -1}
 	}
-	if from, is := m.Unfinished(); is {
-		t.streamTime = max(t.streamTime, m.Clocks[meta.StepTime])
-		s.isUnfinished, s.done, s.fired, s.from = true, m.Clocks[meta.StepDone], m.Clocks[meta.StepFired], from
+	if m.IsUnfinished() {
+		s.isUnfinished, s.fired = true, m.Clocks[meta.StepFired]
+		for _, p := range t.processors {
+			if m.Marks == nil {
+				*p.owed = m.Clocks[meta.StepDone] + 1
+			}
+		}
 		if offset, ok := m.Clocks[meta.StepOffset]; ok {
 			s.input, s.offset = input, offset
 		}
@@ -94,10 +100,10 @@ func (t *Task) yieldAll() {
 	}
 }
 
-// beginStep is called before time moves on from an event time.
-func (t *Task) beginStep(from int64) {
+// beginStep is called before time moves on.
+func (t *Task) beginStep() {
 	s := &t.steps
-	s.items, s.from, s.input, s.isMeasured = 0, from, -1, false
+	s.items, s.input, s.isMeasured = 0, -1, false
 }
 
 // hasRoom reports whether the metadata of the offsets can take another bookmark. Brokers would
@@ -142,15 +148,13 @@ func (t *Task) resume() {
 			return
 		}
 	}
-	switch rest := s.rest; {
-	case rest != nil:
+	if rest := s.rest; rest != nil {
 		s.rest = nil
 		t.runItems(rest, s.now)
-	case t.env.Watermarks:
-		t.followLimit()
-	default:
+	} else {
 		t.runStreamItems()
 	}
+	t.limits.isStale = t.limits.isStale || t.limits.exist || t.surveys.mayNudge
 	t.settle()
 }
 
@@ -206,8 +210,6 @@ func (w *Item) Yield() bool {
 			return false
 		}
 		s.room--
-		// Downstream of OnCommit, an operator catches up with all records since the last commit.
-		s.from = min(s.from, t.clocks[w.Time.name].committed)
 		w.hasYielded, w.rec = true, t.rec
 		w.rec.Headers = slices.Clone(t.rec.Headers)
 		if t.rec.Input >= 0 {

@@ -23,8 +23,9 @@ func (t *Task) openStore(slot int, d *state.Decl) error {
 	at := t.env.Locations[slot]
 	live, err := d.OpenAt(t.env.Context, graph.Changelog(t.env.App, d), state.Env{
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: keep, Backend: backend, Budget: t.env.Budget,
-		Now: t.now, StreamTime: t.context().TimeForTTL, KeepsAborted: t.env.KeepsAborted,
-		Drop: func(reason string) { t.context().Drop(t.context().Counter(t.node, reason), &t.rec) },
+		Now: t.now, StreamTime: func() int64 { return t.timeOfStore(slot) },
+		KeepsAborted: t.env.KeepsAborted,
+		Drop:         func(reason string) { t.context().Drop(t.context().Counter(t.node, reason), &t.rec) },
 		Deleted: func(key []byte) {
 			if f := t.expired[slot]; f != nil {
 				f(key)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -45,9 +45,12 @@ type Env struct {
 	CloseIdle int64
 	// KeepsAborted is set if changelogs keep the records of a commit that has failed: at-least-once.
 	KeepsAborted bool
-	// Watermarks is set if the inputs bring together the records of several tasks. Stream time then
-	// goes no further than AddWatermark allows.
-	Watermarks bool
+	// Plan says which clocks have limits. If it is nil, the sub-topology counts as the whole graph.
+	Plan *progress.Plan
+	// HasOldEnds is set if the ends that come with fetches may be out of date: see ends.go.
+	HasOldEnds bool
+	// HasFormerMembers reports whether release 598abfd may take the task over; may be nil.
+	HasFormerMembers func() bool
 	// AheadRecords is how many records of users' topics the task may take past the limit of
 	// SetAheadLimit before it waits for other tasks. 0 means that it never waits.
 	AheadRecords    int64
@@ -102,7 +105,7 @@ type Task struct {
 	taskTimes
 	operators
 	counts
-	progress
+	activity
 	calling
 }
 
@@ -122,13 +125,14 @@ type taskEnv struct {
 
 // taskStores are the stores of a task, by slot.
 type taskStores struct {
-	stores   []state.Live
-	keeps    []*state.Keep
-	byName   map[string]int
-	parts    []part
-	writers  []*OperatorTime // time of the store's operator; nil if unknown
-	restored []restored
-	expired  []func(key []byte) // called for entries that the store removes; nil if nobody asks
+	stores      []state.Live
+	keeps       []*state.Keep
+	byName      map[string]int
+	parts       []part
+	writers     []*OperatorTime // time of the store's operator; nil if unknown
+	restored    []restored
+	storeClocks []*taskClock       // nil for a store that needs none
+	expired     []func(key []byte) // called for entries that the store removes; nil if nobody asks
 }
 
 // taskInputs are the partitions that a task reads, by index of the input.
@@ -140,17 +144,25 @@ type taskInputs struct {
 	partitionChecks []*keycheck.PartitionCheck
 	awaited         awaitedRows
 	halt            halt
+	meeting         int // how many inputs have queue.meets
 }
 
 // taskTimes has the event times of a task, in ms.
 type taskTimes struct {
-	streamTime int64        // newest, or the watermark if that is earlier
-	newest     int64        // largest event time that the task has read; -1 before the first record
-	clock      OperatorTime // the two above, for the items that go by them
-	watermarks watermarks
+	streamTime int64  // see StreamTime
+	newest     int64  // largest event time that the task has read; -1 before the first record
+	nudged     *int64 // see meta.NudgedMark
+	taskClocks []*taskClock
+	processors map[*graph.Node]*taskClock
+	limits     limits
+	surveys    surveys
+	sinks      []sink
+	slack      int64 // see findSlack
+	formerHold int64 // see Context.FormerHold
+	holdsDue   bool  // see meta.Marks
+	looksAhead bool  // something may have to be done before a record
 	ahead      ahead
 	trust      trust
-	idle       idle
 	steps      steps
 	clocks     map[string]*clock
 	lastCommit committedTimes // clocks and offsets at the last commit
@@ -161,7 +173,7 @@ type operators struct {
 	times        []*OperatorTime
 	timers       []*Timer
 	lastTimer    int64 // number of the timer that was started last
-	due          int64 // earliest stream time at which a timer is due
+	holds        map[*graph.Node][]func() int64
 	agenda       agenda
 	begins       []func() error
 	beforeCommit []func()
@@ -178,8 +190,8 @@ type counts struct {
 	timing   timing
 }
 
-// progress says what a task is doing, and what the next commit must do.
-type progress struct {
+// activity says what a task is doing, and what the next commit must do.
+type activity struct {
 	rec    Rec
 	node   *graph.Node // the node whose user code runs, for errors
 	failed error
@@ -201,7 +213,8 @@ type progress struct {
 	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
 	// isRestoring is set while a restore decodes a record that was processed before. If a policy
 	// drops this record, it is not counted, logged or sent again.
-	isRestoring bool
+	isRestoring     bool
+	isInStreamTimer bool
 }
 
 // restored is what the event times of the records restored to a store say.
@@ -215,7 +228,7 @@ type restored struct {
 type committedTimes struct {
 	stream     int64
 	newest     int64
-	limit      int64
+	watermarks []int64
 	taken      int64 // by ahead
 	steps      stepMark
 	partitions []int64
@@ -226,8 +239,9 @@ type committedTimes struct {
 // clock is a number that is committed with the offsets: see Context.Clock.
 type clock struct {
 	at        *int64
-	committed int64 // value at the last commit
-	owner     *part // nil if the clock belongs to no store
+	committed int64  // value at the last commit
+	owner     *part  // nil if the clock belongs to no store
+	mark      string // its name in meta.Marks; empty if it is committed elsewhere
 }
 
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
@@ -236,17 +250,18 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	if env.Locations == nil {
 		env.Locations = meta.CheckpointData{}.Locations(sub.Stores)
 	}
+	if env.Plan == nil {
+		env.Plan = progress.New(&graph.Graph{Subs: []*graph.Sub{sub}}, nil)
+	}
 	t := &Task{
 		ID: sub.TaskID(partition), Sub: sub, Partition: partition, taskEnv: taskEnv{env: env},
 		taskStores: taskStores{byName: make(map[string]int), writers: make([]*OperatorTime, len(sub.Stores)),
-			expired: make([]func([]byte), len(sub.Stores))},
+			expired: make([]func([]byte), len(sub.Stores)), storeClocks: make([]*taskClock, len(sub.Stores))},
 		taskTimes: taskTimes{streamTime: -1, newest: -1, clocks: make(map[string]*clock), trust: newTrust(sub, env.App),
-			steps:      steps{stepMark: stepMark{done: -1, from: -1, input: -1}},
-			watermarks: watermarks{limit: math.MaxInt64, goal: math.MaxInt64}},
+			steps: steps{stepMark: stepMark{input: -1}}, slack: findSlack(sub), formerHold: Never},
 		counts: counts{counters: make(map[counterKey]*Counter), misses: make(map[missKey]*Misses),
 			nodes: make(map[*graph.Node]*nodeCounters), timing: timing{left: timedEvery - 1}},
 	}
-	t.clock = OperatorTime{now: &t.streamTime, received: &t.newest}
 	for slot, d := range sub.Stores {
 		if err := t.openStore(slot, d); err != nil {
 			return nil, fmt.Errorf("task %s: store %q: %w", t.ID, d.Name, err)
@@ -254,7 +269,8 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	}
 	for _, in := range sub.Inputs {
 		topic := in.Full(env.App)
-		t.queues = append(t.queues, queue{partitionTime: -1, idleSince: -1})
+		t.queues = append(t.queues, queue{partitionTime: -1, idleSince: -1,
+			sourceState: sourceState{isOrdered: env.Plan.IsOrdered(in), quietSince: -1, movedAt: -1}})
 		t.inputs = append(t.inputs, topic)
 		if !in.IsMatch() {
 			t.hashes = append(t.hashes, meta.NameHash(topic))
@@ -266,6 +282,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 		t.partitionChecks = append(t.partitionChecks, check)
 	}
 	t.listParts()
+	t.openTimes()
 	t.lastCommit = t.markCommitted()
 	if err := t.build(); err != nil {
 		return nil, err
@@ -274,11 +291,27 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	return t, nil
 }
 
+// openTimes makes the clocks and watermarks that outlive the operators.
+func (t *Task) openTimes() {
+	plan := t.env.Plan
+	t.limits.exist, t.limits.hasBegun = plan.HasLimits(t.Sub), plan.HadWatermark(t.Sub)
+	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
+	for i, in := range t.Sub.Inputs {
+		if in.HasUpstream() && !plan.IsOrdered(in) {
+			t.addGate("input/"+t.inputs[i], in.Node, nil, plan.OfInput(in)).input = i
+		}
+	}
+	for _, s := range plan.Sinks(t.Sub) {
+		t.sinks = append(t.sinks, sink{Sink: s, hold: Never})
+	}
+	t.addProcessorClocks()
+}
+
 // now returns the event time for a write to a store: that of the current record, or stream time in
 // a timer.
 func (t *Task) now() int64 {
 	if t.rec.Input < 0 {
-		return max(t.streamTime, 0)
+		return max(t.context().StreamTime(t.node), 0)
 	}
 	return t.rec.Time
 }
@@ -287,19 +320,25 @@ func (t *Task) now() int64 {
 func (t *Task) build() (err error) {
 	defer t.recoverError("open", &err)
 	t.closeGlobals()
-	t.operators = operators{due: Never}
+	t.operators = operators{}
 	t.addPeriodicTimers()
 	t.addExpiry()
 	clear(t.expired)
-	t.idle.since = -1
-	t.rec, t.node = Rec{Input: -1}, nil
+	t.rec, t.node, t.isInStreamTimer = Rec{Input: -1}, nil, false
 	t.isInitializing = true
 	defer func() { t.isInitializing = false }()
 	if err := t.Sub.Build.(func(*Context) error)(t.context()); err != nil {
 		t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
 		return t.failed
 	}
+	for slot, d := range t.Sub.Stores {
+		if d.Retention > 0 && t.writers[slot] == nil {
+			t.storeClock(slot)
+		}
+	}
+	t.holdDeletes()
 	t.sortOperators()
+	t.bindAgenda()
 	t.yieldAll()
 	for i := range t.queues {
 		if t.queues[i].reader == nil && t.Sub.Inputs[i].Pattern == nil {
@@ -308,6 +347,13 @@ func (t *Task) build() (err error) {
 		}
 	}
 	return nil
+}
+
+// bindAgenda is called when operators have registered items and holds.
+func (t *Task) bindAgenda() {
+	t.bindCallers()
+	t.bindLimits()
+	t.findMeetings()
 }
 
 // Begin calls the functions that the operators have registered by OnBegin. Call it once, when the
@@ -322,7 +368,10 @@ func (t *Task) Begin() (err error) {
 			return t.failed
 		}
 	}
-	if dirty, _, _ := t.UnwrittenBytes(); dirty > 0 || t.owesNothingMore() {
+	t.bindAgenda()
+	t.beginLimits()
+	// The last commit may have no holds, or those of another partition, as after a restore.
+	if dirty, _, _ := t.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
 		t.hasUncommitted = true
 	}
 	return nil
@@ -330,7 +379,7 @@ func (t *Task) Begin() (err error) {
 
 // IsInitializing reports whether operators are being built, begin, or are being closed. They must
 // not send anything then.
-func (t *progress) IsInitializing() bool { return t.isInitializing }
+func (t *activity) IsInitializing() bool { return t.isInitializing }
 
 // boundSerde is a serde that was bound to a topic. The task keeps it, because each Rollback builds
 // the operators again.
@@ -413,10 +462,6 @@ func (t *taskInputs) Topic(r *Rec) string {
 	}
 	return t.inputs[r.Input]
 }
-
-// StreamTime returns the largest event time that the task has read, or the watermark if that is
-// earlier, in ms. It is -1 before the first record.
-func (t *taskTimes) StreamTime() int64 { return t.streamTime }
 
 // Emit sends a record to a topic. If the record cannot be written, the policy of the node that
 // writes the topic decides.

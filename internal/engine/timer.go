@@ -14,6 +14,7 @@ type Timer struct {
 	number     int64 // counts the timers since the operators were built
 	kind       Kind  // PeriodicTimers or PeriodicWallTimers
 	node       *graph.Node
+	item       *Item // of its processor, for stream time
 	f          func(now int64) error
 	stopped    bool
 }
@@ -38,16 +39,20 @@ func (t *Context) Every(every int64, kind Kind, n *graph.Node, f func(now int64)
 	if kind == PeriodicWallTimers {
 		tm.due = span.Add(t.env.Wall(), every)
 	} else {
+		items := t.agenda.of(PeriodicTimers)
+		tm.item = items[slices.IndexFunc(items, func(x *Item) bool { return x.Node == n })]
 		if t.isInitializing {
 			tm.resume(t.task().firedUpTo(tm))
 		}
-		t.due = min(t.due, tm.due)
+		t.processors[n].due = min(t.processors[n].due, tm.due)
 	}
 	// Remove stopped timers, in a new slice: firePeriodic may be iterating over the old one.
 	if slices.ContainsFunc(t.timers, isStopped) {
 		t.timers = slices.DeleteFunc(slices.Clone(t.timers), isStopped)
 	}
-	t.timers = append(t.timers, tm)
+	if t.timers = append(t.timers, tm); kind == PeriodicTimers && t.meeting < len(t.queues) {
+		t.task().findMeetings()
+	}
 	return tm, nil
 }
 
@@ -63,19 +68,37 @@ func (tm *Timer) resume(streamTime int64) {
 
 // firedUpTo returns the stream time up to which a timer has fired.
 func (t *Task) firedUpTo(tm *Timer) int64 {
-	if tm.number <= t.steps.fired {
-		return t.streamTime
+	c := t.processors[tm.node]
+	if *c.owed < 0 || tm.number <= t.steps.fired {
+		return c.Now()
 	}
-	return t.steps.done
+	return *c.owed - 1
+}
+
+// hasTimers reports whether a processor has timers of stream time. Nil stands for any.
+func (t *Task) hasTimers(n *graph.Node) bool {
+	return slices.ContainsFunc(t.agenda.of(KeyedTimers), func(x *Item) bool { return n == nil || x.Node == n }) ||
+		slices.ContainsFunc(t.timers, func(tm *Timer) bool { return tm.item != nil && (n == nil || tm.node == n) })
 }
 
 // resumeTimers calls resume for all timers of stream time.
 func (t *Task) resumeTimers() {
-	t.due = Never
 	for _, tm := range t.timers {
 		if tm.kind == PeriodicTimers {
 			tm.resume(t.firedUpTo(tm))
-			t.due = min(t.due, tm.due)
+		}
+	}
+	t.planPeriodic()
+}
+
+// planPeriodic notes when the first timer of stream time of each processor is due.
+func (t *Task) planPeriodic() {
+	for _, c := range t.taskClocks {
+		c.due = Never
+	}
+	for _, tm := range t.timers {
+		if c := t.processors[tm.node]; tm.kind == PeriodicTimers && !tm.stopped {
+			c.due = min(c.due, tm.due)
 		}
 	}
 }
@@ -90,8 +113,9 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
-	t.beginStep(t.steps.from)
+	t.beginStep()
 	t.runItems(t.agenda.onWall(), wall)
+	t.limits.isStale = t.limits.isStale || t.limits.followsHolds
 	return nil
 }
 
@@ -110,19 +134,26 @@ func (t *Task) NextWall(wall int64) int64 {
 	return firstDue(t.agenda.onWall())
 }
 
-// addPeriodicTimers adds an item for the periodic timers of each clock.
+// addPeriodicTimers adds an item for each processor's timers of stream time, and one for all timers of
+// the wall clock.
 func (t *Task) addPeriodicTimers() {
-	t.agenda.add(PeriodicTimers, Item{Time: &t.clock, Due: func() int64 { return t.due },
-		Run: func(*Rec) { t.firePeriodic(PeriodicTimers) }})
-	t.agenda.add(PeriodicWallTimers, Item{Due: func() int64 { return t.nextPeriodic(PeriodicWallTimers) },
-		Run: func(*Rec) { t.firePeriodic(PeriodicWallTimers) }})
+	for _, n := range t.Sub.Nodes {
+		if c := t.processors[n]; c != nil {
+			c.due = Never
+			x := t.agenda.add(PeriodicTimers, Item{Node: n, Time: &c.OperatorTime, Due: func() int64 { return c.due },
+				Run: func(*Rec) { t.firePeriodic(PeriodicTimers) }})
+			x.Hold = func() int64 { return t.pendingAt(x) }
+			t.addHold(x, n)
+		}
+	}
+	t.agenda.add(PeriodicWallTimers, Item{Due: t.nextWallTimer, Run: func(*Rec) { t.firePeriodic(PeriodicWallTimers) }})
 }
 
-// nextPeriodic returns when the first timer of a kind is due.
-func (t *Task) nextPeriodic(kind Kind) int64 {
+// nextWallTimer returns when the first periodic timer of the wall clock is due.
+func (t *Task) nextWallTimer() int64 {
 	due := int64(Never)
 	for _, tm := range t.timers {
-		if tm.kind == kind && !tm.stopped {
+		if tm.kind.IsOnWall() && !tm.stopped {
 			due = min(due, tm.due)
 		}
 	}
@@ -132,13 +163,16 @@ func (t *Task) nextPeriodic(kind Kind) int64 {
 // firePeriodic calls the timers of a kind that are due, until the step ends. Timers that they start
 // are not called in the same loop. So a timer that replaces itself cannot run for ever.
 func (t *Task) firePeriodic(kind Kind) {
-	s, now := &t.steps, t.steps.now
+	s := &t.steps
 	if s.timers == nil {
 		s.timers = t.timers
 	}
 	for ; len(s.timers) > 0; s.timers = s.timers[1:] {
-		tm := s.timers[0]
-		if tm.kind != kind || tm.stopped || tm.due > now || tm.due == Never {
+		tm, now := s.timers[0], s.now
+		if tm.item != nil {
+			now = tm.item.Time.Now()
+		}
+		if tm.kind != kind || tm.stopped || tm.due > now || tm.due == Never || tm.item != nil && tm.item.waitsForCalls() {
 			continue
 		}
 		if t.yield() {
@@ -150,21 +184,22 @@ func (t *Task) firePeriodic(kind Kind) {
 		} else {
 			tm.due, s.fired = nextMultiple(now, tm.every), tm.number
 		}
-		t.call(tm.node, now, func() error { return tm.f(now) })
+		t.call(tm.node, kind, now, func() error { return tm.f(now) })
 	}
 	if !s.isUnfinished {
 		s.timers = nil
 	}
 	if !kind.IsOnWall() {
-		s.done, s.fired, t.due = now, 0, t.nextPeriodic(kind)
+		s.fired = 0
+		t.planPeriodic()
 	}
 }
 
 // call runs the function of a node's timer at a time.
-func (t *Task) call(n *graph.Node, at int64, f func() error) {
+func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 	var err error
 	c := t.context()
-	t.hasUncommitted = true
+	t.hasUncommitted, t.isInStreamTimer = true, !kind.IsOnWall()
 	t.setTimerRec(at)
 	c.SetNode(n)
 	before := c.SetWeight(1)
@@ -174,6 +209,7 @@ func (t *Task) call(n *graph.Node, at int64, f func() error) {
 		err = f()
 	}
 	c.SetWeight(before)
+	t.isInStreamTimer = false
 	if err != nil {
 		c.Fail("process", n, &t.rec, err)
 	}

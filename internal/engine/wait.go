@@ -20,6 +20,7 @@ const (
 	Rows               // a stream waits for the rows of a table: see RowRound
 	Alignment          // the task is far ahead of the slowest source: see SetAheadLimit
 	Unfetched          // the broker has records of an input that the task has not got
+	Unconfirmed        // the leader of an empty input must say whether that is at its end
 	MaxIdle            // an input is empty, and another one is not
 	// Only a driver knows these two.
 	Outage        // a serde or a function has reported one
@@ -30,7 +31,7 @@ const (
 // acknowledgement of a pause and dev all go by it, and know no single feature.
 type Wait struct {
 	Reason Reason
-	Input  int // for Unfetched and MaxIdle
+	Input  int // for Unfetched, Unconfirmed and MaxIdle
 	// Until is when Process can go on without an event such as a fetch, on the clock of Process: 0 if
 	// it can now, and Never if it needs an event.
 	Until int64
@@ -44,11 +45,11 @@ func (t *Task) Wait(now int64) Wait {
 		return Wait{Reason: Paused, Until: Never}
 	case t.commitFirst:
 		return Wait{Reason: FirstCommit, Until: Never}
-	case t.steps.isUnfinished || t.readyCaller() != nil:
+	case t.steps.isUnfinished || t.hasToFollow() || t.readyCaller() != nil:
 		return Wait{Reason: DueFirst}
-	case t.heldByCalls():
+	case t.anyCaller((*caller).IsFull) != nil:
 		return Wait{Reason: Calls, Until: Never}
-	case t.hasTimerBy(t.streamTime) || t.hasWatermarkToFollow():
+	case t.isDueBy(-1):
 		return Wait{Reason: DueFirst}
 	}
 	w := t.waitForRecord(now)
@@ -72,8 +73,7 @@ func (t *Task) waitForRecord(now int64) Wait {
 		return w
 	case t.overtakesCalls(i):
 		return Wait{Reason: Calls, Until: Never}
-	case t.isAligned(i) && t.ahead.mustWait(t.queues[i].time, t.env.AheadRecords) &&
-		!t.hasTimerBy(min(t.queues[i].time, t.watermarks.limit)): // timers before the record do not wait
+	case t.isAligned(i) && t.ahead.mustWait(t.queues[i].time, t.env.AheadRecords):
 		return Wait{Reason: Alignment, Until: Never}
 	}
 	return Wait{}
@@ -111,7 +111,7 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 	isHeld := false
 	for i := range t.queues {
 		q := &t.queues[i]
-		switch waits, _ := t.holds(i); {
+		switch waits, _ := t.awaitsRows(i); {
 		case waits:
 			isHeld = true
 		case !q.known:
@@ -137,6 +137,10 @@ func (t *Task) choose(now int64) (best int, w Wait) {
 		return best, Wait{Reason: Paused, Until: Never}
 	case w.Reason == MaxIdle && t.queues[w.Input].idleSince < 0:
 		w.Reason = Unfetched
+	case w.Reason == NoReason && t.meeting > 1:
+		if i := t.unconfirmed(best); i >= 0 {
+			w = Wait{Reason: Unconfirmed, Input: i, Until: Never}
+		}
 	}
 	return best, w
 }

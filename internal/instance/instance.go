@@ -105,12 +105,12 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	env.Retention = retention.New(env.Cluster)
-	env.Watermarks = worker.NewWatermarks(env.Cluster, cfg.Config)
-	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Watermarks.Used() {
+	env.Surveyor = worker.NewSurveyor(env.Cluster, cfg.Config)
+	if cfg.Guarantee == exactlyonce.AtLeastOnce && env.Surveyor.Plan.WaitsForCommits() {
 		env.CommitEvery = min(env.CommitEvery, time.Second) // tasks behind a repartition topic wait for commits
 	}
 	env.Pauses = in.newAgent(isDual)
-	env.Watermarks.Pauses = env.Pauses
+	env.Surveyor.Pauses = env.Pauses
 	in.shareMemory()
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {
 		return nil, err

@@ -14,8 +14,7 @@ func (in *Instance) IsTrial() bool { return in.env.IsTrial() }
 // newAgent returns the agent for pauses. It must not run before all workers exist.
 func (in *Instance) newAgent(isDual bool) *pause.Agent {
 	return pause.NewAgent(in.env.Cluster, pause.Host{
-		IsDual:     isDual,
-		Watermarks: in.env.Watermarks.Present,
+		IsDual: isDual,
 		Changed: func() {
 			for _, w := range in.workers {
 				w.Wake()

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -38,11 +37,14 @@ type callQueue struct {
 	inMemory map[uint64]*pendingCall
 	bytes    int
 	last     map[string]*pendingCall // by lane
+	first    *pendingCall            // the oldest in memory, if inOrder
 	ready    []*pendingCall          // whose results can be sent
-	// The backlog has the numbers from loaded to before next. Its results are owed since
-	// backlogFrom.
+	// The backlog has the numbers from loaded to before next.
 	loaded, next uint64
-	backlogFrom  int64
+	// watermark is that of the node's input. The Since of a record is that time at its arrival, and no
+	// earlier than that of the record before. backlogSince is at most that of the backlog's first.
+	watermark               *int64
+	lastSince, backlogSince int64
 }
 
 func newCallQueue(
@@ -58,7 +60,7 @@ func newCallQueue(
 	}
 	// Calls that an abort has left behind still count against the limit.
 	q.pool = t.Lasting(n, func() any { return calls.New(env.Context, o.Limits, env.Wake) }).(*calls.Pool)
-	q.inOrder = t.AddCaller(n, q)
+	q.inOrder, q.watermark = t.AddCaller(n, q)
 	t.OnBegin(q.begin)
 	t.OnClose(func() error {
 		q.pool.Cancel()
@@ -69,10 +71,28 @@ func newCallQueue(
 
 func (q *callQueue) begin() error {
 	for name, value := range q.rows.RangeBackward("\x00", "\x01") {
-		q.next, q.backlogFrom = q.parse(name, value).number+1, q.task.OwedSince(nil)
+		last := q.parse(name, value)
+		q.next, q.lastSince = last.number+1, q.sinceOf(last)
+		break
+	}
+	for name, value := range q.rows.Range("\x00", "\x01") {
+		q.backlogSince = q.sinceOf(q.parse(name, value))
 		break
 	}
 	return nil
+}
+
+// sinceOf returns the Since of a stored record. 598abfd has stored the time of the whole task there.
+func (q *callQueue) sinceOf(c *pendingCall) int64 { return min(c.row.Since, q.task.FormerHold()) }
+
+func (q *callQueue) Hold() int64 {
+	switch {
+	case q.first != nil:
+		return q.first.row.Since
+	case q.hasBacklog():
+		return q.backlogSince
+	}
+	return never
 }
 
 func (q *callQueue) parse(name string, value []byte) *pendingCall {
@@ -102,13 +122,14 @@ func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble()
 
 // add takes a record.
 func (q *callQueue) add(r *engine.Rec, key, value []byte) {
-	c := newPendingCall(q.task, r, key, value, q.IsRekeyed)
+	q.lastSince = max(q.lastSince, *q.watermark)
+	c := newPendingCall(q.task, r, key, value, q.lastSince, q.IsRekeyed)
 	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
 		return
 	}
 	if c.number = q.next; q.IsFull() {
-		if !q.hasBacklog() || c.from < q.backlogFrom {
-			q.backlogFrom = c.from
+		if !q.hasBacklog() {
+			q.backlogSince = c.row.Since
 		}
 		q.next++
 		q.put(c.name(), c.value(), c.row.Time)
@@ -136,6 +157,8 @@ func (q *callQueue) start(c *pendingCall, waits bool) {
 	if lane, ok := q.laneOf(c); ok {
 		if before := q.last[string(lane)]; before != nil {
 			before.behind, c.follows = c, true
+		} else if q.inOrder {
+			q.first = c
 		}
 		q.last[string(lane)] = c
 	}
@@ -173,7 +196,7 @@ func (q *callQueue) GoOn() {
 		return
 	}
 	*r = q.ready[0].rec()
-	q.task.BeginResult(r, q.ready[0].from, q.ready[0].row.Since)
+	q.task.BeginResult(r)
 	q.sendFirst(r)
 }
 
@@ -186,12 +209,13 @@ func (q *callQueue) load(r *engine.Rec) {
 	q.task.SetNode(q.node)
 	for name, value := range q.rows.Range(string(callPrefix(q.loaded)), "\x01") {
 		c, isSkipped := q.parse(name, value), false
-		q.loaded, c.from, c.input = c.number+1, q.backlogFrom, -1
+		q.loaded, c.row.Since, c.input = c.number+1, q.sinceOf(c), -1
+		q.backlogSince = c.row.Since
 		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
 			c.input, isSkipped = q.task.Origin(c.row.Topic, c.row.Offset)
 		}
 		if *r = c.rec(); isSkipped && !r.Kept {
-			q.task.BeginResult(r, c.from, c.row.Since)
+			q.task.BeginResult(r)
 			q.rows.Delete(name)
 			q.task.Drop(q.skipped, r)
 			return
@@ -210,6 +234,9 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	q.ready[0], q.ready = nil, q.ready[1:]
 	delete(q.inMemory, c.number)
 	q.bytes -= c.size()
+	if q.inOrder {
+		q.first = c.behind
+	}
 	if next := c.behind; next != nil {
 		if next.follows, c.behind = false, nil; next.hasEnded {
 			q.ready = append(q.ready, next)
@@ -223,16 +250,11 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	c.send(r)
 }
 
-func (q *callQueue) Save() (from int64) {
-	if from = math.MaxInt64; q.hasBacklog() {
-		from = q.backlogFrom
-	}
+func (q *callQueue) Save() {
 	for _, number := range slices.Sorted(maps.Keys(q.inMemory)) {
-		c := q.inMemory[number]
-		if from = min(from, c.from); !c.isStored {
+		if c := q.inMemory[number]; !c.isStored {
 			q.put(c.name(), c.value(), c.row.Time)
 			c.isStored = true
 		}
 	}
-	return from
 }

@@ -30,7 +30,6 @@ type pendingCall struct {
 	source struct{ key, value []byte }
 	input  int // -1 if the record is of none of the task's partitions
 
-	from       int64        // see engine.Context.OwedSince
 	behind     *pendingCall // the next one whose result must follow this one's
 	follows    bool         // an earlier result must be sent first
 	hasEnded   bool
@@ -60,9 +59,9 @@ func CallsLayout(key, value any) state.Layout {
 	return l
 }
 
-func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
-	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input, from: t.OwedSince(r)}
-	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.TimeForTTL()
+func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, since int64, isRekeyed bool) *pendingCall {
+	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
+	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), since
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {

@@ -66,13 +66,14 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 	}
 	w.isNull, w.pass, w.send = isNil(w.in.Value), w.in.To(next), w.out.To(next)
 	w.work = t.AddItem(engine.Item{
-		Node: n, Time: w.time, Due: w.due, Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
+		Node: n, Time: w.time, Hold: w.first, Due: func() int64 { return span.Add(w.first(), w.Wait) },
+		Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 	})
 	return w.in.Receive(w.receive), nil
 }
 
-// due returns the stream time at which the oldest record has waited long enough.
-func (w *delayer) due() int64 {
+// first returns the time of the oldest record that waits.
+func (w *delayer) first() int64 {
 	if w.oldest == 0 { // 0: not determined since the start
 		w.oldest = never
 		for key, value := range w.rows.Range("\x00", "\x01") {
@@ -80,7 +81,7 @@ func (w *delayer) due() int64 {
 			break
 		}
 	}
-	return span.Add(w.oldest, w.Wait)
+	return w.oldest
 }
 
 func (w *delayer) mustParse(key string, value []byte) buffer.Value {

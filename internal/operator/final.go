@@ -79,19 +79,33 @@ func (f *finalResults[K, A]) closedUpTo(at int64) int64 {
 	return max(at, *f.sent)
 }
 
-// register registers the stream time of an aggregation, so that stream time advances and windows
-// close while the task is idle. A window closes when stream time is delay past its end. f may be
-// nil.
+// register registers the clock of an aggregation. A window closes when that is delay past its end.
+// f may be nil.
 func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Context, n *graph.Node, delay int64) {
 	if f == nil {
 		t.AddItem(engine.Item{Node: n, Time: time})
 		return
 	}
 	at := func() int64 { return f.closedUpTo(span.Sub(time.Now(), delay)) }
+	due, earliest := func() int64 { return f.nextClose(at(), delay) }, t.FinalOf(n).Earliest
 	f.work = t.AddItem(engine.Item{
-		Node: n, Time: time, Due: func() int64 { return f.nextClose(at(), delay) },
-		Run: func(r *engine.Rec) { f.sendUpTo(r, at()) },
+		Node: n, Time: time, Due: due, Run: func(r *engine.Rec) { f.sendUpTo(r, at()) },
+		Hold: func() int64 {
+			if *f.bookmark.At >= 0 {
+				return *f.bookmark.At
+			}
+			return holdOfWindows(time, due(), earliest)
+		},
 	})
+}
+
+// holdOfWindows returns the hold of an operator that sends windows when they close. While it has any,
+// its clock may be behind its watermark, and it still opens all windows that are open by that clock.
+func holdOfWindows(time *engine.OperatorTime, due int64, earliest func(int64) int64) int64 {
+	if due == never {
+		return never
+	}
+	return earliest(min(time.Now(), due-1))
 }
 
 // nextClose returns the stream time at which the next window closes. at is the time up to which

@@ -51,7 +51,7 @@ func newJoinWaits(
 	}
 	timer := engine.Item{Node: n, Time: j.time}
 	if unmatched != nil {
-		timer.Due, timer.Run = j.due, j.sendDue
+		timer.Due, timer.Run, timer.Hold = j.due, j.sendDue, j.oldest
 	}
 	j.work = t.AddItem(timer)
 	return j
@@ -82,6 +82,17 @@ func (j *joinWaits) due() int64 {
 		}
 	}
 	return due
+}
+
+// oldest returns the time of the oldest record that waits for a partner.
+func (j *joinWaits) oldest() int64 {
+	at := int64(never)
+	for _, side := range []buffer.Side{buffer.Left, buffer.Right} {
+		if row, ok := j.unmatched.First(side); ok {
+			at = min(at, row.Time)
+		}
+	}
+	return at
 }
 
 // sendDue sends the unmatched records whose waiting time is over, ordered by time. At equal times

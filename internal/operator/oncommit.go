@@ -16,6 +16,7 @@ type CommitBuffer[K comparable, V any] struct {
 	byKey  map[K]int      // index of rows, if key is nil
 	byName map[string]int // index of rows, otherwise
 	rows   []bufferedRow[K, V]
+	oldest int64 // the earliest time of the updates since the last commit
 	// skipsAbsent means that a row that was added and deleted since the last commit is not sent.
 	skipsAbsent bool
 	// Next receives the held updates at a commit.
@@ -34,8 +35,11 @@ type bufferedRow[K comparable, V any] struct {
 // each update is then sent. skipsAbsent requires that updates have their old values.
 func NewCommitBuffer[K comparable, V any](t *engine.Context, key serde.Serde[K], skipsAbsent bool) *CommitBuffer[K, V] {
 	return &CommitBuffer[K, V]{task: t, key: key, byKey: make(map[K]int), byName: make(map[string]int),
-		skipsAbsent: skipsAbsent}
+		skipsAbsent: skipsAbsent, oldest: never}
 }
+
+// Hold is for engine.Context.Hold.
+func (h *CommitBuffer[K, V]) Hold() int64 { return h.oldest }
 
 // IsExact reports whether == tells keys that were read from a topic apart as their bytes do. Three
 // kinds of fields prevent this:
@@ -88,6 +92,7 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 	if c.OnlyHistory {
 		return // an update of an older version does not change the present row
 	}
+	h.oldest = min(h.oldest, r.Time)
 	i, held, name, err := h.find(k)
 	if !held {
 		switch {
@@ -124,5 +129,5 @@ func (h *CommitBuffer[K, V]) Flush() {
 		*r = previous
 	}
 	clear(h.rows)
-	h.rows = h.rows[:0]
+	h.rows, h.oldest = h.rows[:0], never
 }

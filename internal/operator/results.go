@@ -96,7 +96,7 @@ func onMemberExpired[K comparable](
 		}
 		r := t.Rec()
 		previous := *r
-		*r = engine.Rec{Time: max(t.StreamTime(), 0), Input: -1}
+		*r = engine.Rec{Time: t.ExpiryTime(store), Input: -1}
 		t.SetNode(n)
 		f(r, k, name)
 		*r = previous

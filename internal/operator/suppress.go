@@ -56,7 +56,8 @@ func Suppress[K comparable, V any](
 		change Change[V]
 	)
 	run := guarded(t, n, func() { x.wait(rec, key, change) })
-	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release})
+	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
+		ClosesWindows: s.Since != nil})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
 		if x.work.HasYielded() && (r.Time > x.time.Received() || x.full()) {
@@ -89,7 +90,10 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
 	update.Old = s.bytes(c.Old, (c.HasOld || c.OldIsInitial) && !(s.Sessions && c.HasNew))
 	update.New = s.bytes(c.New, c.HasNew)
 	if earlier, ok := s.rows.Find(key); ok {
-		update.Prior, update.Since = earlier.Prior, earlier.Since
+		if update.Prior, update.Since = earlier.Prior, earlier.Since; s.Since == nil {
+			// Behind a limit, the first update may be from a fast partition, and this one from a slow one.
+			update.Since = min(update.Since, max(r.Time, s.time.Now()))
+		}
 	} else if s.Since != nil {
 		update.Prior, update.Since = update.Old, s.Since(k)
 	} else {
@@ -134,6 +138,16 @@ func (s *suppressor[K, V]) bytes(v V, has bool) []byte {
 func (s *suppressor[K, V]) due() int64 {
 	if row, ok := s.rows.First(); ok {
 		return span.Add(row.Time, s.Wait)
+	}
+	return never
+}
+
+func (s *suppressor[K, V]) hold() int64 {
+	if s.Since != nil {
+		return holdOfWindows(s.time, s.due(), s.node.Earliest)
+	}
+	if row, ok := s.rows.First(); ok {
+		return row.Time
 	}
 	return never
 }

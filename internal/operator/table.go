@@ -41,8 +41,8 @@ func StoredAsSent[K comparable, V any](rows state.Table[K, V]) Lookup[K, V] {
 	}
 }
 
-// Expiry sends a delete for each row that expires in a table's store. The delete has the present
-// stream time.
+// Expiry sends a delete for each row that expires in a table's store. The delete has the time of
+// the store's clock.
 func Expiry[K comparable, V any](
 	t *engine.Context, n *graph.Node, store string, rows state.Table[K, V], old bool, next engine.Receive[K, Change[V]],
 ) {
@@ -59,7 +59,7 @@ func Expiry[K comparable, V any](
 		// delete has no input record, as if a timer sent it.
 		r := t.Rec()
 		previous := *r
-		*r = engine.Rec{Time: max(t.StreamTime(), 0), Input: -1}
+		*r = engine.Rec{Time: t.ExpiryTime(store), Input: -1}
 		next(r, k, c)
 		*r = previous
 		t.SetNode(n)

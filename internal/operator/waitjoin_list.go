@@ -55,7 +55,7 @@ func newWaitList(
 	}
 	w.table = t.StoreNamed(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
-	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run})
+	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first})
 	o.BeforeCommit(w.storeFresh)
 	return w, nil
 }
@@ -79,10 +79,13 @@ func (w *waitList) observe(r *engine.Rec) {
 // within one.
 func (w *waitList) pause() bool { return (w.isDirect || !w.RowsComeEarly) && w.work.Yield() }
 
-func (w *waitList) due() int64 {
+// first is oldest, after a look into the store.
+func (w *waitList) first() int64 {
 	stored, _ := w.deadlines.First()
-	return span.Add(span.Add(min(stored, w.fresh.oldest), w.Wait), 1)
+	return min(stored, w.fresh.oldest)
 }
+
+func (w *waitList) due() int64 { return span.Add(span.Add(w.first(), w.Wait), 1) }
 
 func (w *waitList) cut(name []byte) (key, rest []byte) {
 	key, rest, ok := element.Cut(name)

@@ -2,7 +2,7 @@ package topologytest
 
 import (
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/watermark"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -16,6 +16,8 @@ func (d *Driver) settle() {
 	d.run()
 	if !d.opts.manual {
 		d.commit(true)
+	}
+	for d.opts.manual && d.survey() {
 	}
 }
 
@@ -53,30 +55,28 @@ func (d *Driver) commit(acknowledged bool) {
 		}
 	}
 	d.pending, d.kept, d.settled = nil, len(d.drops), d.sends
-	if acknowledged && d.speeds == nil && d.closeRegrouped() {
+	if acknowledged && d.speeds == nil && d.survey() {
 		d.commit(true)
 	}
 }
 
-// closeRegrouped gives the tasks behind a Regroup their watermarks, which follow from the commit.
-// It reports whether they had anything to do.
-func (d *Driver) closeRegrouped() bool {
+// survey gives the tasks the watermarks that follow from the last commit. It reports whether they had
+// anything to do.
+func (d *Driver) survey() bool {
 	d.t.Helper()
-	var plan *watermark.Plan
-	for _, t := range d.tasks {
-		if !t.Env().Watermarks {
-			continue
-		}
-		times, err := d.group.Times(t.Env(), true)
-		if !d.check(err) {
-			return false
-		}
-		if plan == nil {
-			plan = watermark.New(d.graph)
-		}
-		t.AddWatermark(d.group.Watermark(&t.Task, plan, times))
+	isNew, _ := d.surveyAll()
+	return !d.failed && (d.run() || isNew)
+}
+
+// surveyAll is local.Group.Survey for all tasks.
+func (d *Driver) surveyAll() (isNew bool, idleAt int64) {
+	d.t.Helper()
+	all := make([]*local.Task, len(d.tasks))
+	for i, t := range d.tasks {
+		all[i] = &t.Task
 	}
-	return plan != nil && d.run()
+	isNew, idleAt, err := d.group.Survey(d.graph, all...)
+	return d.check(err) && isNew, idleAt
 }
 
 // commitTask commits what a task has done since its last commit. Its changelog records follow from

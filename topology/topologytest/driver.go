@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -254,8 +253,9 @@ func (d *Driver) Store[R any](h store.Queryable[R]) R {
 func (d *Driver) At(after time.Duration) time.Time { return d.start.Add(after) }
 
 // Advance moves the wall clock. Each timer that is due fires once. A task that waits for an input
-// because of MaxIdle may go on. Stream time does not move, unless the driver has CloseIdle. Then
-// everything that waits for stream time happens in the right order.
+// because of MaxIdle may go on. An operator that has stood still for 10 seconds catches up with its
+// watermark, as in an application. Beyond that, stream time moves only if the driver has CloseIdle.
+// Then everything that waits for stream time happens in the right order.
 func (d *Driver) Advance(by time.Duration) {
 	d.t.Helper()
 	if d.failed {
@@ -265,10 +265,7 @@ func (d *Driver) Advance(by time.Duration) {
 	if d.opts.closeIdle > 0 {
 		d.CatchUp() // a task that still has something to read is not idle
 	}
-	for d.idle(until) {
-		d.settle()
-		d.CatchUp()
-	}
+	d.idle(until)
 	if d.failed {
 		return
 	}
@@ -282,27 +279,29 @@ func (d *Driver) Advance(by time.Duration) {
 	d.settle()
 }
 
-// idle moves the wall clock to the next moment at which CloseIdle moves stream time, and does what
-// is due then. It returns false if this moment is later than until.
-func (d *Driver) idle(until int64) bool {
+// idle moves the wall clock to each moment up to until at which a clock may be nudged, and does what is
+// due then.
+func (d *Driver) idle(until int64) {
 	d.t.Helper()
-	next := int64(math.MaxInt64)
-	for _, t := range d.tasks {
-		due, err := t.IdleDue(d.wall)
-		if !d.check(err) {
-			return false
+	shortest := min(cmp.Or(d.opts.closeIdle, 1000), 1000)
+	for pause, isFirst := shortest, true; !d.failed; isFirst = false {
+		isNew, next := d.surveyAll()
+		if isNew && (!isFirst || d.speeds == nil) {
+			d.settle()
+			d.CatchUp()
+			_, next = d.surveyAll()
 		}
-		next = min(next, due)
-	}
-	if d.failed || next > until {
-		return false
-	}
-	d.wall = max(d.wall, next)
-	for _, t := range d.tasks {
-		d.running = t
-		if _, err := t.CloseIdle(d.wall); !d.check(err) {
-			return false
+		if d.wall >= until {
+			return
 		}
+		if next <= d.wall && !isNew {
+			pause *= 2 // something else keeps the clock back
+		} else {
+			pause = shortest
+		}
+		if next <= d.wall || isNew && !isFirst {
+			next = max(next, d.wall+pause)
+		}
+		d.wall = min(next, until)
 	}
-	return true
 }

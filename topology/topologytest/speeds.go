@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/store/memstore"
 )
 
@@ -22,10 +21,8 @@ func RandomSpeeds(seed uint64) Option {
 // speeds is the state of a driver with RandomSpeeds.
 type speeds struct {
 	*rand.Rand
-	plan  *watermark.Plan
 	speed map[*graph.Sub][]int // by partition: largest number of records that a task reads in one turn
-	asks  bool                 // every task asks for its watermark in this round
-	idle  bool                 // no task has anything left to read
+	asks  bool                 // every task asks for a survey in this round
 	ahead int64                // engine.Env.AheadRecords of tasks that wait for others
 }
 
@@ -36,9 +33,7 @@ type sentRecord struct {
 }
 
 func newSpeeds(d *Driver) *speeds {
-	s := &speeds{
-		Rand: rand.New(rand.NewPCG(d.opts.seed, 0)), plan: watermark.New(d.graph), speed: make(map[*graph.Sub][]int),
-	}
+	s := &speeds{Rand: rand.New(rand.NewPCG(d.opts.seed, 0)), speed: make(map[*graph.Sub][]int)}
 	s.ahead = 1 << s.IntN(5)
 	return s
 }
@@ -62,12 +57,12 @@ func (d *Driver) catchUp(speed func() int) {
 			d.speeds.speed[s] = append(d.speeds.speed[s], speed())
 		}
 	}
-	for quiet := 0; quiet < 5 && !d.failed; quiet++ { // quiet counts rounds without work, plus one
+	for quiet := 0; quiet < 4 && !d.failed; quiet++ { // quiet counts rounds without work, plus one
 		// A task may only wait for another limit or watermark. So in the round after one without work,
 		// all tasks ask. If there is no work then either, nothing is left to read.
 		d.speeds.asks = quiet > 1
 		for _, i := range d.speeds.Perm(len(d.tasks)) {
-			if d.speeds.idle = quiet > 2; d.turn(i) {
+			if d.turn(i) {
 				quiet = 0
 			}
 		}
@@ -94,7 +89,8 @@ func (d *Driver) turn(i int) (did bool) {
 		}
 	}
 	if r.asks || r.IntN(2) == 0 {
-		d.askWatermark(t)
+		_, _, err := d.group.Survey(d.graph, &t.Task)
+		d.check(err)
 	}
 	n, err := t.Run(1 + r.IntN(speed))
 	if !d.check(err) {
@@ -116,30 +112,6 @@ func (d *Driver) turn(i int) (did bool) {
 		d.commitAlone(t, true)
 	}
 	return true
-}
-
-// askWatermark computes the watermark of a task from the committed offsets of the tasks before it,
-// and how far the task may be ahead of others.
-func (d *Driver) askWatermark(t *task) {
-	t.AdvanceRound(t.RowRound(), func(inputs ...*graph.Input) (committed, ends []int64) {
-		for _, in := range d.graph.Reading(inputs) {
-			topic := in.Full(Application)
-			for p := range d.partitions(topic) {
-				committed, ends = append(committed, d.committed(topic, p)), append(ends, d.log(topic).end(p))
-			}
-		}
-		return committed, ends
-	})
-	times, err := d.group.Times(t.Env(), d.speeds.idle)
-	if !d.check(err) {
-		return
-	}
-	if t.Env().AheadRecords > 0 {
-		t.SetAheadLimit(d.speeds.plan.Limits(t.Sub, times)[t.Partition])
-	}
-	if t.Env().Watermarks {
-		t.AddWatermark(d.group.Watermark(&t.Task, d.speeds.plan, times))
-	}
 }
 
 // commitAlone commits the transaction of one task.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -30,6 +31,11 @@ const maxRecords = 1_000_000
 func (d *Driver) openAll(wipe bool) bool {
 	old := d.tasks
 	d.tasks, d.running = nil, nil
+	var tasks func(*graph.Sub) int32
+	if d.speeds != nil {
+		tasks = func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) }
+	}
+	d.group.Surveyor.Plan, d.group.Surveyor.MaxAhead = progress.New(d.graph, tasks), d.opts.maxAhead
 	d.openGlobals()
 	drops := d.drops
 	if !d.feedGlobals() {
@@ -80,13 +86,8 @@ func (d *Driver) open(t *task, sub *graph.Sub, partition int32) (err error) {
 	if env.Former, err = upgrade.Former(env.Context, Application, sub, partition, (*past)(d)); err != nil {
 		return err
 	}
-	env.Watermarks = d.graph.GetsRegrouped(sub)
-	if d.speeds != nil {
-		tasks := func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) }
-		env.Watermarks = d.speeds.plan.Needed(sub, tasks)
-		if d.speeds.plan.Waits(sub, tasks) {
-			env.AheadRecords = d.speeds.ahead
-		}
+	if d.group.Surveyor.Plan.Waits(sub) {
+		env.AheadRecords = d.speeds.ahead
 	}
 	return d.group.Open(&t.Task, sub, partition, env, host{d, t})
 }

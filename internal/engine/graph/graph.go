@@ -161,9 +161,15 @@ type Node struct {
 	// Together are the names of all stores that the nodes of the operator write. The rows of a key in
 	// one of them are right only with those in the others.
 	Together []string
-	// Earliest returns the earliest event time that the node may still send once its inputs have
-	// reached the time at, both in ms. It is nil for nodes that hold nothing back.
+	// Earliest returns the earliest event time that the node may send for records that are yet to come,
+	// once its inputs have reached the time at, both in ms. It is nil unless the node has a grace.
 	Earliest func(at int64) int64
+	// Waits is the longest time for which the node holds a record, in ms; 0 if Earliest tells. It
+	// stands in for the holds that release 598abfd does not commit.
+	Waits int64
+	// Rows is the table for whose rows the records of the node wait. With GetsUpdates, it is the last
+	// of Parents.
+	Rows *Node
 	// Foreign is set for the sources and the resolver of a foreign-key join.
 	Foreign *ForeignJoin
 	// Placing is set for sources.

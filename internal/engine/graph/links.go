@@ -19,14 +19,13 @@ func (g *Graph) LinkTopics() {
 		if in.Repartition || in.HasOwnTime {
 			continue
 		}
-		var subs []*Sub
-		isTimed := false
+		isTimed, isLoop := false, false
 		for _, n := range flow.Downstream(nil, in.Node) {
-			if next, s := flow.Input[n], flow.Sub[n]; next != nil {
-				subs, isTimed = append(subs, s), isTimed || s.GoesByTime(next)
-			}
+			next, out := flow.Input[n], flow.Output[n]
+			isTimed = isTimed || next != nil && flow.Sub[n].GoesByTime(next)
+			isLoop = isLoop || out != nil && out.writes(in)
 		}
-		if !isTimed || len(outputsTo(in, subs)) > 0 {
+		if !isTimed || isLoop {
 			continue
 		}
 		for _, out := range outputsTo(in, g.Subs) {
@@ -56,7 +55,7 @@ func (s *Sub) GoesByTime(in *Input) bool {
 		}
 	}
 	return slices.ContainsFunc(s.Nodes, func(n *Node) bool {
-		return (n.Earliest != nil || len(n.Stores) > 0) && slices.Contains(n.Upstream(), in.Node)
+		return (n.Holds == UntilEventTime || len(n.Stores) > 0) && slices.Contains(n.Upstream(), in.Node)
 	})
 }
 
@@ -76,27 +75,4 @@ func (g *Graph) UpstreamFirst() []*Sub {
 	return slices.SortedStableFunc(slices.Values(g.Subs), func(a, b *Sub) int { return below[b] - below[a] })
 }
 
-// DueClock returns the name of the clock that NoteDue sets for a node with Regroups, at or upstream
-// of n. It is empty if there is no such node.
-func (n *Node) DueClock() string {
-	for isFound := false; n != nil; n = n.Parents[0] {
-		if isFound = isFound || n.Regroups; isFound && n.WrittenStore != "" {
-			return ":due:" + n.WrittenStore
-		}
-		if len(n.Parents) == 0 || n.WrittenStore != "" {
-			break
-		}
-	}
-	return ""
-}
 
-// GetsRegrouped reports whether a sub-topology reads the results of a node with Regroups. Its tasks
-// cannot do without a watermark: nothing else tells them that a window has all its results.
-func (g *Graph) GetsRegrouped(s *Sub) bool {
-	for _, out := range g.Outputs() {
-		if slices.ContainsFunc(s.Inputs, out.Feeds) && out.Node.DueClock() != "" {
-			return true
-		}
-	}
-	return false
-}

@@ -44,7 +44,7 @@ type Holding uint8
 // What results wait for.
 const (
 	HoldsNothing   Holding = iota
-	UntilEventTime         // Node.Earliest says for how long
+	UntilEventTime         // its engine.Item has the hold
 	UntilCommit
 	UntilAnswer // of a service
 	UntilTimers // of a processor, which chooses their clocks

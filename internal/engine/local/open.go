@@ -8,8 +8,8 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
-	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -62,13 +62,15 @@ type Hooks struct {
 
 // Open opens all tasks and loads the global tables.
 func Open(c Config) (*Replay, error) {
-	r := &Replay{Config: c, plan: watermark.New(c.Graph), queues: make(map[string][]*queue)}
-	r.group = Group{App: c.Env.App, Count: c.Env.Partitions, End: r.end, Offsets: make(map[Partition]Offset)}
+	r := &Replay{Config: c, queues: make(map[string][]*queue)}
+	r.group = Group{App: c.Env.App, Count: c.Env.Partitions, End: r.end, Limit: r.limit,
+		Offsets: make(map[Partition]Offset)}
+	r.group.Surveyor = progress.Surveyor{Plan: progress.New(c.Graph, r.tasksOf), MaxAhead: c.Env.MaxAhead}
 	maps.Copy(r.group.Offsets, c.Offsets)
 	r.Env.Budget, r.Env.Globals = state.NewBudget(c.Memory/4), make(map[string]*engine.Global)
 	// This leaves no room for Bloom filters, which would come on top of Memory.
 	r.Env.Budget.Reserve(r.Env.Budget.Limit() * 3 / 2)
-	r.Env.MaxIdle, r.Env.CloseIdle = -1, 1 // the replay decides what comes next, and when a task is idle
+	r.Env.MaxIdle, r.Env.CloseIdle = -1, 0 // the replay decides what comes next, and how far clocks go
 	r.Env.Yield = func(items int, _ bool) bool { return items >= checkEvery }
 	if err := r.open(); err != nil {
 		return nil, errors.Join(err, r.Close())
@@ -102,7 +104,7 @@ func (r *Replay) tasksOf(sub *graph.Sub) (n int32) {
 func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	t := &running{replay: r, byInput: make([]*queue, len(sub.Inputs))}
 	env := r.Env
-	env.Output, env.Watermarks = t, r.plan.Needed(sub, r.tasksOf)
+	env.Output = t
 	if r.Dropped != nil {
 		env.Dropped = func(d engine.Drop) { r.Dropped(d, t.origin()) }
 	}

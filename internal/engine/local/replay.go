@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/watermark"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -17,7 +17,6 @@ import (
 type Replay struct {
 	Config
 	group    Group
-	plan     *watermark.Plan
 	tasks    []*running
 	backends []state.Backend
 	queues   map[string][]*queue // of repartition topics, by partition
@@ -27,16 +26,15 @@ type Replay struct {
 
 	steps, commits, committedAt       int64
 	hasBegun, isFlushing, isPreparing bool
+	isEnding                          bool // all sources are read up to the goal
 }
 
 // Goal says how far a Replay goes.
 type Goal struct {
 	Offsets map[Partition]int64
-	// Clocks has the largest watermark, by task. The end of a range does not close any window that
-	// the application has kept open.
-	Clocks map[string]int64
-	// Idle has the stream time up to which the wall clock moves a task at the end, as CloseIdle does.
-	Idle map[string]int64
+	// Clocks has, by task, committed offsets whose clocks the replay comes to, and does not pass by a
+	// watermark. So the end of a range closes the windows that the application has closed, and no other.
+	Clocks map[string][]meta.Meta
 }
 
 // How many steps lie between two looks at memory and context, and between two commits.
@@ -45,6 +43,7 @@ const checkEvery, commitEvery = 256, 100_000
 // Advance processes the records up to a goal, and commits.
 func (r *Replay) Advance(to Goal) error {
 	r.goal = to
+	r.pursue(false)
 	stages := []int{0}
 	for _, t := range r.tasks {
 		for _, q := range t.sources {
@@ -60,28 +59,31 @@ func (r *Replay) Advance(to Goal) error {
 	if err := r.settle(); err != nil {
 		return err
 	}
-	for _, t := range r.tasks {
-		if at, ok := to.Idle[t.ID]; ok && at > t.StreamTime() {
-			if err := r.closeIdle(t, at); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	r.pursue(true)
+	return r.settle()
 }
 
-func (r *Replay) closeIdle(t *running, at int64) error {
-	if _, err := t.IdleDue(0); err != nil {
-		return err
+// pursue gives the tasks the clocks of the goal: only as bounds, or at the end also to be reached.
+func (r *Replay) pursue(isEnding bool) {
+	r.isEnding = isEnding
+	for _, t := range r.tasks {
+		var goals map[string]int64
+		if committed, ok := r.goal.Clocks[t.ID]; ok {
+			goals = t.ClocksIn(committed)
+		}
+		t.Cap(goals)
+		if t.Pursue(nil); isEnding {
+			t.Pursue(goals)
+		}
 	}
-	t.last = Origin{}
-	if _, err := t.CloseIdle(at - t.StreamTime()); err != nil {
-		return err
+}
+
+// limit implements Group.Limit.
+func (r *Replay) limit(p Partition) int64 {
+	if r.queues[p.Topic] != nil || !r.isEnding {
+		return engine.NoLimit
 	}
-	if err := r.stepped(t); err != nil {
-		return err
-	}
-	return r.settle()
+	return r.goal.Offsets[p]
 }
 
 // read processes the sources of a stage in the order of event time.
@@ -143,7 +145,7 @@ func (r *Replay) take(q *queue) error {
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
 	if mayBeLate || r.steps-r.committedAt >= commitEvery {
-		if _, err := r.commit(false); err != nil {
+		if _, err := r.commit(); err != nil {
 			return err
 		}
 	}
@@ -272,7 +274,7 @@ func (t *running) write(d *state.Decl, key, value []byte, at int64) error {
 }
 
 // commit commits all tasks and moves their watermarks. It reports whether there was work.
-func (r *Replay) commit(isIdle bool) (didWork bool, err error) {
+func (r *Replay) commit() (didWork bool, err error) {
 	before := r.steps
 	for again := true; again; again = len(r.outbox.list) > 0 {
 		if err := r.finish(); err != nil {
@@ -283,35 +285,28 @@ func (r *Replay) commit(isIdle bool) (didWork bool, err error) {
 		}
 	}
 	r.commits, r.committedAt = r.commits+1, r.steps
-	times, err := r.group.Times(&r.Env, isIdle)
-	if err != nil {
+	var all []*Task
+	for t := range r.Tasks {
+		all = append(all, t)
+	}
+	if didWork, _, err = r.group.Survey(r.Graph, all...); err != nil {
 		return false, err
 	}
 	for _, t := range r.tasks {
-		if t.Env().Watermarks {
-			w := r.group.Watermark(&t.Task, r.plan, times)
-			if most, ok := r.goal.Clocks[t.ID]; ok {
-				if w.Idle {
-					w.At = most
-				}
-				w.At, w.Idle = min(w.At, most), false
-			}
-			t.AddWatermark(w)
+		if t.Wait(t.Env().Wall()).Reason == engine.DueFirst {
 			r.wake(t)
 		}
 	}
 	err = r.finish()
-	return r.steps > before, err
+	return didWork || r.steps > before, err
 }
 
-// settle commits until no watermark moves.
+// settle commits until no clock moves.
 func (r *Replay) settle() error {
-	for isIdle := false; ; {
-		didWork, err := r.commit(isIdle)
-		if err != nil || isIdle && !didWork {
+	for {
+		if didWork, err := r.commit(); err != nil || !didWork {
 			return err
 		}
-		isIdle = !didWork
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package local runs the tasks of a topology in one goroutine, without a Kafka client. Group opens,
-// runs and commits them, and gives them watermarks. topologytest feeds a Group from topics in
+// runs and commits them, and gives them surveys. topologytest feeds a Group from topics in
 // memory, and Replay feeds one from a log of any length.
 package local
 
@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -37,6 +38,9 @@ type Group struct {
 	Count   func(topic string) int32
 	End     func(Partition) int64
 	Offsets map[Partition]Offset
+	// Limit returns how far a partition is read, as in a pause. It may be nil.
+	Limit    func(Partition) int64
+	Surveyor progress.Surveyor // its Plan is that of all tasks
 
 	times map[Partition]decoded
 }
@@ -93,6 +97,7 @@ func (g *Group) Committed(sub *graph.Sub, partition int32) ([]meta.Committed, er
 // Open restores the stores of t and starts it, as an application does. t has a Replica even after
 // an error.
 func (g *Group) Open(t *Task, sub *graph.Sub, partition int32, env engine.Env, s Storage) error {
+	env.Plan = g.Surveyor.Plan
 	h, pending := host{s, g}, int64(math.MaxInt64)
 	if limit := env.Budget.Limit(); limit > 0 {
 		pending = limit / 4

@@ -7,15 +7,12 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// OwedClock has one more than the event time from which on results are owed, as that may be -1.
+// OwedClock has one more than the oldest hold behind an input, as that may be -1. Release 598abfd
+// reads it in place of Marks. That release itself wrote it only for calls.
 const OwedClock = ":owed"
 
-// Owed reports whether results of records before the offset were not sent yet. Downstream tasks
-// must then take the input to be no further than the event time from.
-func (m *Meta) Owed() (from int64, is bool) {
-	at, is := m.Clocks[OwedClock]
-	return at - 1, is
-}
+// duePrefix begins the names under which 598abfd wrote the holds before a Regroup.
+const duePrefix = ":due:"
 
 // ClockSkew is by how many ms an event time may be past the wall clock without being of the future.
 const ClockSkew = 60_000
@@ -44,16 +41,18 @@ func (m *Meta) Trusted(wall, maxAhead int64) (partition, sent int64) {
 	return trusted.PartitionTime, max(trusted.PartitionTime, accepted(trusted.LatestSent()))
 }
 
-// IdleClock is the name under which the stream time of an idle task is committed. No node or store
-// can have this name.
+// IdleClock is the name under which 598abfd committed the stream time of an idle task. No node or
+// store can have this name.
 const IdleClock = ":idle"
 
-// IdleTime returns the stream time to which CloseIdle has last moved the task; -1 if it never has.
+// IdleTime returns the latest time to which a clock of the task has moved without a record; -1 if
+// none has.
 func (m *Meta) IdleTime() int64 {
-	if at, ok := m.Clocks[IdleClock]; ok {
-		return at
+	at, _ := m.Marks.Time(NudgedMark)
+	if former, ok := m.Clocks[IdleClock]; ok {
+		return max(at, former)
 	}
-	return -1
+	return at
 }
 
 // StoreTime returns the stream time of the operator of a store, by NameHash. It is that of the task
@@ -80,15 +79,18 @@ const (
 	StepOffset = stepPrefix + "offset"
 )
 
-// IsStepClock reports whether a name is StreamClock or one of the above.
-func IsStepClock(name string) bool { return name == StreamClock || strings.HasPrefix(name, stepPrefix) }
+// IsDerived reports whether a task computes a clock anew for each commit, and does not carry it
+// along.
+func IsDerived(name string) bool {
+	return name == StreamClock || name == TrustedClock || name == OwedClock || strings.HasPrefix(name, stepPrefix) ||
+		strings.HasPrefix(name, duePrefix)
+}
 
-// Unfinished reports whether the offset was committed between two steps. Downstream tasks must then
-// take the input to be at the event time from.
-func (m *Meta) Unfinished() (from int64, is bool) {
+// IsUnfinished reports whether the offset was committed between two steps.
+func (m *Meta) IsUnfinished() bool {
 	done, hasDone := m.Clocks[StepDone]
 	stream, hasStream := m.Clocks[StreamClock]
-	return m.Clocks[StepFrom], hasDone && hasStream && done == stream
+	return hasDone && hasStream && done == stream
 }
 
 // BookmarkPrefix begins the names of the clocks of an engine.Bookmark.
@@ -98,7 +100,7 @@ const BookmarkPrefix = ":at:"
 func BookmarkName(part uint32) string { return fmt.Sprintf("%s%x", BookmarkPrefix, part) }
 
 // StreamClock is the name of the task's stream time in the metadata of offsets. It is written only
-// while a watermark holds the stream time back.
+// while that is not the time of the task's newest record.
 const StreamClock = ":stream"
 
 // SentClock is the name of the clock that has the largest event time the task has sent to other

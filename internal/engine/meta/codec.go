@@ -40,6 +40,8 @@ const (
 	withoutLeft
 	// Part.Since. Health then does not say from which event time on a store is complete.
 	withoutSince
+	// Marks.Times. Other tasks then go by the clocks for 598abfd, which only makes results wait.
+	withoutTimes
 	withoutAll = 1<<iota - 1
 
 	// Meta.Forgot: this metadata has room, but that of an earlier offset left out the parts with
@@ -93,7 +95,11 @@ func (m Meta) encode(without int) []byte {
 		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
 		b = binary.BigEndian.AppendUint64(b, uint64(m.Clocks[name]))
 	}
-	b = m.encodeParts(b, without)
+	if b = m.encodeParts(b, without); m.Marks != nil && without&withoutTimes == 0 {
+		b = m.Marks.append(b, m.PartitionTime)
+	} else if m.Marks != nil && m.Marks.HoldsDue {
+		b = (&Marks{HasCalls: m.Marks.HasCalls, HasTimers: true, HasLimits: true, HoldsDue: true}).append(b, 0)
+	}
 	for len(b)%3 != 0 {
 		b = append(b, 0)
 	}
@@ -219,7 +225,7 @@ func DecodeMeta(text string) (Meta, error) {
 		}
 		d.Require(version == metaVersion)
 		m.decode(&d)
-		if err := skipExtensions(&d); err != nil {
+		if err := m.decodeExtensions(&d); err != nil {
 			return Meta{}, err
 		}
 	}

@@ -59,6 +59,15 @@ func ClocksLost(s *graph.Sub, slot int, committed []Committed) bool {
 // another application. It keeps the clocks, and lists the parts as a first commit would.
 func (c *Committed) Rebased(app string, s *graph.Sub, in *graph.Input, next int64, topicID func(string) [16]byte) Meta {
 	m := Meta{PartitionTime: c.Meta.PartitionTime, Sent: make(map[string]int64), Clocks: make(map[string]int64)}
+	if was := c.Meta.Marks; was != nil {
+		marks := *was
+		marks.Times, m.Marks = maps.Clone(was.Times), &marks
+		for _, o := range s.Outputs {
+			if _, ok := was.Time(HoldOf + o.Full("")); ok {
+				marks.Set(HoldOf+o.Full(""), -1) // the partition may get other rows, so its task must look
+			}
+		}
+	}
 	maps.Copy(m.Sent, c.Meta.Sent)
 	maps.Copy(m.Clocks, c.Meta.Clocks)
 	if m.Sent[OffsetEntry] = next; in.IsMatch() {

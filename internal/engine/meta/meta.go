@@ -30,6 +30,8 @@ type Meta struct {
 	Forgot bool
 	// Clocks are the clocks of the task that belong to no store, in ms, by name.
 	Clocks map[string]int64
+	// Marks is nil if there are none, as in the offsets of 598abfd and before.
+	Marks *Marks
 }
 
 // Part describes a store or a repartition topic in Meta.

@@ -21,13 +21,18 @@ func Newer(what string, number uint64) error {
 // lastMetaVersion ends the numbers after metaVersion that are reserved for later layouts.
 const lastMetaVersion = 0x7f
 
-// skipExtensions reads the fields that later releases append to offset metadata, up to the padding.
-// Each has a tag (1 byte, not 0), a length (uvarint) and its bytes. A reader may skip a field with
-// an odd tag, and must know one with an even tag.
-func skipExtensions(d *wire.Reader) error {
+// decodeExtensions reads the fields that are appended to offset metadata, up to the padding. Each
+// has a tag (1 byte, not 0), a length (uvarint) and its bytes. A reader may skip a field with an
+// odd tag, and must know one with an even tag.
+func (m *Meta) decodeExtensions(d *wire.Reader) error {
 	for !d.IsBad && len(d.Rest) > 0 && d.Rest[0] != 0 {
-		tag := d.Byte()
-		if d.Counted(); tag%2 == 0 && !d.IsBad {
+		switch tag, field := d.Byte(), d.Counted(); {
+		case d.IsBad:
+		case tag == skippedMarks || tag == neededMarks:
+			var ok bool
+			m.Marks, ok = decodeMarksField(tag, field, m.PartitionTime)
+			d.Require(ok)
+		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}
 	}

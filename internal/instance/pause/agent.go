@@ -29,8 +29,6 @@ type Host struct {
 	Changed func()
 	// Leads reports whether the instance has the first task.
 	Leads func() bool
-	// Watermarks returns the present watermarks, by id of the sub-topology.
-	Watermarks func(context.Context) (map[int]int64, error)
 }
 
 // Agent follows the pauses for an instance. A nil Agent has none.

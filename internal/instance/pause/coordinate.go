@@ -94,10 +94,6 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 		return Paused, note{Unread: n.Unread, Tasks: slices.Sorted(maps.Keys(r.acks))}, nil
 	case n.Waits != "":
 		return None, n, nil
-	case p.At != nil && n.Unread == 0 && r.order.Stage == Draining:
-		if n.Watermarks, err = r.watermarks(ctx, p); n.Watermarks != nil {
-			return Draining, n, nil
-		}
 	}
 	return Stopping, note{}, err
 }
@@ -122,31 +118,4 @@ func (r *round) eachInput(visit func(ack Ack, in *graph.Input, topic string)) {
 			}
 		}
 	}
-}
-
-// watermarks returns those of a drained pause with later ones for one sub-topology; nil if none
-// would move a clock. Its results must arrive before the clocks downstream move.
-func (r *round) watermarks(ctx context.Context, p *Pause) (map[string]int64, error) {
-	present, err := r.host.Watermarks(ctx)
-	if err != nil {
-		return nil, err
-	}
-	before := p.notes[Draining].Watermarks
-	after := make(map[string]int64)
-	maps.Copy(after, before)
-	for _, s := range r.graph.UpstreamFirst() {
-		for partition := range r.c.Topics.Tasks(s) {
-			task, at := s.TaskID(partition), present[s.ID]
-			for _, d := range s.Stores {
-				at = max(at, p.Clocks[d.Name][partition])
-			}
-			if ack := r.acks[task]; ack.HeldBack > 0 && at > max(ack.Time, before[task]) {
-				after[task] = at
-			}
-		}
-		if !maps.Equal(after, before) {
-			return after, nil
-		}
-	}
-	return nil, nil
 }

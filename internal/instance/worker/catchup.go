@@ -54,13 +54,20 @@ func (w *Worker) hasReadAll(stable func(topic string, p int32) int64) bool {
 }
 
 func (w *Worker) hasLastWatermarks(ctx context.Context) bool {
+	questions, now := make(map[*Task]*engine.Question), w.clock.uptime()
 	for _, t := range w.tasks {
-		if t.HeldBack() > 0 {
-			answers, err := w.env.Watermarks.ask(ctx)
-			return err == nil && !w.takeWatermarks(answers)
+		if needs, err := t.Needs(now); err != nil {
+			w.failed(t, err)
+			return false
+		} else if needs.Survey.Exists() || needs.Ends.Exists() {
+			questions[t] = t.Question(now)
 		}
 	}
-	return true
+	if len(questions) == 0 {
+		return true
+	}
+	s, err := w.env.Surveyor.Survey(ctx)
+	return err == nil && !w.answer(questions, s)
 }
 
 // agendas returns false if a task fails.

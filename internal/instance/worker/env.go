@@ -66,12 +66,12 @@ type Env struct {
 	Moved map[exactlyonce.TopicPartition]meta.Gap
 	// Since has the event time from which on a repartition topic is complete, by topic. Topics that
 	// were always complete are missing.
-	Since      map[string]int64
-	Watermarks *Watermarks
-	Pauses     *pause.Agent
-	Host       Host
-	Observer   *report.Status
-	Log        *slog.Logger
+	Since    map[string]int64
+	Surveyor *Surveyor
+	Pauses   *pause.Agent
+	Host     Host
+	Observer *report.Status
+	Log      *slog.Logger
 }
 
 // Limits are shares of the memory budget, in bytes.

@@ -90,7 +90,7 @@ func (w *Worker) pollWait() time.Duration {
 	if w.reports.hasCommit {
 		wait = min(wait, reportEvery-time.Since(w.reports.last))
 	}
-	wait = w.untilWatermark(w.untilIdle(wait))
+	wait = w.untilSurvey(wait)
 	now, uptime := w.clock.wall(), w.clock.uptime()
 	for _, t := range w.tasks {
 		if next := t.NextWall(now); next < now+wait.Milliseconds() && !w.holdsWallTimers {

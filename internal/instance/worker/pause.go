@@ -1,12 +1,10 @@
 package worker
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -120,9 +118,6 @@ func (w *Worker) acknowledge() {
 // isBusy reports whether a resting task can go on.
 func (t *Task) isBusy() bool {
 	w, a := t.worker, &t.acked
-	if at, ok := w.pausing.order.Watermarks[t.id()]; ok && !w.isFrozen() {
-		t.ForceWatermark(at) // each time, because an abort takes it back
-	}
 	reason := t.waitsFor(w.clock.uptime()).Reason
 	if reason == engine.Paused || reason != engine.Outage && t.Processed() != a.processed {
 		a.processed, a.moved = t.Processed(), time.Now()
@@ -149,7 +144,7 @@ func (t *Task) acknowledge() (err error) {
 		}
 	}
 	if w.isResting() {
-		ack.Time, ack.HeldBack = t.StreamTime(), t.HeldBack()
+		ack.Time = t.StreamTime()
 	}
 	isRepeat := ack.Same(a.last)
 	if isRepeat && time.Since(a.at) < time.Second {
@@ -174,25 +169,4 @@ func (t *Task) lagInPause(i int) int64 {
 		return t.Lag(i)
 	}
 	return max(t.Lag(i), t.worker.env.Pauses.End(t.topic(i), t.taskID.Partition)-t.Next(i))
-}
-
-// Present returns the watermarks, by id of the sub-topology.
-func (m *Watermarks) Present(ctx context.Context) (map[int]int64, error) {
-	if !m.Used() {
-		return nil, nil
-	}
-	answers, err := m.ask(ctx)
-	out := make(map[int]int64)
-	for s, a := range answers {
-		out[s.ID] = a.at
-	}
-	return out, err
-}
-
-// limit returns the offset at which a pause ends an input.
-func (m *Watermarks) limit(o *pause.Order, in *graph.Input, partition int32) int64 {
-	if o.Stage == pause.None {
-		return engine.NoLimit
-	}
-	return o.Limit(in.Full(m.cfg.Application), partition, m.c.Graph.IsSource(in))
 }

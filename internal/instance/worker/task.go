@@ -43,7 +43,10 @@ type Task struct {
 	role       atomic.Pointer[pause.Role] // with which it opens; nil before
 	acked      acknowledged
 	closedIdle time.Time // when the wall clock last moved stream time
-	expired    []int64   // of the last report
+	nudgedTo   int64     // engine.Task.NudgedTo at that time
+	needs      [lanes]engine.Need
+	lacksEnds  bool    // a leader has not answered the last request for ends
+	expired    []int64 // of the last report
 	// isOwedTurn is set if timers of the wall clock have taken the task's turn. They wait until its
 	// records have had one.
 	isOwedTurn bool
@@ -290,7 +293,6 @@ func (t *Task) Close() {
 func (t *Task) report() report.Task {
 	r := report.Task{
 		ID: t.id(), Partition: t.taskID.Partition, Worker: t.worker.index, Nodes: t.NodeStats(),
-		ClosedIdle: t.closedIdle, Slowest: t.slow.report(t.HeldBack()),
 		Dropped: t.Dropped(), Misses: t.AllMisses(), PartitionChecks: t.PartitionChecks(), Losses: t.Losses()}
 	for _, i := range t.inputs {
 		in := report.Input{Topic: t.topic(i), Records: t.TakenFrom(i), Lag: t.lagInPause(i)}
@@ -314,6 +316,7 @@ func (t *Task) report() report.Task {
 	t.expired = r.Expired
 	t.reportKeys(&r, time.Now())
 	t.reportWaits(&r, time.Now())
+	t.reportHeld(&r, time.Now())
 	return r
 }
 
@@ -353,8 +356,8 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		MaxIdle: maxIdle, MaxAhead: env.MaxAhead.Milliseconds(), CloseIdle: env.CloseIdle.Milliseconds(),
 		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,
 		TopicID:      env.Cluster.Topics.ID, Former: former,
-		Globals: env.Globals.load().tables, Watermarks: env.Watermarks.needed[sub.Declared()],
-		AheadRecords: env.Watermarks.aheadOf(sub, env.CommitEvery),
+		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
+		AheadRecords: env.Surveyor.aheadOf(sub, env.CommitEvery),
 		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -24,9 +23,7 @@ const (
 type wait struct {
 	reason    string
 	since     time.Time
-	processed int64            // engine.Task.Processed
-	slowest   watermark.Holder // the source partition that sets the task's limit
-	round     *engine.RowRound // for which the last request for watermarks was made
+	processed int64 // engine.Task.Processed
 }
 
 // reportWaits adds to a report why the task takes no records, and what is wrong with its inputs.
@@ -97,8 +94,8 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 			"check whether the tasks that read the table's topic run, or have much lag"
 	case engine.Alignment:
 		slowest := "another partition"
-		if by := t.wait.slowest; by.Input != nil {
-			slowest = fmt.Sprintf("%s/%d", by.Input.Name, by.Partition)
+		if by := t.Turn().Slowest; by.Topic != "" {
+			slowest = fmt.Sprintf("%s/%d", by.Topic, by.Partition)
 		}
 		return "the task waits because it is far ahead of " + slowest + " in event time",
 			"check whether the task that reads that partition runs, is restoring or has much lag; " +
@@ -106,6 +103,10 @@ func (t *Task) explain(w engine.Wait) (reason, remedy string) {
 	case engine.Unfetched:
 		return "the task waits for records of " + t.partitionName(w.Input) + " that the broker has not delivered",
 			"check whether the leader of the partition answers, and whether a quota slows the application down"
+	case engine.Unconfirmed:
+		return "the task waits for the leader of " + t.partitionName(w.Input) + " to say where that ends",
+			"check whether the partition has a leader, and whether this broker answers; " +
+				"with a Config.MaxIdle of -1 the task would go on, and could lose results"
 	case engine.MaxIdle:
 		return "the task waits for a record of " + t.partitionName(w.Input) + ", for Config.MaxIdle at most", ""
 	}

@@ -34,17 +34,11 @@ type Worker struct {
 	calls  calls
 	inputs inputs
 	commits
-	brokerRequests
+	lanes   [lanes]lane
 	reports reports
 	pausing pausing
 	// holdsWallTimers is set while CatchUp waits for calls. Timers could start new ones for ever.
 	holdsWallTimers bool
-}
-
-// brokerRequests are what the worker asks the brokers.
-type brokerRequests struct {
-	idle       brokerRequest
-	watermarks watermarkRequest
 }
 
 // run is the loop of the worker. Each round first does what other goroutines have asked for, and
@@ -80,13 +74,12 @@ func (w *Worker) run() {
 			w.commitNow = true // a checkpoint begins after a commit
 		}
 		w.punctuate()
-		w.askIdle()
-		w.askWatermarks()
 		if w.commitDue() {
 			w.commit()
 		} else if w.driver.Waited() > 0 {
 			w.timer.Reset(w.untilCommit())
 		}
+		w.askSurveys()
 		w.acknowledge()
 		w.askGroup()
 		w.report(false)
@@ -272,7 +265,7 @@ func (w *Worker) start(t *Task) {
 	w.followOrder()
 	t.followOrder()
 	w.tasks = append(w.tasks, t)
-	t.answers.isOpen = true
+	t.answers.isOpen, t.nudgedTo = true, t.NudgedTo()
 	w.inputs.add(t)
 	w.shareQueues()
 	w.consume(t)

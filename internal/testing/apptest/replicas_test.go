@@ -75,7 +75,7 @@ func (w *World) follower(b *topology.Builder, c kolk.Config) *follower {
 		Kafka: []kgo.Opt{kgo.Dialer(f.cable.through(w.dial))}, Internal: cluster.InternalTopics{Config: c.InternalTopics.Config},
 		TransactionTimeout: time.Minute, Notice: f.seen.Notice, Log: env.Log})
 	w.OK(err)
-	env.Watermarks = worker.NewWatermarks(env.Cluster, env.Config)
+	env.Surveyor = worker.NewSurveyor(env.Cluster, env.Config)
 	for _, table := range env.Graph.Globals {
 		g, err := engine.OpenGlobal(env.Context, table, state.Env{Backend: memstore.New()})
 		w.OK(err)

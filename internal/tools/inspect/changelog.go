@@ -19,9 +19,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/replica"
 	"github.com/kolkstreams/kolk/internal/engine/text"
-	"github.com/kolkstreams/kolk/internal/engine/watermark"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/extsort"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -138,7 +138,7 @@ func (c *Changelogs) open(ctx context.Context, s *text.Store, partition int32) (
 		Disk: memstore.New(), Memory: memstore.New(), Budget: budget, Globals: globals, Committed: r.committed,
 		Wall: func() int64 { return time.Now().UnixMilli() }, OnDecode: graph.Policy{Kind: graph.Skip},
 		SkipRecords: c.SkipRecords, MaxAhead: c.MaxAhead.Milliseconds(), KeepsAborted: c.IsAtLeastOnce,
-		Watermarks: watermark.New(c.Graph).Needed(sub.Declared(), c.Topics.Tasks),
+		Plan: progress.New(c.Graph, c.Topics.Tasks),
 	})
 	if err != nil {
 		return nil, err

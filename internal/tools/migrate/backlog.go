@@ -96,7 +96,7 @@ func (m *migration) checkInputs() error {
 			continue
 		}
 		for p := range in.Was {
-			if _, is := new(in.Committed(p).Meta).Unfinished(); is {
+			if new(in.Committed(p).Meta).IsUnfinished() {
 				return savepoint.Refuse("task %s had sent only some of the results that were due; %s", in.Sub.TaskID(p), catchUp)
 			}
 		}

@@ -92,7 +92,7 @@ func (j *job) doubtOperators(v *view) {
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
 		case isTimed && up.has(func(m *graph.Node) bool {
-			return m.Earliest != nil && j.Sub[m] != j.Sub[n] || j.Input[m] != nil && j.Input[m].Linked || j.isLoop(m)
+			return m.Holds == graph.UntilEventTime && j.Sub[m] != j.Sub[n] || j.Input[m] != nil && j.Input[m].Linked || j.isLoop(m)
 		}):
 			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
 		}

@@ -64,13 +64,10 @@ func (j *job) position(stable bool) (position, error) {
 
 // goal returns how far a recomputation must go to be at a position.
 func (j *job) goal(at position) local.Goal {
-	g := local.Goal{Offsets: map[local.Partition]int64{}, Clocks: map[string]int64{}, Idle: map[string]int64{}}
+	g := local.Goal{Offsets: map[local.Partition]int64{}, Clocks: map[string][]meta.Meta{}}
 	for p, c := range at {
 		task := j.Sub[j.inputs[p.Topic].Node].TaskID(p.Number)
-		g.Offsets[p], g.Clocks[task] = c.Next, max(g.Clocks[task], c.Meta.StreamTime())
-		if idle := c.Meta.IdleTime(); idle >= 0 {
-			g.Idle[task] = max(g.Idle[task], idle)
-		}
+		g.Offsets[p], g.Clocks[task] = c.Next, append(g.Clocks[task], c.Meta)
 	}
 	return g
 }
@@ -99,12 +96,10 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 	}
 	for p, before := range v.before {
 		after := v.after[p]
-		_, was := before.Meta.Unfinished()
-		if _, is := after.Meta.Unfinished(); was || is {
+		if before.Meta.IsUnfinished() || after.Meta.IsUnfinished() {
 			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s was in the middle of what is due; try again", p.Topic)
 		}
-		_, owed := before.Meta.Owed()
-		if _, owes := after.Meta.Owed(); owed || owes {
+		if before.Meta.HasCalls() || after.Meta.HasCalls() {
 			v.doubts.add(j.inputs[p.Topic].Node, "a task of %s had calls under way; try again", p.Topic)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -326,7 +327,7 @@ func (w *witness) doubtInputs() {
 func (w *witness) doubtTasks(r *local.Replay) (err error) {
 	clocks := w.goal(w.v.after).Clocks
 	for t := range r.Tasks {
-		if max(t.StreamTime(), 0) < clocks[t.ID] {
+		if slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool { return max(t.StreamTime(), 0) < m.StreamTime() }) {
 			w.doubtClocks(w.v, t.Sub, "the application's stream time at %q is later than the input explains")
 		}
 		agenda, agendaErr := t.Agenda()

@@ -1,4 +1,4 @@
-package watermark_test
+package progress_test
 
 import (
 	"testing"

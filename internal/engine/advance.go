@@ -1,0 +1,157 @@
+package engine
+
+// When a limit moves, the clocks follow in steps, each to the next time at which something is due.
+// A commit can come between two steps. This is necessary because the results of many hours of
+// windows fit neither into memory nor into one transaction. The limits are computed anew after each
+// step, so the holds put all operators in order.
+//
+// The same steps come before a record: keyed timers and expiry that its time makes due are done
+// first. Periodic timers come after it, as in Kafka Streams.
+
+// timerSteps limits the number of steps to a watermark when only periodic timers and expiry are
+// due. Each step is then at least 1/timerSteps of the way.
+const timerSteps = 16
+
+// follow does one step without a record.
+func (t *Task) follow() {
+	t.takeSurveys()
+	t.computeLimits()
+	t.limits.isStale = t.step(-1) || t.nudge()
+}
+
+// stepBefore does one step that must come before a record of a time, and reports whether there was
+// one.
+func (t *Task) stepBefore(next int64) bool {
+	if t.limits.followsRecords {
+		t.computeLimits()
+	} else if !t.isDueBy(next) {
+		return false
+	}
+	return t.step(next)
+}
+
+// isDueBy reports whether a record of a time makes a keyed timer or expiry due.
+func (t *Task) isDueBy(next int64) bool {
+	for _, x := range t.agenda.span(KeyedTimers, Expiry) {
+		if due := x.Due(); due <= x.Time.reach(next) && due != Never && !x.waitsForCalls() {
+			return true
+		}
+	}
+	return false
+}
+
+// step moves the clocks to the next time at which something is due, does that, and returns true. If
+// nothing is due, it moves them as far as they may go. next is as for OperatorTime.reach.
+func (t *Task) step(next int64) bool {
+	at := t.nextStep(next)
+	if at == Never {
+		t.moveClocks(Never, -1)
+		return t.expireBefore(next)
+	}
+	t.context().SetWeight(1)
+	t.beginStep()
+	if t.moveClocks(at, next); !t.steps.isUnfinished {
+		t.runStreamItems()
+		t.settle()
+	}
+	t.limits.isStale = t.limits.isStale || t.limits.followsHolds || t.limits.exist && next < 0
+	return true
+}
+
+// nextStep returns the first time within the reach of its clock at which an item is due, or Never.
+func (t *Task) nextStep(next int64) int64 {
+	at := int64(Never)
+	for _, x := range t.agenda.of(HeldResults) {
+		if now, reach := x.Time.Now(), x.Time.reach(-1); reach > now && x.Run != nil {
+			if due := max(x.Due(), now+1); due <= reach {
+				at = min(at, due)
+			}
+		}
+	}
+	for _, x := range t.agenda.onStream() {
+		due, o := x.Due(), x.Time
+		reach := o.reach(-1)
+		switch {
+		case x.kind == KeyedTimers:
+			reach = o.reach(next)
+		case o.gate.followsTopic && o.Now() >= 0 && o.nudged <= o.Now():
+			// A timer makes up for all missed times with one call. After a record with a wrong event
+			// time, there may be years of them. So the clock gets there in few steps.
+			due = max(due, o.Now()+(reach-o.Now())/timerSteps)
+		default:
+			due = max(due, reach)
+		}
+		if due <= reach && !x.waitsForCalls() {
+			at = min(at, due)
+		}
+	}
+	return at
+}
+
+// moveClocks moves all clocks up to a time as far as they may go, and runs the operators for which
+// that makes something due, until the step ends.
+func (t *Task) moveClocks(at, next int64) {
+	for _, x := range t.agenda.of(HeldResults) {
+		o := x.Time
+		if !o.moveTo(min(at, o.reach(-1))) {
+			continue
+		}
+		if t.hasUncommitted = true; at == Never {
+			o.doneUpTo = o.Now()
+		} else if x.Run != nil {
+			t.setTimerRec(o.Now())
+			if x.run(); t.steps.isUnfinished {
+				return
+			}
+		}
+	}
+	for _, c := range t.taskClocks {
+		t.hasUncommitted = c.moveTo(min(at, c.reach(next))) || t.hasUncommitted
+	}
+	if to := min(at, max(t.newest, next, *t.nudged), t.limits.least); to > t.streamTime {
+		t.streamTime, t.hasUncommitted = to, true
+	}
+}
+
+// expireBefore removes the entries that a record of a time lets expire, and reports whether it had to
+// look for any. It moves only the clocks of those stores.
+func (t *Task) expireBefore(next int64) (did bool) {
+	for _, x := range t.agenda.of(Expiry) {
+		if reach := x.Time.reach(next); x.Due() <= reach && x.Due() != Never && !x.waitsForCalls() {
+			x.Time.moveTo(reach)
+			did, t.hasUncommitted = true, true
+		}
+	}
+	if did {
+		t.beginStep()
+		t.runItems(t.agenda.of(Expiry), 0)
+		t.settle()
+	}
+	return did
+}
+
+// mostFlushSteps is how many steps may follow from what operators send at a commit, before it goes on.
+const mostFlushSteps = 64
+
+// flushOperators lets operators send what they hold until a commit. That ends their holds, and what
+// is due then belongs to the same commit.
+func (t *Task) flushOperators() {
+	for left := mostFlushSteps; ; {
+		for _, f := range t.beforeCommit {
+			t.setTimerRec(max(t.streamTime, 0))
+			f()
+		}
+		if len(t.beforeCommit) == 0 || !t.limits.followsHolds {
+			return
+		}
+		before := left
+		for t.limits.isStale = true; left > 0 && !t.steps.isUnfinished; left-- {
+			if t.computeLimits(); !t.step(-1) {
+				break
+			}
+		}
+		if left == before {
+			return
+		}
+	}
+}

@@ -1,0 +1,240 @@
+package engine
+
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// Each operator keeps its own clock, as in Kafka Streams: the largest event time that has reached
+// it. Timers and stores with a TTL have a clock each too, which goes by all records of the task.
+// A clock judges lateness, fires and forgets, and never goes back.
+//
+// A limit keeps a clock from going too far (limit.go), and a nudge moves one that stands still
+// (nudge.go). Outside of a record, clocks move in steps (advance.go).
+
+// OperatorTime is a clock. It is committed with the offsets, so it survives restarts and moves.
+type OperatorTime struct {
+	name string
+	now  *int64
+	// received is the largest event time of the clock's records. It is the same variable as now for an
+	// operator of a task without limits, and limit is nil then.
+	received, limit *int64
+	// doneUpTo is the time up to which everything that was due has been done. An operator's store
+	// expires entries by this time, because the operator still needs them for results that are due later.
+	doneUpTo int64
+	nudged   int64 // the clock goes at least this far
+	gate     *gate
+	ofTask   bool // it goes by all records of the task
+}
+
+// Time returns the clock of the operator that writes a store. suffix is one of meta.ClockSuffixes.
+// The operator must pass it to AddItem.
+func (t *Context) Time(store, suffix string) *OperatorTime {
+	o := &OperatorTime{name: store + suffix, now: t.Clock(store + suffix), nudged: -1}
+	if o.received = o.now; t.limits.exist {
+		o.received = t.Clock(store + meta.ReceivedSuffix)
+		*o.received = max(*o.received, *o.now)
+	}
+	o.doneUpTo = *o.now
+	t.times = append(t.times, o)
+	if slot, ok := t.byName[store]; ok {
+		t.writers[slot] = o
+	}
+	return o
+}
+
+// Now returns the time of the clock in ms; -1 before the first record.
+func (o *OperatorTime) Now() int64 { return *o.now }
+
+// Received returns the largest event time of the operator's records, in ms; -1 before the first
+// record.
+func (o *OperatorTime) Received() int64 { return *o.received }
+
+// Observe takes the event time of a record into account, and reports whether the clock has moved.
+func (o *OperatorTime) Observe(at int64) bool {
+	if at <= *o.now {
+		return false
+	}
+	if o.limit != nil {
+		*o.received = max(*o.received, at)
+		if at = min(at, *o.limit); at <= *o.now {
+			return false
+		}
+	}
+	o.doneUpTo, *o.now = *o.now, at
+	return true
+}
+
+// reach returns how far the clock may go. next is the time of the record that the task is about to
+// take, or -1.
+func (o *OperatorTime) reach(next int64) int64 {
+	at := *o.received
+	if o.ofTask {
+		at = max(at, next)
+	}
+	if o.limit != nil {
+		at = min(at, *o.limit)
+	}
+	return max(at, *o.now, o.nudged)
+}
+
+// moveTo moves the clock without a record, and reports whether that was forward.
+func (o *OperatorTime) moveTo(at int64) bool {
+	if at <= *o.now {
+		return false
+	}
+	if o.doneUpTo, *o.now = *o.now, at; !o.ofTask {
+		*o.received = max(*o.received, at)
+	}
+	return true
+}
+
+// taskClock is the clock of a processor or a store. It outlives the operators.
+type taskClock struct {
+	OperatorTime
+	// For a processor: when its first periodic timer of stream time is due; that time as the last
+	// commit has noted it, if it had come; and the latest time that it has given to a record.
+	due        int64
+	owed, sent *int64
+}
+
+func (t *Task) addTaskClock(name string, g *gate) *taskClock {
+	c := &taskClock{due: Never, OperatorTime: OperatorTime{name: meta.ClockOf + name, now: t.mark(meta.ClockOf + name),
+		received: &t.newest, limit: &g.limit, nudged: -1, gate: g, ofTask: true}}
+	g.time, t.taskClocks = &c.OperatorTime, append(t.taskClocks, c)
+	return c
+}
+
+// addProcessorClocks is called once, before the operators are built.
+func (t *Task) addProcessorClocks() {
+	t.processors = make(map[*graph.Node]*taskClock)
+	for _, n := range t.Sub.Nodes {
+		if n.IsProcessor {
+			c := t.addTaskClock("/"+n.Name, t.addGate("/"+n.Name, n, n.Stores, t.env.Plan.OfProcessor(t.Sub, n)))
+			c.owed, c.sent = t.mark(meta.DueOf+n.Name), t.mark(meta.SentBy+n.Name)
+			t.processors[n] = c
+		}
+	}
+}
+
+// storeClock returns the clock by which a store without an operator's clock forgets.
+func (t *Task) storeClock(slot int) *taskClock {
+	if t.storeClocks[slot] == nil {
+		name := t.Sub.Stores[slot].Name
+		g := t.addGate(name, t.writerOf(name), []string{name}, t.env.Plan.OfStore(t.Sub, name))
+		t.storeClocks[slot] = t.addTaskClock(name, g)
+	}
+	return t.storeClocks[slot]
+}
+
+// StreamTime returns the clock of a processor, in ms; -1 before the first record. For other nodes,
+// it is Task.StreamTime.
+func (t *Context) StreamTime(n *graph.Node) int64 {
+	if n != nil && n.IsProcessor && t.processors[n] != nil {
+		return t.processors[n].Now()
+	}
+	return t.streamTime
+}
+
+// StreamTime returns the largest event time that the task has read, or the least limit of its clocks
+// if that is earlier, in ms. It is -1 before the first record.
+func (t *Task) StreamTime() int64 { return t.streamTime }
+
+// ExpiryTime returns the event time for the delete of an entry that has expired in a store: that of
+// the store's clock, or of the record that has found the entry if that is later.
+func (t *Context) ExpiryTime(store string) int64 {
+	at := max(t.task().timeOfStore(t.byName[store]), 0)
+	if t.rec.Input >= 0 {
+		return max(at, t.rec.Time)
+	}
+	return at
+}
+
+func (t *Task) timeOfStore(slot int) int64 {
+	if c := t.storeClocks[slot]; c != nil {
+		return *c.now
+	}
+	return t.context().StreamTime(t.node)
+}
+
+// NoteForward is called when a processor sends a record with a time. A time that it has chosen counts
+// as one that the task has read. One of a timer does not: it follows from a clock.
+func (t *Context) NoteForward(n *graph.Node, at int64) {
+	if at <= t.newest || t.isInStreamTimer {
+		return
+	}
+	if c := t.processors[n]; c != nil {
+		*c.sent = max(*c.sent, at)
+	}
+}
+
+// settle lets stores expire entries up to the present clocks: everything that was due by then has
+// been done.
+func (t *Task) settle() {
+	if !t.expiresByOperator() {
+		return
+	}
+	for _, o := range t.times {
+		o.doneUpTo = *o.now
+	}
+}
+
+// expiresByOperator reports whether stores expire entries by the clocks of their operators. Otherwise
+// they go by the largest time written, which the store knows.
+//
+// A limit can hold the operators back. And at-least-once, a task may die after it has written its
+// changes and before it has committed. Then its store has later times than the next task, which
+// processes the records again.
+func (t *Task) expiresByOperator() bool { return t.limits.exist || t.env.KeepsAborted }
+
+// expireByClocks makes each store expire entries by the clock of the operator that writes the store.
+func (t *Task) expireByClocks() {
+	if !t.expiresByOperator() {
+		return
+	}
+	for slot, keep := range t.keeps {
+		if o := t.writers[slot]; o != nil {
+			o.doneUpTo = *o.now
+			keep.Clock = &o.doneUpTo
+		} else if c := t.storeClocks[slot]; c != nil {
+			keep.Clock = c.now
+		} else {
+			keep.Clock = &t.streamTime
+		}
+	}
+}
+
+// expireByCommittedTime makes stores expire entries by the committed clocks while they are restored.
+func (t *Task) expireByCommittedTime() {
+	if !t.expiresByOperator() {
+		return
+	}
+	for slot := range t.keeps {
+		t.expireByCommit(slot)
+	}
+}
+
+func (t *Task) expireByCommit(slot int) {
+	at, known, o := int64(-1), false, t.writers[slot]
+	take := func(m *meta.Meta) {
+		if o == nil {
+			at, known = max(at, committedClock(m, meta.ClockOf+t.Sub.Stores[slot].Name)), true
+		} else if p, index := t.owner(o.name); p != nil {
+			if previous := m.Part(p.Name); previous != nil {
+				at, known = max(at, previous.Clocks[index]), true
+			}
+		}
+	}
+	for i := range t.env.Committed {
+		if c := &t.env.Committed[i]; c.Known && !c.Meta.Foreign {
+			take(&c.Meta)
+		}
+	}
+	if o != nil {
+		take(&t.env.Former)
+	}
+	if !known {
+		at = t.committedWatermark() // without one, entries expire by the largest time written
+	}
+	t.keeps[slot].Clock, t.keeps[slot].Committed = &at, at
+}

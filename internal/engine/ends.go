@@ -1,0 +1,62 @@
+package engine
+
+import "github.com/kolkstreams/kolk/internal/engine/progress"
+
+// Where sources meet in a clock without a limit, the task takes their records in the order of time.
+// An empty queue does not prove that its partition is at its end: after an outage, the end that came
+// with its last fetch may be many seconds old. So a record that is ahead of such a partition waits
+// until the leader has said where that ends, in answer to a request that was sent after the record
+// was on the broker. One request covers all records that the task knows of.
+
+// findMeetings is called whenever the task may have got its first timer.
+func (t *Task) findMeetings() {
+	goesByAll := false
+	for _, x := range t.agenda.onStream() {
+		goesByAll = goesByAll || !x.Time.gate.HasLimit && (x.kind != PeriodicTimers || t.hasTimers(x.Node))
+	}
+	t.meeting = 0
+	for i, in := range t.Sub.Inputs {
+		q := &t.queues[i]
+		q.meets = t.env.HasOldEnds && t.env.MaxIdle >= 0 && !in.HasUpstream() && (goesByAll || t.env.Plan.Meets(in))
+		if q.meets {
+			t.meeting++
+		}
+	}
+}
+
+// unconfirmed returns an input whose end must be confirmed before the head of another is taken, or -1.
+func (t *Task) unconfirmed(input int) int {
+	q := &t.queues[input]
+	for i := 0; q.meets && i < len(t.queues); i++ {
+		other := &t.queues[i]
+		if other.meets && other.started && other.len() == 0 && q.time > other.partitionTime && !t.AtLimit(i) &&
+			(other.confirms == nil || q.recs[q.head].Offset >= other.confirms[input]) {
+			return i
+		}
+	}
+	return -1
+}
+
+// needsEnds reports whether a record waits for that.
+func (t *Task) needsEnds() bool {
+	for i := 0; t.meeting > 1 && i < len(t.queues); i++ {
+		if t.queues[i].known && !t.IsStopped(i) {
+			if other := t.unconfirmed(i); other >= 0 && t.queues[other].isAtEnd() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// confirmEnds takes over the ends of sources, and reports whether a record has waited for one.
+func (t *Task) confirmEnds(question *Question, s *progress.Survey) bool {
+	waited := t.needsEnds()
+	for i, in := range t.Sub.Inputs {
+		if end, ok := s.End(t.partitionOf(i)); ok && !in.HasUpstream() && t.queues[i].started {
+			q := &t.queues[i]
+			q.end, q.confirms = max(q.end, end), question.known
+		}
+	}
+	return waited && !t.needsEnds()
+}

@@ -1,0 +1,139 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// A source partition at its end takes the newest time of the partitions that it meets. It is never
+// later than that, because a backlog may come next. The task's own sources go by its own times. Those
+// of other tasks take only committed times: they may have got records since the survey.
+
+// borrowed is a time that sources at their ends take, in ms.
+type borrowed struct{ own, remote int64 }
+
+// lend calls give with the watermarks that a survey has for the inputs of a gate.
+func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input int, l lent)) {
+	if g.followsTopic && !s.HasOffsets {
+		return
+	}
+	limit, _ := t.newestOf(g.Lenders(false), q, s)
+	nudge := t.lendForNudge(g, q, s)
+	if !g.HasLimit && nudge.own < 0 {
+		return
+	}
+	for _, o := range g.origins {
+		for _, i := range o.inputs {
+			in := t.Sub.Inputs[i]
+			switch _, hasEnd := s.End(t.partitionOf(i)); {
+			case !hasEnd && t.queues[i].started:
+			case in.HasUpstream():
+				m := s.Watermark(in.Node, limit.remote)
+				l := lent{limit: m.At, nudge: -1, by: m.By}
+				if nudge.remote > limit.remote {
+					l.nudge = s.Watermark(in.Node, nudge.remote).At
+				}
+				give(i, l)
+			case g.goal >= 0 || t.countsAsRead(i, q.at):
+				give(i, lent{limit: limit.own, nudge: nudge.own})
+			}
+		}
+	}
+}
+
+// countsAsRead reports whether a source has had no new record for Env.MaxIdle, or no later one for
+// much longer.
+func (t *Task) countsAsRead(input int, now int64) bool {
+	q, wait := &t.queues[input], t.env.MaxIdle
+	if t.env.CloseIdle > 0 {
+		wait = min(wait, t.env.CloseIdle)
+	}
+	return wait <= 0 || t.quietFor(input, now) >= wait ||
+		q.movedAt >= 0 && now-q.movedAt >= max(progress.Stalled.Milliseconds(), 2*wait)
+}
+
+// quietFor returns for how many ms an input has been at its end; -1 if it is not.
+func (t *Task) quietFor(input int, now int64) int64 {
+	switch q := &t.queues[input]; {
+	case !q.started:
+		return Never
+	case q.quietSince < 0 || !q.isAtEnd():
+		return -1
+	default:
+		return now - q.quietSince
+	}
+}
+
+// lendForNudge returns the time that sources take for a nudge; -1 if the clock gets none.
+func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
+	none := borrowed{-1, -1}
+	switch {
+	case g.time == nil:
+		return none
+	case g.goal > g.time.Now():
+		return borrowed{Never, Never}
+	case !slices.ContainsFunc(t.agenda.items, func(x *Item) bool { return x.Time == g.time && t.nudgeableAt(x) != Never }):
+		return none
+	case !s.HasOffsets && slices.ContainsFunc(g.Lenders(true), func(l progress.Lender) bool { return l.IsRemote }):
+		return none
+	}
+	at, idle := t.newestOf(g.Lenders(true), q, s)
+	if t.planIdle(g, q.at, idle, max(at.own, g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
+		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
+	}
+	if g.isStanding = !t.halt.Rests && q.at-g.movedAt >= t.standsFor(); !g.isStanding {
+		return none
+	}
+	g.newest = at.own
+	return at
+}
+
+// newestOf returns the newest time of some lenders, and for how many ms all have been at their ends;
+// -1 if one is not.
+func (t *Task) newestOf(lenders []progress.Lender, q *Question, s *progress.Survey) (at borrowed, idle int64) {
+	var inputs []int
+	at.own, inputs = t.ownNewest(lenders, func(i int) int64 { return q.times[i] },
+		func(n *graph.Node) int64 { return q.sent[n] })
+	at.remote, idle = -1, Never
+	for _, i := range inputs {
+		if _, hasEnd := s.End(t.partitionOf(i)); !hasEnd && t.queues[i].started {
+			idle = -1
+		}
+		idle = min(idle, t.quietFor(i, q.at))
+	}
+	for _, l := range lenders {
+		newest, quiet := s.Newest(l, t.Partition)
+		if at.remote = max(at.remote, newest); quiet < 0 {
+			idle = -1
+		} else if l.IsRemote && quiet < time.Duration(Never) {
+			idle = min(idle, quiet.Milliseconds())
+		}
+	}
+	if at.own = max(at.own, at.remote); idle == Never { // there is no source
+		idle = -1
+	}
+	return at, idle
+}
+
+// ownNewest returns the newest time of the lenders in this task, and their inputs.
+func (t *Task) ownNewest(lenders []progress.Lender, ofInput func(int) int64, sent func(*graph.Node) int64) (at int64,
+	inputs []int) {
+	at = -1
+	for _, l := range lenders {
+		if t.processors[l.Node] != nil {
+			at = max(at, sent(l.Node))
+		}
+		for i, in := range t.Sub.Inputs {
+			if in.Node == l.Node {
+				at, inputs = max(at, ofInput(i)), append(inputs, i)
+			}
+		}
+	}
+	return at, inputs
+}
+
+func (t *Task) sentBy(n *graph.Node) int64 { return *t.processors[n].sent }

@@ -1,0 +1,254 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// The limit of a clock is the watermark of its input: see package progress. It follows from the
+// watermarks of the task's inputs, and from what the operators before it hold.
+//
+// Example: a task has received a record of 12:40 from source partition 0, and one of 9:05 from
+// source partition 1. The watermark of its input is 9:05, and so is the clock of its window. Windows
+// that end by 9:05 are closed. A record of 9:06 from partition 1 is in time.
+//
+// Limits move only between records. Within one, they would miss the record's other branches.
+
+// limits are the limits of a task's clocks.
+type limits struct {
+	exist bool    // see progress.Plan.HasLimits
+	gates []*gate // of all clocks, with a limit or not
+	// active are the gates whose limits are computed. least is the least of them.
+	active []*gate
+	least  int64
+	// hasBegun is set once operators have limits where 598abfd has no watermark.
+	hasBegun bool
+	// isStale is set if a limit may have moved, or something may be due, without a record.
+	isStale bool
+	// followsRecords is set if a limit goes by the time of an input, and followsHolds if one goes by a
+	// hold in this task.
+	followsRecords, followsHolds bool
+}
+
+// gate has the limit of a clock, or only a watermark. It outlives the operators.
+type gate struct {
+	*progress.Clock
+	name   string
+	node   *graph.Node   // may be nil
+	stores []string      // that go by the clock
+	time   *OperatorTime // nil if there is only a watermark
+	input  int           // whose watermark this is; else -1
+	limit  int64         // ms; Never if there is none
+	// followsTopic is Clock.FollowsTopic.
+	followsTopic bool
+	binding
+	lent []lent // by input: what surveys have given
+	nudging
+}
+
+// binding is a formula, with the inputs and operators of a task as they were last built.
+type binding struct {
+	formula *progress.Formula
+	origins []origin // by term
+	values  []progress.Value
+}
+
+// origin has the own value of a term: the least over some inputs and holds.
+type origin struct {
+	inputs []int
+	holds  []func() int64
+}
+
+// lent is the watermark of an input for one clock, beside the time of its partition.
+type lent struct {
+	limit, nudge int64 // for the limit, and for a nudge
+	by           progress.Cause
+}
+
+func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.Clock) *gate {
+	g := &gate{Clock: c, name: name, node: n, stores: stores, input: -1, limit: Never, followsTopic: c.FollowsTopic(),
+		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
+	g.nudging.reset()
+	g.anchor, g.goal, g.most = -1, -1, Never
+	t.limits.gates = append(t.limits.gates, g)
+	return g
+}
+
+// gateNamed returns the gate that an earlier build has added, or adds one.
+func (t *Task) gateNamed(name string, n *graph.Node, stores ...string) *gate {
+	if i := slices.IndexFunc(t.limits.gates, func(g *gate) bool { return g.name == name }); i >= 0 {
+		return t.limits.gates[i]
+	}
+	return t.addGate(name, n, stores, t.env.Plan.OfOperator(n))
+}
+
+// Hold registers a function that returns the event time of the oldest thing that a node has yet to
+// send, or Never. It must follow from the node's state alone, and is called only between records.
+func (t *Context) Hold(n *graph.Node, oldest func() int64) {
+	if t.holds == nil {
+		t.holds = make(map[*graph.Node][]func() int64)
+	}
+	t.holds[n] = append(t.holds[n], oldest)
+}
+
+// bind returns the formula for the outputs of some nodes.
+func (t *Task) bind(of ...*graph.Node) binding {
+	f := progress.NewFormula(of, func(n *graph.Node) bool { return t.holds[n] != nil })
+	b := binding{f, make([]origin, len(f.Terms)), make([]progress.Value, len(f.Terms))}
+	for k, term := range f.Terms {
+		b.origins[k].holds = t.holds[term.Node]
+		for i, in := range t.Sub.Inputs {
+			if in.Node == term.Node {
+				b.origins[k].inputs = append(b.origins[k].inputs, i)
+			}
+		}
+	}
+	return b
+}
+
+// least returns the watermark, given those of the inputs.
+func (b *binding) least(input func(i int) int64) progress.Value {
+	for k := range b.origins {
+		at := int64(Never)
+		for _, i := range b.origins[k].inputs {
+			at = min(at, input(i))
+		}
+		for _, hold := range b.origins[k].holds {
+			at = min(at, hold())
+		}
+		b.values[k].At = at
+	}
+	return b.formula.Least(b.values)
+}
+
+// bindLimits is called whenever the operators have registered their holds.
+func (t *Task) bindLimits() {
+	m := &t.limits
+	m.active, m.followsRecords, m.followsHolds = nil, false, false
+	for _, g := range m.gates {
+		g.binding = t.bind(g.Inputs...)
+		// While 598abfd may take the task over, its operators do without limits as they do there.
+		if !g.HasLimit || g.time != nil && !g.time.ofTask && (!m.hasBegun || !m.exist) {
+			g.limit = Never
+			continue
+		}
+		if m.active = append(m.active, g); g.limit == Never {
+			g.limit = -1
+		}
+		for _, o := range g.origins {
+			m.followsHolds = m.followsHolds || len(o.holds) > 0
+			for _, i := range o.inputs {
+				m.followsRecords = m.followsRecords || t.queues[i].isOrdered
+			}
+		}
+	}
+	for i := range t.sinks {
+		t.sinks[i].binding = t.bind(t.sinks[i].Node)
+	}
+	t.looksAhead = m.followsRecords || len(t.agenda.span(KeyedTimers, Expiry)) > 0
+	if m.least, m.isStale = Never, len(m.active) > 0 || m.exist; len(m.active) > 0 {
+		m.least = -1
+	}
+}
+
+// resetLimits takes the limits back to the watermarks of the last commit.
+func (t *Task) resetLimits() {
+	for _, g := range t.limits.gates {
+		g.limit = Never
+		g.nudging.reset()
+		for i := range g.lent {
+			g.lent[i] = lent{limit: t.lastCommit.watermarks[i], nudge: -1}
+		}
+	}
+	for _, c := range t.taskClocks {
+		c.nudged = -1
+	}
+}
+
+// beginLimits starts the limits that 598abfd does not have, once no member of that release is left.
+func (t *Task) beginLimits() {
+	if m := &t.limits; !m.hasBegun && (t.env.HasFormerMembers == nil || !t.env.HasFormerMembers()) {
+		m.hasBegun = true
+		t.bindLimits()
+	}
+}
+
+// watermarkOf returns the watermark of an input for a gate. The next record counts: nothing that
+// follows it has more lag behind it than its partition gives it.
+func (t *Task) watermarkOf(g *gate, input int) int64 {
+	switch q := &t.queues[input]; {
+	case !q.started:
+		return Never
+	case !q.isOrdered:
+		return g.lent[input].limit
+	case q.known:
+		return max(g.lent[input].limit, q.partitionTime, q.time)
+	default:
+		return max(g.lent[input].limit, q.partitionTime)
+	}
+}
+
+// computeLimits must be called between records.
+func (t *Task) computeLimits() {
+	m := &t.limits
+	m.least = Never
+	for _, g := range m.active {
+		at := g.least(func(i int) int64 { return t.watermarkOf(g, i) }).At
+		if at == Never { // the task has none of the clock's inputs
+			at = t.newest
+		}
+		g.limit = max(g.limit, min(at, g.most))
+		m.least = min(m.least, g.limit)
+	}
+}
+
+// HeldClock is a clock that is behind its records.
+type HeldClock struct {
+	Node          *graph.Node // of the operator, or the source of a watermark that no clock of the task needs
+	Now, Received int64       // ms
+	By            progress.Cause
+}
+
+// HeldClocks returns the clocks that a limit holds back. After an error, the task must be rolled back
+// or closed.
+func (t *Task) HeldClocks() (all []HeldClock, err error) {
+	if t.failed != nil || !t.hasBegun {
+		return nil, nil
+	}
+	defer t.recoverError("process", &err)
+	t.pin()
+	for _, g := range t.limits.active {
+		c := HeldClock{Node: g.node, Now: g.limit, Received: t.newest}
+		if g.time != nil {
+			c.Now, c.Received = max(g.limit, g.time.Now()), g.time.Received()
+		}
+		if c.Now < c.Received && c.Node != nil && (g.time != nil || g.input >= 0) {
+			c.By = t.causeOf(g)
+			all = append(all, c)
+		}
+	}
+	return all, nil
+}
+
+func (t *Task) causeOf(g *gate) progress.Cause {
+	k := g.least(func(i int) int64 { return t.watermarkOf(g, i) }).By
+	if k < 0 {
+		return progress.Cause{}
+	}
+	inputs := g.origins[k].inputs
+	if len(inputs) == 0 {
+		return progress.Cause{Holder: g.formula.Terms[k].Node}
+	}
+	i := slices.MinFunc(inputs, func(a, b int) int { return cmp.Compare(t.watermarkOf(g, a), t.watermarkOf(g, b)) })
+	if by := g.lent[i].by; by != (progress.Cause{}) {
+		return by
+	}
+	return progress.Cause{TopicPartition: t.partitionOf(i)}
+}
+
+func (t *Task) partitionOf(input int) progress.TopicPartition {
+	return progress.TopicPartition{Topic: t.inputs[input], Partition: t.Partition}
+}

@@ -1,0 +1,82 @@
+package local
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// decoded is the metadata of an offset, in both forms.
+type decoded struct {
+	metadata string
+	meta     *meta.Meta
+}
+
+// survey returns the committed offsets and the ends of all inputs, at a time of the wall clock.
+func (g *Group) survey(of *graph.Graph, wall int64) (*progress.Survey, error) {
+	if g.times == nil {
+		g.times = make(map[Partition]decoded)
+	}
+	var all []progress.Partition
+	for _, in := range of.Inputs() {
+		topic := in.Full(g.App)
+		for n := range g.Count(topic) {
+			p := Partition{topic, n}
+			c, ok := g.Offsets[p]
+			if !ok {
+				c.Next = -1
+			} else if g.times[p].metadata != c.Metadata {
+				m, err := meta.DecodeMeta(c.Metadata)
+				if err != nil {
+					return nil, fmt.Errorf("metadata of the offset of %s: %w", p, err)
+				}
+				g.times[p] = decoded{c.Metadata, &m}
+			}
+			x := progress.Partition{TopicPartition: progress.TopicPartition{Topic: topic, Partition: n}, Input: in,
+				Next: c.Next, End: g.End(p), Limit: engine.NoLimit}
+			if ok {
+				x.Meta = g.times[p].meta
+			}
+			if g.Limit != nil {
+				x.Limit = g.Limit(p)
+			}
+			all = append(all, x)
+		}
+	}
+	return g.Surveyor.Survey(all, time.UnixMilli(wall)), nil
+}
+
+// Survey gives a survey to those of some tasks that have any need for one. It reports whether that
+// has brought anything new, and returns when CloseIdle may next move a clock.
+func (g *Group) Survey(of *graph.Graph, tasks ...*Task) (isNew bool, idleAt int64, err error) {
+	var s *progress.Survey
+	idleAt = engine.Never
+	for _, t := range tasks {
+		wall := t.Env().Wall()
+		needs, err := t.Needs(wall)
+		if err != nil {
+			return false, 0, err
+		}
+		if !needs.Survey.Exists() && !needs.Ends.Exists() {
+			continue
+		}
+		if s == nil {
+			if s, err = g.survey(of, wall); err != nil {
+				return false, 0, err
+			}
+		}
+		hasNew, err := t.Answer(t.Question(wall), s)
+		if err == nil {
+			needs, err = t.Needs(wall)
+		}
+		if err != nil {
+			return false, 0, err
+		}
+		isNew, idleAt = isNew || hasNew, min(idleAt, needs.IdleAt)
+	}
+	return isNew, idleAt, nil
+}

@@ -1,0 +1,149 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// A commit tells other tasks what this one holds, and the next owner how far its clocks are: see
+// meta.Marks. For release 598abfd it also has the least limit as the stream time, and on each input
+// the oldest hold behind it.
+
+// sink is a sink whose topic has a watermark.
+type sink struct {
+	*progress.Sink
+	binding
+	hold int64 // as of the last Prepare
+}
+
+// mark is Context.Clock for a number that is committed in meta.Marks.
+func (t *Task) mark(name string) *int64 {
+	at := t.context().Clock("/" + name)
+	t.clocks["/"+name].mark = name
+	return at
+}
+
+// noteHolds is the last thing before a commit. It reports whether a hold has changed.
+func (t *Task) noteHolds() (hasChanged bool) {
+	for i := range t.sinks {
+		s := &t.sinks[i]
+		hold := s.least(func(int) int64 { return Never }).At
+		s.hold, hasChanged = hold, hasChanged || s.Name != "" && hold != s.hold
+	}
+	for _, c := range t.processors {
+		if *c.owed = -1; c.due <= c.Now() {
+			*c.owed = c.due
+		}
+	}
+	t.holdsDue = t.limits.hasBegun && !t.env.Plan.HadWatermark(t.Sub) &&
+		slices.ContainsFunc(t.agenda.of(HeldResults), func(x *Item) bool {
+			return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received()
+		})
+	return hasChanged
+}
+
+// writeMarks adds the marks to the metadata of an input, unless the rest implies them.
+func (t *Task) writeMarks(input int, m *meta.Meta) {
+	in := t.Sub.Inputs[input]
+	x := &meta.Marks{HasCalls: t.hasCalls(), HasTimers: t.hasTimers(nil), HoldsDue: t.holdsDue,
+		HasLimits: t.limits.exist && t.limits.hasBegun && !t.env.Plan.HadWatermark(t.Sub)}
+	for _, c := range t.clocks {
+		isClock := slices.ContainsFunc(t.taskClocks, func(o *taskClock) bool { return o.now == c.at })
+		if c.mark != "" && (isClock && *c.at != t.streamTime || !isClock && *c.at != -1) {
+			x.Set(c.mark, *c.at)
+		}
+	}
+	for n, c := range t.processors {
+		if *c.sent <= t.newest {
+			delete(x.Times, meta.NameHash(meta.SentBy+n.Name))
+		}
+	}
+	owed := int64(Never)
+	if x.HasCalls {
+		owed = max(t.streamTime, 0)
+	}
+	for _, s := range t.sinks {
+		if !slices.Contains(s.Inputs, in.Node) || in.IsMatch() { // the task may go on without a match for a while
+			continue
+		}
+		if at := t.committableWatermark(input); in.HasUpstream() && at != m.StreamTime() {
+			x.Set(meta.WatermarkMark, at)
+		}
+		if before, ok := x.Time(s.Name); s.Name != "" && (!ok || s.hold < before) {
+			x.Set(s.Name, s.hold)
+			owed = min(owed, s.hold)
+		}
+	}
+	if owed != Never && !in.IsMatch() {
+		m.Clocks[meta.OwedClock] = max(owed, -1) + 1
+	}
+	if len(x.Times) > 0 || x.HasCalls || x.HasLimits || t.streamTime > t.newest ||
+		in.HasUpstream() && len(t.processors) > 0 && !x.HasTimers {
+		m.Marks = x
+	}
+}
+
+// committableWatermark returns the watermark of an internal input; -1 for a source.
+func (t *Task) committableWatermark(input int) int64 {
+	if !t.Sub.Inputs[input].HasUpstream() {
+		return -1
+	}
+	if i := slices.IndexFunc(t.limits.gates, func(g *gate) bool { return g.input == input }); i >= 0 {
+		return t.limits.gates[i].lent[input].limit
+	}
+	return t.queues[input].partitionTime
+}
+
+// readMarks takes over what writeMarks has added, or what stands for it in the offset of an earlier
+// release.
+func (t *Task) readMarks(input int, m *meta.Meta) {
+	for _, c := range t.clocks {
+		if at, ok := m.Marks.Time(c.mark); ok && c.mark != "" {
+			*c.at = max(*c.at, at)
+		}
+	}
+	for _, c := range t.taskClocks {
+		*c.now = max(*c.now, committedClock(m, c.name))
+	}
+	if m.Marks == nil {
+		t.newest, t.formerHold = max(t.newest, t.streamTime), min(t.formerHold, m.FormerHold())
+	} else if m.Marks.HasLimits {
+		t.limits.hasBegun = true // also if a member of 598abfd has joined since
+	}
+	in := t.Sub.Inputs[input]
+	for i := range t.sinks {
+		if s := &t.sinks[i]; slices.Contains(s.Inputs, in.Node) && !in.IsMatch() && m.PartitionTime >= 0 {
+			at, _ := m.Marks.Time(s.Name)
+			s.hold = min(s.hold, at) // until Begin has looked, -1 stands in for one that was not committed
+		}
+	}
+	for _, g := range t.limits.gates {
+		if in.HasUpstream() {
+			g.lent[input].limit = m.Watermark()
+		}
+		if g.time != nil {
+			g.anchor = g.time.Now()
+		}
+	}
+}
+
+// committedClock returns the time that an offset has for the clock of a processor or a store.
+func committedClock(m *meta.Meta, name string) int64 {
+	if at, ok := m.Marks.Time(name); ok {
+		return at
+	}
+	return committedStreamTime(m)
+}
+
+func committedStreamTime(m *meta.Meta) int64 {
+	at := m.StreamTime()
+	if m.IsUnfinished() {
+		at = max(at, m.Clocks[meta.StepTime])
+	}
+	if idle, ok := m.Clocks[meta.IdleClock]; ok && m.Marks == nil {
+		at = max(at, idle)
+	}
+	return at
+}

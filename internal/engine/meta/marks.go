@@ -1,0 +1,128 @@
+package meta
+
+import (
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
+)
+
+// Marks say what a task holds, and how far the clocks are that belong to no operator. They are in an
+// extension field, which release 598abfd skips, and drops at its next commit. So they are never
+// stale. A name in Clocks would be carried along.
+type Marks struct {
+	// HasCalls is set if results of calls in the background are not sent yet.
+	HasCalls bool
+	// HasTimers is set if the task has timers of stream time.
+	HasTimers bool
+	// HasLimits is set if limits have begun where 598abfd has no watermark.
+	HasLimits bool
+	// HoldsDue is set if such a limit holds results back that 598abfd would take for sent. The field
+	// then has an even tag, which makes that release refuse the offset.
+	HoldsDue bool
+	// Times are event times in ms, by the NameHash of a name.
+	Times map[uint32]int64
+}
+
+// Names in Marks.Times, and beginnings of names.
+const (
+	WatermarkMark = "watermark" // of the input, if it is an internal topic
+	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
+	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
+	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
+	DueOf         = "due:"      // the first periodic timer of a processor, if it is due and has not fired
+	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
+)
+
+// The tags of the field.
+const skippedMarks, neededMarks = 1, 2
+
+// Time returns the time with a name; -1 if there is none. m may be nil.
+func (m *Marks) Time(name string) (at int64, ok bool) {
+	if m != nil {
+		if at, ok = m.Times[NameHash(name)]; ok {
+			return at, true
+		}
+	}
+	return -1, false
+}
+
+// Set sets the time with a name.
+func (m *Marks) Set(name string, at int64) {
+	if m.Times == nil {
+		m.Times = make(map[uint32]int64)
+	}
+	m.Times[NameHash(name)] = at
+}
+
+func (m *Marks) flags() []*bool { return []*bool{&m.HasCalls, &m.HasTimers, &m.HasLimits} }
+
+// append appends the field: flags (1), and for each time the hash (4) and the difference to base.
+func (m *Marks) append(b []byte, base int64) []byte {
+	field, tag := []byte{0}, byte(skippedMarks)
+	for bit, is := range m.flags() {
+		if *is {
+			field[0] |= 1 << bit
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.Times)) {
+		field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, name), m.Times[name]-base)
+	}
+	if m.HoldsDue {
+		tag = neededMarks
+	}
+	return append(binary.AppendUvarint(append(b, tag), uint64(len(field))), field...)
+}
+
+func decodeMarksField(tag byte, field []byte, base int64) (m *Marks, ok bool) {
+	d := wire.Reader{Rest: field}
+	m = &Marks{HoldsDue: tag == neededMarks, Times: make(map[uint32]int64)}
+	flags := d.Byte()
+	for bit, is := range m.flags() {
+		*is = flags&(1<<bit) != 0
+	}
+	for len(d.Rest) > 0 && !d.IsBad {
+		name := uint32(d.Int32())
+		m.Times[name] = base + d.Varint()
+	}
+	return m, !d.IsBad
+}
+
+// Watermark returns the watermark of an internal input at its committed offset, in ms.
+func (m *Meta) Watermark() int64 {
+	if at, ok := m.Marks.Time(WatermarkMark); ok {
+		return at
+	}
+	return m.StreamTime()
+}
+
+// HasCalls reports whether results of records before the offset wait for calls in the background.
+func (m *Meta) HasCalls() bool {
+	if m.Marks != nil {
+		return m.Marks.HasCalls
+	}
+	_, is := m.Clocks[OwedClock]
+	return is
+}
+
+// IsUnderWay reports whether the task has more to send without a record and without a later time.
+func (m *Meta) IsUnderWay() bool { return m.HasCalls() || m.IsUnfinished() }
+
+// FormerHold returns the event time that the input must be taken to be at, by the clocks that release
+// 598abfd has in place of holds. It is the largest time if there are none.
+func (m *Meta) FormerHold() int64 {
+	at := int64(math.MaxInt64)
+	for name, clock := range m.Clocks {
+		switch {
+		case name == OwedClock:
+			at = min(at, clock-1)
+		case strings.HasPrefix(name, duePrefix), name == StepFrom && m.IsUnfinished(),
+			name == StreamClock && clock < m.PartitionTime:
+			at = min(at, clock)
+		}
+	}
+	return at
+}

@@ -1,0 +1,230 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// Only its own records move the clock of an operator. One that gets none would keep its results for
+// ever, and its hold would stop the clocks behind it. So a clock that stands still is nudged: it goes
+// to its next due time, if its watermark is there. A source at its end then also takes the time of
+// the sources that reach the clocks behind.
+//
+// An operator with no topic before it is nudged only while its hold keeps another clock back. Until
+// then it waits for its own next record, as in Kafka Streams.
+//
+// Env.CloseIdle is the same nudge for all clocks. Once all those sources have been at their ends that
+// long, the time that they have been idle is added to their time.
+//
+// Example: the last record had the time 12:03, and a window ends at 12:05. Two minutes after the
+// sources became idle, their watermark is 12:05, and the window closes.
+
+// standsAfter is how long no record must have moved a clock before it is nudged, in ms.
+const standsAfter = 10_000
+
+// nudging is what a gate knows of nudges. Its times are in ms.
+type nudging struct {
+	seen       int64 // OperatorTime.Received when the task last looked
+	movedAt    int64 // when that was new, on the clock of Process
+	isStanding bool  // it had stood still long enough when the last survey was asked for
+	newest     int64 // of the lenders, with those of the clocks behind
+	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
+	// anchor is the time of the clock when the task was opened. Idle time counts from there at least,
+	// so a restart loses only the time in which the task did not run.
+	anchor     int64
+	goal, most int64 // see Pursue and Cap; -1 and Never if there is none
+}
+
+func (n *nudging) reset() { n.seen, n.isStanding, n.idleAt = -2, false, Never }
+
+// standsFor returns after how many ms a clock stands still.
+func (t *Task) standsFor() int64 {
+	after := max(standsAfter, t.env.MaxIdle)
+	if t.env.CloseIdle > 0 {
+		return min(after, t.env.CloseIdle)
+	}
+	return after
+}
+
+// noteMoves notes which clocks have got later records since the last call.
+func (t *Task) noteMoves(now int64) {
+	for _, g := range t.limits.gates {
+		if g.time == nil || g.time.Received() <= g.seen {
+			continue
+		}
+		g.nudging.reset()
+		g.seen, g.movedAt = g.time.Received(), now
+		for i := range g.lent {
+			g.lent[i].nudge = -1
+		}
+	}
+}
+
+// nudgeableAt returns when an item is due if a nudge may move its clock, and Never otherwise.
+func (t *Task) nudgeableAt(x *Item) int64 {
+	if x.Time == nil || t.env.CloseIdle <= 0 && (t.isSilent(x) || !x.Time.gate.followsTopic && !x.hasClockBehind) {
+		return Never
+	}
+	return max(t.pendingAt(x), x.Time.Now()+1)
+}
+
+// nudgeLimit returns how far a nudge may move a clock.
+func (t *Task) nudgeLimit(g *gate) int64 {
+	return g.least(func(i int) int64 {
+		if t.queues[i].isOrdered {
+			return max(g.lent[i].limit, g.lent[i].nudge, t.presentTime(i))
+		}
+		return max(g.lent[i].limit, g.lent[i].nudge)
+	}).At
+}
+
+// nextNudge returns the item that a nudge reaches first, and the time to which its clock goes; nil if
+// there is none.
+func (t *Task) nextNudge() (next *Item, at int64) {
+	at = Never
+	for _, x := range t.agenda.items {
+		if x.Time == nil || x.Time.nudged > x.Time.Now() {
+			continue
+		}
+		g, to := x.Time.gate, int64(Never)
+		switch {
+		case g.goal > x.Time.Now():
+			if to = min(g.goal, t.nudgeLimit(g)); to <= x.Time.Now() {
+				continue
+			}
+		case g.isStanding && !t.halt.Rests && x.Time.Received() <= g.seen:
+			due, limit := t.nudgeableAt(x), t.nudgeLimit(g)
+			if due > limit || due >= at || limit == Never || !t.mayNudge(x, limit) {
+				continue
+			}
+			if to = due; x.kind >= Expiry {
+				to = limit // one call makes up for all missed times
+			}
+		}
+		if to < at {
+			next, at = x, to
+		}
+	}
+	return next, at
+}
+
+// mayNudge reports whether anybody waits for an item whose watermark is at a time.
+func (t *Task) mayNudge(x *Item, limit int64) bool {
+	g := x.Time.gate
+	if t.env.CloseIdle > 0 || g.followsTopic {
+		return true
+	}
+	return x.Hold != nil && t.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), func(n *graph.Node) bool {
+		if t.processors[n] == nil {
+			return t.surveys.last != nil && t.surveys.last.HasTimers(n)
+		}
+		return t.hasTimers(n)
+	})
+}
+
+// nudge lets the next clock go on, and reports whether there was one. The next step moves it.
+func (t *Task) nudge() bool {
+	if !t.surveys.mayNudge {
+		return false
+	}
+	x, at := t.nextNudge()
+	if t.surveys.mayNudge = x != nil; x == nil {
+		return false
+	}
+	if x.Time.gate.goal < at {
+		*t.nudged = max(*t.nudged, at)
+	}
+	x.Time.nudge(at)
+	// A timer must not find entries that have expired by its time. And a window that a suppression has
+	// sent must take no more records.
+	for _, other := range t.agenda.items {
+		isOwnStore := other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
+		if isOwnStore || x.ClosesWindows && slices.Contains(x.upstream, other) {
+			other.Time.nudge(min(at, max(t.nudgeLimit(other.Time.gate), t.nudgeLimit(x.Time.gate))))
+		}
+	}
+	return true
+}
+
+func (o *OperatorTime) nudge(at int64) {
+	if o.nudged = max(o.nudged, at); !o.ofTask {
+		o.gate.seen = max(o.gate.seen, at) // this is no record
+	}
+}
+
+// planIdle notes when the idle time can reach the next due time of a clock. It has been idle for some
+// ms at the time now, and its sources are at base.
+func (t *Task) planIdle(g *gate, now, idle, base int64) {
+	if g.idleAt = Never; t.env.CloseIdle <= 0 || idle < 0 || base < 0 {
+		return
+	}
+	for _, x := range t.agenda.items {
+		if due := t.nudgeableAt(x); due != Never && x.Time.gate == g {
+			g.idleAt = min(g.idleAt, span.Add(now-idle, max(due-base, t.env.CloseIdle)))
+		}
+	}
+}
+
+// NudgedTo returns the latest time to which a nudge has moved a clock, in ms; -1 if none has.
+func (t *Task) NudgedTo() int64 { return *t.nudged }
+
+// Pursue nudges clocks at once to the times that another run of the same input has reached. Sources
+// at their ends, or at the limits of a pause, then hold nothing back. Holds and records on their way
+// still do. goals has times by the name of a store, or as ClocksIn returns them. Nil ends it. The task
+// needs surveys for this.
+func (t *Task) Pursue(goals map[string]int64) {
+	for _, g := range t.limits.gates {
+		if goal := g.find(goals, -1); goal != g.goal {
+			g.goal = goal
+			for i := range g.lent {
+				g.lent[i].nudge, t.surveys.pending[i] = -1, nil
+			}
+		}
+	}
+}
+
+func (t *Task) isPursuing() bool {
+	return slices.ContainsFunc(t.limits.gates, func(g *gate) bool { return g.goal >= 0 })
+}
+
+// Cap keeps watermarks from moving clocks past some times. They are named as for Pursue.
+func (t *Task) Cap(most map[string]int64) {
+	for _, g := range t.limits.gates {
+		g.most = g.find(most, Never)
+	}
+	t.limits.isStale = t.limits.isStale || len(t.limits.active) > 0
+}
+
+// find returns the time for the gate's clock, or none.
+func (g *gate) find(times map[string]int64, none int64) int64 {
+	for _, name := range append([]string{g.name}, g.stores...) {
+		if at, ok := times[name]; ok {
+			return at
+		}
+	}
+	return none
+}
+
+// ClocksIn returns the times that committed offsets of the task's inputs have for its clocks.
+func (t *Task) ClocksIn(committed []meta.Meta) map[string]int64 {
+	all := make(map[string]int64)
+	for _, g := range t.limits.gates {
+		if g.time == nil {
+			continue
+		}
+		at := int64(-1)
+		for i := range committed {
+			m := &committed[i]
+			if p, index := t.owner(g.time.name); g.time.ofTask {
+				at = max(at, committedClock(m, g.time.name))
+			} else if p != nil && m.Part(p.Name) != nil {
+				at = max(at, m.Part(p.Name).Clocks[index])
+			}
+		}
+		all[g.name] = at
+	}
+	return all
+}

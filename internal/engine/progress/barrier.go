@@ -1,0 +1,50 @@
+package progress
+
+import "github.com/kolkstreams/kolk/internal/engine/graph"
+
+// Barrier finds out, over some surveys, whether the records that some inputs had at its first survey
+// have been processed, and all that follows from them in the topics of later stages. It passes also
+// while new records keep coming.
+type Barrier struct {
+	stages [][]*graph.Input
+	ends   map[TopicPartition]int64 // of the first stage, as far as they are known
+}
+
+// NewBarrier returns a barrier over declared inputs. Each stage is written by those before it.
+func NewBarrier(stages ...[]*graph.Input) *Barrier {
+	return &Barrier{stages: stages, ends: make(map[TopicPartition]int64)}
+}
+
+// Pass takes a survey that was asked for after the barrier was made. It reports whether all stages
+// are committed. The ends of that survey then include all that the last stage has sent.
+func (b *Barrier) Pass(s *Survey) bool {
+	for len(b.stages) > 0 && s.HasOffsets && b.Left(s) == 0 {
+		b.stages = b.stages[1:]
+		clear(b.ends)
+	}
+	return len(b.stages) == 0
+}
+
+// Left returns how many offsets of the present stage are not committed. A partition without an end,
+// or with work under way at its end, counts as one.
+func (b *Barrier) Left(s *Survey) (n int64) {
+	if len(b.stages) == 0 {
+		return 0
+	}
+	for _, in := range b.stages[0] {
+		for _, p := range s.byInput[in.Node] {
+			if p.End < 0 {
+				n++
+				continue
+			}
+			if _, ok := b.ends[p.TopicPartition]; !ok {
+				b.ends[p.TopicPartition] = p.End
+			}
+			end := min(b.ends[p.TopicPartition], p.End, p.Limit) // a partition can lose records
+			if n += max(0, end-max(p.Next, 0)); p.Next == end && p.Meta != nil && p.Meta.IsUnderWay() {
+				n++
+			}
+		}
+	}
+	return n
+}

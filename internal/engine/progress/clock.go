@@ -1,0 +1,179 @@
+package progress
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// Clock is what the graph says about one clock of a task. It belongs to that task.
+type Clock struct {
+	// Inputs are the nodes whose least watermark is the limit of the clock.
+	Inputs   []*graph.Node
+	HasLimit bool
+
+	plan    *Plan
+	nodes   []*graph.Node // that go by the clock
+	leaders []*graph.Node // whose records move the clock
+	lenders [2][]Lender
+}
+
+// Lender is a source, or a processor that chooses the times of its records. A source partition at
+// its end takes the newest time of the lenders of a clock.
+type Lender struct {
+	Node *graph.Node
+	// IsRemote is set if all its partitions count, and not only that of the task.
+	IsRemote bool
+}
+
+// OfOperator returns the clock of an operator that goes by its own records.
+func (p *Plan) OfOperator(n *graph.Node) *Clock {
+	c := &Clock{plan: p}
+	if p.flow.Sub[n] == nil {
+		return c
+	}
+	c.nodes, c.Inputs, c.leaders = []*graph.Node{n}, inputsOf(n), inputsOf(n)
+	if n.Rows != nil {
+		// Rows can hold the join back, but must not lead it past the stream if that has a consequence.
+		c.Inputs = append(c.Inputs, n.Rows)
+		c.HasLimit = n.GetsUpdates && len(c.clocksBehind()) > 0
+	}
+	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost; !c.HasLimit && n.GetsUpdates {
+		c.leaders = c.Inputs
+	}
+	return c
+}
+
+// OfInput returns the watermark of a source as a clock.
+func (p *Plan) OfInput(in *graph.Input) *Clock {
+	of := []*graph.Node{in.Node}
+	return &Clock{plan: p, Inputs: of, leaders: of, HasLimit: !p.IsOrdered(in)}
+}
+
+// OfProcessor returns the clock of a processor's timers.
+func (p *Plan) OfProcessor(s *graph.Sub, n *graph.Node) *Clock {
+	users := []*graph.Node{n}
+	for _, store := range n.Stores {
+		users = append(users, p.flow.Writers[store]...)
+	}
+	return p.ofTask(s, users[:1], users)
+}
+
+// OfStore returns the clock by which the entries of a store expire.
+func (p *Plan) OfStore(s *graph.Sub, store string) *Clock {
+	users := p.users(s, store)
+	return p.ofTask(s, slices.Concat(users[:min(1, len(users))], p.readers[store]), users)
+}
+
+// ofTask returns a clock that goes by all records of the task. With a limit, only the records that
+// reach its users count.
+func (p *Plan) ofTask(s *graph.Sub, limiting, users []*graph.Node) *Clock {
+	s = s.Declared() // without matches
+	c := &Clock{plan: p, nodes: limiting[:min(1, len(limiting))], Inputs: inputsOf(limiting...)}
+	if c.HasLimit = len(limiting) > 0 && p.lagsTask(s, c.Inputs); c.HasLimit {
+		c.leaders = inputsOf(users...)
+		return c
+	}
+	for _, in := range s.Inputs {
+		c.leaders = append(c.leaders, in.Node)
+	}
+	c.Inputs = append(c.Inputs, c.leaders...)
+	return c
+}
+
+// WaitsForCommits reports whether any clock goes by what other tasks commit.
+func (p *Plan) WaitsForCommits() bool {
+	return slices.ContainsFunc(p.subs, func(s *graph.Sub) bool {
+		return p.HasLimits(s) && slices.ContainsFunc(s.Inputs, (*graph.Input).HasUpstream)
+	})
+}
+
+// FollowsTopic reports whether a topic of the application is before the clock.
+func (c *Clock) FollowsTopic() bool {
+	return slices.ContainsFunc(graph.Walk(streamsOf, c.Inputs...), func(n *graph.Node) bool {
+		in := c.plan.flow.Input[n]
+		return in != nil && in.HasUpstream()
+	})
+}
+
+// clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. The walk
+// ends at a Regroup, which waits for a quiet partition rather than lose its records.
+func (c *Clock) clocksBehind() (all []Lender) {
+	f := c.plan.flow
+	var from []Lender
+	for _, n := range c.nodes {
+		from = append(from, Lender{Node: n})
+	}
+	behind := graph.Walk(func(x Lender) (next []Lender) {
+		for _, n := range f.After[x.Node] {
+			if !n.Regroups {
+				next = append(next, Lender{n, x.IsRemote || f.Input[n] != nil})
+			}
+		}
+		return next
+	}, from...)
+	return slices.DeleteFunc(behind[len(from):], func(x Lender) bool {
+		return !c.plan.hasClock(x.Node) || x.Node.Sends == graph.Finals // those go by the clock of their windows
+	})
+}
+
+// HasClockBehind reports whether the holds of the clock's nodes can keep another clock back.
+func (c *Clock) HasClockBehind() bool { return len(c.clocksBehind()) > 0 }
+
+// Lenders returns those whose records reach the clock. withBehind adds those that reach a clock
+// behind it: a quiet partition would hold that one for ever.
+func (c *Clock) Lenders(withBehind bool) []Lender {
+	known := &c.lenders[0]
+	if withBehind {
+		known = &c.lenders[1]
+	}
+	if *known != nil {
+		return *known
+	}
+	p := c.plan
+	var from []Lender
+	for _, n := range c.leaders {
+		from = append(from, Lender{Node: n})
+	}
+	if withBehind {
+		for _, x := range c.clocksBehind() {
+			for _, n := range inputsOf(x.Node) {
+				from = append(from, Lender{n, x.IsRemote})
+			}
+		}
+	}
+	own := p.flow.Downstream(nil, c.nodes...) // their times follow from this clock, and must not drive it
+	*known = slices.DeleteFunc(graph.Walk(func(x Lender) (next []Lender) {
+		for _, n := range p.before(x.Node) {
+			next = append(next, Lender{n, x.IsRemote || p.flow.Input[x.Node] != nil})
+		}
+		return next
+	}, from...), func(x Lender) bool {
+		in := p.flow.Input[x.Node]
+		isOwn := slices.Contains(own, x.Node) && !slices.Contains(c.leaders, x.Node)
+		return isOwn || !x.Node.IsProcessor && (in == nil || in.Repartition)
+	})
+	return *known
+}
+
+// Keeps reports whether a hold of a node keeps a clock behind it from something that would be due at
+// the newest time. For a clock that only forgets, that is so once the hold is older than its entries
+// get. hasTimers reports whether a processor has timers of stream time.
+func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.Node) bool) (keeps bool) {
+	graph.Walk(func(from *graph.Node) (next []*graph.Node) {
+		for _, m := range p.flow.After[from] {
+			switch life := p.life(m); {
+			case m.Regroups:
+			case m.Earliest != nil: // the watermark behind it moves only if this one does
+				keeps = keeps || m.Earliest(newest) > m.Earliest(hold)
+			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
+				keeps = keeps || newest > hold
+			default:
+				keeps, next = keeps || life > 0 && span.Sub(newest, life) > hold, append(next, m)
+			}
+		}
+		return next
+	}, n)
+	return keeps
+}

@@ -1,0 +1,288 @@
+package progress
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// Plan is what the graph says about event time. It does not change, so tasks share it.
+//
+// Most clocks need no limit. Their records keep the order in which one task has read its sources, so
+// the largest time that they have seen is no later than their watermark.
+type Plan struct {
+	flow *graph.Flow // also leads from a table to a join that waits for its rows
+	subs []*graph.Sub
+	// tasks returns the number of tasks of a sub-topology. It is nil if tasks do not race.
+	tasks  func(*graph.Sub) int32
+	orders map[*graph.Node]order
+	// readers are, by store, the nodes beside its first writer whose inputs limit its clock.
+	readers map[string][]*graph.Node
+	meets   map[*graph.Node]bool // sources: see Meets
+	sinks   map[*graph.Node]*Sink
+	alignment
+}
+
+// order describes the records on an edge.
+type order struct {
+	// isLost is set if records may be further behind one another than they were in their partitions.
+	isLost bool
+	// delay is the last topic or call on the path; nil if there is none. Each keeps the order of its own
+	// records, but not with those that have not passed it.
+	delay *graph.Node
+}
+
+// Sink is a node that writes a topic with a watermark.
+type Sink struct {
+	Node *graph.Node
+	Name string // of its hold in meta.Marks; empty if nothing before it in its task can hold at a commit
+	// Inputs are the sources of its sub-topology that reach it.
+	Inputs          []*graph.Node
+	formula, former *Formula
+}
+
+// New returns the plan of a graph. tasks returns the number of tasks of a sub-topology. It
+// is nil for a driver that takes each record through the whole topology before the next.
+func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
+	g = g.Resolve(nil) // the plan goes by nodes, which the matches of a pattern share
+	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), subs: g.Subs, tasks: tasks,
+		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
+	f := p.flow
+	for _, n := range f.Nodes {
+		if n.Rows != nil && !n.GetsUpdates {
+			f.Before[n], f.After[n.Rows] = append(f.Before[n], n.Rows), append(f.After[n.Rows], n)
+		}
+	}
+	p.findReaders()
+	for _, n := range f.Nodes {
+		if p.out(n); f.Output[n] != nil && len(f.After[n]) > 0 {
+			p.addSink(n)
+		}
+	}
+	p.findMeetings()
+	p.align(g)
+	return p
+}
+
+// Races reports whether tasks run at their own speeds.
+func (p *Plan) Races() bool { return p.tasks != nil }
+
+func (p *Plan) addSink(n *graph.Node) {
+	s, of, none := &Sink{Node: n}, []*graph.Node{n}, func(*graph.Node) bool { return false }
+	s.formula, s.former = NewFormula(of, none), newFormula(of, none, formerEarliest)
+	for _, m := range graph.Walk(streamsOf, n) {
+		if p.flow.Input[m] != nil {
+			s.Inputs = append(s.Inputs, m)
+		}
+		if m.Holds != graph.HoldsNothing && m.Holds != graph.UntilCommit || p.expiring(m) != nil {
+			s.Name = meta.HoldOf + p.flow.Output[n].Full("")
+		}
+	}
+	p.sinks[n] = s
+}
+
+// Sinks returns the sinks of a sub-topology whose topics have watermarks.
+func (p *Plan) Sinks(s *graph.Sub) (all []*Sink) {
+	for _, out := range s.Outputs {
+		if x := p.sinks[out.Node]; x != nil {
+			all = append(all, x)
+		}
+	}
+	return all
+}
+
+// expiring returns the store of a node if its TTL can make the node send deletes; else nil.
+func (p *Plan) expiring(n *graph.Node) *state.Decl {
+	if n.WrittenStore == "" || n.IsProcessor || p.flow.StoreOf(n).TTL <= 0 {
+		return nil
+	}
+	return p.flow.StoreOf(n)
+}
+
+// users returns the nodes that use a store, its writers first.
+func (p *Plan) users(s *graph.Sub, store string) []*graph.Node {
+	all := slices.Clone(p.flow.Writers[store])
+	for _, uses := range []func(*graph.Node) []string{
+		func(n *graph.Node) []string { return n.Together }, func(n *graph.Node) []string { return n.Lookups },
+	} {
+		for _, n := range s.Nodes {
+			if slices.Contains(uses(n), store) && !slices.Contains(all, n) {
+				all = append(all, n)
+			}
+		}
+	}
+	return all
+}
+
+// findReaders leaves out the users of a store that get its deletes, also by way of another store's
+// clock. The store would wait for itself.
+func (p *Plan) findReaders() {
+	p.readers = make(map[string][]*graph.Node)
+	limits := make(map[*graph.Node][]*graph.Node) // the writers whose deletes wait for a node's output
+	for _, s := range p.subs {
+		for _, d := range s.Stores {
+			if users := p.users(s, d.Name); len(users) > 1 {
+				p.readers[d.Name] = users[1:]
+				for _, from := range inputsOf(users[1:]...) {
+					if p.expiring(users[0]) == d {
+						limits[from] = append(limits[from], users[0])
+					}
+				}
+			}
+		}
+	}
+	for _, n := range p.flow.Nodes {
+		if d := p.expiring(n); d != nil {
+			behind := graph.Walk(func(m *graph.Node) []*graph.Node { return slices.Concat(p.flow.After[m], limits[m]) }, n)
+			p.readers[d.Name] = slices.DeleteFunc(p.readers[d.Name], func(m *graph.Node) bool {
+				return slices.ContainsFunc(inputsOf(m), func(from *graph.Node) bool { return slices.Contains(behind, from) })
+			})
+		}
+	}
+}
+
+// inputsOf returns the nodes whose records reach some nodes at once. A source stands for itself.
+func inputsOf(nodes ...*graph.Node) (all []*graph.Node) {
+	for _, n := range nodes {
+		if all = append(all, streamsOf(n)...); len(n.Parents) == 0 {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// merged returns the order of the records of some nodes together.
+func (p *Plan) merged(nodes []*graph.Node) (o order) {
+	for i, n := range nodes {
+		x := p.out(n)
+		o = order{isLost: o.isLost || x.isLost || i > 0 && x.delay != o.delay, delay: x.delay}
+	}
+	return o
+}
+
+// out returns the order of a node's output.
+func (p *Plan) out(n *graph.Node) (o order) {
+	o, ok := p.orders[n]
+	if ok || p.flow.Sub[n] == nil {
+		return o
+	}
+	if in := p.flow.Input[n]; in != nil {
+		o = p.merged(p.flow.Before[n])
+		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
+			o = order{isLost: o.isLost || p.writerTasks(n) > 1, delay: n}
+		}
+		p.orders[n] = o
+		return o
+	}
+	switch o = p.merged(streamsOf(n)); n.Holds {
+	case graph.UntilEventTime, graph.UntilCommit:
+		o.isLost = true
+	case graph.UntilAnswer:
+		o.delay = n
+	}
+	// Timers and deletes come in the order of the task's records, as long as they go by nothing else.
+	if d := p.expiring(n); d != nil || n.IsProcessor {
+		s, users := p.flow.Sub[n], []*graph.Node{n}
+		if d != nil {
+			users = append(users, p.readers[d.Name]...)
+		}
+		isLed := p.tasks != nil && len(p.sourcesOf(n)) < len(s.Inputs)
+		o.isLost = o.isLost || isLed || p.lagsTask(s, inputsOf(users...))
+	}
+	p.orders[n] = o
+	return o
+}
+
+// sourcesOf returns the sources of its own sub-topology that reach a node.
+func (p *Plan) sourcesOf(n *graph.Node) []*graph.Node {
+	return slices.DeleteFunc(graph.Walk(streamsOf, n), func(m *graph.Node) bool { return p.flow.Input[m] == nil })
+}
+
+func (p *Plan) writerTasks(source *graph.Node) (n int32) {
+	var subs []*graph.Sub
+	for _, sink := range p.flow.Before[source] {
+		if s := p.flow.Sub[sink]; !slices.Contains(subs, s) {
+			subs, n = append(subs, s), n+p.tasks(s)
+		}
+	}
+	return n
+}
+
+// lagsTask reports whether the records of some nodes may be behind the newest record of their task
+// by more than their own lag.
+func (p *Plan) lagsTask(s *graph.Sub, nodes []*graph.Node) bool {
+	o, task := p.merged(nodes), order{}
+	if len(s.Inputs) == 1 {
+		task = p.out(s.Inputs[0].Node)
+	} else if p.tasks != nil {
+		task.isLost = slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.HasUpstream() || in.AwaitsRows })
+	}
+	return o.isLost || task.isLost || o.delay != task.delay
+}
+
+// IsOrdered reports whether the time of an input's partition is a watermark.
+func (p *Plan) IsOrdered(in *graph.Input) bool { return !p.orders[in.Node].isLost }
+
+// life returns for how long the operator of a node keeps entries by event time, in ms; 0 if it has no
+// such store.
+func (p *Plan) life(n *graph.Node) (ms int64) {
+	if s := p.flow.Sub[n]; s != nil {
+		for _, d := range s.Stores {
+			if d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name) {
+				ms = max(ms, d.Retention, d.TTL)
+			}
+		}
+	}
+	return ms
+}
+
+// hasClock reports whether a node may go by event time.
+func (p *Plan) hasClock(n *graph.Node) bool {
+	return n.IsProcessor || n.Holds == graph.UntilEventTime || p.life(n) > 0
+}
+
+// findMeetings finds the sources whose records reach a clock that has no limit.
+func (p *Plan) findMeetings() {
+	for _, n := range p.flow.Nodes {
+		if p.hasClock(n) && (!n.IsProcessor || len(n.Stores) > 0) && !p.OfOperator(n).HasLimit {
+			for _, m := range graph.Walk(p.before, p.OfOperator(n).Inputs...) {
+				// The task of a processor knows by itself whether that has timers.
+				p.meets[m] = p.meets[m] || !n.IsProcessor || p.flow.Sub[m] != p.flow.Sub[n]
+			}
+		}
+	}
+}
+
+// before returns the nodes whose records reach a node at once, or through its topic.
+func (p *Plan) before(n *graph.Node) []*graph.Node {
+	if p.flow.Input[n] != nil {
+		return p.flow.Before[n]
+	}
+	return streamsOf(n)
+}
+
+// Meets reports whether the records of a source reach a clock without a limit. Its task must then
+// take them in the order of time with those of its other such sources.
+func (p *Plan) Meets(in *graph.Input) bool { return p.meets[in.Node] }
+
+// HasLimits reports whether the clocks of a sub-topology may be behind their records.
+func (p *Plan) HasLimits(s *graph.Sub) bool { return p.limited[s.ID] }
+
+// findLimits is HasLimits, before it is known.
+func (p *Plan) findLimits(s *graph.Sub) bool {
+	return p.HadWatermark(s) || slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool {
+		switch {
+		case p.flow.Input[n] != nil && p.orders[n].isLost:
+			return true
+		case !p.hasClock(n):
+			return false
+		}
+		isOfTask := n.IsProcessor || slices.ContainsFunc(s.Stores, func(d *state.Decl) bool {
+			return d.TTL > 0 && (d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name))
+		})
+		users := append([]*graph.Node{n}, p.readers[n.WrittenStore]...)
+		return p.OfOperator(n).HasLimit || isOfTask && p.lagsTask(s, inputsOf(users...))
+	})
+}

@@ -1,0 +1,120 @@
+package progress
+
+import (
+	"math"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+// Stalled is how long the event time of a partition may stand still while its task keeps up with
+// the partition. After that, nobody waits for the partition any longer: its records are old or have
+// wrong event times.
+const Stalled = 10 * time.Second
+
+// pauseAfter is how long a partition must be at its end without new records to count as paused. If
+// MaxIdle is longer, MaxIdle counts.
+const pauseAfter = Stalled / 2
+
+// Surveyor makes surveys. It remembers from one to the next since when partitions have had no new
+// records.
+type Surveyor struct {
+	Plan *Plan
+	// MaxIdle is how long a source partition must be at its end before it takes the time of others.
+	MaxIdle  time.Duration
+	MaxAhead int64 // see engine.Env
+
+	seen map[TopicPartition]*seen
+	last time.Time // of the last survey
+}
+
+type seen struct {
+	time, untrusted, end int64
+	// grownAt is when new records were last seen.
+	grownAt time.Time
+	// changedAt is when time last changed, or when the partition was last at its end without new
+	// records, if that is later.
+	changedAt time.Time
+	// movedAt is changedAt, or when the task was last behind, if that is later.
+	movedAt time.Time
+	// readSince is since when all records have been processed; zero if there are more.
+	readSince time.Time
+}
+
+// Resume says that the time since the last survey does not count, because the application was paused.
+func (s *Surveyor) Resume(now time.Time) {
+	for _, p := range s.seen {
+		if p.changedAt, p.movedAt = now, now; !p.readSince.IsZero() {
+			p.readSince = p.readSince.Add(now.Sub(s.last))
+		}
+	}
+	s.last = now
+}
+
+// Survey returns the survey of some partitions, whose offsets were asked for at the time now. It
+// keeps the slice.
+func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
+	s.last = now
+	for i := range partitions {
+		p := &partitions[i]
+		if p.time, p.sent = -1, -1; p.Meta != nil {
+			p.time, p.sent = p.Meta.Trusted(now.UnixMilli(), s.MaxAhead)
+			p.untrusted = p.Meta.PartitionTime - p.time
+		}
+		p.isRead, p.quiet = p.End == 0 || p.End > 0 && p.Next >= p.End, math.MaxInt64
+		if !p.Input.IsInternal() {
+			s.look(p, now)
+		}
+		if p.End < 0 || p.Next >= p.Limit {
+			p.still = math.MaxInt64 // other sources must not wait for it
+		}
+	}
+	latest := int64(math.MaxInt64)
+	if s.MaxAhead > 0 {
+		latest = span.Add(now.UnixMilli()+meta.ClockSkew, s.MaxAhead)
+	}
+	return s.Plan.newSurvey(partitions, latest)
+}
+
+// look lets a source partition count as read only after it has been at its end for MaxIdle. It also
+// counts as read if the task keeps up with it, but its event time is Stalled.
+func (s *Surveyor) look(p *Partition, now time.Time) {
+	if p.quiet = -1; p.End < 0 {
+		return
+	}
+	previous := s.seen[p.TopicPartition]
+	if previous == nil {
+		if s.seen == nil {
+			s.seen = make(map[TopicPartition]*seen)
+		}
+		previous = &seen{time: p.time, untrusted: p.untrusted, end: p.End, grownAt: now, changedAt: now, movedAt: now}
+		s.seen[p.TopicPartition] = previous
+	}
+	keepsUp := p.Next >= previous.end // all records known at the last survey were processed
+	// A pause does not count as time that stands still, because the first record after the pause
+	// needs time to be processed. It does not matter whether there were surveys during the pause.
+	hasMoved := p.time != previous.time || p.untrusted != previous.untrusted
+	if hasMoved || !previous.readSince.IsZero() && now.Sub(previous.grownAt) >= max(pauseAfter, s.MaxIdle) {
+		previous.time, previous.untrusted, previous.changedAt = p.time, p.untrusted, now
+	}
+	if previous.changedAt == now || !keepsUp {
+		previous.movedAt = now
+	}
+	hasGrown := p.End != previous.end
+	if hasGrown {
+		previous.grownAt = now
+	}
+	previous.end, p.still = p.End, now.Sub(previous.changedAt)
+	switch {
+	case !p.isRead:
+		previous.readSince = time.Time{}
+	case previous.readSince.IsZero() || hasGrown: // records may come and go between two surveys
+		previous.readSince, p.quiet = now, 0
+	default:
+		p.quiet = now.Sub(previous.readSince)
+	}
+	if !p.Input.HasUpstream() {
+		p.isRead = p.isRead && p.quiet >= s.MaxIdle || keepsUp && now.Sub(previous.movedAt) >= max(Stalled, 2*s.MaxIdle)
+	}
+}

@@ -1,0 +1,327 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+// All that a task learns of other tasks, and of the ends of its inputs, comes with a survey. The
+// driver looks at Needs, takes a Question, asks the brokers, and passes the result to Answer.
+//
+// An end is only as good as its moment. So a question notes the task's times before the request is
+// sent, and a partition at its end takes those, not later ones.
+
+// Need says when a task wants a survey.
+type Need struct {
+	IsUrgent bool  // a result or a record waits for it
+	At       int64 // else: when to ask, on the clock of Process; Never if the task needs none
+}
+
+// Exists reports whether the task has any use for a survey.
+func (n Need) Exists() bool { return n.IsUrgent || n.At != Never }
+
+// Needs are the needs for a whole survey, and for only the ends of the task's own sources.
+type Needs struct {
+	Survey, Ends Need
+	// IdleAt is when CloseIdle may next move a clock if no record comes; Never if it cannot.
+	IdleAt int64
+}
+
+// The longest times between two surveys, in ms.
+const (
+	askNudge = 1000 // while a clock stands still with something to do
+	askRelay = 1000 // while only tasks behind this one wait, which go by its commits
+	askIdle  = 5000 // while a clock is held back and nothing waits
+)
+
+// maxPending is how many watermarks an input keeps while the task has not read up to their ends. If
+// there are more, every second one is left out. The clocks then only move later.
+const maxPending = 256
+
+// surveys is what a task keeps of surveys.
+type surveys struct {
+	last          *progress.Survey // with offsets
+	asked         [2]int64         // when the last question with offsets was asked, and the last of any kind
+	pending       [][]pending      // by input, ascending
+	mayNudge      bool             // something has changed since the task last looked for a nudge
+	turn          progress.Turn
+	hasAnyPending bool
+}
+
+// pending are watermarks of an input that hold once the task has read it up to an end.
+type pending struct {
+	end, asked int64
+	isLent     bool   // the input is a source, which must also be at its end
+	lent       []lent // by gate
+}
+
+// Question is the state of a task before a survey is asked for.
+type Question struct {
+	at      int64   // on the clock of Process
+	known   []int64 // by input: the records before this offset were on the broker
+	times   []int64 // by input: see presentTime
+	sent    map[*graph.Node]int64
+	barrier *progress.Barrier // of the round that waits for rows
+}
+
+// Needs returns when the task wants a survey. Call it often: it also notes since when clocks and
+// inputs stand still. After an error, the task must be rolled back or closed.
+func (t *Task) Needs(now int64) (n Needs, err error) {
+	n = Needs{Survey: Need{At: Never}, Ends: Need{At: Never}, IdleAt: Never}
+	if t.failed != nil || t.commitFirst || t.halt.IsFrozen || len(t.limits.gates) == 0 && !t.asksWithoutClocks() {
+		return n, t.failed
+	}
+	defer t.recoverError("process", &err)
+	t.pin()
+	t.beginLimits()
+	t.noteMoves(now)
+	t.noteQuiet(now)
+	n.Ends.IsUrgent = t.needsEnds()
+	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil
+	for _, g := range t.limits.active {
+		t.needsOfLimit(g, &n)
+	}
+	for _, x := range t.agenda.items {
+		if x.Time != nil {
+			t.needsOfNudge(x, &n)
+		}
+	}
+	return n, nil
+}
+
+func (t *Task) asksWithoutClocks() bool {
+	return t.env.AheadRecords > 0 || t.meeting > 1 ||
+		slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
+}
+
+// needOf returns the need that concerns a gate, and when that was last met.
+func (t *Task) needOf(g *gate, withBehind bool, n *Needs) (need *Need, asked int64) {
+	isRemote := func(l progress.Lender) bool { return l.IsRemote }
+	if g.followsTopic || slices.ContainsFunc(g.Lenders(withBehind), isRemote) {
+		return &n.Survey, t.surveys.asked[0]
+	}
+	return &n.Ends, t.surveys.asked[1]
+}
+
+// needsOfLimit asks if a later watermark would move a clock.
+func (t *Task) needsOfLimit(g *gate, n *Needs) {
+	received := t.newest
+	if g.time != nil {
+		received = g.time.Received()
+	}
+	if received <= g.limit || g.time == nil && g.input < 0 {
+		return
+	}
+	newest, _ := t.ownNewest(g.Lenders(false), t.presentTime, t.sentBy)
+	known, hoped := t.limitAfter(g, false, 0), min(received, t.limitAfter(g, true, newest))
+	if g.followsTopic {
+		hoped = received
+	}
+	if hoped <= g.limit {
+		return
+	}
+	need, asked := t.needOf(g, false, n)
+	every := int64(askIdle)
+	if len(t.sinks) > 0 {
+		every = askRelay
+	}
+	need.At = min(need.At, asked+every)
+	need.IsUrgent = need.IsUrgent || g.time != nil && hoped-g.limit > t.slack
+	for _, x := range t.agenda.items {
+		if x.Time != nil && x.Time.gate == g {
+			due := x.Due()
+			need.IsUrgent = need.IsUrgent || due > known && due <= hoped && due != Never
+		}
+	}
+}
+
+// limitAfter returns the limit of a gate once the task has read up to the ends of its surveys. With
+// lends, sources that seem to be at their ends also take a time.
+func (t *Task) limitAfter(g *gate, lends bool, newest int64) int64 {
+	k := slices.Index(t.limits.gates, g)
+	return max(g.limit, g.least(func(i int) int64 {
+		at := t.watermarkOf(g, i)
+		if all := t.surveys.pending[i]; len(all) > 0 && t.Sub.Inputs[i].HasUpstream() {
+			at = max(at, all[len(all)-1].lent[k].limit)
+		} else if lends && t.queues[i].isAtEnd() {
+			at = max(at, newest)
+		}
+		return at
+	}).At)
+}
+
+// needsOfNudge asks while an item waits for a clock that gets no records.
+func (t *Task) needsOfNudge(x *Item, n *Needs) {
+	g := x.Time.gate
+	if g.goal > x.Time.Now() {
+		n.Survey.IsUrgent = true
+	}
+	if t.halt.Rests || t.nudgeableAt(x) == Never {
+		return
+	}
+	need, asked := t.needOf(g, true, n)
+	at := asked + askNudge
+	if t.env.CloseIdle > 0 { // only surveys tell since when the sources of other tasks are idle
+		at = asked + min(askNudge, t.env.CloseIdle)
+		if idleAt := max(g.idleAt, g.movedAt+t.standsFor()); g.idleAt != Never {
+			if n.IdleAt = min(n.IdleAt, idleAt); idleAt > asked {
+				at = min(at, idleAt)
+			}
+		}
+	} else {
+		at = max(at, g.movedAt+t.standsFor())
+	}
+	need.At = min(need.At, at)
+}
+
+// noteQuiet notes since when the inputs have been read to their ends, as far as the task knows.
+func (t *Task) noteQuiet(now int64) {
+	for i := range t.queues {
+		q := &t.queues[i]
+		if !q.isAtEnd() {
+			q.quietSince = -1
+		} else if q.quietSince < 0 {
+			q.quietSince = now
+		}
+		if q.partitionTime != q.seenTime || q.movedAt < 0 {
+			q.seenTime, q.movedAt = q.partitionTime, now
+		}
+	}
+}
+
+// Question returns the question for a survey that the driver asks for next. Call Needs before.
+func (t *Task) Question(now int64) *Question {
+	q := &Question{at: now, sent: make(map[*graph.Node]int64), barrier: t.awaited.barrier}
+	for i := range t.queues {
+		q.known = append(q.known, max(t.queues[i].position, t.queues[i].end))
+		q.times = append(q.times, t.presentTime(i))
+	}
+	for n, c := range t.processors {
+		q.sent[n] = *c.sent
+	}
+	return q
+}
+
+// Answer gives the task the survey for a question, and reports whether it has anything new. After an
+// error, the task must be rolled back or closed.
+func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
+	if t.failed != nil {
+		return false, nil
+	}
+	defer t.recoverError("process", &err)
+	t.pin()
+	if t.surveys.asked[1] = q.at; s.HasOffsets {
+		t.surveys.last, t.surveys.asked[0] = s, q.at
+		isNew = t.passRound(q.barrier, s)
+		if t.env.AheadRecords > 0 {
+			t.surveys.turn = s.Turn(t.Sub, t.Partition)
+			isNew = t.SetAheadLimit(t.surveys.turn.Until) || isNew
+		}
+	}
+	isNew = t.confirmEnds(q, s) || isNew
+	next := make([]pending, len(t.queues))
+	for k, g := range t.limits.gates {
+		t.lend(g, q, s, func(i int, l lent) {
+			if next[i].lent == nil {
+				next[i].lent = slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.limits.gates))
+			}
+			next[i].lent[k] = l
+		})
+	}
+	for i, p := range next {
+		if p.lent != nil {
+			p.end, _ = s.End(t.partitionOf(i))
+			p.asked, p.isLent = q.at, !t.Sub.Inputs[i].HasUpstream()
+			if limit := s.Limit(t.partitionOf(i)); p.isLent && limit < p.end && t.isPursuing() {
+				p.end, p.isLent = limit, false
+				for k := range p.lent {
+					p.lent[k].limit = -1 // only the goal holds there
+				}
+			}
+			isNew = t.addPending(i, p) || isNew
+		}
+	}
+	t.takeSurveys()
+	if !t.steps.isUnfinished && !t.limits.isStale {
+		x, _ := t.nextNudge()
+		t.limits.isStale, isNew = x != nil, isNew || x != nil
+	}
+	t.surveys.mayNudge = t.limits.isStale || t.steps.isUnfinished
+	return isNew, nil
+}
+
+// addPending reports whether a watermark is later than all before it.
+func (t *Task) addPending(input int, p pending) (isLater bool) {
+	all := t.surveys.pending[input]
+	for k, g := range t.limits.gates {
+		before := g.lent[input].limit
+		if len(all) > 0 {
+			before = max(before, all[len(all)-1].lent[k].limit)
+		}
+		isLater, g.lent[input].by = isLater || g.HasLimit && p.lent[k].limit > before, p.lent[k].by
+	}
+	switch {
+	case !t.Sub.Inputs[input].HasUpstream():
+		all = all[:0] // only the latest end of a source can be its end
+	case !isLater && len(all) > 0:
+		return false
+	case len(all) == maxPending:
+		i := 0
+		all = slices.DeleteFunc(all, func(pending) bool { i++; return i%2 == 1 })
+	}
+	t.surveys.pending[input], t.surveys.hasAnyPending = append(all, p), true
+	return isLater
+}
+
+// hasReached reports whether the first pending watermarks of an input hold now.
+func (t *Task) hasReached(input int) bool {
+	q, all := &t.queues[input], t.surveys.pending[input]
+	return len(all) > 0 && (!q.started || q.next >= all[0].end && (!all[0].isLent || q.isAtEnd()))
+}
+
+// hasToFollow reports whether the task has something to do before its next record.
+func (t *Task) hasToFollow() bool {
+	for i := 0; t.surveys.hasAnyPending && i < len(t.queues); i++ {
+		if t.hasReached(i) {
+			return true
+		}
+	}
+	return t.limits.isStale
+}
+
+// takeSurveys takes over the watermarks that hold now.
+func (t *Task) takeSurveys() {
+	s := &t.surveys
+	s.hasAnyPending = false
+	for i := range s.pending {
+		for ; t.hasReached(i); s.pending[i] = s.pending[i][1:] {
+			p := &s.pending[i][0]
+			for k, g := range t.limits.gates {
+				own := &g.lent[i]
+				t.limits.isStale = t.limits.isStale || g.HasLimit && p.lent[k].limit > own.limit
+				if own.limit = max(own.limit, p.lent[k].limit); p.asked >= g.movedAt {
+					own.nudge = max(own.nudge, p.lent[k].nudge)
+				}
+			}
+			s.mayNudge = true
+		}
+		s.hasAnyPending = s.hasAnyPending || len(s.pending[i]) > 0
+	}
+}
+
+// Turn returns for which source partition the task waits if Wait says Alignment.
+func (t *Task) Turn() progress.Turn { return t.surveys.turn }
+
+// findSlack returns by how many ms a limit may hold a clock back before the stores grow much larger
+// than they need to be.
+func findSlack(s *graph.Sub) int64 {
+	slack := int64(Never)
+	for _, d := range s.Stores {
+		if life := max(d.Retention, d.TTL); life > 0 {
+			slack = min(slack, life/4)
+		}
+	}
+	return slack
+}

@@ -1,0 +1,205 @@
+package worker
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// A worker gets the surveys that its tasks need in the background. It has a lane for whole surveys,
+// and one for the ends of its own sources. Records may wait for those ends, so they must wait neither
+// for the group's coordinator nor for the leaders of other partitions.
+
+// The lanes. A task whose leader has not answered moves to the last one, so that it delays no other.
+const (
+	wholeSurveys = iota
+	ownEnds
+	missingEnds
+	lanes
+)
+
+// The times between two requests of a lane while something waits.
+const (
+	askSoon  = 10 * time.Millisecond  // for a whole survey
+	askEnds  = time.Millisecond       // for ends
+	askLater = 500 * time.Millisecond // at most, if the answer does not change
+)
+
+// lane is a request that a worker sends again and again.
+type lane struct {
+	isOpen    bool          // the answer has not come yet
+	next      time.Time     // do not ask before
+	pause     time.Duration // between two urgent requests
+	need      engine.Need   // of all tasks
+	wasUrgent bool
+	// unanswered is when the first request after the last complete response began; zero if there is none.
+	unanswered time.Time
+	err        error // of the last request
+}
+
+// isOverdue reports whether no request has succeeded for long.
+func (l *lane) isOverdue(now time.Time) bool {
+	return !l.unanswered.IsZero() && now.Sub(l.unanswered) >= longWait
+}
+
+// endLimits lets all sources go on, because their limits cannot be renewed. One partition without a
+// leader must not stop the others. The watermarks stay, so no record becomes late.
+func (w *Worker) endLimits() {
+	for _, t := range w.tasks {
+		t.SetAheadLimit(math.MaxInt64)
+	}
+	problem := "they cannot be looked up; behind repartition topics, results that go by event time wait, and state grows"
+	if err := w.lanes[wholeSurveys].err; err != nil {
+		problem += ": " + err.Error()
+	}
+	w.noticeWatermarks(problem)
+}
+
+func (w *Worker) noticeWatermarks(problem string) {
+	w.env.Observer.Notice(notice.Notice{Kind: notice.Watermarks, Subject: "watermarks of " + w.subject(), Problem: problem,
+		Remedy: "check whether all input partitions have a leader, and whether the group's coordinator answers; " +
+			"kolk keeps trying"})
+}
+
+// untilSurvey returns wait, or less if a request is due before.
+func (w *Worker) untilSurvey(wait time.Duration) time.Duration {
+	for i := range w.lanes {
+		l := &w.lanes[i]
+		if left := l.need.At - w.clock.uptime(); l.isOpen || !l.need.IsUrgent && left >= wait.Milliseconds() {
+			continue
+		} else if l.need.IsUrgent {
+			wait = min(wait, max(0, time.Until(l.next)))
+		} else {
+			wait = min(wait, max(0, time.Until(l.next), time.Duration(left)*time.Millisecond))
+		}
+	}
+	return wait
+}
+
+// askSurveys sends the requests that are due.
+func (w *Worker) askSurveys() {
+	now := time.Now()
+	if w.lanes[wholeSurveys].isOverdue(now) {
+		w.endLimits()
+	}
+	if w.state != processing {
+		return
+	}
+	for i := range w.lanes {
+		l := &w.lanes[i]
+		l.wasUrgent, l.need = l.need.IsUrgent, engine.Need{At: engine.Never}
+	}
+	if l := &w.lanes[wholeSurveys]; l.err != nil { // only a response ends the notice
+		l.need.At = 0
+	}
+	uptime := w.clock.uptime()
+	for _, t := range w.tasks {
+		needs, err := t.Needs(uptime)
+		if err != nil {
+			w.failed(t, err)
+			return
+		}
+		t.needs = [lanes]engine.Need{needs.Survey, needs.Ends, {At: engine.Never}}
+		if t.lacksEnds {
+			t.needs[ownEnds], t.needs[missingEnds] = t.needs[missingEnds], needs.Ends
+		}
+		for i, need := range t.needs {
+			all := &w.lanes[i].need
+			all.IsUrgent, all.At = all.IsUrgent || need.IsUrgent, min(all.At, need.At)
+		}
+	}
+	for i := range w.lanes {
+		l := &w.lanes[i]
+		if l.need.IsUrgent && !l.wasUrgent && l.err == nil { // the pauses were for another question
+			l.next, l.pause = l.next.Add(min(0, shortestPause(i)-l.pause)), shortestPause(i)
+		}
+		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
+			w.ask(i, now, uptime)
+		}
+	}
+}
+
+func shortestPause(lane int) time.Duration {
+	if lane == wholeSurveys {
+		return askSoon
+	}
+	return askEnds
+}
+
+// ask sends the request of a lane, for all tasks that have any need of it.
+func (w *Worker) ask(index int, now time.Time, uptime int64) {
+	l, questions := &w.lanes[index], make(map[*Task]*engine.Question)
+	var sources []progress.TopicPartition
+	for _, t := range w.tasks {
+		if t.needs[index].Exists() {
+			questions[t], sources = t.Question(uptime), append(sources, t.sources()...)
+		}
+	}
+	if l.isOpen = true; l.unanswered.IsZero() {
+		l.unanswered = now
+	}
+	w.env.Host.Go(func() {
+		var s *progress.Survey
+		var err error
+		if index == wholeSurveys {
+			s, err = w.env.Surveyor.Survey(w.env.Context)
+		} else {
+			s, err = w.env.Cluster.SurveyEnds(w.env.Context, sources)
+		}
+		w.post(func() {
+			if l.isOpen, l.err = false, err; err != nil {
+				w.env.Log.Debug("a survey has failed; trying again", "worker", w.index, "error", err)
+			} else {
+				if index == wholeSurveys && l.isOverdue(time.Now()) {
+					w.noticeWatermarks("")
+				}
+				l.unanswered = time.Time{}
+			}
+			if s != nil && w.answer(questions, s) {
+				l.pause = shortestPause(index)
+			} else {
+				l.pause = min(2*max(l.pause, shortestPause(index)), askLater)
+			}
+			l.next = time.Now().Add(l.pause)
+		})
+	})
+}
+
+// sources returns the partitions of the task's inputs that have no watermark.
+func (t *Task) sources() (all []progress.TopicPartition) {
+	for _, i := range t.inputs {
+		if in := t.sub.Inputs[i]; !in.HasUpstream() && !in.IsInternal() {
+			all = append(all, progress.TopicPartition{Topic: t.topic(i), Partition: t.taskID.Partition})
+		}
+	}
+	return all
+}
+
+// answer hands a survey to the tasks that have asked. It reports whether it has anything new.
+func (w *Worker) answer(questions map[*Task]*engine.Question, s *progress.Survey) (isNew bool) {
+	for _, t := range w.tasks {
+		if questions[t] == nil || w.state != processing {
+			continue
+		}
+		slowest := t.Turn()
+		hasNew, err := t.Answer(questions[t], s)
+		if err != nil {
+			w.failed(t, err)
+			return false
+		}
+		if isNew = isNew || hasNew; t.Turn().Until != slowest.Until {
+			t.wait.since = time.Now() // to wait for a source that moves is no fault
+		}
+		if !s.HasOffsets {
+			t.lacksEnds = slices.ContainsFunc(t.sources(), func(p progress.TopicPartition) bool {
+				_, ok := s.End(p)
+				return !ok
+			})
+		}
+	}
+	return isNew
+}

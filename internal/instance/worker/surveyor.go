@@ -1,0 +1,98 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+)
+
+// Surveyor asks the brokers how far the tasks of all instances have come, for all workers of an
+// instance: see package internal/engine/progress.
+type Surveyor struct {
+	Plan   *progress.Plan
+	Pauses *pause.Agent // is set before tasks run
+
+	c *cluster.Cluster
+	// turn guards the rest. It is held over requests, and virtual time would stop at a mutex.
+	turn     chan struct{}
+	surveyor progress.Surveyor
+	order    *pause.Order // at the last survey
+	asked    time.Time    // when the last survey began
+	last     *progress.Survey
+	err      error // why the last survey lacks some ends
+}
+
+// NewSurveyor returns the surveyor of an instance.
+func NewSurveyor(c *cluster.Cluster, cfg Config) *Surveyor {
+	plan, maxIdle := progress.New(c.Graph, c.Topics.Tasks), cfg.MaxIdle
+	if cfg.CloseIdle > 0 {
+		maxIdle = min(maxIdle, cfg.CloseIdle) // then the wall clock moves the partition on
+	}
+	return &Surveyor{Plan: plan, c: c, turn: make(chan struct{}, 1),
+		surveyor: progress.Surveyor{Plan: plan, MaxIdle: maxIdle, MaxAhead: cfg.MaxAhead.Milliseconds()}}
+}
+
+// aheadRecords is how many records a task may read past the limit before it waits for other tasks,
+// for each 100 ms between two commits. The others see only what the task has committed. So tasks
+// that are equally far read no more than this from one commit to the next.
+const aheadRecords = 10_000
+
+// aheadOf returns engine.Env.AheadRecords for the tasks of a sub-topology.
+func (m *Surveyor) aheadOf(s *graph.Sub, commitEvery time.Duration) int64 {
+	if m.Plan.Waits(s) {
+		return aheadRecords * max(1, int64(commitEvery/(100*time.Millisecond)))
+	}
+	return 0
+}
+
+// Survey returns what the brokers say now. Callers that wait for the same survey share it. If some
+// leaders do not answer, there is both a survey without their ends and an error.
+func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
+	called := time.Now()
+	m.turn <- struct{}{}
+	defer func() { <-m.turn }()
+	if m.asked.After(called) {
+		return m.last, m.err
+	}
+	now, order := time.Now(), m.Pauses.Order()
+	if order != m.order || order.Stage >= pause.Draining {
+		m.order = order
+		m.surveyor.Resume(now)
+	}
+	// The order matters: a committed offset that is at an end which was read later proves that
+	// nothing is left.
+	offsets, err := m.c.Offsets(ctx, false)
+	if err != nil {
+		return nil, fmt.Errorf("read committed offsets: %w", err)
+	}
+	inputs := m.c.Resolved().Inputs()
+	ends, err := m.c.Ends(ctx, inputs)
+	if errors.Is(err, context.Canceled) {
+		return nil, err
+	}
+	var all []progress.Partition
+	for _, in := range inputs {
+		topic := in.Full(m.c.Application)
+		for p := range m.c.Topics.Count(topic) {
+			c := offsets.At(topic, p)
+			x := progress.Partition{TopicPartition: progress.TopicPartition{Topic: topic, Partition: p}, Input: in,
+				Next: c.Next, End: ends.At(topic, p), Limit: engine.NoLimit}
+			if c.Known {
+				x.Meta = &c.Meta
+			}
+			if order.Stage != pause.None {
+				x.Limit = order.Limit(topic, p, m.c.Graph.IsSource(in))
+			}
+			all = append(all, x)
+		}
+	}
+	m.asked, m.last, m.err = now, m.surveyor.Survey(all, now), err
+	return m.last, m.err
+}
