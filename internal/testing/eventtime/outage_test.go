@@ -1,0 +1,84 @@
+package eventtime
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+var guarantees = map[string]kolk.Guarantee{"exactly once": kolk.ExactlyOnce, "at least once": kolk.AtLeastOnce}
+
+// pairs sends a record to both topics for each of these seconds. Its key is the second.
+func (w world) pairs(from, to int) {
+	var all []*kgo.Record
+	for i := from; i < to; i++ {
+		at := past.Add(time.Duration(i) * time.Second)
+		all = append(all, record("in", strconv.Itoa(i), "x", at), record("other", strconv.Itoa(i), "x", at))
+	}
+	w.send(all...)
+}
+
+// withDelayedPartition runs a topology on 100 pairs. Both topics are read to their ends after ten.
+// Then the topic other cannot be fetched for a while, and 80 more are written meanwhile.
+func withDelayedPartition(t *testing.T, declare func(*topology.Builder), check func(world, *apptest.Instance)) {
+	for name, keys := range map[string][]kmsg.Key{"fetch": {kmsg.Fetch}, "leader": {kmsg.Fetch, kmsg.ListOffsets}} {
+		for _, delay := range []time.Duration{3 * time.Second, 40 * time.Second} {
+			for promise, guarantee := range guarantees {
+				t.Run(fmt.Sprint("no ", name, " for ", delay, ", ", promise), func(t *testing.T) {
+					inWorld(t, 1, func(w world) {
+						c := w.Config("app")
+						c.Guarantee = guarantee
+						w.pairs(0, 10)
+						r := w.Start(builder(declare), c).Ready()
+						w.Wait(2 * time.Second)
+						away := w.Fake.Fault(kfake.Fault{Keys: keys, Topic: "other", Err: kerr.NotLeaderForPartition, Count: -1})
+						w.Wait(time.Second) // the fetch that was waiting ends
+						w.pairs(10, 90)
+						w.Wait(delay)
+						away.Remove()
+						w.Wait(15 * time.Second)
+						w.pairs(90, 100)
+						w.Wait(15 * time.Second)
+						check(w, r)
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestJoinWaitsForAPartitionThatCannotBeFetched(t *testing.T) {
+	withDelayedPartition(t, func(b *topology.Builder) {
+		b.Stream(in).OuterJoin("pairs", b.Stream(other), window.Within(time.Second).Grace(8*time.Second),
+			func(left, right *string) string { return fmt.Sprint(left != nil && right != nil) }).To(out)
+	}, func(w world, r *apptest.Instance) {
+		paired, unmatched := make(map[string]bool), 0
+		for _, x := range w.Read("out") {
+			if string(x.Value) == "true" {
+				paired[string(x.Key)] = true
+			} else {
+				unmatched++
+			}
+		}
+		if len(paired) != 100 || unmatched > 0 {
+			w.T.Errorf("%d of 100 pairs, and %d unmatched records; dropped: %v", len(paired), unmatched, dropped(r))
+		}
+	})
+}
+
+func TestWindowWaitsForAMergedPartitionThatCannotBeFetched(t *testing.T) {
+	withDelayedPartition(t, func(b *topology.Builder) {
+		show(b.Stream(in).Merge(b.Stream(other)).GroupByKey().Windowed(tenSeconds.Grace(8 * time.Second)).Count("n").Final())
+	}, func(w world, r *apptest.Instance) { w.wantTotal(r, 0, 2*90) })
+}

@@ -1,0 +1,128 @@
+package eventtime
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
+)
+
+func oClock(hour, minute int) time.Time {
+	return past.Add(time.Duration(hour)*time.Hour + time.Duration(minute)*time.Minute)
+}
+
+// Refunds are in order, but five minutes behind the sales. Only a TTL is behind their window.
+func TestExpiryDoesNotCloseTheWindowOfRareRecords(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			refunds := b.Stream(in).Filter(isRefund).GroupByKey().Windowed(window.Tumbling(time.Minute)).Count("n").Final()
+			show(refunds)
+			refunds.ByKey(func(_ window.Key[string], n int64) int64 { return n }).ToTable("latest", store.TTL(time.Minute))
+		})
+		for second := 0; second <= 300; second += 5 {
+			at := past.Add(time.Duration(second) * time.Second)
+			if w.send(record("in", "shop", "sale", at.Add(5*time.Minute))); second%30 == 0 {
+				w.send(record("in", "shop", "refund", at))
+			}
+			w.Wait(5 * time.Second)
+		}
+		w.wantTotal(r, 0, 10)
+	})
+}
+
+// One of two producers is offline from 21:40 to 22:20, and then sends what it has kept.
+func TestDailyWindowDoesNotCloseTheHourOfAQuietPartition(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			hours := hourly(b.Stream(in))
+			show(hours)
+			show(hours.Map(func(_ window.Key[string], n int64) (string, int64) { return "day", n }).GroupByKey().
+				Windowed(window.Daily(time.UTC)).Reduce("days", func(a, b int64) int64 { return a + b }).Final())
+		})
+		var kept []*kgo.Record
+		for at := oClock(21, 0); at.Before(oClock(25, 30)); at = at.Add(10 * time.Minute) {
+			w.send(record("in", keyIn(0), "x", at))
+			if kept = append(kept, record("in", keyIn(1), "x", at)); at.After(oClock(21, 30)) && at.Before(oClock(22, 20)) {
+				w.Wait(30 * time.Second)
+				continue
+			}
+			w.send(kept...)
+			kept = nil
+			w.Wait(time.Second)
+		}
+		got := w.results(5 * time.Second)
+		if hour, day := got[keyIn(1)+" 1 21:00:00"], got["day 1 00:00:00"]; hour != "6" || day != "36" {
+			w.T.Errorf("the hour has %q and the day %q, want 6 and 36; dropped: %v", hour, day, dropped(r))
+		}
+	})
+}
+
+// A key comes each minute from 9:05 on in one partition, and once at 12:40 in the other.
+func TestRecordOfAFastPartitionDoesNotRestartACountWithATTL(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		b.Stream(in).GroupBy(asOne).Count("n", store.TTL(time.Hour)).
+			MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+	}
+	all := []*kgo.Record{record("in", keyIn(1), "x", oClock(12, 40))}
+	for at := oClock(9, 5); at.Before(oClock(12, 40)); at = at.Add(time.Minute) {
+		all = append(all, record("in", keyIn(0), "x", at))
+	}
+	for seed := range uint64(30) {
+		d := topologytest.New(t, build(t, declare), topologytest.Partitions(2), topologytest.RandomSpeeds(seed))
+		if feed(d, all...); total(d.Output(out).Map()) != len(all) {
+			t.Errorf("seed %d: not all of %d records count", seed, len(all))
+		}
+	}
+	inWorld(t, 2, func(w world) {
+		w.send(all...)
+		w.wantTotal(w.start(0, declare), 10*time.Second, len(all))
+	})
+}
+
+// One visitor never leaves. Each second, four others come once.
+func TestEndlessSessionDoesNotHoldTheWindowsBehindIt(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			visits := b.Stream(in).GroupByKey().Sessions(window.Sessions(5 * time.Second)).Count("visits").Final()
+			show(visits.Map(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).GroupByKey().
+				Windowed(tenSeconds).Count("n").Final().
+				Filter(func(k window.Key[string], _ int64) bool { return k.Start().Before(oClock(0, 1)) }))
+		})
+		for second := range 100 {
+			at := past.Add(time.Duration(second) * time.Second)
+			all := []*kgo.Record{record("in", "robot", "x", at)}
+			for i := range 4 {
+				all = append(all, record("in", fmt.Sprint(second, "-", i), "x", at))
+			}
+			w.send(all...)
+			w.Wait(time.Second)
+		}
+		w.wantTotal(r, 0, 4*60)
+	})
+}
+
+// The quiet partition has only the window of 11:59. Its grace still lets it take 11:55.
+func TestRegroupWaitsForWindowsThatAQuietPartitionMayYetOpen(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			show(sumUp(b.Stream(in).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(10 * time.Minute)).
+				Count("n").Final()))
+		})
+		w.send(record("in", keyIn(1), "x", oClock(11, 59)))
+		for minute := 50; minute < 90; minute++ {
+			w.send(record("in", keyIn(0), "x", oClock(11, minute)))
+			w.Wait(time.Second)
+		}
+		w.send(record("in", keyIn(1), "x", oClock(11, 55)))
+		w.Wait(time.Second)
+		w.send(record("in", keyIn(0), "x", oClock(13, 0)), record("in", keyIn(1), "x", oClock(13, 0)))
+		w.wantTotal(r, 5*time.Second, 42)
+	})
+}
