@@ -73,6 +73,28 @@ func (p *callEcho) Process(
 	return nil
 }
 
+// callTicks sends the last value of each key every four seconds.
+type callTicks struct {
+	last store.KeyValueHandle[string, string]
+}
+
+func (p callTicks) Init(ctx *processor.FixedKeyContext[string, string]) error {
+	ctx.Every(4*time.Second, processor.StreamTime, func(now time.Time) error {
+		for key, value := range ctx.Store(p.last).All() {
+			ctx.Forward(ctx.Record(key, value, now))
+		}
+		return nil
+	})
+	return nil
+}
+
+func (p callTicks) Process(
+	ctx *processor.FixedKeyContext[string, string], r processor.FixedKeyRecord[string, string],
+) error {
+	ctx.Store(p.last).Put(r.Key(), r.Value)
+	return nil
+}
+
 var callKeys = store.FiniteKeys(100)
 
 // callOperators make a stream of one or two others.
@@ -101,6 +123,14 @@ var callOperators = []struct {
 	{"timers", func(name string, a, _ callStream) callStream {
 		h := store.NewTimers(name, serde.String())
 		return a.ProcessValues(name, func() *callEcho { return &callEcho{handle: h} }, h).Stream
+	}},
+	{"every", func(name string, a, _ callStream) callStream {
+		h := store.NewKeyValue(name, serde.String(), serde.String(), callKeys)
+		return a.ProcessValues(name, func() callTicks { return callTicks{h} }, h).Stream
+	}},
+	{"deletes", func(name string, a, _ callStream) callStream {
+		return a.ToTable(name, store.TTL(6*time.Second)).
+			Changes(func(_ string, c topology.Change[string]) string { return callMixRow("0", c.New) })
 	}},
 	{"table", func(name string, a, b callStream) callStream {
 		return a.LeftJoinTable(b.ToTable(name, callKeys), callMixRow)
@@ -164,7 +194,7 @@ func callResults(
 
 func TestDelayedCallsGiveStateWhatBlockingCallsGive(t *testing.T) {
 	t.Parallel()
-	const seeds = 200
+	const seeds = 300
 	delayed, blocking := 0, 0
 	for seed := range uint64(seeds) {
 		top, _, story := callTopology(t, seed)
