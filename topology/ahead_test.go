@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -216,4 +217,27 @@ func TestRecordDoesNotFindARowThatHasExpiredAtItsTime(t *testing.T) {
 				})
 		})
 	}
+}
+
+var aheadSeen = store.NewMap("seen", serde.String(), serde.Int64(), serde.Int64(), store.TTL(time.Hour))
+
+// aheadLen adds each value to a map, and sends its length.
+type aheadLen struct{}
+
+func (aheadLen) Process(ctx *processor.Context[string, string], r processor.Record[string, int64]) error {
+	ctx.Store(aheadSeen).Put(r.Key, r.Value, 0)
+	ctx.Forward(processor.Record[string, string]{Key: "len", Value: fmt.Sprint(ctx.Store(aheadSeen).Len(r.Key)),
+		Time: r.Time})
+	return nil
+}
+
+func TestFirstRecordAfterAPauseDoesNotCountWhatHasExpired(t *testing.T) {
+	b := topology.New()
+	in := b.Stream(rankIn)
+	in.Process("len", func() aheadLen { return aheadLen{} }, aheadSeen).To(rankTopic("out"))
+	in.GroupByKey().CountDistinct("members", store.TTL(time.Hour), rankSame).Stream().
+		Map(func(_ string, n int64) (string, string) { return "count", fmt.Sprint(n) }).To(rankTopic("out"))
+	aheadRuns(t, b, []rankEvent{{"k", 1, 0}, {"k", 2, 36_000}}, func(d *topologytest.Driver) string {
+		return aheadDiff(aheadResults(d), "[count:1 count:1 len:1 len:1]")
+	})
 }
