@@ -252,16 +252,11 @@ func TestInitSeesWindowsOfLastCommit(t *testing.T) {
 	w := run(t, func(b *topology.Builder) {
 		counted := b.Stream(words).GroupByKey().Windowed(window.Tumbling(ms(10))).Count("c").Store()
 		b.Stream(more).Process("find", func() finder { return finder{counted, &found} }, counted)
-	}, func(w *world) { w.env.Watermarks, w.env.MaxIdle = true, -1 })
-	w.send("words", "k=a@5", "k=a@5000")
+	}, func(w *world) { w.env.KeepsAborted, w.env.MaxIdle = true, -1 })
+	w.send("words", "k=a@5")
 	w.commit()
+	w.send("words", "k=a@5000")
 	task := w.tasks[0]
-	task.AddWatermark(engine.Watermark{At: 5000, Ends: []int64{2, 0}})
-	for task.Wait(0).Reason == engine.DueFirst {
-		if _, err := task.Process(0); err != nil {
-			t.Fatal(err)
-		}
-	}
 	if at := task.StreamTime(); at != 5000 {
 		t.Fatalf("stream time %d", at)
 	}

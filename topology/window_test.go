@@ -240,8 +240,8 @@ func TestFinalsAfterJava(t *testing.T) {
 			w.send("words", "k=a@8", "k=b@12")
 			w.dropped("counts late", "counts late")
 			w.send("words", "k=c@26")
-			if due, err := w.tasks[0].IdleDue(w.wall); due == math.MaxInt64 || err != nil {
-				t.Errorf("due at %d, %v", due, err)
+			if all, err := w.tasks[0].Agenda(); err != nil || all[0].Due == math.MaxInt64 {
+				t.Errorf("the agenda is %v, %v", all, err)
 			}
 			w.send("words", "z=d@100")
 			if got := w.took("finals"); strings.Count(got, "=1@") != 1 || !strings.Contains(got, "=1@26") {

@@ -90,23 +90,3 @@ func TestWaitWhileClockIsSet(t *testing.T) {
 	}
 }
 
-// Health counts records. The steps of a task's clocks towards a watermark are no records.
-func TestClockStepsAreNotCountedAsRecords(t *testing.T) {
-	b := topology.New()
-	b.Stream(words).Process("tick", func() ticker { return ticker{new(int)} }).To(words)
-	w := clocked(t, b, engine.Env{Watermarks: true})
-	task0 := w.tasks[0]
-	task0.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
-	task0.Add(0, []engine.Record{{Key: []byte("a"), Value: []byte("b"), Time: eventTime}}, 1, 1)
-	w.interrupt.Store(true) // process returns after one record or one step
-	w.process()
-	if w.reports.records != 1 || task0.StreamTime() != -1 {
-		t.Fatalf("after a record: %d records, stream time %d; want 1 and -1", w.reports.records, task0.StreamTime())
-	}
-	task0.AddWatermark(engine.Watermark{At: eventTime, Ends: []int64{1}})
-	w.process()
-	if w.reports.records != 1 || task0.StreamTime() != eventTime {
-		t.Errorf("after a step: %d records, stream time %d; want 1 and %d", w.reports.records, task0.StreamTime(),
-			int64(eventTime))
-	}
-}
