@@ -145,11 +145,12 @@ func (t *Task) flushOperators() {
 			return
 		}
 		before := left
-		for t.limits.isStale = true; left > 0 && !t.steps.isUnfinished; left-- {
+		for ; left > 0 && !t.steps.isUnfinished; left-- {
 			if t.computeLimits(); !t.step(-1) {
 				break
 			}
 		}
+		t.limits.isStale = t.limits.isStale || left == 0
 		if left == before {
 			return
 		}

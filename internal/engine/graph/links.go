@@ -74,5 +74,3 @@ func (g *Graph) UpstreamFirst() []*Sub {
 	}
 	return slices.SortedStableFunc(slices.Values(g.Subs), func(a, b *Sub) int { return below[b] - below[a] })
 }
-
-

@@ -157,12 +157,22 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 	return *known
 }
 
-// Keeps reports whether a hold of a node keeps a clock behind it from something that would be due at
-// the newest time. For a clock that only forgets, that is so once the hold is older than its entries
-// get. hasTimers reports whether a processor has timers of stream time.
+// leastKept is for how many ms of event time a hold may delay a clock that only forgets, at least.
+const leastKept = 3_600_000
+
+// Keeps reports whether a hold of a node keeps a clock behind it from a result that would be due at the
+// newest time. hasTimers reports whether a processor has timers of stream time.
+//
+// A clock that only forgets can wait. It counts only if others fill its store meanwhile, and once the
+// hold is older than its entries get: the store would grow without end.
 func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.Node) bool) (keeps bool) {
-	graph.Walk(func(from *graph.Node) (next []*graph.Node) {
-		for _, m := range p.flow.After[from] {
+	type edge struct {
+		from      *graph.Node
+		hasOthers bool
+	}
+	graph.Walk(func(e edge) (next []edge) {
+		for _, m := range p.flow.After[e.from] {
+			hasOthers := e.hasOthers || len(p.flow.Before[m]) > 1 || p.flow.Input[m] != nil && p.Races() && p.writerTasks(m) > 1
 			switch life := p.life(m); {
 			case m.Regroups:
 			case m.Earliest != nil: // the watermark behind it moves only if this one does
@@ -170,10 +180,11 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.No
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
 				keeps = keeps || newest > hold
 			default:
-				keeps, next = keeps || life > 0 && span.Sub(newest, life) > hold, append(next, m)
+				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, leastKept)) > hold
+				next = append(next, edge{m, hasOthers})
 			}
 		}
 		return next
-	}, n)
+	}, edge{from: n})
 	return keeps
 }

@@ -89,4 +89,3 @@ func TestWaitWhileClockIsSet(t *testing.T) {
 		t.Error("did not wait for the other input")
 	}
 }
-
