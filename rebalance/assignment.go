@@ -51,6 +51,10 @@ type Assignment struct {
 	// ForceRebalance, the group would not know the member's new topology, or would wait for
 	// partitions that the member should give up.
 	Rejoin bool
+	// MinVersion is the oldest version of the user data among all members, including this one. So a
+	// member can wait with a new behavior until no older member can get its tasks. It is 0 if that is
+	// not known: under a leader before version 3, or if the leader cannot read some member.
+	MinVersion int
 }
 
 // Err returns an error that names the topics in Missing, or nil. It wraps [ErrMissingTopic].
@@ -75,7 +79,7 @@ func (a *Assignment) Owner(topic string, partition int32) (Peer, bool) {
 
 // newAssignment returns the Assignment of a member with the given partitions.
 func newAssignment(d *syncData, own map[string][]int32, subs []SubTopology) *Assignment {
-	a := &Assignment{Missing: d.missing, Matches: d.matches, Withheld: d.withheld}
+	a := &Assignment{Missing: d.missing, Matches: d.matches, Withheld: d.withheld, MinVersion: int(d.minVersion)}
 	expand := func(sets []partitionSet) map[string][]int32 {
 		m := make(map[string][]int32, len(sets))
 		for _, s := range sets {

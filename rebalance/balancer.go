@@ -75,7 +75,7 @@ func (b *Balancer) joinData() joinData {
 		workers: b.cfg.Workers,
 		subs:    b.cfg.SubTopologies,
 
-		isVersion2: true,
+		version: wireVersion,
 	}
 }
 
@@ -200,7 +200,7 @@ func (b *Balancer) ParseSyncAssignment(raw []byte) (map[string][]int32, error) {
 // follow completes a new assignment, and notes what the member's next step depends on. The lock is
 // held.
 func (b *Balancer) follow(a *Assignment, d *syncData) {
-	b.hasOldLeader = !d.isVersion2
+	b.hasOldLeader = d.version < 2
 	if b.phases++; a.Withheld == 0 {
 		b.phases = 0
 	}

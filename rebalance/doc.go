@@ -89,7 +89,7 @@
 // The outer messages are those of Kafka's own assignors, so that tools can show the group: the
 // subscription is a ConsumerMemberMetadata of version 3, and the assignment is a
 // ConsumerMemberAssignment. Our part is their user data. It begins with two bytes: the version that
-// wrote it (2), and the oldest version that can read it (1). A later version that only appends
+// wrote it (3), and the oldest version that can read it (1). A later version that only appends
 // fields raises the first byte. Readers ignore fields that they do not know.
 //
 // Strings and lists begin with their length. Numbers are unsigned varints, unless a size is given:
@@ -108,6 +108,8 @@
 //	              withheld
 //	  since 2:    flags (1: settled, 2: may leave, 4: its build runs, 8: lacks topics and members)
 //	              replicas, incoming: sub-topology, partition
+//	              if flag 16 is set, matches: pattern, topics
+//	  since 3:    the oldest version of all members (1 byte)
 //
 // Active and standby are lists of a topic (an index into topics) and its partitions. Each partition
 // is written as its distance from the one before, and the first one from 0.

@@ -337,7 +337,7 @@ func (p *planner) addTask(member int, u *unit, partition int32) bool {
 
 // syncData returns the part of the assignment that is the same for all members.
 func (p *groupPlan) syncData(members []groupMember) syncData {
-	d := syncData{missing: p.missing, withheld: p.withheld, isVersion2: true}
+	d := syncData{missing: p.missing, withheld: p.withheld, version: wireVersion, minVersion: wireVersion}
 	indexOf := make(map[string]int) // in d.topics
 	for _, topics := range slices.Concat(p.partitions, p.standby) {
 		for t := range topics {
@@ -350,7 +350,7 @@ func (p *groupPlan) syncData(members []groupMember) syncData {
 	}
 	for i := range members {
 		m := &members[i]
-		if m.readErr != nil {
+		if d.minVersion = min(d.minVersion, m.data.version); m.readErr != nil {
 			continue
 		}
 		peer := peerData{process: m.data.process, host: m.data.host, rack: m.data.rack}

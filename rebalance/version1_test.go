@@ -53,13 +53,14 @@ func assignmentOfVersion1(raw []byte) []byte {
 
 func TestVersion2OnlyAppends(t *testing.T) {
 	j, s := sampleJoin, sampleSync
-	j.isVersion2, s.isVersion2 = false, false
+	j2, s2 := j, s
+	j.version, s.version, j2.version, s2.version = 1, 1, 2, 2
 	for _, c := range []struct {
 		was, is []byte
 		added   string
 	}{
-		{j.append(nil), sampleJoin.append(nil), "\x05\x02\x02\x00\x00\x00\x00\xac\x02\x03"},
-		{s.append(nil), sampleSync.append(nil), "\x06\x02\x00\x01\x02\xac\x02\x01\x00\x01"},
+		{j.append(nil), j2.append(nil), "\x05\x02\x02\x00\x00\x00\x00\xac\x02\x03"},
+		{s.append(nil), s2.append(nil), "\x06\x02\x00\x01\x02\xac\x02\x01\x00\x01"},
 	} {
 		if want := []byte("\x02\x01" + string(c.was[2:]) + c.added); !bytes.Equal(c.is, want) {
 			t.Errorf("\n got %q\nwant %q", c.is, want)

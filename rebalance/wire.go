@@ -14,7 +14,7 @@ import (
 // that wrote it, and the oldest version that can read it. A later version that only appends fields
 // does not change the second byte. Readers ignore fields that they do not know.
 const (
-	wireVersion  = 2
+	wireVersion  = 3
 	oldestReader = 1
 )
 
@@ -36,7 +36,7 @@ type joinData struct {
 	local    map[TaskID]int64 // positions of the local state
 	digest   uint64           // of the fields up to subs; not written
 
-	isVersion2 bool // or later; the fields below exist
+	version byte // of the writer; the fields below exist from 2 on
 	memberState
 }
 
@@ -68,14 +68,14 @@ func (d *joinData) appendConfig(b []byte) []byte {
 }
 
 func (d *joinData) append(b []byte) []byte {
-	b = appendVersion(b, d.isVersion2)
+	b = append(b, max(d.version, 1), oldestReader)
 	b = d.appendConfig(b)
 	b = binary.AppendUvarint(b, d.revision)
 	b = binary.AppendUvarint(b, uint64(len(d.local)))
 	for _, t := range slices.SortedFunc(maps.Keys(d.local), TaskID.Compare) {
 		b = binary.AppendUvarint(appendTask(b, t), uint64(d.local[t]))
 	}
-	if !d.isVersion2 {
+	if d.version < 2 {
 		return b
 	}
 	b = appendFlags(b, d.keepsReplicas, d.isLeaving, d.hasRun, d.fetchesPeers)
@@ -119,7 +119,7 @@ func readJoinData(b []byte) (joinData, error) {
 		t := r.task()
 		d.local[t] = int64(min(r.uvarint(), math.MaxInt64))
 	}
-	if d.isVersion2 = b[0] >= 2; !d.isVersion2 {
+	if d.version = max(b[0], 1); d.version < 2 {
 		return d, r.err
 	}
 	r.flags(&d.keepsReplicas, &d.isLeaving, &d.hasRun, &d.fetchesPeers)
@@ -141,9 +141,10 @@ type syncData struct {
 	missing    []string
 	withheld   int
 
-	isVersion2 bool // or later; the fields below exist
+	version byte // of the writer; the fields below exist from 2 on
 	memberPlan
-	matches map[string][]string // by pattern
+	matches    map[string][]string // by pattern
+	minVersion byte                // of all members; from version 3 on
 }
 
 // memberPlan is what version 2 adds to an assignment.
@@ -167,7 +168,7 @@ type partitionSet struct {
 }
 
 func (d *syncData) append(b []byte) []byte {
-	b = appendVersion(b, d.isVersion2)
+	b = append(b, max(d.version, 1), oldestReader)
 	b = binary.BigEndian.AppendUint64(b, d.digest)
 	b = appendFlags(b, d.mustRejoin)
 	b = appendStrings(b, d.topics)
@@ -181,19 +182,21 @@ func (d *syncData) append(b []byte) []byte {
 	}
 	b = appendStrings(b, d.missing)
 	b = binary.AppendUvarint(b, uint64(d.withheld))
-	if !d.isVersion2 {
+	if d.version < 2 {
 		return b
 	}
 	b = appendFlags(b, d.isSettled, d.mayLeave, d.isChosen, d.lacksPeers, len(d.matches) > 0)
 	b = appendTasks(appendTasks(b, d.replicas), d.incoming)
-	if len(d.matches) == 0 {
-		return b
+	if len(d.matches) > 0 {
+		b = binary.AppendUvarint(b, uint64(len(d.matches)))
 	}
-	b = binary.AppendUvarint(b, uint64(len(d.matches)))
 	for _, pattern := range slices.Sorted(maps.Keys(d.matches)) {
 		b = appendStrings(appendString(b, pattern), d.matches[pattern])
 	}
-	return b
+	if d.version < 3 {
+		return b
+	}
+	return append(b, d.minVersion)
 }
 
 func readSyncData(b []byte) (syncData, error) {
@@ -216,21 +219,23 @@ func readSyncData(b []byte) (syncData, error) {
 	}
 	d.missing = r.strings()
 	d.withheld = r.int31()
-	if d.isVersion2 = b[0] >= 2; !d.isVersion2 {
+	if d.version = max(b[0], 1); d.version < 2 {
 		return d, r.err
 	}
 	var hasMatches bool
 	r.flags(&d.isSettled, &d.mayLeave, &d.isChosen, &d.lacksPeers, &hasMatches)
 	d.replicas, d.incoming = r.tasks(), r.tasks()
-	if !hasMatches {
-		return d, r.err
-	}
-	for range r.count(2) {
-		if d.matches == nil {
-			d.matches = make(map[string][]string)
+	if hasMatches {
+		for range r.count(2) {
+			if d.matches == nil {
+				d.matches = make(map[string][]string)
+			}
+			pattern := r.string()
+			d.matches[pattern] = r.strings()
 		}
-		pattern := r.string()
-		d.matches[pattern] = r.strings()
+	}
+	if d.version >= 3 {
+		d.minVersion = r.byte()
 	}
 	return d, r.err
 }
@@ -240,13 +245,6 @@ func digest(b []byte) uint64 {
 	h := fnv.New64a()
 	h.Write(b)
 	return h.Sum64()
-}
-
-func appendVersion(b []byte, isVersion2 bool) []byte {
-	if isVersion2 {
-		return append(b, wireVersion, oldestReader)
-	}
-	return append(b, 1, oldestReader)
 }
 
 // appendFlags writes one byte. The first flag is its lowest bit.

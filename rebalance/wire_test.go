@@ -21,7 +21,7 @@ var sampleJoin = joinData{
 	},
 	local: map[TaskID]int64{{0, 0}: 0, {0, 1}: math.MaxInt64, {2, math.MaxInt32}: 300},
 
-	isVersion2: true,
+	version: wireVersion,
 	memberState: memberState{keepsReplicas: true, hasRun: true, standbys: 2,
 		grades: map[TaskID]Grade{{0, 0}: Loading, {0, 300}: Running}},
 }
@@ -38,7 +38,7 @@ var sampleSync = syncData{
 	missing:  []string{"users"},
 	withheld: 3,
 
-	isVersion2: true,
+	version: wireVersion, minVersion: 2,
 	memberPlan: memberPlan{mayLeave: true, isChosen: true, replicas: []TaskID{{0, 1}, {2, 300}}, incoming: []TaskID{{0, 1}}},
 }
 

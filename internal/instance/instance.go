@@ -83,7 +83,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
-	in.env = env
+	in.env, env.HasFormerMembers = env, in.hasFormerMembers
 	env.Context, in.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, in.cancel)() // ctx only ends the start, because a drain outlives it
 	env.Context = env.ForSerdes(env.Context)

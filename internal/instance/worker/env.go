@@ -72,6 +72,8 @@ type Env struct {
 	Host     Host
 	Observer *report.Status
 	Log      *slog.Logger
+	// HasFormerMembers is that of engine.Env.
+	HasFormerMembers func() bool
 }
 
 // Limits are shares of the memory budget, in bytes.
