@@ -407,7 +407,7 @@ func TestExpiryOrder(t *testing.T) {
 		t.Errorf("%d records, want 5: the bucket has not passed", n)
 	}
 	in.SendAt(time.UnixMilli(90), "z", "v")
-	if got, want := lines(d.Records("more")[5:]), "z=v@90 b=∅@90 c=∅@90 a=∅@90 d=∅@90"; got != want {
+	if got, want := lines(d.Records("more")[5:]), "b=∅@90 c=∅@90 a=∅@90 d=∅@90 z=v@90"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

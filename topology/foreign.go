@@ -191,6 +191,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) addNodes(name string, o settings) (regist
 	x.resolver = x.addNode(name+"-subscription-response-resolver", o, responseSource)
 	if !x.joiner.KeepLeft { // the resolver may subscribe again
 		x.registrationSink.parents = append(x.registrationSink.parents, x.resolver)
+		x.registrationSink.run.Returns = x.resolver.run
 	}
 	read := func(n, sink, like *node) {
 		n.kind, n.topic, n.from, n.partitionsLike, n.hasPartitioner = source, sink.topic, sink, like, like.hasPartitioner

@@ -101,9 +101,7 @@ func TestCloseIdleOverRestart(t *testing.T) {
 				w.wants("finals", false, 20, "")
 			} else {
 				w.at["finals"] = 1
-				w.Advance(millis(9)) // stream time is that of the commit, 30
-				w.wants("finals", false, 20, "")
-				w.Advance(millis(1))
+				w.Advance(millis(1)) // the input is as idle as before
 				w.wants("finals", false, 20, "a[20,40]=1@25")
 			}
 			w.Commit()
@@ -282,9 +280,9 @@ func TestCloseIdleChain(t *testing.T) {
 	}, idleFor(1))
 	w.send("a=1@0", "a=2@9", "b=1@9")
 	w.Advance(millis(1)) // a is sent, with the time 9
-	w.Advance(millis(9)) // b is sent, with the time 9 too
+	w.Advance(millis(8))
 	w.wants("finals", false, 10, "")
-	w.Advance(millis(1))
+	w.Advance(millis(1)) // b is sent, with the time 9 too
 	w.wants("finals", false, 10, "a[0,10]=1@9 b[0,10]=1@9")
 	w.late(0)
 }

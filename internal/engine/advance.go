@@ -46,6 +46,7 @@ func (t *Task) step(next int64) bool {
 	at := t.nextStep(next)
 	if at == Never {
 		t.moveClocks(Never, -1)
+		t.settle()
 		return t.expireBefore(next)
 	}
 	t.context().SetWeight(1)
@@ -96,9 +97,7 @@ func (t *Task) moveClocks(at, next int64) {
 		if !o.moveTo(min(at, o.reach(-1))) {
 			continue
 		}
-		if t.hasUncommitted = true; at == Never {
-			o.doneUpTo = o.Now()
-		} else if x.Run != nil {
+		if t.hasUncommitted = true; at != Never && x.Run != nil {
 			t.setTimerRec(o.Now())
 			if x.run(); t.steps.isUnfinished {
 				return

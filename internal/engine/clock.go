@@ -96,6 +96,8 @@ type taskClock struct {
 	// commit has noted it, if it had come; and the latest time that it has given to a record.
 	due        int64
 	owed, sent *int64
+	// For a store of an operator that others read: the earlier of this clock and the operator's.
+	forgets int64
 }
 
 func (t *Task) addTaskClock(name string, g *gate) *taskClock {
@@ -177,6 +179,10 @@ func (t *Task) settle() {
 	for _, o := range t.times {
 		o.doneUpTo = *o.now
 	}
+	for _, slot := range t.readLater {
+		c := t.storeClocks[slot]
+		c.forgets = min(c.Now(), t.writers[slot].Now())
+	}
 }
 
 // expiresByOperator reports whether stores expire entries by the clocks of their operators. Otherwise
@@ -192,16 +198,20 @@ func (t *Task) expireByClocks() {
 	if !t.expiresByOperator() {
 		return
 	}
+	t.readLater = nil
 	for slot, keep := range t.keeps {
-		if o := t.writers[slot]; o != nil {
-			o.doneUpTo = *o.now
+		switch o, c := t.writers[slot], t.storeClocks[slot]; {
+		case o != nil && c != nil && t.Sub.Stores[slot].Retention > 0:
+			keep.Clock, t.readLater = &c.forgets, append(t.readLater, slot)
+		case o != nil:
 			keep.Clock = &o.doneUpTo
-		} else if c := t.storeClocks[slot]; c != nil {
+		case c != nil:
 			keep.Clock = c.now
-		} else {
+		default:
 			keep.Clock = &t.streamTime
 		}
 	}
+	t.settle()
 }
 
 // expireByCommittedTime makes stores expire entries by the committed clocks while they are restored.
@@ -215,10 +225,10 @@ func (t *Task) expireByCommittedTime() {
 }
 
 func (t *Task) expireByCommit(slot int) {
-	at, known, o := int64(-1), false, t.writers[slot]
+	at, ofStore, known, o := int64(-1), int64(-1), false, t.writers[slot]
 	take := func(m *meta.Meta) {
-		if o == nil {
-			at, known = max(at, committedClock(m, meta.ClockOf+t.Sub.Stores[slot].Name)), true
+		if ofStore = max(ofStore, committedClock(m, meta.ClockOf+t.Sub.Stores[slot].Name)); o == nil {
+			at, known = ofStore, true
 		} else if p, index := t.owner(o.name); p != nil {
 			if previous := m.Part(p.Name); previous != nil {
 				at, known = max(at, previous.Clocks[index]), true
@@ -232,6 +242,9 @@ func (t *Task) expireByCommit(slot int) {
 	}
 	if o != nil {
 		take(&t.env.Former)
+	}
+	if t.storeClocks[slot] != nil && t.Sub.Stores[slot].Retention > 0 {
+		at = min(at, ofStore)
 	}
 	if !known {
 		at = t.committedWatermark() // without one, entries expire by the largest time written

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -194,13 +195,14 @@ func (t *Task) markCommitted() committedTimes {
 		c.committed = *c.at
 	}
 	for slot, keep := range t.keeps {
-		if o := t.writers[slot]; o != nil {
+		o, c := t.writers[slot], t.storeClocks[slot]
+		switch keep.Committed = t.streamTime; {
+		case slices.Contains(t.readLater, slot):
+			keep.Committed = min(o.Now(), c.Now())
+		case o != nil:
 			keep.Committed = o.Now()
-		} else {
-			keep.Committed = t.streamTime
-			if c := t.storeClocks[slot]; c != nil {
-				keep.Committed = c.Now()
-			}
+		case c != nil:
+			keep.Committed = c.Now()
 		}
 	}
 	return s

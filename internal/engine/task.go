@@ -131,6 +131,7 @@ type taskStores struct {
 	parts       []part
 	writers     []*OperatorTime // time of the store's operator; nil if unknown
 	restored    []restored
+	readLater   []int              // see progress.Plan.IsReadLater
 	storeClocks []*taskClock       // nil for a store that needs none
 	expired     []func(key []byte) // called for entries that the store removes; nil if nobody asks
 }
@@ -332,7 +333,7 @@ func (t *Task) build() (err error) {
 		return t.failed
 	}
 	for slot, d := range t.Sub.Stores {
-		if d.Retention > 0 && t.writers[slot] == nil {
+		if d.Retention > 0 && t.writers[slot] == nil || t.env.Plan.IsReadLater(t.Sub, d.Name) {
 			t.storeClock(slot)
 		}
 	}

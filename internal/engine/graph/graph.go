@@ -170,6 +170,9 @@ type Node struct {
 	// Rows is the table for whose rows the records of the node wait. With GetsUpdates, it is the last
 	// of Parents.
 	Rows *Node
+	// Returns is a parent that is also downstream of the node, by way of topics: it sends a record back to
+	// try again. Watermarks leave it out. It is the last of Parents.
+	Returns *Node
 	// Foreign is set for the sources and the resolver of a foreign-key join.
 	Foreign *ForeignJoin
 	// Placing is set for sources.

@@ -175,7 +175,7 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.No
 			hasOthers := e.hasOthers || len(p.flow.Before[m]) > 1 || p.flow.Input[m] != nil && p.Races() && p.writerTasks(m) > 1
 			switch life := p.life(m); {
 			case m.Regroups:
-			case m.Earliest != nil: // the watermark behind it moves only if this one does
+			case m.Earliest != nil && m.Holds == graph.UntilEventTime: // the watermark behind it moves only if this one does
 				keeps = keeps || m.Earliest(newest) > m.Earliest(hold)
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
 				keeps = keeps || newest > hold

@@ -91,9 +91,9 @@ func least(values []Value, of []int) Value {
 }
 
 // streamsOf returns the parents of a node without the table whose rows it waits for: rows are not
-// part of what the node sends.
+// part of what the node sends. It also leaves out Node.Returns.
 func streamsOf(n *graph.Node) []*graph.Node {
-	if last := len(n.Parents) - 1; n.GetsUpdates && last > 0 && n.Parents[last] == n.Rows {
+	if last := len(n.Parents) - 1; last > 0 && (n.GetsUpdates || n.Returns != nil) {
 		return n.Parents[:last]
 	}
 	return n.Parents

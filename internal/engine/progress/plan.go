@@ -32,6 +32,8 @@ type order struct {
 	// delay is the last topic or call on the path; nil if there is none. Each keeps the order of its own
 	// records, but not with those that have not passed it.
 	delay *graph.Node
+	// isCombined is set if the order is kept only for the next aggregation: see topology.HotKeys.
+	isCombined bool
 }
 
 // Sink is a node that writes a topic with a watermark.
@@ -51,6 +53,10 @@ func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
 	for _, n := range f.Nodes {
+		if n.Returns != nil {
+			f.Before[n] = streamsOf(n)
+			f.After[n.Returns] = slices.DeleteFunc(f.After[n.Returns], func(m *graph.Node) bool { return m == n })
+		}
 		if n.Rows != nil && !n.GetsUpdates {
 			f.Before[n], f.After[n.Rows] = append(f.Before[n], n.Rows), append(f.After[n.Rows], n)
 		}
@@ -157,7 +163,8 @@ func inputsOf(nodes ...*graph.Node) (all []*graph.Node) {
 func (p *Plan) merged(nodes []*graph.Node) (o order) {
 	for i, n := range nodes {
 		x := p.out(n)
-		o = order{isLost: o.isLost || x.isLost || i > 0 && x.delay != o.delay, delay: x.delay}
+		o = order{isLost: o.isLost || x.isLost || i > 0 && x.delay != o.delay, delay: x.delay,
+			isCombined: o.isCombined || x.isCombined}
 	}
 	return o
 }
@@ -171,15 +178,18 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	if in := p.flow.Input[n]; in != nil {
 		o = p.merged(p.flow.Before[n])
 		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
-			o = order{isLost: o.isLost || p.writerTasks(n) > 1, delay: n}
+			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1, n
 		}
 		p.orders[n] = o
 		return o
 	}
-	switch o = p.merged(streamsOf(n)); n.Holds {
-	case graph.UntilEventTime, graph.UntilCommit:
+	switch o = p.merged(streamsOf(n)); {
+	case n.Holds == graph.UntilCommit && n.Sends == graph.Events:
+		o.isCombined = true
+	case n.Holds == graph.UntilEventTime, n.Holds == graph.UntilCommit, n.Earliest != nil,
+		o.isCombined && n.WrittenStore != "":
 		o.isLost = true
-	case graph.UntilAnswer:
+	case n.Holds == graph.UntilAnswer:
 		o.delay = n
 	}
 	// Timers and deletes come in the order of the task's records, as long as they go by nothing else.
@@ -216,14 +226,16 @@ func (p *Plan) lagsTask(s *graph.Sub, nodes []*graph.Node) bool {
 	o, task := p.merged(nodes), order{}
 	if len(s.Inputs) == 1 {
 		task = p.out(s.Inputs[0].Node)
-	} else if p.tasks != nil {
-		task.isLost = slices.ContainsFunc(s.Inputs, func(in *graph.Input) bool { return in.HasUpstream() || in.AwaitsRows })
+	} else {
+		task.isLost = slices.ContainsFunc(s.Inputs, (*graph.Input).HasUpstream)
 	}
 	return o.isLost || task.isLost || o.delay != task.delay
 }
 
 // IsOrdered reports whether the time of an input's partition is a watermark.
-func (p *Plan) IsOrdered(in *graph.Input) bool { return !p.orders[in.Node].isLost }
+func (p *Plan) IsOrdered(in *graph.Input) bool {
+	return !p.orders[in.Node].isLost && !p.orders[in.Node].isCombined
+}
 
 // life returns for how long the operator of a node keeps entries by event time, in ms; 0 if it has no
 // such store.
@@ -236,6 +248,16 @@ func (p *Plan) life(n *graph.Node) (ms int64) {
 		}
 	}
 	return ms
+}
+
+// IsReadLater reports whether another operator looks up the windows of a store for records that may be
+// behind those of its task. The store then forgets no earlier than by Plan.OfStore.
+func (p *Plan) IsReadLater(s *graph.Sub, store string) bool {
+	others := slices.DeleteFunc(slices.Clone(p.readers[store]), func(n *graph.Node) bool {
+		return slices.Contains(n.Together, store) || len(n.Parents) > 0 && p.flow.StoreOf(n.Parents[0]).Layout.IsAppended
+	})
+	hasWindows := slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return d.Name == store && d.Retention > 0 })
+	return hasWindows && len(others) > 0 && p.lagsTask(s.Declared(), inputsOf(others...))
 }
 
 // hasClock reports whether a node may go by event time.
@@ -274,7 +296,7 @@ func (p *Plan) HasLimits(s *graph.Sub) bool { return p.limited[s.ID] }
 func (p *Plan) findLimits(s *graph.Sub) bool {
 	return p.HadWatermark(s) || slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool {
 		switch {
-		case p.flow.Input[n] != nil && p.orders[n].isLost:
+		case p.flow.Input[n] != nil && !p.IsOrdered(p.flow.Input[n]), p.IsReadLater(s, n.WrittenStore):
 			return true
 		case !p.hasClock(n):
 			return false
