@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/topology"
@@ -116,6 +117,30 @@ func fewerUpdates(b *batch) {
 		}
 		b.row(w.optionalIf(b.pass == whole)) // which rows it will have sent is not certain
 	}
+	if b.has(holds) && !b.uses("MaxRecords") && !b.isExcepted() && !b.AtLeastOnce {
+		b.check = b.checkWaits
+	}
+}
+
+// checkWaits finds a row that was sent while an update within its wait was yet to come.
+func (b *batch) checkWaits(seen []rec) error {
+	sentOf := indexByName(seen)
+	for _, updates := range byName(b.parent(0).seen) {
+		since, sent := int64(never), sentOf[updates[0].name]
+		for i, u := range updates[:len(updates)-1] {
+			if since = min(since, u.time); len(sent) == 0 || sent[0] != u {
+				continue
+			}
+			if slices.Contains(updates[i+1:], u) {
+				break // either may be the one that was sent
+			}
+			if next := updates[i+1]; next.time+b.lagIn < since+b.span {
+				return fmt.Errorf("it has sent %v before %v, although the row waited only since %s", u, next, clockText(since))
+			}
+			since, sent = never, sent[1:]
+		}
+	}
+	return nil
 }
 
 // joinTables joins the last rows. A row that has expired may be gone before its delete is sent.
