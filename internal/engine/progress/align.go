@@ -54,8 +54,9 @@ func (p *Plan) align(g *graph.Graph) {
 			p.after[from][to] = true
 		}
 	}
+	rereads := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
 	for _, s := range g.Subs {
-		p.formerly[s.ID] = p.findFormer(s)
+		p.formerly[s.ID] = p.findFormer(s, rereads)
 		p.limited[s.ID] = p.findLimits(s)
 	}
 	for _, s := range g.Subs {
@@ -85,8 +86,8 @@ func (p *Plan) HadWatermark(s *graph.Sub) bool { return p.formerly[s.ID] }
 // findFormer has the rule of that release: here or upstream, the records of several tasks meet, or a
 // stream waits for rows, or results of windows are aggregated again. Users' topics did not count
 // in a cycle of sub-topologies.
-func (p *Plan) findFormer(s *graph.Sub) bool {
-	counts := func(l link) bool { return l.input.Repartition || !p.after[p.flow.Sub[l.input.Node]][l.from] }
+func (p *Plan) findFormer(s *graph.Sub, rereads *graph.Flow) bool {
+	counts := func(l link) bool { return l.input.Repartition || !isInCycle(rereads, l.input) }
 	return slices.ContainsFunc(p.upstream(s, counts), func(x *graph.Sub) bool {
 		var from []*graph.Sub
 		n := int32(0)
@@ -99,6 +100,13 @@ func (p *Plan) findFormer(s *graph.Sub) bool {
 			}
 		}
 		return n > 1 || p.tasks != nil && slices.ContainsFunc(x.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
+	})
+}
+
+// isInCycle reports whether the records of an input reach any sub-topology that writes its topic.
+func isInCycle(f *graph.Flow, in *graph.Input) bool {
+	return slices.ContainsFunc(f.Downstream(nil, in.Node), func(n *graph.Node) bool {
+		return slices.ContainsFunc(f.Before[in.Node], func(sink *graph.Node) bool { return f.Sub[sink] == f.Sub[n] })
 	})
 }
 

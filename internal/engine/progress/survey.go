@@ -212,7 +212,7 @@ func (s *Survey) Newest(l Lender, partition int32) (at int64, quiet time.Duratio
 // HasTimers reports whether the tasks of a processor may have timers of stream time.
 func (s *Survey) HasTimers(processor *graph.Node) bool {
 	for _, in := range s.plan.flow.Sub[processor].Inputs {
-		if x := s.inputs[in.Node]; x != nil && x.hasTimers {
+		if x := s.inputs[in.Node]; x != nil && x.hasTimers && in.HasUpstream() { // sources do not tell
 			return true
 		}
 	}

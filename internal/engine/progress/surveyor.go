@@ -42,7 +42,8 @@ type seen struct {
 	readSince time.Time
 }
 
-// Resume says that the time since the last survey does not count, because the application was paused.
+// Resume says that the time since the last survey does not count: the application was paused, or the
+// brokers were away.
 func (s *Surveyor) Resume(now time.Time) {
 	for _, p := range s.seen {
 		if p.changedAt, p.movedAt = now, now; !p.readSince.IsZero() {
@@ -81,6 +82,7 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 // counts as read if the task keeps up with it, but its event time is Stalled.
 func (s *Surveyor) look(p *Partition, now time.Time) {
 	if p.quiet = -1; p.End < 0 {
+		delete(s.seen, p.TopicPartition) // while producers cannot write, it is neither idle nor stalled
 		return
 	}
 	previous := s.seen[p.TopicPartition]

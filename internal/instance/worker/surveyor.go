@@ -23,7 +23,7 @@ type Surveyor struct {
 	// turn guards the rest. It is held over requests, and virtual time would stop at a mutex.
 	turn     chan struct{}
 	surveyor progress.Surveyor
-	order    *pause.Order // at the last survey
+	order    *pause.Order // at the last survey; nil if that has failed
 	asked    time.Time    // when the last survey began
 	last     *progress.Survey
 	err      error // why the last survey lacks some ends
@@ -70,6 +70,7 @@ func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
 	// nothing is left.
 	offsets, err := m.c.Offsets(ctx, false)
 	if err != nil {
+		m.order = nil // an outage is no idle time
 		return nil, fmt.Errorf("read committed offsets: %w", err)
 	}
 	inputs := m.c.Resolved().Inputs()
