@@ -50,7 +50,8 @@ func newWorld(t *testing.T, inputs int, change func(*world)) *world {
 		w.nodes = append(w.nodes, n)
 		sub.Inputs = append(sub.Inputs, &graph.Input{Topic: graph.Topic{Name: "topic" + strconv.Itoa(i)}, Node: n})
 	}
-	w.nodes = append(w.nodes, &graph.Node{Name: "operator"})
+	w.nodes = append(w.nodes, &graph.Node{Name: "operator", Parents: slices.Clone(w.nodes),
+		Traits: graph.Traits{IsProcessor: true}})
 	sub.Nodes = w.nodes
 	sub.Build = func(task *engine.Context) error {
 		for i := range inputs {

@@ -97,8 +97,8 @@ func (m Meta) encode(without int) []byte {
 	}
 	if b = m.encodeParts(b, without); m.Marks != nil && without&withoutTimes == 0 {
 		b = m.Marks.append(b, m.PartitionTime)
-	} else if m.Marks != nil && m.Marks.HoldsDue {
-		b = (&Marks{HasCalls: m.Marks.HasCalls, HasTimers: true, HasLimits: true, HoldsDue: true}).append(b, 0)
+	} else if x := m.Marks; x != nil { // without the flags, a hold would count as a call, which barriers wait for
+		b = (&Marks{HasCalls: x.HasCalls, HasTimers: x.HasTimers, HasLimits: x.HasLimits, HoldsDue: x.HoldsDue}).append(b, 0)
 	}
 	for len(b)%3 != 0 {
 		b = append(b, 0)

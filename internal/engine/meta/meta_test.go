@@ -177,6 +177,8 @@ func TestMetaSaysThatItForgotStores(t *testing.T) {
 func FuzzDecodeMeta(f *testing.F) {
 	f.Add("AgAAAAAAAAAA")
 	f.Add(someMeta.Encode())
+	f.Add(marked(meta.Marks{HasCalls: true, Times: map[uint32]int64{1: -1, 2: math.MaxInt64}}).Encode())
+	f.Add(marked(meta.Marks{HasLimits: true, HoldsDue: true}).Encode())
 	f.Fuzz(func(t *testing.T, text string) {
 		m, err := meta.DecodeMeta(text)
 		if err != nil || m.Foreign || len(text) > meta.MaxMeta {

@@ -18,9 +18,9 @@ func TestMetaWithAppendedFields(t *testing.T) {
 	}
 	known = bytes.TrimRight(known, "\x00")
 	for appended, want := range map[string]error{
-		"\x01\x03abc": nil, "\x01\x00\x03\x01\x02\x00\x00": nil,
-		"\x02\x00": meta.ErrNewer, "\x01\x01a\x04\x01b": meta.ErrNewer,
-		"\x01\x09abc": meta.ErrMeta, "\x02": meta.ErrMeta,
+		"\x03\x03abc": nil, "\x03\x00\x05\x01\x02\x00\x00": nil,
+		"\x04\x00": meta.ErrNewer, "\x03\x01a\x06\x01b": meta.ErrNewer,
+		"\x03\x09abc": meta.ErrMeta, "\x04": meta.ErrMeta, "\x01\x03abc": meta.ErrMeta, "\x02\x00": meta.ErrMeta,
 	} {
 		got, err := meta.DecodeMeta(base64.StdEncoding.EncodeToString(append(known, appended...)))
 		if !errors.Is(err, want) || err == nil && !cmp.Equal(got, someMeta) {

@@ -1,0 +1,84 @@
+package meta_test
+
+import (
+	"bytes"
+	"encoding/base64"
+	"math"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	"pgregory.net/rapid"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+func marked(marks meta.Marks) meta.Meta {
+	m := someMeta
+	m.Marks = &marks
+	return m
+}
+
+func TestMarksRoundTrip(t *testing.T) {
+	at := rapid.OneOf(rapid.Int64(), rapid.SampledFrom([]int64{-1, 0, math.MinInt64, math.MaxInt64}))
+	rapid.Check(t, func(t *rapid.T) {
+		is := rapid.SliceOfN(rapid.Bool(), 4, 4).Draw(t, "flags")
+		m := marked(meta.Marks{HasCalls: is[0], HasTimers: is[1], HasLimits: is[2], HoldsDue: is[3],
+			Times: rapid.MapOfN(rapid.Uint32(), at, 0, 20).Draw(t, "times")})
+		m.PartitionTime = at.Draw(t, "base")
+		got, err := meta.DecodeMeta(m.Encode())
+		if d := cmp.Diff(m, got, cmpopts.EquateEmpty()); d != "" || err != nil {
+			t.Fatal(d, err)
+		}
+	})
+}
+
+// Release 598abfd skips a field with an odd tag, and refuses one with an even tag.
+func TestMarksAreNeededOnlyWhileResultsAreHeld(t *testing.T) {
+	raw := func(m meta.Meta) []byte { b, _ := base64.StdEncoding.DecodeString(m.Encode()); return b }
+	for holdsDue, want := range map[bool]string{false: "\x01\x01\x04", true: "\x02\x01\x04"} {
+		field, ok := bytes.CutPrefix(raw(marked(meta.Marks{HasLimits: true, HoldsDue: holdsDue})),
+			bytes.TrimRight(raw(someMeta), "\x00"))
+		if !ok || string(bytes.Trim(field, "\x00")) != want {
+			t.Errorf("with results held %v: the field is %q, want %q", holdsDue, field, want)
+		}
+	}
+}
+
+func TestMarksWithoutRoomKeepTheirFlags(t *testing.T) {
+	for _, flags := range []meta.Marks{{}, {HasCalls: true}, {HasLimits: true, HoldsDue: true}} {
+		m := marked(flags)
+		m.Clocks, m.Marks.Times = map[string]int64{meta.OwedClock: 8}, make(map[uint32]int64)
+		for name := range uint32(meta.MaxMeta) {
+			m.Marks.Times[name] = 7
+		}
+		got, err := meta.DecodeMeta(m.Encode())
+		if err != nil || len(m.Encode()) > meta.MaxMeta {
+			t.Fatalf("%d bytes, %v", len(m.Encode()), err)
+		}
+		if !cmp.Equal(got.Marks, &flags, cmpopts.EquateEmpty()) || got.IsUnderWay() != flags.HasCalls || got.FormerHold() != 7 {
+			t.Errorf("%+v became %+v; under way: %v; hold %d", flags, got.Marks, got.IsUnderWay(), got.FormerHold())
+		}
+	}
+}
+
+func TestOffsetWithoutMarksHasFormerHolds(t *testing.T) {
+	type clocks = map[string]int64
+	for want, c := range map[int64]clocks{
+		math.MaxInt64: {meta.StepFrom: 1, meta.IdleClock: 2}, // that step is done
+		-1:            {meta.OwedClock: 0},
+		20:            {":due:a": 30, ":due:b": 20},
+		40:            {meta.StreamClock: 40},
+		10:            {meta.StreamClock: 50, meta.StepDone: 50, meta.StepFrom: 10},
+	} {
+		if m := (meta.Meta{PartitionTime: 50, Clocks: c}); m.FormerHold() != want {
+			t.Errorf("%v: %d, want %d", c, m.FormerHold(), want)
+		}
+	}
+}
+
+func TestNothingWasSentBeforeTheFirstRecord(t *testing.T) {
+	if m := (meta.Meta{PartitionTime: -1}); m.LatestSent() != -1 || m.Watermark() != -1 {
+		t.Errorf("the latest time sent is %d, and the watermark %d", m.LatestSent(), m.Watermark())
+	}
+}
