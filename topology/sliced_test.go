@@ -141,8 +141,8 @@ func TestSlicesGiveTheSameHistory(t *testing.T) {
 	}
 }
 
-// A record that OnCommit has held back comes while closed windows wait for the next step.
-func TestLateRecordBetweenStepsIsInNoClosedWindow(t *testing.T) {
+// The windows wait for all records that OnCommit has held back, also between steps.
+func TestRecordThatWaitsForTheCommitIsInItsSlices(t *testing.T) {
 	w := hops(10, 2, 0)
 	x := run(t, func(b *topology.Builder) {
 		b.Stream(viewsOfPages).GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v }).
@@ -153,8 +153,8 @@ func TestLateRecordBetweenStepsIsInNoClosedWindow(t *testing.T) {
 	x.send("views", "a=v@20", "b=v@25", "c=v@21")
 	x.commit()
 	x.send("views", "d=v@25")
-	x.wants("out", "a=22:1@20 a=24:1@20")
-	x.dropped("counts late", "counts late")
+	x.wants("out", "a=22:1@20 c=22:1@21 a=24:1@20 c=24:1@21")
+	x.dropped()
 }
 
 func TestWindowsThatDoNotFitIntoMemoryCloseInPages(t *testing.T) {

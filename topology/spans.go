@@ -97,3 +97,11 @@ func (x *spans) earliest(at int64) int64 {
 	}
 	return x.w.Open(span.Sub(at, x.w.Grace()))
 }
+
+// showsDeletes declares that a node passes on the deletes of merged sessions. Such a delete has the
+// time of its session's end, which may be a gap before that of the record that causes it.
+func (x *spans) showsDeletes(n *node) {
+	if x.session {
+		n.run.Earliest = func(at int64) int64 { return span.Sub(at, x.s.Gap()) }
+	}
+}

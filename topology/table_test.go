@@ -167,8 +167,8 @@ func TestExpiry(t *testing.T) {
 		tab.Filter(keep).Stored("kept").GroupBy(func(k, v string) (string, string) { return v, k }).Count("by-value", few).To(counts)
 	})
 	w.send("words", "a=x@0", "b=x@5", "c=y@95")
-	w.wants("more", "a=x@0 b=x@5 c=y@95 a=∅@95 b=∅@95")
-	w.wants("counts", "x=1@0 x=2@5 y=1@95 x=1@95 x=0@95")
+	w.wants("more", "a=x@0 b=x@5 a=∅@95 b=∅@95 c=y@95")
+	w.wants("counts", "x=1@0 x=2@5 x=1@95 x=0@95 y=1@95")
 	w.send("words", "c=z@175") // c expires at 175, when it is written again
 	w.wants("more", "c=∅@175 c=z@175")
 	w.wants("counts", "y=0@175 z=1@175")

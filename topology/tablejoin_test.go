@@ -197,7 +197,7 @@ func TestJoinedRowsExpire(t *testing.T) {
 	})
 	w.send("more", "k=r@1")
 	w.send("words", "k=l@1", "x=l@200")
-	w.wants("joined", "k=lr@1 x=l_@200 k=∅@200")
+	w.wants("joined", "k=lr@1 k=∅@200 x=l_@200")
 }
 
 // A deleted row leaves the join of a table with itself, also if the sides are two views of the

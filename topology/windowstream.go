@@ -58,6 +58,7 @@ func (t WindowTable[K, V]) Changes[R any](f func(window.Key[K], Change[V]) R) Wi
 		return WindowStream[K, R]{}
 	}
 	out := addChanges(t.t.side(), f, gather(t.t.at.b, []NodeOption(nil)))
+	t.t.spans.showsDeletes(out.node)
 	return WindowStream[K, R]{&windowStream[K, R]{
 		at: out, key: t.t.key, value: inherit[V, R](t.t.value, out.node), spans: t.t.spans,
 	}}

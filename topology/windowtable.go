@@ -208,6 +208,7 @@ func (t WindowTable[K, V]) GroupBy[K2 comparable, V2 any](
 		return keySerde(t.t.spans, storedKeys(w, t.t.info, t.t.key))
 	}
 	out, rows := addGrouping(t.t.side(), keys, f, o)
+	t.t.spans.showsDeletes(out.node)
 	return GroupedTable[K2, V2]{&groupedTable[K2, V2]{
 		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o, rows: rows,
 	}}

@@ -8,9 +8,24 @@ package engine
 // The same steps come before a record: keyed timers and expiry that its time makes due are done
 // first. Periodic timers come after it, as in Kafka Streams.
 
-// timerSteps limits the number of steps to a watermark when only periodic timers and expiry are
-// due. Each step is then at least 1/timerSteps of the way.
-const timerSteps = 16
+// A clock with a limit stops for each periodic timer and each look for expired entries, so that they do
+// not depend on the moments at which the limit moves. Only if more than exactSteps of them are ahead, a
+// step is at least 1/timerSteps of the way.
+const exactSteps, timerSteps = 32, 16
+
+// intervalOf returns the shortest time between two runs of an item that comes again and again.
+func (t *Task) intervalOf(x *Item) int64 {
+	if x.kind == Expiry {
+		return expiryEvery(t.Sub.Stores[t.byName[x.store]])
+	}
+	every := int64(Never)
+	for _, tm := range t.timers {
+		if tm.item == x && !tm.stopped {
+			every = min(every, tm.every)
+		}
+	}
+	return every
+}
 
 // follow does one step without a record.
 func (t *Task) follow() {
@@ -75,10 +90,14 @@ func (t *Task) nextStep(next int64) int64 {
 		switch {
 		case x.kind == KeyedTimers:
 			reach = o.reach(next)
-		case o.gate.followsTopic && o.Now() >= 0 && o.nudged <= o.Now():
+		case x.kind == Expiry && o.gate.KeepsOrder && o.nudged <= o.Now():
+			continue // see expireBefore
+		case !o.gate.KeepsOrder && o.Now() >= 0 && o.nudged <= o.Now():
 			// A timer makes up for all missed times with one call. After a record with a wrong event
 			// time, there may be years of them. So the clock gets there in few steps.
-			due = max(due, o.Now()+(reach-o.Now())/timerSteps)
+			if (reach-due)/exactSteps > t.intervalOf(x) {
+				due = max(due, o.Now()+(reach-o.Now())/timerSteps)
+			}
 		default:
 			due = max(due, reach)
 		}
@@ -125,6 +144,7 @@ func (t *Task) expireBefore(next int64) (did bool) {
 		t.beginStep()
 		t.runItems(t.agenda.of(Expiry), 0)
 		t.settle()
+		t.limits.isStale = t.limits.isStale || t.limits.followsHolds && next < 0
 	}
 	return did
 }

@@ -62,7 +62,6 @@ type Item struct {
 	holder         *graph.Node // whose output Hold concerns
 	hasClockBehind bool
 	follows        []*caller // see waitsForCalls
-	nextExpiry     int64     // when to look for expired entries
 }
 
 // agenda has the items of a task. Each Rollback builds it again.

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // An operator that calls a service in the background takes a record now and sends its result later.
 // Commits do not wait: before each one the operator stores the records that are still under way.
 //
 // State downstream must not notice the delay. So the results then keep the order of their records,
-// and the oldest one is a hold: timers and expiry behind the calls follow the results, and not the
+// and the oldest one is a hold. Timers and expiry behind the calls follow the results, and not the
 // task. What meets the results by another way waits until the calls have ended.
 
 // Caller is such an operator.
@@ -25,7 +26,9 @@ type Caller interface {
 	GoOn()
 	// Save stores the records whose results were not sent.
 	Save()
-	// Hold returns the watermark at which the oldest of these records came, or Never.
+	// Since returns the stream time at which the oldest of these records came, or Never.
+	Since() int64
+	// Hold returns the watermark at which it came, or Never.
 	Hold() int64
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
@@ -39,6 +42,7 @@ type caller struct {
 	Caller
 	stateful   []*graph.Node // downstream
 	feedsState bool
+	committed  *int64               // Hold at the last commit
 	gate       *gate                // has the watermark of its input
 	rivals     map[*graph.Node]bool // what they send meets the results in state, without passing the node
 }
@@ -67,6 +71,7 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 		}
 		return 0
 	}})
+	x.committed = t.task().mark(meta.HoldOf + "/" + n.Name)
 	x.gate = t.task().gateNamed("calls/"+n.Name, n)
 	if x.gate.HasLimit = x.feedsState; !x.feedsState {
 		return false, &t.streamTime
@@ -77,11 +82,21 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 
 // bindCallers is called when all items are registered.
 func (t *Task) bindCallers() {
+	for _, g := range t.limits.gates {
+		g.callers = nil
+		for _, y := range t.agenda.of(CallResults) {
+			isBehind := func(n *graph.Node) bool { return n == y.Node || slices.Contains(n.Upstream(), y.Node) }
+			if g.KeepsOrder && slices.ContainsFunc(g.Inputs, isBehind) {
+				g.callers = append(g.callers, y.calls)
+			}
+		}
+	}
 	for _, x := range t.agenda.onStream() {
 		x.follows = nil
 		for _, y := range t.agenda.of(CallResults) {
 			isBehind := slices.Contains(y.calls.stateful, x.Node)
-			if isBehind && x.kind == PeriodicTimers || !isBehind && y.calls.rivals[x.Node] && !t.isSilent(x) {
+			if isBehind && x.kind == PeriodicTimers && x.Time.gate.KeepsOrder ||
+				!isBehind && y.calls.rivals[x.Node] && !t.isSilent(x) {
 				x.follows = append(x.follows, y.calls)
 			}
 		}
@@ -110,9 +125,22 @@ func (t *Context) Lasting(n *graph.Node, create func() any) any {
 	return t.lasting[n]
 }
 
-// FormerHold returns the event time from which on 598abfd has owed the results of stored records, if
-// it has made the last commit; else Never.
-func (t *Context) FormerHold() int64 { return t.formerHold }
+// StoredHold returns the Hold of the records that a node has stored, as of the last commit.
+func (t *Context) StoredHold(n *graph.Node) int64 {
+	if t.formerHold != Never { // 598abfd has made that commit
+		return t.formerHold
+	}
+	return *t.task().mark(meta.HoldOf + "/" + n.Name)
+}
+
+// callsLimit returns the limit of a clock that is behind its task only because of calls.
+func (t *Task) callsLimit(g *gate) int64 {
+	at := int64(Never)
+	for _, c := range g.callers {
+		at = min(at, c.Since())
+	}
+	return at
+}
 
 // BeginResult is called in Caller.GoOn before a result is sent as the record r.
 func (t *Context) BeginResult(r *Rec) {
@@ -147,7 +175,7 @@ func (t *Task) readyCaller() *caller { return t.anyCaller((*caller).CanGoOn) }
 func (t *Task) goOn(c *caller) {
 	c.GoOn()
 	t.settle()
-	t.limits.isStale = t.limits.followsHolds
+	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0
 }
 
 // overtakesCalls reports whether the next record of an input must wait for results: it meets them, or
@@ -157,7 +185,7 @@ func (t *Task) overtakesCalls(input int) bool {
 		for _, c := range x.follows {
 			reach := x.Time.reach(t.queues[input].time)
 			if x.kind == PeriodicTimers {
-				reach = max(x.Time.Now(), min(t.newest, c.gate.limit))
+				reach = max(x.Time.Now(), t.streamTime)
 			}
 			if !c.IsEmpty() && x.Due() <= reach {
 				return true
@@ -185,5 +213,8 @@ func (t *Task) saveCalls() {
 	for _, x := range t.agenda.of(CallResults) {
 		t.context().SetNode(x.Node)
 		x.calls.Save()
+		if *x.calls.committed = x.calls.Hold(); x.calls.IsEmpty() {
+			*x.calls.committed = -1
+		}
 	}
 }

@@ -92,16 +92,26 @@ func (o *OperatorTime) moveTo(at int64) bool {
 // taskClock is the clock of a processor or a store. It outlives the operators.
 type taskClock struct {
 	OperatorTime
-	// For a processor: when its first periodic timer of stream time is due; that time as the last
-	// commit has noted it, if it had come; and the latest time that it has given to a record.
-	due        int64
-	owed, sent *int64
+	// due is when its first periodic timer is due, or the next look for expired entries. owed is that time
+	// as the last commit has noted it, if it had come.
+	due  int64
+	owed *int64
+	sent *int64 // the latest time that a processor has given to a record
 	// For a store of an operator that others read: the earlier of this clock and the operator's.
 	forgets int64
 }
 
+// lastDone returns the time up to which periodic work had been done at the last commit.
+func (c *taskClock) lastDone() int64 {
+	if *c.owed < 0 {
+		return c.Now()
+	}
+	return *c.owed - 1
+}
+
 func (t *Task) addTaskClock(name string, g *gate) *taskClock {
-	c := &taskClock{due: Never, OperatorTime: OperatorTime{name: meta.ClockOf + name, now: t.mark(meta.ClockOf + name),
+	c := &taskClock{due: Never, owed: t.mark(meta.DueOf + name), OperatorTime: OperatorTime{
+		name: meta.ClockOf + name, now: t.mark(meta.ClockOf + name),
 		received: &t.newest, limit: &g.limit, nudged: -1, gate: g, ofTask: true}}
 	g.time, t.taskClocks = &c.OperatorTime, append(t.taskClocks, c)
 	return c
@@ -113,8 +123,7 @@ func (t *Task) addProcessorClocks() {
 	for _, n := range t.Sub.Nodes {
 		if n.IsProcessor {
 			c := t.addTaskClock("/"+n.Name, t.addGate("/"+n.Name, n, n.Stores, t.env.Plan.OfProcessor(t.Sub, n)))
-			c.owed, c.sent = t.mark(meta.DueOf+n.Name), t.mark(meta.SentBy+n.Name)
-			t.processors[n] = c
+			c.sent, t.processors[n] = t.mark(meta.SentBy+n.Name), c
 		}
 	}
 }

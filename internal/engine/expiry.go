@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // addExpiry adds an item for each store with a TTL. It looks for expired entries eight times in a
@@ -13,9 +14,9 @@ func (t *Task) addExpiry() {
 		if d.TTL <= 0 {
 			continue
 		}
-		x := t.agenda.add(Expiry, Item{Node: t.writerOf(d.Name), Time: &t.storeClock(slot).OperatorTime, store: d.Name})
-		x.Due = func() int64 { return x.nextExpiry }
-		x.Run = func(*Rec) { t.expire(x, slot) }
+		c := t.storeClock(slot)
+		t.agenda.add(Expiry, Item{Node: t.writerOf(d.Name), Time: &c.OperatorTime, store: d.Name,
+			Due: func() int64 { return c.due }, Run: func(*Rec) { t.expire(slot) }})
 	}
 	t.resumeExpiry()
 }
@@ -45,26 +46,29 @@ func (t *Task) holdDeletes() {
 	}
 }
 
-// resumeExpiry plans the first looks. After a commit between two steps, the last one is repeated.
+// resumeExpiry plans the first looks after a commit.
 func (t *Task) resumeExpiry() {
 	for _, x := range t.agenda.of(Expiry) {
-		if t.planExpiry(x); t.steps.isUnfinished && x.Time.Now() >= 0 {
-			x.nextExpiry = x.Time.Now()
-		}
+		slot := t.byName[x.store]
+		t.planExpiry(slot, t.storeClocks[slot].lastDone())
 	}
 }
 
-func (t *Task) planExpiry(x *Item) {
-	x.nextExpiry = nextMultiple(x.Time.Now(), max(1, t.Sub.Stores[t.byName[x.store]].TTL/8))
+// planExpiry sets the first look after a time.
+func (t *Task) planExpiry(slot int, after int64) {
+	t.storeClocks[slot].due = nextMultiple(after, expiryEvery(t.Sub.Stores[slot]))
 }
 
+func expiryEvery(d *state.Decl) int64 { return max(1, d.TTL/8) }
+
 // expire removes the expired entries of a store, until the step ends.
-func (t *Task) expire(x *Item, slot int) {
-	t.setTimerRec(x.Time.Now())
+func (t *Task) expire(slot int) {
+	now := t.storeClocks[slot].Now()
+	t.setTimerRec(now)
 	before := t.context().SetWeight(0) // no operator does this work
 	for !t.yield() {
-		if !t.stores[slot].Expire(x.Time.Now(), 1) {
-			t.planExpiry(x)
+		if !t.stores[slot].Expire(now, 1) {
+			t.planExpiry(slot, now)
 			break
 		}
 	}

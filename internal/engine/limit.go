@@ -24,6 +24,8 @@ type limits struct {
 	// active are the gates whose limits are computed. least is the least of them.
 	active []*gate
 	least  int64
+	// behindCalls are the gates that only calls limit.
+	behindCalls []*gate
 	// hasBegun is set once operators have limits where 598abfd has no watermark.
 	hasBegun bool
 	// isStale is set if a limit may have moved, or something may be due, without a record.
@@ -44,6 +46,7 @@ type gate struct {
 	limit  int64         // ms; Never if there is none
 	// followsTopic is Clock.FollowsTopic.
 	followsTopic bool
+	callers      []*caller // before a clock that KeepsOrder
 	binding
 	lent []lent // by input: what surveys have given
 	nudging
@@ -127,9 +130,12 @@ func (b *binding) least(input func(i int) int64) progress.Value {
 // bindLimits is called whenever the operators have registered their holds.
 func (t *Task) bindLimits() {
 	m := &t.limits
-	m.active, m.followsRecords, m.followsHolds = nil, false, false
+	m.active, m.behindCalls, m.followsRecords, m.followsHolds = nil, nil, false, false
 	for _, g := range m.gates {
 		g.binding = t.bind(g.Inputs...)
+		if len(g.callers) > 0 {
+			m.behindCalls, m.followsRecords = append(m.behindCalls, g), true
+		}
 		// While 598abfd may take the task over, its operators do without limits as they do there.
 		if !g.HasLimit || g.time != nil && !g.time.ofTask && (!m.hasBegun || !m.exist) {
 			g.limit = Never
@@ -195,13 +201,18 @@ func (t *Task) watermarkOf(g *gate, input int) int64 {
 func (t *Task) computeLimits() {
 	m := &t.limits
 	m.least = Never
+	for _, g := range m.behindCalls {
+		g.limit = t.callsLimit(g)
+	}
 	for _, g := range m.active {
 		at := g.least(func(i int) int64 { return t.watermarkOf(g, i) }).At
 		if at == Never { // the task has none of the clock's inputs
 			at = t.newest
 		}
 		g.limit = max(g.limit, min(at, g.most))
-		m.least = min(m.least, g.limit)
+		if g.time != nil || g.input >= 0 {
+			m.least = min(m.least, g.limit)
+		}
 	}
 }
 

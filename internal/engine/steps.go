@@ -59,7 +59,7 @@ func (t *Task) writeSteps(input int, m *meta.Meta) {
 		return
 	}
 	c, done := m.Clocks, t.streamTime
-	for _, p := range t.processors {
+	for _, p := range t.taskClocks {
 		if *p.owed >= 0 {
 			done = min(done, *p.owed-1)
 		}
@@ -79,7 +79,7 @@ func (t *Task) readSteps(input int, m *meta.Meta) {
 	}
 	if m.IsUnfinished() {
 		s.isUnfinished, s.fired = true, m.Clocks[meta.StepFired]
-		for _, p := range t.processors {
+		for _, p := range t.taskClocks {
 			if m.Marks == nil || len(m.Marks.Times) == 0 { // of 598abfd, or they had no room
 				*p.owed = m.Clocks[meta.StepDone] + 1
 			}

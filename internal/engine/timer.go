@@ -69,10 +69,10 @@ func (tm *Timer) resume(streamTime int64) {
 // firedUpTo returns the stream time up to which a timer has fired.
 func (t *Task) firedUpTo(tm *Timer) int64 {
 	c := t.processors[tm.node]
-	if *c.owed < 0 || tm.number <= t.steps.fired {
+	if tm.number <= t.steps.fired {
 		return c.Now()
 	}
-	return *c.owed - 1
+	return c.lastDone()
 }
 
 // hasTimers reports whether a processor has timers of stream time. Nil stands for any.
@@ -93,8 +93,8 @@ func (t *Task) resumeTimers() {
 
 // planPeriodic notes when the first timer of stream time of each processor is due.
 func (t *Task) planPeriodic() {
-	for _, c := range t.taskClocks {
-		c.due = Never
+	for _, x := range t.agenda.of(PeriodicTimers) {
+		t.processors[x.Node].due = Never
 	}
 	for _, tm := range t.timers {
 		if c := t.processors[tm.node]; tm.kind == PeriodicTimers && !tm.stopped {

@@ -41,10 +41,10 @@ type callQueue struct {
 	ready    []*pendingCall          // whose results can be sent
 	// The backlog has the numbers from loaded to before next.
 	loaded, next uint64
-	// watermark is that of the node's input. The Since of a record is that time at its arrival, and no
-	// earlier than that of the record before. backlogSince is at most that of the backlog's first.
-	watermark               *int64
-	lastSince, backlogSince int64
+	// backlogHold and backlogSince are no later than the hold and the Since of the backlog's first record.
+	backlogHold, backlogSince int64
+	watermark                 *int64 // of the node's input
+	lastHold                  int64
 }
 
 func newCallQueue(
@@ -71,26 +71,32 @@ func newCallQueue(
 
 func (q *callQueue) begin() error {
 	for name, value := range q.rows.RangeBackward("\x00", "\x01") {
-		last := q.parse(name, value)
-		q.next, q.lastSince = last.number+1, q.sinceOf(last)
+		q.next, q.backlogHold = q.parse(name, value).number+1, q.task.StoredHold(q.node)
 		break
 	}
 	for name, value := range q.rows.Range("\x00", "\x01") {
-		q.backlogSince = q.sinceOf(q.parse(name, value))
+		q.backlogSince = q.parse(name, value).row.Since
 		break
 	}
 	return nil
 }
 
-// sinceOf returns the Since of a stored record. 598abfd has stored the time of the whole task there.
-func (q *callQueue) sinceOf(c *pendingCall) int64 { return min(c.row.Since, q.task.FormerHold()) }
-
-func (q *callQueue) Hold() int64 {
+func (q *callQueue) Since() int64 {
 	switch {
 	case q.first != nil:
 		return q.first.row.Since
 	case q.hasBacklog():
 		return q.backlogSince
+	}
+	return never
+}
+
+func (q *callQueue) Hold() int64 {
+	switch {
+	case q.first != nil:
+		return q.first.hold
+	case q.hasBacklog():
+		return q.backlogHold
 	}
 	return never
 }
@@ -122,14 +128,15 @@ func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble()
 
 // add takes a record.
 func (q *callQueue) add(r *engine.Rec, key, value []byte) {
-	q.lastSince = max(q.lastSince, *q.watermark)
-	c := newPendingCall(q.task, r, key, value, q.lastSince, q.IsRekeyed)
+	c := newPendingCall(q.task, r, key, value, q.IsRekeyed)
+	q.lastHold = max(q.lastHold, *q.watermark)
+	c.hold = q.lastHold
 	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
 		return
 	}
 	if c.number = q.next; q.IsFull() {
 		if !q.hasBacklog() {
-			q.backlogSince = c.row.Since
+			q.backlogHold, q.backlogSince = c.hold, c.row.Since
 		}
 		q.next++
 		q.put(c.name(), c.value(), c.row.Time)
@@ -209,7 +216,7 @@ func (q *callQueue) load(r *engine.Rec) {
 	q.task.SetNode(q.node)
 	for name, value := range q.rows.Range(string(callPrefix(q.loaded)), "\x01") {
 		c, isSkipped := q.parse(name, value), false
-		q.loaded, c.row.Since, c.input = c.number+1, q.sinceOf(c), -1
+		q.loaded, c.hold, c.input = c.number+1, q.backlogHold, -1
 		q.backlogSince = c.row.Since
 		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
 			c.input, isSkipped = q.task.Origin(c.row.Topic, c.row.Offset)

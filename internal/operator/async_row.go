@@ -30,6 +30,7 @@ type pendingCall struct {
 	source struct{ key, value []byte }
 	input  int // -1 if the record is of none of the task's partitions
 
+	hold       int64        // the watermark at its arrival, and no earlier than that of the record before
 	behind     *pendingCall // the next one whose result must follow this one's
 	follows    bool         // an earlier result must be sent first
 	hasEnded   bool
@@ -59,9 +60,9 @@ func CallsLayout(key, value any) state.Layout {
 	return l
 }
 
-func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, since int64, isRekeyed bool) *pendingCall {
+func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
-	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), since
+	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.StreamTime(nil)
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {

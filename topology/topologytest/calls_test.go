@@ -149,12 +149,19 @@ func callTopology(t *testing.T, seed uint64) (top *topology.Topology, streams in
 	r, b := rand.New(rand.NewPCG(seed, 1)), topology.New()
 	b.Default(serde.String())
 	all := []callStream{b.Stream(callTopic("a")), b.Stream(callTopic("b"))}
-	size := 2 + r.IntN(4)
+	size, isHeld := 2+r.IntN(4), []bool{false, false}
 	for i, asks := 0, r.IntN(size-1); i < size; i++ {
 		op, x, y := callOperators[r.IntN(len(callOperators))], max(r.IntN(len(all)), r.IntN(len(all))), r.IntN(len(all))
 		if i == asks {
 			op = callOperators[r.IntN(2)]
 		}
+		// Behind an operator that holds records, timers and expiry follow a limit. Records may be ahead of that
+		// with blocking calls too, so the order is not the same in every run.
+		if isHeld[x] && slices.Contains([]string{"ttl", "timers", "every", "deletes"}, op.name) {
+			op = callOperators[0]
+		}
+		isHeld = append(isHeld, isHeld[x] || isHeld[y] && slices.Contains([]string{"merge", "join"}, op.name) ||
+			slices.Contains([]string{"final", "order", "timers", "wait", "join"}, op.name))
 		story += fmt.Sprintf("%d=%s(%d,%d) ", len(all), op.name, x, y)
 		all = append(all, op.add(fmt.Sprint("s", len(all)), all[x], all[y]))
 	}

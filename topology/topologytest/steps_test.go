@@ -106,6 +106,15 @@ func runSteps(t *testing.T, seed int, yield func(int, bool) bool) (got []string)
 	}
 	// Timers come last, because a repartition topic would follow them.
 	x, y, z := r.IntN(dueKinds-1), r.IntN(dueKinds-1), r.IntN(dueKinds)
+	// Behind another of these operators, a TTL has a limit. That moves only between steps, so an entry may
+	// expire before or after a record that is ahead of it.
+	const withTTL = 6
+	if z == withTTL {
+		z++
+	}
+	if y == withTTL && seed%4 > 1 {
+		y++
+	}
 	switch {
 	case seed < dueKinds:
 		add(seed, "a", source).To(results)
@@ -132,7 +141,11 @@ func runSteps(t *testing.T, seed int, yield func(int, bool) bool) (got []string)
 		if r.IntN(5) == 0 {
 			topic = visits
 		}
-		d.Input(topic).SendAt(d.At(now-time.Duration(r.IntN(4)*r.IntN(5))*time.Second), fmt.Sprint(r.IntN(8)), fmt.Sprint(i))
+		lag := time.Duration(r.IntN(4)*r.IntN(5)) * time.Second
+		if seed >= dueKinds { // behind a limit, whether a record past its grace still counts depends on the moment
+			lag = 0
+		}
+		d.Input(topic).SendAt(d.At(now-lag), fmt.Sprint(r.IntN(8)), fmt.Sprint(i))
 	}
 	d.CatchUpAt(1)
 	for _, x := range d.Records("results") {

@@ -33,7 +33,7 @@ const (
 	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
-	DueOf         = "due:"      // the first periodic timer of a processor, if it is due and has not fired
+	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due
 	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
 )
 

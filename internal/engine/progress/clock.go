@@ -12,6 +12,9 @@ type Clock struct {
 	// Inputs are the nodes whose least watermark is the limit of the clock.
 	Inputs   []*graph.Node
 	HasLimit bool
+	// KeepsOrder is set for a clock of timers or a store without a limit. It jumps with the records, as in
+	// Kafka Streams. Behind calls it jumps with their results.
+	KeepsOrder bool
 
 	plan    *Plan
 	nodes   []*graph.Node // that go by the clock
@@ -71,7 +74,8 @@ func (p *Plan) OfStore(s *graph.Sub, store string) *Clock {
 func (p *Plan) ofTask(s *graph.Sub, limiting, users []*graph.Node) *Clock {
 	s = s.Declared() // without matches
 	c := &Clock{plan: p, nodes: limiting[:min(1, len(limiting))], Inputs: inputsOf(limiting...)}
-	if c.HasLimit = len(limiting) > 0 && p.lagsTask(s, c.Inputs); c.HasLimit {
+	c.HasLimit = len(limiting) > 0 && p.lagsTask(s, c.Inputs)
+	if c.KeepsOrder = !c.HasLimit; c.HasLimit {
 		c.leaders = inputsOf(users...)
 		return c
 	}

@@ -25,12 +25,13 @@ type Plan struct {
 	alignment
 }
 
-// order describes the records on an edge.
+// order describes the records on an edge. Calls change nothing here: their results keep their order, and
+// what meets them waits.
 type order struct {
 	// isLost is set if records may be further behind one another than they were in their partitions.
 	isLost bool
-	// delay is the last topic or call on the path; nil if there is none. Each keeps the order of its own
-	// records, but not with those that have not passed it.
+	// delay is the last topic on the path; nil if there is none. It keeps the order of its own records, but
+	// not with those that have not passed it.
 	delay *graph.Node
 	// isCombined is set if the order is kept only for the next aggregation: see topology.HotKeys.
 	isCombined bool
@@ -189,8 +190,6 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	case n.Holds == graph.UntilEventTime, n.Holds == graph.UntilCommit, n.Earliest != nil,
 		o.isCombined && n.WrittenStore != "":
 		o.isLost = true
-	case n.Holds == graph.UntilAnswer:
-		o.delay = n
 	}
 	// Timers and deletes come in the order of the task's records, as long as they go by nothing else.
 	if d := p.expiring(n); d != nil || n.IsProcessor {
@@ -296,7 +295,8 @@ func (p *Plan) HasLimits(s *graph.Sub) bool { return p.limited[s.ID] }
 func (p *Plan) findLimits(s *graph.Sub) bool {
 	return p.HadWatermark(s) || slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool {
 		switch {
-		case p.flow.Input[n] != nil && !p.IsOrdered(p.flow.Input[n]), p.IsReadLater(s, n.WrittenStore):
+		case n.Holds == graph.UntilAnswer && slices.ContainsFunc(s.Nodes, p.hasClock),
+			p.flow.Input[n] != nil && !p.IsOrdered(p.flow.Input[n]), p.IsReadLater(s, n.WrittenStore):
 			return true
 		case !p.hasClock(n):
 			return false
