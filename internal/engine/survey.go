@@ -254,7 +254,8 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 
 // addPending reports whether a watermark is later than all before it.
 func (t *Task) addPending(input int, p pending) (isLater bool) {
-	all := t.surveys.pending[input]
+	// An end goes back if the broker has lost records. The task might never come to the old one.
+	all := slices.DeleteFunc(t.surveys.pending[input], func(old pending) bool { return old.end > p.end })
 	for k, g := range t.limits.gates {
 		before := g.lent[input].limit
 		if len(all) > 0 {
@@ -266,6 +267,7 @@ func (t *Task) addPending(input int, p pending) (isLater bool) {
 	case !t.Sub.Inputs[input].HasUpstream():
 		all = all[:0] // only the latest end of a source can be its end
 	case !isLater && len(all) > 0:
+		t.surveys.pending[input] = all
 		return false
 	case len(all) == maxPending:
 		i := 0

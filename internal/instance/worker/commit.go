@@ -193,6 +193,9 @@ func (w *Worker) Offsets() (out []exactlyonce.Offset) {
 func (w *Worker) Committed() {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
+		if t.HasUncommitted() && t.retryAt.IsZero() {
+			t.retryAfter = 0
+		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 	}
 }

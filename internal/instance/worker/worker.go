@@ -255,7 +255,7 @@ func (w *Worker) beginSerdeWait(t *Task, err error) {
 // endSerdeWait is called when a task goes on. It ends what waitForSerde began.
 func (w *Worker) endSerdeWait(t *Task) {
 	if !t.retryAt.IsZero() {
-		t.retryAfter, t.retryAt = 0, time.Time{}
+		t.retryAt = time.Time{} // retryAfter stays until a commit: after an abort, earlier records succeed again
 		w.env.outage(TaskOwner(t.id()), nil)
 	}
 }

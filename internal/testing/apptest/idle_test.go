@@ -111,8 +111,8 @@ func TestCloseIdle(t *testing.T) {
 		w.Wait(2 * time.Second)
 		w.closed(map[string]int64{"a": 1, "b": 1})
 		h := r.App.Health().Tasks[0]
-		if ahead := h.StreamTime.UnixMilli() - eventTime; ahead < 13_000 || ahead > 14_500 {
-			t.Errorf("stream time is at %d ms, want some five seconds after the last record", ahead)
+		if ahead := h.StreamTime.UnixMilli() - eventTime; ahead != 10_000 {
+			t.Errorf("stream time is at %d ms, want the end of the window", ahead)
 		}
 		if age := time.Since(h.ClosedIdle); age > 2*time.Second {
 			t.Errorf("closed %v ago", age)

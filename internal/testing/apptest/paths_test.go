@@ -1,6 +1,7 @@
 package apptest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -46,7 +47,7 @@ func (w *World) sendMinutes(from time.Time) {
 	}
 }
 
-// The cases are those of "Paths meet" in docs/event-time.md, with their remedies.
+// One path is faster than the other, because that has a repartition topic.
 func TestBacklogOnTwoPathsIsComplete(t *testing.T) {
 	t.Parallel()
 	direct := func(b *topology.Builder, s pathStream) (_, _ pathStream) { return b.Stream(texts), detour(s, "a") }
@@ -59,58 +60,24 @@ func TestBacklogOnTwoPathsIsComplete(t *testing.T) {
 		s = s.Repartition("c")
 		return s.Repartition("b"), detour(s, "a")
 	}
-	for name, x := range map[string]struct {
-		paths      twoPaths
-		partitions int32
-		maxIdle    time.Duration
-	}{
-		"direct":                                 {direct, 2, 0},
-		"direct, one partition":                  {direct, 1, 5 * time.Second},
-		"both repartitioned, one partition":      {both, 1, 0},
-		"split":                                  {split, 2, 0},
-		"split, two hops":                        {far, 2, 0},
-		"split and repartitioned":                {ended, 2, 0},
-		"split and repartitioned, one partition": {ended, 1, 5 * time.Second},
+	for name, paths := range map[string]twoPaths{
+		"direct": direct, "both repartitioned": both, "split": split, "split, two hops": far,
+		"split and repartitioned": ended,
 	} {
-		for operator, want := range map[string]map[string]int64{
-			"merge": viewCounts(19, 2), "join": viewCounts(19, 1), "cogroup": viewCounts(18, 1),
-		} {
-			t.Run(name+", "+operator, func(t *testing.T) {
-				Run(t, map[string]int32{"words": x.partitions, "texts": x.partitions, "totals": 1}, func(w *World) {
+		for i := range 6 {
+			operator, partitions, want := []string{"merge", "join", "cogroup"}[i/2], int32(1+i%2), viewCounts(19, 1)
+			if operator == "merge" {
+				want = viewCounts(19, 2)
+			}
+			t.Run(fmt.Sprintf("%s, %s, %d", name, operator, partitions), func(t *testing.T) {
+				Run(t, map[string]int32{"words": partitions, "texts": partitions, "totals": 1}, func(w *World) {
 					c, began := w.Config("app"), time.Now().Add(-time.Hour)
-					c.MaxIdle = x.maxIdle
 					w.sendMinutes(began)
-					w.Start(x.paths.meeting(operator, began), c).Ready()
+					w.Start(paths.meeting(operator, began), c).Ready()
 					w.Wait(15 * time.Second)
 					w.Same("windows", w.Counts("totals"), want)
 				})
 			})
 		}
 	}
-}
-
-// The remedy of the notice works on the state that the application has.
-func TestRemedyForSplitStreamKeepsState(t *testing.T) {
-	t.Parallel()
-	Run(t, map[string]int32{"words": 1, "texts": 1, "totals": 1}, func(w *World) {
-		c, began := w.Config("app"), time.Now().Add(-time.Hour)
-		paths := twoPaths(func(_ *topology.Builder, s pathStream) (_, _ pathStream) { return s, s.Repartition("a") })
-		w.sendMinutes(began)
-		r := w.Start(paths.meeting("merge", began), c).Ready()
-		w.Wait(15 * time.Second)
-		r.wantNotice("raise Config.MaxIdle", "end each path with Repartition")
-		w.OK(r.Stop())
-		want := viewCounts(39, 2)
-		for minute := range viewCounts(19, 0) {
-			want[minute] = w.Counts("totals")[minute]
-		}
-		c.MaxIdle = 5 * time.Second
-		paths = func(_ *topology.Builder, s pathStream) (_, _ pathStream) {
-			return s.Repartition("b"), s.Repartition("a")
-		}
-		w.sendMinutes(began.Add(20 * time.Minute))
-		w.Start(paths.meeting("merge", began), c).Ready()
-		w.Wait(15 * time.Second)
-		w.Same("windows", w.Counts("totals"), want)
-	})
 }

@@ -57,7 +57,7 @@ func TestWatermarkWaitsForStepsThatBeginInACommit(t *testing.T) {
 				Timestamp: time.Date(1999, 12, 31, 6+3*i, 0, 0, 0, time.UTC)}
 		})
 		w.Wait(30 * time.Second)
-		w.wantTexts("in the end", 1)
+		w.wantTexts("in the end", 2)
 		if n := len(w.Read("texts")[0].Value); n != 150 {
 			t.Errorf("the window has %d of 150 results", n)
 		}

@@ -119,7 +119,7 @@ func TestWatermarkWaitsForSteps(t *testing.T) {
 				Timestamp: time.Date(1999, 12, 31, 6+3*i, 0, 0, 0, time.UTC)}
 		})
 		w.Wait(time.Minute)
-		w.wantTexts("in the end", 1)
+		w.wantTexts("in the end", 2)
 		if n := len(w.Read("texts")[0].Value); n != 600 {
 			t.Errorf("the window has %d of 600 results", n)
 		}
