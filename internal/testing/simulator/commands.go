@@ -54,21 +54,22 @@ func (s *run) dualRun(r *rand.Rand) {
 		from = "--from earliest"
 	}
 	release := s.holdProducer() // else the input would be over before the trial has begun
-	err := s.command(old, "dualrun start", label, from, "--sole-writer")
+	err := s.insist(old, "dualrun start", label, from, "--sole-writer")
 	if release(); err != nil {
 		return
 	}
 	s.sleep(upTo(r, 10*ms, 5*time.Second))
 	s.start(trial, "")
-	if r.IntN(3) == 0 {
-		s.slowCall(r)
+	if r.IntN(2) == 0 { // so the versions are not equally far, also after a pause has waited for calls
+		s.tell("the next call of one version takes 25s")
+		pick(r, &s.nextCall, &s.nextCall, &s.nextTrialCall).Store(int64(25 * time.Second))
 	}
 	if s.sleep(upTo(r, time.Second, 5*time.Second)); r.IntN(2) == 0 {
 		s.command(old, "dualrun compare", label)
 	}
 	writer, other := old, trial
 	for _, way := range []string{"", "--back"}[:pick(r, 0, 1, 1, 1, 2)] {
-		if s.sleep(upTo(r, 10*ms, 3*time.Second)); !s.cutOver(old, label, way) {
+		if s.sleep(upTo(r, 10*ms, 3*time.Second)); s.insist(old, "dualrun cutover", label, way) != nil {
 			break
 		}
 		writer, other = other, writer
@@ -79,15 +80,15 @@ func (s *run) dualRun(r *rand.Rand) {
 	s.stop(other)
 }
 
-// cutOver runs the command again after a failure, as docs/dual-run.md says.
-func (s *run) cutOver(old, label, way string) (isDone bool) {
+// insist runs a command again after a failure. Many refusals hold only for the moment, and a
+// cut-over that has failed half way must be run again.
+func (s *run) insist(application, verb string, args ...string) (err error) {
 	for range 3 {
-		if s.command(old, "dualrun cutover", label, way) == nil {
-			return true
+		if err = s.command(application, verb, args...); err == nil || !s.sleep(3*time.Second) {
+			break
 		}
-		s.sleep(5 * time.Second)
 	}
-	return false
+	return err
 }
 
 // command runs a verb with --execute. No fault reaches its own connections.
@@ -95,7 +96,7 @@ func (s *run) command(application, verb string, args ...string) error {
 	c := s.config(application, "command")
 	c.Kafka = append(c.Kafka, kgo.Dialer(s.Dial))
 	e := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
-		Topology: func(*registry.Registry) (*topology.Topology, error) { return s.build() }}}
+		Topology: func(*registry.Registry) (*topology.Topology, error) { return s.build(application) }}}
 	line := strings.Fields(strings.Join(slices.Concat([]string{verb}, args, []string{"--execute"}), " "))
 	root, out := e.Root("app"), new(Output)
 	root.SetOut(out)

@@ -54,11 +54,15 @@ func (s *run) config(application, name string) kolk.Config {
 }
 
 // build returns the topology, whose records and calls cost time.
-func (s *run) build() (*topology.Topology, error) {
+func (s *run) build(application string) (*topology.Topology, error) {
+	nextCall := &s.nextCall
+	if graph.IsDual(application) {
+		nextCall = &s.nextTrialCall
+	}
 	top, err := s.Case.Build(catalog.Hooks{
 		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
 		Call: func(ctx context.Context, _ string) error {
-			sleep(ctx.Done(), s.cost(s.Settings.Call, &s.nextCall))
+			sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))
 			return ctx.Err()
 		},
 	})
@@ -86,7 +90,7 @@ func (s *run) cost(most time.Duration, next *atomic.Int64) time.Duration {
 
 // start starts an instance. It gets an empty disk if dir is empty, or in use.
 func (s *run) start(application, dir string) {
-	top, err := s.build()
+	top, err := s.build(application)
 	if !s.check(err) {
 		return
 	}

@@ -58,9 +58,9 @@ type run struct {
 
 	moving, background sync.WaitGroup
 	// These are locks that are held while time passes. Virtual time would stop at a mutex.
-	starting, commanding chan struct{}
-	nextWork, nextCall   atomic.Int64 // durations
-	holds                atomic.Int32 // of the producer
+	starting, commanding              chan struct{}
+	nextWork, nextCall, nextTrialCall atomic.Int64 // durations
+	holds                             atomic.Int32 // of the producer
 
 	mu       sync.Mutex
 	failure  error
