@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
@@ -48,14 +49,10 @@ func (s *run) savepoint(r *rand.Rand) {
 // dualRun runs the same build beside the application. It may compare the two, cut over, and cut
 // back. The version that does not write the outputs in the end is stopped.
 func (s *run) dualRun(r *rand.Rand) {
-	old, label, from := s.application(), fmt.Sprint("v", r.Uint32()), ""
-	trial := s.Prefix + "app-dualrun-" + label
-	if r.IntN(3) == 0 || s.Settings.AtLeastOnce {
-		from = "--from earliest"
-	}
-	release := s.holdProducer() // else the input would be over before the trial has begun
-	err := s.insist(old, "dualrun start", label, from, "--sole-writer")
-	if release(); err != nil {
+	old, label := s.application(), fmt.Sprint("v", r.Uint32())
+	trial := graph.DualName(old, label)
+	since, isStarted := s.startDualRun(old, label, r.IntN(3) == 0 || s.Settings.AtLeastOnce)
+	if !isStarted {
 		return
 	}
 	s.sleep(upTo(r, 10*ms, 5*time.Second))
@@ -73,11 +70,31 @@ func (s *run) dualRun(r *rand.Rand) {
 			break
 		}
 		writer, other = other, writer
+		s.check(s.compareVersions(writer, func(r *kgo.Record) bool {
+			if by := s.versions.writerOf(r); writer == old || by == trial {
+				return writer == old && by == trial
+			}
+			return r.Offset >= since[partition{topic: r.Topic, number: r.Partition}]
+		}))
 	}
 	s.mu.Lock()
 	s.live, s.retired = writer, append(s.retired, other)
 	s.mu.Unlock()
 	s.stop(other)
+}
+
+// startDualRun returns the ends of the outputs that the new version has not written.
+func (s *run) startDualRun(old, label string, isFromEarliest bool) (since map[partition]int64, ok bool) {
+	defer s.holdProducer()() // else the input would be over before the trial has begun
+	if isFromEarliest {
+		return nil, s.insist(old, "dualrun start", label, "--sole-writer --from earliest") == nil
+	}
+	dir := filepath.Join(s.dir, label)
+	if s.insist(old, "savepoint create", dir) != nil {
+		return nil, false
+	}
+	since, err := savedEnds(dir)
+	return since, s.check(err) && s.insist(old, "dualrun start", label, "--sole-writer --savepoint", dir) == nil
 }
 
 // insist runs a command again after a failure. Many refusals hold only for the moment, and a

@@ -14,6 +14,7 @@
 //     partitions at once, and is never delayed if the case has MaxIdle or CloseIdle.
 //   - Faults happen in the instances' connections. Only a new leader needs the broker's help.
 //   - No mutex is held while time passes, here or in kolk: virtual time would stop.
+//   - After a cut-over, a node is not judged if the two versions have differed before it.
 //   - A killed instance loses its network, and then stops. So its disk has no torn write.
 //
 // # Where to look
@@ -21,6 +22,7 @@
 //	history.go               what a seed draws, and what can be left out of it
 //	moves.go                 the table of moves, and the faults
 //	commands.go              moves that are verbs
+//	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed
 //	frames.go, prefix.go     the wire; how histories share a real broker
 //	run.go                   bursts and moves in their order; the wait for the verdict

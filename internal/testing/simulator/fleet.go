@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +33,9 @@ type process struct {
 
 // mostInstances limits the instances of an application that run at a time.
 const mostInstances = 4
+
+// closeTimeout is the default of Config.CloseTimeout.
+const closeTimeout = 30 * time.Second
 
 // config returns the settings of an instance, or of a command.
 func (s *run) config(application, name string) kolk.Config {
@@ -80,12 +84,30 @@ func (s *run) build(application string) (*topology.Topology, error) {
 
 // cost returns what a move has planned for the next record or call, or else a time of up to most.
 func (s *run) cost(most time.Duration, next *atomic.Int64) time.Duration {
-	if d := next.Swap(0); d > 0 || most == 0 {
-		return time.Duration(d)
+	if d := time.Duration(next.Swap(0)); d > 0 {
+		s.hinder(d)
+		return d
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Duration(float64(most) * s.costs.Float64() * s.costs.Float64())
+}
+
+// hinder notes that a fault may keep instances from committing for d.
+func (s *run) hinder(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if until := time.Now().Add(d); until.After(s.hinderedUntil) {
+		s.hinderedUntil = until
+	}
+}
+
+// wasHindered reports whether an instance could not stop in time because of a fault.
+func (s *run) wasHindered(err error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return err != nil && strings.Contains(err.Error(), "within Config.CloseTimeout") &&
+		time.Since(s.hinderedUntil) < closeTimeout
 }
 
 // start starts an instance. It gets an empty disk if dir is empty, or in use.
@@ -105,6 +127,7 @@ func (s *run) start(application, dir string) {
 		c.StateDir = dir
 	}
 	in.dir, c.Hooks = c.StateDir, &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
+	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, application}))
 	if s.IsVirtual && s.Settings.AtLeastOnce {
 		c.Kafka = append(c.Kafka, kgo.WithHooks(&earlyID{isKilled: &in.isKilled}))
 	}
@@ -123,12 +146,14 @@ func (s *run) start(application, dir string) {
 	s.background.Go(func() { s.supervise(in) })
 }
 
-// supervise fails the history if an instance ends by itself, or with an error. Only one that finds
-// no broker at its start may do so, and is started again.
+// supervise fails the history if an instance ends by itself, or with an error. Two errors are
+// documented: that no broker answers at the start, and that a fault has outlasted the stop.
 func (s *run) supervise(in *process) {
 	<-in.Ended()
 	switch err, wasEnding := in.Stop(), in.isEnding.Swap(true); {
 	case in.isKilled.Load() || err == nil && wasEnding:
+	case wasEnding && s.wasHindered(err):
+		s.tell("%s could not stop in time", in.name)
 	case errors.Is(err, kolk.ErrUnreachable) && len(s.Moves) > 0:
 		if s.tell("%s found no broker", in.name); !wasEnding && s.sleep(time.Second) {
 			s.start(in.application, in.dir)

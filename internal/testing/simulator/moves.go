@@ -75,6 +75,7 @@ func (s *run) cut(r *rand.Rand) {
 		d := upTo(r, 3*time.Second, 30*time.Second)
 		s.tell("%s is cut off for %v", in.name, d)
 		s.net.add(d, fault{host: in.name, isDown: true})
+		s.hinder(d)
 		s.sleep(d)
 	}
 }
@@ -103,6 +104,7 @@ func (s *run) outage(r *rand.Rand) {
 		s.net.add(late, fault{keys: groupKeys, rewrite: groupLoads})
 		longest = max(longest, late)
 	}
+	s.hinder(longest)
 	s.sleep(longest)
 }
 
@@ -154,6 +156,7 @@ func (s *run) slowBroker(r *rand.Rand) {
 	d := upTo(r, 20*time.Second)
 	s.tell("responses of %s to %s take %v, for %v", f.broker, keyNames(f.keys), f.delay, d)
 	s.net.add(d, f)
+	s.hinder(d)
 	s.sleep(d)
 }
 

@@ -51,10 +51,12 @@ type run struct {
 	began time.Time
 	net   *network
 
-	producer *kgo.Client
-	admin    *kadm.Client
-	outputs  outputs
-	took     time.Duration // until the last burst was written
+	producer   *kgo.Client
+	admin      *kadm.Client
+	outputs    *reader
+	versions   versions
+	isUnjudged bool          // see versions
+	took       time.Duration // until the last burst was written
 
 	moving, background sync.WaitGroup
 	// These are locks that are held while time passes. Virtual time would stop at a mutex.
@@ -62,15 +64,16 @@ type run struct {
 	nextWork, nextCall, nextTrialCall atomic.Int64 // durations
 	holds                             atomic.Int32 // of the producer
 
-	mu       sync.Mutex
-	failure  error
-	story    []string
-	costs    *rand.Rand
-	all      []*process
-	live     string   // the application that writes the outputs
-	retired  []string // applications that must not start again
-	drops    []catalog.Drop
-	commands []string
+	mu            sync.Mutex
+	failure       error
+	story         []string
+	costs         *rand.Rand
+	all           []*process
+	live          string   // the application that writes the outputs
+	retired       []string // applications that must not start again
+	drops         []catalog.Drop
+	commands      []string
+	hinderedUntil time.Time
 }
 
 // Run runs a history, with the instances' disks in dir.
@@ -84,6 +87,9 @@ func Run(h *History, c Cluster, dir string) Result {
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Took: time.Since(s.began)}
+	if s.isUnjudged {
+		r.Commands = append(r.Commands, "dualrun cutover of versions that differ, so later nodes are not judged")
+	}
 	if s.failure != nil {
 		r.Failure = s.failure.Error()
 	}
@@ -101,10 +107,7 @@ func (s *run) run() (err error) {
 	if err := s.createTopics(); err != nil {
 		return err
 	}
-	s.outputs.next = make(map[partition]int64)
-	s.outputs.client, err = s.client(kgo.ConsumeTopics(s.topics(isOutput)...), kgo.KeepControlRecords(),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(5*time.Second))
-	if err != nil {
+	if s.outputs, err = s.newReader(s.topics(isOutput)); err != nil {
 		return err
 	}
 	defer s.outputs.client.Close()
@@ -121,7 +124,7 @@ func (s *run) run() (err error) {
 	s.net.heal()
 	s.stop("")
 	s.background.Wait()
-	if _, err := s.readOutputs(); err != nil {
+	if _, err := s.read(s.outputs); err != nil {
 		return err
 	}
 	if err := s.judge(); !errors.Is(err, catalog.ErrMissing) { // nobody reads what the last commits send
@@ -214,7 +217,7 @@ func (s *run) settle() error {
 	began := time.Now()
 	verdict, changed, progress, wasCaughtUp := s.judge(), began, int64(-1), false
 	for s.sleep(2 * time.Second) {
-		hasNew, err := s.readOutputs()
+		hasNew, err := s.read(s.outputs)
 		if err != nil {
 			return err
 		}
@@ -258,8 +261,16 @@ func (s *run) judge() error {
 	s.mu.Lock()
 	drops := slices.Clone(s.drops)
 	s.mu.Unlock()
-	return s.Case.Check(catalog.Observed{Outputs: slices.Clone(s.outputs.records), Drops: drops,
-		AtLeastOnce: s.Settings.AtLeastOnce, Took: s.took})
+	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce, Took: s.took}
+	for _, r := range s.outputs.records {
+		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
+			Time: r.Timestamp.UnixMilli()})
+	}
+	err := s.Case.Check(o)
+	if s.isUnjudged = err != nil && s.versions.explains(err, s.topics(isOutput)); s.isUnjudged {
+		return nil
+	}
+	return err
 }
 
 // dropped notes a drop. An instance that was killed is dead, whatever its goroutines still do.

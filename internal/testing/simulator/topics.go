@@ -115,17 +115,24 @@ func (s *run) isStable(topics []string) bool {
 	return isStable
 }
 
-// outputs reads the committed records of the output topics.
-type outputs struct {
+// reader reads the committed records of some topics.
+type reader struct {
 	client  *kgo.Client
+	topics  []string
 	next    map[partition]int64
-	records []catalog.Record
+	records []*kgo.Record
 }
 
-// readOutputs reads up to the present ends, and reports whether there were new records.
-func (s *run) readOutputs() (hasNew bool, err error) {
-	o, before := &s.outputs, len(s.outputs.records)
-	ends, err := s.ends(s.topics(isOutput))
+func (s *run) newReader(topics []string) (*reader, error) {
+	cl, err := s.client(kgo.ConsumeTopics(topics...), kgo.KeepControlRecords(),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(5*time.Second))
+	return &reader{client: cl, topics: topics, next: make(map[partition]int64)}, err
+}
+
+// read reads up to the present ends, and reports whether there were new records.
+func (s *run) read(o *reader) (hasNew bool, err error) {
+	before := len(o.records)
+	ends, err := s.ends(o.topics)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	ends.Each(func(end kadm.ListedOffset) {
@@ -134,8 +141,7 @@ func (s *run) readOutputs() (hasNew bool, err error) {
 			err = fetches.Err()
 			for r := range fetches.RecordsAll() {
 				if o.next[partition{topic: r.Topic, number: r.Partition}] = r.Offset + 1; !r.Attrs.IsControl() {
-					o.records = append(o.records, catalog.Record{Topic: r.Topic,
-						Partition: r.Partition, Key: r.Key, Value: r.Value, Time: r.Timestamp.UnixMilli()})
+					o.records = append(o.records, r)
 				}
 			}
 		}
