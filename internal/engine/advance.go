@@ -34,6 +34,15 @@ func (t *Task) follow() {
 	t.limits.isStale = t.step(-1) || t.nudge()
 }
 
+// followAtRest is follow for a task that can take no record. It reports whether that was needed.
+func (t *Task) followAtRest() bool {
+	isNeeded := t.limits.hasOldHolds || t.hasToFollow()
+	if isNeeded {
+		t.follow()
+	}
+	return isNeeded
+}
+
 // stepBefore does one step that must come before a record of a time, and reports whether there was
 // one.
 func (t *Task) stepBefore(next int64) bool {
@@ -90,6 +99,8 @@ func (t *Task) nextStep(next int64) int64 {
 		switch {
 		case x.kind == KeyedTimers:
 			reach = o.reach(next)
+		case due < x.nextStep:
+			due = max(x.nextStep, reach)
 		case x.kind == Expiry && o.gate.KeepsOrder && o.nudged <= o.Now():
 			continue // see expireBefore
 		case !o.gate.KeepsOrder && o.Now() >= 0 && o.nudged <= o.Now():

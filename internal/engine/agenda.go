@@ -62,6 +62,7 @@ type Item struct {
 	holder         *graph.Node // whose output Hold concerns
 	hasClockBehind bool
 	follows        []*caller // see waitsForCalls
+	nextStep       int64     // periodic timers cause no step before: one that replaces itself is always due
 }
 
 // agenda has the items of a task. Each Rollback builds it again.

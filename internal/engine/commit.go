@@ -194,6 +194,9 @@ func (t *Task) markCommitted() committedTimes {
 	for _, c := range t.clocks {
 		c.committed = *c.at
 	}
+	for i := range t.sinks {
+		t.sinks[i].committed = t.sinks[i].hold
+	}
 	for slot, keep := range t.keeps {
 		o, c := t.writers[slot], t.storeClocks[slot]
 		switch keep.Committed = t.streamTime; {

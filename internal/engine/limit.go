@@ -30,6 +30,8 @@ type limits struct {
 	hasBegun bool
 	// isStale is set if a limit may have moved, or something may be due, without a record.
 	isStale bool
+	// hasOldHolds is set if a record may have moved a hold since. That can wait while records follow.
+	hasOldHolds bool
 	// followsRecords is set if a limit goes by the time of an input, and followsHolds if one goes by a
 	// hold in this task.
 	followsRecords, followsHolds bool
@@ -200,7 +202,7 @@ func (t *Task) watermarkOf(g *gate, input int) int64 {
 // computeLimits must be called between records.
 func (t *Task) computeLimits() {
 	m := &t.limits
-	m.least = Never
+	m.least, m.hasOldHolds = Never, false
 	for _, g := range m.behindCalls {
 		g.limit = t.callsLimit(g)
 	}

@@ -15,7 +15,7 @@ import (
 type sink struct {
 	*progress.Sink
 	binding
-	hold int64 // as of the last Prepare
+	hold, committed int64 // as of the last Prepare, and of the last commit
 }
 
 // mark is Context.Clock for a number that is committed in meta.Marks.
@@ -30,7 +30,7 @@ func (t *Task) noteHolds() (hasChanged bool) {
 	for i := range t.sinks {
 		s := &t.sinks[i]
 		hold := s.least(func(int) int64 { return Never }).At
-		s.hold, hasChanged = hold, hasChanged || s.Name != "" && hold != s.hold
+		s.hold, hasChanged = hold, hasChanged || s.Name != "" && hold != s.committed
 	}
 	for _, c := range t.taskClocks {
 		if *c.owed = -1; c.due <= c.Now() {
@@ -120,7 +120,7 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		}
 	}
 	for _, g := range t.limits.gates {
-		if in.HasUpstream() {
+		if in.HasUpstream() && !t.queues[input].isOrdered { // else the stream time may be that of another input
 			g.lent[input].limit = m.Watermark()
 		}
 		if g.time != nil {

@@ -52,6 +52,7 @@ func (t *Task) standsFor() int64 {
 // noteMoves notes which clocks have got later records since the last call.
 func (t *Task) noteMoves(now int64) {
 	for _, g := range t.limits.gates {
+		g.movedAt = min(g.movedAt, now) // postpone takes off the whole pause, also if this was within it
 		if g.time == nil || g.time.Received() <= g.seen {
 			continue
 		}

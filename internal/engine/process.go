@@ -98,7 +98,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		return true, nil
 	}
 	if t.halt.isStrict && !t.hasRecords() { // so nothing is decoded, which could drop records
-		return false, nil
+		return t.followAtRest(), nil
 	}
 	if t.timing.left == 0 {
 		t.context().SetWeight(timedEvery)
@@ -110,16 +110,16 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	if len(t.queues) > 1 {
 		var w Wait
 		if i, w = t.choose(now); w.Reason != NoReason {
-			return false, nil
+			return t.followAtRest(), nil
 		}
 	}
 	q := &t.queues[i]
 	if !q.known || hasCallers && t.overtakesCalls(i) {
-		return false, nil
+		return t.followAtRest(), nil
 	}
 	isAligned := t.isAligned(i)
 	if isAligned && t.ahead.mustWait(q.time, t.env.AheadRecords) {
-		return false, nil
+		return t.followAtRest(), nil
 	}
 	if t.looksAhead && t.stepBefore(q.time) {
 		return true, nil
@@ -164,9 +164,7 @@ func (t *Task) take(i int) {
 	t.runStreamItems()
 	t.settle()
 	t.processed++
-	if t.limits.followsHolds && q.len() == 0 { // else the limits move before the next record, or at the commit
-		t.limits.isStale = true
-	}
+	t.limits.hasOldHolds = t.limits.followsHolds
 }
 
 // Processed returns how many records Process has taken through the operators since the task was

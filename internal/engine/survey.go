@@ -182,7 +182,7 @@ func (t *Task) noteQuiet(now int64) {
 		q := &t.queues[i]
 		if !q.isAtEnd() {
 			q.quietSince = -1
-		} else if q.quietSince < 0 {
+		} else if q.quietSince < 0 || q.quietSince > now { // see noteMoves
 			q.quietSince = now
 		}
 		if q.partitionTime != q.seenTime || q.movedAt < 0 {

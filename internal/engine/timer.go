@@ -182,7 +182,7 @@ func (t *Task) firePeriodic(kind Kind) {
 			missed := (now - tm.due) / tm.every
 			tm.due = span.Add(tm.due+missed*tm.every, tm.every)
 		} else {
-			tm.due, s.fired = nextMultiple(now, tm.every), tm.number
+			tm.due, s.fired, tm.item.nextStep = nextMultiple(now, tm.every), tm.number, span.Add(now, 1)
 		}
 		t.call(tm.node, kind, now, func() error { return tm.f(now) })
 	}
@@ -217,9 +217,8 @@ func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 
 // nextMultiple returns the first multiple of step after a time; Never if there is none.
 func nextMultiple(at, step int64) int64 {
-	n := at/step + 1
-	if n > Never/step {
+	if at/step >= Never/step {
 		return Never
 	}
-	return n * step
+	return (at/step + 1) * step
 }

@@ -53,6 +53,9 @@ func (t *Task) Wait(now int64) Wait {
 		return Wait{Reason: DueFirst}
 	}
 	w := t.waitForRecord(now)
+	if w.Until > 0 && t.limits.hasOldHolds {
+		return Wait{Reason: DueFirst}
+	}
 	if w.Until > 0 && t.hasCalls() {
 		w.Reason = Calls
 	}

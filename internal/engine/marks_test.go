@@ -1,0 +1,65 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+)
+
+func oneTask(r *rig) { r.env.Plan = progress.New(r.graph, func(*graph.Sub) int32 { return 1 }) }
+
+func (r *rig) committedHold(input int, topic string) int64 {
+	at, _ := r.metaOf(input).Marks.Time(meta.HoldOf + graph.Topic{Name: topic, Repartition: true}.Full(""))
+	return at
+}
+
+func TestCommitHasTheHoldOfEachSink(t *testing.T) {
+	r := newRig(t, "s > window; t > window; a > hold1 > @s, b > hold2 > @t")
+	r.take(100, 120)
+	r.commit()
+	got := [...]int64{r.committedHold(0, "s"), r.committedHold(1, "t"), r.metaOf(0).FormerHold(), r.committedHold(1, "s")}
+	if want := [...]int64{100, engine.Never, 100, -1}; got != want {
+		t.Errorf("the holds of s and t, that for 598abfd, that of s at the other input: %v, want %v", got, want)
+	}
+	if r.reopen(); r.HasUncommitted() {
+		t.Error("a new owner commits though it holds the same")
+	}
+}
+
+// Else tasks behind it would go by the old offset until a record comes.
+func TestNewOwnerCommitsHoldsThatItsOffsetLacks(t *testing.T) {
+	r := newRig(t, "s > window; a > hold > @s")
+	r.take(100)
+	r.commit()
+	m := r.metaOf(0)
+	m.Marks = nil
+	r.committed[0].Metadata = m.Encode()
+	if r.reopen(); !r.HasUncommitted() {
+		t.Error("nothing to commit")
+	}
+	r.must(r.Prepare())
+	if r.must(r.Rollback()); !r.HasUncommitted() {
+		t.Error("nothing to commit after an abort")
+	}
+	r.commit()
+	if r.must(r.Rollback()); r.HasUncommitted() || r.committedHold(0, "s") != 100 {
+		t.Errorf("after the commit: hold %d, and more to commit: %v", r.committedHold(0, "s"), r.HasUncommitted())
+	}
+}
+
+// The stream time of the task follows another input, and says nothing about this one.
+func TestNewOwnerTakesNoWatermarkFromAnotherInput(t *testing.T) {
+	r := newRig(t, "a > @r; r > hold > !out, b > commit > window, c > map", oneTask)
+	r.upstream = 100
+	r.add(1, 700)
+	r.add(2, 800)
+	r.take(100)
+	r.expectTime("at the commit", 700)
+	r.commit()
+	r.reopen()
+	r.pass(10_500)
+	r.expect("while the writer is at 100", "")
+}
