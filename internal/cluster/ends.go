@@ -78,8 +78,8 @@ func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, erro
 	return end, nil
 }
 
-// SurveyEnds asks only the leaders of some partitions for their last stable offsets. The survey lacks
-// those that have given none, and the error says why.
+// SurveyEnds asks only the leaders of some partitions for their last stable offsets. The survey
+// lacks those that have given none, and the error says why.
 func (c *Cluster) SurveyEnds(ctx context.Context, partitions []progress.TopicPartition) (*progress.Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, endsWithin)
 	defer cancel()

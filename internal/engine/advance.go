@@ -8,9 +8,9 @@ package engine
 // The same steps come before a record: keyed timers and expiry that its time makes due are done
 // first. Periodic timers come after it, as in Kafka Streams.
 
-// A clock with a limit stops for each periodic timer and each look for expired entries, so that they do
-// not depend on the moments at which the limit moves. Only if more than exactSteps of them are ahead, a
-// step is at least 1/timerSteps of the way.
+// A clock with a limit stops for each periodic timer and each look for expired entries, so that
+// they do not depend on the moments at which the limit moves. Only if more than exactSteps of them
+// are ahead, a step is at least 1/timerSteps of the way.
 const exactSteps, timerSteps = 32, 16
 
 // intervalOf returns the shortest time between two runs of an item that comes again and again.
@@ -142,8 +142,8 @@ func (t *Task) moveClocks(at, next int64) {
 	}
 }
 
-// expireBefore removes the entries that a record of a time lets expire, and reports whether it had to
-// look for any. It moves only the clocks of those stores.
+// expireBefore removes the entries that a record of a time lets expire, and reports whether it had
+// to look for any. It moves only the clocks of those stores.
 func (t *Task) expireBefore(next int64) (did bool) {
 	for _, x := range t.agenda.of(Expiry) {
 		if reach := x.Time.reach(next); x.Due() <= reach && x.Due() != Never && !x.waitsForCalls() {
@@ -160,7 +160,8 @@ func (t *Task) expireBefore(next int64) (did bool) {
 	return did
 }
 
-// mostFlushSteps is how many steps may follow from what operators send at a commit, before it goes on.
+// mostFlushSteps is how many steps may follow from what operators send at a commit, before it goes
+// on.
 const mostFlushSteps = 64
 
 // flushOperators lets operators send what they hold until a commit. That ends their holds, and what

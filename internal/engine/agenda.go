@@ -152,8 +152,8 @@ func (t *Task) sortOperators() {
 	}
 }
 
-// runItems runs those of some items that are due, until the step ends. wall is the time for items of
-// the wall clock.
+// runItems runs those of some items that are due, until the step ends. wall is the time for items
+// of the wall clock.
 func (t *Task) runItems(items []*Item, wall int64) {
 	s := &t.steps
 	s.now = wall

@@ -22,8 +22,8 @@ type awaitedRows struct {
 	streams, tables []int64           // the ends of the round in step 3
 }
 
-// awaitsRows reports whether the next record of an input must wait for rows. needsRound is set if no
-// round in step 3 covers the record.
+// awaitsRows reports whether the next record of an input must wait for rows. needsRound is set if
+// no round in step 3 covers the record.
 func (t *Task) awaitsRows(input int) (waits, needsRound bool) {
 	q, a := &t.queues[input], &t.awaited
 	if !t.Sub.Inputs[input].AwaitsRows || !t.env.Plan.Races() || t.env.MaxIdle < 0 || q.len() == 0 {

@@ -103,8 +103,8 @@ func (t *Task) bindCallers() {
 	}
 }
 
-// waitsForCalls reports whether an item would overtake results. A periodic timer behind a call comes
-// after the result of the record that has made it due.
+// waitsForCalls reports whether an item would overtake results. A periodic timer behind a call
+// comes after the result of the record that has made it due.
 func (x *Item) waitsForCalls() bool {
 	for _, c := range x.follows {
 		if !c.IsEmpty() {
@@ -178,8 +178,8 @@ func (t *Task) goOn(c *caller) {
 	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0
 }
 
-// overtakesCalls reports whether the next record of an input must wait for results: it meets them, or
-// something that waits for them comes before it.
+// overtakesCalls reports whether the next record of an input must wait for results: it meets them,
+// or something that waits for them comes before it.
 func (t *Task) overtakesCalls(input int) bool {
 	for _, x := range t.agenda.onStream() {
 		for _, c := range x.follows {

@@ -20,7 +20,8 @@ type OperatorTime struct {
 	// operator of a task without limits, and limit is nil then.
 	received, limit *int64
 	// doneUpTo is the time up to which everything that was due has been done. An operator's store
-	// expires entries by this time, because the operator still needs them for results that are due later.
+	// expires entries by this time, because the operator still needs them for results that are due
+	// later.
 	doneUpTo int64
 	nudged   int64 // the clock goes at least this far
 	gate     *gate
@@ -92,8 +93,8 @@ func (o *OperatorTime) moveTo(at int64) bool {
 // taskClock is the clock of a processor or a store. It outlives the operators.
 type taskClock struct {
 	OperatorTime
-	// due is when its first periodic timer is due, or the next look for expired entries. owed is that time
-	// as the last commit has noted it, if it had come.
+	// due is when its first periodic timer is due, or the next look for expired entries. owed is that
+	// time as the last commit has noted it, if it had come.
 	due  int64
 	owed *int64
 	sent *int64 // the latest time that a processor has given to a record
@@ -147,8 +148,8 @@ func (t *Context) StreamTime(n *graph.Node) int64 {
 	return t.streamTime
 }
 
-// StreamTime returns the largest event time that the task has read, or the least limit of its clocks
-// if that is earlier, in ms. It is -1 before the first record.
+// StreamTime returns the largest event time that the task has read, or the least limit of its
+// clocks if that is earlier, in ms. It is -1 before the first record.
 func (t *Task) StreamTime() int64 { return t.streamTime }
 
 // ExpiryTime returns the event time for the delete of an entry that has expired in a store: that of
@@ -168,8 +169,8 @@ func (t *Task) timeOfStore(slot int) int64 {
 	return t.context().StreamTime(t.node)
 }
 
-// NoteForward is called when a processor sends a record with a time. A time that it has chosen counts
-// as one that the task has read. One of a timer does not: it follows from a clock.
+// NoteForward is called when a processor sends a record with a time. A time that it has chosen
+// counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
 	if at <= t.newest || t.isInStreamTimer {
 		return
@@ -194,15 +195,16 @@ func (t *Task) settle() {
 	}
 }
 
-// expiresByOperator reports whether stores expire entries by the clocks of their operators. Otherwise
-// they go by the largest time written, which the store knows.
+// expiresByOperator reports whether stores expire entries by the clocks of their operators.
+// Otherwise they go by the largest time written, which the store knows.
 //
 // A limit can hold the operators back. And at-least-once, a task may die after it has written its
 // changes and before it has committed. Then its store has later times than the next task, which
 // processes the records again.
 func (t *Task) expiresByOperator() bool { return t.limits.exist || t.env.KeepsAborted }
 
-// expireByClocks makes each store expire entries by the clock of the operator that writes the store.
+// expireByClocks makes each store expire entries by the clock of the operator that writes the
+// store.
 func (t *Task) expireByClocks() {
 	if !t.expiresByOperator() {
 		return
@@ -223,7 +225,8 @@ func (t *Task) expireByClocks() {
 	t.settle()
 }
 
-// expireByCommittedTime makes stores expire entries by the committed clocks while they are restored.
+// expireByCommittedTime makes stores expire entries by the committed clocks while they are
+// restored.
 func (t *Task) expireByCommittedTime() {
 	if !t.expiresByOperator() {
 		return

@@ -164,7 +164,7 @@ func (t *Task) Committed() (err error) {
 		}
 		s.Committed()
 	}
-	t.lastCommit, t.hasUncommitted, t.commitRequested = t.markCommitted(), false, false
+	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
 	for i := range t.inputParts {
 		f := &t.inputParts[i]
 		f.formerParts, f.hasNewRecords = f.listFormerParts(), false

@@ -3,10 +3,10 @@ package engine
 import "github.com/kolkstreams/kolk/internal/engine/progress"
 
 // Where sources meet in a clock without a limit, the task takes their records in the order of time.
-// An empty queue does not prove that its partition is at its end: after an outage, the end that came
-// with its last fetch may be many seconds old. So a record that is ahead of such a partition waits
-// until the leader has said where that ends, in answer to a request that was sent after the record
-// was on the broker. One request covers all records that the task knows of.
+// An empty queue does not prove that its partition is at its end: after an outage, the end that
+// came with its last fetch may be many seconds old. So a record that is ahead of such a partition
+// waits until the leader has said where that ends, in answer to a request that was sent after the
+// record was on the broker. One request covers all records that the task knows of.
 
 // findMeetings is called whenever the task may have got its first timer.
 func (t *Task) findMeetings() {
@@ -24,7 +24,8 @@ func (t *Task) findMeetings() {
 	}
 }
 
-// unconfirmed returns an input whose end must be confirmed before the head of another is taken, or -1.
+// unconfirmed returns an input whose end must be confirmed before the head of another is taken, or
+// -1.
 func (t *Task) unconfirmed(input int) int {
 	q := &t.queues[input]
 	for i := 0; q.meets && i < len(t.queues); i++ {

@@ -79,8 +79,8 @@ func (t *Task) trustedTime(input int) int64 {
 	return min(at, t.queues[input].partitionTime)
 }
 
-// presentTime is trustedTime for the clocks of the task itself. For them, a time also counts once it
-// has reached a clock.
+// presentTime is trustedTime for the clocks of the task itself. For them, a time also counts once
+// it has reached a clock.
 func (t *Task) presentTime(input int) int64 {
 	at := t.trustedTime(input)
 	for _, o := range t.times {

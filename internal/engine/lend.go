@@ -10,8 +10,8 @@ import (
 )
 
 // A source partition at its end takes the newest time of the partitions that it meets. It is never
-// later than that, because a backlog may come next. The task's own sources go by its own times. Those
-// of other tasks take only committed times: they may have got records since the survey.
+// later than that, because a backlog may come next. The task's own sources go by its own times.
+// Those of other tasks take only committed times: they may have got records since the survey.
 
 // borrowed is a time that sources at their ends take, in ms.
 type borrowed struct{ own, remote int64 }
@@ -92,8 +92,8 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	return at
 }
 
-// newestOf returns the newest time of some lenders, and for how many ms all have been at their ends;
-// -1 if one is not.
+// newestOf returns the newest time of some lenders, and for how many ms all have been at their
+// ends; -1 if one is not.
 func (t *Task) newestOf(lenders []progress.Lender, q *Question, s *progress.Survey) (at borrowed, idle int64) {
 	var inputs []int
 	at.own, inputs = t.ownNewest(lenders, func(i int) int64 { return q.times[i] },

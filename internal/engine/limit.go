@@ -12,8 +12,8 @@ import (
 // watermarks of the task's inputs, and from what the operators before it hold.
 //
 // Example: a task has received a record of 12:40 from source partition 0, and one of 9:05 from
-// source partition 1. The watermark of its input is 9:05, and so is the clock of its window. Windows
-// that end by 9:05 are closed. A record of 9:06 from partition 1 is in time.
+// source partition 1. The watermark of its input is 9:05, and so is the clock of its window.
+// Windows that end by 9:05 are closed. A record of 9:06 from partition 1 is in time.
 //
 // Limits move only between records. Within one, they would miss the record's other branches.
 
@@ -225,8 +225,8 @@ type HeldClock struct {
 	By            progress.Cause
 }
 
-// HeldClocks returns the clocks that a limit holds back. After an error, the task must be rolled back
-// or closed.
+// HeldClocks returns the clocks that a limit holds back. After an error, the task must be rolled
+// back or closed.
 func (t *Task) HeldClocks() (all []HeldClock, err error) {
 	if t.failed != nil || !t.hasBegun {
 		return nil, nil

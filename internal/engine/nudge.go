@@ -9,15 +9,15 @@ import (
 )
 
 // Only its own records move the clock of an operator. One that gets none would keep its results for
-// ever, and its hold would stop the clocks behind it. So a clock that stands still is nudged: it goes
-// to its next due time, if its watermark is there. A source at its end then also takes the time of
-// the sources that reach the clocks behind.
+// ever, and its hold would stop the clocks behind it. So a clock that stands still is nudged: it
+// goes to its next due time, if its watermark is there. A source at its end then also takes the
+// time of the sources that reach the clocks behind.
 //
 // An operator with no topic before it is nudged only while its hold keeps another clock back. Until
 // then it waits for its own next record, as in Kafka Streams.
 //
-// Env.CloseIdle is the same nudge for all clocks. Once all those sources have been at their ends that
-// long, the time that they have been idle is added to their time.
+// Env.CloseIdle is the same nudge for all clocks. Once all those sources have been at their ends
+// that long, the time that they have been idle is added to their time.
 //
 // Example: the last record had the time 12:03, and a window ends at 12:05. Two minutes after the
 // sources became idle, their watermark is 12:05, and the window closes.
@@ -82,8 +82,8 @@ func (t *Task) nudgeLimit(g *gate) int64 {
 	}).At
 }
 
-// nextNudge returns the item that a nudge reaches first, and the time to which its clock goes; nil if
-// there is none.
+// nextNudge returns the item that a nudge reaches first, and the time to which its clock goes; nil
+// if there is none.
 func (t *Task) nextNudge() (next *Item, at int64) {
 	at = Never
 	for _, x := range t.agenda.items {
@@ -156,8 +156,8 @@ func (o *OperatorTime) nudge(at int64) {
 	}
 }
 
-// planIdle notes when the idle time can reach the next due time of a clock. It has been idle for some
-// ms at the time now, and its sources are at base.
+// planIdle notes when the idle time can reach the next due time of a clock. It has been idle for
+// some ms at the time now, and its sources are at base.
 func (t *Task) planIdle(g *gate, now, idle, base int64) {
 	if g.idleAt = Never; t.env.CloseIdle <= 0 || idle < 0 || base < 0 {
 		return
@@ -173,9 +173,9 @@ func (t *Task) planIdle(g *gate, now, idle, base int64) {
 func (t *Task) NudgedTo() int64 { return *t.nudged }
 
 // Pursue nudges clocks at once to the times that another run of the same input has reached. Sources
-// at their ends, or at the limits of a pause, then hold nothing back. Holds and records on their way
-// still do. goals has times by the name of a store, or as ClocksIn returns them. Nil ends it. The task
-// needs surveys for this.
+// at their ends, or at the limits of a pause, then hold nothing back. Holds and records on their
+// way still do. goals has times by the name of a store, or as ClocksIn returns them. Nil ends it.
+// The task needs surveys for this.
 func (t *Task) Pursue(goals map[string]int64) {
 	for _, g := range t.limits.gates {
 		if goal := g.find(goals, -1); goal != g.goal {

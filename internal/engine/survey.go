@@ -204,8 +204,8 @@ func (t *Task) Question(now int64) *Question {
 	return q
 }
 
-// Answer gives the task the survey for a question, and reports whether it has anything new. After an
-// error, the task must be rolled back or closed.
+// Answer gives the task the survey for a question, and reports whether it has anything new. After
+// an error, the task must be rolled back or closed.
 func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 	if t.failed != nil {
 		return false, nil

@@ -148,27 +148,6 @@ type taskInputs struct {
 	meeting         int // how many inputs have queue.meets
 }
 
-// taskTimes has the event times of a task, in ms.
-type taskTimes struct {
-	streamTime int64  // see StreamTime
-	newest     int64  // largest event time that the task has read; -1 before the first record
-	nudged     *int64 // see meta.NudgedMark
-	taskClocks []*taskClock
-	processors map[*graph.Node]*taskClock
-	limits     limits
-	surveys    surveys
-	sinks      []sink
-	slack      int64 // see findSlack
-	formerHold int64 // see Context.FormerHold
-	holdsDue   bool  // see meta.Marks
-	looksAhead bool  // something may have to be done before a record
-	ahead      ahead
-	trust      trust
-	steps      steps
-	clocks     map[string]*clock
-	lastCommit committedTimes // clocks and offsets at the last commit
-}
-
 // operators is what the operators have registered with their task. Each Rollback builds them again.
 type operators struct {
 	times        []*OperatorTime
@@ -218,33 +197,6 @@ type activity struct {
 	isInStreamTimer bool
 }
 
-// restored is what the event times of the records restored to a store say.
-type restored struct {
-	time   *OperatorTime // of the operator that writes the store; nil if it has none
-	delay  int64         // see TakeTimeFrom
-	newest int64         // largest event time of the records; -1 if there were none
-}
-
-// committedTimes are the clocks and offsets to which Rollback returns.
-type committedTimes struct {
-	stream     int64
-	newest     int64
-	watermarks []int64
-	taken      int64 // by ahead
-	steps      stepMark
-	partitions []int64
-	trust      trust
-	next       []int64
-}
-
-// clock is a number that is committed with the offsets: see Context.Clock.
-type clock struct {
-	at        *int64
-	committed int64  // value at the last commit
-	owner     *part  // nil if the clock belongs to no store
-	mark      string // its name in meta.Marks; empty if it is committed elsewhere
-}
-
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
 // backends' last checkpoint.
 func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
@@ -290,22 +242,6 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	}
 	t.expireByCommittedTime()
 	return t, nil
-}
-
-// openTimes makes the clocks and watermarks that outlive the operators.
-func (t *Task) openTimes() {
-	plan := t.env.Plan
-	t.limits.exist, t.limits.hasBegun = plan.HasLimits(t.Sub), plan.HadWatermark(t.Sub)
-	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
-	for i, in := range t.Sub.Inputs {
-		if in.HasUpstream() && !plan.IsOrdered(in) {
-			t.addGate("input/"+t.inputs[i], in.Node, nil, plan.OfInput(in)).input = i
-		}
-	}
-	for _, s := range plan.Sinks(t.Sub) {
-		t.sinks = append(t.sinks, sink{Sink: s, hold: Never})
-	}
-	t.addProcessorClocks()
 }
 
 // now returns the event time for a write to a store: that of the current record, or stream time in
@@ -427,34 +363,6 @@ func (t *Context) BeforeCommit(f func()) { t.beforeCommit = append(t.beforeCommi
 // OnClose registers a function that is called when the task is closed, and before its operators are
 // built again.
 func (t *Context) OnClose(f func() error) { t.closers = append(t.closers, f) }
-
-// Clock returns a number that is committed with the offsets, so it survives restarts and moves.
-// Most operators keep a stream time in it, in ms. It is -1 at first. name must be unique in the
-// sub-topology.
-func (t *Context) Clock(name string) *int64 {
-	c := t.clocks[name]
-	if c == nil {
-		c = &clock{at: new(int64), committed: -1}
-		*c.at = -1
-		if p, index := t.task().owner(name); index >= 0 {
-			if p.clocks[index] == nil {
-				p.clocks[index] = c.at
-			}
-			c.at, c.owner = p.clocks[index], p
-		}
-		t.clocks[name] = c
-	}
-	return c.at
-}
-
-// TakeTimeFrom says that the records of a store have the event times that an operator has observed.
-// Kafka Streams does not commit the operator's time. After Kafka Streams has run, the operator's
-// time is taken from the newest record of the store. delay is how far this time must pass the end
-// of a window until the window is closed, in ms.
-func (t *Context) TakeTimeFrom(store string, o *OperatorTime, delay int64) {
-	slot := t.byName[store]
-	t.restored[slot].time, t.restored[slot].delay, t.writers[slot] = o, delay, o
-}
 
 // Topic returns the topic of the input record that is being processed; empty in a timer.
 func (t *taskInputs) Topic(r *Rec) string {

@@ -134,8 +134,8 @@ func (t *Task) NextWall(wall int64) int64 {
 	return firstDue(t.agenda.onWall())
 }
 
-// addPeriodicTimers adds an item for each processor's timers of stream time, and one for all timers of
-// the wall clock.
+// addPeriodicTimers adds an item for each processor's timers of stream time, and one for all timers
+// of the wall clock.
 func (t *Task) addPeriodicTimers() {
 	for _, n := range t.Sub.Nodes {
 		if c := t.processors[n]; c != nil {

@@ -41,7 +41,8 @@ type callQueue struct {
 	ready    []*pendingCall          // whose results can be sent
 	// The backlog has the numbers from loaded to before next.
 	loaded, next uint64
-	// backlogHold and backlogSince are no later than the hold and the Since of the backlog's first record.
+	// backlogHold and backlogSince are no later than the hold and the Since of the backlog's first
+	// record.
 	backlogHold, backlogSince int64
 	watermark                 *int64 // of the node's input
 	lastHold                  int64

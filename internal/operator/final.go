@@ -99,8 +99,9 @@ func (f *finalResults[K, A]) register(time *engine.OperatorTime, t *engine.Conte
 	})
 }
 
-// holdOfWindows returns the hold of an operator that sends windows when they close. While it has any,
-// its clock may be behind its watermark, and it still opens all windows that are open by that clock.
+// holdOfWindows returns the hold of an operator that sends windows when they close. While it has
+// any, its clock may be behind its watermark, and it still opens all windows that are open by that
+// clock.
 func holdOfWindows(time *engine.OperatorTime, due int64, earliest func(int64) int64) int64 {
 	if due == never {
 		return never

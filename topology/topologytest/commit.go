@@ -60,8 +60,8 @@ func (d *Driver) commit(acknowledged bool) {
 	}
 }
 
-// survey gives the tasks the watermarks that follow from the last commit. It reports whether they had
-// anything to do.
+// survey gives the tasks the watermarks that follow from the last commit. It reports whether they
+// had anything to do.
 func (d *Driver) survey() bool {
 	d.t.Helper()
 	isNew, _ := d.surveyAll()

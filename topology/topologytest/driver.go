@@ -279,8 +279,8 @@ func (d *Driver) Advance(by time.Duration) {
 	d.settle()
 }
 
-// idle moves the wall clock to each moment up to until at which a clock may be nudged, and does what is
-// due then.
+// idle moves the wall clock to each moment up to until at which a clock may be nudged, and does
+// what is due then.
 func (d *Driver) idle(until int64) {
 	d.t.Helper()
 	shortest := min(cmp.Or(d.opts.closeIdle, 1000), 1000)

@@ -161,8 +161,9 @@ type Node struct {
 	// Together are the names of all stores that the nodes of the operator write. The rows of a key in
 	// one of them are right only with those in the others.
 	Together []string
-	// Earliest returns the earliest event time that the node may send for records that are yet to come,
-	// once its inputs have reached the time at, both in ms. It is nil unless the node has a grace.
+	// Earliest returns the earliest event time that the node may send for records that are yet to
+	// come, once its inputs have reached the time at, both in ms. It is nil unless the node has a
+	// grace.
 	Earliest func(at int64) int64
 	// Waits is the longest time for which the node holds a record, in ms; 0 if Earliest tells. It
 	// stands in for the holds that release 598abfd does not commit.
@@ -170,8 +171,8 @@ type Node struct {
 	// Rows is the table for whose rows the records of the node wait. With GetsUpdates, it is the last
 	// of Parents.
 	Rows *Node
-	// Returns is a parent that is also downstream of the node, by way of topics: it sends a record back to
-	// try again. Watermarks leave it out. It is the last of Parents.
+	// Returns is a parent that is also downstream of the node, by way of topics: it sends a record
+	// back to try again. Watermarks leave it out. It is the last of Parents.
 	Returns *Node
 	// Foreign is set for the sources and the resolver of a foreign-key join.
 	Foreign *ForeignJoin

@@ -33,7 +33,8 @@ type Replay struct {
 type Goal struct {
 	Offsets map[Partition]int64
 	// Clocks has, by task, committed offsets whose clocks the replay comes to, and does not pass by a
-	// watermark. So the end of a range closes the windows that the application has closed, and no other.
+	// watermark. So the end of a range closes the windows that the application has closed, and no
+	// other.
 	Clocks map[string][]meta.Meta
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
 
-// Marks say what a task holds, and how far the clocks are that belong to no operator. They are in an
-// extension field, which release 598abfd skips, and drops at its next commit. So they are never
+// Marks say what a task holds, and how far the clocks are that belong to no operator. They are in
+// an extension field, which release 598abfd skips, and drops at its next commit. So they are never
 // stale. A name in Clocks would be carried along.
 type Marks struct {
 	// HasCalls is set if results of calls in the background are not sent yet.
@@ -111,8 +111,8 @@ func (m *Meta) HasCalls() bool {
 // IsUnderWay reports whether the task has more to send without a record and without a later time.
 func (m *Meta) IsUnderWay() bool { return m.HasCalls() || m.IsUnfinished() }
 
-// FormerHold returns the event time that the input must be taken to be at, by the clocks that release
-// 598abfd has in place of holds. It is the largest time if there are none.
+// FormerHold returns the event time that the input must be taken to be at, by the clocks that
+// release 598abfd has in place of holds. It is the largest time if there are none.
 func (m *Meta) FormerHold() int64 {
 	at := int64(math.MaxInt64)
 	for name, clock := range m.Clocks {

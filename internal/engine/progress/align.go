@@ -83,8 +83,8 @@ func (p *Plan) upstream(s *graph.Sub, counts func(link) bool) []*graph.Sub {
 // that release would expire windows that a limit has kept open, unsent.
 func (p *Plan) HadWatermark(s *graph.Sub) bool { return p.formerly[s.ID] }
 
-// findFormer has the rule of that release: here or upstream, the records of several tasks meet, or a
-// stream waits for rows, or results of windows are aggregated again. Users' topics did not count
+// findFormer has the rule of that release: here or upstream, the records of several tasks meet, or
+// a stream waits for rows, or results of windows are aggregated again. Users' topics did not count
 // in a cycle of sub-topologies.
 func (p *Plan) findFormer(s *graph.Sub, rereads *graph.Flow) bool {
 	counts := func(l link) bool { return l.input.Repartition || !isInCycle(rereads, l.input) }
@@ -110,8 +110,8 @@ func isInCycle(f *graph.Flow, in *graph.Input) bool {
 	})
 }
 
-// Waits reports whether the records of a sub-topology meet those of other tasks in state that is kept
-// by event time. Its tasks then wait for the slowest one: see Survey.Turn.
+// Waits reports whether the records of a sub-topology meet those of other tasks in state that is
+// kept by event time. Its tasks then wait for the slowest one: see Survey.Turn.
 func (p *Plan) Waits(s *graph.Sub) bool { return p.wait[s.ID] }
 
 // isAwaited reports whether a stream waits for the rows that a sub-topology repartitions.
@@ -134,9 +134,9 @@ type Turn struct {
 	Slowest TopicPartition
 }
 
-// Turn returns how far a task may read: see engine.Task.SetAheadLimit. The tasks wait for the slowest
-// task whose records meet theirs. The slowest task waits only for the next one. With a retention of
-// an hour:
+// Turn returns how far a task may read: see engine.Task.SetAheadLimit. The tasks wait for the
+// slowest task whose records meet theirs. The slowest task waits only for the next one. With a
+// retention of an hour:
 //
 //	orders/0  read up to  9:05    may go on to 12:30, an hour after orders/2
 //	orders/1  read up to 12:40    may go on to 10:05, an hour after orders/0
@@ -208,9 +208,9 @@ type reader struct {
 	still          time.Duration // time since the task last read a later record
 }
 
-// readersOf returns the tasks of a sub-topology. A task takes the records of its inputs in the order
-// of their times. So if the next record of one input is a day later, the task is as far as its
-// other inputs.
+// readersOf returns the tasks of a sub-topology. A task takes the records of its inputs in the
+// order of their times. So if the next record of one input is a day later, the task is as far as
+// its other inputs.
 func readersOf(s *graph.Sub, survey *Survey) (tasks []reader) {
 	for _, in := range s.Inputs {
 		for _, x := range survey.byInput[in.Node] {

@@ -2,9 +2,9 @@ package progress
 
 import "github.com/kolkstreams/kolk/internal/engine/graph"
 
-// Barrier finds out, over some surveys, whether the records that some inputs had at its first survey
-// have been processed, and all that follows from them in the topics of later stages. It passes also
-// while new records keep coming.
+// Barrier finds out, over some surveys, whether the records that some inputs had at its first
+// survey have been processed, and all that follows from them in the topics of later stages. It
+// passes also while new records keep coming.
 type Barrier struct {
 	stages [][]*graph.Input
 	ends   map[TopicPartition]int64 // of the first stage, as far as they are known

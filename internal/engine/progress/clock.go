@@ -12,8 +12,8 @@ type Clock struct {
 	// Inputs are the nodes whose least watermark is the limit of the clock.
 	Inputs   []*graph.Node
 	HasLimit bool
-	// KeepsOrder is set for a clock of timers or a store without a limit. It jumps with the records, as in
-	// Kafka Streams. Behind calls it jumps with their results.
+	// KeepsOrder is set for a clock of timers or a store without a limit. It jumps with the records,
+	// as in Kafka Streams. Behind calls it jumps with their results.
 	KeepsOrder bool
 
 	plan    *Plan
@@ -164,11 +164,11 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 // leastKept is for how many ms of event time a hold may delay a clock that only forgets, at least.
 const leastKept = 3_600_000
 
-// Keeps reports whether a hold of a node keeps a clock behind it from a result that would be due at the
-// newest time. hasTimers reports whether a processor has timers of stream time.
+// Keeps reports whether a hold of a node keeps a clock behind it from a result that would be due at
+// the newest time. hasTimers reports whether a processor has timers of stream time.
 //
-// A clock that only forgets can wait. It counts only if others fill its store meanwhile, and once the
-// hold is older than its entries get: the store would grow without end.
+// A clock that only forgets can wait. It counts only if others fill its store meanwhile, and once
+// the hold is older than its entries get: the store would grow without end.
 func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.Node) bool) (keeps bool) {
 	type edge struct {
 		from      *graph.Node

@@ -12,7 +12,8 @@
 // cycles, but nodes do not. So no watermark waits for itself.
 //
 // A commit stores the times of a task's inputs, and the hold of each sink, in the transaction that
-// has the task's records. A survey reads the committed offsets, and then the ends of all partitions:
+// has the task's records. A survey reads the committed offsets, and then the ends of all
+// partitions:
 //
 //	orders/0  committed up to 12:40
 //	orders/1  committed up to  9:05    this is the watermark behind the repartition topic

@@ -63,8 +63,8 @@ func newFormula(of []*graph.Node, holds func(*graph.Node) bool, earliest func(*g
 	return f
 }
 
-// Least returns the watermark. values has, by term, the watermark of a source or the hold of another
-// node. Least overwrites them.
+// Least returns the watermark. values has, by term, the watermark of a source or the hold of
+// another node. Least overwrites them.
 func (f *Formula) Least(values []Value) Value {
 	for k := range f.Terms {
 		x := &f.Terms[k]
@@ -99,7 +99,8 @@ func streamsOf(n *graph.Node) []*graph.Node {
 	return n.Parents
 }
 
-// formerEarliest is Node.Earliest for a task that commits no holds: all that a node may hold counts.
+// formerEarliest is Node.Earliest for a task that commits no holds: all that a node may hold
+// counts.
 func formerEarliest(n *graph.Node) func(int64) int64 {
 	if n.Waits == 0 {
 		return n.Earliest

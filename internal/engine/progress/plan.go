@@ -10,8 +10,8 @@ import (
 
 // Plan is what the graph says about event time. It does not change, so tasks share it.
 //
-// Most clocks need no limit. Their records keep the order in which one task has read its sources, so
-// the largest time that they have seen is no later than their watermark.
+// Most clocks need no limit. Their records keep the order in which one task has read its sources,
+// so the largest time that they have seen is no later than their watermark.
 type Plan struct {
 	flow *graph.Flow // also leads from a table to a join that waits for its rows
 	subs []*graph.Sub
@@ -25,13 +25,13 @@ type Plan struct {
 	alignment
 }
 
-// order describes the records on an edge. Calls change nothing here: their results keep their order, and
-// what meets them waits.
+// order describes the records on an edge. Calls change nothing here: their results keep their
+// order, and what meets them waits.
 type order struct {
 	// isLost is set if records may be further behind one another than they were in their partitions.
 	isLost bool
-	// delay is the last topic on the path; nil if there is none. It keeps the order of its own records, but
-	// not with those that have not passed it.
+	// delay is the last topic on the path; nil if there is none. It keeps the order of its own
+	// records, but not with those that have not passed it.
 	delay *graph.Node
 	// isCombined is set if the order is kept only for the next aggregation: see topology.HotKeys.
 	isCombined bool
@@ -236,8 +236,8 @@ func (p *Plan) IsOrdered(in *graph.Input) bool {
 	return !p.orders[in.Node].isLost && !p.orders[in.Node].isCombined
 }
 
-// life returns for how long the operator of a node keeps entries by event time, in ms; 0 if it has no
-// such store.
+// life returns for how long the operator of a node keeps entries by event time, in ms; 0 if it has
+// no such store.
 func (p *Plan) life(n *graph.Node) (ms int64) {
 	if s := p.flow.Sub[n]; s != nil {
 		for _, d := range s.Stores {
@@ -249,8 +249,8 @@ func (p *Plan) life(n *graph.Node) (ms int64) {
 	return ms
 }
 
-// IsReadLater reports whether another operator looks up the windows of a store for records that may be
-// behind those of its task. The store then forgets no earlier than by Plan.OfStore.
+// IsReadLater reports whether another operator looks up the windows of a store for records that may
+// be behind those of its task. The store then forgets no earlier than by Plan.OfStore.
 func (p *Plan) IsReadLater(s *graph.Sub, store string) bool {
 	others := slices.DeleteFunc(slices.Clone(p.readers[store]), func(n *graph.Node) bool {
 		return slices.Contains(n.Together, store) || len(n.Parents) > 0 && p.flow.StoreOf(n.Parents[0]).Layout.IsAppended

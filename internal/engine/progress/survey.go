@@ -53,8 +53,8 @@ func (m *Mark) lower(at int64, by Cause) {
 	}
 }
 
-// Survey is what the brokers have said at one moment: first the committed offsets, and then the ends.
-// In this order, an offset at an end proves that nothing is left. It does not change.
+// Survey is what the brokers have said at one moment: first the committed offsets, and then the
+// ends. In this order, an offset at an end proves that nothing is left. It does not change.
 type Survey struct {
 	// HasOffsets is false if only some ends were asked for.
 	HasOffsets bool
@@ -219,8 +219,8 @@ func (s *Survey) HasTimers(processor *graph.Node) bool {
 	return false
 }
 
-// Watermark returns the watermark of an internal topic, by its source. A source partition at its end
-// takes the time lent. If that is Never, so does one that a pause has ended.
+// Watermark returns the watermark of an internal topic, by its source. A source partition at its
+// end takes the time lent. If that is Never, so does one that a pause has ended.
 func (s *Survey) Watermark(source *graph.Node, lent int64) Mark {
 	return s.ofTopic(source, lent, make(map[*graph.Node]Mark))
 }

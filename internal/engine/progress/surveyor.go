@@ -42,8 +42,8 @@ type seen struct {
 	readSince time.Time
 }
 
-// Resume says that the time since the last survey does not count: the application was paused, or the
-// brokers were away.
+// Resume says that the time since the last survey does not count: the application was paused, or
+// the brokers were away.
 func (s *Surveyor) Resume(now time.Time) {
 	for _, p := range s.seen {
 		if p.changedAt, p.movedAt = now, now; !p.readSince.IsZero() {

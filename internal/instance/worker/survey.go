@@ -11,10 +11,11 @@ import (
 )
 
 // A worker gets the surveys that its tasks need in the background. It has a lane for whole surveys,
-// and one for the ends of its own sources. Records may wait for those ends, so they must wait neither
-// for the group's coordinator nor for the leaders of other partitions.
+// and one for the ends of its own sources. Records may wait for those ends, so they must wait
+// neither for the group's coordinator nor for the leaders of other partitions.
 
-// The lanes. A task whose leader has not answered moves to the last one, so that it delays no other.
+// The lanes. A task whose leader has not answered moves to the last one, so that it delays no
+// other.
 const (
 	wholeSurveys = iota
 	ownEnds
@@ -36,7 +37,8 @@ type lane struct {
 	pause     time.Duration // between two urgent requests
 	need      engine.Need   // of all tasks
 	wasUrgent bool
-	// unanswered is when the first request after the last complete response began; zero if there is none.
+	// unanswered is when the first request after the last complete response began; zero if there is
+	// none.
 	unanswered time.Time
 	err        error // of the last request
 }
