@@ -6,14 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // Ends are offsets by topic and partition.
@@ -77,40 +72,3 @@ func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, erro
 	c.leaderAnswered(exactlyonce.TopicPartition{Topic: topic, Partition: p})
 	return end, nil
 }
-
-// SurveyEnds asks only the leaders of some partitions for their last stable offsets. The survey
-// lacks those that have given none, and the error says why.
-func (c *Cluster) SurveyEnds(ctx context.Context, partitions []progress.TopicPartition) (*progress.Survey, error) {
-	ctx, cancel := context.WithTimeout(ctx, endsWithin)
-	defer cancel()
-	req, index := kmsg.NewPtrListOffsetsRequest(), make(map[string]int)
-	req.IsolationLevel = 1
-	for _, p := range partitions {
-		if _, ok := index[p.Topic]; !ok {
-			index[p.Topic], req.Topics = len(req.Topics), append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
-		}
-		x, topic := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[index[p.Topic]]
-		x.Partition, x.Timestamp = p.Partition, -1
-		topic.Partitions = append(topic.Partitions, x)
-	}
-	var failed error
-	ends := make(map[progress.TopicPartition]int64)
-	for _, shard := range c.Client.RequestSharded(ctx, req) {
-		if failed = cmp.Or(failed, shard.Err); shard.Err != nil {
-			continue
-		}
-		for _, topic := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range topic.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil || p.Offset < 0 {
-					failed = fmt.Errorf("%s/%d: %w", topic.Topic, p.Partition, cmp.Or[error](err, kerr.OffsetNotAvailable))
-				} else {
-					ends[progress.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.Offset
-				}
-			}
-		}
-	}
-	return progress.EndsOnly(ends), failed
-}
-
-// endsWithin is how long the answers of some leaders wait for those of others.
-const endsWithin = 5 * time.Second

@@ -4,7 +4,7 @@
 // Each edge of the graph has a watermark: no record comes there that is further behind it than it
 // was behind its source partition.
 //
-//	source              the time of its partition; at its end, the newest time of the sources it meets
+//	source              the time of its partition; at its end, the newest time of those it meets
 //	operator            the least of its parents, through Node.Earliest, and no later than its hold
 //	repartition topic   the least of its sinks, over all tasks that write it
 //
