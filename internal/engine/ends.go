@@ -1,6 +1,9 @@
 package engine
 
-import "github.com/kolkstreams/kolk/internal/engine/progress"
+import (
+	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
 
 // Where sources meet in a clock without a limit, the task takes their records in the order of time.
 // An empty queue does not prove that its partition is at its end: after an outage, the end that
@@ -31,18 +34,27 @@ func (t *Task) unconfirmed(input int) int {
 	for i := 0; q.meets && i < len(t.queues); i++ {
 		other := &t.queues[i]
 		if other.meets && other.started && other.len() == 0 && q.time > other.partitionTime && !t.AtLimit(i) &&
-			(other.confirms == nil || q.recs[q.head].Offset >= other.confirms[input]) {
+			(other.confirms == nil || q.recs[q.head].Offset >= other.confirms[input] || other.confirmedAt < t.idleUntil(i)) {
 			return i
 		}
 	}
 	return -1
 }
 
-// needsEnds reports whether a record waits for that.
-func (t *Task) needsEnds() bool {
+// idleUntil returns when the task has waited Env.MaxIdle for an input; -1 if it does not wait so.
+// Only a request from then on shows that no record has come meanwhile.
+func (t *Task) idleUntil(input int) int64 {
+	if since := t.queues[input].idleSince; since >= 0 && t.env.MaxIdle > 0 {
+		return span.Add(since, t.env.MaxIdle)
+	}
+	return -1
+}
+
+// needsEnds reports whether a record waits for such a request.
+func (t *Task) needsEnds(now int64) bool {
 	for i := 0; t.meeting > 1 && i < len(t.queues); i++ {
 		if t.queues[i].known && !t.IsStopped(i) {
-			if other := t.unconfirmed(i); other >= 0 && t.queues[other].isAtEnd() {
+			if other := t.unconfirmed(i); other >= 0 && t.queues[other].isAtEnd() && now >= t.idleUntil(other) {
 				return true
 			}
 		}
@@ -52,12 +64,12 @@ func (t *Task) needsEnds() bool {
 
 // confirmEnds takes over the ends of sources, and reports whether a record has waited for one.
 func (t *Task) confirmEnds(question *Question, s *progress.Survey) bool {
-	waited := t.needsEnds()
+	waited := t.needsEnds(question.at)
 	for i, in := range t.Sub.Inputs {
 		if end, ok := s.End(t.partitionOf(i)); ok && !in.HasUpstream() && t.queues[i].started {
 			q := &t.queues[i]
-			q.end, q.confirms = max(q.end, end), question.known
+			q.end, q.confirms, q.confirmedAt = max(q.end, end), question.known, question.at
 		}
 	}
-	return waited && !t.needsEnds()
+	return waited && !t.needsEnds(question.at)
 }

@@ -41,3 +41,17 @@ func TestRecordNeedsNoEndIfOrderDoesNotCount(t *testing.T) {
 		r.expect(text, "!out 100")
 	}
 }
+
+func TestEndIsConfirmedAfterMaxIdle(t *testing.T) {
+	r := newRig(t, "a > window > !out, b > window", withOldEnds, func(r *rig) { r.env.MaxIdle = 1000 })
+	r.take(100)
+	r.ask()()
+	r.ends[1] = 1 // a record comes during the wait, but is not fetched
+	r.now += 1000
+	r.run()
+	r.expect("by the end from before the wait", "")
+	r.pass(1)
+	r.add(1, 50)
+	r.run()
+	r.expect("with that record", "!out 50")
+}

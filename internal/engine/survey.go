@@ -78,7 +78,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	t.beginLimits()
 	t.noteMoves(now)
 	t.noteQuiet(now)
-	n.Ends.IsUrgent = t.needsEnds()
+	n.Ends.IsUrgent = t.needsEnds(now)
 	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil
 	for _, g := range t.limits.active {
 		t.needsOfLimit(g, &n)
