@@ -91,6 +91,7 @@ type TaskHealth struct {
 	Lag        int64 // offsets from the next record to process to the last known ends of the inputs
 	StreamTime time.Time
 	Slowest    *SlowPartition    // the partition that stream time waits for; nil if there is none
+	Held       []HeldClock       // the clocks that stay behind their records, the earliest first
 	Waiting    string            // what keeps the task from taking records, for people; empty if nothing does
 	ClosedIdle time.Time         // when Config.CloseIdle last moved stream time; zero if it did not
 	Restores   []RestoreProgress // one for each store that is or was restored
@@ -130,6 +131,18 @@ type SlowPartition struct {
 	Partition int32
 	Since     time.Time     // when the event time of the partition last moved
 	Behind    time.Duration // from stream time to the latest record of the task
+}
+
+// HeldClock describes the stream time of an operator that is behind the operator's records, because
+// earlier ones may still come. Its windows close later, and no record is lost. This is normal in a
+// backlog, and behind an operator in which records wait. A problem also has a Notice.
+//
+// A clock is listed while it takes more than 15 seconds to reach the time of a record.
+type HeldClock struct {
+	Node   string        // of the topology
+	Time   time.Time     // of the clock; zero if it has not begun to move
+	Behind time.Duration // from Time to the latest record; zero if Time is
+	By     string        // the partition or operator that holds it back, for people
 }
 
 // Misses counts the records for which a join has found nothing, for one of these causes:

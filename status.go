@@ -65,9 +65,11 @@ func taskHealthOf(r report.TaskStatus) TaskHealth {
 	h := TaskHealth{Task: r.ID, State: TaskState(r.State), Worker: r.Worker, Lag: r.Lag, StreamTime: r.StreamTime,
 		ClosedIdle: r.ClosedIdle, Dropped: r.Dropped, Waiting: r.Waiting, Skew: r.Skew,
 		Restores: progressOf(r.ID, r.Restores)}
-	if r.Slowest != nil {
-		slow := SlowPartition(*r.Slowest)
-		h.Slowest = &slow
+	if p := r.Slowest; p != nil {
+		h.Slowest = &SlowPartition{p.Topic, p.Partition, p.Since, p.Behind}
+	}
+	for _, c := range r.Held {
+		h.Held = append(h.Held, HeldClock(c))
 	}
 	for _, st := range r.Stores {
 		h.Stores = append(h.Stores, StoreHealth(st))

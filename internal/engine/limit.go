@@ -256,10 +256,23 @@ func (t *Task) causeOf(g *gate) progress.Cause {
 		return progress.Cause{Holder: g.formula.Terms[k].Node}
 	}
 	i := slices.MinFunc(inputs, func(a, b int) int { return cmp.Compare(t.watermarkOf(g, a), t.watermarkOf(g, b)) })
-	if by := g.lent[i].by; by != (progress.Cause{}) {
+	// A survey's cause does not count while the task itself has yet to read up to that survey.
+	if by := g.lent[i].by; by != (progress.Cause{}) && t.limitAfter(g, false, 0) <= g.limit {
 		return by
 	}
 	return progress.Cause{TopicPartition: t.partitionOf(i)}
+}
+
+// Standing returns how far the task that reads a partition has come, in ms, and whether it has
+// nothing left to read there.
+func (t *Task) Standing(at progress.TopicPartition) (time int64, isQuiet bool) {
+	if i := slices.Index(t.inputs, at.Topic); i >= 0 && at.Partition == t.Partition {
+		return t.queues[i].partitionTime, t.queues[i].isAtEnd()
+	}
+	if t.surveys.last == nil {
+		return -1, false
+	}
+	return t.surveys.last.Standing(at)
 }
 
 func (t *Task) partitionOf(input int) progress.TopicPartition {

@@ -16,6 +16,8 @@ type Loss struct {
 	// MaxLateness is how far records were behind stream time when they were lost, in ms. It is the
 	// largest value since the last call of Losses.
 	MaxLateness int64
+	// WasNudged is set if a nudge has ever moved a clock of the task.
+	WasNudged bool
 }
 
 // Losses returns the losses of all operators, in no particular order. It includes operators that
@@ -26,6 +28,7 @@ func (t *Task) Losses() []Loss {
 		if c.Node != nil && !c.harmless {
 			out = append(out, Loss{
 				Node: c.Node, Reason: c.Reason, RecordsIn: t.totalRecordsIn(c.Node), Lost: c.records, MaxLateness: c.maxLateness,
+				WasNudged: t.NudgedTo() >= 0,
 			})
 			c.maxLateness = 0
 		}

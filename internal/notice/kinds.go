@@ -62,9 +62,9 @@ var (
 	// Watermarks could not be looked up for 15 seconds.
 	// Subject: `watermarks of worker 0`
 	Watermarks = define("watermarks", Warning)
-	// Final results wait for a partition whose event time has not moved for a minute.
-	// Subject: `partition 3 of topic orders`
-	// See: event-time.md#a-partition-that-lags
+	// Final results wait for a partition whose event time has not moved for a minute: it is not
+	// read, or it is quiet and has an open window before a `Regroup`. Subject: `partition 3 of
+	// topic orders` See: event-time.md#what-holds-a-clock-back
 	SlowPartition = define("slow-partition", Warning)
 )
 

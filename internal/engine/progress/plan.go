@@ -83,11 +83,15 @@ func (p *Plan) addSink(n *graph.Node) {
 		if p.flow.Input[m] != nil {
 			s.Inputs = append(s.Inputs, m)
 		}
-		if m.Holds != graph.HoldsNothing && m.Holds != graph.UntilCommit || p.expiring(m) != nil {
+		if p.holdsAtCommit(m) {
 			s.Name = meta.HoldOf + p.flow.Output[n].Full("")
 		}
 	}
 	p.sinks[n] = s
+}
+
+func (p *Plan) holdsAtCommit(n *graph.Node) bool {
+	return n.Holds != graph.HoldsNothing && n.Holds != graph.UntilCommit || p.expiring(n) != nil
 }
 
 // Sinks returns the sinks of a sub-topology whose topics have watermarks.

@@ -35,10 +35,11 @@ type lossKey struct {
 type lossCount struct {
 	taken, lost int64
 	behind      time.Duration // the largest distance of a lost record from stream time
+	wasNudged   bool          // see engine.Loss
 }
 
 func (c lossCount) plus(o lossCount) lossCount {
-	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind)}
+	return lossCount{c.taken + o.taken, c.lost + o.lost, max(c.behind, o.behind), c.wasNudged || o.wasNudged}
 }
 
 // lossWindow counts the records of the current period and of the one before.
@@ -83,8 +84,7 @@ func (c lossCount) matters(goesOn, hasNotice bool) bool {
 var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 	processor.Late: {"came when their time was over",
 		"check whether event times are right; give the operator a longer Grace, or a Deduplicate a longer horizon; " +
-			"raise Config.MaxIdle if one input is read before another; " +
-			"if a stream is split and meets itself again, also end each path with Repartition; " +
+			"raise Config.MaxIdle if a partition gets old records after a pause; " +
 			"set Config.MaxAhead if some records have times in the future"},
 	processor.Expired: {"are older than what the store keeps",
 		"check whether event times are right; give the windows a longer Grace, or the table a longer history or TTL"},
@@ -114,7 +114,7 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 // lossNotice returns the notice for an operator. It has no problem if the loss does not matter.
 func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	reason := processor.Reason(k.reason)
-	n := notice.Notice{Kind: notice.Dropped, Subject: operatorName(k.node) + ", reason " + k.reason,
+	n := notice.Notice{Kind: notice.Dropped, Subject: OperatorName(k.node) + ", reason " + k.reason,
 		Node: k.node.Name, Store: k.node.WrittenStore}
 	if reason == processor.Skipped {
 		n.Kind = notice.Skipped
@@ -129,12 +129,16 @@ func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	if reason == processor.Late && c.behind > 0 {
 		n.Problem += fmt.Sprintf(", up to %v after the newest", c.behind)
 	}
+	if reason == processor.Late && c.wasNudged {
+		n.Remedy += "; a clock of its task stood still and was nudged, which can close a window before rare records " +
+			"come: raise Config.MaxIdle above the pauses between them, and Config.CloseIdle if it is set"
+	}
 	return n
 }
 
-// operatorName returns the names by which users know a node: its own, and that of its store. It
+// OperatorName returns the names by which users know a node: its own, and that of its store. It
 // adds the place of the declaration, because generated names say little.
-func operatorName(n *graph.Node) string {
+func OperatorName(n *graph.Node) string {
 	at := filepath.Base(n.Place)
 	if n.WrittenStore != "" && n.WrittenStore != n.Name {
 		at = fmt.Sprintf("store %s, %s", n.WrittenStore, at)
@@ -164,7 +168,7 @@ func (l *Losses) Add(task string, losses []engine.Loss) (changed []notice.Notice
 		k := lossKey{loss.Node, loss.Reason, loss.Forwarded}
 		c := lossCount{
 			taken: loss.RecordsIn - before[k].taken, lost: loss.Lost - before[k].lost,
-			behind: time.Duration(loss.MaxLateness) * time.Millisecond,
+			behind: time.Duration(loss.MaxLateness) * time.Millisecond, wasNudged: loss.WasNudged,
 		}
 		before[k] = lossCount{taken: loss.RecordsIn, lost: loss.Lost}
 		w := l.windows[k]

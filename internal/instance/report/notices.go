@@ -87,7 +87,7 @@ func (s *Snapshot) findNotices() (out []notice.Notice) {
 		for _, st := range t.Stores {
 			out = append(out, st.overBound("store "+st.Name+" of task "+t.ID, t.ID, ", or a TTL")...)
 		}
-		if p := t.Slowest; p != nil && time.Since(p.Since) >= slowNotice {
+		if p := t.Slowest; p != nil && p.Cause != AtEnd && time.Since(p.Since) >= slowNotice {
 			n := p.notice()
 			slow[n.Subject] = n
 		}
@@ -118,12 +118,20 @@ func (st Store) overBound(subject, task, alternative string) []notice.Notice {
 }
 
 func (p *Slow) notice() notice.Notice {
-	return notice.Notice{Kind: notice.SlowPartition,
-		Subject: fmt.Sprintf("partition %d of topic %s", p.Partition, p.Topic),
-		Problem: fmt.Sprintf("its event time has not moved for %v; "+
-			"final results behind repartition topics wait for it, and are %v behind",
-			time.Since(p.Since).Round(time.Second), p.Behind.Round(time.Second)),
-		Remedy: "check whether the task that reads the partition runs, and whether it is restoring or has much lag"}
+	still, behind := time.Since(p.Since).Round(time.Second), p.Behind.Round(time.Second)
+	n := notice.Notice{Kind: notice.SlowPartition, Subject: fmt.Sprintf("partition %d of topic %s", p.Partition, p.Topic)}
+	if p.Cause == OpenWindow {
+		n.Problem = fmt.Sprintf("it has had no later record for %v, so its task keeps a window open; "+
+			"the results of Regroup wait for that window, and are %v behind", still, behind)
+		n.Remedy = "check the producers of the partition; if it may be quiet, send it a later record, " +
+			"or set Config.CloseIdle, which lets the wall clock close the window"
+		return n
+	}
+	n.Problem = fmt.Sprintf("its event time has not moved for %v; final results wait for it, and are %v behind",
+		still, behind)
+	n.Remedy = "check whether the task that reads the partition runs, whether it is restoring or has much lag, " +
+		"and whether the partition has a leader"
+	return n
 }
 
 // sorted returns the values of a map in the order of their keys.

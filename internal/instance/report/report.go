@@ -36,6 +36,7 @@ type Task struct {
 	StreamTime      time.Time // zero before the first record
 	ClosedIdle      time.Time // when the wall clock last moved stream time; zero if it has not
 	Slowest         *Slow     // the partition for which stream time waits; nil if it waits for none
+	Held            []Held    // the earliest first
 	Stores          []Store
 	Expired         []int64          // entries, by index of Stores
 	Dropped         map[string]int64 // records, by reason
@@ -92,4 +93,23 @@ type Slow struct {
 	Partition int32
 	Since     time.Time     // when the time of the partition last moved
 	Behind    time.Duration // how far stream time is behind the latest record
+	Cause     SlowCause
+}
+
+// SlowCause says why a partition holds stream time back.
+type SlowCause int
+
+// The causes.
+const (
+	Unread     SlowCause = iota // it has records left, or its end is not known
+	AtEnd                       // it is read to its end, and MaxIdle is not over
+	OpenWindow                  // it is read to its end, and its task has an open window before a Regroup
+)
+
+// Held is a clock that stays behind its records.
+type Held struct {
+	Node   string
+	Time   time.Time // zero if it has not begun to move
+	Behind time.Duration
+	By     string
 }

@@ -38,7 +38,7 @@ type Task struct {
 	staged     []*kgo.Record // by store: the last record of the running transaction
 	keys       keys
 	answers    answers
-	slow       slowInput
+	held       map[*graph.Node]heldClock
 	wait       wait
 	role       atomic.Pointer[pause.Role] // with which it opens; nil before
 	acked      acknowledged

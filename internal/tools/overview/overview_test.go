@@ -262,6 +262,19 @@ func TestEachKindOfPeerHasItsState(t *testing.T) {
 	})
 }
 
+func TestStatusHasTheHeldClocksOfAPeer(t *testing.T) {
+	p := peer{"/health": `{"State": "running", "Since": "2026-01-31T12:00:00.000Z", "Tasks": [{"Task": "0_1", "Held": [
+		{"Node": "sums", "Time": "2026-01-31T09:00:00.000Z", "Behind": "1m30s", "By": "orders/1"}, {"Node": "new"}]}]}`}
+	f, r := healthy(2), Reader{"shop", serve.NewClient(serve.Config{Transport: p}), joined, time.Second}
+	f.members[1].Host, f.members[1].report = "http://b.test", instanceReport{}
+	text, err := Marshal(r.finish(t.Context(), f, nil).Tasks[1].Held)
+	if err != nil {
+		t.Fatal(err)
+	}
+	same(t, "held clocks", string(text),
+		`[{"node":"sums","time":"2026-01-31T09:00:00Z","behind_seconds":90,"by":"orders/1"},{"node":"new","by":""}]`)
+}
+
 func TestPictureConnectsEveryKindOfState(t *testing.T) {
 	top, err := everystate.Topology("app", func(_, _ string) {}).Build()
 	if err != nil {

@@ -62,6 +62,9 @@ func reportOf(h kolk.Health) instanceReport {
 func taskOf(h kolk.TaskHealth) Task {
 	t := Task{ID: h.Task, State: h.State.String(), Lag: h.Lag, StreamTime: printable(h.StreamTime), Waiting: h.Waiting,
 		Restores: restoresOf(h.Restores), Dropped: h.Dropped}
+	for _, c := range h.Held {
+		t.Held = append(t.Held, HeldClock{c.Node, printable(c.Time), c.Behind.Seconds(), c.By})
+	}
 	for _, s := range h.Stores {
 		t.Stores = append(t.Stores, TaskStore{Name: s.Name, Entries: s.Entries, Bytes: s.Bytes, Bound: s.Expected})
 	}

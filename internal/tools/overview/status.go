@@ -78,6 +78,7 @@ type Task struct {
 	LagSeconds   float64          `json:"lag_seconds"`
 	LagGrowth    float64          `json:"lag_growth,omitzero"` // if lag has grown throughout the last minute
 	StreamTime   time.Time        `json:"stream_time,omitzero"`
+	Held         []HeldClock      `json:"held,omitzero"`
 	Waiting      string           `json:"waiting,omitzero"`
 	Skew         float64          `json:"skew,omitzero"` // Rate by the mean rate of the sub-topology
 	Inputs       []Input          `json:"inputs"`
@@ -87,6 +88,14 @@ type Task struct {
 	HotKeys      []HotKey         `json:"hot_keys"`
 	LargeEntries []LargeEntry     `json:"large_entries"`
 	Dropped      map[string]int64 `json:"dropped"`
+}
+
+// HeldClock is as in Health.
+type HeldClock struct {
+	Node          string    `json:"node"`
+	Time          time.Time `json:"time,omitzero"`
+	BehindSeconds float64   `json:"behind_seconds,omitzero"`
+	By            string    `json:"by"`
 }
 
 // Input is a partition that a task reads.

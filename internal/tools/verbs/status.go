@@ -170,6 +170,7 @@ func (v *statusVerb) show(s *overview.Status) error {
 			v.Out.Say("")
 		}
 		v.showTasks(s)
+		v.showHeld(s)
 	})
 }
 
@@ -205,6 +206,38 @@ func (v *statusVerb) showTasks(s *overview.Status) {
 		owner := instances[t.Instance]
 		table.Row(t.ID, owner.Name, t.State+overview.Progress(t), statusRate(owner, t.Rate), t.Lag,
 			time.Duration(t.LagSeconds)*time.Second, strings.Join(committed, " "), t.Waiting)
+	}
+	table.End()
+}
+
+// showHeld lists the clocks that are held back, the furthest behind first.
+func (v *statusVerb) showHeld(s *overview.Status) {
+	type row struct {
+		task string
+		overview.HeldClock
+	}
+	var rows []row
+	for _, t := range s.Tasks {
+		for _, c := range t.Held {
+			rows = append(rows, row{t.ID, c})
+		}
+	}
+	if len(rows) == 0 || v.Out.Format != output.Text {
+		return
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return a.Time.Compare(b.Time) })
+	if len(rows) > statusTasks && !v.all {
+		defer v.Out.Say("%d of %d clocks; --all lists the others.", statusTasks, len(rows))
+		rows = rows[:statusTasks]
+	}
+	v.Out.Say("")
+	table := v.Out.Table("task", "clock of", "stream time", "behind", "held back by")
+	for _, r := range rows {
+		var behind any
+		if !r.Time.IsZero() {
+			behind = time.Duration(r.BehindSeconds) * time.Second
+		}
+		table.Row(r.task, r.Node, r.Time, behind, r.By)
 	}
 	table.End()
 }

@@ -87,6 +87,7 @@ export interface Task {
   lag_seconds: number;
   lag_growth?: number;
   stream_time?: string;
+  held?: Array<HeldClock>;
   waiting?: string;
   skew?: number;
   inputs: Array<Input>;
@@ -149,6 +150,13 @@ export interface Letter {
   replay_of?: string;
   state: string;
   warnings: Array<string>;
+}
+
+export interface HeldClock {
+  node: string;
+  time?: string;
+  behind_seconds?: number;
+  by: string;
 }
 
 export interface Input {

@@ -40,6 +40,9 @@ export const duration = known((seconds) =>
 /** The time of day in the browser's zone. */
 export const clock = (time: number | string) => new Date(time).toLocaleTimeString("en-GB");
 
+/** An event time of the JSON, which is in UTC, to the second. */
+export const eventTime = (time: string) => `${time.slice(0, 19).replace("T", " ")}Z`;
+
 /** Spells out characters that are invisible, or that reorder the text around them. */
 export const visible = (text: string) =>
   text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (c) =>

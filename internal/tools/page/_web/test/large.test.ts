@@ -46,6 +46,9 @@ const task = (i: number): Task => ({
   lag: i * 1000,
   lag_seconds: i,
   skew: 1,
+  stream_time: "2026-01-31T09:05:00.123Z",
+  held:
+    i === 3 ? [{ node: "step-2", time: "2026-01-31T09:05:00Z", behind_seconds: 5400, by: "<b>in</b>/1\u202e" }] : [],
   inputs: [{ topic: "orders", partition: i % 25, lag: i * 1000 }],
   stores: [],
   restores: [],
@@ -129,6 +132,19 @@ test("among 500 tasks, the broken, the slowest and a named one are each a step a
   await rows.getByText("12_17").click();
   await says(card(page, "Task 12_17"), "Lag 317,000");
   await audit(page, "Task");
+});
+
+test("a clock that is held back leads to its node, and its cause stays text", async () => {
+  const cause = "<b>in</b>/1\\u202e";
+  await page.goto(`http://${host}/proxy/kolk/#/tasks`);
+  await says(card(page, "Tasks"), "Stream time", "2026-01-31 09:05:00Z");
+  const clocks = card(page, "Clocks that are held back");
+  await says(clocks.locator("tbody"), `0_3 step-2 2026-01-31 09:05:00Z 1.5 h ${cause}`);
+  await audit(page, "Held clocks");
+  await clocks.getByText("step-2").click();
+  await says(card(page, "step-2"), `Clock behind 1.5 h Held back by ${cause}`);
+  assert.deepEqual(await page.locator(".node.held .caption").allTextContents(), ["25K/s · held back"]);
+  await audit(page, "Held node");
 });
 
 for (const subs of [20, 1]) {

@@ -1,5 +1,5 @@
 import type { Node, Status, Topology } from "../api";
-import { byReason, bytes, count, duration, sum, rate } from "../format";
+import { byReason, bytes, count, duration, sum, rate, visible } from "../format";
 import { link, route, setParam } from "../route";
 import { Card, Facts, matcher } from "../ui/parts";
 import { Table } from "../ui/Table";
@@ -12,6 +12,13 @@ export const statsOf = (status: Status, node: Node) =>
 
 export const storeOf = (status: Status, node: Node) => status.stores.find(({ name }) => `store:${name}` === node.id);
 
+/** The clock of a node in the task in which it is held back furthest. */
+export const heldOf = (status: Status, node: Node) =>
+  status.tasks
+    .filter((task) => task.held && task.sub === node.sub)
+    .flatMap((task) => task.held!.filter((clock) => `node:${clock.node}` === node.id))
+    .sort((a, b) => (b.behind_seconds ?? Number.MAX_VALUE) - (a.behind_seconds ?? Number.MAX_VALUE))[0];
+
 export const matches = (node: Node) => matcher()(node.name, label(node), node.kind);
 
 export const nodeLink = (node: Node) => link("topology", { ...route().params, node: node.id });
@@ -21,6 +28,7 @@ const busyShare = (share?: number | null) => (share == null ? "" : `${(share * 1
 export function Details({ status, topology, node }: Props & { node: Node }) {
   const stats = statsOf(status, node);
   const store = storeOf(status, node);
+  const held = heldOf(status, node);
   const inputs = status.tasks.flatMap((task) => task.inputs).filter(({ topic }) => `topic:${topic}` === node.id);
   function neighbours(here: "from" | "to", there: "from" | "to") {
     const ids = new Set(topology.edges.filter((edge) => edge[here] === node.id).map((edge) => edge[there]));
@@ -47,6 +55,8 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             Rate: stats && rate(stats.rate),
             Records: stats && count(stats.records),
             Busy: busyShare(stats?.busy),
+            "Clock behind": held?.behind_seconds && duration(held.behind_seconds),
+            "Held back by": held && visible(held.by),
             Dropped: stats && byReason(stats.dropped),
             "Dead letters": stats?.dead_letters && <a href={link("dead-letters")}>{count(stats.dead_letters)}</a>,
             Lag: inputs.length && count(sum(inputs, (input) => input.lag)),

@@ -1,7 +1,7 @@
 import type { Status } from "../api";
 import { compact, plural, rate, sum } from "../format";
 import { route } from "../route";
-import { matches, nodeLink, statsOf, storeOf } from "./Details";
+import { heldOf, matches, nodeLink, statsOf, storeOf } from "./Details";
 import { label, nodeHeight, type Layout, type Placed } from "./layout";
 
 export function Picture({ status, layout, zoom }: { status: Status; layout: Layout; zoom: number }) {
@@ -39,10 +39,11 @@ function Box({ status, placed }: { status: Status; placed: Placed }) {
   const { node, x, y, width } = placed;
   const stats = statsOf(status, node);
   const middle = width / 2 + (node.kind === "store" ? 6 : 0);
+  const mark = stats?.recent_failures ? "failing" : heldOf(status, node) ? "held" : "";
   const found = matches(node);
   return (
     <a
-      class={`node ${node.kind} ${stats?.recent_failures ? "failing" : ""} ${found ? "" : "faded"}`}
+      class={`node ${node.kind} ${mark} ${found ? "" : "faded"}`}
       href={nodeLink(node)}
       aria-current={node.id === route().params.node ? "true" : undefined}
     >
@@ -74,5 +75,6 @@ function caption(status: Status, { node, writers, readers }: Placed) {
   const stats = statsOf(status, node);
   if (!stats) return node.kind;
   if (stats.recent_failures) return `${rate(stats.rate)} · ${compact(stats.recent_failures)} failed`;
+  if (!stats.drop_rate && heldOf(status, node)) return `${rate(stats.rate)} · held back`;
   return rate(stats.rate) + (stats.drop_rate ? ` · drops ${rate(stats.drop_rate)}` : "");
 }

@@ -1,9 +1,9 @@
 import type { Status, Task } from "../api";
-import { byReason, bytes, count, duration, rate, sum, visible } from "../format";
+import { byReason, bytes, count, duration, eventTime, rate, sum, visible } from "../format";
 import { route, setParam } from "../route";
 import { Card, Facts, matcher, Search } from "../ui/parts";
 import { Table } from "../ui/Table";
-import { instanceName, runs, State, taskColumns, TaskLink, type ViewProps } from "./common";
+import { instanceName, NodeLink, runs, State, taskColumns, TaskLink, type ViewProps } from "./common";
 import { Instances } from "./Instances";
 import { Restores } from "./Restores";
 
@@ -38,6 +38,7 @@ export function Tasks({ status }: ViewProps) {
       >
         <TaskTable status={status} tasks={owned} />
       </Card>
+      <HeldClocks tasks={owned} />
       <Standbys status={status} tasks={found} instance={instance} />
     </>
   );
@@ -59,6 +60,7 @@ const TaskTable = ({ status, tasks }: Props) => (
         value: ({ task }) => timeLag(task),
         format: duration,
       },
+      { title: "Stream time", value: ({ task }) => task.stream_time && eventTime(task.stream_time) },
       {
         title: "Size",
         value: ({ task }) => (runs(task) ? sum(task.stores, (store) => store.bytes) : null),
@@ -77,6 +79,28 @@ const TaskTable = ({ status, tasks }: Props) => (
     ]}
   />
 );
+
+function HeldClocks({ tasks }: { tasks: Task[] }) {
+  const rows = tasks.flatMap((task) => (task.held ?? []).map((clock) => ({ ...clock, task: task.id })));
+  if (!rows.length) return null;
+  return (
+    <Card title="Clocks that are held back" note="they wait for earlier records that may still come">
+      <Table
+        name="held"
+        rows={rows.sort((a, b) => (a.time ?? "").localeCompare(b.time ?? ""))}
+        limit={20}
+        empty="None."
+        columns={[
+          { title: "Task", value: (c) => c.task, cell: (c) => <TaskLink id={c.task} /> },
+          { title: "Node", value: (c) => c.node, cell: (c) => <NodeLink name={c.node} /> },
+          { title: "Stream time", value: (c) => c.time && eventTime(c.time) },
+          { title: "Behind", value: (c) => c.behind_seconds, format: duration },
+          { title: "Held back by", wrap: true, cell: (c) => visible(c.by) },
+        ]}
+      />
+    </Card>
+  );
+}
 
 function Standbys({ status, tasks, instance }: Props & { instance?: string }) {
   const rows = tasks
@@ -125,6 +149,7 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
       </div>
     </Card>
     <Restores status={status} tasks={[task]} />
+    <HeldClocks tasks={[task]} />
     <div class="pair">
       <Card title="Inputs">
         <Table
