@@ -110,8 +110,13 @@ type Config struct {
 	// longer than one input may lag behind another. While an input gets no records, those of the
 	// other inputs are processed later by this time.
 	//
-	// Zero waits only for records that were on the broker at the last fetch. -1 never waits. Records
-	// of open transactions are not waited for.
+	// Zero waits only for records that are on the broker. Where the records of a task's inputs
+	// meet, the leader of an empty one must confirm its end, so the task stands still while there
+	// is no leader. -1 never waits, and may lose results. Records of open transactions are not
+	// waited for.
+	//
+	// MaxIdle is also how long a partition at its end holds watermarks back, and the least time
+	// before a clock without records is nudged: see docs/event-time.md.
 	//
 	// MaxIdle is like max.task.idle.ms of Kafka Streams. There, time in which no input had records
 	// counts too.
@@ -138,20 +143,19 @@ type Config struct {
 	// A record that comes later than that, with an earlier event time, is late. It is dropped and
 	// counted, although it would have been in time without CloseIdle.
 	//
-	// A task is idle once it has read all of its inputs to their ends, except for records of open
-	// transactions. Behind a repartition topic, the tasks that write the topic must have read their
-	// inputs too. From then on, stream time advances like the wall clock. It moves when something is
-	// due, at most once a second: final windows and sessions, rows of Suppress and Throttle, a
-	// ThenNot, unmatched records of joins, entries with a TTL, and timers of stream time. An operator
-	// waits as long as another one before it holds something back.
+	// An operator is idle once the partitions that reach it, or an operator that waits for it, have
+	// been read to their ends, except for records of open transactions. From then on, its stream
+	// time advances like the wall clock. It moves when something is due: final windows and
+	// sessions, rows of Suppress and Throttle, a ThenNot, unmatched records of joins, entries with
+	// a TTL, and timers of stream time. An operator waits as long as another one before it holds
+	// something back, also across repartition topics.
 	//
 	// The new stream time is committed. So closed windows stay closed after a restart or a move. Time
 	// in which the task does not run does not count. An application that was down for a day first
 	// reads the records of that day.
 	//
-	// There are two limits. Results depend on when records come: if the same input is read again,
-	// other windows may have closed. And an operator behind a repartition topic does not wait for
-	// results that are still to come from the operators before the topic. Give it a grace.
+	// Results then depend on when records come: if the same input is read again, other windows may
+	// have closed.
 	CloseIdle time.Duration
 
 	// OnDecodeError, OnProcessError and OnProduceError are the policies for sources, operators and

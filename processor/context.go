@@ -136,7 +136,8 @@ func (c *base) failTypes(name string) {
 // With WallTime, f is called by the clock, for the first time after d. With StreamTime, f is called
 // when the event time of the records moves on: first as soon as an event time is known, then at
 // multiples of d since 1970. If stream time jumps over several of them, f is called once. While no
-// records arrive, these timers stand still, unless kolk.Config.CloseIdle is set.
+// records arrive, these timers stand still, until a nudge or kolk.Config.CloseIdle moves stream
+// time: see docs/event-time.md.
 func (c *base) Every(d time.Duration, kind Clock, f func(now time.Time) error) *Timer {
 	t := engine.TaskOf(&c.contextNode)
 	clock := engine.PeriodicTimers

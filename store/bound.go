@@ -20,9 +20,9 @@ type Bound struct {
 // time on, reads do not return the entry. The delete follows within about d/8 of stream time. It
 // reaches the changelog, and the operators that follow a table.
 //
-// Behind a repartition topic, a record may be far ahead of stream time. A join does not find a row
-// that has expired at the record's own time. But aggregates and processors still find the entry,
-// because a slower partition may have records that keep it alive.
+// Behind a repartition topic, or an operator that holds records back, a record may be far ahead of
+// stream time. A join does not find a row that has expired at the record's own time. But aggregates
+// and processors still find the entry, because earlier records may yet come and keep it alive.
 //
 // d is counted in whole milliseconds and is at least one. Build rejects a TTL for global tables and
 // together with SourceIsChangelog.

@@ -27,8 +27,8 @@ func (waitOption) asOf() {}
 //
 // The records wait in a store called name. d must not exceed the table's history. Stream time is
 // the largest event time that has reached the join. A record that is already older than stream time
-// by more than d is joined at once. While no records arrive, nothing is sent, unless
-// kolk.Config.CloseIdle is set.
+// by more than d is joined at once. While no records arrive, the others go on waiting: see
+// "Time" in the package comment.
 func WaitFor(name string, d time.Duration) AsOfOption { return waitOption{name, d, caller()} }
 
 // JoinAsOf joins each record with the row that its key had in the table at the record's event time.

@@ -77,15 +77,19 @@
 // All operators use event time: the timestamp of the record, or the time that the function given to
 // Topic.TimedBy returns. Stream time is the largest event time so far. Each operator that closes
 // windows or drops late records has its own stream time, made of all records that have reached it
-// in its partition. Behind a repartition topic stream time may be earlier: it never passes the
-// earliest time that the tasks before the topic may still send.
+// in its partition. Stream time waits while earlier records may still come: from a slower partition
+// behind a repartition topic, by a slower path, or from an operator that holds them back. So a
+// grace only has to cover how far records are out of order within one partition of the input.
+// docs/event-time.md has this guarantee and its exceptions.
 //
 // Stream time is committed with the offsets. A restart or a move to another instance does not
 // change it. So the same records in the same order always give the same results.
 //
-// While a partition gets no records, its stream time stands still. The last windows stay open, and
-// unmatched records and partial matches wait. In a test, send a later record to the same partition.
-// In an application, kolk.Config.CloseIdle lets stream time go on without records.
+// While an operator gets no records, its stream time stands still. The last windows stay open, and
+// unmatched records and partial matches wait. If the operator is behind a repartition topic, or
+// another one waits for it, it is nudged after 10 seconds: it catches up with the records of other
+// partitions and paths. In a test, send a later record to the same partition. In an application,
+// kolk.Config.CloseIdle lets stream time go on without any records.
 //
 // # Windows
 //

@@ -13,7 +13,8 @@ import (
 // Each record waits until stream time is wait past its event time. Set wait to the time by which
 // records may be out of order within their own partition, or to zero. A record that is later than
 // that is sent at once. Records with a null key do not wait. Records with a null value do. Behind a
-// repartition topic, results wait for the slowest partition before the topic.
+// repartition topic, results wait for the slowest partition before the topic. Windows downstream
+// wait for the records, and need no grace for that.
 //
 //	payments.
 //		SelectKey(func(_ string, p Payment) string { return p.Account }).

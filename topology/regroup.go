@@ -16,8 +16,8 @@ import (
 // millisecond of their window.
 //
 // A window of the new aggregation closes as soon as all tasks before the topic have sent their
-// results for it. So it has no grace of its own. A task that has the window open and gets no more
-// records holds the window back: see kolk.Config.CloseIdle.
+// results for it. So it has no grace of its own. A quiet partition whose task has the window open
+// holds the window back, with a notice: see kolk.Config.CloseIdle.
 //
 // Only Filter, MapValues and MapWithKey may come between Final and Regroup. Build rejects sliding
 // windows and sessions, because each key has other ones.

@@ -131,16 +131,17 @@ func (s Stream[K, V]) Sequence[R any](
 //	                               A@0 B@11: a match with the time 10, sent when B@11 comes
 //	                               A@0 X@5 B@3: nothing: B is out of order, but still counts
 //
-// While no record of any key arrives, stream time stands still and nothing is decided, unless
-// kolk.Config.CloseIdle is set.
+// While no record of any key arrives, stream time stands still and nothing is decided, until a
+// nudge or kolk.Config.CloseIdle moves it: see "Time" in the package comment.
 //
 // A record is late if it is older than stream time by more than d. Every match that it could be
 // part of has ended. It is dropped and counted as "late"; OnDrop applies. Other records that are
 // out of order are processed normally.
 //
-// Behind a repartition topic, stream time follows a watermark, and records may be far ahead of it.
-// A partial match then ignores a record that is more than d away from it, and waits for stream
-// time. It ends sooner only if its key has MaxPartial of them, and such a record begins another.
+// Behind a repartition topic, or an operator that holds records back, stream time follows a
+// watermark, and records may be far ahead of it. A partial match then ignores a record that is more
+// than d away from it, and waits for stream time. It ends sooner only if its key has MaxPartial of
+// them, and such a record begins another.
 //
 // # After a match
 //

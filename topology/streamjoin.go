@@ -50,8 +50,8 @@ func (s Stream[K, V]) Join[V2, R any](
 // An unmatched record is sent once, as soon as stream time has passed its event time by more than
 // After plus grace. Stream time is the largest event time of both sides. The result has the event
 // time of the unmatched record, and the headers of the record that moved stream time. Unmatched
-// records are sent in order of time, then of key. While no records arrive, none is sent, unless
-// kolk.Config.CloseIdle is set.
+// records are sent in order of time, then of key. While no records arrive, they go on waiting: see
+// "Time" in the package comment.
 //
 // Some records do not wait:
 //

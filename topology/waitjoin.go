@@ -18,9 +18,12 @@ import (
 //
 // A record waits until stream time has moved on by more than wait. Then it is dropped and counted
 // as "no_row". Stream time is the largest event time of the records and rows that have reached the
-// join. While none come, records go on waiting, unless kolk.Config.CloseIdle is set.
+// join. Behind a repartition topic, or before an operator that goes by event time, rows do not move
+// it past the stream. While nothing comes, records go on waiting: see "Time" in the package
+// comment.
 //
-// Records of other keys overtake a record that waits. So windows downstream need a Grace of wait.
+// Records of other keys overtake a record that waits. Windows downstream wait for it, so their
+// final results come that much later.
 func (s Stream[K, V]) JoinTableWithin[V2, R any](
 	name string, t Table[K, V2], wait time.Duration, f func(V, V2) R, opts ...LookupOption,
 ) Stream[K, R] {

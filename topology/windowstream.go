@@ -12,7 +12,8 @@ import (
 // for it are late.
 //
 // Stream time is the largest event time that has reached the aggregation. While no records arrive,
-// the last windows stay open. kolk.Config.CloseIdle closes them by the wall clock.
+// the last windows stay open: see "Time" in the package comment. kolk.Config.CloseIdle closes them
+// by the wall clock.
 //
 // A result has the event time of the last record in its window; for a session, the end of the
 // session. Its headers are those of the record that closed the window. Windows that close at the

@@ -36,7 +36,9 @@
 //	out.Next(window.Of("bonn", d.At(0), d.At(5*time.Minute)), 1)
 //
 // The wall clock moves only when the test calls [Driver.Advance]. This fires the processors' timers
-// of wall-clock time. The wall clock does not close windows, unless the driver has [CloseIdle].
+// of wall-clock time. After 10 seconds of it, an operator without records is nudged as in an
+// application. The wall clock closes no window past the last record, unless the driver has
+// [CloseIdle].
 //
 // # Differences from an application
 //
