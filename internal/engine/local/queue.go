@@ -15,6 +15,8 @@ type Origin struct {
 	Due int64
 	// IsKept is set if the record has waited in an operator, and the one at Offset has released it.
 	IsKept bool
+	// Lag is by how many ms any record so far was at most behind its partition.
+	Lag int64
 }
 
 // running is a task of a Replay.
@@ -106,7 +108,7 @@ func (t *running) Emit(topic string, partition int32, key, value []byte, at int6
 }
 
 func (r *Replay) send(to *queue, rec engine.Record, from Origin) {
-	if r.Sent != nil {
+	if from.Lag = r.lag; r.Sent != nil {
 		r.Sent(to.task.Sub.Inputs[to.input], rec, from)
 	}
 	o := &r.outbox

@@ -23,6 +23,7 @@ type Replay struct {
 	outbox   outbox
 	ready    []*running // a stack, so that downstream tasks go first and queues stay short
 	goal     Goal
+	lag      int64 // see Origin.Lag
 
 	steps, commits, committedAt       int64
 	hasBegun, isFlushing, isPreparing bool
@@ -142,7 +143,7 @@ func (r *Replay) begin() error {
 func (r *Replay) take(q *queue) error {
 	t := q.task
 	behind := t.PartitionTime(q.input) - t.head
-	q.disorder = max(q.disorder, behind)
+	q.disorder, r.lag = max(q.disorder, behind), max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
 	if mayBeLate || r.steps-r.committedAt >= commitEvery {

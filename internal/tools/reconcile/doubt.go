@@ -8,6 +8,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -91,9 +92,8 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
-		case isTimed && up.has(func(m *graph.Node) bool {
-			return m.Holds == graph.UntilEventTime && j.Sub[m] != j.Sub[n] || j.Input[m] != nil && j.Input[m].Linked || j.isLoop(m)
-		}):
+		case isTimed && up.has(func(m *graph.Node) bool { return j.Input[m] != nil && j.Input[m].Linked || j.isLoop(m) }):
+			// The replay reads such a topic from the log, so it does not see the lag of its records.
 			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
 		}
 	}
@@ -146,14 +146,34 @@ func (j *job) doubtHistory(v *view) {
 			}
 		}
 		if c.Meta.IdleTime() > start.Meta.IdleTime() {
-			j.doubtClocks(v, sub, "CloseIdle has moved the time of %q by the wall clock")
+			j.doubtNudges(v, sub, &c.Meta)
 		}
 	}
 }
 
-// doubtClocks doubts the nodes of a sub-topology that go by event time.
-func (j *job) doubtClocks(v *view, sub *graph.Sub, format string) {
-	for _, n := range sub.Nodes {
+// doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes no
+// further than the watermark, and witness.sent sees the records that are behind that. Only CloseIdle
+// goes past all records.
+func (j *job) doubtNudges(v *view, sub *graph.Sub, m *meta.Meta) {
+	newest := int64(-1)
+	for p, c := range v.after {
+		if !j.inputs[p.Topic].HasUpstream() {
+			newest = max(newest, c.Meta.PartitionTime)
+		}
+	}
+	if _, isFormer := m.Clocks[meta.IdleClock]; isFormer || j.Env.CloseIdle > 0 || m.IdleTime() > newest {
+		j.doubtClocks(v, sub.Nodes, "CloseIdle has moved the time of %q by the wall clock")
+		return
+	}
+	plan := progress.New(j.graph, nil)
+	j.doubtClocks(v, slices.DeleteFunc(slices.Clone(sub.Nodes), func(n *graph.Node) bool {
+		return plan.OfOperator(n).FollowsTopic()
+	}), "the clock of %q may have gone on without a record, and the log does not say when")
+}
+
+// doubtClocks doubts those of some nodes that go by event time.
+func (j *job) doubtClocks(v *view, nodes []*graph.Node, format string) {
+	for _, n := range nodes {
 		if _, isTimed := j.graceOf(n); isTimed || n.IsProcessor || j.StoreOf(n).TTL > 0 {
 			v.doubts.add(n, format, n.Name)
 		}

@@ -30,7 +30,7 @@ import (
 
 // Options say what is checked.
 type Options struct {
-	// Env has the application's policies, SkipRecords, MaxIdle, MaxAhead and KeepsAborted.
+	// Env has the application's policies, SkipRecords, MaxIdle, MaxAhead, CloseIdle and KeepsAborted.
 	Env    engine.Env
 	Memory int64
 	// Start and End are savepoints. nil stands for empty state, and for the application as it is.

@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
@@ -32,6 +33,8 @@ type witness struct {
 	keys    map[*doubt]map[string][]int64 // see doubtKey
 	room    int64                         // how many more keys and times are kept
 	seed    maphash.Seed
+	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
+	keepsLag map[*graph.Input]bool
 }
 
 type timedNode struct {
@@ -58,8 +61,9 @@ func (j *job) newWitness(v *view) *witness {
 	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: j.Memory / 1024, seed: maphash.MakeSeed()}
+		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}}
 	for _, in := range j.inputs {
+		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool { return n.IsProcessor })
 		for _, n := range j.Sub[in.Node].Nodes {
 			if _, ok := j.graceOf(n); ok && in.Repartition && j.upstream(n)[in.Node] {
 				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n)})
@@ -160,6 +164,9 @@ func (w *witness) doubtReplays(topic string, recs []engine.Record) {
 // sent sees the records of repartition topics. One that is behind its own partition by more than
 // the grace is late, unless another partition lags.
 func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
+	if from.IsKept && w.keepsLag[to] {
+		from.Due = span.Add(r.Time, from.Lag) // the hold of the operator has kept the watermark back
+	}
 	if r.Time >= from.Due {
 		return
 	}
@@ -327,8 +334,10 @@ func (w *witness) doubtInputs() {
 func (w *witness) doubtTasks(r *local.Replay) (err error) {
 	clocks := w.goal(w.v.after).Clocks
 	for t := range r.Tasks {
-		if slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool { return max(t.StreamTime(), 0) < m.StreamTime() }) {
-			w.doubtClocks(w.v, t.Sub, "the application's stream time at %q is later than the input explains")
+		if slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool {
+			return max(t.StreamTime(), m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
+		}) {
+			w.doubtClocks(w.v, t.Sub.Nodes, "the application's stream time at %q is later than the input explains")
 		}
 		agenda, agendaErr := t.Agenda()
 		err = cmp.Or(err, agendaErr)

@@ -77,6 +77,7 @@ func (p *period) run(ctx context.Context, e *Env, f func(*admin.Client) error) e
 		p.Memory, p.Progress = t.Memory, bar.Set
 		p.Env = engine.Env{OnDecode: t.OnDecode, OnProcess: t.OnProcess, OnProduce: t.OnProduce, SkipRecords: t.SkipRecords,
 			MaxIdle: int64(max(-1, min(t.MaxIdle, 0))), MaxAhead: t.MaxAhead.Milliseconds(),
+			CloseIdle:    t.CloseIdle.Milliseconds(),
 			KeepsAborted: t.Guarantee == exactlyonce.AtLeastOnce}
 		return f(c)
 	})
