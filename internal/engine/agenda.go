@@ -52,6 +52,10 @@ type Item struct {
 	Hold func() int64
 	// ClosesWindows is set if the item sends the windows of an aggregation before it, once.
 	ClosesWindows bool
+	// CanFlush is set if the item holds updates of a table, which may leave early: see IsFlushed.
+	CanFlush bool
+	// Waits is for how long the item holds something back, in ms, if Node.Waits does not tell.
+	Waits int64
 
 	kind  Kind
 	store string       // that has the timers, the entries or the calls

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -18,6 +19,8 @@ type Halt struct {
 	Stopped []bool
 	// Rests stops wall timers and nudges. Their time does not count afterwards.
 	Rests bool
+	// Flushes makes operators send the updates of tables that they hold back.
+	Flushes bool
 	// IsFrozen makes the task do nothing, and have nothing to commit. Commit before setting it.
 	IsFrozen bool
 }
@@ -96,11 +99,51 @@ func (t *Task) withinLimit(input int, recs []Record, position int64) ([]Record, 
 	return recs, min(position, limit)
 }
 
+// IsFlushed reports whether the item must send all that it holds.
+func (w *Item) IsFlushed() bool { return w.CanFlush && w.task.halt.Flushes }
+
+func (t *Task) nextToFlush() *Item {
+	for _, x := range t.agenda.of(HeldResults) {
+		if x.IsFlushed() && x.Hold() != Never {
+			return x
+		}
+	}
+	return nil
+}
+
+// flush does one step for Halt.Flushes, and reports whether there was one.
+func (t *Task) flush() bool {
+	x := t.nextToFlush()
+	if x != nil {
+		t.beginStep()
+		t.setTimerRec(max(x.Time.Now(), 0))
+		t.hasUncommitted = true
+		x.run()
+	}
+	return x != nil
+}
+
 // StoreClock is the stream time of a store's operator, and when it next has something to send.
 // Delay is how long after its end a window closes.
 type StoreClock struct {
 	Now, Due, Delay int64
 	HasCalls        bool `json:",omitzero"` // results of records that the task has taken are not sent yet
+
+	// Release 598abfd neither writes nor reads the rest.
+
+	// Oldest is the event time from which on results may be missing; Never if none waits.
+	Oldest int64   `json:",omitzero"`
+	Holder *Holder `json:",omitzero"`
+}
+
+// Holder is an operator that keeps what it has yet to send in a store, or the keyed timers there.
+type Holder struct {
+	Now, Due int64 // as in StoreClock
+	// Waits is for how long it holds something back, in ms; -1 if only the user's code knows.
+	Waits         int64
+	ClosesWindows bool `json:",omitzero"` // see Item
+	CanFlush      bool `json:",omitzero"`
+	HasLimit      bool `json:",omitzero"` // so its clock depends on the speed of other tasks
 }
 
 // Owes reports whether the operator has yet to send what another one has passed.
@@ -117,27 +160,47 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	t.pin()
 	clocks = make(map[string]StoreClock)
 	for slot, d := range t.Sub.Stores {
-		time := t.writers[slot]
-		if c := cmp.Or(t.processors[t.writerOf(d.Name)], t.storeClocks[slot]); time == nil && c != nil {
-			time = &c.OperatorTime
-		}
-		c := StoreClock{Now: t.streamTime, Due: Never, Delay: t.restored[slot].delay}
-		if time != nil {
-			c.Now = time.Now()
-		}
-		for _, x := range t.agenda.items {
-			switch {
-			case x.kind == CallResults && x.store == d.Name:
-				c.HasCalls = x.Due() != Never
-			case x.Time == nil || x.Time != time || x.kind == HeldResults && time.Received() < 0:
-			case x.kind != Expiry || x.store == d.Name && !t.isSilent(x):
-				c.Due = min(c.Due, x.Due())
-			}
-		}
-		if c.HasCalls {
-			c.Due = c.Now
-		}
-		clocks[d.Name] = c
+		clocks[d.Name] = t.clockOfStore(slot, d.Name)
 	}
 	return clocks, nil
+}
+
+func (t *Task) clockOfStore(slot int, name string) StoreClock {
+	time := t.writers[slot]
+	if c := cmp.Or(t.processors[t.writerOf(name)], t.storeClocks[slot]); time == nil && c != nil {
+		time = &c.OperatorTime
+	}
+	c := StoreClock{Now: t.streamTime, Due: Never, Delay: t.restored[slot].delay, Oldest: Never}
+	if time != nil {
+		c.Now = time.Now()
+	}
+	for _, x := range t.agenda.items {
+		if x.kind == CallResults && x.store == name && x.Due() != Never {
+			c.HasCalls, c.Oldest = true, -1
+		}
+		if x.Time == nil || x.kind == Expiry && (x.store != name || t.isSilent(x)) {
+			continue
+		}
+		isOwn := x.store == name || x.kind == HeldResults && slices.Contains(x.Time.gate.stores, name)
+		if x.Time == time && (x.kind != HeldResults || time.Received() >= 0) {
+			c.Due = min(c.Due, x.Due())
+		}
+		if x.Hold == nil || !isOwn && x.Time != time {
+			continue
+		}
+		c.Oldest = min(c.Oldest, x.Hold())
+		h := Holder{Now: x.Time.Now(), Due: x.Due(), Waits: cmp.Or(x.Waits, x.Node.Waits),
+			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: x.Time.gate.HasLimit}
+		if x.kind == KeyedTimers {
+			h.Waits = -1
+		}
+		if isOwn && x.kind != Expiry && x.holder.Sends != graph.Finals {
+			c.Holder = &h
+		}
+	}
+	if c.HasCalls {
+		c.Due = c.Now
+	}
+	c.Oldest = cmp.Or(c.Oldest, -1) // 0 is for release 598abfd
+	return c
 }

@@ -290,7 +290,7 @@ func (t *Task) hasToFollow() bool {
 			return true
 		}
 	}
-	return t.limits.isStale
+	return t.limits.isStale || t.halt.Flushes && t.nextToFlush() != nil
 }
 
 // takeSurveys takes over the watermarks that hold now.

@@ -9,8 +9,8 @@ import (
 )
 
 // CatchUp is Worker.CatchUp for an instance that is alone, and has one worker.
-func (in *Instance) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) ([]engine.Pending, bool) {
-	return in.workers[0].CatchUp(ctx, stable)
+func (in *Instance) CatchUp(ctx context.Context) ([]engine.Pending, bool) {
+	return in.workers[0].CatchUp(ctx)
 }
 
 // HasCopied reports whether all global tables of a topic have a record.

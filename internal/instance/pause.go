@@ -15,6 +15,7 @@ func (in *Instance) IsTrial() bool { return in.env.IsTrial() }
 func (in *Instance) newAgent(isDual bool) *pause.Agent {
 	return pause.NewAgent(in.env.Cluster, pause.Host{
 		IsDual: isDual,
+		Survey: in.env.Surveyor.Survey,
 		Changed: func() {
 			for _, w := range in.workers {
 				w.Wake()

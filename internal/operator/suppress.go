@@ -57,7 +57,7 @@ func Suppress[K comparable, V any](
 	)
 	run := guarded(t, n, func() { x.wait(rec, key, change) })
 	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
-		ClosesWindows: s.Since != nil})
+		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
 		if x.work.HasYielded() && (r.Time > x.time.Received() || x.full()) {
@@ -172,6 +172,8 @@ func (s *suppressor[K, V]) isDue() bool {
 	case !ok:
 		return false
 	case row.Time <= span.Sub(s.time.Now(), s.Wait): // Time+Wait could exceed the largest time
+		return true
+	case s.work.IsFlushed():
 		return true
 	case !s.full():
 		return false

@@ -1,7 +1,10 @@
 package progress
 
 import (
+	"fmt"
+	"hash/fnv"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -67,6 +70,7 @@ type Survey struct {
 	hasFormer  map[*Sink]bool // some task has committed no hold for it
 	sent       map[*graph.Node]int64
 	turns      map[int][]Turn // by id of the sub-topology
+	digest     func() uint64
 }
 
 // surveyed sums up the partitions of a source.
@@ -84,6 +88,15 @@ func EndsOnly(ends map[TopicPartition]int64) *Survey {
 	s := &Survey{partitions: make(map[TopicPartition]*Partition, len(ends))}
 	for at, end := range ends {
 		s.partitions[at] = &Partition{TopicPartition: at, End: end, Limit: math.MaxInt64, time: -1}
+	}
+	return s
+}
+
+// OffsetsOnly returns a survey that is good only for a Barrier. It needs no plan, and keeps the slice.
+func OffsetsOnly(all []Partition) *Survey {
+	s := &Survey{HasOffsets: true, byInput: make(map[*graph.Node][]*Partition)}
+	for i, p := range all {
+		s.byInput[p.Input.Node] = append(s.byInput[p.Input.Node], &all[i])
 	}
 	return s
 }
@@ -107,7 +120,7 @@ func (p *Plan) newSurvey(all []Partition, latest int64) *Survey {
 			s.findSent(n, latest)
 		}
 	}
-	s.turns = p.turns(s)
+	s.turns, s.digest = p.turns(s), sync.OnceValue(func() uint64 { return digestOf(all) })
 	return s
 }
 
@@ -179,6 +192,20 @@ func (s *Survey) End(at TopicPartition) (end int64, ok bool) {
 		return p.End, true
 	}
 	return -1, false
+}
+
+// Digest returns a hash of the committed offsets with their metadata. It is never 0.
+func (s *Survey) Digest() uint64 { return s.digest() }
+
+func digestOf(all []Partition) (sum uint64) {
+	for _, p := range all {
+		if p.Meta != nil {
+			h := fnv.New64a()
+			fmt.Fprintln(h, p.Topic, p.Partition, p.Next, p.Meta.Encode())
+			sum += h.Sum64()
+		}
+	}
+	return max(sum, 1)
 }
 
 // Limit returns Partition.Limit.

@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -29,6 +30,8 @@ type Host struct {
 	Changed func()
 	// Leads reports whether the instance has the first task.
 	Leads func() bool
+	// Survey returns a survey that was asked for after the call.
+	Survey func(context.Context) (*progress.Survey, error)
 }
 
 // Agent follows the pauses for an instance. A nil Agent has none.
@@ -171,7 +174,8 @@ func (a *Agent) Has(task string, ack Ack) bool {
 
 // Same reports whether two acknowledgements say the same to the coordinator.
 func (a Ack) Same(b Ack) bool {
-	return a.Epoch == b.Epoch && a.IsBlocked == b.IsBlocked && a.Time == b.Time && maps.Equal(a.Next, b.Next)
+	return a.Epoch == b.Epoch && a.IsBlocked == b.IsBlocked && a.Time == b.Time && a.Survey == b.Survey &&
+		maps.Equal(a.Next, b.Next)
 }
 
 // Run follows the topic until ctx ends. Its jobs run apart, so no request delays an order.

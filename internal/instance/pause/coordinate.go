@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
 // round is one look of the coordinator at the acknowledgements of an order.
@@ -95,7 +96,27 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 	case n.Waits != "":
 		return None, n, nil
 	}
-	return Stopping, note{}, err
+	if task, err := r.unsettled(ctx); task != "" || err != nil {
+		return None, note{Waits: "task " + task + " has not seen the last commits of the others"}, err
+	}
+	return Stopping, note{}, nil
+}
+
+// unsettled returns a task whose clocks a new survey may move: something was committed since its last.
+func (r *round) unsettled(ctx context.Context) (task string, err error) {
+	var s *progress.Survey
+	for _, task := range slices.Sorted(maps.Keys(r.acks)) {
+		seen := r.acks[task].Survey
+		if seen != 0 && s == nil {
+			if s, err = r.host.Survey(ctx); s == nil {
+				return "", err
+			}
+		}
+		if seen != 0 && seen != s.Digest() {
+			return task, nil
+		}
+	}
+	return "", nil
 }
 
 // written returns the inputs so that Cluster.Ends gives their high watermarks: the markers of the

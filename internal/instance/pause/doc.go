@@ -11,9 +11,9 @@
 // acknowledged it:
 //
 //   - Approaching: tasks cut their fetches at the offsets. The stage ends when all are there.
-//   - Draining: tasks take no source records, wall timers or watermarks, and commit at once. The
-//     stage ends when the topics between sub-topologies end where the tasks rest. A pause at
-//     offsets also waits until no watermark would move a clock.
+//   - Draining: tasks take no source records, wall timers or nudges, and commit at once. The stage
+//     ends when they are at rest: the topics between sub-topologies are read to their ends, and
+//     nothing was committed since a survey that moved no clock. What operators hold stays stored.
 //   - Stopping: tasks commit once more, and then have nothing to commit. When all have done so, the
 //     application is paused.
 //
@@ -28,5 +28,5 @@
 // The same topic has the Role of an application in a dual run. A task that is not live gets a sink
 // that redirects, and a change of role reopens the task. dualrun.Cutover lists the steps by which
 // the role moves. Equal offsets do not mean equal final results, so acknowledgements have each
-// operator's clock and next due time.
+// operator's clock and what it holds.
 package pause

@@ -4,7 +4,6 @@ import (
 	"encoding/json/v2"
 	"fmt"
 	"hash/fnv"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -58,8 +57,10 @@ type Request struct {
 	// the order by event time is kept. Otherwise the sources that it lacks stop at Others, or at once.
 	At     Offsets `json:",omitzero"`
 	Others Offsets `json:",omitzero"`
-	// Clocks has, by store, watermarks that tasks take once they are at the offsets.
+	// Clocks has, by store, times to which tasks are nudged once they are at the offsets: see
+	// engine.Task.Pursue.
 	Clocks  Offsets `json:",omitzero"`
+	Flushes bool    `json:",omitzero"` // see engine.Halt; release 598abfd ignores it
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
 
 	// The client sets the rest.
@@ -74,11 +75,13 @@ const version = 1
 // note is the value of the keys "pause/<name>/<stage>", ".../lease" and ".../waits". Each stage has
 // its own key, so that a former coordinator cannot take a pause back.
 type note struct {
-	ID         string           // of the request
-	Watermarks map[string]int64 `json:",omitzero"` // draining: by task
-	Unread     int64            `json:",omitzero"` // paused
-	Tasks      []string         `json:",omitzero"` // paused: all that have acknowledged
-	Waits      string           `json:",omitzero"`
+	ID     string   // of the request
+	Unread int64    `json:",omitzero"` // paused
+	Tasks  []string `json:",omitzero"` // paused: all that have acknowledged
+	Waits  string   `json:",omitzero"`
+	// Watermarks are written by a coordinator of release 598abfd while it drains. They only count for
+	// the epoch, which must be the same in both releases.
+	Watermarks map[string]int64 `json:",omitzero"`
 }
 
 const (
@@ -169,18 +172,19 @@ type Order struct {
 	Pauses []Pause
 	Role   Role
 	// Epoch is equal in all instances that have read the same role, requests and stages.
-	Epoch      uint64
-	Stage      Stage // the latest
-	IsNow      bool  // a pause has no offsets
-	WantsAcks  bool
-	Watermarks map[string]int64 // by task
+	Epoch uint64
+	Stage Stage // the latest
+	IsNow bool  // a pause has no offsets
+	// WantsResults is unset if all pauses are only for a copy of the state, which has the stored calls.
+	WantsResults bool
+	WantsAcks    bool
 }
 
 func orderOf(role Role, pauses []Pause) *Order {
-	o, h := &Order{Pauses: pauses, Role: role, Watermarks: make(map[string]int64)}, fnv.New64a()
+	o, h := &Order{Pauses: pauses, Role: role}, fnv.New64a()
 	for _, p := range pauses {
 		o.Stage, o.IsNow, o.WantsAcks = max(o.Stage, p.Stage), o.IsNow || p.At == nil, o.WantsAcks || p.Stage < Paused
-		maps.Copy(o.Watermarks, p.notes[Draining].Watermarks)
+		o.WantsResults = o.WantsResults || p.At != nil || p.Lease == 0
 		fmt.Fprintln(h, p.ID, p.Stage, p.notes[Draining].Watermarks)
 	}
 	fmt.Fprint(h, role.key)
@@ -202,6 +206,23 @@ func (o *Order) Limit(topic string, partition int32, isSource bool) int64 {
 	return limit
 }
 
+// Goals returns what the pauses ask of the tasks of a partition that rest at their offsets.
+func (o *Order) Goals(partition int32) (clocks map[string]int64, flushes bool) {
+	clocks = make(map[string]int64)
+	for _, p := range o.Pauses {
+		if p.Stage != Draining || o.Stage != Draining {
+			continue
+		}
+		flushes = flushes || p.Flushes
+		for store, times := range p.Clocks {
+			if at, ok := times[partition]; ok {
+				clocks[store] = max(clocks[store], at)
+			}
+		}
+	}
+	return clocks, flushes
+}
+
 // Ack is the value of the key "ack/<task>": the task has done what it can under an order. From
 // Draining on, it has also committed that.
 type Ack struct {
@@ -211,9 +232,11 @@ type Ack struct {
 	Next      map[string]int64             // by input
 	IsBlocked bool                         `json:",omitzero"` // it has records that it cannot take
 	Time      int64                        // stream time
-	HeldBack  int64                        `json:",omitzero"` // ms, by the watermark
 	Clocks    map[string]engine.StoreClock `json:",omitzero"`
 	Between   []string                     `json:",omitzero"` // see graph.Graph.Between
+	// Survey is the digest of the last survey of a draining task, which has moved no clock. It is 0 if
+	// the task waits for none.
+	Survey uint64 `json:",string,omitzero"`
 }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {

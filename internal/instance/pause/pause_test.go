@@ -33,7 +33,7 @@ func orderIn(text string) *Order {
 func TestRecordsKeepTheirMeaning(t *testing.T) {
 	o := orderIn(records)
 	limits := [...]int64{o.Limit("in", 0, true), o.Limit("in", 1, true), o.Limit("new", 0, true), o.Limit("mid", 0, false)}
-	if o.Stage != Draining || o.IsNow || o.Watermarks["1_0"] != 99 || limits != [...]int64{7, 3, 0, engine.NoLimit} {
+	if o.Stage != Draining || o.IsNow || limits != [...]int64{7, 3, 0, engine.NoLimit} {
 		t.Errorf("order %+v with limits %v", o, limits)
 	}
 	if o.Epoch != 0x6e459002f67d41c3 { // releases in one group must agree on it

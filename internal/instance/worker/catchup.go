@@ -2,26 +2,28 @@ package worker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// CatchUp is for a worker that has all tasks of its application. It reports whether they have done
-// and committed all that follows from the records up to the last stable offsets. It brings commits
-// and watermarks forward, so call it until then.
+// CatchUp is for a worker that has all tasks of its application. It reports whether they are at rest:
+// they have done and committed all that follows from their records, and a survey moves no clock. It
+// brings commits and surveys forward, so call it until then. Meanwhile the tasks rest as in a pause,
+// because timers could make new work for ever.
 //
 // pending has the agendas of the tasks.
-func (w *Worker) CatchUp(ctx context.Context, stable func(topic string, p int32) int64) (pending []engine.Pending,
-	ok bool) {
+func (w *Worker) CatchUp(ctx context.Context) (pending []engine.Pending, ok bool) {
 	result := make(chan []engine.Pending, 1)
 	w.do(ctx, func() {
-		switch {
-		case w.state != processing || !w.hasReadAll(stable):
+		switch w.setCatchingUp(true); {
+		case w.state != processing || !w.isIdle():
 		case w.hasWork():
 			w.commitNow = true
-		case w.hasLastWatermarks(ctx):
+		case w.isAtRest(ctx):
 			if all, ok := w.agendas(); ok {
-				w.holdsWallTimers = false
+				w.setCatchingUp(false)
 				result <- all
 			}
 		}
@@ -33,41 +35,39 @@ func (w *Worker) CatchUp(ctx context.Context, stable func(topic string, p int32)
 	return pending, ok
 }
 
-func (w *Worker) hasReadAll(stable func(topic string, p int32) int64) bool {
+func (w *Worker) setCatchingUp(is bool) {
+	if w.isCatchingUp != is {
+		w.isCatchingUp = is
+		w.clock.read()
+		w.haltTasks()
+	}
+}
+
+// isIdle reports whether all tasks are open, and have nothing to do.
+func (w *Worker) isIdle() bool {
 	g, tasks := w.env.Cluster.Resolved(), 0
 	for _, s := range g.Subs {
 		tasks += int(w.env.Cluster.Topics.Tasks(s))
 	}
-	for _, t := range w.tasks {
+	return len(w.tasks) == tasks && !slices.ContainsFunc(w.tasks, func(t *Task) bool {
 		reason := t.waitsFor(w.clock.uptime()).Reason
-		w.holdsWallTimers = w.holdsWallTimers || reason == engine.Calls
-		if t.sub != g.Sub(t.sub.ID) || reason != engine.NoInput {
-			return false
-		}
-		for _, i := range t.inputs {
-			if t.Next(i) < stable(t.topic(i), t.taskID.Partition) {
-				return false
-			}
-		}
-	}
-	return len(w.tasks) == tasks
+		return t.sub != g.Sub(t.sub.ID) || reason != engine.NoInput && reason != engine.Paused
+	})
 }
 
-func (w *Worker) hasLastWatermarks(ctx context.Context) bool {
+// isAtRest reports whether a new survey shows all inputs committed, and moves no clock.
+func (w *Worker) isAtRest(ctx context.Context) bool {
 	questions, now := make(map[*Task]*engine.Question), w.clock.uptime()
 	for _, t := range w.tasks {
-		if needs, err := t.Needs(now); err != nil {
+		if _, err := t.Needs(now); err != nil {
 			w.failed(t, err)
 			return false
-		} else if needs.Survey.Exists() || needs.Ends.Exists() {
-			questions[t] = t.Question(now)
 		}
-	}
-	if len(questions) == 0 {
-		return true
+		questions[t] = t.Question(now)
 	}
 	s, err := w.env.Surveyor.Survey(ctx)
-	return err == nil && !w.answer(questions, s)
+	return err == nil && !w.answer(questions, s) && w.isIdle() &&
+		progress.NewBarrier(w.env.Cluster.Resolved().Inputs()).Pass(s)
 }
 
 // agendas returns false if a task fails.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -14,7 +15,8 @@ const (
 	// loopFor is how long a pause without offsets drains users' topics between sub-topologies. Other
 	// producers may write them too, or they may form a loop.
 	loopFor = 5 * time.Second
-	// callsFor is how long a pause waits for calls in the background. Then their records stay stored.
+	// callsFor is how long a pause that wants results waits for calls in the background. Then their
+	// records stay stored.
 	callsFor = 10 * time.Second
 )
 
@@ -33,6 +35,7 @@ type acknowledged struct {
 	limits    []int64
 	processed int64     // engine.Task.Processed
 	moved     time.Time // when the task last had no record, or took one
+	survey    uint64    // the digest of the last survey if it has left nothing to do; else 0
 }
 
 // Wake makes the worker look at the order of Env.Pauses.
@@ -63,14 +66,18 @@ func (w *Worker) followOrder() {
 	}
 	p.order, p.stage, p.stopsLoops = o, o.Stage, stopsLoops
 	w.clock.read()
+	w.haltTasks()
+	if w.isFrozen() {
+		w.failures = 0 // no commit is to come
+	}
+}
+
+func (w *Worker) haltTasks() {
 	for _, t := range w.tasks {
 		if t.followOrder() {
 			w.stopFetching(t)
 			w.consume(t)
 		}
-	}
-	if w.isFrozen() {
-		w.failures = 0 // no commit is to come
 	}
 }
 
@@ -78,7 +85,12 @@ func (w *Worker) followOrder() {
 func (t *Task) followOrder() (mustFetch bool) {
 	w := t.worker
 	p := &w.pausing
-	h := engine.Halt{Rests: w.isResting(), IsFrozen: w.isFrozen()}
+	h := engine.Halt{Rests: w.isResting() || w.isCatchingUp, IsFrozen: w.isFrozen()}
+	var goals map[string]int64
+	if w.isResting() {
+		goals, h.Flushes = p.order.Goals(t.taskID.Partition)
+	}
+	t.Pursue(goals)
 	for i, in := range t.sub.Inputs {
 		if p.stage > pause.None {
 			isSource := w.env.Graph.IsSource(in)
@@ -105,7 +117,7 @@ func (w *Worker) acknowledge() {
 	}
 	for _, t := range w.tasks {
 		isShort := func(i int) bool { return t.acked.limits[i] != engine.NoLimit && t.Next(i) < t.acked.limits[i] }
-		if !w.isResting() && slices.ContainsFunc(t.inputs, isShort) {
+		if !w.isResting() && slices.ContainsFunc(t.inputs, isShort) || t.acked.survey == 0 && t.settles() {
 			continue
 		}
 		if err := t.acknowledge(); err != nil {
@@ -128,7 +140,29 @@ func (t *Task) isBusy() bool {
 	case engine.NoReason, engine.DueFirst:
 		return true
 	}
-	return time.Since(a.moved) < blockedAfter || reason == engine.Calls && time.Since(w.pausing.since) < callsFor
+	return time.Since(a.moved) < blockedAfter ||
+		reason == engine.Calls && w.pausing.order.WantsResults && time.Since(w.pausing.since) < callsFor
+}
+
+// settles reports whether a pause waits until a survey moves no clock of the task. One without offsets
+// must hold soon, also if surveys fail.
+func (t *Task) settles() bool {
+	p := &t.worker.pausing
+	if p.stage != pause.Draining || p.order.IsNow && time.Since(p.since) >= blockedAfter || !t.retryAt.IsZero() {
+		return false
+	}
+	needs, _ := t.Needs(t.worker.clock.uptime()) // askSurveys reports the error
+	return needs.Survey.Exists() || needs.Ends.Exists()
+}
+
+// noteSurvey is called when the task has got a whole survey.
+func (t *Task) noteSurvey(s *progress.Survey, isNew bool) {
+	w := t.worker
+	t.acked.survey = 0
+	if w.pausing.stage == pause.Draining && !isNew && !t.HasUncommitted() &&
+		t.Wait(w.clock.uptime()).Reason != engine.DueFirst {
+		t.acked.survey = s.Digest()
+	}
 }
 
 func (t *Task) acknowledge() (err error) {
@@ -145,6 +179,9 @@ func (t *Task) acknowledge() (err error) {
 	}
 	if w.isResting() {
 		ack.Time = t.StreamTime()
+	}
+	if t.settles() {
+		ack.Survey = a.survey
 	}
 	isRepeat := ack.Same(a.last)
 	if isRepeat && time.Since(a.at) < time.Second {

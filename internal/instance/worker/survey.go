@@ -105,6 +105,7 @@ func (w *Worker) askSurveys() {
 			w.failed(t, err)
 			return
 		}
+		needs.Survey.IsUrgent = needs.Survey.IsUrgent || t.settles()
 		t.needs = [lanes]engine.Need{needs.Survey, needs.Ends, {At: engine.Never}}
 		if t.lacksEnds {
 			t.needs[ownEnds], t.needs[missingEnds] = t.needs[missingEnds], needs.Ends
@@ -196,7 +197,9 @@ func (w *Worker) answer(questions map[*Task]*engine.Question, s *progress.Survey
 		if isNew = isNew || hasNew; t.Turn().Until != slowest.Until {
 			t.wait.since = time.Now() // to wait for a source that moves is no fault
 		}
-		if !s.HasOffsets {
+		if s.HasOffsets {
+			t.noteSurvey(s, hasNew)
+		} else {
 			t.lacksEnds = slices.ContainsFunc(t.sources(), func(p progress.TopicPartition) bool {
 				_, ok := s.End(p)
 				return !ok

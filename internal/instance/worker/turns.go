@@ -13,7 +13,7 @@ const runLength = 256
 
 // punctuate runs the timers that are due.
 func (w *Worker) punctuate() {
-	if w.state != processing || w.holdsWallTimers {
+	if w.state != processing {
 		return
 	}
 	for _, t := range w.tasks {

@@ -37,8 +37,8 @@ type Worker struct {
 	lanes   [lanes]lane
 	reports reports
 	pausing pausing
-	// holdsWallTimers is set while CatchUp waits for calls. Timers could start new ones for ever.
-	holdsWallTimers bool
+	// isCatchingUp makes the tasks rest until CatchUp succeeds.
+	isCatchingUp bool
 }
 
 // run is the loop of the worker. Each round first does what other goroutines have asked for, and

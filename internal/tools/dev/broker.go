@@ -32,14 +32,6 @@ func startBroker(partitions int32) (*broker, error) {
 	return &broker{Cluster: c}, nil
 }
 
-// stable returns the last stable offset of a partition.
-func (b *broker) stable(topic string, p int32) int64 {
-	if info := b.PartitionInfo(topic, p); info != nil {
-		return info.LastStableOffset
-	}
-	return 0
-}
-
 func (s *session) createTopics(ctx context.Context) error {
 	if err := kolk.CreateTopics(ctx, s.Topology, s.App, int(s.Partitions)); err != nil {
 		return err

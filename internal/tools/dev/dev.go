@@ -179,7 +179,7 @@ func (s *session) flush(ctx context.Context) error {
 }
 
 func (s *session) hasCaughtUp(ctx context.Context) (ok bool) {
-	s.summary.Pending, ok = s.instance.CatchUp(ctx, s.broker.stable)
+	s.summary.Pending, ok = s.instance.CatchUp(ctx)
 	return ok
 }
 

@@ -11,11 +11,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
-
-// errApart means that the versions have not sent the same results at this moment.
-var errApart = errors.New("at this moment a cut-over would lose or repeat results")
 
 // pair is the version that writes the real outputs, and the other one.
 type pair [2]*Version
@@ -42,6 +40,7 @@ func (r *Run) catchUp(ctx context.Context, p pair) error {
 	}
 }
 
+// reachEnds returns when the records that the version's inputs have now are processed.
 func (v *Version) reachEnds(ctx context.Context) error {
 	committed, err := v.Pauses.Committed(ctx, false)
 	read := committed.Topics()
@@ -50,18 +49,23 @@ func (v *Version) reachEnds(ctx context.Context) error {
 		return err
 	}
 	ends, err := v.Pauses.Ends(ctx, topics)
-	for err == nil {
-		var lag int64
+	all := &graph.Input{Node: new(graph.Node)} // the old version has a graph of its own
+	for barrier := progress.NewBarrier([]*graph.Input{all}); err == nil; {
+		var partitions []progress.Partition
 		for _, o := range committed {
-			lag += max(0, ends[o.Topic][o.Partition]-o.Next)
+			if end, ok := ends[o.Topic][o.Partition]; ok {
+				partitions = append(partitions, progress.Partition{Input: all, Next: o.Next, End: end, Meta: &o.Meta,
+					TopicPartition: progress.TopicPartition{Topic: o.Topic, Partition: o.Partition}, Limit: engine.NoLimit})
+			}
 		}
-		if lag == 0 {
+		s := progress.OffsetsOnly(partitions)
+		if barrier.Pass(s) {
 			return nil
 		}
 		retry.Sleep(ctx, 200*time.Millisecond)
 		if committed, err = v.Pauses.Committed(ctx, false); ctx.Err() != nil {
 			return fmt.Errorf("%s is still %d offsets behind; look at `status --application %[1]s`, or raise --wait: %[3]w",
-				v.Application, lag, ctx.Err())
+				v.Application, barrier.Left(s), ctx.Err())
 		}
 	}
 	return err
@@ -71,7 +75,8 @@ func (v *Version) reachEnds(ctx context.Context) error {
 type cut struct {
 	pair
 	leases [2]*pause.Lease
-	apart  error // wraps errApart, or is nil
+	at     pause.Request // with the offsets
+	gaps   gaps
 }
 
 // atCut calls f at a cut. The pauses end when f returns, or soon after this process.
@@ -108,26 +113,52 @@ func (r *Run) atCut(ctx context.Context, p pair, f func(context.Context, *cut) e
 // align first stops both versions, so that neither has passed the ends that it then takes for the
 // offsets. Ends of one moment keep joins as they are without a pause.
 func (c *cut) align(ctx context.Context, topics []string) error {
-	move := func(r pause.Request) error {
-		r.Holder, r.Reason = holder, "both versions go to the same offsets"
-		// The live one comes first: on the way back, the other may read what it writes.
-		return c.each(func(i int, _ *Version) error { return c.leases[i].Move(ctx, r) })
-	}
-	if err := move(pause.Request{NoDrain: true}); err != nil {
+	if err := c.move(ctx, pause.Request{NoDrain: true}); err != nil {
 		return err
 	}
 	ends, err := c.pair[0].Pauses.Ends(ctx, topics)
-	r := pause.Request{At: pause.Offsets{}, Others: ends}
-	// Watermarks depend on timing. Each one that a version has had is right for the other too.
-	for round := 0; err == nil && round < 3 && (round == 0 || c.apart != nil); round++ {
-		if err = move(r); err == nil {
-			r.Clocks, c.apart = c.compareClocks()
-		}
-	}
 	if err != nil {
 		return err
 	}
+	c.at = pause.Request{At: pause.Offsets{}, Others: ends, Clocks: pause.Offsets{}}
+	return c.rest(ctx)
+}
+
+func (c *cut) move(ctx context.Context, r pause.Request) error {
+	r.Holder, r.Reason = holder, "both versions go to the same offsets"
+	// The live one comes first: on the way back, the other may read what it writes.
+	return c.each(func(i int, _ *Version) error { return c.leases[i].Move(ctx, r) })
+}
+
+// rest returns when both versions are at rest at the offsets.
+func (c *cut) rest(ctx context.Context) error {
+	if err := c.move(ctx, c.at); err != nil {
+		return err
+	}
+	c.gaps = findGaps([2]string{c.pair[0].Application, c.pair[1].Application},
+		[2][]pause.Ack{c.leases[0].Acks, c.leases[1].Acks})
 	return c.compareOffsets()
+}
+
+// closeGaps lets each version send what the other has sent. What a round sends can open a gap further
+// down. Nothing is sent early for a cut-over that must be refused anyway.
+func (c *cut) closeGaps(ctx context.Context) error {
+	for range 3 {
+		flushes := c.gaps.first(flush) != nil
+		if c.gaps.first(noCure) != nil || !flushes && len(c.gaps.goals) == 0 {
+			break
+		}
+		c.at.Flushes = c.at.Flushes || flushes
+		for store, goals := range c.gaps.goals {
+			for p, at := range goals {
+				c.at.Clocks.Raise(store, p, at)
+			}
+		}
+		if err := c.rest(ctx); err != nil {
+			return err
+		}
+	}
+	return c.gaps.err()
 }
 
 func (c *cut) compareOffsets() error {
@@ -154,39 +185,6 @@ func (c *cut) compareOffsets() error {
 		}
 	}
 	return nil
-}
-
-// compareClocks returns the later clock of each store, and errApart if one version has yet to send
-// what the other has sent.
-func (c *cut) compareClocks() (later pause.Offsets, apart error) {
-	later = make(pause.Offsets)
-	clocks := [2]map[string]map[int32]engine.StoreClock{{}, {}}
-	for i, l := range c.leases {
-		for _, ack := range l.Acks {
-			for store, clock := range ack.Clocks {
-				if clocks[i][store] == nil {
-					clocks[i][store] = make(map[int32]engine.StoreClock)
-				}
-				clocks[i][store][ack.Partition] = clock
-			}
-		}
-	}
-	for i, v := range c.pair {
-		for store, own := range clocks[i] {
-			others := clocks[1-i][store]
-			for p, clock := range own {
-				for q, other := range others { // with other partition counts, any two may share keys
-					if (p == q || len(own) != len(others)) && clock.Owes(other) {
-						later.Raise(store, p, other.Now)
-						apart = fmt.Errorf("%w: %s sends results of store %s, partition %d, at event time %s, "+
-							"and the other version has passed them", errApart, v.Application, store, p,
-							time.UnixMilli(clock.Due).UTC().Format(time.RFC3339))
-					}
-				}
-			}
-		}
-	}
-	return later, apart
 }
 
 // check returns nil if neither version has committed since the cut.

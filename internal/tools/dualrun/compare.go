@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
@@ -71,21 +72,35 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 			return nil, err
 		}
 	}
-	var apart error
+	var open gaps
 	err = r.atCut(ctx, both, func(ctx context.Context, c *cut) error {
-		apart = c.apart
+		open = c.gaps
 		return errors.Join(read(ctx, cluster.Written), c.check(ctx))
 	})
 	for _, x := range outputs {
 		if err != nil {
 			return nil, err
 		}
-		if err = x.compare(ctx, o); apart != nil && x.report.Verdict() != diff.Equal {
-			x.report.Notes = append(x.report.Notes, apart.Error())
-		}
+		err = x.compare(ctx, o, r.oldestGap(open, x.names[0]))
 		reports = append(reports, x.report)
 	}
 	return reports, err
+}
+
+// oldestGap returns the gap before an output that begins first. Its time is engine.Never if there is
+// none. Where the new graph does not tell, a gap concerns all outputs.
+func (r *Run) oldestGap(open gaps, topic string) gap {
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.SharedStores, r.config.Graph.Subs...)
+	writes := func(n *graph.Node) bool { return flow.Output[n] != nil && flow.Output[n].Name == topic }
+	first := gap{oldest: engine.Never}
+	for _, g := range open.all {
+		behind := flow.Downstream(nil, flow.Writers[g.store]...)
+		isBeside := len(behind) > 0 && slices.ContainsFunc(flow.Nodes, writes) && !slices.ContainsFunc(behind, writes)
+		if !isBeside && g.oldest < first.oldest {
+			first = g
+		}
+	}
+	return first
 }
 
 func (r *Run) checkCompare(ctx context.Context) error {
@@ -183,17 +198,18 @@ func (x *output) read(ctx context.Context, c *admin.Client, end cluster.Bound) e
 	return cmp.Or(errs...)
 }
 
-// put adds a row whose value is the JSON of key and value, with a zero byte in between.
+// put adds a row whose value is the event time (8), and the JSON of key and value with a zero byte in
+// between.
 func (x *output) put(side int, k changelog.Record) error {
 	key, value := jsonOf(x.topic.Key, k.Key), jsonOf(x.topic.Value, k.Value)
-	row := slices.Concat(key, []byte{0}, value)
+	row := slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(k.Timestamp)), key, []byte{0}, value)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !x.isStream && k.Key != nil {
 		return x.log(side).Put(shortened(key), row)
 	}
 	x.count++
-	return x.streams[side].Add(nil, binary.BigEndian.AppendUint64(shortened(row), x.count), row)
+	return x.streams[side].Add(nil, binary.BigEndian.AppendUint64(shortened(row[8:]), x.count), row)
 }
 
 // jsonOf keeps the members of a JSON object that the new version's type does not have.
@@ -228,14 +244,17 @@ func (x *output) number(side int) error {
 	})
 }
 
-func (x *output) compare(ctx context.Context, o CompareOptions) error {
+func (x *output) compare(ctx context.Context, o CompareOptions, open gap) error {
 	if err := errors.Join(x.number(0), x.number(1)); err != nil {
 		return err
 	}
 	split := func(row []byte) (key, value jsontext.Value) {
-		key, value, _ = bytes.Cut(slices.Clone(row), []byte{0})
+		if row != nil {
+			key, value, _ = bytes.Cut(slices.Clone(row[8:]), []byte{0})
+		}
 		return key, value
 	}
+	isInGap := func(row []byte) bool { return row != nil && int64(binary.BigEndian.Uint64(row)) >= open.oldest }
 	rowOf := func(_, want, got []byte) (r diff.Row) {
 		if r.Key, r.Want = split(want); got != nil {
 			r.Key, r.Got = split(got)
@@ -249,8 +268,11 @@ func (x *output) compare(ctx context.Context, o CompareOptions) error {
 			case got == nil && !x.hasStart:
 				earlier++
 				return diff.Ignored, nil
-			case want != nil && got != nil && diff.EqualJSON(r.Want, r.Got, o.Tolerance):
+			case want != nil && got != nil && (bytes.Equal(want[8:], got[8:]) || diff.EqualJSON(r.Want, r.Got, o.Tolerance)):
 				return diff.Equal, nil
+			case isInGap(want) || isInGap(got):
+				x.report.Doubt("some results are not sent yet: %s", open.why)
+				return diff.CannotTell, nil
 			case x.lost != "" && (want == nil || got == nil):
 				return diff.CannotTell, nil
 			}

@@ -190,7 +190,7 @@ func (p *Cutover) attempt(ctx context.Context) error {
 			return err
 		}
 		if tries == 3 || !retry.Sleep(ctx, 5*time.Second) {
-			return refuse("%w; try again after that time", err)
+			return refuse("%w", err)
 		}
 	}
 }
@@ -209,8 +209,8 @@ func (p *Cutover) begin(ctx context.Context) error {
 // hand is steps 2 to 4. c is nil if the heir resends.
 func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	if c != nil {
-		if c.apart != nil {
-			return c.apart
+		if err := c.closeGaps(ctx); err != nil {
+			return err
 		}
 		if _, _, err := p.stop(ctx, p.to); err != nil {
 			return err

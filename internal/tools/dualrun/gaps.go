@@ -1,0 +1,184 @@
+package dualrun
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+)
+
+// Equal offsets do not mean equal results: operators hold some back, and clocks depend on timing. So
+// the acknowledgements of a cut say what each store holds.
+
+// errApart means that the versions have not sent the same results at this moment.
+var errApart = errors.New("at this moment a cut-over would lose or repeat results")
+
+// gap is a store whose results one version may have sent, and the other not.
+type gap struct {
+	store  string
+	oldest int64  // results before this event time are not concerned
+	why    string // names the version that holds them
+	cure   cure
+	remedy string // if the cure fails
+}
+
+// cure says what closes a gap.
+type cure int
+
+const (
+	noCure     cure = iota // only later records, if anything
+	laterClock             // see gaps.goals
+	flush                  // both versions send the updates that they hold
+	noNeed                 // the heir will repeat some updates, which does no harm
+)
+
+// gaps are all gaps of a cut.
+type gaps struct {
+	all   []gap
+	goals pause.Offsets // by store: the clocks of the other version, where one owes results
+}
+
+// clocks are those of a store's partitions in one version.
+type clocks map[int32]engine.StoreClock
+
+// findGaps takes the giver first.
+func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
+	stores := make(map[string]*[2]clocks)
+	for i := range acks {
+		for _, ack := range acks[i] {
+			for store, clock := range ack.Clocks {
+				if stores[store] == nil {
+					stores[store] = &[2]clocks{{}, {}}
+				}
+				stores[store][i][ack.Partition] = clock
+			}
+		}
+	}
+	g := gaps{goals: make(pause.Offsets)}
+	for _, store := range slices.Sorted(maps.Keys(stores)) {
+		both := stores[store]
+		oldest := min(both[0].oldest(), both[1].oldest())
+		for i, own := range both {
+			for _, p := range slices.Sorted(maps.Keys(own)) {
+				s := side{store: store, partition: p, own: own, others: both[1-i], isGiver: i == 0}
+				s.look(g.goals, func(c cure, remedy, format string, args ...any) {
+					g.all = append(g.all, gap{store, oldest, fmt.Sprintf("in store %s, partition %d, %s %s", store, p,
+						names[i], fmt.Sprintf(format, args...)), c, remedy})
+				})
+			}
+		}
+	}
+	return g
+}
+
+// first returns the first gap with one of some cures, or nil.
+func (g gaps) first(cures ...cure) *gap {
+	for _, c := range cures {
+		if i := slices.IndexFunc(g.all, func(x gap) bool { return x.cure == c }); i >= 0 {
+			return &g.all[i]
+		}
+	}
+	return nil
+}
+
+// err wraps errApart if a gap forbids a cut-over.
+func (g gaps) err() error {
+	if x := g.first(noCure, laterClock, flush); x != nil {
+		return fmt.Errorf("%w: %s; %s", errApart, x.why, x.remedy)
+	}
+	return nil
+}
+
+func (all clocks) oldest() int64 {
+	at := int64(engine.Never)
+	for _, c := range all {
+		at = min(at, c.Oldest)
+	}
+	return at
+}
+
+// firstDue returns when the holder first sends something, in any partition.
+func (all clocks) firstDue() int64 {
+	at := int64(engine.Never)
+	for _, c := range all {
+		if c.Holder != nil {
+			at = min(at, c.Holder.Due)
+		}
+	}
+	return at
+}
+
+// side is a partition of a store in one version.
+type side struct {
+	store       string
+	partition   int32
+	own, others clocks
+	isGiver     bool
+}
+
+type report func(c cure, remedy, format string, args ...any)
+
+// look reports what the partition has yet to send, although the other version may have sent it.
+func (s side) look(goals pause.Offsets, add report) {
+	own := s.own[s.partition]
+	if own.HasCalls {
+		add(noCure, "try again when they have ended", "waits for calls in the background")
+		return
+	}
+	if h := own.Holder; h != nil && h.CanFlush {
+		s.lookAtUpdates(h, add)
+		return
+	}
+	owes := func(own, other engine.StoreClock) (does bool) {
+		if does = own.Owes(other); does {
+			c := noCure
+			if max(own.Due, own.Now+1) <= other.Now {
+				c = laterClock
+				goals.Raise(s.store, s.partition, other.Now)
+			}
+			add(c, "try again after that time",
+				"sends results at event time %s, and the other version has passed them", timeOf(own.Due))
+		}
+		return does
+	}
+	for _, q := range slices.Sorted(maps.Keys(s.others)) {
+		other := s.others[q]
+		h, o := own.Holder, other.Holder
+		holds := h != nil && o != nil && h.Due != engine.Never
+		switch {
+		case q != s.partition && len(s.own) == len(s.others): // with other partition counts, any two may share keys
+		case holds && h.Waits != o.Waits && !h.ClosesWindows:
+			add(noCure, "try again when neither holds any", "holds records for %v, and the other version for %v",
+				time.Duration(h.Waits)*time.Millisecond, time.Duration(o.Waits)*time.Millisecond)
+		case owes(own, other), !holds, owes(clockOf(h), clockOf(o)):
+		case h.Waits < 0 && h.Due < s.others.firstDue():
+			add(laterClock, "try again when both have the same first timer",
+				"has a timer at event time %s, and the other version has none as early", timeOf(h.Due))
+		}
+	}
+}
+
+func clockOf(h *engine.Holder) engine.StoreClock {
+	return engine.StoreClock{Now: h.Now, Due: h.Due, Delay: h.Waits}
+}
+
+// lookAtUpdates is look for the rows of a table. When each is sent depends on all timing before.
+func (s side) lookAtUpdates(h *engine.Holder, add report) {
+	other, ok := s.others[s.partition]
+	switch {
+	case ok && other.Oldest == 0 && h.HasLimit && !s.isGiver:
+		add(noCure, "first upgrade kolk in the other version",
+			"holds updates back by a watermark, and release 598abfd does not say which ones it has sent")
+	case h.Due == engine.Never:
+	case s.isGiver:
+		add(flush, "check that all its instances run this release, and try again", "holds updates back")
+	default:
+		add(noNeed, "", "holds updates back")
+	}
+}
+
+func timeOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
