@@ -25,7 +25,8 @@ func Simulate(t *testing.T, h *History) (r Result) {
 		answerEpochs(w)
 		brokers, err := w.Admin.ListBrokers(w.T.Context())
 		w.OK(err)
-		c := Cluster{Dial: w.Net.DialContext, IsVirtual: true, keepAlive: func(group, member string) { heartbeat(w, group, member) },
+		c := Cluster{Dial: w.Net.DialContext, IsVirtual: true,
+			keepAlive: func(group, member string) { heartbeat(w, group, member) },
 			SetLeader: func(topic string, p int32, broker int) error {
 				return w.Fake.MoveTopicPartition(topic, p, brokers[broker].NodeID)
 			}}
