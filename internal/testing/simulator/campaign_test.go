@@ -62,7 +62,10 @@ func TestSimulation(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(c.failed)) {
 		t.Errorf("FAILED %s: %.300s", name, c.failed[name])
 	}
-	if missing := c.coverage.Missing(); n >= 5000 && len(missing) > 0 {
+	if n < 5000 { // too few for all pairs, and finding the possible ones takes seconds
+		return
+	}
+	if missing := c.coverage.Missing(); len(missing) > 0 {
 		t.Errorf("%d pairs of neighbours that Build accepts have not occurred: %v", len(missing), missing)
 	}
 }
