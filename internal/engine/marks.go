@@ -63,6 +63,9 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 	owed := int64(Never)
 	if x.HasCalls {
 		owed = max(t.streamTime, 0)
+		for _, c := range t.agenda.of(CallResults) {
+			owed = min(owed, c.calls.Hold()) // on all inputs: 598abfd takes the latest for the stored calls
+		}
 	}
 	for _, s := range t.sinks {
 		if !slices.Contains(s.Inputs, in.Node) || in.IsMatch() { // the task may go on without a match for a while
@@ -114,7 +117,8 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 	}
 	in := t.Sub.Inputs[input]
 	for i := range t.sinks {
-		if s := &t.sinks[i]; slices.Contains(s.Inputs, in.Node) && !in.IsMatch() && m.PartitionTime >= 0 {
+		isCommitted := m.PartitionTime >= 0 || len(m.Inputs) > 0 // a partition without records has an offset too
+		if s := &t.sinks[i]; slices.Contains(s.Inputs, in.Node) && !in.IsMatch() && isCommitted {
 			at, _ := m.Marks.Time(s.Name)
 			s.hold = min(s.hold, at) // until Begin has looked, -1 stands in for one that was not committed
 		}

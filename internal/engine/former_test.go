@@ -1,0 +1,50 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// These tests are about groups that also have members of release 598abfd.
+
+// That release takes the latest of these clocks for the calls that it finds in the store.
+func TestEachInputOwesTheCallsUnderWay(t *testing.T) {
+	r := newRig(t, "s > window; a > call > @s, b > map")
+	r.take(100, 200)
+	r.commit()
+	for i := range r.committed {
+		if owed, ok := r.metaOf(i).Clocks[meta.OwedClock]; !ok || owed-1 != 100 {
+			t.Errorf("input %d owes from %d on, want 100", i, owed-1)
+		}
+	}
+}
+
+// Else all tasks behind it would go by the clocks for that release, which in a cycle wait for ever.
+func TestNewOwnerCommitsTheHoldOfAPartitionWithoutRecords(t *testing.T) {
+	r := newRig(t, "s > window; a > hold > @s")
+	m := r.metaOf(0)
+	m.Marks = nil
+	r.committed[0].Metadata = m.Encode()
+	if r.reopen(); !r.HasUncommitted() {
+		t.Error("nothing to commit")
+	}
+}
+
+func TestNewLimitsBeginWithoutFormerMembersAndStay(t *testing.T) {
+	hasFormer := true
+	r := newRig(t, "a > hold > window", func(r *rig) {
+		r.env.HasFormerMembers = func() bool { return hasFormer }
+	})
+	hasLimits := func() bool { r.needs(); r.commit(); m := r.metaOf(0).Marks; return m != nil && m.HasLimits }
+	if hasLimits() {
+		t.Error("limits have begun beside a former member")
+	}
+	if hasFormer = false; !hasLimits() {
+		t.Error("limits have not begun when the last former member had left")
+	}
+	hasFormer = true
+	if r.reopen(); !hasLimits() {
+		t.Error("limits have ended when a former member joined")
+	}
+}
