@@ -1,15 +1,14 @@
 package everystate
 
 import (
-	"bytes"
 	"context"
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Driver feeds the application and reads what it has written, on a real or an in-process broker.
@@ -159,17 +159,22 @@ func (d *Driver) Committed() kadm.OffsetResponses {
 	return committed
 }
 
-// Left returns BetweenSteps, CallsUnderWay or Stopped, by the clocks in the metadata of offsets.
+// Left returns BetweenSteps, CallsUnderWay or Stopped, by the metadata of offsets.
 func Left(offsets kadm.OffsetResponses) (kind MomentKind) {
 	offsets.Each(func(o kadm.OffsetResponse) {
-		raw, _ := base64.StdEncoding.DecodeString(exactlyonce.SplitMetadata(o.Metadata))
-		if bytes.Contains(raw, []byte(":step:done")) {
+		if m := MetaOf(o); m.IsUnfinished() {
 			kind = BetweenSteps
-		} else if bytes.Contains(raw, []byte(":owed")) {
+		} else if m.HasCalls() {
 			kind = max(kind, CallsUnderWay)
 		}
 	})
 	return kind
+}
+
+// MetaOf returns the metadata of an offset; it is empty if there is none.
+func MetaOf(o kadm.OffsetResponse) meta.Meta {
+	m, _ := meta.DecodeMeta(exactlyonce.SplitMetadata(o.Metadata))
+	return m
 }
 
 func (d *Driver) settle(also func(kadm.OffsetResponses) bool) {
@@ -230,20 +235,20 @@ func (d *Driver) Output() []string {
 	if d.Scope != BaseOnly {
 		last = append(last, "regroup all 200-250 ", "called all 200-250 ")
 	}
-	return d.outputWith(last...)
+	return d.OutputWith(last...)
 }
 
 // AwaitHalf waits for the results of the first half that only a watermark makes due.
 func (d *Driver) AwaitHalf() {
 	if d.Scope != BaseOnly {
-		d.outputWith("regroup all 0-50 ")
+		d.OutputWith("regroup all 0-50 ")
 	}
 }
 
 func (d *Driver) isOutput(topic string) bool { return strings.HasPrefix(topic, d.App+".out") }
 
-// outputWith returns the results, as soon as a line begins with each prefix.
-func (d *Driver) outputWith(prefixes ...string) (lines []string) {
+// OutputWith returns the results, as soon as a line begins with each prefix.
+func (d *Driver) OutputWith(prefixes ...string) (lines []string) {
 	outputs := slices.DeleteFunc(d.topics().Names(), func(name string) bool { return !d.isOutput(name) })
 	d.Until(fmt.Sprintf("watermarks have closed the windows %q", prefixes), func() bool {
 		lines = nil
@@ -271,7 +276,7 @@ func (d *Driver) outputWith(prefixes ...string) (lines []string) {
 // OutputFiles have the output of an uninterrupted run of each part.
 var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt"}
 
-// Uninterrupted returns the Output that every run must have.
+// Uninterrupted returns the Output that every run must have, but for its Corrections.
 func (d *Driver) Uninterrupted(testdata string) (want []string) {
 	for scope, file := range OutputFiles {
 		if d.Scope == scope || d.Scope == Both {
@@ -282,4 +287,34 @@ func (d *Driver) Uninterrupted(testdata string) (want []string) {
 	}
 	slices.Sort(want)
 	return want
+}
+
+// Correction is a result in which main differs from the last release, if it processes a step.
+type Correction struct {
+	Step    int
+	Line    string
+	isAdded bool
+}
+
+// Corrections returns those of the driver's scope.
+func (d *Driver) Corrections(testdata string) (all []Correction) {
+	text, err := os.ReadFile(filepath.Join(testdata, "corrected.txt"))
+	d.ok(err)
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); len(fields) > 0 && fields[0] != "#" && d.Scope != BaseOnly {
+			step, err := strconv.Atoi(fields[0])
+			d.ok(err)
+			all = append(all, Correction{step, strings.Join(fields[2:], " "), fields[1] == "+"})
+		}
+	}
+	return all
+}
+
+// Apply changes sorted results.
+func (c Correction) Apply(lines []string) []string {
+	i, _ := slices.BinarySearch(lines, c.Line)
+	if c.isAdded {
+		return slices.Insert(lines, i, c.Line)
+	}
+	return slices.Delete(lines, i, i+1)
 }

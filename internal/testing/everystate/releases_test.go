@@ -70,7 +70,11 @@ func (w *releaseWorld) goOn(m everystate.Moment, hasDisk, isWiped bool) {
 		w.checkPause(r.App)
 		w.OK(r.App.Resume(w.T.Context()))
 	}
-	w.finish(m.Step + 1)
+	if m.Kind == everystate.Paused || m.Kind == everystate.BetweenSteps {
+		w.finish(m.Step, m.Step+1)
+	} else {
+		w.finish(m.Step+1, m.Step+1)
+	}
 }
 
 // checkPause checks that the recorded pause still holds the input back.
@@ -122,7 +126,7 @@ func TestSavepointOfReleasesGoesOn(t *testing.T) {
 				w.T.Fatal(out.String())
 			}
 			w.Start(w.topology(), w.Config(d.Group)).Ready()
-			w.finish(everystate.Half)
+			w.finish(everystate.Half, everystate.Half)
 		})
 	}
 }

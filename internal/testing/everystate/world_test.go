@@ -110,12 +110,19 @@ func (w *releaseWorld) topology() *topology.Builder {
 	return everystate.Extend(topology.New(), w.driver.App, func(context.Context, string) {})
 }
 
-// finish processes the steps from first on. The output must be that of an uninterrupted run.
-func (w *releaseWorld) finish(first int) {
+// finish processes the steps from first on. The release has left those from unfinished on to this
+// build. The output must be that of an uninterrupted run.
+func (w *releaseWorld) finish(unfinished, first int) {
 	w.T.Helper()
 	w.driver.Settle()
 	w.driver.Process(first, everystate.Steps)
-	if diff := cmp.Diff(w.driver.Uninterrupted("testdata"), w.driver.Output()); diff != "" {
+	want := w.driver.Uninterrupted("testdata")
+	for _, c := range w.driver.Corrections("testdata") {
+		if c.Step >= unfinished {
+			want = c.Apply(want)
+		}
+	}
+	if diff := cmp.Diff(want, w.driver.Output()); diff != "" {
 		w.T.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -62,7 +63,9 @@ func (w *releaseWorld) writeAgain() {
 	} else {
 		d.Settle()
 	}
+	w.Wait(6 * time.Second) // a watermark that no result waits for is asked for every 5 s
 	got := d.Record(func() { w.OK(r.Stop()) })
+	w.takeOutAdditions(got)
 	if diff := cmp.Diff(storedInKafka(d.App, &w.recorded), storedInKafka(d.App, got)); diff != "" {
 		w.T.Errorf("Kafka (-release +now):\n%s", diff)
 	}
@@ -74,6 +77,10 @@ func (w *releaseWorld) writeAgain() {
 	}
 }
 
+// followsWatermark matches the inputs of the foreign-key join, whose last commit has only a later
+// watermark.
+var followsWatermark = regexp.MustCompile(`^app\.(owners|shops)$|^app-foreign-subscription-.*-topic$`)
+
 // storedInKafka returns the bytes that do not depend on when the commits were.
 func storedInKafka(app string, from *everystate.Recording) map[string]string {
 	out := map[string]string{"assignment": fmt.Sprintf("%q", from.Assignment)}
@@ -84,9 +91,10 @@ func storedInKafka(app string, from *everystate.Recording) map[string]string {
 		for i, p := range topic.Partitions {
 			at := fmt.Sprint(name, "/", i)
 			metadata := exactlyonce.SplitMetadata(p.Metadata)
-			if mark := p.Metadata[len(metadata):max(len(metadata), len(p.Metadata)-11)]; app == "app" {
+			mark := p.Metadata[len(metadata):max(len(metadata), len(p.Metadata)-11)]
+			if app == "app" && !followsWatermark.MatchString(name) {
 				out[at+" stamp"] = mark
-			} else if mark != "" { // a task that only follows a watermark may commit without a transaction
+			} else if app != "app" && mark != "" { // a task that only follows a watermark may commit without a transaction
 				out["stamp"] = mark
 			}
 			if strings.HasPrefix(name, app+".") {
