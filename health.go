@@ -130,7 +130,7 @@ type SlowPartition struct {
 	Topic     string
 	Partition int32
 	Since     time.Time     // when the event time of the partition last moved
-	Behind    time.Duration // from stream time to the latest record of the task
+	Behind    time.Duration // from stream time to the latest record; zero before there is a stream time
 }
 
 // HeldClock describes the stream time of an operator that is behind the operator's records, because

@@ -118,17 +118,19 @@ func (st Store) overBound(subject, task, alternative string) []notice.Notice {
 }
 
 func (p *Slow) notice() notice.Notice {
-	still, behind := time.Since(p.Since).Round(time.Second), p.Behind.Round(time.Second)
+	still, behind := time.Since(p.Since).Round(time.Second), ""
+	if p.Behind > 0 {
+		behind = fmt.Sprintf(", and are %v behind", p.Behind.Round(time.Second))
+	}
 	n := notice.Notice{Kind: notice.SlowPartition, Subject: fmt.Sprintf("partition %d of topic %s", p.Partition, p.Topic)}
 	if p.Cause == OpenWindow {
 		n.Problem = fmt.Sprintf("it has had no later record for %v, so its task keeps a window open; "+
-			"the results of Regroup wait for that window, and are %v behind", still, behind)
+			"the results of Regroup wait for that window%s", still, behind)
 		n.Remedy = "check the producers of the partition; if it may be quiet, send it a later record, " +
 			"or set Config.CloseIdle, which lets the wall clock close the window"
 		return n
 	}
-	n.Problem = fmt.Sprintf("its event time has not moved for %v; final results wait for it, and are %v behind",
-		still, behind)
+	n.Problem = fmt.Sprintf("its event time has not moved for %v; final results wait for it%s", still, behind)
 	n.Remedy = "check whether the task that reads the partition runs, whether it is restoring or has much lag, " +
 		"and whether the partition has a leader"
 	return n

@@ -29,8 +29,9 @@ type heldClock struct {
 // source is the state of a partition, as engine.Task.Standing returns it.
 type source struct {
 	progress.TopicPartition
-	time    int64
-	isQuiet bool
+	time     int64
+	isQuiet  bool
+	isPaused bool // the application
 }
 
 // reportHeld adds the clocks that are held back to a report.
@@ -51,7 +52,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 		if _, has := t.held[c.Node]; has || isWatermark && !t.Env().Plan.HadWatermark(t.sub) {
 			continue
 		}
-		from := source{TopicPartition: c.By.TopicPartition}
+		from := source{TopicPartition: c.By.TopicPartition, isPaused: t.worker.isResting()}
 		from.time, from.isQuiet = t.Standing(from.TopicPartition)
 		h := before[c.Node].next(c, from, now)
 		t.held[c.Node] = h
@@ -65,7 +66,7 @@ func (t *Task) reportHeld(r *report.Task, now time.Time) {
 		}
 		// Only one partition gets a notice, so one that needs it comes first.
 		if slow != nil && (r.Slowest == nil || r.Slowest.Cause == report.AtEnd && slow.Cause != report.AtEnd) {
-			slow.Behind, r.Slowest = time.UnixMilli(c.Received).Sub(time.UnixMilli(max(c.Now, 0))), slow
+			slow.Behind, r.Slowest = held.Behind, slow
 		}
 	}
 }
@@ -88,6 +89,8 @@ func (t *Task) explainHeld(c engine.HeldClock, h heldClock, now time.Time) (by s
 	partition := fmt.Sprintf("%s/%d", from.Topic, from.Partition)
 	slow = &report.Slow{Topic: from.Topic, Partition: from.Partition, Since: h.since}
 	switch {
+	case from.isPaused:
+		return "the pause of the application", nil
 	case c.By == progress.Cause{}:
 		return "the operators before it", nil
 	case from.Topic == "":

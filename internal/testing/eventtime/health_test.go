@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -102,6 +103,19 @@ func TestHealthNamesThePartitionThatIsNotRead(t *testing.T) {
 		close(goOn)
 		w.Wait(10 * time.Second)
 		w.wantNothingHeld(r)
+	})
+}
+
+// The pause ends one partition before its first record, so the clock has no time yet.
+func TestPauseThatHoldsAClockBackHasNoNotice(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) { countAllByHour(b.Stream(in)) })
+		w.OK(r.App.Pause(w.T.Context(), ""))
+		w.send(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(12, 0)))
+		w.OK(r.App.PauseAt(w.T.Context(), "", pause.Offsets{"in": {0: 1, 1: 0}}))
+		w.Wait(2 * time.Minute)
+		w.wantHeld(r, 0, "the pause")
+		w.wantNotice(r)
 	})
 }
 
