@@ -29,8 +29,10 @@ func drive(t topologytest.TB, c *Case, options ...topologytest.Option) *topology
 		}
 		d.CatchUp()
 	}
-	d.Advance(c.Patience)
-	d.CatchUp()
+	for range 8 { // each holder waits for a nudge of its own
+		d.Advance(c.Patience / 4)
+		d.CatchUp()
+	}
 	return d
 }
 

@@ -153,13 +153,14 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 	}
 }
 
-// isReadEarly reports whether a look-up can find a row that the table never sends: a table before
-// it has changed, and another branch of that one makes a record before the update has come here.
+// isReadEarly reports whether a look-up can find a row that the table never sends. It looks through
+// OnCommit. Or a table before it has changed, and another branch of that one makes a record before
+// the update has come here.
 func (n *node) isReadEarly() bool {
 	var hasFork func(n *node, isDelayed bool) bool
 	hasFork = func(n *node, isDelayed bool) bool {
-		isDelayed = isDelayed || n.has(holds|delays) || len(n.parents) > 1
-		return !n.has(viaTopic) && slices.ContainsFunc(n.parents, func(p *node) bool {
+		isDelayed = isDelayed || n.has(holds) || len(n.parents) > 1
+		return n.has(delays) || !n.has(viaTopic) && slices.ContainsFunc(n.parents, func(p *node) bool {
 			return p.out.isTable() && (isDelayed && len(p.children) > 1 || hasFork(p, isDelayed))
 		})
 	}
