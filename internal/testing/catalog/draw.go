@@ -17,6 +17,9 @@ func Draw(seed uint64) *Case {
 	for range r.IntN(6) {
 		d.extend(d.addAny)
 	}
+	if r.IntN(5) == 0 {
+		d.extend(d.addMeeting)
+	}
 	c, w := &Case{partitions: d.partitions}, writer{Rand: r}
 	e := oneOf(r, oneGoesOn, oneGoesOn, oneGoesOn, allGoOn, allGoOn, allGoOn, closeIdle, nothing)
 	switch r.IntN(24) {
@@ -114,9 +117,7 @@ func (d *drawing) isSmall() bool {
 	return slices.Max(results) <= 24 && sources <= mostSources
 }
 
-// add adds a node. If parent is not negative, it is one of the inputs. depth limits the new nodes
-// before it.
-func (d *drawing) add(e *entry, parent, depth int) int {
+func (d *drawing) newChoice(e *entry) choice {
 	c := choice{entry: e, salt: d.Uint64(), span: oneOf[int64](d.Rand, 2, 4, 6, 10, 20) * grid,
 		spare: oneOf[int64](d.Rand, 0, 0, 0, 0, 0, 1, 4*grid), expires: d.IntN(3) == 0, from: make([]int, len(e.in))}
 	if len(e.in) == 0 {
@@ -130,7 +131,13 @@ func (d *drawing) add(e *entry, parent, depth int) int {
 			}
 		}
 	}
-	slot := -1
+	return c
+}
+
+// add adds a node. If parent is not negative, it is one of the inputs. depth limits the new nodes
+// before it.
+func (d *drawing) add(e *entry, parent, depth int) int {
+	c, slot := d.newChoice(e), -1
 	for parent >= 0 && (slot < 0 || !d.choices[parent].out.fits(e.in[slot])) {
 		slot = d.IntN(len(e.in))
 	}
@@ -254,6 +261,16 @@ func (d *drawing) lastStream() int {
 func (d *drawing) addWindow(i int) {
 	d.chain(i, oneOf(d.Rand, "Stream.GroupBy", "Stream.GroupByKey"), "Grouped.Windowed", "Windowed.Reduce",
 		"WindowTable.Final")
+}
+
+// addMeeting lets two sources meet in one task, where only the ends of their partitions tell which
+// one is behind.
+func (d *drawing) addMeeting() {
+	left, right := d.chain(-1, "Builder.Stream"), d.chain(-1, "Builder.Stream")
+	name := oneOf(d.Rand, "Stream.Join", "Stream.LeftJoin", "Stream.OuterJoin", "Stream.Merge")
+	c := d.newChoice(entryNamed(name))
+	c.id, c.from = nodeID(len(d.choices)), []int{left, right}
+	d.choices = append(d.choices, c)
 }
 
 func (d *drawing) addReckless(name string) {
