@@ -135,8 +135,8 @@ func TestEveryNodeDeclaresItsOperator(t *testing.T) {
 				switch {
 				case n.Sends == 0:
 					t.Errorf("%s does not declare what it sends", n.Name)
-				case (n.Earliest != nil) != (n.Holds == graph.UntilEventTime || n.Regroups):
-					t.Errorf("%s: Holds and Earliest disagree", n.Name)
+				case n.Earliest != nil && !n.Regroups && n.Earliest(epoch) > epoch:
+					t.Errorf("%s lets the watermark behind it run ahead", n.Name)
 				case usesState && n.Order == graph.AnyOrder && !onlyKeepsRows:
 					t.Errorf("%s uses state, but declares that order does not matter", n.Name)
 				case n.IsRowByRow && (n.Holds != graph.HoldsNothing || n.Keys == graph.OtherKeys):
