@@ -82,7 +82,14 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 		return none
 	}
 	at, idle := t.newestOf(g.Lenders(true), q, s)
+	if g.askEvery = min(2*g.askEvery, askIdle); at.own != g.sources || !g.isStanding {
+		g.askEvery = askNudge
+	}
+	if g.sources = at.own; idle < t.env.CloseIdle && at.own == g.idleFrom { // it begins anew without a record
+		g.anchor = max(g.anchor, g.time.Now())
+	}
 	if t.planIdle(g, q.at, idle, max(at.own, g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
+		g.idleFrom = at.own
 		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
 	}
 	if g.isStanding = !t.halt.Rests && q.at-g.movedAt >= t.standsFor(); !g.isStanding {

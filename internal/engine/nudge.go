@@ -31,14 +31,19 @@ type nudging struct {
 	movedAt    int64 // when that was new, on the clock of Process
 	isStanding bool  // it had stood still long enough when the last survey was asked for
 	newest     int64 // of the lenders, with those of the clocks behind
+	sources    int64 // newest without idle time
+	askEvery   int64 // the time between two surveys, which grows while sources stays
+	idleFrom   int64 // sources, when idle time was last added to it
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
-	// anchor is the time of the clock when the task was opened. Idle time counts from there at least,
-	// so a restart loses only the time in which the task did not run.
+	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
+	// from there at least, so a restart loses only the time in which the task did not run.
 	anchor     int64
 	goal, most int64 // see Pursue and Cap; -1 and Never if there is none
 }
 
-func (n *nudging) reset() { n.seen, n.isStanding, n.idleAt = -2, false, Never }
+func (n *nudging) reset() {
+	n.seen, n.isStanding, n.idleAt, n.askEvery, n.idleFrom = -2, false, Never, askNudge, -1
+}
 
 // standsFor returns after how many ms a clock stands still.
 func (t *Task) standsFor() int64 {

@@ -25,6 +25,7 @@ func (n Need) Exists() bool { return n.IsUrgent || n.At != Never }
 // Needs are the needs for a whole survey, and for only the ends of the task's own sources.
 type Needs struct {
 	Survey, Ends Need
+	StopsRecords bool // a record waits for Ends
 	// IdleAt is when CloseIdle may next move a clock if no record comes; Never if it cannot.
 	IdleAt int64
 }
@@ -78,7 +79,8 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	t.beginLimits()
 	t.noteMoves(now)
 	t.noteQuiet(now)
-	n.Ends.IsUrgent = t.needsEnds(now)
+	n.StopsRecords = t.needsEnds(now)
+	n.Ends.IsUrgent = n.StopsRecords
 	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil
 	for _, g := range t.limits.active {
 		t.needsOfLimit(g, &n)
@@ -162,7 +164,7 @@ func (t *Task) needsOfNudge(x *Item, n *Needs) {
 		return
 	}
 	need, asked := t.needOf(g, true, n)
-	at := asked + askNudge
+	at := asked + g.askEvery
 	if t.env.CloseIdle > 0 { // only surveys tell since when the sources of other tasks are idle
 		at = asked + min(askNudge, t.env.CloseIdle)
 		if idleAt := max(g.idleAt, g.movedAt+t.standsFor()); g.idleAt != Never {

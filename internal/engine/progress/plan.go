@@ -184,6 +184,8 @@ func (p *Plan) out(n *graph.Node) (o order) {
 		o = p.merged(p.flow.Before[n])
 		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
 			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1, n
+		} else if slices.ContainsFunc(graph.Walk(streamsOf, p.flow.Before[n]...), p.holdsAtCommit) {
+			o.delay = n // timers before the topic go by the time of another task
 		}
 		p.orders[n] = o
 		return o
@@ -201,7 +203,7 @@ func (p *Plan) out(n *graph.Node) (o order) {
 		if d != nil {
 			users = append(users, p.readers[d.Name]...)
 		}
-		isLed := p.tasks != nil && len(p.sourcesOf(n)) < len(s.Inputs)
+		isLed := len(p.sourcesOf(n)) < len(s.Inputs)
 		o.isLost = o.isLost || isLed || p.lagsTask(s, inputsOf(users...))
 	}
 	p.orders[n] = o

@@ -107,6 +107,9 @@ func (w *Worker) askSurveys() {
 		}
 		needs.Survey.IsUrgent = needs.Survey.IsUrgent || t.settles()
 		t.needs = [lanes]engine.Need{needs.Survey, needs.Ends, {At: engine.Never}}
+		if l := &w.lanes[ownEnds]; needs.StopsRecords && !t.lacksEnds && l.err == nil {
+			l.hurry(ownEnds)
+		}
 		if t.lacksEnds {
 			t.needs[ownEnds], t.needs[missingEnds] = t.needs[missingEnds], needs.Ends
 		}
@@ -118,12 +121,17 @@ func (w *Worker) askSurveys() {
 	for i := range w.lanes {
 		l := &w.lanes[i]
 		if l.need.IsUrgent && !l.wasUrgent && l.err == nil { // the pauses were for another question
-			l.next, l.pause = l.next.Add(min(0, shortestPause(i)-l.pause)), shortestPause(i)
+			l.hurry(i)
 		}
 		if !l.isOpen && !now.Before(l.next) && (l.need.IsUrgent || l.need.At <= uptime) {
 			w.ask(i, now, uptime)
 		}
 	}
+}
+
+// hurry ends the back-off of a lane.
+func (l *lane) hurry(index int) {
+	l.next, l.pause = l.next.Add(min(0, shortestPause(index)-l.pause)), shortestPause(index)
 }
 
 func shortestPause(lane int) time.Duration {
