@@ -31,22 +31,24 @@ func TestCommitHasTheHoldOfEachSink(t *testing.T) {
 
 // Else tasks behind it would go by the old offset until a record comes.
 func TestNewOwnerCommitsHoldsThatItsOffsetLacks(t *testing.T) {
-	r := newRig(t, "s > window; a > hold > @s")
-	r.take(100)
-	r.commit()
-	m := r.metaOf(0)
-	m.Marks = nil
-	r.committed[0].Metadata = m.Encode()
-	if r.reopen(); !r.HasUncommitted() {
-		t.Error("nothing to commit")
-	}
-	r.must(r.Prepare())
-	if r.must(r.Rollback()); !r.HasUncommitted() {
-		t.Error("nothing to commit after an abort")
-	}
-	r.commit()
-	if r.must(r.Rollback()); r.HasUncommitted() || r.committedHold(0, "s") != 100 {
-		t.Errorf("after the commit: hold %d, and more to commit: %v", r.committedHold(0, "s"), r.HasUncommitted())
+	for want, times := range map[int64][]int64{100: {100}, engine.Never: nil} {
+		r := newRig(t, "s > window; a > hold > @s")
+		r.take(times...)
+		r.commit()
+		m := r.metaOf(0)
+		m.Marks = nil
+		r.committed[0].Metadata = m.Encode()
+		if r.reopen(); !r.HasUncommitted() {
+			t.Errorf("records %d: nothing to commit", times)
+		}
+		r.must(r.Prepare())
+		if r.must(r.Rollback()); !r.HasUncommitted() {
+			t.Errorf("records %d: nothing to commit after an abort", times)
+		}
+		r.commit()
+		if r.must(r.Rollback()); r.HasUncommitted() || r.committedHold(0, "s") != want {
+			t.Errorf("after the commit: hold %d, and more to commit: %v", r.committedHold(0, "s"), r.HasUncommitted())
+		}
 	}
 }
 
