@@ -90,7 +90,8 @@ func TestStepsSurviveCommitsAndNewOwners(t *testing.T) {
 	graphs := []string{behind, "a > hold > !out", "a > @r; r > hold1 > hold2 > window > !out", "a > process > !out",
 		"a > @r; r > process > window > !out", "a > timer1 > timer2 > !out", "a > hold > process > ttl > !out",
 		"a > @r; r > timer0, r > hold > timer2 > !out"}
-	interval := regexp.MustCompile(`(timer\d [1-9])\d\d`)                     // a periodic timer has no exact time behind a limit
+	// A periodic timer has no exact time behind a limit.
+	interval := regexp.MustCompile(`(timer\d [1-9])\d\d`)
 	isAside := func(sent string) int { return strings.Count(sent, "timer0") } // so it has no order with the rest
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.SampledFrom(graphs).Draw(t, "graph")

@@ -66,8 +66,15 @@ func (t *Task) needsEnds(now int64) bool {
 func (t *Task) confirmEnds(question *Question, s *progress.Survey) bool {
 	waited := t.needsEnds(question.at)
 	for i, in := range t.Sub.Inputs {
-		if end, ok := s.End(t.partitionOf(i)); ok && !in.HasUpstream() && t.queues[i].started {
-			q := &t.queues[i]
+		q := &t.queues[i]
+		if in.HasUpstream() || !q.started {
+			continue
+		}
+		end, ok := s.End(t.partitionOf(i))
+		if ok && q.hasNoLeader { // while producers could not write, it was not idle
+			q.idleSince, q.quietSince = -1, -1
+		}
+		if q.hasNoLeader = !ok; ok {
 			q.end, q.confirms, q.confirmedAt = max(q.end, end), question.known, question.at
 		}
 	}

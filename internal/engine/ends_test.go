@@ -55,3 +55,18 @@ func TestEndIsConfirmedAfterMaxIdle(t *testing.T) {
 	r.run()
 	r.expect("with that record", "!out 50")
 }
+
+// Producers need some time after an outage. MaxIdle is meant to cover that.
+func TestOutageIsNoIdleTime(t *testing.T) {
+	for _, text := range []string{"a > hold > !out, b > hold", "a > commit > hold > !out, b > hold"} {
+		r := newRig(t, text, withOldEnds, func(r *rig) { r.env.MaxIdle = 50 })
+		r.ends[1] = -1
+		r.add(0, 100, 200)
+		r.pass(230)
+		r.ends[1] = 0
+		r.pass(40)
+		r.add(1, 110)
+		r.pass(100)
+		r.expect(text, "!out 100, !out 110")
+	}
+}

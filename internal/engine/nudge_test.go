@@ -86,7 +86,7 @@ func TestTaskIsIdleOnlyIfAllItsSourcesAre(t *testing.T) {
 		r.expect(name, "")
 		r.ends[1] = 1
 		r.Add(1, nil, 1, 1) // it was a control record
-		r.pass(100)
+		r.pass(150)
 		r.expect("at the end", "!out 500")
 	}
 }

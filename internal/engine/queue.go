@@ -56,6 +56,7 @@ type sourceState struct {
 	meets       bool    // its records are taken in the order of time with those of other such inputs
 	confirms    []int64 // by input: the records before this offset were on the broker before end was asked for
 	confirmedAt int64   // when that was, on the clock of Process
+	hasNoLeader bool    // the last survey had no end
 	// quietSince is since when the queue has been at its end, and movedAt since when partitionTime has
 	// been seenTime. Both are on the clock of Process, or -1.
 	quietSince, movedAt, seenTime int64

@@ -23,24 +23,26 @@ func TestTasksWaitIfTheirRecordsMeetInStateThatGoesByTime(t *testing.T) {
 func TestSourcesWaitForTheSlowestThatTheyMeet(t *testing.T) {
 	const never = math.MaxInt64
 	type of = []partition
+	type turns = [2][]int64
 	p := plan("orders > @r, refunds > @r; visits > @r; r > window; prices", 2)
 	still := func(at int64) partition { return reads(at).at(1, 9) }
 	for name, c := range map[string]struct {
 		orders, refunds, visits of
-		want                    [2][]int64 // by sub-topology and partition
+		want                    turns // by sub-topology and partition
 	}{
-		"the slowest one waits for the next": {of{reads(700)}, nil, of{reads(300), reads(400)}, [2][]int64{{400}, {500, 400}}},
-		"one was read to its end":            {of{reads(700)}, nil, of{ended(300), reads(400)}, [2][]int64{{500}, {500, 800}}},
-		"one is stuck":                       {of{reads(700)}, nil, of{still(200), reads(400)}, [2][]int64{{500}, {500, 800}}},
-		"one has no leader":                  {of{reads(700)}, nil, of{reads(200).at(5, -1), reads(400)}, [2][]int64{{500}, {500, 800}}},
-		"one is paused":                      {of{reads(700)}, nil, of{reads(200).paused(), reads(400)}, [2][]int64{{500}, {500, 800}}},
-		"one that waits is not stuck":        {of{still(700)}, nil, of{reads(300), still(800)}, [2][]int64{{400}, {800, 400}}},
-		"one is alone":                       {of{ended(700)}, nil, of{ended(300), reads(400)}, [2][]int64{{500}, {500, never}}},
-		"nothing is left":                    {of{ended(700)}, nil, of{ended(300)}, [2][]int64{{never}, {never}}},
+		"the slowest waits":       {of{reads(700)}, nil, of{reads(300), reads(400)}, turns{{400}, {500, 400}}},
+		"one was read to its end": {of{reads(700)}, nil, of{ended(300), reads(400)}, turns{{500}, {500, 800}}},
+		"one is stuck":            {of{reads(700)}, nil, of{still(200), reads(400)}, turns{{500}, {500, 800}}},
+		"one has no leader":       {of{reads(700)}, nil, of{reads(200).at(5, -1), reads(400)}, turns{{500}, {500, 800}}},
+		"one is paused":           {of{reads(700)}, nil, of{reads(200).paused(), reads(400)}, turns{{500}, {500, 800}}},
+		"one only waits":          {of{still(700)}, nil, of{reads(300), still(800)}, turns{{400}, {800, 400}}},
+		"one is alone":            {of{ended(700)}, nil, of{ended(300), reads(400)}, turns{{500}, {500, never}}},
+		"nothing is left":         {of{ended(700)}, nil, of{ended(300)}, turns{{never}, {never}}},
 		"the next refund comes much later": {of{reads(500), reads(600)}, of{still(-1)}, of{reads(700)},
-			[2][]int64{{700, 600}, {600}}},
+			turns{{700, 600}, {600}}},
 	} {
-		now, before := partitions{"orders": c.orders, "refunds": c.refunds, "visits": c.visits, "prices": {reads(1)}}, partitions{}
+		now := partitions{"orders": c.orders, "refunds": c.refunds, "visits": c.visits, "prices": {reads(1)}}
+		before := partitions{}
 		for topic, all := range now {
 			for _, x := range all {
 				if x.Next > 1 {

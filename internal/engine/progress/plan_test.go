@@ -136,7 +136,8 @@ func TestHoldKeepsOnlyAClockThatHasSomethingDue(t *testing.T) {
 		{"a > hold, a > hold2", 9000, false},
 	} {
 		p := plan(c.graph, 2)
-		if got := p.Keeps(p.node("hold"), hold, c.newest, func(n *graph.Node) bool { return n.Name == "timer" }); got != c.want {
+		hasTimers := func(n *graph.Node) bool { return n.Name == "timer" }
+		if got := p.Keeps(p.node("hold"), hold, c.newest, hasTimers); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

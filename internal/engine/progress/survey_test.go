@@ -18,7 +18,8 @@ type partitions map[string][]partition
 
 // reads returns a partition with more records to read, which is committed up to a time.
 func reads(at int64) partition {
-	return partition{Next: 5, End: 9, Limit: math.MaxInt64, Meta: &meta.Meta{PartitionTime: at, Clocks: map[string]int64{}}}
+	return partition{Next: 5, End: 9, Limit: math.MaxInt64,
+		Meta: &meta.Meta{PartitionTime: at, Clocks: map[string]int64{}}}
 }
 
 // ended returns a partition that was read to its end.

@@ -43,12 +43,12 @@ func TestPollWaitsUntilALaneMayAsk(t *testing.T) {
 			lane lane
 			want time.Duration
 		}{
-			"no need":             {lane{need: never}, time.Second},
-			"a later need":        {lane{need: engine.Need{At: 300}, next: soon}, 300 * time.Millisecond},
-			"a need of the past":  {lane{need: engine.Need{At: -5}, next: soon}, 10 * time.Millisecond},
-			"an urgent need":      {lane{need: engine.Need{IsUrgent: true, At: engine.Never}, next: soon}, 10 * time.Millisecond},
-			"no pause":            {lane{need: engine.Need{IsUrgent: true}}, 0},
-			"the request is open": {lane{need: engine.Need{IsUrgent: true}, isOpen: true}, time.Second},
+			"no need":            {lane{need: never}, time.Second},
+			"a later need":       {lane{need: engine.Need{At: 300}, next: soon}, 300 * time.Millisecond},
+			"a need of the past": {lane{need: engine.Need{At: -5}, next: soon}, 10 * time.Millisecond},
+			"an urgent need":     {lane{need: engine.Need{IsUrgent: true, At: engine.Never}, next: soon}, 10 * time.Millisecond},
+			"no pause":           {lane{need: engine.Need{IsUrgent: true}}, 0},
+			"an open request":    {lane{need: engine.Need{IsUrgent: true}, isOpen: true}, time.Second},
 		} {
 			w := &Worker{clock: clock{start: time.Now()}, lanes: [lanes]lane{{need: never}, c.lane, {need: never}}}
 			if got := w.untilSurvey(time.Second); got != c.want {

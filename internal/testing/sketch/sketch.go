@@ -18,8 +18,8 @@ const (
 )
 
 // Graph returns a graph with a sub-topology for each text. A text has paths, such as
-// "orders > map > @regions, refunds > map". A path begins with a source, or with a node of an earlier
-// path. A node is what its name says without digits:
+// "orders > map > @regions, refunds > map". A path begins with a source, or with a node of an
+// earlier path. A node is what its name says without digits:
 //
 //	@regions, !regions   a sink of a repartition topic, or of a user's topic
 //	*orders              the source of a pattern
