@@ -92,7 +92,8 @@ func EndsOnly(ends map[TopicPartition]int64) *Survey {
 	return s
 }
 
-// OffsetsOnly returns a survey that is good only for a Barrier. It needs no plan, and keeps the slice.
+// OffsetsOnly returns a survey that is good only for a Barrier. It needs no plan, and keeps the
+// slice.
 func OffsetsOnly(all []Partition) *Survey {
 	s := &Survey{HasOffsets: true, byInput: make(map[*graph.Node][]*Partition)}
 	for i, p := range all {

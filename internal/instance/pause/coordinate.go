@@ -102,7 +102,8 @@ func (r *round) next(ctx context.Context, p *Pause) (_ Stage, n note, err error)
 	return Stopping, note{}, nil
 }
 
-// unsettled returns a task whose clocks a new survey may move: something was committed since its last.
+// unsettled returns a task whose clocks a new survey may move: something was committed since its
+// last.
 func (r *round) unsettled(ctx context.Context) (task string, err error) {
 	var s *progress.Survey
 	for _, task := range slices.Sorted(maps.Keys(r.acks)) {
