@@ -175,7 +175,8 @@ type Order struct {
 	Epoch uint64
 	Stage Stage // the latest
 	IsNow bool  // a pause has no offsets
-	// WantsResults is unset if all pauses are only for a copy of the state, which has the stored calls.
+	// WantsResults is unset if all pauses are only for a copy of the state, which has the stored
+	// calls.
 	WantsResults bool
 	WantsAcks    bool
 }

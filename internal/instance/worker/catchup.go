@@ -8,10 +8,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
-// CatchUp is for a worker that has all tasks of its application. It reports whether they are at rest:
-// they have done and committed all that follows from their records, and a survey moves no clock. It
-// brings commits and surveys forward, so call it until then. Meanwhile the tasks rest as in a pause,
-// because timers could make new work for ever.
+// CatchUp is for a worker that has all tasks of its application. It reports whether they are at
+// rest: they have done and committed all that follows from their records, and a survey moves no
+// clock. It brings commits and surveys forward, so call it until then. Meanwhile the tasks rest as
+// in a pause, because timers could make new work for ever.
 //
 // pending has the agendas of the tasks.
 func (w *Worker) CatchUp(ctx context.Context) (pending []engine.Pending, ok bool) {

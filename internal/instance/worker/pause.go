@@ -144,8 +144,8 @@ func (t *Task) isBusy() bool {
 		reason == engine.Calls && w.pausing.order.WantsResults && time.Since(w.pausing.since) < callsFor
 }
 
-// settles reports whether a pause waits until a survey moves no clock of the task. One without offsets
-// must hold soon, also if surveys fail.
+// settles reports whether a pause waits until a survey moves no clock of the task. One without
+// offsets must hold soon, also if surveys fail.
 func (t *Task) settles() bool {
 	p := &t.worker.pausing
 	if p.stage != pause.Draining || p.order.IsNow && time.Since(p.since) >= blockedAfter || !t.retryAt.IsZero() {

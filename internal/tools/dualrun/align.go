@@ -140,8 +140,8 @@ func (c *cut) rest(ctx context.Context) error {
 	return c.compareOffsets()
 }
 
-// closeGaps lets each version send what the other has sent. What a round sends can open a gap further
-// down. Nothing is sent early for a cut-over that must be refused anyway.
+// closeGaps lets each version send what the other has sent. What a round sends can open a gap
+// further down. Nothing is sent early for a cut-over that must be refused anyway.
 func (c *cut) closeGaps(ctx context.Context) error {
 	for range 3 {
 		flushes := c.gaps.first(flush) != nil

@@ -87,8 +87,8 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	return reports, err
 }
 
-// oldestGap returns the gap before an output that begins first. Its time is engine.Never if there is
-// none. Where the new graph does not tell, a gap concerns all outputs.
+// oldestGap returns the gap before an output that begins first. Its time is engine.Never if there
+// is none. Where the new graph does not tell, a gap concerns all outputs.
 func (r *Run) oldestGap(open gaps, topic string) gap {
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.SharedStores, r.config.Graph.Subs...)
 	writes := func(n *graph.Node) bool { return flow.Output[n] != nil && flow.Output[n].Name == topic }
@@ -198,8 +198,8 @@ func (x *output) read(ctx context.Context, c *admin.Client, end cluster.Bound) e
 	return cmp.Or(errs...)
 }
 
-// put adds a row whose value is the event time (8), and the JSON of key and value with a zero byte in
-// between.
+// put adds a row whose value is the event time (8), and the JSON of key and value with a zero byte
+// in between.
 func (x *output) put(side int, k changelog.Record) error {
 	key, value := jsonOf(x.topic.Key, k.Key), jsonOf(x.topic.Value, k.Value)
 	row := slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(k.Timestamp)), key, []byte{0}, value)

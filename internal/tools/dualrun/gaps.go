@@ -11,8 +11,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
-// Equal offsets do not mean equal results: operators hold some back, and clocks depend on timing. So
-// the acknowledgements of a cut say what each store holds.
+// Equal offsets do not mean equal results: operators hold some back, and clocks depend on timing.
+// So the acknowledgements of a cut say what each store holds.
 
 // errApart means that the versions have not sent the same results at this moment.
 var errApart = errors.New("at this moment a cut-over would lose or repeat results")

@@ -151,9 +151,9 @@ func (j *job) doubtHistory(v *view) {
 	}
 }
 
-// doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes no
-// further than the watermark, and witness.sent sees the records that are behind that. Only CloseIdle
-// goes past all records.
+// doubtNudges is for a task whose clocks have moved without a record. Behind a topic, a nudge goes
+// no further than the watermark, and witness.sent sees the records that are behind that. Only
+// CloseIdle goes past all records.
 func (j *job) doubtNudges(v *view, sub *graph.Sub, m *meta.Meta) {
 	newest := int64(-1)
 	for p, c := range v.after {
