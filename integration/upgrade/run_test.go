@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -25,6 +26,12 @@ type run struct {
 	t    *testing.T
 	args []string
 	fail context.CancelCauseFunc
+
+	// buildsDiffer is set if main has a store that the release lacks. Only one build then has tasks.
+	buildsDiffer bool
+
+	instances []*instance
+	builds    [everystate.Steps][]string // that may have processed a step
 }
 
 func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) *run {
@@ -42,10 +49,30 @@ func newRun(t *testing.T, app string, scope everystate.Scope, atLeastOnce bool) 
 	return r
 }
 
+// Process also notes which builds may process the steps.
+func (r *run) Process(first, end int) {
+	r.t.Helper()
+	for step := first; step < end; step++ {
+		for _, in := range r.instances {
+			if !in.ending.Load() && !slices.Contains(r.builds[step], in.binary) {
+				r.builds[step] = append(r.builds[step], in.binary)
+			}
+		}
+	}
+	r.Driver.Process(first, end)
+}
+
+// Send notes that the test may stop the running builds before they have finished the step.
+func (r *run) Send(step int) {
+	r.builds[step] = []string{"this build", "the next"}
+	r.Driver.Send(step)
+}
+
 // instance is a process of the program.
 type instance struct {
 	t       *testing.T
 	process *child.Process
+	binary  string
 	logFile string
 	ending  atomic.Bool
 }
@@ -53,7 +80,21 @@ type instance struct {
 // start starts a build, and waits until it runs tasks.
 func (r *run) start(binary, dir string, args ...string) *instance {
 	r.t.Helper()
-	in := &instance{t: r.t, logFile: filepath.Join(r.t.TempDir(), "log")}
+	in := r.launch(binary, dir, args...)
+	go func() {
+		if err := in.process.Err(); !in.ending.Load() {
+			r.fail(fmt.Errorf("%s has ended: %v", filepath.Base(binary), err))
+		}
+	}()
+	r.Until("the instance runs tasks", func() bool {
+		return in.said("running tasks:") || r.buildsDiffer && in.said("0 tasks assigned")
+	})
+	return in
+}
+
+func (r *run) launch(binary, dir string, args ...string) *instance {
+	in := &instance{t: r.t, binary: binary, logFile: filepath.Join(r.t.TempDir(), "log")}
+	r.instances = append(r.instances, in)
 	log, err := os.Create(in.logFile)
 	must(r.t, err)
 	defer log.Close()
@@ -61,17 +102,11 @@ func (r *run) start(binary, dir string, args ...string) *instance {
 	cmd.Stdout, cmd.Stderr = log, log
 	in.process, err = child.Start(cmd)
 	must(r.t, err)
-	go func() {
-		if err := in.process.Err(); !in.ending.Load() {
-			r.fail(fmt.Errorf("%s has ended: %v", filepath.Base(binary), err))
-		}
-	}()
 	r.t.Cleanup(func() {
 		if in.kill(); r.t.Failed() {
 			r.t.Logf("log of %s:\n%s", filepath.Base(binary), in.log())
 		}
 	})
-	r.Until("the instance runs tasks", func() bool { return in.said("running tasks:") })
 	return in
 }
 
@@ -95,6 +130,9 @@ func (in *instance) stop() {
 	must(in.t, in.process.Stop(syscall.SIGTERM, time.Minute))
 	must(in.t, in.process.Err())
 	for line := range strings.Lines(in.log()) {
+		if strings.Contains(line, "-tracked-rows: the topology no longer has it") { // said by 598abfd
+			continue
+		}
 		if strings.HasPrefix(line, "notice: store ") || strings.HasPrefix(line, "notice: topic ") {
 			in.t.Error(line)
 		}

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,7 @@ func TestUpgrade(t *testing.T) {
 		recordRelease(t, *record)
 		return
 	}
+	main := buildMain(t)
 	try := func(name string, scope everystate.Scope, atLeastOnce, inShortForm bool, body func(*run)) {
 		if !*all && (!inShortForm || atLeastOnce) {
 			return
@@ -47,12 +49,11 @@ func TestUpgrade(t *testing.T) {
 			if hasRegistry {
 				got = r.checkFormats(got)
 			}
-			if diff := cmp.Diff(r.Uninterrupted(testdata), got); diff != "" {
+			if diff := cmp.Diff(r.expected(main, got), got); diff != "" {
 				t.Errorf("the output differs (-uninterrupted +got):\n%s", diff)
 			}
 		})
 	}
-	main := buildMain(t)
 	try("main_uninterrupted", everystate.Both, false, false, func(r *run) { r.steps(main, r.t.TempDir(), 0, end) })
 	for i, release := range everystate.Releases {
 		old, scope := buildRelease(t, release), everystate.ScopeOf(release)
@@ -89,6 +90,22 @@ func TestUpgrade(t *testing.T) {
 			}
 		}
 	}
+}
+
+// expected returns the output that a run must have. If two builds share a step, each of its
+// corrections depends on the owner of a task.
+func (r *run) expected(main string, got []string) []string {
+	want := r.Uninterrupted(testdata)
+	count := func(lines []string, line string) int {
+		return len(slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return l != line }))
+	}
+	for _, c := range r.Corrections(testdata) {
+		builds := r.builds[c.Step]
+		if slices.Equal(builds, []string{main}) || len(builds) > 1 && count(got, c.Line) != count(want, c.Line) {
+			want = c.Apply(want)
+		}
+	}
+	return want
 }
 
 // firstHalf gives a build the first half of the input, and returns its state directory.

@@ -6,18 +6,26 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 var (
 	extended = flag.Bool("extended", false, "add the extension")
 	stallAt  = flag.String("stall", "", "never finish the work of the moment with this name")
+	gates    = flag.String("gates", "", "add the part with holds, whose slow calls wait for files in this directory")
+	withLots = flag.Bool("lots", false, "add a grouped table with a TTL to that part")
 	stalls   atomic.Int64
 )
 
@@ -25,6 +33,9 @@ func init() {
 	additions = append(additions, func(b *topology.Builder, app string) {
 		if *extended {
 			everystate.Extend(b, app, stall)
+		}
+		if *gates != "" {
+			addHolds(b, app)
 		}
 	})
 	verbs = func() {
@@ -60,4 +71,59 @@ func stall(ctx context.Context, at string) {
 		fmt.Println("hangs")
 		select {}
 	}
+}
+
+// addHolds adds what holds results back while tasks move. No window has a grace.
+func addHolds(b *topology.Builder, app string) {
+	type stream = topology.Stream[string, string]
+	topic := func(name string) topology.Topic[string, string] {
+		return topology.NewTopic(app+"."+name, serde.String(), serde.String())
+	}
+	send := func(kind string, s stream) {
+		s.SelectKey(func(k, _ string) string { return kind + " " + k }).To(topic("out"))
+	}
+	count := func(name string, s stream) {
+		send(name, s.GroupByKey().Windowed(window.Tumbling(10*time.Second)).Count(name).Final().
+			ByKey(func(k window.Key[string], n int64) string { return fmt.Sprint(k.Start().Unix()%10000, " ", n) }))
+	}
+	left := func(v string, _ *string) string { return v }
+	// The result of a call is the key. Calls are in a task with a second input.
+	calledAll := func(name string, s stream, t topology.Table[string, string]) stream {
+		return s.LeftJoinTable(t, left).LookUpAsync(name+"-calls", topology.Calls{AtOnce: 100, Timeout: time.Hour}, call).
+			SelectKey(func(_, _ string) string { return "all" }).Repartition(name + "-all")
+	}
+	keys := store.FiniteKeys(100)
+	count("claims", calledAll("claims", b.Stream(topic("claims")), b.Table("customers", topic("customers"), keys)))
+
+	// Bids come back to the sub-topology of their table.
+	sellers := b.Table("sellers", topic("sellers"), keys)
+	bids := calledAll("bids", b.Stream(topic("bids")), sellers)
+	count("bids", bids)
+	count("back", bids.SelectKey(func(_, key string) string { return key }).Repartition("back").
+		LeftJoinTable(sellers, left))
+
+	if *withLots {
+		lots := b.Table("lots", topic("lots"), store.TTL(time.Hour)).
+			GroupBy(func(_, v string) (string, string) { return v, v }).Count("lots-of", store.TTL(time.Hour))
+		send("last-lots", lots.MapValues(func(n int64) string { return fmt.Sprint(n) }).Stream())
+	}
+
+	// 598abfd has no watermark here, so an order without a partner is late.
+	count("orders", b.Stream(topic("orders")).
+		LeftJoin("paid", b.Stream(topic("feed-1")), window.Within(30*time.Second), left))
+}
+
+// call returns the key. If the value begins with "slow", it first waits for a file of this name.
+func call(ctx context.Context, key, value string) (string, error) {
+	for strings.HasPrefix(value, "slow") {
+		if _, err := os.Stat(filepath.Join(*gates, value)); err == nil {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return "", ctx.Err()
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+	return key, nil
 }
