@@ -246,25 +246,35 @@ func TestRestoreKeepsWhatOperatorsHold(t *testing.T) {
 
 // Neither what an operator has held, nor the nudge of a task with rare keys, excuses a wrong result.
 func TestReconcileFindsAFaultBehindAHolder(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
-		hours := func(factor int64) func(*topology.Builder) migrateStream {
-			return func(b *topology.Builder) migrateStream {
-				return b.Stream(migrateTopic("in")).GroupBy(func(k, _ string) string { return k }).
-					Windowed(window.Tumbling(time.Minute)).Count("minutes").Final().
-					ByKey(func(_ window.Key[string], n int64) string { return "x" }).
-					GroupBy(func(_, _ string) string { return "all" }).Windowed(window.Tumbling(time.Hour)).Count("hours").
-					Final().ByKey(func(_ window.Key[string], n int64) string { return fmt.Sprint(n * factor) })
-			}
-		}
-		w.run("shop", hours(1))
-		w.send(slices.Concat(w.everywhere(3590), []*kgo.Record{w.record("in", 3700, "0", "x"),
-			w.record("in", 3800, "0", "x")})...)
-		w.Wait(time.Minute)
-		w.want(map[string]string{"all": "20"})
-		migrateBinary(w.World, "shop", hours(1)).ok("reconcile")
-		migrateBinary(w.World, "shop", hours(2)).exits(verbs.Negative, "reconcile", "-o", "json").
-			finds("topic out all different")
-	})
+	for name, isNudged := range map[string]bool{"released by a record": false, "released by a nudge": true} {
+		t.Run(name, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+				hours := func(factor int64) func(*topology.Builder) migrateStream {
+					return func(b *topology.Builder) migrateStream {
+						in := b.Stream(migrateTopic("in"))
+						if isNudged {
+							in = in.Repartition("first")
+						}
+						return in.GroupByKey().Windowed(window.Tumbling(time.Minute)).Count("minutes").Final().
+							ByKey(func(window.Key[string], int64) string { return "x" }).
+							GroupBy(func(_, _ string) string { return "all" }).Windowed(window.Tumbling(time.Hour)).Count("hours").
+							Final().ByKey(func(_ window.Key[string], n int64) string { return fmt.Sprint(n * factor) })
+					}
+				}
+				w.run("shop", hours(1))
+				later := slices.Concat(w.everywhere(3700), w.everywhere(3800))
+				if isNudged {
+					later = slices.DeleteFunc(later, func(r *kgo.Record) bool { return string(r.Key) != "0" })
+				}
+				w.send(slices.Concat(w.everywhere(3590), later)...)
+				w.Wait(time.Minute)
+				w.want(map[string]string{"all": "20"})
+				migrateBinary(w.World, "shop", hours(1)).ok("reconcile")
+				migrateBinary(w.World, "shop", hours(2)).exits(verbs.Negative, "reconcile", "-o", "json").
+					finds("topic out all different")
+			})
+		})
+	}
 }
 
 func TestSavepointTakesCallsThatAreUnderWay(t *testing.T) {
