@@ -167,15 +167,19 @@ func (t *Task) firePeriodic(kind Kind) {
 	if s.timers == nil {
 		s.timers = t.timers
 	}
-	for ; len(s.timers) > 0; s.timers = s.timers[1:] {
+	for hasSkipped := false; len(s.timers) > 0; s.timers = s.timers[1:] {
 		tm, now := s.timers[0], s.now
 		if tm.item != nil {
 			now = tm.item.Time.Now()
 		}
-		if tm.kind != kind || tm.stopped || tm.due > now || tm.due == Never || tm.item != nil && tm.item.waitsForCalls() {
+		if tm.kind != kind || tm.stopped || tm.due > now || tm.due == Never {
 			continue
 		}
-		if t.yield() {
+		if tm.item != nil && tm.item.waitsForCalls() {
+			hasSkipped = true // a commit could not tell that this one has not fired, and a later one has
+			continue
+		}
+		if !hasSkipped && t.yield() {
 			return
 		}
 		if kind.IsOnWall() {
