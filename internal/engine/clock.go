@@ -95,9 +95,10 @@ type taskClock struct {
 	OperatorTime
 	// due is when its first periodic timer is due, or the next look for expired entries. owed is that
 	// time as the last commit has noted it, if it had come.
-	due  int64
-	owed *int64
-	sent *int64 // the latest time that a processor has given to a record
+	due     int64
+	owed    *int64
+	sent    *int64 // the latest time that a processor has given to a record
+	setBack *int64 // see meta.SetBackBy
 	// For a store of an operator that others read: the earlier of this clock and the operator's.
 	forgets int64
 }
@@ -124,7 +125,7 @@ func (t *Task) addProcessorClocks() {
 	for _, n := range t.Sub.Nodes {
 		if n.IsProcessor {
 			c := t.addTaskClock("/"+n.Name, t.addGate("/"+n.Name, n, n.Stores, t.env.Plan.OfProcessor(t.Sub, n)))
-			c.sent, t.processors[n] = t.mark(meta.SentBy+n.Name), c
+			c.sent, c.setBack, t.processors[n] = t.mark(meta.SentBy+n.Name), t.mark(meta.SetBackBy+n.Name), c
 		}
 	}
 }
@@ -172,10 +173,18 @@ func (t *Task) timeOfStore(slot int) int64 {
 // NoteForward is called when a processor sends a record with a time. A time that it has chosen
 // counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
-	if at <= t.newest || t.isInStreamTimer {
+	isEarlier := at < t.rec.Time && t.rec.Input >= 0
+	if at <= t.newest && !isEarlier && !t.setsBack {
 		return
 	}
-	if c := t.processors[n]; c != nil {
+	c := t.processors[n]
+	if c == nil {
+		return
+	}
+	if isEarlier || *c.setBack >= 0 {
+		*c.setBack, t.setsBack = max(*c.setBack, at), true
+	}
+	if at > t.newest && !t.isInStreamTimer {
 		*c.sent = max(*c.sent, at)
 	}
 }

@@ -88,8 +88,9 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	if g.sources = at.own; idle < t.env.CloseIdle && at.own == g.idleFrom { // it begins anew without a record
 		g.anchor = max(g.anchor, g.time.Now())
 	}
-	if t.planIdle(g, q.at, idle, max(at.own, g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
-		g.idleFrom = at.own
+	g.ceiling = t.ceilingOf(g, s)
+	if t.planIdle(g, q.at, idle, max(min(at.own, g.ceiling), g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
+		g.idleFrom, g.ceiling = at.own, span.Add(max(g.ceiling, g.anchor), idle)
 		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
 	}
 	if g.isStanding = !t.halt.Rests && q.at-g.movedAt >= t.standsFor(); !g.isStanding {
@@ -97,6 +98,23 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	}
 	g.newest = at.own
 	return at
+}
+
+// ceilingOf returns the latest time of the processors before a clock that give records earlier
+// times than they had; Never if there is none. The time of the sources says nothing about their
+// next records.
+func (t *Task) ceilingOf(g *gate, s *progress.Survey) int64 {
+	ceiling := int64(Never)
+	for _, l := range g.Lenders(false) {
+		at := s.SetBack(l.Node)
+		if c := t.processors[l.Node]; c != nil {
+			at = max(at, *c.setBack)
+		}
+		if at >= 0 {
+			ceiling = min(ceiling, at)
+		}
+	}
+	return ceiling
 }
 
 // newestOf returns the newest time of some lenders, and for how many ms all have been at their

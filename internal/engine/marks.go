@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
@@ -42,6 +43,20 @@ func (t *Task) noteHolds() (hasChanged bool) {
 			return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received()
 		})
 	return hasChanged
+}
+
+// PresentOffsets is Offsets without a Prepare, for a driver whose tasks read what the others have
+// not committed. It returns nil if the task may hold records until its commit: no hold tells of
+// those.
+func (t *Task) PresentOffsets() (all []InputOffset, err error) {
+	waitsForCommit := func(n *graph.Node) bool { return n.Holds == graph.UntilCommit }
+	if t.failed != nil || slices.ContainsFunc(t.Sub.Nodes, waitsForCommit) {
+		return nil, t.failed
+	}
+	defer t.recoverError("process", &err)
+	t.pin()
+	t.noteHolds()
+	return t.Offsets(), nil
 }
 
 // writeMarks adds the marks to the metadata of an input, unless the rest implies them.
@@ -108,6 +123,7 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		}
 	}
 	for _, c := range t.taskClocks {
+		t.setsBack = t.setsBack || c.setBack != nil && *c.setBack >= 0
 		*c.now = max(*c.now, committedClock(m, c.name))
 	}
 	if m.Marks == nil {

@@ -27,13 +27,14 @@ const standsAfter = 10_000
 
 // nudging is what a gate knows of nudges. Its times are in ms.
 type nudging struct {
-	seen       int64 // OperatorTime.Received when the task last looked
+	seen       int64 // gate.movedTo when the task last looked
 	movedAt    int64 // when that was new, on the clock of Process
 	isStanding bool  // it had stood still long enough when the last survey was asked for
 	newest     int64 // of the lenders, with those of the clocks behind
 	sources    int64 // newest without idle time
 	askEvery   int64 // the time between two surveys, which grows while sources stays
 	idleFrom   int64 // sources, when idle time was last added to it
+	ceiling    int64 // no nudge goes further: see Task.ceilingOf
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
 	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
 	// from there at least, so a restart loses only the time in which the task did not run.
@@ -54,15 +55,19 @@ func (t *Task) standsFor() int64 {
 	return after
 }
 
-// noteMoves notes which clocks have got later records since the last call.
+// movedTo returns how far records have moved the clock. Those past its limit, such as the rows of a
+// table, have not: it stands still, however many come.
+func (g *gate) movedTo() int64 { return min(g.time.Received(), g.limit) }
+
+// noteMoves notes which clocks records have moved since the last call.
 func (t *Task) noteMoves(now int64) {
 	for _, g := range t.limits.gates {
 		g.movedAt = min(g.movedAt, now) // postpone takes off the whole pause, also if this was within it
-		if g.time == nil || g.time.Received() <= g.seen {
+		if g.time == nil || g.movedTo() <= g.seen {
 			continue
 		}
 		g.nudging.reset()
-		g.seen, g.movedAt = g.time.Received(), now
+		g.seen, g.movedAt = g.movedTo(), now
 		for i := range g.lent {
 			g.lent[i].nudge = -1
 		}
@@ -101,8 +106,11 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			if to = min(g.goal, t.nudgeLimit(g)); to <= x.Time.Now() {
 				continue
 			}
-		case g.isStanding && !t.halt.Rests && x.Time.Received() <= g.seen:
+		case g.isStanding && !t.halt.Rests && g.movedTo() <= g.seen:
 			due, limit := t.nudgeableAt(x), t.nudgeLimit(g)
+			if limit != Never {
+				limit = min(limit, g.ceiling)
+			}
 			if due > limit || due >= at || limit == Never || !t.mayNudge(x, limit) {
 				continue
 			}

@@ -18,6 +18,7 @@ type taskTimes struct {
 	slack      int64 // see findSlack
 	formerHold int64 // see Context.FormerHold
 	holdsDue   bool  // see meta.Marks
+	setsBack   bool  // a processor may have a meta.SetBackBy
 	looksAhead bool  // something may have to be done before a record
 	ahead      ahead
 	trust      trust

@@ -35,6 +35,7 @@ func (d *Driver) openAll(wipe bool) bool {
 	if d.speeds != nil {
 		tasks = func(s *graph.Sub) int32 { return s.Tasks(Application, d.count) }
 	}
+	d.group.ReadsUncommitted = d.opts.manual && d.speeds == nil
 	d.group.Surveyor.Plan, d.group.Surveyor.MaxAhead = progress.New(d.graph, tasks), d.opts.maxAhead
 	d.openGlobals()
 	drops := d.drops

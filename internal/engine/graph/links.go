@@ -15,6 +15,11 @@ func (out *Output) writes(in *Input) bool { return !out.Dynamic && out.Topic == 
 // event times, reach an operator that goes by event time, and do not come back in a loop.
 func (g *Graph) LinkTopics() {
 	flow := NewFlow(Parents|Repartitions|Rereads, g.Subs...)
+	for _, n := range flow.Nodes {
+		if n.Rows != nil { // a join that waits for its own results is a loop too
+			flow.connect(n, n.Rows)
+		}
+	}
 	for _, in := range g.Inputs() {
 		if in.Repartition || in.HasOwnTime {
 			continue

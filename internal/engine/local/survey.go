@@ -2,6 +2,7 @@ package local
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -17,7 +18,18 @@ type decoded struct {
 }
 
 // survey returns the committed offsets and the ends of all inputs, at a time of the wall clock.
-func (g *Group) survey(of *graph.Graph, wall int64) (*progress.Survey, error) {
+func (g *Group) survey(of *graph.Graph, wall int64, tasks []*Task) (*progress.Survey, error) {
+	offsets := g.Offsets
+	if g.ReadsUncommitted {
+		offsets = maps.Clone(offsets)
+		for _, t := range tasks {
+			present, err := t.PresentOffsets()
+			if err != nil {
+				return nil, err
+			}
+			g.noteOffsets(offsets, t, present)
+		}
+	}
 	if g.times == nil {
 		g.times = make(map[Partition]decoded)
 	}
@@ -26,7 +38,7 @@ func (g *Group) survey(of *graph.Graph, wall int64) (*progress.Survey, error) {
 		topic := in.Full(g.App)
 		for n := range g.Count(topic) {
 			p := Partition{topic, n}
-			c, ok := g.Offsets[p]
+			c, ok := offsets[p]
 			if !ok {
 				c.Next = -1
 			} else if g.times[p].metadata != c.Metadata {
@@ -65,7 +77,7 @@ func (g *Group) Survey(of *graph.Graph, tasks ...*Task) (isNew bool, idleAt int6
 			continue
 		}
 		if s == nil {
-			if s, err = g.survey(of, wall); err != nil {
+			if s, err = g.survey(of, wall, tasks); err != nil {
 				return false, 0, err
 			}
 		}

@@ -38,6 +38,8 @@ type Group struct {
 	Count   func(topic string) int32
 	End     func(Partition) int64
 	Offsets map[Partition]Offset
+	// ReadsUncommitted is set if all tasks share a transaction, and read what that has written.
+	ReadsUncommitted bool
 	// Limit returns how far a partition is read, as in a pause. It may be nil.
 	Limit    func(Partition) int64
 	Surveyor progress.Surveyor // its Plan is that of all tasks
@@ -171,10 +173,12 @@ func (g *Group) Commit(t *Task, write Write, isAcknowledged bool) error {
 	return t.Committed()
 }
 
-func (g *Group) commitOffsets(t *Task) {
-	for _, c := range t.Offsets() {
+func (g *Group) commitOffsets(t *Task) { g.noteOffsets(g.Offsets, t, t.Offsets()) }
+
+func (g *Group) noteOffsets(to map[Partition]Offset, t *Task, offsets []engine.InputOffset) {
+	for _, c := range offsets {
 		if slices.Contains(t.Inputs, c.Input) {
-			g.Offsets[Partition{t.Sub.Inputs[c.Input].Full(g.App), t.Partition}] = Offset{c.Next, c.Metadata}
+			to[Partition{t.Sub.Inputs[c.Input].Full(g.App), t.Partition}] = Offset{c.Next, c.Metadata}
 		}
 	}
 }

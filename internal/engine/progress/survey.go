@@ -69,6 +69,7 @@ type Survey struct {
 	holds      map[*Sink]Mark
 	hasFormer  map[*Sink]bool // some task has committed no hold for it
 	sent       map[*graph.Node]int64
+	setBack    map[*graph.Node]int64
 	turns      map[int][]Turn // by id of the sub-topology
 	digest     func() uint64
 }
@@ -105,7 +106,8 @@ func OffsetsOnly(all []Partition) *Survey {
 func (p *Plan) newSurvey(all []Partition, latest int64) *Survey {
 	s := &Survey{HasOffsets: true, plan: p, partitions: make(map[TopicPartition]*Partition, len(all)),
 		byInput: make(map[*graph.Node][]*Partition), inputs: make(map[*graph.Node]*surveyed),
-		holds: make(map[*Sink]Mark), hasFormer: make(map[*Sink]bool), sent: make(map[*graph.Node]int64)}
+		holds: make(map[*Sink]Mark), hasFormer: make(map[*Sink]bool), sent: make(map[*graph.Node]int64),
+		setBack: make(map[*graph.Node]int64)}
 	for i := range all {
 		x := &all[i]
 		s.partitions[x.TopicPartition], s.byInput[x.Input.Node] = x, append(s.byInput[x.Input.Node], x)
@@ -177,6 +179,9 @@ func (s *Survey) findSent(processor *graph.Node, latest int64) {
 			at := int64(-1)
 			if p.Meta != nil && p.Meta.Marks != nil {
 				at, _ = p.Meta.Marks.Time(meta.SentBy + processor.Name)
+				if back, ok := p.Meta.Marks.Time(meta.SetBackBy + processor.Name); ok {
+					s.setBack[processor] = max(s.setBack[processor], back)
+				}
 			} else if p.sent > p.time {
 				at = p.sent
 			}
@@ -235,6 +240,14 @@ func (s *Survey) Newest(l Lender, partition int32) (at int64, quiet time.Duratio
 		}
 	}
 	return at, quiet
+}
+
+// SetBack returns the largest meta.SetBackBy of a node; -1 if there is none.
+func (s *Survey) SetBack(n *graph.Node) int64 {
+	if at, ok := s.setBack[n]; ok {
+		return at
+	}
+	return -1
 }
 
 // HasTimers reports whether the tasks of a processor may have timers of stream time.

@@ -31,6 +31,7 @@ type Surveyor struct {
 
 type seen struct {
 	time, untrusted, end int64
+	left                 int64 // offsets that were not committed
 	// grownAt is when new records were last seen.
 	grownAt time.Time
 	// changedAt is when time last changed, or when the partition was last at its end without new
@@ -97,7 +98,8 @@ func (s *Surveyor) look(p *Partition, now time.Time) {
 	// A pause does not count as time that stands still, because the first record after the pause
 	// needs time to be processed. It does not matter whether there were surveys during the pause.
 	hasMoved := p.time != previous.time || p.untrusted != previous.untrusted
-	if hasMoved || !previous.readSince.IsZero() && now.Sub(previous.grownAt) >= max(pauseAfter, s.MaxIdle) {
+	wasRead := previous.left == 0 || previous.left == 1 && keepsUp // that one may be a marker
+	if hasMoved || wasRead && now.Sub(previous.grownAt) >= max(pauseAfter, s.MaxIdle) {
 		previous.time, previous.untrusted, previous.changedAt = p.time, p.untrusted, now
 	}
 	if previous.changedAt == now || !keepsUp {
@@ -107,6 +109,7 @@ func (s *Surveyor) look(p *Partition, now time.Time) {
 	if hasGrown {
 		previous.grownAt = now
 	}
+	previous.left = max(0, p.End-max(p.Next, 0))
 	previous.end, p.still = p.End, now.Sub(previous.changedAt)
 	switch {
 	case !p.isRead:

@@ -72,6 +72,8 @@ type Observed struct {
 	Drops   []Drop
 	// AtLeastOnce says that records may have been processed twice. Check is stricter without it.
 	AtLeastOnce bool
+	// WasCutOver says that a cut-over has made throttled rows leave before their time.
+	WasCutOver bool
 	// Took is the time from the first start until the last burst was written. If faults have made
 	// it as long as CloseIdle, records may be late.
 	Took time.Duration

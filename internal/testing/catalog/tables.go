@@ -117,7 +117,7 @@ func fewerUpdates(b *batch) {
 		}
 		b.row(w.optionalIf(b.pass == whole)) // which rows it will have sent is not certain
 	}
-	if b.has(holds) && !b.uses("MaxRecords") && !b.isExcepted() && !b.AtLeastOnce {
+	if b.has(holds) && !b.uses("MaxRecords") && !b.isExcepted() && !b.AtLeastOnce && !b.WasCutOver {
 		b.check = b.checkWaits
 	}
 }

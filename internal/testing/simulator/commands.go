@@ -66,6 +66,7 @@ func (s *run) dualRun(r *rand.Rand) {
 	}
 	writer, other := old, trial
 	for _, way := range []string{"", "--back"}[:pick(r, 0, 1, 1, 1, 2)] {
+		s.wasCutOver.Store(true) // also one that is refused may have sent rows
 		if s.sleep(upTo(r, 10*ms, 3*time.Second)); s.insist(old, "dualrun cutover", label, way) != nil {
 			break
 		}

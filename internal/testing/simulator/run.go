@@ -55,7 +55,8 @@ type run struct {
 	admin      *kadm.Client
 	outputs    *reader
 	versions   versions
-	isUnjudged bool          // see versions
+	isUnjudged bool // see versions
+	wasCutOver atomic.Bool
 	took       time.Duration // until the last burst was written
 
 	moving, background sync.WaitGroup
@@ -261,7 +262,8 @@ func (s *run) judge() error {
 	s.mu.Lock()
 	drops := slices.Clone(s.drops)
 	s.mu.Unlock()
-	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce, Took: s.took}
+	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce, Took: s.took,
+		WasCutOver: s.wasCutOver.Load()}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})

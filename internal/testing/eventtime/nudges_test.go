@@ -1,0 +1,128 @@
+package eventtime
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+)
+
+func second(n int) time.Time { return past.Add(time.Duration(n) * time.Second) }
+
+func countAll(s stream) { show(s.GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()) }
+
+// One partition has an order that waits, and then only rows. The other one goes on.
+func TestRowsDoNotKeepAWaitingJoinFromItsNudge(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			countAll(b.Stream(in).LeftJoinTableWithin("wait", b.Table("rows", other, many), 5*time.Second,
+				func(v string, _ *string) string { return v }))
+		})
+		w.send(record("other", keyIn(1), "row", second(0)), record("in", keyIn(0), "x", second(1)),
+			record("in", keyIn(1), "x", second(1)))
+		for i := 10; i < 50; i++ {
+			row := record("other", "nobody", "row", second(i))
+			for n := 0; graph.Partition(row.Key, 2) != 0; n++ {
+				row.Key = []byte("nobody" + strconv.Itoa(n))
+			}
+			w.send(row, record("in", keyIn(1), "x", second(i)))
+			w.Wait(time.Second)
+		}
+		if got := w.results(0)["all 1 00:00:00"]; got != "2" {
+			w.T.Errorf("the first window has %q, want 2; dropped: %v", got, dropped(r))
+		}
+	})
+}
+
+// beats sends a record each second of stream time.
+type beats struct{}
+
+func (beats) Init(ctx *processor.Context[string, string]) error {
+	ctx.Every(time.Second, processor.StreamTime, func(now time.Time) error {
+		ctx.Forward(processor.Record[string, string]{Key: "k", Value: "beat", Time: now})
+		return nil
+	})
+	return nil
+}
+
+func (beats) Process(*processor.Context[string, string], processor.Record[string, string]) error {
+	return nil
+}
+
+func TestCloseIdleClosesWindowsOfTheRecordsOfATimer(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(5*time.Second, func(b *topology.Builder) {
+			b.Default(serde.String())
+			countAll(b.Stream(in).Process("beats", func() beats { return beats{} }).Stream)
+		})
+		w.send(record("in", keyIn(0), "x", second(1)))
+		if got := w.results(time.Minute); len(got) < 3 {
+			w.T.Errorf("after a minute, only %v are closed", got)
+		}
+	})
+}
+
+func TestFilteredRecordOfTheFutureCausesNoNudge(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) { countAll(b.Stream(in).Filter(isRefund)) })
+		w.send(record("in", "k", "sale", past.AddDate(5, 0, 0)), record("in", "k", "refund", second(1)))
+		w.Wait(time.Minute)
+		w.send(record("in", "k", "refund", second(2)), record("in", "k", "refund", second(11)))
+		w.wantTotal(r, 5*time.Second, 2)
+	})
+}
+
+// ownTimes gives each record the second that its value has.
+type ownTimes struct{}
+
+func (ownTimes) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	n, err := strconv.Atoi(r.Value)
+	r.Time = second(n)
+	ctx.Forward(r)
+	return err
+}
+
+func TestNudgeDoesNotPassAProcessorThatSetsTimesBack(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream)
+		})
+		for _, value := range []string{"1", "2", "11"} {
+			w.send(record("in", "k", value, time.Now()))
+			w.Wait(time.Minute)
+		}
+		if got := w.results(0)["all 1 00:00:00"]; got != "2" {
+			w.T.Errorf("the first window has %q, want 2; dropped: %v", got, dropped(r))
+		}
+	})
+}
+
+func TestJoinThatWaitsForItsOwnResultsGoesOn(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		rows := b.VersionedTable("rows", other, many, time.Hour)
+		b.Stream(in).LeftJoinAsOf(rows, func(v string, _ *string) string { return v },
+			topology.WaitFor("wait", time.Second)).To(other)
+	}), topologytest.RandomSpeeds(1))
+	feed(d, record("in", "k", "x", second(1)), record("in", "k", "y", second(5)))
+	if n := len(d.Records("other")); n != 1 {
+		t.Errorf("%d results, want 1", n)
+	}
+}
+
+func TestDriverShowsFinalResultsBeforeAManualCommit(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		show(b.Stream(in).InOrder("order", time.Second).GroupBy(asOne).Windowed(tenSeconds).
+			Count("n").Final())
+	}), topologytest.ManualCommit(), topologytest.CloseIdle(time.Minute))
+	feed(d, record("in", "k", "x", second(1)), record("in", "k", "x", second(12)), record("in", "k", "x", second(15)))
+	first := len(d.Records("out"))
+	if d.Advance(5 * time.Minute); first != 1 || len(d.Records("out")) != 2 {
+		t.Errorf("%d results, and %d after idle time; want 1 and 2", first, len(d.Records("out")))
+	}
+}
