@@ -177,6 +177,7 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.No
 	graph.Walk(func(e edge) (next []edge) {
 		for _, m := range p.flow.After[e.from] {
 			hasOthers := e.hasOthers || len(p.flow.Before[m]) > 1 || p.flow.Input[m] != nil && p.Races() && p.writerTasks(m) > 1
+			hasOthers = hasOthers || !slices.Contains(p.flow.Before[m], e.from)
 			switch life := p.life(m); {
 			case m.Regroups:
 			case m.Earliest != nil && m.Holds == graph.UntilEventTime: // the watermark behind it moves only if this one does

@@ -13,7 +13,7 @@ import (
 // Most clocks need no limit. Their records keep the order in which one task has read its sources,
 // so the largest time that they have seen is no later than their watermark.
 type Plan struct {
-	flow *graph.Flow // also leads from a table to a join that waits for its rows
+	flow *graph.Flow // also leads from a table to a join that waits for it; see also linkReaders
 	subs []*graph.Sub
 	// tasks returns the number of tasks of a sub-topology. It is nil if tasks do not race.
 	tasks  func(*graph.Sub) int32
@@ -63,6 +63,7 @@ func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
 		}
 	}
 	p.findReaders()
+	p.linkReaders()
 	for _, n := range f.Nodes {
 		if p.out(n); f.Output[n] != nil && len(f.After[n]) > 0 {
 			p.addSink(n)
@@ -150,6 +151,25 @@ func (p *Plan) findReaders() {
 			p.readers[d.Name] = slices.DeleteFunc(p.readers[d.Name], func(m *graph.Node) bool {
 				return slices.ContainsFunc(inputsOf(m), func(from *graph.Node) bool { return slices.Contains(behind, from) })
 			})
+		}
+	}
+}
+
+// linkReaders leads from the inputs of a store's readers to its writer. A hold there keeps the
+// store's clock back, and through its deletes the clocks behind the writer.
+func (p *Plan) linkReaders() {
+	f := p.flow
+	for _, n := range f.Nodes {
+		if n.WrittenStore == "" || p.life(n) == 0 {
+			continue
+		}
+		for _, reader := range p.readers[n.WrittenStore] {
+			for _, from := range inputsOf(reader) {
+				if !slices.Contains(reader.Together, n.WrittenStore) && !slices.Contains(f.After[from], n) &&
+					!slices.Contains(f.Downstream(nil, n), from) {
+					f.After[from] = append(f.After[from], n)
+				}
+			}
 		}
 	}
 }

@@ -147,6 +147,9 @@ func firstOptions(wants []want) (records []rec) {
 	return records
 }
 
+// mayFlush reports whether a cut-over may have made a node send its rows early.
+func (j *judge) mayFlush(n *node) bool { return j.WasCutOver && n.out.isTable() && n.has(holds) }
+
 func isTimeless(w want) bool { return w.isTimeless }
 
 func areCertain(wants []want) bool {
@@ -205,7 +208,7 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 		if at := resultOf[i]; at >= 0 {
 			results[at].origin = w.options[0].origin
 			came = append(came, w.options[0])
-			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce {
+			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce && !j.mayFlush(n) {
 				return fmt.Errorf("it has sent %v before any source has reached %s", results[at], clockText(w.due))
 			}
 		}

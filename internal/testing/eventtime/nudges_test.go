@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -125,4 +126,19 @@ func TestDriverShowsFinalResultsBeforeAManualCommit(t *testing.T) {
 	if d.Advance(5 * time.Minute); first != 1 || len(d.Records("out")) != 2 {
 		t.Errorf("%d results, and %d after idle time; want 1 and 2", first, len(d.Records("out")))
 	}
+}
+
+// The rows of a table expire no earlier than the records that look them up have come. Here one of those
+// waits in a quiet partition, and the deletes of the table feed a window.
+func TestHoldBeforeTheReaderOfATableIsNudged(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			rows := b.Table("rows", other, store.TTL(2*time.Second))
+			b.Stream(in).InOrder("order", 5*time.Second).JoinTable(rows, func(v, _ string) string { return v })
+			countAll(rows.Stream())
+		})
+		w.send(record("in", "k", "x", second(0)), record("other", "k", "row", second(21)),
+			record("other", "k", "row", second(100)))
+		w.wantTotal(r, 2*time.Minute, 1)
+	})
 }
