@@ -150,6 +150,14 @@ func firstOptions(wants []want) (records []rec) {
 // mayFlush reports whether a cut-over may have made a node send its rows early.
 func (j *judge) mayFlush(n *node) bool { return j.WasCutOver && n.out.isTable() && n.has(holds) }
 
+// hasResultLeft reports whether a want has a result beside those of equal wants. If results may
+// repeat, one fits them all, also a copy that an operator on another path still holds.
+func hasResultLeft(w want, results, came []rec) bool {
+	first := w.options[0]
+	isEqual := func(r rec) bool { return r.name == first.name && r.time == first.time && r.value == first.value }
+	return len(where(came, isEqual)) < len(where(results, func(r rec) bool { return w.fits(r, true) }))
+}
+
 func isTimeless(w want) bool { return w.isTimeless }
 
 func areCertain(wants []want) bool {
@@ -207,7 +215,9 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 	for i, w := range all.events {
 		if at := resultOf[i]; at >= 0 {
 			results[at].origin = w.options[0].origin
-			came = append(came, w.options[0])
+			if !j.AtLeastOnce || hasResultLeft(w, results, came) {
+				came = append(came, w.options[0])
+			}
 			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce && !j.mayFlush(n) {
 				return fmt.Errorf("it has sent %v before any source has reached %s", results[at], clockText(w.due))
 			}
