@@ -51,7 +51,7 @@ func PartitionCounts(g *Graph, app string, count map[string]int32) (map[string]i
 			l.n[in.Full(app)], l.explicit[in.Full(app)] = in.Partitions, true
 		}
 	}
-	for l.countOne(internal, false) || l.countOne(internal, true) {
+	for l.countPass(internal, false) || l.countPass(internal, true) {
 	}
 	for _, in := range internal {
 		if l.n[in.Full(app)] == 0 {
@@ -225,16 +225,18 @@ func (s *Sub) Tasks(app string, count map[string]int32) (n int32) {
 	return n
 }
 
-// countOne finds the count of one more topic. In a circle, each topic waits for another. One of
-// them then goes by the inputs that are known.
-func (l *partitionCounter) countOne(internal []*Input, isInCircle bool) bool {
+// countPass goes once through the topics without a count, and reports whether one has got it. The
+// counts of existing topics depend on this order, so it must not change. In a circle, each topic
+// waits for another. One of them then goes by the inputs that are known.
+func (l *partitionCounter) countPass(internal []*Input, isInCircle bool) (progress bool) {
 	l.isInCircle = isInCircle
 	for _, in := range internal {
 		if name := in.Full(l.app); l.n[name] == 0 {
-			if l.n[name] = l.wanted(in); l.n[name] > 0 {
-				return true
+			l.n[name] = l.wanted(in)
+			if progress = progress || l.n[name] > 0; progress && isInCircle {
+				break
 			}
 		}
 	}
-	return false
+	return progress
 }

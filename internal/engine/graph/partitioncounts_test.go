@@ -122,6 +122,12 @@ func TestPartitionCounts(t *testing.T) {
 		{"two repartition topics joined", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"),
 			sub([]*graph.Input{user("b")}, "s"), alike(sub([]*graph.Input{again("r", 0), again("s", 0)}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, map[string]int32{"a": 4, "b": 6, "app-r-repartition": 6, "app-s-repartition": 6}, ""},
+		{"joined behind two chains, as in earlier releases", []*graph.Sub{
+			alike(sub([]*graph.Input{user("x"), again("A", 0), again("B", 0)}), 1, 2),
+			sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{again("r", 0)}, "A"),
+			sub([]*graph.Input{user("b")}, "s"), sub([]*graph.Input{again("s", 0)}, "B")},
+			map[string]int32{"x": 1, "a": 2, "b": 6}, map[string]int32{"x": 1, "a": 2, "b": 6, "app-r-repartition": 2,
+				"app-s-repartition": 6, "app-A-repartition": 6, "app-B-repartition": 6}, ""},
 		{"one of them asked for", []*graph.Sub{sub([]*graph.Input{user("a")}, "r"), sub([]*graph.Input{user("b")}, "s"),
 			alike(sub([]*graph.Input{again("r", 3), again("s", 0)}), 0, 1)},
 			map[string]int32{"a": 4, "b": 6}, map[string]int32{"a": 4, "b": 6, "app-r-repartition": 3, "app-s-repartition": 3}, ""},
