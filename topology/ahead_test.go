@@ -139,14 +139,12 @@ func aheadSequence(p topology.Pattern[int64], key func(string, int64) string) *t
 func TestSequenceOnABacklogEqualsLive(t *testing.T) {
 	a := topology.First("a", aheadIs(0))
 	for name, p := range map[string]topology.Pattern[int64]{
-		"then":           a.Then("b", aheadIs(1)),
-		"next":           a.Next("b", aheadIs(1)).Then("c", aheadIs(2)),
-		"overlap":        a.Then("b", aheadIs(1)).Overlap(),
-		"not":            a.ThenNot("b", aheadIs(1)),
-		"then, not":      a.Then("b", aheadIs(1)).ThenNot("c", aheadIs(2)),
-		"then, few":      a.Then("b", aheadIs(1)).MaxPartial(2),
-		"not, few":       a.ThenNot("b", aheadIs(1)).MaxPartial(4),
-		"then, not, few": a.Then("b", aheadIs(1)).ThenNot("c", aheadIs(2)).MaxPartial(4),
+		"then":      a.Then("b", aheadIs(1)),
+		"next":      a.Next("b", aheadIs(1)).Then("c", aheadIs(2)),
+		"overlap":   a.Then("b", aheadIs(1)).Overlap(),
+		"not":       a.ThenNot("b", aheadIs(1)),
+		"then, not": a.Then("b", aheadIs(1)).ThenNot("c", aheadIs(2)),
+		"then, few": a.Then("b", aheadIs(1)).MaxPartial(2),
 	} {
 		t.Run(name, func(t *testing.T) {
 			rnd, at := rand.New(rand.NewPCG(1, 2)), int64(0)
@@ -240,4 +238,78 @@ func TestFirstRecordAfterAPauseDoesNotCountWhatHasExpired(t *testing.T) {
 	aheadRuns(t, b, []rankEvent{{"k", 1, 0}, {"k", 2, 36_000}}, func(d *topologytest.Driver) string {
 		return aheadDiff(aheadResults(d), "[count:1 count:1 len:1 len:1]")
 	})
+}
+
+// aheadSend sends values with their times in seconds, and commits.
+func aheadSend(d *topologytest.Driver, history ...[2]int64) {
+	for _, e := range history {
+		d.Input(rankIn).SendAt(d.At(time.Duration(e[1]-1e6)*time.Second), "k", e[0])
+	}
+	d.Commit()
+}
+
+// aheadHold is a value that holds back the clocks behind aheadHeld for an hour.
+const aheadHold = 9
+
+// aheadHeld runs what declare adds to the records of rankIn.
+func aheadHeld(t *testing.T, declare func(topology.Stream[string, int64])) *topologytest.Driver {
+	t.Helper()
+	b := topology.New()
+	in, none := b.Stream(rankIn), b.Table("none", rankTopic("none"), store.FiniteKeys(1))
+	declare(in.FilterValues(func(v int64) bool { return v != aheadHold }).Merge(in.FilterValues(aheadIs(aheadHold)).
+		LeftJoinTableWithin("held", none, time.Hour, func(v int64, _ *string) int64 { return v }).
+		FilterValues(aheadIs(0))).WithValue(serde.Int64()))
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return topologytest.New(t, top, topologytest.ManualCommit())
+}
+
+// Each order is paid in time, but the payments are read later, as from a slow partition.
+func TestFullKeySendsNoMatchThatALaterRecordForbids(t *testing.T) {
+	unpaid := topology.First("order", aheadIs(0)).ThenNot("payment", aheadIs(1)).MaxPartial(2).Within(30 * time.Second)
+	d := aheadHeld(t, func(in topology.Stream[string, int64]) {
+		in.Sequence("unpaid", unpaid, func(string, topology.Match[int64]) string { return "unpaid" }).To(rankTopic("out"))
+	})
+	aheadSend(d, [][2]int64{{aheadHold, 0}, {0, 1}, {0, 41}, {0, 81}, {1, 5}, {1, 45}, {1, 85}, {aheadHold, 9000}}...)
+	if problem := aheadDiff(fmt.Sprint(aheadResults(d), len(d.Drops(processor.Overflow))), "[] 1"); problem != "" {
+		t.Error("matches and overflows:", problem)
+	}
+}
+
+// A negative value is a row, which lives for 10 s. Each other value is a record with that time.
+func TestWaitingRecordIsNotJoinedWithARowThatHasExpiredAtItsTime(t *testing.T) {
+	steps := []struct {
+		history [][2]int64
+		want    string // all results so far
+	}{
+		{[][2]int64{{aheadHold, 0}, {-1, 0}, {100, 100}, {200, 200}, {12, 12}}, ""},
+		{[][2]int64{{-2, 6}}, "k:12 -2"},
+		{[][2]int64{{5, 5}}, "k:12 -2,k:5 -2"},
+		{[][2]int64{{-3, 95}}, "k:100 -3,k:12 -2,k:5 -2"},
+		{[][2]int64{{aheadHold, 9000}, {-4, 9000}}, "k:100 -3,k:12 -2,k:5 -2"},
+	}
+	for first := range 2 { // 1: the first update finds the records in memory
+		d := aheadHeld(t, func(in topology.Stream[string, int64]) {
+			rows := in.FilterValues(func(v int64) bool { return v < 0 }).ToTable("rows", store.TTL(10*time.Second))
+			in.FilterValues(func(v int64) bool { return v > 0 }).
+				JoinTableWithin("early", rows, time.Minute, func(v, row int64) string { return fmt.Sprint(v, row) }).
+				To(rankTopic("out"))
+		})
+		var history [][2]int64
+		for i, step := range steps {
+			if history = append(history, step.history...); i < first {
+				continue
+			}
+			aheadSend(d, history...)
+			if problem := aheadDiff(strings.Join(aheadResults(d), ","), step.want); problem != "" {
+				t.Fatalf("after %v: %s", history, problem)
+			}
+			history = nil
+		}
+		if left := loggedRows(d, "early"); left > 0 {
+			t.Errorf("%d rows are left", left)
+		}
+	}
 }

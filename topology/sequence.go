@@ -141,7 +141,8 @@ func (s Stream[K, V]) Sequence[R any](
 // Behind a repartition topic, or an operator that holds records back, stream time follows a
 // watermark, and records may be far ahead of it. A partial match then ignores a record that is more
 // than d away from it, and waits for stream time. It ends sooner only if its key has MaxPartial of
-// them, and such a record begins another.
+// them, and such a record begins another. If the pattern ends with ThenNot, the oldest is then
+// given up and counted as processor.Overflow, because a slower partition may yet forbid its match.
 //
 // # After a match
 //

@@ -16,6 +16,9 @@ import (
 // a row of its key. The records of a key keep their order, and results have the time and the
 // headers of their records.
 //
+// A row whose TTL is over at a record's time is no row for that record, which waits for a newer
+// one. Records of its key with earlier times may find the row, and then overtake it.
+//
 // A record waits until stream time has moved on by more than wait. Then it is dropped and counted
 // as "no_row". Stream time is the largest event time of the records and rows that have reached the
 // join. Behind a repartition topic, or before an operator that goes by event time, rows do not move

@@ -180,7 +180,9 @@ func (s *sequence[K, V, R]) load() {
 // may begin a new one.
 func (s *sequence[K, V, R]) processRecord() {
 	s.load()
-	s.needsRoom = len(s.parts) >= s.MaxPartial && slices.ContainsFunc(s.parts, s.isOver) && s.matches(&s.Steps[0].Test, -1)
+	// With Not, an early end would be a match, which a record of a slower partition may yet forbid.
+	s.needsRoom = s.Not.Is == nil && len(s.parts) >= s.MaxPartial && slices.ContainsFunc(s.parts, s.isOver) &&
+		s.matches(&s.Steps[0].Test, -1)
 	if s.needsRoom {
 		return
 	}

@@ -1,8 +1,11 @@
 package operator
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -38,17 +41,21 @@ func JoinWithin[K comparable, V, V2, R any](
 	key, value := FormatOf(in.Key), FormatOf(in.Value)
 	sendFound := Sending(t, n, key, value, func(r *engine.Rec, k K, v V) { join(r, k, v, found) })
 	sendAlone := Sending(t, n, key, value, func(r *engine.Rec, k K, v V) { miss(r, k, v, noRow) })
-	w, err := newWaitList(t, n, in.Store, o, func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error) {
+	mayExpire := slices.ContainsFunc(t.Sub.Stores, func(d *state.Decl) bool { return d.TTL > 0 })
+	w, err := newWaitList(t, n, in.Store, o, func(r *engine.Rec, key, value []byte, isOver bool) (resent, error) {
 		k, v, err := decodeRecord(&in, key, value)
 		if err != nil {
-			return false, err
+			return rowIsMissing, err
 		}
 		if isOver {
 			sendAlone(r, k, v)
-		} else if *found, _, ok, _ = lookup(nil, k); ok {
+			return wasSent, nil
+		}
+		is := findRow(r, k, lookup, mayExpire, found)
+		if is == wasSent {
 			sendFound(r, k, v)
 		}
-		return ok, nil
+		return is, nil
 	})
 	release := func(r *engine.Rec, k K) {
 		var none V
@@ -94,4 +101,19 @@ func JoinWithin[K comparable, V, V2, R any](
 		}
 	}
 	return records, updates, err
+}
+
+// findRow looks up the row of a record that has waited. The first look-up has no record, so that a
+// row whose function fails counts as missing. Only the second one knows the record's time.
+func findRow[K comparable, V any](r *engine.Rec, k K, lookup Lookup[K, V], mayExpire bool, row *V) resent {
+	var ok bool
+	if *row, _, ok, _ = lookup(nil, k); !ok {
+		return rowIsMissing
+	}
+	if mayExpire {
+		if *row, _, ok, _ = lookup(r, k); !ok {
+			return rowIsTooOld
+		}
+	}
+	return wasSent
 }

@@ -45,20 +45,31 @@ func (w *waitList) add(r *engine.Rec, key, value []byte, hasRow bool) {
 	}
 }
 
-// releaseFresh sends the fresh records of a key that has no stored ones.
+// releaseFresh sends the fresh records of a key, after the stored ones.
 func (w *waitList) releaseFresh(r *engine.Rec, key []byte) {
 	f := &w.fresh
+	var left []freshRecord
 	for list := f.byKey[string(key)]; len(list) > 0; list = list[1:] {
 		if w.work.HasYielded() || w.pause() {
-			f.byKey[string(key)] = list
+			f.byKey[string(key)] = append(left, list...)
 			w.pausesAt(r, key, firstNumber)
 			return
 		}
-		if !w.send(r, key, &list[0].row, false) {
-			f.byKey[string(key)] = list
+		switch w.send(r, key, &list[0].row, false) {
+		case wasSent:
+			f.bytes -= list[0].size
+		case rowIsTooOld:
+			left = append(left, list[0])
+		case rowIsMissing:
+			if f.byKey[string(key)] = list; left != nil {
+				f.byKey[string(key)] = append(left, list...)
+			}
 			return
 		}
-		f.bytes -= list[0].size
+	}
+	if left != nil {
+		f.byKey[string(key)] = left
+		return
 	}
 	if delete(f.byKey, string(key)); len(f.byKey) == 0 {
 		f.oldest = never

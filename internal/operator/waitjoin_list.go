@@ -29,8 +29,8 @@ type waitList struct {
 	WaitJoin
 	work *engine.Item
 	time *engine.OperatorTime
-	// resend passes a record on: without a row if its time is over. ok is false if it has no row.
-	resend func(r *engine.Rec, key, value []byte, isOver bool) (ok bool, err error)
+	// resend passes a record on: without a row if its time is over.
+	resend func(r *engine.Rec, key, value []byte, isOver bool) (resent, error)
 
 	fresh       freshRecords
 	table       *rows.Table // of rows
@@ -39,6 +39,15 @@ type waitList struct {
 	isDirect    bool // the task has called run, outside of a record
 }
 
+// resent says what has become of a waiting record.
+type resent int
+
+const (
+	wasSent      resent = iota
+	rowIsMissing        // so all records of the key go on waiting
+	rowIsTooOld         // its TTL is over at the record's time; other records may find it
+)
+
 // The queues of the store.
 const deadlines, releases = 0, 1
 
@@ -46,7 +55,7 @@ var errNoWaitRow = errors.New("the row is not that of a join whose records wait"
 
 func newWaitList(
 	t *engine.Context, n *graph.Node, store string, o WaitJoin,
-	resend func(*engine.Rec, []byte, []byte, bool) (bool, error),
+	resend func(*engine.Rec, []byte, []byte, bool) (resent, error),
 ) (w *waitList, err error) {
 	w = &waitList{WaitJoin: o, resend: resend, time: t.Time(store, "/time"), mayHaveMark: true,
 		fresh: freshRecords{byKey: make(map[string][]freshRecord), oldest: never}}
@@ -147,14 +156,26 @@ func (w *waitList) release(r *engine.Rec, key []byte) {
 	}
 }
 
-// releaseFrom sends stored records, and reports whether none is left.
+// releaseFrom sends stored records, and reports whether it has come to the last one. It passes over
+// those for which the row is too old.
 func (w *waitList) releaseFrom(r *engine.Rec, key []byte, from uint64) bool {
+	mayHaveLeft := from > 0
 	for name, value := range w.rows.Range(waitName(key, from), waitName(key, math.MaxUint64)) {
-		if w.pausesAt(r, key, name[len(name)-8:]) || !w.sendStored(r, key, name, value, false) {
+		if w.pausesAt(r, key, name[len(name)-8:]) {
 			return false
 		}
+		switch w.sendStored(r, key, name, value, false) {
+		case rowIsMissing:
+			return false
+		case rowIsTooOld:
+			mayHaveLeft = true
+		}
 	}
-	w.rows.Delete(string(element.Header(nil, key)))
+	if mayHaveLeft {
+		w.renumber(key, math.MaxUint64)
+	} else {
+		w.rows.Delete(string(element.Header(nil, key)))
+	}
 	return true
 }
 
@@ -170,23 +191,23 @@ func (w *waitList) pausesAt(r *engine.Rec, key []byte, number string) bool {
 }
 
 // send passes a record on, unless it has time left and still finds no row.
-func (w *waitList) send(r *engine.Rec, key []byte, row *buffer.Value, isOver bool) bool {
+func (w *waitList) send(r *engine.Rec, key []byte, row *buffer.Value, isOver bool) resent {
 	saved := r.Keep(row.Time, row.Headers)
-	isSent, err := w.resend(r, key, row.New, isOver)
+	is, err := w.resend(r, key, row.New, isOver)
 	*r = saved
 	w.task.SetNode(w.node)
 	w.must(key, err)
-	return isSent || isOver
+	return is
 }
 
-func (w *waitList) sendStored(r *engine.Rec, key []byte, name string, value []byte, isOver bool) bool {
+func (w *waitList) sendStored(r *engine.Rec, key []byte, name string, value []byte, isOver bool) resent {
 	row := w.parse(name, value)
-	if !w.send(r, key, &row, isOver) {
-		return false
+	is := w.send(r, key, &row, isOver)
+	if is == wasSent {
+		w.rows.Delete(name)
+		w.deleteDeadline(row.Since, name)
 	}
-	w.rows.Delete(name)
-	w.deleteDeadline(row.Since, name)
-	return true
+	return is
 }
 
 // next returns the number for the next record of a key; 0 if none waits.
