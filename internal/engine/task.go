@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/keycheck"
@@ -79,6 +80,8 @@ type Env struct {
 	Yield func(items int, isResumed bool) bool
 	// Wake tells the task's goroutine that a call has ended: see Caller. If it is nil, calls block.
 	Wake func()
+	// MayBlock returns how long the task may wait for a call now. If it is nil, there is no limit.
+	MayBlock func() time.Duration
 	// Delay, in place of Wake, lets a test decide when the result of a call is there: once it has
 	// called end, on the task's goroutine.
 	Delay func(end func())

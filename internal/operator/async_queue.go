@@ -3,6 +3,7 @@ package operator
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -172,7 +173,13 @@ func (q *callQueue) start(c *pendingCall, waits bool) {
 	}
 	switch env := q.task.Env(); {
 	case env.Wake != nil && waits:
-		q.pool.Await(&c.Call)
+		limit := time.Duration(never)
+		if env.MayBlock != nil {
+			limit = env.MayBlock()
+		}
+		if !q.pool.Await(&c.Call, limit) {
+			return // IsFull holds the task until the call has ended
+		}
 	case env.Wake != nil:
 		q.pool.Start(&c.Call)
 		return

@@ -38,6 +38,19 @@ func (w *Worker) yield(items int, isResumed bool) bool {
 	return isResumed || now-w.waitingSince >= min(patience, w.env.TransactionTimeout/8).Milliseconds()
 }
 
+// mayBlock implements engine.Env.MayBlock. Calls get half of the time between when a commit is due
+// and when its transaction times out.
+func (w *Worker) mayBlock() time.Duration {
+	timeout, every := w.env.TransactionTimeout, w.env.CommitEvery
+	if every >= timeout { // at-least-once
+		return timeout / 2
+	}
+	if open := w.driver.OpenSince(); !open.IsZero() {
+		return time.Until(open.Add(every + (timeout-every)/2))
+	}
+	return (timeout - every) / 2
+}
+
 // countRecord counts a record or an item of a step, and reports whether the transaction has enough.
 func (w *Worker) countRecord() bool {
 	w.records++

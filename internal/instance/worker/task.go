@@ -340,6 +340,7 @@ func (t *Task) engineEnv(former meta.Meta) engine.Env {
 	e := w.env.Engine(t.ctx, t.sub, former)
 	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
 	e.Globals, e.Trace, e.Yield, e.Wake = t.globals.tables, t.trace(), w.yield, w.wake
+	e.MayBlock = w.mayBlock
 	return e
 }
 

@@ -32,6 +32,8 @@ const (
 	// grace is how long after its timeout a function may take to say why it has failed. If the
 	// timeout is shorter, it replaces grace.
 	grace = time.Second
+	// reportedFor is how long Trouble names a call that Await has left in the background.
+	reportedFor = 10 * time.Minute
 )
 
 // Call is the work for one record.
@@ -46,7 +48,7 @@ type Call struct {
 	failures int
 	pause    time.Duration
 	isOutage bool          // the last attempt has reported one
-	awaited  chan struct{} // closed at the end of a call of Await
+	awaited  chan struct{} // closed at the end of a call of Await; nil if nobody waits
 }
 
 // Pool runs calls. One goroutine calls its methods.
@@ -65,6 +67,9 @@ type Pool struct {
 	hung    int // of these: past their timeout
 	outages int // calls that wait for the end of one
 	outage  error
+
+	overtaken   int       // calls that Await has left in the background
+	overtakenAt time.Time // the last of them
 }
 
 // New returns a pool whose calls end with ctx. Any goroutine calls wake when Take has something.
@@ -86,16 +91,28 @@ func (p *Pool) Start(c *Call) {
 
 // Await is Start, but returns when the call has ended. An outage ends it too, and so does the end
 // of the pool's context, which counts as one: the caller must not stand still for that long.
-func (p *Pool) Await(c *Call) {
-	c.awaited = make(chan struct{})
+// If the call has not ended within limit, it goes on like one of Start.
+func (p *Pool) Await(c *Call, limit time.Duration) (hasEnded bool) {
+	awaited, timer := make(chan struct{}), time.NewTimer(limit)
+	defer timer.Stop()
+	c.awaited = awaited
 	p.Start(c)
 	select {
-	case <-c.awaited:
+	case <-awaited:
 	case <-c.ctx.Done():
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		c.Err = &serde.Outage{Err: context.Cause(c.ctx)}
+	case <-timer.C:
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case c.awaited == nil:
+	case c.ctx.Err() != nil:
+		c.Err = &serde.Outage{Err: context.Cause(c.ctx)}
+	default:
+		c.awaited, p.overtaken, p.overtakenAt = nil, p.overtaken+1, time.Now()
+		return false
+	}
+	return true
 }
 
 // Run makes a call and waits for its end. Attempts follow without a pause, and an outage is retried
@@ -150,6 +167,10 @@ func (p *Pool) Trouble() (problem, remedy string) {
 	case p.outages > 0:
 		return fmt.Sprintf("%d records wait for the end of an outage: %v", p.outages, p.outage),
 			"check the service; kolk keeps trying, and nothing is lost"
+	case p.overtaken > 0 && time.Since(p.overtakenAt) < reportedFor:
+		return fmt.Sprintf("%d calls took too long to block, so the rest of their input records reached state before "+
+				"their results", p.overtaken),
+			"lower Calls.Timeout or Calls.Retries, or raise Config.TransactionTimeout; no result is lost"
 	}
 	return "", ""
 }
@@ -243,6 +264,7 @@ func (p *Pool) settle(c *Call, result any, err error) {
 	switch hasEnded := !isOutage && !p.countFailure(c); {
 	case c.awaited != nil && (isOutage || hasEnded):
 		close(c.awaited)
+		c.awaited = nil
 		return
 	case isOutage:
 		p.outages, p.outage = p.outages+1, err
