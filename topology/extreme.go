@@ -50,7 +50,7 @@ func extreme[K comparable, V any, S cmp.Ordered](
 		return layout + "(" + reflect.TypeFor[S]().Kind().String() + ")", nil
 	})
 	rows.bounds = []*storeRef{x.storeRef}
-	in, tracked := addTracker(g, rows.storeRef, x.decl.TTL, o)
+	in, tracked := addTracker(g, rows.storeRef, x.decl, o)
 	in = addSecond(in, g.key, x, o)
 	tracked.belongsTo(x.node)
 	t := tableBehind(x, opExtreme, g.key, inherit[V, S](g.value, nil), rows, score != nil)

@@ -70,21 +70,22 @@ func namedRows[K comparable, V any](g *groupedTable[K, V], owner *state.Decl) *t
 
 // tracker is the store in which an aggregation with a TTL notes its rows. It is nil without a TTL.
 type tracker struct {
-	second *second
-	topic  *graph.Topic
+	second  *second
+	entries *state.Decl // the store with the TTL
+	topic   *graph.Topic
 }
 
-// addTracker returns the node that an aggregation with a TTL of so many ms follows.
+// addTracker returns the node that an aggregation follows. entries is its store that may have a TTL.
 func addTracker[K comparable, V any](
-	g *groupedTable[K, V], first *storeRef, ttl int64, o settings,
+	g *groupedTable[K, V], first *storeRef, entries *state.Decl, o settings,
 ) (*typedNode[K, operator.Change[V]], *tracker) {
 	const ending = "-tracked-rows"
 	in := g.repartitioned(first.decl.Name, first.decl)
-	if ttl == 0 || badName(first.decl.Name+ending) != "" { // earlier releases accept longer names
+	if entries.TTL == 0 || badName(first.decl.Name+ending) != "" { // earlier releases accept longer names
 		return in, nil
 	}
 	layout := func() (string, any) { return "tracked", nil }
-	x := &tracker{declareSecond(g.at.b, first, ending, state.Decl{}, layout), in.topic}
+	x := &tracker{declareSecond(g.at.b, first, ending, state.Decl{}, layout), entries, in.topic}
 	x.second.decl.MayLag, g.rows.tracked = true, append(g.rows.tracked, in.topic)
 	// The node takes no number, so that other nodes keep the names that earlier releases gave them.
 	return addOwner(in, g.key, x.second, opMembers.named(x.second.decl.Name), settings{place: o.place}), x
@@ -101,5 +102,5 @@ func (x *tracker) open(w *wiring) *operator.Tracker {
 	if x == nil {
 		return nil
 	}
-	return operator.NewTracker(w.task, x.second.decl.Name, x.topic)
+	return operator.NewTracker(w.task, x.second.decl.Name, x.entries, x.topic)
 }

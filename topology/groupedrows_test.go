@@ -8,6 +8,7 @@ import (
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 const anHour = int64(time.Hour / time.Millisecond)
@@ -142,5 +143,71 @@ func TestOnlyTheTopicOfAnAggregateWithATTLNamesRows(t *testing.T) {
 			headers = append(headers, has)
 		}
 		r.same("headers in "+topic, headers, want)
+	}
+}
+
+func TestDistinctCountIsRightAfterATTLIsAdded(t *testing.T) {
+	few := store.FiniteKeys(10)
+	with := func(bound store.Bound) *topology.Builder {
+		b := topology.New()
+		rankWatch(groupedRows(b, few).CountDistinct("n", bound, rankSame), "counts")
+		return b
+	}
+	r, seen := newRankRun(t, nil, with(few)), map[string]*rankSeen{}
+	r.send(rankEvent{"a", 2, 0})
+	r.send(rankEvent{"b", 2, anHour})
+	top, err := with(store.TTL(time.Hour)).Build()
+	r.same("Build", err, nil)
+	r.same("Upgrade", r.Upgrade(top), nil)
+	r.send(rankEvent{"c", 4, anHour + anHour/2})
+	r.wantRow(seen, "counts", "g0", "2")
+}
+
+func TestMarksOfClosedWindowsAreDeleted(t *testing.T) {
+	b, day := topology.New(), store.TTL(24*time.Hour)
+	groups := b.Stream(rankIn).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(time.Minute)).Count("minutes").
+		GroupBy(func(_ window.Key[string], n int64) (string, int64) { return "north", n })
+	rankWatch(groups.Count("n", day), "counts")
+	rankWatch(groups.Min("least", day, rankSame), "least")
+	r, seen := newRankRun(t, nil, b), map[string]*rankSeen{}
+	for minute := range int64(100) {
+		r.send(rankEvent{"a", 0, minute * 60_000})
+		r.send(rankEvent{"b", 0, minute * 60_000})
+		r.send(rankEvent{"a", 0, max(minute-1, 0) * 60_000}) // updates a window that is still open
+		if minute%30 == 0 {
+			r.Restart()
+		}
+	}
+	r.wantRow(seen, "counts", "north", "200")
+	r.wantRow(seen, "least", "north", "1")
+	for _, name := range []string{"n-tracked-rows", "least-tracked-rows"} {
+		if left := loggedRows(r.Driver, name); left > 12 {
+			t.Errorf("%s has %d rows", name, left)
+		}
+	}
+}
+
+func TestCountThatHasExpiredForgetsTheRowsOfAnOpenWindow(t *testing.T) {
+	b := topology.New()
+	rankWatch(b.Stream(rankIn).GroupByKey().Windowed(window.Tumbling(24*time.Hour).Grace(24*time.Hour)).Count("days").
+		GroupBy(func(k window.Key[string], n int64) (string, int64) { return k.Key[:1], n }).
+		Count("n", store.TTL(time.Hour)), "counts")
+	r, seen := newRankRun(t, nil, b), map[string]*rankSeen{}
+	for _, e := range []rankEvent{{"a1", 0, 0}, {"x", 0, 3 * anHour}, {"a2", 0, 3 * anHour}, {"a1", 0, 3 * anHour}} {
+		r.send(e)
+	}
+	r.wantRow(seen, "counts", "a", "2")
+}
+
+// Earlier releases lack the store of tracked rows, as a count without a TTL does.
+func TestTrackedRowsAreNotInTheFingerprint(t *testing.T) {
+	few := store.FiniteKeys(10)
+	plain, err := countRows(few, few).Build()
+	tracked, err2 := countRows(few, store.TTL(time.Hour)).Build()
+	if err != nil || err2 != nil {
+		t.Fatal(err, err2)
+	}
+	if plain.Fingerprint() != tracked.Fingerprint() {
+		t.Error("the fingerprints differ")
 	}
 }

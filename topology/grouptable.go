@@ -17,7 +17,8 @@ import (
 // If both an aggregation and the rows have a TTL, the aggregation has the longer of the two. If the
 // rows have none, an expired aggregate forgets its rows. Such a row is in no later aggregate until
 // it is updated, and its removal is ignored. For that, Count, Reduce, Aggregate, Min and Max with a
-// TTL have a small entry for each row in the store `<name>-tracked-rows`.
+// TTL have a small entry for each row in the store `<name>-tracked-rows`. Those of closed windows
+// are deleted.
 type GroupedTable[K comparable, V any] struct{ g *groupedTable[K, V] }
 
 type groupedTable[K comparable, V any] struct {
@@ -39,7 +40,7 @@ func (t Table[K, V]) GroupBy[K2 comparable, V2 any](f func(K, V) (K2, V2), opts 
 	}
 	o := gather(t.t.at.b, opts)
 	keys := func(w *wiring) serde.Serde[K] { return storedKeys(w, t.t.info, t.t.key) }
-	out, rows := addGrouping(t.t.side(), keys, f, o)
+	out, rows := addGrouping(t.t.side(), keys, nil, f, o)
 	return GroupedTable[K2, V2]{&groupedTable[K2, V2]{
 		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o, rows: rows,
 	}}
@@ -109,7 +110,7 @@ func aggregateTable[K comparable, V, A any](
 ) Table[K, A] {
 	b := g.at.b
 	rows := declare[K, A](b, name, g.rows.bound(bound), o)
-	in, x := addTracker(g, rows.storeRef, rows.decl.TTL, o)
+	in, x := addTracker(g, rows.storeRef, rows.decl, o)
 	out := add[K, operator.Change[A]](b, b.number(what, o), o, in.node)
 	out.node.needs(given)
 	x.belongsTo(out.node)
@@ -119,6 +120,14 @@ func aggregateTable[K comparable, V, A any](
 	rows.setOwner(out.node, g.key, value)
 	t := storedTable(out, g.key, value, rows)
 	t.info.regroups = true
+	if send := t.info.sendEdit; x != nil {
+		t.info.sendEdit = func(w *wiring, e state.Edit) {
+			if e.New == nil {
+				w.built[x].(func(K))(e.Key.(K))
+			}
+			send(w, e)
+		}
+	}
 	in.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		table, next := t.open(w), out.receive(w)
 		if table == nil {
@@ -134,6 +143,7 @@ func aggregateTable[K comparable, V, A any](
 			return operator.WithoutRowHeader(nil, build(fold, next))
 		}
 		tracker, key := x.open(w), keysOf(w, g.key, x.second)
+		w.built[x] = func(k K) { operator.ForgetAggregate(tracker, key, k) }
 		return operator.WithoutRowHeader(tracker, operator.TrackAggregates(tracker, out.run, name, key, fold, next, build))
 	})
 	return Table[K, A]{t}

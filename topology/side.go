@@ -55,9 +55,9 @@ func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R,
 }
 
 // addGrouping adds the node that gives the rows of a table new keys and values. keys returns the
-// serde of the old keys.
+// serde of the old keys. closes returns when a row changes no more, and is nil without windows.
 func addGrouping[K comparable, V any, K2 comparable, V2 any](
-	from side[K, V], keys func(*wiring) serde.Serde[K], f func(K, V) (K2, V2), o settings,
+	from side[K, V], keys func(*wiring) serde.Serde[K], closes func(K) int64, f func(K, V) (K2, V2), o settings,
 ) (*typedNode[K2, operator.Change[V2]], *groupedRows) {
 	b, rows := from.at.b, &groupedRows{table: from.info}
 	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
@@ -68,7 +68,7 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 		key, _ := w.built[out.node].(serde.Serde[K2]) // the repartition topic's
 		group := operator.GroupTable(w.task, out.run, f, key, next)
 		if w.built[rows] != nil {
-			return operator.NoteRowKeys(rows.key(w), keys(w), group)
+			return operator.NoteRowKeys(rows.key(w), keys(w), closes, group)
 		}
 		return group
 	})

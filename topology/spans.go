@@ -80,6 +80,15 @@ func (x *spans) closing() int64 {
 	return x.w.Grace()
 }
 
+// lastChange returns the stream time from which on the row of a window is neither updated nor
+// deleted. A record that is a gap after a session may still replace it.
+func (x *spans) lastChange(end int64) int64 {
+	if x.session {
+		end = span.Add(end, x.s.Gap())
+	}
+	return span.Add(end, x.closing())
+}
+
 // isLate reports whether the first window of a record is closed.
 func (x *spans) isLate(at, streamTime int64) bool {
 	if !x.session && x.w.Kind() != span.Sliding {

@@ -28,7 +28,9 @@ func (t *Topology) Fingerprint() string {
 	var lines []string
 	for _, p := range t.subTopologies {
 		for _, d := range p.stores {
-			lines = append(lines, fmt.Sprintf("store %s %s source=%s", d.Full(), meta.StoreFormat(d), d.Source))
+			if !d.MayLag { // it may come and go, and earlier releases lack it
+				lines = append(lines, fmt.Sprintf("store %s %s source=%s", d.Full(), meta.StoreFormat(d), d.Source))
+			}
 		}
 		for _, n := range p.nodes {
 			if n.kind == source && n.topic.Repartition {

@@ -207,7 +207,8 @@ func (t WindowTable[K, V]) GroupBy[K2 comparable, V2 any](
 	keys := func(w *wiring) serde.Serde[window.Key[K]] {
 		return keySerde(t.t.spans, storedKeys(w, t.t.info, t.t.key))
 	}
-	out, rows := addGrouping(t.t.side(), keys, f, o)
+	closes := func(k window.Key[K]) int64 { return t.t.spans.lastChange(k.End().UnixMilli()) }
+	out, rows := addGrouping(t.t.side(), keys, closes, f, o)
 	t.t.spans.showsDeletes(out.node)
 	return GroupedTable[K2, V2]{&groupedTable[K2, V2]{
 		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o, rows: rows,

@@ -121,18 +121,23 @@ func (in *Instance) members() (processes []string) {
 
 // fingerprint returns a hash of what two builds must have in common for a task of one to go on in
 // the other: the stores, with their formats and times, and which input feeds which of them and
-// which repartition topic. A build that lacks one of these would read records past it.
+// which repartition topic. A build that lacks one of these would read records past it. That
+// does no harm to a store that may lag.
 func fingerprint(s *graph.Sub) uint64 {
 	var all []string
 	for _, d := range s.Stores {
-		all = append(all, fmt.Sprint(d.Full(), " ", meta.StoreFormat(d), " ", d.Retention, d.TTL, d.Cell))
+		if !d.MayLag {
+			all = append(all, fmt.Sprint(d.Full(), " ", meta.StoreFormat(d), " ", d.Retention, d.TTL, d.Cell))
+		}
 	}
 	for _, in := range s.Inputs {
 		if in.Pattern != nil {
 			all = append(all, in.Full("")+" matches "+in.Pattern.Expr)
 		}
 		for _, slot := range in.Stores {
-			all = append(all, in.Full("")+" > "+s.Stores[slot].Full())
+			if d := s.Stores[slot]; !d.MayLag {
+				all = append(all, in.Full("")+" > "+d.Full())
+			}
 		}
 		for _, i := range in.Outputs {
 			if o := s.Outputs[i]; o.Repartition {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -45,5 +46,14 @@ func TestBuildsShareTasksWithEqualStores(t *testing.T) {
 		if (other.print == was) != other.alike {
 			t.Errorf("%s: shares tasks %v, want %v", name, !other.alike, other.alike)
 		}
+	}
+}
+
+func TestBuildsShareTasksWithAndWithoutAStoreThatMayLag(t *testing.T) {
+	counts, tracked := &state.Decl{Name: "n"}, &state.Decl{Name: "n-tracked-rows", MayLag: true}
+	without := &graph.Sub{Stores: []*state.Decl{counts}, Inputs: []*graph.Input{{Stores: []int{0}}}}
+	with := &graph.Sub{Stores: []*state.Decl{tracked, counts}, Inputs: []*graph.Input{{Stores: []int{0, 1}}}}
+	if fingerprint(with) != fingerprint(without) {
+		t.Error("the fingerprints differ")
 	}
 }

@@ -17,12 +17,18 @@ import (
 // RowKey tells the operators behind GroupTable from which row of the table a change comes.
 type RowKey struct {
 	encode func(dst []byte) ([]byte, error)
-	tail   int // length of the window at the end of a key
+	tail   int          // length of the window at the end of a key
+	closes func() int64 // when the row changes no more; nil without windows
 }
 
-// NoteRowKeys returns next, behind a function that sets row.
-func NoteRowKeys[K comparable, V any](row *RowKey, key serde.Serde[K], next engine.Receive[K, V]) engine.Receive[K, V] {
+// NoteRowKeys returns next, behind a function that sets row. closes is nil without windows.
+func NoteRowKeys[K comparable, V any](
+	row *RowKey, key serde.Serde[K], closes func(K) int64, next engine.Receive[K, V],
+) engine.Receive[K, V] {
 	var present K
+	if closes != nil {
+		row.closes = func() int64 { return closes(present) }
+	}
 	row.encode, row.tail = func(dst []byte) ([]byte, error) { return key.Encode(dst, present) }, span.TailOf(key)
 	return func(r *engine.Rec, k K, v V) {
 		present = k

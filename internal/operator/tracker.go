@@ -8,12 +8,14 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/element"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 
 // rowHeader names the row from which a Change comes, in a repartition topic that keeps the format
-// of Kafka Streams. Its value has the hashes of the topic's name and of the row's key. Earlier
+// of Kafka Streams. Its value has the hash of the topic's name, and the row's id. Earlier
 // releases pass the header on, so one of another topic must not count.
 const (
 	rowHeader = "kolk.row"
@@ -41,7 +43,10 @@ func WithRowHeader[K comparable, V any](
 		headers := r.Headers
 		if key, err = row.encode(key[:0]); err == nil { // else the aggregate is not tracked any more
 			id := murmur3(key)
-			value = append(append(value[:0], tag[:]...), id[:]...)
+			if value = append(value[:0], tag[:]...); row.closes != nil {
+				value = binary.BigEndian.AppendUint64(value, uint64(max(row.closes(), 0)))
+			}
+			value = append(value, id[:]...)
 			with = append(append(with[:0], headers...), engine.Header{Key: rowHeader, Value: value})
 			r.Headers = with
 		}
@@ -59,12 +64,15 @@ type Tracker struct {
 	id   []byte // of the present row; nil if its record has none
 }
 
-// NewTracker returns the Tracker with a store, for the rows from a topic.
-func NewTracker(t *engine.Context, store string, topic *graph.Topic) *Tracker {
+// NewTracker returns the Tracker with a store, for the rows from a topic. entries is the store
+// with the TTL.
+func NewTracker(t *engine.Context, store string, entries *state.Decl, topic *graph.Topic) *Tracker {
 	slot := slices.Index(t.Stores(), t.StoreNamed(store))
 	since := func() int64 { return (*engine.Task)(t).Since(slot) }
-	return &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.StoreNamed(store)), Since: since}, task: t,
-		tag: topicTag(topic)}
+	timed := rank.RowsOf(t.StoreNamed(entries.Name))
+	hasPassed := func(at int64) bool { return timed.Gone(span.Sub(at, entries.TTL)) }
+	return &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.StoreNamed(store)), Since: since, HasPassed: hasPassed},
+		task: t, tag: topicTag(topic)}
 }
 
 // WithoutRowHeader returns next, behind a function that gives the header of a row to x. An
@@ -86,7 +94,8 @@ func (x *Tracker) take(r *engine.Rec) []engine.Header {
 		x.id = nil
 		x.Sweep(r.Time)
 		for _, h := range r.Headers {
-			if isRowHeader(h) && len(h.Value) == topicSize+len(hash128{}) && [topicSize]byte(h.Value) == x.tag {
+			size := len(h.Value) - topicSize
+			if isRowHeader(h) && (size == rank.IDSize || size == rank.WindowIDSize) && [topicSize]byte(h.Value) == x.tag {
 				x.id = h.Value[topicSize:]
 			}
 		}
@@ -138,6 +147,11 @@ func (x *Tracker) forget(entry []byte) {
 	}
 }
 
+// ForgetAggregate is called when the aggregate of a key is gone.
+func ForgetAggregate[K comparable](x *Tracker, key serde.Serde[K], k K) {
+	x.forget(element.Prefix(nil, encodeKey(nil, key, k, x.Rows)))
+}
+
 // TrackAggregates returns an aggregation with a TTL, which has its rows in store. build makes
 // AggregateTable and Expiry of its arguments, which stand for fold and next.
 func TrackAggregates[K comparable, V, A any](
@@ -155,7 +169,7 @@ func TrackAggregates[K comparable, V, A any](
 	fold.Added = &isAdded
 	receive := build(fold, func(r *engine.Rec, k K, c Change[A]) {
 		if isDeleted = !c.HasNew; isDeleted {
-			x.forget(element.Prefix(nil, encodeKey(nil, key, k, rows)))
+			ForgetAggregate(x, key, k)
 		}
 		next(r, k, c)
 	})

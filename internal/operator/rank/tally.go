@@ -98,7 +98,7 @@ func (t *Tally) change(name []byte, by, at int64) (was, is int64) {
 	value, oldAt, _ := t.Last(name, t.start)
 	n, _ := binary.Uvarint(value)
 	was, is = int64(n), max(int64(n)+by, 0)
-	if is != was || t.Expires && is > 0 && at > oldAt {
+	if is != was || is > 0 && at > oldAt { // also without a TTL: one may be added later
 		t.setNumber(name, t.start, uint64(is), max(at, oldAt))
 	}
 	return was, is

@@ -10,6 +10,15 @@ import (
 // sweepSize is how many marks are deleted at a time, so that a hot key fits into a transaction.
 const sweepSize = 1024
 
+// The lengths of ids: a hash, and a hash after a time.
+const (
+	IDSize       = 16
+	WindowIDSize = 8 + IDSize
+)
+
+// mostTrimmed is for how many entries a Tracked remembers where their marks begin.
+const mostTrimmed = 1024
+
 // Tracked knows which rows of a table an entry with a TTL has: an aggregate, or a score. An entry
 // that expires forgets its rows, and the next one of its key must not take them out.
 //
@@ -20,13 +29,20 @@ const sweepSize = 1024
 // An entry is named by the element.Prefix of its key and, for a score, the order. A birth is a
 // number that tells the entries with one name apart. An entry without a header is not tracked, and
 // may have any row: an earlier release has written it, or has sent it a row without an id.
+//
+// The id of a windowed row begins with the time from which on the row does not change, in 8 bytes.
+// No delete comes for such a row, so its mark goes after that time.
 type Tracked struct {
 	Rows
 	// Since returns the time from which on the store has seen all records. It changes when a release
 	// without the store has run the task, and all headers are void then.
 	Since func() int64
 
-	isSwept     bool // no marks are left to be deleted
+	// HasPassed reports whether the clock of the entries has reached a time.
+	HasPassed func(at int64) bool
+
+	isSwept     bool              // no marks are left to be deleted
+	trimmed     map[string][]byte // by entry: the last mark that trim has deleted, so no scan passes it again
 	name, value []byte
 }
 
@@ -59,7 +75,7 @@ func (t *Tracked) Takes(entry, id []byte) bool {
 // Lacks reports whether an entry is known not to have a row.
 func (t *Tracked) Lacks(entry, id []byte) bool {
 	birth, _ := t.birth(entry)
-	if birth == nil {
+	if birth == nil || t.isClosed(id) {
 		return false
 	}
 	mark, _, _ := t.Last(t.mark(entry, id), 0)
@@ -76,10 +92,41 @@ func (t *Tracked) Begin(entry []byte, birth, at int64) {
 // Add notes that an entry has a row.
 func (t *Tracked) Add(entry, id []byte, at int64) {
 	birth, _ := t.birth(entry)
-	if mark, _, _ := t.Last(t.mark(entry, id), 0); birth != nil && !bytes.Equal(mark, birth) {
-		t.value = append(t.value[:0], birth...)
-		t.set(t.name, 0, t.value, at)
+	if birth == nil || t.isClosed(id) {
+		return
 	}
+	if mark, _, _ := t.Last(t.mark(entry, id), 0); !bytes.Equal(mark, birth) {
+		t.value = append(t.value[:0], birth...)
+		if t.set(t.name, 0, t.value, at); len(id) == WindowIDSize {
+			t.trim(entry, at)
+		}
+	}
+}
+
+// isClosed reports whether a row is that of a closed window. Any entry may have it.
+func (t *Tracked) isClosed(id []byte) bool {
+	return len(id) == WindowIDSize && t.HasPassed(int64(binary.BigEndian.Uint64(id)))
+}
+
+// trim deletes some of an entry's marks of closed windows.
+func (t *Tracked) trim(entry []byte, at int64) {
+	last, deleted := t.trimmed[string(entry)], 0
+	t.scan(append(bytes.Clone(entry), last...), element.After(entry), 0, func(name, _ []byte) bool {
+		id := name[len(entry):]
+		if !t.isClosed(id) {
+			return false
+		}
+		last, deleted = append(last[:0], id...), deleted+1
+		t.set(t.mark(name, nil), 0, nil, at)
+		return deleted < sweepSize
+	})
+	if deleted == 0 {
+		return
+	}
+	if t.trimmed == nil || len(t.trimmed) >= mostTrimmed {
+		t.trimmed = make(map[string][]byte)
+	}
+	t.trimmed[string(entry)] = last
 }
 
 // Remove notes that a row has left an entry. isLast says that the entry is gone with it.

@@ -131,7 +131,7 @@ func (j *job) doubtHistory(v *view) {
 		for _, slot := range in.Stores {
 			d := sub.Stores[slot]
 			for _, n := range j.Writers[d.Name] {
-				if lacks(d.Full()) {
+				if lacks(d.Full()) && !d.MayLag {
 					v.doubts.add(n, "store %s was added later, or offsets were moved; %s", d.Name, useSavepoint)
 				}
 				part := c.Meta.Part(meta.NameHash(d.Full()))

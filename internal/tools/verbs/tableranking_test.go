@@ -135,6 +135,17 @@ func TestRankingsOfTablesRefuseCorrections(t *testing.T) {
 			r.exits(verbs.Negative, "state", "erase", name, "1").says("only its operator")
 		}
 		r.ok("plan").says("top-index kept", "all-tracked-rows kept")
+
+		r.correct(0, "erase", "all", "1")
+		left := make(map[string]bool)
+		for _, x := range w.Read("shop-all-tracked-rows-changelog") {
+			if left[string(x.Key)] = true; x.Value == nil {
+				delete(left, string(x.Key))
+			}
+		}
+		if len(left) > 0 {
+			w.T.Errorf("the erased key has %d tracked rows", len(left))
+		}
 	})
 }
 
@@ -190,5 +201,26 @@ func TestSavepointConvertsRankedRowsAndNeedsNoTrackedRows(t *testing.T) {
 		defer stop()
 		sendRows(w, 1, 0, "a")
 		stores.have(w, app, "[D1-# C2-# 3 3]")
+	})
+}
+
+// Without a TTL the count has no store of tracked rows, as in an earlier release.
+func TestReconcileDoesNotDoubtACountForItsNewTrackedRows(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
+		with := func(counts store.Bound, isWrong bool) binary {
+			return binaryOf(w, "shop", func() *topology.Builder {
+				b := topology.New()
+				b.Table("rows", migrateTopic("in"), store.FiniteKeys(100)).
+					Filter(func(k, _ string) bool { return !isWrong || k != "0-1" }).
+					GroupBy(func(k, v string) (string, string) { return k[len(k)-1:], v }).Count("all", counts)
+				return b
+			})
+		}
+		for i, b := range []binary{with(store.FiniteKeys(100), true), with(store.TTL(time.Hour), false)} {
+			sendRows(w, 1, i, "a")
+			b.whileRunning(func() { w.Wait(3 * time.Second) })
+		}
+		with(store.TTL(time.Hour), false).exits(verbs.Negative, "reconcile", "-o", "json").finds("store all 1 different")
 	})
 }
