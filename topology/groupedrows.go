@@ -75,7 +75,7 @@ type tracker struct {
 	topic   *graph.Topic
 }
 
-// addTracker returns the node that an aggregation follows. entries is its store that may have a TTL.
+// addTracker returns the node that an aggregation follows. entries is the store with its TTL.
 func addTracker[K comparable, V any](
 	g *groupedTable[K, V], first *storeRef, entries *state.Decl, o settings,
 ) (*typedNode[K, operator.Change[V]], *tracker) {

@@ -15,7 +15,7 @@ var (
 	// Subject: `serdes of task 0_3`
 	// See: services.md
 	Outage = define("outage", Critical)
-	// `LookUpAsync` has an outage, or calls that do not return after their timeout.
+	// `LookUpAsync` has an outage, or calls that do not return after their timeout or block too long.
 	// Subject: `calls of score, task 0_3`
 	// See: services.md#many-calls-at-a-time
 	Calls = define("calls", Critical)

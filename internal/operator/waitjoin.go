@@ -46,8 +46,7 @@ func JoinWithin[K comparable, V, V2, R any](
 		k, v, err := decodeRecord(&in, key, value)
 		if err != nil {
 			return rowIsMissing, err
-		}
-		if isOver {
+		} else if isOver {
 			sendAlone(r, k, v)
 			return wasSent, nil
 		}
