@@ -191,9 +191,6 @@ func (w *world) commit() (staged []string) {
 	return staged
 }
 
-// isDue reports whether the task can go on without a record.
-func (w *world) isDue() bool { return w.Wait(w.wall).Reason == engine.DueFirst }
-
 func (w *world) took() []string {
 	sent := w.sent
 	w.sent = nil
