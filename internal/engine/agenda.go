@@ -56,6 +56,8 @@ type Item struct {
 	CanFlush bool
 	// Waits is for how long the item holds something back, in ms, if Node.Waits does not tell.
 	Waits int64
+	// SideWaits is Waits for each side of a join; 0 for one that sends no unmatched records.
+	SideWaits [2]int64
 
 	kind  Kind
 	store string       // that has the timers, the entries or the calls

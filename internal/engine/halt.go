@@ -134,6 +134,8 @@ type StoreClock struct {
 	// Oldest is the event time from which on results may be missing; Never if none waits.
 	Oldest int64   `json:",omitzero"`
 	Holder *Holder `json:",omitzero"`
+	// StandIn is set for a processor: a store for which release 598abfd reports the task's time.
+	StandIn string `json:",omitzero"`
 }
 
 // Holder is an operator that keeps what it has yet to send in a store, or the keyed timers there.
@@ -144,6 +146,8 @@ type Holder struct {
 	ClosesWindows bool `json:",omitzero"` // see Item
 	CanFlush      bool `json:",omitzero"`
 	HasLimit      bool `json:",omitzero"` // so its clock depends on the speed of other tasks
+
+	SideWaits [2]int64 `json:",omitzero"` // see Item
 }
 
 // Owes reports whether the operator has yet to send what another one has passed.
@@ -151,7 +155,8 @@ func (c StoreClock) Owes(other StoreClock) bool {
 	return c.HasCalls || c.Due != Never && max(c.Due, c.Now+1)-c.Delay <= other.Now-other.Delay
 }
 
-// StoreClocks returns the clocks by the names of their stores.
+// StoreClocks returns the clocks by the names of their stores. That of a processor, with its
+// periodic timers, is named as for Pursue.
 func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	if t.failed != nil {
 		return nil, t.failed
@@ -159,8 +164,15 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	clocks = make(map[string]StoreClock)
+	standIn := ""
 	for slot, d := range t.Sub.Stores {
-		clocks[d.Name] = t.clockOfStore(slot, d.Name)
+		if clocks[d.Name] = t.clockOfStore(slot, d.Name); t.writers[slot] == nil {
+			standIn = d.Name
+		}
+	}
+	for _, x := range t.agenda.of(PeriodicTimers) { // also without a timer: it may have fired and stopped
+		clocks[x.Time.gate.name] = StoreClock{Now: x.Time.Now(), Due: x.Due(), Oldest: cmp.Or(x.Hold(), -1),
+			StandIn: standIn}
 	}
 	return clocks, nil
 }
@@ -189,7 +201,7 @@ func (t *Task) clockOfStore(slot int, name string) StoreClock {
 			continue
 		}
 		c.Oldest = min(c.Oldest, x.Hold())
-		h := Holder{Now: x.Time.Now(), Due: x.Due(), Waits: cmp.Or(x.Waits, x.Node.Waits),
+		h := Holder{Now: x.Time.Now(), Due: x.Due(), Waits: cmp.Or(x.Waits, x.Node.Waits), SideWaits: x.SideWaits,
 			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: x.Time.gate.HasLimit}
 		if x.kind == KeyedTimers {
 			h.Waits = -1

@@ -50,6 +50,18 @@ func TestStreamTimers(t *testing.T) {
 	}
 }
 
+// The processor writes no store.
+func TestPeriodicTimersAreReportedForACutOver(t *testing.T) {
+	w := ticking(t, 10, engine.PeriodicTimers, new([]int64))
+	w.add(0, 0, "k=v@25")
+	w.run()
+	clocks, err := w.StoreClocks()
+	want := engine.StoreClock{Now: 25, Due: 30, Oldest: 30, StandIn: "rows"}
+	if got := clocks["/operator"]; got != want || err != nil {
+		t.Errorf("%+v and %v, want %+v", got, err, want)
+	}
+}
+
 func TestWallTimers(t *testing.T) {
 	var fired []int64
 	w := ticking(t, 10, engine.PeriodicWallTimers, &fired)

@@ -65,6 +65,13 @@ func (j *joinWaits) open(side buffer.Side, n *graph.Node, own, other *buffer.Joi
 	h.nullValues, h.expired = t.Counter(n, string(processor.NullValue)), t.Counter(n, string(processor.Expired))
 	h.nullKeys = newMisses(t, n, processor.NullKey, !sendsUnmatched)
 	h.closed = newMisses(t, n, processor.Closed, !sendsUnmatched)
+	if sendsUnmatched {
+		wait := span.Add(span.Add(h.after, j.spec.Grace()), 1)
+		if j.minTime != nil { // see sendDueLate
+			wait = span.Add(wait, j.spec.Retention())
+		}
+		j.work.SideWaits[side] = wait
+	}
 	return h
 }
 

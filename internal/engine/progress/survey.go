@@ -200,6 +200,16 @@ func (s *Survey) End(at TopicPartition) (end int64, ok bool) {
 	return -1, false
 }
 
+// LacksEnds reports whether the leader of some partition has not answered.
+func (s *Survey) LacksEnds() bool {
+	for _, p := range s.partitions {
+		if p.End < 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Digest returns a hash of the committed offsets with their metadata. It is never 0.
 func (s *Survey) Digest() uint64 { return s.digest() }
 

@@ -155,11 +155,12 @@ func (t *Task) settles() bool {
 	return needs.Survey.Exists() || needs.Ends.Exists()
 }
 
-// noteSurvey is called when the task has got a whole survey.
+// noteSurvey is called when the task has got a whole survey. One that lacks an end may hold a clock
+// back, which the next one moves.
 func (t *Task) noteSurvey(s *progress.Survey, isNew bool) {
 	w := t.worker
 	t.acked.survey = 0
-	if w.pausing.stage == pause.Draining && !isNew && !t.HasUncommitted() &&
+	if w.pausing.stage == pause.Draining && !isNew && !s.LacksEnds() && !t.HasUncommitted() &&
 		t.Wait(w.clock.uptime()).Reason != engine.DueFirst {
 		t.acked.survey = s.Digest()
 	}

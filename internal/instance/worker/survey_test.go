@@ -6,9 +6,15 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/operator/buffer"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store/memstore"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // Health counts records. The steps of a task's clocks are no records.
@@ -56,4 +62,32 @@ func TestPollWaitsUntilALaneMayAsk(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestSurveyThatLacksAnEndDoesNotSettleAPause(t *testing.T) {
+	b := topology.New()
+	b.Stream(words).Process("tick", func() ticker { return ticker{new(int)} }).To(words)
+	w := clocked(t, b, engine.Env{})
+	task0 := w.tasks[0]
+	task0.worker, w.pausing.stage = w, pause.Draining
+	task0.Start(0, 0, 0, meta.Meta{PartitionTime: -1})
+	surveyor := progress.Surveyor{Plan: progress.New(&graph.Graph{Subs: []*graph.Sub{task0.Sub}}, nil)}
+	for _, end := range []int64{0, -1, 0} {
+		task0.noteSurvey(surveyor.Survey([]progress.Partition{{Input: task0.Sub.Inputs[0], End: end,
+			TopicPartition: progress.TopicPartition{Topic: "words"}, Limit: engine.NoLimit}}, time.Now()), false)
+		if isSettled := task0.acked.survey != 0; isSettled != (end >= 0) {
+			t.Errorf("with the end %d, settled is %t", end, isSettled)
+		}
+	}
+}
+
+func TestPauseReportsTheWaitOfEachSideOfAJoin(t *testing.T) {
+	b := topology.New()
+	right := b.Stream(topology.NewTopic("right", serde.String(), serde.String()))
+	within := window.Within(10 * time.Millisecond).After(3 * time.Millisecond).Grace(time.Millisecond)
+	b.Stream(words).LeftJoin("j", right, within, func(l string, _ *string) string { return l }).To(words)
+	clocks, err := clocked(t, b, engine.Env{Disk: memstore.New()}).tasks[0].StoreClocks()
+	if h := clocks["j-this-join-store"].Holder; err != nil || h == nil || h.SideWaits != [2]int64{buffer.Left: 5} {
+		t.Errorf("the holder is %+v in %v, and the error %v", h, clocks, err)
+	}
 }

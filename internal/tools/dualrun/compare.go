@@ -94,7 +94,11 @@ func (r *Run) oldestGap(open gaps, topic string) gap {
 	writes := func(n *graph.Node) bool { return flow.Output[n] != nil && flow.Output[n].Name == topic }
 	first := gap{oldest: engine.Never}
 	for _, g := range open.all {
-		behind := flow.Downstream(nil, flow.Writers[g.store]...)
+		from := flow.Writers[g.store]
+		if i := slices.IndexFunc(flow.Nodes, func(n *graph.Node) bool { return "/"+n.Name == g.store }); i >= 0 {
+			from = flow.Nodes[i : i+1]
+		}
+		behind := flow.Downstream(nil, from...)
 		isBeside := len(behind) > 0 && slices.ContainsFunc(flow.Nodes, writes) && !slices.ContainsFunc(behind, writes)
 		if !isBeside && g.oldest < first.oldest {
 			first = g

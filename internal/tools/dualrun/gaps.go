@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -19,7 +20,7 @@ var errApart = errors.New("at this moment a cut-over would lose or repeat result
 
 // gap is a store whose results one version may have sent, and the other not.
 type gap struct {
-	store  string
+	store  string // or "/" and the name of a processor
 	oldest int64  // results before this event time are not concerned
 	why    string // names the version that holds them
 	cure   cure
@@ -48,8 +49,11 @@ type clocks map[int32]engine.StoreClock
 // findGaps takes the giver first.
 func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 	stores := make(map[string]*[2]clocks)
+	hasFormer := false // some task may run release 598abfd
 	for i := range acks {
 		for _, ack := range acks[i] {
+			isPresent := func(c engine.StoreClock) bool { return c.Oldest != 0 }
+			hasFormer = hasFormer || !slices.ContainsFunc(slices.Collect(maps.Values(ack.Clocks)), isPresent)
 			for store, clock := range ack.Clocks {
 				if stores[store] == nil {
 					stores[store] = &[2]clocks{{}, {}}
@@ -58,21 +62,45 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 			}
 		}
 	}
+	addStandIns(stores)
 	g := gaps{goals: make(pause.Offsets)}
 	for _, store := range slices.Sorted(maps.Keys(stores)) {
 		both := stores[store]
 		oldest := min(both[0].oldest(), both[1].oldest())
+		place := "store " + store
+		name, isProcessor := strings.CutPrefix(store, "/")
+		if isProcessor {
+			place = "processor " + name
+		}
 		for i, own := range both {
 			for _, p := range slices.Sorted(maps.Keys(own)) {
-				s := side{store: store, partition: p, own: own, others: both[1-i], isGiver: i == 0}
+				s := side{store: store, partition: p, own: own[p], others: both[1-i], isGiver: i == 0}
+				if len(own) == len(s.others) || isProcessor && hasFormer {
+					s.others = s.others.only(p)
+				}
 				s.look(g.goals, func(c cure, remedy, format string, args ...any) {
-					g.all = append(g.all, gap{store, oldest, fmt.Sprintf("in store %s, partition %d, %s %s", store, p,
+					g.all = append(g.all, gap{store, oldest, fmt.Sprintf("in %s, partition %d, %s %s", place, p,
 						names[i], fmt.Sprintf(format, args...)), c, remedy})
 				})
 			}
 		}
 	}
 	return g
+}
+
+// addStandIns gives processors of release 598abfd their stream time, which it reports for stores.
+func addStandIns(stores map[string]*[2]clocks) {
+	for _, both := range stores {
+		for i, own := range both {
+			for p, c := range own {
+				if beside := stores[c.StandIn]; beside != nil {
+					if other, ok := beside[1-i][p]; ok && other.Oldest == 0 {
+						both[1-i][p] = engine.StoreClock{Now: other.Now, Due: engine.Never}
+					}
+				}
+			}
+		}
+	}
 }
 
 // first returns the first gap with one of some cures, or nil.
@@ -101,6 +129,13 @@ func (all clocks) oldest() int64 {
 	return at
 }
 
+func (all clocks) only(partition int32) clocks {
+	if c, ok := all[partition]; ok {
+		return clocks{partition: c}
+	}
+	return nil
+}
+
 // firstDue returns when the holder first sends something, in any partition.
 func (all clocks) firstDue() int64 {
 	at := int64(engine.Never)
@@ -114,17 +149,18 @@ func (all clocks) firstDue() int64 {
 
 // side is a partition of a store in one version.
 type side struct {
-	store       string
-	partition   int32
-	own, others clocks
-	isGiver     bool
+	store     string
+	partition int32
+	own       engine.StoreClock
+	others    clocks // that may share keys with it: all, if the partition counts differ
+	isGiver   bool
 }
 
 type report func(c cure, remedy, format string, args ...any)
 
 // look reports what the partition has yet to send, although the other version may have sent it.
 func (s side) look(goals pause.Offsets, add report) {
-	own := s.own[s.partition]
+	own := s.own
 	if own.HasCalls {
 		add(noCure, "try again when they have ended", "waits for calls in the background")
 		return
@@ -135,13 +171,15 @@ func (s side) look(goals pause.Offsets, add report) {
 	}
 	owes := func(own, other engine.StoreClock) (does bool) {
 		if does = own.Owes(other); does {
-			c := noCure
+			c, remedy := noCure, "try again after that time"
 			if max(own.Due, own.Now+1) <= other.Now {
 				c = laterClock
 				goals.Raise(s.store, s.partition, other.Now)
+				if s.own.Oldest == 0 { // its clock may stay behind for ever
+					remedy = "first upgrade kolk in that version"
+				}
 			}
-			add(c, "try again after that time",
-				"sends results at event time %s, and the other version has passed them", timeOf(own.Due))
+			add(c, remedy, "sends results at event time %s, and the other version has passed them", timeOf(own.Due))
 		}
 		return does
 	}
@@ -149,12 +187,12 @@ func (s side) look(goals pause.Offsets, add report) {
 		other := s.others[q]
 		h, o := own.Holder, other.Holder
 		holds := h != nil && o != nil && h.Due != engine.Never
+		wait, otherWait := waitsOf(h, o)
 		switch {
-		case q != s.partition && len(s.own) == len(s.others): // with other partition counts, any two may share keys
-		case holds && h.Waits != o.Waits && !h.ClosesWindows:
+		case holds && wait != otherWait && !h.ClosesWindows:
 			add(noCure, "try again when neither holds any", "holds records for %v, and the other version for %v",
-				time.Duration(h.Waits)*time.Millisecond, time.Duration(o.Waits)*time.Millisecond)
-		case owes(own, other), !holds, owes(clockOf(h), clockOf(o)):
+				time.Duration(wait)*time.Millisecond, time.Duration(otherWait)*time.Millisecond)
+		case owes(own, other), !holds, owes(clockOf(h, wait), clockOf(o, otherWait)):
 		case h.Waits < 0 && h.Due < s.others.firstDue():
 			add(laterClock, "try again when both have the same first timer",
 				"has a timer at event time %s, and the other version has none as early", timeOf(h.Due))
@@ -162,17 +200,38 @@ func (s side) look(goals pause.Offsets, add report) {
 	}
 }
 
-func clockOf(h *engine.Holder) engine.StoreClock {
-	return engine.StoreClock{Now: h.Now, Due: h.Due, Delay: h.Waits}
+// waitsOf returns the waits to compare. Of two joins, they are those of a side whose unmatched
+// records both send, and differ if any do.
+func waitsOf(h, o *engine.Holder) (own, other int64) {
+	if h == nil || o == nil {
+		return 0, 0
+	}
+	own, other = h.Waits, o.Waits
+	for side, wait := range h.SideWaits {
+		if wait > 0 && o.SideWaits[side] > 0 {
+			if own, other = wait, o.SideWaits[side]; own != other {
+				break
+			}
+		}
+	}
+	return own, other
+}
+
+func clockOf(h *engine.Holder, wait int64) engine.StoreClock {
+	return engine.StoreClock{Now: h.Now, Due: h.Due, Delay: wait}
 }
 
 // lookAtUpdates is look for the rows of a table. When each is sent depends on all timing before.
 func (s side) lookAtUpdates(h *engine.Holder, add report) {
-	other, ok := s.others[s.partition]
+	for _, other := range s.others {
+		// Release 598abfd ignores Halt.Flushes, so the heir must send the rows that it holds.
+		if !s.isGiver && other.Oldest == 0 && other.Due != engine.Never && (h.HasLimit || other.Due != h.Due) {
+			add(noCure, "first upgrade kolk in the other version",
+				"may have sent updates that the other version holds back, and release 598abfd cannot send them early")
+			return
+		}
+	}
 	switch {
-	case ok && other.Oldest == 0 && h.HasLimit && !s.isGiver:
-		add(noCure, "first upgrade kolk in the other version",
-			"holds updates back by a watermark, and release 598abfd does not say which ones it has sent")
 	case h.Due == engine.Never:
 	case s.isGiver:
 		add(flush, "check that all its instances run this release, and try again", "holds updates back")

@@ -13,6 +13,10 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 	const none, rest = `"Due":9223372036854775807`, `"Now":100,"Due":9223372036854775807,"Oldest":50`
 	holder := func(fields string) string { return `{` + rest + `,"Holder":{` + fields + `}}` }
 	former := `{"Now":100,` + none + `,"Delay":0}`
+	formerRow := `{"Now":100,"Due":110}`
+	join := func(sum, sides string) string {
+		return holder(`"Now":100,"Due":105,"Waits":` + sum + `,"SideWaits":` + sides)
+	}
 	for name, c := range map[string]struct {
 		giver, heir string
 		says        string // empty if the cut-over may go on
@@ -40,8 +44,22 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 		"updates of the heir":  {giver: holder(`"CanFlush":true,` + none), heir: holder(`"Due":110,"CanFlush":true`)},
 		"records of 598abfd":   {giver: former, heir: holder(`"Now":80,"Due":90,"Waits":60`)},
 		"updates of 598abfd":   {giver: former, heir: holder(`"Due":110,"CanFlush":true`)},
-		"updates of 598abfd behind a topic": {former, holder(`"CanFlush":true,"HasLimit":true,` + none),
+
+		"no row of 598abfd behind a topic": {giver: former, heir: holder(`"CanFlush":true,"HasLimit":true,` + none)},
+		"updates of 598abfd behind a topic": {formerRow, holder(`"CanFlush":true,"HasLimit":true,"Due":110`),
 			"first upgrade kolk", noCure, 0},
+		"a row that only 598abfd holds": {formerRow, holder(`"CanFlush":true,` + none), "first upgrade kolk", noCure, 0},
+		"another row than 598abfd": {formerRow, holder(`"CanFlush":true,"Due":120`),
+			"first upgrade kolk", noCure, 0},
+		"the same row as 598abfd": {giver: formerRow, heir: holder(`"CanFlush":true,"Due":110`)},
+		"598abfd is behind": {formerRow, `{"Now":130,"Due":180,"Oldest":120}`,
+			"first upgrade kolk in that version", laterClock, 130},
+		"a join with before and after swapped": {join("11", "[1,0]"), join("11", "[11,0]"),
+			"giver holds records for 1ms, and the other version for 11ms", noCure, 0},
+		"an outer join with another before": {join("21", "[11,11]"), join("31", "[11,21]"),
+			"giver holds records for 11ms, and the other version for 21ms", noCure, 0},
+		"a left join with another before":  {giver: join("21", "[11,0]"), heir: join("91", "[11,0]")},
+		"a left join becomes an outer one": {giver: join("31", "[11,0]"), heir: join("31", "[11,21]")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var acks [2][]pause.Ack
@@ -63,5 +81,47 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 				t.Errorf("the goal is %d, want %d", got, c.goal)
 			}
 		})
+	}
+}
+
+func TestGapsOfTimersInSeveralPartitions(t *testing.T) {
+	type task = map[string]engine.StoreClock
+	keyed := func(due int64) task {
+		return task{"s": {Now: 100, Due: due, Oldest: due, Holder: &engine.Holder{Now: 100, Due: due, Waits: -1}}}
+	}
+	periodic := func(now int64, standIn string) task {
+		return task{"/tick": {Now: now, Due: now + 10, Oldest: now + 10, StandIn: standIn}}
+	}
+	for name, c := range map[string]struct {
+		giver, heir []task
+		says        string
+		goal        int64
+	}{
+		"an equal first timer hides no other partition": {[]task{keyed(110), keyed(150)},
+			[]task{keyed(110), keyed(160)}, "store s, partition 1, giver has a timer", 0},
+		"equal timers":           {giver: []task{keyed(110), keyed(150)}, heir: []task{keyed(110), keyed(150)}},
+		"other partition counts": {giver: []task{keyed(110)}, heir: []task{keyed(110), keyed(150)}},
+		"a periodic timer has fired in one version": {[]task{periodic(120, "")}, []task{periodic(100, "")},
+			"processor tick, partition 0, heir sends results", 120},
+		"it has fired in 598abfd": {[]task{{"s": {Now: 120, Due: 130}}}, []task{periodic(100, "s")},
+			"processor tick, partition 0, heir sends results", 120},
+		"598abfd is as far": {giver: []task{{"s": {Now: 100, Due: 110}}}, heir: []task{periodic(100, "s")}},
+		"one task of 598abfd reports nothing": {giver: []task{nil, periodic(200, "")},
+			heir: []task{periodic(100, ""), periodic(200, "")}},
+	} {
+		var acks [2][]pause.Ack
+		for i, tasks := range [][]task{c.giver, c.heir} {
+			for p, clocks := range tasks {
+				acks[i] = append(acks[i], pause.Ack{Partition: int32(p), Clocks: clocks})
+			}
+		}
+		g := findGaps([2]string{"giver", "heir"}, acks)
+		err := g.err()
+		if (err != nil) != (c.says != "") || err != nil && !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%s: %v, want %q", name, err, c.says)
+		}
+		if got := g.goals["/tick"][0]; got != c.goal {
+			t.Errorf("%s: the goal is %d, want %d", name, got, c.goal)
+		}
 	}
 }
