@@ -78,7 +78,7 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 		return borrowed{Never, Never}
 	case !slices.ContainsFunc(t.agenda.items, func(x *Item) bool { return x.Time == g.time && t.nudgeableAt(x) != Never }):
 		return none
-	case !s.HasOffsets && slices.ContainsFunc(g.Lenders(true), func(l progress.Lender) bool { return l.IsRemote }):
+	case !s.HasOffsets && g.HasRemoteLenders(true):
 		return none
 	}
 	at, idle := t.newestOf(g.Lenders(true), q, s)

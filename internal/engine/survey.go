@@ -100,8 +100,7 @@ func (t *Task) asksWithoutClocks() bool {
 
 // needOf returns the need that concerns a gate, and when that was last met.
 func (t *Task) needOf(g *gate, withBehind bool, n *Needs) (need *Need, asked int64) {
-	isRemote := func(l progress.Lender) bool { return l.IsRemote }
-	if g.followsTopic || slices.ContainsFunc(g.Lenders(withBehind), isRemote) {
+	if g.followsTopic || g.HasRemoteLenders(withBehind) {
 		return &n.Survey, t.surveys.asked[0]
 	}
 	return &n.Ends, t.surveys.asked[1]

@@ -161,6 +161,12 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 	return *known
 }
 
+// HasRemoteLenders reports whether some of Lenders are in other tasks, so that their times come
+// only with committed offsets.
+func (c *Clock) HasRemoteLenders(withBehind bool) bool {
+	return slices.ContainsFunc(c.Lenders(withBehind), func(l Lender) bool { return l.IsRemote })
+}
+
 // leastKept is for how many ms of event time a hold may delay a clock that only forgets, at least.
 const leastKept = 3_600_000
 
