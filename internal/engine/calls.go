@@ -125,7 +125,7 @@ func (t *Context) Lasting(n *graph.Node, create func() any) any {
 	return t.lasting[n]
 }
 
-// StoredHold returns the Hold of the records that a node has stored, as of the last commit.
+// StoredHold returns the Hold that the last commit has for a node's stored records.
 func (t *Context) StoredHold(n *graph.Node) int64 {
 	if t.formerHold != Never { // 598abfd has made that commit
 		return t.formerHold

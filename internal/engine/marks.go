@@ -16,7 +16,7 @@ import (
 type sink struct {
 	*progress.Sink
 	binding
-	hold, committed int64 // as of the last Prepare, and of the last commit
+	hold, committed int64 // at the last Prepare, and at the last commit
 }
 
 // mark is Context.Clock for a number that is committed in meta.Marks.

@@ -114,8 +114,8 @@ func cloned(m map[string][]int64) map[string][]int64 {
 	return out
 }
 
-// add gives an input records, of which the last is at the end of its partition. One of a negative time
-// is dropped when it is decoded.
+// add gives an input records. The last one is at the end of its partition. A record with a negative
+// time is dropped when it is decoded.
 func (r *rig) add(input int, times ...int64) {
 	recs, end := make([]engine.Record, len(times)), r.Position(input)
 	for i, at := range times {

@@ -86,7 +86,7 @@ func TestClockHasALimitIfItsRecordsMayLoseTheirOrder(t *testing.T) {
 	}
 }
 
-// A star marks a lender of which all partitions count.
+// A star marks a lender that counts with all its partitions.
 func TestLendersAreTheSourcesThatReachAClock(t *testing.T) {
 	for _, c := range []struct{ graph, clock, want, withBehind string }{
 		{"a > window, b > window, c > map", "window", "a b", "a b"},
@@ -181,7 +181,7 @@ func TestSinkCommitsAHoldOnlyBehindAHolder(t *testing.T) {
 	}
 }
 
-// drawGraph returns sub-topologies whose nodes form no cycle, but for a loop through the topic "loop".
+// drawGraph returns sub-topologies whose nodes form a cycle only through the topic "loop".
 func drawGraph(t *rapid.T) string {
 	subs, topics := make([][]string, rapid.IntRange(1, 4).Draw(t, "subs")), []string{"a", "b", "loop"}
 	for i := 0; i < len(topics); i++ {

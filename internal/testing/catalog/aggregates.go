@@ -117,8 +117,8 @@ func aggregate(f fold) func(*batch) {
 }
 
 // lastLife returns what an aggregate with a TTL may be in the end. It can expire only between two
-// records of which the second may come when the TTL of the first is over. It must if that is so in
-// every order, and nothing holds its clock back.
+// records, if the second may come after the TTL of the first is over. It must expire if that is so
+// in every order, and nothing holds its clock back.
 func (b *batch) lastLife(f fold, sorted []rec) want {
 	last := sorted[len(sorted)-1]
 	w := b.expiring(want{due: always, isOptional: b.mayBeGone(last.time, b.ttl)}, last.time)

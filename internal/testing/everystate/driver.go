@@ -276,7 +276,7 @@ func (d *Driver) OutputWith(prefixes ...string) (lines []string) {
 // OutputFiles have the output of an uninterrupted run of each part.
 var OutputFiles = map[Scope]string{BaseOnly: "output.txt", ExtensionOnly: "extension.txt"}
 
-// Uninterrupted returns the Output that every run must have, but for its Corrections.
+// Uninterrupted returns the Output that every run must have, except for its Corrections.
 func (d *Driver) Uninterrupted(testdata string) (want []string) {
 	for scope, file := range OutputFiles {
 		if d.Scope == scope || d.Scope == Both {
