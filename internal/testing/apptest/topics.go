@@ -25,6 +25,24 @@ func (w *World) Send(topic string, pairs ...string) {
 	}
 }
 
+// SendAtOnce produces records in one request, as far as each partition's fit into one batch. An
+// ordinary producer may send all records of one partition first. To an instance, the other
+// partitions are then at their ends, and get old records afterwards.
+func (w *World) SendAtOnce(records ...*kgo.Record) {
+	w.T.Helper()
+	var sent kgo.FirstErrPromise
+	hasNewTopic := false
+	for _, r := range records {
+		hasNewTopic, w.known[r.Topic] = hasNewTopic || !w.known[r.Topic], true
+		w.atOnce.Produce(w.T.Context(), r, sent.Promise())
+	}
+	if hasNewTopic {
+		w.Wait(50 * time.Millisecond)
+	}
+	w.OK(w.atOnce.Flush(w.T.Context()))
+	w.OK(sent.Err())
+}
+
 // SendN produces n records, each to the partition that it names.
 func (w *World) SendN(n int, record func(i int) *kgo.Record) {
 	w.T.Helper()

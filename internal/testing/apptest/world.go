@@ -26,6 +26,8 @@ type World struct {
 	Admin  *kadm.Client
 	apps   []*Instance
 	sends  map[string]int64
+	atOnce *kgo.Client     // see SendAtOnce
+	known  map[string]bool // topics whose partitions it has looked up
 
 	// WrapConn, if it is set, wraps each connection of an instance.
 	WrapConn func(net.Conn) net.Conn
@@ -42,7 +44,7 @@ func RunAt(t *testing.T, start time.Time, topics map[string]int32, body func(w *
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		<-time.After(time.Until(start))
-		w := &World{T: t, sends: make(map[string]int64)}
+		w := &World{T: t, sends: make(map[string]int64), known: make(map[string]bool)}
 		// Requests that sleep in order can race with each other inside kfake.
 		opts := []kfake.Opt{kfake.NumBrokers(1), kfake.Ports(9092), kfake.ListenFn(w.Net.Listen), kfake.SleepOutOfOrder(),
 			kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0", "message.max.bytes": "200000"})}
@@ -61,6 +63,10 @@ func RunAt(t *testing.T, start time.Time, topics map[string]int32, body func(w *
 			t.Fatal(err)
 		}
 		defer w.Client.Close()
+		w.atOnce, err = kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+			kgo.MetadataMinAge(10*time.Millisecond), kgo.ManualFlushing(), kgo.MaxBufferedRecords(1<<20))
+		w.OK(err)
+		defer w.atOnce.Close()
 		w.Admin = kadm.NewClient(w.Client)
 		defer func() {
 			for _, r := range w.apps {

@@ -115,10 +115,6 @@ func (w world) start(closeIdle time.Duration, declare func(*topology.Builder)) *
 	return w.Start(builder(declare), c).Ready()
 }
 
-func (w world) send(all ...*kgo.Record) {
-	w.T.Helper()
-	w.OK(w.Client.ProduceSync(w.T.Context(), all...).FirstErr())
-}
 
 // live sends ten records each second, in order and to all partitions. It returns the number of
 // refunds.
@@ -132,7 +128,7 @@ func (w world) live(seconds int, isRefund func(i int) bool) (refunds int) {
 			}
 			all, i = append(all, record("in", "u"+strconv.Itoa(i*31%101), value, time.Now())), i+1
 		}
-		w.send(all...)
+		w.SendAtOnce(all...)
 	}
 	return refunds
 }

@@ -90,9 +90,9 @@ func TestHealthNamesThePartitionThatIsNotRead(t *testing.T) {
 				}
 			}))
 		}), c).Ready()
-		w.send(record("in", keyIn(0), "x", oClock(9, 0)), record("in", keyIn(1), "x", oClock(9, 0)))
+		w.SendAtOnce(record("in", keyIn(0), "x", oClock(9, 0)), record("in", keyIn(1), "x", oClock(9, 0)))
 		w.Wait(10 * time.Second)
-		w.send(record("in", keyIn(1), "stuck", oClock(9, 5)), record("in", keyIn(0), "x", oClock(12, 0)))
+		w.SendAtOnce(record("in", keyIn(1), "stuck", oClock(9, 5)), record("in", keyIn(0), "x", oClock(12, 0)))
 		w.Wait(10 * time.Second)
 		w.wantNothingHeld(r)
 		w.Wait(20 * time.Second)
@@ -111,7 +111,7 @@ func TestPauseThatHoldsAClockBackHasNoNotice(t *testing.T) {
 	inWorld(t, 2, func(w world) {
 		r := w.start(0, func(b *topology.Builder) { countAllByHour(b.Stream(in)) })
 		w.OK(r.App.Pause(w.T.Context(), ""))
-		w.send(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(12, 0)))
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(12, 0)))
 		w.OK(r.App.PauseAt(w.T.Context(), "", pause.Offsets{"in": {0: 1, 1: 0}}))
 		w.Wait(2 * time.Minute)
 		w.wantHeld(r, 0, "the pause")
@@ -130,9 +130,9 @@ func TestHealthNamesTheOperatorThatHoldsARecord(t *testing.T) {
 				joined := b.Stream(in).JoinTableWithin("early", b.Table("customers", other, many), 24*time.Hour, byKey)
 				show(group(joined).Windowed(window.Tumbling(time.Hour)).Count("n").Final())
 			})
-			w.send(record("other", "known", "row", oClock(8, 0)), record("in", "unknown", "x", oClock(9, 0)))
+			w.SendAtOnce(record("other", "known", "row", oClock(8, 0)), record("in", "unknown", "x", oClock(9, 0)))
 			for minute := range 91 {
-				w.send(record("in", "known", "x", oClock(9, minute)))
+				w.SendAtOnce(record("in", "known", "x", oClock(9, minute)))
 				w.Wait(time.Second)
 			}
 			for range 2 { // with records, and without
@@ -140,7 +140,7 @@ func TestHealthNamesTheOperatorThatHoldsARecord(t *testing.T) {
 				w.wantNotice(r)
 				w.Wait(2 * time.Minute)
 			}
-			w.send(record("other", "unknown", "row", oClock(10, 30)))
+			w.SendAtOnce(record("other", "unknown", "row", oClock(10, 30)))
 			w.Wait(10 * time.Second)
 			w.wantNothingHeld(r)
 		})
@@ -154,7 +154,7 @@ func TestHealthNamesTheGraceThatKeepsAClockBehind(t *testing.T) {
 			countAllByHour(b.Stream(in).LeftJoin("pairs", b.Stream(other), window.Within(time.Second).Grace(time.Hour),
 				func(v string, _ *string) string { return v }))
 		})
-		w.send(record("in", "k", "x", oClock(9, 0)), record("other", "k", "x", oClock(9, 0)))
+		w.SendAtOnce(record("in", "k", "x", oClock(9, 0)), record("other", "k", "x", oClock(9, 0)))
 		w.Wait(2 * time.Minute)
 		w.wantHeld(r, time.Hour, "the grace, wait or window of operator", "health_test.go")
 		w.wantNotice(r)
@@ -166,7 +166,7 @@ func TestPartitionAtItsEndHasNoNoticeWhileMaxIdleLasts(t *testing.T) {
 		c := w.Config("app")
 		c.MaxIdle = 5 * time.Minute
 		r := w.Start(builder(func(b *topology.Builder) { countAllByHour(b.Stream(in)) }), c).Ready()
-		w.send(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(12, 0)))
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(12, 0)))
 		w.Wait(2 * time.Minute)
 		w.wantHeld(r, 3*time.Hour, "in/1, which is read to its end", "MaxIdle")
 		w.wantNotice(r)
@@ -181,9 +181,9 @@ func TestNoticeNamesTheQuietPartitionBeforeARegroup(t *testing.T) {
 			show(sumUp(b.Stream(in).GroupByKey().Windowed(window.Tumbling(time.Minute)).Count("n").Final()))
 		}
 		r := w.start(0, declare)
-		w.send(record("in", keyIn(1), "x", oClock(9, 0)))
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(9, 0)))
 		for minute := range 12 {
-			w.send(record("in", keyIn(0), "x", oClock(9, minute)))
+			w.SendAtOnce(record("in", keyIn(0), "x", oClock(9, minute)))
 		}
 		w.Wait(90 * time.Second)
 		w.wantHeld(r, 10*time.Minute+time.Millisecond, "in/1, which is quiet", "Regroup")
@@ -216,10 +216,10 @@ func TestNoticeOfLateRecordsNamesANudgeOnlyAfterOne(t *testing.T) {
 					Map(func(window.Key[string], int64) (string, string) { return "all", "x" }).
 					GroupByKey().Windowed(minutes).Count("all").Final())
 			}), config).Ready()
-			w.send(record("in", "shop", "refund", oClock(9, 0)), record("in", "shop", "sale", oClock(9, 5)))
+			w.SendAtOnce(record("in", "shop", "refund", oClock(9, 0)), record("in", "shop", "sale", oClock(9, 5)))
 			w.Wait(30 * time.Second)
 			for range 20 {
-				w.send(record("in", "shop", "refund", c.then))
+				w.SendAtOnce(record("in", "shop", "refund", c.then))
 			}
 			w.Wait(2 * time.Second)
 			text := w.wantNotice(r, c.notice...)

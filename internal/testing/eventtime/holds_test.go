@@ -22,7 +22,7 @@ func TestRecordsThatNeedNoLookUpDoNotOvertake(t *testing.T) {
 			at := past.Add(time.Duration(i/20*30_000+i%20*200) * time.Millisecond)
 			all = append(all, record("in", "ada", strconv.Itoa(i%4), at))
 		}
-		w.send(all...)
+		w.SendAtOnce(all...)
 		r := w.start(0, func(b *topology.Builder) {
 			split := b.Stream(in).InOrder("sorted", 5*time.Second).Split()
 			asked := split.Branch("unknown", func(_, v string) bool { return v == "0" }).

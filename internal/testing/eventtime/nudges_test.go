@@ -24,14 +24,14 @@ func TestRowsDoNotKeepAWaitingJoinFromItsNudge(t *testing.T) {
 			countAll(b.Stream(in).LeftJoinTableWithin("wait", b.Table("rows", other, many), 5*time.Second,
 				func(v string, _ *string) string { return v }))
 		})
-		w.send(record("other", keyIn(1), "row", second(0)), record("in", keyIn(0), "x", second(1)),
+		w.SendAtOnce(record("other", keyIn(1), "row", second(0)), record("in", keyIn(0), "x", second(1)),
 			record("in", keyIn(1), "x", second(1)))
 		for i := 10; i < 50; i++ {
 			row := record("other", "nobody", "row", second(i))
 			for n := 0; graph.Partition(row.Key, 2) != 0; n++ {
 				row.Key = []byte("nobody" + strconv.Itoa(n))
 			}
-			w.send(row, record("in", keyIn(1), "x", second(i)))
+			w.SendAtOnce(row, record("in", keyIn(1), "x", second(i)))
 			w.Wait(time.Second)
 		}
 		if got := w.results(0)["all 1 00:00:00"]; got != "2" {
@@ -61,7 +61,7 @@ func TestCloseIdleClosesWindowsOfTheRecordsOfATimer(t *testing.T) {
 			b.Default(serde.String())
 			countAll(b.Stream(in).Process("beats", func() beats { return beats{} }).Stream)
 		})
-		w.send(record("in", keyIn(0), "x", second(1)))
+		w.SendAtOnce(record("in", keyIn(0), "x", second(1)))
 		if got := w.results(time.Minute); len(got) < 3 {
 			w.T.Errorf("after a minute, only %v are closed", got)
 		}
@@ -71,9 +71,9 @@ func TestCloseIdleClosesWindowsOfTheRecordsOfATimer(t *testing.T) {
 func TestFilteredRecordOfTheFutureCausesNoNudge(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		r := w.start(0, func(b *topology.Builder) { countAll(b.Stream(in).Filter(isRefund)) })
-		w.send(record("in", "k", "sale", past.AddDate(5, 0, 0)), record("in", "k", "refund", second(1)))
+		w.SendAtOnce(record("in", "k", "sale", past.AddDate(5, 0, 0)), record("in", "k", "refund", second(1)))
 		w.Wait(time.Minute)
-		w.send(record("in", "k", "refund", second(2)), record("in", "k", "refund", second(11)))
+		w.SendAtOnce(record("in", "k", "refund", second(2)), record("in", "k", "refund", second(11)))
 		w.wantTotal(r, 5*time.Second, 2)
 	})
 }
@@ -95,7 +95,7 @@ func TestNudgeDoesNotPassAProcessorThatSetsTimesBack(t *testing.T) {
 			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream)
 		})
 		for _, value := range []string{"1", "2", "11"} {
-			w.send(record("in", "k", value, time.Now()))
+			w.SendAtOnce(record("in", "k", value, time.Now()))
 			w.Wait(time.Minute)
 		}
 		if got := w.results(0)["all 1 00:00:00"]; got != "2" {
@@ -137,7 +137,7 @@ func TestHoldBeforeTheReaderOfATableIsNudged(t *testing.T) {
 			b.Stream(in).InOrder("order", 5*time.Second).JoinTable(rows, func(v, _ string) string { return v })
 			countAll(rows.Stream())
 		})
-		w.send(record("in", "k", "x", second(0)), record("other", "k", "row", second(21)),
+		w.SendAtOnce(record("in", "k", "x", second(0)), record("other", "k", "row", second(21)),
 			record("other", "k", "row", second(100)))
 		w.wantTotal(r, 2*time.Minute, 1)
 	})

@@ -26,7 +26,7 @@ func (w world) pairs(from, to int) {
 		at := past.Add(time.Duration(i) * time.Second)
 		all = append(all, record("in", strconv.Itoa(i), "x", at), record("other", strconv.Itoa(i), "x", at))
 	}
-	w.send(all...)
+	w.SendAtOnce(all...)
 }
 
 // withDelayedPartition runs a topology on 100 pairs. Both topics are read to their ends after ten.

@@ -23,7 +23,7 @@ func (w world) backlog(prefix string) {
 		all = append(all, record("in", n, n, at), record("other", prefix+n, n, at.Add(2*time.Second)))
 	}
 	for len(all) > 0 { // in requests that the broker takes
-		w.send(all[:2000]...)
+		w.SendAtOnce(all[:2000]...)
 		all = all[2000:]
 	}
 }

@@ -28,8 +28,8 @@ func TestExpiryDoesNotCloseTheWindowOfRareRecords(t *testing.T) {
 		})
 		for second := 0; second <= 300; second += 5 {
 			at := past.Add(time.Duration(second) * time.Second)
-			if w.send(record("in", "shop", "sale", at.Add(5*time.Minute))); second%30 == 0 {
-				w.send(record("in", "shop", "refund", at))
+			if w.SendAtOnce(record("in", "shop", "sale", at.Add(5*time.Minute))); second%30 == 0 {
+				w.SendAtOnce(record("in", "shop", "refund", at))
 			}
 			w.Wait(5 * time.Second)
 		}
@@ -48,12 +48,12 @@ func TestDailyWindowDoesNotCloseTheHourOfAQuietPartition(t *testing.T) {
 		})
 		var kept []*kgo.Record
 		for at := oClock(21, 0); at.Before(oClock(25, 30)); at = at.Add(10 * time.Minute) {
-			w.send(record("in", keyIn(0), "x", at))
+			w.SendAtOnce(record("in", keyIn(0), "x", at))
 			if kept = append(kept, record("in", keyIn(1), "x", at)); at.After(oClock(21, 30)) && at.Before(oClock(22, 20)) {
 				w.Wait(30 * time.Second)
 				continue
 			}
-			w.send(kept...)
+			w.SendAtOnce(kept...)
 			kept = nil
 			w.Wait(time.Second)
 		}
@@ -81,7 +81,7 @@ func TestRecordOfAFastPartitionDoesNotRestartACountWithATTL(t *testing.T) {
 		}
 	}
 	inWorld(t, 2, func(w world) {
-		w.send(all...)
+		w.SendAtOnce(all...)
 		w.wantTotal(w.start(0, declare), 10*time.Second, len(all))
 	})
 }
@@ -101,7 +101,7 @@ func TestEndlessSessionDoesNotHoldTheWindowsBehindIt(t *testing.T) {
 			for i := range 4 {
 				all = append(all, record("in", fmt.Sprint(second, "-", i), "x", at))
 			}
-			w.send(all...)
+			w.SendAtOnce(all...)
 			w.Wait(time.Second)
 		}
 		w.wantTotal(r, 0, 4*60)
@@ -115,14 +115,14 @@ func TestRegroupWaitsForWindowsThatAQuietPartitionMayYetOpen(t *testing.T) {
 			show(sumUp(b.Stream(in).GroupByKey().Windowed(window.Tumbling(time.Minute).Grace(10 * time.Minute)).
 				Count("n").Final()))
 		})
-		w.send(record("in", keyIn(1), "x", oClock(11, 59)))
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(11, 59)))
 		for minute := 50; minute < 90; minute++ {
-			w.send(record("in", keyIn(0), "x", oClock(11, minute)))
+			w.SendAtOnce(record("in", keyIn(0), "x", oClock(11, minute)))
 			w.Wait(time.Second)
 		}
-		w.send(record("in", keyIn(1), "x", oClock(11, 55)))
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(11, 55)))
 		w.Wait(time.Second)
-		w.send(record("in", keyIn(0), "x", oClock(13, 0)), record("in", keyIn(1), "x", oClock(13, 0)))
+		w.SendAtOnce(record("in", keyIn(0), "x", oClock(13, 0)), record("in", keyIn(1), "x", oClock(13, 0)))
 		w.wantTotal(r, 5*time.Second, 42)
 	})
 }

@@ -137,13 +137,13 @@ func TestNewerRowDoesNotMoveTheClocksOfTheDriver(t *testing.T) {
 func TestNewerRowDoesNotMakeABacklogLate(t *testing.T) {
 	eachJoin(t, func(t *testing.T, declare func(*topology.Builder), want int) {
 		inWorld(t, 2, func(w world) {
-			w.send(depots()...)
+			w.SendAtOnce(depots()...)
 			r := w.start(0, declare)
 			w.Wait(2 * time.Second)
-			w.send(scans(0, 2)...)
+			w.SendAtOnce(scans(0, 2)...)
 			w.Wait(5 * time.Second)
 			w.OK(r.Stop())
-			w.send(scans(2, rounds)...)
+			w.SendAtOnce(scans(2, rounds)...)
 			w.wantTotal(w.start(0, declare), 30*time.Second, want)
 		})
 	})
@@ -152,11 +152,11 @@ func TestNewerRowDoesNotMakeABacklogLate(t *testing.T) {
 func TestNewerRowDoesNotChangeHistoryThatIsSentLive(t *testing.T) {
 	eachJoin(t, func(t *testing.T, declare func(*topology.Builder), want int) {
 		inWorld(t, 2, func(w world) {
-			w.send(depots()...)
+			w.SendAtOnce(depots()...)
 			r := w.start(0, declare)
 			w.Wait(2 * time.Second)
 			for i := range rounds {
-				w.send(scans(i, i+1)...)
+				w.SendAtOnce(scans(i, i+1)...)
 				w.Wait(300 * time.Millisecond)
 			}
 			w.wantTotal(r, 30*time.Second, want)
