@@ -87,17 +87,17 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 			continue
 		}
 		if at := t.committableWatermark(input); in.HasUpstream() && at != m.StreamTime() {
-			x.Set(meta.WatermarkMark, at)
+			x.Share(meta.WatermarkMark, at)
 		}
-		if before, ok := x.Time(s.Name); s.Name != "" && (!ok || s.hold < before) {
-			x.Set(s.Name, s.hold)
+		if before, ok := x.Shared[meta.NameHash(s.Name)]; s.Name != "" && (!ok || s.hold < before) {
+			x.Share(s.Name, s.hold)
 			owed = min(owed, s.hold)
 		}
 	}
 	if owed != Never && !in.IsMatch() {
 		m.Clocks[meta.OwedClock] = max(owed, -1) + 1
 	}
-	if len(x.Times) > 0 || x.HasCalls || x.HasLimits || t.streamTime > t.newest ||
+	if len(x.Times)+len(x.Shared) > 0 || x.HasCalls || x.HasLimits || t.streamTime > t.newest ||
 		in.HasUpstream() && len(t.processors) > 0 && !x.HasTimers {
 		m.Marks = x
 	}

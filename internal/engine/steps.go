@@ -80,7 +80,7 @@ func (t *Task) readSteps(input int, m *meta.Meta) {
 	if m.IsUnfinished() {
 		s.isUnfinished, s.fired = true, m.Clocks[meta.StepFired]
 		for _, p := range t.taskClocks {
-			if m.Marks == nil || len(m.Marks.Times) == 0 { // of 598abfd, or they had no room
+			if m.Marks == nil || m.Marks.LacksTimes {
 				*p.owed = m.Clocks[meta.StepDone] + 1
 			}
 		}

@@ -40,7 +40,7 @@ const (
 	withoutLeft
 	// Part.Since. Health then does not say from which event time on a store is complete.
 	withoutSince
-	// Marks.Times. Other tasks then go by the clocks for 598abfd, which only makes results wait.
+	// Marks.Times. The next owner then starts timers and expiry at the task's stream time.
 	withoutTimes
 	withoutAll = 1<<iota - 1
 
@@ -97,8 +97,10 @@ func (m Meta) encode(without int) []byte {
 	}
 	if b = m.encodeParts(b, without); m.Marks != nil && without&withoutTimes == 0 {
 		b = m.Marks.append(b, m.PartitionTime)
-	} else if x := m.Marks; x != nil { // without the flags, a hold would count as a call, which barriers wait for
-		b = (&Marks{HasCalls: x.HasCalls, HasTimers: x.HasTimers, HasLimits: x.HasLimits, HoldsDue: x.HoldsDue}).append(b, 0)
+	} else if m.Marks != nil {
+		short := *m.Marks
+		short.Times, short.LacksTimes = nil, true
+		b = short.append(b, m.PartitionTime)
 	}
 	for len(b)%3 != 0 {
 		b = append(b, 0)

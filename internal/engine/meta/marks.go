@@ -23,8 +23,13 @@ type Marks struct {
 	// HoldsDue is set if such a limit holds results back that 598abfd would take for sent. The field
 	// then has an even tag, which makes that release refuse the offset.
 	HoldsDue bool
+	// LacksTimes is set if the metadata had no room for Times.
+	LacksTimes bool
 	// Times are event times in ms, by the NameHash of a name.
 	Times map[uint32]int64
+	// Shared are such times that other tasks go by. They are never left out: without them, a cycle of
+	// sub-topologies would wait for itself. Once decoded, they are in Times.
+	Shared map[uint32]int64
 }
 
 // Names in Marks.Times, and beginnings of names.
@@ -52,14 +57,19 @@ func (m *Marks) Time(name string) (at int64, ok bool) {
 }
 
 // Set sets the time with a name.
-func (m *Marks) Set(name string, at int64) {
-	if m.Times == nil {
-		m.Times = make(map[uint32]int64)
+func (m *Marks) Set(name string, at int64) { set(&m.Times, name, at) }
+
+// Share is Set for Shared.
+func (m *Marks) Share(name string, at int64) { set(&m.Shared, name, at) }
+
+func set(times *map[uint32]int64, name string, at int64) {
+	if *times == nil {
+		*times = make(map[uint32]int64)
 	}
-	m.Times[NameHash(name)] = at
+	(*times)[NameHash(name)] = at
 }
 
-func (m *Marks) flags() []*bool { return []*bool{&m.HasCalls, &m.HasTimers, &m.HasLimits} }
+func (m *Marks) flags() []*bool { return []*bool{&m.HasCalls, &m.HasTimers, &m.HasLimits, &m.LacksTimes} }
 
 // append appends the field: flags (1), and for each time the hash (4) and the difference to base.
 func (m *Marks) append(b []byte, base int64) []byte {
@@ -69,8 +79,10 @@ func (m *Marks) append(b []byte, base int64) []byte {
 			field[0] |= 1 << bit
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.Times)) {
-		field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, name), m.Times[name]-base)
+	for _, times := range []map[uint32]int64{m.Shared, m.Times} {
+		for _, name := range slices.Sorted(maps.Keys(times)) {
+			field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, name), times[name]-base)
+		}
 	}
 	if m.HoldsDue {
 		tag = neededMarks

@@ -45,13 +45,16 @@ func TestMarksAreNeededOnlyWhileResultsAreHeld(t *testing.T) {
 	}
 }
 
-func TestMarksWithoutRoomKeepTheirFlags(t *testing.T) {
+func TestMarksWithoutRoomKeepWhatOtherTasksNeed(t *testing.T) {
 	for _, flags := range []meta.Marks{{}, {HasCalls: true}, {HasLimits: true, HoldsDue: true}} {
 		m := marked(flags)
 		m.Clocks, m.Marks.Times = map[string]int64{meta.OwedClock: 8}, make(map[uint32]int64)
 		for name := range uint32(meta.MaxMeta) {
 			m.Marks.Times[name] = 7
 		}
+		m.Marks.Share(meta.HoldOf+"orders", 9)
+		flags.Set(meta.HoldOf+"orders", 9)
+		flags.LacksTimes = true
 		got, err := meta.DecodeMeta(m.Encode())
 		if err != nil || len(m.Encode()) > meta.MaxMeta {
 			t.Fatalf("%d bytes, %v", len(m.Encode()), err)
