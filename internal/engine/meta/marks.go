@@ -69,7 +69,9 @@ func set(times *map[uint32]int64, name string, at int64) {
 	(*times)[NameHash(name)] = at
 }
 
-func (m *Marks) flags() []*bool { return []*bool{&m.HasCalls, &m.HasTimers, &m.HasLimits, &m.LacksTimes} }
+func (m *Marks) flags() []*bool {
+	return []*bool{&m.HasCalls, &m.HasTimers, &m.HasLimits, &m.LacksTimes}
+}
 
 // append appends the field: flags (1), and for each time the hash (4) and the difference to base.
 func (m *Marks) append(b []byte, base int64) []byte {

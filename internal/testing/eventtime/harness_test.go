@@ -115,7 +115,6 @@ func (w world) start(closeIdle time.Duration, declare func(*topology.Builder)) *
 	return w.Start(builder(declare), c).Ready()
 }
 
-
 // live sends ten records each second, in order and to all partitions. It returns the number of
 // refunds.
 func (w world) live(seconds int, isRefund func(i int) bool) (refunds int) {
