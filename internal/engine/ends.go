@@ -71,8 +71,8 @@ func (t *Task) confirmEnds(question *Question, s *progress.Survey) bool {
 			continue
 		}
 		end, ok := s.End(t.partitionOf(i))
-		if ok && q.hasNoLeader { // while producers could not write, it was not idle
-			q.idleSince, q.quietSince = -1, -1
+		if ok && q.hasNoLeader { // while producers could not write, it was neither idle nor stalled
+			q.idleSince, q.quietSince, q.movedAt = -1, -1, -1
 		}
 		if q.hasNoLeader = !ok; ok {
 			q.end, q.confirms, q.confirmedAt = max(q.end, end), question.known, question.at

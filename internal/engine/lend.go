@@ -45,29 +45,6 @@ func (t *Task) lend(g *gate, q *Question, s *progress.Survey, give func(input in
 	}
 }
 
-// countsAsRead reports whether a source has had no new record for Env.MaxIdle, or no later one for
-// much longer.
-func (t *Task) countsAsRead(input int, now int64) bool {
-	q, wait := &t.queues[input], t.env.MaxIdle
-	if t.env.CloseIdle > 0 {
-		wait = min(wait, t.env.CloseIdle)
-	}
-	return wait <= 0 || t.quietFor(input, now) >= wait ||
-		q.movedAt >= 0 && now-q.movedAt >= max(progress.Stalled.Milliseconds(), 2*wait)
-}
-
-// quietFor returns for how many ms an input has been at its end; -1 if it is not.
-func (t *Task) quietFor(input int, now int64) int64 {
-	switch q := &t.queues[input]; {
-	case !q.started:
-		return Never
-	case q.quietSince < 0 || !q.isAtEnd():
-		return -1
-	default:
-		return now - q.quietSince
-	}
-}
-
 // lendForNudge returns the time that sources take for a nudge; -1 if the clock gets none.
 func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	none := borrowed{-1, -1}

@@ -177,21 +177,6 @@ func (t *Task) needsOfNudge(x *Item, n *Needs) {
 	need.At = min(need.At, at)
 }
 
-// noteQuiet notes since when the inputs have been read to their ends, as far as the task knows.
-func (t *Task) noteQuiet(now int64) {
-	for i := range t.queues {
-		q := &t.queues[i]
-		if !q.isAtEnd() {
-			q.quietSince = -1
-		} else if q.quietSince < 0 || q.quietSince > now { // see noteMoves
-			q.quietSince = now
-		}
-		if q.partitionTime != q.seenTime || q.movedAt < 0 {
-			q.seenTime, q.movedAt = q.partitionTime, now
-		}
-	}
-}
-
 // Question returns the question for a survey that the driver asks for next. Call Needs before.
 func (t *Task) Question(now int64) *Question {
 	q := &Question{at: now, sent: make(map[*graph.Node]int64), barrier: t.awaited.barrier}

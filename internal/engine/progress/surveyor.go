@@ -8,21 +8,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
-// Stalled is how long the event time of a partition may stand still while its task keeps up with
-// the partition. After that, nobody waits for the partition any longer: its records are old or have
-// wrong event times.
-const Stalled = 10 * time.Second
-
-// pauseAfter is how long a partition must be at its end without new records to count as paused. If
-// MaxIdle is longer, MaxIdle counts.
-const pauseAfter = Stalled / 2
-
 // Surveyor makes surveys. It remembers from one to the next since when partitions have had no new
 // records.
 type Surveyor struct {
-	Plan *Plan
-	// MaxIdle is how long a source partition must be at its end before it takes the time of others.
-	MaxIdle  time.Duration
+	Plan     *Plan
+	Patience Patience
 	MaxAhead int64 // see engine.Env
 
 	seen map[TopicPartition]*seen
@@ -80,7 +70,7 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 }
 
 // look lets a source partition count as read only after it has been at its end for MaxIdle. It also
-// counts as read if the task keeps up with it, but its event time is Stalled.
+// counts as read if the task keeps up with it, but its event time is stalled.
 func (s *Surveyor) look(p *Partition, now time.Time) {
 	if p.quiet = -1; p.End < 0 {
 		delete(s.seen, p.TopicPartition) // while producers cannot write, it is neither idle nor stalled
@@ -99,7 +89,7 @@ func (s *Surveyor) look(p *Partition, now time.Time) {
 	// needs time to be processed. It does not matter whether there were surveys during the pause.
 	hasMoved := p.time != previous.time || p.untrusted != previous.untrusted
 	wasRead := previous.left == 0 || previous.left == 1 && keepsUp // that one may be a marker
-	if hasMoved || wasRead && now.Sub(previous.grownAt) >= max(pauseAfter, s.MaxIdle) {
+	if hasMoved || wasRead && s.Patience.IsPause(now.Sub(previous.grownAt).Milliseconds()) {
 		previous.time, previous.untrusted, previous.changedAt = p.time, p.untrusted, now
 	}
 	if previous.changedAt == now || !keepsUp {
@@ -120,6 +110,7 @@ func (s *Surveyor) look(p *Partition, now time.Time) {
 		p.quiet = now.Sub(previous.readSince)
 	}
 	if !p.Input.HasUpstream() {
-		p.isRead = p.isRead && p.quiet >= s.MaxIdle || keepsUp && now.Sub(previous.movedAt) >= max(Stalled, 2*s.MaxIdle)
+		p.isRead = p.isRead && s.Patience.IsIdle(p.quiet.Milliseconds()) ||
+			keepsUp && s.Patience.IsStalled(now.Sub(previous.movedAt).Milliseconds())
 	}
 }

@@ -41,7 +41,7 @@ func TestPartitionsWithNothingNewCountAsRead(t *testing.T) {
 		"the leader leaves before a commit": {0,
 			looks{{0, 5, 9, 10, no}, {1, 6, 10, 11, no}, {60, 6, 11, -1, no}, {1, 6, 11, 20, no}}},
 	} {
-		by, now := &progress.Surveyor{Plan: p.Plan, MaxIdle: c.maxIdle * time.Second}, start
+		by, now := &progress.Surveyor{Plan: p.Plan, Patience: progress.Patience(c.maxIdle * 1000)}, start
 		for i, l := range c.looks {
 			now = now.Add(time.Duration(l.after) * time.Second)
 			s := p.look(by, partitions{"a": {reads(l.time).at(l.next, l.end)}}, now)
@@ -67,7 +67,7 @@ func TestTimeOfAPauseIsNoIdleTime(t *testing.T) {
 // Only sources are ever idle. A task between two topics may wait for a slow source for any time.
 func TestWaitForSlowSourceIsNotIdleTime(t *testing.T) {
 	p := plan("a > @r; r > hold > @t; t > window", 2)
-	by := &progress.Surveyor{Plan: p.Plan, MaxIdle: time.Minute}
+	by := &progress.Surveyor{Plan: p.Plan, Patience: 60_000}
 	for hour := range int64(3) {
 		of := partitions{"a": {reads(900+hour).at(hour, 9)}, "r": {ended(400).holds("t", 390)}}
 		if got := p.watermark(p.look(by, of, start.Add(time.Duration(hour)*time.Hour)), "t"); got != "390 r/0 @t" {

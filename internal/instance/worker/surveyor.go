@@ -31,12 +31,10 @@ type Surveyor struct {
 
 // NewSurveyor returns the surveyor of an instance.
 func NewSurveyor(c *cluster.Cluster, cfg Config) *Surveyor {
-	plan, maxIdle := progress.New(c.Graph, c.Topics.Tasks), cfg.MaxIdle
-	if cfg.CloseIdle > 0 {
-		maxIdle = min(maxIdle, cfg.CloseIdle) // then the wall clock moves the partition on
-	}
+	plan := progress.New(c.Graph, c.Topics.Tasks)
+	patience := progress.PatienceOf(cfg.MaxIdle.Milliseconds(), cfg.CloseIdle.Milliseconds())
 	return &Surveyor{Plan: plan, c: c, turn: make(chan struct{}, 1),
-		surveyor: progress.Surveyor{Plan: plan, MaxIdle: maxIdle, MaxAhead: cfg.MaxAhead.Milliseconds()}}
+		surveyor: progress.Surveyor{Plan: plan, Patience: patience, MaxAhead: cfg.MaxAhead.Milliseconds()}}
 }
 
 // aheadRecords is how many records a task may read past the limit before it waits for other tasks,
