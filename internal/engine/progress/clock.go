@@ -103,23 +103,38 @@ func (c *Clock) FollowsTopic() bool {
 
 // clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. The walk
 // ends at a Regroup, which waits for a quiet partition rather than lose its records.
+//
+// Past a table that the results are only looked up in, a clock counts only if results wait for it.
+// The sources of these clocks lend their times, and rows must not lead a stream for mere expiry.
 func (c *Clock) clocksBehind() (all []Lender) {
-	f := c.plan.flow
-	var from []Lender
-	for _, n := range c.nodes {
-		from = append(from, Lender{Node: n})
+	type place struct {
+		Lender
+		isPastTable bool
 	}
-	behind := graph.Walk(func(x Lender) (next []Lender) {
+	f := c.plan.flow
+	var from []place
+	for _, n := range c.nodes {
+		from = append(from, place{Lender: Lender{Node: n}})
+	}
+	for _, x := range graph.Walk(func(x place) (next []place) {
 		for _, n := range f.After[x.Node] {
 			if !n.Regroups {
-				next = append(next, Lender{n, x.IsRemote || f.Input[n] != nil})
+				next = append(next, place{Lender{n, x.IsRemote || f.Input[n] != nil},
+					x.isPastTable || !slices.Contains(f.Before[n], x.Node)})
 			}
 		}
 		return next
-	}, from...)
-	return slices.DeleteFunc(behind[len(from):], func(x Lender) bool {
-		return !c.plan.hasClock(x.Node) || x.Node.Sends == graph.Finals // those go by the clock of their windows
-	})
+	}, from...)[len(from):] {
+		n := x.Node
+		counts := c.plan.hasClock(n) && n.Sends != graph.Finals // those go by the clock of their windows
+		if x.isPastTable {
+			counts = n.IsProcessor || n.Holds == graph.UntilEventTime
+		}
+		if counts {
+			all = append(all, x.Lender)
+		}
+	}
+	return all
 }
 
 // HasClockBehind reports whether the holds of the clock's nodes can keep another clock back.

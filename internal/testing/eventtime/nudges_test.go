@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func second(n int) time.Time { return past.Add(time.Duration(n) * time.Second) }
@@ -140,5 +141,21 @@ func TestHoldBeforeTheReaderOfATableIsNudged(t *testing.T) {
 		w.SendAtOnce(record("in", "k", "x", second(0)), record("other", "k", "row", second(21)),
 			record("other", "k", "row", second(100)))
 		w.wantTotal(r, 2*time.Minute, 1)
+	})
+}
+
+// Only expiry waits for the stream here, so its partition does not take the time of the rows.
+func TestRowOfATableWithATTLDoesNotNudgeTheStream(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			rows := b.Table("rows", other, store.TTL(2*time.Second))
+			b.Stream(in).GroupBy(asOne).Windowed(tenSeconds).Count("n").Final().
+				ByKey(func(_ window.Key[string], n int64) string { return strconv.FormatInt(n, 10) }).
+				LeftJoinTable(rows, func(n string, _ *string) string { return n }).To(out)
+		})
+		w.SendAtOnce(record("in", "k", "x", second(1)), record("other", "k", "row", second(1000)))
+		w.Wait(time.Minute)
+		w.SendAtOnce(record("in", "k", "x", second(2)), record("in", "k", "x", second(10)))
+		w.wantTotal(r, time.Minute, 2)
 	})
 }
