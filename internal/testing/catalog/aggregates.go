@@ -112,7 +112,33 @@ func aggregate(f fold) func(*batch) {
 		}
 		if b.ttl > 0 {
 			b.check = func(seen []rec) error { return b.checkExpiry(seen, nil, true) }
+		} else if b.anyEvents {
+			b.checkSteps(f, byName(records))
 		}
+	}
+}
+
+// checkSteps demands what holds in every order for counts and totals: each update adds one record
+// of its group that no other has added, and has the latest time so far.
+func (b *batch) checkSteps(f fold, groups [][]rec) {
+	if b.AtLeastOnce || b.isHot {
+		return
+	}
+	b.check = func(seen []rec) error {
+		left := indexByName(slices.Concat(groups...))
+		for _, updates := range byName(seen) {
+			row, records := rec{value: f(nil)}, left[updates[0].name]
+			for _, u := range updates {
+				i := slices.IndexFunc(records, func(r rec) bool {
+					return !u.isDelete && u.time == max(row.time, r.time) && u.value == combine(row.value, f([]rec{r})-f(nil))
+				})
+				if i < 0 {
+					return fmt.Errorf("it has sent %v, which is not the row before it with one more record", u)
+				}
+				row, records = u, slices.Delete(records, i, i+1)
+			}
+		}
+		return nil
 	}
 }
 

@@ -34,8 +34,8 @@ type expected struct {
 	rows   []want // of a table, in the end; it has no others
 	// The model does not list the updates, or the rows.
 	anyEvents, anyRows bool
-	// isBlind says that the input is not known. That happens only if records may have been processed
-	// twice, behind a result that depends on order: the topics need not show each attempt.
+	// isBlind says that the input is not known. If records may have been processed twice, that is so
+	// behind a result that depends on order: the topics need not show each attempt.
 	isBlind bool
 	// check is a further test of all that the node has sent.
 	check func(seen []rec) error
@@ -70,8 +70,7 @@ func (b *batch) rowsOf(i int) []rec {
 	return b.parent(i).rows[b.pass]
 }
 
-// isExcepted reports whether an exception of the guarantee applies.
-func (b *batch) isExcepted() bool { return b.isExposed || b.allAreExcepted }
+func (b *batch) isExcepted() bool { return b.excepts(b.node) }
 
 // mayBeDropped reports whether an exception applies, and the node has counted a drop between two
 // times.
@@ -82,11 +81,15 @@ func (b *batch) mayBeDropped(from, to int64) bool {
 	})
 }
 
-// mayDrop reports whether the guarantee lets the node drop a record. No exception moves the clock
-// of windows that get one source straight, and feed no clock but a TTL: only their own records do.
+// mayDrop reports whether the guarantee lets the node drop a record. Old records make no others
+// late. No exception moves the clock of windows that get one source straight, and feed no clock but
+// a TTL: only their own records do.
 func (b *batch) mayDrop(d Drop) bool {
 	if b.ttl > 0 && d.Reason == processor.Expired && !b.hasOwnTime() {
 		return true
+	}
+	if b.keepsTimes && !b.isExposed && !b.mayHaveClosed && !slices.Contains(b.old, d.Time) {
+		return false
 	}
 	isWindows := b.has(hasClock) && len(b.parents) == 1 && b.parents[0].has(makesWindow)
 	if !b.isExcepted() || !isWindows || b.root == nil || b.feedsClock() || b.CloseIdle > 0 {
@@ -116,13 +119,22 @@ func idIn(name string) string {
 	return ""
 }
 
-func isLoss(d Drop) bool { return d.Reason == processor.Late || d.Reason == processor.Expired }
-
 // hasOwnTime reports whether entries expire only when the watermark of the node's input has come.
 // Otherwise the time of the task decides, which other sources may move.
-func (b *batch) hasOwnTime() bool {
-	hasLimit := b.isRemote && b.partitions > 1
-	return !b.isExcepted() && (hasLimit || !slices.ContainsFunc(b.nodes, func(n *node) bool { return len(n.from) > 1 }))
+func (b *batch) hasOwnTime() bool { return !b.isExcepted() && (b.hasWriters || !b.sharesTask()) }
+
+// sharesTask reports whether the task of a node may have several inputs.
+func (n *node) sharesTask() bool {
+	for len(n.parents) == 1 && !n.crosses(0) {
+		n = n.parents[0]
+	}
+	return n.meetsInTask()
+}
+
+func (n *node) meetsInTask() bool {
+	return len(n.parents) > 1 || slices.ContainsFunc(n.children, func(c *node) bool {
+		return (len(c.parents) > 1 || !c.crosses(0)) && c.meetsInTask()
+	})
 }
 
 // afterArrival returns the most that the node's clock can show when a record comes.

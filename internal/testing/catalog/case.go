@@ -23,9 +23,9 @@ type Case struct {
 	closesAll  bool  // CloseIdle is longer than the input takes
 
 	// derive computes these.
-	slack  int64 // no result is due longer than this after its records
-	newest int64 // of all input
-	hasOld bool  // some record has more lag than its source admits
+	slack  int64   // no result is due longer than this after its records
+	newest int64   // of all input
+	old    []int64 // the times of the records that have more lag than their sources admit
 }
 
 // Topic is a topic of the user. It must exist before the application starts, and keep all records.

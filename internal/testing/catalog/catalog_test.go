@@ -25,7 +25,8 @@ func samples(e *entry, end ending) (all []*Case) {
 	for seed := uint64(0); len(all) < 8; seed++ {
 		r := rand.New(rand.NewPCG(seed, hash(e.name)))
 		d, c := &drawing{Rand: r, partitions: 1}, &Case{partitions: 1}
-		if d.try(func() { d.finish(d.add(e, -1, 0)) }) {
+		depth := min(int(seed)/32, 2) // Build refuses some entries right behind a source
+		if d.try(func() { d.finish(d.add(e, -1, depth)) }) {
 			c.link(d.choices)
 			(&writer{Case: c, Rand: r}).write(end)
 			c.derive()

@@ -5,22 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // Check returns nil if the results keep the guarantee of event time. If some are only missing, the
 // error is ErrMissing. The outputs of a running application may show a result without its cause,
 // so only an error that stays is a fault.
 func (c *Case) Check(o Observed) error {
-	j := &judge{Case: c, Observed: o, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
-	j.allAreExcepted = c.hasOld || c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
-	for _, r := range o.Outputs {
-		j.topics[r.Topic] = append(j.topics[r.Topic], r)
-	}
-	for _, d := range o.Drops {
-		if isLoss(d) {
-			j.losses = append(j.losses, d)
-		}
-	}
+	j := c.newJudge(o)
 	var missing error
 	for _, n := range c.nodes {
 		switch err := j.judgeNode(n); {
@@ -41,11 +34,29 @@ func (c *Case) Check(o Observed) error {
 type judge struct {
 	*Case
 	Observed
-	topics         map[string][]Record
-	losses         []Drop
-	allAreExcepted bool
-	facts          []facts // by node
+	topics map[string][]Record
+	losses []Drop // that may explain a missing result
+	// mayHaveClosed is exception 2: CloseIdle may have been over before the last burst.
+	mayHaveClosed bool
+	facts         []facts // by node
 }
+
+func (c *Case) newJudge(o Observed) *judge {
+	j := &judge{Case: c, Observed: o, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
+	j.mayHaveClosed = c.CloseIdle > 0 && (!c.closesAll || o.Took >= c.CloseIdle)
+	for _, r := range o.Outputs {
+		j.topics[r.Topic] = append(j.topics[r.Topic], r)
+	}
+	for _, d := range o.Drops {
+		if d.Reason == processor.Late || d.Reason == processor.Expired {
+			j.losses = append(j.losses, d)
+		}
+	}
+	return j
+}
+
+// excepts reports whether an exception of the guarantee applies to a node.
+func (j *judge) excepts(n *node) bool { return n.isExposed || n.getsOld || j.mayHaveClosed }
 
 // facts are the results of a node, for the models behind it.
 type facts struct {
@@ -57,15 +68,19 @@ type facts struct {
 
 // judgeLosses finds drops that no exception explains. The second copy of a record may be late.
 func (j *judge) judgeLosses() error {
-	if j.AtLeastOnce {
-		return nil
-	}
-	for _, d := range j.losses {
-		id := idIn(d.Node)
+	for _, d := range j.Drops {
+		id, why := idIn(d.Node), ""
 		mayDrop := func(n *node) bool { return (id == "" || id == n.id) && (&batch{node: n, judge: j}).mayDrop(d) }
-		if !slices.ContainsFunc(j.nodes, mayDrop) {
-			return fmt.Errorf("%s has dropped a record of %s as %s, although it was within the grace",
-				d.Node, clockText(d.Time), d.Reason)
+		switch d.Reason {
+		case processor.Late, processor.Expired, processor.Closed:
+			if !j.AtLeastOnce && !slices.ContainsFunc(j.nodes, mayDrop) {
+				why = "it was within the grace"
+			}
+		case processor.Ahead, processor.NoTime, processor.Overflow, processor.Skipped:
+			why = "the input has no such record"
+		}
+		if why != "" {
+			return fmt.Errorf("%s has dropped a record of %s as %s, although %s", d.Node, clockText(d.Time), d.Reason, why)
 		}
 	}
 	return nil
@@ -171,11 +186,7 @@ func (j *judge) dueTest(n *node) func(key string, t int64) bool {
 	for _, key := range keys {
 		partition[key] = j.partitionOf(key)
 	}
-	holder := n
-	if len(n.parents) > 0 && n.parents[0].ttl > 0 && !n.parents[0].isTapped {
-		holder = n.parents[0]
-	}
-	isKeyed := true
+	holder, isKeyed := n.holder(), true
 	for i, p := range holder.leaders() {
 		isKeyed = isKeyed && (!p.isRekeyed || holder.crosses(i))
 		for _, r := range j.facts[p.index].events[sent] {
@@ -207,15 +218,15 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 	}
 	resultOf, extra := match(all.events, results, j.AtLeastOnce, func(want) bool { return true })
 	// Under an exception, one attempt may close a window before a record, and the next one after it.
-	mayDiffer := j.AtLeastOnce && n.has(holds) && (n.isExposed || j.allAreExcepted)
+	mayDiffer := j.AtLeastOnce && n.has(holds) && j.excepts(n)
 	if extra >= 0 && !mayDiffer {
 		return wrongResult(results[extra], all.events)
 	}
 	var came []rec
 	for i, w := range all.events {
 		if at := resultOf[i]; at >= 0 {
-			results[at].origin = w.options[0].origin
-			if !j.AtLeastOnce || hasResultLeft(w, results, came) {
+			results[at].origin = w.origin()
+			if j.AtLeastOnce && hasResultLeft(w, results, came) {
 				came = append(came, w.options[0])
 			}
 			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce && !j.mayFlush(n) {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ func example(operators, records string, change ...func(choices []choice)) *Case 
 		name, option, _ := strings.Cut(name, "/")
 		ch := choice{entry: entryNamed(name), id: nodeID(i), span: 10_000, expires: option == "TTL"}
 		if ch.from = [][]int{nil, {i - 1}, {other, i - 1}}[len(ch.in)]; ch.from == nil {
-			other, ch.span = i-1, 1000
+			other, ch.span = max(i-1, 0), 1000
 		}
 		for choices = append(choices, ch); ; choices[i].salt++ {
 			c := &Case{partitions: 1}
@@ -51,10 +52,7 @@ func example(operators, records string, change ...func(choices []choice)) *Case 
 
 // predicted returns what the last model expects if the nodes before it have sent all.
 func predicted(t *testing.T, c *Case) string {
-	j := &judge{Case: c, facts: make([]facts, len(c.nodes)), topics: map[string][]Record{}}
-	for _, r := range observe(c, drive(t, c)).Outputs {
-		j.topics[r.Topic] = append(j.topics[r.Topic], r)
-	}
+	j := c.newJudge(observe(c, drive(t, c)))
 	for _, n := range c.nodes {
 		j.judgeNode(n)
 	}
@@ -158,19 +156,50 @@ func TestLateRecordMustBeCounted(t *testing.T) {
 	}
 }
 
-// isPlain reports whether one task takes the records of one source, with one clock and no TTL.
-func isPlain(c *Case) bool {
-	return !slices.ContainsFunc(c.nodes, func(n *node) bool {
-		return n.ttl > 0 || n.has(hasClock) && (n.isBehind || n.isRemote)
-	})
+func TestExceptionCoversOnlyOldRecordsAndTheNodesBehindThem(t *testing.T) {
+	const counted = "Builder.Stream Stream.Repartition Stream.GroupByKey Grouped.Windowed Windowed.Count "
+	c := example(counted+counted, "0/a@1 0/a@15 0/a@2 5/a@2")
+	o := observe(c, drive(t, c))
+	for d, isAllowed := range map[Drop]bool{
+		{"n04", processor.Late, epoch + 2000}:     true,
+		{"n04", processor.Late, epoch + 1000}:     false,
+		{"n09", processor.Late, epoch + 2000}:     false,
+		{"n09", processor.Closed, epoch + 2000}:   false,
+		{"n04", processor.Overflow, epoch + 2000}: false,
+	} {
+		o.Drops = []Drop{{"n04", processor.Late, epoch + 2000}, d}
+		if err := c.Check(o); (err == nil) != isAllowed {
+			t.Errorf("%v: %v", d, err)
+		}
+	}
+}
+
+func TestLookUpMustFindTheRowsBeforeItsRecord(t *testing.T) {
+	for _, x := range []struct {
+		operators, records, want string
+	}{
+		{"Builder.Stream Builder.Table Stream.JoinTable", "0/a@1 0/a@3 1/a@2", "a@1 or none, a@3"},
+		{"Builder.Stream Stream.ToTable Stream.JoinTable", "0/a@1 0/a@3", "a@1, a@3"},
+	} {
+		c := example(x.operators, x.records)
+		if got := regexp.MustCompile(`=\d+`).ReplaceAllString(predicted(t, c), ""); got != x.want {
+			t.Errorf("%s of %s:\ngot  %s\nwant %s", x.operators, x.records, got, x.want)
+		}
+	}
+}
+
+func TestEachUpdateOfAWindowAddsOneRecord(t *testing.T) {
+	c := example("Builder.Stream Stream.GroupByKey Grouped.Windowed Windowed.Reduce", "0/a@1 0/a@2 0/a@3")
+	o := observe(c, drive(t, c))
+	second := len(o.Outputs) - 2
+	if o.Outputs = slices.Delete(o.Outputs, second, second+1); c.Check(o) == nil {
+		t.Error("an update may be left out")
+	}
 }
 
 func TestOperatorsAgreeWithTheirModels(t *testing.T) {
 	for i, e := range entries {
 		for _, c := range samples(&entries[i], allGoOn) {
-			if !isPlain(c) {
-				continue
-			}
 			o := observe(c, drive(t, c))
 			for _, o.AtLeastOnce = range []bool{false, true} {
 				if err := c.Check(o); err != nil {
@@ -187,7 +216,7 @@ func TestWrongResultsAreFound(t *testing.T) {
 		for _, c := range samples(&entries[i], allGoOn) {
 			o, n := observe(c, drive(t, c)), c.nodes[len(c.nodes)-1]
 			last := len(o.Outputs) - 1
-			if last < 0 || o.Outputs[last].Topic != n.output() || o.Outputs[last].Value == nil || c.Check(o) != nil {
+			if last < 0 || o.Outputs[last].Topic != n.output() || o.Outputs[last].Value == nil {
 				continue
 			}
 			planted++

@@ -53,7 +53,6 @@ type drawing struct {
 	partitions int
 	choices    []choice
 	like       *choice // new windows are like its windows
-	refusal    error   // the last one of Build
 }
 
 // steered returns a topology with the pair of a seed, unless Build refuses that pair.
@@ -92,7 +91,7 @@ func (d *drawing) try(change func()) bool {
 	c := &Case{partitions: d.partitions}
 	if d.isSmall() {
 		c.link(d.choices)
-		if _, d.refusal = c.Build(Hooks{}); d.refusal == nil {
+		if _, err := c.Build(Hooks{}); err == nil {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package catalog
 import (
 	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,7 @@ func TestSeedsInARowHaveEveryPairThatBuildAccepts(t *testing.T) {
 	for _, p := range candidates() {
 		pair := [2]string{p[0].name, p[1].name}
 		isRefused := p[0].is&rekeys != 0 && p[1].is&looksUp != 0 && p[1].in[1] != aGlobal ||
+			strings.HasSuffix(pair[1], ".Stored") && !computesRows.MatchString(pair[0]) ||
 			slices.Contains(refusedPairs, pair[0]+">"+pair[1])
 		if isRefused == slices.Contains(possible, pair) {
 			t.Errorf("%v: Build must refuse it: %v", pair, isRefused)
@@ -37,7 +39,10 @@ func TestSeedsInARowHaveEveryPairThatBuildAccepts(t *testing.T) {
 	}
 }
 
-// refusedPairs has all but the joins with a table behind new keys.
+// computesRows matches the tables that have no store, and do more than delay updates.
+var computesRows = regexp.MustCompile("Filter|Map|Join|Lists")
+
+// refusedPairs has all but Stored, and the joins with a table behind new keys.
 var refusedPairs = strings.Fields(`
 	Builder.VersionedTable>Table.Throttle Builder.VersionedTable>Table.Suppress
 	WindowTable.Join>WindowTable.Final WindowTable.LeftJoin>WindowTable.Final WindowTable.OuterJoin>WindowTable.Final
@@ -51,8 +56,7 @@ func TestMostCasesAreUnderNoException(t *testing.T) {
 	excepted := 0
 	for seed := range uint64(seeds) {
 		c := Draw(seed)
-		isExposed := func(n *node) bool { return n.isExposed }
-		if c.hasOld || c.CloseIdle > 0 && !c.closesAll || slices.ContainsFunc(c.nodes, isExposed) {
+		if slices.ContainsFunc(c.nodes, c.newJudge(Observed{}).excepts) {
 			excepted++
 		}
 		if seed < 10 && (c.String() != Draw(seed).String() || !reflect.DeepEqual(c.Topics, Draw(seed).Topics)) {
@@ -72,7 +76,7 @@ func TestInputKeepsClearOfTheFirstException(t *testing.T) {
 		c := &Case{partitions: d.partitions}
 		c.link(d.choices)
 		(&writer{Case: c, Rand: r}).write(allGoOn)
-		if c.derive(); c.hasOld {
+		if c.derive(); c.old != nil {
 			t.Fatalf("seed %d: %v", seed, c)
 		}
 	}

@@ -9,12 +9,13 @@ import (
 
 // drive runs a case in topologytest. The partitions of a burst take turns by their times, as if the
 // records came live.
-func drive(t topologytest.TB, c *Case, options ...topologytest.Option) *topologytest.Driver {
+func drive(t topologytest.TB, c *Case) *topologytest.Driver {
 	top, err := c.Build(Hooks{})
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	if options = append(options, topologytest.Partitions(c.partitions)); c.CloseIdle > 0 {
+	options := []topologytest.Option{topologytest.Partitions(c.partitions)}
+	if c.CloseIdle > 0 {
 		options = append(options, topologytest.CloseIdle(c.CloseIdle))
 	}
 	d := topologytest.New(t, top, options...)

@@ -133,21 +133,33 @@ func (c *Case) eachRecord(f func(n *node, burst int, r Record)) {
 	}
 }
 
-// surveyInput finds the newest time, and whether a record has more lag than the graces allow. A
-// partition may have been at its end before each burst, so the lag also counts from its peers.
+// surveyInput finds the newest time, and the records with more lag than the graces allow. A
+// partition may have been at its end before each burst, so the lag also counts from its peers. Once
+// it has had an old record, its times may have stalled, and so it may be at its end within a burst.
 func (c *Case) surveyInput() {
-	var newest, before [64]int64
-	last := 0
-	c.hasOld = false
+	before := make([][64]int64, len(c.Bursts)+1) // by burst
 	c.eachRecord(func(n *node, burst int, r Record) {
-		if burst > last {
-			before, last = newest, burst
+		for i, at := burst+1, n.first+int(r.Partition); i < len(before); i++ {
+			before[i][at] = max(before[i][at], r.Time)
 		}
-		own := &newest[n.first+int(r.Partition)]
-		c.hasOld = c.hasOld || r.Time+n.lagIn < max(*own, newestOf(n.meet[r.Partition], &before))
-		*own = max(*own, r.Time)
+	})
+	var newest [64]int64
+	var hasOld sources
+	c.old = nil
+	c.eachRecord(func(n *node, burst int, r Record) {
+		at := n.first + int(r.Partition)
+		if hasOld&(1<<at) != 0 {
+			burst++
+		}
+		if r.Time+n.lagIn < max(newest[at], newestOf(n.meet[r.Partition], &before[burst])) {
+			c.old, hasOld = append(c.old, r.Time), hasOld|1<<at
+		}
+		newest[at] = max(newest[at], r.Time)
 	})
 	c.newest = max(epoch, newestOf(^sources(0), &newest))
+	for _, n := range c.nodes {
+		n.getsOld = (n.before[0]|n.before[1]|n.before[2])&hasOld != 0
+	}
 }
 
 func (c *Case) goingOn() (set sources) {

@@ -117,10 +117,7 @@ type found struct {
 // lookUp is the model of joins with tables. find gets the updates of the table by key.
 func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) found) func(*batch) {
 	return func(b *batch) {
-		updates, table := indexByName(b.parent(1).seen), b.parents[1]
-		if table.out == aGlobal || table.out == aVersioned {
-			updates = indexByName(b.written(table))
-		}
+		updates, table := indexByName(b.versions()), b.parents[1]
 		// Such a table may have had rows that its topic does not show.
 		isVague := table.isVolatile || table.isReadEarly() || b.AtLeastOnce && b.parent(1).areEventsUnknown
 		for _, r := range b.records(0) {
@@ -153,6 +150,20 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 	}
 }
 
+// versions returns the updates of the table of a join, with their origins as far as they are known.
+func (b *batch) versions() []rec {
+	if table := b.parents[1]; table.isSource() && table.ttl == 0 {
+		return b.written(table)
+	}
+	all, updates := slices.Clone(b.parent(1).seen), b.parent(1).events[sent]
+	for i := 0; i < len(all) && !b.AtLeastOnce; i++ {
+		if isUpdate(all[i]) {
+			all[i], updates = updates[0], updates[1:]
+		}
+	}
+	return all
+}
+
 // isReadEarly reports whether a look-up can find a row that the table never sends. It looks through
 // OnCommit. Or a table before it has changed, and another branch of that one makes a record before
 // the update has come here.
@@ -179,11 +190,22 @@ func (n *node) onlyGrows() bool {
 }
 
 // anyVersion is exact if stream and table come straight from one source: a record then finds the
-// rows of the records before it. A call on the way changes nothing.
+// rows of the records before it. A call on the way changes nothing. If they come straight from two
+// sources, it finds the earlier rows of the backlog, or later ones.
 func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 	f, table := found{updates[r.name], true, always}, b.parents[1]
-	if b.root == nil || b.root != table.root || table.has(holds|delays) || b.AtLeastOnce || r.origin == 0 ||
+	if b.root == nil || table.root == nil || table.has(holds|delays) ||
 		slices.ContainsFunc(f.rows, func(row rec) bool { return row.origin == 0 }) {
+		return f
+	}
+	if b.root != table.root && !b.isExposed {
+		last := b.lastBefore(table.root, r)
+		from := len(where(f.rows, func(row rec) bool { return row.origin <= last }))
+		if f.mayMiss = from == 0; !b.AtLeastOnce {
+			f.rows = f.rows[max(from-1, 0):]
+		}
+	}
+	if b.root != table.root || b.AtLeastOnce || r.origin == 0 {
 		return f
 	}
 	from := len(where(f.rows, func(row rec) bool { return row.origin < r.origin }))
@@ -197,6 +219,24 @@ func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 		}
 	}
 	return found{f.rows[max(from-1, 0):to], from == 0, always}
+}
+
+// lastBefore returns the origin of the last record in the backlog of a source that the task of r
+// must take before r, or 0.
+func (b *batch) lastBefore(source *node, r rec) (last int) {
+	topic, partition, origin := source.input(), int32(b.partitionOf(r.key)), 0
+	for _, x := range b.Bursts[0].Records {
+		if x.Topic != topic {
+			continue
+		}
+		if origin++; x.Partition == partition {
+			if x.Time >= r.time {
+				break
+			}
+			last = origin
+		}
+	}
+	return last
 }
 
 // fork returns the node at which the ways to the stream and to the table of a join part, and which

@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -41,7 +42,10 @@ type node struct {
 	isHot      bool
 	isOrdered  bool  // the last topic of results before it shows the order in which a key's records come
 	isExposed  bool  // to an exception of the guarantee that follows from the topology or the settings
+	getsOld    bool  // exception 1: a source before it has records with more lag than it admits
+	keepsTimes bool  // each record that it gets has the time of the input record that it is made of
 	isRemote   bool  // a topic is before it
+	hasWriters bool  // that topic has several writers, so its clock has a limit
 	isBehind   bool  // an operator before it holds results
 	isJoined   bool  // it is, or is behind, a join of windowed tables
 	rowTTL     int64 // after which its rows are gone, maybe before their deletes are sent
@@ -162,17 +166,20 @@ func (c *Case) followKeys(n *node) {
 	if n.isSource() && !n.has(viaTopic) {
 		n.root = n
 	}
-	n.isRemote, n.isExposed = n.has(viaTopic), n.isReckless
+	n.isRemote, n.isExposed, n.keepsTimes = n.has(viaTopic), n.isReckless, true
+	n.hasWriters = n.isRemote && c.partitions > 1
 	n.isOrdered = len(n.parents) == 1 && !n.has(delays)
 	for i, p := range n.parents {
 		crosses := n.crosses(i)
-		n.isExposed = n.isExposed || p.isExposed || c.MaxIdle < 0 && (len(n.parents) > 1 || crosses)
+		n.isExposed = n.isExposed || p.isExposed
 		n.isBehind = n.isBehind || p.isBehind || p.has(holds)
 		n.isJoined = n.isJoined || p.isJoined || i > 0 && n.out == aWindowTable
 		if i > 0 && n.has(looksUp) {
 			continue
 		}
 		n.isRemote = n.isRemote || p.isRemote || crosses
+		n.hasWriters = n.hasWriters || p.hasWriters || crosses && c.partitions > 1
+		n.keepsTimes = n.keepsTimes && p.keepsTimes && !p.has(hasClock|bounded|shifts) && !p.isHot && !p.out.isTable()
 		n.isRekeyed = n.isRekeyed || p.isRekeyed && !crosses
 		n.isHot = n.isHot || p.isHot && !p.out.isWritable()
 		n.isOrdered = n.isOrdered && (!crosses || c.partitions == 1) && (p.out.isWritable() || p.isOrdered)
@@ -182,7 +189,7 @@ func (c *Case) followKeys(n *node) {
 	}
 	n.isRekeyed = n.isRekeyed || n.has(rekeys)
 	n.isHot = n.isHot || n.uses("HotKeys")
-	n.isExposed = n.isExposed || c.MaxIdle < 0 && n.has(viaTopic)
+	n.isExposed = n.isExposed || c.MaxIdle < 0 && (n.hasWriters || len(n.parents) > 1)
 }
 
 // followLag gives the node the least grace that the guarantee allows: no operator adds lag, and
@@ -212,12 +219,18 @@ func (n *node) followLag() {
 			n.rowTTL = max(n.rowTTL, p.rowTTL)
 		}
 	}
-	if n.ttl > 0 || n.out == aTable && len(n.parents) == 1 && n.parents[0].ttl > 0 && !n.parents[0].out.isWritable() {
-		n.rowTTL = n.ttl
-		if n.ttl == 0 {
-			n.rowTTL = n.parents[0].ttl
-		}
+	if ttl := n.holder().ttl; ttl > 0 && (n.ttl > 0 || n.out == aTable) {
+		n.rowTTL = ttl
 	}
+}
+
+// holder returns the node whose clock decides when the results of n are due: n, or the ranking with
+// a TTL that it shows.
+func (n *node) holder() *node {
+	if len(n.parents) == 1 && n.parents[0].out == aRanking && n.parents[0].ttl > 0 {
+		return n.parents[0]
+	}
+	return n
 }
 
 // readsPlainly reports whether a node takes a versioned table for a plain one. Such a table gets
@@ -273,7 +286,7 @@ func (c *Case) derive() {
 		if n.isSource() {
 			add(n.input(), true, false)
 		}
-		if n.has(viaTopic) && n.name[len(n.name)-3:] == ".To" || n.name == "Stream.ToEach" {
+		if strings.HasSuffix(n.name, ".To") || n.name == "Stream.ToEach" {
 			add(n.via(), false, n.name == "Stream.ToEach")
 		}
 		if n.isTapped {

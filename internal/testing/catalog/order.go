@@ -97,8 +97,8 @@ func deduplicate(b *batch) {
 	records, isOrdered := b.arrived()
 	twins := func(r rec, others []rec) int {
 		return len(where(others, func(x rec) bool {
-			return x.key == r.key && score(x.value)%3 == score(r.value)%3 &&
-				max(x.time-r.time, r.time-x.time) <= b.horizon()
+			return x.key == r.key && max(x.time-r.time, r.time-x.time) <= b.horizon() &&
+				idOf(x.key, x.value) == idOf(r.key, r.value)
 		}))
 	}
 	isOrdered = isOrdered && !b.mayBeDropped(always, never)

@@ -34,15 +34,11 @@ var distances = sync.OnceValue(func() map[kind]int {
 
 // witness returns a topology with a pair, always the same. It is nil if Build refuses all tries.
 func witness(p [2]*entry) []choice {
-	if d, ok := searchWitness(p); ok {
-		return d.choices
-	}
-	return nil
-}
-
-func searchWitness(p [2]*entry) (*drawing, bool) {
 	d := &drawing{Rand: rand.New(rand.NewPCG(hash(p[0].name), hash(p[1].name))), partitions: 1}
-	return d, d.begin(p, 100)
+	if !d.begin(p, 100) {
+		return nil
+	}
+	return d.choices
 }
 
 // PossiblePairs returns all pairs of neighbours that Build accepts.

@@ -10,7 +10,7 @@ import (
 func (c *Case) String() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%d partitions, MaxIdle %v, CloseIdle %v", c.partitions, c.MaxIdle, c.CloseIdle)
-	if c.hasOld {
+	if c.old != nil {
 		s.WriteString(", some records are older than the graces allow")
 	}
 	for _, n := range c.nodes {

@@ -17,8 +17,8 @@ var tableEntries = []entry{
 	{"Table.MapValues", oneTable, aTable, 0, func(s site) any { return s.table(0).MapValues(step) }, mapValues},
 	{"Table.MapWithKey", oneTable, aTable, 0, func(s site) any { return s.table(0).MapWithKey(stepWithKey) }, mapWithKey},
 	{"Table.Stored", oneTable, aTable, 0, func(s site) any {
-		return s.table(0).MapValues(step).Stored(s.id, s.state()...)
-	}, mapValues},
+		return s.table(0).Stored(s.id, s.state()...)
+	}, same},
 	{"Table.Stream", oneTable, aStream, 0, func(s site) any { return s.table(0).Stream() }, same},
 	{"Table.Changes", oneTable, aStream, 0, func(s site) any { return s.table(0).Changes(changed[string]) }, changes},
 	{"Table.To", oneTable, aTable, viaTopic, func(s site) any {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +24,14 @@ func exactly(r rec) want { return want{options: []rec{r}, due: always} }
 func (w want) at(due int64) want { w.due = due; return w }
 
 func (w want) optionalIf(is bool) want { w.isOptional = w.isOptional || is; return w }
+
+// origin returns that of all options, or 0 if they differ.
+func (w want) origin() int {
+	if slices.ContainsFunc(w.options, func(r rec) bool { return r.origin != w.options[0].origin }) {
+		return 0
+	}
+	return w.options[0].origin
+}
 
 func (w want) isCertain() bool { return len(w.options) == 1 && w.most == nil && !w.isOptional }
 

@@ -29,14 +29,14 @@ var windowEntries = []entry{
 	{"Windowed.CountDistinct", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
 		return s.windowed().CountDistinct(s.id, member, s.state()...)
 	}, func(b *batch) {
-		inWindows(distinct)(b)
+		distinctInWindows(b)
 		for i := range b.rows {
 			b.rows[i].isTimeless = true // a record of a known member is no update
 		}
 	}},
 	{"Windowed.AggregateDistinct", kinds{aWindowed}, aWindowTable, hasClock, func(s site) any {
 		return s.windowed().AggregateDistinct(s.id, number, addMember, s.state()...)
-	}, inWindows(distinct)},
+	}, distinctInWindows},
 
 	{"Grouped.Sessions", oneGrouped, aSessions, makesWindow, func(s site) any {
 		return s.grouped().Sessions(s.windows.sessions())
@@ -190,7 +190,11 @@ func inWindows(f fold) func(*batch) {
 			b.anyRows = true // see window.Sliding
 			return
 		}
-		for _, group := range b.windows.assign(records) {
+		groups := b.windows.assign(records)
+		if b.windows.shape < sliding {
+			b.checkSteps(f, groups)
+		}
+		for _, group := range groups {
 			w := exactly(f.of(group))
 			if counted := b.counted(group); len(counted) < len(group) {
 				w.most, w.isOptional = new(w.options[0]), len(counted) == 0
@@ -199,6 +203,11 @@ func inWindows(f fold) func(*batch) {
 			b.rows = append(b.rows, w)
 		}
 	}
+}
+
+func distinctInWindows(b *batch) {
+	inWindows(distinct)(b)
+	b.check = nil // what a record adds depends on the others
 }
 
 func checkSessions(sessions, records []rec) error {

@@ -19,8 +19,8 @@ var windowTableEntries = []entry{
 		return s.windowTable().MapValues(step)
 	}, mapValues},
 	{"WindowTable.Stored", oneWindowTable, aWindowTable, hasClock, func(s site) any {
-		return s.windowTable().MapValues(step).Stored(s.id, s.state()...)
-	}, unlessExcepted(mapValues)},
+		return s.windowTable().Stored(s.id, s.state()...)
+	}, unlessExcepted(same)},
 	{"WindowTable.Final", oneWindowTable, aWindowStream, isFinal, func(s site) any {
 		return s.windowTable().Final()
 	}, final},
