@@ -45,10 +45,13 @@ func Shrink(h *History, r Result, within time.Duration, run func(*History) Resul
 	return h, r
 }
 
-// place returns the first word of a failure. If results are wrong, that is their node.
+// place returns the node whose results are wrong, or else the first words of the failure.
 func (r Result) place() string {
-	word, _, _ := strings.Cut(r.Failure, " ")
-	return word
+	words := strings.Fields(r.Failure)
+	if len(words) > 0 && strings.ContainsAny(words[0], "0123456789") {
+		return words[0]
+	}
+	return strings.Join(words[:min(3, len(words))], " ")
 }
 
 // Report tells a history and how it has ended.

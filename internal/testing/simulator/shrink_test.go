@@ -41,6 +41,14 @@ func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 	}
 }
 
+func TestShrinkDoesNotTakeAHangForAnotherFailure(t *testing.T) {
+	h, first := simulator.Draw(1), simulator.Result{Failure: "the application is still busy"}
+	hangs := func(*simulator.History) simulator.Result { return simulator.Result{Failure: hang} }
+	if small, r := simulator.Shrink(h, first, time.Hour, hangs); small != h || r.Failure != first.Failure {
+		t.Errorf("got %s with failure %q", small.Name, r.Failure)
+	}
+}
+
 func TestShrinkWithoutTimeRunsNothing(t *testing.T) {
 	h := simulator.Draw(1)
 	if small, r := simulator.Shrink(h, simulator.Result{Failure: "first"}, 0, nil); small != h || r.Failure != "first" {
