@@ -71,8 +71,8 @@ func Draw(seed uint64) *History {
 	s.Work = pick(r, 0, ms/10, 3*ms, 40*ms)
 	s.Call = pick(r, 0, 20*ms, 200*ms, 2*time.Second)
 	for range pick(r, 0, 1, 2, 3, 4, 6, 8) {
-		h.Moves = append(h.Moves, Move{Kind: drawKind(r), Burst: r.IntN(max(1, len(h.Case.Bursts)-1)),
-			After: time.Duration(r.Int64N(int64(pick(r, 5*ms, 200*ms, 2*time.Second)))), Seed: r.Uint64()})
+		h.Moves = append(h.Moves, Move{Kind: drawKind(r), Burst: r.IntN(len(h.Case.Bursts)), After: drawMoment(r),
+			Seed: r.Uint64()})
 	}
 	s.Ragged = pick(r, 0, 0, 0, 300*ms, 3*time.Second)
 	if len(h.topics(isInput)) > 1 && s.Ragged == 0 { // it matters most where topics meet
@@ -80,6 +80,15 @@ func Draw(seed uint64) *History {
 	}
 	slices.SortStableFunc(h.Moves, func(a, b Move) int { return a.Burst - b.Burst })
 	return h
+}
+
+// drawMoment returns a time after a burst: while its records are processed, or while the clocks
+// that it has left standing are nudged.
+func drawMoment(r *rand.Rand) time.Duration {
+	if r.IntN(6) == 0 {
+		return 9*time.Second + upTo(r, 3*time.Second)
+	}
+	return time.Duration(r.Int64N(int64(pick(r, 5*ms, 200*ms, 2*time.Second))))
 }
 
 // Seeds returns the names of n histories. If first is 0, they begin with a new seed.
