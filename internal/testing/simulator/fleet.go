@@ -102,12 +102,11 @@ func (s *run) hinder(d time.Duration) {
 	}
 }
 
-// wasHindered reports whether an instance could not stop in time because of a fault.
-func (s *run) wasHindered(err error) bool {
+// wasHindered reports whether a fault has hindered the instances since a time.
+func (s *run) wasHindered(since time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return err != nil && strings.Contains(err.Error(), "within Config.CloseTimeout") &&
-		time.Since(s.hinderedUntil) < closeTimeout
+	return s.hinderedUntil.After(since)
 }
 
 // start starts an instance. It gets an empty disk if dir is empty, or in use.
@@ -149,12 +148,14 @@ func (s *run) start(application, dir string) {
 // supervise fails the history if an instance ends by itself, or with an error. Two errors are
 // documented: that no broker answers at the start, and that a fault has outlasted the stop.
 func (s *run) supervise(in *process) {
+	began := time.Now()
 	<-in.Ended()
 	switch err, wasEnding := in.Stop(), in.isEnding.Swap(true); {
 	case in.isKilled.Load() || err == nil && wasEnding:
-	case wasEnding && s.wasHindered(err):
+	case wasEnding && strings.Contains(err.Error(), "within Config.CloseTimeout") &&
+		s.wasHindered(time.Now().Add(-closeTimeout)):
 		s.tell("%s could not stop in time", in.name)
-	case errors.Is(err, kolk.ErrUnreachable) && len(s.Moves) > 0:
+	case errors.Is(err, kolk.ErrUnreachable) && s.wasHindered(began):
 		if s.tell("%s found no broker", in.name); !wasEnding && s.sleep(time.Second) {
 			s.start(in.application, in.dir)
 		}
