@@ -62,6 +62,9 @@ func TestSimulation(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(c.failed)) {
 		t.Errorf("FAILED %s: %.300s", name, c.failed[name])
 	}
+	if idle := c.coverage.Idle(); len(idle) > 0 && *only == "" {
+		t.Errorf("these commands were always refused, or these faults have never hit: %q", idle)
+	}
 	if n < 5000 { // too few for all pairs, and finding the possible ones takes seconds
 		return
 	}

@@ -13,6 +13,7 @@ import (
 type Coverage struct {
 	Histories               int
 	operators, pairs, moves counts
+	tried, worked           counts // commands, and faults of the network
 }
 
 type counts map[string]int
@@ -44,6 +45,30 @@ func (c *Coverage) Add(h *History, r Result) {
 	c.operators.add(h.Case.Operators())
 	c.pairs.add(pairNames(h.Case.Pairs()))
 	c.moves.add(moves)
+	var tried, worked []string
+	note := func(name string, hasWorked bool) {
+		if tried = append(tried, name); hasWorked {
+			worked = append(worked, name)
+		}
+	}
+	for name, hasHit := range r.Hits {
+		note(name, hasHit)
+	}
+	for _, outcome := range r.Commands {
+		if verb, code, ok := strings.Cut(outcome, " exits with "); ok {
+			note(verb, code == "0")
+		}
+	}
+	c.tried.add(tried)
+	c.worked.add(worked)
+}
+
+// Idle returns the commands that were always refused, and the faults that have never hit, in 20
+// histories or more. A single history allows both, so it would pass without testing them.
+func (c *Coverage) Idle() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.tried)), func(name string) bool {
+		return c.tried[name] < 20 || c.worked[name] > 0
+	})
 }
 
 // Missing returns the pairs that Build accepts, and that have not occurred.
@@ -69,6 +94,10 @@ func (c *Coverage) String() string {
 	b.WriteString("histories with each move:\n")
 	for _, name := range slices.Sorted(maps.Keys(c.moves)) {
 		fmt.Fprintf(&b, "%6d %s\n", c.moves[name], name)
+	}
+	b.WriteString("histories in which each command has succeeded, and each fault of the network has hit:\n")
+	for _, name := range slices.Sorted(maps.Keys(c.tried)) {
+		fmt.Fprintf(&b, "%6d of %d %s\n", c.worked[name], c.tried[name], name)
 	}
 	possible := len(catalog.PossiblePairs())
 	fmt.Fprintf(&b, "%d of %d possible pairs of neighbours have occurred\n", possible-len(c.Missing()), possible)

@@ -74,7 +74,7 @@ func (s *run) cut(r *rand.Rand) {
 	if in := s.anyInstance(r); in != nil {
 		d := upTo(r, 3*time.Second, 30*time.Second)
 		s.tell("%s is cut off for %v", in.name, d)
-		s.net.add(d, fault{host: in.name, isDown: true})
+		s.net.add(d, fault{name: "cut", host: in.name, isDown: true})
 		s.hinder(d)
 		s.sleep(d)
 	}
@@ -85,7 +85,7 @@ func (s *run) cut(r *rand.Rand) {
 func (s *run) outage(r *rand.Rand) {
 	d := upTo(r, 3*time.Second, 15*time.Second, 40*time.Second)
 	s.tell("outage for %v", d)
-	s.net.add(d, fault{isDown: true})
+	s.net.add(d, fault{name: "outage", isDown: true})
 	release, back := s.holdProducer(), d+upTo(r, time.Second)
 	s.moving.Go(func() {
 		s.sleep(back)
@@ -95,13 +95,13 @@ func (s *run) outage(r *rand.Rand) {
 	for _, p := range s.partitions(r.IntN(2) == 0) {
 		if late := d + upTo(r, time.Second, 6*time.Second); r.IntN(2) == 0 {
 			s.tell("  %s/%d has no leader for %v", p.topic, p.number, late)
-			s.net.add(late, fault{keys: []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}, rewrite: p.noLeader})
+			s.net.add(late, fault{name: "late leader", keys: readKeys, rewrite: p.noLeader})
 			longest = max(longest, late)
 		}
 	}
 	if late := d + upTo(r, time.Second, 6*time.Second); r.IntN(2) == 0 {
 		s.tell("  the group has no coordinator for %v", late)
-		s.net.add(late, fault{keys: groupKeys, rewrite: groupLoads})
+		s.net.add(late, fault{name: "late coordinator", keys: groupKeys, rewrite: groupLoads})
 		longest = max(longest, late)
 	}
 	s.hinder(longest)
@@ -114,23 +114,23 @@ const lurks = time.Minute
 func (s *run) abort(r *rand.Rand) {
 	n := 1 + r.IntN(3)
 	s.tell("the next %d transactions abort", n)
-	s.net.add(lurks, fault{keys: []kmsg.Key{kmsg.TxnOffsetCommit}, times: n, rewrite: abortable})
+	s.net.add(lurks, fault{name: "abort", keys: []kmsg.Key{kmsg.TxnOffsetCommit}, times: n, rewrite: abortable})
 }
 
 func (s *run) loseResponse(r *rand.Rand) {
 	key := pick(r, kmsg.EndTxn, kmsg.EndTxn, kmsg.Produce, kmsg.TxnOffsetCommit, kmsg.OffsetCommit, kmsg.SyncGroup,
 		kmsg.Fetch, kmsg.ListOffsets)
 	s.tell("the next response to %s is lost", key.Name())
-	s.net.add(lurks, fault{keys: []kmsg.Key{key}, times: 1, isLost: true})
+	s.net.add(lurks, fault{name: "lost response", keys: []kmsg.Key{key}, times: 1, isLost: true})
 }
 
 // slowPartition keeps the records of one partition from the instances. Its end may still be known.
 func (s *run) slowPartition(r *rand.Rand) {
-	d, keys := upTo(r, 2*time.Second, 20*time.Second), []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}[:1+r.IntN(2)]
+	d, keys := upTo(r, 2*time.Second, 20*time.Second), readKeys[:1+r.IntN(2)]
 	if all := s.partitions(r.IntN(3) == 0); len(all) > 0 {
 		p := pick(r, all...)
 		s.tell("%s/%d refuses %s for %v", p.topic, p.number, keyNames(keys), d)
-		s.net.add(d, fault{keys: keys, rewrite: p.noLeader})
+		s.net.add(d, fault{name: "slow partition", keys: keys, rewrite: p.noLeader})
 		s.sleep(d)
 	}
 }
@@ -139,10 +139,10 @@ func (s *run) slowPartition(r *rand.Rand) {
 // the burst in which it matters.
 func (s *run) fray(r *rand.Rand) {
 	for _, p := range s.partitions(false) {
-		d, keys := upTo(r, s.Settings.Ragged), []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}[:1+r.IntN(2)]
+		d, keys := upTo(r, s.Settings.Ragged), readKeys[:1+r.IntN(2)]
 		if r.IntN(3) == 0 {
 			s.tell("  %s/%d refuses %s for %v", p.topic, p.number, keyNames(keys), d)
-			s.net.add(d, fault{keys: keys, rewrite: p.noLeader})
+			s.net.add(d, fault{name: "ragged burst", keys: keys, rewrite: p.noLeader})
 		}
 	}
 }
@@ -150,9 +150,8 @@ func (s *run) fray(r *rand.Rand) {
 // slowBroker delays the responses of a broker. So an instance hears that a partition is empty long
 // after that was true.
 func (s *run) slowBroker(r *rand.Rand) {
-	f := fault{broker: pick(r, s.Brokers...), delay: upTo(r, 500*ms, 4*time.Second), keys: pick(r,
-		[]kmsg.Key{kmsg.Fetch}, []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}, []kmsg.Key{kmsg.ListOffsets},
-		[]kmsg.Key{kmsg.OffsetFetch}, []kmsg.Key{kmsg.Produce, kmsg.EndTxn})}
+	f := fault{name: "slow broker", broker: pick(r, s.Brokers...), delay: upTo(r, 500*ms, 4*time.Second), keys: pick(r,
+		readKeys[:1], readKeys, readKeys[1:], []kmsg.Key{kmsg.OffsetFetch}, []kmsg.Key{kmsg.Produce, kmsg.EndTxn})}
 	d := upTo(r, 20*time.Second)
 	s.tell("responses of %s to %s take %v, for %v", f.broker, keyNames(f.keys), f.delay, d)
 	s.net.add(d, f)

@@ -3,6 +3,7 @@ package simulator
 import (
 	"context"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -26,11 +27,17 @@ type network struct {
 	mu     sync.Mutex
 	faults []*fault
 	conns  map[*conn]bool
-	gate   chan struct{} // responses wait until it is closed; nil if they do not
+	gate   chan struct{}   // responses wait until it is closed; nil if they do not
+	hits   map[string]bool // by the name of a fault: whether it has changed anything
+}
+
+func newNetwork(dial apptest.Dialer) *network {
+	return &network{dial: dial, conns: make(map[*conn]bool), hits: make(map[string]bool)}
 }
 
 // fault is what happens to some connections or responses for a while.
 type fault struct {
+	name         string
 	host, broker string     // empty means all
 	keys         []kmsg.Key // nil means all
 	until        time.Time
@@ -62,16 +69,24 @@ func (n *network) add(d time.Duration, f fault) {
 		}
 	}
 	n.mu.Unlock()
+	n.note(&f, len(broken) > 0)
 	for _, c := range broken {
 		c.Close()
 	}
 }
 
-// heal ends all faults.
-func (n *network) heal() {
+func (n *network) note(f *fault, hasHit bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hits[f.name] = n.hits[f.name] || hasHit
+}
+
+// heal ends all faults, and returns which have hit.
+func (n *network) heal() (hits map[string]bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults = nil
+	return maps.Clone(n.hits)
 }
 
 // hold keeps all responses back until release is called.
@@ -220,7 +235,7 @@ func (c *conn) pump(out net.Conn) {
 		q, faults, gate := c.answered()
 		delay := c.net.latency
 		for _, f := range faults {
-			if f.isLost {
+			if c.net.note(f, f.isLost || f.delay > 0); f.isLost {
 				return
 			}
 			delay += f.delay
@@ -229,6 +244,7 @@ func (c *conn) pump(out net.Conn) {
 			}
 			if resp, head, err := q.decodeResponse(frame); err == nil && f.rewrite(resp) {
 				frame, delay = encode(head, resp), max(delay, errorTakes)
+				c.net.note(f, true)
 			}
 		}
 		if gate != nil {

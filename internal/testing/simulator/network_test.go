@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"context"
+	"maps"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 func behindNetwork(t *testing.T, body func(*apptest.World, *network, *kgo.Client)) {
 	apptest.Run(t, map[string]int32{"in": 2}, func(w *apptest.World) {
 		w.SendN(2, func(i int) *kgo.Record { return &kgo.Record{Topic: "in", Partition: int32(i)} })
-		n := &network{dial: w.Net.DialContext, conns: make(map[*conn]bool)}
+		n := newNetwork(w.Net.DialContext)
 		cl, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(n.dialer("host")),
 			kgo.RequestRetries(0), kgo.MetadataMinAge(10*ms), kgo.FetchMaxWait(500*ms))
 		w.OK(err)
@@ -54,13 +55,16 @@ func TestBrokerDoesWhatWasAskedIfTheResponseIsLost(t *testing.T) {
 
 func TestCutHitsOnlyItsHostAndEnds(t *testing.T) {
 	behindNetwork(t, func(w *apptest.World, n *network, cl *kgo.Client) {
-		n.add(time.Second, fault{host: "other", isDown: true})
+		n.add(time.Second, fault{name: "other", host: "other", isDown: true})
 		w.OK(cl.Ping(w.T.Context()))
-		if n.add(time.Second, fault{host: "host", isDown: true}); cl.Ping(w.T.Context()) == nil {
+		if n.add(time.Second, fault{name: "own", host: "host", isDown: true}); cl.Ping(w.T.Context()) == nil {
 			w.T.Error("the broker answers a host that is cut off")
 		}
 		w.Wait(time.Second)
 		w.OK(cl.Ping(w.T.Context()))
+		if hits := n.heal(); !maps.Equal(hits, map[string]bool{"other": false, "own": true}) {
+			w.T.Errorf("hits: %v", hits)
+		}
 	})
 }
 

@@ -12,6 +12,9 @@ type partition struct {
 	number int32
 }
 
+// readKeys are the requests that noLeader refuses.
+var readKeys = []kmsg.Key{kmsg.Fetch, kmsg.ListOffsets}
+
 // noLeader answers for a partition as a broker does that is not its leader.
 func (p partition) noLeader(resp kmsg.Response) (isChanged bool) {
 	code := kerr.NotLeaderForPartition.Code

@@ -37,8 +37,9 @@ type Cluster struct {
 type Result struct {
 	Failure  string // empty if there is none
 	Story    []string
-	Commands []string      // how each has ended
-	Took     time.Duration // on the history's clock
+	Commands []string        // how each has ended
+	Hits     map[string]bool // by the name of a fault of the network: whether it has changed anything
+	Took     time.Duration   // on the history's clock
 }
 
 // run is a history under way.
@@ -82,12 +83,12 @@ func Run(h *History, c Cluster, dir string) Result {
 	if c.Prefix != "" {
 		c.Dial = prefixed(c.Dial, c.Prefix)
 	}
-	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app",
-		net:   &network{dial: c.Dial, latency: h.Settings.Latency, keepAlive: c.keepAlive, conns: make(map[*conn]bool)},
+	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app", net: newNetwork(c.Dial),
 		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
+	s.net.latency, s.net.keepAlive = h.Settings.Latency, c.keepAlive
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.check(s.run())
-	r := Result{Story: s.story, Commands: s.commands, Took: time.Since(s.began)}
+	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
 	if s.isUnjudged {
 		r.Commands = append(r.Commands, "dualrun cutover of versions that differ, so later nodes are not judged")
 	}
