@@ -60,6 +60,7 @@ type sourceState struct {
 	// quietSince is since when the queue has been at its end, and movedAt since when partitionTime has
 	// been seenTime. Both are on the clock of Process, or -1.
 	quietSince, movedAt, seenTime int64
+	endedAt                       int64 // when it was last at its end
 }
 
 // isAtEnd reports whether the task has processed all records up to the last known end.

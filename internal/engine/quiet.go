@@ -16,10 +16,11 @@ func (t *Task) noteQuiet(now int64) {
 		q := &t.queues[i]
 		if !q.isAtEnd() {
 			q.quietSince = -1
-		} else if q.quietSince < 0 || q.quietSince > now { // see noteMoves
+		} else if q.endedAt = now; q.quietSince < 0 || q.quietSince > now { // see noteMoves
 			q.quietSince = now
 		}
-		if q.partitionTime != q.seenTime || q.movedAt < 0 || t.patience().IsPause(t.quietFor(i, now)) {
+		// Its time may also stand still because no records come, or because the task does not take them.
+		if q.partitionTime != q.seenTime || q.movedAt < 0 || t.patience().IsPause(max(t.quietFor(i, now), now-q.endedAt)) {
 			q.seenTime, q.movedAt = q.partitionTime, now
 		}
 	}
@@ -40,5 +41,12 @@ func (t *Task) quietFor(input int, now int64) int64 {
 		return -1
 	default:
 		return now - q.quietSince
+	}
+}
+
+// NoteOutage says that the brokers have been away. Sources are idle only from the next survey on.
+func (t *Task) NoteOutage() {
+	for i := range t.queues {
+		t.queues[i].hasNoLeader = true
 	}
 }

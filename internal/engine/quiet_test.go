@@ -32,8 +32,20 @@ func TestSourceIsStalledOnlyWhileItGetsRecords(t *testing.T) {
 	r.pass(20_000)
 	stall(1)
 	r.upstream = 200
-	stall(9)
-	r.expect("for 10 seconds after a pause", "")
-	stall(3)
+	stall(8)
+	r.expect("9 seconds after a pause", "")
+	stall(4)
 	r.expect("once it is stalled", "@r 110"+strings.Repeat(", @r 110", 13))
+}
+
+func TestSourceIsNotStalledWhileItsTaskIsBehind(t *testing.T) {
+	r := newRig(t, "b > @r; r > hold2 > !out; a > hold > @r", func(r *rig) { r.env.MaxIdle = 2000 })
+	r.take(110)
+	r.upstream, r.ends[0] = 200, 2 // the second record cannot be fetched
+	r.pass(20_000)
+	r.add(0, 110)
+	r.pass(1900)
+	r.expect("within MaxIdle", "")
+	r.pass(11_000)
+	r.expect("later", "@r 110, @r 110")
 }

@@ -58,7 +58,7 @@ func newRig(t failer, text string, change ...func(*rig)) *rig {
 	for _, f := range change {
 		f(r)
 	}
-	r.surveyor.Plan = r.env.Plan
+	r.surveyor.Plan, r.surveyor.Patience = r.env.Plan, progress.PatienceOf(r.env.MaxIdle, r.env.CloseIdle)
 	r.ends = make([]int64, len(r.sub().Inputs))
 	r.reopen()
 	r.commit()

@@ -170,6 +170,11 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 				}
 				l.unanswered = time.Time{}
 			}
+			if s == nil || err == nil && time.Since(now) >= outageAfter {
+				for t := range questions {
+					t.NoteOutage()
+				}
+			}
 			if s != nil && w.answer(questions, s) {
 				l.pause = shortestPause(index)
 			} else {

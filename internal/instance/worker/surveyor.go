@@ -50,6 +50,10 @@ func (m *Surveyor) aheadOf(s *graph.Sub, commitEvery time.Duration) int64 {
 	return 0
 }
 
+// outageAfter is how long a survey takes only if the brokers were away. Requests are tried again, so
+// it need not fail.
+const outageAfter = 5 * time.Second
+
 // Survey returns what the brokers say now. Callers that wait for the same survey share it. If some
 // leaders do not answer, there is both a survey without their ends and an error.
 func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
@@ -93,5 +97,8 @@ func (m *Surveyor) Survey(ctx context.Context) (*progress.Survey, error) {
 		}
 	}
 	m.asked, m.last, m.err = now, m.surveyor.Survey(all, now), err
+	if err == nil && time.Since(now) >= outageAfter {
+		m.surveyor.Resume(time.Now())
+	}
 	return m.last, m.err
 }

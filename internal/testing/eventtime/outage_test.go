@@ -82,3 +82,22 @@ func TestWindowWaitsForAMergedPartitionThatCannotBeFetched(t *testing.T) {
 		show(b.Stream(in).Merge(b.Stream(other)).GroupByKey().Windowed(tenSeconds.Grace(8 * time.Second)).Count("n").Final())
 	}, func(w world, r *apptest.Instance) { w.wantTotal(r, 0, 2*90) })
 }
+
+// After the outage, the producer of one partition is back ten seconds before that of the other.
+func TestOutageDoesNotCountTowardsMaxIdle(t *testing.T) {
+	for _, away := range []time.Duration{30 * time.Second, 90 * time.Second} {
+		inWorld(t, 2, func(w world) {
+			c := w.Config("app")
+			c.MaxIdle = 20 * time.Second
+			r := w.Start(builder(func(b *topology.Builder) { countAll(b.Stream(in)) }), c).Ready()
+			w.SendAtOnce(record("in", keyIn(0), "x", second(1)), record("in", keyIn(1), "x", second(12)))
+			w.Wait(time.Second)
+			fault := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.CoordinatorNotAvailable, Count: -1})
+			w.Wait(away)
+			fault.Remove()
+			w.Wait(10 * time.Second)
+			w.SendAtOnce(record("in", keyIn(0), "x", second(2)), record("in", keyIn(0), "x", second(12)))
+			w.wantTotal(r, 5*time.Second, 2)
+		})
+	}
+}
