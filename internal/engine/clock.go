@@ -173,7 +173,7 @@ func (t *Task) timeOfStore(slot int) int64 {
 // NoteForward is called when a processor sends a record with a time. A time that it has chosen
 // counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
-	isEarlier := at < t.rec.Time && t.rec.Input >= 0
+	isEarlier := at < t.rec.Time && (!t.inTimer.IsOnWall() || at < t.StreamTime(n))
 	if at <= t.newest && !isEarlier && !t.setsBack {
 		return
 	}
@@ -184,7 +184,7 @@ func (t *Context) NoteForward(n *graph.Node, at int64) {
 	if isEarlier || *c.setBack >= 0 {
 		*c.setBack, t.setsBack = max(*c.setBack, at), true
 	}
-	if at > t.newest && !t.isInStreamTimer {
+	if at > t.newest && t.inTimer != KeyedTimers && t.inTimer != PeriodicTimers {
 		*c.sent = max(*c.sent, at)
 	}
 }

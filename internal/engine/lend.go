@@ -58,8 +58,8 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	case !s.HasOffsets && g.HasRemoteLenders(true):
 		return none
 	}
-	at, idle := t.newestOf(g.Lenders(true), q, s)
-	if g.askEvery = min(2*g.askEvery, askIdle); at.own != g.sources || !g.isStanding {
+	at, idle := t.newestOf(t.lendersOfNudge(g, q.at), q, s)
+	if g.askEvery = min(2*g.askEvery, askStill); at.own != g.sources || !g.isStanding {
 		g.askEvery = askNudge
 	}
 	if g.sources = at.own; idle < t.env.CloseIdle && at.own == g.idleFrom { // it begins anew without a record
@@ -75,6 +75,16 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	}
 	g.newest = at.own
 	return at
+}
+
+// lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream. So
+// a table whose expiry waits for the stream counts only if results wait for its deletes, or once
+// the clock has stood still for so long that the table would grow without end.
+func (t *Task) lendersOfNudge(g *gate, now int64) []progress.Lender {
+	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
+		return l.For != nil && now-g.movedAt < progress.LeastKept &&
+			l.For.Holds != graph.UntilEventTime && (!l.For.IsProcessor || !t.mayHaveTimers(l.For))
+	})
 }
 
 // ceilingOf returns the latest time of the processors before a clock that give records earlier

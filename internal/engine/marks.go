@@ -71,8 +71,11 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		}
 	}
 	for n, c := range t.processors {
-		if *c.sent <= t.newest {
-			delete(x.Times, meta.NameHash(meta.SentBy+n.Name))
+		if delete(x.Times, meta.NameHash(meta.SentBy+n.Name)); *c.sent > t.newest {
+			x.Share(meta.SentBy+n.Name, *c.sent)
+		}
+		if delete(x.Times, meta.NameHash(meta.SetBackBy+n.Name)); *c.setBack >= 0 {
+			x.Share(meta.SetBackBy+n.Name, *c.setBack)
 		}
 	}
 	owed := int64(Never)

@@ -131,12 +131,15 @@ func (t *Task) mayNudge(x *Item, limit int64) bool {
 	if t.env.CloseIdle > 0 || g.followsTopic {
 		return true
 	}
-	return x.Hold != nil && t.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), func(n *graph.Node) bool {
-		if t.processors[n] == nil {
-			return t.surveys.last != nil && t.surveys.last.HasTimers(n)
-		}
-		return t.hasTimers(n)
-	})
+	return x.Hold != nil && t.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), t.mayHaveTimers)
+}
+
+// mayHaveTimers reports whether a processor of any task has timers of stream time, as far as known.
+func (t *Task) mayHaveTimers(n *graph.Node) bool {
+	if t.processors[n] == nil {
+		return t.surveys.last != nil && t.surveys.last.HasTimers(n)
+	}
+	return t.hasTimers(n)
 }
 
 // nudge lets the next clock go on, and reports whether there was one. The next step moves it.

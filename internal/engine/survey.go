@@ -33,6 +33,7 @@ type Needs struct {
 // The longest times between two surveys, in ms.
 const (
 	askNudge = 1000 // while a clock stands still with something to do
+	askStill = 2500 // if its sources stand still too; longer gaps would count as their pauses
 	askRelay = 1000 // while only tasks behind this one wait, which go by its commits
 	askIdle  = 5000 // while a clock is held back and nothing waits
 )

@@ -196,8 +196,8 @@ type activity struct {
 	isDecoding     bool // a source is decoding a record; the record has changed nothing yet
 	// isRestoring is set while a restore decodes a record that was processed before. If a policy
 	// drops this record, it is not counted, logged or sent again.
-	isRestoring     bool
-	isInStreamTimer bool
+	isRestoring bool
+	inTimer     Kind // of the timer whose function runs; else 0
 }
 
 // Open opens a task: its stores, and then its operators. The stores start with the rows of their
@@ -264,7 +264,7 @@ func (t *Task) build() (err error) {
 	t.addPeriodicTimers()
 	t.addExpiry()
 	clear(t.expired)
-	t.rec, t.node, t.isInStreamTimer = Rec{Input: -1}, nil, false
+	t.rec, t.node, t.inTimer = Rec{Input: -1}, nil, 0
 	t.isInitializing = true
 	defer func() { t.isInitializing = false }()
 	if err := t.Sub.Build.(func(*Context) error)(t.context()); err != nil {

@@ -203,7 +203,7 @@ func (t *Task) firePeriodic(kind Kind) {
 func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 	var err error
 	c := t.context()
-	t.hasUncommitted, t.isInStreamTimer = true, !kind.IsOnWall()
+	t.hasUncommitted, t.inTimer = true, kind
 	t.setTimerRec(at)
 	c.SetNode(n)
 	before := c.SetWeight(1)
@@ -213,7 +213,7 @@ func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 		err = f()
 	}
 	c.SetWeight(before)
-	t.isInStreamTimer = false
+	t.inTimer = 0
 	if err != nil {
 		c.Fail("process", n, &t.rec, err)
 	}

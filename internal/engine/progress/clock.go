@@ -28,6 +28,9 @@ type Lender struct {
 	Node *graph.Node
 	// IsRemote is set if all its partitions count, and not only that of the task.
 	IsRemote bool
+	// For is set if it reaches only a clock that waits by way of a table's expiry: see linkReaders. It
+	// is the node of that clock.
+	For *graph.Node
 }
 
 // OfOperator returns the clock of an operator that goes by its own records.
@@ -103,38 +106,28 @@ func (c *Clock) FollowsTopic() bool {
 
 // clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. The walk
 // ends at a Regroup, which waits for a quiet partition rather than lose its records.
-//
-// Past a table that the results are only looked up in, a clock counts only if results wait for it.
-// The sources of these clocks lend their times, and rows must not lead a stream for mere expiry.
 func (c *Clock) clocksBehind() (all []Lender) {
-	type place struct {
-		Lender
-		isPastTable bool
-	}
 	f := c.plan.flow
-	var from []place
+	var from []Lender
 	for _, n := range c.nodes {
-		from = append(from, place{Lender: Lender{Node: n}})
+		from = append(from, Lender{Node: n})
 	}
-	for _, x := range graph.Walk(func(x place) (next []place) {
+	behind := graph.Walk(func(x Lender) (next []Lender) {
 		for _, n := range f.After[x.Node] {
+			y := Lender{Node: n, IsRemote: x.IsRemote || f.Input[n] != nil}
+			if x.For != nil || !slices.Contains(f.Before[n], x.Node) {
+				y.For = n
+			}
 			if !n.Regroups {
-				next = append(next, place{Lender{n, x.IsRemote || f.Input[n] != nil},
-					x.isPastTable || !slices.Contains(f.Before[n], x.Node)})
+				next = append(next, y)
 			}
 		}
 		return next
-	}, from...)[len(from):] {
-		n := x.Node
-		counts := c.plan.hasClock(n) && n.Sends != graph.Finals // those go by the clock of their windows
-		if x.isPastTable {
-			counts = n.IsProcessor || n.Holds == graph.UntilEventTime
-		}
-		if counts {
-			all = append(all, x.Lender)
-		}
-	}
-	return all
+	}, from...)
+	return slices.DeleteFunc(behind[len(from):], func(x Lender) bool {
+		// Final results go by the clock of their windows. Past a table, they say that results wait.
+		return !c.plan.hasClock(x.Node) || x.Node.Sends == graph.Finals && x.For == nil
+	})
 }
 
 // HasClockBehind reports whether the holds of the clock's nodes can keep another clock back.
@@ -158,14 +151,14 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 	if withBehind {
 		for _, x := range c.clocksBehind() {
 			for _, n := range inputsOf(x.Node) {
-				from = append(from, Lender{n, x.IsRemote})
+				from = append(from, Lender{n, x.IsRemote, x.For})
 			}
 		}
 	}
 	own := p.flow.Downstream(nil, c.nodes...) // their times follow from this clock, and must not drive it
 	*known = slices.DeleteFunc(graph.Walk(func(x Lender) (next []Lender) {
 		for _, n := range p.before(x.Node) {
-			next = append(next, Lender{n, x.IsRemote || p.flow.Input[x.Node] != nil})
+			next = append(next, Lender{n, x.IsRemote || p.flow.Input[x.Node] != nil, x.For})
 		}
 		return next
 	}, from...), func(x Lender) bool {
@@ -182,8 +175,8 @@ func (c *Clock) HasRemoteLenders(withBehind bool) bool {
 	return slices.ContainsFunc(c.Lenders(withBehind), func(l Lender) bool { return l.IsRemote })
 }
 
-// leastKept is for how many ms of event time a hold may delay a clock that only forgets, at least.
-const leastKept = 3_600_000
+// LeastKept is for how many ms a hold may delay a clock that only forgets, at least.
+const LeastKept = 3_600_000
 
 // Keeps reports whether a hold of a node keeps a clock behind it from a result that would be due at
 // the newest time. hasTimers reports whether a processor has timers of stream time.
@@ -206,7 +199,7 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.No
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
 				keeps = keeps || newest > hold
 			default:
-				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, leastKept)) > hold
+				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, LeastKept)) > hold
 				next = append(next, edge{m, hasOthers})
 			}
 		}

@@ -174,21 +174,26 @@ func (s *Survey) findHold(sink *Sink) {
 // MaxAhead was set.
 func (s *Survey) findSent(processor *graph.Node, latest int64) {
 	s.sent[processor] = -1
+	setBack, kept := int64(-1), int64(-1) // of the tasks in which it has set times back, and of the others
 	for _, in := range s.plan.flow.Sub[processor].Inputs {
 		for _, p := range s.byInput[in.Node] {
-			at := int64(-1)
+			at, back := int64(-1), int64(-1)
 			if p.Meta != nil && p.Meta.Marks != nil {
 				at, _ = p.Meta.Marks.Time(meta.SentBy + processor.Name)
-				if back, ok := p.Meta.Marks.Time(meta.SetBackBy + processor.Name); ok {
-					s.setBack[processor] = max(s.setBack[processor], back)
-				}
+				back, _ = p.Meta.Marks.Time(meta.SetBackBy + processor.Name)
 			} else if p.sent > p.time {
 				at = p.sent
 			}
 			if at <= latest {
 				s.sent[processor] = max(s.sent[processor], at)
 			}
+			if setBack = max(setBack, back); back < 0 {
+				kept = max(kept, p.time)
+			}
 		}
+	}
+	if setBack >= 0 {
+		s.setBack[processor] = max(setBack, kept)
 	}
 }
 
@@ -252,7 +257,7 @@ func (s *Survey) Newest(l Lender, partition int32) (at int64, quiet time.Duratio
 	return at, quiet
 }
 
-// SetBack returns the largest meta.SetBackBy of a node; -1 if there is none.
+// SetBack returns how far a processor has come in any task, if it sets times back in one; else -1.
 func (s *Survey) SetBack(n *graph.Node) int64 {
 	if at, ok := s.setBack[n]; ok {
 		return at

@@ -79,6 +79,25 @@ func TestFilteredRecordOfTheFutureCausesNoNudge(t *testing.T) {
 	})
 }
 
+// No other task goes by the time of this one, but its next owner does.
+func TestFilteredRecordOfTheFutureCausesNoNudgeAfterARestart(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		show(b.Stream(in).Filter(isRefund).InOrder("order", 5*time.Second).GroupByKey().Windowed(tenSeconds).
+			Count("n").Final())
+	}
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, declare)
+		w.SendAtOnce(record("in", "k", "sale", past.AddDate(5, 0, 0)), record("in", "k", "refund", second(9)),
+			record("in", "k", "refund", second(12)))
+		w.Wait(time.Second)
+		r.Stop()
+		r = w.start(0, declare)
+		w.Wait(time.Minute)
+		w.SendAtOnce(record("in", "k", "refund", second(8)), record("in", "k", "refund", second(20)))
+		w.wantTotal(r, 5*time.Second, 2)
+	})
+}
+
 // ownTimes gives each record the second that its value has.
 type ownTimes struct{}
 
@@ -89,19 +108,64 @@ func (ownTimes) Process(ctx *processor.Context[string, string], r processor.Reco
 	return err
 }
 
+// laterOwnTimes is ownTimes from a timer of a kind.
+type laterOwnTimes struct {
+	kind   processor.Clock
+	timers *store.Timers[string]
+}
+
+func (p *laterOwnTimes) Init(ctx *processor.Context[string, string]) error {
+	p.timers = ctx.Timers(deadlines, p.kind, func(key, value string, _ time.Time) error {
+		return ownTimes{}.Process(ctx, processor.Record[string, string]{Key: key, Value: value})
+	})
+	return nil
+}
+
+func (p *laterOwnTimes) Process(_ *processor.Context[string, string], r processor.Record[string, string]) error {
+	p.timers.Set(r.Key, r.Value, r.Time)
+	return nil
+}
+
 func TestNudgeDoesNotPassAProcessorThatSetsTimesBack(t *testing.T) {
-	inWorld(t, 1, func(w world) {
+	atOnce := func(s stream) stream { return s.Process("own", func() ownTimes { return ownTimes{} }).Stream }
+	inTimer := func(kind processor.Clock) func(stream) stream {
+		return func(s stream) stream {
+			return s.Process("own", func() *laterOwnTimes { return &laterOwnTimes{kind: kind} }, deadlines).Stream
+		}
+	}
+	for name, setBack := range map[string]func(stream) stream{
+		"at once": atOnce, "stream timer": inTimer(processor.StreamTime), "wall timer": inTimer(processor.WallTime),
+		"behind a hold": func(s stream) stream { return atOnce(s.Repartition("first").InOrder("order", time.Second)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w world) {
+				r := w.start(0, func(b *topology.Builder) {
+					b.Default(serde.String())
+					countAll(setBack(b.Stream(in).Filter(func(k, _ string) bool { return k == "k" })))
+				})
+				for _, value := range []string{"1", "2", "11"} {
+					w.SendAtOnce(record("in", "k", value, time.Now()), record("in", "other", "", time.Now().Add(5*time.Second)))
+					w.Wait(time.Minute)
+				}
+				if got := w.results(0)["all 1 00:00:00"]; got != "2" {
+					w.T.Errorf("the first window has %q, want 2; dropped: %v", got, dropped(r))
+				}
+			})
+		})
+	}
+}
+
+// The processor of one task has set a time back once. That of the other goes on, and sends records that
+// do not reach the window.
+func TestTimeThatWasSetBackOnceDoesNotStopNudges(t *testing.T) {
+	inWorld(t, 2, func(w world) {
 		r := w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
-			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream)
+			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream.
+				Filter(func(_, v string) bool { return v == "1" }))
 		})
-		for _, value := range []string{"1", "2", "11"} {
-			w.SendAtOnce(record("in", "k", value, time.Now()))
-			w.Wait(time.Minute)
-		}
-		if got := w.results(0)["all 1 00:00:00"]; got != "2" {
-			w.T.Errorf("the first window has %q, want 2; dropped: %v", got, dropped(r))
-		}
+		w.SendAtOnce(record("in", keyIn(0), "1", second(2)), record("in", keyIn(1), "100", second(100)))
+		w.wantTotal(r, time.Minute, 1)
 	})
 }
 
@@ -149,13 +213,32 @@ func TestRowOfATableWithATTLDoesNotNudgeTheStream(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		r := w.start(0, func(b *topology.Builder) {
 			rows := b.Table("rows", other, store.TTL(2*time.Second))
+			rows.Stream().Process("no-timers", func() ownTimes { return ownTimes{} })
 			b.Stream(in).GroupBy(asOne).Windowed(tenSeconds).Count("n").Final().
 				ByKey(func(_ window.Key[string], n int64) string { return strconv.FormatInt(n, 10) }).
 				LeftJoinTable(rows, func(n string, _ *string) string { return n }).To(out)
 		})
-		w.SendAtOnce(record("in", "k", "x", second(1)), record("other", "k", "row", second(1000)))
+		w.SendAtOnce(record("in", "k", "x", second(1)), record("other", "k", "1000", second(1000)))
 		w.Wait(time.Minute)
 		w.SendAtOnce(record("in", "k", "x", second(2)), record("in", "k", "x", second(10)))
 		w.wantTotal(r, time.Minute, 2)
+	})
+}
+
+// The stream has stopped for good, with a record that waits. That must not keep the rows for ever.
+func TestRowsExpireInTheEndWhileTheirReaderIsQuiet(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			rows := b.Table("rows", other, store.TTL(2*time.Second))
+			b.Stream(in).InOrder("order", 5*time.Second).JoinTable(rows, func(v, _ string) string { return v })
+			rows.To(out)
+		})
+		now := time.Now() // the broker would delete older records within the hour
+		w.SendAtOnce(record("in", "k", "x", now.Add(-3*time.Hour)), record("other", "old", "row", now.Add(-2*time.Hour)),
+			record("other", "new", "row", now))
+		w.Wait(61 * time.Minute)
+		if got := w.Read("out"); len(got) != 3 || string(got[2].Key) != "old" || got[2].Value != nil {
+			w.T.Errorf("%d records, want two rows and the delete of the old one", len(got))
+		}
 	})
 }
