@@ -45,8 +45,8 @@ type Config struct {
 	// CommitEvery is the time between two commits. Zero means 100 ms under ExactlyOnce, and 30 s
 	// under AtLeastOnce.
 	//
-	// If several tasks write a repartition topic under AtLeastOnce, they commit at least once a
-	// second. The tasks behind the topic wait for these commits.
+	// Under AtLeastOnce, tasks commit at least once a second if several write a repartition topic,
+	// or if an operator behind one waits for a watermark. Watermarks come from these commits.
 	CommitEvery time.Duration
 
 	// CheckpointEvery is the time between two checkpoints. A checkpoint writes committed changes

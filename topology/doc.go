@@ -83,7 +83,8 @@
 // docs/event-time.md has this guarantee and its exceptions.
 //
 // Stream time is committed with the offsets. A restart or a move to another instance does not
-// change it. So the same records in the same order always give the same results.
+// change it. So the same records in the same order give the same results, if none is behind
+// by more than the grace.
 //
 // While an operator gets no records, its stream time stands still. The last windows stay open, and
 // unmatched records and partial matches wait. If the operator is behind a repartition topic, or

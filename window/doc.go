@@ -19,10 +19,10 @@
 // # Late records
 //
 // A record is late for a window if the window has already closed. Only stream time closes windows.
-// The wall clock plays no part, unless kolk.Config.CloseIdle is set. Stream time is the largest
-// event time of all records, whatever their key, that have reached the operator in its partition.
-// So each operator has its own: behind a filter, stream time may be earlier. It also waits for
-// slower partitions and paths, and may follow other records while the operator gets none: see
+// It is the largest event time of all records, whatever their key, that have reached the operator
+// in its partition. So each operator has its own: behind a filter, stream time may be earlier. It
+// also waits for slower partitions and paths, and may follow other records once the operator has
+// had none for 10 seconds. Only kolk.Config.CloseIdle moves it past the last record: see
 // docs/event-time.md.
 //
 //	tumbling, hopping, calendar   close when stream time reaches end + grace

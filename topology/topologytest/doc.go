@@ -82,6 +82,9 @@
 // Final results of windows, sessions and joins are the same for every seed. But which of several
 // records is the last one behind a repartition topic may differ.
 //
+// Give a history times before the driver's start, such as d.At(-24*time.Hour). A record that is
+// more than a minute ahead of the wall clock moves no watermark if a filter drops it.
+//
 // A call of LookUpAsync ends before the next record is taken. With [DelayCalls] its result comes
 // later, as in an application.
 //

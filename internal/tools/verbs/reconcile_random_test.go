@@ -54,8 +54,8 @@ func (l *lottery) input(kind string) topology.Topic[string, string] {
 
 func (l *lottery) stream() lotteryStream { return l.Stream(l.input("stream")) }
 
-// paths returns s and a stream to meet it. Where no watermark would cover them, it follows "Paths meet"
-// in docs/event-time.md. A racy topology keeps its cycles, which reconcile must doubt.
+// paths returns s and a stream to meet it. In some cases both pass a repartition topic first.
+// A racy topology keeps its cycles, which reconcile must doubt.
 func (l *lottery) paths(s lotteryStream) (_, other lotteryStream) {
 	known := len(l.topics)
 	other = l.stream()
