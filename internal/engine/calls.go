@@ -30,6 +30,8 @@ type Caller interface {
 	Since() int64
 	// Hold returns the watermark at which it came, or Never.
 	Hold() int64
+	// FirstOffset returns an offset of an input that none of these records is before, or Never.
+	FirstOffset(input int) int64
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
 }

@@ -81,8 +81,13 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 	owed := int64(Never)
 	if x.HasCalls {
 		owed = max(t.streamTime, 0)
+		first := int64(Never)
 		for _, c := range t.agenda.of(CallResults) {
 			owed = min(owed, c.calls.Hold()) // on all inputs: 598abfd takes the latest for the stored calls
+			first = min(first, c.calls.FirstOffset(input))
+		}
+		if first != Never {
+			x.Set(meta.CallsMark, first)
 		}
 	}
 	for _, s := range t.sinks {

@@ -45,7 +45,8 @@ type callQueue struct {
 	// backlogHold and backlogSince are no later than the hold and the Since of the backlog's first
 	// record.
 	backlogHold, backlogSince int64
-	watermark                 *int64 // of the node's input
+	backlogFrom               map[int]int64 // its first offsets, by input; nil if a former owner has left it
+	watermark                 *int64        // of the node's input
 	lastHold                  int64
 }
 
@@ -103,6 +104,19 @@ func (q *callQueue) Hold() int64 {
 	return never
 }
 
+func (q *callQueue) FirstOffset(input int) int64 {
+	first := int64(never)
+	if at, ok := q.backlogFrom[input]; q.hasBacklog() && (ok || q.backlogFrom == nil) {
+		first = at
+	}
+	for _, c := range q.inMemory {
+		if c.input == input {
+			first = min(first, c.row.Offset)
+		}
+	}
+	return first
+}
+
 func (q *callQueue) parse(name string, value []byte) *pendingCall {
 	c, err := parsePendingCall([]byte(name), value)
 	q.must([]byte(name), err)
@@ -138,7 +152,10 @@ func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 	}
 	if c.number = q.next; q.IsFull() {
 		if !q.hasBacklog() {
-			q.backlogHold, q.backlogSince = c.hold, c.row.Since
+			q.backlogHold, q.backlogSince, q.backlogFrom = c.hold, c.row.Since, make(map[int]int64)
+		}
+		if at, ok := q.backlogFrom[c.input]; q.backlogFrom != nil && (!ok || c.row.Offset < at) {
+			q.backlogFrom[c.input] = c.row.Offset
 		}
 		q.next++
 		q.put(c.name(), c.value(), c.row.Time)

@@ -36,6 +36,7 @@ type Marks struct {
 const (
 	WatermarkMark = "watermark" // of the input, if it is an internal topic
 	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
+	CallsMark     = "calls"     // no time: the first offset of the input whose call is under way
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due

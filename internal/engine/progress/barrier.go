@@ -1,6 +1,9 @@
 package progress
 
-import "github.com/kolkstreams/kolk/internal/engine/graph"
+import (
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
 
 // Barrier finds out, over some surveys, whether the records that some inputs had at its first
 // survey have been processed, and all that follows from them in the topics of later stages. It
@@ -26,7 +29,7 @@ func (b *Barrier) Pass(s *Survey) bool {
 }
 
 // Left returns how many offsets of the present stage are not committed. A partition without an end,
-// or with work under way at its end, counts as one.
+// or with work under way for the records before it, counts as one.
 func (b *Barrier) Left(s *Survey) (n int64) {
 	if len(b.stages) == 0 {
 		return 0
@@ -41,10 +44,19 @@ func (b *Barrier) Left(s *Survey) (n int64) {
 				b.ends[p.TopicPartition] = p.End
 			}
 			end := min(b.ends[p.TopicPartition], p.End, p.Limit) // a partition can lose records
-			if n += max(0, end-max(p.Next, 0)); p.Next == end && p.Meta != nil && p.Meta.IsUnderWay() {
+			if n += max(0, end-max(p.Next, 0)); p.isUnderWay(end) {
 				n++
 			}
 		}
 	}
 	return n
+}
+
+// isUnderWay does not wait for the calls of later records, which may never all have ended.
+func (p *Partition) isUnderWay(end int64) bool {
+	if p.Meta == nil || p.Next < end {
+		return false
+	}
+	first, ok := p.Meta.Marks.Time(meta.CallsMark)
+	return ok && first < end || p.Next == end && p.Meta.IsUnderWay()
 }
