@@ -41,11 +41,12 @@ func (c *base) schedule(name string, clock Clock, f func(key, name []byte, at in
 	if clock == WallTime {
 		kind = engine.KeyedWallTimers
 	}
+	all := timers.Waiting(clock != WallTime) // two versions read different wall clocks
 	switch {
 	case !t.IsInitializing():
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q outside of Init, so they would not fire after a restart: "+
 			"open them in Init", n.Name, name))
-	case !t.AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }):
+	case !t.AddKeyedTimers(n, kind, name, &timers.Due, func() error { return timers.Fire(f) }, all):
 		t.Fatal(fmt.Errorf("processor %q opens the timers %q, which are open already: declare a store for each "+
 			"function", n.Name, name))
 	}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 
@@ -58,6 +59,9 @@ type Item struct {
 	Waits int64
 	// SideWaits is Waits for each side of a join; 0 for one that sends no unmatched records.
 	SideWaits [2]int64
+	// Waiting names all that the item holds, as of the last commit. It is set if equal clocks and
+	// waits do not prove that two versions hold the same.
+	Waiting iter.Seq[[]byte]
 
 	kind  Kind
 	store string       // that has the timers, the entries or the calls

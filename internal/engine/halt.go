@@ -2,6 +2,9 @@ package engine
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"iter"
 	"math"
 	"slices"
 
@@ -136,6 +139,15 @@ type StoreClock struct {
 	Holder *Holder `json:",omitzero"`
 	// StandIn is set for a processor: a store for which release 598abfd reports the task's time.
 	StandIn string `json:",omitzero"`
+	// SendsWindows is set if each window is sent once, when it closes.
+	SendsWindows bool `json:",omitzero"`
+
+	// The rest is only for a comparison of two versions.
+
+	// Outputs are the topics that get what it holds back: see graph.Graph.OutputsBehind.
+	Outputs []string `json:",omitzero"`
+	// Digest is the sum of the hashes of Item.Waiting.
+	Digest uint64 `json:",string,omitzero"`
 }
 
 // Holder is an operator that keeps what it has yet to send in a store, or the keyed timers there.
@@ -156,8 +168,9 @@ func (c StoreClock) Owes(other StoreClock) bool {
 }
 
 // StoreClocks returns the clocks by the names of their stores. That of a processor, with its
-// periodic timers, is named as for Pursue.
-func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
+// periodic timers, is named as for Pursue. compared is nil unless two versions are compared, which
+// reads all timers by key and all records that wait for rows.
+func (t *Task) StoreClocks(compared *graph.Graph) (clocks map[string]StoreClock, err error) {
 	if t.failed != nil {
 		return nil, t.failed
 	}
@@ -166,18 +179,18 @@ func (t *Task) StoreClocks() (clocks map[string]StoreClock, err error) {
 	clocks = make(map[string]StoreClock)
 	standIn := ""
 	for slot, d := range t.Sub.Stores {
-		if clocks[d.Name] = t.clockOfStore(slot, d.Name); t.writers[slot] == nil {
+		if clocks[d.Name] = t.clockOfStore(slot, d.Name, compared); t.writers[slot] == nil {
 			standIn = d.Name
 		}
 	}
 	for _, x := range t.agenda.of(PeriodicTimers) { // also without a timer: it may have fired and stopped
 		clocks[x.Time.gate.name] = StoreClock{Now: x.Time.Now(), Due: x.Due(), Oldest: cmp.Or(x.Hold(), -1),
-			StandIn: standIn}
+			StandIn: standIn, Outputs: compared.OutputsBehind(x.Node)}
 	}
 	return clocks, nil
 }
 
-func (t *Task) clockOfStore(slot int, name string) StoreClock {
+func (t *Task) clockOfStore(slot int, name string, compared *graph.Graph) StoreClock {
 	time := t.writers[slot]
 	if c := cmp.Or(t.processors[t.writerOf(name)], t.storeClocks[slot]); time == nil && c != nil {
 		time = &c.OperatorTime
@@ -186,21 +199,26 @@ func (t *Task) clockOfStore(slot int, name string) StoreClock {
 	if time != nil {
 		c.Now = time.Now()
 	}
+	var holders []*graph.Node
 	for _, x := range t.agenda.items {
+		isOwn := x.store == name || x.kind == HeldResults && slices.Contains(x.Time.gate.stores, name)
+		if isOwn && x.Waiting != nil && compared != nil {
+			c.Digest, holders = digestOf(x.Waiting), append(holders, x.Node)
+		}
 		if x.kind == CallResults && x.store == name && x.Due() != Never {
 			c.HasCalls, c.Oldest = true, -1
 		}
 		if x.Time == nil || x.kind == Expiry && (x.store != name || t.isSilent(x)) {
 			continue
 		}
-		isOwn := x.store == name || x.kind == HeldResults && slices.Contains(x.Time.gate.stores, name)
 		if x.Time == time && (x.kind != HeldResults || time.Received() >= 0) {
 			c.Due = min(c.Due, x.Due())
 		}
 		if x.Hold == nil || !isOwn && x.Time != time {
 			continue
 		}
-		c.Oldest = min(c.Oldest, x.Hold())
+		c.Oldest, holders = min(c.Oldest, x.Hold()), append(holders, x.holder)
+		c.SendsWindows = c.SendsWindows || x.ClosesWindows || x.holder.Sends == graph.Finals
 		h := Holder{Now: x.Time.Now(), Due: x.Due(), Waits: cmp.Or(x.Waits, x.Node.Waits), SideWaits: x.SideWaits,
 			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: x.Time.gate.HasLimit}
 		if x.kind == KeyedTimers {
@@ -214,5 +232,14 @@ func (t *Task) clockOfStore(slot int, name string) StoreClock {
 		c.Due = c.Now
 	}
 	c.Oldest = cmp.Or(c.Oldest, -1) // 0 is for release 598abfd
+	c.Outputs = compared.OutputsBehind(holders...)
 	return c
+}
+
+func digestOf(all iter.Seq[[]byte]) (sum uint64) {
+	for b := range all {
+		hash := sha256.Sum256(b)
+		sum += binary.BigEndian.Uint64(hash[:])
+	}
+	return sum
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -16,13 +17,15 @@ import (
 // AddKeyedTimers registers the timers of a store, until the operators are built again. kind is
 // KeyedTimers or KeyedWallTimers. due has the time of the first timer, or Never. fire calls that
 // timer's function, and removes the timer even if it fails. The result is false if the store is
-// registered already.
-func (t *Context) AddKeyedTimers(n *graph.Node, kind Kind, store string, due *int64, fire func() error) bool {
+// registered already. all is for Item.Waiting.
+func (t *Context) AddKeyedTimers(
+	n *graph.Node, kind Kind, store string, due *int64, fire func() error, all iter.Seq[[]byte],
+) bool {
 	if slices.ContainsFunc(t.agenda.items, func(x *Item) bool { return x.fire != nil && x.store == store }) {
 		return false
 	}
 	x := t.agenda.add(kind, Item{Node: n, store: store, fire: fire, Due: func() int64 { return *due },
-		Run: func(*Rec) { t.task().fireKeyed(kind) }})
+		Run: func(*Rec) { t.task().fireKeyed(kind) }, Waiting: all})
 	if !kind.IsOnWall() {
 		x.Time, x.Hold = &t.processors[n].OperatorTime, x.Due
 		t.task().addHold(x, n)

@@ -232,7 +232,7 @@ func (r *rig) operator(t *engine.Context, n *graph.Node, next func(int64)) func(
 		})
 	case kind == "process":
 		due := q.due()
-		t.AddKeyedTimers(n, engine.KeyedTimers, n.Name, &due, func() error { q.pop(); due = q.due(); return nil })
+		t.AddKeyedTimers(n, engine.KeyedTimers, n.Name, &due, func() error { q.pop(); due = q.due(); return nil }, nil)
 		return func(at int64) { q.push(at); due = q.due() }
 	case kind == "call":
 		t.AddCaller(n, q)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -55,9 +56,9 @@ func TestPeriodicTimersAreReportedForACutOver(t *testing.T) {
 	w := ticking(t, 10, engine.PeriodicTimers, new([]int64))
 	w.add(0, 0, "k=v@25")
 	w.run()
-	clocks, err := w.StoreClocks()
+	clocks, err := w.StoreClocks(nil)
 	want := engine.StoreClock{Now: 25, Due: 30, Oldest: 30, StandIn: "rows"}
-	if got := clocks["/operator"]; got != want || err != nil {
+	if got := clocks["/operator"]; !reflect.DeepEqual(got, want) || err != nil {
 		t.Errorf("%+v and %v, want %+v", got, err, want)
 	}
 }

@@ -64,7 +64,7 @@ func newWaitList(
 	}
 	w.table = t.StoreNamed(store).(*rows.Table)
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
-	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first})
+	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting})
 	o.BeforeCommit(w.storeFresh)
 	return w, nil
 }
@@ -95,6 +95,16 @@ func (w *waitList) first() int64 {
 }
 
 func (w *waitList) due() int64 { return span.Add(span.Add(w.first(), w.Wait), 1) }
+
+// waiting names the stored records by key and time. Since when they wait depends on timing.
+func (w *waitList) waiting(yield func([]byte) bool) {
+	for name, value := range w.rows.Range("\x00", string(element.End())) {
+		key, _ := w.cut([]byte(name))
+		if !yield(binary.BigEndian.AppendUint64(key, uint64(w.parse(name, value).Time))) {
+			return
+		}
+	}
+}
 
 func (w *waitList) cut(name []byte) (key, rest []byte) {
 	key, rest, ok := element.Cut(name)

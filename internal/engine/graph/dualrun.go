@@ -45,6 +45,30 @@ func (g *Graph) Between() (topics []string) {
 	return topics
 }
 
+// AnyTopic stands for the topics of a sink whose records name them.
+const AnyTopic = "*"
+
+// OutputsBehind returns the users' topics that some nodes lead to. It is nil only if g is.
+func (g *Graph) OutputsBehind(nodes ...*Node) []string {
+	if g == nil {
+		return nil
+	}
+	topics, behind := []string{}, NewFlow(Parents|Repartitions|Rereads|SharedStores, g.Subs...).Downstream(nil, nodes...)
+	for _, s := range g.Subs {
+		for _, o := range s.Outputs {
+			switch {
+			case o.Repartition || !slices.Contains(behind, o.Node):
+			case o.Dynamic:
+				topics = append(topics, AnyTopic)
+			default:
+				topics = append(topics, o.Name)
+			}
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
 // For returns the graph as an application runs it. A dual run reads its own copies of the topics
 // between sub-topologies, also after a cut-over. Operators keep the real names.
 func (g *Graph) For(app string) *Graph {

@@ -125,6 +125,13 @@ type Held struct {
 	Acks      []Ack
 }
 
+// IsMixed reports whether tasks of release 598abfd have stopped beside later ones. Only a
+// coordinator of that release gives them a last watermark.
+func (h Held) IsMixed() bool {
+	return slices.ContainsFunc(h.Acks, Ack.IsFormer) &&
+		slices.ContainsFunc(h.Acks, func(a Ack) bool { return !a.IsFormer() })
+}
+
 // latest returns a pause as the log has it now.
 func (c *Client) latest(p Pause) (Pause, error) {
 	entries, _ := c.log.Entries()

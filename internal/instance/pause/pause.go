@@ -198,6 +198,11 @@ func (o *Order) OwnsOutputs() bool {
 	return o.Role.IsLive && !slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Name == Cutover })
 }
 
+// Compares reports whether a verb of a dual run is waiting to compare what two versions hold.
+func (o *Order) Compares() bool {
+	return slices.ContainsFunc(o.Pauses, func(p Pause) bool { return p.Holder == Cutover && p.At != nil })
+}
+
 // Limit returns the first offset of an input that is not processed, or engine.NoLimit.
 func (o *Order) Limit(topic string, partition int32, isSource bool) int64 {
 	limit := int64(engine.NoLimit)
@@ -238,7 +243,12 @@ type Ack struct {
 	// Survey is the digest of the last survey of a draining task, which has moved no clock. It is 0 if
 	// the task waits for none.
 	Survey uint64 `json:",string,omitzero"`
+	// Outputs are the users' topics behind a task that has stopped.
+	Outputs []string `json:",omitzero"`
 }
+
+// IsFormer reports whether a task that has stopped runs release 598abfd.
+func (a Ack) IsFormer() bool { return a.Outputs == nil }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {
 	ok = json.Unmarshal(entries[ackPrefix+task].Value, &a) == nil

@@ -1,11 +1,13 @@
 package pause
 
 import (
+	"encoding/json/v2"
 	"strings"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 const records = `pause/operator {"Holder":"operator","At":{"in":{"0":7}},"Others":{"in":{"1":3}},"Version":1,"ID":"A"}
@@ -44,6 +46,16 @@ func TestRecordsKeepTheirMeaning(t *testing.T) {
 	}
 	if a, ok := ackOf(entriesOf(records), "0_0"); !ok || a.Epoch != 1<<64-1 || a.Process != "p" || a.Next["in"] != 7 {
 		t.Errorf("acknowledgement %+v", a)
+	}
+}
+
+func TestAcknowledgementsTellTheirRelease(t *testing.T) {
+	former, _ := ackOf(entriesOf(records), "0_0")
+	text, err := json.Marshal(Ack{Outputs: new(graph.Graph).OutputsBehind()})
+	present, _ := ackOf(entriesOf("ack/0_0 "+string(text)), "0_0")
+	isMixed := func(acks ...Ack) bool { return Held{Acks: acks}.IsMixed() }
+	if err != nil || !isMixed(former, present) || isMixed(former, former) || isMixed(present, present) {
+		t.Errorf("%+v and %+v are not told apart; the error is %v", former, present, err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
@@ -192,8 +193,12 @@ func (t *Task) acknowledge() (err error) {
 		return nil
 	}
 	if w.isFrozen() {
-		ack.Between = w.env.Graph.Between()
-		if ack.Clocks, err = t.StoreClocks(); err != nil {
+		var compared *graph.Graph
+		if w.pausing.order.Compares() {
+			compared = w.env.Graph
+		}
+		ack.Between, ack.Outputs = w.env.Graph.Between(), w.env.Graph.OutputsBehind(t.sub.Nodes...)
+		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err
 		}
 	}

@@ -86,7 +86,7 @@ func TestPauseReportsTheWaitOfEachSideOfAJoin(t *testing.T) {
 	right := b.Stream(topology.NewTopic("right", serde.String(), serde.String()))
 	within := window.Within(10 * time.Millisecond).After(3 * time.Millisecond).Grace(time.Millisecond)
 	b.Stream(words).LeftJoin("j", right, within, func(l string, _ *string) string { return l }).To(words)
-	clocks, err := clocked(t, b, engine.Env{Disk: memstore.New()}).tasks[0].StoreClocks()
+	clocks, err := clocked(t, b, engine.Env{Disk: memstore.New()}).tasks[0].StoreClocks(nil)
 	if h := clocks["j-this-join-store"].Holder; err != nil || h == nil || h.SideWaits != [2]int64{buffer.Left: 5} {
 		t.Errorf("the holder is %+v in %v, and the error %v", h, clocks, err)
 	}

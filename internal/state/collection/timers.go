@@ -2,6 +2,7 @@ package collection
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -73,6 +74,19 @@ func (t *Timers) When(name []byte) (at, indexed int64, ok bool) {
 		t.Fail("the timer %x has a value of %d bytes", name, len(value))
 	}
 	return int64(be.Uint64(value)), int64(be.Uint64(value[8:])), true
+}
+
+// Waiting returns the name of each timer, and with withTimes also when it is due.
+func (t *Timers) Waiting(withTimes bool) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var b []byte
+		t.Scan(nil, element.End(), false, func(f rows.Found) bool {
+			if b = append(b[:0], f.Name...); withTimes {
+				b = append(b, f.Value[:min(len(f.Value), 8)]...)
+			}
+			return yield(b)
+		})
+	}
 }
 
 func (t *Timers) write(name []byte, at, indexed int64) {

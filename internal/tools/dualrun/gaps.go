@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
@@ -46,26 +47,40 @@ type gaps struct {
 // clocks are those of a store's partitions in one version.
 type clocks map[int32]engine.StoreClock
 
-// findGaps takes the giver first.
-func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
-	stores := make(map[string]*[2]clocks)
-	hasFormer := false // some task may run release 598abfd
+// holdings is what the acknowledgements say of both versions. The giver comes first.
+type holdings struct {
+	stores    map[string]*[2]clocks
+	outputs   [2][]string
+	hasFormer bool // some task runs release 598abfd
+}
+
+func holdingsOf(acks [2][]pause.Ack) holdings {
+	h := holdings{stores: make(map[string]*[2]clocks)}
 	for i := range acks {
 		for _, ack := range acks[i] {
-			isPresent := func(c engine.StoreClock) bool { return c.Oldest != 0 }
-			hasFormer = hasFormer || !slices.ContainsFunc(slices.Collect(maps.Values(ack.Clocks)), isPresent)
+			if h.outputs[i] = append(h.outputs[i], ack.Outputs...); ack.IsFormer() {
+				h.outputs[i], h.hasFormer = append(h.outputs[i], graph.AnyTopic), true
+			}
 			for store, clock := range ack.Clocks {
-				if stores[store] == nil {
-					stores[store] = &[2]clocks{{}, {}}
+				if h.stores[store] == nil {
+					h.stores[store] = &[2]clocks{{}, {}}
 				}
-				stores[store][i][ack.Partition] = clock
+				if ack.IsFormer() {
+					clock.Outputs = []string{graph.AnyTopic}
+				}
+				h.stores[store][i][ack.Partition] = clock
 			}
 		}
 	}
-	addStandIns(stores)
-	g := gaps{goals: make(pause.Offsets)}
-	for _, store := range slices.Sorted(maps.Keys(stores)) {
-		both := stores[store]
+	addStandIns(h.stores)
+	return h
+}
+
+// findGaps takes the giver first.
+func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
+	h, g := holdingsOf(acks), gaps{goals: make(pause.Offsets)}
+	for _, store := range slices.Sorted(maps.Keys(h.stores)) {
+		both := h.stores[store]
 		oldest := min(both[0].oldest(), both[1].oldest())
 		place := "store " + store
 		name, isProcessor := strings.CutPrefix(store, "/")
@@ -73,20 +88,73 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 			place = "processor " + name
 		}
 		for i, own := range both {
+			isAlone, partners := h.isAlone(store, i), h.partners(store, i)
 			for _, p := range slices.Sorted(maps.Keys(own)) {
-				s := side{store: store, partition: p, own: own[p], others: both[1-i], isGiver: i == 0}
-				if len(own) == len(s.others) || isProcessor && hasFormer {
-					s.others = s.others.only(p)
-				}
-				s.look(g.goals, func(c cure, remedy, format string, args ...any) {
+				add := func(c cure, remedy, format string, args ...any) {
 					g.all = append(g.all, gap{store, oldest, fmt.Sprintf("in %s, partition %d, %s %s", place, p,
 						names[i], fmt.Sprintf(format, args...)), c, remedy})
-				})
+				}
+				s := side{store: store, partition: p, own: own[p], isGiver: i == 0}
+				for _, s.others = range partners {
+					if len(own) == len(s.others) || isProcessor && h.hasFormer {
+						s.others = s.others.only(p)
+					}
+					s.look(g.goals, add)
+				}
+				if isAlone {
+					s.lookAlone(len(partners) > 1, add)
+				}
 			}
+		}
+		a, b := both[0].sample(), both[1].sample()
+		if !isFormer(a) && !isFormer(b) && both[0].digest() != both[1].digest() {
+			if a.Holder == nil || a.Holder.Waits >= 0 {
+				oldest = -1 // the results of these may be older than their holds
+			}
+			g.all = append(g.all, gap{store, oldest, "in " + place + ", the versions do not have the same records or " +
+				"timers waiting", laterClock, "try again when those have ended"})
 		}
 	}
 	return g
 }
+
+// isAlone reports whether a store of version i holds results for an output of both versions, and
+// the other version has no such store.
+func (h holdings) isAlone(store string, i int) bool {
+	own, others := h.stores[store][i].sample(), h.stores[store][1-i]
+	other := others.sample()
+	return (len(others) == 0 || own.SendsWindows && !other.SendsWindows && !isFormer(other)) &&
+		overlap(own.Outputs, h.outputs[1-i])
+}
+
+// partners returns what a store of version i is compared with: first the store of the same name.
+// One that is alone may have been renamed, so its partners are also those that are alone in the
+// other version, and go by nothing but their clocks.
+func (h holdings) partners(store string, i int) []clocks {
+	all, own := []clocks{h.stores[store][1-i]}, h.stores[store][i].sample()
+	if !h.isAlone(store, i) || holdsRecords(own) {
+		return all
+	}
+	for _, name := range slices.Sorted(maps.Keys(h.stores)) {
+		other := h.stores[name][1-i].sample()
+		if h.isAlone(name, 1-i) && overlap(own.Outputs, other.Outputs) && !holdsRecords(other) &&
+			(own.SendsWindows == other.SendsWindows || isFormer(other)) {
+			all = append(all, h.stores[name][1-i])
+		}
+	}
+	return all
+}
+
+func overlap(a, b []string) bool {
+	return len(b) > 0 && slices.ContainsFunc(a, func(topic string) bool {
+		return topic == graph.AnyTopic || slices.Contains(b, topic) || slices.Contains(b, graph.AnyTopic)
+	})
+}
+
+// isFormer reports whether a clock is of release 598abfd, or is missing.
+func isFormer(c engine.StoreClock) bool { return c.Oldest == 0 }
+
+func holdsRecords(c engine.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
 
 // addStandIns gives processors of release 598abfd their stream time, which it reports for stores.
 func addStandIns(stores map[string]*[2]clocks) {
@@ -94,7 +162,7 @@ func addStandIns(stores map[string]*[2]clocks) {
 		for i, own := range both {
 			for p, c := range own {
 				if beside := stores[c.StandIn]; beside != nil {
-					if other, ok := beside[1-i][p]; ok && other.Oldest == 0 {
+					if other, ok := beside[1-i][p]; ok && isFormer(other) {
 						both[1-i][p] = engine.StoreClock{Now: other.Now, Due: engine.Never}
 					}
 				}
@@ -136,15 +204,22 @@ func (all clocks) only(partition int32) clocks {
 	return nil
 }
 
-// firstDue returns when the holder first sends something, in any partition.
-func (all clocks) firstDue() int64 {
-	at := int64(engine.Never)
-	for _, c := range all {
-		if c.Holder != nil {
-			at = min(at, c.Holder.Due)
+// sample returns a partition for what all have in common, of the present release if there is one.
+func (all clocks) sample() (c engine.StoreClock) {
+	for _, c = range all {
+		if !isFormer(c) {
+			break
 		}
 	}
-	return at
+	return c
+}
+
+// digest does not depend on the number of partitions.
+func (all clocks) digest() (sum uint64) {
+	for _, c := range all {
+		sum += c.Digest
+	}
+	return sum
 }
 
 // side is a partition of a store in one version.
@@ -175,7 +250,7 @@ func (s side) look(goals pause.Offsets, add report) {
 			if max(own.Due, own.Now+1) <= other.Now {
 				c = laterClock
 				goals.Raise(s.store, s.partition, other.Now)
-				if s.own.Oldest == 0 { // its clock may stay behind for ever
+				if isFormer(s.own) { // its clock may stay behind for ever
 					remedy = "first upgrade kolk in that version"
 				}
 			}
@@ -192,11 +267,24 @@ func (s side) look(goals pause.Offsets, add report) {
 		case holds && wait != otherWait && !h.ClosesWindows:
 			add(noCure, "try again when neither holds any", "holds records for %v, and the other version for %v",
 				time.Duration(wait)*time.Millisecond, time.Duration(otherWait)*time.Millisecond)
-		case owes(own, other), !holds, owes(clockOf(h, wait), clockOf(o, otherWait)):
-		case h.Waits < 0 && h.Due < s.others.firstDue():
-			add(laterClock, "try again when both have the same first timer",
-				"has a timer at event time %s, and the other version has none as early", timeOf(h.Due))
+		case !owes(own, other) && holds:
+			owes(clockOf(h, wait), clockOf(o, otherWait))
 		}
+	}
+}
+
+// lookAlone reports what a store holds that only this version has. The other one may have sent it
+// at once. The heir's windows come on top of the giver's updates, which does no harm.
+func (s side) lookAlone(hasPartner bool, add report) {
+	switch own := s.own; {
+	case isFormer(own) && own.Due != engine.Never:
+		add(noCure, "first upgrade kolk in that version", "may hold results, and the other version has no such store")
+	case own.Digest != 0, holdsRecords(own) && !own.Holder.CanFlush && own.Holder.Due != engine.Never:
+		add(noCure, "try again when it holds none, or give both versions that operator",
+			"holds records or timers, and the other version has no such store")
+	case s.isGiver && own.SendsWindows && own.Due != engine.Never && !hasPartner:
+		add(noCure, "let the other version send final results too, or write another topic",
+			"has open windows, whose results the other version would never send")
 	}
 }
 
@@ -225,7 +313,7 @@ func clockOf(h *engine.Holder, wait int64) engine.StoreClock {
 func (s side) lookAtUpdates(h *engine.Holder, add report) {
 	for _, other := range s.others {
 		// Release 598abfd ignores Halt.Flushes, so the heir must send the rows that it holds.
-		if !s.isGiver && other.Oldest == 0 && other.Due != engine.Never && (h.HasLimit || other.Due != h.Due) {
+		if !s.isGiver && isFormer(other) && other.Due != engine.Never && (h.HasLimit || other.Due != h.Due) {
 			add(noCure, "first upgrade kolk in the other version",
 				"may have sent updates that the other version holds back, and release 598abfd cannot send them early")
 			return

@@ -9,6 +9,17 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
+// ackOf returns the acknowledgement of a task that writes "out". One without clocks is of 598abfd.
+func ackOf(partition int, clocks map[string]engine.StoreClock) pause.Ack {
+	ack := pause.Ack{Partition: int32(partition), Clocks: clocks}
+	for _, c := range clocks {
+		if c.Oldest != 0 {
+			ack.Outputs = []string{"out"}
+		}
+	}
+	return ack
+}
+
 func TestGapsOfEachKindOfStore(t *testing.T) {
 	const none, rest = `"Due":9223372036854775807`, `"Now":100,"Due":9223372036854775807,"Oldest":50`
 	holder := func(fields string) string { return `{` + rest + `,"Holder":{` + fields + `}}` }
@@ -37,9 +48,7 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 		"other waits and no records": {giver: holder(`"Waits":10,` + none), heir: holder(`"Waits":60,` + none)},
 		"a buffer of windows with another grace": {giver: holder(`"Now":100,"Due":120,"ClosesWindows":true`),
 			heir: holder(`"Now":100,"Due":125,"Waits":5,"ClosesWindows":true`)},
-		"equal timers": {giver: holder(`"Now":100,"Due":110,"Waits":-1`), heir: holder(`"Now":100,"Due":110,"Waits":-1`)},
-		"other timers": {holder(`"Now":100,"Due":110,"Waits":-1`), holder(`"Now":100,"Waits":-1,` + none),
-			"giver has a timer", laterClock, 0},
+		"equal timers":         {giver: holder(`"Now":100,"Due":110,"Waits":-1`), heir: holder(`"Now":100,"Due":110,"Waits":-1`)},
 		"updates of the giver": {holder(`"Due":110,"CanFlush":true`), "", "giver holds updates", flush, 0},
 		"updates of the heir":  {giver: holder(`"CanFlush":true,` + none), heir: holder(`"Due":110,"CanFlush":true`)},
 		"records of 598abfd":   {giver: former, heir: holder(`"Now":80,"Due":90,"Waits":60`)},
@@ -70,7 +79,7 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 				} else if err := json.Unmarshal([]byte(text), &clock); err != nil {
 					t.Fatal(err)
 				}
-				acks[i] = []pause.Ack{{Clocks: map[string]engine.StoreClock{"s": clock}}}
+				acks[i] = []pause.Ack{ackOf(0, map[string]engine.StoreClock{"s": clock})}
 			}
 			g := findGaps([2]string{"giver", "heir"}, acks)
 			err := g.err()
@@ -84,13 +93,19 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 	}
 }
 
-func TestGapsOfTimersInSeveralPartitions(t *testing.T) {
+func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 	type task = map[string]engine.StoreClock
 	keyed := func(due int64) task {
-		return task{"s": {Now: 100, Due: due, Oldest: due, Holder: &engine.Holder{Now: 100, Due: due, Waits: -1}}}
+		return task{"s": {Now: 100, Due: due, Oldest: due, Holder: &engine.Holder{Now: 100, Due: due, Waits: -1},
+			Digest: uint64(due), Outputs: []string{"out"}}}
 	}
+	windows := func(store string, now, due int64, output string) task {
+		return task{store: {Now: now, Due: due, Oldest: due - 60, SendsWindows: true, Outputs: []string{output}}}
+	}
+	plain := task{"rows": {Now: 100, Due: engine.Never, Oldest: engine.Never}}
 	periodic := func(now int64, standIn string) task {
-		return task{"/tick": {Now: now, Due: now + 10, Oldest: now + 10, StandIn: standIn}}
+		return task{"/tick": {Now: now, Due: now + 10, Oldest: now + 10, StandIn: standIn},
+			"s": {Now: now, Due: engine.Never, Oldest: engine.Never}}
 	}
 	for name, c := range map[string]struct {
 		giver, heir []task
@@ -98,9 +113,18 @@ func TestGapsOfTimersInSeveralPartitions(t *testing.T) {
 		goal        int64
 	}{
 		"an equal first timer hides no other partition": {[]task{keyed(110), keyed(150)},
-			[]task{keyed(110), keyed(160)}, "store s, partition 1, giver has a timer", 0},
+			[]task{keyed(110), keyed(160)}, "store s, the versions do not have the same", 0},
 		"equal timers":           {giver: []task{keyed(110), keyed(150)}, heir: []task{keyed(110), keyed(150)}},
-		"other partition counts": {giver: []task{keyed(110)}, heir: []task{keyed(110), keyed(150)}},
+		"other partition counts": {giver: []task{keyed(260)}, heir: []task{keyed(110), keyed(150)}},
+		"timers of one version":  {[]task{plain}, []task{keyed(110)}, "heir holds records or timers", 0},
+		"renamed windows that one version has closed": {[]task{windows("a", 130, 180, "out")},
+			[]task{windows("b", 100, 120, "out")}, "store b, partition 0, heir sends results", 0},
+		"windows of the heir":  {giver: []task{plain}, heir: []task{windows("b", 100, 120, "out")}},
+		"windows of the giver": {[]task{windows("a", 100, 120, "out")}, []task{plain}, "giver has open windows", 0},
+		"windows of ToEach":    {[]task{windows("a", 100, 120, "*")}, []task{plain}, "giver has open windows", 0},
+		"a former output":      {giver: []task{windows("a", 100, 120, "former")}, heir: []task{plain}},
+		"a store of 598abfd":   {[]task{{"a": {Now: 100, Due: 120}}}, []task{plain}, "first upgrade kolk", 0},
+		"an empty one":         {giver: []task{{"a": {Now: 100, Due: engine.Never}}}, heir: []task{plain}},
 		"a periodic timer has fired in one version": {[]task{periodic(120, "")}, []task{periodic(100, "")},
 			"processor tick, partition 0, heir sends results", 120},
 		"it has fired in 598abfd": {[]task{{"s": {Now: 120, Due: 130}}}, []task{periodic(100, "s")},
@@ -112,7 +136,7 @@ func TestGapsOfTimersInSeveralPartitions(t *testing.T) {
 		var acks [2][]pause.Ack
 		for i, tasks := range [][]task{c.giver, c.heir} {
 			for p, clocks := range tasks {
-				acks[i] = append(acks[i], pause.Ack{Partition: int32(p), Clocks: clocks})
+				acks[i] = append(acks[i], ackOf(p, clocks))
 			}
 		}
 		g := findGaps([2]string{"giver", "heir"}, acks)
