@@ -87,7 +87,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 			first = min(first, c.calls.FirstOffset(input))
 		}
 		if first != Never {
-			x.Set(meta.CallsMark, first)
+			x.Share(meta.CallsMark, first)
 		}
 	}
 	for _, s := range t.sinks {

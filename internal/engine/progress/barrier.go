@@ -57,6 +57,9 @@ func (p *Partition) isUnderWay(end int64) bool {
 	if p.Meta == nil || p.Next < end {
 		return false
 	}
+	if p.Next == end {
+		return p.Meta.IsUnderWay()
+	}
 	first, ok := p.Meta.Marks.Time(meta.CallsMark)
-	return ok && first < end || p.Next == end && p.Meta.IsUnderWay()
+	return ok && first < end
 }
