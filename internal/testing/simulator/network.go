@@ -23,6 +23,7 @@ type network struct {
 	latency time.Duration // of each response
 	// keepAlive, unless it is nil, is called now and then while a member waits for its group.
 	keepAlive func(group, member string)
+	lastAsked sync.Map // the request, by member
 
 	mu     sync.Mutex
 	faults []*fault
@@ -170,16 +171,22 @@ func (c *conn) Write(b []byte) (int, error) {
 	return n, asNetwork(err)
 }
 
-// attend keeps the member alive that has sent a request, until the request is answered.
+// attend keeps the member alive that has sent a request, until the request is answered. kfake never
+// answers one if the member asks again, so only the last one counts.
 func (n *network) attend(q request, frame []byte) {
-	body, _, err := decodeRequest(frame)
-	for err == nil && sleep(q.answered, 2*time.Second) {
-		switch body := body.(type) {
-		case *kmsg.JoinGroupRequest:
-			n.keepAlive(body.Group, body.MemberID)
-		case *kmsg.SyncGroupRequest:
-			n.keepAlive(body.Group, body.MemberID)
+	var group, member string
+	switch body, _, _ := decodeRequest(frame); body := body.(type) {
+	case *kmsg.JoinGroupRequest:
+		group, member = body.Group, body.MemberID
+	case *kmsg.SyncGroupRequest:
+		group, member = body.Group, body.MemberID
+	}
+	n.lastAsked.Store(member, q)
+	for sleep(q.answered, 2*time.Second) {
+		if last, _ := n.lastAsked.Load(member); last != q {
+			return
 		}
+		n.keepAlive(group, member)
 	}
 }
 

@@ -3,7 +3,9 @@ package simulator
 import (
 	"context"
 	"maps"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -76,6 +78,24 @@ func TestClientCanGiveUpOnADelayedResponse(t *testing.T) {
 		began := time.Now()
 		if err := cl.Ping(ctx); err == nil || time.Since(began) != time.Second {
 			w.T.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestMemberIsKeptAliveOnlyUntilItsLastRequestIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var beats atomic.Int32
+		n := &network{keepAlive: func(string, string) { beats.Add(1) }}
+		frame := new(kmsg.RequestFormatter).AppendRequest(nil, &kmsg.JoinGroupRequest{Group: "g", MemberID: "m"}, 1)
+		first, second := request{answered: make(chan struct{})}, request{answered: make(chan struct{})}
+		defer close(first.answered)
+		go n.attend(first, frame)
+		time.Sleep(3 * time.Second)
+		go n.attend(second, frame)
+		time.Sleep(3 * time.Second)
+		close(second.answered)
+		if time.Sleep(time.Minute); beats.Load() != 2 {
+			t.Errorf("%d heartbeats, want one for each request", beats.Load())
 		}
 	})
 }
