@@ -85,9 +85,9 @@ benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchma
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench -pages .. $(if $(RUNS),-runs $(RUNS))
 
-nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=250000 events RUNS=3; PAGES=1 rewrites the tables (ARGS=-kolk: without Flink; ARGS=-h: more)
+nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=250000 events RUNS=3; PAGES=1 rewrites the tables (BASE=commit: kolk against that commit; ARGS=-kolk: without Flink; ARGS=-h: more)
 	@.ci/tools java javac mvn python3 pip
-	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
+	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(BASE),-against '$(BASE)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
 
 growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3; PAGES=1 rewrites the table
 	@.ci/tools java javac mvn python3 pip

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -74,30 +75,65 @@ func RunCosts(ctx context.Context, o Options) (*Costs, error) {
 		if err != nil {
 			return err
 		}
-		old, err := s.buildRelease(ctx, q)
+		old, err := s.buildAt(ctx, release, []Query{q})
 		if err != nil {
-			return fmt.Errorf("build %s, which a shallow clone lacks: %w", release, err)
+			return err
 		}
 		return add(fmt.Sprintf("q15 with Go maps, %d events with start-up: against %s", releaseEvents, release),
 			contender{ours, q, releaseEvents, true}, contender{old, q, releaseEvents, true})
 	})
 }
 
-// buildRelease builds today's program and query in a copy of the release.
-func (s *session) buildRelease(ctx context.Context, q Query) (*kolk, error) {
-	dir := filepath.Join(s.dir, "release")
-	if _, err := command(ctx, s.Root, "git", "archive", "--prefix", "release/", "-o", dir+".tar", release); err != nil {
-		return nil, err
+// RunAgainst measures Options.Queries beside kolk at another commit. With an error it returns the rows
+// that it has so far.
+func RunAgainst(ctx context.Context, o Options, commit string) (*Costs, error) {
+	costs := &Costs{Options: o}
+	return costs, withSession(ctx, o, func(s *session) error {
+		ours, err1 := s.buildKolk(ctx, "kolk", o.Root, o.Queries)
+		base, err2 := s.buildAt(ctx, commit, o.Queries)
+		if err := errors.Join(err1, err2); err != nil {
+			return err
+		}
+		for _, q := range o.Queries {
+			figures, err := s.compare(ctx, contender{engine: ours, query: q, events: o.Events},
+				contender{engine: base, query: q, events: o.Events})
+			if err != nil {
+				return err
+			}
+			costs.Rows = append(costs.Rows, Cost{q.Name, figures[0], figures[1]})
+		}
+		return nil
+	})
+}
+
+// buildAt builds the program at a commit. One that is older than the program gets today's.
+func (s *session) buildAt(ctx context.Context, commit string, queries []Query) (*kolk, error) {
+	dir := filepath.Join(s.dir, "files")
+	_, err := command(ctx, s.Root, "git", "archive", "--prefix", "files/", "-o", dir+".tar", "--end-of-options", commit)
+	if err != nil {
+		return nil, fmt.Errorf("get the files of commit %s, which a shallow clone may lack: %w", commit, err)
 	}
 	if _, err := command(ctx, s.dir, "tar", "-xf", dir+".tar"); err != nil {
 		return nil, err
 	}
 	for _, folder := range []string{"examples/nexmark", programDir} {
+		if _, err := os.Stat(filepath.Join(dir, folder)); err == nil {
+			continue
+		}
 		if err := os.CopyFS(filepath.Join(dir, folder), os.DirFS(filepath.Join(s.Root, folder))); err != nil {
 			return nil, err
 		}
 	}
-	return s.buildKolk(ctx, release, dir, []Query{q})
+	return s.buildKolk(ctx, "base", dir, queries)
+}
+
+// MeanRatio returns the geometric mean of the rows' ratios of CPU time.
+func (c *Costs) MeanRatio() float64 {
+	var sum float64
+	for _, row := range c.Rows {
+		sum += math.Log(row.Of.CPU / row.Base.CPU)
+	}
+	return math.Exp(sum / float64(len(c.Rows)))
 }
 
 // Wrong returns the wrong results, or nil.

@@ -4,6 +4,7 @@
 //	go run ./cmd/nexmark
 //	go run ./cmd/nexmark -kolk -queries q9 -runs 1 -profiles /tmp/profiles
 //	go run ./cmd/nexmark -growth
+//	go run ./cmd/nexmark -against HEAD~1
 //
 // It needs Linux, Java 17 or later, Maven, and Python with pip. KAFKA=host:port uses a cluster that
 // runs already. The status is 1 if a result was wrong.
@@ -55,6 +56,7 @@ func run(ctx context.Context) (err error) {
 	flag.StringVar(&o.Root, "root", "..", "the `checkout`")
 	growth := flag.Bool("growth", false,
 		"compare kolk with itself: larger lists, more windows, more events, the last release")
+	base := flag.String("against", "", "compare with kolk at a `commit`, in place of Flink")
 	write := flag.Bool("pages", false, "rewrite the tables of docs/benchmarks.md and README.md")
 	file := flag.String("write", "", "only write the events to a `file`, one on each line")
 	flag.Parse()
@@ -66,6 +68,9 @@ func run(ctx context.Context) (err error) {
 		if err := os.MkdirAll(o.Profiles, 0o755); err != nil {
 			return err
 		}
+	}
+	if *base != "" {
+		return against(ctx, o, *base)
 	}
 	var pages nexmark.Pages
 	if *write {
@@ -87,4 +92,12 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	return pages.Write(report)
+}
+
+func against(ctx context.Context, o nexmark.Options, commit string) error {
+	costs, err := nexmark.RunAgainst(ctx, o, commit)
+	if fmt.Print(costs); err == nil {
+		fmt.Printf("\nGeometric mean against %s: %.3f\n", commit, costs.MeanRatio())
+	}
+	return errors.Join(err, costs.Wrong())
 }
