@@ -38,7 +38,7 @@ func TestDeployWithHolds(t *testing.T) {
 	try("deploy_and_rollback", true, func(h *holdsRun) { h.deployAndRollBack(old, main) })
 	try("rollback_and_deploy", false, func(h *holdsRun) { h.deployAndRollBack(main, old) })
 	try("grouped_table_with_a_TTL", true, func(h *holdsRun) {
-		h.args, h.buildsDiffer = append(h.args, "-lots"), true
+		h.args, h.hasLots = append(h.args, "-lots"), true
 		h.deployAndRollBack(old, main)
 	})
 	try("refused_rollback", true, func(h *holdsRun) { h.refusedRollback(old, main) })
@@ -52,6 +52,8 @@ type holdsRun struct {
 	keys   []string          // one for each partition
 	counts map[string]int    // of the windows, by the beginning of their result
 	lots   map[string]string // the rows of the table
+
+	hasLots bool
 }
 
 // lastSecond is the time of the records that close all windows.
@@ -109,7 +111,7 @@ func (h *holdsRun) call(keys []string, value string, second int) {
 
 // changeLots moves each row to another group, or deletes it, if the run has the table.
 func (h *holdsRun) changeLots(round, second int) {
-	for i := 0; i < 8 && h.buildsDiffer; i++ {
+	for i := 0; i < 8 && h.hasLots; i++ {
 		row, group := fmt.Sprint("lot", i), fmt.Sprint("g", (i+round)%3)
 		if (i+round)%4 == 0 {
 			group = ""

@@ -27,9 +27,6 @@ type run struct {
 	args []string
 	fail context.CancelCauseFunc
 
-	// buildsDiffer is set if main has a store that the release lacks. Only one build then has tasks.
-	buildsDiffer bool
-
 	instances []*instance
 	builds    [everystate.Steps][]string // that may have processed a step
 }
@@ -86,9 +83,7 @@ func (r *run) start(binary, dir string, args ...string) *instance {
 			r.fail(fmt.Errorf("%s has ended: %v", filepath.Base(binary), err))
 		}
 	}()
-	r.Until("the instance runs tasks", func() bool {
-		return in.said("running tasks:") || r.buildsDiffer && in.said("0 tasks assigned")
-	})
+	r.Until("the instance runs tasks", func() bool { return in.said("running tasks:") })
 	return in
 }
 
