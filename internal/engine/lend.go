@@ -131,6 +131,16 @@ func (t *Task) newestOf(lenders []progress.Lender, q *Question, s *progress.Surv
 	return at, idle
 }
 
+// newestKnown returns the newest time of some lenders, by this task and the last survey.
+func (t *Task) newestKnown(lenders []progress.Lender) int64 {
+	at, _ := t.ownNewest(lenders, t.presentTime, t.sentBy)
+	for i := 0; t.surveys.last != nil && i < len(lenders); i++ {
+		newest, _ := t.surveys.last.Newest(lenders[i], t.Partition)
+		at = max(at, newest)
+	}
+	return at
+}
+
 // ownNewest returns the newest time of the lenders in this task, and their inputs.
 func (t *Task) ownNewest(lenders []progress.Lender, ofInput func(int) int64, sent func(*graph.Node) int64) (at int64,
 	inputs []int) {

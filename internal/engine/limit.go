@@ -238,6 +238,9 @@ func (t *Task) HeldClocks() (all []HeldClock, err error) {
 		if g.time != nil {
 			c.Now, c.Received = max(g.limit, g.time.Now()), g.time.Received()
 		}
+		if g.node != nil && g.node.Rows != nil { // those do not lead
+			c.Received = min(c.Received, t.newestKnown(g.Lenders(false)))
+		}
 		if c.Now < c.Received && c.Node != nil && (g.time != nil || g.input >= 0) {
 			c.By = t.causeOf(g)
 			all = append(all, c)

@@ -23,5 +23,5 @@ func (p Patience) IsIdle(quiet int64) bool { return quiet >= int64(p) }
 // with it. Its records are old then, or have wrong event times.
 func (p Patience) IsStalled(still int64) bool { return still >= stalled && still/2 >= int64(p) }
 
-// IsPause reports whether it has had no records for so long that the time for IsStalled begins anew.
+// IsPause reports whether it has had no records for so long that the time of IsStalled restarts.
 func (p Patience) IsPause(quiet int64) bool { return quiet >= max(stalled/2, int64(p)) }

@@ -229,3 +229,21 @@ func TestNoticeOfLateRecordsNamesANudgeOnlyAfterOne(t *testing.T) {
 		})
 	}
 }
+
+// Rows do not lead the join, so its clock is not behind.
+func TestRowThatIsNewerThanTheStreamHoldsNoClockBack(t *testing.T) {
+	for _, key := range []func(stream) stream{
+		func(s stream) stream { return s }, func(s stream) stream { return s.SelectKey(byKey) },
+	} {
+		inWorld(t, 1, func(w world) {
+			w.SendAtOnce(record("other", "k", "old", second(0)), record("in", "k", "x", second(1)),
+				record("other", "k", "new", second(3600)))
+			r := w.start(0, func(b *topology.Builder) {
+				show(key(b.Stream(in)).JoinTableWithin("early", b.Table("rows", other, many), 24*time.Hour,
+					func(v, _ string) string { return v }).GroupByKey().Windowed(tenSeconds).Count("n").Final())
+			})
+			w.Wait(2 * time.Minute)
+			w.wantNothingHeld(r)
+		})
+	}
+}
