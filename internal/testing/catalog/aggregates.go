@@ -191,7 +191,7 @@ func (b *batch) checkExpiry(seen, input []rec, onlyGrows bool) error {
 		isGone := false
 		for _, u := range updates {
 			switch {
-			case u.isDelete && slices.ContainsFunc(input, func(r rec) bool { r.origin = 0; return r == u }):
+			case u.isDelete && slices.ContainsFunc(input, func(r rec) bool { return r.withoutOrigin() == u }):
 				row = nil
 			case u.isDelete:
 				isGone = true

@@ -34,6 +34,7 @@ type Topic struct {
 	Partitions int32
 	IsInput    bool // bursts write it
 	IsOutput   bool // Check needs its records
+	IsCompact  bool // a table is restored from it, so its cleanup.policy must be compact
 }
 
 // Burst is input that is written as one transaction.
@@ -47,7 +48,7 @@ type Record struct {
 	Topic      string
 	Partition  int32
 	Key, Value []byte
-	Time       int64 // Unix milliseconds, shortly before the year 2000
+	Time       int64 // Unix milliseconds, before the year 2000
 }
 
 // Hooks let records cost time. Both may be nil.

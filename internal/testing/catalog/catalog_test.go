@@ -26,8 +26,11 @@ func samples(e *entry, end ending) (all []*Case) {
 		r := rand.New(rand.NewPCG(seed, hash(e.name)))
 		d, c := &drawing{Rand: r, partitions: 1}, &Case{partitions: 1}
 		depth := min(int(seed)/32, 2) // Build refuses some entries right behind a source
-		if d.try(func() { d.finish(d.add(e, -1, depth)) }) {
-			c.link(d.choices)
+		if !d.try(func() { d.finish(d.add(e, -1, depth)) }) {
+			continue
+		}
+		// topologytest gives all topics the same number of partitions.
+		if c.link(d.choices); !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.width > 1 }) {
 			(&writer{Case: c, Rand: r}).write(end)
 			c.derive()
 			all = append(all, c)
@@ -208,7 +211,8 @@ func TestEveryStoreDeclaresItsRows(t *testing.T) {
 				_, g := build(t, c)
 				d := drive(t, c)
 				for _, s := range g.Stores() {
-					if slices.ContainsFunc(g.Globals, func(x *graph.GlobalTable) bool { return x.Store == s }) {
+					isGlobal := slices.ContainsFunc(g.Globals, func(x *graph.GlobalTable) bool { return x.Store == s })
+					if isGlobal || s.Source != "" { // it has no changelog
 						continue
 					}
 					has := false

@@ -137,7 +137,7 @@ func (n *node) decode(r Record) (rec, error) {
 	}
 	if x.key = x.key[:len(x.key)-tail]; tail > 0 {
 		x.start = int64(binary.BigEndian.Uint64(r.Key[len(r.Key)-8:]))
-		if x.end = x.start + n.windows.size; tail == 16 {
+		if x.end = n.windows.end(x.start); tail == 16 {
 			x.end = int64(binary.BigEndian.Uint64(r.Key[len(x.key):]))
 		}
 	}
@@ -164,14 +164,6 @@ func firstOptions(wants []want) (records []rec) {
 
 // mayFlush reports whether a cut-over may have made a node send its rows early.
 func (j *judge) mayFlush(n *node) bool { return j.WasCutOver && n.out.isTable() && n.has(holds) }
-
-// hasResultLeft reports whether a want has a result beside those of equal wants. If results may
-// repeat, one fits them all, also a copy that an operator on another path still holds.
-func hasResultLeft(w want, results, came []rec) bool {
-	first := w.options[0]
-	isEqual := func(r rec) bool { return r.name == first.name && r.time == first.time && r.value == first.value }
-	return len(where(came, isEqual)) < len(where(results, func(r rec) bool { return w.fits(r, true) }))
-}
 
 func isTimeless(w want) bool { return w.isTimeless }
 
@@ -216,18 +208,21 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 		f.areEventsUnknown = j.AtLeastOnce
 		return nil
 	}
-	resultOf, extra := match(all.events, results, j.AtLeastOnce, func(want) bool { return true })
+	m, extra := match(all.events, results, j.AtLeastOnce, func(want) bool { return true })
 	// Under an exception, one attempt may close a window before a record, and the next one after it.
 	mayDiffer := j.AtLeastOnce && n.has(holds) && j.excepts(n)
 	if extra >= 0 && !mayDiffer {
 		return wrongResult(results[extra], all.events)
 	}
+	// If results may repeat, one fits all equal wants, also a copy that an operator on another path
+	// still holds. So no more of those have come than there are results.
 	var came []rec
+	equals := map[rec]int{}
 	for i, w := range all.events {
-		if at := resultOf[i]; at >= 0 {
+		if at := m.resultOf[i]; at >= 0 {
 			results[at].origin = w.origin()
-			if j.AtLeastOnce && hasResultLeft(w, results, came) {
-				came = append(came, w.options[0])
+			if r := w.options[0].withoutOrigin(); j.AtLeastOnce && equals[r] < m.fits[i] {
+				came, equals[r] = append(came, w.options[0]), equals[r]+1
 			}
 			if w.due > j.newest && j.CloseIdle == 0 && !w.isEarlyToo && !j.AtLeastOnce && !j.mayFlush(n) {
 				return fmt.Errorf("it has sent %v before any source has reached %s", results[at], clockText(w.due))
@@ -243,8 +238,8 @@ func (j *judge) judgeEvents(n *node, f *facts, isDue func(string, int64) bool) e
 		f.events[sent] = came
 	}
 	mustCome := func(w want) bool { return !w.isOptional && isDue(w.options[0].key, w.due) }
-	resultOf, _ = match(due.events, results, j.AtLeastOnce, mustCome)
-	last := map[name]int{}
+	m, _ = match(due.events, results, j.AtLeastOnce, mustCome)
+	resultOf, last := m.resultOf, map[name]int{}
 	for i, w := range due.events {
 		name := w.options[0].name
 		switch {

@@ -87,6 +87,8 @@ func TestModelsAgreeWithExamples(t *testing.T) {
 			"a[0,10]=3@10, a[20.5,20.5]=4@20.5"},
 		{"Builder.Stream Builder.Stream Stream.OuterJoin", "0/a@0 0/b@1 1/a@10 1/a@10.5", tumbling,
 			"a=5@10, b=2@1, a=8@10.5"},
+		{grouped + "Grouped.Windowed Windowed.Reduce", "0/a@39.999 0/a@40 0/a@50", calendar, // months, in Berlin
+			"a[-2.67836e+06,40]=1@39.999, a[40,2.41924e+06]=6@50"},
 		{"Builder.Stream Stream.Deduplicate", "0/a@0 0/a@10 0/a@12", tumbling, "a=1@0, a=4@12"},
 		{"Builder.Stream Stream.ProcessValues/timers", "0/a@3", tumbling, "a=1@13"},
 		// The TTL is 11.5 s. With a lag of 1 s, a gap of 11 s may or may not end an aggregate.
@@ -184,6 +186,41 @@ func TestLookUpMustFindTheRowsBeforeItsRecord(t *testing.T) {
 		c := example(x.operators, x.records)
 		if got := regexp.MustCompile(`=\d+`).ReplaceAllString(predicted(t, c), ""); got != x.want {
 			t.Errorf("%s of %s:\ngot  %s\nwant %s", x.operators, x.records, got, x.want)
+		}
+	}
+}
+
+func TestSessionsMayBeCutOnlyWhereTheyAreTooLong(t *testing.T) {
+	c := example("Builder.Stream Stream.GroupByKey Grouped.Sessions/MaxLength Sessions.Count", "0/a@0 0/a@9 0/a@18 0/a@27")
+	b := &batch{node: c.nodes[3], judge: c.newJudge(Observed{})}
+	b.windows = windows{shape: session, size: 10_000, longest: 20_000}
+	for cuts, isRight := range map[string]bool{ // start, end and count
+		"0-18:3 27-27:1": true, "0-9:2 18-27:2": true,
+		"0-27:4": false, "0-9:2 18-18:1 27-27:1": false, "0-18:3": false, "0-18:3 18-27:2": false, "0-9:3 18-27:1": false,
+	} {
+		var sessions []rec
+		for field := range strings.FieldsSeq(cuts) {
+			var start, end, n int64
+			fmt.Sscanf(field, "%d-%d:%d", &start, &end, &n)
+			start, end = epoch+start*1000, epoch+end*1000
+			sessions = append(sessions, rec{name: name{"a", start, end}, value: n, time: end})
+		}
+		if err := b.checkCuts(count, sessions, c.written(c.nodes[0])); (err == nil) != isRight {
+			t.Errorf("%s: %v", cuts, err)
+		}
+	}
+}
+
+func TestAnswerCompletesOneMatchWithoutOverlap(t *testing.T) {
+	for operator, want := range map[string]string{"Sequence": "a=5@3", "Sequence/Overlap": "a=5@3, a=6@3"} {
+		c := example("Builder.Stream Stream."+operator, "0/a@1 0/a@2 0/a@3 0/a@4")
+		for i, r := range c.Bursts[0].Records { // two open, and two answer
+			for mark := uint32(1); mark == 1 || opens(decode(r).value) != (i < 2); mark++ {
+				binary.BigEndian.PutUint32(r.Value, mark)
+			}
+		}
+		if got := predicted(t, c); got != want {
+			t.Errorf("%s: got %s, want %s", operator, got, want)
 		}
 	}
 }

@@ -39,8 +39,10 @@ func Draw(seed uint64) *Case {
 	if r.IntN(4) > 0 {
 		d.extend(func() { d.addWindow(d.lastStream()) })
 	}
+	if c.link(d.choices); e == closeIdle && c.slack > day { // no history waits for days of the wall clock
+		c.CloseIdle, e = 0, oneGoesOn
+	}
 	c.closesAll = e == closeIdle && c.CloseIdle == 0
-	c.link(d.choices)
 	w.Case = c
 	w.write(e)
 	c.derive()
@@ -109,7 +111,8 @@ func (d *drawing) isSmall() bool {
 		switch {
 		case len(c.from) == 0:
 			results[i], sources = 1, sources+1
-		case c.is&makesWindow != 0 && c.shape != tumbling, len(c.from) > 1 && c.is&hasClock != 0 && c.is&looksUp == 0:
+		case c.is&makesWindow != 0 && c.shape != tumbling && c.shape != calendar,
+			len(c.from) > 1 && c.is&hasClock != 0 && c.is&looksUp == 0:
 			results[i] *= 2
 		}
 	}
@@ -163,7 +166,7 @@ func (d *drawing) shapeOf(e *entry) shape {
 	case aSliced:
 		return hopping
 	}
-	return oneOf(d.Rand, tumbling, tumbling, tumbling, hopping, sliding)
+	return oneOf(d.Rand, tumbling, tumbling, tumbling, tumbling, tumbling, hopping, hopping, sliding, sliding, calendar)
 }
 
 func (d *drawing) windowsOf(i int) *choice {

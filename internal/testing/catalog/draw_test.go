@@ -13,12 +13,24 @@ func TestSeedsInARowHaveEveryPairThatBuildAccepts(t *testing.T) {
 	if n := len(candidates()); n > 5000 {
 		t.Fatalf("5,000 seeds cannot have %d pairs", n)
 	}
-	seen := map[[2]string]bool{}
+	seen, options := map[[2]string]bool{}, map[string]bool{}
 	for i := range candidates() {
 		seed, c := uint64(123_456+i), &Case{partitions: 1}
 		c.link(steered(rand.New(rand.NewPCG(seed, 1)), seed).choices)
 		for _, p := range c.Pairs() {
 			seen[p] = true
+		}
+		for _, n := range c.nodes {
+			for _, option := range n.options {
+				options[option] = true
+			}
+		}
+	}
+	// Draw takes back what Build refuses, so a mistake could hide an option.
+	for option := range strings.FieldsSeq(`TTL Repartitioned SourceIsChangelog PartitionedBy HotKeys Shared timers Every
+		MaxRecords WaitFor Stored ThenNot Overlap UntilWindowCloses UnmatchedLate MaxLength calendar`) {
+		if !options[option] {
+			t.Errorf("no seed has %s", option)
 		}
 	}
 	possible := PossiblePairs()

@@ -8,7 +8,9 @@ import (
 )
 
 const (
-	epoch = 946_512_000_000 // two days before the clock of testing/synctest begins
+	// epoch is 40 s before Thursday, 1 February 1990 in Berlin, where a window of each calendar ends.
+	// Months of input stay before the year 2000, in which the clock of testing/synctest begins.
+	epoch = 633_826_760_000
 	// grid is the unit of times and spans, so that records often lie on the bounds of windows.
 	grid = 500
 	// mostRecords keeps a history short. The last burst may have more.
@@ -71,7 +73,7 @@ func (w *writer) goOn(e ending) {
 	for chosen == nil || !chosen.isSource() || chosen.out == aGlobal {
 		chosen = oneOf(w.Rand, w.nodes...)
 	}
-	partition := w.IntN(w.partitions)
+	partition := w.IntN(chosen.width)
 	w.eachPartition(func(n *node, p int) {
 		if e == allGoOn || n == chosen && p == partition {
 			w.append(&b, n, p, w.end+n.lagIn+grid, 1+w.IntN(3))
@@ -82,7 +84,7 @@ func (w *writer) goOn(e ending) {
 
 func (c *Case) eachPartition(f func(n *node, p int)) {
 	for _, n := range c.nodes {
-		for p := 0; n.isSource() && p < c.partitions; p++ {
+		for p := 0; n.isSource() && p < n.width; p++ {
 			f(n, p)
 		}
 	}
@@ -108,7 +110,7 @@ func (w *writer) append(b *Burst, n *node, p int, at int64, count int) {
 		}
 		*newest = max(*newest, t)
 		key := oneOf(w.Rand, keys...)
-		for w.partitionOf(key) != p {
+		for partitionOf(key, n.width) != p {
 			key = oneOf(w.Rand, keys...)
 		}
 		w.records++

@@ -21,10 +21,10 @@ var joinEntries = []entry{
 		return s.stream().Join(s.id, s.arg[stream](1), s.within(), innerPair, s.state()...)
 	}, joinStreams(inner)},
 	{"Stream.LeftJoin", twoStreams, aStream, needsKey | hasClock | holds, func(s site) any {
-		return s.stream().LeftJoin(s.id, s.arg[stream](1), s.within(), leftPair, s.state()...)
+		return s.stream().LeftJoin(s.id, s.arg[stream](1), s.within(), leftPair, s.joining()...)
 	}, joinStreams(left)},
 	{"Stream.OuterJoin", twoStreams, aStream, needsKey | hasClock | holds, func(s site) any {
-		return s.stream().OuterJoin(s.id, s.arg[stream](1), s.within(), pair, s.state()...)
+		return s.stream().OuterJoin(s.id, s.arg[stream](1), s.within(), pair, s.joining()...)
 	}, joinStreams(outer)},
 	{"Stream.JoinTable", withTable, aStream, looksUp, func(s site) any {
 		return s.stream().JoinTable(s.table(1), innerEnrich)
@@ -68,6 +68,13 @@ func (s site) within() window.JoinSpec {
 	return window.Following(ms(s.span)).Before(ms(s.earlier())).Grace(ms(s.grace))
 }
 
+func (s site) joining() []topology.StateOption {
+	if s.uses("UnmatchedLate") {
+		return append(s.state(), topology.UnmatchedLate())
+	}
+	return s.state()
+}
+
 func (s site) waitFor() []topology.AsOfOption {
 	if s.uses("WaitFor") {
 		return []topology.AsOfOption{topology.WaitFor(s.id, ms(s.grace))}
@@ -101,6 +108,9 @@ func joinStreams(kind joinKind) func(*batch) {
 				var values [2]*int64
 				values[side] = &r.value
 				w := exactly(r.with(pair(values[0], values[1]))).at(r.time + wait + b.grace + 1)
+				if b.uses("UnmatchedLate") { // it may wait once more, as long as records are kept
+					w.due, w.isEarlyToo = w.due+earlier+b.span+b.grace, true
+				}
 				b.expect(w.optionalIf(hasPartner[side][i] || b.mayBeDropped(r.time, r.time)))
 			}
 		}

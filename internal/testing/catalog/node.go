@@ -31,6 +31,7 @@ type node struct {
 	is                traits // those of the entry, and of its options
 	options           []string
 	isTapped          bool
+	width             int // the partitions of a source's topic
 
 	lagIn, lag int64 // the most that its input and its results can have
 	grace      int64 // or the wait that takes the lag out
@@ -133,7 +134,14 @@ func (n *node) chooseOptions() {
 	offer("TTL", n.expires && n.has(bounded), hasClock|holds|byTask)
 	switch n.name {
 	case "Builder.Stream", "Builder.Table":
-		offer("Repartitioned", n.chance("Repartitioned", 6), viaTopic)
+		offer("Repartitioned", n.chance("Repartitioned", 5), viaTopic)
+		offer("SourceIsChangelog", n.out == aTable && n.options == nil && n.chance("SourceIsChangelog", 4), 0)
+	case "Stream.LeftJoin", "Stream.OuterJoin":
+		offer("UnmatchedLate", n.chance("UnmatchedLate", 4), 0)
+	case "Grouped.Windowed", "Cogrouped.Windowed":
+		offer("calendar", n.shape == calendar, 0)
+	case "Grouped.Sessions", "Cogrouped.Sessions":
+		offer("MaxLength", n.chance("MaxLength", 3), 0)
 	case "Builder.VersionedTable":
 		offer("PartitionedBy", n.chance("PartitionedBy", 4), 0)
 	case "Stream.GroupBy", "Stream.GroupByKey":
@@ -157,6 +165,7 @@ func (n *node) chooseOptions() {
 		offer("Stored", n.chance("Stored", 2), 0)
 	case "Stream.Sequence":
 		offer("ThenNot", n.chance("ThenNot", 2), holds)
+		offer("Overlap", n.chance("Overlap", 2), 0)
 	case "WindowTable.Suppress":
 		offer("UntilWindowCloses", !n.chance("until", 3), closes)
 	}
@@ -166,8 +175,11 @@ func (c *Case) followKeys(n *node) {
 	if n.isSource() && !n.has(viaTopic) {
 		n.root = n
 	}
+	if n.width = c.partitions; n.uses("Repartitioned") || n.out == aGlobal { // they need not be co-partitioned
+		n.width = int(n.pick("width", 1, 2, mostPartitions))
+	}
 	n.isRemote, n.isExposed, n.keepsTimes = n.has(viaTopic), n.isReckless, true
-	n.hasWriters = n.isRemote && c.partitions > 1
+	n.hasWriters = n.isRemote && n.width > 1
 	n.isOrdered = len(n.parents) == 1 && !n.has(delays)
 	for i, p := range n.parents {
 		crosses := n.crosses(i)
@@ -258,9 +270,16 @@ func (n *node) followWindows() {
 	switch {
 	case n.has(makesWindow):
 		n.windows = windows{shape: n.shape, size: n.span, grace: n.grace}
-		n.delay += 2*n.span + n.grace
+		if n.shape == calendar {
+			n.windows.size = [...]int64{week, day, month}[n.span/grid%3]
+		} else if n.uses("MaxLength") {
+			n.windows.longest = n.span * int64(n.pick("longest", 1, 2))
+		}
+		n.delay += 2*n.windows.size + n.grace
 	case n.ttl > 0:
 		n.delay += 2 * n.ttl
+	case n.uses("UnmatchedLate"):
+		n.delay += 3*n.span + 3*n.grace + grid
 	case n.has(holds):
 		n.delay += n.span + 2*n.grace + grid
 	case n.has(shifts):
@@ -280,17 +299,18 @@ func (c *Case) derive() {
 	c.Topics = nil
 	stages := 0
 	for _, n := range c.nodes {
-		add := func(name string, isInput, isOutput bool) {
-			c.Topics = append(c.Topics, Topic{name, int32(c.partitions), isInput, isOutput})
+		add := func(name string, isOutput bool) {
+			c.Topics = append(c.Topics, Topic{Name: name, Partitions: int32(c.partitions), IsOutput: isOutput})
 		}
 		if n.isSource() {
-			add(n.input(), true, false)
+			c.Topics = append(c.Topics,
+				Topic{Name: n.input(), Partitions: int32(n.width), IsInput: true, IsCompact: n.uses("SourceIsChangelog")})
 		}
 		if strings.HasSuffix(n.name, ".To") || n.name == "Stream.ToEach" {
-			add(n.via(), false, n.name == "Stream.ToEach")
+			add(n.via(), n.name == "Stream.ToEach")
 		}
 		if n.isTapped {
-			add(n.output(), false, true)
+			add(n.output(), true)
 		}
 		if n.has(holds) {
 			stages++

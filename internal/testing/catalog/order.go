@@ -2,9 +2,6 @@ package catalog
 
 import (
 	"fmt"
-	"slices"
-
-	"github.com/kolkstreams/kolk/topology"
 )
 
 // orderEntries are the operators of one stream that have state.
@@ -37,13 +34,7 @@ var orderEntries = []entry{
 		return s.stream().Deduplicate(s.id, ms(s.horizon()), idOf, s.state()...)
 	}, deduplicate},
 	{"Stream.Sequence", oneStream, aStream, needsKey | hasClock, func(s site) any {
-		p := topology.First("a", opens)
-		if s.uses("ThenNot") {
-			p = p.ThenNot("b", answers)
-		} else {
-			p = p.Then("b", answers)
-		}
-		return s.stream().Sequence(s.id, p.Within(ms(s.horizon())).Overlap().MaxPartial(10_000), matched, s.state()...)
+		return s.stream().Sequence(s.id, s.pattern(), matched, s.state()...)
 	}, sequence},
 }
 
@@ -124,55 +115,5 @@ func deduplicate(b *batch) {
 			}
 		}
 		return nil
-	}
-}
-
-func opens(v int64) bool   { return score(v)%2 == 0 }
-func answers(v int64) bool { return !opens(v) }
-
-func matched(_ string, m topology.Match[int64]) int64 {
-	if m.Has("b") {
-		return innerPair(m.At("a"), m.At("b"))
-	}
-	return leftPair(m.At("a"), nil)
-}
-
-// sequence follows each partial match on its own, as matches may overlap. A match may be over when
-// an answer comes that is within its lag of the deadline.
-func sequence(b *batch) {
-	records, isOrdered := b.arrived()
-	for _, group := range byName(records) {
-		for i, a := range group {
-			if !opens(a.value) {
-				continue
-			}
-			deadline, others := a.time+b.horizon(), group
-			if isOrdered {
-				others = group[i+1:]
-			}
-			others = where(others, func(r rec) bool {
-				return answers(r.value) && a.time-b.horizon() <= r.time && r.time <= deadline
-			})
-			isSure := func(r rec) bool { return isOrdered && !b.isExcepted() && r.time+b.lagIn <= deadline }
-			if b.uses("ThenNot") {
-				if !slices.ContainsFunc(others, isSure) {
-					w := exactly(rec{name: a.name, value: leftPair(a.value, nil), time: deadline}).at(deadline + 1)
-					b.expect(w.optionalIf(len(others) > 0 || b.mayBeDropped(a.time, a.time)))
-				}
-				continue
-			}
-			if len(others) == 0 {
-				continue
-			}
-			w := want{due: always, isOptional: !slices.ContainsFunc(others, isSure)}
-			if isOrdered && !b.isExcepted() {
-				others = others[:1]
-			}
-			for _, r := range others {
-				w.options = append(w.options, r.with(innerPair(a.value, r.value)))
-			}
-			w.options = byTime(w.options)
-			b.expect(w)
-		}
 	}
 }

@@ -56,7 +56,7 @@ func (c *Case) findPeers() {
 			n.first, first = first, first+mostPartitions
 			for p := range c.partitions {
 				if n.reach[p] = 1 << (n.first + p); n.has(viaTopic) {
-					n.reach[p] = (1<<c.partitions - 1) << n.first
+					n.reach[p] = (1<<n.width - 1) << n.first
 				}
 			}
 			n.before = n.reach
@@ -75,7 +75,7 @@ func (c *Case) findPeers() {
 				parent.meet[q] |= n.before[p] // rows meet other rows; the stream does not
 			}
 		})
-		for p := 0; n.isSource() && n.has(viaTopic) && p < c.partitions; p++ {
+		for p := 0; n.isSource() && n.has(viaTopic) && p < mostPartitions; p++ {
 			n.meet[p] |= n.meet[0] | n.meet[1] | n.meet[2]
 		}
 	}

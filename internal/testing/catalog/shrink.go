@@ -149,9 +149,11 @@ func (c *Case) simpler(yield func(draft) bool) {
 	for n := 1; n < c.partitions; n++ {
 		d := c.draft()
 		d.partitions = n
+		d.link(d.choices)
 		for _, b := range d.Bursts {
 			for i, r := range b.Records {
-				b.Records[i].Partition = int32(d.partitionOf(string(r.Key)))
+				source := d.nodes[slices.IndexFunc(d.nodes, func(n *node) bool { return n.input() == r.Topic })]
+				b.Records[i].Partition = int32(partitionOf(string(r.Key), source.width))
 			}
 			slices.SortStableFunc(b.Records, func(x, y Record) int {
 				return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition),

@@ -6,7 +6,7 @@ import (
 )
 
 // history is longer than any input, so no version is forgotten.
-const history = 24 * 3600 * 1000
+const history = 3650 * day
 
 var sourceEntries = []entry{
 	{"Builder.Stream", nil, aStream, 0, func(s site) any { return s.b.Stream(s.source()) }, read},
@@ -14,7 +14,11 @@ var sourceEntries = []entry{
 		return s.b.StreamMatching(topic("all-"+s.id), s.input()+".*", s.partitions)
 	}, read},
 	{"Builder.Table", nil, aTable, bounded, func(s site) any {
-		return s.b.Table(s.id, s.source(), s.bound(), s.tableState()...)
+		options := s.tableState()
+		if s.uses("SourceIsChangelog") {
+			options = append(options, topology.SourceIsChangelog())
+		}
+		return s.b.Table(s.id, s.source(), s.bound(), options...)
 	}, read},
 	{"Builder.VersionedTable", nil, aVersioned, 0, func(s site) any {
 		return s.b.VersionedTable(s.id, s.source(), few, ms(history), s.tableState()...)
@@ -26,7 +30,7 @@ var sourceEntries = []entry{
 
 func (s site) source() topology.Topic[string, int64] {
 	if s.uses("Repartitioned") {
-		return topic(s.input()).Repartitioned()
+		return topic(s.input()).Repartitioned(topology.Partitions(s.partitions))
 	}
 	if s.uses("PartitionedBy") {
 		return topic(s.input()).PartitionedByKey(partitionOf)

@@ -50,7 +50,7 @@ func (n *node) String() string {
 		s += fmt.Sprint(", span ", ms(n.span), ", grace ", ms(n.grace))
 	}
 	if n.isSource() {
-		s += fmt.Sprint(", lag ", ms(n.lagIn))
+		s += fmt.Sprint(", lag ", ms(n.lagIn), ", partitions ", n.width)
 	}
 	if n.isReckless {
 		s += ", under an exception"

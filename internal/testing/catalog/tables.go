@@ -98,8 +98,7 @@ func fewerUpdates(b *batch) {
 	first := indexByName(byTime(parent.seen))
 	if b.anyEvents = parent.areEventsUnknown; !b.anyEvents {
 		for _, r := range parent.events[sent] {
-			r.origin = 0
-			w := exactly(r).optionalIf(true)
+			w := exactly(r.withoutOrigin()).optionalIf(true)
 			if b.has(holds) && !b.uses("MaxRecords") {
 				w.due = first[r.name][0].time + b.span
 			}
@@ -134,7 +133,11 @@ func (b *batch) checkWaits(seen []rec) error {
 			if slices.Contains(updates[i+1:], u) {
 				break // either may be the one that was sent
 			}
-			if next := updates[i+1]; next.time+b.lagIn < since+b.span {
+			next, lag := updates[i+1], b.lagIn
+			if next.isDelete && b.windows.shape == session {
+				lag += b.windows.size // it has the session's end, and its record is up to a gap later
+			}
+			if next.time+lag < since+b.span {
 				return fmt.Errorf("it has sent %v before %v, although the row waited only since %s", u, next, clockText(since))
 			}
 			since, sent = never, sent[1:]

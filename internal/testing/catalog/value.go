@@ -97,6 +97,8 @@ type name struct {
 
 func (r rec) with(value int64) rec { r.value = value; return r }
 
+func (r rec) withoutOrigin() rec { r.origin = 0; return r }
+
 func (n name) String() string {
 	if n.end == 0 {
 		return n.key

@@ -78,18 +78,19 @@ func (w want) String() string {
 type matching struct {
 	fitting  [][]int // the wants of each result
 	resultOf []int   // by want; -1 if it has none
+	fits     []int   // by want: how many results fit it
 	visited  []int
 }
 
 // match returns the result of each want, and the first result that has no want, or -1. Only the
 // wants for which counts is true take part. If results may repeat, they share their wants.
-func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) (resultOf []int, extra int) {
+func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) (m matching, extra int) {
 	type place struct {
 		name
 		time int64
 	}
 	index := map[place][]int{}
-	m := matching{make([][]int, len(results)), make([]int, len(wants)), make([]int, len(wants))}
+	m = matching{make([][]int, len(results)), make([]int, len(wants)), make([]int, len(wants)), make([]int, len(wants))}
 	for i, w := range wants {
 		m.resultOf[i] = -1
 		p := place{w.options[0].name, w.options[0].time}
@@ -110,7 +111,7 @@ func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) 
 			}
 		}
 		for _, j := range m.fitting[i] {
-			if mayRepeat {
+			if m.fits[j]++; mayRepeat {
 				m.resultOf[j] = i
 			}
 		}
@@ -118,7 +119,7 @@ func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) 
 			extra = i
 		}
 	}
-	return m.resultOf, extra
+	return m, extra
 }
 
 // place finds a want for a result, and moves other results if it must.

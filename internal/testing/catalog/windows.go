@@ -2,6 +2,9 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
+	"time"
+	_ "time/tzdata" // for berlin
 
 	"github.com/kolkstreams/kolk/window"
 )
@@ -88,13 +91,15 @@ type shape int
 const (
 	tumbling shape = iota
 	hopping
+	calendar // days, weeks or months
 	sliding
 	session
 )
 
 type windows struct {
 	shape       shape
-	size, grace int64 // the size of sessions is their gap
+	size, grace int64 // the size of sessions is their gap, and that of months 31 days
+	longest     int64 // of sessions; 0 if they have no MaxLength
 	isRegrouped bool  // records bring their windows
 }
 
@@ -106,14 +111,59 @@ func (w windows) advance() int64 {
 	return w.size
 }
 
-func (w windows) spec() window.Spec {
-	if w.shape == sliding {
-		return window.Sliding(ms(w.size)).Grace(ms(w.grace))
+const (
+	day   = 24 * 3600 * 1000
+	week  = 7 * day
+	month = 31 * day
+)
+
+var berlin, _ = time.LoadLocation("Europe/Berlin") // of time/tzdata
+
+// around returns the bounds of the calendar window that has a time.
+func (w windows) around(t int64) (start, end int64) {
+	at := time.UnixMilli(t).In(berlin)
+	y, m, d := at.Date()
+	months, days := 0, int(w.size/day)
+	switch w.size {
+	case week:
+		d -= int(at.Weekday()+7-time.Thursday) % 7
+	case month:
+		d, months, days = 1, 1, 0
 	}
-	return window.Hopping(ms(w.size), ms(w.advance())).Grace(ms(w.grace))
+	first := time.Date(y, m, d, 0, 0, 0, 0, berlin)
+	return first.UnixMilli(), first.AddDate(0, months, days).UnixMilli()
 }
 
-func (w windows) sessions() window.SessionSpec { return window.Sessions(ms(w.size)).Grace(ms(w.grace)) }
+// end returns that of a window which is no session.
+func (w windows) end(start int64) (end int64) {
+	if end = start + w.size; w.shape == calendar {
+		_, end = w.around(start)
+	}
+	return end
+}
+
+func (w windows) spec() window.Spec {
+	spec := window.Hopping(ms(w.size), ms(w.advance()))
+	switch {
+	case w.shape == sliding:
+		spec = window.Sliding(ms(w.size))
+	case w.size == day:
+		spec = window.Daily(berlin)
+	case w.size == week:
+		spec = window.Weekly(berlin, time.Thursday)
+	case w.size == month:
+		spec = window.Monthly(berlin)
+	}
+	return spec.Grace(ms(w.grace))
+}
+
+func (w windows) sessions() window.SessionSpec {
+	spec := window.Sessions(ms(w.size)).Grace(ms(w.grace))
+	if w.longest > 0 {
+		return spec.MaxLength(ms(w.longest))
+	}
+	return spec
+}
 
 // closing returns the time at which a window closes.
 func (w windows) closing(n name) int64 {
@@ -148,6 +198,9 @@ func (w windows) assign(records []rec) [][]rec {
 					put(group[first:i+1], group[first].time, r.time)
 					first = i + 1
 				}
+			case calendar:
+				start, end := w.around(r.time)
+				put(group[i:i+1], start, end)
 			case sliding:
 				for _, start := range []int64{r.time - w.size, r.time + 1} {
 					if !isMade[start] {
@@ -191,6 +244,12 @@ func inWindows(f fold) func(*batch) {
 			return
 		}
 		groups := b.windows.assign(records)
+		isTooLong := func(group []rec) bool { return group[0].end-group[0].start > b.windows.longest }
+		if b.windows.longest > 0 && slices.ContainsFunc(groups, isTooLong) {
+			b.anyRows = true // where it is cut depends on order
+			b.check = func(seen []rec) error { return b.checkCuts(f, lastRows(seen), records) }
+			return
+		}
 		if b.windows.shape < sliding {
 			b.checkSteps(f, groups)
 		}
@@ -217,6 +276,28 @@ func checkSessions(sessions, records []rec) error {
 		}
 	}
 	return nil
+}
+
+// checkCuts demands what holds in every order for sessions with a MaxLength. They are no longer,
+// and each is the session of the records between its bounds. Two that are at most a gap apart are
+// too long together. A second attempt may cut elsewhere, so then each record only needs a session.
+func (b *batch) checkCuts(f fold, sessions, records []rec) error {
+	for i, s := range sessions {
+		within := b.windows.assign(where(records, func(r rec) bool {
+			return r.key == s.key && s.start <= r.time && r.time <= s.end
+		}))
+		switch before := sessions[max(i-1, 0)]; {
+		case s.end-s.start > b.windows.longest:
+			return fmt.Errorf("the session %v is longer than MaxLength", s)
+		case b.AtLeastOnce:
+		case len(within) != 1 || f.of(within[0]) != s:
+			return fmt.Errorf("%w: the session %v is not that of %v", ErrMissing, s, within)
+		case i > 0 && before.key == s.key && (s.start <= before.end ||
+			s.start-before.end <= b.windows.size && s.end-before.start <= b.windows.longest):
+			return fmt.Errorf("%w: the sessions %v and %v are not merged", ErrMissing, before, s)
+		}
+	}
+	return checkSessions(sessions, records)
 }
 
 // final sends each row once.

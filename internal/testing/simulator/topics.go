@@ -24,7 +24,11 @@ func (s *run) client(opts ...kgo.Opt) (*kgo.Client, error) {
 func (s *run) createTopics() error {
 	r := rand.New(rand.NewPCG(s.Seed, 3))
 	for _, t := range s.Case.Topics {
-		_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, map[string]*string{"retention.ms": new("-1")}, t.Name)
+		configs := map[string]*string{"retention.ms": new("-1")}
+		if t.IsCompact { // a century's lag keeps all records for the oracle
+			configs["cleanup.policy"], configs["min.compaction.lag.ms"] = new("compact"), new("3155760000000")
+		}
+		_, err := s.admin.CreateTopic(s.ctx, t.Partitions, -1, configs, t.Name)
 		for p := int32(0); p < t.Partitions && s.SetLeader != nil && err == nil; p++ {
 			err = s.SetLeader(t.Name, p, r.IntN(len(s.Brokers)))
 		}
