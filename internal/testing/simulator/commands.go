@@ -65,19 +65,16 @@ func (s *run) dualRun(r *rand.Rand) {
 		s.command(old, "dualrun compare", label)
 	}
 	writer, other := old, trial
+	cuts := handover{trial: trial, since: since}
 	for _, way := range []string{"", "--back"}[:pick(r, 0, 1, 1, 1, 2)] {
 		s.wasCutOver.Store(true) // also one that is refused may have sent rows
 		if s.sleep(upTo(r, 10*ms, 3*time.Second)); s.insist(old, "dualrun cutover", label, way) != nil {
 			break
 		}
 		writer, other = other, writer
-		s.check(s.compareVersions(writer, func(r *kgo.Record) bool {
-			if by := s.versions.writerOf(r); writer == old || by == trial {
-				return writer == old && by == trial
-			}
-			return r.Offset >= since[partition{topic: r.Topic, number: r.Partition}]
-		}))
+		s.check(s.compareVersions(&cuts, writer))
 	}
+	s.followHeir(&cuts)
 	s.mu.Lock()
 	s.live, s.retired = writer, append(s.retired, other)
 	s.mu.Unlock()

@@ -14,7 +14,8 @@
 //     partitions at once, and is never delayed if the case has MaxIdle or CloseIdle.
 //   - Faults happen in the instances' connections. Only a new leader needs the broker's help.
 //   - No mutex is held while time passes, here or in kolk: virtual time would stop.
-//   - After a cut-over, a node is not judged if the two versions have differed before it.
+//   - After a cut-over of versions that differ, the heir's own results are judged. A node is left
+//     out only behind one of which just one version had more results.
 //   - A killed instance loses its network, and then stops. So its disk has no torn write.
 //
 // # Where to look

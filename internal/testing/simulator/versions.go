@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
@@ -16,14 +17,29 @@ import (
 
 // Some results depend on the order of records, so two versions of one build can differ and both be
 // right. After a cut-over the outputs then begin with the results of one version, and go on with
-// what follows from those of the other. No model explains that. So the versions are compared at
-// each cut-over, and a node is not judged if they differ before it. What a cut-over itself loses or
-// repeats is only on one side, in the node's own topic, and is judged.
+// what follows from those of the other. No model explains that. So the oracle then gets the heir's
+// own results, from its trial topics, in place of the giver's.
+//
+// What a cut-over itself loses or repeats is only on one side. So a topic with such a difference
+// stays as it is, and is judged. Only the nodes behind it are not.
 
-// versions is what is known of the applications that have written the outputs.
+// versions is what is known of the applications that have written the outputs. Only commands
+// change the fields after the first, and they have ended before the first verdict.
 type versions struct {
-	writers sync.Map // the application, by producer id
-	differ  sync.Map // by output topic: whether each version has a result that the other lacks
+	writers sync.Map            // the application, by producer id
+	next    map[partition]int64 // of trial topics: where the last cut-over has left them
+	excused []string            // output topics
+}
+
+// handover is what the cut-overs of one dual run have shown.
+type handover struct {
+	trial string              // the new version
+	since map[partition]int64 // the ends of the outputs at its savepoint; nil if it has none
+
+	former []*kgo.Record  // the results of the old version at the first cut-over
+	own    []*kgo.Record  // those of the heir at the last one
+	seen   int            // how many records of the outputs were read by then
+	sides  map[string]int // by topic: the most versions that had a result which the other lacked
 }
 
 // writer notes the producer ids of an application.
@@ -65,63 +81,131 @@ func savedEnds(dir string) (map[partition]int64, error) {
 	return ends, nil
 }
 
-// compareVersions compares what a version has sent to its trial topics with the real results of
-// the same input.
-func (s *run) compareVersions(heir string, isOfSameInput func(*kgo.Record) bool) error {
-	all, err := s.admin.ListTopics(s.ctx)
-	if err != nil {
-		return err
+// compareVersions compares what the heir has sent to its trial topics with the real results of the
+// same input.
+func (s *run) compareVersions(h *handover, heir string) error {
+	tried, err := s.readTrial(heir)
+	if _, readErr := s.read(s.outputs); err != nil || readErr != nil {
+		return errors.Join(err, readErr)
 	}
-	topics := s.topics(isOutput)
-	for _, name := range s.topics(isOutput) {
-		if trial := graph.TrialTopic(heir, name); all.Has(trial) {
-			topics = append(topics, trial)
-		}
+	byTrial := func(r *kgo.Record) bool { return s.versions.writerOf(r) == h.trial }
+	given, _ := split(s.outputs.records, byTrial)
+	byNew, taken := split(s.outputs.records[h.seen:], byTrial)
+	if heir != h.trial {
+		h.own = h.former
+	} else {
+		h.sides, h.former, taken = make(map[string]int), taken, byNew
+		h.own, given = split(h.former, func(r *kgo.Record) bool {
+			return h.since != nil && r.Offset < h.since[partition{topic: r.Topic, number: r.Partition}]
+		})
 	}
-	o, err := s.newReader(topics)
-	if err != nil {
-		return err
-	}
-	defer o.client.Close()
-	if _, err := s.read(o); err != nil {
-		return err
-	}
+	h.own, h.seen = slices.Concat(h.own, tried, taken), len(s.outputs.records)
 	for _, topic := range s.topics(isOutput) {
-		balance := make(map[string]int)
-		for _, r := range o.records {
-			result := fmt.Sprint(r.Key, r.Value, r.Timestamp.UnixMilli())
-			if r.Topic == topic && isOfSameInput(r) {
-				balance[result]++
-			} else if r.Topic == graph.TrialTopic(heir, topic) {
-				balance[result]--
-			}
-		}
-		var onlyReal, onlyTrial int
-		for _, n := range balance {
-			onlyReal, onlyTrial = onlyReal+max(0, n), onlyTrial+max(0, -n)
-		}
-		if was, _ := s.versions.differ.Load(topic); onlyReal+onlyTrial > 0 {
+		if onlyReal, onlyTrial := difference(topic, given, tried); onlyReal+onlyTrial > 0 {
 			s.tell("  %s has %d results that the trial topic lacks, and lacks %d", topic, onlyReal, onlyTrial)
-			s.versions.differ.Store(topic, was == true || onlyReal > 0 && onlyTrial > 0)
+			h.sides[topic] = max(h.sides[topic], min(onlyReal, 1)+min(onlyTrial, 1))
 		}
 	}
 	return nil
 }
 
-// explains reports whether a verdict is about the results of a node that the versions' difference
-// may have reached. The topics are in the order of their nodes, and end with their names.
-func (v *versions) explains(verdict error, topics []string) bool {
-	node, _, isOfResults := strings.Cut(verdict.Error(), " = ")
-	if !isOfResults || strings.Contains(node, " ") {
-		return false
-	}
-	for _, topic := range topics {
-		onBothSides, differs := v.differ.Load(topic)
-		if strings.HasSuffix(topic, node) {
-			return onBothSides == true
-		} else if differs {
-			return true
+// readTrial returns the new records of a version's trial topics, as if the real topics had them
+// before all others.
+func (s *run) readTrial(application string) (records []*kgo.Record, err error) {
+	all, err := s.admin.ListTopics(s.ctx)
+	var topics []string
+	for _, name := range s.topics(isOutput) {
+		if trial := graph.TrialTopic(application, name); all.Has(trial) {
+			topics = append(topics, trial)
 		}
 	}
-	return false
+	if err != nil || topics == nil {
+		return nil, err
+	}
+	o, err := s.newReader(topics)
+	if err != nil {
+		return nil, err
+	}
+	defer o.client.Close()
+	_, err = s.read(o)
+	for _, r := range o.records {
+		if r.Offset >= s.versions.next[partition{topic: r.Topic, number: r.Partition}] {
+			r.Topic, r.Offset, r.ProducerID = graph.RealTopic(application, r.Topic), -1, -1
+			records = append(records, r)
+		}
+	}
+	for p, next := range s.versions.next {
+		o.next[p] = max(o.next[p], next)
+	}
+	s.versions.next = o.next
+	return records, err
+}
+
+func split(all []*kgo.Record, is func(*kgo.Record) bool) (yes, no []*kgo.Record) {
+	for _, r := range all {
+		if is(r) {
+			yes = append(yes, r)
+		} else {
+			no = append(no, r)
+		}
+	}
+	return yes, no
+}
+
+// difference counts the results in a topic that only one of two lists has.
+func difference(topic string, a, b []*kgo.Record) (onlyA, onlyB int) {
+	balance := make(map[string]int)
+	for side, records := range [][]*kgo.Record{a, b} {
+		for _, r := range records {
+			if r.Topic == topic {
+				balance[fmt.Sprint(r.Key, r.Value, r.Timestamp.UnixMilli())] += 1 - 2*side
+			}
+		}
+	}
+	for _, n := range balance {
+		onlyA, onlyB = onlyA+max(0, n), onlyB+max(0, -n)
+	}
+	return onlyA, onlyB
+}
+
+// followHeir decides what the oracle gets after a dual run.
+func (s *run) followHeir(h *handover) {
+	replaced, excused := h.judge(s.topics(isOutput), s.Case.IsBehind)
+	s.versions.excused = append(s.versions.excused, excused...)
+	if len(replaced) > 0 {
+		s.tell("  the oracle gets the heir's own results of %s", strings.Join(replaced, ", "))
+		isReplaced := func(r *kgo.Record) bool { return slices.Contains(replaced, r.Topic) }
+		own, _ := split(h.own, isReplaced)
+		_, rest := split(s.outputs.records[:h.seen], isReplaced)
+		s.outputs.records = slices.Concat(own, rest, s.outputs.records[h.seen:])
+	}
+}
+
+// judge returns the topics for which the heir's own results stand, and those that are not judged.
+func (h *handover) judge(topics []string, isBehind func(topic, other string) bool) (replaced, excused []string) {
+	var kept []string
+	var hasOwnOrder bool
+	for _, topic := range topics {
+		follows := func(other string) bool { return h.sides[other] == 2 && isBehind(topic, other) }
+		switch {
+		case slices.ContainsFunc(kept, func(other string) bool { return isBehind(topic, other) }):
+			excused = append(excused, topic)
+		case h.sides[topic] == 1 && !slices.ContainsFunc(topics, follows):
+			kept = append(kept, topic)
+		default:
+			replaced, hasOwnOrder = append(replaced, topic), hasOwnOrder || h.sides[topic] == 2
+		}
+	}
+	if !hasOwnOrder {
+		replaced = nil
+	}
+	return replaced, excused
+}
+
+// explains reports whether a verdict is about the results of a node that is not judged. The topics
+// end with the names of their nodes.
+func (v *versions) explains(verdict error, topics []string) bool {
+	node, _, isOfResults := strings.Cut(verdict.Error(), " = ")
+	i := slices.IndexFunc(topics, func(topic string) bool { return strings.HasSuffix(topic, node) })
+	return isOfResults && i >= 0 && slices.Contains(v.excused, topics[i])
 }

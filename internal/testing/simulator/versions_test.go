@@ -2,26 +2,39 @@ package simulator
 
 import (
 	"errors"
+	"strings"
 	"testing"
 )
 
-func TestDifferenceOfVersionsExplainsOnlyWhatIsBehindIt(t *testing.T) {
-	var v versions
-	v.differ.Store("out-n02", false)
-	v.differ.Store("out-n04", true)
-	for _, c := range []struct {
-		verdict string
-		topics  []string
-		want    bool
+// The nodes a, b and c are a chain, and x is beside them.
+func TestDifferenceOfVersionsExcusesOnlyWhatIsBehindOneSide(t *testing.T) {
+	topics := []string{"a", "b", "c", "x"}
+	isBehind := func(topic, other string) bool { return topic != "x" && topic > other }
+	for name, c := range map[string]struct {
+		sides             map[string]int
+		replaced, excused string
 	}{
-		{"n01 = Count(n00): wrong", []string{"out-n01", "out-n02"}, false},
-		{"n02 = Throttle(n01): lost", []string{"out-n01", "out-n02"}, false},
-		{"n03 = Final(n02): wrong", []string{"out-n02", "out-n03"}, true},
-		{"n03 has dropped a record", []string{"out-n02", "out-n03"}, false},
-		{"n04 = Deduplicate(n01): twice", []string{"out-n01", "out-n04"}, true},
+		"equal":                 {},
+		"one side":              {map[string]int{"b": 1}, "", "c"},
+		"both sides":            {map[string]int{"b": 2}, "abcx", ""},
+		"one side behind both":  {map[string]int{"a": 2, "b": 1}, "abcx", ""},
+		"both sides behind one": {map[string]int{"a": 1, "b": 2}, "", "bc"},
+		"one side beside both":  {map[string]int{"b": 1, "x": 2}, "ax", "c"},
 	} {
-		if got := v.explains(errors.New(c.verdict), c.topics); got != c.want {
-			t.Errorf("%q is explained: %v", c.verdict, got)
+		replaced, excused := (&handover{sides: c.sides}).judge(topics, isBehind)
+		if strings.Join(replaced, "") != c.replaced || strings.Join(excused, "") != c.excused {
+			t.Errorf("%s: %q are replaced, and %q excused; want %q and %q", name, replaced, excused, c.replaced, c.excused)
+		}
+	}
+}
+
+func TestOnlyVerdictsOnResultsAreExcused(t *testing.T) {
+	v := versions{excused: []string{"out-n03"}}
+	for verdict, want := range map[string]bool{
+		"n02 = Throttle(n01): lost": false, "n03 = Final(n02): wrong": true, "n03 has dropped a record": false,
+	} {
+		if got := v.explains(errors.New(verdict), []string{"out-n02", "out-n03"}); got != want {
+			t.Errorf("%q is explained: %v", verdict, got)
 		}
 	}
 }
