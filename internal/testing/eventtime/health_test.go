@@ -233,7 +233,7 @@ func TestNoticeOfLateRecordsNamesANudgeOnlyAfterOne(t *testing.T) {
 // Rows do not lead the join, so its clock is not behind.
 func TestRowThatIsNewerThanTheStreamHoldsNoClockBack(t *testing.T) {
 	for _, key := range []func(stream) stream{
-		func(s stream) stream { return s }, func(s stream) stream { return s.SelectKey(byKey) },
+		func(s stream) stream { return s }, func(s stream) stream { return s.SelectKey(byKey).Repartition("keyed") },
 	} {
 		inWorld(t, 1, func(w world) {
 			w.SendAtOnce(record("other", "k", "old", second(0)), record("in", "k", "x", second(1)),
