@@ -66,6 +66,7 @@ type Question struct {
 	times   []int64 // by input: see presentTime
 	sent    map[*graph.Node]int64
 	barrier *progress.Barrier // of the round that waits for rows
+	returns []*progress.Barrier
 }
 
 // Needs returns when the task wants a survey. Call it often: it also notes since when clocks and
@@ -82,7 +83,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	t.noteQuiet(now)
 	n.StopsRecords = t.needsEnds(now)
 	n.Ends.IsUrgent = n.StopsRecords
-	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil
+	n.Survey.IsUrgent = t.needsAheadLimit() || t.rowRound() != nil || t.returnBarriers() != nil
 	for _, g := range t.limits.active {
 		t.needsOfLimit(g, &n)
 	}
@@ -95,7 +96,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 }
 
 func (t *Task) asksWithoutClocks() bool {
-	return t.env.AheadRecords > 0 || t.meeting > 1 ||
+	return t.env.AheadRecords > 0 || t.meeting > 1 || len(t.returns) > 0 ||
 		slices.ContainsFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.AwaitsRows })
 }
 
@@ -180,7 +181,7 @@ func (t *Task) needsOfNudge(x *Item, n *Needs) {
 
 // Question returns the question for a survey that the driver asks for next. Call Needs before.
 func (t *Task) Question(now int64) *Question {
-	q := &Question{at: now, sent: make(map[*graph.Node]int64), barrier: t.awaited.barrier}
+	q := &Question{at: now, sent: make(map[*graph.Node]int64), barrier: t.awaited.barrier, returns: t.returnBarriers()}
 	for i := range t.queues {
 		q.known = append(q.known, max(t.queues[i].position, t.queues[i].end))
 		q.times = append(q.times, t.presentTime(i))
@@ -202,6 +203,7 @@ func (t *Task) Answer(q *Question, s *progress.Survey) (isNew bool, err error) {
 	if t.surveys.asked[1] = q.at; s.HasOffsets {
 		t.surveys.last, t.surveys.asked[0] = s, q.at
 		isNew = t.passRound(q.barrier, s)
+		isNew = t.passReturns(q.returns, s) || isNew
 		if t.env.AheadRecords > 0 {
 			t.surveys.turn = s.Turn(t.Sub, t.Partition)
 			isNew = t.SetAheadLimit(t.surveys.turn.Until) || isNew

@@ -147,6 +147,7 @@ type taskInputs struct {
 	inputParts      []inputParts
 	partitionChecks []*keycheck.PartitionCheck
 	awaited         awaitedRows
+	returns         []*returned
 	halt            halt
 	meeting         int // how many inputs have queue.meets
 }

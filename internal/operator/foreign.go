@@ -31,7 +31,7 @@ import (
 //  4. The null arrives. It is stale, but without it the result for a would stay for ever.
 //
 // So after a stale null the left side subscribes again, with an instruction that is always
-// answered.
+// answered. The answer has the time of the row, so the left side holds that time until then.
 
 // SubscriptionOptions describes how the left table of a foreign-key join subscribes.
 type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
@@ -97,7 +97,8 @@ type foreignKey struct {
 // Subscriber sends the subscriptions of a left table's rows.
 type Subscriber[K comparable, V any, K2 comparable] struct {
 	SubscriptionOptions[K, V, K2]
-	placed               K2 // the key that Place is asked for
+	Hold                 func(at int64) // gets the time of each Resubscribe
+	placed               K2             // the key that Place is asked for
 	task                 *engine.Context
 	node                 *graph.Node
 	count                int32
@@ -154,6 +155,7 @@ func (s *Subscriber[K, V, K2]) Resubscribe(r *engine.Rec, k K, row Row[V]) (gone
 	}
 	if sub, ok := s.subscription(r, k, row); ok {
 		s.send(r, key, sub, respond)
+		s.Hold(r.Time)
 	}
 	return false
 }

@@ -172,7 +172,8 @@ type Node struct {
 	// of Parents.
 	Rows *Node
 	// Returns is a parent that is also downstream of the node, by way of topics: it sends a record
-	// back to try again. Watermarks leave it out. It is the last of Parents.
+	// back to try again. Watermarks leave it out, and that parent has a hold instead. It is the last
+	// of Parents.
 	Returns *Node
 	// Foreign is set for the sources and the resolver of a foreign-key join.
 	Foreign *ForeignJoin

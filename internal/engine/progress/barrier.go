@@ -1,6 +1,8 @@
 package progress
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -11,11 +13,38 @@ import (
 type Barrier struct {
 	stages [][]*graph.Input
 	ends   map[TopicPartition]int64 // of the first stage, as far as they are known
+	// skipsWork is set if calls and steps that are under way do not count.
+	skipsWork bool
 }
 
 // NewBarrier returns a barrier over declared inputs. Each stage is written by those before it.
 func NewBarrier(stages ...[]*graph.Input) *Barrier {
 	return &Barrier{stages: stages, ends: make(map[TopicPartition]int64)}
+}
+
+// RoundTrip returns a barrier for the records that a node has sent back so far: they are committed,
+// they are answered, and the answers are processed. Nothing on that way leaves work for later.
+func (p *Plan) RoundTrip(n *graph.Node) *Barrier {
+	inputs := func(sources []*graph.Node) (all []*graph.Input) {
+		for _, source := range sources {
+			all = append(all, p.flow.Input[source])
+		}
+		return all
+	}
+	own := inputs(p.sourcesOf(n))
+	b := NewBarrier(own, inputs(p.flow.After[p.returnsTo(n)]), own)
+	b.skipsWork = true
+	return b
+}
+
+// returnsTo returns the sink to which a node sends records back, or nil.
+func (p *Plan) returnsTo(n *graph.Node) *graph.Node {
+	if s := p.flow.Sub[n]; s != nil {
+		if i := slices.IndexFunc(s.Nodes, func(m *graph.Node) bool { return m.Returns == n }); i >= 0 {
+			return s.Nodes[i]
+		}
+	}
+	return nil
 }
 
 // Pass takes a survey that was asked for after the barrier was made. It reports whether all stages
@@ -44,7 +73,7 @@ func (b *Barrier) Left(s *Survey) (n int64) {
 				b.ends[p.TopicPartition] = p.End
 			}
 			end := min(b.ends[p.TopicPartition], p.End, p.Limit) // a partition can lose records
-			if n += max(0, end-max(p.Next, 0)); p.isUnderWay(end) {
+			if n += max(0, end-max(p.Next, 0)); !b.skipsWork && p.isUnderWay(end) {
 				n++
 			}
 		}

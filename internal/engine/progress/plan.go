@@ -92,7 +92,8 @@ func (p *Plan) addSink(n *graph.Node) {
 }
 
 func (p *Plan) holdsAtCommit(n *graph.Node) bool {
-	return n.Holds != graph.HoldsNothing && n.Holds != graph.UntilCommit || p.expiring(n) != nil
+	return n.Holds != graph.HoldsNothing && n.Holds != graph.UntilCommit || p.expiring(n) != nil ||
+		p.Races() && p.returnsTo(n) != nil
 }
 
 // Sinks returns the sinks of a sub-topology whose topics have watermarks.
