@@ -82,6 +82,7 @@ func addTally[K, M comparable, V any](
 	return tally[K, M, V]{x, addSecond(in, g.key, x, o), func(w *wiring) operator.TableMembers[K, M] {
 		ms, _ := member.find(b)
 		return operator.TableMembers[K, M]{Store: x.decl.Name, Key: keysOf(w, g.key, x),
-			Tally: &rank.Tally{Rows: x.rows(w), Expires: x.decl.TTL > 0}, Member: bind(w, ms, x.storeRef, false)}
+			Tally:  &rank.Tally{Rows: x.rows(w), Expires: x.decl.TTL > 0, Stamp: rank.NewStamp(w.task.Env().KeepsAborted)},
+			Member: bind(w, ms, x.storeRef, false)}
 	}}
 }

@@ -248,12 +248,17 @@ func (b *Board) SetSlot(slot int, value []byte, at int64) {
 // scan visits the entries of a range in order, also those whose TTL is over. In a window store, the
 // range must have only one window.
 func (r Rows) scan(from, to []byte, start int64, visit func(name, value []byte) bool) {
+	r.scanTimed(from, to, start, func(name, value []byte, _ int64) bool { return visit(name, value) })
+}
+
+// scanTimed is scan with the times of the entries.
+func (r Rows) scanTimed(from, to []byte, start int64, visit func(name, value []byte, at int64) bool) {
 	if r.timed == nil {
-		r.table.ScanAt(math.MinInt64, from, to, false, func(f rows.Found) bool { return visit(f.Name, f.Value) })
+		r.table.ScanAt(math.MinInt64, from, to, false, func(f rows.Found) bool { return visit(f.Name, f.Value, f.At) })
 		return
 	}
 	r.timed.Scan(rows.Place{At: start}, from, to, func(f rows.Found) bool {
 		name, _ := r.timed.Split(f.Name)
-		return visit(name, f.Value)
+		return visit(name, f.Value, f.At)
 	})
 }

@@ -128,6 +128,60 @@ func TestTallyCountsUpdatesThatComeAgainOnce(t *testing.T) {
 	}
 }
 
+// At-least-once, a process may die after any record of a commit. The last one may run exactly-once.
+func TestReplayRepairsATallyAfterAnyPartOfACommit(t *testing.T) {
+	rnd, table, log := rand.New(rand.NewPCG(1, 2)), map[string]rowUpdate{}, changelog{}
+	for round := range 500 {
+		var got int64
+		updates := randomUpdates(rnd, 30, table)
+		for _, most := range []int{rnd.IntN(60), rnd.IntN(60), 1 << 20} {
+			tally := &Tally{Rows: log.restore(t), Stamp: NewStamp(most < 60 || round%10 < 9)}
+			tally.Seek([]byte("key"), 0)
+			for _, u := range updates {
+				var member []byte
+				if u.score >= 0 {
+					member = Earliest(nil, u.score)
+				}
+				got = tally.Set([]byte(u.row), member, 0)
+			}
+			log.commit(t, tally.Rows, most)
+		}
+		members := map[int64]bool{}
+		for _, u := range table {
+			members[u.score] = true
+		}
+		if want := len(members); got != int64(want) || len(log) != len(table)+want+1 {
+			t.Fatalf("round %d: got %d members and %d entries, want %d for %d rows", round, got, len(log), want, len(table))
+		}
+		if round%10 == 9 { // only a header that was written at-least-once is checked exactly-once
+			tally := &Tally{Rows: log.restore(t), Stamp: NewStamp(true)}
+			tally.Seek([]byte("key"), 0)
+			tally.Set([]byte("none"), nil, 0)
+			log.commit(t, tally.Rows, 1<<20)
+		}
+	}
+}
+
+// The commit has ended after the second row got the member m, but before the number of m was written.
+func TestTallyKeepsAMemberWhoseOldNumberExpires(t *testing.T) {
+	tally := &Tally{Rows: changelog{}.restore(t), Expires: true, Stamp: NewStamp(true)}
+	tally.Seek([]byte("key"), 0)
+	tally.Set([]byte("first"), []byte("m"), 1)
+	tally.set(tally.nameOf(tallyRow, []byte("second")), 0, []byte("m"), 9)
+	tally.Stamp = NewStamp(true)
+	for _, name := range [][]byte{
+		bytes.Clone(tally.nameOf(tallyMember, []byte("m"))), bytes.Clone(tally.nameOf(tallyRow, []byte("first"))),
+	} {
+		if got := tally.Expire(name); got != 1 {
+			t.Errorf("%d members after %q has expired, want 1", got, name)
+		}
+		tally.set(name, 0, nil, 9)
+	}
+	if got := tally.Set([]byte("second"), nil, 9); got != 0 {
+		t.Errorf("%d members without rows", got)
+	}
+}
+
 func TestBoardForgetsKeysToStayWithinItsMemory(t *testing.T) {
 	b := &Board{Slots: changelog{}.restore(t), Index: changelog{}.restore(t), N: 1}
 	for i := range 2 * mostLeaders / 1000 {
