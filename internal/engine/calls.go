@@ -36,12 +36,34 @@ type Caller interface {
 	Trouble() (problem, remedy string)
 }
 
+// KeptCalls are the blocking calls of a node. One that would outlast its transaction aborts its
+// record and goes on, so that the record finds its result the next time.
+type KeptCalls interface {
+	// IsBusy reports whether such a call is under way. Env.Wake is called when it ends.
+	IsBusy() bool
+	// Commit is called before each commit.
+	Commit()
+}
+
+// AddKeptCalls is called after AddCaller, for a node whose calls block.
+func (t *Context) AddKeptCalls(n *graph.Node, kept KeptCalls) {
+	for _, x := range t.agenda.of(CallResults) {
+		if x.Node == n {
+			x.calls.kept = kept
+		}
+	}
+}
+
+// IsFull also holds the task while a kept call is under way.
+func (c *caller) IsFull() bool { return c.Caller.IsFull() || c.kept != nil && c.kept.IsBusy() }
+
 // calling is what a task knows of calls, beside its callers.
 type calling struct{ lasting map[*graph.Node]any }
 
 // caller is a Caller that is registered with a task.
 type caller struct {
 	Caller
+	kept       KeptCalls     // nil unless the calls block
 	stateful   []*graph.Node // downstream
 	feedsState bool
 	committed  *int64               // Hold at the last commit
@@ -214,7 +236,9 @@ func (t *Task) CallTroubles(visit func(n *graph.Node, problem, remedy string)) {
 func (t *Task) saveCalls() {
 	for _, x := range t.agenda.of(CallResults) {
 		t.context().SetNode(x.Node)
-		x.calls.Save()
+		if x.calls.Save(); x.calls.kept != nil {
+			x.calls.kept.Commit()
+		}
 		if *x.calls.committed = x.calls.Hold(); x.calls.IsEmpty() {
 			*x.calls.committed = -1
 		}

@@ -2,7 +2,9 @@ package operator
 
 import (
 	"context"
+	"reflect"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
@@ -25,6 +27,14 @@ func LookUpAsync[K comparable, V, R any](
 	fail := Sending(t, n, FormatOf(in.Key), FormatOf(in.Value), func(r *engine.Rec, _ K, _ V) {
 		t.Fail("process", n, r, failure)
 	})
+	_, blocks := t.Sub.Blocks(n)
+	own := func(result R) R { return result }
+	if plan := deep.For(reflect.TypeFor[R]()); blocks && plan != nil && plan.HasReferences() {
+		own = func(result R) R { // it is sent again after an abort, and the next operators may change it
+			plan.Copy(reflect.ValueOf(&result).Elem())
+			return result
+		}
+	}
 	// f gets a copy, which other branches cannot change, and which is the same after a restart.
 	q, err := newCallQueue(t, n, in.Store, o, func(c *pendingCall) error {
 		k, v, err := decodeRecord(&in, c.key, c.row.New)
@@ -33,15 +43,25 @@ func LookUpAsync[K comparable, V, R any](
 		}
 		c.Do = func(ctx context.Context) (any, error) { return f(ctx, k, v) }
 		c.send = func(r *engine.Rec) {
+			if c.WasKept {
+				t.RequestCommit() // before another slow call aborts this record again
+			}
 			if failure = c.Err; failure != nil {
 				fail(r, k, v)
 				return
 			}
 			result, _ := c.Result.(R) // nil for the zero value of an interface
-			next(r, k, result)
+			next(r, k, own(result))
+		}
+		if blocks {
+			c.Name = calls.Name{Origin: calls.Origin{Input: c.input, Offset: c.row.Offset}, Key: string(c.key),
+				Value: string(c.row.New)}
 		}
 		return err
 	})
+	if blocks && err == nil {
+		t.AddKeptCalls(n, q.pool)
+	}
 	isNull, recordsIn := IsNull[V](), t.OwnRecordsIn(n)
 	return func(r *engine.Rec, k K, v V) {
 		*recordsIn++

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -14,6 +15,9 @@ const (
 	// patience is how long a commit or a query waits for the end of what is due. Earlier versions
 	// cannot go on from a commit between two steps, so short work is not divided.
 	patience = time.Second
+	// longestBlock is how long a call may block at-least-once, where an abort repeats results. It ends
+	// before the function counts as hung.
+	longestBlock = 50 * time.Second
 	// fullEvery is after how many items of a step the worker looks at its memory.
 	fullEvery = 16
 )
@@ -42,7 +46,10 @@ func (w *Worker) yield(items int, isResumed bool) bool {
 // and when its transaction times out.
 func (w *Worker) mayBlock() time.Duration {
 	timeout, every := w.env.TransactionTimeout, w.env.CommitEvery
-	if every >= timeout { // at-least-once
+	switch {
+	case w.env.Guarantee == exactlyonce.AtLeastOnce:
+		return longestBlock
+	case every >= timeout:
 		return timeout / 2
 	}
 	if open := w.driver.OpenSince(); !open.IsZero() {

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Limits bounds the calls of a pool.
@@ -40,9 +39,11 @@ const (
 type Call struct {
 	Do    func(context.Context) (any, error)
 	Owner any
+	Name  Name // for Await
 	// Result and Err may be read once Take has returned the call.
-	Result any
-	Err    error
+	Result  any
+	Err     error
+	WasKept bool // the result has cost an abort
 
 	ctx      context.Context
 	failures int
@@ -57,6 +58,7 @@ type Pool struct {
 	parent   context.Context
 	wake     func()
 	hasEnded atomic.Bool
+	replay
 
 	mu      sync.Mutex
 	ctx     context.Context // of all calls since the last Cancel; nil before the first
@@ -84,35 +86,11 @@ func (p *Pool) Start(c *Call) {
 	if p.ctx == nil {
 		p.ctx, p.cancel = context.WithCancel(p.parent)
 	}
-	c.ctx = p.ctx
+	if c.ctx == nil { // else it outlives Cancel
+		c.ctx = p.ctx
+	}
 	p.queue.PushBack(c)
 	p.spawn()
-}
-
-// Await is Start, but returns when the call has ended. An outage ends it too, and so does the end
-// of the pool's context, which counts as one: the caller must not stand still for that long.
-// If the call has not ended within limit, it goes on like one of Start.
-func (p *Pool) Await(c *Call, limit time.Duration) (hasEnded bool) {
-	awaited, timer := make(chan struct{}), time.NewTimer(limit)
-	defer timer.Stop()
-	c.awaited = awaited
-	p.Start(c)
-	select {
-	case <-awaited:
-	case <-c.ctx.Done():
-	case <-timer.C:
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case c.awaited == nil:
-	case c.ctx.Err() != nil:
-		c.Err = &serde.Outage{Err: context.Cause(c.ctx)}
-	default:
-		c.awaited, p.overtaken, p.overtakenAt = nil, p.overtaken+1, time.Now()
-		return false
-	}
-	return true
 }
 
 // Run makes a call and waits for its end. Attempts follow without a pause, and an outage is retried
@@ -142,8 +120,8 @@ func (p *Pool) Take() (ended []*Call) {
 	return ended
 }
 
-// Cancel ends the contexts of all calls and forgets them. It does not wait. The pool can be used
-// again.
+// Cancel ends the contexts of all calls and forgets them, except for those of Await. It does not
+// wait. The pool can be used again.
 func (p *Pool) Cancel() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -151,7 +129,14 @@ func (p *Pool) Cancel() {
 		p.cancel()
 	}
 	p.ctx, p.ended, p.outages = nil, nil, 0
-	p.queue.Init()
+	for e := p.queue.Front(); e != nil; {
+		next := e.Next()
+		if e.Value != p.kept {
+			p.queue.Remove(e)
+		}
+		e = next
+	}
+	p.abort()
 	p.hasEnded.Store(false)
 }
 
@@ -168,9 +153,10 @@ func (p *Pool) Trouble() (problem, remedy string) {
 		return fmt.Sprintf("%d records wait for the end of an outage: %v", p.outages, p.outage),
 			"check the service; kolk keeps trying, and nothing is lost"
 	case p.overtaken > 0 && time.Since(p.overtakenAt) < reportedFor:
-		return fmt.Sprintf("%d calls took too long to block, so the rest of their input records reached state before "+
-				"their results", p.overtaken),
-			"lower Calls.Timeout or Calls.Retries, or raise Config.TransactionTimeout; no result is lost"
+		return fmt.Sprintf("%d calls took too long to block, and were not made again after an abort, so the rest of "+
+				"their input records reached state before their results", p.overtaken),
+			"give the look-up the same key and value each time that a record is processed, or raise " +
+				"Config.TransactionTimeout; no result is lost"
 	}
 	return "", ""
 }
@@ -264,7 +250,10 @@ func (p *Pool) settle(c *Call, result any, err error) {
 	switch hasEnded := !isOutage && !p.countFailure(c); {
 	case c.awaited != nil && (isOutage || hasEnded):
 		close(c.awaited)
-		c.awaited = nil
+		if c.awaited = nil; c.WasKept {
+			p.spareAt = time.Now()
+			p.wake()
+		}
 		return
 	case isOutage:
 		p.outages, p.outage = p.outages+1, err

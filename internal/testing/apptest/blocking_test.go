@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -136,39 +135,5 @@ func TestBranchesOfASplitKeepTheirOrderWithoutBlocking(t *testing.T) {
 			Reduce("all", store.FiniteKeys(10), func(all, v string) string { return all + v }).To(blockingOut)
 		w.Start(b, w.Config("app")).Ready()
 		w.wantScored("a ab abc")
-	})
-}
-
-// The three attempts take longer than a transaction, and so do the calls of the last record together.
-func TestSlowBlockingCallsGoOnInTheBackground(t *testing.T) {
-	t.Parallel()
-	Run(t, blockingTopics, func(w *World) {
-		w.Send("payments", "ada=a", "ada=hangs", "ada=c", "ada=d,e,f,g,h")
-		b := topology.New()
-		payments := b.Stream(blockingIn).FlatMapValues(func(v string) iter.Seq[string] { return strings.SplitSeq(v, ",") })
-		scored := payments.LookUpAsync("score", topology.Calls{AtOnce: 8, Timeout: 5 * time.Second, Retries: 2},
-			func(ctx context.Context, _, v string) (string, error) {
-				if v == "hangs" {
-					<-ctx.Done()
-				} else {
-					<-time.After(3 * time.Second)
-				}
-				return v, ctx.Err()
-			}, topology.OnError(topology.Skip))
-		scored.LeftJoinTable(payments.GroupByKey().Count("earlier", store.FiniteKeys(10)), func(v string, n *int64) string {
-			if n == nil {
-				return v + "0"
-			}
-			return fmt.Sprint(v, *n)
-		}).To(blockingOut)
-		r := w.Start(b, w.Config("app")).Ready()
-		w.wantScored("a0 c2 d3 e4 f8 g8 h8")
-		hasCount := func(n kolk.Notice) bool { return strings.HasPrefix(n.Problem, "2 calls took too long to block") }
-		if all := r.App.Health().Notices; !slices.ContainsFunc(all, hasCount) {
-			t.Errorf("no notice counts the calls: %v", all)
-		}
-		if w.Wait(11 * time.Minute); len(r.App.Health().Notices) > 0 {
-			t.Errorf("notices stay: %v", r.App.Health().Notices)
-		}
 	})
 }
