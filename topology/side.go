@@ -67,10 +67,13 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 		next := out.receive(w)
 		key, _ := w.built[out.node].(serde.Serde[K2]) // the repartition topic's
 		group := operator.GroupTable(w.task, out.run, f, key, next)
-		if w.built[rows] != nil {
-			return operator.NoteRowKeys(rows.key(w), keys(w), closes, group)
+		if w.built[rows] == nil {
+			return group
 		}
-		return group
+		if h, ok := w.built[from.at.node].(*operator.CommitBuffer[K, V]); ok {
+			operator.LeaveSkippedGroups(h, rows.key(w), keys(w), f, key)
+		}
+		return operator.NoteRowKeys(rows.key(w), keys(w), closes, group)
 	})
 	return out, rows
 }

@@ -73,11 +73,13 @@ func TestRegistrar(t *testing.T) {
 // Again subscribes unless the row surely has no partner.
 func TestAskAgain(t *testing.T) {
 	var gone []bool
+	held := 0
 	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 		s, err := operator.NewSubscriber(b.context(), b.node, registration(false))
 		if err != nil {
 			t.Fatal(err)
 		}
+		s.Hold = func(int64) { held++ }
 		return events(func(r *engine.Rec, k, v string) {
 			gone = append(gone, s.Resubscribe(r, k, operator.Row[string]{Value: v, Exists: v != ""}))
 		})
@@ -85,8 +87,8 @@ func TestAskAgain(t *testing.T) {
 	if err := b.send("k=", "k=-", "k=A"); err != nil {
 		t.Fatal(err)
 	}
-	if got := b.instructions(); got != "A02" || !gone[0] || !gone[1] || gone[2] {
-		t.Errorf("asked %q, gone %v", got, gone)
+	if got := b.instructions(); got != "A02" || !gone[0] || !gone[1] || gone[2] || held != 1 {
+		t.Errorf("asked %q, gone %v, %d holds", got, gone, held)
 	}
 }
 

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ type RowKey struct {
 	encode func(dst []byte) ([]byte, error)
 	tail   int          // length of the window at the end of a key
 	closes func() int64 // when the row changes no more; nil without windows
+	named  []any        // the functions of NameRows
 }
 
 // NoteRowKeys returns next, behind a function that sets row. closes is nil without windows.
@@ -50,7 +52,7 @@ func NameRows[K comparable, V any](
 	t *engine.Context, n *graph.Node, row *RowKey, keepsWindows bool, next engine.Receive[K, NamedRow[V]],
 ) engine.Receive[K, Change[V]] {
 	var key []byte
-	return func(r *engine.Rec, k K, c Change[V]) {
+	var name engine.Receive[K, Change[V]] = func(r *engine.Rec, k K, c Change[V]) {
 		var err error
 		t.SetNode(n)
 		if key, err = row.encode(key[:0]); err != nil {
@@ -63,6 +65,44 @@ func NameRows[K comparable, V any](
 		}
 		next(r, k, x)
 	}
+	row.named = append(row.named, name)
+	return name
+}
+
+// LeaveSkippedGroups lets a row leave the groups of the values that an OnCommit skips. At-least-once,
+// a task may have died after it has sent such a value, and before it has stored it. That group
+// would keep the row for ever. Only operators that take NamedRows are told: to them, a row that
+// they do not have is no change. key is the serde of the rows' keys, and group that of the groups.
+func LeaveSkippedGroups[K comparable, V any, K2 comparable, V2 any](
+	h *CommitBuffer[K, V], row *RowKey, key serde.Serde[K], f func(K, V) (K2, V2), group serde.Serde[K2],
+) {
+	if !h.task.Env().KeepsAborted || len(row.named) == 0 {
+		return
+	}
+	var name, other []byte
+	// A row for which f or the serde fails is in no group.
+	groupOf := func(dst *[]byte, k K, x Row[V]) (k2 K2, ok bool) {
+		ok = x.Exists && recoverIf(true, func() (err error) {
+			k2, _ = f(k, x.Value)
+			*dst, err = group.Encode((*dst)[:0], k2)
+			return err
+		}) == nil
+		return k2, ok
+	}
+	h.Skips = append(h.Skips, func(r *engine.Rec, k K, skipped V, sent, next Row[V]) {
+		left, ok := groupOf(&name, k, Row[V]{skipped, true})
+		for _, x := range [...]Row[V]{next, sent} { // the commit sees to these groups
+			if _, has := groupOf(&other, k, x); !ok || has && bytes.Equal(name, other) {
+				return
+			}
+		}
+		encode := row.encode
+		row.encode = func(dst []byte) ([]byte, error) { return key.Encode(dst, k) }
+		for _, send := range row.named {
+			send.(engine.Receive[K2, Change[V2]])(r, left, Change[V2]{})
+		}
+		row.encode = encode
+	})
 }
 
 // An encoded NamedRow begins with one of these. Then come the start and the length of the key as

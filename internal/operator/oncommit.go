@@ -21,6 +21,8 @@ type CommitBuffer[K comparable, V any] struct {
 	skipsAbsent bool
 	// Next receives the held updates at a commit.
 	Next engine.Receive[K, Change[V]]
+	// Skips are told of each held value that an update replaces. sent is the row as it was last sent.
+	Skips []func(r *engine.Rec, k K, skipped V, sent, next Row[V])
 }
 
 type bufferedRow[K comparable, V any] struct {
@@ -105,6 +107,11 @@ func (h *CommitBuffer[K, V]) Receive(r *engine.Rec, k K, c Change[V]) {
 		return
 	}
 	row := &h.rows[i]
+	for _, skip := range h.Skips {
+		if old := row.change; old.HasNew {
+			skip(r, k, old.New, Row[V]{old.Old, old.HasOld}, Row[V]{c.New, c.HasNew})
+		}
+	}
 	row.change.New, row.change.HasNew, row.time = c.New, c.HasNew, r.Time
 }
 
