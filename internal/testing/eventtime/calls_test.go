@@ -73,13 +73,13 @@ func TestSlowBlockingCallsKeepTheirOrder(t *testing.T) {
 	inWorld(t, 2, func(w world) {
 		var s service
 		for _, v := range []string{"1ms", "1h", "2ms", "3s,3s,4s,20s,3s", "7s"} {
-			w.send(record("in", keyIn(0), v, past), record("in", keyIn(1), "6s", past))
+			w.SendAtOnce(record("in", keyIn(0), v, past), record("in", keyIn(1), "6s", past))
 		}
 		c := w.Config("app")
 		c.Workers = 1
 		r := w.Start(builder(s.declare(asItIs)), c).Ready()
 		w.Wait(time.Minute)
-		w.send(record("other", "other task", "commits", past))
+		w.SendAtOnce(record("other", "other task", "commits", past))
 		if w.Wait(5 * time.Second); w.valuesOf("other task") != "commits" || !strings.HasSuffix(w.valuesOf(keyIn(1)), "/4") {
 			t.Errorf("during the long call, the output has %v", w.results(0))
 		}
@@ -106,7 +106,7 @@ func TestSlowBlockingCallsKeepTheirOrderAtLeastOnce(t *testing.T) {
 		var s service
 		c := w.Config("app")
 		c.Guarantee = kolk.AtLeastOnce
-		w.send(record("in", "ada", "1ms", past), record("in", "ada", "40s", past), record("in", "ada", "2m", past))
+		w.SendAtOnce(record("in", "ada", "1ms", past), record("in", "ada", "40s", past), record("in", "ada", "2m", past))
 		w.Start(builder(s.declare(asItIs)), c).Ready()
 		if w.Wait(5 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 2m/2" {
 			t.Errorf("got %s", w.valuesOf("ada"))
@@ -117,7 +117,7 @@ func TestSlowBlockingCallsKeepTheirOrderAtLeastOnce(t *testing.T) {
 func TestSlowCallThatIsNeverTheSameGivesUpItsOrder(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		var s service
-		w.send(record("in", "ada", "20s", past), record("in", "ada", "1ms", past))
+		w.SendAtOnce(record("in", "ada", "20s", past), record("in", "ada", "1ms", past))
 		r := w.start(0, s.declare(func(v string) string { return fmt.Sprint(v, "#", time.Now().UnixNano()) }))
 		if w.Wait(2 * time.Minute); w.valuesOf("ada") != "20s/1 1ms/1" {
 			t.Errorf("got %s", w.valuesOf("ada"))

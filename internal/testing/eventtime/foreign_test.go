@@ -56,10 +56,10 @@ func TestAnswerToASecondSubscriptionIsNotLate(t *testing.T) {
 				before, race := orderAndCustomer()
 				c := w.Config("app")
 				c.Guarantee = guarantee
-				w.send(before...)
+				w.SendAtOnce(before...)
 				r := w.Start(builder(endedOrders(isRemote)), c).Ready()
 				w.Wait(5 * time.Second)
-				w.send(race...)
+				w.SendAtOnce(race...)
 				w.wantTotal(r, 5*time.Minute, 1)
 				if got := dropped(r); got["stale"] != 1 || got["late"] > 0 {
 					w.T.Errorf("dropped %v, want only one stale answer", got)

@@ -49,14 +49,14 @@ func TestRowIsInOneGroupAfterACrashBeforeGroupBy(t *testing.T) {
 		c := w.Config("app")
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, time.Second
 		first := w.Start(builder(teams), c).Ready()
-		w.send(record("in", "ada", "A", past), record("in", "bob", "A", past))
+		w.SendAtOnce(record("in", "ada", "A", past), record("in", "bob", "A", past))
 		w.Wait(10 * time.Second)
 		var refused []*kfake.FaultHandle
 		for _, topic := range []string{"app-players-changelog", "app-last-changelog"} {
 			refused = append(refused, w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: topic,
 				Err: kerr.NotEnoughReplicas, Count: -1}))
 		}
-		w.send(record("in", "ada", "B", past), record("in", "bob", "B", past), record("in", "eve", "B", past))
+		w.SendAtOnce(record("in", "ada", "B", past), record("in", "bob", "B", past), record("in", "eve", "B", past))
 		w.Wait(5 * time.Second)
 		if got := len(w.Read("app-size-repartition")); got != 7 {
 			t.Fatalf("%d changes were sent before the crash, want 7", got)
@@ -65,7 +65,7 @@ func TestRowIsInOneGroupAfterACrashBeforeGroupBy(t *testing.T) {
 		for _, fault := range refused {
 			fault.Remove()
 		}
-		w.send(record("in", "ada", "C", past), record("in", "bob", "A", past), record("in", "eve", "C", past))
+		w.SendAtOnce(record("in", "ada", "C", past), record("in", "bob", "A", past), record("in", "eve", "C", past))
 		c.StateDir = t.TempDir()
 		w.Start(builder(teams), c)
 		got := w.results(3 * time.Minute)
