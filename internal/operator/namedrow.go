@@ -69,10 +69,10 @@ func NameRows[K comparable, V any](
 	return name
 }
 
-// LeaveSkippedGroups lets a row leave the groups of the values that an OnCommit skips. At-least-once,
-// a task may have died after it has sent such a value, and before it has stored it. That group
-// would keep the row for ever. Only operators that take NamedRows are told: to them, a row that
-// they do not have is no change. key is the serde of the rows' keys, and group that of the groups.
+// LeaveSkippedGroups lets a row leave the groups of the values that an OnCommit skips.
+// At-least-once, a task may have died after it has sent such a value, and before it has stored it.
+// That group would keep the row for ever. Only operators that take NamedRows are told, because they
+// ignore a row that they do not have. key and group are the serdes of the old and the new keys.
 func LeaveSkippedGroups[K comparable, V any, K2 comparable, V2 any](
 	h *CommitBuffer[K, V], row *RowKey, key serde.Serde[K], f func(K, V) (K2, V2), group serde.Serde[K2],
 ) {
