@@ -47,7 +47,7 @@ type node struct {
 	keepsTimes bool  // each record that it gets has the time of the input record that it is made of
 	isRemote   bool  // a topic is before it
 	hasWriters bool  // that topic has several writers, so its clock has a limit
-	isBehind   bool  // an operator before it holds results
+	isBehind   bool  // an operator before it holds results, or may yet delete a session
 	isJoined   bool  // it is, or is behind, a join of windowed tables
 	rowTTL     int64 // after which its rows are gone, maybe before their deletes are sent
 	isVolatile bool  // its rows are joined of such rows
@@ -184,7 +184,7 @@ func (c *Case) followKeys(n *node) {
 	for i, p := range n.parents {
 		crosses := n.crosses(i)
 		n.isExposed = n.isExposed || p.isExposed
-		n.isBehind = n.isBehind || p.isBehind || p.has(holds)
+		n.isBehind = n.isBehind || p.isBehind || p.has(holds) || p.out == aWindowTable && p.windows.shape == session
 		n.isJoined = n.isJoined || p.isJoined || i > 0 && n.out == aWindowTable
 		if i > 0 && n.has(looksUp) {
 			continue

@@ -263,7 +263,8 @@ func (s *run) judge() error {
 	s.mu.Lock()
 	drops := slices.Clone(s.drops)
 	s.mu.Unlock()
-	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce, Took: s.took,
+	// Without a move, no record is processed twice.
+	o := catalog.Observed{Drops: drops, AtLeastOnce: s.Settings.AtLeastOnce && len(s.Moves) > 0, Took: s.took,
 		WasCutOver: s.wasCutOver.Load()}
 	for _, r := range s.outputs.records {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
