@@ -95,7 +95,8 @@ func (t *Task) presentTime(input int) int64 {
 // addTrust adds the trusted time of an input to the metadata of its offset, if anybody needs it.
 func (t *Task) addTrust(input int, m *meta.Meta) {
 	at := t.trustedTime(input)
-	if len(t.trust.topics) == 0 && !t.limits.exist || !t.env.Plan.Races() && t.env.AheadRecords == 0 || at == m.PartitionTime {
+	isNeeded := len(t.trust.topics) > 0 || t.limits.exist
+	if !isNeeded || !t.env.Plan.Races() && t.env.AheadRecords == 0 || at == m.PartitionTime {
 		return
 	}
 	if m.Clocks[meta.TrustedClock] = at; t.trust.sent > at {

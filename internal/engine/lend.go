@@ -77,8 +77,8 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	return at
 }
 
-// lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream. So
-// a table whose expiry waits for the stream counts only if results wait for its deletes, or once
+// lendersOfNudge returns those whose time a source takes for a nudge. Rows must not lead a stream.
+// So a table whose expiry waits for the stream counts only if results wait for its deletes, or once
 // the clock has stood still for so long that the table would grow without end.
 func (t *Task) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {

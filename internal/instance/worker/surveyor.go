@@ -50,8 +50,8 @@ func (m *Surveyor) aheadOf(s *graph.Sub, commitEvery time.Duration) int64 {
 	return 0
 }
 
-// outageAfter is how long a survey takes only if the brokers were away. Requests are tried again, so
-// it need not fail.
+// outageAfter is how long a survey takes only if the brokers were away. Requests are tried again,
+// so it need not fail.
 const outageAfter = 5 * time.Second
 
 // Survey returns what the brokers say now. Callers that wait for the same survey share it. If some
