@@ -38,6 +38,9 @@ func (t *Task) noteHolds() (hasChanged bool) {
 			*c.owed = c.due
 		}
 	}
+	if len(t.processors) > 0 {
+		*t.written = max(*t.written, t.trust.sent)
+	}
 	t.holdsDue = t.limits.hasBegun && !t.env.Plan.HadWatermark(t.Sub) &&
 		slices.ContainsFunc(t.agenda.of(HeldResults), func(x *Item) bool {
 			return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received()

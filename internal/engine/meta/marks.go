@@ -35,8 +35,9 @@ type Marks struct {
 // Names in Marks.Times, and beginnings of names.
 const (
 	WatermarkMark = "watermark" // of the input, if it is an internal topic
-	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
 	CallsMark     = "calls"     // no time: the first offset of the input whose call is under way
+	WrittenMark   = "written"   // the latest time that a task with a processor has sent to one
+	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due

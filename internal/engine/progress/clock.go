@@ -43,7 +43,9 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 	if n.Rows != nil {
 		// Rows can hold the join back, but must not lead it past the stream if that has a consequence.
 		c.Inputs = append(c.Inputs, n.Rows)
-		c.HasLimit = n.GetsUpdates && len(c.clocksBehind()) > 0
+		c.HasLimit = n.GetsUpdates && slices.ContainsFunc(c.clocksBehind(), func(x Lender) bool {
+			return x.For == nil || x.For.IsProcessor || x.For.Holds == graph.UntilEventTime
+		})
 	}
 	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost; !c.HasLimit && n.GetsUpdates {
 		c.leaders = c.Inputs

@@ -177,10 +177,11 @@ func (s *Survey) findSent(processor *graph.Node, latest int64) {
 	setBack, kept := int64(-1), int64(-1) // of the tasks in which it has set times back, and of the others
 	for _, in := range s.plan.flow.Sub[processor].Inputs {
 		for _, p := range s.byInput[in.Node] {
-			at, back := int64(-1), int64(-1)
+			at, back, written := int64(-1), int64(-1), int64(-1)
 			if p.Meta != nil && p.Meta.Marks != nil {
 				at, _ = p.Meta.Marks.Time(meta.SentBy + processor.Name)
 				back, _ = p.Meta.Marks.Time(meta.SetBackBy + processor.Name)
+				written, _ = p.Meta.Marks.Time(meta.WrittenMark)
 			} else if p.sent > p.time {
 				at = p.sent
 			}
@@ -188,7 +189,7 @@ func (s *Survey) findSent(processor *graph.Node, latest int64) {
 				s.sent[processor] = max(s.sent[processor], at)
 			}
 			if setBack = max(setBack, back); back < 0 {
-				kept = max(kept, p.time)
+				kept = max(kept, written)
 			}
 		}
 	}

@@ -161,6 +161,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 		} else {
 			s, err = w.env.Cluster.SurveyEnds(w.env.Context, sources)
 		}
+		wasAway := s == nil || err == nil && time.Since(now) >= outageAfter
 		w.post(func() {
 			if l.isOpen, l.err = false, err; err != nil {
 				w.env.Log.Debug("a survey has failed; trying again", "worker", w.index, "error", err)
@@ -170,7 +171,7 @@ func (w *Worker) ask(index int, now time.Time, uptime int64) {
 				}
 				l.unanswered = time.Time{}
 			}
-			if s == nil || err == nil && time.Since(now) >= outageAfter {
+			if wasAway {
 				for t := range questions {
 					t.NoteOutage()
 				}

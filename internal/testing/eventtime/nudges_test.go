@@ -138,13 +138,15 @@ func TestNudgeDoesNotPassAProcessorThatSetsTimesBack(t *testing.T) {
 		"behind a hold": func(s stream) stream { return atOnce(s.Repartition("first").InOrder("order", time.Second)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inWorld(t, 1, func(w world) {
+			inWorld(t, 2, func(w world) {
 				r := w.start(0, func(b *topology.Builder) {
 					b.Default(serde.String())
-					countAll(setBack(b.Stream(in).Filter(func(k, _ string) bool { return k == "k" })))
+					countAll(setBack(b.Stream(in).Filter(func(_, v string) bool { return v != "" })))
 				})
 				for _, value := range []string{"1", "2", "11"} {
-					w.SendAtOnce(record("in", "k", value, time.Now()), record("in", "other", "", time.Now().Add(5*time.Second)))
+					later := time.Now().Add(5 * time.Second)
+					w.SendAtOnce(record("in", keyIn(0), value, time.Now()), record("in", keyIn(0), "", later),
+						record("in", keyIn(1), "", later))
 					w.Wait(time.Minute)
 				}
 				if got := w.results(0)["all 1 00:00:00"]; got != "2" {
@@ -161,7 +163,7 @@ func TestTimeThatWasSetBackOnceDoesNotStopNudges(t *testing.T) {
 	inWorld(t, 2, func(w world) {
 		r := w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
-			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream.
+			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream.Repartition("own").
 				Filter(func(_, v string) bool { return v == "1" }))
 		})
 		w.SendAtOnce(record("in", keyIn(0), "1", second(2)), record("in", keyIn(1), "100", second(100)))

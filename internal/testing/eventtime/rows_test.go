@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 	"github.com/kolkstreams/kolk/window"
@@ -162,4 +163,17 @@ func TestNewerRowDoesNotChangeHistoryThatIsSentLive(t *testing.T) {
 			w.wantTotal(r, 30*time.Second, want)
 		})
 	})
+}
+
+// Only the expiry of the second table is behind the join, so rows move its clock.
+func TestRowsEndTheWaitOfAJoinBeforeATableWithATTL(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		keep := func(v string, _ *string) string { return v }
+		b.Stream(in).LeftJoinTableWithin("early", b.Table("customers", other, many), time.Minute, keep).
+			LeftJoinTable(b.Table("prices", topic("prices"), store.TTL(time.Hour)), keep).To(out)
+	}))
+	feed(d, record("in", "k", "order", second(0)), record("other", "another", "row", second(1000)))
+	if n := len(d.Records("out")); n != 1 {
+		t.Errorf("%d results, want the unmatched order", n)
+	}
 }
