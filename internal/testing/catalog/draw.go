@@ -19,6 +19,8 @@ func Draw(seed uint64) *Case {
 	}
 	if r.IntN(5) == 0 {
 		d.extend(d.addMeeting)
+	} else if r.IntN(8) == 0 {
+		d.extend(d.addWaitingJoin)
 	}
 	c, w := &Case{partitions: d.partitions}, writer{Rand: r}
 	e := oneOf(r, oneGoesOn, oneGoesOn, oneGoesOn, allGoOn, allGoOn, allGoOn, closeIdle, nothing)
@@ -38,6 +40,9 @@ func Draw(seed uint64) *Case {
 	}
 	if r.IntN(4) > 0 {
 		d.extend(func() { d.addWindow(d.lastStream()) })
+	}
+	if r.IntN(10) == 0 {
+		d.extend(d.addTableRanking)
 	}
 	if c.link(d.choices); e == closeIdle && c.slack > day { // no history waits for days of the wall clock
 		c.CloseIdle, e = 0, oneGoesOn
@@ -268,11 +273,31 @@ func (d *drawing) addWindow(i int) {
 // addMeeting lets two sources meet in one task, where only the ends of their partitions tell which
 // one is behind.
 func (d *drawing) addMeeting() {
-	left, right := d.chain(-1, "Builder.Stream"), d.chain(-1, "Builder.Stream")
-	name := oneOf(d.Rand, "Stream.Join", "Stream.LeftJoin", "Stream.OuterJoin", "Stream.Merge")
-	c := d.newChoice(entryNamed(name))
+	d.joinSources("Builder.Stream", "Stream.Join", "Stream.LeftJoin", "Stream.OuterJoin", "Stream.Merge")
+}
+
+// addWaitingJoin lets records wait for rows that come straight from a source. Behind other
+// operators, the model often cannot say whether a row was in time.
+func (d *drawing) addWaitingJoin() {
+	d.joinSources("Builder.Table", "Stream.JoinTableWithin", "Stream.LeftJoinTableWithin")
+}
+
+// joinSources adds a stream, another source, and one of some operators behind both.
+func (d *drawing) joinSources(other string, names ...string) {
+	left, right := d.chain(-1, "Builder.Stream"), d.chain(-1, other)
+	c := d.newChoice(entryNamed(oneOf(d.Rand, names...)))
 	c.id, c.from = nodeID(len(d.choices)), []int{left, right}
 	d.choices = append(d.choices, c)
+}
+
+// addTableRanking ranks rows without a TTL. Only their lists show whether a row that falls gives
+// its place to the right one.
+func (d *drawing) addTableRanking() {
+	first := len(d.choices)
+	d.chain(-1, "Builder.Table", "Table.GroupBy", "TableTop", "Ranking.Lists")
+	for i := range d.choices[first:] {
+		d.choices[first+i].expires = false
+	}
 }
 
 func (d *drawing) addReckless(name string) {

@@ -94,6 +94,16 @@ func TestInputKeepsClearOfTheFirstException(t *testing.T) {
 	}
 }
 
+func TestEachRecordIsInThePartitionOfItsKey(t *testing.T) {
+	for seed := range uint64(100) {
+		Draw(seed).eachRecord(func(n *node, _ int, r Record) {
+			if partitionOf(string(r.Key), n.width) != int(r.Partition) {
+				t.Fatalf("seed %d has %v in %s/%d", seed, decode(r), r.Topic, r.Partition)
+			}
+		})
+	}
+}
+
 func TestShrinkingEndsWithWhatAFailureNeeds(t *testing.T) {
 	fails := func(c *Case) bool {
 		return slices.Contains(c.Operators(), "Windowed.Reduce") && strings.Contains(c.String(), "@")

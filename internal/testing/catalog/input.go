@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math/bits"
 	"math/rand/v2"
@@ -32,7 +33,7 @@ type writer struct {
 	*Case
 	*rand.Rand
 	newest  [64]int64 // by source partition
-	records int
+	written []Record
 	sendOld bool // some records have more lag than the graces allow
 }
 
@@ -45,7 +46,7 @@ func (w *writer) write(e ending) {
 	if w.IntN(4) == 0 { // as live records come
 		bursts, sizes, pauses = 10+w.IntN(20), []int{0, 1, 1, 2, 3}, []int64{50, 200, 500, 1000, 1000, 2000}
 	}
-	for i := 0; i < bursts && w.records < mostRecords; i++ {
+	for i := 0; i < bursts && len(w.written) < mostRecords; i++ {
 		b, before := Burst{Pause: ms(oneOf(w.Rand, pauses...))}, w.newest
 		w.eachPartition(func(n *node, p int) {
 			at := max(epoch, w.newest[n.first+p], newestOf(n.meet[p], &before))
@@ -55,7 +56,7 @@ func (w *writer) write(e ending) {
 			case x > 17 && w.sendOld && n.out != aVersioned:
 				at = max(epoch, at-w.Int64N(60)*grid)
 			}
-			w.append(&b, n, p, at, min(oneOf(w.Rand, sizes...), max(1, mostRecords-w.records)))
+			w.append(&b, n, p, at, min(oneOf(w.Rand, sizes...), max(1, mostRecords-len(w.written))))
 		})
 		w.Bursts = append(w.Bursts, b)
 	}
@@ -108,18 +109,38 @@ func (w *writer) append(b *Burst, n *node, p int, at int64, count int) {
 			t = max(t, *newest+1)
 			at = max(at, t)
 		}
-		*newest = max(*newest, t)
 		key := oneOf(w.Rand, keys...)
 		for partitionOf(key, n.width) != p {
 			key = oneOf(w.Rand, keys...)
 		}
-		w.records++
+		if near := w.onBounds(n, p, at); len(near) > 0 && w.IntN(3) == 0 {
+			x := oneOf(w.Rand, near...)
+			key, at, t = string(x.Key), x.Time, x.Time
+		}
+		*newest = max(*newest, t)
 		r := Record{Topic: n.input(), Partition: int32(p), Key: []byte(key), Time: t}
 		if n.out == aStream || !n.chance("deletes", 2) || w.IntN(5) > 0 {
-			r.Value = binary.BigEndian.AppendUint64(nil, uint64(valueOf(1<<w.IntN(32), uint32(w.records))))
+			r.Value = binary.BigEndian.AppendUint64(nil, uint64(valueOf(1<<w.IntN(32), uint32(len(w.written)+1))))
 		}
-		b.Records = append(b.Records, r)
+		b.Records, w.written = append(b.Records, r), append(w.written, r)
 	}
+}
+
+// onBounds returns keys and times, soon after a time, at which the span of an operator ends for an
+// earlier record. Chance alone rarely puts the same key there, and an error of 1 ms shows only so.
+func (w *writer) onBounds(source *node, p int, at int64) (near []Record) {
+	for _, n := range w.nodes {
+		if n.ttl == 0 && (!n.has(hasClock) || n.has(closes)) {
+			continue
+		}
+		for _, r := range w.written {
+			r.Time += cmp.Or(n.ttl, n.span)
+			if at <= r.Time && r.Time <= at+4*grid && partitionOf(string(r.Key), source.width) == p {
+				near = append(near, r)
+			}
+		}
+	}
+	return near
 }
 
 // eachRecord calls f with the source of each input record, and the number of its burst.

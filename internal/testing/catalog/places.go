@@ -30,8 +30,11 @@ type places struct {
 
 func (c *Case) partitionOf(key string) int { return partitionOf(key, c.partitions) }
 
+// byKey is made once, because each new one seeds a generator. Records with keys do not change it.
+var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
+
 func partitionOf(key string, partitions int) int {
-	return kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: []byte(key)}, partitions)
+	return byKey.Partition(&kgo.Record{Key: []byte(key)}, partitions)
 }
 
 // edges calls f for each partition q of each parent from which partition p of n gets records.
