@@ -77,6 +77,11 @@ func rank(better func(a, b rec) int) func(*batch) {
 				if enters && !b.mayBeGone(r.time, b.ttl) {
 					staying = append(staying, r)
 				}
+				// One that comes after much later ones pushes none of them out: it would soon leave a gap.
+				alive := where(group, func(x rec) bool { return x.time+b.ttl > r.time })
+				if b.ttl > 0 && b.hasWriters && r.time+b.ttl <= latest(group) && len(alive) > b.slots() {
+					enters = false
+				}
 				r.start, r.end = 0, 0
 				b.expect(exactly(r).optionalIf(!enters))
 			}

@@ -146,10 +146,34 @@ func (b *batch) checkWaits(seen []rec) error {
 	return nil
 }
 
+// seesWaitingRows reports whether rows still wait on one side of a join whose other side has the same
+// origin. As in Kafka Streams, an update that takes the other path first finds its new row there.
+func (b *batch) seesWaitingRows() bool {
+	var before func(n *node) []*node
+	before = func(n *node) []*node {
+		all := []*node{n}
+		for _, p := range n.parents {
+			all = append(all, before(p)...)
+		}
+		return all
+	}
+	sameRow := func(x, y rec) bool { return x.name == y.name && x.value == y.value }
+	for side, p := range b.parents {
+		for _, n := range before(p) {
+			if n.has(holds) && n.out.isTable() && len(n.parents) == 1 && n.ttl == 0 &&
+				slices.ContainsFunc(before(n), func(m *node) bool { return slices.Contains(before(b.parents[1-side]), m) }) &&
+				!slices.EqualFunc(b.facts[n.index].rows[sent], b.facts[n.parents[0].index].rows[sent], sameRow) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // joinTables joins the last rows. A row that has expired may be gone before its delete is sent.
 func joinTables(kind joinKind) func(*batch) {
 	return func(b *batch) {
-		b.anyEvents, b.anyRows = true, b.parents[0].isVolatile || b.parents[1].isVolatile
+		b.anyEvents, b.anyRows = true, b.parents[0].isVolatile || b.parents[1].isVolatile || b.seesWaitingRows()
 		sides := [2]map[name][]rec{indexByName(b.rowsOf(0)), indexByName(b.rowsOf(1))}
 		states := func(side int, n name) []*int64 {
 			switch row := sides[side][n]; {
