@@ -135,9 +135,10 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 			rows := where(f.rows, isUpdate)
 			mayMiss := f.mayMiss || len(rows) < len(f.rows) || isVague && !table.onlyGrows()
 			w := want{due: f.due, isOptional: mayMiss && kind == inner, isEarlyToo: !b.has(sorts)}
+			isRange := b.AtLeastOnce || isVague || len(rows) > 100 // more options would take minutes to match
 			switch {
 			case len(rows) == 0 && !isVague:
-			case b.AtLeastOnce || isVague:
+			case isRange:
 				w.options = []rec{r.with(combine(r.value, 1))}
 				if !b.AtLeastOnce {
 					w.most = new(r.with(combine(r.value, mostWeight)))
@@ -148,7 +149,7 @@ func lookUp(kind joinKind, find func(b *batch, r rec, updates map[name][]rec) fo
 				}
 			}
 			if mayMiss && kind == left {
-				if b.AtLeastOnce || isVague {
+				if isRange {
 					w.options = nil // the range begins here
 				}
 				w.options = append(w.options, r)
