@@ -162,6 +162,39 @@ func TestReplayRepairsATallyAfterAnyPartOfACommit(t *testing.T) {
 	}
 }
 
+func TestExactlyOnceRepairsTheFirstCommitOfATally(t *testing.T) {
+	for most := range 4 {
+		log := changelog{}
+		for _, mayTear := range []bool{true, false} {
+			tally := &Tally{Rows: log.restore(t), Stamp: NewStamp(mayTear)}
+			tally.Seek([]byte("key"), 0)
+			if got := tally.Set([]byte("row"), []byte("m"), 0); got != 1 {
+				t.Errorf("%d members after %d records of a commit, want 1", got, most)
+			}
+			log.commit(t, tally.Rows, most)
+		}
+	}
+}
+
+// A scan would find the row that is written behind the tally's back.
+func TestTallyScansAnEmptyGroupOnce(t *testing.T) {
+	tally := &Tally{Rows: changelog{}.restore(t), Stamp: NewStamp(true)}
+	tally.Seek([]byte("key"), 0)
+	tally.Set([]byte("first"), []byte("m"), 0)
+	tally.Set([]byte("first"), nil, 0)
+	tally.set(tally.nameOf(tallyRow, []byte("unseen")), 0, []byte("other"), 0)
+	if got := tally.Set([]byte("second"), []byte("m"), 0); got != 1 {
+		t.Errorf("%d members, want 1", got)
+	}
+	for i := range 2 * mostLeaders / keySize {
+		tally.Seek(fmt.Append(nil, i), 0)
+		tally.Set([]byte("none"), nil, 0)
+	}
+	if len(tally.checked) > mostLeaders/keySize {
+		t.Errorf("%d keys are in memory", len(tally.checked))
+	}
+}
+
 // The commit has ended after the second row got the member m, but before the number of m was written.
 func TestTallyKeepsAMemberWhoseOldNumberExpires(t *testing.T) {
 	tally := &Tally{Rows: changelog{}.restore(t), Expires: true, Stamp: NewStamp(true)}

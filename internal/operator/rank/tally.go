@@ -31,6 +31,11 @@ type Tally struct {
 	Expires bool   // rows have a TTL
 	Stamp   []byte // see NewStamp
 
+	// checked has the prefixes that were lately counted without a header. Without it, each update of
+	// an empty group would pass all its deleted rows.
+	checked map[string]bool
+	size    int
+
 	key         []byte
 	start       int64
 	name, value []byte
@@ -154,7 +159,7 @@ func (t *Tally) change(name []byte, by, at int64, stamp []byte) (was, is int64) 
 // whose checksum is wrong needs memory for its members.
 func (t *Tally) recount() {
 	had, stamp, _ := t.number(t.header())
-	if bytes.Equal(stamp, t.Stamp) {
+	if had > 0 && bytes.Equal(stamp, t.Stamp) || had == 0 && t.wasChecked() {
 		return
 	}
 	var sum, members, latest int64
@@ -178,6 +183,18 @@ func (t *Tally) recount() {
 		}
 	}
 	t.count(members-had, latest)
+}
+
+// wasChecked reports whether checked has the selected key, and adds it.
+func (t *Tally) wasChecked() bool {
+	if t.name = t.prefix(t.name[:0]); t.checked[string(t.name)] {
+		return true
+	}
+	if t.checked == nil || t.size > mostLeaders {
+		t.checked, t.size = make(map[string]bool), 0
+	}
+	t.checked[string(t.name)], t.size = true, t.size+len(t.name)+keySize
+	return false
 }
 
 // each visits the member of each row with 1, and each member with its negated number.
