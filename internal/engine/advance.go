@@ -172,7 +172,7 @@ func (t *Task) flushOperators() {
 			t.setTimerRec(max(t.streamTime, 0))
 			f()
 		}
-		if len(t.beforeCommit) == 0 || !t.limits.followsHolds {
+		if len(t.beforeCommit) == 0 || !t.limits.followsHolds || t.waitsForKeptCall() {
 			return
 		}
 		before := left

@@ -41,8 +41,8 @@ type Caller interface {
 type KeptCalls interface {
 	// IsBusy reports whether such a call is under way. Env.Wake is called when it ends.
 	IsBusy() bool
-	// Commit is called before each commit.
-	Commit()
+	// Committed is called after each commit. isBusy says that any node of the task is busy.
+	Committed(isBusy bool)
 }
 
 // AddKeptCalls is called after AddCaller, for a node whose calls block.
@@ -54,8 +54,21 @@ func (t *Context) AddKeptCalls(n *graph.Node, kept KeptCalls) {
 	}
 }
 
-// IsFull also holds the task while a kept call is under way.
-func (c *caller) IsFull() bool { return c.Caller.IsFull() || c.kept != nil && c.kept.IsBusy() }
+// waitsForKeptCall reports whether a kept call is under way. The task does nothing meanwhile: a
+// timer or a step could make another call, which would abort the work of all tasks again.
+func (t *Task) waitsForKeptCall() bool {
+	return t.anyCaller(func(c *caller) bool { return c.kept != nil && c.kept.IsBusy() }) != nil
+}
+
+// commitKeptCalls is called after each commit.
+func (t *Task) commitKeptCalls() {
+	isBusy := t.waitsForKeptCall()
+	for _, x := range t.agenda.of(CallResults) {
+		if x.calls.kept != nil {
+			x.calls.kept.Committed(isBusy)
+		}
+	}
+}
 
 // calling is what a task knows of calls, beside its callers.
 type calling struct{ lasting map[*graph.Node]any }
@@ -236,9 +249,7 @@ func (t *Task) CallTroubles(visit func(n *graph.Node, problem, remedy string)) {
 func (t *Task) saveCalls() {
 	for _, x := range t.agenda.of(CallResults) {
 		t.context().SetNode(x.Node)
-		if x.calls.Save(); x.calls.kept != nil {
-			x.calls.kept.Commit()
-		}
+		x.calls.Save()
 		if *x.calls.committed = x.calls.Hold(); x.calls.IsEmpty() {
 			*x.calls.committed = -1
 		}

@@ -164,6 +164,7 @@ func (t *Task) Committed() (err error) {
 		}
 		s.Committed()
 	}
+	t.commitKeptCalls()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
 	for i := range t.inputParts {
 		f := &t.inputParts[i]

@@ -71,7 +71,8 @@ type unwind struct{ err error }
 // After an error, Failed reports whether the task must be rolled back or closed. If not, Process
 // may be called again later.
 func (t *Task) Process(now int64) (did bool, err error) {
-	if t.failed != nil || t.commitFirst || t.halt.IsFrozen {
+	hasCallers := len(t.agenda.of(CallResults)) > 0
+	if t.failed != nil || t.commitFirst || t.halt.IsFrozen || hasCallers && t.waitsForKeptCall() {
 		return false, t.failed
 	}
 	defer t.recoverError("process", &err)
@@ -84,7 +85,6 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		t.follow()
 		return true, nil
 	}
-	hasCallers := len(t.agenda.of(CallResults)) > 0
 	if hasCallers {
 		if c := t.readyCaller(); c != nil {
 			t.goOn(c)

@@ -123,7 +123,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 // is none. wall is the present time. If the clock was set back, each timer is due after one
 // interval at the latest.
 func (t *Task) NextWall(wall int64) int64 {
-	if t.steps.isUnfinished || t.halt.Rests {
+	if t.steps.isUnfinished || t.halt.Rests || t.waitsForKeptCall() {
 		return Never
 	}
 	for _, tm := range t.timers {

@@ -45,6 +45,8 @@ func (t *Task) Wait(now int64) Wait {
 		return Wait{Reason: Paused, Until: Never}
 	case t.commitFirst:
 		return Wait{Reason: FirstCommit, Until: Never}
+	case t.waitsForKeptCall():
+		return Wait{Reason: Calls, Until: Never}
 	case t.steps.isUnfinished || t.hasToFollow() || t.readyCaller() != nil:
 		return Wait{Reason: DueFirst}
 	case t.anyCaller((*caller).IsFull) != nil:

@@ -29,7 +29,9 @@ func LookUpAsync[K comparable, V, R any](
 	})
 	_, blocks := t.Sub.Blocks(n)
 	own := func(result R) R { return result }
-	if plan := deep.For(reflect.TypeFor[R]()); blocks && plan != nil && plan.HasReferences() {
+	plan := deep.For(reflect.TypeFor[R]())
+	isConsumed := plan == nil && !deep.IsShareable(reflect.TypeFor[R]())
+	if blocks && plan != nil && plan.HasReferences() {
 		own = func(result R) R { // it is sent again after an abort, and the next operators may change it
 			plan.Copy(reflect.ValueOf(&result).Elem())
 			return result
@@ -53,7 +55,7 @@ func LookUpAsync[K comparable, V, R any](
 			result, _ := c.Result.(R) // nil for the zero value of an interface
 			next(r, k, own(result))
 		}
-		if blocks {
+		if c.IsConsumed = isConsumed; blocks {
 			c.Name = calls.Name{Origin: calls.Origin{Input: c.input, Offset: c.row.Offset}, Key: string(c.key),
 				Value: string(c.row.New)}
 		}

@@ -194,7 +194,7 @@ func (q *callQueue) start(c *pendingCall, waits bool) {
 		if env.MayBlock != nil {
 			limit = env.MayBlock()
 		}
-		if !q.pool.Await(&c.Call, limit) {
+		if !q.pool.Await(&c.Call, limit, !env.KeepsAborted) { // at-least-once, an abort repeats results
 			return // IsFull holds the task until the call has ended
 		}
 	case env.Wake != nil:

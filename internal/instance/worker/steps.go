@@ -15,9 +15,9 @@ const (
 	// patience is how long a commit or a query waits for the end of what is due. Earlier versions
 	// cannot go on from a commit between two steps, so short work is not divided.
 	patience = time.Second
-	// longestBlock is how long a call may block at-least-once, where an abort repeats results. It ends
-	// before the function counts as hung.
-	longestBlock = 50 * time.Second
+	// longestBlock is how long calls may hold up a commit at-least-once. It ends before the function
+	// counts as hung.
+	longestBlock = 4 * time.Minute
 	// fullEvery is after how many items of a step the worker looks at its memory.
 	fullEvery = 16
 )
@@ -48,7 +48,7 @@ func (w *Worker) mayBlock() time.Duration {
 	timeout, every := w.env.TransactionTimeout, w.env.CommitEvery
 	switch {
 	case w.env.Guarantee == exactlyonce.AtLeastOnce:
-		return longestBlock
+		return every + longestBlock - time.Duration(w.clock.uptime()-w.clock.busy.Load())*time.Millisecond
 	case every >= timeout:
 		return timeout / 2
 	}
@@ -77,10 +77,12 @@ func (w *Worker) finishSteps(ctx context.Context, tasks []*Task, until time.Time
 		for w.state == processing && slices.Contains(w.tasks, t) && t.Unfinished() && !t.waitsForSerde() &&
 			!w.isFrozen() && time.Now().Before(until) {
 			w.interrupt.Store(false)
-			if _, err := t.Process(w.clock.uptime()); err != nil {
+			if did, err := t.Process(w.clock.uptime()); err != nil {
 				w.failed(t, err)
 			} else if w.commitDue() {
 				w.commitWithin(ctx)
+			} else if !did { // it waits for a kept call
+				break
 			}
 			w.gate.serve()
 			w.wake() // for what was posted meanwhile

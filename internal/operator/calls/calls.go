@@ -39,7 +39,9 @@ const (
 type Call struct {
 	Do    func(context.Context) (any, error)
 	Owner any
-	Name  Name // for Await
+	// For Await. IsConsumed says that the caller may change Result, which then serves only once.
+	Name       Name
+	IsConsumed bool
 	// Result and Err may be read once Take has returned the call.
 	Result  any
 	Err     error
@@ -153,10 +155,10 @@ func (p *Pool) Trouble() (problem, remedy string) {
 		return fmt.Sprintf("%d records wait for the end of an outage: %v", p.outages, p.outage),
 			"check the service; kolk keeps trying, and nothing is lost"
 	case p.overtaken > 0 && time.Since(p.overtakenAt) < reportedFor:
-		return fmt.Sprintf("%d calls took too long to block, and were not made again after an abort, so the rest of "+
-				"their input records reached state before their results", p.overtaken),
-			"give the look-up the same key and value each time that a record is processed, or raise " +
-				"Config.TransactionTimeout; no result is lost"
+		return fmt.Sprintf("%d calls took too long to block, so the rest of their input records reached state before "+
+				"their results", p.overtaken),
+			"lower Calls.Timeout or Calls.Retries; exactly-once, raise Config.TransactionTimeout, or give the look-up " +
+				"the same key and value each time that a record is processed; no result is lost"
 	}
 	return "", ""
 }
@@ -251,7 +253,6 @@ func (p *Pool) settle(c *Call, result any, err error) {
 	case c.awaited != nil && (isOutage || hasEnded):
 		close(c.awaited)
 		if c.awaited = nil; c.WasKept {
-			p.spareAt = time.Now()
 			p.wake()
 		}
 		return

@@ -10,7 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -100,15 +105,15 @@ func TestSlowBlockingCallsKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// Only the call of two minutes causes an abort, and nothing is uncommitted then.
-func TestSlowBlockingCallsKeepTheirOrderAtLeastOnce(t *testing.T) {
+// An abort would send earlier results twice. So the last call gives up its order.
+func TestSlowBlockingCallsAbortNothingAtLeastOnce(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		var s service
 		c := w.Config("app")
 		c.Guarantee = kolk.AtLeastOnce
-		w.SendAtOnce(record("in", "ada", "1ms", past), record("in", "ada", "40s", past), record("in", "ada", "2m", past))
+		w.SendAtOnce(record("in", "ada", "1ms,40s,2m", past), record("in", "ada", "170s,171s", past))
 		w.Start(builder(s.declare(asItIs)), c).Ready()
-		if w.Wait(5 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 2m/2" {
+		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 2m/2 170s/3 171s/5" {
 			t.Errorf("got %s", w.valuesOf("ada"))
 		}
 	})
@@ -128,6 +133,167 @@ func TestSlowCallThatIsNeverTheSameGivesUpItsOrder(t *testing.T) {
 		}
 		if w.Wait(11 * time.Minute); len(r.App.Health().Notices) > 0 {
 			t.Errorf("notices stay: %v", r.App.Health().Notices)
+		}
+	})
+}
+
+func (w world) startOneWorker(declare func(*topology.Builder)) *apptest.Instance {
+	c := w.Config("app")
+	c.Workers = 1
+	return w.Start(builder(func(b *topology.Builder) {
+		b.Default(serde.String())
+		declare(b)
+	}), c).Ready()
+}
+
+// blocking sends the text of each answer with the number of earlier values, like service.declare.
+func blocking[R any](values stream, name string, ask func(context.Context, string, string) (R, error),
+	text func(R) string) {
+	values.LookUpAsync(name, topology.Calls{AtOnce: 64, Timeout: time.Hour}, ask).MapValues(text).
+		LeftJoinTable(values.GroupByKey().Count(name+"-earlier", many), func(v string, n *int64) string {
+			if n == nil {
+				return v + "/0"
+			}
+			return fmt.Sprint(v, "/", *n)
+		}).To(out)
+}
+
+func firstOf(answer []string) string { return answer[0] }
+
+// The calls of each task fit into a transaction, but not those of all.
+func TestBlockingCallsOfManyTasksAtACommit(t *testing.T) {
+	for name, mark := range map[string]func(string) string{
+		"same": asItIs, "never the same": func(v string) string { return fmt.Sprint(v, "#", time.Now().UnixNano()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 8, func(w world) {
+				s := service{calls: make(map[string]int)}
+				var all []*kgo.Record
+				for i := range 240 {
+					all = append(all, record("in", fmt.Sprint(i), "100ms", past))
+				}
+				w.SendAtOnce(all...)
+				w.startOneWorker(func(b *topology.Builder) {
+					rows := b.Table("rows", in, many)
+					rows.OnCommit().Stream().MapValues(mark).
+						LookUpAsync("ask", topology.Calls{AtOnce: 8, Timeout: time.Minute}, s.ask).MapValues(firstOf).
+						JoinTable(rows, func(answer, _ string) string { return answer }).To(out)
+				})
+				if w.Wait(3 * time.Minute); len(w.Read("out")) != 240 || name == "same" && s.calls["100ms"] != 240 {
+					t.Errorf("%d results of %d calls, want 240", len(w.Read("out")), s.calls["100ms"])
+				}
+			})
+		})
+	}
+}
+
+// ticks passes records on, and sends one of its own each second.
+type ticks struct{}
+
+func (ticks) Init(ctx *processor.FixedKeyContext[string, string]) error {
+	ctx.Every(time.Second, processor.WallTime, func(now time.Time) error {
+		ctx.Forward(ctx.Record("tick", "1ms", now))
+		return nil
+	})
+	return nil
+}
+
+func (ticks) Process(ctx *processor.FixedKeyContext[string, string], r processor.FixedKeyRecord[string, string]) error {
+	ctx.Forward(r)
+	return nil
+}
+
+func TestTimersWaitForAKeptCall(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		s := service{calls: make(map[string]int)}
+		w.SendAtOnce(record("in", "ada", "2m", past))
+		w.startOneWorker(func(b *topology.Builder) {
+			blocking(b.Stream(in).ProcessValues("ticks", func() ticks { return ticks{} }).Stream, "ask", s.ask, firstOf)
+			b.Stream(other).MapValues(func(v string) string {
+				s.ask(context.Background(), "", v)
+				return v
+			}).To(out)
+		})
+		w.Wait(20 * time.Second)
+		for range 100 {
+			w.SendAtOnce(record("other", "other task", "70ms", past))
+		}
+		if w.Wait(time.Minute); len(strings.Fields(w.valuesOf("other task"))) != 100 || s.count("70ms") != 100 {
+			t.Errorf("the other task has sent %q after %d calls", w.valuesOf("other task"), s.count("70ms"))
+		}
+		if w.Wait(time.Minute); w.valuesOf("ada") != "2m/0" || w.valuesOf("tick") == "" {
+			t.Errorf("got %v", w.results(0))
+		}
+	})
+}
+
+func (s *service) count(v string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.calls[v]
+}
+
+func splitValues(b *topology.Builder) stream {
+	return b.Stream(in).FlatMapValues(func(v string) iter.Seq[string] { return strings.SplitSeq(v, ",") })
+}
+
+func TestResultThatCannotBeCopiedIsNotSentAgain(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		s := service{calls: make(map[string]int)}
+		w.SendAtOnce(record("in", "ada", "1ms,20s", past))
+		w.startOneWorker(func(b *topology.Builder) {
+			blocking(splitValues(b), "ask", func(ctx context.Context, k, v string) (map[string]any, error) {
+				answer, err := s.ask(ctx, k, v)
+				return map[string]any{"text": answer[0]}, err
+			}, func(answer map[string]any) string {
+				answer["text"] = fmt.Sprint(answer["text"], "!")
+				return answer["text"].(string)
+			})
+		})
+		if w.Wait(time.Minute); w.valuesOf("ada") != "1ms!/0 20s!/1" {
+			t.Errorf("got %s", w.valuesOf("ada"))
+		}
+	})
+}
+
+// Each call is fast until a later one has aborted its record.
+func TestSlowCallsOfEarlierRecordsKeepTheirOrder(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		s := service{calls: make(map[string]int)}
+		slowAt := map[string]int{"a": 3, "b": 2, "c": 1}
+		w.SendAtOnce(record("in", "ada", "a", past), record("in", "ada", "b", past), record("in", "ada", "c", past))
+		c := w.Config("app")
+		c.CommitEvery = 7 * time.Second // so the three share a transaction
+		w.Start(builder(func(b *topology.Builder) {
+			blocking(splitValues(b), "ask", func(ctx context.Context, k, v string) (any, error) {
+				if s.ask(ctx, k, v); s.count(v) == slowAt[v] {
+					s.ask(ctx, k, "20s")
+				}
+				return v, nil
+			}, func(answer any) string { return answer.(string) })
+		}), c).Ready()
+		if w.Wait(3 * time.Minute); w.valuesOf("ada") != "a/0 b/1 c/2" {
+			t.Errorf("got %s", w.valuesOf("ada"))
+		}
+	})
+}
+
+func TestResultsOutlastTheKeptCallOfAnotherLookUp(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		s := service{calls: make(map[string]int)}
+		w.SendAtOnce(record("in", "ada", "11m", past))
+		w.startOneWorker(func(b *topology.Builder) {
+			values := splitValues(b)
+			blocking(values, "first", s.ask, firstOf)
+			blocking(values, "second", s.ask, firstOf)
+			b.Stream(other).To(out)
+		})
+		for range 50 {
+			w.SendAtOnce(record("other", "other task", "commits", past))
+			w.Wait(30 * time.Second)
+		}
+		if w.valuesOf("ada") != "11m/0 11m/0" || s.count("11m") != 2 {
+			t.Errorf("got %q after %d calls", w.valuesOf("ada"), s.count("11m"))
 		}
 	})
 }
