@@ -78,6 +78,15 @@ func (c *Case) findPeers() {
 				parent.meet[q] |= n.before[p] // rows meet other rows; the stream does not
 			}
 		})
+		for i, table := range n.parents { // the clock of a TTL also goes by the records that look its rows up
+			if len(n.parents) == 2 && table.rowTTL > 0 {
+				c.edges(n, n.parents, func(p int, other *node, q int) {
+					if other == n.parents[1-i] {
+						table.meet[p] |= other.reach[q]
+					}
+				})
+			}
+		}
 		for p := 0; n.isSource() && n.has(viaTopic) && p < mostPartitions; p++ {
 			n.meet[p] |= n.meet[0] | n.meet[1] | n.meet[2]
 		}
