@@ -15,17 +15,13 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/simulator"
 )
 
-// runsFixedSet says whether TestSimulation runs the fixed set if no flag asks for histories.
-const runsFixedSet = false
-
 // The fixed set is the seeds from 1 on.
-const fixedSet, shortSet = 400, 30
+const fixedSet, shortSet = 300, 30
 
 var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
 	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
-	fixed      = flag.Bool("fixed", runsFixedSet, "run the fixed set")
 	failures   = flag.Int("failures", 1, "stop after so many failed histories; 0 means never")
 	shrinkFor  = flag.Duration("shrink", time.Minute, "how long to shrink each failure; 0 means not at all")
 	processes  = flag.Int("processes", runtime.GOMAXPROCS(0), "how many run histories; 0 means this one, for profiles")
@@ -82,12 +78,10 @@ func chosen() []string {
 		names := simulator.Seeds(*firstSeed, *histories)
 		fmt.Printf("seeds %s to %s\n", names[0], names[len(names)-1])
 		return names
-	case *fixed && testing.Short():
+	case testing.Short():
 		return simulator.Seeds(1, shortSet)
-	case *fixed:
-		return simulator.Seeds(1, fixedSet)
 	}
-	return nil
+	return simulator.Seeds(1, fixedSet)
 }
 
 func (c *campaign) next() (name string, ok bool) {
