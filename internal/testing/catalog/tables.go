@@ -146,8 +146,9 @@ func (b *batch) checkWaits(seen []rec) error {
 	return nil
 }
 
-// seesWaitingRows reports whether rows still wait on one side of a join whose other side has the same
-// origin. As in Kafka Streams, an update that takes the other path first finds its new row there.
+// seesWaitingRows reports whether rows still wait on one side of a join whose other side has the
+// same origin. As in Kafka Streams, an update that takes the other path first finds its new row
+// there.
 func (b *batch) seesWaitingRows() bool {
 	var before func(n *node) []*node
 	before = func(n *node) []*node {

@@ -90,9 +90,9 @@ func TestMemberIsKeptAliveOnlyUntilItsLastRequestIsAnswered(t *testing.T) {
 		first, second := request{answered: make(chan struct{})}, request{answered: make(chan struct{})}
 		defer close(first.answered)
 		go n.attend(first, frame)
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 		go n.attend(second, frame)
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 		close(second.answered)
 		if time.Sleep(time.Minute); beats.Load() != 2 {
 			t.Errorf("%d heartbeats, want one for each request", beats.Load())
