@@ -31,6 +31,7 @@ type Caller interface {
 	// Hold returns the watermark at which it came, or Never.
 	Hold() int64
 	// FirstOffset returns an offset of an input that none of these records is before, or Never.
+	// Input -1 stands for those that are of no input.
 	FirstOffset(input int) int64
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
@@ -194,6 +195,16 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 	}
 	s, ok := t.queues[input].reader.(*skipper)
 	return input, ok && slices.Contains(s.offsets, offset)
+}
+
+// TimerOrigin returns the record that the call of a timer counts for in FirstOffset: the last one
+// before it. input is -1 if there is none, or if calls block, since those are found by their origin
+// after an abort.
+func (t *Context) TimerOrigin() (input int, offset int64) {
+	if t.lastTaken == 0 || t.task().anyCaller(func(c *caller) bool { return c.kept != nil }) != nil {
+		return -1, 0
+	}
+	return t.lastTaken - 1, max(t.queues[t.lastTaken-1].next-1, 0)
 }
 
 // anyCaller returns the first caller for which f holds, or nil.

@@ -88,6 +88,9 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		for _, c := range t.agenda.of(CallResults) {
 			owed = min(owed, c.calls.Hold()) // on all inputs: 598abfd takes the latest for the stored calls
 			first = min(first, c.calls.FirstOffset(input))
+			if c.calls.FirstOffset(-1) != Never { // it may follow from any record
+				first = min(first, 0)
+			}
 		}
 		if first != Never {
 			x.Share(meta.CallsMark, first)

@@ -134,6 +134,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 // take passes the head of an input's queue to the operators, and does what is due after it.
 func (t *Task) take(i int) {
 	t.beginStep()
+	t.lastTaken = i + 1
 	q := &t.queues[i]
 	r := &q.recs[q.head]
 	t.rec = Rec{

@@ -186,6 +186,7 @@ type activity struct {
 	commitFirst     bool  // see CommitFirst
 	commitRequested bool  // a processor requested a commit
 	processed       int64 // see Processed
+	lastTaken       int   // 1 + the input of the last record; 0 before the first
 	// retentionShortened is set if the retention of a store is shorter than before. Prepare then
 	// sends the results that only waited for the old retention to end.
 	retentionShortened bool

@@ -28,7 +28,7 @@ type pendingCall struct {
 	key    []byte // nil for null
 	row    buffer.Value
 	source struct{ key, value []byte }
-	input  int // -1 if the record is of none of the task's partitions
+	input  int // -1 if the record is of none of the task's partitions; see also TimerOrigin
 
 	hold       int64        // the watermark at its arrival, and no earlier than that of the record before
 	behind     *pendingCall // the next one whose result must follow this one's
@@ -63,6 +63,9 @@ func CallsLayout(key, value any) state.Layout {
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.StreamTime(nil)
+	if r.Input < 0 {
+		c.input, c.row.Offset = t.TimerOrigin()
+	}
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {
@@ -108,6 +111,9 @@ func (c *pendingCall) size() int {
 func (c *pendingCall) rec() engine.Rec {
 	r := engine.Rec{Time: c.row.Time, NullKey: c.flags&hasNullKey != 0, Headers: c.row.Headers, Input: c.input,
 		Offset: c.row.Offset, Kept: c.flags&hasSource == 0 || c.input < 0, IsRestored: c.isRestored}
+	if c.row.Topic == "" { // a timer
+		r.Input, r.Offset = -1, 0
+	}
 	if r.Kept {
 		return r
 	}

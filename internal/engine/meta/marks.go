@@ -125,9 +125,6 @@ func (m *Meta) HasCalls() bool {
 	return is
 }
 
-// IsUnderWay reports whether the task has more to send without a record and without a later time.
-func (m *Meta) IsUnderWay() bool { return m.HasCalls() || m.IsUnfinished() }
-
 // FormerHold returns the event time that the input must be taken to be at, by the clocks that
 // release 598abfd has in place of holds. It is the largest time if there are none.
 func (m *Meta) FormerHold() int64 {

@@ -59,9 +59,9 @@ func TestMarksWithoutRoomKeepWhatOtherTasksNeed(t *testing.T) {
 		if err != nil || len(m.Encode()) > meta.MaxMeta {
 			t.Fatalf("%d bytes, %v", len(m.Encode()), err)
 		}
-		if !cmp.Equal(got.Marks, &flags, cmpopts.EquateEmpty()) || got.IsUnderWay() != flags.HasCalls ||
+		if !cmp.Equal(got.Marks, &flags, cmpopts.EquateEmpty()) || got.HasCalls() != flags.HasCalls ||
 			got.FormerHold() != 7 {
-			t.Errorf("%+v became %+v; under way: %v; hold %d", flags, got.Marks, got.IsUnderWay(), got.FormerHold())
+			t.Errorf("%+v became %+v; under way: %v; hold %d", flags, got.Marks, got.HasCalls(), got.FormerHold())
 		}
 	}
 }

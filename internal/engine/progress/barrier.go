@@ -81,13 +81,14 @@ func (b *Barrier) Left(s *Survey) (n int64) {
 	return n
 }
 
-// isUnderWay does not wait for the calls of later records, which may never all have ended.
+// isUnderWay does not wait for the calls of later records or other inputs, which may never all
+// have ended. Release 598abfd does not tell them apart.
 func (p *Partition) isUnderWay(end int64) bool {
 	if p.Meta == nil || p.Next < end {
 		return false
 	}
-	if p.Next == end {
-		return p.Meta.IsUnderWay()
+	if p.Next == end && (p.Meta.IsUnfinished() || p.Meta.Marks == nil && p.Meta.HasCalls()) {
+		return true
 	}
 	first, ok := p.Meta.Marks.Time(meta.CallsMark)
 	return ok && first < end

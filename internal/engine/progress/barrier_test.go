@@ -7,6 +7,11 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
+func (p partition) callsElsewhere() partition {
+	p.Meta.Marks = &meta.Marks{HasCalls: true}
+	return p
+}
+
 func TestBarrierPassesWhenTheRecordsOfItsFirstSurveyAreThrough(t *testing.T) {
 	at := func(next, end int64) partition { return reads(1).at(next, end) }
 	type looks = []struct {
@@ -25,8 +30,10 @@ func TestBarrierPassesWhenTheRecordsOfItsFirstSurveyAreThrough(t *testing.T) {
 		"calls under way":     {{at(2, 2).clock(meta.OwedClock, 1), at(0, 0), 1}, {at(2, 2), at(0, 0), 0}},
 		"calls of earlier records": {{at(1, 2), at(0, 0), 1}, {at(5, 5).mark(meta.CallsMark, 1), at(0, 0), 1},
 			{at(7, 7).mark(meta.CallsMark, 2), at(0, 0), 0}},
-		"between two steps": {{at(2, 2), at(3, 3).clock(meta.StreamClock, 1).clock(meta.StepDone, 1), 1}},
-		"only a hold":       {{at(2, 2).clock(meta.OwedClock, 1).holds("r", 0), at(0, 0), 0}},
+		"calls of another input": {{at(2, 2).callsElsewhere(), at(0, 0), 0}},
+		"calls of a quiet input": {{at(2, 2).callsElsewhere().mark(meta.CallsMark, 1), at(0, 0), 1}},
+		"between two steps":      {{at(2, 2), at(3, 3).clock(meta.StreamClock, 1).clock(meta.StepDone, 1), 1}},
+		"only a hold":            {{at(2, 2).clock(meta.OwedClock, 1).holds("r", 0), at(0, 0), 0}},
 	} {
 		b := progress.NewBarrier(p.Subs[0].Inputs, p.Subs[1].Inputs)
 		if b.Pass(progress.EndsOnly(nil)) {

@@ -84,7 +84,11 @@ type alarm struct {
 }
 
 func (p alarm) declare(b *topology.Builder) migrateStream {
-	return b.Stream(migrateTopic("in")).Process("alarm", func() *alarm { return new(p) }, collectedTimers).Stream
+	return p.behind(b.Stream(migrateTopic("in")))
+}
+
+func (p alarm) behind(in migrateStream) migrateStream {
+	return in.Process("alarm", func() *alarm { return new(p) }, collectedTimers).Stream
 }
 
 func (p *alarm) Init(ctx *processor.Context[string, string]) error {
