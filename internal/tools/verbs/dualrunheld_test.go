@@ -43,13 +43,10 @@ func (w heldShop) runWith(c kolk.Config, declare func(*topology.Builder) migrate
 
 func (w heldShop) record(topic string, second int, key, value string) *kgo.Record {
 	return &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(value),
-		Partition: graph.Partition([]byte(key), int32(len(w.Fake.PartitionInfos(topic)))),
 		Timestamp: w.began.Add(time.Duration(second) * time.Second)}
 }
 
-func (w heldShop) send(all ...*kgo.Record) {
-	w.SendN(len(all), func(i int) *kgo.Record { return all[i] })
-}
+func (w heldShop) send(all ...*kgo.Record) { w.SendAtOnce(all...) }
 
 // want checks the last value of each key in the real output, and returns all its records.
 func (w heldShop) want(want map[string]string) []*kgo.Record {
@@ -84,12 +81,12 @@ func TestCompareDoesNotChangeTheRealResults(t *testing.T) {
 		next := migrateBinary(w.World, "shop", scoring(0))
 		next.ok("dualrun", "start", "v2", "--execute")
 		w.run(dualrunName, scoring(0))
-		all := []*kgo.Record{w.record("in", 1, "a", "fast"), w.record("in", 2, "b", "slow"), w.record("in", 3, "b", "fast"),
-			w.record("in", 70, "a", "fast"), w.record("in", 70, "b", "fast")}
-		for _, r := range all {
-			r.Partition = int32(r.Key[0] - 'a')
+		a, b := "a", "b"
+		for graph.Partition([]byte(a), 2) == graph.Partition([]byte(b), 2) {
+			b += "b"
 		}
-		w.send(all...)
+		w.send(w.record("in", 1, a, "fast"), w.record("in", 2, b, "slow"), w.record("in", 3, b, "fast"),
+			w.record("in", 70, a, "fast"), w.record("in", 70, b, "fast"))
 		w.Wait(time.Second)
 		if o := next.call(w.T.Context(), "dualrun", "compare", "v2", "--execute"); o.code != 0 && o.code != verbs.CannotTell {
 			w.T.Errorf("exit code %d for versions with equal results:\n%s%s", o.code, o.stdout, o.stderr)
