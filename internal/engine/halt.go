@@ -147,7 +147,8 @@ type StoreClock struct {
 	// Outputs are the topics that get what it holds back: see graph.Graph.OutputsBehind.
 	Outputs []string `json:",omitzero"`
 	// Digest is the sum of the hashes of Item.Waiting.
-	Digest uint64 `json:",string,omitzero"`
+	Digest    uint64 `json:",string,omitzero"`
+	HasDigest bool   `json:",omitzero"` // also if nothing waits
 }
 
 // Holder is an operator that keeps what it has yet to send in a store, or the keyed timers there.
@@ -203,7 +204,7 @@ func (t *Task) clockOfStore(slot int, name string, compared *graph.Graph) StoreC
 	for _, x := range t.agenda.items {
 		isOwn := x.store == name || x.kind == HeldResults && slices.Contains(x.Time.gate.stores, name)
 		if isOwn && x.Waiting != nil && compared != nil {
-			c.Digest, holders = digestOf(x.Waiting), append(holders, x.Node)
+			c.Digest, c.HasDigest, holders = digestOf(x.Waiting), true, append(holders, x.Node)
 		}
 		if x.kind == CallResults && x.store == name && x.Due() != Never {
 			c.HasCalls, c.Oldest = true, -1

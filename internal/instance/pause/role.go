@@ -30,6 +30,7 @@ type Role struct {
 	HeirGeneration int      `json:",omitzero"`
 	Pause          string   `json:",omitzero"` // id of the pause in which it has given up the outputs
 	Between        []string `json:",omitzero"` // the real outputs that it reads
+	Unchecked      []string `json:",omitzero"` // the stores that the cut-over to Heir could not compare
 	// Starts has the offsets of outputs from which on both versions can be compared.
 	Starts Offsets `json:",omitzero"`
 	// Copied is the time of the savepoint from which a dual run was started.

@@ -33,6 +33,8 @@ type Cutover struct {
 	PausedSeconds float64 `json:"paused_seconds"`
 	// Undone has the corrections of the giver's state that the heir lacks.
 	Undone []correction.Entry `json:"undone,omitempty"`
+	// Unchecked has, after Execute, the stores of which release 598abfd has not said what waits there.
+	Unchecked []string `json:"unchecked,omitempty"`
 
 	r        *Run
 	from, to *Version
@@ -143,7 +145,7 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 
 // Execute does the cut-over, or what is left of it.
 func (p *Cutover) Execute(ctx context.Context) (err error) {
-	defer func() { p.PausedSeconds = p.r.Paused.Seconds() }()
+	defer func() { p.PausedSeconds, p.Unchecked = p.r.Paused.Seconds(), p.from.Role.Unchecked }()
 	if p.IsDecided {
 		if err := p.to.Pauses.Prepare(ctx); err != nil {
 			return err
@@ -225,6 +227,9 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	}
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
 		Pause: stopped.ID, Copied: p.from.Role.Copied}
+	if c != nil {
+		role.Unchecked = c.gaps.unchecked
+	}
 	for _, ack := range held.Acks {
 		if !graph.IsDual(p.From) {
 			role.Between = ack.Between

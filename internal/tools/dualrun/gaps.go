@@ -42,6 +42,8 @@ const (
 type gaps struct {
 	all   []gap
 	goals pause.Offsets // by store: the clocks of the other version, where one owes results
+	// unchecked are the stores of which release 598abfd does not report enough.
+	unchecked []string
 }
 
 // clocks are those of a store's partitions in one version.
@@ -102,7 +104,7 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 					s.look(g.goals, add)
 				}
 				if isAlone {
-					s.lookAlone(len(partners) > 1, add)
+					s.lookAlone(h.mayBeRenamed(store), add)
 				}
 			}
 		}
@@ -111,8 +113,15 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 			if a.Holder == nil || a.Holder.Waits >= 0 {
 				oldest = -1 // the results of these may be older than their holds
 			}
+			c := noCure
+			if a.Holder != nil && (a.Holder.HasLimit || len(g.goals[store]) > 0) { // results upstream may be held
+				c = laterClock
+			}
 			g.all = append(g.all, gap{store, oldest, "in " + place + ", the versions do not have the same records or " +
-				"timers waiting", laterClock, "try again when those have ended"})
+				"timers waiting", c, "try again when those have ended"})
+		}
+		if !isProcessor && (both[0].hasFormer() && mayWait(b) || both[1].hasFormer() && mayWait(a)) {
+			g.unchecked = append(g.unchecked, store)
 		}
 	}
 	return g
@@ -145,6 +154,24 @@ func (h holdings) partners(store string, i int) []clocks {
 	return all
 }
 
+// mayBeRenamed reports whether the heir has as many stores of final windows that are alone as the
+// giver, for each output of both that a store of the giver leads to.
+func (h holdings) mayBeRenamed(store string) bool {
+	count := func(i int, output []string) (n int) {
+		for name, both := range h.stores {
+			c := both[i].sample()
+			if h.isAlone(name, i) && (c.SendsWindows || isFormer(c)) && !holdsRecords(c) && overlap(output, c.Outputs) {
+				n++
+			}
+		}
+		return n
+	}
+	return !slices.ContainsFunc(h.stores[store][0].sample().Outputs, func(topic string) bool {
+		output := []string{topic}
+		return overlap(output, h.outputs[1]) && count(1, output) < count(0, output)
+	})
+}
+
 func overlap(a, b []string) bool {
 	return len(b) > 0 && slices.ContainsFunc(a, func(topic string) bool {
 		return topic == graph.AnyTopic || slices.Contains(b, topic) || slices.Contains(b, graph.AnyTopic)
@@ -155,6 +182,11 @@ func overlap(a, b []string) bool {
 func isFormer(c engine.StoreClock) bool { return c.Oldest == 0 }
 
 func holdsRecords(c engine.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
+
+// mayWait reports whether a store may have records or timers that its clocks alone do not tell of.
+func mayWait(c engine.StoreClock) bool {
+	return isFormer(c) || c.HasDigest || holdsRecords(c) && !c.Holder.CanFlush
+}
 
 // addStandIns gives processors of release 598abfd their stream time, which it reports for stores.
 func addStandIns(stores map[string]*[2]clocks) {
@@ -195,6 +227,10 @@ func (all clocks) oldest() int64 {
 		at = min(at, c.Oldest)
 	}
 	return at
+}
+
+func (all clocks) hasFormer() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(all)), isFormer)
 }
 
 func (all clocks) only(partition int32) clocks {
@@ -275,16 +311,16 @@ func (s side) look(goals pause.Offsets, add report) {
 
 // lookAlone reports what a store holds that only this version has. The other one may have sent it
 // at once. The heir's windows come on top of the giver's updates, which does no harm.
-func (s side) lookAlone(hasPartner bool, add report) {
+func (s side) lookAlone(mayBeRenamed bool, add report) {
 	switch own := s.own; {
 	case isFormer(own) && own.Due != engine.Never:
 		add(noCure, "first upgrade kolk in that version", "may hold results, and the other version has no such store")
 	case own.Digest != 0, holdsRecords(own) && !own.Holder.CanFlush && own.Holder.Due != engine.Never:
 		add(noCure, "try again when it holds none, or give both versions that operator",
 			"holds records or timers, and the other version has no such store")
-	case s.isGiver && own.SendsWindows && own.Due != engine.Never && !hasPartner:
+	case s.isGiver && own.SendsWindows && own.Due != engine.Never && !mayBeRenamed:
 		add(noCure, "let the other version send final results too, or write another topic",
-			"has open windows, whose results the other version would never send")
+			"has open windows, whose results the other version may never send")
 	}
 }
 

@@ -2,6 +2,7 @@ package dualrun
 
 import (
 	"encoding/json/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -27,6 +28,9 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 	formerRow := `{"Now":100,"Due":110}`
 	join := func(sum, sides string) string {
 		return holder(`"Now":100,"Due":105,"Waits":` + sum + `,"SideWaits":` + sides)
+	}
+	timers := func(digest, hasLimit string) string {
+		return `{` + rest + `,"Digest":"` + digest + `","Holder":{"Due":110,"Waits":-1,"HasLimit":` + hasLimit + `}}`
 	}
 	for name, c := range map[string]struct {
 		giver, heir string
@@ -67,6 +71,12 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 			"giver holds records for 1ms, and the other version for 11ms", noCure, 0},
 		"an outer join with another before": {join("21", "[11,11]"), join("31", "[11,21]"),
 			"giver holds records for 11ms, and the other version for 21ms", noCure, 0},
+		"other timers of the wall clock": {`{` + rest + `,"Digest":"1"}`, `{` + rest + `,"Digest":"2"}`,
+			"the same records or timers", noCure, 0},
+		"other timers that no clock brings": {timers("1", "false"), timers("2", "false"),
+			"the same records or timers", noCure, 0},
+		"other timers behind a holder": {timers("1", "true"), timers("2", "true"),
+			"the same records or timers", laterClock, 0},
 		"a left join with another before":  {giver: join("21", "[11,0]"), heir: join("91", "[11,0]")},
 		"a left join becomes an outer one": {giver: join("31", "[11,0]"), heir: join("31", "[11,21]")},
 	} {
@@ -102,6 +112,9 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 	windows := func(store string, now, due int64, output string) task {
 		return task{store: {Now: now, Due: due, Oldest: due - 60, SendsWindows: true, Outputs: []string{output}}}
 	}
+	two := func(a, b, outputOfB string) []task {
+		return []task{{a: windows(a, 100, 120, "out")[a], b: windows(b, 100, 120, outputOfB)[b]}}
+	}
 	plain := task{"rows": {Now: 100, Due: engine.Never, Oldest: engine.Never}}
 	periodic := func(now int64, standIn string) task {
 		return task{"/tick": {Now: now, Due: now + 10, Oldest: now + 10, StandIn: standIn},
@@ -125,6 +138,10 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 		"a former output":      {giver: []task{windows("a", 100, 120, "former")}, heir: []task{plain}},
 		"a store of 598abfd":   {[]task{{"a": {Now: 100, Due: 120}}}, []task{plain}, "first upgrade kolk", 0},
 		"an empty one":         {giver: []task{{"a": {Now: 100, Due: engine.Never}}}, heir: []task{plain}},
+		"one of two windows is renamed": {two("a", "c", "out"), []task{windows("b", 100, 120, "out")},
+			"giver has open windows", 0},
+		"both are renamed":  {giver: two("a", "c", "out"), heir: two("b", "d", "out")},
+		"one has no output": {giver: two("a", "c", "former"), heir: []task{windows("b", 100, 120, "out")}},
 		"a periodic timer has fired in one version": {[]task{periodic(120, "")}, []task{periodic(100, "")},
 			"processor tick, partition 0, heir sends results", 120},
 		"it has fired in 598abfd": {[]task{{"s": {Now: 120, Due: 130}}}, []task{periodic(100, "s")},
@@ -146,6 +163,40 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 		}
 		if got := g.goals["/tick"][0]; got != c.goal {
 			t.Errorf("%s: the goal is %d, want %d", name, got, c.goal)
+		}
+	}
+}
+
+func TestGapsNameTheStoresThatTheFormerReleaseDoesNotReport(t *testing.T) {
+	type task = map[string]engine.StoreClock
+	const never = engine.Never
+	present := task{
+		"rows":      {Due: never, Oldest: never},
+		"throttled": {Due: never, Oldest: never, Holder: &engine.Holder{Due: never, CanFlush: true}},
+		"ordered":   {Due: never, Oldest: never, Holder: &engine.Holder{Due: never, Waits: 60}},
+		"timers":    {Due: never, Oldest: never, HasDigest: true},
+		"/tick":     {Due: never, Oldest: never, StandIn: "rows"},
+	}
+	idle := engine.StoreClock{Due: never}
+	former := task{"rows": idle, "throttled": idle, "ordered": idle, "timers": idle}
+	for name, c := range map[string]struct {
+		giver, heir []task
+		want        []string
+	}{
+		"from 598abfd":    {[]task{former}, []task{present}, []string{"ordered", "timers"}},
+		"back to it":      {[]task{present}, []task{former}, []string{"ordered", "timers"}},
+		"during a deploy": {[]task{present, former}, []task{present, present}, []string{"ordered", "timers"}},
+		"a removed store": {[]task{{"gone": idle}}, []task{present}, []string{"gone"}},
+		"this release":    {[]task{present}, []task{present}, nil},
+	} {
+		var acks [2][]pause.Ack
+		for i, tasks := range [][]task{c.giver, c.heir} {
+			for p, clocks := range tasks {
+				acks[i] = append(acks[i], ackOf(p, clocks))
+			}
+		}
+		if g := findGaps([2]string{"giver", "heir"}, acks); g.err() != nil || !slices.Equal(g.unchecked, c.want) {
+			t.Errorf("%s: %v, and %q are unchecked; want no refusal, and %q", name, g.err(), g.unchecked, c.want)
 		}
 	}
 }

@@ -1,9 +1,15 @@
 package verbs_test
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
@@ -165,5 +171,28 @@ func TestCutoverOfEqualBuildsLosesNoRecordThatWaitsForARow(t *testing.T) {
 		if all := w.want(map[string]string{"known": "order", "unknown": "order", "next": "order"}); len(all) != 5 {
 			w.T.Errorf("%d results for 5 orders", len(all))
 		}
+	})
+}
+
+// The role keeps them, so that a command that ends an interrupted cut-over names them too.
+func TestCutoverNamesTheStoresThatItHasNotChecked(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		timed := alarm{clock: processor.StreamTime}.declare
+		next := w.both(timed, timed)
+		if o := next.ok("dualrun", "cutover", "v2", "--execute"); strings.Contains(o.stdout, "not checked") {
+			w.T.Errorf("between two versions of this release:\n%s", o.stdout)
+		}
+		conn, err := cluster.New(cluster.Config{Application: "shop", Brokers: w.Fake.ListenAddrs(),
+			Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, Log: slog.New(slog.DiscardHandler)})
+		w.OK(err)
+		defer conn.Close()
+		pauses := pause.NewClient(conn)
+		defer pauses.Close()
+		role, err := pauses.Role(w.T.Context())
+		w.OK(err)
+		role.Unchecked = []string{"early"}
+		_, err = pauses.SetRole(w.T.Context(), role.Generation, role)
+		w.OK(err)
+		next.ok("dualrun", "cutover", "v2", "--execute").says("not checked: early", "--back --resend")
 	})
 }
