@@ -94,7 +94,7 @@ func TestMemberIsKeptAliveOnlyUntilItsLastRequestIsAnswered(t *testing.T) {
 		go n.attend(second, frame)
 		<-time.After(3 * time.Second)
 		close(second.answered)
-		if time.Sleep(time.Minute); beats.Load() != 2 {
+		if <-time.After(time.Minute); beats.Load() != 2 {
 			t.Errorf("%d heartbeats, want one for each request", beats.Load())
 		}
 	})
