@@ -160,11 +160,7 @@ func (w *Worker) fetchFailed(t *Task, input int, err error) {
 	topic, partition := t.topic(input), t.taskID.Partition
 	switch {
 	case cluster.IsOutOfRange(err):
-		w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker: "+
-			"it was deleted before it was read, or the topic was made anew (%w); at the cost of the deleted records, "+
-			"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
-			"and start once with Config.AllowMovedOffsets",
-			t.id(), topic, partition, t.Position(input), err))
+		w.outOfRange(t, input, err)
 	case cluster.IsGone(err):
 		w.env.Host.Fail(&changelog.TopicError{Topic: topic,
 			Problem: fmt.Sprintf("it was deleted while task %s reads it (%v)", t.id(), err),
@@ -177,6 +173,29 @@ func (w *Worker) fetchFailed(t *Task, input int, err error) {
 		w.env.Log.Warn("fetch failed; the client tries again", "task", t.id(), "topic", topic, "partition", partition,
 			"error", err)
 	}
+}
+
+// outOfRange ends the instance, unless another one has gone on with the task and purged what it has
+// read. An instance that was cut off may learn of that before it learns that it has lost the task.
+func (w *Worker) outOfRange(t *Task, input int, cause error) {
+	if t.isOutOfRange {
+		return
+	}
+	t.isOutOfRange = true
+	topic, partition, position := t.topic(input), t.taskID.Partition, t.Position(input)
+	w.env.Host.Go(func() {
+		offsets, err := w.env.Cluster.Offsets(w.env.Context, false)
+		switch {
+		case w.env.Context.Err() != nil:
+		case err == nil && offsets.At(topic, partition).Next > position:
+			w.env.Host.Rejoin()
+		default:
+			w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker: "+
+				"it was deleted before it was read, or the topic was made anew (%w); at the cost of the deleted records, "+
+				"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
+				"and start once with Config.AllowMovedOffsets", t.id(), topic, partition, position, cause))
+		}
+	})
 }
 
 // lostInput goes on with the new records of an input that has lost records.

@@ -53,6 +53,7 @@ type Task struct {
 	// isOwedCommit is set after a promotion. Readers have waited, so the first results are committed
 	// at once.
 	isOwedCommit bool
+	isOutOfRange bool // see Worker.outOfRange
 
 	// A serde gets no answer: the task tries again at retryAt. The pause before that was retryAfter.
 	retryAt    time.Time

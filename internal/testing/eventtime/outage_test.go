@@ -3,6 +3,7 @@ package eventtime
 import (
 	"fmt"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,4 +101,48 @@ func TestOutageDoesNotCountTowardsMaxIdle(t *testing.T) {
 			w.wantTotal(r, 5*time.Second, 2)
 		})
 	}
+}
+
+// The group drops the first instance, which hears nothing of it. When it can fetch again, the other
+// one has purged the repartition topic.
+func TestInstanceThatWasCutOffGoesOnAfterAPurge(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		declare := func(b *topology.Builder) { countAll(b.Stream(in)) }
+		c := w.Config("app")
+		c.Kafka = append(c.Kafka, kgo.Rack("first"))
+		first := w.Start(builder(declare), c).Ready()
+		w.SendAtOnce(record("in", "k", "x", second(1)))
+		w.Wait(5 * time.Second)
+		groups, err := w.Admin.DescribeGroups(w.T.Context(), "app")
+		w.OK(err)
+		var isDeaf atomic.Bool
+		isDeaf.Store(true)
+		w.Fake.ControlKey(int16(kmsg.Heartbeat), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			isFirst := r.(*kmsg.HeartbeatRequest).MemberID == groups["app"].Members[0].MemberID
+			return r.ResponseKind(), nil, isFirst && isDeaf.Load()
+		})
+		blind := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.NotLeaderForPartition, Count: -1,
+			When: func(r kmsg.Request) bool { return r.(*kmsg.FetchRequest).Rack == "first" }})
+		w.Wait(time.Second)
+		w.SendAtOnce(record("in", "k", "x", second(2)))
+		w.Start(builder(declare), w.Config("app"))
+		w.Wait(2 * time.Minute)
+		blind.Remove()
+		w.Wait(10 * time.Second)
+		isDeaf.Store(false)
+		w.SendAtOnce(record("in", "k", "x", second(11)))
+		w.wantTotal(first, time.Minute, 2)
+		w.OK(first.Stop())
+	})
+}
+
+func TestInstanceEndsIfItsNextRecordIsDeleted(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) { b.Stream(in).To(out) })
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "in", Err: kerr.OffsetOutOfRange, Count: -1})
+		if err := r.Failed(); err == nil || !hasAll(err.Error(), "in/0", "does not exist on the broker") {
+			t.Errorf("got %v", err)
+		}
+	})
 }
