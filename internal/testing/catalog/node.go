@@ -184,7 +184,7 @@ func (c *Case) followKeys(n *node) {
 	for i, p := range n.parents {
 		crosses := n.crosses(i)
 		n.isExposed = n.isExposed || p.isExposed
-		n.isBehind = n.isBehind || p.isBehind || p.has(holds) || p.out == aWindowTable && p.windows.shape == session
+		n.isBehind = n.isBehind || p.isBehind || p.has(holds)
 		n.isJoined = n.isJoined || p.isJoined || i > 0 && n.out == aWindowTable
 		if i > 0 && n.has(looksUp) {
 			continue
@@ -266,6 +266,7 @@ func (c *Case) shareGraces() {
 func (n *node) followWindows() {
 	for _, p := range n.parents {
 		n.delay = max(n.delay, p.delay)
+		n.isBehind = n.isBehind || p.isBehind || p.out == aWindowTable && p.windows.shape == session
 	}
 	switch {
 	case n.has(makesWindow):

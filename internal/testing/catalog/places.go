@@ -26,6 +26,8 @@ type places struct {
 	isReached, isFree, isMoved [mostPartitions]bool
 	// isAlone: no topic is before it, and nothing behind it waits for its time. Expiry does not wait.
 	isAlone bool
+	// waitsForReader: it is, or is behind, a table whose expiry waits. See isReadLate.
+	waitsForReader bool
 }
 
 func (c *Case) partitionOf(key string) int { return partitionOf(key, c.partitions) }
@@ -120,7 +122,9 @@ func (c *Case) findMoved() {
 		})
 	}
 	for _, n := range c.nodes {
-		n.isFree = [mostPartitions]bool{true, true, true}
+		isFree := n.ttl == 0 || !n.isReadLate()
+		n.isFree = [mostPartitions]bool{isFree, isFree, isFree}
+		n.waitsForReader = !isFree || slices.ContainsFunc(n.awaited(), func(p *node) bool { return p.waitsForReader })
 		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
 			n.isFree[p] = n.isFree[p] && parent.isFree[q] && (!parent.has(holds) || parent.isMoved[q])
 		})
@@ -129,6 +133,16 @@ func (c *Case) findMoved() {
 				isPulled[n.index][p] && !feedsRegroup[n.index])
 		}
 	}
+}
+
+// isReadLate reports whether a join looks up the rows of a node for records that an operator may
+// hold. The rows stay for those, and a hold that only delays expiry causes no nudge.
+func (n *node) isReadLate() bool {
+	return slices.ContainsFunc(n.children, func(c *node) bool {
+		return len(c.parents) == 2 && slices.ContainsFunc(c.parents, func(other *node) bool {
+			return other != n && (other.isBehind || other.has(holds))
+		}) || c.out.isTable() && c.isReadLate()
+	})
 }
 
 const (
@@ -143,7 +157,7 @@ func (c *Case) clock(n *node, p int, observed int64) int64 {
 		observed = always // its windows close when they have closed in both tables
 	}
 	horizon, clock := c.end-c.slack, int64(always)
-	if !n.isBehind {
+	if !n.isBehind && !n.waitsForReader {
 		clock = observed
 	}
 	switch {
