@@ -16,8 +16,8 @@ const (
 	// cannot go on from a commit between two steps, so short work is not divided.
 	patience = time.Second
 	// longestBlock is how long calls may hold up a commit at-least-once. It ends before the function
-	// counts as hung.
-	longestBlock = 4 * time.Minute
+	// counts as hung, and before a rebalance times out.
+	longestBlock = 50 * time.Second
 	// fullEvery is after how many items of a step the worker looks at its memory.
 	fullEvery = 16
 )
@@ -48,7 +48,8 @@ func (w *Worker) mayBlock() time.Duration {
 	timeout, every := w.env.TransactionTimeout, w.env.CommitEvery
 	switch {
 	case w.env.Guarantee == exactlyonce.AtLeastOnce:
-		return every + longestBlock - time.Duration(w.clock.uptime()-w.clock.busy.Load())*time.Millisecond
+		busy := time.Duration(w.clock.uptime()-w.clock.busy.Load()) * time.Millisecond
+		return longestBlock - max(0, busy-every)
 	case every >= timeout:
 		return timeout / 2
 	}

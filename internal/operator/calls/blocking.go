@@ -67,7 +67,9 @@ func (p *Pool) Await(c *Call, limit time.Duration, mayAbort bool) (hasEnded bool
 	switch spare, isBusy := p.spare[c.Name], p.IsBusy(); {
 	case len(spare) > 0 && !isBusy:
 		own, p.spare[c.Name] = spare[0], spare[1:]
-		if c.WasKept = own.WasKept; own == p.kept {
+		if c.WasKept = own.WasKept; own == p.kept && own.isOutage { // the record waits, and then begins anew
+			p.kept, p.misses, p.aborts = nil, 0, p.aborts-1
+		} else if own == p.kept {
 			p.isClaimed, p.isPast = true, true
 		}
 	case !mayAbort || p.aborts >= mostAborts || misses >= mostMisses:

@@ -111,9 +111,9 @@ func TestSlowBlockingCallsAbortNothingAtLeastOnce(t *testing.T) {
 		var s service
 		c := w.Config("app")
 		c.Guarantee = kolk.AtLeastOnce
-		w.SendAtOnce(record("in", "ada", "1ms,40s,2m", past), record("in", "ada", "170s,171s", past))
+		w.SendAtOnce(record("in", "ada", "1ms,40s", past), record("in", "ada", "2m", past))
 		w.Start(builder(s.declare(asItIs)), c).Ready()
-		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 2m/2 170s/3 171s/5" {
+		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 2m/3" {
 			t.Errorf("got %s", w.valuesOf("ada"))
 		}
 	})
@@ -294,6 +294,26 @@ func TestResultsOutlastTheKeptCallOfAnotherLookUp(t *testing.T) {
 		}
 		if w.valuesOf("ada") != "11m/0 11m/0" || s.count("11m") != 2 {
 			t.Errorf("got %q after %d calls", w.valuesOf("ada"), s.count("11m"))
+		}
+	})
+}
+
+// The service is down for ten minutes, and each call takes eight seconds to find that out.
+func TestSlowOutageDoesNotChangeTheOrder(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.SendAtOnce(record("in", "ada", "x", past))
+		back := time.Now().Add(10 * time.Minute)
+		w.startOneWorker(func(b *topology.Builder) {
+			blocking(b.Stream(in), "ask", func(_ context.Context, _, v string) ([]string, error) {
+				if time.Now().After(back) {
+					return []string{v}, nil
+				}
+				<-time.After(8 * time.Second)
+				return nil, &serde.Outage{Err: context.DeadlineExceeded}
+			}, firstOf)
+		})
+		if w.Wait(12 * time.Minute); w.valuesOf("ada") != "x/0" {
+			t.Errorf("got %s", w.valuesOf("ada"))
 		}
 	})
 }
