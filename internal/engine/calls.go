@@ -72,7 +72,10 @@ func (t *Task) commitKeptCalls() {
 }
 
 // calling is what a task knows of calls, beside its callers.
-type calling struct{ lasting map[*graph.Node]any }
+type calling struct {
+	lasting map[*graph.Node]any
+	origins []int64 // see SetCallOrigins
+}
 
 // caller is a Caller that is registered with a task.
 type caller struct {
@@ -197,14 +200,24 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 	return input, ok && slices.Contains(s.offsets, offset)
 }
 
-// TimerOrigin returns the record that the call of a timer counts for in FirstOffset: the last one
-// before it. input is -1 if there is none, or if calls block, since those are found by their origin
-// after an abort.
-func (t *Context) TimerOrigin() (input int, offset int64) {
-	if t.lastTaken == 0 || t.task().anyCaller(func(c *caller) bool { return c.kept != nil }) != nil {
-		return -1, 0
+// CallOrigins returns, by input, the first offset from which the present record may follow, if it
+// is of no input: a timer has sent it, or an operator at a commit. Do not change the slice.
+func (t *Context) CallOrigins() []int64 {
+	if t.origins != nil {
+		return t.origins
 	}
-	return t.lastTaken - 1, max(t.queues[t.lastTaken-1].next-1, 0)
+	all := slices.Clone(t.lastCommit.next)
+	if i := t.lastTaken - 1; i >= 0 && !t.inTimer.IsOnWall() { // a commit may lie between it and its steps
+		all[i] = min(all[i], max(t.queues[i].next-1, 0))
+	}
+	return all
+}
+
+// SetCallOrigins says what CallOrigins returns while the result of a call is sent. It returns the
+// value before.
+func (t *Context) SetCallOrigins(origins []int64) (before []int64) {
+	before, t.origins = t.origins, origins
+	return before
 }
 
 // anyCaller returns the first caller for which f holds, or nil.

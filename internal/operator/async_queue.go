@@ -110,8 +110,10 @@ func (q *callQueue) FirstOffset(input int) int64 {
 		first = at
 	}
 	for _, c := range q.inMemory {
-		if c.input == input {
-			first = min(first, c.row.Offset)
+		for i, offset := range c.from {
+			if i == input {
+				first = min(first, offset)
+			}
 		}
 	}
 	return first
@@ -154,8 +156,10 @@ func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 		if !q.hasBacklog() {
 			q.backlogHold, q.backlogSince, q.backlogFrom = c.hold, c.row.Since, make(map[int]int64)
 		}
-		if at, ok := q.backlogFrom[c.input]; q.backlogFrom != nil && (!ok || c.row.Offset < at) {
-			q.backlogFrom[c.input] = c.row.Offset
+		for i, offset := range c.from {
+			if at, ok := q.backlogFrom[i]; q.backlogFrom != nil && (!ok || offset < at) {
+				q.backlogFrom[i] = offset
+			}
 		}
 		q.next++
 		q.put(c.name(), c.value(), c.row.Time)
@@ -279,7 +283,9 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	if q.task.SetNode(q.node); c.isStored {
 		q.rows.Delete(string(c.name()))
 	}
+	before := q.task.SetCallOrigins(c.origins)
 	c.send(r)
+	q.task.SetCallOrigins(before)
 }
 
 func (q *callQueue) Save() {

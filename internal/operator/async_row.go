@@ -23,12 +23,13 @@ type pendingCall struct {
 	calls.Call
 	send func(*engine.Rec) // passes the result on, or lets the record fail
 
-	number uint64
-	flags  uint32
-	key    []byte // nil for null
-	row    buffer.Value
-	source struct{ key, value []byte }
-	input  int // -1 if the record is of none of the task's partitions; see also TimerOrigin
+	number  uint64
+	flags   uint32
+	key     []byte // nil for null
+	row     buffer.Value
+	source  struct{ key, value []byte }
+	input   int     // -1 if the record is of none of the task's partitions
+	origins []int64 // then, unless it was stored: see engine.Context.CallOrigins
 
 	hold       int64        // the watermark at its arrival, and no earlier than that of the record before
 	behind     *pendingCall // the next one whose result must follow this one's
@@ -64,7 +65,7 @@ func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekey
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.StreamTime(nil)
 	if r.Input < 0 {
-		c.input, c.row.Offset = t.TimerOrigin()
+		c.origins = t.CallOrigins()
 	}
 	if r.NullKey {
 		c.flags |= hasNullKey
@@ -96,6 +97,15 @@ func cloneHeaders(headers []engine.Header) []engine.Header {
 		headers[i].Value = bytes.Clone(headers[i].Value)
 	}
 	return headers
+}
+
+// from yields the inputs from which the record may follow, each with its first offset. The input is
+// -1 if they are not known.
+func (c *pendingCall) from(yield func(input int, offset int64) bool) {
+	if c.origins == nil {
+		yield(c.input, c.row.Offset)
+	}
+	slices.All(c.origins)(yield)
 }
 
 // size returns about how many bytes the record takes, encoded and decoded.
