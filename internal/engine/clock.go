@@ -99,6 +99,7 @@ type taskClock struct {
 	owed    *int64
 	sent    *int64 // the latest time that a processor has given to a record
 	setBack *int64 // see meta.SetBackBy
+	latest  *int64 // see meta.LatestOf
 	// For a store of an operator that others read: the earlier of this clock and the operator's.
 	forgets int64
 }
@@ -126,6 +127,7 @@ func (t *Task) addProcessorClocks() {
 		if n.IsProcessor {
 			c := t.addTaskClock("/"+n.Name, t.addGate("/"+n.Name, n, n.Stores, t.env.Plan.OfProcessor(t.Sub, n)))
 			c.sent, c.setBack, t.processors[n] = t.mark(meta.SentBy+n.Name), t.mark(meta.SetBackBy+n.Name), c
+			c.latest = t.mark(meta.LatestOf + n.Name)
 		}
 	}
 }
@@ -174,7 +176,7 @@ func (t *Task) timeOfStore(slot int) int64 {
 // counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
 	isEarlier := at < t.rec.Time && (!t.inTimer.IsOnWall() || at < t.StreamTime(n))
-	if at <= t.newest && !isEarlier && !t.setsBack {
+	if at <= t.newest && !isEarlier && !t.setsBack && len(t.sinks) == 0 {
 		return
 	}
 	c := t.processors[n]
@@ -183,6 +185,8 @@ func (t *Context) NoteForward(n *graph.Node, at int64) {
 	}
 	if isEarlier || *c.setBack >= 0 {
 		*c.setBack, t.setsBack = max(*c.setBack, at), true
+	} else if len(t.sinks) > 0 {
+		*c.latest = max(*c.latest, at)
 	}
 	if at > t.newest && t.inTimer != KeyedTimers && t.inTimer != PeriodicTimers {
 		*c.sent = max(*c.sent, at)

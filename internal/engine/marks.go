@@ -38,9 +38,6 @@ func (t *Task) noteHolds() (hasChanged bool) {
 			*c.owed = c.due
 		}
 	}
-	if len(t.processors) > 0 {
-		*t.written = max(*t.written, t.trust.sent)
-	}
 	t.holdsDue = t.limits.hasBegun && !t.env.Plan.HadWatermark(t.Sub) &&
 		slices.ContainsFunc(t.agenda.of(HeldResults), func(x *Item) bool {
 			return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received()
@@ -74,12 +71,14 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		}
 	}
 	for n, c := range t.processors {
-		if delete(x.Times, meta.NameHash(meta.SentBy+n.Name)); *c.sent > t.newest {
-			x.Share(meta.SentBy+n.Name, *c.sent)
+		share := func(name string, at int64, isNeeded bool) {
+			if delete(x.Times, meta.NameHash(name+n.Name)); isNeeded {
+				x.Share(name+n.Name, at)
+			}
 		}
-		if delete(x.Times, meta.NameHash(meta.SetBackBy+n.Name)); *c.setBack >= 0 {
-			x.Share(meta.SetBackBy+n.Name, *c.setBack)
-		}
+		share(meta.SentBy, *c.sent, *c.sent > t.newest)
+		share(meta.SetBackBy, *c.setBack, *c.setBack >= 0)
+		share(meta.LatestOf, *c.latest, *c.latest >= 0 && *c.setBack < 0)
 	}
 	owed := int64(Never)
 	if x.HasCalls {

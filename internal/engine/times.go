@@ -10,7 +10,6 @@ type taskTimes struct {
 	streamTime int64  // see StreamTime
 	newest     int64  // largest event time that the task has read; -1 before the first record
 	nudged     *int64 // see meta.NudgedMark
-	written    *int64 // see meta.WrittenMark
 	taskClocks []*taskClock
 	processors map[*graph.Node]*taskClock
 	limits     limits
@@ -60,7 +59,6 @@ func (t *Task) openTimes() {
 	plan := t.env.Plan
 	t.limits.exist, t.limits.hasBegun = plan.HasLimits(t.Sub), plan.HadWatermark(t.Sub)
 	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
-	t.written = t.mark(meta.WrittenMark)
 	for i, in := range t.Sub.Inputs {
 		if in.HasUpstream() && !plan.IsOrdered(in) {
 			t.addGate("input/"+t.inputs[i], in.Node, nil, plan.OfInput(in)).input = i

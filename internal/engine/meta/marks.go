@@ -36,12 +36,12 @@ type Marks struct {
 const (
 	WatermarkMark = "watermark" // of the input, if it is an internal topic
 	CallsMark     = "calls"     // no time: the first offset of the input whose call is under way
-	WrittenMark   = "written"   // the latest time that a task with a processor has sent to one
 	NudgedMark    = "nudged"    // the latest time to which a clock has moved without a record
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due
 	SetBackBy     = "back:"     // the latest time that a processor has sent, if it sets times back
+	LatestOf      = "latest:"   // the latest time that it has sent, if a topic with a watermark may follow
 	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
 )
 

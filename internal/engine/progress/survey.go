@@ -177,19 +177,19 @@ func (s *Survey) findSent(processor *graph.Node, latest int64) {
 	setBack, kept := int64(-1), int64(-1) // of the tasks in which it has set times back, and of the others
 	for _, in := range s.plan.flow.Sub[processor].Inputs {
 		for _, p := range s.byInput[in.Node] {
-			at, back, written := int64(-1), int64(-1), int64(-1)
+			at, back, own := int64(-1), int64(-1), int64(-1)
 			if p.Meta != nil && p.Meta.Marks != nil {
 				at, _ = p.Meta.Marks.Time(meta.SentBy + processor.Name)
 				back, _ = p.Meta.Marks.Time(meta.SetBackBy + processor.Name)
-				written, _ = p.Meta.Marks.Time(meta.WrittenMark)
+				own, _ = p.Meta.Marks.Time(meta.LatestOf + processor.Name)
 			} else if p.sent > p.time {
 				at = p.sent
 			}
 			if at <= latest {
 				s.sent[processor] = max(s.sent[processor], at)
 			}
-			if setBack = max(setBack, back); back < 0 {
-				kept = max(kept, written)
+			if setBack = max(setBack, back); back < 0 && own <= latest {
+				kept = max(kept, own)
 			}
 		}
 	}

@@ -141,7 +141,9 @@ func TestNudgeDoesNotPassAProcessorThatSetsTimesBack(t *testing.T) {
 			inWorld(t, 2, func(w world) {
 				r := w.start(0, func(b *topology.Builder) {
 					b.Default(serde.String())
-					countAll(setBack(b.Stream(in).Filter(func(_, v string) bool { return v != "" })))
+					s := b.Stream(in)
+					s.GroupBy(byValue).Count("beside", many)
+					countAll(setBack(s.Filter(func(_, v string) bool { return v != "" })))
 				})
 				for _, value := range []string{"1", "2", "11"} {
 					later := time.Now().Add(5 * time.Second)
@@ -163,7 +165,7 @@ func TestTimeThatWasSetBackOnceDoesNotStopNudges(t *testing.T) {
 	inWorld(t, 2, func(w world) {
 		r := w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
-			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream.Repartition("own").
+			countAll(b.Stream(in).Process("own", func() ownTimes { return ownTimes{} }).Stream.
 				Filter(func(_, v string) bool { return v == "1" }))
 		})
 		w.SendAtOnce(record("in", keyIn(0), "1", second(2)), record("in", keyIn(1), "100", second(100)))
