@@ -266,7 +266,7 @@ func (c *Case) shareGraces() {
 func (n *node) followWindows() {
 	for _, p := range n.parents {
 		n.delay = max(n.delay, p.delay)
-		n.isBehind = n.isBehind || p.isBehind || p.out == aWindowTable && p.windows.shape == session
+		n.isBehind = n.isBehind || p.isBehind || p.out == aWindowTable && p.windows.shape == session && !n.has(closes)
 	}
 	switch {
 	case n.has(makesWindow):

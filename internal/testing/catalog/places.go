@@ -121,8 +121,8 @@ func (c *Case) findMoved() {
 			}
 		})
 	}
-	for _, n := range c.nodes {
-		isFree := n.ttl == 0 || !n.isReadLate()
+	for i, n := range slices.Concat(c.nodes, c.nodes) { // the second round knows which readers stand still
+		isFree := i < len(c.nodes) || n.ttl == 0 || isAwaited[n.index] || !c.isReadLate(n)
 		n.isFree = [mostPartitions]bool{isFree, isFree, isFree}
 		n.waitsForReader = !isFree || slices.ContainsFunc(n.awaited(), func(p *node) bool { return p.waitsForReader })
 		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
@@ -136,12 +136,14 @@ func (c *Case) findMoved() {
 }
 
 // isReadLate reports whether a join looks up the rows of a node for records that an operator may
-// hold. The rows stay for those, and a hold that only delays expiry causes no nudge.
-func (n *node) isReadLate() bool {
-	return slices.ContainsFunc(n.children, func(c *node) bool {
-		return len(c.parents) == 2 && slices.ContainsFunc(c.parents, func(other *node) bool {
-			return other != n && (other.isBehind || other.has(holds))
-		}) || c.out.isTable() && c.isReadLate()
+// hold for good. The rows stay for those, and a hold that only delays expiry causes no nudge.
+func (c *Case) isReadLate(n *node) bool {
+	stands := func(other *node) bool {
+		return other != n && (slices.Contains(other.isFree[:c.partitions], false) ||
+			other.has(holds) && slices.Contains(other.isMoved[:c.partitions], false))
+	}
+	return slices.ContainsFunc(n.children, func(m *node) bool {
+		return len(m.parents) == 2 && slices.ContainsFunc(m.parents, stands) || m.out.isTable() && c.isReadLate(m)
 	})
 }
 
