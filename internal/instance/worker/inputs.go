@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -185,16 +186,22 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 	topic, partition, position := t.topic(input), t.taskID.Partition, t.Position(input)
 	w.env.Host.Go(func() {
 		offsets, err := w.env.Cluster.Offsets(w.env.Context, false)
-		switch {
-		case w.env.Context.Err() != nil:
-		case err == nil && offsets.At(topic, partition).Next > position:
-			w.env.Host.Rejoin()
-		default:
-			w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker: "+
-				"it was deleted before it was read, or the topic was made anew (%w); at the cost of the deleted records, "+
-				"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
-				"and start once with Config.AllowMovedOffsets", t.id(), topic, partition, position, cause))
-		}
+		w.post(func() {
+			switch {
+			case !slices.Contains(w.tasks, t) || w.env.Context.Err() != nil:
+			case err != nil: // the next fetch fails again
+				t.isOutOfRange = false
+				w.env.Log.Warn("an offset is out of range, and the group's offsets cannot be read; trying again", "task", t.id(),
+					"topic", topic, "error", err)
+			case offsets.At(topic, partition).Next > position:
+				w.env.Host.Rejoin()
+			default:
+				w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker: "+
+					"it was deleted before it was read, or the topic was made anew (%w); at the cost of the deleted records, "+
+					"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
+					"and start once with Config.AllowMovedOffsets", t.id(), topic, partition, position, cause))
+			}
+		})
 	})
 }
 
