@@ -72,10 +72,7 @@ func (t *Task) commitKeptCalls() {
 }
 
 // calling is what a task knows of calls, beside its callers.
-type calling struct {
-	lasting map[*graph.Node]any
-	origins []int64 // see SetCallOrigins
-}
+type calling struct{ lasting map[*graph.Node]any }
 
 // caller is a Caller that is registered with a task.
 type caller struct {
@@ -83,6 +80,8 @@ type caller struct {
 	kept       KeptCalls     // nil unless the calls block
 	stateful   []*graph.Node // downstream
 	feedsState bool
+	behind     []*graph.Node        // all nodes downstream
+	sentFrom   []int64              // by input: the first offset of the results since the last commit
 	committed  *int64               // Hold at the last commit
 	gate       *gate                // has the watermark of its input
 	rivals     map[*graph.Node]bool // what they send meets the results in state, without passing the node
@@ -105,6 +104,7 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 		}
 		x.rivals[from] = isRival
 	}
+	x.behind, x.sentFrom = flow.Downstream(nil, n)[1:], slices.Repeat([]int64{Never}, len(t.queues))
 	x.stateful, x.feedsState = stateful, len(stateful) > 0
 	t.agenda.add(CallResults, Item{Node: n, store: n.WrittenStore, calls: x, Due: func() int64 {
 		if c.IsEmpty() {
@@ -200,24 +200,33 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 	return input, ok && slices.Contains(s.offsets, offset)
 }
 
-// CallOrigins returns, by input, the first offset from which the present record may follow, if it
-// is of no input: a timer has sent it, or an operator at a commit. Do not change the slice.
-func (t *Context) CallOrigins() []int64 {
-	if t.origins != nil {
-		return t.origins
-	}
+// CallOrigins returns, by input, the first offset from which a record at a node may follow, if it is
+// of no input: a timer has sent it, or an operator at a commit.
+func (t *Context) CallOrigins(n *graph.Node) []int64 {
 	all := slices.Clone(t.lastCommit.next)
 	if i := t.lastTaken - 1; i >= 0 && !t.inTimer.IsOnWall() { // a commit may lie between it and its steps
 		all[i] = min(all[i], max(t.queues[i].next-1, 0))
 	}
+	for _, x := range t.agenda.of(CallResults) {
+		for i := 0; i < len(x.calls.sentFrom) && slices.Contains(x.calls.behind, n); i++ {
+			all[i] = min(all[i], x.calls.sentFrom[i])
+		}
+	}
 	return all
 }
 
-// SetCallOrigins says what CallOrigins returns while the result of a call is sent. It returns the
-// value before.
-func (t *Context) SetCallOrigins(origins []int64) (before []int64) {
-	before, t.origins = t.origins, origins
-	return before
+// NoteResult is called before a node sends the result of a call, for each input from which that may
+// follow. input is -1 if that is not known.
+func (t *Context) NoteResult(n *graph.Node, input int, offset int64) {
+	for _, x := range t.agenda.of(CallResults) {
+		for i := 0; x.Node == n && i < len(x.calls.sentFrom); i++ {
+			if input < 0 {
+				x.calls.sentFrom[i] = 0
+			} else if i == input {
+				x.calls.sentFrom[i] = min(x.calls.sentFrom[i], offset)
+			}
+		}
+	}
 }
 
 // anyCaller returns the first caller for which f holds, or nil.
@@ -274,6 +283,9 @@ func (t *Task) saveCalls() {
 	for _, x := range t.agenda.of(CallResults) {
 		t.context().SetNode(x.Node)
 		x.calls.Save()
+		for i := range x.calls.sentFrom {
+			x.calls.sentFrom[i] = Never
+		}
 		if *x.calls.committed = x.calls.Hold(); x.calls.IsEmpty() {
 			*x.calls.committed = -1
 		}

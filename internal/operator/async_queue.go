@@ -125,6 +125,18 @@ func (q *callQueue) parse(name string, value []byte) *pendingCall {
 	return c
 }
 
+// backlogOrigins returns backlogFrom as origins of a call; nil if they are not known.
+func (q *callQueue) backlogOrigins() []int64 {
+	if _, isUnknown := q.backlogFrom[-1]; isUnknown || q.backlogFrom == nil {
+		return nil
+	}
+	all := slices.Repeat([]int64{never}, len(q.task.Sub.Inputs))
+	for i, offset := range q.backlogFrom {
+		all[i] = offset
+	}
+	return all
+}
+
 func (q *callQueue) hasBacklog() bool { return q.loaded < q.next }
 
 func (q *callQueue) hasRoom() bool {
@@ -147,6 +159,9 @@ func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble()
 // add takes a record.
 func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 	c := newPendingCall(q.task, r, key, value, q.IsRekeyed)
+	if r.Input < 0 {
+		c.origins = q.task.CallOrigins(q.node)
+	}
 	q.lastHold = max(q.lastHold, *q.watermark)
 	c.hold = q.lastHold
 	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
@@ -250,6 +265,9 @@ func (q *callQueue) load(r *engine.Rec) {
 		if c.row.Partition == q.task.Partition { // else a savepoint has moved the row
 			c.input, isSkipped = q.task.Origin(c.row.Topic, c.row.Offset)
 		}
+		if c.input < 0 {
+			c.origins = q.backlogOrigins()
+		}
 		if *r = c.rec(); isSkipped && !r.Kept {
 			q.task.BeginResult(r)
 			q.rows.Delete(name)
@@ -283,9 +301,10 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	if q.task.SetNode(q.node); c.isStored {
 		q.rows.Delete(string(c.name()))
 	}
-	before := q.task.SetCallOrigins(c.origins)
+	for input, offset := range c.from {
+		q.task.NoteResult(q.node, input, offset)
+	}
 	c.send(r)
-	q.task.SetCallOrigins(before)
 }
 
 func (q *callQueue) Save() {

@@ -29,7 +29,7 @@ type pendingCall struct {
 	row     buffer.Value
 	source  struct{ key, value []byte }
 	input   int     // -1 if the record is of none of the task's partitions
-	origins []int64 // then, unless it was stored: see engine.Context.CallOrigins
+	origins []int64 // then, if it is known: see engine.Context.CallOrigins
 
 	hold       int64        // the watermark at its arrival, and no earlier than that of the record before
 	behind     *pendingCall // the next one whose result must follow this one's
@@ -64,9 +64,6 @@ func CallsLayout(key, value any) state.Layout {
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
 	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.StreamTime(nil)
-	if r.Input < 0 {
-		c.origins = t.CallOrigins()
-	}
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {
