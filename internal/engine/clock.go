@@ -176,7 +176,8 @@ func (t *Task) timeOfStore(slot int) int64 {
 // counts as one that the task has read. One of a timer does not: it follows from a clock.
 func (t *Context) NoteForward(n *graph.Node, at int64) {
 	isEarlier := at < t.rec.Time && (!t.inTimer.IsOnWall() || at < t.StreamTime(n))
-	if at <= t.newest && !isEarlier && !t.setsBack && len(t.sinks) == 0 {
+	isWatched := len(t.sinks) > 0 || t.limits.exist // a clock behind it may be nudged
+	if at <= t.newest && !isEarlier && !t.setsBack && !isWatched {
 		return
 	}
 	c := t.processors[n]
@@ -184,8 +185,8 @@ func (t *Context) NoteForward(n *graph.Node, at int64) {
 		return
 	}
 	if isEarlier || *c.setBack >= 0 {
-		*c.setBack, t.setsBack = max(*c.setBack, at), true
-	} else if len(t.sinks) > 0 {
+		*c.setBack, t.setsBack = max(*c.setBack, *c.latest, at), true
+	} else if isWatched {
 		*c.latest = max(*c.latest, at)
 	}
 	if at > t.newest && t.inTimer != KeyedTimers && t.inTimer != PeriodicTimers {

@@ -136,6 +136,9 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		}
 	}
 	for _, c := range t.taskClocks {
+		if c.latest != nil && t.env.MaxAhead > 0 && t.isFuture(*c.latest) { // from before that was set
+			*c.latest = -1
+		}
 		t.setsBack = t.setsBack || c.setBack != nil && *c.setBack >= 0
 		*c.now = max(*c.now, committedClock(m, c.name))
 	}

@@ -41,7 +41,7 @@ const (
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due
 	SetBackBy     = "back:"     // the latest time that a processor has sent, if it sets times back
-	LatestOf      = "latest:"   // the latest time that it has sent, if a topic with a watermark may follow
+	LatestOf      = "latest:"   // the latest time that it has sent, if a clock with a limit may follow
 	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
 )
 

@@ -111,9 +111,9 @@ func TestSlowBlockingCallsAbortNothingAtLeastOnce(t *testing.T) {
 		var s service
 		c := w.Config("app")
 		c.Guarantee = kolk.AtLeastOnce
-		w.SendAtOnce(record("in", "ada", "1ms,40s", past), record("in", "ada", "2m", past))
+		w.SendAtOnce(record("in", "ada", "1ms,40s", past), record("in", "ada", "45s,44s", past))
 		w.Start(builder(s.declare(asItIs)), c).Ready()
-		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 2m/3" {
+		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 45s/2 44s/4" {
 			t.Errorf("got %s", w.valuesOf("ada"))
 		}
 	})
