@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 )
@@ -63,6 +64,9 @@ func (r *windowStore[K, V]) declared(name string, ks serde.Serde[K], vs serde.Se
 	}
 	if r.final {
 		d.Beyond = 1 // as in Kafka Streams
+	}
+	if w.Kind() == span.Sliding {
+		d.Beyond = 1 // the last record in time looks back at a window that is exactly as old as the retention
 	}
 	return d
 }

@@ -114,3 +114,15 @@ func TestUpgradeKeepsTheWatermarksOfRandomSpeeds(t *testing.T) {
 		t.Errorf("counted %d, want 1000; %d were dropped", got, len(d.Drops()))
 	}
 }
+
+// The window of the first record is exactly as old as the retention when the last record needs it.
+func TestSlidingWindowHasARecordAtItsStart(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		show(b.Stream(in).GroupByKey().Windowed(window.Sliding(10 * time.Second)).Count("n").Stream())
+	}), topologytest.Partitions(1))
+	feed(d, record("in", "c", "x", second(8)), record("in", "b", "x", second(18).Add(-time.Millisecond)),
+		record("in", "b", "x", second(18)), record("in", "c", "x", second(18)))
+	if got := d.Output(out).Map()["c 1 00:00:08"]; got != "2" {
+		t.Errorf("the window from 8 s to 18 s has %q, want 2", got)
+	}
+}
