@@ -79,6 +79,7 @@ type child struct {
 	results *json.Decoder
 	output  simulator.Output
 	cpu     time.Duration // of the processes that have ended
+	runs    int
 }
 
 func (c *child) start() (err error) {
@@ -113,6 +114,9 @@ func (c *child) close() {
 
 // run runs a history. If the process ends or hangs, the failure has its stacks.
 func (c *child) run(name string) (r simulator.Result) {
+	if c.runs++; c.runs%100 == 0 { // a process keeps some megabytes of each history
+		c.close()
+	}
 	if c.cmd == nil {
 		if err := c.start(); err != nil {
 			c.cmd = nil
