@@ -200,8 +200,8 @@ func (t *Context) Origin(topic string, offset int64) (input int, isSkipped bool)
 	return input, ok && slices.Contains(s.offsets, offset)
 }
 
-// CallOrigins returns, by input, the first offset from which a record at a node may follow, if it is
-// of no input: a timer has sent it, or an operator at a commit.
+// CallOrigins returns, by input, the first offset from which a record at a node may follow, if it
+// is of no input: a timer has sent it, or an operator at a commit.
 func (t *Context) CallOrigins(n *graph.Node) []int64 {
 	all := slices.Clone(t.lastCommit.next)
 	if i := t.lastTaken - 1; i >= 0 && !t.inTimer.IsOnWall() { // a commit may lie between it and its steps

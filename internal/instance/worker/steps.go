@@ -15,8 +15,8 @@ const (
 	// patience is how long a commit or a query waits for the end of what is due. Earlier versions
 	// cannot go on from a commit between two steps, so short work is not divided.
 	patience = time.Second
-	// longestBlock is how long a call may block at-least-once, and how long calls may hold up a commit.
-	// It ends before the function counts as hung.
+	// longestBlock is how long a call may block at-least-once, and how long calls may hold up a
+	// commit. It ends before the function counts as hung.
 	longestBlock = 50 * time.Second
 	// fullEvery is after how many items of a step the worker looks at its memory.
 	fullEvery = 16
