@@ -115,6 +115,9 @@ func (c *Case) link(choices []choice) {
 		n.isTapped = n.out.isWritable() && !n.isOnlyFinal()
 		c.slack = max(c.slack, n.delay)
 	}
+	if slices.ContainsFunc(c.nodes, (*node).expiresLate) {
+		c.slack *= 2 // the delays of two paths add up
+	}
 	c.findPeers()
 }
 

@@ -26,7 +26,7 @@ type places struct {
 	isReached, isFree, isMoved [mostPartitions]bool
 	// isAlone: no topic is before it, and nothing behind it waits for its time. Expiry does not wait.
 	isAlone bool
-	// waitsForReader: it is, or is behind, a table whose expiry waits. See isReadLate.
+	// waitsForReader: it is, or is behind, a table whose expiry waits. See expiresLate.
 	waitsForReader bool
 }
 
@@ -121,10 +121,14 @@ func (c *Case) findMoved() {
 			}
 		})
 	}
+	stands := func(n *node) bool {
+		return slices.Contains(n.isFree[:c.partitions], false) ||
+			n.has(holds) && slices.Contains(n.isMoved[:c.partitions], false)
+	}
 	for i, n := range slices.Concat(c.nodes, c.nodes) { // the second round knows which readers stand still
-		isFree := i < len(c.nodes) || n.ttl == 0 || isAwaited[n.index] || !c.isReadLate(n)
+		isFree := i < len(c.nodes) || n.ttl == 0 || n.leadsHolder() || !n.isReadAfter(stands)
 		n.isFree = [mostPartitions]bool{isFree, isFree, isFree}
-		n.waitsForReader = !isFree || slices.ContainsFunc(n.awaited(), func(p *node) bool { return p.waitsForReader })
+		n.waitsForReader = n.expiresLate() || slices.ContainsFunc(n.awaited(), func(p *node) bool { return p.waitsForReader })
 		c.edges(n, n.awaited(), func(p int, parent *node, q int) {
 			n.isFree[p] = n.isFree[p] && parent.isFree[q] && (!parent.has(holds) || parent.isMoved[q])
 		})
@@ -135,15 +139,25 @@ func (c *Case) findMoved() {
 	}
 }
 
-// isReadLate reports whether a join looks up the rows of a node for records that an operator may
-// hold for good. The rows stay for those, and a hold that only delays expiry causes no nudge.
-func (c *Case) isReadLate(n *node) bool {
-	stands := func(other *node) bool {
-		return other != n && (slices.Contains(other.isFree[:c.partitions], false) ||
-			other.has(holds) && slices.Contains(other.isMoved[:c.partitions], false))
-	}
+// expiresLate reports whether the rows of a node stay for records that an operator holds. A hold
+// that only delays expiry causes no nudge, so that may be for good.
+func (n *node) expiresLate() bool {
+	return n.ttl > 0 && n.isReadAfter(func(other *node) bool { return other.isBehind || other.has(holds) })
+}
+
+// leadsHolder reports whether the records of a node move the clock of results that wait.
+func (n *node) leadsHolder() bool {
 	return slices.ContainsFunc(n.children, func(m *node) bool {
-		return len(m.parents) == 2 && slices.ContainsFunc(m.parents, stands) || m.out.isTable() && c.isReadLate(m)
+		return slices.Contains(m.leaders(), n) && !m.has(cuts) && !m.has(regroups) &&
+			(m.has(holds) && m.ttl == 0 || m.leadsHolder())
+	})
+}
+
+// isReadAfter reports whether a join looks up the rows of a node for the results of certain others.
+func (n *node) isReadAfter(is func(other *node) bool) bool {
+	return slices.ContainsFunc(n.children, func(m *node) bool {
+		return len(m.parents) == 2 && slices.ContainsFunc(m.parents, func(p *node) bool { return p != n && is(p) }) ||
+			m.out.isTable() && m.isReadAfter(is)
 	})
 }
 
