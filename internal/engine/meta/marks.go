@@ -83,10 +83,11 @@ func (m *Marks) append(b []byte, base int64) []byte {
 			field[0] |= 1 << bit
 		}
 	}
-	for _, times := range []map[uint32]int64{m.Shared, m.Times} {
-		for _, name := range slices.Sorted(maps.Keys(times)) {
-			field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, name), times[name]-base)
-		}
+	times := make(map[uint32]int64)
+	maps.Copy(times, m.Times)
+	maps.Copy(times, m.Shared)
+	for _, name := range slices.Sorted(maps.Keys(times)) {
+		field = binary.AppendVarint(binary.BigEndian.AppendUint32(field, name), times[name]-base)
 	}
 	if m.HoldsDue {
 		tag = neededMarks

@@ -54,7 +54,7 @@ func (w *releaseWorld) takeOutTimes(p *everystate.Partition) (text string) {
 		value := time.UnixMilli(at).Sub(time.Unix(1_700_000_000, 0)).String()
 		if at == 1<<63-1 {
 			value = "none"
-		} else if at <= 0 {
+		} else if at <= 0 || name == meta.CallsMark {
 			value = fmt.Sprint(at)
 		}
 		text += " " + name + "=" + value
@@ -78,7 +78,8 @@ func (w *releaseWorld) takeOutTimes(p *everystate.Partition) (text string) {
 }
 
 func (w *releaseWorld) nameOfMark(hash uint32) string {
-	names := []string{meta.WatermarkMark, meta.NudgedMark, meta.HoldOf + "/calls"}
+	names := []string{meta.WatermarkMark, meta.NudgedMark, meta.HoldOf + "/calls", meta.CallsMark,
+		meta.LatestOf + "processor", meta.LatestOf + "remind"}
 	for topic := range w.recorded.Topics {
 		own := strings.TrimPrefix(topic, w.driver.App)
 		names = append(names, meta.HoldOf+own, meta.ClockOf+strings.TrimSuffix(own[1:], "-changelog"))
