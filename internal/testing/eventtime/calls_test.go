@@ -105,15 +105,17 @@ func TestSlowBlockingCallsKeepTheirOrder(t *testing.T) {
 	})
 }
 
-// An abort would send earlier results twice. So the last call gives up its order.
+// An abort would send earlier results twice. So a call gives up its order if it blocks too long,
+// alone or together with the call before it.
 func TestSlowBlockingCallsAbortNothingAtLeastOnce(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		var s service
 		c := w.Config("app")
 		c.Guarantee = kolk.AtLeastOnce
-		w.SendAtOnce(record("in", "ada", "1ms,40s", past), record("in", "ada", "45s,44s", past))
+		w.SendAtOnce(record("in", "ada", "1ms,40s", past), record("in", "ada", "45s,44s", past),
+			record("in", "ada", "2m", past))
 		w.Start(builder(s.declare(asItIs)), c).Ready()
-		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 45s/2 44s/4" {
+		if w.Wait(10 * time.Minute); w.valuesOf("ada") != "1ms/0 40s/1 45s/2 44s/4 2m/5" {
 			t.Errorf("got %s", w.valuesOf("ada"))
 		}
 	})
