@@ -59,8 +59,8 @@ type Item struct {
 	Waits int64
 	// SideWaits is Waits for each side of a join; 0 for one that sends no unmatched records.
 	SideWaits [2]int64
-	// Waiting names all that the item holds, as of the last commit. It is set if equal clocks and
-	// waits do not prove that two versions hold the same.
+	// Waiting yields a name for each record or timer that the item held at the last commit. An item
+	// sets it if two versions with equal clocks and waits can still hold different ones.
 	Waiting iter.Seq[[]byte]
 
 	kind  Kind

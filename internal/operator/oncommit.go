@@ -21,7 +21,8 @@ type CommitBuffer[K comparable, V any] struct {
 	skipsAbsent bool
 	// Next receives the held updates at a commit.
 	Next engine.Receive[K, Change[V]]
-	// Skips are told of each held value that an update replaces. sent is the row as it was last sent.
+	// Each function in Skips is called when an update replaces a held value. sent is the last row
+	// that the buffer sent for the key.
 	Skips []func(r *engine.Rec, k K, skipped V, sent, next Row[V])
 }
 

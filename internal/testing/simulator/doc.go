@@ -14,8 +14,8 @@
 //     partitions at once, and is never delayed if the case has MaxIdle or CloseIdle.
 //   - Faults happen in the instances' connections. Only a new leader needs the broker's help.
 //   - No mutex is held while time passes, here or in kolk: virtual time would stop.
-//   - After a cut-over of versions that differ, the heir's own results are judged. A node is left
-//     out only behind one of which just one version had more results.
+//   - After a cut-over between versions that differ, the oracle judges the heir's own results. If
+//     only one version had extra results at a node, the oracle skips the nodes downstream.
 //   - A killed instance loses its network, and then stops. So its disk has no torn write.
 //
 // # Where to look

@@ -33,7 +33,8 @@ type Cutover struct {
 	PausedSeconds float64 `json:"paused_seconds"`
 	// Undone has the corrections of the giver's state that the heir lacks.
 	Undone []correction.Entry `json:"undone,omitempty"`
-	// Unchecked has, after Execute, the stores of which release 598abfd has not said what waits there.
+	// Unchecked lists the stores that Execute could not compare. Release 598abfd does not report their
+	// waiting records and timers.
 	Unchecked []string `json:"unchecked,omitempty"`
 
 	r        *Run

@@ -42,7 +42,7 @@ const (
 type gaps struct {
 	all   []gap
 	goals pause.Offsets // by store: the clocks of the other version, where one owes results
-	// unchecked are the stores of which release 598abfd does not report enough.
+	// unchecked lists the stores that cannot be compared, because a task runs release 598abfd.
 	unchecked []string
 }
 
