@@ -94,7 +94,8 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 	s := t.Sub
 	flow := graph.NewFlow(graph.Parents, s)
 	x := &caller{Caller: c, rivals: make(map[*graph.Node]bool)}
-	stateful := slices.DeleteFunc(flow.Downstream(nil, n)[1:], func(m *graph.Node) bool { return !s.KeepsState(m) })
+	x.behind, x.sentFrom = flow.Downstream(nil, n)[1:], slices.Repeat([]int64{Never}, len(t.queues))
+	stateful := slices.DeleteFunc(slices.Clone(x.behind), func(m *graph.Node) bool { return !s.KeepsState(m) })
 	for _, from := range s.Nodes {
 		isRival := false
 		for _, other := range flow.Downstream(func(m *graph.Node) bool { return m == n }, from) {
@@ -104,7 +105,6 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 		}
 		x.rivals[from] = isRival
 	}
-	x.behind, x.sentFrom = flow.Downstream(nil, n)[1:], slices.Repeat([]int64{Never}, len(t.queues))
 	x.stateful, x.feedsState = stateful, len(stateful) > 0
 	t.agenda.add(CallResults, Item{Node: n, store: n.WrittenStore, calls: x, Due: func() int64 {
 		if c.IsEmpty() {

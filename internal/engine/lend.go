@@ -82,8 +82,7 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 // the clock has stood still for so long that the table would grow without end.
 func (t *Task) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
-		return l.For != nil && now-g.movedAt < progress.LeastKept &&
-			l.For.Holds != graph.UntilEventTime && (!l.For.IsProcessor || !t.mayHaveTimers(l.For))
+		return now-g.movedAt < progress.LeastKept && l.IsOnlyForExpiry(t.mayHaveTimers)
 	})
 }
 

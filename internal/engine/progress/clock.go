@@ -33,6 +33,12 @@ type Lender struct {
 	For *graph.Node
 }
 
+// IsOnlyForExpiry reports whether the lender's clock waits by way of a table's expiry, and has no
+// results that wait. hasTimers reports whether a processor may have timers of stream time.
+func (l Lender) IsOnlyForExpiry(hasTimers func(*graph.Node) bool) bool {
+	return l.For != nil && l.For.Holds != graph.UntilEventTime && (!l.For.IsProcessor || !hasTimers(l.For))
+}
+
 // OfOperator returns the clock of an operator that goes by its own records.
 func (p *Plan) OfOperator(n *graph.Node) *Clock {
 	c := &Clock{plan: p}
@@ -44,7 +50,7 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 		// Rows can hold the join back, but must not lead it past the stream if that has a consequence.
 		c.Inputs = append(c.Inputs, n.Rows)
 		c.HasLimit = n.GetsUpdates && slices.ContainsFunc(c.clocksBehind(), func(x Lender) bool {
-			return x.For == nil || x.For.IsProcessor || x.For.Holds == graph.UntilEventTime
+			return !x.IsOnlyForExpiry(func(*graph.Node) bool { return true })
 		})
 	}
 	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost; !c.HasLimit && n.GetsUpdates {

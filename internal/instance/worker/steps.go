@@ -46,12 +46,9 @@ func (w *Worker) yield(items int, isResumed bool) bool {
 // and when its transaction times out.
 func (w *Worker) mayBlock() time.Duration {
 	timeout, every := w.env.TransactionTimeout, w.env.CommitEvery
-	switch {
-	case w.env.Guarantee == exactlyonce.AtLeastOnce:
+	if w.env.Guarantee == exactlyonce.AtLeastOnce {
 		busy := time.Duration(w.clock.uptime()-w.clock.busy.Load()) * time.Millisecond
 		return longestBlock - max(0, busy-every)
-	case every >= timeout:
-		return timeout / 2
 	}
 	if open := w.driver.OpenSince(); !open.IsZero() {
 		return time.Until(open.Add(every + (timeout-every)/2))

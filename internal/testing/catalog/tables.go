@@ -150,19 +150,12 @@ func (b *batch) checkWaits(seen []rec) error {
 // same origin. As in Kafka Streams, an update that takes the other path first finds its new row
 // there.
 func (b *batch) seesWaitingRows() bool {
-	var before func(n *node) []*node
-	before = func(n *node) []*node {
-		all := []*node{n}
-		for _, p := range n.parents {
-			all = append(all, before(p)...)
-		}
-		return all
-	}
 	sameRow := func(x, y rec) bool { return x.name == y.name && x.value == y.value }
 	for side, p := range b.parents {
-		for _, n := range before(p) {
+		others := b.parents[1-side].upstream()
+		for _, n := range p.upstream() {
 			if n.has(holds) && n.out.isTable() && len(n.parents) == 1 && n.ttl == 0 &&
-				slices.ContainsFunc(before(n), func(m *node) bool { return slices.Contains(before(b.parents[1-side]), m) }) &&
+				slices.ContainsFunc(n.upstream(), func(m *node) bool { return slices.Contains(others, m) }) &&
 				!slices.EqualFunc(b.facts[n.index].rows[sent], b.facts[n.parents[0].index].rows[sent], sameRow) {
 				return true
 			}
