@@ -136,7 +136,7 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 		}
 	}
 	for _, c := range t.taskClocks {
-		if c.latest != nil && t.env.MaxAhead > 0 && t.isFuture(*c.latest) { // from before that was set
+		if c.latest != nil && *c.latest > meta.LatestAllowed(t.env.Wall(), t.env.MaxAhead) {
 			*c.latest = -1
 		}
 		t.setsBack = t.setsBack || c.setBack != nil && *c.setBack >= 0

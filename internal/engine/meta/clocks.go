@@ -2,6 +2,7 @@ package meta
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/state/span"
@@ -23,12 +24,21 @@ const ClockSkew = 60_000
 // future.
 const TrustedClock = ":trusted"
 
+// LatestAllowed returns the latest time that a task with Env.MaxAhead can have committed at a time
+// of the wall clock. A later one is from before MaxAhead was set.
+func LatestAllowed(wall, maxAhead int64) int64 {
+	if maxAhead <= 0 {
+		return math.MaxInt64
+	}
+	return span.Add(span.Add(max(wall, 0), ClockSkew), maxAhead)
+}
+
 // Trusted returns PartitionTime and LatestSent as watermarks take them at a time of the wall clock.
-// maxAhead is Env.MaxAhead. A time that it refuses is from before it was set, and counts as -1.
+// A time after LatestAllowed counts as -1.
 func (m *Meta) Trusted(wall, maxAhead int64) (partition, sent int64) {
 	wall = max(wall, 0)
 	accepted := func(at int64) int64 {
-		if maxAhead > 0 && at > span.Add(span.Add(wall, ClockSkew), maxAhead) {
+		if at > LatestAllowed(wall, maxAhead) {
 			return -1
 		}
 		return at

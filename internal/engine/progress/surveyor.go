@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Surveyor makes surveys. It remembers from one to the next since when partitions have had no new
@@ -62,11 +61,7 @@ func (s *Surveyor) Survey(partitions []Partition, now time.Time) *Survey {
 			p.still = math.MaxInt64 // other sources must not wait for it
 		}
 	}
-	latest := int64(math.MaxInt64)
-	if s.MaxAhead > 0 {
-		latest = span.Add(now.UnixMilli()+meta.ClockSkew, s.MaxAhead)
-	}
-	return s.Plan.newSurvey(partitions, latest)
+	return s.Plan.newSurvey(partitions, meta.LatestAllowed(now.UnixMilli(), s.MaxAhead))
 }
 
 // look lets a source partition count as read only after it has been at its end for MaxIdle. It also

@@ -173,6 +173,27 @@ func TestTimeThatWasSetBackOnceDoesNotStopNudges(t *testing.T) {
 	})
 }
 
+// As before, but the other processor has sent a time of the future, which MaxAhead allows.
+func TestTimeThatMaxAheadAllowsCountsAfterARestart(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		b.Default(serde.String())
+		countAll(b.Stream(in).Filter(func(_, v string) bool { return v != "" }).
+			Process("own", func() ownTimes { return ownTimes{} }).Stream.Filter(func(_, v string) bool { return v == "1" }))
+	}
+	inWorld(t, 2, func(w world) {
+		c, ahead := w.Config("app"), int(time.Since(past).Seconds())+1800
+		c.MaxAhead = time.Hour
+		r := w.Start(builder(declare), c).Ready()
+		w.SendAtOnce(record("in", keyIn(1), strconv.Itoa(ahead), second(ahead)))
+		w.Wait(time.Second)
+		w.OK(r.Stop())
+		r = w.Start(builder(declare), c).Ready()
+		w.SendAtOnce(record("in", keyIn(0), "1", second(2)), record("in", keyIn(0), "", second(100)),
+			record("in", keyIn(1), "", second(100)))
+		w.wantTotal(r, time.Minute, 1)
+	})
+}
+
 func TestJoinThatWaitsForItsOwnResultsGoesOn(t *testing.T) {
 	d := topologytest.New(t, build(t, func(b *topology.Builder) {
 		rows := b.VersionedTable("rows", other, many, time.Hour)
