@@ -189,10 +189,14 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 		w.post(func() {
 			switch {
 			case !slices.Contains(w.tasks, t) || w.env.Context.Err() != nil:
-			case err != nil: // the next fetch fails again
+			case cluster.IsTemporary(err): // the next fetch fails again
 				t.isOutOfRange = false
 				w.env.Log.Warn("an offset is out of range, and the group's offsets cannot be read; trying again", "task", t.id(),
 					"topic", topic, "error", err)
+			case err != nil:
+				w.env.Host.Fail(fmt.Errorf("task %s: input %s/%d: the next record to read, %d, does not exist on the broker, "+
+					"and the group's offsets, which tell whether it was read, cannot be looked up: %w", t.id(), topic, partition,
+					position, err))
 			case offsets.At(topic, partition).Next > position:
 				w.env.Host.Rejoin()
 			default:

@@ -146,3 +146,15 @@ func TestInstanceEndsIfItsNextRecordIsDeleted(t *testing.T) {
 		}
 	})
 }
+
+func TestInstanceEndsIfItsNextRecordIsDeletedAndItMayNotReadTheOffsets(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) { b.Stream(in).To(out) })
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupAuthorizationFailed, Count: -1})
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "in", Err: kerr.OffsetOutOfRange, Count: -1})
+		err := r.Failed()
+		if err == nil || !hasAll(err.Error(), "in/0", "does not exist on the broker", "GROUP_AUTHORIZATION_FAILED") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
