@@ -211,6 +211,7 @@ func cogroupWindows[K comparable, A any](
 	t.info.node = feeders[0].node
 	for i, f := range feeders {
 		f.node.uses(rows.decl)
+		f.node.main = out.node // which has the clock of the windows
 		streams[i].attachWindows(f.node, t, merge)
 	}
 	return WindowTable[K, A]{t}

@@ -41,7 +41,7 @@ type node struct {
 	outputs       map[string]output // of a processor, by name
 	formats       formats           // see sendsOwn; nil for most nodes
 	partOf        *node             // the operator whose results the node sends, or nil
-	main          *node             // stands for all nodes of an operator with several stores; else nil
+	main          *node             // stands for all nodes of an operator with several stores or one clock; else nil
 	updatesOf     *tableInfo        // the table, if the node is its Stream
 	forRows       string            // the call that does the node's job for the rows of a table, or ""
 }

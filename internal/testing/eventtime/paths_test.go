@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -55,6 +56,13 @@ func TestBacklogIsCompleteWherePathsMeet(t *testing.T) {
 		{"one branch is repartitioned", 1, func(b *topology.Builder) { detourOfOdd(b.Stream(in)) }},
 		{"the same behind a repartition topic", 3, func(b *topology.Builder) {
 			detourOfOdd(b.Stream(in).SelectKey(byValue).Repartition("first"))
+		}},
+		{"a cogroup without final results", 1, func(b *topology.Builder) {
+			add := func(_, _ string, n int64) int64 { return n + 1 }
+			split := b.Stream(in).Peek(work).Split()
+			odd := split.Branch("odd", func(_, v string) bool { return v[len(v)-1]%2 == 1 })
+			show(odd.GroupBy(byValue).Cogroup(add).And(split.Rest().GroupByKey(), add).
+				Windowed(window.Tumbling(time.Minute).Grace(10*time.Second)).Aggregate("n", serde.Int64()).Stream())
 		}},
 		{"orders wait for a rekeyed table", 1, func(b *topology.Builder) {
 			payments := b.Stream(other).Peek(work).SelectKey(byValue).ToTable("payments", many)
