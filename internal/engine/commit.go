@@ -95,7 +95,7 @@ func (t *Task) Observed(slot int) (at state.Times, ok bool, err error) {
 	defer t.recoverError("process", &err)
 	at.Latest = s.Observed()
 	if at.Expiry = at.Latest; t.keeps[slot].Clock != nil {
-		at.Expiry = min(at.Expiry, *t.keeps[slot].Clock)
+		at.Expiry = t.keeps[slot].Limit(at.Latest, *t.keeps[slot].Clock)
 	}
 	at.Stream = at.Expiry
 	d := t.Sub.Stores[slot]

@@ -10,7 +10,7 @@ import (
 
 // openStore opens the store of a slot. All earlier slots must be open.
 func (t *Task) openStore(slot int, d *state.Decl) error {
-	keep := &state.Keep{Floor: -1}
+	keep := &state.Keep{Floor: -1, Cell: d.Cell}
 	t.eachPart(slot, func(previous *meta.Part) {
 		if previous.Retention > d.Retention+d.Beyond {
 			keep.Retention, t.retentionShortened = previous.Retention, true

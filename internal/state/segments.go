@@ -34,6 +34,8 @@ type Keep struct {
 	Clock *int64
 	// Committed is the value of Clock at the last commit.
 	Committed int64
+	// Cell is Decl.Cell. The retention of such a store counts from the start of a cell.
+	Cell int64
 	// Held, if set and not negative, is a time in ms from which on no entry expires: their final
 	// results are still to be sent. CommittedHeld is its value at the last commit.
 	Held, CommittedHeld *int64
@@ -43,7 +45,7 @@ type Keep struct {
 // store's latest entry, and retention is how long the store keeps entries. k may be nil.
 func (k *Keep) Horizon(observed, retention int64) int64 {
 	if k != nil && k.Clock != nil {
-		observed = min(observed, *k.Clock)
+		observed = k.Limit(observed, *k.Clock)
 	}
 	if k != nil && k.Held != nil && *k.Held >= 0 {
 		return min(*k.Held, k.first(observed, retention))
@@ -55,12 +57,20 @@ func (k *Keep) Horizon(observed, retention int64) int64 {
 // entry at that commit.
 func (k *Keep) CommittedHorizon(observed, retention int64) int64 {
 	if k != nil && k.Clock != nil {
-		observed = min(observed, k.Committed)
+		observed = k.Limit(observed, k.Committed)
 	}
 	if k != nil && k.CommittedHeld != nil && *k.CommittedHeld >= 0 {
 		return min(*k.CommittedHeld, k.first(observed, retention))
 	}
 	return k.first(observed, retention)
+}
+
+// Limit returns the time by which entries expire, given those of the latest entry and of Clock.
+func (k *Keep) Limit(observed, clock int64) int64 {
+	if clock < observed && clock > 0 && k.Cell > 0 {
+		return clock - clock%k.Cell
+	}
+	return min(observed, clock)
 }
 
 func (k *Keep) first(observed, retention int64) int64 {

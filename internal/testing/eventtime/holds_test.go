@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -124,5 +126,18 @@ func TestSlidingWindowHasARecordAtItsStart(t *testing.T) {
 		record("in", "b", "x", second(18)), record("in", "c", "x", second(18)))
 	if got := d.Output(out).Map()["c 1 00:00:08"]; got != "2" {
 		t.Errorf("the window from 8 s to 18 s has %q, want 2", got)
+	}
+}
+
+// InOrder keeps the clock at 21 s, while the store has an id of 41 s. The duplicate is just in time.
+func TestDeduplicateBehindAHoldRemembersIDsForItsHorizon(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		s := b.Stream(in)
+		s.Merge(s.Filter(isRefund).InOrder("order", 20*time.Second)).Deduplicate("seen", 10*time.Second, byValue).To(out)
+	}), topologytest.Partitions(1))
+	feed(d, record("in", "k", "a", second(1)), record("in", "k", "b", second(41)), record("in", "k", "a", second(11)))
+	if n := len(d.Records("out")); n != 2 || len(d.Drops()) != 1 || d.Drops()[0].Reason != processor.Duplicate {
+		t.Errorf("%d records have passed, want 2; dropped: %v", n, d.Drops())
 	}
 }
