@@ -135,7 +135,7 @@ func (t *Task) applyPart(index int, previous *meta.Part) {
 	if previous.Retention > 0 && previous.Retention < p.retention {
 		if s, ok := t.stores[index].(state.Ageing); ok && s.Observed() >= 0 {
 			keep := t.keeps[index]
-			keep.Floor = max(keep.Floor, s.Observed()-previous.Retention+1)
+			keep.Floor = max(keep.Floor, keep.Horizon(s.Observed(), previous.Retention))
 		}
 	}
 }
