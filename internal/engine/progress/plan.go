@@ -156,7 +156,7 @@ func (p *Plan) findReaders() {
 	}
 }
 
-// linkReaders leads from the inputs of a store's readers to its writer. A hold there keeps the
+// linkReaders leads from the inputs of a store's other users to its writer. A hold there keeps the
 // store's clock back, and through its deletes the clocks behind the writer.
 func (p *Plan) linkReaders() {
 	f := p.flow
@@ -164,12 +164,15 @@ func (p *Plan) linkReaders() {
 		if n.WrittenStore == "" || p.life(n) == 0 {
 			continue
 		}
-		for _, reader := range p.readers[n.WrittenStore] {
-			for _, from := range inputsOf(reader) {
-				if !slices.Contains(reader.Together, n.WrittenStore) && !slices.Contains(f.After[from], n) &&
-					!slices.Contains(f.Downstream(nil, n), from) {
-					f.After[from] = append(f.After[from], n)
-				}
+		others := slices.DeleteFunc(slices.Clone(p.readers[n.WrittenStore]), func(m *graph.Node) bool {
+			return slices.Contains(m.Together, n.WrittenStore)
+		})
+		if f.StoreOf(n).TTL > 0 { // its writers share one clock, as in a cogroup
+			others = append(others, f.Writers[n.WrittenStore]...)
+		}
+		for _, from := range inputsOf(others...) {
+			if !slices.Contains(f.After[from], n) && !slices.Contains(f.Downstream(nil, n), from) {
+				f.After[from] = append(f.After[from], n)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -125,4 +126,27 @@ func TestRegroupWaitsForWindowsThatAQuietPartitionMayYetOpen(t *testing.T) {
 		w.SendAtOnce(record("in", keyIn(0), "x", oClock(13, 0)), record("in", keyIn(1), "x", oClock(13, 0)))
 		w.wantTotal(r, 5*time.Second, 42)
 	})
+}
+
+// A record waits in a topic that has become quiet, while the other topic brings ever new keys.
+func TestRowsOfACogroupExpireWhileOneOfItsStreamsIsQuiet(t *testing.T) {
+	add := func(_, _, n string) string { return n + "1" }
+	for _, isFirst := range []bool{true, false} {
+		d := topologytest.New(t, build(t, func(b *topology.Builder) {
+			first, last := b.Stream(in).InOrder("order", time.Minute).GroupByKey(), b.Stream(other).GroupByKey()
+			if !isFirst {
+				first, last = last, first
+			}
+			first.Cogroup(add).And(last, add).Aggregate("n", serde.String(), store.TTL(time.Hour)).To(out)
+		}), topologytest.Partitions(1))
+		feed(d, record("in", "held", "x", past))
+		for hour := range 10 {
+			feed(d, record("other", strconv.Itoa(hour), "x", past.Add(time.Duration(hour)*time.Hour)))
+			d.Advance(time.Hour)
+			d.CatchUp()
+		}
+		if rows := d.Output(out).Map(); len(rows) > 3 {
+			t.Errorf("the quiet stream is the first: %v; after nine hours the rows are %v", isFirst, rows)
+		}
+	}
 }
