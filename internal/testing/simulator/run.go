@@ -217,7 +217,7 @@ func (s *run) settle() error {
 	}
 	s.tell("all bursts and moves are over")
 	began := time.Now()
-	verdict, changed, progress, wasCaughtUp := s.judge(), began, int64(-1), false
+	verdict, changed, progress, wasCaughtUp := sync.OnceValue(s.judge), began, int64(-1), false
 	for s.sleep(2 * time.Second) {
 		hasNew, err := s.read(s.outputs)
 		if err != nil {
@@ -225,19 +225,19 @@ func (s *run) settle() error {
 		}
 		records, isCaughtUp := s.progress()
 		if hasNew || records != progress || isCaughtUp != wasCaughtUp {
-			verdict, changed, progress, wasCaughtUp = s.judge(), time.Now(), records, isCaughtUp
+			verdict, changed, progress, wasCaughtUp = sync.OnceValue(s.judge), time.Now(), records, isCaughtUp
 		}
 		wait := staysRight
 		if !isCaughtUp {
 			wait = s.Case.Patience + recovery
-		} else if errors.Is(verdict, catalog.ErrMissing) {
+		} else if time.Since(changed) >= wait && errors.Is(verdict(), catalog.ErrMissing) { // a verdict is costly
 			wait = s.Case.Patience + commits
 		}
 		switch {
 		case time.Since(began) > longest:
-			return errors.Join(fmt.Errorf("the application is still busy %v after the last burst", longest), verdict)
+			return errors.Join(fmt.Errorf("the application is still busy %v after the last burst", longest), verdict())
 		case time.Since(changed) < wait:
-		case verdict == nil && !isCaughtUp:
+		case !isCaughtUp && verdict() == nil:
 			return fmt.Errorf("the application has not read its input, or is not ready, %v after its last record", wait)
 		default:
 			return s.judge()
