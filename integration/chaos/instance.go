@@ -16,8 +16,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/kolkstreams/kolk"
 )
 
@@ -172,9 +170,6 @@ func RunInstance(ctx context.Context, s Spec, out io.Writer) error {
 		Application: s.Application, Brokers: s.Brokers, StateDir: s.StateDir, InstanceID: s.InstanceID, Workers: s.Workers,
 		SessionTimeout: s.Session, CommitEvery: s.Commit, CheckpointEvery: s.Checkpoint, Standbys: s.Standbys,
 		Memory: cmp.Or(s.Memory, 128<<20), MinFreeDisk: 1 << 20,
-		// With so little memory a queue is short, and its partition is paused after each fetch. It gets
-		// records again only once the fetch of the other partitions has ended.
-		Kafka:          []kgo.Opt{kgo.FetchMaxWait(50 * time.Millisecond)},
 		InternalTopics: kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}},
 		Logger:         slog.New(slog.NewTextHandler(os.Stderr, nil)), Hooks: r.hooks(),
 	}

@@ -125,8 +125,13 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 	if err := r.withLeaders(r.prepare); err != nil {
 		return c, err
 	}
-	if _, ok := r.job.(*baskets); ok {
+	switch r.job.(type) {
+	case *baskets:
 		r.Rate = max(1, r.Rate/basketsWeight)
+	case *foreign:
+		if len(r.Nodes) > 1 {
+			r.Rate = max(1, r.Rate/foreignWeight)
+		}
 	}
 	feeder := Feed(r.client, r.job, r.Rate)
 	harm := r.harm()
