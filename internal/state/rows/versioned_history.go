@@ -180,10 +180,14 @@ func (h *history) at(key []byte, t int64) (value []byte, from, to int64, ok bool
 // now the newest of its key, lies below a newer one, or was refused. value must not be a slice from
 // newest.
 func (h *history) put(key, value []byte, t int64) state.Written {
-	if t < h.oldest() {
+	isOld := t < h.oldest()
+	if isOld && !h.restoring {
 		return state.Refused
 	}
 	was, from, had, there := h.newest(key)
+	if isOld && there && t < from {
+		return state.Refused
+	}
 	if t > h.observed {
 		h.observed = t
 		h.set(&h.past, []byte{clock}, []byte{}, t)
