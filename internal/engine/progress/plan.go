@@ -167,7 +167,7 @@ func (p *Plan) linkReaders() {
 		others := slices.DeleteFunc(slices.Clone(p.readers[n.WrittenStore]), func(m *graph.Node) bool {
 			return slices.Contains(m.Together, n.WrittenStore)
 		})
-		if f.StoreOf(n).TTL > 0 { // its writers share one clock, as in a cogroup
+		if p.expiring(n) != nil { // the writers of a cogroup share one clock
 			others = append(others, f.Writers[n.WrittenStore]...)
 		}
 		for _, from := range inputsOf(others...) {

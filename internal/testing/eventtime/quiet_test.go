@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -148,5 +149,34 @@ func TestRowsOfACogroupExpireWhileOneOfItsStreamsIsQuiet(t *testing.T) {
 		if rows := d.Output(out).Map(); len(rows) > 3 {
 			t.Errorf("the quiet stream is the first: %v; after nine hours the rows are %v", isFirst, rows)
 		}
+	}
+}
+
+var shared = store.NewKeyValue("shared", serde.String(), serde.String(), store.TTL(time.Hour))
+
+type passes struct{}
+
+func (passes) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	ctx.Forward(r)
+	return nil
+}
+
+// The windows of the sales do not wait for those of the refunds, which are a minute behind.
+func TestStoreThatTwoProcessorsShareCausesNoNudge(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		s, pass := b.Stream(in), func() passes { return passes{} }
+		refunds := s.Filter(isRefund).GroupByKey().Windowed(tenSeconds).Count("refunds").Final()
+		refunds.ByKey(func(window.Key[string], int64) string { return "x" }).Process("second", pass, shared)
+		show(refunds)
+		b.Default(serde.String())
+		s.Process("first", pass, shared).Stream.GroupByKey().Windowed(tenSeconds).Count("all").Final()
+	}), topologytest.Partitions(1))
+	for _, at := range []int{1, 2, 11} {
+		feed(d, record("in", "k", "sale", second(60+at)), record("in", "k", "refund", second(at)))
+		d.Advance(time.Minute)
+		d.CatchUp()
+	}
+	if got := d.Output(out).Map()["k 1 00:00:00"]; got != "2" {
+		t.Errorf("the first window has %q refunds, want 2", got)
 	}
 }
