@@ -35,7 +35,7 @@ const (
 	noCure     cure = iota // only later records, if anything
 	laterClock             // see gaps.goals
 	flush                  // both versions send the updates that they hold
-	noNeed                 // the heir will repeat some updates, which does no harm
+	noNeed                 // the heir of 598abfd may repeat some updates, which does no harm
 )
 
 // gaps are all gaps of a cut.
@@ -96,7 +96,7 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 					g.all = append(g.all, gap{store, oldest, fmt.Sprintf("in %s, partition %d, %s %s", place, p,
 						names[i], fmt.Sprintf(format, args...)), c, remedy})
 				}
-				s := side{store: store, partition: p, own: own[p], isGiver: i == 0}
+				s := side{store: store, partition: p, own: own[p], isGiver: i == 0, hasFormer: h.hasFormer}
 				for _, s.others = range partners {
 					if len(own) == len(s.others) || isProcessor && h.hasFormer {
 						s.others = s.others.only(p)
@@ -265,6 +265,7 @@ type side struct {
 	own       engine.StoreClock
 	others    clocks // that may share keys with it: all, if the partition counts differ
 	isGiver   bool
+	hasFormer bool // see holdings
 }
 
 type report func(c cure, remedy, format string, args ...any)
@@ -357,7 +358,7 @@ func (s side) lookAtUpdates(h *engine.Holder, add report) {
 	}
 	switch {
 	case h.Due == engine.Never:
-	case s.isGiver:
+	case s.isGiver || !s.hasFormer:
 		add(flush, "check that all its instances run this release, and try again", "holds updates back")
 	default:
 		add(noNeed, "", "holds updates back")

@@ -54,9 +54,10 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 			heir: holder(`"Now":100,"Due":125,"Waits":5,"ClosesWindows":true`)},
 		"equal timers":         {giver: holder(`"Now":100,"Due":110,"Waits":-1`), heir: holder(`"Now":100,"Due":110,"Waits":-1`)},
 		"updates of the giver": {holder(`"Due":110,"CanFlush":true`), "", "giver holds updates", flush, 0},
-		"updates of the heir":  {giver: holder(`"CanFlush":true,` + none), heir: holder(`"Due":110,"CanFlush":true`)},
-		"records of 598abfd":   {giver: former, heir: holder(`"Now":80,"Due":90,"Waits":60`)},
-		"updates of 598abfd":   {giver: former, heir: holder(`"Due":110,"CanFlush":true`)},
+		"updates of the heir": {holder(`"CanFlush":true,` + none), holder(`"Due":110,"CanFlush":true`),
+			"heir holds updates", flush, 0},
+		"records of 598abfd": {giver: former, heir: holder(`"Now":80,"Due":90,"Waits":60`)},
+		"updates of 598abfd": {giver: former, heir: holder(`"Due":110,"CanFlush":true`)},
 
 		"no row of 598abfd behind a topic": {giver: former, heir: holder(`"CanFlush":true,"HasLimit":true,` + none)},
 		"updates of 598abfd behind a topic": {formerRow, holder(`"CanFlush":true,"HasLimit":true,"Due":110`),
