@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
@@ -212,10 +214,20 @@ func (t *Task) settle() {
 // expiresByOperator reports whether stores expire entries by the clocks of their operators.
 // Otherwise they go by the largest time written, which the store knows.
 //
-// A limit can hold the operators back. And at-least-once, a task may die after it has written its
-// changes and before it has committed. Then its store has later times than the next task, which
-// processes the records again.
-func (t *Task) expiresByOperator() bool { return t.limits.exist || t.env.KeepsAborted }
+// A limit can hold the operators back, also one that only the version before a deploy had. And
+// at-least-once, a task may die after it has written its changes and before it has committed. Then
+// its store has later times than the next task, which processes the records again.
+func (t *Task) expiresByOperator() bool {
+	return t.limits.exist || t.limits.existed || t.env.KeepsAborted
+}
+
+// noteFormerLimits looks for an operator whose clock was committed behind its records.
+func (t *Task) noteFormerLimits() {
+	received := slices.Index(meta.ClockSuffixes[:], meta.ReceivedSuffix)
+	for slot := range t.keeps {
+		t.eachPart(slot, func(p *meta.Part) { t.limits.existed = t.limits.existed || p.Clocks[received] >= 0 })
+	}
+}
 
 // expireByClocks makes each store expire entries by the clock of the operator that writes the
 // store.
@@ -268,6 +280,8 @@ func (t *Task) expireByCommit(slot int) {
 	}
 	if o != nil {
 		take(&t.env.Former)
+	} else if t.env.Former.Part(t.parts[slot].Name) != nil {
+		known = true // only the offsets of the former input had its clock, which may be far behind
 	}
 	if t.storeClocks[slot] != nil && t.Sub.Stores[slot].Retention > 0 {
 		at = min(at, ofStore)

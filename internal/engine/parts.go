@@ -135,6 +135,9 @@ func (t *Task) applyPart(index int, previous *meta.Part) {
 	if previous.Retention > 0 && previous.Retention < p.retention {
 		if s, ok := t.stores[index].(state.Ageing); ok && s.Observed() >= 0 {
 			keep := t.keeps[index]
+			if t.expiresByOperator() {
+				t.expireByCommit(index) // the Start of another input has set a clock that knows nothing yet
+			}
 			keep.Floor = max(keep.Floor, keep.Horizon(s.Observed(), previous.Retention))
 		}
 	}

@@ -58,6 +58,7 @@ type clock struct {
 func (t *Task) openTimes() {
 	plan := t.env.Plan
 	t.limits.exist, t.limits.hasBegun = plan.HasLimits(t.Sub), plan.HadWatermark(t.Sub)
+	t.noteFormerLimits()
 	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
 	for i, in := range t.Sub.Inputs {
 		if in.HasUpstream() && !plan.IsOrdered(in) {

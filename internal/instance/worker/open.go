@@ -171,16 +171,15 @@ func (o *opener) openShapes() error {
 }
 
 // protectRestore makes brokers keep what is to be restored: the application may have stood still
-// for long. How far the stores have come is not known yet, but they are behind the newest record
-// that was processed.
+// for long. How far the stores have come is not known yet, so the task's stream time stands in.
 func (o *opener) protectRestore() {
-	newest := int64(-1)
+	at := int64(-1)
 	for _, c := range o.committed {
-		newest = max(newest, c.Meta.PartitionTime)
+		at = max(at, c.Meta.StreamTime())
 	}
 	for _, d := range o.sub.Stores {
-		if newest >= 0 {
-			o.env.Retention.ProtectRestore(o.env.Context, o.logTopic(d), d, newest)
+		if at >= 0 {
+			o.env.Retention.ProtectRestore(o.env.Context, o.logTopic(d), d, at)
 		}
 	}
 }

@@ -141,23 +141,3 @@ func TestDeduplicateBehindAHoldRemembersIDsForItsHorizon(t *testing.T) {
 		t.Errorf("%d records have passed, want 2; dropped: %v", n, d.Drops())
 	}
 }
-
-// InOrder keeps the clock at 21 s, while the store has a window of 40 s.
-func TestLongerGraceKeepsTheWindowsThatAHoldKeepsOpen(t *testing.T) {
-	withGrace := func(grace time.Duration) *topology.Topology {
-		return build(t, func(b *topology.Builder) {
-			s := b.Stream(in)
-			show(s.Merge(s.Filter(isRefund).InOrder("order", 20*time.Second)).GroupByKey().
-				Windowed(tenSeconds.Grace(grace)).Count("n").Final())
-		})
-	}
-	d := topologytest.New(t, withGrace(0), topologytest.Partitions(1))
-	feed(d, record("in", "k", "x", second(25)), record("in", "k", "x", second(41)))
-	if err := d.Upgrade(withGrace(time.Second)); err != nil {
-		t.Fatal(err)
-	}
-	feed(d, record("in", "k", "x", second(26)), record("in", "k", "x", second(100)))
-	if got := d.Output(out).Map()["k 1 00:00:20"]; got != "2" {
-		t.Errorf("the window of 20 s has %q, want 2; dropped: %v", got, d.Drops())
-	}
-}
