@@ -143,7 +143,7 @@ func (c *Cluster) Options(name string) []kgo.Opt {
 		}),
 		kgo.MaxVersions(kversion.V4_4_0()), // the newest that the hand-made requests are tested with
 		kgo.WithLogger(c.clientLogger(name)),
-		kgo.WithHooks(&c.contact),
+		kgo.WithHooks(&c.contact, waker{}),
 	}
 	if c.Rack != "" {
 		opts = append(opts, kgo.Rack(c.Rack))
