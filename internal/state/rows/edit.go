@@ -85,7 +85,7 @@ func (s *Versioned) Edit(f state.Found, value []byte) state.Edit {
 	}
 	e.At, e.IsHistory = max(f.Lo, oldest, 0), f.Hi != math.MaxInt64
 	s.Write(f.Key, value, e.At)
-	// A restore has a later watermark. That of release 598abfd may refuse the put as too old.
+	// A restore has a later watermark, and may refuse that put as too old.
 	if safe := s.observed - s.keep + 1; e.At < safe && safe < f.Hi {
 		s.Write(f.Key, value, safe)
 	}

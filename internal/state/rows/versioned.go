@@ -126,8 +126,7 @@ func (s *Versioned) Applied() {
 	s.past.Applied()
 }
 
-// Restore applies a committed changelog record, which is a put. The newest version of a key stays
-// however old it is: the owner may have taken it while its clock was held back.
+// Restore applies a committed changelog record, which is a put. See takesOld for one that is too old.
 func (s *Versioned) Restore(key, value []byte, at int64) error {
 	s.Check()
 	if at < 0 {
