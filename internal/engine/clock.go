@@ -221,8 +221,11 @@ func (t *Task) expiresByOperator() bool {
 	return t.limits.exist || t.limits.existed || t.env.KeepsAborted
 }
 
-// noteFormerLimits looks for an operator whose clock was committed behind its records.
+// noteFormerLimits looks for a clock that was committed behind its records.
 func (t *Task) noteFormerLimits() {
+	for _, c := range t.env.Committed {
+		t.limits.existed = t.limits.existed || c.Meta.StreamTime() < c.Meta.PartitionTime && !c.Meta.IsUnfinished()
+	}
 	received := slices.Index(meta.ClockSuffixes[:], meta.ReceivedSuffix)
 	for slot := range t.keeps {
 		t.eachPart(slot, func(p *meta.Part) { t.limits.existed = t.limits.existed || p.Clocks[received] >= 0 })

@@ -12,6 +12,7 @@ import (
 // Follow makes the stores expire entries by a later commit of the task's owner.
 func (t *Task) Follow(committed []meta.Committed) {
 	t.env.Committed = committed
+	t.noteFormerLimits()
 	for _, c := range committed {
 		if c.Known {
 			t.lastCommit.stream = max(t.lastCommit.stream, c.Meta.StreamTime())

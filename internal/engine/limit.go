@@ -21,7 +21,7 @@ import (
 type limits struct {
 	exist bool    // see progress.Plan.HasLimits
 	gates []*gate // of all clocks, with a limit or not
-	// existed is set if a limit held an operator back at the commit with which the task was opened.
+	// existed is set if a limit held a clock back at a commit that the task was restored by.
 	existed bool
 	// active are the gates whose limits are computed. least is the least of them.
 	active []*gate

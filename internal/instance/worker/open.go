@@ -171,11 +171,16 @@ func (o *opener) openShapes() error {
 }
 
 // protectRestore makes brokers keep what is to be restored: the application may have stood still
-// for long. How far the stores have come is not known yet, so the task's stream time stands in.
+// for long. How far the stores have come is not known yet, but they are behind both the newest
+// record and the stream time, if there is one.
 func (o *opener) protectRestore() {
 	at := int64(-1)
 	for _, c := range o.committed {
-		at = max(at, c.Meta.StreamTime())
+		own := c.Meta.PartitionTime
+		if stream := c.Meta.StreamTime(); stream >= 0 {
+			own = min(own, stream)
+		}
+		at = max(at, own)
 	}
 	for _, d := range o.sub.Stores {
 		if at >= 0 {

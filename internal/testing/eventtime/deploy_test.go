@@ -82,6 +82,23 @@ func TestRestoreOfAVersionedTableKeepsARowThatHasComeBehindAHold(t *testing.T) {
 	}
 }
 
+// Both keys have versions that are older than the history, below a newer one.
+func TestRestoreOfAVersionedTableKeepsOldVersionsThatAreStillValid(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		rows := b.VersionedTable("rows", other, many, 20*time.Second)
+		held(b.Stream(in)).JoinAsOf(rows, func(_, row string) string { return row }).To(out)
+	}), topologytest.Partitions(1))
+	feed(d, record("in", "none", "refund", second(10)), record("other", "a", "new", second(100)),
+		record("other", "a", "old", second(10)), record("other", "b", "new", second(100)))
+	d.Input(other).SendNullAt(second(30), "b")
+	feed(d, record("other", "b", "deleted", second(5)), record("in", "none", "refund", second(120)))
+	d.Restart()
+	feed(d, record("in", "a", "x", second(95)), record("in", "b", "x", second(95)))
+	if got := d.Output(out).Map(); len(got) != 1 || got["a"] != "old" {
+		t.Errorf("at 95 s the rows are %v, want only a=old", got)
+	}
+}
+
 var visits = store.NewWindow("visits", serde.String(), serde.String(), time.Second, 10*time.Second)
 
 // visit notes a record in its window. For the value "ask", it sends what its key has.
@@ -102,7 +119,7 @@ func (p *visit) Process(ctx *processor.Context[string, string], r processor.Reco
 	return nil
 }
 
-// The clock is at 21 s, and no offset of the new input says so.
+// At the deploy the clock is at 21 s, and no offset of the new input says so.
 func TestRestoreAfterAChangeOfTheInputKeepsTheWindowsOfAProcessor(t *testing.T) {
 	from := func(input topology.Topic[string, string]) func(*topology.Builder) {
 		return func(b *topology.Builder) {
@@ -113,6 +130,39 @@ func TestRestoreAfterAChangeOfTheInputKeepsTheWindowsOfAProcessor(t *testing.T) 
 	feed(d, record("in", "new", "x", second(41)), record("in", "old", "y", second(25)))
 	upgrade(t, d, from(other))
 	feed(d, record("other", "old", "ask", second(25)))
+	if got := d.Output(out).Map()["old"]; got != "y" {
+		t.Errorf("the window of 25 s has %q, want y", got)
+	}
+}
+
+// reads looks for the window of 25 s when its timer of 30 s fires.
+type reads struct {
+	visit
+	timers *store.Timers[string]
+}
+
+func (p *reads) Init(ctx *processor.Context[string, string]) error {
+	p.timers = ctx.Timers(deadlines, processor.StreamTime, func(key, _ string, _ time.Time) error {
+		return p.visit.Process(ctx, processor.Record[string, string]{Key: key, Value: "ask", Time: second(25)})
+	})
+	return p.visit.Init(ctx)
+}
+
+func (p *reads) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	p.timers.Set(r.Key, "", r.Time.Add(5*time.Second))
+	return p.visit.Process(ctx, r)
+}
+
+func TestDeployWithoutAHoldKeepsTheWindowsThatATimerReads(t *testing.T) {
+	after := func(before func(stream) stream) func(*topology.Builder) {
+		return func(b *topology.Builder) {
+			before(b.Stream(in)).Process("reads", func() *reads { return new(reads) }, visits, deadlines).Stream.To(out)
+		}
+	}
+	d := topologytest.New(t, build(t, after(held)), topologytest.Partitions(1))
+	feed(d, record("in", "new", "x", second(41)), record("in", "old", "y", second(25)))
+	upgrade(t, d, after(func(s stream) stream { return s }))
+	feed(d, record("in", "new", "x", second(42)))
 	if got := d.Output(out).Map()["old"]; got != "y" {
 		t.Errorf("the window of 25 s has %q, want y", got)
 	}

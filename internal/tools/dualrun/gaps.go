@@ -35,7 +35,7 @@ const (
 	noCure     cure = iota // only later records, if anything
 	laterClock             // see gaps.goals
 	flush                  // both versions send the updates that they hold
-	noNeed                 // the heir of 598abfd may repeat some updates, which does no harm
+	noNeed                 // while a task runs 598abfd, the heir may repeat some updates
 )
 
 // gaps are all gaps of a cut.
