@@ -65,3 +65,16 @@ func TestNewOwnerTakesNoWatermarkFromAnotherInput(t *testing.T) {
 	r.pass(10_500)
 	r.expect("while the writer is at 100", "")
 }
+
+// Between two steps, each offset has the stream time of the task. It says nothing about this input.
+func TestCommitBetweenStepsHasTheWatermarkOfAnInputThatIsBehind(t *testing.T) {
+	r := newRig(t, "s > window; t > window; a > @r; b > hold > @s, r > map > @t", oneTask, func(r *rig) {
+		r.env.Yield = func(int, bool) bool { return true }
+	})
+	r.add(0, 100, 101, 200)
+	for !r.Unfinished() && r.step() {
+	}
+	if r.commit(); !r.Unfinished() || r.metaOf(1).Watermark() != -1 {
+		t.Errorf("between steps: %v; the input without records is at %d, want -1", r.Unfinished(), r.metaOf(1).Watermark())
+	}
+}
