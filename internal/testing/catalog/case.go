@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/processor"
@@ -82,3 +83,14 @@ type Observed struct {
 
 // ErrMissing says that nothing is wrong, except that results which are due have not come.
 var ErrMissing = errors.New("results are missing")
+
+// JoinsPairs reports whether the results of a join of streams reach another one. One record can
+// then have thousands of results.
+func (c *Case) JoinsPairs() bool {
+	isJoin := func(n *node) bool {
+		return len(n.parents) > 1 && n.out == aStream && n.has(hasClock) && !n.has(looksUp)
+	}
+	return slices.ContainsFunc(c.nodes, func(n *node) bool {
+		return isJoin(n) && slices.ContainsFunc(n.upstream(), func(m *node) bool { return m != n && isJoin(m) })
+	})
+}

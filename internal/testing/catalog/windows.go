@@ -223,7 +223,9 @@ func (w windows) assign(records []rec) [][]rec {
 // stands for many records.
 func (b *batch) counted(records []rec) []rec {
 	return where(records, func(r rec) bool {
-		if b.isHot {
+		if b.isHot && b.windows.shape == session { // its partial aggregate may have a later time
+			return !b.mayBeDropped(r.time, never)
+		} else if b.isHot {
 			return !b.mayBeDropped(r.start, r.end)
 		}
 		return !b.mayBeDropped(r.time, r.time)

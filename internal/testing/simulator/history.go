@@ -68,7 +68,9 @@ func Draw(seed uint64) *History {
 	}
 	s.Backlog = pick(r, 0, 0, 0, r.IntN(len(h.Case.Bursts)+1), len(h.Case.Bursts))
 	s.Latency = pick(r, 0, 0, ms, 20*ms)
-	s.Work = pick(r, 0, ms/10, 3*ms, 40*ms)
+	if s.Work = pick(r, 0, ms/10, 3*ms, 40*ms); h.Case.JoinsPairs() { // a record must fit into a transaction
+		s.Work = min(s.Work, 3*ms)
+	}
 	s.Call = pick(r, 0, 20*ms, 200*ms, 2*time.Second)
 	for range pick(r, 0, 1, 2, 3, 4, 6, 8) {
 		h.Moves = append(h.Moves, Move{Kind: drawKind(r), Burst: r.IntN(len(h.Case.Bursts)), After: drawMoment(r),

@@ -271,7 +271,7 @@ func (s *run) judge() error {
 			Time: r.Timestamp.UnixMilli()})
 	}
 	err := s.Case.Check(o)
-	if s.isUnjudged = err != nil && s.versions.explains(err, s.topics(isOutput)); s.isUnjudged {
+	if s.isUnjudged = err != nil && s.versions.explains(err); s.isUnjudged {
 		return nil
 	}
 	return err

@@ -204,8 +204,7 @@ func (h *handover) judge(topics []string, isBehind func(topic, other string) boo
 
 // explains reports whether a verdict is about the results of a node that is not judged. The topics
 // end with the names of their nodes.
-func (v *versions) explains(verdict error, topics []string) bool {
+func (v *versions) explains(verdict error) bool {
 	node, _, isOfResults := strings.Cut(verdict.Error(), " = ")
-	i := slices.IndexFunc(topics, func(topic string) bool { return strings.HasSuffix(topic, node) })
-	return isOfResults && i >= 0 && slices.Contains(v.excused, topics[i])
+	return isOfResults && slices.ContainsFunc(v.excused, func(topic string) bool { return strings.HasSuffix(topic, node) })
 }

@@ -33,7 +33,7 @@ func TestOnlyVerdictsOnResultsAreExcused(t *testing.T) {
 	for verdict, want := range map[string]bool{
 		"n02 = Throttle(n01): lost": false, "n03 = Final(n02): wrong": true, "n03 has dropped a record": false,
 	} {
-		if got := v.explains(errors.New(verdict), []string{"out-n02", "out-n03"}); got != want {
+		if got := v.explains(errors.New(verdict)); got != want {
 			t.Errorf("%q is explained: %v", verdict, got)
 		}
 	}
