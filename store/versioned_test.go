@@ -140,6 +140,15 @@ func TestVersionedRefuses(t *testing.T) {
 	}
 }
 
+// The store that wrote the changelog had a longer history, or a clock that was held back.
+func TestVersionedRestoresAVersionThatIsOlderThanItsHistory(t *testing.T) {
+	w := newVersionedFixture(t, 10*time.Millisecond)
+	err := errors.Join(w.live.Restore([]byte("a"), []byte("1"), 100), w.live.Restore([]byte("b"), []byte("2"), 50))
+	if _, ok := w.Get("b"); err != nil || !ok {
+		t.Errorf("the row is there: %v; %v", ok, err)
+	}
+}
+
 func TestVersionedDeclaration(t *testing.T) {
 	for want, h := range map[string]store.Any{
 		"the store has no name":             store.NewVersioned("", serde.String(), serde.String(), store.FiniteKeys(1), time.Hour),

@@ -126,7 +126,7 @@ func (s *Versioned) Applied() {
 	s.past.Applied()
 }
 
-// Restore applies a committed changelog record, which is a put. See takesOld for one that is too old.
+// Restore applies a committed changelog record, which is a put. It refuses none as too old.
 func (s *Versioned) Restore(key, value []byte, at int64) error {
 	s.Check()
 	if at < 0 {

@@ -83,14 +83,6 @@ func (h *history) oldest() int64 {
 	return h.latest.env.Keep.Horizon(h.observed, h.keep)
 }
 
-// takesOld reports whether a put counts however old it is. A restore goes by the last committed
-// clock and floor, while the owner may have taken the put under earlier ones. Without those, a
-// restore refuses what the owner has refused: Kafka Streams logs such puts.
-func (h *history) takesOld() bool {
-	keep := h.latest.env.Keep
-	return h.restoring && keep != nil && (keep.Clock != nil || keep.Floor >= 0)
-}
-
 func (h *history) set(r *Table, name, value []byte, at int64) {
 	if !h.restoring {
 		r.Set(name, value, at)
@@ -188,7 +180,8 @@ func (h *history) at(key []byte, t int64) (value []byte, from, to int64, ok bool
 // now the newest of its key, lies below a newer one, or was refused. value must not be a slice from
 // newest.
 func (h *history) put(key, value []byte, t int64) state.Written {
-	if t < h.oldest() && !h.takesOld() {
+	// A restore goes by the last clock and history. The owner has taken the put under earlier ones.
+	if t < h.oldest() && !h.restoring {
 		return state.Refused
 	}
 	was, from, had, there := h.newest(key)
@@ -247,7 +240,7 @@ func (h *history) ends(key []byte, from, to int64) {
 
 // end stores a version that has ended, unless it is no longer needed.
 func (h *history) end(key, value []byte, from, to int64, has bool) {
-	if oldest := h.oldest(); to <= oldest || !has && from <= oldest && !h.takesOld() {
+	if oldest := h.oldest(); to <= oldest || !has && from <= oldest && !h.restoring {
 		return
 	}
 	h.a = endedName(h.a, key, from)
