@@ -161,9 +161,18 @@ func (t *Task) nudge() bool {
 		isOwnStore := other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
 		if isOwnStore || x.ClosesWindows && slices.Contains(x.upstream, other) {
 			other.Time.nudge(min(at, max(t.nudgeLimit(other.Time.gate), t.nudgeLimit(x.Time.gate))))
+		} else if other.keepsOrderWith(x) && t.nudgeableAt(other) < at {
+			other.Time.nudge(at)
 		}
 	}
 	return true
+}
+
+// keepsOrderWith reports whether an item is behind another, and both go by the task's records. No
+// limit then keeps the results of the first from overtaking those that were due earlier.
+func (x *Item) keepsOrderWith(first *Item) bool {
+	return x.Time != nil && x.Node != nil && x.Time.gate.KeepsOrder && first.Time.gate.KeepsOrder &&
+		x.Node != first.Node && slices.Contains(x.Node.Upstream(), first.Node)
 }
 
 func (o *OperatorTime) nudge(at int64) {

@@ -267,3 +267,21 @@ func TestRowsExpireInTheEndWhileTheirReaderIsQuiet(t *testing.T) {
 		}
 	})
 }
+
+// The row of 1 s has its partner from the timer of 4 s. Only a nudge ends the row and fires the timer.
+func TestNudgedDeleteDoesNotOvertakeATimerBehindIt(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			changes := b.Table("rows", in, store.TTL(2*time.Second)).
+				Changes(func(_ string, c topology.Change[string]) string { return strconv.FormatBool(c.New == nil) })
+			isAlone := func(_ string, partner *string) string { return strconv.FormatBool(partner == nil) }
+			show(changes.LeftJoin("pairs", timeOut(changes, 3*time.Second), window.Within(10*time.Second), isAlone).
+				GroupBy(byValue).Windowed(tenSeconds).Count("n").Final())
+		})
+		w.SendAtOnce(record("in", keyIn(0), "x", second(1)), record("in", keyIn(1), "x", second(100)))
+		if got := w.results(2 * time.Minute); got["true 1 00:00:00"] != "" || got["false 1 00:00:00"] == "" {
+			w.T.Errorf("got %v, want pairs and no record without a partner", got)
+		}
+	})
+}
