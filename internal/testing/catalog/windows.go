@@ -223,9 +223,7 @@ func (w windows) assign(records []rec) [][]rec {
 // stands for many records.
 func (b *batch) counted(records []rec) []rec {
 	return where(records, func(r rec) bool {
-		if b.isHot && b.windows.shape == session { // its partial aggregate may have a later time
-			return !b.mayBeDropped(r.time, never)
-		} else if b.isHot {
+		if b.isHot {
 			return !b.mayBeDropped(r.start, r.end)
 		}
 		return !b.mayBeDropped(r.time, r.time)
@@ -239,7 +237,8 @@ func inWindows(f fold) func(*batch) {
 		switch {
 		case b.windows.shape == session && b.isExcepted():
 			b.anyRows = true // a record beside a closed session begins a new one
-			b.check = func(seen []rec) error { return checkSessions(lastRows(seen), b.counted(records)) }
+			counted := b.counted(slices.Concat(b.windows.assign(records)...))
+			b.check = func(seen []rec) error { return checkSessions(lastRows(seen), counted) }
 			return
 		case b.windows.shape == sliding && b.mayBeDropped(always, never):
 			b.anyRows = true // see window.Sliding
