@@ -224,7 +224,7 @@ func (t *Task) expiresByOperator() bool {
 // noteFormerLimits looks for a clock that was committed behind its records.
 func (t *Task) noteFormerLimits() {
 	for _, c := range t.env.Committed {
-		t.limits.existed = t.limits.existed || c.Meta.StreamTime() < c.Meta.PartitionTime && !c.Meta.IsUnfinished()
+		t.limits.existed = t.limits.existed || committedStreamTime(&c.Meta) < c.Meta.PartitionTime
 	}
 	received := slices.Index(meta.ClockSuffixes[:], meta.ReceivedSuffix)
 	for slot := range t.keeps {

@@ -99,8 +99,7 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 		if !slices.Contains(s.Inputs, in.Node) || in.IsMatch() { // the task may go on without a match for a while
 			continue
 		}
-		// Between steps, writeSteps changes the stream time that would stand for the watermark.
-		if at := t.committableWatermark(input); in.HasUpstream() && (at != m.StreamTime() || t.steps.isUnfinished) {
+		if at := t.committableWatermark(input); in.HasUpstream() && at != m.StreamTime() {
 			x.Share(meta.WatermarkMark, at)
 		}
 		if before, ok := x.Shared[meta.NameHash(s.Name)]; s.Name != "" && (!ok || s.hold < before) {

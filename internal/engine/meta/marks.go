@@ -114,6 +114,9 @@ func (m *Meta) Watermark() int64 {
 	if at, ok := m.Marks.Time(WatermarkMark); ok {
 		return at
 	}
+	if m.IsUnfinished() { // then all inputs have the stream time of the task, also one that is behind
+		return min(m.StreamTime(), m.PartitionTime)
+	}
 	return m.StreamTime()
 }
 
