@@ -28,12 +28,13 @@ func timeOf(order []byte) int64 { return int64(binary.BigEndian.Uint64(order[len
 // challengeByAge is Challenge for a key without a free slot, if times decide and not scores. last
 // is the order of the last place.
 //
-// A value that has expired at the key's latest time gives way to one that has not. It cannot push
-// such a value out either: it would soon leave, and the other one would not come back.
+// A value gives way to a record for which it has expired. One that has expired at the key's latest
+// time also gives way to one that has not. It cannot push such a value out either: it would soon
+// leave, and the other one would not come back.
 func (t *Top) challengeByAge(last []byte, at int64) (slot, place int, isDecided bool) {
 	lastAt, a := timeOf(last), t.agesOf(t.root, 0)
 	isOver := func(x int64) bool { return span.Add(x, t.ttl) <= max(at, a.newest) }
-	if t.Slots.Gone(a.oldest) || isOver(a.oldest) && !isOver(at) {
+	if t.Slots.Gone(a.oldest) || span.Add(a.oldest, t.ttl) <= at || isOver(a.oldest) && !isOver(at) {
 		return a.slot, -1, true
 	}
 	return 0, 1, isOver(at) && !isOver(lastAt)

@@ -141,3 +141,20 @@ func TestDeduplicateBehindAHoldRemembersIDsForItsHorizon(t *testing.T) {
 		t.Errorf("%d records have passed, want 2; dropped: %v", n, d.Drops())
 	}
 }
+
+// The clock is before all three records. The first has expired for the last, which gets its slot.
+func TestTopBehindAHoldGivesAwayTheSlotOfAValueThatHasExpiredForARecord(t *testing.T) {
+	for _, scores := range [][2]string{{"8", "9"}, {"9", "8"}} {
+		d := topologytest.New(t, build(t, func(b *topology.Builder) {
+			s := b.Stream(in)
+			s = s.Merge(s.Filter(isRefund).InOrder("order", time.Hour))
+			topology.Top(s.GroupByKey(), "top", store.TTL(10*time.Second), 2, asItIs).Slots().Stream().
+				Map(func(_ topology.Slot[string], v string) (string, string) { return v, v }).To(out)
+		}), topologytest.Partitions(1))
+		feed(d, record("in", "k", scores[0], second(66)), record("in", "k", scores[1], second(500)),
+			record("in", "k", "1", second(95)))
+		if got := d.Output(out).Map(); got["1"] == "" {
+			t.Errorf("after the scores %v, only %v have entered", scores, got)
+		}
+	}
+}
