@@ -161,18 +161,21 @@ func (t *Task) nudge() bool {
 		isOwnStore := other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
 		if isOwnStore || x.ClosesWindows && slices.Contains(x.upstream, other) {
 			other.Time.nudge(min(at, max(t.nudgeLimit(other.Time.gate), t.nudgeLimit(x.Time.gate))))
-		} else if other.keepsOrderWith(x) && t.nudgeableAt(other) < at {
-			other.Time.nudge(at)
+		} else if t.nudgeableAt(other) < at && t.meetInOrder(x, other) {
+			other.Time.nudge(min(at, t.callsLimit(other.Time.gate)))
 		}
 	}
 	return true
 }
 
-// keepsOrderWith reports whether an item is behind another, and both go by the task's records. No
-// limit then keeps the results of the first from overtaking those that were due earlier.
-func (x *Item) keepsOrderWith(first *Item) bool {
-	return x.Time != nil && x.Node != nil && x.Time.gate.KeepsOrder && first.Time.gate.KeepsOrder &&
-		x.Node != first.Node && slices.Contains(x.Node.Upstream(), first.Node)
+// meetInOrder reports whether the results of two items meet, and both go by the task's records. No
+// limit then keeps those of one from overtaking earlier ones of the other.
+func (t *Task) meetInOrder(x, y *Item) bool {
+	return x.Node != y.Node && x.Time.gate.KeepsOrder && y.Time.gate.KeepsOrder &&
+		slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool {
+			reached := append(n.Upstream(), n)
+			return slices.Contains(reached, x.Node) && slices.Contains(reached, y.Node)
+		})
 }
 
 func (o *OperatorTime) nudge(at int64) {

@@ -1,6 +1,7 @@
 package eventtime
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"time"
@@ -268,20 +269,52 @@ func TestRowsExpireInTheEndWhileTheirReaderIsQuiet(t *testing.T) {
 	})
 }
 
-// The row of 1 s has its partner from the timer of 4 s. Only a nudge ends the row and fires the timer.
-func TestNudgedDeleteDoesNotOvertakeATimerBehindIt(t *testing.T) {
+func isDelete(_ string, c topology.Change[string]) string { return strconv.FormatBool(c.New == nil) }
+
+// The row of 1 s has its partner from the timer of 4 s. Only a nudge ends the row and fires the
+// timer, which is behind the same table or behind another.
+func TestNudgedDeleteDoesNotOvertakeATimer(t *testing.T) {
+	for _, isBeside := range []bool{false, true} {
+		inWorld(t, 2, func(w world) {
+			w.start(0, func(b *topology.Builder) {
+				b.Default(serde.String())
+				s := b.Stream(in)
+				left := s.ToTable("rows", store.TTL(2*time.Second)).Changes(isDelete)
+				right := left
+				if isBeside {
+					right = s.ToTable("others", store.TTL(2*time.Second)).Changes(isDelete)
+				}
+				isAlone := func(_ string, partner *string) string { return strconv.FormatBool(partner == nil) }
+				show(left.LeftJoin("pairs", timeOut(right, 3*time.Second), window.Within(10*time.Second), isAlone).
+					GroupBy(byValue).Windowed(tenSeconds).Count("n").Final())
+			})
+			w.SendAtOnce(record("in", keyIn(0), "x", second(1)), record("in", keyIn(1), "x", second(100)))
+			if got := w.results(2 * time.Minute); got["true 1 00:00:00"] != "" || got["false 1 00:00:00"] == "" {
+				w.T.Errorf("beside: %v; got %v, want pairs and no record without a partner", isBeside, got)
+			}
+		})
+	}
+}
+
+// The result of the slow call of 2 s moves the timer from 4 s to 5 s.
+func TestNudgedDeleteDoesNotFireATimerBeforeTheResultOfACall(t *testing.T) {
+	ask := func(_ context.Context, _, v string) (string, error) {
+		if v == "slow" {
+			<-time.After(40 * time.Second)
+		}
+		return "x", nil
+	}
 	inWorld(t, 2, func(w world) {
 		w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
-			changes := b.Table("rows", in, store.TTL(2*time.Second)).
-				Changes(func(_ string, c topology.Change[string]) string { return strconv.FormatBool(c.New == nil) })
-			isAlone := func(_ string, partner *string) string { return strconv.FormatBool(partner == nil) }
-			show(changes.LeftJoin("pairs", timeOut(changes, 3*time.Second), window.Within(10*time.Second), isAlone).
-				GroupBy(byValue).Windowed(tenSeconds).Count("n").Final())
+			rows := b.Table("rows", in, store.TTL(30*time.Second)).Stream()
+			calls := topology.Calls{AtOnce: 1, Timeout: time.Minute}
+			countAll(timeOut(rows.LookUpAsync("ask", calls, ask), 3*time.Second))
 		})
-		w.SendAtOnce(record("in", keyIn(0), "x", second(1)), record("in", keyIn(1), "x", second(100)))
-		if got := w.results(2 * time.Minute); got["true 1 00:00:00"] != "" || got["false 1 00:00:00"] == "" {
-			w.T.Errorf("got %v, want pairs and no record without a partner", got)
+		w.SendAtOnce(record("in", keyIn(0), "fast", second(1)), record("in", keyIn(0), "slow", second(2)),
+			record("in", keyIn(1), "fast", second(100)))
+		if got := w.results(3 * time.Minute)["all 1 00:00:00"]; got != "1" {
+			w.T.Errorf("%q timers have fired in the first window, want 1", got)
 		}
 	})
 }
