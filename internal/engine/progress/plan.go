@@ -18,6 +18,8 @@ type Plan struct {
 	// tasks returns the number of tasks of a sub-topology. It is nil if tasks do not race.
 	tasks  func(*graph.Sub) int32
 	orders map[*graph.Node]order
+	// repeats is set if a topic may get its records again, from the committed offsets of its writer on.
+	repeats bool
 	// readers are, by store, the nodes beside its first writer whose inputs limit its clock.
 	readers map[string][]*graph.Node
 	meets   map[*graph.Node]bool // sources: see Meets
@@ -48,11 +50,19 @@ type Sink struct {
 
 // New returns the plan of a graph. tasks returns the number of tasks of a sub-topology. It
 // is nil for a driver that takes each record through the whole topology before the next.
-func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
+func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan { return newPlan(g, tasks, false) }
+
+// NewAtLeastOnce is New for tasks that write records again after a crash.
+func NewAtLeastOnce(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
+	return newPlan(g, tasks, true)
+}
+
+func newPlan(g *graph.Graph, tasks func(*graph.Sub) int32, repeats bool) *Plan {
 	g = g.Resolve(nil) // the plan goes by nodes, which the matches of a pattern share
 	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), subs: g.Subs, tasks: tasks,
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
+	p.repeats = repeats
 	for _, n := range f.Nodes {
 		if n.Returns != nil {
 			f.Before[n] = streamsOf(n)
@@ -207,7 +217,7 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	if in := p.flow.Input[n]; in != nil {
 		o = p.merged(p.flow.Before[n])
 		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
-			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1, n
+			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1 || p.repeats && p.reachesJoin(n), n
 		} else if slices.ContainsFunc(graph.Walk(streamsOf, p.flow.Before[n]...), p.holdsAtCommit) {
 			o.delay = n // timers before the topic go by the time of another task
 		}
@@ -232,6 +242,16 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	}
 	p.orders[n] = o
 	return o
+}
+
+// reachesJoin reports whether the records of a node look for partners that expire. The second copy
+// of a record must not be late there: other operators drop it, but a join sends it as unmatched.
+func (p *Plan) reachesJoin(from *graph.Node) bool {
+	return slices.ContainsFunc(p.flow.Downstream(nil, from), func(n *graph.Node) bool {
+		return slices.ContainsFunc(n.Lookups, func(store string) bool {
+			return slices.ContainsFunc(p.flow.Writers[store], func(writer *graph.Node) bool { return p.life(writer) > 0 })
+		})
+	})
 }
 
 // sourcesOf returns the sources of its own sub-topology that reach a node.

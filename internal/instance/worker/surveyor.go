@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -31,7 +32,11 @@ type Surveyor struct {
 
 // NewSurveyor returns the surveyor of an instance.
 func NewSurveyor(c *cluster.Cluster, cfg Config) *Surveyor {
-	plan := progress.New(c.Graph, c.Topics.Tasks)
+	newPlan := progress.New
+	if cfg.Guarantee == exactlyonce.AtLeastOnce {
+		newPlan = progress.NewAtLeastOnce
+	}
+	plan := newPlan(c.Graph, c.Topics.Tasks)
 	patience := progress.PatienceOf(cfg.MaxIdle.Milliseconds(), cfg.CloseIdle.Milliseconds())
 	return &Surveyor{Plan: plan, c: c, turn: make(chan struct{}, 1),
 		surveyor: progress.Surveyor{Plan: plan, Patience: patience, MaxAhead: cfg.MaxAhead.Milliseconds()}}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -155,6 +156,38 @@ func TestInstanceEndsIfItsNextRecordIsDeletedAndItMayNotReadTheOffsets(t *testin
 		err := r.Failed()
 		if err == nil || !hasAll(err.Error(), "in/0", "does not exist on the broker", "GROUP_AUTHORIZATION_FAILED") {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// The first instance has written both repartition topics, and committed nothing.
+func TestSecondCopyOfARecordFindsItsPartnerAtLeastOnce(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		b.Default(serde.String())
+		s := b.Stream(in).SelectKey(byValue)
+		s.LeftJoin("pairs", s, window.Within(5*time.Second), func(_ string, partner *string) string {
+			return strconv.FormatBool(partner != nil)
+		}).Map(func(k, v string) (string, string) { return k + " " + v, "1" }).To(out)
+	}
+	inWorld(t, 1, func(w world) {
+		start := func() *apptest.Instance {
+			c := w.Config("app")
+			c.Guarantee = kolk.AtLeastOnce
+			return w.Start(builder(declare), c)
+		}
+		first := start().Ready()
+		w.Wait(5 * time.Second)
+		refused := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.CoordinatorNotAvailable,
+			Count: -1})
+		w.SendAtOnce(record("in", "k", "a", second(28)), record("in", "k", "b", second(40)),
+			record("in", "k", "c", second(41)))
+		w.Wait(500 * time.Millisecond)
+		first.Cable.Unplug()
+		refused.Remove()
+		start()
+		got, n := w.results(2*time.Minute), len(w.Read("out"))
+		if len(got) != 3 || got["a true"] == "" || n <= 3 {
+			w.T.Errorf("%d results: %v; want only the three pairs, and some of them again", n, got)
 		}
 	})
 }
