@@ -117,6 +117,9 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			if to = due; x.kind >= Expiry {
 				to = limit // one call makes up for all missed times
 			}
+			if slices.ContainsFunc(t.inOrderWith(x)[1:], func(y *Item) bool { return t.callsLimit(y.Time.gate) < to }) {
+				continue // their results may set earlier timers
+			}
 		}
 		if to < at {
 			next, at = x, to
@@ -154,6 +157,15 @@ func (t *Task) nudge() bool {
 	if x.Time.gate.goal < at {
 		*t.nudged = max(*t.nudged, at)
 	}
+	for _, y := range t.inOrderWith(x) {
+		if y == x || t.nudgeableAt(y) < at {
+			t.nudgeItem(y, at)
+		}
+	}
+	return true
+}
+
+func (t *Task) nudgeItem(x *Item, at int64) {
 	x.Time.nudge(at)
 	// A timer must not find entries that have expired by its time. And a window that a suppression has
 	// sent must take no more records.
@@ -161,11 +173,15 @@ func (t *Task) nudge() bool {
 		isOwnStore := other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
 		if isOwnStore || x.ClosesWindows && slices.Contains(x.upstream, other) {
 			other.Time.nudge(min(at, max(t.nudgeLimit(other.Time.gate), t.nudgeLimit(x.Time.gate))))
-		} else if t.nudgeableAt(other) < at && t.meetInOrder(x, other) {
-			other.Time.nudge(min(at, t.callsLimit(other.Time.gate)))
 		}
 	}
-	return true
+}
+
+// inOrderWith returns an item, and then those that a nudge must move along, as a record would.
+func (t *Task) inOrderWith(x *Item) []*Item {
+	return graph.Walk(func(y *Item) []*Item {
+		return slices.DeleteFunc(slices.Clone(t.agenda.onStream()), func(z *Item) bool { return !t.meetInOrder(y, z) })
+	}, x)
 }
 
 // meetInOrder reports whether the results of two items meet, and both go by the task's records. No

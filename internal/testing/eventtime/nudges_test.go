@@ -271,26 +271,39 @@ func TestRowsExpireInTheEndWhileTheirReaderIsQuiet(t *testing.T) {
 
 func isDelete(_ string, c topology.Change[string]) string { return strconv.FormatBool(c.New == nil) }
 
+func slowCall(_ context.Context, _, v string) (string, error) {
+	<-time.After(40 * time.Second)
+	return v, nil
+}
+
 // The row of 1 s has its partner from the timer of 4 s. Only a nudge ends the row and fires the
-// timer, which is behind the same table or behind another.
+// timer.
 func TestNudgedDeleteDoesNotOvertakeATimer(t *testing.T) {
-	for _, isBeside := range []bool{false, true} {
+	changes := func(s stream, name string) stream { return s.ToTable(name, store.TTL(2*time.Second)).Changes(isDelete) }
+	for name, sides := range map[string]func(s stream) (left, right stream){
+		"behind the table": func(s stream) (stream, stream) { rows := changes(s, "rows"); return rows, rows },
+		"behind another":   func(s stream) (stream, stream) { return changes(s, "rows"), changes(s, "others") },
+		"a third meets the table": func(s stream) (stream, stream) {
+			first, rows := changes(s, "first"), changes(s, "rows")
+			first.Merge(rows).GroupBy(asOne).Windowed(tenSeconds).Count("beside").Final()
+			return rows, rows
+		},
+		"behind a slow call": func(s stream) (stream, stream) {
+			rows := changes(s, "rows").LookUpAsync("ask", topology.Calls{AtOnce: 4, Timeout: time.Minute}, slowCall)
+			return rows, rows
+		},
+	} {
 		inWorld(t, 2, func(w world) {
 			w.start(0, func(b *topology.Builder) {
 				b.Default(serde.String())
-				s := b.Stream(in)
-				left := s.ToTable("rows", store.TTL(2*time.Second)).Changes(isDelete)
-				right := left
-				if isBeside {
-					right = s.ToTable("others", store.TTL(2*time.Second)).Changes(isDelete)
-				}
+				left, right := sides(b.Stream(in))
 				isAlone := func(_ string, partner *string) string { return strconv.FormatBool(partner == nil) }
 				show(left.LeftJoin("pairs", timeOut(right, 3*time.Second), window.Within(10*time.Second), isAlone).
 					GroupBy(byValue).Windowed(tenSeconds).Count("n").Final())
 			})
 			w.SendAtOnce(record("in", keyIn(0), "x", second(1)), record("in", keyIn(1), "x", second(100)))
-			if got := w.results(2 * time.Minute); got["true 1 00:00:00"] != "" || got["false 1 00:00:00"] == "" {
-				w.T.Errorf("beside: %v; got %v, want pairs and no record without a partner", isBeside, got)
+			if got := w.results(4 * time.Minute); got["true 1 00:00:00"] != "" || got["false 1 00:00:00"] == "" {
+				w.T.Errorf("%s: got %v, want pairs and no record without a partner", name, got)
 			}
 		})
 	}
