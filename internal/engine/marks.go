@@ -157,7 +157,9 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 	}
 	for _, g := range t.limits.gates {
 		if in.HasUpstream() && !t.queues[input].isOrdered { // else the stream time may be that of another input
-			g.lent[input].limit = m.Watermark()
+			if g.lent[input].limit = m.Watermark(); m.Marks == nil && !t.env.Plan.HadWatermark(t.Sub) {
+				g.lent[input].limit = min(m.Watermark(), m.PartitionTime) // so may that of 598abfd
+			}
 		}
 		if g.time != nil {
 			g.anchor = g.time.Now()

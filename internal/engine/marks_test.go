@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -77,4 +78,29 @@ func TestCommitBetweenStepsHasTheWatermarkOfAnInputThatIsBehind(t *testing.T) {
 	if r.commit(); !r.Unfinished() || r.metaOf(1).Watermark() != -1 {
 		t.Errorf("between steps: %v; the input without records is at %d, want -1", r.Unfinished(), r.metaOf(1).Watermark())
 	}
+}
+
+// 598abfd had no watermark for a topic with one writer, and committed the time of the other input.
+func TestNewOwnerAtLeastOnceTakesNoWatermarkFromAnotherInputOf598abfd(t *testing.T) {
+	r := newRig(t, "a > @r; r > hold > !out, b > commit > window, c > map", oneTask)
+	r.upstream = 100
+	r.add(1, 700)
+	r.add(2, 800)
+	r.take(100)
+	r.commit()
+	for i := range r.committed {
+		m := r.metaOf(i)
+		m.Marks = nil
+		r.committed[i].Metadata = m.Encode()
+	}
+	for _, n := range r.sub().Nodes {
+		if slices.Contains(n.Parents, r.sub().Inputs[0].Node) {
+			n.Lookups = []string{"window"} // as a join has
+		}
+	}
+	r.env.Plan = progress.NewFor(r.graph, func(*graph.Sub) int32 { return 1 }, true)
+	r.surveyor.Plan = r.env.Plan
+	r.reopen()
+	r.pass(10_500)
+	r.expect("while the writer is at 100", "")
 }

@@ -50,19 +50,15 @@ type Sink struct {
 
 // New returns the plan of a graph. tasks returns the number of tasks of a sub-topology. It
 // is nil for a driver that takes each record through the whole topology before the next.
-func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan { return newPlan(g, tasks, false) }
+func New(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan { return NewFor(g, tasks, false) }
 
-// NewAtLeastOnce is New for tasks that write records again after a crash.
-func NewAtLeastOnce(g *graph.Graph, tasks func(*graph.Sub) int32) *Plan {
-	return newPlan(g, tasks, true)
-}
-
-func newPlan(g *graph.Graph, tasks func(*graph.Sub) int32, repeats bool) *Plan {
+// NewFor is New for a guarantee. At-least-once, tasks write records again after a crash.
+func NewFor(g *graph.Graph, tasks func(*graph.Sub) int32, isAtLeastOnce bool) *Plan {
 	g = g.Resolve(nil) // the plan goes by nodes, which the matches of a pattern share
 	p := &Plan{flow: graph.NewFlow(graph.Parents|graph.Repartitions|graph.Links, g.Subs...), subs: g.Subs, tasks: tasks,
 		orders: make(map[*graph.Node]order), meets: make(map[*graph.Node]bool), sinks: make(map[*graph.Node]*Sink)}
 	f := p.flow
-	p.repeats = repeats
+	p.repeats = isAtLeastOnce
 	for _, n := range f.Nodes {
 		if n.Returns != nil {
 			f.Before[n] = streamsOf(n)

@@ -32,11 +32,7 @@ type Surveyor struct {
 
 // NewSurveyor returns the surveyor of an instance.
 func NewSurveyor(c *cluster.Cluster, cfg Config) *Surveyor {
-	newPlan := progress.New
-	if cfg.Guarantee == exactlyonce.AtLeastOnce {
-		newPlan = progress.NewAtLeastOnce
-	}
-	plan := newPlan(c.Graph, c.Topics.Tasks)
+	plan := progress.NewFor(c.Graph, c.Topics.Tasks, cfg.Guarantee == exactlyonce.AtLeastOnce)
 	patience := progress.PatienceOf(cfg.MaxIdle.Milliseconds(), cfg.CloseIdle.Milliseconds())
 	return &Surveyor{Plan: plan, c: c, turn: make(chan struct{}, 1),
 		surveyor: progress.Surveyor{Plan: plan, Patience: patience, MaxAhead: cfg.MaxAhead.Milliseconds()}}

@@ -138,7 +138,7 @@ func (c *Changelogs) open(ctx context.Context, s *text.Store, partition int32) (
 		Disk: memstore.New(), Memory: memstore.New(), Budget: budget, Globals: globals, Committed: r.committed,
 		Wall: func() int64 { return time.Now().UnixMilli() }, OnDecode: graph.Policy{Kind: graph.Skip},
 		SkipRecords: c.SkipRecords, MaxAhead: c.MaxAhead.Milliseconds(), KeepsAborted: c.IsAtLeastOnce,
-		Plan: progress.New(c.Graph, c.Topics.Tasks),
+		Plan: progress.NewFor(c.Graph, c.Topics.Tasks, c.IsAtLeastOnce),
 	})
 	if err != nil {
 		return nil, err
