@@ -246,6 +246,7 @@ func (t *Task) goOn(c *caller) {
 	c.GoOn()
 	t.settle()
 	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0
+	t.surveys.mayNudge = t.surveys.mayNudge || c.IsEmpty() // a nudge may have waited for the calls
 }
 
 // overtakesCalls reports whether the next record of an input must wait for results: it meets them,

@@ -117,11 +117,10 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			if to = due; x.kind >= Expiry {
 				to = limit // one call makes up for all missed times
 			}
-			if slices.ContainsFunc(t.inOrderWith(x)[1:], func(y *Item) bool { return t.callsLimit(y.Time.gate) < to }) {
-				continue // their results may set earlier timers
-			}
 		}
-		if to < at {
+		// The results of calls may set earlier timers.
+		waits := func(y *Item) bool { return !t.isSilent(y) && t.callsLimit(y.Time.gate) < to }
+		if to < at && !slices.ContainsFunc(t.inOrderWith(x)[1:], waits) {
 			next, at = x, to
 		}
 	}
@@ -172,7 +171,7 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	for _, other := range t.agenda.items {
 		isOwnStore := other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
 		if isOwnStore || x.ClosesWindows && slices.Contains(x.upstream, other) {
-			other.Time.nudge(min(at, max(t.nudgeLimit(other.Time.gate), t.nudgeLimit(x.Time.gate))))
+			other.Time.nudge(at)
 		}
 	}
 }
