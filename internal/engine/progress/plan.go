@@ -18,7 +18,7 @@ type Plan struct {
 	// tasks returns the number of tasks of a sub-topology. It is nil if tasks do not race.
 	tasks  func(*graph.Sub) int32
 	orders map[*graph.Node]order
-	// repeats is set if a topic may get its records again, from the committed offsets of its writer on.
+	// repeats is set if a topic may get its records again, from the last commit of its writer on.
 	repeats bool
 	// readers are, by store, the nodes beside its first writer whose inputs limit its clock.
 	readers map[string][]*graph.Node
