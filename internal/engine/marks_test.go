@@ -53,13 +53,19 @@ func TestNewOwnerCommitsHoldsThatItsOffsetLacks(t *testing.T) {
 	}
 }
 
-// The stream time of the task follows another input, and says nothing about this one.
-func TestNewOwnerTakesNoWatermarkFromAnotherInput(t *testing.T) {
+// rigBehindOtherInputs holds a record of 100 from a topic, while its sources are at 700 and 800.
+func rigBehindOtherInputs(t *testing.T) *rig {
 	r := newRig(t, "a > @r; r > hold > !out, b > commit > window, c > map", oneTask)
 	r.upstream = 100
 	r.add(1, 700)
 	r.add(2, 800)
 	r.take(100)
+	return r
+}
+
+// The stream time of the task follows another input, and says nothing about this one.
+func TestNewOwnerTakesNoWatermarkFromAnotherInput(t *testing.T) {
+	r := rigBehindOtherInputs(t)
 	r.expectTime("at the commit", 700)
 	r.commit()
 	r.reopen()
@@ -82,11 +88,7 @@ func TestCommitBetweenStepsHasTheWatermarkOfAnInputThatIsBehind(t *testing.T) {
 
 // 598abfd had no watermark for a topic with one writer, and committed the time of the other input.
 func TestNewOwnerAtLeastOnceTakesNoWatermarkFromAnotherInputOf598abfd(t *testing.T) {
-	r := newRig(t, "a > @r; r > hold > !out, b > commit > window, c > map", oneTask)
-	r.upstream = 100
-	r.add(1, 700)
-	r.add(2, 800)
-	r.take(100)
+	r := rigBehindOtherInputs(t)
 	r.commit()
 	for i := range r.committed {
 		m := r.metaOf(i)
