@@ -182,3 +182,25 @@ func TestVersionedOnDisk(t *testing.T) {
 		return badgerstore.Open(dir, badgerstore.Config{Memory: 8 << 20, Logger: quiet})
 	})
 }
+
+func TestVersionedRestoresAnOldVersionBelowItsDelete(t *testing.T) {
+	w := newVersionedFixture(t, 10*time.Millisecond)
+	restore := func(key string, value []byte, ms int64) {
+		if err := w.live.Restore([]byte(key), value, ms); err != nil {
+			t.Fatal(err)
+		}
+	}
+	restore("early", nil, 20)
+	restore("clock", []byte("1"), 100)
+	restore("late", nil, 20)
+	restore("late", []byte("new"), 100)
+	for _, key := range []string{"early", "late"} {
+		restore(key, []byte("old"), 15)
+		if v, ok := w.AsOf(key, at(95)); ok {
+			t.Errorf("%s was deleted at 20, and has %v at 95", key, v)
+		}
+	}
+	before := w.live.Stats().Expired
+	w.live.(interface{ CaughtUp() }).CaughtUp()
+	equal(t, "deletes that are removed after the restore", w.live.Stats().Expired-before, 1)
+}

@@ -40,6 +40,17 @@ func (t *Task) Follow(committed []meta.Committed) {
 	}
 }
 
+// CaughtUp says that all records up to the commit of the last Follow are restored.
+func (t *Task) CaughtUp() (err error) {
+	defer t.recoverError("restore", &err)
+	for _, s := range t.stores {
+		if s, ok := s.(interface{ CaughtUp() }); ok {
+			s.CaughtUp()
+		}
+	}
+	return nil
+}
+
 // resident is a store that has all its rows in memory, and reads them at first use.
 type resident interface {
 	// Preload reads the rows now.

@@ -167,6 +167,9 @@ func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends 
 	if err := r.CatchUp(ranges, asOf); err != nil {
 		return err
 	}
+	if err := b.task.CaughtUp(); err != nil {
+		return err
+	}
 	if _, pending, _ := b.task.UnwrittenBytes(); pending > mostPending || r.SinceCheckpoint() >= b.env.CheckpointEvery {
 		if err := r.Checkpoint(); err != nil {
 			return err

@@ -75,7 +75,7 @@ func (s *Versioned) Write(key, value []byte, at int64) state.Written {
 		last, from, _, _ := s.newest(key)
 		s.puts.add(key, last, from) // compaction keeps the last record, which must be the newest version
 	}
-	s.pruning += s.prune()
+	s.pruning += s.prune(false)
 	return done
 }
 
@@ -138,8 +138,18 @@ func (s *Versioned) Restore(key, value []byte, at int64) error {
 	s.restoring = true
 	defer func() { s.restoring = false }()
 	s.put(bytes.Clone(key), value, at)
-	s.pruned += s.prune()
+	s.pruned += s.prune(true)
 	return nil
+}
+
+// CaughtUp removes the deletes that Restore has kept. Without it, later puts do.
+func (s *Versioned) CaughtUp() {
+	s.Check()
+	s.restoring = true
+	defer func() { s.restoring = false }()
+	for n := int64(1); n > 0; s.pruned += n {
+		n = s.prune(false)
+	}
 }
 
 // Load always fails, because the result of a put depends on the puts before it.

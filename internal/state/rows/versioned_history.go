@@ -23,7 +23,7 @@ import (
 //
 // A version that ended at or before the oldest readable time is no longer needed. Later puts remove
 // it. A delete is kept as long as an earlier value may still be put, because the delete ends that
-// value.
+// value. A restore cannot tell how long that was, so it keeps all deletes until it has caught up.
 type history struct {
 	latest, past Table
 	keep         int64 // how far back reads and puts reach, in ms
@@ -32,6 +32,7 @@ type history struct {
 	looked    bool  // observed has been read from past
 	due       int64 // no version in past ends before this time
 	restoring bool  // Restore is running, and its writes are committed at once
+	spared    bool  // a restore has kept deletes, which due leaves out
 
 	a, b []byte // scratch space for names
 }
@@ -215,12 +216,15 @@ func (h *history) put(key, value []byte, t int64) state.Written {
 
 // bury records a delete as the newest version of a key.
 func (h *history) bury(key []byte, t int64) {
-	if t <= h.oldest() {
+	isOld, due := t <= h.oldest(), h.due
+	if isOld && !h.restoring {
 		return // no earlier value can be put that the delete would end
 	}
 	h.a = graveName(h.a, key)
 	h.set(&h.past, h.a, []byte{}, t)
-	h.ends(key, t, t)
+	if h.ends(key, t, t); isOld {
+		h.due, h.spared = due, true
+	}
 }
 
 // unbury removes the record that a delete is the newest version.
@@ -282,9 +286,12 @@ func (h *history) insert(key, value []byte, t, newest int64) {
 }
 
 // prune removes versions that are no longer needed, at most 32 of them, so that no put takes long.
-// It returns their number.
-func (h *history) prune() (n int64) {
+// It returns their number. sparesDeletes keeps the deletes that are the newest versions.
+func (h *history) prune(sparesDeletes bool) (n int64) {
 	oldest := h.oldest()
+	if h.spared && !sparesDeletes {
+		h.due, h.spared = none, false
+	}
 	if h.due > oldest {
 		return 0
 	}
@@ -299,11 +306,15 @@ func (h *history) prune() (n int64) {
 		if len(f.Name) < 17 {
 			h.past.Fail("read the end of a version: a name of %d bytes", len(f.Name))
 		}
-		if to := timeOf(f.Name[1:]); to > oldest || len(out) == most {
+		switch to := timeOf(f.Name[1:]); {
+		case to > oldest || len(out) == most:
 			next = to
 			return false
+		case sparesDeletes && to == timeOf(f.Name[len(f.Name)-8:]):
+			h.spared = true
+		default:
+			out = append(out, append([]byte(nil), f.Name...))
 		}
-		out = append(out, append([]byte(nil), f.Name...))
 		return true
 	})
 	for _, name := range out {
