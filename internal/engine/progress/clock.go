@@ -53,7 +53,7 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 			return !x.IsOnlyForExpiry(func(*graph.Node) bool { return true })
 		})
 	}
-	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost; !c.HasLimit && n.GetsUpdates {
+	if c.HasLimit = c.HasLimit || p.merged(c.Inputs).isLost || p.joinsCopies(n); !c.HasLimit && n.GetsUpdates {
 		c.leaders = c.Inputs
 	}
 	return c
@@ -85,7 +85,7 @@ func (p *Plan) OfStore(s *graph.Sub, store string) *Clock {
 func (p *Plan) ofTask(s *graph.Sub, limiting, users []*graph.Node) *Clock {
 	s = s.Declared() // without matches
 	c := &Clock{plan: p, nodes: limiting[:min(1, len(limiting))], Inputs: inputsOf(limiting...)}
-	c.HasLimit = len(limiting) > 0 && p.lagsTask(s, c.Inputs)
+	c.HasLimit = len(limiting) > 0 && p.lagsTask(s, limiting)
 	if c.KeepsOrder = !c.HasLimit; c.HasLimit {
 		c.leaders = inputsOf(users...)
 		return c

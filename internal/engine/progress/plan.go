@@ -37,6 +37,9 @@ type order struct {
 	delay *graph.Node
 	// isCombined is set if the order is kept only for the next aggregation: see topology.HotKeys.
 	isCombined bool
+	// hasCopies is set if second copies of records may come, and reach a join. Only that needs a limit
+	// for them: it would send them as unmatched, where other operators drop them.
+	hasCopies bool
 }
 
 // Sink is a node that writes a topic with a watermark.
@@ -199,7 +202,7 @@ func (p *Plan) merged(nodes []*graph.Node) (o order) {
 	for i, n := range nodes {
 		x := p.out(n)
 		o = order{isLost: o.isLost || x.isLost || i > 0 && x.delay != o.delay, delay: x.delay,
-			isCombined: o.isCombined || x.isCombined}
+			isCombined: o.isCombined || x.isCombined, hasCopies: o.hasCopies || x.hasCopies}
 	}
 	return o
 }
@@ -213,7 +216,8 @@ func (p *Plan) out(n *graph.Node) (o order) {
 	if in := p.flow.Input[n]; in != nil {
 		o = p.merged(p.flow.Before[n])
 		if p.tasks != nil && (in.HasUpstream() || in.AwaitsRows) {
-			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1 || p.repeats && p.reachesJoin(n), n
+			o.isLost, o.delay = o.isLost || p.writerTasks(n) > 1, n
+			o.hasCopies = p.repeats && slices.ContainsFunc(p.flow.Downstream(nil, n), p.isJoin)
 		} else if slices.ContainsFunc(graph.Walk(streamsOf, p.flow.Before[n]...), p.holdsAtCommit) {
 			o.delay = n // timers before the topic go by the time of another task
 		}
@@ -234,21 +238,21 @@ func (p *Plan) out(n *graph.Node) (o order) {
 			users = append(users, p.readers[d.Name]...)
 		}
 		isLed := len(p.sourcesOf(n)) < len(s.Inputs)
-		o.isLost = o.isLost || isLed || p.lagsTask(s, inputsOf(users...))
+		o.isLost = o.isLost || isLed || p.lagsTask(s, users)
 	}
 	p.orders[n] = o
 	return o
 }
 
-// reachesJoin reports whether the records of a node look for partners that expire. The second copy
-// of a record must not be late there: other operators drop it, but a join sends it as unmatched.
-func (p *Plan) reachesJoin(from *graph.Node) bool {
-	return slices.ContainsFunc(p.flow.Downstream(nil, from), func(n *graph.Node) bool {
-		return slices.ContainsFunc(n.Lookups, func(store string) bool {
-			return slices.ContainsFunc(p.flow.Writers[store], func(writer *graph.Node) bool { return p.life(writer) > 0 })
-		})
+// isJoin reports whether a node looks for partners that expire.
+func (p *Plan) isJoin(n *graph.Node) bool {
+	return slices.ContainsFunc(n.Lookups, func(store string) bool {
+		return slices.ContainsFunc(p.flow.Writers[store], func(writer *graph.Node) bool { return p.life(writer) > 0 })
 	})
 }
+
+// joinsCopies reports whether a node is a join that may get second copies.
+func (p *Plan) joinsCopies(n *graph.Node) bool { return p.isJoin(n) && p.merged(inputsOf(n)).hasCopies }
 
 // sourcesOf returns the sources of its own sub-topology that reach a node.
 func (p *Plan) sourcesOf(n *graph.Node) []*graph.Node {
@@ -265,21 +269,22 @@ func (p *Plan) writerTasks(source *graph.Node) (n int32) {
 	return n
 }
 
-// lagsTask reports whether the records of some nodes may be behind the newest record of their task
-// by more than their own lag.
+// lagsTask reports whether the records that reach some nodes may be behind the newest record of
+// their task by more than their own lag.
 func (p *Plan) lagsTask(s *graph.Sub, nodes []*graph.Node) bool {
-	o, task := p.merged(nodes), order{}
+	o, task := p.merged(inputsOf(nodes...)), order{}
 	if len(s.Inputs) == 1 {
 		task = p.out(s.Inputs[0].Node)
 	} else {
 		task.isLost = slices.ContainsFunc(s.Inputs, (*graph.Input).HasUpstream)
 	}
-	return o.isLost || task.isLost || o.delay != task.delay
+	return o.isLost || task.isLost || o.delay != task.delay || slices.ContainsFunc(nodes, p.joinsCopies)
 }
 
 // IsOrdered reports whether the time of an input's partition is a watermark.
 func (p *Plan) IsOrdered(in *graph.Input) bool {
-	return !p.orders[in.Node].isLost && !p.orders[in.Node].isCombined
+	o := p.orders[in.Node]
+	return !o.isLost && !o.isCombined && !o.hasCopies
 }
 
 // life returns for how long the operator of a node keeps entries by event time, in ms; 0 if it has
@@ -302,7 +307,7 @@ func (p *Plan) IsReadLater(s *graph.Sub, store string) bool {
 		return slices.Contains(n.Together, store) || len(n.Parents) > 0 && p.flow.StoreOf(n.Parents[0]).Layout.IsAppended
 	})
 	hasWindows := slices.ContainsFunc(s.Stores, func(d *state.Decl) bool { return d.Name == store && d.Retention > 0 })
-	return hasWindows && len(others) > 0 && p.lagsTask(s.Declared(), inputsOf(others...))
+	return hasWindows && len(others) > 0 && p.lagsTask(s.Declared(), others)
 }
 
 // hasClock reports whether a node may go by event time.
@@ -351,6 +356,6 @@ func (p *Plan) findLimits(s *graph.Sub) bool {
 			return d.TTL > 0 && (d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name))
 		})
 		users := append([]*graph.Node{n}, p.readers[n.WrittenStore]...)
-		return p.OfOperator(n).HasLimit || isOfTask && p.lagsTask(s, inputsOf(users...))
+		return p.OfOperator(n).HasLimit || isOfTask && p.lagsTask(s, users)
 	})
 }

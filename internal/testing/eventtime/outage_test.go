@@ -191,3 +191,22 @@ func TestSecondCopyOfARecordFindsItsPartnerAtLeastOnce(t *testing.T) {
 		}
 	})
 }
+
+// Only the join waits for the commits of the topic's writer.
+func TestTimerBeforeAJoinFiresBeforeALaterRecordAtLeastOnce(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		c := w.Config("app")
+		c.Guarantee = kolk.AtLeastOnce
+		w.Start(builder(func(b *topology.Builder) {
+			b.Default(serde.String())
+			s := timeOut(b.Stream(in).SelectKey(byValue), 5*time.Second)
+			s.To(out)
+			s.LeftJoin("pairs", s, window.Within(time.Second), func(v string, _ *string) string { return v })
+		}), c).Ready()
+		w.SendAtOnce(record("in", "k", "a", second(1)), record("in", "k", "a", second(10)),
+			record("in", "k", "b", second(20)))
+		if w.Wait(time.Minute); len(w.Read("out")) != 2 {
+			w.T.Errorf("%d timers of a have fired, want those of 6 s and 15 s", len(w.Read("out")))
+		}
+	})
+}
