@@ -199,7 +199,7 @@ func TestTimerBeforeAJoinFiresBeforeALaterRecordAtLeastOnce(t *testing.T) {
 		c.Guarantee = kolk.AtLeastOnce
 		w.Start(builder(func(b *topology.Builder) {
 			b.Default(serde.String())
-			s := timeOut(b.Stream(in).SelectKey(byValue), 5*time.Second)
+			s := timeOut(b.Stream(in).SelectKey(byValue).Repartition("by-value"), 5*time.Second)
 			s.To(out)
 			s.LeftJoin("pairs", s, window.Within(time.Second), func(v string, _ *string) string { return v })
 		}), c).Ready()
