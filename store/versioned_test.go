@@ -201,6 +201,34 @@ func TestVersionedRestoresAnOldVersionBelowItsDelete(t *testing.T) {
 		}
 	}
 	before := w.live.Stats().Expired
-	w.live.(interface{ CaughtUp() }).CaughtUp()
+	w.catchUp()
+	equal(t, "deletes that are removed while puts may be on their way", w.live.Stats().Expired-before, 0)
+	w.catchUp()
 	equal(t, "deletes that are removed after the restore", w.live.Stats().Expired-before, 1)
+}
+
+func TestVersionedRestoreRemovesOldVersionsBetweenDeletesOfOneTime(t *testing.T) {
+	w := newVersionedFixture(t, 10*time.Millisecond)
+	for _, ms := range []int64{15, 20, 100} {
+		for i := range 200 {
+			key, value := fmt.Append(nil, i), []byte("v")
+			if ms == 100 {
+				key = []byte("clock")
+			} else if ms == 20 {
+				value = nil
+			}
+			if err := w.live.Restore(key, value, ms); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	equal(t, "removed in the restore", w.live.Stats().Expired, 200)
+	w.catchUp()
+	w.catchUp()
+	equal(t, "removed with the deletes", w.live.Stats().Expired, 400)
+}
+
+func (w *versionedFixture) catchUp() {
+	for w.live.(interface{ CaughtUp() bool }).CaughtUp() {
+	}
 }

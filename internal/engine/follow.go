@@ -40,15 +40,16 @@ func (t *Task) Follow(committed []meta.Committed) {
 	}
 }
 
-// CaughtUp says that all records up to the commit of the last Follow are restored.
-func (t *Task) CaughtUp() (err error) {
+// CaughtUp says that all commits which had ended at the last call are restored. Stores remove some
+// of what they have kept for those. It must be called again if more is set.
+func (t *Task) CaughtUp() (more bool, err error) {
 	defer t.recoverError("restore", &err)
 	for _, s := range t.stores {
-		if s, ok := s.(interface{ CaughtUp() }); ok {
-			s.CaughtUp()
+		if s, ok := s.(interface{ CaughtUp() bool }); ok {
+			more = s.CaughtUp() || more
 		}
 	}
-	return nil
+	return more, nil
 }
 
 // resident is a store that has all its rows in memory, and reads them at first use.

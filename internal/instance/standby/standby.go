@@ -134,10 +134,7 @@ func (b *standby) follow(ctx context.Context) error {
 		}
 		if hasState {
 			if err := b.gate.write(func() (*engine.Task, time.Time, error) {
-				err := b.round(logs, offsets, ends, p.began)
-				if err == nil {
-					age.advance(mark{p.began, p.Marks(b.lease.Sub, b.id.Partition)}, b.lease.Positions())
-				}
+				err := b.round(logs, offsets, ends, &age, mark{p.began, p.Marks(b.lease.Sub, b.id.Partition)})
 				return b.task, age.completeAt, err
 			}); err != nil {
 				return err
@@ -148,7 +145,8 @@ func (b *standby) follow(ctx context.Context) error {
 }
 
 // round reads the changelogs up to their last stable offsets.
-func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends []int64, asOf time.Time) (err error) {
+func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends []int64, age *ages,
+	latest mark) (err error) {
 	r, committed := b.lease, offsets.Task(b.lease.Sub, b.id.Partition)
 	var ranges []replica.Range
 	if b.task == nil {
@@ -164,15 +162,21 @@ func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends 
 	}
 	b.task.Follow(committed)
 	defer b.reading(logs.Track(ranges))()
-	if err := r.CatchUp(ranges, asOf); err != nil {
+	if err := r.CatchUp(ranges, latest.at); err != nil {
 		return err
 	}
-	if err := b.task.CaughtUp(); err != nil {
-		return err
-	}
-	if _, pending, _ := b.task.UnwrittenBytes(); pending > mostPending || r.SinceCheckpoint() >= b.env.CheckpointEvery {
-		if err := r.Checkpoint(); err != nil {
-			return err
+	before := age.completeAt
+	age.advance(latest, r.Positions())
+	for more := true; more; {
+		if more = age.completeAt.After(before); more {
+			if more, err = b.task.CaughtUp(); err != nil {
+				return err
+			}
+		}
+		if _, pending, _ := b.task.UnwrittenBytes(); pending > mostPending || r.SinceCheckpoint() >= b.env.CheckpointEvery {
+			if err := r.Checkpoint(); err != nil {
+				return err
+			}
 		}
 	}
 	return cmp.Or(b.task.Preload(), worker.DamageOf(r.Backend()))

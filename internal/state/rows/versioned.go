@@ -3,6 +3,7 @@ package rows
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -16,11 +17,12 @@ type Versioned struct {
 	puts puts
 
 	pruned, pruning int64 // versions removed by committed transactions, and by the open one
+	caughtUp        int64 // the oldest time when CaughtUp had last finished
 }
 
 // NewVersioned opens a versioned store.
 func NewVersioned(d *state.Decl, env state.Env) *Versioned {
-	s := &Versioned{}
+	s := &Versioned{caughtUp: none}
 	s.history.init(d.Name, env, d.Retention+d.Beyond)
 	return s
 }
@@ -75,7 +77,7 @@ func (s *Versioned) Write(key, value []byte, at int64) state.Written {
 		last, from, _, _ := s.newest(key)
 		s.puts.add(key, last, from) // compaction keeps the last record, which must be the newest version
 	}
-	s.pruning += s.prune(false)
+	s.pruning += s.prune(math.MaxInt64)
 	return done
 }
 
@@ -138,18 +140,21 @@ func (s *Versioned) Restore(key, value []byte, at int64) error {
 	s.restoring = true
 	defer func() { s.restoring = false }()
 	s.put(bytes.Clone(key), value, at)
-	s.pruned += s.prune(true)
+	s.pruned += s.prune(none)
 	return nil
 }
 
-// CaughtUp removes the deletes that Restore has kept. Without it, later puts do.
-func (s *Versioned) CaughtUp() {
+// CaughtUp says that all puts which the owner had taken at the last call are restored. It removes
+// some of the deletes that Restore has kept for those, and must be called again if more is set.
+func (s *Versioned) CaughtUp() (more bool) {
 	s.Check()
 	s.restoring = true
 	defer func() { s.restoring = false }()
-	for n := int64(1); n > 0; s.pruned += n {
-		n = s.prune(false)
+	n := s.prune(s.caughtUp)
+	if s.pruned += n; n == 0 {
+		s.caughtUp = s.oldest()
 	}
+	return n > 0
 }
 
 // Load always fails, because the result of a put depends on the puts before it.

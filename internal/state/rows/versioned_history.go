@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 
@@ -23,7 +24,7 @@ import (
 //
 // A version that ended at or before the oldest readable time is no longer needed. Later puts remove
 // it. A delete is kept as long as an earlier value may still be put, because the delete ends that
-// value. A restore cannot tell how long that was, so it keeps all deletes until it has caught up.
+// value. A restore cannot tell how long that was, so it leaves deletes to later puts and to CaughtUp.
 type history struct {
 	latest, past Table
 	keep         int64 // how far back reads and puts reach, in ms
@@ -32,7 +33,10 @@ type history struct {
 	looked    bool  // observed has been read from past
 	due       int64 // no version in past ends before this time
 	restoring bool  // Restore is running, and its writes are committed at once
-	spared    bool  // a restore has kept deletes, which due leaves out
+	// spared is the time of the first delete that a restore has kept, or math.MaxInt64. due leaves those
+	// out. resume is the name at which prune goes on behind those of the time due; it may be nil.
+	spared int64
+	resume []byte
 
 	a, b []byte // scratch space for names
 }
@@ -64,7 +68,7 @@ func (h *history) init(name string, env state.Env, keep int64) {
 }
 
 // forget makes the history read its times from past again.
-func (h *history) forget() { h.looked, h.due = false, none }
+func (h *history) forget() { h.looked, h.due, h.spared, h.resume = false, none, math.MaxInt64, nil }
 
 func (h *history) Check() {
 	h.latest.Check()
@@ -223,7 +227,7 @@ func (h *history) bury(key []byte, t int64) {
 	h.a = graveName(h.a, key)
 	h.set(&h.past, h.a, []byte{}, t)
 	if h.ends(key, t, t); isOld {
-		h.due, h.spared = due, true
+		h.due, h.spared = due, min(h.spared, t)
 	}
 }
 
@@ -286,11 +290,11 @@ func (h *history) insert(key, value []byte, t, newest int64) {
 }
 
 // prune removes versions that are no longer needed, at most 32 of them, so that no put takes long.
-// It returns their number. sparesDeletes keeps the deletes that are the newest versions.
-func (h *history) prune(sparesDeletes bool) (n int64) {
+// It returns their number. A delete that is the newest version stays if it is later than deletesTo.
+func (h *history) prune(deletesTo int64) (n int64) {
 	oldest := h.oldest()
-	if h.spared && !sparesDeletes {
-		h.due, h.spared = none, false
+	if h.spared <= deletesTo {
+		h.due, h.spared, h.resume = min(h.due, h.spared), math.MaxInt64, nil
 	}
 	if h.due > oldest {
 		return 0
@@ -300,18 +304,23 @@ func (h *history) prune(sparesDeletes bool) (n int64) {
 	next := int64(math.MaxInt64)
 	from := []byte{ending}
 	if h.due != none {
-		from = appendTime(from, h.due)
+		if from = appendTime(from, h.due); bytes.HasPrefix(h.resume, from) {
+			from = h.resume
+		}
 	}
+	h.resume = nil
 	h.past.Scan(from, []byte{ending + 1}, false, func(f Found) bool {
 		if len(f.Name) < 17 {
 			h.past.Fail("read the end of a version: a name of %d bytes", len(f.Name))
 		}
 		switch to := timeOf(f.Name[1:]); {
 		case to > oldest || len(out) == most:
-			next = to
+			if next = to; to <= oldest && h.spared <= to {
+				h.resume = bytes.Clone(f.Name)
+			}
 			return false
-		case sparesDeletes && to == timeOf(f.Name[len(f.Name)-8:]):
-			h.spared = true
+		case to > deletesTo && to == timeOf(f.Name[len(f.Name)-8:]):
+			h.spared = min(h.spared, to)
 		default:
 			out = append(out, append([]byte(nil), f.Name...))
 		}
