@@ -118,13 +118,26 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 				to = limit // one call makes up for all missed times
 			}
 		}
-		// The results of calls may set earlier timers.
-		waits := func(y *Item) bool { return !t.isSilent(y) && t.callsLimit(y.Time.gate) < to }
-		if to < at && !slices.ContainsFunc(t.inOrderWith(x)[1:], waits) {
+		if to < at && !t.passesCalls(x, to) {
 			next, at = x, to
 		}
 	}
 	return next, at
+}
+
+// passesCalls reports whether the nudge of an item would take another clock past calls under way.
+// Their results may set earlier timers, or look for entries that would have expired.
+func (t *Task) passesCalls(x *Item, to int64) bool {
+	isPassed := func(y *Item) bool { return t.callsLimit(y.Time.gate) < to }
+	return slices.ContainsFunc(t.inOrderWith(x), func(y *Item) bool {
+		return y != x && !t.isSilent(y) && isPassed(y) ||
+			slices.ContainsFunc(t.agenda.of(Expiry), func(z *Item) bool { return z != x && y.usesStoreOf(z) && isPassed(z) })
+	})
+}
+
+// usesStoreOf reports whether another item is the expiry of one of the item's stores.
+func (x *Item) usesStoreOf(other *Item) bool {
+	return other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
 }
 
 // mayNudge reports whether anybody waits for an item whose watermark is at a time.
@@ -169,8 +182,7 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	// A timer must not find entries that have expired by its time. And a window that a suppression has
 	// sent must take no more records.
 	for _, other := range t.agenda.items {
-		isOwnStore := other.kind == Expiry && x.Node != nil && slices.Contains(x.Node.Stores, other.store)
-		if isOwnStore || x.ClosesWindows && slices.Contains(x.upstream, other) {
+		if x.usesStoreOf(other) || x.ClosesWindows && slices.Contains(x.upstream, other) {
 			other.Time.nudge(at)
 		}
 	}

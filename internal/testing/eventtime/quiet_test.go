@@ -180,3 +180,43 @@ func TestStoreThatTwoProcessorsShareCausesNoNudge(t *testing.T) {
 		t.Errorf("the first window has %q refunds, want 2", got)
 	}
 }
+
+var notes = store.NewKeyValue("notes", serde.String(), serde.String(), store.TTL(10*time.Second))
+
+// noting stores the value of a key, and sets a timer that does nothing.
+type noting struct{ timers *store.Timers[string] }
+
+func (p *noting) Init(ctx *processor.Context[string, string]) error {
+	p.timers = ctx.Timers(deadlines, processor.StreamTime, func(string, string, time.Time) error { return nil })
+	return nil
+}
+
+func (p *noting) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	ctx.Store(notes).Put(r.Key, r.Value)
+	p.timers.Set(r.Key, "", r.Time.Add(15*time.Second))
+	return nil
+}
+
+// recalling sends what noting has stored.
+type recalling struct{}
+
+func (recalling) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	r.Value, _ = ctx.Store(notes).Get(r.Key)
+	ctx.Forward(r)
+	return nil
+}
+
+func TestNudgedTimerLeavesItsStoreToACallUnderWay(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(time.Second, func(b *topology.Builder) {
+			b.Default(serde.String())
+			b.Stream(in).Process("notes", func() *noting { return new(noting) }, notes, deadlines)
+			b.Stream(other).LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: time.Minute}, slowCall).
+				Process("recalls", func() recalling { return recalling{} }, notes).Stream.To(out)
+		})
+		w.SendAtOnce(record("in", "k", "note", second(1)), record("other", "k", "ask", second(2)))
+		if got := w.results(2 * time.Minute)["k"]; got != "note" {
+			w.T.Errorf("the result of the call has found %q, want the note", got)
+		}
+	})
+}
