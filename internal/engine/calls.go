@@ -26,7 +26,7 @@ type Caller interface {
 	GoOn()
 	// Save stores the records whose results were not sent.
 	Save()
-	// Since returns the stream time at which the oldest of these records came, or Never.
+	// Since returns the Context.CallTime at which the oldest of these records came, or Never.
 	Since() int64
 	// Hold returns the watermark at which it came, or Never.
 	Hold() int64
@@ -172,6 +172,15 @@ func (t *Context) StoredHold(n *graph.Node) int64 {
 		return t.formerHold
 	}
 	return *t.task().mark(meta.HoldOf + "/" + n.Name)
+}
+
+// CallTime returns the time of a clock without a limit, for a record that is about to wait for a call.
+// A task that has a watermark in 598abfd has no such clock, and that release stores the stream time.
+func (t *Context) CallTime() int64 {
+	if t.env.Plan.HadWatermark(t.Sub) {
+		return t.streamTime
+	}
+	return max(t.streamTime, t.newest)
 }
 
 // callsLimit returns the limit of a clock that is behind its task only because of calls.

@@ -63,7 +63,7 @@ func CallsLayout(key, value any) state.Layout {
 
 func newPendingCall(t *engine.Context, r *engine.Rec, key, value []byte, isRekeyed bool) *pendingCall {
 	c := &pendingCall{key: key, row: bufferedValue(t, r), input: r.Input}
-	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.StreamTime(nil)
+	c.row.New, c.row.Headers, c.row.Since = value, cloneHeaders(r.Headers), t.CallTime()
 	if r.NullKey {
 		c.flags |= hasNullKey
 	} else if key == nil {

@@ -251,8 +251,13 @@ func (p *Plan) isJoin(n *graph.Node) bool {
 	})
 }
 
-// joinsCopies reports whether a node is a join that may get second copies.
-func (p *Plan) joinsCopies(n *graph.Node) bool { return p.isJoin(n) && p.merged(inputsOf(n)).hasCopies }
+// joinsCopies reports whether a node is a join that may get second copies. In a join of two streams,
+// the node behind both sides has their clock.
+func (p *Plan) joinsCopies(n *graph.Node) bool {
+	isOwn := func(store string) bool { return slices.Contains(n.Together, store) }
+	isSide := func(m *graph.Node) bool { return p.isJoin(m) && slices.ContainsFunc(m.Lookups, isOwn) }
+	return (p.isJoin(n) || slices.ContainsFunc(n.Parents, isSide)) && p.merged(inputsOf(n)).hasCopies
+}
 
 // sourcesOf returns the sources of its own sub-topology that reach a node.
 func (p *Plan) sourcesOf(n *graph.Node) []*graph.Node {

@@ -160,11 +160,16 @@ func TestInstanceEndsIfItsNextRecordIsDeletedAndItMayNotReadTheOffsets(t *testin
 	})
 }
 
-// The first instance has written both repartition topics, and committed nothing.
+// The first instance has written the repartition topics, and committed nothing.
 func TestSecondCopyOfARecordFindsItsPartnerAtLeastOnce(t *testing.T) {
+	t.Run("a topic for each side", func(t *testing.T) { joinSecondCopies(t, func(s stream) stream { return s }) })
+	t.Run("one topic", func(t *testing.T) { joinSecondCopies(t, func(s stream) stream { return s.Repartition("both") }) })
+}
+
+func joinSecondCopies(t *testing.T, before func(stream) stream) {
 	declare := func(b *topology.Builder) {
 		b.Default(serde.String())
-		s := b.Stream(in).SelectKey(byValue)
+		s := before(b.Stream(in).SelectKey(byValue))
 		s.LeftJoin("pairs", s, window.Within(5*time.Second), func(_ string, partner *string) string {
 			return strconv.FormatBool(partner != nil)
 		}).Map(func(k, v string) (string, string) { return k + " " + v, "1" }).To(out)
@@ -194,12 +199,21 @@ func TestSecondCopyOfARecordFindsItsPartnerAtLeastOnce(t *testing.T) {
 
 // Only the join waits for the commits of the topic's writer.
 func TestTimerBeforeAJoinFiresBeforeALaterRecordAtLeastOnce(t *testing.T) {
+	t.Run("at once", func(t *testing.T) { fireBeforeAJoin(t, func(s stream) stream { return s }) })
+	t.Run("behind a call", func(t *testing.T) {
+		fireBeforeAJoin(t, func(s stream) stream {
+			return s.LookUpAsync("ask", topology.Calls{AtOnce: 4, Timeout: time.Minute}, slowCall)
+		})
+	})
+}
+
+func fireBeforeAJoin(t *testing.T, before func(stream) stream) {
 	inWorld(t, 1, func(w world) {
 		c := w.Config("app")
 		c.Guarantee = kolk.AtLeastOnce
 		w.Start(builder(func(b *topology.Builder) {
 			b.Default(serde.String())
-			s := timeOut(b.Stream(in).SelectKey(byValue).Repartition("by-value"), 5*time.Second)
+			s := timeOut(before(b.Stream(in).SelectKey(byValue).Repartition("by-value")), 5*time.Second)
 			s.To(out)
 			s.LeftJoin("pairs", s, window.Within(time.Second), func(v string, _ *string) string { return v })
 		}), c).Ready()
