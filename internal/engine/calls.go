@@ -174,8 +174,8 @@ func (t *Context) StoredHold(n *graph.Node) int64 {
 	return *t.task().mark(meta.HoldOf + "/" + n.Name)
 }
 
-// CallTime returns the time of a clock without a limit, for a record that is about to wait for a call.
-// A task that has a watermark in 598abfd has no such clock, and that release stores the stream time.
+// CallTime returns the time of a clock without a limit, for a record that begins a call. A task
+// with a watermark in 598abfd has no such clock, and that release stores the stream time.
 func (t *Context) CallTime() int64 {
 	if t.env.Plan.HadWatermark(t.Sub) {
 		return t.streamTime

@@ -251,8 +251,8 @@ func (p *Plan) isJoin(n *graph.Node) bool {
 	})
 }
 
-// joinsCopies reports whether a node is a join that may get second copies. In a join of two streams,
-// the node behind both sides has their clock.
+// joinsCopies reports whether a node is a join that may get second copies. In a join of two
+// streams, the node behind both sides has their clock.
 func (p *Plan) joinsCopies(n *graph.Node) bool {
 	isOwn := func(store string) bool { return slices.Contains(n.Together, store) }
 	isSide := func(m *graph.Node) bool { return p.isJoin(m) && slices.ContainsFunc(m.Lookups, isOwn) }

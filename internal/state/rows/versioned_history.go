@@ -24,7 +24,8 @@ import (
 //
 // A version that ended at or before the oldest readable time is no longer needed. Later puts remove
 // it. A delete is kept as long as an earlier value may still be put, because the delete ends that
-// value. A restore cannot tell how long that was, so it leaves deletes to later puts and to CaughtUp.
+// value. A restore cannot tell how long that was, so it leaves deletes to later puts and to
+// Versioned.CaughtUp.
 type history struct {
 	latest, past Table
 	keep         int64 // how far back reads and puts reach, in ms
@@ -33,8 +34,8 @@ type history struct {
 	looked    bool  // observed has been read from past
 	due       int64 // no version in past ends before this time
 	restoring bool  // Restore is running, and its writes are committed at once
-	// spared is the time of the first delete that a restore has kept, or math.MaxInt64. due leaves those
-	// out. resume is the name at which prune goes on behind those of the time due; it may be nil.
+	// spared is the time of the first delete that a restore has kept, or math.MaxInt64. due leaves
+	// those out. resume, if set, is the name at which prune goes on behind those of the time due.
 	spared int64
 	resume []byte
 
