@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -229,6 +230,7 @@ func TestVersionedRestoreRemovesOldVersionsBetweenDeletesOfOneTime(t *testing.T)
 }
 
 func (w *versionedFixture) catchUp() {
-	for w.live.(interface{ CaughtUp() bool }).CaughtUp() {
+	s := w.live.(*rows.Versioned)
+	for s.CaughtUp(); s.Prune(); {
 	}
 }

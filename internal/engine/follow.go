@@ -40,16 +40,24 @@ func (t *Task) Follow(committed []meta.Committed) {
 	}
 }
 
-// CaughtUp says that all commits which had ended at the last call are restored. Stores remove some
-// of what they have kept for those. It must be called again if more is set.
-func (t *Task) CaughtUp() (more bool, err error) {
+// pruner is a store whose restore keeps rows for records that may follow.
+type pruner interface {
+	CaughtUp()
+	Prune() (more bool)
+}
+
+// CaughtUp says that all commits which had ended at the last call are restored. Stores remove what
+// they have kept for those. pause is called now and then, and may make a checkpoint.
+func (t *Task) CaughtUp(pause func() error) (err error) {
 	defer t.recoverError("restore", &err)
 	for _, s := range t.stores {
-		if s, ok := s.(interface{ CaughtUp() bool }); ok {
-			more = s.CaughtUp() || more
+		if s, ok := s.(pruner); ok {
+			for s.CaughtUp(); err == nil && s.Prune(); {
+				err = pause()
+			}
 		}
 	}
-	return more, nil
+	return err
 }
 
 // resident is a store that has all its rows in memory, and reads them at first use.

@@ -166,20 +166,23 @@ func (b *standby) round(logs *worker.Changelogs, offsets *cluster.Offsets, ends 
 		return err
 	}
 	before := age.completeAt
-	age.advance(latest, r.Positions())
-	for more := true; more; {
-		if more = age.completeAt.After(before); more {
-			if more, err = b.task.CaughtUp(); err != nil {
-				return err
-			}
-		}
-		if _, pending, _ := b.task.UnwrittenBytes(); pending > mostPending || r.SinceCheckpoint() >= b.env.CheckpointEvery {
-			if err := r.Checkpoint(); err != nil {
-				return err
-			}
+	if age.advance(latest, r.Positions()); age.completeAt.After(before) {
+		if err := b.task.CaughtUp(b.checkpointIfDue); err != nil {
+			return err
 		}
 	}
+	if err := b.checkpointIfDue(); err != nil {
+		return err
+	}
 	return cmp.Or(b.task.Preload(), worker.DamageOf(r.Backend()))
+}
+
+func (b *standby) checkpointIfDue() error {
+	_, pending, _ := b.task.UnwrittenBytes()
+	if pending > mostPending || b.lease.SinceCheckpoint() >= b.env.CheckpointEvery {
+		return b.lease.Checkpoint()
+	}
+	return nil
 }
 
 // open opens the stores as a task does. It records no JSON types, because it writes no changelog.

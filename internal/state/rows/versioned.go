@@ -17,12 +17,13 @@ type Versioned struct {
 	puts puts
 
 	pruned, pruning int64 // versions removed by committed transactions, and by the open one
-	caughtUp        int64 // the oldest time when CaughtUp had last finished
+	// The oldest times at the last two calls of CaughtUp.
+	caughtUp, caughtUpBefore int64
 }
 
 // NewVersioned opens a versioned store.
 func NewVersioned(d *state.Decl, env state.Env) *Versioned {
-	s := &Versioned{caughtUp: none}
+	s := &Versioned{caughtUp: none, caughtUpBefore: none}
 	s.history.init(d.Name, env, d.Retention+d.Beyond)
 	return s
 }
@@ -144,16 +145,17 @@ func (s *Versioned) Restore(key, value []byte, at int64) error {
 	return nil
 }
 
-// CaughtUp says that all puts which the owner had taken at the last call are restored. It removes
-// some of the deletes that Restore has kept for those, and must be called again if more is set.
-func (s *Versioned) CaughtUp() (more bool) {
+// CaughtUp says that all puts which the owner had taken at the last call are restored.
+func (s *Versioned) CaughtUp() { s.caughtUpBefore, s.caughtUp = s.caughtUp, s.Oldest() }
+
+// Prune removes some of the deletes that Restore has kept for those puts. It must be called again if
+// more is set.
+func (s *Versioned) Prune() (more bool) {
 	s.Check()
 	s.restoring = true
 	defer func() { s.restoring = false }()
-	n := s.prune(s.caughtUp)
-	if s.pruned += n; n == 0 {
-		s.caughtUp = s.oldest()
-	}
+	n := s.prune(s.caughtUpBefore)
+	s.pruned += n
 	return n > 0
 }
 

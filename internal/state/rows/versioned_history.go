@@ -25,7 +25,7 @@ import (
 // A version that ended at or before the oldest readable time is no longer needed. Later puts remove
 // it. A delete is kept as long as an earlier value may still be put, because the delete ends that
 // value. A restore cannot tell how long that was, so it leaves deletes to later puts and to
-// Versioned.CaughtUp.
+// Versioned.Prune.
 type history struct {
 	latest, past Table
 	keep         int64 // how far back reads and puts reach, in ms
@@ -35,7 +35,7 @@ type history struct {
 	due       int64 // no version in past ends before this time
 	restoring bool  // Restore is running, and its writes are committed at once
 	// spared is the time of the first delete that a restore has kept, or math.MaxInt64. due leaves
-	// those out. resume, if set, is the name at which prune goes on behind those of the time due.
+	// those out. resume, if set, is the name at which prune goes on within the time due.
 	spared int64
 	resume []byte
 
@@ -221,14 +221,14 @@ func (h *history) put(key, value []byte, t int64) state.Written {
 
 // bury records a delete as the newest version of a key.
 func (h *history) bury(key []byte, t int64) {
-	isOld, due := t <= h.oldest(), h.due
+	isOld, due, resume := t <= h.oldest(), h.due, h.resume
 	if isOld && !h.restoring {
 		return // no earlier value can be put that the delete would end
 	}
 	h.a = graveName(h.a, key)
 	h.set(&h.past, h.a, []byte{}, t)
 	if h.ends(key, t, t); isOld {
-		h.due, h.spared = due, min(h.spared, t)
+		h.due, h.resume, h.spared = due, resume, min(h.spared, t)
 	}
 }
 
@@ -244,7 +244,9 @@ func (h *history) unbury(key []byte, from int64) {
 func (h *history) ends(key []byte, from, to int64) {
 	h.b = endingName(h.b, key, from, to)
 	h.set(&h.past, h.b, []byte{}, 0)
-	h.due = min(h.due, to)
+	if to <= h.due {
+		h.due, h.resume = to, nil
+	}
 }
 
 // end stores a version that has ended, unless it is no longer needed.
@@ -295,7 +297,10 @@ func (h *history) insert(key, value []byte, t, newest int64) {
 func (h *history) prune(deletesTo int64) (n int64) {
 	oldest := h.oldest()
 	if h.spared <= deletesTo {
-		h.due, h.spared, h.resume = min(h.due, h.spared), math.MaxInt64, nil
+		if h.spared <= h.due {
+			h.due, h.resume = h.spared, nil
+		}
+		h.spared = math.MaxInt64
 	}
 	if h.due > oldest {
 		return 0
@@ -316,7 +321,7 @@ func (h *history) prune(deletesTo int64) (n int64) {
 		}
 		switch to := timeOf(f.Name[1:]); {
 		case to > oldest || len(out) == most:
-			if next = to; to <= oldest && h.spared <= to {
+			if next = to; to <= oldest {
 				h.resume = bytes.Clone(f.Name)
 			}
 			return false
