@@ -179,11 +179,13 @@ func (t *Task) nudge() bool {
 
 func (t *Task) nudgeItem(x *Item, at int64) {
 	x.Time.nudge(at)
-	// A timer must not find entries that have expired by its time. And a window that a suppression has
-	// sent must take no more records.
 	for _, other := range t.agenda.items {
-		if x.usesStoreOf(other) || x.ClosesWindows && slices.Contains(x.upstream, other) {
-			other.Time.nudge(at)
+		if x.usesStoreOf(other) {
+			// A timer must not find entries that have expired by its time, unless another user of the
+			// store has yet to look for them.
+			other.Time.nudge(min(at, other.Time.gate.least(func(int) int64 { return Never }).At))
+		} else if x.ClosesWindows && slices.Contains(x.upstream, other) {
+			other.Time.nudge(at) // a window that a suppression has sent must take no more records
 		}
 	}
 }

@@ -207,11 +207,16 @@ func (recalling) Process(ctx *processor.Context[string, string], r processor.Rec
 }
 
 func TestNudgedTimerLeavesItsStoreToACallUnderWay(t *testing.T) {
+	t.Run("of a source", func(t *testing.T) { recallAfterACall(t, func(s stream) stream { return s }) })
+	t.Run("behind a topic", func(t *testing.T) { recallAfterACall(t, func(s stream) stream { return s.Repartition("r") }) })
+}
+
+func recallAfterACall(t *testing.T, before func(stream) stream) {
 	inWorld(t, 1, func(w world) {
 		w.start(time.Second, func(b *topology.Builder) {
 			b.Default(serde.String())
 			b.Stream(in).Process("notes", func() *noting { return new(noting) }, notes, deadlines)
-			b.Stream(other).LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: time.Minute}, slowCall).
+			before(b.Stream(other)).LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: time.Minute}, slowCall).
 				Process("recalls", func() recalling { return recalling{} }, notes).Stream.To(out)
 		})
 		w.SendAtOnce(record("in", "k", "note", second(1)), record("other", "k", "ask", second(2)))
