@@ -72,7 +72,12 @@ func (t *Task) commitKeptCalls() {
 }
 
 // calling is what a task knows of calls, beside its callers.
-type calling struct{ lasting map[*graph.Node]any }
+type calling struct {
+	lasting map[*graph.Node]any
+	// isSending is set while a result is sent. sentSince is the CallTime of its record.
+	isSending bool
+	sentSince int64
+}
 
 // caller is a Caller that is registered with a task.
 type caller struct {
@@ -174,13 +179,19 @@ func (t *Context) StoredHold(n *graph.Node) int64 {
 	return *t.task().mark(meta.HoldOf + "/" + n.Name)
 }
 
-// CallTime returns the time of a clock without a limit, for a record that begins a call. A task
-// with a watermark in 598abfd has no such clock, and that release stores the stream time.
+// CallTime returns the time of a clock without a limit, as it would be for the present record if
+// all calls blocked. In a task without such a clock behind calls, it is the stream time.
 func (t *Context) CallTime() int64 {
-	if t.env.Plan.HadWatermark(t.Sub) {
+	switch at := max(t.streamTime, t.newest); {
+	case len(t.limits.behindCalls) == 0:
 		return t.streamTime
+	case t.isSending:
+		return t.sentSince
+	case t.rec.Input < 0: // a timer or a delete, whose clock may be behind other calls
+		return min(at, t.rec.Time)
+	default:
+		return at
 	}
-	return max(t.streamTime, t.newest)
 }
 
 // callsLimit returns the limit of a clock that is behind its task only because of calls.
@@ -192,8 +203,10 @@ func (t *Task) callsLimit(g *gate) int64 {
 	return at
 }
 
-// BeginResult is called in Caller.GoOn before a result is sent as the record r.
-func (t *Context) BeginResult(r *Rec) {
+// BeginResult is called in Caller.GoOn before a result is sent as the record r. since is the
+// CallTime of its record.
+func (t *Context) BeginResult(r *Rec, since int64) {
+	t.isSending, t.sentSince = true, since
 	t.task().beginStep()
 	t.doing.set(r)
 	t.hasUncommitted = true
@@ -253,6 +266,7 @@ func (t *Task) readyCaller() *caller { return t.anyCaller((*caller).CanGoOn) }
 
 func (t *Task) goOn(c *caller) {
 	c.GoOn()
+	t.isSending = false
 	t.settle()
 	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0
 	t.surveys.mayNudge = t.surveys.mayNudge || c.IsEmpty() // a nudge may have waited for the calls

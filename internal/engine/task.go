@@ -266,7 +266,7 @@ func (t *Task) build() (err error) {
 	t.addPeriodicTimers()
 	t.addExpiry()
 	clear(t.expired)
-	t.rec, t.node, t.inTimer = Rec{Input: -1}, nil, 0
+	t.rec, t.node, t.inTimer, t.isSending = Rec{Input: -1}, nil, 0, false
 	t.isInitializing = true
 	defer func() { t.isInitializing = false }()
 	if err := t.Sub.Build.(func(*Context) error)(t.context()); err != nil {

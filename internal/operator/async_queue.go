@@ -247,7 +247,7 @@ func (q *callQueue) GoOn() {
 		return
 	}
 	*r = q.ready[0].rec()
-	q.task.BeginResult(r)
+	q.task.BeginResult(r, q.ready[0].row.Since)
 	q.sendFirst(r)
 }
 
@@ -269,7 +269,7 @@ func (q *callQueue) load(r *engine.Rec) {
 			c.origins = q.backlogOrigins()
 		}
 		if *r = c.rec(); isSkipped && !r.Kept {
-			q.task.BeginResult(r)
+			q.task.BeginResult(r, c.row.Since)
 			q.rows.Delete(name)
 			q.task.Drop(q.skipped, r)
 			return

@@ -15,7 +15,7 @@ import (
 // pendingCall is a record whose result has not been sent. Its row is laid out like those of Delay:
 //
 //	key    0 (1) | number (8) | key | flags (4)
-//	value  a row of a suppression that has only a new value, and waits since stream time
+//	value  a row of a suppression that has only a new value, and waits since its CallTime
 //
 // With hasSource, two more headers have the key and the value of the input record. So a dead letter
 // is the input record, as it would be for a blocking call.

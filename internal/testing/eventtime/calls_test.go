@@ -319,3 +319,20 @@ func TestSlowOutageDoesNotChangeTheOrder(t *testing.T) {
 		}
 	})
 }
+
+// The record of 4 s puts the timer of 6 s off, and must come before the one of 10 s makes it due.
+func TestTimersWaitForResultsOfTwoCallsInARow(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			calls := topology.Calls{AtOnce: 1, Timeout: time.Minute}
+			timeOut(b.Stream(in).LookUpAsync("first", calls, slowCall).LookUpAsync("second", calls, slowCall),
+				5*time.Second).To(out)
+		})
+		w.SendAtOnce(record("in", "a", "x", second(1)), record("in", "a", "x", second(4)),
+			record("in", "b", "x", second(10)))
+		if w.Wait(5 * time.Minute); len(w.Read("out")) != 1 {
+			w.T.Errorf("%d timers have fired, want that of 9 s", len(w.Read("out")))
+		}
+	})
+}
