@@ -77,6 +77,7 @@ type calling struct {
 	// isSending is set while a result is sent. sentSince is the CallTime of its record.
 	isSending bool
 	sentSince int64
+	timerOf   *graph.Node // while inTimer is set
 }
 
 // caller is a Caller that is registered with a task.
@@ -187,7 +188,9 @@ func (t *Context) CallTime() int64 {
 		return t.streamTime
 	case t.isSending:
 		return t.sentSince
-	case t.rec.Input < 0: // a timer or a delete, whose clock may be behind other calls
+	case t.inTimer != 0: // its clock may be behind other calls
+		return t.StreamTime(t.timerOf)
+	case t.rec.Input < 0: // so may that of a delete
 		return min(at, t.rec.Time)
 	default:
 		return at

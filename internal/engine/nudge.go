@@ -181,13 +181,27 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	x.Time.nudge(at)
 	for _, other := range t.agenda.items {
 		if x.usesStoreOf(other) {
-			// A timer must not find entries that have expired by its time, unless another user of the
-			// store has yet to look for them.
-			other.Time.nudge(min(at, other.Time.gate.least(func(int) int64 { return Never }).At))
+			// A timer must not find entries that have expired by its time.
+			other.Time.nudge(min(at, t.heldBeside(x.Node, other.Time.gate)))
 		} else if x.ClosesWindows && slices.Contains(x.upstream, other) {
 			other.Time.nudge(at) // a window that a suppression has sent must take no more records
 		}
 	}
+}
+
+// heldBeside returns the oldest hold before a clock with a limit, but for that of a node. Other
+// users of a store have yet to look for its entries of that time.
+func (t *Task) heldBeside(n *graph.Node, g *gate) int64 {
+	if g.KeepsOrder { // its timers are nudged together, and passesCalls sees to its calls
+		return Never
+	}
+	b := t.bind(g.Inputs...)
+	for k, term := range b.formula.Terms {
+		if term.Node == n {
+			b.origins[k].holds = nil
+		}
+	}
+	return b.least(func(int) int64 { return Never }).At
 }
 
 // inOrderWith returns an item, and then those that a nudge must move along, as a record would.

@@ -203,7 +203,7 @@ func (t *Task) firePeriodic(kind Kind) {
 func (t *Task) call(n *graph.Node, kind Kind, at int64, f func() error) {
 	var err error
 	c := t.context()
-	t.hasUncommitted, t.inTimer = true, kind
+	t.hasUncommitted, t.inTimer, t.timerOf = true, kind, n
 	t.setTimerRec(at)
 	c.SetNode(n)
 	before := c.SetWeight(1)

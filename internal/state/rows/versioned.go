@@ -148,8 +148,8 @@ func (s *Versioned) Restore(key, value []byte, at int64) error {
 // CaughtUp says that all puts which the owner had taken at the last call are restored.
 func (s *Versioned) CaughtUp() { s.caughtUpBefore, s.caughtUp = s.caughtUp, s.Oldest() }
 
-// Prune removes some of the deletes that Restore has kept for those puts. It must be called again if
-// more is set.
+// Prune removes some of the deletes that Restore has kept and no longer needs, by CaughtUp. It must
+// be called again if more is set.
 func (s *Versioned) Prune() (more bool) {
 	s.Check()
 	s.restoring = true

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -333,6 +334,40 @@ func TestTimersWaitForResultsOfTwoCallsInARow(t *testing.T) {
 			record("in", "b", "x", second(10)))
 		if w.Wait(5 * time.Minute); len(w.Read("out")) != 1 {
 			w.T.Errorf("%d timers have fired, want that of 9 s", len(w.Read("out")))
+		}
+	})
+}
+
+// echo sends each record on. Nine seconds later it sends that of a again, with its first time.
+type echo struct{ timers *store.Timers[string] }
+
+var echoes = store.NewTimers("echoes", serde.String())
+
+func (p *echo) Init(ctx *processor.FixedKeyContext[string, string]) error {
+	p.timers = ctx.Timers(echoes, processor.StreamTime, func(key, _ string, at time.Time) error {
+		ctx.Forward(ctx.Record(key, "x", at.Add(-9*time.Second)))
+		return nil
+	})
+	return nil
+}
+
+func (p *echo) Process(ctx *processor.FixedKeyContext[string, string], r processor.FixedKeyRecord[string, string]) error {
+	p.timers.Set(r.Key(), "", r.Time.Add(9*time.Second))
+	ctx.Forward(r)
+	return nil
+}
+
+// The timer of 6 s fires before the echo of 10 s sets it again.
+func TestResultOfATimerComesAtTheTimeOfItsClock(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s := b.Stream(in).ProcessValues("echo", func() *echo { return new(echo) }, echoes).Stream
+			timeOut(s.LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: time.Minute}, slowCall), 5*time.Second).To(out)
+		})
+		w.SendAtOnce(record("in", "a", "x", second(1)), record("in", "b", "x", second(12)))
+		if w.Wait(5 * time.Minute); w.valuesOf("a") != "1 1" {
+			w.T.Errorf("the timers of a have sent %q, want two results", w.valuesOf("a"))
 		}
 	})
 }

@@ -225,3 +225,41 @@ func recallAfterACall(t *testing.T, before func(stream) stream) {
 		}
 	})
 }
+
+// reminding is noting, but its timer sends the note.
+type reminding struct{ noting }
+
+func (p *reminding) Init(ctx *processor.Context[string, string]) error {
+	p.timers = ctx.Timers(deadlines, processor.StreamTime, func(key, _ string, at time.Time) error {
+		note, _ := ctx.Store(notes).Get(key)
+		ctx.Forward(processor.Record[string, string]{Key: key, Value: "found " + note, Time: at})
+		return nil
+	})
+	return nil
+}
+
+// ticking passes records on, and has a timer of stream time that does nothing.
+type ticking struct{ passes }
+
+func (ticking) Init(ctx *processor.Context[string, string]) error {
+	ctx.Every(5*time.Second, processor.StreamTime, func(time.Time) error { return nil })
+	return nil
+}
+
+// The periodic timer before it is nudged first, and takes the reminder along.
+func TestNudgedTimerFindsNoEntryThatHasExpired(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s := b.Stream(in).Process("ticks", func() ticking { return ticking{} }).Stream.
+				Process("reminds", func() *reminding { return new(reminding) }, notes, deadlines).Stream
+			s.To(out)
+			s.GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+		})
+		w.SendAtOnce(record("in", keyIn(0), "note", second(1)), record("in", keyIn(1), "note", second(600)),
+			record("in", keyIn(1), "note", second(700)))
+		if got := w.results(2 * time.Minute)[keyIn(0)]; got != "found " {
+			w.T.Errorf("the timer has sent %q, want it to find no note", got)
+		}
+	})
+}
