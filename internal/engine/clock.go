@@ -78,6 +78,9 @@ func (o *OperatorTime) reach(next int64) int64 {
 	if o.limit != nil {
 		at = min(at, *o.limit)
 	}
+	if o.nudged > *o.now && len(o.gate.callers) > 0 { // the nudge may have begun calls
+		return max(at, *o.now, min(o.nudged, o.gate.limit))
+	}
 	return max(at, *o.now, o.nudged)
 }
 

@@ -182,22 +182,19 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	for _, other := range t.agenda.items {
 		if x.usesStoreOf(other) {
 			// A timer must not find entries that have expired by its time.
-			other.Time.nudge(min(at, t.heldBeside(x.Node, other.Time.gate)))
+			other.Time.nudge(min(at, t.heldBeside(x, other.Time.gate)))
 		} else if x.ClosesWindows && slices.Contains(x.upstream, other) {
 			other.Time.nudge(at) // a window that a suppression has sent must take no more records
 		}
 	}
 }
 
-// heldBeside returns the oldest hold before a clock with a limit, but for that of a node. Other
+// heldBeside returns the oldest hold before a clock, but for those that move with an item. Other
 // users of a store have yet to look for its entries of that time.
-func (t *Task) heldBeside(n *graph.Node, g *gate) int64 {
-	if g.KeepsOrder { // its timers are nudged together, and passesCalls sees to its calls
-		return Never
-	}
-	b := t.bind(g.Inputs...)
+func (t *Task) heldBeside(x *Item, g *gate) int64 {
+	b, along := t.bind(g.Inputs...), t.inOrderWith(x)
 	for k, term := range b.formula.Terms {
-		if term.Node == n {
+		if slices.ContainsFunc(along, func(y *Item) bool { return y.Node == term.Node }) {
 			b.origins[k].holds = nil
 		}
 	}

@@ -338,7 +338,7 @@ func TestTimersWaitForResultsOfTwoCallsInARow(t *testing.T) {
 	})
 }
 
-// echo sends each record on. Nine seconds later it sends that of a again, with its first time.
+// echo sends each record on. Nine seconds later it sends it again, with its first time.
 type echo struct{ timers *store.Timers[string] }
 
 var echoes = store.NewTimers("echoes", serde.String())

@@ -263,3 +263,50 @@ func TestNudgedTimerFindsNoEntryThatHasExpired(t *testing.T) {
 		}
 	})
 }
+
+type notingAndRecalling struct{ noting }
+
+func (p *notingAndRecalling) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	if r.Value == "x" {
+		return recalling{}.Process(ctx, r)
+	}
+	return p.noting.Process(ctx, r)
+}
+
+// The echo of the first record looks for its note at 10 s, a second before that expires.
+func TestNudgeKeepsEntriesForAnEarlierTimer(t *testing.T) {
+	note := func(s stream) stream {
+		return s.Process("notes", func() *reminding { return new(reminding) }, notes, deadlines).Stream
+	}
+	echoed := func(s stream) stream {
+		return s.ProcessValues("echo", func() *echo { return new(echo) }, echoes).Stream
+	}
+	for name, before := range map[string]func(stream) stream{
+		"on another branch": func(s stream) stream {
+			echoed(s).Filter(func(_, v string) bool { return v == "x" }).
+				Process("recalls", func() recalling { return recalling{} }, notes).Stream.To(out)
+			return note(s)
+		},
+		"before a call": func(s stream) stream {
+			s = echoed(s.Process("ticks", func() ticking { return ticking{} }).Stream).
+				LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: time.Minute}, slowCall)
+			s = s.Process("both", func() *notingAndRecalling { return new(notingAndRecalling) }, notes, deadlines).Stream
+			s.To(out)
+			return s
+		},
+	} {
+		inWorld(t, 2, func(w world) {
+			w.start(0, func(b *topology.Builder) {
+				b.Default(serde.String())
+				before(b.Stream(in)).GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+			})
+			w.SendAtOnce(record("in", keyIn(0), "note", second(1)), record("in", keyIn(1), "note", second(600)),
+				record("in", keyIn(1), "note", second(700)))
+			w.Wait(3 * time.Minute)
+			w.SendAtOnce(record("in", keyIn(0), "later", second(700)))
+			if w.Wait(3 * time.Minute); w.valuesOf(keyIn(0)) != "note" {
+				w.T.Errorf("%s: the echo has found %q, want the note", name, w.valuesOf(keyIn(0)))
+			}
+		})
+	}
+}
