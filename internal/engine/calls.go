@@ -137,6 +137,7 @@ func (t *Task) bindCallers() {
 				g.callers = append(g.callers, y.calls)
 			}
 		}
+		g.awaited = slices.Clone(g.callers)
 	}
 	for _, x := range t.agenda.onStream() {
 		x.follows = nil
@@ -147,6 +148,7 @@ func (t *Task) bindCallers() {
 				x.follows = append(x.follows, y.calls)
 			}
 		}
+		x.Time.gate.awaited = append(x.Time.gate.awaited, x.follows...)
 	}
 }
 

@@ -78,10 +78,10 @@ func (o *OperatorTime) reach(next int64) int64 {
 	if o.limit != nil {
 		at = min(at, *o.limit)
 	}
-	if o.nudged > *o.now && len(o.gate.callers) > 0 { // the nudge may have begun calls
-		return max(at, *o.now, min(o.nudged, o.gate.limit))
+	if o.nudged > *o.now {
+		at = max(at, min(o.nudged, o.gate.nudgeStop()))
 	}
-	return max(at, *o.now, o.nudged)
+	return max(at, *o.now)
 }
 
 // moveTo moves the clock without a record, and reports whether that was forward.

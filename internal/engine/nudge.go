@@ -5,6 +5,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -189,16 +190,28 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	}
 }
 
-// heldBeside returns the oldest hold before a clock, but for those that move with an item. Other
+// heldBeside returns the oldest hold before a clock with a limit, but for that of an item. Other
 // users of a store have yet to look for its entries of that time.
 func (t *Task) heldBeside(x *Item, g *gate) int64 {
-	b, along := t.bind(g.Inputs...), t.inOrderWith(x)
+	if g.KeepsOrder { // see meetInOrder and gate.nudgeStop
+		return Never
+	}
+	b := t.bind(g.Inputs...)
 	for k, term := range b.formula.Terms {
-		if slices.ContainsFunc(along, func(y *Item) bool { return y.Node == term.Node }) {
+		if term.Node == x.Node {
 			b.origins[k].holds = nil
 		}
 	}
 	return b.least(func(int) int64 { return Never }).At
+}
+
+// nudgeStop returns how far a nudged clock may go for now. The nudge itself may have begun calls.
+func (g *gate) nudgeStop() int64 {
+	at := int64(Never)
+	for _, c := range g.awaited {
+		at = min(at, c.Since())
+	}
+	return at
 }
 
 // inOrderWith returns an item, and then those that a nudge must move along, as a record would.
@@ -208,13 +221,21 @@ func (t *Task) inOrderWith(x *Item) []*Item {
 	}, x)
 }
 
-// meetInOrder reports whether the results of two items meet, and both go by the task's records. No
-// limit then keeps those of one from overtaking earlier ones of the other.
+// meetInOrder reports whether the results of two items meet in a node or in a store with a TTL, and
+// both go by the task's records. No limit then keeps those of one from overtaking earlier ones of
+// the other.
 func (t *Task) meetInOrder(x, y *Item) bool {
-	return x.Node != y.Node && x.Time.gate.KeepsOrder && y.Time.gate.KeepsOrder &&
-		slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool {
-			reached := append(n.Upstream(), n)
-			return slices.Contains(reached, x.Node) && slices.Contains(reached, y.Node)
+	if x.Node == y.Node || !x.Time.gate.KeepsOrder || !y.Time.gate.KeepsOrder {
+		return false
+	}
+	reachBoth := func(nodes ...*graph.Node) bool {
+		reached := graph.Walk(func(n *graph.Node) []*graph.Node { return n.Parents }, nodes...)
+		return slices.Contains(reached, x.Node) && slices.Contains(reached, y.Node)
+	}
+	return slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool { return reachBoth(n) }) ||
+		slices.ContainsFunc(t.Sub.Stores, func(d *state.Decl) bool {
+			isOther := func(n *graph.Node) bool { return !slices.Contains(n.Stores, d.Name) }
+			return d.TTL > 0 && reachBoth(slices.DeleteFunc(slices.Clone(t.Sub.Nodes), isOther)...)
 		})
 }
 

@@ -285,7 +285,9 @@ func TestNudgeKeepsEntriesForAnEarlierTimer(t *testing.T) {
 		"on another branch": func(s stream) stream {
 			echoed(s).Filter(func(_, v string) bool { return v == "x" }).
 				Process("recalls", func() recalling { return recalling{} }, notes).Stream.To(out)
-			return note(s)
+			reminders := note(s)
+			reminders.To(other)
+			return reminders
 		},
 		"before a call": func(s stream) stream {
 			s = echoed(s.Process("ticks", func() ticking { return ticking{} }).Stream).
@@ -306,6 +308,11 @@ func TestNudgeKeepsEntriesForAnEarlierTimer(t *testing.T) {
 			w.SendAtOnce(record("in", keyIn(0), "later", second(700)))
 			if w.Wait(3 * time.Minute); w.valuesOf(keyIn(0)) != "note" {
 				w.T.Errorf("%s: the echo has found %q, want the note", name, w.valuesOf(keyIn(0)))
+			}
+			for _, r := range w.Read("other") {
+				if string(r.Value) != "found " {
+					w.T.Errorf("%s: a reminder has sent %q, want it to find no note", name, r.Value)
+				}
 			}
 		})
 	}
