@@ -273,7 +273,7 @@ func (t *Task) goOn(c *caller) {
 	c.GoOn()
 	t.isSending = false
 	t.settle()
-	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0
+	t.limits.isStale = t.limits.followsHolds || len(t.limits.behindCalls) > 0 || c.feedsState && c.IsEmpty()
 	t.surveys.mayNudge = t.surveys.mayNudge || c.IsEmpty() // a nudge may have waited for the calls
 }
 
@@ -286,7 +286,7 @@ func (t *Task) overtakesCalls(input int) bool {
 			if x.kind == PeriodicTimers {
 				reach = max(x.Time.Now(), t.streamTime)
 			}
-			if !c.IsEmpty() && x.Due() <= reach {
+			if !c.IsEmpty() && x.Due() <= max(reach, x.Time.nudged) {
 				return true
 			}
 		}

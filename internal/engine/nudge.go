@@ -129,7 +129,7 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 // passesCalls reports whether the nudge of an item would take another clock past calls under way.
 // Their results may set earlier timers, or look for entries that would have expired.
 func (t *Task) passesCalls(x *Item, to int64) bool {
-	isPassed := func(y *Item) bool { return t.callsLimit(y.Time.gate) < to }
+	isPassed := func(y *Item) bool { return y.Time.gate.nudgeStop() < to }
 	return slices.ContainsFunc(t.inOrderWith(x), func(y *Item) bool {
 		return y != x && !t.isSilent(y) && isPassed(y) ||
 			slices.ContainsFunc(t.agenda.of(Expiry), func(z *Item) bool { return z != x && y.usesStoreOf(z) && isPassed(z) })
@@ -171,7 +171,9 @@ func (t *Task) nudge() bool {
 		*t.nudged = max(*t.nudged, at)
 	}
 	for _, y := range t.inOrderWith(x) {
-		if y == x || t.nudgeableAt(y) < at {
+		// Also a timer that nobody waits for must fire before its store forgets.
+		hasTTL := slices.ContainsFunc(t.agenda.of(Expiry), y.usesStoreOf)
+		if y == x || t.nudgeableAt(y) < at || hasTTL && t.pendingAt(y) < at {
 			t.nudgeItem(y, at)
 		}
 	}
@@ -190,15 +192,15 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	}
 }
 
-// heldBeside returns the oldest hold before a clock with a limit, but for that of an item. Other
-// users of a store have yet to look for its entries of that time.
+// heldBeside returns the oldest hold before a clock with a limit, but for those that move with an
+// item. Other users of a store have yet to look for its entries of that time.
 func (t *Task) heldBeside(x *Item, g *gate) int64 {
 	if g.KeepsOrder { // see meetInOrder and gate.nudgeStop
 		return Never
 	}
-	b := t.bind(g.Inputs...)
+	b, along := t.bind(g.Inputs...), t.inOrderWith(x)
 	for k, term := range b.formula.Terms {
-		if term.Node == x.Node {
+		if slices.ContainsFunc(along, func(y *Item) bool { return y.Node == term.Node }) {
 			b.origins[k].holds = nil
 		}
 	}
@@ -234,7 +236,9 @@ func (t *Task) meetInOrder(x, y *Item) bool {
 	}
 	return slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool { return reachBoth(n) }) ||
 		slices.ContainsFunc(t.Sub.Stores, func(d *state.Decl) bool {
-			isOther := func(n *graph.Node) bool { return !slices.Contains(n.Stores, d.Name) }
+			isOther := func(n *graph.Node) bool {
+				return n.WrittenStore != d.Name && !slices.Contains(slices.Concat(n.Stores, n.Lookups), d.Name)
+			}
 			return d.TTL > 0 && reachBoth(slices.DeleteFunc(slices.Clone(t.Sub.Nodes), isOther)...)
 		})
 }
