@@ -78,6 +78,8 @@ type calling struct {
 	isSending bool
 	sentSince int64
 	timerOf   *graph.Node // while inTimer is set
+	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
+	drains bool
 }
 
 // caller is a Caller that is registered with a task.
@@ -130,14 +132,20 @@ func (t *Context) AddCaller(n *graph.Node, c Caller) (feedsState bool, watermark
 // bindCallers is called when all items are registered.
 func (t *Task) bindCallers() {
 	for _, g := range t.limits.gates {
-		g.callers = nil
+		g.callers, g.awaited = nil, nil
 		for _, y := range t.agenda.of(CallResults) {
 			isBehind := func(n *graph.Node) bool { return n == y.Node || slices.Contains(n.Upstream(), y.Node) }
-			if g.KeepsOrder && slices.ContainsFunc(g.Inputs, isBehind) {
+			if !slices.ContainsFunc(g.Inputs, isBehind) {
+				continue
+			}
+			if g.KeepsOrder {
 				g.callers = append(g.callers, y.calls)
 			}
+			// A timer may take the clock of its store past the limit.
+			if g.KeepsOrder || slices.ContainsFunc(t.storeClocks, func(c *taskClock) bool { return c != nil && c.gate == g }) {
+				g.awaited = append(g.awaited, y.calls)
+			}
 		}
-		g.awaited = slices.Clone(g.callers)
 	}
 	for _, x := range t.agenda.onStream() {
 		x.follows = nil
@@ -292,7 +300,7 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	return t.anyCaller(func(c *caller) bool { return c.rivals[from] && !c.IsEmpty() }) != nil
+	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || t.drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
 // hasCalls reports whether results of calls have not been sent yet.

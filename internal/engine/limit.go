@@ -51,7 +51,7 @@ type gate struct {
 	// followsTopic is Clock.FollowsTopic.
 	followsTopic bool
 	callers      []*caller // before a clock that KeepsOrder
-	awaited      []*caller // those, and the ones that its items follow
+	awaited      []*caller // that a nudge of the clock waits for
 	binding
 	lent []lent // by input: what surveys have given
 	nudging

@@ -96,7 +96,7 @@ func (t *Task) nudgeLimit(g *gate) int64 {
 // nextNudge returns the item that a nudge reaches first, and the time to which its clock goes; nil
 // if there is none.
 func (t *Task) nextNudge() (next *Item, at int64) {
-	at = Never
+	at, t.drains = Never, false
 	for _, x := range t.agenda.items {
 		if x.Time == nil || x.Time.nudged > x.Time.Now() {
 			continue
@@ -119,7 +119,9 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 				to = limit // one call makes up for all missed times
 			}
 		}
-		if to < at && !t.passesCalls(x, to) {
+		if to < at && t.passesCalls(x, to) {
+			t.drains = true
+		} else if to < at {
 			next, at = x, to
 		}
 	}
@@ -172,7 +174,7 @@ func (t *Task) nudge() bool {
 	}
 	for _, y := range t.inOrderWith(x) {
 		// Also a timer that nobody waits for must fire before its store forgets.
-		hasTTL := slices.ContainsFunc(t.agenda.of(Expiry), y.usesStoreOf)
+		hasTTL := !t.isSilent(y) && slices.ContainsFunc(t.agenda.of(Expiry), y.usesStoreOf)
 		if y == x || t.nudgeableAt(y) < at || hasTTL && t.pendingAt(y) < at {
 			t.nudgeItem(y, at)
 		}

@@ -197,3 +197,46 @@ func TestNudgedPeriodicTimerGoesOnAfterACallThatItMeets(t *testing.T) {
 		}
 	})
 }
+
+// Each call takes 40 s, and the next begins after 30 s. Event time stands still meanwhile.
+func TestNudgeOfTwoTimersIsNotKeptBackByCallsThatOverlap(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s, beat := b.Stream(in), func() beats { return beats{} }
+			asked := b.Stream(other).LookUpAsync("ask", topology.Calls{AtOnce: 4, Timeout: time.Minute}, slowCall)
+			first := s.Process("first", beat).Stream
+			first.To(out)
+			first.Merge(s.Process("second", beat).Stream).Merge(asked).GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+		})
+		w.SendAtOnce(record("in", keyIn(0), "x", second(1)), record("in", keyIn(1), "x", second(600)),
+			record("in", keyIn(1), "x", second(700)))
+		for range 12 {
+			w.SendAtOnce(record("other", keyIn(0), "x", second(1)))
+			w.Wait(30 * time.Second)
+		}
+		if n := len(w.Read("out")); n != 4 {
+			w.T.Errorf("%d beats after six minutes, want one for each record and one for the nudge", n)
+		}
+		w.Wait(2 * time.Minute) // for the last calls
+	})
+}
+
+func TestStoreWithALimitWaitsForACallThatTheNudgeBegins(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			b.Stream(other).ProcessValues("echo", func() *echo { return new(echo) }, echoes).Stream.
+				Filter(func(_, v string) bool { return v == "x" }).
+				LookUpAsync("ask", topology.Calls{AtOnce: 1, Timeout: time.Minute}, slowCall).
+				Process("recalls", func() recalling { return recalling{} }, notes).Stream.To(out)
+			b.Stream(in).Process("notes", func() *reminding { return new(reminding) }, notes, deadlines).Stream.
+				GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+		})
+		w.SendAtOnce(record("in", keyIn(0), "note", second(1)), record("other", keyIn(0), "note", second(1)),
+			record("in", keyIn(1), "note", second(600)), record("in", keyIn(1), "note", second(700)))
+		if w.Wait(5 * time.Minute); w.valuesOf(keyIn(0)) != "note" {
+			w.T.Errorf("the echo has found %q, want the note", w.valuesOf(keyIn(0)))
+		}
+	})
+}
