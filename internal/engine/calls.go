@@ -300,7 +300,15 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || t.drains && c.feedsState) && !c.IsEmpty() }) != nil
+	drains := t.drains && t.queues[input].time <= t.newest // a newer record moves the clocks itself
+	return t.anyCaller(func(c *caller) bool { return !c.IsEmpty() && (c.rivals[from] || drains && t.canDrain(c)) }) != nil
+}
+
+// canDrain reports whether a nudge may wait for a caller, whose calls end if no records come.
+func (t *Task) canDrain(c *caller) bool {
+	return c.feedsState && !slices.ContainsFunc(t.agenda.onWall(), func(x *Item) bool {
+		return x.Due() != Never && slices.Contains(c.gate.node.Upstream(), x.Node)
+	})
 }
 
 // hasCalls reports whether results of calls have not been sent yet.

@@ -172,14 +172,30 @@ func (t *Task) nudge() bool {
 	if x.Time.gate.goal < at {
 		*t.nudged = max(*t.nudged, at)
 	}
-	for _, y := range t.inOrderWith(x) {
+	along := t.inOrderWith(x)
+	moved := slices.DeleteFunc(slices.Clone(along), func(y *Item) bool {
 		// Also a timer that nobody waits for must fire before its store forgets.
 		hasTTL := !t.isSilent(y) && slices.ContainsFunc(t.agenda.of(Expiry), y.usesStoreOf)
-		if y == x || t.nudgeableAt(y) < at || hasTTL && t.pendingAt(y) < at {
+		return y != x && t.nudgeableAt(y) >= at && (!hasTTL || t.pendingAt(y) >= at)
+	})
+	for _, y := range along {
+		// A processor behind them must not find entries that have expired by the time of their records.
+		isBehind := t.isSilent(y) && y.usesStoreOf(y) && slices.ContainsFunc(moved, func(z *Item) bool {
+			return slices.Contains(t.nodesBefore(y.store), z.Node)
+		})
+		if isBehind || slices.Contains(moved, y) {
 			t.nudgeItem(y, at)
 		}
 	}
 	return true
+}
+
+// nodesBefore returns the nodes that use a store, and all upstream of them.
+func (t *Task) nodesBefore(store string) []*graph.Node {
+	users := slices.DeleteFunc(slices.Clone(t.Sub.Nodes), func(n *graph.Node) bool {
+		return n.WrittenStore != store && !slices.Contains(slices.Concat(n.Stores, n.Lookups), store)
+	})
+	return graph.Walk(func(n *graph.Node) []*graph.Node { return n.Parents }, users...)
 }
 
 func (t *Task) nudgeItem(x *Item, at int64) {
@@ -232,17 +248,11 @@ func (t *Task) meetInOrder(x, y *Item) bool {
 	if x.Node == y.Node || !x.Time.gate.KeepsOrder || !y.Time.gate.KeepsOrder {
 		return false
 	}
-	reachBoth := func(nodes ...*graph.Node) bool {
-		reached := graph.Walk(func(n *graph.Node) []*graph.Node { return n.Parents }, nodes...)
-		return slices.Contains(reached, x.Node) && slices.Contains(reached, y.Node)
+	hasBoth := func(nodes []*graph.Node) bool {
+		return slices.Contains(nodes, x.Node) && slices.Contains(nodes, y.Node)
 	}
-	return slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool { return reachBoth(n) }) ||
-		slices.ContainsFunc(t.Sub.Stores, func(d *state.Decl) bool {
-			isOther := func(n *graph.Node) bool {
-				return n.WrittenStore != d.Name && !slices.Contains(slices.Concat(n.Stores, n.Lookups), d.Name)
-			}
-			return d.TTL > 0 && reachBoth(slices.DeleteFunc(slices.Clone(t.Sub.Nodes), isOther)...)
-		})
+	return slices.ContainsFunc(t.Sub.Nodes, func(n *graph.Node) bool { return hasBoth(append(n.Upstream(), n)) }) ||
+		slices.ContainsFunc(t.Sub.Stores, func(d *state.Decl) bool { return d.TTL > 0 && hasBoth(t.nodesBefore(d.Name)) })
 }
 
 func (o *OperatorTime) nudge(at int64) {

@@ -1,6 +1,7 @@
 package eventtime
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -237,6 +238,61 @@ func TestStoreWithALimitWaitsForACallThatTheNudgeBegins(t *testing.T) {
 			record("in", keyIn(1), "note", second(600)), record("in", keyIn(1), "note", second(700)))
 		if w.Wait(5 * time.Minute); w.valuesOf(keyIn(0)) != "note" {
 			w.T.Errorf("the echo has found %q, want the note", w.valuesOf(keyIn(0)))
+		}
+	})
+}
+
+// keeping is notingAndRecalling without timers.
+type keeping struct{}
+
+func (keeping) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	if r.Value == "note" {
+		ctx.Store(notes).Put(r.Key, r.Value)
+		return nil
+	}
+	return recalling{}.Process(ctx, r)
+}
+
+func TestRecordOfANudgedTimerFindsNoEntryThatHasExpired(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s := b.Stream(in)
+			s = s.Merge(timeOut(s, 15*time.Second)).Process("keeps", func() keeping { return keeping{} }, notes).Stream
+			s.MapValues(func(v string) string { return "found " + v }).To(out)
+			s.GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+		})
+		w.SendAtOnce(record("in", keyIn(0), "note", second(1)), record("in", keyIn(1), "note", second(600)),
+			record("in", keyIn(1), "note", second(700)))
+		if got := w.results(2 * time.Minute)[keyIn(0)]; got != "found " {
+			w.T.Errorf("the timer's record has sent %q, want it to find no note", got)
+		}
+	})
+}
+
+// The calls of the ticks overlap for ever, and the idle time makes the timer due.
+func TestNudgeThatWaitsForCallsOfAWallTimerStopsNoInput(t *testing.T) {
+	ask := func(ctx context.Context, _, v string) (string, error) {
+		select {
+		case <-time.After(2 * time.Second):
+		case <-ctx.Done():
+		}
+		return v, nil
+	}
+	inWorld(t, 1, func(w world) {
+		w.start(5*time.Second, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s := b.Stream(in)
+			s.To(out)
+			timeOut(s, 5*time.Second).ProcessValues("ticks", func() ticks { return ticks{} }).Stream.
+				LookUpAsync("ask", topology.Calls{AtOnce: 8, Timeout: time.Minute}, ask).
+				Process("passes", func() passes { return passes{} })
+		})
+		w.SendAtOnce(record("in", "k", "first", second(1)))
+		w.Wait(40 * time.Second)
+		w.SendAtOnce(record("in", "k", "second", second(1)))
+		if w.Wait(20 * time.Second); w.valuesOf("k") != "first second" {
+			w.T.Errorf("the task has read %q, want both records", w.valuesOf("k"))
 		}
 	})
 }
