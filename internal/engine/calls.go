@@ -33,6 +33,8 @@ type Caller interface {
 	// FirstOffset returns an offset of an input that none of these records is before, or Never.
 	// Input -1 stands for those that are of no input.
 	FirstOffset(input int) int64
+	// HasWallCall reports whether one of these records came while Context.InWallTimer held.
+	HasWallCall() bool
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
 }
@@ -300,16 +302,13 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	drains := t.drains && t.queues[input].time <= t.newest // a newer record moves the clocks itself
-	return t.anyCaller(func(c *caller) bool { return !c.IsEmpty() && (c.rivals[from] || drains && t.canDrain(c)) }) != nil
+	// A newer record moves the clocks itself. And timers on the wall clock can begin calls for ever.
+	drains := t.drains && t.queues[input].time <= t.newest && t.anyCaller((*caller).HasWallCall) == nil
+	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
-// canDrain reports whether a nudge may wait for a caller, whose calls end if no records come.
-func (t *Task) canDrain(c *caller) bool {
-	return c.feedsState && !slices.ContainsFunc(t.agenda.onWall(), func(x *Item) bool {
-		return x.Due() != Never && slices.Contains(c.gate.node.Upstream(), x.Node)
-	})
-}
+// InWallTimer reports whether the present record is from a timer on the wall clock.
+func (t *Context) InWallTimer() bool { return t.inTimer.IsOnWall() }
 
 // hasCalls reports whether results of calls have not been sent yet.
 func (t *Task) hasCalls() bool { return firstDue(t.agenda.of(CallResults)) != Never }

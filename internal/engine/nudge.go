@@ -172,22 +172,34 @@ func (t *Task) nudge() bool {
 	if x.Time.gate.goal < at {
 		*t.nudged = max(*t.nudged, at)
 	}
-	along := t.inOrderWith(x)
-	moved := slices.DeleteFunc(slices.Clone(along), func(y *Item) bool {
-		// Also a timer that nobody waits for must fire before its store forgets.
-		hasTTL := !t.isSilent(y) && slices.ContainsFunc(t.agenda.of(Expiry), y.usesStoreOf)
-		return y != x && t.nudgeableAt(y) >= at && (!hasTTL || t.pendingAt(y) >= at)
-	})
-	for _, y := range along {
-		// A processor behind them must not find entries that have expired by the time of their records.
-		isBehind := t.isSilent(y) && y.usesStoreOf(y) && slices.ContainsFunc(moved, func(z *Item) bool {
-			return slices.Contains(t.nodesBefore(y.store), z.Node)
-		})
-		if isBehind || slices.Contains(moved, y) {
-			t.nudgeItem(y, at)
-		}
+	for _, y := range t.movedWith(x, at) {
+		t.nudgeItem(y, at)
 	}
 	return true
+}
+
+// movedWith returns the items that the nudge of an item to a time moves: those of inOrderWith that
+// are due by then. The stores of processors behind them go along, so that their records find
+// nothing that has expired. So do all timers before those stores: they must fire first.
+func (t *Task) movedWith(x *Item, at int64) []*Item {
+	along := t.inOrderWith(x)
+	moved := slices.DeleteFunc(slices.Clone(along), func(y *Item) bool { return y != x && t.nudgeableAt(y) >= at })
+	return graph.Walk(func(y *Item) (next []*Item) {
+		for _, store := range t.agenda.of(Expiry) {
+			before := t.nodesBefore(store.store)
+			isBehind := t.isSilent(store) && store.usesStoreOf(store) && slices.Contains(before, y.Node)
+			if !y.usesStoreOf(store) && !isBehind {
+				continue
+			}
+			for _, z := range along {
+				mayFire := z.kind == KeyedTimers || !t.isSilent(z) && t.pendingAt(z) < at
+				if z == store || mayFire && slices.Contains(before, z.Node) {
+					next = append(next, z)
+				}
+			}
+		}
+		return next
+	}, moved...)
 }
 
 // nodesBefore returns the nodes that use a store, and all upstream of them.

@@ -296,3 +296,23 @@ func TestNudgeThatWaitsForCallsOfAWallTimerStopsNoInput(t *testing.T) {
 		}
 	})
 }
+
+// The echo of 10 s sets the timer of 6 s, in the same nudge that takes the store to 700 s.
+func TestNudgeFiresATimerThatItSetsBeforeTheStoreForgets(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s := b.Stream(in).Process("ticks", func() ticking { return ticking{} }).Stream
+			s.Process("keeps", func() keeping { return keeping{} }, notes)
+			s.ProcessValues("echo", func() *echo { return new(echo) }, echoes).Stream.
+				Filter(func(_, v string) bool { return v == "x" }).
+				Process("early", func() *early { return new(early) }, notes, soon).Stream.To(out)
+			s.GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+		})
+		w.SendAtOnce(record("in", keyIn(0), "note", second(1)), record("in", keyIn(1), "note", second(600)),
+			record("in", keyIn(1), "note", second(700)))
+		if w.Wait(3 * time.Minute); w.valuesOf(keyIn(0)) != "note" {
+			w.T.Errorf("the timer has found %q, want the note", w.valuesOf(keyIn(0)))
+		}
+	})
+}
