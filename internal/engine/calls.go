@@ -33,8 +33,6 @@ type Caller interface {
 	// FirstOffset returns an offset of an input that none of these records is before, or Never.
 	// Input -1 stands for those that are of no input.
 	FirstOffset(input int) int64
-	// HasWallCall reports whether one of these records came while Context.InWallTimer held.
-	HasWallCall() bool
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
 }
@@ -81,7 +79,8 @@ type calling struct {
 	sentSince int64
 	timerOf   *graph.Node // while inTimer is set
 	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
-	drains bool
+	drains   bool
+	gaveUpAt int64 // on the wall clock: see NoteCall
 }
 
 // caller is a Caller that is registered with a task.
@@ -302,13 +301,25 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	// A newer record moves the clocks itself. And timers on the wall clock can begin calls for ever.
-	drains := t.drains && t.queues[input].time <= t.newest && t.anyCaller((*caller).HasWallCall) == nil
+	drains := t.drains && t.queues[input].time <= t.newest && t.mayDrain() // a newer record moves clocks
 	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
-// InWallTimer reports whether the present record is from a timer on the wall clock.
-func (t *Context) InWallTimer() bool { return t.inTimer.IsOnWall() }
+// drainsAgainAfter is for how many ms records pass a nudge whose calls did not drain.
+const drainsAgainAfter = 60_000
+
+// NoteCall is called before a call begins whose result keeps its order. One that begins although
+// records wait, as those of a timer on the wall clock, shows that they might wait for ever.
+func (t *Context) NoteCall() {
+	if t.drains && !t.isSending && t.task().mayDrain() {
+		t.gaveUpAt = t.env.Wall()
+	}
+}
+
+func (t *Task) mayDrain() bool {
+	now := t.env.Wall()
+	return now < t.gaveUpAt || now-t.gaveUpAt >= drainsAgainAfter
+}
 
 // hasCalls reports whether results of calls have not been sent yet.
 func (t *Task) hasCalls() bool { return firstDue(t.agenda.of(CallResults)) != Never }

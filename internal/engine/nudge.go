@@ -188,7 +188,7 @@ func (t *Task) movedWith(x *Item, at int64) []*Item {
 		for _, store := range t.agenda.of(Expiry) {
 			before := t.nodesBefore(store.store)
 			isBehind := t.isSilent(store) && store.usesStoreOf(store) && slices.Contains(before, y.Node)
-			if !y.usesStoreOf(store) && !isBehind {
+			if y != store && !y.usesStoreOf(store) && !isBehind {
 				continue
 			}
 			for _, z := range along {

@@ -42,8 +42,6 @@ type callQueue struct {
 	ready    []*pendingCall          // whose results can be sent
 	// The backlog has the numbers from loaded to before next.
 	loaded, next uint64
-	// afterWall is the number behind the last record of a timer on the wall clock; 0 once it is sent.
-	afterWall uint64
 	// backlogHold and backlogSince are no later than the hold and the Since of the backlog's first
 	// record.
 	backlogHold, backlogSince int64
@@ -156,8 +154,6 @@ func (q *callQueue) CanGoOn() bool {
 	return len(q.ready) > 0 || q.pool.HasEnded() || q.hasBacklog() && q.hasRoom()
 }
 
-func (q *callQueue) HasWallCall() bool { return q.afterWall != 0 }
-
 func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble() }
 
 // add takes a record.
@@ -171,8 +167,8 @@ func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
 		return
 	}
-	if q.task.InWallTimer() {
-		q.afterWall = q.next + 1
+	if q.inOrder {
+		q.task.NoteCall()
 	}
 	if c.number = q.next; q.IsFull() {
 		if !q.hasBacklog() {
@@ -294,9 +290,6 @@ func (q *callQueue) sendFirst(r *engine.Rec) {
 	c := q.ready[0]
 	q.ready[0], q.ready = nil, q.ready[1:]
 	delete(q.inMemory, c.number)
-	if c.number+1 == q.afterWall {
-		q.afterWall = 0
-	}
 	q.bytes -= c.size()
 	if q.inOrder {
 		q.first = c.behind

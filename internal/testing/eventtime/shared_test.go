@@ -272,6 +272,7 @@ func TestRecordOfANudgedTimerFindsNoEntryThatHasExpired(t *testing.T) {
 
 // The calls of the ticks overlap for ever, and the idle time makes the timer due.
 func TestNudgeThatWaitsForCallsOfAWallTimerStopsNoInput(t *testing.T) {
+	quick := func(_ context.Context, _, v string) (string, error) { return v, nil }
 	ask := func(ctx context.Context, _, v string) (string, error) {
 		select {
 		case <-time.After(2 * time.Second):
@@ -285,6 +286,7 @@ func TestNudgeThatWaitsForCallsOfAWallTimerStopsNoInput(t *testing.T) {
 			s := b.Stream(in)
 			s.To(out)
 			timeOut(s, 5*time.Second).ProcessValues("ticks", func() ticks { return ticks{} }).Stream.
+				LookUpAsync("quick", topology.Calls{AtOnce: 8, Timeout: time.Minute}, quick).
 				LookUpAsync("ask", topology.Calls{AtOnce: 8, Timeout: time.Minute}, ask).
 				Process("passes", func() passes { return passes{} })
 		})
@@ -313,6 +315,45 @@ func TestNudgeFiresATimerThatItSetsBeforeTheStoreForgets(t *testing.T) {
 			record("in", keyIn(1), "note", second(700)))
 		if w.Wait(3 * time.Minute); w.valuesOf(keyIn(0)) != "note" {
 			w.T.Errorf("the timer has found %q, want the note", w.valuesOf(keyIn(0)))
+		}
+	})
+}
+
+// asking looks for the row of a key five seconds after its last update.
+type asking struct {
+	rows   store.KeyValueHandle[string, string]
+	timers *store.Timers[string]
+}
+
+func (p *asking) Init(ctx *processor.Context[string, string]) error {
+	p.timers = ctx.Timers(soon, processor.StreamTime, func(key, _ string, at time.Time) error {
+		row, _ := ctx.Store(p.rows).Get(key)
+		ctx.Forward(processor.Record[string, string]{Key: key, Value: row, Time: at})
+		return nil
+	})
+	return nil
+}
+
+func (p *asking) Process(_ *processor.Context[string, string], r processor.Record[string, string]) error {
+	if r.Value != "" {
+		p.timers.Set(r.Key, "", r.Time.Add(5*time.Second))
+	}
+	return nil
+}
+
+func TestNudgeOfATableFiresTheTimersThatReadIt(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			rows := b.Table("rows", in, store.TTL(10*time.Second))
+			rows.Stream().GroupBy(asOne).Windowed(tenSeconds).Count("n").Final()
+			rows.Stream().Process("asks", func() *asking { return &asking{rows: rows.Store()} }, rows.Store(), soon).
+				Stream.To(out)
+		})
+		w.SendAtOnce(record("in", keyIn(0), "row", second(1)), record("in", keyIn(1), "row", second(600)),
+			record("in", keyIn(1), "row", second(700)))
+		if w.Wait(3 * time.Minute); w.valuesOf(keyIn(0)) != "row" {
+			w.T.Errorf("the timer of 6 s has found %q, want the row", w.valuesOf(keyIn(0)))
 		}
 	})
 }
