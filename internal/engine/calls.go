@@ -80,6 +80,7 @@ type calling struct {
 	timerOf   *graph.Node // while inTimer is set
 	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
 	drains   bool
+	wallRuns int   // of timers on the wall clock, while records wait for that
 	gaveUpAt int64 // on the wall clock: see NoteCall
 }
 
@@ -308,11 +309,11 @@ func (t *Task) overtakesCalls(input int) bool {
 // drainsAgainAfter is for how many ms records pass a nudge whose calls did not drain.
 const drainsAgainAfter = 60_000
 
-// NoteCall is called before a call begins whose result keeps its order. One that begins although
-// records wait, as those of a timer on the wall clock, shows that they might wait for ever.
+// NoteCall is called before a call begins whose result keeps its order. Timers on the wall clock
+// that begin calls again and again could keep records waiting for ever.
 func (t *Context) NoteCall() {
-	if t.drains && !t.isSending && t.task().mayDrain() {
-		t.gaveUpAt = t.env.Wall()
+	if t.drains && t.wallRuns > 1 && !t.isSending {
+		t.gaveUpAt, t.wallRuns = t.env.Wall(), 0
 	}
 }
 

@@ -125,6 +125,9 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			next, at = x, to
 		}
 	}
+	if !t.drains {
+		t.wallRuns = 0
+	}
 	return next, at
 }
 
