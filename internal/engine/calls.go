@@ -79,9 +79,9 @@ type calling struct {
 	sentSince int64
 	timerOf   *graph.Node // while inTimer is set
 	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
-	drains   bool
-	wallRuns int   // of timers on the wall clock, while records wait for that
-	gaveUpAt int64 // on the wall clock: see NoteCall
+	drains bool
+	// When the last drain began on the wall clock, and the sum of the inputs' offsets then.
+	drainedAt, readAtDrain int64
 }
 
 // caller is a Caller that is registered with a task.
@@ -302,24 +302,29 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	drains := t.drains && t.queues[input].time <= t.newest && t.mayDrain() // a newer record moves clocks
+	drains := t.drains && t.queues[input].time <= t.newest && t.isDraining() // a newer record moves clocks
 	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
-// drainsAgainAfter is for how many ms records pass a nudge whose calls did not drain.
-const drainsAgainAfter = 60_000
+// drainFor is how long records wait for the calls before a nudge at most, and how long they go on
+// after that, in ms. Timers on the wall clock can begin calls for ever.
+const drainFor = 60_000
 
-// NoteCall is called before a call begins whose result keeps its order. Timers on the wall clock
-// that begin calls again and again could keep records waiting for ever.
-func (t *Context) NoteCall() {
-	if t.drains && t.wallRuns > 1 && !t.isSending {
-		t.gaveUpAt, t.wallRuns = t.env.Wall(), 0
+// drain is called when a nudge waits for calls. It makes records wait again only if some were read
+// since the last time.
+func (t *Task) drain() {
+	now, read := t.env.Wall(), int64(0)
+	for i := range t.queues {
+		read += t.queues[i].next
+	}
+	if t.drains = true; read != t.readAtDrain && (now < t.drainedAt || now-t.drainedAt >= 2*drainFor) {
+		t.drainedAt, t.readAtDrain = now, read
 	}
 }
 
-func (t *Task) mayDrain() bool {
+func (t *Task) isDraining() bool {
 	now := t.env.Wall()
-	return now < t.gaveUpAt || now-t.gaveUpAt >= drainsAgainAfter
+	return now >= t.drainedAt && now-t.drainedAt < drainFor
 }
 
 // hasCalls reports whether results of calls have not been sent yet.

@@ -120,13 +120,10 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			}
 		}
 		if to < at && t.passesCalls(x, to) {
-			t.drains = true
+			t.drain()
 		} else if to < at {
 			next, at = x, to
 		}
-	}
-	if !t.drains {
-		t.wallRuns = 0
 	}
 	return next, at
 }

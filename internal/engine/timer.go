@@ -114,9 +114,6 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	t.beginStep()
-	if t.drains && t.mayDrain() {
-		t.wallRuns++
-	}
 	t.runItems(t.agenda.onWall(), wall)
 	t.limits.isStale = t.limits.isStale || t.limits.followsHolds
 	return nil

@@ -167,9 +167,6 @@ func (q *callQueue) add(r *engine.Rec, key, value []byte) {
 	if !q.accepts(r, key, q.prepare(c)) { // a row that cannot be decoded would stop each later owner
 		return
 	}
-	if q.inOrder {
-		q.task.NoteCall()
-	}
 	if c.number = q.next; q.IsFull() {
 		if !q.hasBacklog() {
 			q.backlogHold, q.backlogSince, q.backlogFrom = c.hold, c.row.Since, make(map[int]int64)
