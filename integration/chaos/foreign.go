@@ -22,10 +22,6 @@ const (
 	strangers        = 100 // customers of orders that never become rows
 )
 
-// foreignWeight divides the rate if topics have replicas. Each record causes about six more. An
-// instance with little memory takes only a short queue of them between two slow commits.
-const foreignWeight = 8
-
 // foreign joins orders with their customers by foreign key. Rows of both tables come, change and go
 // all the time. An order may change its customer, have no customer, or have one that does not
 // exist.

@@ -83,6 +83,10 @@ func (o *Options) fill() {
 // processes is the number of instances at the start of a run.
 const processes = 3
 
+// replicaWeight divides the rate of the jobs in which each record causes many more, if topics have
+// replicas. An instance with little memory takes only a few of them between two slow commits.
+const replicaWeight = 8
+
 // patience is how long an application may make no progress while it drains.
 const patience = 90 * time.Second
 
@@ -125,13 +129,12 @@ func Run(ctx context.Context, o Options) (c Comparison, err error) {
 	if err := r.withLeaders(r.prepare); err != nil {
 		return c, err
 	}
-	switch r.job.(type) {
-	case *baskets:
+	_, isBaskets := r.job.(*baskets)
+	if isBaskets {
 		r.Rate = max(1, r.Rate/basketsWeight)
-	case *foreign:
-		if len(r.Nodes) > 1 {
-			r.Rate = max(1, r.Rate/foreignWeight)
-		}
+	}
+	if _, isForeign := r.job.(*foreign); len(r.Nodes) > 1 && (isBaskets || isForeign) {
+		r.Rate = max(1, r.Rate/replicaWeight)
 	}
 	feeder := Feed(r.client, r.job, r.Rate)
 	harm := r.harm()
