@@ -80,8 +80,9 @@ type calling struct {
 	timerOf   *graph.Node // while inTimer is set
 	// drains is set while a nudge waits for calls. New ones could keep it waiting for ever.
 	drains bool
-	// When the last drain began on the wall clock, and the sum of the inputs' offsets then.
-	drainedAt, readAtDrain int64
+	// isRecordBlocked is set if the next record waited for calls when the task last looked.
+	isRecordBlocked bool
+	readAtWall      int64 // Task.read when timers on the wall clock last ran
 }
 
 // caller is a Caller that is registered with a task.
@@ -302,29 +303,29 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	drains := t.drains && t.queues[input].time <= t.newest && t.isDraining() // a newer record moves clocks
+	drains := t.drains && t.queues[input].time <= t.newest // a newer record moves the clocks itself
 	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
-// drainFor is how long records wait for the calls before a nudge at most, and how long they go on
-// after that, in ms. Timers on the wall clock can begin calls for ever.
-const drainFor = 60_000
-
-// drain is called when a nudge waits for calls. It makes records wait again only if some were read
-// since the last time.
-func (t *Task) drain() {
-	now, read := t.env.Wall(), int64(0)
-	for i := range t.queues {
-		read += t.queues[i].next
-	}
-	if t.drains = true; read != t.readAtDrain && (now < t.drainedAt || now-t.drainedAt >= 2*drainFor) {
-		t.drainedAt, t.readAtDrain = now, read
-	}
+// wallYields reports whether timers on the wall clock must leave the next turn to a record that
+// waits for calls. They could begin new ones for ever.
+func (t *Task) wallYields() bool {
+	return t.isRecordBlocked && t.readAtWall == t.read() && t.anyCaller(func(c *caller) bool {
+		before := c.gate.node.Upstream()
+		return c.feedsState && (slices.ContainsFunc(t.timers, func(tm *Timer) bool {
+			return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(before, tm.node)
+		}) || slices.ContainsFunc(t.agenda.onWall(), func(x *Item) bool {
+			return slices.Contains(before, x.Node) && x.Due() != Never
+		}))
+	}) != nil
 }
 
-func (t *Task) isDraining() bool {
-	now := t.env.Wall()
-	return now >= t.drainedAt && now-t.drainedAt < drainFor
+// read returns a number that changes with each record that the task takes.
+func (t *Task) read() (sum int64) {
+	for i := range t.queues {
+		sum += t.queues[i].next
+	}
+	return sum
 }
 
 // hasCalls reports whether results of calls have not been sent yet.

@@ -120,7 +120,7 @@ func (t *Task) nextNudge() (next *Item, at int64) {
 			}
 		}
 		if to < at && t.passesCalls(x, to) {
-			t.drain()
+			t.drains = true
 		} else if to < at {
 			next, at = x, to
 		}

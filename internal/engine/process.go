@@ -93,6 +93,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 		if t.anyCaller((*caller).IsFull) != nil {
 			return false, nil
 		}
+		t.isRecordBlocked = false
 	}
 	if t.looksAhead && t.isDueBy(-1) && t.step(-1) {
 		return true, nil
@@ -115,6 +116,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 	}
 	q := &t.queues[i]
 	if !q.known || hasCallers && t.overtakesCalls(i) {
+		t.isRecordBlocked = q.known
 		return t.followAtRest(), nil
 	}
 	isAligned := t.isAligned(i)

@@ -114,6 +114,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	t.beginStep()
+	t.readAtWall = t.read()
 	t.runItems(t.agenda.onWall(), wall)
 	t.limits.isStale = t.limits.isStale || t.limits.followsHolds
 	return nil
@@ -123,7 +124,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 // is none. wall is the present time. If the clock was set back, each timer is due after one
 // interval at the latest.
 func (t *Task) NextWall(wall int64) int64 {
-	if t.steps.isUnfinished || t.halt.Rests || t.waitsForKeptCall() {
+	if t.steps.isUnfinished || t.halt.Rests || t.waitsForKeptCall() || t.wallYields() {
 		return Never
 	}
 	for _, tm := range t.timers {

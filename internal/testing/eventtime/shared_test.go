@@ -293,7 +293,7 @@ func TestNudgeThatWaitsForCallsOfAWallTimerStopsNoInput(t *testing.T) {
 		w.SendAtOnce(record("in", "k", "first", second(1)))
 		w.Wait(40 * time.Second)
 		w.SendAtOnce(record("in", "k", "second", second(1)))
-		if w.Wait(40 * time.Second); w.valuesOf("k") != "first second" {
+		if w.Wait(20 * time.Second); w.valuesOf("k") != "first second" {
 			w.T.Errorf("the task has read %q, want both records", w.valuesOf("k"))
 		}
 	})
