@@ -82,7 +82,9 @@ type calling struct {
 	drains bool
 	// isRecordBlocked is set if the next record waited for calls when the task last looked.
 	isRecordBlocked bool
-	readAtWall      int64 // Task.read when timers on the wall clock last ran
+	// How many records the task had taken at the last run of timers on the wall clock, and at the
+	// last nudge.
+	processedAtWall, processedAtNudge int64
 }
 
 // caller is a Caller that is registered with a task.
@@ -303,29 +305,30 @@ func (t *Task) overtakesCalls(input int) bool {
 		}
 	}
 	from := t.Sub.Inputs[input].Node
-	drains := t.drains && t.queues[input].time <= t.newest // a newer record moves the clocks itself
-	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
+	// A newer record moves the clocks itself. And nudges that begin calls take turns with records.
+	drains := t.drains && t.queues[input].time <= t.newest && t.processedAtNudge != t.processed
+	return t.anyCaller(func(c *caller) bool {
+		return c.rivals[from] && !c.IsEmpty() || drains && c.feedsState && c.canDrain()
+	}) != nil
+}
+
+// canDrain reports whether calls are under way that will end soon, as far as known.
+func (c *caller) canDrain() bool {
+	problem, _ := c.Trouble()
+	return problem == "" && !c.IsEmpty()
 }
 
 // wallYields reports whether timers on the wall clock must leave the next turn to a record that
 // waits for calls. They could begin new ones for ever.
 func (t *Task) wallYields() bool {
-	return t.isRecordBlocked && t.readAtWall == t.read() && t.anyCaller(func(c *caller) bool {
+	return t.isRecordBlocked && t.processedAtWall == t.processed && t.anyCaller(func(c *caller) bool {
 		before := c.gate.node.Upstream()
-		return c.feedsState && (slices.ContainsFunc(t.timers, func(tm *Timer) bool {
+		return (c.canDrain() || !t.hasCalls()) && (slices.ContainsFunc(t.timers, func(tm *Timer) bool {
 			return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(before, tm.node)
 		}) || slices.ContainsFunc(t.agenda.onWall(), func(x *Item) bool {
 			return slices.Contains(before, x.Node) && x.Due() != Never
 		}))
 	}) != nil
-}
-
-// read returns a number that changes with each record that the task takes.
-func (t *Task) read() (sum int64) {
-	for i := range t.queues {
-		sum += t.queues[i].next
-	}
-	return sum
 }
 
 // hasCalls reports whether results of calls have not been sent yet.

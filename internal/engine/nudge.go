@@ -172,6 +172,7 @@ func (t *Task) nudge() bool {
 	if x.Time.gate.goal < at {
 		*t.nudged = max(*t.nudged, at)
 	}
+	t.processedAtNudge = t.processed
 	for _, y := range t.movedWith(x, at) {
 		t.nudgeItem(y, at)
 	}

@@ -91,6 +91,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 			return true, nil
 		}
 		if t.anyCaller((*caller).IsFull) != nil {
+			t.isRecordBlocked = t.hasRecords()
 			return false, nil
 		}
 		t.isRecordBlocked = false

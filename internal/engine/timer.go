@@ -114,7 +114,7 @@ func (t *Task) Punctuate(wall int64) (err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	t.beginStep()
-	t.readAtWall = t.read()
+	t.processedAtWall = t.processed
 	t.runItems(t.agenda.onWall(), wall)
 	t.limits.isStale = t.limits.isStale || t.limits.followsHolds
 	return nil

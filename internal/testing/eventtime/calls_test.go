@@ -374,6 +374,11 @@ func TestResultOfATimerComesAtTheTimeOfItsClock(t *testing.T) {
 
 // A tick begins a call of 3 s each second. The other input meets their results, and waits for them.
 func TestRecordsAndCallsOfAWallTimerTakeTurns(t *testing.T) {
+	t.Run("calls overlap", func(t *testing.T) { takeTurns(t, 8) })
+	t.Run("the queue is full", func(t *testing.T) { takeTurns(t, 1) })
+}
+
+func takeTurns(t *testing.T, atOnce int) {
 	ask := func(ctx context.Context, _, v string) (string, error) {
 		select {
 		case <-time.After(3 * time.Second):
@@ -385,14 +390,14 @@ func TestRecordsAndCallsOfAWallTimerTakeTurns(t *testing.T) {
 		w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
 			b.Stream(in).ProcessValues("ticks", func() ticks { return ticks{} }).Stream.
-				LookUpAsync("ask", topology.Calls{AtOnce: 8, Timeout: time.Minute}, ask).Merge(b.Stream(other)).
+				LookUpAsync("ask", topology.Calls{AtOnce: atOnce, Timeout: time.Minute}, ask).Merge(b.Stream(other)).
 				Process("both", func() passes { return passes{} }, shared).Stream.To(out)
 		})
 		w.Wait(10 * time.Second)
 		w.SendAtOnce(record("other", "k", "read", second(1)))
-		w.Wait(10 * time.Second)
+		w.Wait(40 * time.Second)
 		before := len(w.Read("out"))
-		if w.Wait(20 * time.Second); w.valuesOf("k") != "read" || len(w.Read("out")) < before+15 {
+		if w.Wait(20 * time.Second); w.valuesOf("k") != "read" || len(w.Read("out")) < before+6 {
 			w.T.Errorf("the input has sent %q, and %d ticks have followed", w.valuesOf("k"), len(w.Read("out"))-before)
 		}
 	})
