@@ -52,9 +52,11 @@ func (n *Node) writes(store string) bool {
 	return n.WrittenStore == store || slices.Contains(n.Stores, store)
 }
 
-// DependsOn reports whether n opens or reads a store that another node writes.
+// DependsOn reports whether n uses a store that another node writes. The inputs of a cogroup write
+// the same one.
 func (n *Node) DependsOn(other *Node) bool {
-	return slices.ContainsFunc(n.Stores, other.writes) || slices.ContainsFunc(n.Lookups, other.writes)
+	return slices.ContainsFunc(n.Stores, other.writes) || slices.ContainsFunc(n.Lookups, other.writes) ||
+		n != other && n.WrittenStore != "" && other.writes(n.WrittenStore)
 }
 
 // KeepsState reports whether a node uses state, or writes a topic behind which the graph may.

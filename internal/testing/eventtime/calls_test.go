@@ -402,3 +402,37 @@ func takeTurns(t *testing.T, atOnce int) {
 		}
 	})
 }
+
+// One record comes through the call and beside it, or the next one comes from another topic.
+func TestInputsOfACogroupKeepTheirOrderWithACall(t *testing.T) {
+	add := func(mark string) func(_, v, all string) string {
+		return func(_, v, all string) string { return all + mark + v }
+	}
+	for name, c := range map[string]struct {
+		beside topology.Topic[string, string]
+		topic  string
+		want   string
+	}{"one topic": {in, "in", "?1!1?2!2"}, "two topics": {other, "other", "?1!2"}} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 1, func(w world) {
+				w.SendAtOnce(record("in", "k", "1", second(1)), record(c.topic, "k", "2", second(2)))
+				w.start(0, func(b *topology.Builder) {
+					b.Default(serde.String())
+					s := b.Stream(in)
+					asked := s.LookUpAsync("ask", topology.Calls{AtOnce: 4, Timeout: time.Minute},
+						func(_ context.Context, _, v string) (string, error) {
+							<-time.After(time.Second)
+							return v, nil
+						}).GroupByKey()
+					if c.topic != "in" {
+						s = b.Stream(c.beside)
+					}
+					asked.Cogroup(add("?")).And(s.GroupByKey(), add("!")).Aggregate("all", serde.String(), many).To(out)
+				})
+				if got := w.results(time.Minute)["k"]; got != c.want {
+					w.T.Errorf("got %q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}
