@@ -49,7 +49,7 @@ func (p *Plan) OfOperator(n *graph.Node) *Clock {
 	if n.Rows != nil {
 		// Rows can hold the join back, but must not lead it past the stream if that has a consequence.
 		c.Inputs = append(c.Inputs, n.Rows)
-		c.HasLimit = n.GetsUpdates && slices.ContainsFunc(c.clocksBehind(), func(x Lender) bool {
+		c.HasLimit = n.GetsUpdates && slices.ContainsFunc(c.clocksBehind(true), func(x Lender) bool {
 			return !x.IsOnlyForExpiry(func(*graph.Node) bool { return true })
 		})
 	}
@@ -112,9 +112,9 @@ func (c *Clock) FollowsTopic() bool {
 	})
 }
 
-// clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. The walk
-// ends at a Regroup, which waits for a quiet partition rather than lose its records.
-func (c *Clock) clocksBehind() (all []Lender) {
+// clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. For lenders
+// the walk ends at a Regroup, which waits for a quiet partition rather than lose its records.
+func (c *Clock) clocksBehind(forLenders bool) (all []Lender) {
 	f := c.plan.flow
 	var from []Lender
 	for _, n := range c.nodes {
@@ -126,7 +126,7 @@ func (c *Clock) clocksBehind() (all []Lender) {
 			if x.For != nil || !slices.Contains(f.Before[n], x.Node) {
 				y.For = n
 			}
-			if !n.Regroups {
+			if !n.Regroups || !forLenders {
 				next = append(next, y)
 			}
 		}
@@ -139,7 +139,7 @@ func (c *Clock) clocksBehind() (all []Lender) {
 }
 
 // HasClockBehind reports whether the holds of the clock's nodes can keep another clock back.
-func (c *Clock) HasClockBehind() bool { return len(c.clocksBehind()) > 0 }
+func (c *Clock) HasClockBehind() bool { return len(c.clocksBehind(false)) > 0 }
 
 // Lenders returns those whose records reach the clock. withBehind adds those that reach a clock
 // behind it: a quiet partition would hold that one for ever.
@@ -157,7 +157,7 @@ func (c *Clock) Lenders(withBehind bool) []Lender {
 		from = append(from, Lender{Node: n})
 	}
 	if withBehind {
-		for _, x := range c.clocksBehind() {
+		for _, x := range c.clocksBehind(true) {
 			for _, n := range inputsOf(x.Node) {
 				from = append(from, Lender{n, x.IsRemote, x.For})
 			}
@@ -201,7 +201,6 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.No
 			hasOthers := e.hasOthers || len(p.flow.Before[m]) > 1 || p.flow.Input[m] != nil && p.Races() && p.writerTasks(m) > 1
 			hasOthers = hasOthers || !slices.Contains(p.flow.Before[m], e.from)
 			switch life := p.life(m); {
-			case m.Regroups:
 			case m.Earliest != nil && m.Holds == graph.UntilEventTime: // the watermark behind it moves only if this one does
 				keeps = keeps || m.Earliest(newest) > m.Earliest(hold)
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):

@@ -129,7 +129,7 @@ func TestHoldKeepsOnlyAClockThatHasSomethingDue(t *testing.T) {
 		{"a > hold > window", 9e9, false},
 		{"a > hold > window, b > window", 9000, false},
 		{"a > hold > window, b > window", 9e9, true},
-		{"a > hold > regroup > @r; r > final", 9000, false},
+		{"a > hold > regroup > @r; r > final", 9000, true},
 		{"a > hold > timer", hold + 1, true},
 		{"a > hold > timer2", 9000, false},
 		{"a > hold > timer2 > hold2", hold + 1, true},

@@ -58,15 +58,17 @@ func TestRareRecordsThatWaitAreNotLate(t *testing.T) {
 
 // All partitions have sales all the time. After the first second, only one customer has refunds.
 func TestRegroupGoesOnWhileAPartitionHasOnlyOtherRecords(t *testing.T) {
-	inWorld(t, 3, func(w world) {
-		r := w.start(5*time.Second, func(b *topology.Builder) {
-			show(sumUp(b.Stream(in).Filter(isRefund).GroupByKey().Windowed(tenSeconds).Count("refunds").Final()))
+	for _, closeIdle := range []time.Duration{0, 5 * time.Second} {
+		inWorld(t, 3, func(w world) {
+			r := w.start(closeIdle, func(b *topology.Builder) {
+				show(sumUp(b.Stream(in).Filter(isRefund).GroupByKey().Windowed(tenSeconds).Count("refunds").Final()))
+			})
+			w.live(300, func(i int) bool { return i < 10 || i%101 == 0 })
+			if got := len(w.results(0)); got < 25 {
+				w.T.Errorf("CloseIdle %v: %d results after 30 windows; notices: %v", closeIdle, got, r.App.Health().Notices)
+			}
 		})
-		w.live(300, func(i int) bool { return i < 10 || i%101 == 0 })
-		if got := len(w.results(0)); got < 25 {
-			w.T.Errorf("%d results after 30 windows; notices: %v", got, r.App.Health().Notices)
-		}
-	})
+	}
 }
 
 // Records come for 25 seconds, and then none for two minutes.
