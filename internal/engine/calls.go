@@ -33,6 +33,8 @@ type Caller interface {
 	// FirstOffset returns an offset of an input that none of these records is before, or Never.
 	// Input -1 stands for those that are of no input.
 	FirstOffset(input int) int64
+	// IsStuck reports whether calls wait for the end of an outage, or no more can begin.
+	IsStuck() bool
 	// Trouble says why calls do not end. problem is empty if nothing is wrong.
 	Trouble() (problem, remedy string)
 }
@@ -155,7 +157,9 @@ func (t *Task) bindCallers() {
 	for _, x := range t.agenda.onStream() {
 		x.follows = nil
 		for _, y := range t.agenda.of(CallResults) {
-			isBehind := slices.Contains(y.calls.stateful, x.Node)
+			isBehind := slices.ContainsFunc(y.calls.stateful, func(n *graph.Node) bool {
+				return n == x.Node || x.kind == Expiry && n.WrittenStore == x.store // any input of a cogroup
+			})
 			if isBehind && x.kind == PeriodicTimers && x.Time.gate.KeepsOrder ||
 				!isBehind && y.calls.rivals[x.Node] && !t.isSilent(x) {
 				x.follows = append(x.follows, y.calls)
@@ -306,24 +310,20 @@ func (t *Task) overtakesCalls(input int) bool {
 	}
 	from := t.Sub.Inputs[input].Node
 	// A newer record moves the clocks itself. And nudges that begin calls take turns with records.
-	drains := t.drains && t.queues[input].time <= t.newest && t.processedAtNudge != t.processed
-	return t.anyCaller(func(c *caller) bool {
-		return c.rivals[from] && !c.IsEmpty() || drains && c.feedsState && c.canDrain()
-	}) != nil
+	drains := t.drains && t.queues[input].time <= t.newest && t.processedAtNudge != t.processed &&
+		t.anyCaller(func(c *caller) bool { return c.feedsState && !c.IsEmpty() && c.IsStuck() }) == nil
+	return t.anyCaller(func(c *caller) bool { return (c.rivals[from] || drains && c.feedsState) && !c.IsEmpty() }) != nil
 }
 
-// canDrain reports whether calls are under way that will end soon, as far as known.
-func (c *caller) canDrain() bool {
-	problem, _ := c.Trouble()
-	return problem == "" && !c.IsEmpty()
-}
+// canDrain reports whether calls that feed state are under way, and may end soon.
+func (c *caller) canDrain() bool { return c.feedsState && !c.IsEmpty() && !c.IsStuck() }
 
 // wallYields reports whether timers on the wall clock must leave the next turn to a record that
 // waits for calls. They could begin new ones for ever.
 func (t *Task) wallYields() bool {
 	return t.isRecordBlocked && t.processedAtWall == t.processed && t.anyCaller(func(c *caller) bool {
 		before := c.gate.node.Upstream()
-		return (c.canDrain() || !t.hasCalls()) && (slices.ContainsFunc(t.timers, func(tm *Timer) bool {
+		return (c.canDrain() || c.feedsState && !t.hasCalls()) && (slices.ContainsFunc(t.timers, func(tm *Timer) bool {
 			return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(before, tm.node)
 		}) || slices.ContainsFunc(t.agenda.onWall(), func(x *Item) bool {
 			return slices.Contains(before, x.Node) && x.Due() != Never

@@ -149,7 +149,8 @@ func (t *Task) mayNudge(x *Item, limit int64) bool {
 	if t.env.CloseIdle > 0 || g.followsTopic {
 		return true
 	}
-	return x.Hold != nil && t.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), t.mayHaveTimers)
+	isDue := t.nudgeableAt(x) <= t.newestKnown(g.Lenders(false))
+	return x.Hold != nil && t.env.Plan.Keeps(x.holder, x.Hold(), max(limit, g.newest), isDue, t.mayHaveTimers)
 }
 
 // mayHaveTimers reports whether a processor of any task has timers of stream time, as far as known.

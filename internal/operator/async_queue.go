@@ -154,6 +154,8 @@ func (q *callQueue) CanGoOn() bool {
 	return len(q.ready) > 0 || q.pool.HasEnded() || q.hasBacklog() && q.hasRoom()
 }
 
+func (q *callQueue) IsStuck() bool { return q.pool.IsStuck() }
+
 func (q *callQueue) Trouble() (problem, remedy string) { return q.pool.Trouble() }
 
 // add takes a record.

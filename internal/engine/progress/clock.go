@@ -191,9 +191,13 @@ const LeastKept = 3_600_000
 //
 // A clock that only forgets can wait. It counts only if others fill its store meanwhile, and once
 // the hold is older than its entries get: the store would grow without end.
-func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.Node) bool) (keeps bool) {
+//
+// A clock behind a Regroup counts only if isDue is set: the sources of the node itself have passed
+// its due time. Those of other partitions must not close its windows.
+func (p *Plan) Keeps(n *graph.Node, hold, newest int64, isDue bool, hasTimers func(*graph.Node) bool) (keeps bool) {
 	type edge struct {
 		from      *graph.Node
+		hold      int64
 		hasOthers bool
 	}
 	graph.Walk(func(e edge) (next []edge) {
@@ -201,16 +205,19 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, hasTimers func(*graph.No
 			hasOthers := e.hasOthers || len(p.flow.Before[m]) > 1 || p.flow.Input[m] != nil && p.Races() && p.writerTasks(m) > 1
 			hasOthers = hasOthers || !slices.Contains(p.flow.Before[m], e.from)
 			switch life := p.life(m); {
+			case m.Regroups && !isDue:
+			case m.Regroups && m.Earliest != nil:
+				next = append(next, edge{m, m.Earliest(e.hold), hasOthers})
 			case m.Earliest != nil && m.Holds == graph.UntilEventTime: // the watermark behind it moves only if this one does
-				keeps = keeps || m.Earliest(newest) > m.Earliest(hold)
+				keeps = keeps || m.Earliest(newest) > m.Earliest(e.hold)
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
-				keeps = keeps || newest > hold
+				keeps = keeps || newest > e.hold
 			default:
-				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, LeastKept)) > hold
-				next = append(next, edge{m, hasOthers})
+				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, LeastKept)) > e.hold
+				next = append(next, edge{m, e.hold, hasOthers})
 			}
 		}
 		return next
-	}, edge{from: n})
+	}, edge{from: n, hold: hold})
 	return keeps
 }

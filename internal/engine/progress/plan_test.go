@@ -137,7 +137,7 @@ func TestHoldKeepsOnlyAClockThatHasSomethingDue(t *testing.T) {
 	} {
 		p := plan(c.graph, 2)
 		hasTimers := func(n *graph.Node) bool { return n.Name == "timer" }
-		if got := p.Keeps(p.node("hold"), hold, c.newest, hasTimers); got != c.want {
+		if got := p.Keeps(p.node("hold"), hold, c.newest, true, hasTimers); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

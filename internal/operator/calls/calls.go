@@ -142,6 +142,13 @@ func (p *Pool) Cancel() {
 	p.hasEnded.Store(false)
 }
 
+// IsStuck reports whether calls wait for the end of an outage, or hung ones take all the room.
+func (p *Pool) IsStuck() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.outages > 0 || p.hung >= p.limits.AtOnce
+}
+
 // Trouble says why calls do not end. problem is empty if nothing is wrong.
 func (p *Pool) Trouble() (problem, remedy string) {
 	p.mu.Lock()

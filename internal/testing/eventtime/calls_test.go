@@ -436,3 +436,25 @@ func TestInputsOfACogroupKeepTheirOrderWithACall(t *testing.T) {
 		})
 	}
 }
+
+func TestCogroupDeletesARowBeforeTheResultOfALaterRecord(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.SendAtOnce(record("other", "old", "x", second(0)), record("in", "a", "x", second(1)),
+			record("in", "b", "x", second(100)), record("in", "b", "x", second(101)))
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			add := func(_, v, all string) string { return all + v }
+			asked := b.Stream(in).LookUpAsync("ask", topology.Calls{AtOnce: 4, Timeout: time.Minute}, slowCall)
+			b.Stream(other).GroupByKey().Cogroup(add).And(asked.GroupByKey(), add).
+				Aggregate("all", serde.String(), store.TTL(10*time.Second)).To(out)
+		})
+		w.Wait(5 * time.Minute)
+		var keys []string
+		for _, r := range w.Read("out") {
+			keys = append(keys, string(r.Key))
+		}
+		if got := strings.Join(keys, " "); len(keys) != 6 || !strings.HasSuffix(got, " b b") {
+			w.T.Errorf("the updates are of %q, want the deletes of old and a before those of b", got)
+		}
+	})
+}

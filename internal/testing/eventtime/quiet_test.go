@@ -180,3 +180,34 @@ func TestStoreThatTwoProcessorsShareCausesNoNudge(t *testing.T) {
 		t.Errorf("the first window has %q refunds, want 2", got)
 	}
 }
+
+// The count with a TTL lends the time of the busy partition, but only for its own expiry.
+func TestRegroupWaitsForAQuietPartitionBesideAnotherBranch(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			finals := b.Stream(in).GroupByKey().Windowed(window.Tumbling(time.Minute)).Count("n").Final()
+			show(sumUp(finals))
+			finals.ByKey(func(_ window.Key[string], n int64) int64 { return n }).
+				GroupBy(func(string, int64) string { return "all" }).Count("windows", store.TTL(24*time.Hour))
+		})
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(9, 0)), record("in", keyIn(0), "x", oClock(9, 11)))
+		w.Wait(time.Minute)
+		w.SendAtOnce(record("in", keyIn(1), "x", oClock(9, 0).Add(30*time.Second)), record("in", keyIn(1), "x", oClock(9, 11)))
+		w.wantTotal(r, time.Minute, 2)
+	})
+}
+
+// No result waits behind the Regroup, so the refunds may be five minutes behind the sales.
+func TestRegroupWithoutFinalResultsCausesNoNudge(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			finals := b.Stream(in).Filter(isRefund).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("n").Final()
+			show(finals)
+			finals.Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("keys")
+		})
+		w.SendAtOnce(record("in", keyIn(0), "refund", oClock(12, 50)), record("in", keyIn(0), "sale", oClock(13, 2)))
+		w.Wait(time.Minute)
+		w.SendAtOnce(record("in", keyIn(0), "refund", oClock(12, 57)), record("in", keyIn(0), "refund", oClock(13, 5)))
+		w.wantTotal(r, time.Minute, 2)
+	})
+}
