@@ -3,11 +3,13 @@ package eventtime
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
@@ -176,4 +178,22 @@ func TestRowsEndTheWaitOfAJoinBeforeATableWithATTL(t *testing.T) {
 	if n := len(d.Records("out")); n != 1 {
 		t.Errorf("%d results, want the unmatched order", n)
 	}
+}
+
+// The record's own row comes by the second input of the cogroup, through a repartition topic.
+func TestJoinWaitsForAllInputsOfACogroup(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			s, add := b.Stream(in), func(_, v, all string) string { return all + v }
+			rows := b.Stream(other).GroupByKey().Cogroup(add).And(s.GroupBy(byKey), add).Aggregate("rows", serde.String(), many)
+			s.LeftJoinTableWithin("waits", rows, 5*time.Second, func(_ string, row *string) string {
+				return strconv.FormatBool(row != nil)
+			}).To(out)
+		})
+		w.SendAtOnce(record("in", "a", "x", second(1)), record("in", "b", "x", second(20)))
+		if got := w.results(time.Minute); got["a"] != "true" || got["b"] != "true" {
+			w.T.Errorf("whether the records have found their rows: %v", got)
+		}
+	})
 }
