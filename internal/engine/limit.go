@@ -48,10 +48,11 @@ type gate struct {
 	time   *OperatorTime // nil if there is only a watermark
 	input  int           // whose watermark this is; else -1
 	limit  int64         // ms; Never if there is none
-	// followsTopic is Clock.FollowsTopic.
-	followsTopic bool
-	callers      []*caller // before a clock that KeepsOrder
-	awaited      []*caller // that a nudge of the clock waits for
+	// followsTopic is Clock.FollowsTopic, and feedsProcessor is Clock.HasProcessorBehind.
+	followsTopic, feedsProcessor bool
+
+	callers []*caller // before a clock that KeepsOrder
+	awaited []*caller // that a nudge of the clock waits for
 	binding
 	lent []lent // by input: what surveys have given
 	nudging
@@ -79,6 +80,7 @@ type lent struct {
 func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.Clock) *gate {
 	g := &gate{Clock: c, name: name, node: n, stores: stores, input: -1, limit: Never, followsTopic: c.FollowsTopic(),
 		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
+	g.feedsProcessor = c.HasProcessorBehind()
 	g.nudging.reset()
 	g.anchor, g.goal, g.most = -1, -1, Never
 	t.limits.gates = append(t.limits.gates, g)

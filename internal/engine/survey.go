@@ -102,7 +102,7 @@ func (t *Task) asksWithoutClocks() bool {
 
 // needOf returns the need that concerns a gate, and when that was last met.
 func (t *Task) needOf(g *gate, withBehind bool, n *Needs) (need *Need, asked int64) {
-	if g.followsTopic || g.HasRemoteLenders(withBehind) {
+	if g.followsTopic || withBehind && g.feedsProcessor || g.HasRemoteLenders(withBehind) {
 		return &n.Survey, t.surveys.asked[0]
 	}
 	return &n.Ends, t.surveys.asked[1]

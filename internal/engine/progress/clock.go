@@ -112,8 +112,8 @@ func (c *Clock) FollowsTopic() bool {
 	})
 }
 
-// clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. For lenders
-// the walk ends at a Regroup, which waits for a quiet partition rather than lose its records.
+// clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. For
+// lenders the walk ends at a Regroup, which waits for a quiet partition rather than lose records.
 func (c *Clock) clocksBehind(forLenders bool) (all []Lender) {
 	f := c.plan.flow
 	var from []Lender
@@ -140,6 +140,12 @@ func (c *Clock) clocksBehind(forLenders bool) (all []Lender) {
 
 // HasClockBehind reports whether the holds of the clock's nodes can keep another clock back.
 func (c *Clock) HasClockBehind() bool { return len(c.clocksBehind(false)) > 0 }
+
+// HasProcessorBehind reports whether they can keep a processor of another task back. Only committed
+// offsets tell whether that has timers.
+func (c *Clock) HasProcessorBehind() bool {
+	return slices.ContainsFunc(c.clocksBehind(false), func(x Lender) bool { return x.IsRemote && x.Node.IsProcessor })
+}
 
 // Lenders returns those whose records reach the clock. withBehind adds those that reach a clock
 // behind it: a quiet partition would hold that one for ever.

@@ -3,6 +3,7 @@ package eventtime
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -209,5 +210,22 @@ func TestRegroupWithoutFinalResultsCausesNoNudge(t *testing.T) {
 		w.Wait(time.Minute)
 		w.SendAtOnce(record("in", keyIn(0), "refund", oClock(12, 57)), record("in", keyIn(0), "refund", oClock(13, 5)))
 		w.wantTotal(r, time.Minute, 2)
+	})
+}
+
+func TestTimerBehindARegroupCausesANudge(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			keys := b.Stream(in).Filter(isRefund).GroupByKey().Windowed(tenSeconds).Count("n").Final().
+				Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("keys")
+			timeOut(keys.Stream().Map(func(k window.Key[string], _ int64) (string, string) { return k.Key, "x" }).
+				Repartition("plain"), 15*time.Second).To(out)
+		})
+		w.SendAtOnce(record("in", "k", "refund", second(1)), record("in", "k", "refund", second(11)),
+			record("in", "k", "sale", second(100)))
+		if w.Wait(3 * time.Minute); !strings.HasPrefix(w.valuesOf("all"), "1") {
+			w.T.Error("no timer has fired")
+		}
 	})
 }
