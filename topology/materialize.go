@@ -9,7 +9,8 @@ import (
 // tableInfo has the facts from which Build decides whether a table is stored, and whether it sends
 // the old values of its rows.
 type tableInfo struct {
-	node           *node
+	node           *node      // writes its store
+	sends          *node      // sends its updates: the same, except for a cogroup
 	parent         *tableInfo // the table from which each row is computed; nil for sources, aggregates and joins
 	rows           *storeRef  // the table's store, also if Build may decide not to use it
 	isAlwaysStored bool       // the table is always stored
@@ -219,7 +220,7 @@ func (t *tableInfo) readsAhead() bool {
 
 // readsStoreOf reports whether t comes from a store that is read to find a row of other.
 func (t *tableInfo) readsStoreOf(other *tableInfo) bool {
-	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return t.node.isAfter(base.node) })
+	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return t.sends.isAfter(base.node) })
 }
 
 // needDeletes sets needsDeletes for t and the tables before it, as far as they are delayed. The

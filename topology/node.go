@@ -30,6 +30,7 @@ type node struct {
 	run     *graph.Node
 	parents []*node
 	stores  []*state.Decl
+	awaits  *tableInfo    // of a join whose records wait; it is its last parent
 	lookups []*state.Decl // the stores that the node only reads
 	topicNode
 	sourceKeys
@@ -320,8 +321,16 @@ func (n *node) uses(d *state.Decl) {
 }
 
 // sources returns the source nodes from which n gets its records, without a topic in between.
+//
+// Stored formats and offsets go by these. For a join that waits for a cogroup, the releases have
+// counted only its first input.
 func (n *node) sources() []*node {
-	out := graph.Walk(func(n *node) []*node { return n.parents }, n)
+	out := graph.Walk(func(n *node) []*node {
+		if n.awaits != nil {
+			return append(slices.Clone(n.parents[:len(n.parents)-1]), n.awaits.node)
+		}
+		return n.parents
+	}, n)
 	out = slices.DeleteFunc(out, func(n *node) bool { return n.kind != source })
 	slices.SortFunc(out, func(a, b *node) int { return a.id - b.id })
 	return out

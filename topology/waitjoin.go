@@ -75,7 +75,7 @@ func joinWithin[K comparable, V, V2, R any](
 		d.Elements, d.KeySerdes, d.KeyPartitioner = new(state.Elements), []any{key}, keyPartitionerOf[K](out.node)
 		d.DecodeKey = func(b []byte) (any, error) { return key.(serde.Serde[K]).Decode(b) }
 	})
-	options := awaitTable(out.node, t.t.at.node, t.t.info, wait, isLeft)
+	options := awaitTable(out.node, t.t.info, wait, isLeft)
 	type sides struct {
 		records engine.Receive[K, V]
 		updates engine.Receive[K, operator.Change[V2]]
@@ -96,17 +96,16 @@ func joinWithin[K comparable, V, V2, R any](
 	return Stream[K, R]{withNewValues(s.s, out)}
 }
 
-// awaitTable makes the node of a join get the updates of its table. rows is the node that sends
-// them: for a cogroup, table.node is only that of its first input.
-func awaitTable(n, rows *node, table *tableInfo, wait time.Duration, isLeft bool) func(*wiring) operator.WaitJoin {
+// awaitTable makes the node of a join get the updates of its table.
+func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func(*wiring) operator.WaitJoin {
 	if wait < time.Millisecond {
 		n.fault(fmt.Sprintf("records wait for %v", wait), "give at least one millisecond, or use JoinTable")
 	}
 	ofStream := n.sources()
-	n.parents, n.nullKeys, n.run.GetsUpdates = append(n.parents, rows), isLeft, true
-	n.run.Rows = rows.run
+	n.parents, n.nullKeys, n.run.GetsUpdates = append(n.parents, table.sends), isLeft, true
+	n.run.Rows, n.awaits = table.sends.run, table
 	n.waits(wait.Milliseconds(), 0)
-	sharesSource := slices.ContainsFunc(rows.sources(), func(src *node) bool {
+	sharesSource := slices.ContainsFunc(table.sends.sources(), func(src *node) bool {
 		return slices.Contains(ofStream, src)
 	})
 	return func(w *wiring) operator.WaitJoin {

@@ -42,7 +42,7 @@ type windowRows[K comparable, V any] struct {
 func newWindowTable[K comparable, V any](
 	at *typedNode[window.Key[K], operator.Change[V]], key codec[K], value codec[V], x *spans, info tableInfo,
 ) *windowTable[K, V] {
-	info.node = at.node
+	info.node, info.sends = at.node, at.node
 	info.sendEdit = func(w *wiring, e state.Edit) { sendEdit(w, at, operator.InWindow(e.Key.(K), e.Start, e.End), e) }
 	at.formats = func() (_, _ operator.Format) {
 		return erase(windowCodec(at.node, key, x)).format(at.b), erase(value).format(at.b)

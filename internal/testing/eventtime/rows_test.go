@@ -197,3 +197,43 @@ func TestJoinWaitsForAllInputsOfACogroup(t *testing.T) {
 		}
 	})
 }
+
+// The value is that of 598abfd.
+func TestJoinThatWaitsForACogroupKeepsItsFingerprint(t *testing.T) {
+	got := build(t, func(b *topology.Builder) {
+		add := func(_, v, all string) string { return all + v }
+		second := b.Stream(topology.NewTopic("second", serde.String(), serde.String()).Repartitioned())
+		rows := b.Stream(other).GroupByKey().Cogroup(add).And(second.GroupByKey(), add).Aggregate("rows", serde.String(), many)
+		b.Stream(in).JoinTableWithin("waits", rows, time.Second, func(v, _ string) string { return v }).To(out)
+	}).Fingerprint()
+	if got != "3076644ba7805ca8cf8c27f8f517eaad74d46bf72f684e1d2f244d79c9970ac1" {
+		t.Errorf("the fingerprint is %v", got)
+	}
+}
+
+type rowTable = topology.Table[string, string]
+
+// One row of the table reaches the join through both sides.
+func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
+	declare := func(b *topology.Builder, keep func(rowTable) rowTable) {
+		b.Default(serde.String())
+		add, rows := func(_, v, all string) string { return all + v }, b.Table("rows", in, many)
+		both := b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
+			Aggregate("both", serde.String(), many)
+		keep(both.Join(rows, func(a, _ string) string { return a })).
+			GroupBy(func(_, v string) (string, string) { return "all", v }).Count("n", many).
+			MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+	}
+	b := topology.New()
+	declare(b, func(x rowTable) rowTable { return x })
+	if top, err := b.Build(); err == nil {
+		d := topologytest.New(t, top, topologytest.Partitions(1))
+		feed(d, record("in", "k", "x", past))
+		t.Errorf("Build accepts the join without a store, and the count of one row is %v", d.Output(out).Map())
+	}
+	stored := func(b *topology.Builder) { declare(b, func(x rowTable) rowTable { return x.Stored("joined") }) }
+	d := topologytest.New(t, build(t, stored), topologytest.Partitions(1))
+	if feed(d, record("in", "k", "x", past)); d.Output(out).Map()["all"] != "1" {
+		t.Errorf("the count of one row is %v", d.Output(out).Map())
+	}
+}
