@@ -3,6 +3,7 @@ package topology
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -35,6 +36,7 @@ type tableInfo struct {
 // tableNeeds says what other operators need from a table.
 type tableNeeds struct {
 	needsOld   bool // they need old values
+	passesOld  bool // they make results of those, and do not only ask whether there is one
 	prefersOld bool // they use old values if these need no new store
 	isLookedUp bool // they look up rows
 	isJoined   bool // a join of tables looks up rows, and must find them as they were last sent
@@ -64,6 +66,9 @@ func (b *Builder) decideTables() {
 	for _, t := range b.tables {
 		if t.needsOld {
 			t.sendOld()
+		}
+		if t.passesOld {
+			t.checkOld()
 		}
 		if t.isLookedUp {
 			for _, base := range t.bases() {
@@ -166,9 +171,8 @@ func (t *tableInfo) sendOld() {
 		if t.noOldValues {
 			t.node.fault("the old values of its rows cannot be worked out: when a row changes, its window may have expired "+
 				"on the other side", "store its rows: call Stored with a name on the join")
-		} else if t.readsAhead() {
-			t.node.fault("the old values of its rows cannot be worked out: its sides change at different times, as one comes "+
-				"from the other, or waits for a commit", "store its rows: call Stored with a name on the join")
+		} else if t.readsAheadByFirstInputs() {
+			t.faultOfOrder()
 		}
 		for _, side := range t.sides {
 			side.sendOld()
@@ -177,6 +181,27 @@ func (t *tableInfo) sendOld() {
 		t.makeStored()
 	}
 	t.sendsOld = true
+}
+
+func (t *tableInfo) faultOfOrder() {
+	t.node.fault("the old values of its rows cannot be worked out: its sides change at different times, as one comes "+
+		"from the other, or waits for a commit", "store its rows: call Stored with a name on the join")
+}
+
+// checkOld reports the faults that sendOld leaves out. Programs that only ask whether a row had a
+// value get right results without them, and the releases have accepted those.
+func (t *tableInfo) checkOld() {
+	switch {
+	case t.stored():
+	case t.parent != nil:
+		t.parent.checkOld()
+	case t.readsAhead() && !t.readsAheadByFirstInputs() && !t.noOldValues:
+		t.faultOfOrder()
+	default:
+		for _, side := range t.sides {
+			side.checkOld()
+		}
+	}
 }
 
 // trySendOld makes t send old values if no additional store is needed. It reports whether t sends
@@ -218,9 +243,21 @@ func (t *tableInfo) readsAhead() bool {
 	return false
 }
 
+// readsAheadByFirstInputs is readsAhead if only the first input of a cogroup counts.
+func (t *tableInfo) readsAheadByFirstInputs() bool {
+	for i, side := range t.sides {
+		isBefore := func(base *tableInfo) bool { return side.node.isAfter(base.node) }
+		if side.isDelayed() || slices.ContainsFunc(t.sides[1-i].bases(), isBefore) {
+			return true
+		}
+	}
+	return false
+}
+
 // readsStoreOf reports whether t comes from a store that is read to find a row of other.
 func (t *tableInfo) readsStoreOf(other *tableInfo) bool {
-	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return t.sends.isAfter(base.node) })
+	before := graph.Walk(func(n *node) []*node { return n.parents }, t.sends)
+	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return slices.Contains(before, base.node) })
 }
 
 // needDeletes sets needsDeletes for t and the tables before it, as far as they are delayed. The

@@ -299,7 +299,7 @@ func addOperator[K comparable, V any, K2 comparable, V2, F any](
 
 // isAfter reports whether n is o or comes after o, without a topic in between.
 func (n *node) isAfter(o *node) bool {
-	return n == o || slices.ContainsFunc(n.parents, func(p *node) bool { return p.isAfter(o) })
+	return n == o || slices.ContainsFunc(n.releasedParents(), func(p *node) bool { return p.isAfter(o) })
 }
 
 // reads connects a store that n only reads.
@@ -320,17 +320,18 @@ func (n *node) uses(d *state.Decl) {
 	}
 }
 
-// sources returns the source nodes from which n gets its records, without a topic in between.
-//
-// Stored formats and offsets go by these. For a join that waits for a cogroup, the releases have
-// counted only its first input.
-func (n *node) sources() []*node {
-	out := graph.Walk(func(n *node) []*node {
-		if n.awaits != nil {
-			return append(slices.Clone(n.parents[:len(n.parents)-1]), n.awaits.node)
-		}
+// releasedParents returns the parents by which stored formats and the faults of Build go. For a
+// join that waits for a cogroup, the releases have counted only its first input.
+func (n *node) releasedParents() []*node {
+	if n.awaits == nil {
 		return n.parents
-	}, n)
+	}
+	return append(slices.Clone(n.parents[:len(n.parents)-1]), n.awaits.node)
+}
+
+// sources returns the source nodes from which n gets its records, without a topic in between.
+func (n *node) sources() []*node {
+	out := graph.Walk((*node).releasedParents, n)
 	out = slices.DeleteFunc(out, func(n *node) bool { return n.kind != source })
 	slices.SortFunc(out, func(a, b *node) int { return a.id - b.id })
 	return out

@@ -237,3 +237,18 @@ func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 		t.Errorf("the count of one row is %v", d.Output(out).Map())
 	}
 }
+
+func TestBuildAcceptsJoinsWithACogroupThatWereRight(t *testing.T) {
+	build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		add, rows := func(_, v, all string) string { return all + v }, b.Table("rows", in, store.TTL(time.Hour))
+		both := b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
+			Aggregate("both", serde.String(), many)
+		first := func(a string, _ *string) string { return a }
+		third := b.Table("third", topology.NewTopic("third", serde.String(), serde.String()), many)
+		both.Join(rows, func(a, _ string) string { return a }).LeftJoin(third, first).To(out)
+		b.Stream(topology.NewTopic("fourth", serde.String(), serde.String())).
+			JoinTableWithin("waits", both, time.Second, func(v, _ string) string { return v }).
+			GroupByKey().Reduce("last", many, func(_, v string) string { return v }).LeftJoin(rows, first).To(out)
+	})
+}
