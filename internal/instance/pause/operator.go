@@ -33,7 +33,10 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err != nil {
 		return r, err
 	}
-	var topics []string
+	topics, err := c.matches(ctx, g)
+	if err != nil {
+		return r, err
+	}
 	for _, topic := range committed.Topics() { // without a graph, former inputs cannot be told from present ones
 		if len(g.Subs) == 0 && !graph.IsInternalName(c.cluster.Application, topic) ||
 			len(g.Matching(c.cluster.Application, topic)) > 0 {
@@ -68,6 +71,26 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 		return r, fmt.Errorf("%w; give later offsets, or pause without any", err)
 	}
 	return r, nil
+}
+
+// matches returns the topics that the patterns of a graph can read, also those without an offset.
+func (c *Client) matches(ctx context.Context, g *graph.Graph) (topics []string, err error) {
+	if len(g.Anchors()) == 0 {
+		return nil, nil
+	}
+	var all []cluster.Found
+	err = patiently.Do(ctx, func() (err error) {
+		all, err = c.cluster.Find(ctx, nil)
+		return err
+	})
+	for _, t := range all {
+		if anchors := g.Matching(c.cluster.Application, t.Name); len(anchors) > 0 {
+			if problem, _ := graph.Misfit(anchors, t.Partitions); problem == "" {
+				topics = append(topics, t.Name)
+			}
+		}
+	}
+	return topics, err
 }
 
 func (c *Client) mayPause(ctx context.Context, g *graph.Graph) error {
