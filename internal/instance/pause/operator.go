@@ -33,10 +33,7 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err != nil {
 		return r, err
 	}
-	topics, err := c.matches(ctx, g)
-	if err != nil {
-		return r, err
-	}
+	var topics []string
 	for _, topic := range committed.Topics() { // without a graph, former inputs cannot be told from present ones
 		if len(g.Subs) == 0 && !graph.IsInternalName(c.cluster.Application, topic) ||
 			len(g.Matching(c.cluster.Application, topic)) > 0 {
@@ -51,11 +48,16 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if topics = slices.Compact(slices.Sorted(slices.Values(topics))); len(topics) == 0 {
 		return r, fmt.Errorf("%w: %s has read no topic yet; pause without offsets", ErrOffsets, c.cluster.Application)
 	}
-	if r.Others, err = c.Ends(ctx, topics); err != nil {
+	matches, err := c.matches(ctx, g)
+	if err != nil {
+		return r, err
+	}
+	matches = slices.DeleteFunc(matches, func(topic string) bool { return slices.Contains(topics, topic) })
+	if r.Others, err = c.Ends(ctx, slices.Concat(topics, matches)); err != nil {
 		return r, err
 	}
 	for topic, offsets := range r.At {
-		if r.Others[topic] == nil {
+		if !slices.Contains(topics, topic) { // a match without an offset may be one that no task reads
 			return r, fmt.Errorf("%w: no task reads topic %q; name one of %s", ErrOffsets, topic, strings.Join(topics, ", "))
 		}
 		count := len(r.Others[topic])
@@ -84,7 +86,7 @@ func (c *Client) matches(ctx context.Context, g *graph.Graph) (topics []string, 
 		return err
 	})
 	for _, t := range all {
-		if anchors := g.Matching(c.cluster.Application, t.Name); len(anchors) > 0 {
+		if anchors := g.Matching(c.cluster.Application, t.Name); len(anchors) > 0 && t.HasLeaders {
 			if problem, _ := graph.Misfit(anchors, t.Partitions); problem == "" {
 				topics = append(topics, t.Name)
 			}
