@@ -28,7 +28,7 @@ func TestHolderWithoutATopicIsNudgedOnlyForAClockBehindIt(t *testing.T) {
 		"a > odd > hold > !out, hold > window":                "",
 		"a > odd > hold > !out, hold > hold2":                 "!out 101",
 		"s > hold2; a > odd > hold > !out, hold > @s":         "!out 101, @s 101",
-		"s > hold2; a > odd > hold > regroup > @s, a > hold3": "",
+		"s > hold2; a > odd > hold > regroup > @s, a > hold3": "@s 101",
 	} {
 		r := newRig(t, text)
 		r.take(101, 500)
