@@ -1,9 +1,11 @@
 package topology
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -36,7 +38,6 @@ type tableInfo struct {
 // tableNeeds says what other operators need from a table.
 type tableNeeds struct {
 	needsOld   bool // they need old values
-	passesOld  bool // they make results of those, and do not only ask whether there is one
 	prefersOld bool // they use old values if these need no new store
 	isLookedUp bool // they look up rows
 	isJoined   bool // a join of tables looks up rows, and must find them as they were last sent
@@ -66,9 +67,6 @@ func (b *Builder) decideTables() {
 	for _, t := range b.tables {
 		if t.needsOld {
 			t.sendOld()
-		}
-		if t.passesOld {
-			t.checkOld()
 		}
 		if t.isLookedUp {
 			for _, base := range t.bases() {
@@ -172,7 +170,8 @@ func (t *tableInfo) sendOld() {
 			t.node.fault("the old values of its rows cannot be worked out: when a row changes, its window may have expired "+
 				"on the other side", "store its rows: call Stored with a name on the join")
 		} else if t.readsAheadByFirstInputs() {
-			t.faultOfOrder()
+			t.node.fault("the old values of its rows cannot be worked out: its sides change at different times, as one comes "+
+				"from the other, or waits for a commit", "store its rows: call Stored with a name on the join")
 		}
 		for _, side := range t.sides {
 			side.sendOld()
@@ -183,25 +182,19 @@ func (t *tableInfo) sendOld() {
 	t.sendsOld = true
 }
 
-func (t *tableInfo) faultOfOrder() {
-	t.node.fault("the old values of its rows cannot be worked out: its sides change at different times, as one comes "+
-		"from the other, or waits for a commit", "store its rows: call Stored with a name on the join")
-}
-
-// checkOld reports the faults that sendOld leaves out. Programs that only ask whether a row had a
-// value get right results without them, and the releases have accepted those.
-func (t *tableInfo) checkOld() {
-	switch {
-	case t.stored():
-	case t.parent != nil:
-		t.parent.checkOld()
-	case t.readsAhead() && !t.readsAheadByFirstInputs() && !t.noOldValues:
-		t.faultOfOrder()
-	default:
-		for _, side := range t.sides {
-			side.checkOld()
+// doubtfulOldValues returns a notice for each join that sendOld would reject if all inputs of a
+// cogroup counted. The releases have accepted them, and some of them give right results.
+func (b *Builder) doubtfulOldValues() (all []notice.Notice) {
+	for _, t := range b.tables {
+		if n := t.node.run; t.computesOld() && t.readsAhead() {
+			all = append(all, notice.Notice{Kind: notice.OldValues, Node: n.Name,
+				Subject: fmt.Sprintf("operator %s (%s)", n.Name, n.Place),
+				Problem: "one of its sides comes from the other through a cogroup, so the old values of its rows may be " +
+					"wrong: rows may count twice in aggregates behind it, or stay after their deletes",
+				Remedy: "store its rows: call Stored with a name on the join, and reset the application"})
 		}
 	}
+	return all
 }
 
 // trySendOld makes t send old values if no additional store is needed. It reports whether t sends

@@ -46,7 +46,7 @@ func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R,
 	b := from.at.b
 	out := add[K, R](b, b.number(opToStream, o), o, from.at.node)
 	out.node.needs(f != nil)
-	from.info.needsOld, from.info.passesOld = true, true
+	from.info.needsOld = true
 	event := func(k K, old, now *V) R { return f(k, Change[V]{old, now}) }
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		return operator.ChangeEvents(w.task, out.run, event, out.receive(w))
@@ -62,7 +62,7 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 	b, rows := from.at.b, &groupedRows{table: from.info}
 	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
 	out.node.needs(f != nil)
-	from.info.needsOld, from.info.passesOld = true, true
+	from.info.needsOld = true
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		next := out.receive(w)
 		key, _ := w.built[out.node].(serde.Serde[K2]) // the repartition topic's

@@ -99,8 +99,8 @@ func (m *tableJoin[K, V, V2, R]) lookup(w *wiring) operator.Lookup[K, R] {
 // attach adds the operators of the join. of returns the store of the joined rows.
 func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operator.DerivedTable[K, R]) {
 	m.left.at.attach(m.leftNode.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), info.computesOld(),
-			info.readsAhead() && !info.computesOld(), m.leftNode.receive(w))
+		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), info.computesOld(), info.readsAhead(),
+			m.leftNode.receive(w))
 	})
 	m.right.at.attach(m.rightNode.node, func(w *wiring) engine.Receive[K, operator.Change[V2]] {
 		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), info.computesOld(),

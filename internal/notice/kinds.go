@@ -116,6 +116,12 @@ var (
 	// Subject: `operator best (main.go:31)`
 	// See: rankings.md#rows-that-change
 	RankedUpdates = define("ranked-updates", Warning)
+	// A cogroup is joined with a table that feeds one of its later inputs. Rows may count twice in
+	// aggregates behind the join, or stay after their deletes. The notice stays until the join is
+	// stored.
+	// Subject: `operator KTABLE-MERGE-0000000009 (main.go:31)`
+	// See: joins.md
+	OldValues = define("old-values", Warning)
 	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
 	// stays until the next start.
 	// Subject: `Init of processor track (main.go:31)`

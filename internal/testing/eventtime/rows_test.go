@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -224,12 +226,9 @@ func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 			GroupBy(func(_, v string) (string, string) { return "all", v }).Count("n", many).
 			MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
 	}
-	b := topology.New()
-	declare(b, func(x rowTable) rowTable { return x })
-	if top, err := b.Build(); err == nil {
-		d := topologytest.New(t, top, topologytest.Partitions(1))
-		feed(d, record("in", "k", "x", past))
-		t.Errorf("Build accepts the join without a store, and the count of one row is %v", d.Output(out).Map())
+	plain := build(t, func(b *topology.Builder) { declare(b, func(x rowTable) rowTable { return x }) })
+	if got := fmt.Sprint(graph.GraphOf(plain).Notices); !strings.Contains(got, "call Stored") {
+		t.Errorf("the join without a store has the notices %s", got)
 	}
 	stored := func(b *topology.Builder) { declare(b, func(x rowTable) rowTable { return x.Stored("joined") }) }
 	d := topologytest.New(t, build(t, stored), topologytest.Partitions(1))
