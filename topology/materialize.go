@@ -191,7 +191,8 @@ func (b *Builder) doubtfulOldValues() (all []notice.Notice) {
 				Subject: fmt.Sprintf("operator %s (%s)", n.Name, n.Place),
 				Problem: "one of its sides comes from the other through a cogroup, so the old values of its rows may be " +
 					"wrong: rows may count twice in aggregates behind it, or stay after their deletes",
-				Remedy: "store its rows: call Stored with a name on the join, and reset the application"})
+				Remedy: "store its rows: call Stored with a name on the join; if an aggregate is behind it, " +
+					"reset the application"})
 		}
 	}
 	return all

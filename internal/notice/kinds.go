@@ -120,7 +120,7 @@ var (
 	// aggregates behind the join, or stay after their deletes. The notice stays until the join is
 	// stored.
 	// Subject: `operator KTABLE-MERGE-0000000009 (main.go:31)`
-	// See: joins.md
+	// See: differences.md#joins-of-tables
 	OldValues = define("old-values", Warning)
 	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
 	// stays until the next start.
