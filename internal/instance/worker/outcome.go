@@ -68,6 +68,9 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 		return false
 	case exactlyonce.Fatal:
 		err := out.Err
+		if errors.Is(err, exactlyonce.ErrClosed) {
+			break // an earlier outcome has closed the driver, and this error would hide its cause
+		}
 		if e, ok := errors.AsType[*exactlyonce.PartitionError](err); ok && cluster.IsGone(e.Err) {
 			w.fail(cluster.DeletedError(e.Topic))
 			return false
