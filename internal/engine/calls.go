@@ -216,10 +216,10 @@ func (t *Context) CallTime() int64 {
 	}
 }
 
-// callsLimit returns the limit of a clock that is behind its task only because of calls.
-func (t *Task) callsLimit(g *gate) int64 {
+// leastSince returns the least Since of some callers, or Never.
+func leastSince(callers []*caller) int64 {
 	at := int64(Never)
-	for _, c := range g.callers {
+	for _, c := range callers {
 		at = min(at, c.Since())
 	}
 	return at
@@ -319,16 +319,19 @@ func (t *Task) overtakesCalls(input int) bool {
 func (c *caller) canDrain() bool { return c.feedsState && !c.IsEmpty() && !c.IsStuck() }
 
 // wallYields reports whether timers on the wall clock must leave the next turn to a record that
-// waits for calls. They could begin new ones for ever.
+// waits for calls. The timers could begin new calls for ever.
 func (t *Task) wallYields() bool {
 	return t.isRecordBlocked && t.processedAtWall == t.processed && t.anyCaller(func(c *caller) bool {
-		before := c.gate.node.Upstream()
-		return (c.canDrain() || c.feedsState && !t.hasCalls()) && (slices.ContainsFunc(t.timers, func(tm *Timer) bool {
-			return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(before, tm.node)
-		}) || slices.ContainsFunc(t.agenda.onWall(), func(x *Item) bool {
-			return slices.Contains(before, x.Node) && x.Due() != Never
-		}))
+		return (c.canDrain() || c.feedsState && !t.hasCalls()) && t.hasWallTimerBefore(c.gate.node)
 	}) != nil
+}
+
+// hasWallTimerBefore reports whether a node upstream of n has a pending timer on the wall clock.
+func (t *Task) hasWallTimerBefore(n *graph.Node) bool {
+	before := n.Upstream()
+	isPeriodic := func(tm *Timer) bool { return tm.kind.IsOnWall() && !tm.stopped && slices.Contains(before, tm.node) }
+	isKeyed := func(x *Item) bool { return slices.Contains(before, x.Node) && x.Due() != Never }
+	return slices.ContainsFunc(t.timers, isPeriodic) || slices.ContainsFunc(t.agenda.onWall(), isKeyed)
 }
 
 // hasCalls reports whether results of calls have not been sent yet.

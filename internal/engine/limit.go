@@ -209,7 +209,7 @@ func (t *Task) computeLimits() {
 	m := &t.limits
 	m.least, m.hasOldHolds = Never, false
 	for _, g := range m.behindCalls {
-		g.limit = t.callsLimit(g)
+		g.limit = leastSince(g.callers)
 	}
 	for _, g := range m.active {
 		at := g.least(func(i int) int64 { return t.watermarkOf(g, i) }).At

@@ -224,8 +224,9 @@ func (t *Task) nudgeItem(x *Item, at int64) {
 	}
 }
 
-// heldBeside returns the oldest hold before a clock with a limit, but for those that move with an
-// item. Other users of a store have yet to look for its entries of that time.
+// heldBeside returns the oldest hold upstream of a store's clock, or Never if the clock has no
+// limit. It ignores the holds of x and of the items that are nudged with x. The store must keep
+// its entries of that time, because the held records may look them up.
 func (t *Task) heldBeside(x *Item, g *gate) int64 {
 	if g.KeepsOrder { // see meetInOrder and gate.nudgeStop
 		return Never
@@ -240,13 +241,7 @@ func (t *Task) heldBeside(x *Item, g *gate) int64 {
 }
 
 // nudgeStop returns how far a nudged clock may go for now. The nudge itself may have begun calls.
-func (g *gate) nudgeStop() int64 {
-	at := int64(Never)
-	for _, c := range g.awaited {
-		at = min(at, c.Since())
-	}
-	return at
-}
+func (g *gate) nudgeStop() int64 { return leastSince(g.awaited) }
 
 // inOrderWith returns an item, and then those that a nudge must move along, as a record would.
 func (t *Task) inOrderWith(x *Item) []*Item {
