@@ -55,7 +55,7 @@ func (b *Builder) Build() (*Topology, error) {
 	b.groupStores()
 	g.LinkTopics()
 	b.awaitRows(g)
-	g.Bind, g.Notices = b.binds(), append(b.rankedUpdates(), b.doubtfulOldValues()...)
+	g.Bind, g.Notices = b.binds(), append(b.rankedUpdates(), b.orderUpdates()...)
 	graph.SetGraph(&t.built, g)
 	b.built = t
 	return t, nil

@@ -1,11 +1,9 @@
 package topology
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -180,22 +178,6 @@ func (t *tableInfo) sendOld() {
 		t.makeStored()
 	}
 	t.sendsOld = true
-}
-
-// doubtfulOldValues returns a notice for each join that sendOld would reject if all inputs of a
-// cogroup counted. The releases have accepted them, and some of them give right results.
-func (b *Builder) doubtfulOldValues() (all []notice.Notice) {
-	for _, t := range b.tables {
-		if n := t.node.run; t.computesOld() && t.readsAhead() {
-			all = append(all, notice.Notice{Kind: notice.OldValues, Node: n.Name,
-				Subject: fmt.Sprintf("operator %s (%s)", n.Name, n.Place),
-				Problem: "one of its sides comes from the other through a cogroup, so the old values of its rows may be " +
-					"wrong: rows may count twice in aggregates behind it, or stay after their deletes",
-				Remedy: "store its rows: call Stored with a name on the join; if an aggregate is behind it, " +
-					"reset the application"})
-		}
-	}
-	return all
 }
 
 // trySendOld makes t send old values if no additional store is needed. It reports whether t sends

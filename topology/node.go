@@ -250,8 +250,11 @@ func (n *node) needs(given bool) {
 //
 //go:noinline
 func (p *outlet) attach(n *node, build func(*wiring) any) {
-	if p.b.built == nil {
-		p.children = append(p.children, child{n, build})
+	if p.b.built != nil {
+		return
+	}
+	if p.children = append(p.children, child{n, build}); len(p.children) == 1 {
+		p.b.outlets = append(p.b.outlets, p)
 	}
 }
 

@@ -2,6 +2,7 @@ package eventtime
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -215,25 +216,56 @@ func TestJoinThatWaitsForACogroupKeepsItsFingerprint(t *testing.T) {
 
 type rowTable = topology.Table[string, string]
 
-// One row of the table reaches the join through both sides.
+// cogroupOf has the rows of a table as its second input.
+func cogroupOf(b *topology.Builder, name string, rows rowTable) rowTable {
+	add := func(_, v, all string) string { return all + v }
+	return b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
+		Aggregate(name, serde.String(), many)
+}
+
+func concat(a, b string) string { return a + "+" + b }
+
+// An update of the table reaches the join through both sides.
 func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
-	declare := func(b *topology.Builder, keep func(rowTable) rowTable) {
+	same := func(v string) string { return v }
+	for name, join := range map[string]func(b *topology.Builder, rows rowTable) rowTable{
+		"left":  func(b *topology.Builder, rows rowTable) rowTable { return cogroupOf(b, "both", rows).Join(rows, concat) },
+		"right": func(b *topology.Builder, rows rowTable) rowTable { return rows.Join(cogroupOf(b, "both", rows), concat) },
+		"mapped": func(b *topology.Builder, rows rowTable) rowTable {
+			return cogroupOf(b, "both", rows).Join(rows.MapValues(same), concat)
+		},
+		"both mapped": func(b *topology.Builder, rows rowTable) rowTable {
+			rows = rows.MapValues(same)
+			return cogroupOf(b, "both", rows).Join(rows, concat)
+		},
+	} {
+		top := build(t, func(b *topology.Builder) {
+			b.Default(serde.String())
+			join(b, b.Table("rows", in, many)).GroupBy(func(_, v string) (string, string) { return v, v }).
+				Count("n", many).MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+		})
+		d := topologytest.New(t, top, topologytest.Partitions(1))
+		feed(d, record("in", "k", "x", past), record("in", "k", "y", past), record("other", "k", "z", past))
+		counts := d.Output(out).Map()
+		maps.DeleteFunc(counts, func(_, n string) bool { return n == "0" })
+		if len(counts) != 1 || counts["xyz+y"]+counts["y+xyz"] != "1" || len(graph.GraphOf(top).Notices) > 0 {
+			t.Errorf("%s: the counts of one row are %v, with the notices %v", name, counts, graph.GraphOf(top).Notices)
+		}
+	}
+}
+
+// Each join needs the update first, and it would come to the other one through a cogroup.
+func TestJoinsThatNoOrderOfUpdatesSuitsGetANotice(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
 		b.Default(serde.String())
-		add, rows := func(_, v, all string) string { return all + v }, b.Table("rows", in, many)
-		both := b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
-			Aggregate("both", serde.String(), many)
-		keep(both.Join(rows, func(a, _ string) string { return a })).
-			GroupBy(func(_, v string) (string, string) { return "all", v }).Count("n", many).
-			MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
-	}
-	plain := build(t, func(b *topology.Builder) { declare(b, func(x rowTable) rowTable { return x }) })
-	if got := fmt.Sprint(graph.GraphOf(plain).Notices); !strings.Contains(got, "call Stored") {
-		t.Errorf("the join without a store has the notices %s", got)
-	}
-	stored := func(b *topology.Builder) { declare(b, func(x rowTable) rowTable { return x.Stored("joined") }) }
-	d := topologytest.New(t, build(t, stored), topologytest.Partitions(1))
-	if feed(d, record("in", "k", "x", past)); d.Output(out).Map()["all"] != "1" {
-		t.Errorf("the count of one row is %v", d.Output(out).Map())
+		rows := b.Table("rows", in, many)
+		upper, lower := rows.MapValues(strings.ToUpper), rows.MapValues(strings.ToLower)
+		byValue := func(_, v string) (string, string) { return v, v }
+		cogroupOf(b, "upper", upper).Join(lower, concat).GroupBy(byValue).Count("a", many)
+		cogroupOf(b, "lower", lower).Join(upper, concat).GroupBy(byValue).Count("b", many)
+	})
+	if got := graph.GraphOf(top).Notices; len(got) != 1 || !strings.Contains(got[0].Remedy, "call Stored") {
+		t.Errorf("the notices are %v", got)
 	}
 }
 
