@@ -84,6 +84,7 @@ type calling struct {
 	drains bool
 	// isRecordBlocked is set if the next record waited for calls when the task last looked.
 	isRecordBlocked bool
+	fullCaller      *caller // the one that had no room then, or nil
 	// How many records the task had taken at the last run of timers on the wall clock, and at the
 	// last nudge.
 	processedAtWall, processedAtNudge int64
@@ -322,7 +323,8 @@ func (c *caller) canDrain() bool { return c.feedsState && !c.IsEmpty() && !c.IsS
 // waits for calls. The timers could begin new calls for ever.
 func (t *Task) wallYields() bool {
 	return t.isRecordBlocked && t.processedAtWall == t.processed && t.anyCaller(func(c *caller) bool {
-		return (c.canDrain() || c.feedsState && !t.hasCalls()) && t.hasWallTimerBefore(c.gate.node)
+		blocks := c.canDrain() || c.feedsState && !t.hasCalls() || c == t.fullCaller && !c.IsStuck()
+		return blocks && t.hasWallTimerBefore(c.gate.node)
 	}) != nil
 }
 

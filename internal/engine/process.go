@@ -90,7 +90,7 @@ func (t *Task) Process(now int64) (did bool, err error) {
 			t.goOn(c)
 			return true, nil
 		}
-		if t.anyCaller((*caller).IsFull) != nil {
+		if t.fullCaller = t.anyCaller((*caller).IsFull); t.fullCaller != nil {
 			t.isRecordBlocked = t.hasRecords()
 			return false, nil
 		}

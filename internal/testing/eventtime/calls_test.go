@@ -374,11 +374,12 @@ func TestResultOfATimerComesAtTheTimeOfItsClock(t *testing.T) {
 
 // A tick begins a call of 3 s each second. The other input meets their results, and waits for them.
 func TestRecordsAndCallsOfAWallTimerTakeTurns(t *testing.T) {
-	t.Run("calls overlap", func(t *testing.T) { takeTurns(t, 8) })
-	t.Run("the queue is full", func(t *testing.T) { takeTurns(t, 1) })
+	t.Run("calls overlap", func(t *testing.T) { takeTurns(t, 8, true) })
+	t.Run("the queue is full", func(t *testing.T) { takeTurns(t, 1, true) })
+	t.Run("the queue is full, and feeds no state", func(t *testing.T) { takeTurns(t, 1, false) })
 }
 
-func takeTurns(t *testing.T, atOnce int) {
+func takeTurns(t *testing.T, atOnce int, feedsState bool) {
 	ask := func(ctx context.Context, _, v string) (string, error) {
 		select {
 		case <-time.After(3 * time.Second):
@@ -389,9 +390,12 @@ func takeTurns(t *testing.T, atOnce int) {
 	inWorld(t, 1, func(w world) {
 		w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
-			b.Stream(in).ProcessValues("ticks", func() ticks { return ticks{} }).Stream.
-				LookUpAsync("ask", topology.Calls{AtOnce: atOnce, Timeout: time.Minute}, ask).Merge(b.Stream(other)).
-				Process("both", func() passes { return passes{} }, shared).Stream.To(out)
+			all := b.Stream(in).ProcessValues("ticks", func() ticks { return ticks{} }).Stream.
+				LookUpAsync("ask", topology.Calls{AtOnce: atOnce, Timeout: time.Minute}, ask).Merge(b.Stream(other))
+			if feedsState {
+				all = all.Process("both", func() passes { return passes{} }, shared).Stream
+			}
+			all.To(out)
 		})
 		w.Wait(10 * time.Second)
 		w.SendAtOnce(record("other", "k", "read", second(1)))
