@@ -261,6 +261,8 @@ func (in *Instance) Stop(commit bool) error {
 	select {
 	case <-ended:
 	case <-ctx.Done():
+	}
+	if ctx.Err() != nil { // also if all has ended: the workers have given up their commits then
 		late = fmt.Errorf("kolk: not everything was committed and closed within Config.CloseTimeout, %v; "+
 			"what is missing is processed again at the next start", in.cfg.CloseTimeout)
 		if since, err := in.hang(); since >= in.cfg.CloseTimeout/2 && err != nil {
