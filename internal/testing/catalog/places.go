@@ -85,6 +85,7 @@ func (c *Case) findPeers() {
 				c.edges(n, n.parents, func(p int, other *node, q int) {
 					if other == n.parents[1-i] {
 						table.meet[p] |= other.reach[q]
+						other.meet[q] |= table.waitingForDeletes(p)
 					}
 				})
 			}
@@ -93,6 +94,28 @@ func (c *Case) findPeers() {
 			n.meet[p] |= n.meet[0] | n.meet[1] | n.meet[2]
 		}
 	}
+}
+
+// waitingForDeletes returns the sources of the operators whose results wait for the expiry of a
+// table's rows. They count for a nudge of the records that look the rows up.
+func (n *node) waitingForDeletes(p int) (all sources) {
+	var visit func(m *node)
+	visit = func(m *node) {
+		if m.has(holds) && m.ttl == 0 {
+			all |= m.before[p]
+		}
+		for _, child := range m.children {
+			if slices.Contains(child.leaders(), m) {
+				visit(child)
+			}
+		}
+	}
+	for _, m := range n.upstream() {
+		if m.ttl > 0 && m.rowTTL > 0 {
+			visit(m)
+		}
+	}
+	return all
 }
 
 // findMoved finds the clocks that the last burst must move.

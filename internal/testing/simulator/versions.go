@@ -171,6 +171,12 @@ func difference(topic string, a, b []*kgo.Record) (onlyA, onlyB int) {
 // followHeir decides what the oracle gets after a dual run.
 func (s *run) followHeir(h *handover) {
 	replaced, excused := h.judge(s.topics(isOutput), s.Case.IsBehind)
+	for _, topic := range replaced {
+		// A savepoint lacks the topics of ToEach. So it is not known which results came before it.
+		if _, isSaved := h.since[partition{topic: topic}]; h.since != nil && !isSaved {
+			excused = append(excused, topic)
+		}
+	}
 	s.versions.excused = append(s.versions.excused, excused...)
 	if len(replaced) > 0 {
 		s.tell("  the oracle gets the heir's own results of %s", strings.Join(replaced, ", "))
