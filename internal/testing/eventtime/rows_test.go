@@ -229,8 +229,12 @@ func concat(a, b string) string { return a + "+" + b }
 func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 	same := func(v string) string { return v }
 	for name, join := range map[string]func(b *topology.Builder, rows rowTable) rowTable{
-		"left":  func(b *topology.Builder, rows rowTable) rowTable { return cogroupOf(b, "both", rows).Join(rows, concat) },
-		"right": func(b *topology.Builder, rows rowTable) rowTable { return rows.Join(cogroupOf(b, "both", rows), concat) },
+		"left": func(b *topology.Builder, rows rowTable) rowTable {
+			return cogroupOf(b, "both", rows).Join(rows, concat)
+		},
+		"right": func(b *topology.Builder, rows rowTable) rowTable {
+			return rows.Join(cogroupOf(b, "both", rows), concat)
+		},
 		"mapped": func(b *topology.Builder, rows rowTable) rowTable {
 			return cogroupOf(b, "both", rows).Join(rows.MapValues(same), concat)
 		},
