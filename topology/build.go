@@ -28,6 +28,7 @@ func (b *Builder) Build() (*Topology, error) {
 		b.faults.add(0, "topology", "nothing was declared", "begin with Builder.Stream or Builder.Table", caller())
 	}
 	b.decideTables()
+	b.findPassing()
 	b.placeKeys()
 	b.nameByContent()
 	for _, check := range b.later {
@@ -55,7 +56,7 @@ func (b *Builder) Build() (*Topology, error) {
 	b.groupStores()
 	g.LinkTopics()
 	b.awaitRows(g)
-	g.Bind, g.Notices = b.binds(), append(b.rankedUpdates(), b.orderUpdates()...)
+	g.Bind, g.Notices = b.binds(), b.rankedUpdates()
 	graph.SetGraph(&t.built, g)
 	b.built = t
 	return t, nil

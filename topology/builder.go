@@ -15,7 +15,6 @@ import (
 // return errors: Build reports all mistakes. A Builder is not safe for concurrent use.
 type Builder struct {
 	nodes    []*node
-	outlets  []*outlet // those with children
 	names    map[string]*node
 	numbered map[string]bool // the names that number has made
 	count    int             // next number for the name of a node

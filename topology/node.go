@@ -82,6 +82,7 @@ type outlet struct {
 	node     *node
 	types    types
 	children []child
+	around   func(w *wiring, receive any) any // wraps the call of the children; may be nil
 }
 
 // typedNode is an outlet with the types of the keys and values that it sends.
@@ -112,7 +113,8 @@ type wiring struct {
 	built         map[any]any
 	input         int // the input whose reader is being built
 	commitFlushes []commitFlush
-	asSent        bool // new lookups still find an expired row until its delete has been sent
+	asSent        bool      // new lookups still find an expired row until its delete has been sent
+	partner       tableSide // the side that such lookups are for
 	err           error
 }
 
@@ -250,11 +252,8 @@ func (n *node) needs(given bool) {
 //
 //go:noinline
 func (p *outlet) attach(n *node, build func(*wiring) any) {
-	if p.b.built != nil {
-		return
-	}
-	if p.children = append(p.children, child{n, build}); len(p.children) == 1 {
-		p.b.outlets = append(p.b.outlets, p)
+	if p.b.built == nil {
+		p.children = append(p.children, child{n, build})
 	}
 }
 
@@ -276,6 +275,9 @@ func (p *outlet) receive(w *wiring) any {
 	}
 	port := p.types.newPort()
 	r := port.FanOut(children)
+	if p.around != nil {
+		r = p.around(w, r)
+	}
 	if p.formats != nil {
 		key, value := p.formats()
 		r = port.Sending(w.task, cmp.Or(p.partOf, p.node).run, key, value, r)

@@ -116,12 +116,6 @@ var (
 	// Subject: `operator best (main.go:31)`
 	// See: rankings.md#rows-that-change
 	RankedUpdates = define("ranked-updates", Warning)
-	// One update reaches both sides of a join of tables, and no order of the two suits all joins. Rows
-	// may count twice in aggregates behind the join, or stay after their deletes. The notice stays
-	// until the join is stored.
-	// Subject: `operator KTABLE-MERGE-0000000009 (main.go:31)`
-	// See: differences.md#joins-of-tables
-	OldValues = define("old-values", Warning)
 	// A processor has an `Init` or a `Close` with a signature that kolk does not call. The notice
 	// stays until the next start.
 	// Subject: `Init of processor track (main.go:31)`

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -225,6 +224,19 @@ func cogroupOf(b *topology.Builder, name string, rows rowTable) rowTable {
 
 func concat(a, b string) string { return a + "+" + b }
 
+// countValues sends how many rows have each value.
+func countValues(rows rowTable, name string) {
+	rows.GroupBy(func(_, v string) (string, string) { return v, v }).Count(name, many).
+		MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+}
+
+// countsIn prints those counts that are not 0.
+func countsIn(d *topologytest.Driver) string {
+	counts := d.Output(out).Map()
+	maps.DeleteFunc(counts, func(_, n string) bool { return n == "0" })
+	return fmt.Sprint(counts)
+}
+
 // An update of the table reaches the join through both sides.
 func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 	same := func(v string) string { return v }
@@ -245,31 +257,58 @@ func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 	} {
 		top := build(t, func(b *topology.Builder) {
 			b.Default(serde.String())
-			join(b, b.Table("rows", in, many)).GroupBy(func(_, v string) (string, string) { return v, v }).
-				Count("n", many).MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+			countValues(join(b, b.Table("rows", in, many)), "n")
 		})
 		d := topologytest.New(t, top, topologytest.Partitions(1))
 		feed(d, record("in", "k", "x", past), record("in", "k", "y", past), record("other", "k", "z", past))
-		counts := d.Output(out).Map()
-		maps.DeleteFunc(counts, func(_, n string) bool { return n == "0" })
-		if len(counts) != 1 || counts["xyz+y"]+counts["y+xyz"] != "1" || len(graph.GraphOf(top).Notices) > 0 {
-			t.Errorf("%s: the counts of one row are %v, with the notices %v", name, counts, graph.GraphOf(top).Notices)
+		if got := countsIn(d); got != "map[xyz+y:1]" && (name != "right" || got != "map[y+xyz:1]") {
+			t.Errorf("%s: the counts of one row are %v", name, got)
 		}
 	}
 }
 
-// Each join needs the update first, and it would come to the other one through a cogroup.
-func TestJoinsThatNoOrderOfUpdatesSuitsGetANotice(t *testing.T) {
+// The table's update comes to one join directly first, and to the other through its cogroup first.
+func TestTwoJoinsWithCogroupsCountARowOnce(t *testing.T) {
 	top := build(t, func(b *topology.Builder) {
 		b.Default(serde.String())
 		rows := b.Table("rows", in, many)
 		upper, lower := rows.MapValues(strings.ToUpper), rows.MapValues(strings.ToLower)
-		byValue := func(_, v string) (string, string) { return v, v }
-		cogroupOf(b, "upper", upper).Join(lower, concat).GroupBy(byValue).Count("a", many)
-		cogroupOf(b, "lower", lower).Join(upper, concat).GroupBy(byValue).Count("b", many)
+		countValues(cogroupOf(b, "upper", upper).Join(lower, concat), "a")
+		countValues(cogroupOf(b, "lower", lower).Join(upper, concat), "b")
 	})
-	if got := graph.GraphOf(top).Notices; len(got) != 1 || !strings.Contains(got[0].Remedy, "call Stored") {
-		t.Errorf("the notices are %v", got)
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	feed(d, record("in", "k", "x", past), record("in", "k", "y", past))
+	if got := countsIn(d); got != "map[XY+y:1 xy+Y:1]" {
+		t.Errorf("the counts are %v", got)
+	}
+}
+
+// The delete of a row changes the cogroup, before or after it has reached the join.
+func TestExpiredRowLeavesItsJoinWithACogroup(t *testing.T) {
+	for name, keep := range map[string]func(rowTable) rowTable{
+		"computed": func(x rowTable) rowTable { return x },
+		"stored":   func(x rowTable) rowTable { return x.Stored("joined") },
+	} {
+		for _, isJoinFirst := range []bool{false, true} {
+			top := build(t, func(b *topology.Builder) {
+				b.Default(serde.String())
+				rows := b.Table("rows", in, store.TTL(time.Minute))
+				side := rows
+				if isJoinFirst {
+					side = rows.MapValues(strings.ToLower)
+				}
+				add := func(_, v, all string) string { return all + v }
+				changes := rows.Changes(func(string, topology.Change[string]) string { return "c" })
+				both := b.Stream(other).GroupByKey().Cogroup(add).And(changes.GroupByKey(), add).
+					Aggregate("both", serde.String(), many)
+				countValues(keep(both.Join(side, concat)), "n")
+			})
+			d := topologytest.New(t, top, topologytest.Partitions(1))
+			feed(d, record("in", "k", "x", second(1)), record("in", "later", "y", second(100)))
+			if got := countsIn(d); got != "map[c+y:1]" {
+				t.Errorf("%s, join first: %v: the counts are %v", name, isJoinFirst, got)
+			}
+		}
 	}
 }
 
