@@ -28,9 +28,7 @@ type tableInfo struct {
 
 	regroups bool // it is an aggregate of a grouped table
 	sendEdit func(*wiring, state.Edit)
-
-	passesTo []tableSide                  // that need to know which update the table is sending
-	passing  func(*wiring, tableSide) any // returns that operator.Passing; nil for a windowed table
+	passesTo []tableSide // that need to know which update the table is sending
 
 	tableNeeds
 	sendsOld bool // the table sends old values

@@ -6,7 +6,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
-	"slices"
 )
 
 // Table holds the latest value of each key. Operators handle deletes by themselves. Only the
@@ -43,7 +42,7 @@ func newTable[K comparable, V any](
 	sendsOwn(at.node, key, value)
 	t := &table[K, V]{at: at, key: key, value: value, info: &info, kept: &tableRows[K, V]{}}
 	at.b.tables = append(at.b.tables, t.info)
-	t.notePassing()
+	notePassing(at, t.info, func(w *wiring) serde.Serde[K] { return rowKeys(w, t.info, key) })
 	return t
 }
 
@@ -94,22 +93,17 @@ func (t *table[K, V]) of(w *wiring) operator.DerivedTable[K, V] {
 // lookup returns the function that reads a row, from the table's store or through the tables before
 // it.
 func (t *table[K, V]) lookup(w *wiring) operator.Lookup[K, V] {
-	if to := w.partner; slices.Contains(t.info.passesTo, to) {
-		w.partner = tableSide{}
-		defer func() { w.partner = to }()
-		return t.passing(w, to).Lookup(t.lookup(w), to.join.computesOld())
-	}
 	if t.info.stored() && t.kept.rows != nil { // the store of a VersionedTable is read with kept.lookup
 		switch rows := t.open(w); {
 		case rows == nil:
 			return nil
 		case w.asSent:
-			return operator.StoredAsSent(rows)
+			return withPassing(w, t.info, operator.StoredAsSent(rows))
 		default:
 			return operator.Stored(rows, t.info.rows.decl.TTL)
 		}
 	}
-	return t.kept.lookup(w)
+	return withPassing(w, t.info, t.kept.lookup(w))
 }
 
 func (t *table[K, V]) side() side[K, V] {

@@ -49,6 +49,7 @@ func newWindowTable[K comparable, V any](
 	}
 	t := &windowTable[K, V]{at: at, key: key, value: value, spans: x, info: &info, kept: &windowRows[K, V]{}}
 	at.b.tables = append(at.b.tables, t.info)
+	notePassing(at, t.info, t.rowKeys)
 	return t
 }
 
@@ -125,11 +126,15 @@ func (t *windowTable[K, V]) of(w *wiring) operator.DerivedTable[window.Key[K], V
 func (t *windowTable[K, V]) lookup(w *wiring) operator.Lookup[window.Key[K], V] {
 	if t.info.stored() {
 		if rows := t.open(w); rows != nil {
-			return operator.Stored(rows, 0)
+			return withPassing(w, t.info, operator.Stored(rows, 0))
 		}
 		return nil
 	}
 	return t.kept.lookup(w)
+}
+
+func (t *windowTable[K, V]) rowKeys(w *wiring) serde.Serde[window.Key[K]] {
+	return keySerde(t.spans, rowKeys(w, t.info, t.key))
 }
 
 func (t *windowTable[K, V]) side() side[window.Key[K], V] {
@@ -188,10 +193,7 @@ func (t WindowTable[K, V]) OnCommit() WindowTable[K, V] {
 	from, o := t.t, gather(t.t.at.b, []NodeOption(nil))
 	out := add[window.Key[K], operator.Change[V]](from.at.b, from.at.b.number(opOnCommit, o), o, from.at.node)
 	to := derived(from, out, from.value, tableInfo{onlyDelays: true, skipsDeletes: true})
-	keys := func(w *wiring) serde.Serde[window.Key[K]] {
-		return keySerde(from.spans, rowKeys(w, from.info, from.key))
-	}
-	to.kept.lookup, to.result = onCommit(from.at, out, keys, to.info, from.lookup), from.result
+	to.kept.lookup, to.result = onCommit(from.at, out, from.rowKeys, to.info, from.lookup), from.result
 	return WindowTable[K, V]{to}
 }
 

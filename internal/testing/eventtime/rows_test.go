@@ -2,10 +2,8 @@ package eventtime
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -211,120 +209,6 @@ func TestJoinThatWaitsForACogroupKeepsItsFingerprint(t *testing.T) {
 	if got != "3076644ba7805ca8cf8c27f8f517eaad74d46bf72f684e1d2f244d79c9970ac1" {
 		t.Errorf("the fingerprint is %v", got)
 	}
-}
-
-type rowTable = topology.Table[string, string]
-
-// cogroupOf has the rows of a table as its second input.
-func cogroupOf(b *topology.Builder, name string, rows rowTable) rowTable {
-	add := func(_, v, all string) string { return all + v }
-	return b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
-		Aggregate(name, serde.String(), many)
-}
-
-func concat(a, b string) string { return a + "+" + b }
-
-// countValues sends how many rows have each value.
-func countValues(rows rowTable, name string) {
-	rows.GroupBy(func(_, v string) (string, string) { return v, v }).Count(name, many).
-		MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
-}
-
-// countsIn prints those counts that are not 0.
-func countsIn(d *topologytest.Driver) string {
-	counts := d.Output(out).Map()
-	maps.DeleteFunc(counts, func(_, n string) bool { return n == "0" })
-	return fmt.Sprint(counts)
-}
-
-// An update of the table reaches the join through both sides.
-func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
-	same := func(v string) string { return v }
-	for name, join := range map[string]func(b *topology.Builder, rows rowTable) rowTable{
-		"left": func(b *topology.Builder, rows rowTable) rowTable {
-			return cogroupOf(b, "both", rows).Join(rows, concat)
-		},
-		"right": func(b *topology.Builder, rows rowTable) rowTable {
-			return rows.Join(cogroupOf(b, "both", rows), concat)
-		},
-		"mapped": func(b *topology.Builder, rows rowTable) rowTable {
-			return cogroupOf(b, "both", rows).Join(rows.MapValues(same), concat)
-		},
-		"both mapped": func(b *topology.Builder, rows rowTable) rowTable {
-			rows = rows.MapValues(same)
-			return cogroupOf(b, "both", rows).Join(rows, concat)
-		},
-	} {
-		top := build(t, func(b *topology.Builder) {
-			b.Default(serde.String())
-			countValues(join(b, b.Table("rows", in, many)), "n")
-		})
-		d := topologytest.New(t, top, topologytest.Partitions(1))
-		feed(d, record("in", "k", "x", past), record("in", "k", "y", past), record("other", "k", "z", past))
-		if got := countsIn(d); got != "map[xyz+y:1]" && (name != "right" || got != "map[y+xyz:1]") {
-			t.Errorf("%s: the counts of one row are %v", name, got)
-		}
-	}
-}
-
-// The table's update comes to one join directly first, and to the other through its cogroup first.
-func TestTwoJoinsWithCogroupsCountARowOnce(t *testing.T) {
-	top := build(t, func(b *topology.Builder) {
-		b.Default(serde.String())
-		rows := b.Table("rows", in, many)
-		upper, lower := rows.MapValues(strings.ToUpper), rows.MapValues(strings.ToLower)
-		countValues(cogroupOf(b, "upper", upper).Join(lower, concat), "a")
-		countValues(cogroupOf(b, "lower", lower).Join(upper, concat), "b")
-	})
-	d := topologytest.New(t, top, topologytest.Partitions(1))
-	feed(d, record("in", "k", "x", past), record("in", "k", "y", past))
-	if got := countsIn(d); got != "map[XY+y:1 xy+Y:1]" {
-		t.Errorf("the counts are %v", got)
-	}
-}
-
-// The delete of a row changes the cogroup, before or after it has reached the join.
-func TestExpiredRowLeavesItsJoinWithACogroup(t *testing.T) {
-	for name, keep := range map[string]func(rowTable) rowTable{
-		"computed": func(x rowTable) rowTable { return x },
-		"stored":   func(x rowTable) rowTable { return x.Stored("joined") },
-	} {
-		for _, isJoinFirst := range []bool{false, true} {
-			top := build(t, func(b *topology.Builder) {
-				b.Default(serde.String())
-				rows := b.Table("rows", in, store.TTL(time.Minute))
-				side := rows
-				if isJoinFirst {
-					side = rows.MapValues(strings.ToLower)
-				}
-				add := func(_, v, all string) string { return all + v }
-				changes := rows.Changes(func(string, topology.Change[string]) string { return "c" })
-				both := b.Stream(other).GroupByKey().Cogroup(add).And(changes.GroupByKey(), add).
-					Aggregate("both", serde.String(), many)
-				countValues(keep(both.Join(side, concat)), "n")
-			})
-			d := topologytest.New(t, top, topologytest.Partitions(1))
-			feed(d, record("in", "k", "x", second(1)), record("in", "later", "y", second(100)))
-			if got := countsIn(d); got != "map[c+y:1]" {
-				t.Errorf("%s, join first: %v: the counts are %v", name, isJoinFirst, got)
-			}
-		}
-	}
-}
-
-func TestBuildAcceptsJoinsWithACogroupThatWereRight(t *testing.T) {
-	build(t, func(b *topology.Builder) {
-		b.Default(serde.String())
-		add, rows := func(_, v, all string) string { return all + v }, b.Table("rows", in, store.TTL(time.Hour))
-		both := b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
-			Aggregate("both", serde.String(), many)
-		first := func(a string, _ *string) string { return a }
-		third := b.Table("third", topology.NewTopic("third", serde.String(), serde.String()), many)
-		both.Join(rows, func(a, _ string) string { return a }).LeftJoin(third, first).To(out)
-		b.Stream(topology.NewTopic("fourth", serde.String(), serde.String())).
-			JoinTableWithin("waits", both, time.Second, func(v, _ string) string { return v }).
-			GroupByKey().Reduce("last", many, func(_, v string) string { return v }).LeftJoin(rows, first).To(out)
-	})
 }
 
 func TestPauseAtTheEndReadsATopicOfAPatternWithoutAnOffset(t *testing.T) {

@@ -1,0 +1,177 @@
+package eventtime
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/topology/topologytest"
+	"github.com/kolkstreams/kolk/window"
+)
+
+type rowTable = topology.Table[string, string]
+
+// cogroupOf has the rows of a table as its second input.
+func cogroupOf(b *topology.Builder, name string, rows rowTable) rowTable {
+	add := func(_, v, all string) string { return all + v }
+	return b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
+		Aggregate(name, serde.String(), many)
+}
+
+func concat(a, b string) string { return a + "+" + b }
+
+// countValues sends how many rows have each value.
+func countValues(rows rowTable, name string) {
+	rows.GroupBy(func(_, v string) (string, string) { return v, v }).Count(name, many).
+		MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+}
+
+// countsIn prints those counts that are not 0.
+func countsIn(d *topologytest.Driver) string {
+	counts := d.Output(out).Map()
+	maps.DeleteFunc(counts, func(_, n string) bool { return n == "0" })
+	return fmt.Sprint(counts)
+}
+
+// An update of the table reaches the join through both sides.
+func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
+	same := func(v string) string { return v }
+	for name, join := range map[string]func(b *topology.Builder, rows rowTable) rowTable{
+		"left": func(b *topology.Builder, rows rowTable) rowTable {
+			return cogroupOf(b, "both", rows).Join(rows, concat)
+		},
+		"right": func(b *topology.Builder, rows rowTable) rowTable {
+			return rows.Join(cogroupOf(b, "both", rows), concat)
+		},
+		"mapped": func(b *topology.Builder, rows rowTable) rowTable {
+			return cogroupOf(b, "both", rows).Join(rows.MapValues(same), concat)
+		},
+		"two cogroups": func(b *topology.Builder, rows rowTable) rowTable {
+			first, second := cogroupOf(b, "first", rows), cogroupOf(b, "second", rows)
+			return first.Join(rows, concat).Join(second, func(a, b string) string { return b + a[len(b):] })
+		},
+		"both mapped": func(b *topology.Builder, rows rowTable) rowTable {
+			rows = rows.MapValues(same)
+			return cogroupOf(b, "both", rows).Join(rows, concat)
+		},
+	} {
+		top := build(t, func(b *topology.Builder) {
+			b.Default(serde.String())
+			countValues(join(b, b.Table("rows", in, many)), "n")
+		})
+		d := topologytest.New(t, top, topologytest.Partitions(1))
+		feed(d, record("in", "k", "x", past), record("in", "k", "y", past), record("other", "k", "z", past))
+		if got := countsIn(d); got != "map[xyz+y:1]" && (name != "right" || got != "map[y+xyz:1]") {
+			t.Errorf("%s: the counts of one row are %v", name, got)
+		}
+	}
+}
+
+// The table's update comes to one join directly first, and to the other through its cogroup first.
+func TestTwoJoinsWithCogroupsCountARowOnce(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		rows := b.Table("rows", in, many)
+		upper, lower := rows.MapValues(strings.ToUpper), rows.MapValues(strings.ToLower)
+		countValues(cogroupOf(b, "upper", upper).Join(lower, concat), "a")
+		countValues(cogroupOf(b, "lower", lower).Join(upper, concat), "b")
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	feed(d, record("in", "k", "x", past), record("in", "k", "y", past))
+	if got := countsIn(d); got != "map[XY+y:1 xy+Y:1]" {
+		t.Errorf("the counts are %v", got)
+	}
+}
+
+// looseKey cannot be compared with ==, if its field holds a slice.
+type looseKey struct{ Parts any }
+
+func TestJoinWithACogroupTakesKeysThatOnlyTheirBytesTellApart(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		b.Default(serde.JSON[looseKey]())
+		add, loose := func(_ looseKey, v, all string) string { return all + v }, serde.JSON[looseKey]()
+		rows := b.Table("rows", topology.NewTopic("in", loose, serde.String()), many)
+		both := b.Stream(topology.NewTopic("other", loose, serde.String())).GroupByKey().Cogroup(add).
+			And(rows.Stream().GroupByKey(), add).Aggregate("both", serde.String(), many)
+		both.Join(rows, concat).GroupBy(func(_ looseKey, v string) (string, string) { return v, v }).Count("n", many).
+			MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	feed(d, record("in", `{"Parts":[1]}`, "x", past), record("in", `{"Parts":[1]}`, "y", past))
+	if got := countsIn(d); got != "map[xy+y:1]" {
+		t.Errorf("the counts are %v", got)
+	}
+}
+
+func TestJoinOfAWindowedCogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		add, hours := func(_, v, all string) string { return all + v }, window.Tumbling(time.Hour)
+		rows := b.Stream(in).GroupByKey().Windowed(hours).Reduce("rows", func(_, v string) string { return v })
+		updates := rows.Stream().ByKey(func(_ window.Key[string], v string) string { return v })
+		b.Stream(other).GroupByKey().Cogroup(add).And(updates.GroupByKey(), add).Windowed(hours).
+			Aggregate("both", serde.String()).Join(rows, concat).
+			GroupBy(func(_ window.Key[string], v string) (string, string) { return v, v }).Count("n", many).
+			MapValues(func(n int64) string { return strconv.FormatInt(n, 10) }).To(out)
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	feed(d, record("in", "k", "x", past), record("in", "k", "y", past))
+	if got := countsIn(d); got != "map[xy+y:1]" {
+		t.Errorf("the counts are %v", got)
+	}
+}
+
+// The delete of a row changes the cogroup, before or after it has reached the join.
+func TestExpiredRowLeavesItsJoinWithACogroup(t *testing.T) {
+	for name, keep := range map[string]func(rowTable) rowTable{
+		"computed": func(x rowTable) rowTable { return x },
+		"stored":   func(x rowTable) rowTable { return x.Stored("joined") },
+		"mapped":   func(x rowTable) rowTable { return x.Stored("joined") },
+	} {
+		for _, isJoinFirst := range []bool{false, true} {
+			top := build(t, func(b *topology.Builder) {
+				b.Default(serde.String())
+				rows := b.Table("rows", in, store.TTL(time.Minute))
+				side := rows
+				if isJoinFirst {
+					side = rows.MapValues(strings.ToLower)
+				}
+				add := func(_, v, all string) string { return all + v }
+				changes := rows.Changes(func(string, topology.Change[string]) string { return "c" })
+				both := b.Stream(other).GroupByKey().Cogroup(add).And(changes.GroupByKey(), add).
+					Aggregate("both", serde.String(), many)
+				if name == "mapped" {
+					both = both.MapValues(strings.ToLower)
+				}
+				countValues(keep(both.Join(side, concat)), "n")
+			})
+			d := topologytest.New(t, top, topologytest.Partitions(1))
+			feed(d, record("in", "k", "x", second(1)), record("in", "later", "y", second(100)))
+			if got := countsIn(d); got != "map[c+y:1]" {
+				t.Errorf("%s, join first: %v: the counts are %v", name, isJoinFirst, got)
+			}
+		}
+	}
+}
+
+func TestBuildAcceptsJoinsWithACogroupThatWereRight(t *testing.T) {
+	build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		add, rows := func(_, v, all string) string { return all + v }, b.Table("rows", in, store.TTL(time.Hour))
+		both := b.Stream(other).GroupByKey().Cogroup(add).And(rows.Stream().GroupByKey(), add).
+			Aggregate("both", serde.String(), many)
+		first := func(a string, _ *string) string { return a }
+		third := b.Table("third", topology.NewTopic("third", serde.String(), serde.String()), many)
+		both.Join(rows, func(a, _ string) string { return a }).LeftJoin(third, first).To(out)
+		b.Stream(topology.NewTopic("fourth", serde.String(), serde.String())).
+			JoinTableWithin("waits", both, time.Second, func(v, _ string) string { return v }).
+			GroupByKey().Reduce("last", many, func(_, v string) string { return v }).LeftJoin(rows, first).To(out)
+	})
+}
