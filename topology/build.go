@@ -28,7 +28,6 @@ func (b *Builder) Build() (*Topology, error) {
 		b.faults.add(0, "topology", "nothing was declared", "begin with Builder.Stream or Builder.Table", caller())
 	}
 	b.decideTables()
-	b.findPassing()
 	b.placeKeys()
 	b.nameByContent()
 	for _, check := range b.later {

@@ -283,7 +283,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) wireRight(w *wiring) engine.Receive[K2, o
 
 func (x *foreignJoin[K, V, K2, V2, R]) readSubscriptions(w *wiring, from *node) {
 	rows, to := x.rightSide(w)
-	key, right := x.foreign(w), side[K2, V2]{lookup: x.right.lookup}.partner(w, tableSide{})
+	key, right := x.foreign(w), side[K2, V2]{lookup: x.right.lookup}.partner(w)
 	if w.err != nil {
 		return
 	}
@@ -296,7 +296,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
 ) {
 	// A row subscribes when it is sent. So answers must be compared with the rows as they were last
 	// sent.
-	left := side[K, V]{lookup: x.left.lookup}.partner(w, tableSide{})
+	left := side[K, V]{lookup: x.left.lookup}.partner(w)
 	key, digest, subscriber := x.primary(w), x.digest(w), x.subscriber(w, x.resolver)
 	value := bindAt(w, x.rightSerde, x.responseTopic.Full(w.task.Env().App), false, serde.Owns)
 	if w.err != nil {

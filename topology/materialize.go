@@ -28,9 +28,9 @@ type tableInfo struct {
 
 	regroups bool // it is an aggregate of a grouped table
 	sendEdit func(*wiring, state.Edit)
-	passesTo []tableSide // that need to know which update the table is sending
 
 	tableNeeds
+	passingNeeds
 	sendsOld bool // the table sends old values
 }
 
@@ -54,6 +54,7 @@ func (b *Builder) decideTables() {
 		n.tables = nil // an earlier Build may have set it
 	}
 	for _, t := range b.tables {
+		t.passingNeeds = passingNeeds{}
 		// A table with a TTL is always stored: the tables behind it need the deletes of expired
 		// rows.
 		t.isAlwaysStored = t.isAlwaysStored || t.rows != nil && t.rows.decl.TTL > 0
@@ -237,7 +238,7 @@ func (t *tableInfo) readsStoreOf(other *tableInfo) bool {
 	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return slices.Contains(before, base.node) })
 }
 
-// needDeletes sets needsDeletes for t and the tables before it, as far as they are delayed. The
+// needDeletes sets needsDeletes for t and the tables before it, as far as they may be ahead. The
 // other side of a join comes from the same store as t.
 //
 // Example: t is rows.Throttle(...).Filter(...), and the other side is rows. A new row reaches the
@@ -245,7 +246,7 @@ func (t *tableInfo) readsStoreOf(other *tableInfo) bool {
 // changes, and Filter does not let it pass. Filter has never sent the row. Without a delete, the
 // joined row would stay for ever.
 func (t *tableInfo) needDeletes() {
-	if !t.isDelayed() {
+	if !t.isAheadOfUpdates() {
 		return
 	}
 	t.needsDeletes = true
@@ -255,6 +256,17 @@ func (t *tableInfo) needDeletes() {
 	for _, side := range t.sides {
 		side.needDeletes()
 	}
+}
+
+// isAheadOfUpdates reports whether a lookup can find a row of t that t never sends.
+func (t *tableInfo) isAheadOfUpdates() bool {
+	switch {
+	case t.stored():
+		return false
+	case t.parent != nil:
+		return t.onlyDelays || t.parent.isAheadOfUpdates()
+	}
+	return t.keepsSentRows() || slices.ContainsFunc(t.sides, (*tableInfo).isAheadOfUpdates)
 }
 
 // isDelayed reports whether updates are delayed between the stores and t.

@@ -113,8 +113,7 @@ type wiring struct {
 	built         map[any]any
 	input         int // the input whose reader is being built
 	commitFlushes []commitFlush
-	asSent        bool      // new lookups still find an expired row until its delete has been sent
-	partner       tableSide // the side that such lookups are for
+	asSent        bool // new lookups still find an expired row until its delete has been sent
 	err           error
 }
 

@@ -10,59 +10,45 @@ import (
 )
 
 // One update of a stored table can reach both sides of a join: one side reads its rows, and it
-// feeds an aggregate on the other. The other side must then find the row as the first has it.
-// Otherwise old values count twice, and an expired row comes back. See operator.Passing.
+// feeds an aggregate on the other. Old values that the join computes would then count twice, and an
+// expired row would come back. See operator.Passing.
+//
+// Build asks for a store on most joins that would compute such old values. The releases have
+// accepted the others, and a new store would lack their rows. So they get operator.SentRows.
 
-// tableSide is one of the two sides of a join of tables.
-type tableSide struct {
-	join  *tableInfo
-	index int
+// passingNeeds says what joins need to know of the updates of a stored table.
+type passingNeeds struct {
+	isWatched bool
+	watchers  []func(*wiring) any // return an operator.Watcher
 }
 
-// passingKey names an operator.Passing in wiring.built. Without a base it names the Arrivals.
-type passingKey struct {
-	base *tableInfo
-	side tableSide
-}
-
-// findPassing fills tableInfo.passesTo.
-func (b *Builder) findPassing() {
-	for _, t := range b.tables {
-		t.passesTo = nil // an earlier Build may have set it
+// watchUpdates tells the tables before a join what it needs to know. watcher returns its SentRows.
+func (t *tableInfo) watchUpdates(watcher func(*wiring) any) {
+	bases := slices.Concat(t.sides[0].bases(), t.sides[1].bases())
+	for i, side := range t.sides {
+		other := t.sides[1-i]
+		before := graph.Walk(func(n *node) []*node { return n.parents }, other.sends)
+		for _, base := range side.bases() {
+			hasTTL := base.rows != nil && base.rows.decl.TTL > 0
+			if hasTTL && slices.Contains(before, base.sends) && !slices.Contains(other.bases(), base) {
+				base.isWatched = true
+			}
+		}
 	}
-	for _, t := range b.tables {
-		for i, side := range t.sides {
-			other := t.sides[1-i]
-			before := graph.Walk(func(n *node) []*node { return n.parents }, other.sends)
-			bases := slices.DeleteFunc(side.bases(), func(x *tableInfo) bool { return slices.Contains(other.bases(), x) })
-			reachesBoth := func(x *tableInfo) bool {
-				return slices.Contains(before, x.sends) && (t.computesOld() || x.rows != nil && x.rows.decl.TTL > 0)
-			}
-			if !slices.ContainsFunc(bases, reachesBoth) {
-				continue
-			}
-			for _, base := range bases { // all of them, so that the side knows whose update it gets
-				if to := (tableSide{t, i}); !slices.Contains(base.passesTo, to) {
-					base.passesTo = append(base.passesTo, to)
-				}
-			}
+	if t.keepsSentRows() {
+		for _, base := range bases {
+			base.isWatched, base.watchers = true, append(base.watchers, watcher)
 		}
 	}
 }
 
-func (w *wiring) arrivals(at tableSide) *operator.Arrivals {
-	key := passingKey{side: at}
-	if w.built[key] == nil {
-		w.built[key] = &operator.Arrivals{}
-	}
-	return w.built[key].(*operator.Arrivals)
-}
+func (t *tableInfo) keepsSentRows() bool { return t.computesOld() && t.readsAhead() }
 
-// passing returns the update of a table as a side knows it in a task.
-func passing[K comparable, V any](w *wiring, of *tableInfo, to tableSide) *operator.Passing[K, V] {
-	key := passingKey{of, to}
+// passingOf returns the update that a table is sending in a task.
+func passingOf[K comparable, V any](w *wiring, of *tableInfo) *operator.Passing[K, V] {
+	key := &of.passingNeeds
 	if w.built[key] == nil {
-		w.built[key] = &operator.Passing[K, V]{Side: w.arrivals(to)}
+		w.built[key] = &operator.Passing[K, V]{}
 	}
 	return w.built[key].(*operator.Passing[K, V])
 }
@@ -71,28 +57,34 @@ func passing[K comparable, V any](w *wiring, of *tableInfo, to tableSide) *opera
 func notePassing[K comparable, V any](
 	at *typedNode[K, operator.Change[V]], of *tableInfo, keys func(*wiring) serde.Serde[K],
 ) {
+	if at.around != nil {
+		return // the table is a view of the one that has the outlet
+	}
 	at.around = func(w *wiring, next any) any {
-		for _, to := range of.passesTo {
-			p := passing[K, V](w, of, to)
-			p.Keys, next = keys(w), p.Send(next.(engine.Receive[K, operator.Change[V]]))
+		if !of.isWatched {
+			return next
 		}
-		return next
+		p := passingOf[K, V](w, of)
+		p.Keys = keys(w)
+		for _, watcher := range of.watchers {
+			p.Joins = append(p.Joins, watcher(w).(operator.Watcher[K]))
+		}
+		return p.Send(next.(engine.Receive[K, operator.Change[V]]))
 	}
 }
 
-// withPassing corrects the lookup of a table, if it is made for the partners of such a side.
+// withPassing corrects the lookup of a table, if it is made for a join of tables.
 func withPassing[K comparable, V any](w *wiring, of *tableInfo, rows operator.Lookup[K, V]) operator.Lookup[K, V] {
-	if !slices.Contains(of.passesTo, w.partner) {
+	if !of.isWatched || !w.asSent {
 		return rows
 	}
-	return passing[K, V](w, of, w.partner).Lookup(rows, w.partner.join.computesOld())
+	return passingOf[K, V](w, of).Lookup(rows)
 }
 
-// noteArrivals returns a function that notes the updates of such a side, and passes them to next.
-func noteArrivals[K comparable, V any](w *wiring, at tableSide, next engine.Receive[K, V]) engine.Receive[K, V] {
-	passes := func(base *tableInfo) bool { return slices.Contains(base.passesTo, at) }
-	if !slices.ContainsFunc(at.join.sides[at.index].bases(), passes) {
-		return next
+// sentRows returns the rows that a join keeps in a task while an update passes.
+func (m *tableJoin[K, V, V2, R]) sentRows(w *wiring) *operator.SentRows[K, R] {
+	if w.built[m] == nil {
+		w.built[m] = &operator.SentRows[K, R]{Rows: side[K, R]{lookup: m.lookup}.partner(w)}
 	}
-	return operator.NoteArrivals(w.arrivals(at), next)
+	return w.built[m].(*operator.SentRows[K, R])
 }

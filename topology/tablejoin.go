@@ -98,20 +98,23 @@ func (m *tableJoin[K, V, V2, R]) lookup(w *wiring) operator.Lookup[K, R] {
 
 // attach adds the operators of the join. of returns the store of the joined rows.
 func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operator.DerivedTable[K, R]) {
-	left, right := tableSide{info, 0}, tableSide{info, 1}
 	m.left.at.attach(m.leftNode.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		return noteArrivals(w, left, operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w, right),
-			info.computesOld(), info.readsAhead() && !info.computesOld(), m.leftNode.receive(w)))
+		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), info.computesOld(), info.readsAhead(),
+			m.leftNode.receive(w))
 	})
 	m.right.at.attach(m.rightNode.node, func(w *wiring) engine.Receive[K, operator.Change[V2]] {
-		return noteArrivals(w, right, operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w, left),
-			info.computesOld(), m.left.info.isDelayed(), m.rightNode.receive(w)))
+		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), info.computesOld(),
+			m.left.info.isDelayed(), m.rightNode.receive(w))
 	})
 	for _, p := range []*typedNode[K, operator.Change[R]]{m.leftNode, m.rightNode} {
 		p.attach(m.out.node, func(w *wiring) engine.Receive[K, operator.Change[R]] {
+			if info.keepsSentRows() {
+				return m.sentRows(w).Send(m.out.receive(w))
+			}
 			return operator.StoreRows(w.task, m.out.run, of(w), m.out.receive(w))
 		})
 	}
+	m.out.b.later = append(m.out.b.later, func() { info.watchUpdates(func(w *wiring) any { return m.sentRows(w) }) })
 }
 
 // joinNames returns the labels of the three nodes of a join of tables. They are numbered as in

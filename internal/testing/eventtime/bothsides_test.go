@@ -1,8 +1,12 @@
 package eventtime
 
 import (
+	"cmp"
+	"flag"
 	"fmt"
+	"hash/crc32"
 	"maps"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,6 +59,11 @@ func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 		"two cogroups": func(b *topology.Builder, rows rowTable) rowTable {
 			first, second := cogroupOf(b, "first", rows), cogroupOf(b, "second", rows)
 			return first.Join(rows, concat).Join(second, func(a, b string) string { return b + a[len(b):] })
+		},
+		"two cogroups, table first": func(b *topology.Builder, rows rowTable) rowTable {
+			side := rows.MapValues(same)
+			first, second := cogroupOf(b, "first", rows), cogroupOf(b, "second", rows)
+			return first.Join(side, concat).Join(second, func(a, b string) string { return b + a[len(b):] })
 		},
 		"both mapped": func(b *topology.Builder, rows rowTable) rowTable {
 			rows = rows.MapValues(same)
@@ -115,6 +124,7 @@ func TestJoinOfAWindowedCogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 		b.Default(serde.String())
 		add, hours := func(_, v, all string) string { return all + v }, window.Tumbling(time.Hour)
 		rows := b.Stream(in).GroupByKey().Windowed(hours).Reduce("rows", func(_, v string) string { return v })
+		topology.WindowKeyedTable(rows) // it shares the outlet
 		updates := rows.Stream().ByKey(func(_ window.Key[string], v string) string { return v })
 		b.Stream(other).GroupByKey().Cogroup(add).And(updates.GroupByKey(), add).Windowed(hours).
 			Aggregate("both", serde.String()).Join(rows, concat).
@@ -175,3 +185,117 @@ func TestBuildAcceptsJoinsWithACogroupThatWereRight(t *testing.T) {
 			GroupByKey().Reduce("last", many, func(_, v string) string { return v }).LeftJoin(rows, first).To(out)
 	})
 }
+
+// drawnTable is a table of a random topology. want computes a row from those of earlier tables.
+type drawnTable struct {
+	rowTable
+	want func(rows []string) string // "" is no row; nil if the table has rows of its own
+}
+
+// drawTable adds a table that comes from some of the earlier ones.
+func drawTable(b *topology.Builder, random *rand.Rand, all []drawnTable) (drawnTable, string) {
+	i, j, name := random.IntN(len(all)), random.IntN(len(all)), fmt.Sprint("t", len(all))
+	short := func(s string) string { return fmt.Sprint(crc32.ChecksumIEEE([]byte(s)) % 1000) }
+	isKept := func(_, v string) bool { return len(v) > 0 && v[len(v)-1]%3 > 0 }
+	pair := func(l, r *string) string { return short(*cmp.Or(l, new("")) + "+" + *cmp.Or(r, new(""))) }
+	joined := func(keepsLeft, keepsRight bool) func([]string) string {
+		return func(rows []string) string {
+			if rows[i]+rows[j] == "" || rows[i] == "" && !keepsRight || rows[j] == "" && !keepsLeft {
+				return ""
+			}
+			return pair(&rows[i], &rows[j])
+		}
+	}
+	from, kind := all[i].rowTable, random.IntN(8)
+	story := fmt.Sprintf("%s = kind %d of t%d, t%d", name, kind, i, j)
+	switch kind {
+	case 0:
+		return drawnTable{from.Filter(isKept), func(rows []string) string {
+			if !isKept("", rows[i]) {
+				return ""
+			}
+			return rows[i]
+		}}, story
+	case 1, 2, 3:
+		changes := from.Changes(func(_ string, c topology.Change[string]) string { return pair(c.New, nil) })
+		if kind > 1 {
+			changes = from.Stream()
+		}
+		add := func(_, v, all string) string { return short(all + v) }
+		return drawnTable{rowTable: b.Stream(other).GroupByKey().Cogroup(add).And(changes.GroupByKey(), add).
+			Aggregate(name, serde.String(), many)}, story
+	case 4:
+		return drawnTable{from.LeftJoin(all[j].rowTable, func(l string, r *string) string { return pair(&l, r) }),
+			joined(true, false)}, story
+	case 5:
+		return drawnTable{from.OuterJoin(all[j].rowTable, pair), joined(true, true)}, story
+	}
+	inner := from.Join(all[j].rowTable, func(l, r string) string { return pair(&l, &r) })
+	return drawnTable{inner, joined(false, false)}, story
+}
+
+// Each table must end with the rows that follow from those before it, and each row must count once.
+func TestRandomJoinsWithCogroupsEndWithTheRightRows(t *testing.T) {
+	accepted := 0
+	for seed := range uint64(*joinSeeds) {
+		b, random := topology.New(), rand.New(rand.NewPCG(seed, 0))
+		b.Default(serde.String())
+		var first rowTable
+		if b.Stream(other).To(topic("events")); seed%2 == 0 {
+			first = b.Table("t0", in, many)
+		} else {
+			first = b.Table("t0", in, store.TTL(time.Minute))
+		}
+		all, stories := []drawnTable{{rowTable: first}}, []string(nil)
+		for range 2 + random.IntN(4) {
+			next, story := drawTable(b, random, all)
+			all, stories = append(all, next), append(stories, story)
+		}
+		for i, x := range all {
+			x.To(topic(fmt.Sprint("rows", i)))
+		}
+		isCounted := random.IntN(4) > 0
+		if isCounted {
+			countValues(all[len(all)-1].rowTable, "n")
+		}
+		top, err := b.Build()
+		if err != nil {
+			continue
+		}
+		accepted++
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			d, at := topologytest.New(t, top, topologytest.Partitions(1)), 0
+			for range 20 {
+				at += []int{1, 1, 1, 70}[random.IntN(4)]
+				switch key := fmt.Sprint(random.IntN(2)); random.IntN(6) {
+				case 0:
+					d.Input(in).SendNullAt(second(at), key)
+				case 1, 2:
+					d.Input(other).SendAt(second(at), key, fmt.Sprint(at))
+				default:
+					d.Input(in).SendAt(second(at), key, fmt.Sprint(at))
+				}
+				d.CatchUp()
+			}
+			counts := map[string]int{}
+			for _, key := range []string{"0", "1"} {
+				var rows []string
+				for i, x := range all {
+					rows = append(rows, d.Output(topic(fmt.Sprint("rows", i))).Map()[key])
+					if x.want != nil && x.want(rows) != rows[i] {
+						t.Fatalf("%q: the rows of key %s are %q, want %q last", stories, key, rows, x.want(rows))
+					}
+				}
+				counts[rows[len(rows)-1]]++
+			}
+			if delete(counts, ""); isCounted && countsIn(d) != fmt.Sprint(counts) {
+				t.Errorf("%q: the counts are %v, want %v", stories, countsIn(d), counts)
+			}
+		})
+	}
+	if accepted < *joinSeeds/4 {
+		t.Errorf("Build accepts only %d of %d topologies", accepted, *joinSeeds)
+	}
+}
+
+var joinSeeds = flag.Int("joins", 400, "how many random topologies with joins of tables are drawn")
