@@ -1,10 +1,16 @@
 package exactlyonce
 
 import (
+	"context"
+	"net"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -20,5 +26,43 @@ func TestOldTransactionsOnANewBrokerUseOldRequests(t *testing.T) {
 	c.take(t.Context(), "a")
 	if want(t, c.d.Commit(t.Context()), Committed); old.Hits() != 1 {
 		t.Error("TxnOffsetCommit was not sent in version 4")
+	}
+}
+
+// The client's loop that produces takes no backoff after an InitProducerID has failed. This client
+// takes none at all, so only the hook can slow it down.
+func TestClientPausesAfterARefusedConnection(t *testing.T) {
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer broker.Close()
+	var isDown atomic.Bool
+	var refused atomic.Int64
+	broker.ControlKey(int16(kmsg.InitProducerID), func(kmsg.Request) (kmsg.Response, error, bool) {
+		broker.KeepControl()
+		isDown.Store(true)
+		return nil, syscall.ECONNRESET, true
+	})
+	cl, err := kgo.NewClient(kgo.SeedBrokers(broker.ListenAddrs()...), kgo.TransactionalID("id"),
+		kgo.WithHooks(&connectionWatch{}), kgo.RetryBackoffFn(func(int) time.Duration { return 0 }),
+		kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if isDown.Load() {
+				refused.Add(1)
+				return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+			}
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	began := time.Now()
+	if _, _, err := cl.ProducerID(t.Context()); err == nil {
+		t.Fatal("a broker that is down has given a producer id")
+	}
+	// A slow machine only makes it longer. Connections to the seed and to the broker may overlap.
+	if n, took := refused.Load(), time.Since(began); n < 5 || took < time.Duration(n)*5*time.Millisecond {
+		t.Errorf("%d connections were refused within %v", n, took)
 	}
 }

@@ -51,7 +51,10 @@ type connectionWatch struct {
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (w *connectionWatch) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	w.note(b, err)
+	if w.note(b, err); err != nil {
+		// A client that needs a producer id from a broker that is down asks again without a pause.
+		time.Sleep(backoff(1))
+	}
 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
