@@ -73,7 +73,7 @@ func (b *batch) partialMatch(a rec, others []rec, isOrdered bool) {
 		w := exactly(rec{name: a.name, value: leftPair(a.value, nil), time: deadline}).at(deadline + 1)
 		b.expect(w.optionalIf(len(found) > 0 || mayBeEnded || b.mayBeDropped(a.time, a.time)))
 	case !b.uses("ThenNot") && len(found) > 0:
-		w := want{due: always, isOptional: !isAnswered || !b.uses("Overlap")}
+		w := want{due: always, isSorted: true, isOptional: !isAnswered || !b.uses("Overlap")}
 		if isOrdered {
 			found = found[:1]
 		}

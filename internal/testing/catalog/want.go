@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -15,6 +16,7 @@ type want struct {
 	isOptional bool
 	isTimeless bool  // its time depends on order
 	due        int64 // it must have come once the operator's clock is here
+	isSorted   bool  // the options are in the order of their times
 	isEarlyToo bool  // it may also come before it is due
 	gone       int64 // a row must have been deleted once the clock is here; 0 if it stays
 }
@@ -37,7 +39,12 @@ func (w want) isCertain() bool { return len(w.options) == 1 && w.most == nil && 
 
 // fits compares a result with the options. If records may have counted twice, sums may be larger.
 func (w want) fits(r rec, mayRepeat bool) bool {
-	for _, least := range w.options {
+	options := w.options
+	if w.isSorted && !w.isTimeless && w.most == nil { // there can be thousands
+		from := func(t int64) int { return sort.Search(len(options), func(i int) bool { return options[i].time >= t }) }
+		options = options[from(r.time):from(r.time+1)]
+	}
+	for _, least := range options {
 		most := least
 		if w.most != nil {
 			most = *w.most
@@ -102,14 +109,21 @@ func match(wants []want, results []rec, mayRepeat bool, counts func(want) bool) 
 		}
 	}
 	extra = -1
+	type look struct {
+		place
+		value int64
+	}
+	known := map[look][]int{} // joins of a stream with itself send many equal results
 	for i, r := range results {
-		for _, t := range []int64{r.time, always} {
-			for _, j := range index[place{r.name, t}] {
+		key := look{place{r.name, r.time}, r.value}
+		if known[key] == nil {
+			for _, j := range slices.Concat(index[key.place], index[place{r.name, always}]) {
 				if wants[j].fits(r, mayRepeat) {
-					m.fitting[i] = append(m.fitting[i], j)
+					known[key] = append(known[key], j)
 				}
 			}
 		}
+		m.fitting[i] = known[key]
 		for _, j := range m.fitting[i] {
 			if m.fits[j]++; mayRepeat {
 				m.resultOf[j] = i
