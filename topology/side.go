@@ -17,7 +17,8 @@ type side[K comparable, V any] struct {
 }
 
 // partner returns the lookup with which an update of the other side finds its partner. The lookup
-// still finds a row that has expired, until its delete has reached the join.
+// still finds a row that has expired, until its delete has reached the join. withPassing has the
+// exception.
 //
 // Example: left row L and right row R are joined. R expires, and L is deleted before the delete of
 // R is sent. If the delete of L did not find R, it would not delete the joined row. The delete of R

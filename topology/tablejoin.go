@@ -104,7 +104,7 @@ func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operat
 	})
 	m.right.at.attach(m.rightNode.node, func(w *wiring) engine.Receive[K, operator.Change[V2]] {
 		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), info.computesOld(),
-			m.left.info.isDelayed(), m.rightNode.receive(w))
+			m.left.info.isDelayed() || info.keepsSentRows(), m.rightNode.receive(w))
 	})
 	for _, p := range []*typedNode[K, operator.Change[R]]{m.leftNode, m.rightNode} {
 		p.attach(m.out.node, func(w *wiring) engine.Receive[K, operator.Change[R]] {

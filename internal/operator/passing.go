@@ -2,8 +2,10 @@ package operator
 
 import (
 	"bytes"
+	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -48,12 +50,19 @@ func (p *Passing[K, V]) Send(next engine.Receive[K, Change[V]]) engine.Receive[K
 // Lookup corrects a Lookup of the table. It does not find a row whose delete is being sent, as for
 // any other delete. In Watcher.begin, it finds the old row.
 func (p *Passing[K, V]) Lookup(rows Lookup[K, V]) Lookup[K, V] {
+	own := func(v V) V { return v }
+	if plan := deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() {
+		own = func(v V) V { // functions may change it, and they get the old row again with the update
+			plan.Copy(reflect.ValueOf(&v).Elem())
+			return v
+		}
+	}
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok, done := rows(r, k)
 		switch {
 		case !p.isSet || !isSameKey(p.Keys, p.key, k):
 		case p.showsOld:
-			v, ok = p.change.Old, p.change.HasOld
+			v, ok = own(p.change.Old), p.change.HasOld
 		case !p.change.HasNew:
 			v, ok = p.change.New, false
 		}

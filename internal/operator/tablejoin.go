@@ -119,7 +119,8 @@ func joinUpdates[K comparable, V, V2, R any](
 		if old {
 			out.Old, out.HasOld, _ = row(nil, Row[V]{c.Old, c.HasOld}, partner)
 		}
-		if !done && !out.HasOld {
+		hasSentRows := old && sendsDeletes // they know the true old value
+		if !done && !out.HasOld && !hasSentRows {
 			return // otherwise the row is deleted, because its old value could not be computed later
 		}
 		ts := r.Time

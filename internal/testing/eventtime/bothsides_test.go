@@ -98,6 +98,40 @@ func TestTwoJoinsWithCogroupsCountARowOnce(t *testing.T) {
 	}
 }
 
+func TestJoinWithACogroupTakesOutARowWhoseFunctionFails(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		config := w.Config("app")
+		config.OnProcessError = topology.Skip
+		w.SendAtOnce(record("in", "k", "x", past), record("in", "k", "bad", past))
+		w.Start(builder(func(b *topology.Builder) {
+			b.Default(serde.String())
+			rows := b.Table("rows", in, many)
+			countValues(cogroupOf(b, "both", rows).Join(rows, func(a, b string) string {
+				if strings.Contains(a+b, "bad") {
+					panic("a bad row")
+				}
+				return concat(a, b)
+			}), "n")
+		}), config)
+		if w.Wait(20 * time.Second); !strings.HasSuffix(w.valuesOf("x+x"), "1 0") {
+			w.T.Errorf("the counts of the first row are %q", w.valuesOf("x+x"))
+		}
+	})
+}
+
+func TestJoinWithACogroupLetsFunctionsChangeOldRows(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		rows := b.Table("rows", topology.NewTopic("in", serde.String(), serde.JSON[[]string]()), many)
+		marked := rows.MapValues(func(v []string) string { v[0] += "!"; return v[0] })
+		countValues(cogroupOf(b, "both", rows.MapValues(func([]string) string { return "c" })).Join(marked, concat), "n")
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	if feed(d, record("in", "k", `["x"]`, past), record("in", "k", `["y"]`, past)); countsIn(d) != "map[cc+y!:1]" {
+		t.Errorf("the counts are %v", countsIn(d))
+	}
+}
+
 // looseKey cannot be compared with ==, if its field holds a slice.
 type looseKey struct{ Parts any }
 
