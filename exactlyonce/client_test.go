@@ -58,11 +58,13 @@ func TestClientPausesAfterARefusedConnection(t *testing.T) {
 	}
 	defer cl.Close()
 	began := time.Now()
-	if _, _, err := cl.ProducerID(t.Context()); err == nil {
-		t.Fatal("a broker that is down has given a producer id")
+	for tries := 0; tries < 100 && refused.Load() < 20; tries++ {
+		if _, _, err := cl.ProducerID(t.Context()); err == nil {
+			t.Fatal("a broker that is down has given a producer id")
+		}
 	}
 	// A slow machine only makes it longer. Connections to the seed and to the broker may overlap.
-	if n, took := refused.Load(), time.Since(began); n < 5 || took < time.Duration(n)*5*time.Millisecond {
+	if n, took := refused.Load(), time.Since(began); n < 20 || took < time.Duration(n)*5*time.Millisecond {
 		t.Errorf("%d connections were refused within %v", n, took)
 	}
 }
