@@ -35,13 +35,22 @@ func sequence(b *batch) {
 		if isOrdered && !b.uses("Overlap") && !b.uses("ThenNot") && b.disjointMatches(group) {
 			continue
 		}
+		known := map[rec][]want{} // without an order, equal records expect the same; there can be thousands
 		for i, a := range group {
 			others := group
 			if isOrdered {
 				others = group[i+1:]
 			}
-			if opens(a.value) {
-				b.partialMatch(a, others, isOrdered && !b.isExcepted())
+			if !opens(a.value) {
+				continue
+			}
+			wants, isKnown := known[a.withoutOrigin()]
+			if isOrdered || !isKnown {
+				wants = b.partialMatch(a, others, isOrdered && !b.isExcepted())
+				known[a.withoutOrigin()] = wants
+			}
+			for _, w := range wants {
+				b.expect(w)
 			}
 		}
 	}
@@ -60,9 +69,9 @@ func (b *batch) isInTime(r, a rec) bool {
 	return !b.isExcepted() && r.time+b.lagIn <= a.time+b.horizon()
 }
 
-// partialMatch expects the result of the match that a begins. others may come after a. If isOrdered
-// is set, they do, in this order.
-func (b *batch) partialMatch(a rec, others []rec, isOrdered bool) {
+// partialMatch returns the result of the match that a begins, if there can be one. others may come
+// after a. If isOrdered is set, they do, in this order.
+func (b *batch) partialMatch(a rec, others []rec, isOrdered bool) []want {
 	found := where(others, func(r rec) bool { return b.reaches(r, a) })
 	isAnswered := isOrdered && slices.ContainsFunc(found, func(r rec) bool { return b.isInTime(r, a) })
 	switch deadline := a.time + b.horizon(); {
@@ -71,7 +80,7 @@ func (b *batch) partialMatch(a rec, others []rec, isOrdered bool) {
 			return opens(r.value) && r.time < a.time && a.time <= r.time+b.horizon()
 		})
 		w := exactly(rec{name: a.name, value: leftPair(a.value, nil), time: deadline}).at(deadline + 1)
-		b.expect(w.optionalIf(len(found) > 0 || mayBeEnded || b.mayBeDropped(a.time, a.time)))
+		return []want{w.optionalIf(len(found) > 0 || mayBeEnded || b.mayBeDropped(a.time, a.time))}
 	case !b.uses("ThenNot") && len(found) > 0:
 		w := want{due: always, isSorted: true, isOptional: !isAnswered || !b.uses("Overlap")}
 		if isOrdered {
@@ -80,8 +89,9 @@ func (b *batch) partialMatch(a rec, others []rec, isOrdered bool) {
 		for _, r := range byTime(found) {
 			w.options = append(w.options, r.with(innerPair(a.value, r.value)))
 		}
-		b.expect(w)
+		return []want{w}
 	}
+	return nil
 }
 
 // disjointMatches expects the matches of a key without Overlap: an answer completes the oldest
