@@ -86,8 +86,11 @@ func (b *batch) partialMatch(a rec, others []rec, isOrdered bool) []want {
 		if isOrdered {
 			found = found[:1]
 		}
+		isTaken := map[rec]bool{}
 		for _, r := range byTime(found) {
-			w.options = append(w.options, r.with(innerPair(a.value, r.value)))
+			if r = r.with(innerPair(a.value, r.value)); !isTaken[r] || len(w.options) == 1 { // one would be certain
+				w.options, isTaken[r] = append(w.options, r), true
+			}
 		}
 		return []want{w}
 	}
