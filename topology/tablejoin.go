@@ -109,7 +109,7 @@ func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operat
 	for _, p := range []*typedNode[K, operator.Change[R]]{m.leftNode, m.rightNode} {
 		p.attach(m.out.node, func(w *wiring) engine.Receive[K, operator.Change[R]] {
 			if info.keepsSentRows() {
-				return m.sentRows(w).Send(m.out.receive(w))
+				return m.sentRows(w).Send(info.needsDeletes, m.out.receive(w))
 			}
 			return operator.StoreRows(w.task, m.out.run, of(w), m.out.receive(w))
 		})

@@ -111,7 +111,8 @@ func (s *SentRows[K, V]) begin(k K, keys serde.Serde[K]) {
 func (s *SentRows[K, V]) end() { s.open = slices.Delete(s.open, len(s.open)-1, len(s.open)) }
 
 // Send returns a function that sets the old values of the join's updates, and passes them to next.
-func (s *SentRows[K, V]) Send(next engine.Receive[K, Change[V]]) engine.Receive[K, Change[V]] {
+// It passes the delete of a row that was never sent only if sendsAll is set.
+func (s *SentRows[K, V]) Send(sendsAll bool, next engine.Receive[K, Change[V]]) engine.Receive[K, Change[V]] {
 	return func(r *engine.Rec, k K, c Change[V]) {
 		if sent := s.find(k); sent != nil {
 			c.Old, c.HasOld = sent.Value, sent.Exists
@@ -119,6 +120,8 @@ func (s *SentRows[K, V]) Send(next engine.Receive[K, Change[V]]) engine.Receive[
 				sent.Value, _, sent.Exists, _ = s.Rows(nil, k)
 			}
 		}
-		next(r, k, c)
+		if c.HasOld || c.HasNew || sendsAll {
+			next(r, k, c)
+		}
 	}
 }

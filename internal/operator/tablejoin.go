@@ -71,7 +71,7 @@ func JoinLeft[K comparable, L, Rt, R any](
 // JoinRight returns the function that handles updates of the right table of a join. leftIsDelayed
 // reports that updates of the left table are held until the commit. A record may have joined a left
 // row before the row was held. After that, lookups do not find the left row until the commit. So
-// the delete of the right row is sent without a partner.
+// the delete of the right row is sent without a partner. A join with SentRows needs that too.
 func JoinRight[K comparable, L, Rt, R any](
 	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], old, leftIsDelayed bool,
 	next engine.Receive[K, Change[R]],

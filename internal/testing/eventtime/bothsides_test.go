@@ -124,11 +124,27 @@ func TestJoinWithACogroupLetsFunctionsChangeOldRows(t *testing.T) {
 		b.Default(serde.String())
 		rows := b.Table("rows", topology.NewTopic("in", serde.String(), serde.JSON[[]string]()), many)
 		marked := rows.MapValues(func(v []string) string { v[0] += "!"; return v[0] })
+		countValues(marked, "marked")
 		countValues(cogroupOf(b, "both", rows.MapValues(func([]string) string { return "c" })).Join(marked, concat), "n")
 	})
 	d := topologytest.New(t, top, topologytest.Partitions(1))
-	if feed(d, record("in", "k", `["x"]`, past), record("in", "k", `["y"]`, past)); countsIn(d) != "map[cc+y!:1]" {
+	feed(d, record("in", "k", `["x"]`, past), record("in", "k", `["y"]`, past))
+	if countsIn(d) != "map[cc+y!:1 y!:1]" {
 		t.Errorf("the counts are %v", countsIn(d))
+	}
+}
+
+func TestJoinWithACogroupSendsNoDeleteOfARowThatItNeverHad(t *testing.T) {
+	top := build(t, func(b *topology.Builder) {
+		b.Default(serde.String())
+		rows := b.Table("rows", in, many)
+		cogroupOf(b, "both", rows).Join(rows, concat).
+			Changes(func(string, topology.Change[string]) string { return "changed" }).To(out)
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(1))
+	d.Input(in).SendNullAt(past, "absent")
+	if feed(d, record("in", "k", "x", past)); fmt.Sprint(d.Output(out).Map()) != "map[k:changed]" {
+		t.Errorf("the changes are %v", d.Output(out).Map())
 	}
 }
 
