@@ -47,15 +47,22 @@ func (d *Driver) end(ctx context.Context, req request, try kgo.TransactionEndTry
 // connectionWatch is a hook of the client. It tells end why EndTxn gets no answer.
 type connectionWatch struct {
 	report atomic.Pointer[context.CancelCauseFunc] // nil unless EndTxn is under way
+	client atomic.Pointer[kgo.Client]              // the newest; its Close ends a pause
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (w *connectionWatch) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if w.note(b, err); err != nil {
-		// A client that needs a producer id from a broker that is down asks again without a pause.
-		time.Sleep(backoff(1))
+	if w.note(b, err); err == nil {
+		return
+	}
+	select { // a client that needs a producer id from a broker that is down asks again without a pause
+	case <-time.After(backoff(1)):
+	case <-w.client.Load().Context().Done():
 	}
 }
+
+// OnNewClient implements kgo.HookNewClient.
+func (w *connectionWatch) OnNewClient(cl *kgo.Client) { w.client.Store(cl) }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.
 func (w *connectionWatch) OnBrokerE2E(b kgo.BrokerMetadata, key int16, e kgo.BrokerE2E) {
