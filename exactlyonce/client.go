@@ -94,7 +94,6 @@ func (d *Driver) newClient(hasVersion2 bool) error {
 		return fmt.Errorf("%w: %w", errOptions, err)
 	}
 	d.cl, d.topics = cl, producedTopics{}
-	d.waiting.client.Store(cl)
 	return nil
 }
 

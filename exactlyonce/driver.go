@@ -29,17 +29,11 @@ type Driver struct {
 
 	connections connectionWatch
 
-	waiting  waiting
+	isAsking atomic.Bool // run is asking brokers
 	identity Identity
 	offsets  []Offset // the offsets of this cycle
 	stamp    uint64   // number of the last transaction with offsets; starts at a random number
 	stamped  bool     // offsets has the stamp in its metadata
-}
-
-// waiting has what IsWaiting needs.
-type waiting struct {
-	cycle  atomic.Bool                // run is asking brokers
-	client atomic.Pointer[kgo.Client] // the same as Driver.cl
 }
 
 // producer identifies the producer of the open transaction.
@@ -102,8 +96,8 @@ func (d *Driver) Client() *kgo.Client { return d.cl }
 // IsWaiting reports whether the worker may be waiting for brokers: to begin or end a transaction,
 // or to send records. Any goroutine may call it.
 func (d *Driver) IsWaiting() bool {
-	cl := d.waiting.client.Load()
-	return d.waiting.cycle.Load() || cl != nil && cl.BufferedProduceRecords() > 0
+	cl := d.connections.client.Load()
+	return d.isAsking.Load() || cl != nil && cl.BufferedProduceRecords() > 0
 }
 
 // Produce sends a record in the worker's transaction. The first record begins the transaction.
@@ -202,8 +196,8 @@ func (d *Driver) cycle(ctx context.Context, ev event) Outcome {
 
 // run passes events to the machine and performs its actions until the cycle ends.
 func (d *Driver) run(ctx context.Context, ev event) Outcome {
-	d.waiting.cycle.Store(true)
-	defer d.waiting.cycle.Store(false)
+	d.isAsking.Store(true)
+	defer d.isAsking.Store(false)
 	var took Outcome
 	for {
 		ev.now, ev.acked = time.Now(), d.deliveries.acked.Load()

@@ -47,7 +47,7 @@ func (d *Driver) end(ctx context.Context, req request, try kgo.TransactionEndTry
 // connectionWatch is a hook of the client. It tells end why EndTxn gets no answer.
 type connectionWatch struct {
 	report atomic.Pointer[context.CancelCauseFunc] // nil unless EndTxn is under way
-	client atomic.Pointer[kgo.Client]              // the newest; its Close ends a pause
+	client atomic.Pointer[kgo.Client]              // Driver.cl for other goroutines; its Close ends a pause
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
