@@ -16,6 +16,8 @@ const (
 	grid = 500
 	// mostRecords keeps a history short. The last burst may have more.
 	mostRecords = 240
+	// mostPaired replaces it where a join of streams feeds another, since each multiplies the records.
+	mostPaired = 80
 )
 
 // An ending says what makes the last results due.
@@ -46,7 +48,11 @@ func (w *writer) write(e ending) {
 	if w.IntN(4) == 0 { // as live records come
 		bursts, sizes, pauses = 10+w.IntN(20), []int{0, 1, 1, 2, 3}, []int64{50, 200, 500, 1000, 1000, 2000}
 	}
-	for i := 0; i < bursts && len(w.written) < mostRecords; i++ {
+	most := mostRecords
+	if w.JoinsPairs() {
+		most = mostPaired
+	}
+	for i := 0; i < bursts && len(w.written) < most; i++ {
 		b, before := Burst{Pause: ms(oneOf(w.Rand, pauses...))}, w.newest
 		w.eachPartition(func(n *node, p int) {
 			at := max(epoch, w.newest[n.first+p], newestOf(n.meet[p], &before))
@@ -56,7 +62,7 @@ func (w *writer) write(e ending) {
 			case x > 17 && w.sendOld && n.out != aVersioned:
 				at = max(epoch, at-w.Int64N(60)*grid)
 			}
-			w.append(&b, n, p, at, min(oneOf(w.Rand, sizes...), max(1, mostRecords-len(w.written))))
+			w.append(&b, n, p, at, min(oneOf(w.Rand, sizes...), max(1, most-len(w.written))))
 		})
 		w.Bursts = append(w.Bursts, b)
 	}

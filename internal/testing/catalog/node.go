@@ -62,6 +62,9 @@ func (n *node) input() string     { return "in-" + n.id }
 func (n *node) output() string    { return "out-" + n.id }
 func (n *node) via() string       { return "via-" + n.id }
 
+// IsOfToEach reports whether an output topic is written by Stream.ToEach.
+func IsOfToEach(topic string) bool { return strings.Contains(topic, "via-") }
+
 // chance is true for one of so many nodes.
 func (n *node) chance(what string, of uint64) bool { return hash(what, n.salt)%of == 0 }
 

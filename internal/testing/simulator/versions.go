@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
 // Some results depend on the order of records, so two versions of one build can differ and both be
@@ -171,12 +172,6 @@ func difference(topic string, a, b []*kgo.Record) (onlyA, onlyB int) {
 // followHeir decides what the oracle gets after a dual run.
 func (s *run) followHeir(h *handover) {
 	replaced, excused := h.judge(s.topics(isOutput), s.Case.IsBehind)
-	for _, topic := range replaced {
-		// A savepoint lacks the topics of ToEach. So it is not known which results came before it.
-		if _, isSaved := h.since[partition{topic: topic}]; h.since != nil && !isSaved {
-			excused = append(excused, topic)
-		}
-	}
 	s.versions.excused = append(s.versions.excused, excused...)
 	if len(replaced) > 0 {
 		s.tell("  the oracle gets the heir's own results of %s", strings.Join(replaced, ", "))
@@ -204,6 +199,12 @@ func (h *handover) judge(topics []string, isBehind func(topic, other string) boo
 	}
 	if !hasOwnOrder {
 		replaced = nil
+	}
+	for _, topic := range replaced {
+		// A savepoint lacks the topics of ToEach. So it is not known which results came before it.
+		if h.since != nil && catalog.IsOfToEach(topic) {
+			excused = append(excused, topic)
+		}
 	}
 	return replaced, excused
 }
