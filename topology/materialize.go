@@ -234,8 +234,12 @@ func (t *tableInfo) readsAheadByFirstInputs() bool {
 
 // readsStoreOf reports whether t comes from a store that is read to find a row of other.
 func (t *tableInfo) readsStoreOf(other *tableInfo) bool {
-	before := graph.Walk(func(n *node) []*node { return n.parents }, t.sends)
-	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return slices.Contains(before, base.node) })
+	return slices.ContainsFunc(other.bases(), func(base *tableInfo) bool { return t.comesFrom(base.node) })
+}
+
+// comesFrom reports whether records of a node can cause updates of t, by any input of a cogroup.
+func (t *tableInfo) comesFrom(n *node) bool {
+	return slices.Contains(graph.Walk(func(n *node) []*node { return n.parents }, t.sends), n)
 }
 
 // needDeletes sets needsDeletes for t and the tables before it, as far as they may be ahead. The

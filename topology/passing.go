@@ -6,6 +6,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -27,10 +28,9 @@ func (t *tableInfo) watchUpdates(watcher func(*wiring) any) {
 	bases := slices.Concat(t.sides[0].bases(), t.sides[1].bases())
 	for i, side := range t.sides {
 		other := t.sides[1-i]
-		before := graph.Walk(func(n *node) []*node { return n.parents }, other.sends)
 		for _, base := range side.bases() {
 			hasTTL := base.rows != nil && base.rows.decl.TTL > 0
-			if hasTTL && slices.Contains(before, base.sends) && !slices.Contains(other.bases(), base) {
+			if hasTTL && other.comesFrom(base.sends) && !slices.Contains(other.bases(), base) {
 				base.isWatched = true
 			}
 		}
@@ -44,8 +44,11 @@ func (t *tableInfo) watchUpdates(watcher func(*wiring) any) {
 
 func (t *tableInfo) keepsSentRows() bool { return t.computesOld() && t.readsAhead() }
 
-// passingOf returns the update that a table is sending in a task.
+// passingOf returns the update that a table is sending in a task; nil if no join needs to know it.
 func passingOf[K comparable, V any](w *wiring, of *tableInfo) *operator.Passing[K, V] {
+	if !of.isWatched {
+		return nil
+	}
 	key := &of.passingNeeds
 	if w.built[key] == nil {
 		w.built[key] = &operator.Passing[K, V]{}
@@ -61,10 +64,10 @@ func notePassing[K comparable, V any](
 		return // the table is a view of the one that has the outlet
 	}
 	at.around = func(w *wiring, next any) any {
-		if !of.isWatched {
+		p := passingOf[K, V](w, of)
+		if p == nil {
 			return next
 		}
-		p := passingOf[K, V](w, of)
 		p.Keys = keys(w)
 		for _, watcher := range of.watchers {
 			p.Joins = append(p.Joins, watcher(w).(operator.Watcher[K]))
@@ -78,7 +81,24 @@ func withPassing[K comparable, V any](w *wiring, of *tableInfo, rows operator.Lo
 	if !of.isWatched || !w.asSent {
 		return rows
 	}
-	return passingOf[K, V](w, of).Lookup(rows)
+	return passingOf[K, V](w, of).Lookup(rows, storedValues[V](w, of.rows.decl))
+}
+
+// storedValues returns the serde of a store's values as the store has it; nil if its rows have
+// another form.
+func storedValues[V any](w *wiring, d *state.Decl) serde.Serde[V] {
+	if len(d.ValueSerdes) != 1 {
+		return nil
+	}
+	s, ok := d.ValueSerdes[0].(serde.Serde[V])
+	if !ok {
+		return nil
+	}
+	use := serde.Owns
+	if d.Source != "" {
+		use = serde.Copies
+	}
+	return bindAt(w, s, graph.LogTopic(w.task.Env().App, d), false, use)
 }
 
 // sentRows returns the rows that a join keeps in a task while an update passes.

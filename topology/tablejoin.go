@@ -98,13 +98,17 @@ func (m *tableJoin[K, V, V2, R]) lookup(w *wiring) operator.Lookup[K, R] {
 
 // attach adds the operators of the join. of returns the store of the joined rows.
 func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operator.DerivedTable[K, R]) {
+	side := func(sendsDeletes bool) operator.TableSide {
+		return operator.TableSide{Old: info.computesOld(), HasSentRows: info.keepsSentRows(),
+			SendsDeletes: sendsDeletes || info.keepsSentRows()}
+	}
 	m.left.at.attach(m.leftNode.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), info.computesOld(), info.readsAhead(),
+		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), side(info.readsAhead()),
 			m.leftNode.receive(w))
 	})
 	m.right.at.attach(m.rightNode.node, func(w *wiring) engine.Receive[K, operator.Change[V2]] {
-		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), info.computesOld(),
-			m.left.info.isDelayed() || info.keepsSentRows(), m.rightNode.receive(w))
+		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), side(m.left.info.isDelayed()),
+			m.rightNode.receive(w))
 	})
 	for _, p := range []*typedNode[K, operator.Change[R]]{m.leftNode, m.rightNode} {
 		p.attach(m.out.node, func(w *wiring) engine.Receive[K, operator.Change[R]] {

@@ -203,8 +203,8 @@ func (t *windowTable[K, A]) running(w *wiring) (*operator.WindowAggregate[K, A],
 		if err != nil {
 			return nil, nil
 		}
-		s := operator.NewSessionAggregate(w.task, t.at.run,
-			operator.SessionAggregate[K, A]{WindowOutput: output, Rows: rows, Spec: t.spans.s})
+		s := operator.NewSessionAggregate(w.task, t.at.run, operator.SessionAggregate[K, A]{
+			WindowOutput: output, Rows: rows, Spec: t.spans.s, Passing: passingOf[window.Key[K], A](w, t.info)})
 		w.built[t] = s
 		return nil, s
 	}

@@ -2,9 +2,7 @@ package operator
 
 import (
 	"context"
-	"reflect"
 
-	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator/calls"
@@ -28,14 +26,10 @@ func LookUpAsync[K comparable, V, R any](
 		t.Fail("process", n, r, failure)
 	})
 	_, blocks := t.Sub.Blocks(n)
-	own := func(result R) R { return result }
-	plan := deep.For(reflect.TypeFor[R]())
-	isConsumed := plan == nil && !deep.IsShareable(reflect.TypeFor[R]())
-	if blocks && plan != nil && plan.HasReferences() {
-		own = func(result R) R { // it is sent again after an abort, and the next operators may change it
-			plan.Copy(reflect.ValueOf(&result).Elem())
-			return result
-		}
+	own := copier[R]() // a result is sent again after an abort, and the next operators may change it
+	isConsumed := own == nil
+	if isConsumed || !blocks {
+		own = func(result R) R { return result }
 	}
 	// f gets a copy, which other branches cannot change, and which is the same after a restart.
 	q, err := newCallQueue(t, n, in.Store, o, func(c *pendingCall) error {

@@ -25,17 +25,10 @@ type folded[V, A any] struct {
 // topic, and d is the store behind it.
 func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[A],
 	d *state.Decl, add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
-	copyOf := func(v V) V { return v }
-	if own, plan := new(V), deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() {
-		copyOf = func(v V) V {
-			*own = v
-			plan.Copy(reflect.ValueOf(own).Elem())
-			return *own
-		}
-		if addShared := add; !deep.IsShareable(reflect.TypeFor[A]()) {
-			// The partial may keep a part of the value, which other operators have too.
-			add = func(k K, v V, sum A) A { return addShared(k, copyOf(v), sum) }
-		}
+	copyOf := copierWith[V](nil)
+	if addShared := add; !deep.IsShareable(reflect.TypeFor[V]()) && !deep.IsShareable(reflect.TypeFor[A]()) {
+		// The partial may keep a part of the value, which other operators have too.
+		add = func(k K, v V, sum A) A { return addShared(k, copyOf(v), sum) }
 	}
 	var (
 		k         K

@@ -2,10 +2,8 @@ package operator
 
 import (
 	"bytes"
-	"reflect"
 	"slices"
 
-	"github.com/kolkstreams/kolk/internal/codec/deep"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
 )
@@ -30,39 +28,38 @@ type Watcher[K comparable] interface {
 
 // Send returns a function that notes each update of the table while next has it.
 func (p *Passing[K, V]) Send(next engine.Receive[K, Change[V]]) engine.Receive[K, Change[V]] {
-	return func(r *engine.Rec, k K, c Change[V]) {
-		outer, begun := *p, 0 // a row can expire while another one is sent
-		defer func() {
-			for _, j := range p.Joins[:begun] {
-				j.end()
-			}
-			*p = outer
-		}()
-		p.key, p.change, p.isSet, p.showsOld = k, c, !c.OnlyHistory, true
-		for ; begun < len(p.Joins); begun++ {
-			p.Joins[begun].begin(k, p.Keys)
+	return func(r *engine.Rec, k K, c Change[V]) { p.while(k, c, func() { next(r, k, c) }) }
+}
+
+// while notes an update while send runs.
+func (p *Passing[K, V]) while(k K, c Change[V], send func()) {
+	outer, begun := *p, 0 // a row can expire while another one is sent
+	defer func() {
+		for _, j := range p.Joins[:begun] {
+			j.end()
 		}
-		p.showsOld = false
-		next(r, k, c)
+		*p = outer
+	}()
+	p.key, p.change, p.isSet, p.showsOld = k, c, !c.OnlyHistory, true
+	for ; begun < len(p.Joins); begun++ {
+		p.Joins[begun].begin(k, p.Keys)
 	}
+	p.showsOld = false
+	send()
 }
 
 // Lookup corrects a Lookup of the table. It does not find a row whose delete is being sent, as for
-// any other delete. In Watcher.begin, it finds the old row.
-func (p *Passing[K, V]) Lookup(rows Lookup[K, V]) Lookup[K, V] {
-	own := func(v V) V { return v }
-	if plan := deep.For(reflect.TypeFor[V]()); plan != nil && plan.HasReferences() {
-		own = func(v V) V { // functions may change it, and they get the old row again with the update
-			plan.Copy(reflect.ValueOf(&v).Elem())
-			return v
-		}
-	}
+// any other delete. In Watcher.begin, it finds the old row. values is the store's serde, or nil.
+func (p *Passing[K, V]) Lookup(rows Lookup[K, V], values serde.Serde[V]) Lookup[K, V] {
+	own := copierWith(values) // functions may change the old row, and they get it again with the update
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok, done := rows(r, k)
 		switch {
 		case !p.isSet || !isSameKey(p.Keys, p.key, k):
 		case p.showsOld:
-			v, ok = own(p.change.Old), p.change.HasOld
+			if v, ok = p.change.Old, p.change.HasOld; ok {
+				v = own(v)
+			}
 		case !p.change.HasNew:
 			v, ok = p.change.New, false
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/rows"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // SessionAggregate is an aggregate for each key and session. Several streams may feed it.
@@ -17,6 +18,9 @@ type SessionAggregate[K comparable, A any] struct {
 	WindowOutput[K, A]
 	Rows state.Sessions[K, A]
 	Spec span.Sessions
+	// Passing is nil unless a join watches the updates. A merged session is in the store while the
+	// deletes of those that it replaces are sent. So its update counts as passing from then on.
+	Passing *Passing[window.Key[K], A]
 
 	isMutable bool // user functions can change aggregates in place
 	kept      *rows.Keeper
@@ -124,7 +128,12 @@ func AggregateSessions[K comparable, V, A any](
 			t.Drop(expired, r)
 			return
 		}
-		s.sendMerged(r, n, m, same)
+		if s.Passing == nil {
+			s.sendMerged(r, n, m, same)
+			return
+		}
+		c := Change[A]{Old: same.Old, HasOld: same.HasOld, New: m.sum, HasNew: m.isNull == nil || !m.isNull(m.sum)}
+		s.Passing.while(InWindow(k, m.start, m.end), c, func() { s.sendMerged(r, n, m, same) })
 	}
 }
 

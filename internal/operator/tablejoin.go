@@ -52,41 +52,42 @@ func (s *Copies[V]) Row(row Row[V]) *V {
 	return s.Of(row.Value)
 }
 
-// JoinLeft returns the function that handles updates of the left table of a join.
-//
-// old reports that the join is not stored but must send old values. They are computed from the old
-// values of the left table. If the join keeps left rows without a partner, the updates of the left
-// table must always have old values.
-//
-// readsAhead reports that both tables may come from the same table. Then one record may delete the
-// rows of both sides, and neither delete finds a partner. So the delete of the left row is sent
-// without a partner.
-func JoinLeft[K comparable, L, Rt, R any](
-	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], right Lookup[K, Rt], old, readsAhead bool,
-	next engine.Receive[K, Change[R]],
-) engine.Receive[K, Change[L]] {
-	return joinUpdates(t, n, joiner.New(), right, joiner.KeepLeft, joiner.KeepRight, old, readsAhead, next)
+// TableSide says how a join handles the updates of one of its tables.
+type TableSide struct {
+	// Old reports that the join is not stored but must send old values. They are computed from the
+	// old values of the table. If the join keeps the table's rows without a partner, its updates must
+	// always have old values.
+	Old bool
+	// HasSentRows reports that SentRows replace these old values by the true ones.
+	HasSentRows bool
+	// SendsDeletes reports that a delete is sent also if it finds no partner. One record may delete
+	// the rows of both sides. Or the partner was joined, and is now held until the commit.
+	SendsDeletes bool
 }
 
-// JoinRight returns the function that handles updates of the right table of a join. leftIsDelayed
-// reports that updates of the left table are held until the commit. A record may have joined a left
-// row before the row was held. After that, lookups do not find the left row until the commit. So
-// the delete of the right row is sent without a partner. A join with SentRows needs that too.
+// JoinLeft returns the function that handles updates of the left table of a join.
+func JoinLeft[K comparable, L, Rt, R any](
+	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], right Lookup[K, Rt], side TableSide,
+	next engine.Receive[K, Change[R]],
+) engine.Receive[K, Change[L]] {
+	return joinUpdates(t, n, joiner.New(), right, joiner.KeepLeft, joiner.KeepRight, side, next)
+}
+
+// JoinRight returns the function that handles updates of the right table of a join.
 func JoinRight[K comparable, L, Rt, R any](
-	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], old, leftIsDelayed bool,
+	t *engine.Context, n *graph.Node, joiner Joiner[L, Rt, R], left Lookup[K, L], side TableSide,
 	next engine.Receive[K, Change[R]],
 ) engine.Receive[K, Change[Rt]] {
 	f := joiner.New()
-	return joinUpdates(t, n, func(r Row[Rt], l Row[L]) R { return f(l, r) }, left, joiner.KeepRight, joiner.KeepLeft, old,
-		leftIsDelayed, next)
+	return joinUpdates(t, n, func(r Row[Rt], l Row[L]) R { return f(l, r) }, left, joiner.KeepRight, joiner.KeepLeft, side,
+		next)
 }
 
 // joinUpdates returns the function that handles updates of one side. keep and keepOther report
-// whether a row of this side, or of the other, has a result without a partner. sendsDeletes reports
-// whether deletes are sent without a partner.
+// whether a row of this side, or of the other, has a result without a partner.
 func joinUpdates[K comparable, V, V2, R any](
 	t *engine.Context, n *graph.Node, f func(Row[V], Row[V2]) R, other Lookup[K, V2],
-	keep, keepOther, old, sendsDeletes bool, next engine.Receive[K, Change[R]],
+	keep, keepOther bool, side TableSide, next engine.Receive[K, Change[R]],
 ) engine.Receive[K, Change[V]] {
 	call, isNull, noRow := call2(t, n, f), IsNull[R](), t.Misses(n, string(processor.NoRow), "").Harmless()
 	row := func(r *engine.Rec, own Row[V], partner Row[V2]) (v R, has, done bool) {
@@ -111,16 +112,15 @@ func joinUpdates[K comparable, V, V2, R any](
 		// There are three exceptions: this side keeps its rows without a partner; the partner may
 		// have been deleted too; or a function has failed for the partner since the rows were
 		// joined.
-		if !ok && !(keep && (c.HasOld || c.HasNew)) && !((sendsDeletes || !done) && !c.HasNew) {
+		if !ok && !(keep && (c.HasOld || c.HasNew)) && !((side.SendsDeletes || !done) && !c.HasNew) {
 			return
 		}
 		var out Change[R]
 		out.New, out.HasNew, done = row(r, Row[V]{c.New, c.HasNew}, partner)
-		if old {
+		if side.Old {
 			out.Old, out.HasOld, _ = row(nil, Row[V]{c.Old, c.HasOld}, partner)
 		}
-		hasSentRows := old && sendsDeletes // they know the true old value
-		if !done && !out.HasOld && !hasSentRows {
+		if !done && !out.HasOld && !side.HasSentRows {
 			return // otherwise the row is deleted, because its old value could not be computed later
 		}
 		ts := r.Time

@@ -34,7 +34,7 @@ func has(row string) operator.Lookup[string, string] {
 }
 
 // Each side of each join receives a new, a changed and a deleted row, with a partner and without.
-func TestJoinSides(t *testing.T) {
+func TestTableSides(t *testing.T) {
 	for _, c := range []struct{ kind, left, right string }{
 		{"inner", "k=->aR k=aR>bR k=bR>-", "k=->La k=La>Lb k=Lb>-"},
 		{"left", "k=->aR k=aR>bR k=bR>- x=->a_ x=a_>b_ x=b_>-", "k=L_>La k=La>Lb k=Lb>L_"},
@@ -43,9 +43,9 @@ func TestJoinSides(t *testing.T) {
 		for i, want := range []string{c.left, c.right} {
 			b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
 				if i == 0 {
-					return changes(operator.JoinLeft(b.context(), b.node, pairs(c.kind), has("R"), true, false, seen[string](b)))
+					return changes(operator.JoinLeft(b.context(), b.node, pairs(c.kind), has("R"), withOld, seen[string](b)))
 				}
-				return changes(operator.JoinRight(b.context(), b.node, pairs(c.kind), has("L"), true, false, seen[string](b)))
+				return changes(operator.JoinRight(b.context(), b.node, pairs(c.kind), has("L"), withOld, seen[string](b)))
 			})
 			if err := b.send("k=>a", "k=a>b", "k=b>", "x=>", "x=>a", "x=a>b", "x=b>"); err != nil {
 				t.Fatal(err)
@@ -61,7 +61,7 @@ func TestJoinSides(t *testing.T) {
 func TestTimesOfJoinedRows(t *testing.T) {
 	var rec *engine.Rec
 	b := start(t, graph.Stop, func(b *bench) operator.SourceReceive[string, string] {
-		join := operator.JoinLeft(b.context(), b.node, pairs("left"), has("R"), false, false,
+		join := operator.JoinLeft(b.context(), b.node, pairs("left"), has("R"), operator.TableSide{},
 			func(r *engine.Rec, k string, _ operator.Change[string]) {
 				b.sent = append(b.sent, fmt.Sprint(k, r.Time))
 			})
@@ -153,10 +153,10 @@ func TestFailedOldValueKeepsUpdate(t *testing.T) {
 		want string
 	}{
 		{"join", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.JoinLeft(b.context(), b.node, pair, has("R"), true, false, seen[string](b))
+			return operator.JoinLeft(b.context(), b.node, pair, has("R"), withOld, seen[string](b))
 		}, "k=->aR k=aR>- k=->cR"},
 		{"join without old values", func(b *bench) engine.Receive[string, operator.Change[string]] {
-			return operator.JoinLeft(b.context(), b.node, pair, has("R"), false, false, seen[string](b))
+			return operator.JoinLeft(b.context(), b.node, pair, has("R"), operator.TableSide{}, seen[string](b))
 		}, "k=->aR k=->cR"},
 		{"mapping", func(b *bench) engine.Receive[string, operator.Change[string]] {
 			return operator.MapTable(b.context(), b.node, check, operator.DerivedTable[string, string]{Old: true},
@@ -190,3 +190,5 @@ func TestFailedOldValueKeepsUpdate(t *testing.T) {
 		})
 	}
 }
+
+var withOld = operator.TableSide{Old: true}

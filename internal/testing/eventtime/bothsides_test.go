@@ -51,7 +51,10 @@ func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 			return cogroupOf(b, "both", rows).Join(rows, concat)
 		},
 		"right": func(b *topology.Builder, rows rowTable) rowTable {
-			return rows.Join(cogroupOf(b, "both", rows), concat)
+			return rows.Join(cogroupOf(b, "both", rows), func(a, b string) string { return concat(b, a) })
+		},
+		"stored": func(b *topology.Builder, rows rowTable) rowTable {
+			return cogroupOf(b, "both", rows).Join(rows, concat).Stored("joined")
 		},
 		"mapped": func(b *topology.Builder, rows rowTable) rowTable {
 			return cogroupOf(b, "both", rows).Join(rows.MapValues(same), concat)
@@ -76,7 +79,7 @@ func TestJoinOfACogroupWithItsSecondInputCountsARowOnce(t *testing.T) {
 		})
 		d := topologytest.New(t, top, topologytest.Partitions(1))
 		feed(d, record("in", "k", "x", past), record("in", "k", "y", past), record("other", "k", "z", past))
-		if got := countsIn(d); got != "map[xyz+y:1]" && (name != "right" || got != "map[y+xyz:1]") {
+		if got := countsIn(d); got != "map[xyz+y:1]" {
 			t.Errorf("%s: the counts of one row are %v", name, got)
 		}
 	}
@@ -120,17 +123,22 @@ func TestJoinWithACogroupTakesOutARowWhoseFunctionFails(t *testing.T) {
 }
 
 func TestJoinWithACogroupLetsFunctionsChangeOldRows(t *testing.T) {
+	changeOldRows(t, func(v []string) string { v[0] += "!"; return v[0] })
+	changeOldRows(t, func(v []any) string { v[0] = fmt.Sprint(v[0], "!"); return v[0].(string) }) // not plain data
+}
+
+func changeOldRows[V any](t *testing.T, mark func(V) string) {
 	top := build(t, func(b *topology.Builder) {
 		b.Default(serde.String())
-		rows := b.Table("rows", topology.NewTopic("in", serde.String(), serde.JSON[[]string]()), many)
-		marked := rows.MapValues(func(v []string) string { v[0] += "!"; return v[0] })
+		rows := b.Table("rows", topology.NewTopic("in", serde.String(), serde.JSON[V]()), many)
+		marked := rows.MapValues(mark)
 		countValues(marked, "marked")
-		countValues(cogroupOf(b, "both", rows.MapValues(func([]string) string { return "c" })).Join(marked, concat), "n")
+		countValues(cogroupOf(b, "both", rows.MapValues(func(V) string { return "c" })).Join(marked, concat), "n")
 	})
 	d := topologytest.New(t, top, topologytest.Partitions(1))
 	feed(d, record("in", "k", `["x"]`, past), record("in", "k", `["y"]`, past))
 	if countsIn(d) != "map[cc+y!:1 y!:1]" {
-		t.Errorf("the counts are %v", countsIn(d))
+		t.Errorf("%T: the counts are %v", mark, countsIn(d))
 	}
 }
 
