@@ -69,6 +69,24 @@ func members(ctx context.Context, c *cluster.Cluster) (int, error) {
 	return len(groups[app].Members), nil
 }
 
+// subscribed returns the topics that the members read, also those without a committed offset. It
+// waits for the end of a rebalance.
+func (c *Client) subscribed(ctx context.Context) (topics []string, err error) {
+	app := c.cluster.Application
+	err = patiently.Do(ctx, func() error {
+		groups, err := c.cluster.Admin.DescribeGroups(ctx, app)
+		if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("describe group %s: %w", app, err)
+		}
+		if strings.HasSuffix(groups[app].State, "Rebalance") {
+			return fmt.Errorf("find the inputs of %s: its group rebalances: %w", app, kerr.CoordinatorLoadInProgress)
+		}
+		topics = groups.JoinTopics()
+		return nil
+	})
+	return topics, err
+}
+
 // patiently repeats a request for up to two minutes. By then the brokers have ended the transaction
 // of a dead instance.
 var patiently = retry.Policy{If: cluster.IsTemporary, Pause: 20 * time.Millisecond, Within: 2 * time.Minute}

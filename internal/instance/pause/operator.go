@@ -33,8 +33,14 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err != nil {
 		return r, err
 	}
-	var topics []string
-	for _, topic := range committed.Topics() { // without a graph, former inputs cannot be told from present ones
+	var topics, subscribed []string
+	if len(g.Subs) == 0 || len(g.Anchors()) > 0 { // the graph does not name all inputs
+		if subscribed, err = c.subscribed(ctx); err != nil {
+			return r, err
+		}
+	}
+	// Without a graph, former inputs cannot be told from present ones.
+	for _, topic := range slices.Concat(committed.Topics(), subscribed) {
 		if len(g.Subs) == 0 && !graph.IsInternalName(c.cluster.Application, topic) ||
 			len(g.Matching(c.cluster.Application, topic)) > 0 {
 			topics = append(topics, topic)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
@@ -347,6 +348,10 @@ func TestPauseOfPatternsAndAwaitedRows(t *testing.T) {
 		w.OK(r.App.Pause(w.pauseContext(), ""))
 		w.Create("words-b", 1)
 		w.staysPaused(func() { w.Send("words-b", "a=3"); w.Wait(time.Minute) }, "words-b")
+		plan, err := w.pauseClient(new(Cable)).Plan(w.pauseContext(), new(graph.Graph), pause.Request{At: pause.Offsets{}})
+		if w.OK(err); plan.Others["words-b"][0] != 1 {
+			t.Errorf("a command without the topology would pause at %v, and not after the record of words-b", plan.Others)
+		}
 		w.OK(r.App.Resume(w.T.Context()))
 		w.Wait(3 * time.Second)
 		joined("1A2B3A")
