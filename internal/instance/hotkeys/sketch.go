@@ -27,6 +27,8 @@ type sketch struct {
 	hashes [slots]uint64
 	counts [slots]int64
 	names  [slots]name
+	floor  int64 // no count is less
+	next   int   // the counts before it are above floor
 }
 
 // name is the key of a slot.
@@ -54,16 +56,23 @@ func (s *sketch) add(key []byte, n int64) {
 		s.counts[least] = 0
 		s.used++
 	} else {
-		least = 0
-		for i, c := range s.counts {
-			if c < s.counts[least] {
-				least = i
-			}
-		}
+		least = s.least()
 	}
 	s.names[least] = name{key: append(s.names[least].key[:0], key[:min(len(key), keyBytes)]...), unsure: s.counts[least]}
 	s.hashes[least] = hash
 	s.counts[least] += n
+}
+
+// least returns the first slot with the smallest count. Most keys are rare, so many slots have it.
+func (s *sketch) least() int {
+	for s.next < slots && s.counts[s.next] != s.floor {
+		s.next++
+	}
+	if s.next == slots {
+		s.floor = slices.Min(s.counts[:])
+		s.next = slices.Index(s.counts[:], s.floor)
+	}
+	return s.next
 }
 
 // halve halves all counts, so that new records count more than old ones.
@@ -78,7 +87,7 @@ func (s *sketch) halve() {
 		s.names[used].unsure /= 2
 		used++
 	}
-	s.total, s.used = s.total/2, used
+	s.total, s.used, s.floor, s.next = s.total/2, used, 0, 0
 }
 
 // Count is how many records a key has.
