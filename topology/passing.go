@@ -81,7 +81,7 @@ func withPassing[K comparable, V any](w *wiring, of *tableInfo, rows operator.Lo
 	if !of.isWatched || !w.asSent {
 		return rows
 	}
-	return passingOf[K, V](w, of).Lookup(rows, storedValues[V](w, of.rows.decl))
+	return passingOf[K, V](w, of).Lookup(w.task, rows, func() serde.Serde[V] { return storedValues[V](w, of.rows.decl) })
 }
 
 // storedValues returns the serde of a store's values as the store has it; nil if its rows have

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/codec/deep"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -24,21 +25,22 @@ func copier[V any]() func(V) V {
 	}
 }
 
-// copierWith is copier for all types. A value that neither it nor s can copy stays shared: the
-// serde of a table that is restored from its source need not encode. s may be nil.
-func copierWith[V any](s serde.Serde[V]) func(V) V {
+// copierWith is copier for all types. It calls values only if it needs a serde. If that returns
+// nil, a value stays shared.
+func copierWith[V any](t *engine.Context, values func() serde.Serde[V]) func(V) V {
 	if own := copier[V](); own != nil {
 		return own
 	}
+	s := values()
+	if s == nil {
+		return func(v V) V { return v }
+	}
 	return func(v V) V {
-		if s == nil {
-			return v
+		b, err := s.Encode(nil, v)
+		if err == nil {
+			v, err = s.Decode(b)
 		}
-		if b, err := s.Encode(nil, v); err == nil && b != nil {
-			if own, err := s.Decode(b); err == nil {
-				return own
-			}
-		}
+		throwIf(t, "copy a row through its serde", err)
 		return v
 	}
 }

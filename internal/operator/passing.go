@@ -49,9 +49,9 @@ func (p *Passing[K, V]) while(k K, c Change[V], send func()) {
 }
 
 // Lookup corrects a Lookup of the table. It does not find a row whose delete is being sent, as for
-// any other delete. In Watcher.begin, it finds the old row. values is the store's serde, or nil.
-func (p *Passing[K, V]) Lookup(rows Lookup[K, V], values serde.Serde[V]) Lookup[K, V] {
-	own := copierWith(values) // functions may change the old row, and they get it again with the update
+// any other delete. In Watcher.begin, it finds the old row. values returns the store's serde.
+func (p *Passing[K, V]) Lookup(t *engine.Context, rows Lookup[K, V], values func() serde.Serde[V]) Lookup[K, V] {
+	own := copierWith(t, values) // functions may change the old row, and they get it again with the update
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok, done := rows(r, k)
 		switch {

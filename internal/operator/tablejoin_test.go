@@ -34,7 +34,7 @@ func has(row string) operator.Lookup[string, string] {
 }
 
 // Each side of each join receives a new, a changed and a deleted row, with a partner and without.
-func TestTableSides(t *testing.T) {
+func TestJoinSides(t *testing.T) {
 	for _, c := range []struct{ kind, left, right string }{
 		{"inner", "k=->aR k=aR>bR k=bR>-", "k=->La k=La>Lb k=Lb>-"},
 		{"left", "k=->aR k=aR>bR k=bR>- x=->a_ x=a_>b_ x=b_>-", "k=L_>La k=La>Lb k=Lb>L_"},
