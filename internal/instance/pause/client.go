@@ -69,8 +69,8 @@ func members(ctx context.Context, c *cluster.Cluster) (int, error) {
 	return len(groups[app].Members), nil
 }
 
-// subscribed returns the topics that the members read, also those without a committed offset. It
-// waits for the end of a rebalance.
+// subscribed returns the topics that the members read, or have found for a pattern. Some may be
+// gone. It waits for the end of a rebalance.
 func (c *Client) subscribed(ctx context.Context) (topics []string, err error) {
 	app := c.cluster.Application
 	err = patiently.Do(ctx, func() error {

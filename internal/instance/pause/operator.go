@@ -29,18 +29,16 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err := c.mayPause(ctx, g); err != nil || r.At == nil {
 		return r, err
 	}
+	matches, err := c.matches(ctx, g)
+	if err != nil {
+		return r, err
+	}
 	committed, err := c.Committed(ctx, false)
 	if err != nil {
 		return r, err
 	}
-	var topics, subscribed []string
-	if len(g.Subs) == 0 || len(g.Anchors()) > 0 { // the graph does not name all inputs
-		if subscribed, err = c.subscribed(ctx); err != nil {
-			return r, err
-		}
-	}
-	// Without a graph, former inputs cannot be told from present ones.
-	for _, topic := range slices.Concat(committed.Topics(), subscribed) {
+	var topics []string
+	for _, topic := range committed.Topics() { // without a graph, former inputs cannot be told from present ones
 		if len(g.Subs) == 0 && !graph.IsInternalName(c.cluster.Application, topic) ||
 			len(g.Matching(c.cluster.Application, topic)) > 0 {
 			topics = append(topics, topic)
@@ -53,10 +51,6 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	}
 	if topics = slices.Compact(slices.Sorted(slices.Values(topics))); len(topics) == 0 {
 		return r, fmt.Errorf("%w: %s has read no topic yet; pause without offsets", ErrOffsets, c.cluster.Application)
-	}
-	matches, err := c.matches(ctx, g)
-	if err != nil {
-		return r, err
 	}
 	matches = slices.DeleteFunc(matches, func(topic string) bool { return slices.Contains(topics, topic) })
 	if r.Others, err = c.Ends(ctx, slices.Concat(topics, matches)); err != nil {
@@ -82,20 +76,28 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 }
 
 // matches returns the topics that the patterns of a graph can read, also those without an offset.
+// Without a graph, the subscriptions of the members must tell.
 func (c *Client) matches(ctx context.Context, g *graph.Graph) (topics []string, err error) {
-	if len(g.Anchors()) == 0 {
-		return nil, nil
+	var subscribed []string
+	if len(g.Subs) == 0 {
+		subscribed, err = c.subscribed(ctx)
+	}
+	if err != nil || len(g.Anchors())+len(subscribed) == 0 {
+		return nil, err
 	}
 	var all []cluster.Found
 	err = patiently.Do(ctx, func() (err error) {
 		all, err = c.cluster.Find(ctx, nil)
 		return err
 	})
+	app := c.cluster.Application
 	for _, t := range all {
-		if anchors := g.Matching(c.cluster.Application, t.Name); len(anchors) > 0 && t.HasLeaders {
+		if anchors := g.Matching(app, t.Name); len(anchors) > 0 {
 			if problem, _ := graph.Misfit(anchors, t.Partitions); problem == "" {
 				topics = append(topics, t.Name)
 			}
+		} else if slices.Contains(subscribed, t.Name) && !graph.IsInternalName(app, t.Name) {
+			topics = append(topics, t.Name)
 		}
 	}
 	return topics, err
