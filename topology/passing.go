@@ -6,7 +6,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
-	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -57,6 +56,8 @@ func passingOf[K comparable, V any](w *wiring, of *tableInfo) *operator.Passing[
 }
 
 // notePassing lets a table note the updates that it sends. keys is as rowKeys.
+//
+//go:noinline
 func notePassing[K comparable, V any](
 	at *typedNode[K, operator.Change[V]], of *tableInfo, keys func(*wiring) serde.Serde[K],
 ) {
@@ -81,24 +82,21 @@ func withPassing[K comparable, V any](w *wiring, of *tableInfo, rows operator.Lo
 	if !of.isWatched || !w.asSent {
 		return rows
 	}
-	return passingOf[K, V](w, of).Lookup(w.task, rows, func() serde.Serde[V] { return storedValues[V](w, of.rows.decl) })
-}
-
-// storedValues returns the serde of a store's values as the store has it; nil if its rows have
-// another form.
-func storedValues[V any](w *wiring, d *state.Decl) serde.Serde[V] {
-	if len(d.ValueSerdes) != 1 {
-		return nil
-	}
-	s, ok := d.ValueSerdes[0].(serde.Serde[V])
-	if !ok {
-		return nil
-	}
-	use := serde.Owns
-	if d.Source != "" {
-		use = serde.Copies
-	}
-	return bindAt(w, s, graph.LogTopic(w.task.Env().App, d), false, use)
+	return passingOf[K, V](w, of).Lookup(w.task, rows, func() serde.Serde[V] {
+		d := of.rows.decl
+		if len(d.ValueSerdes) != 1 {
+			return nil // its rows have another form
+		}
+		s, ok := d.ValueSerdes[0].(serde.Serde[V])
+		if !ok {
+			return nil
+		}
+		use := serde.Owns
+		if d.Source != "" {
+			use = serde.Copies
+		}
+		return bindAt(w, s, graph.LogTopic(w.task.Env().App, d), false, use)
+	})
 }
 
 // sentRows returns the rows that a join keeps in a task while an update passes.

@@ -26,9 +26,10 @@ func LookUpAsync[K comparable, V, R any](
 		t.Fail("process", n, r, failure)
 	})
 	_, blocks := t.Sub.Blocks(n)
-	own := copier[R]() // a result is sent again after an abort, and the next operators may change it
-	isConsumed := own == nil
-	if isConsumed || !blocks {
+	// A result is sent again after an abort, and the next operators may change it.
+	own, copies := copier[R](t, nil)
+	isConsumed := !copies
+	if !blocks {
 		own = func(result R) R { return result }
 	}
 	// f gets a copy, which other branches cannot change, and which is the same after a restart.

@@ -8,39 +8,36 @@ import (
 	"github.com/kolkstreams/kolk/serde"
 )
 
-// copier returns a function that gives a copy of a value, which can be changed in place. It returns
-// nil if the values are not plain data, so that only a serde can copy them.
-func copier[V any]() func(V) V {
-	if deep.IsShareable(reflect.TypeFor[V]()) {
-		return func(v V) V { return v }
-	}
-	plan, own := deep.For(reflect.TypeFor[V]()), new(V)
-	if plan == nil {
-		return nil
-	}
-	return func(v V) V {
-		*own = v
-		plan.Copy(reflect.ValueOf(own).Elem())
-		return *own
-	}
-}
-
-// copierWith is copier for all types. It calls values only if it needs a serde. If that returns
-// nil, a value stays shared.
-func copierWith[V any](t *engine.Context, values func() serde.Serde[V]) func(V) V {
-	if own := copier[V](); own != nil {
-		return own
-	}
-	s := values()
-	if s == nil {
-		return func(v V) V { return v }
-	}
-	return func(v V) V {
-		b, err := s.Encode(nil, v)
-		if err == nil {
-			v, err = s.Decode(b)
+// copier returns a function that gives a copy of a value, which can be changed in place. Only if
+// the values are not plain data, it calls values, which may be nil, for a serde. If it gets none,
+// the function returns the value itself, and copies is false.
+//
+//go:noinline
+func copier[V any](t *engine.Context, values func() serde.Serde[V]) (copyOf func(V) V, copies bool) {
+	var (
+		plan *deep.Plan
+		s    serde.Serde[V]
+		own  = new(V)
+	)
+	isShareable := deep.IsShareable(reflect.TypeFor[V]())
+	if !isShareable {
+		if plan = deep.For(reflect.TypeFor[V]()); plan == nil && values != nil {
+			s = values()
 		}
-		throwIf(t, "copy a row through its serde", err)
-		return v
 	}
+	return func(v V) V {
+		switch {
+		case plan != nil:
+			*own = v
+			plan.Copy(reflect.ValueOf(own).Elem())
+			return *own
+		case s != nil:
+			b, err := s.Encode(nil, v)
+			if err == nil {
+				v, err = s.Decode(b)
+			}
+			throwIf(t, "copy a row through its serde", err)
+		}
+		return v
+	}, isShareable || plan != nil || s != nil
 }

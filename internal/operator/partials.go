@@ -25,10 +25,8 @@ type folded[V, A any] struct {
 // topic, and d is the store behind it.
 func NewPartials[K comparable, V, A any](t *engine.Context, n *graph.Node, key serde.Serde[K], value serde.Serde[A],
 	d *state.Decl, add func(K, V, A) A, life Life, next engine.Receive[K, A]) *Combiner[K, V] {
-	copyOf := copier[V]()
-	if copyOf == nil {
-		copyOf = func(v V) V { return v }
-	} else if addShared := add; !deep.IsShareable(reflect.TypeFor[V]()) && !deep.IsShareable(reflect.TypeFor[A]()) {
+	copyOf, copies := copier[V](t, nil)
+	if addShared := add; copies && !deep.IsShareable(reflect.TypeFor[V]()) && !deep.IsShareable(reflect.TypeFor[A]()) {
 		// The partial may keep a part of the value, which other operators have too.
 		add = func(k K, v V, sum A) A { return addShared(k, copyOf(v), sum) }
 	}

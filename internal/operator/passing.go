@@ -27,6 +27,8 @@ type Watcher[K comparable] interface {
 }
 
 // Send returns a function that notes each update of the table while next has it.
+//
+//go:noinline
 func (p *Passing[K, V]) Send(next engine.Receive[K, Change[V]]) engine.Receive[K, Change[V]] {
 	return func(r *engine.Rec, k K, c Change[V]) { p.while(k, c, func() { next(r, k, c) }) }
 }
@@ -51,7 +53,7 @@ func (p *Passing[K, V]) while(k K, c Change[V], send func()) {
 // Lookup corrects a Lookup of the table. It does not find a row whose delete is being sent, as for
 // any other delete. In Watcher.begin, it finds the old row. values returns the store's serde.
 func (p *Passing[K, V]) Lookup(t *engine.Context, rows Lookup[K, V], values func() serde.Serde[V]) Lookup[K, V] {
-	own := copierWith(t, values) // functions may change the old row, and they get it again with the update
+	own, _ := copier(t, values) // functions may change the old row, and they get it again with the update
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
 		v, at, ok, done := rows(r, k)
 		switch {
