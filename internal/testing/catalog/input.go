@@ -17,7 +17,7 @@ const (
 	// mostRecords keeps a history short. The last burst may have more.
 	mostRecords = 240
 	// mostPaired replaces it where a join of streams feeds another, since each multiplies the records.
-	mostPaired = 80
+	mostPaired = 48
 )
 
 // An ending says what makes the last results due.
