@@ -252,7 +252,8 @@ func (x *foreignJoin[K, V, K2, V2, R]) subscriber(w *wiring, at *node) *operator
 		operator.SubscriptionOptions[K, V, K2]{Topic: x.registrationTopic.Full(w.task.Env().App),
 			Sink: x.registrationSink.run, Key: x.primary(w),
 			ForeignSerde: x.foreign(w), Tail: span.TailOf(x.foreignSerde), Partition: x.partition, Hash: x.digest(w),
-			ForeignKey: x.key, IsLeftJoin: x.joiner.KeepLeft, Place: x.subscribed.placer(w)})
+			ForeignKey: x.key, IsLeftJoin: x.joiner.KeepLeft, Place: x.subscribed.placer(w),
+			MayForgetRows: x.left.info.mayForgetRows(w)})
 	w.fail(err)
 	return s
 }

@@ -262,6 +262,28 @@ func (t *tableInfo) needDeletes() {
 	}
 }
 
+// mayForgetRows reports whether a task that has died may have sent a row of t of which the next
+// owner finds no trace. At-least-once, results are written before the state, and the next owner may
+// merge the update of that row with a later one.
+func (t *tableInfo) mayForgetRows(w *wiring) bool {
+	before := func(t *tableInfo) []*tableInfo {
+		switch {
+		case t.untilClosed:
+			return nil
+		case t.parent != nil:
+			return []*tableInfo{t.parent}
+		case t.sides != nil:
+			return t.sides
+		}
+		return t.boundedBy
+	}
+	merges := func(t *tableInfo) bool { return t.onlyDelays && !t.untilClosed }
+	return w.task.Env().KeepsAborted && slices.ContainsFunc(graph.Walk(before, t), merges)
+}
+
+// sendsAllDeletes reports whether t sends the delete of a row that it does not know to have sent.
+func (t *tableInfo) sendsAllDeletes(w *wiring) bool { return t.needsDeletes || t.mayForgetRows(w) }
+
 // isAheadOfUpdates reports whether a lookup can find a row of t that t never sends.
 func (t *tableInfo) isAheadOfUpdates() bool {
 	switch {

@@ -87,7 +87,7 @@ func (t *table[K, V]) take(w *wiring) operator.SourceReceive[K, V] {
 // of returns what the operator of a derived table needs to know: its store, and whether old values
 // are sent.
 func (t *table[K, V]) of(w *wiring) operator.DerivedTable[K, V] {
-	return operator.DerivedTable[K, V]{Rows: t.open(w), Old: t.info.sendsOld, AllDeletes: t.info.needsDeletes}
+	return operator.DerivedTable[K, V]{Rows: t.open(w), Old: t.info.sendsOld, AllDeletes: t.info.sendsAllDeletes(w)}
 }
 
 // lookup returns the function that reads a row, from the table's store or through the tables before
@@ -255,7 +255,7 @@ func onCommit[K comparable, V any](
 		if h, ok := w.built[out.node]; ok {
 			return h.(*operator.CommitBuffer[K, V])
 		}
-		h := operator.NewCommitBuffer[K, V](w.task, keys(w), info.parent.sendsOld && !info.needsDeletes)
+		h := operator.NewCommitBuffer[K, V](w.task, keys(w), info.parent.sendsOld && !info.sendsAllDeletes(w))
 		w.built[out.node] = h
 		return h
 	}

@@ -98,22 +98,22 @@ func (m *tableJoin[K, V, V2, R]) lookup(w *wiring) operator.Lookup[K, R] {
 
 // attach adds the operators of the join. of returns the store of the joined rows.
 func (m *tableJoin[K, V, V2, R]) attach(info *tableInfo, of func(*wiring) operator.DerivedTable[K, R]) {
-	side := func(sendsDeletes bool) operator.TableSide {
+	side := func(w *wiring, sendsDeletes bool) operator.TableSide {
 		return operator.TableSide{Old: info.computesOld(), HasSentRows: info.keepsSentRows(),
-			SendsDeletes: sendsDeletes || info.keepsSentRows()}
+			SendsDeletes: sendsDeletes || info.keepsSentRows() || info.mayForgetRows(w)}
 	}
 	m.left.at.attach(m.leftNode.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
-		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), side(info.readsAhead()),
+		return operator.JoinLeft(w.task, m.leftNode.run, m.joiner, m.right.partner(w), side(w, info.readsAhead()),
 			m.leftNode.receive(w))
 	})
 	m.right.at.attach(m.rightNode.node, func(w *wiring) engine.Receive[K, operator.Change[V2]] {
-		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), side(m.left.info.isDelayed()),
+		return operator.JoinRight(w.task, m.rightNode.run, m.joiner, m.left.partner(w), side(w, m.left.info.isDelayed()),
 			m.rightNode.receive(w))
 	})
 	for _, p := range []*typedNode[K, operator.Change[R]]{m.leftNode, m.rightNode} {
 		p.attach(m.out.node, func(w *wiring) engine.Receive[K, operator.Change[R]] {
 			if info.keepsSentRows() {
-				return m.sentRows(w).Send(info.needsDeletes, m.out.receive(w))
+				return m.sentRows(w).Send(info.sendsAllDeletes(w), m.out.receive(w))
 			}
 			return operator.StoreRows(w.task, m.out.run, of(w), m.out.receive(w))
 		})

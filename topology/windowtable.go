@@ -120,7 +120,7 @@ func (t *windowTable[K, V]) open(w *wiring) state.Table[window.Key[K], V] {
 
 func (t *windowTable[K, V]) of(w *wiring) operator.DerivedTable[window.Key[K], V] {
 	return operator.DerivedTable[window.Key[K], V]{Rows: t.open(w), Old: t.info.sendsOld,
-		AllDeletes: t.info.needsDeletes}
+		AllDeletes: t.info.sendsAllDeletes(w)}
 }
 
 func (t *windowTable[K, V]) lookup(w *wiring) operator.Lookup[window.Key[K], V] {

@@ -48,6 +48,8 @@ type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
 	Place      *Placer               // replaces both, unless it is nil
 	ForeignKey func(K, V) (K2, bool) // returns the row's foreign key; false if it has none
 	IsLeftJoin bool                  // left join: rows without a partner have a result
+	// MayForgetRows reports that a row may have a result although its update has no old value.
+	MayForgetRows bool
 }
 
 // Digest computes the hash of a row's value.
@@ -129,7 +131,7 @@ func NewSubscriber[K comparable, V any, K2 comparable](
 
 // Receive handles an update of the left table. Updates must have their old values.
 func (s *Subscriber[K, V, K2]) Receive(r *engine.Rec, k K, c Change[V]) {
-	if !c.HasOld && !c.HasNew {
+	if !c.HasOld && !c.HasNew && !s.MayForgetRows {
 		return // there was no row before either
 	}
 	var oldKey, newKey foreignKey
@@ -140,7 +142,7 @@ func (s *Subscriber[K, V, K2]) Receive(r *engine.Rec, k K, c Change[V]) {
 	if c.HasOld {
 		oldKey, known = s.oldForeignKey(r, k, c.Old)
 	}
-	s.subscribe(r, k, c, oldKey, newKey, !done, known)
+	s.subscribe(r, k, c, oldKey, newKey, !done, known && !s.MayForgetRows)
 }
 
 // Resubscribe subscribes once more for a row, with an instruction that is always answered. If the

@@ -145,7 +145,7 @@ func deriveRows[K comparable, V, V2 any](
 				out.New, out.HasNew = none, false
 			}
 		}
-		if skipAbsent && to.Old && to.Rows != nil && !out.HasNew {
+		if skipAbsent && to.Old && !to.AllDeletes && to.Rows != nil && !out.HasNew {
 			if _, _, had := to.Rows.Lookup(k); !had {
 				return
 			}
