@@ -33,10 +33,15 @@ func copier[V any](t *engine.Context, values func() serde.Serde[V]) (copyOf func
 			return *own
 		case s != nil:
 			b, err := s.Encode(nil, v)
-			if err == nil {
-				v, err = s.Decode(b)
+			if err == nil && b != nil {
+				if *own, err = s.Decode(b); err == nil {
+					return *own
+				}
 			}
-			throwIf(t, "copy a row through its serde", err)
+			// A row of an earlier build may not encode. That must not fail the record that replaces it.
+			if engine.IsOutage(err) {
+				throwIf(t, "copy a row through its serde", err)
+			}
 		}
 		return v
 	}, isShareable || plan != nil || s != nil
