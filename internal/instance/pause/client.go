@@ -69,7 +69,7 @@ func members(ctx context.Context, c *cluster.Cluster) (int, error) {
 	return len(groups[app].Members), nil
 }
 
-// subscribed returns the topics that the members read, or have found for a pattern. Some may be
+// subscribed returns the topics that the members read, or have found for a pattern, unless they are
 // gone. It waits for the end of a rebalance.
 func (c *Client) subscribed(ctx context.Context) (topics []string, err error) {
 	app := c.cluster.Application
@@ -81,7 +81,15 @@ func (c *Client) subscribed(ctx context.Context) (topics []string, err error) {
 		if strings.HasSuffix(groups[app].State, "Rebalance") {
 			return fmt.Errorf("find the inputs of %s: its group rebalances: %w", app, kerr.CoordinatorLoadInProgress)
 		}
-		topics = groups.JoinTopics()
+		if topics = groups.JoinTopics(); len(topics) == 0 {
+			return nil
+		}
+		found, err := c.cluster.Admin.ListTopics(ctx, topics...) // by name, so that a denial shows
+		if err != nil {
+			return fmt.Errorf("look up the inputs of %s, %v: %w", app, topics, err)
+		}
+		isGone := func(t string) bool { return errors.Is(found[t].Err, kerr.UnknownTopicOrPartition) }
+		topics = slices.DeleteFunc(topics, isGone)
 		return nil
 	})
 	return topics, err

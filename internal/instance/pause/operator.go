@@ -37,8 +37,14 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err != nil {
 		return r, err
 	}
-	var topics []string
-	for _, topic := range committed.Topics() { // without a graph, former inputs cannot be told from present ones
+	var topics, subscribed []string
+	if len(g.Subs) == 0 {
+		if subscribed, err = c.subscribed(ctx); err != nil {
+			return r, err
+		}
+	}
+	// Without a graph, former inputs cannot be told from present ones.
+	for _, topic := range slices.Concat(committed.Topics(), subscribed) {
 		if len(g.Subs) == 0 && !graph.IsInternalName(c.cluster.Application, topic) ||
 			len(g.Matching(c.cluster.Application, topic)) > 0 {
 			topics = append(topics, topic)
@@ -76,28 +82,20 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 }
 
 // matches returns the topics that the patterns of a graph can read, also those without an offset.
-// Without a graph, the subscriptions of the members must tell.
 func (c *Client) matches(ctx context.Context, g *graph.Graph) (topics []string, err error) {
-	var subscribed []string
-	if len(g.Subs) == 0 {
-		subscribed, err = c.subscribed(ctx)
-	}
-	if err != nil || len(g.Anchors())+len(subscribed) == 0 {
-		return nil, err
+	if len(g.Anchors()) == 0 {
+		return nil, nil
 	}
 	var all []cluster.Found
 	err = patiently.Do(ctx, func() (err error) {
 		all, err = c.cluster.Find(ctx, nil)
 		return err
 	})
-	app := c.cluster.Application
 	for _, t := range all {
-		if anchors := g.Matching(app, t.Name); len(anchors) > 0 {
+		if anchors := g.Matching(c.cluster.Application, t.Name); len(anchors) > 0 {
 			if problem, _ := graph.Misfit(anchors, t.Partitions); problem == "" {
 				topics = append(topics, t.Name)
 			}
-		} else if slices.Contains(subscribed, t.Name) && !graph.IsInternalName(app, t.Name) {
-			topics = append(topics, t.Name)
 		}
 	}
 	return topics, err
