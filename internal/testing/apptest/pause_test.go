@@ -348,10 +348,21 @@ func TestPauseOfPatternsAndAwaitedRows(t *testing.T) {
 		w.OK(r.App.Pause(w.pauseContext(), ""))
 		w.Create("words-b", 1)
 		w.staysPaused(func() { w.Send("words-b", "a=3"); w.Wait(time.Minute) }, "words-b")
-		plan, err := w.pauseClient(new(Cable)).Plan(w.pauseContext(), new(graph.Graph), pause.Request{At: pause.Offsets{}})
-		if w.OK(err); plan.Others["words-b"][0] != 1 {
-			t.Errorf("a command without the topology would pause at %v, and not after the record of words-b", plan.Others)
+		withoutTopology := func(at pause.Offsets) (pause.Request, error) {
+			return w.pauseClient(new(Cable)).Plan(w.pauseContext(), new(graph.Graph), pause.Request{At: at})
 		}
+		if plan, err := withoutTopology(pause.Offsets{}); err != nil || plan.Others["words-b"][0] != 1 {
+			t.Errorf("got %v, %v; want a pause after the record of words-b", plan.Others, err)
+		}
+		if _, err := withoutTopology(pause.Offsets{"words-b": {0: 5}}); err != nil {
+			t.Errorf("an input without an offset cannot be named: %v", err)
+		}
+		denied := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "words-b",
+			Err: kerr.TopicAuthorizationFailed, Count: -1})
+		if plan, err := withoutTopology(pause.Offsets{}); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			t.Errorf("got %v, %v; want the denial of words-b", plan.Others, err)
+		}
+		denied.Remove()
 		w.OK(r.App.Resume(w.T.Context()))
 		w.Wait(3 * time.Second)
 		joined("1A2B3A")
