@@ -266,19 +266,15 @@ func (t *tableInfo) needDeletes() {
 // owner finds no trace. At-least-once, results are written before the state, and the next owner may
 // merge the update of that row with a later one.
 func (t *tableInfo) mayForgetRows(w *wiring) bool {
-	before := func(t *tableInfo) []*tableInfo {
-		switch {
-		case t.untilClosed:
-			return nil
-		case t.parent != nil:
-			return []*tableInfo{t.parent}
-		case t.sides != nil:
-			return t.sides
+	before := func(n *node) []*node {
+		all := slices.Clone(n.parents)
+		for _, read := range n.lookupTables { // as the left table of a foreign-key join
+			all = append(all, read.sends)
 		}
-		return t.boundedBy
+		return all
 	}
-	merges := func(t *tableInfo) bool { return t.onlyDelays && !t.untilClosed }
-	return w.task.Env().KeepsAborted && slices.ContainsFunc(graph.Walk(before, t), merges)
+	merges := func(n *node) bool { return n.mergesUpdates }
+	return w.task.Env().KeepsAborted && slices.ContainsFunc(graph.Walk(before, t.sends), merges)
 }
 
 // sendsAllDeletes reports whether t sends the delete of a row that it does not know to have sent.

@@ -39,6 +39,7 @@ type node struct {
 	copartitioned [][]*node         // groups whose topics must be co-partitioned
 	nullKeys      bool              // records with a null key must reach the node
 	passNulls     bool              // this filter must not drop null keys; set by Build
+	mergesUpdates bool              // which updates of a row it skips depends on timing
 	outputs       map[string]output // of a processor, by name
 	formats       formats           // see sendsOwn; nil for most nodes
 	partOf        *node             // the operator whose results the node sends, or nil

@@ -258,7 +258,7 @@ func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[
 func addLists[K comparable, V any](from *table[Slot[K], V], x slots[K, V], o, plain settings) *table[K, []V] {
 	b, first := from.at.b, x.second.first
 	out := add[K, operator.Change[[]V]](b, b.number(opLists, plain), plain, from.at.node)
-	out.main, plain.store = x.second.node, o.store
+	out.main, out.mergesUpdates, plain.store = x.second.node, true, o.store
 	rows, value := declare[K, []V](b, first.decl.Name+"-lists", store.FiniteKeys(1), plain), codec[[]V]{from: out.node}
 	rows.setOwner(out.node, x.key, value)
 	rows.bounds = []*storeRef{first}

@@ -3,14 +3,19 @@ package topology_test
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
+
+func isX(_, v string) bool { return v == "x" }
+
+func atLeastOnce(w *world) { w.env.KeepsAborted, w.env.MaxIdle = true, -1 }
 
 // At-least-once, a task may have sent the row a=x at a commit, and died before it was stored. The
 // next owner merges that update with the next one. So its state never shows that the row was sent.
 func TestRowOfADeadTaskIsDeletedBehindOnCommit(t *testing.T) {
-	isX := func(_, v string) bool { return v == "x" }
 	for name, c := range map[string]struct {
 		behind func(l, r textTable) textTable
 		next   string
@@ -31,6 +36,9 @@ func TestRowOfADeadTaskIsDeletedBehindOnCommit(t *testing.T) {
 		"filter of a join": {func(l, r textTable) textTable {
 			return l.LeftJoin(r, func(l string, _ *string) string { return l }).Filter(isX)
 		}, "a=y@3"},
+		"table of its stream": {func(l, _ textTable) textTable {
+			return l.Stream().ToTable("t", few).Filter(isX).Stored("xs")
+		}, "a=y@3"},
 		"foreign key, deleted":    {func(l, r textTable) textTable { return foreignJoins["inner"](l, r) }, "a=∅@3"},
 		"foreign key, no partner": {func(l, r textTable) textTable { return foreignJoins["inner"](l, r) }, "a=y@3"},
 		"left foreign key":        {func(l, r textTable) textTable { return foreignJoins["left"](l, r) }, "a=∅@3"},
@@ -45,7 +53,7 @@ func TestRowOfADeadTaskIsDeletedBehindOnCommit(t *testing.T) {
 					l := b.Table("l", words, few)
 					l.Store()
 					c.behind(l.OnCommit(), b.Table("r", more, few)).To(joinedTopic)
-				}, func(w *world) { w.env.KeepsAborted, w.env.MaxIdle = true, -1 })
+				}, atLeastOnce)
 				w.send("more", "x=partner@1")
 				w.send("words", records...)
 				w.commit()
@@ -60,4 +68,28 @@ func TestRowOfADeadTaskIsDeletedBehindOnCommit(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRowOfADeadTaskIsDeletedBehindLists(t *testing.T) {
+	w := run(t, func(b *topology.Builder) {
+		lists := topology.Last(b.Stream(words).GroupByKey(), "last", few, 1).Lists()
+		first := lists.MapValues(func(list []string) string { return list[0] })
+		first.Filter(isX).WithValue(serde.String()).Stored("xs").To(joinedTopic)
+	}, atLeastOnce)
+	w.send("words", "a=x@1", "a=y@2")
+	w.commit()
+	w.wants("joined", "a=∅@2")
+}
+
+func TestTombstonesOfRowsThatWereNotSentFillNoBuffer(t *testing.T) {
+	w := run(t, func(b *topology.Builder) {
+		l := b.Table("l", words, few)
+		l.OnCommit().Filter(isX).Throttle("slow", time.Hour, topology.MaxRecords(2)).To(joinedTopic)
+	}, atLeastOnce)
+	w.send("words", "a=x@1", "b=y@2", "c=y@3")
+	w.commit()
+	w.wants("joined", "b=∅@2 c=∅@3")
+	w.send("words", "a=y@4", "d=x@3600001")
+	w.commit()
+	w.wants("joined", "a=∅@4")
 }

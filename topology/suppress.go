@@ -147,7 +147,7 @@ func suppressTable[K comparable, V any](from *table[K, V], name, storeName strin
 	})
 	out.run.Waits = u.limit.Milliseconds()
 	s := suppressionOf(out.node, storeName, from.key, from.value, u, o)
-	to.kept.lookup = s.attach(from.at, out, from.lookup, func(x *operator.Suppression[K, V]) {
+	to.kept.lookup = s.attach(from.at, out, from.info, from.lookup, func(x *operator.Suppression[K, V]) {
 		x.SendsDeletes, x.SendsOld = true, to.info.sendsOld
 	})
 	return to
@@ -209,7 +209,7 @@ func suppressWindows[K comparable, V any](
 	}
 	s := suppressionOf(out.node, storeName, windowCodec(out.node, from.key, from.spans), from.value, u, o)
 	s.lazyKey = func() { s.key = windowCodec(out.node, from.key, from.spans) }
-	to.kept.lookup = s.attach(from.at, out, from.lookup, func(x *operator.Suppression[window.Key[K], V]) {
+	to.kept.lookup = s.attach(from.at, out, from.info, from.lookup, func(x *operator.Suppression[window.Key[K], V]) {
 		x.SendsDeletes, x.SendsOld, x.Sessions = !u.closes, to.info.sendsOld && !u.closes, from.spans.session
 		if u.closes {
 			x.Since, x.Wait = windowEnd[K], from.spans.closing()
@@ -228,6 +228,7 @@ func addBufferNode[K comparable, V any](
 ) *typedNode[K, operator.Change[V]] {
 	o.derived = false
 	out := add[K, operator.Change[V]](from.b, opSuppress.named(name), o, from.node)
+	out.mergesUpdates = !u.closes
 	if !u.closes && u.limit < time.Millisecond {
 		out.node.fault(fmt.Sprintf("rows are to wait for %v", u.limit), "give at least a millisecond")
 	}
@@ -272,7 +273,7 @@ func suppressionOf[K comparable, V any](
 // attach adds the operator behind from; set completes its settings. The lookup that attach returns
 // finds each row as it was last sent, not as it waits.
 func (s *suppression[K, V]) attach(
-	from, out *typedNode[K, operator.Change[V]], rows func(*wiring) operator.Lookup[K, V],
+	from, out *typedNode[K, operator.Change[V]], before *tableInfo, rows func(*wiring) operator.Lookup[K, V],
 	set func(*operator.Suppression[K, V]),
 ) func(*wiring) operator.Lookup[K, V] {
 	options := func(w *wiring) operator.Suppression[K, V] {
@@ -282,6 +283,7 @@ func (s *suppression[K, V]) attach(
 	}
 	from.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		x := options(w)
+		x.PassesAbsent = before.sendsOld && before.mayForgetRows(w)
 		r, err := operator.Suppress(w.task, out.run, x, out.receive(w))
 		w.fail(err)
 		return r

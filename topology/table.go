@@ -233,6 +233,9 @@ func (t Table[K, V]) To(topic Topic[K, V], opts ...SinkOption) {
 //
 // The updates have no headers, and a processor behind OnCommit gets no Metadata for them. A join of
 // tables behind OnCommit sees the rows as they were last sent.
+//
+// With kolk.AtLeastOnce, a task that has died may have sent a row that the next one skips. So the
+// table, and filters and joins behind it, also send tombstones for rows that they have not sent.
 func (t Table[K, V]) OnCommit() Table[K, V] {
 	if t.t == nil {
 		return t
@@ -251,6 +254,7 @@ func onCommit[K comparable, V any](
 	from, out *typedNode[K, operator.Change[V]], keys func(*wiring) serde.Serde[K], info *tableInfo,
 	rows func(*wiring) operator.Lookup[K, V],
 ) func(*wiring) operator.Lookup[K, V] {
+	out.mergesUpdates = true
 	held := func(w *wiring) *operator.CommitBuffer[K, V] {
 		if h, ok := w.built[out.node]; ok {
 			return h.(*operator.CommitBuffer[K, V])

@@ -245,9 +245,9 @@ func (s *Subscriber[K, V, K2]) subscription(r *engine.Rec, k K, row Row[V]) (sub
 	return sub, err == nil
 }
 
-// subscribe sends the subscriptions that follow from the change of a row. known is false if the old
-// foreign key could not be determined. Then there is no old subscription, but there may be an older
-// result.
+// subscribe sends the subscriptions that follow from the change of a row. known is false if the row
+// may have a result that oldKey does not show: the old foreign key could not be determined, or see
+// MayForgetRows.
 func (s *Subscriber[K, V, K2]) subscribe(
 	r *engine.Rec, k K, c Change[V], oldKey, newKey foreignKey, failed, known bool,
 ) {

@@ -24,6 +24,9 @@ type Suppression[K comparable, V any] struct {
 	MaxRecords   int64         // 0 means no limit
 	MaxBytes     int64         // 0 means no limit
 	StopFull     bool          // a full buffer stops the application; otherwise the oldest rows are sent early
+	// PassesAbsent means that a delete without an old value does not wait, unless its row does. Such
+	// deletes come for any key, and would fill the buffer.
+	PassesAbsent bool
 }
 
 type suppressor[K comparable, V any] struct {
@@ -54,8 +57,9 @@ func Suppress[K comparable, V any](
 		rec    *engine.Rec
 		key    K
 		change Change[V]
+		waits  bool
 	)
-	run := guarded(t, n, func() { x.wait(rec, key, change) })
+	run := guarded(t, n, func() { waits = x.wait(rec, key, change) })
 	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
 		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait})
 	return func(r *engine.Rec, k K, c Change[V]) {
@@ -64,14 +68,19 @@ func Suppress[K comparable, V any](
 			x.work.Finish()
 		}
 		x.time.Observe(r.Time)
-		if run(r) {
-			x.release(r)
+		if !run(r) {
+			return
 		}
+		if !waits && s.SendsDeletes {
+			next(r, k, c)
+		}
+		x.release(r)
 	}, nil
 }
 
-// wait stores an update in the buffer. It replaces the waiting update of the same row.
-func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
+// wait stores an update in the buffer. It replaces the waiting update of the same row. It returns
+// false for an update that passes.
+func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) bool {
 	key, err := s.Key.Encode(s.keyBuf[:0], k)
 	if err == nil && key == nil {
 		err = errNullKey
@@ -94,6 +103,8 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
 			// Behind a limit, the first update may be from a fast partition, and this one from a slow one.
 			update.Since = min(update.Since, max(r.Time, s.time.Now()))
 		}
+	} else if s.PassesAbsent && !c.HasOld && !c.HasNew {
+		return false
 	} else if s.Since != nil {
 		update.Prior, update.Since = update.Old, s.Since(k)
 	} else {
@@ -102,6 +113,7 @@ func (s *suppressor[K, V]) wait(r *engine.Rec, k K, c Change[V]) {
 		update.Prior, update.Since = s.bytes(c.Old, c.HasOld), r.Time
 	}
 	s.rows.Put(key, &update)
+	return true
 }
 
 // meetsDue reports whether an update would replace a row that is due, or would itself be due.

@@ -61,7 +61,8 @@ type TableSide struct {
 	// HasSentRows reports that SentRows replace these old values by the true ones.
 	HasSentRows bool
 	// SendsDeletes reports that a delete is sent also if it finds no partner. One record may delete
-	// the rows of both sides. Or the partner was joined, and is now held until the commit.
+	// the rows of both sides. Or the partner was joined, and is now held until the commit. Or a
+	// task that has died may have sent the row.
 	SendsDeletes bool
 }
 
