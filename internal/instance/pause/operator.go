@@ -33,15 +33,15 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 	if err != nil {
 		return r, err
 	}
-	committed, err := c.Committed(ctx, false)
-	if err != nil {
-		return r, err
-	}
 	var topics, subscribed []string
 	if len(g.Subs) == 0 {
 		if subscribed, err = c.subscribed(ctx); err != nil {
 			return r, err
 		}
+	}
+	committed, err := c.Committed(ctx, false)
+	if err != nil {
+		return r, err
 	}
 	// Without a graph, former inputs cannot be told from present ones.
 	for _, topic := range slices.Concat(committed.Topics(), subscribed) {
