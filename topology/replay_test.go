@@ -89,7 +89,7 @@ func TestTombstonesOfRowsThatWereNotSentFillNoBuffer(t *testing.T) {
 	w.send("words", "a=x@1", "b=y@2", "c=y@3")
 	w.commit()
 	w.wants("joined", "b=∅@2 c=∅@3")
-	w.send("words", "a=y@4", "d=x@3600001")
+	w.send("words", "a=y@4", "d=y@3600001")
 	w.commit()
-	w.wants("joined", "a=∅@4")
+	w.wants("joined", "d=∅@3600001 a=∅@4") // OnCommit holds the clock until it has sent both
 }

@@ -95,6 +95,9 @@ func UntilWindowCloses() WindowUntil { return until{closes: true} }
 //
 // All rows that wait are in memory. Each takes about 200 bytes more than MaxBytes counts.
 // kolk.Config.Memory includes them but cannot limit them; use MaxRecords or MaxBytes.
+//
+// With kolk.AtLeastOnce, the tombstones that OnCommit or another Throttle adds for rows that they
+// have not sent pass a buffer with such a limit at once, here or in Suppress.
 func (t Table[K, V]) Throttle[D duration](name string, d D, opts ...BufferOption) Table[K, V] {
 	if t.t == nil {
 		return t
@@ -283,7 +286,7 @@ func (s *suppression[K, V]) attach(
 	}
 	from.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		x := options(w)
-		x.PassesAbsent = before.sendsOld && before.mayForgetRows(w)
+		x.PassesAbsent = (x.MaxRecords > 0 || x.MaxBytes > 0) && before.sendsOld && before.mayForgetRows(w)
 		r, err := operator.Suppress(w.task, out.run, x, out.receive(w))
 		w.fail(err)
 		return r

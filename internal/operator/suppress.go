@@ -71,10 +71,10 @@ func Suppress[K comparable, V any](
 		if !run(r) {
 			return
 		}
-		if !waits && s.SendsDeletes {
+		passes := !waits && s.SendsDeletes
+		if x.release(r); passes {
 			next(r, k, c)
 		}
-		x.release(r)
 	}, nil
 }
 
