@@ -38,7 +38,7 @@ func copier[V any](t *engine.Context, values func() serde.Serde[V]) (copyOf func
 					return *own
 				}
 			}
-			// The serde may refuse a row of an earlier build. That must not fail the record that replaces it.
+			// The serde may refuse a row of an earlier build. The record that replaces it must not fail.
 			if engine.IsOutage(err) {
 				throwIf(t, "copy a row through its serde", err)
 			}
