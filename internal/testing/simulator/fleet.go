@@ -249,6 +249,9 @@ func (s *run) tellHealth() {
 				line += "; " + t.Waiting
 			}
 			s.tell("%s", line)
+			for _, c := range t.Held {
+				s.tell("    %s is held back by %s", c.Node, c.By)
+			}
 		}
 	}
 }
