@@ -71,6 +71,7 @@ type Item struct {
 	upstream       []*Item     // the operators upstream
 	holder         *graph.Node // whose output Hold concerns
 	hasClockBehind bool
+	hadEntries     bool      // see noteEntries
 	follows        []*caller // see waitsForCalls
 	nextStep       int64     // periodic timers cause no step before: one that replaces itself is always due
 }

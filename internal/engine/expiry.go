@@ -46,6 +46,25 @@ func (t *Task) holdDeletes() {
 	}
 }
 
+// endEmptyHolds asks for a commit if a store has turned out to be empty since the last one. Its
+// number of entries can fall at a checkpoint, without a record. Nothing would then be due, and
+// other tasks would go by the committed hold for ever.
+func (t *Task) endEmptyHolds() {
+	for _, x := range t.agenda.of(Expiry) {
+		t.hasUncommitted = t.hasUncommitted || x.hadEntries && t.pendingAt(x) == Never
+	}
+}
+
+// noteEntries notes before a commit which stores have a hold. The task's own clocks go on if one
+// has ended.
+func (t *Task) noteEntries() {
+	for _, x := range t.agenda.of(Expiry) {
+		has := x.Hold != nil && t.pendingAt(x) != Never
+		t.limits.isStale = t.limits.isStale || x.hadEntries && !has && len(t.limits.active) > 0
+		x.hadEntries = has
+	}
+}
+
 // resumeExpiry plans the first looks after a commit.
 func (t *Task) resumeExpiry() {
 	for _, x := range t.agenda.of(Expiry) {

@@ -33,6 +33,7 @@ func (t *Task) noteHolds() (hasChanged bool) {
 		hold := s.least(func(int) int64 { return Never }).At
 		s.hold, hasChanged = hold, hasChanged || s.Name != "" && hold != s.committed
 	}
+	t.noteEntries()
 	for _, c := range t.taskClocks {
 		if *c.owed = -1; c.due <= c.Now() {
 			*c.owed = c.due

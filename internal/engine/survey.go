@@ -79,6 +79,7 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	defer t.recoverError("process", &err)
 	t.pin()
 	t.beginLimits()
+	t.endEmptyHolds()
 	t.noteMoves(now)
 	t.noteQuiet(now)
 	n.StopsRecords = t.needsEnds(now)

@@ -229,3 +229,26 @@ func TestTimerBehindARegroupCausesANudge(t *testing.T) {
 		}
 	})
 }
+
+// A ranking deletes from its index without a read. So the index turns out to be empty only at the
+// next checkpoint, when no record is left to cause a commit.
+func TestStoreThatACheckpointFindsEmptyHoldsNothing(t *testing.T) {
+	declare := func(b *topology.Builder) {
+		rows := b.Table("rows", other, many).GroupBy(func(k, v string) (string, string) { return k, v })
+		best := topology.TableTop(rows, "best", store.TTL(8*time.Second), 1, func(v string) string { return v }).Slots().
+			Stream().Map(func(s topology.Slot[string], v string) (string, string) { return s.Key, v }).Filter(isRefund)
+		show(best.Merge(b.Stream(in)).GroupBy(asOne).Windowed(tenSeconds).Count("n").Final())
+	}
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, declare)
+		w.SendAtOnce(record("other", "k", "row", second(1)))
+		w.Wait(time.Second)
+		w.OK(r.Stop()) // so that the row is only on the disk
+		c := w.Config("app")
+		c.CheckpointEvery = 5 * time.Second
+		r = w.Start(builder(declare), c).Ready()
+		w.SendAtOnce(&kgo.Record{Topic: "other", Key: []byte("k"), Timestamp: second(1)})
+		w.SendAtOnce(record("in", "k", "x", second(5)), record("in", "k", "x", second(25)))
+		w.wantTotal(r, time.Minute, 1)
+	})
+}
