@@ -97,7 +97,8 @@ func UntilWindowCloses() WindowUntil { return until{closes: true} }
 // kolk.Config.Memory includes them but cannot limit them; use MaxRecords or MaxBytes.
 //
 // With kolk.AtLeastOnce, the tombstones that OnCommit or another Throttle adds for rows that they
-// have not sent pass a buffer with such a limit at once, here or in Suppress.
+// have not sent pass a buffer with such a limit at once, here or in Suppress, unless their row
+// waits.
 func (t Table[K, V]) Throttle[D duration](name string, d D, opts ...BufferOption) Table[K, V] {
 	if t.t == nil {
 		return t

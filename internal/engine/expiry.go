@@ -55,12 +55,13 @@ func (t *Task) endEmptyHolds() {
 	}
 }
 
-// noteEntries notes before a commit which stores have a hold. The task's own clocks go on if one
-// has ended.
+// noteEntries notes which stores have a hold. The task's own clocks go on if one has ended.
 func (t *Task) noteEntries() {
 	for _, x := range t.agenda.of(Expiry) {
 		has := x.Hold != nil && t.pendingAt(x) != Never
-		t.limits.isStale = t.limits.isStale || x.hadEntries && !has && len(t.limits.active) > 0
+		if x.hadEntries && !has { // the commit may be that of another task, and Needs may not have looked
+			t.hasUncommitted, t.limits.isStale = true, t.limits.isStale || len(t.limits.active) > 0
+		}
 		x.hadEntries = has
 	}
 }
