@@ -117,7 +117,8 @@ func (p *Plan) findTopics(context.Context) error {
 	fmt.Fprint(stamp, s.ID, p.o.From, p.o.Renamed, p.o.Variant)
 	for _, sub := range c.Resolved().Subs {
 		for _, in := range sub.Inputs {
-			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in}
+			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in,
+				lacksChangelog: s.tasks(sub) == 0}
 			x.Saved, x.Was = s.Source(sub, in)
 			for old, now := range p.o.Renamed {
 				if now == x.Topic {

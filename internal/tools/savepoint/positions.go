@@ -67,12 +67,17 @@ type Position struct {
 	Saved *Topic       `json:"-"` // may be nil
 	Sub   *graph.Sub   `json:"-"`
 	Input *graph.Input `json:"-"`
+
+	lacksChangelog bool // so a partition without an offset may be an old one that was never read
 }
 
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
 func (x *Position) Committed(partition int32) meta.Committed {
-	c := x.Saved.Committed(partition % max(x.Was, 1))
+	if !x.lacksChangelog || partition >= x.Saved.Count() {
+		partition %= max(x.Was, 1)
+	}
+	c := x.Saved.Committed(partition)
 	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
 	return c
 }

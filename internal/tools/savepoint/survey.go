@@ -187,6 +187,9 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		}
 	}
 	if isExact {
+		for count > 0 && count < min(t.Count(), m.tasks(s)) && !m.hasCommitted(s, count) {
+			count++ // its task has existed, but has not come to its first commit
+		}
 		return t, count
 	}
 	for _, slot := range in.Stores {
@@ -195,4 +198,19 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		}
 	}
 	return t, t.Count()
+}
+
+// tasks returns how many tasks a sub-topology had; 0 if it has no changelog that tells.
+func (m *Manifest) tasks(s *graph.Sub) (n int32) {
+	for _, d := range s.Stores {
+		if log := m.Log(d); log != nil && log.Role == Changelog {
+			n = max(n, log.Count())
+		}
+	}
+	return n
+}
+
+// hasCommitted reports whether a task has an offset of any input.
+func (m *Manifest) hasCommitted(s *graph.Sub, partition int32) bool {
+	return slices.ContainsFunc(m.Committed(s, partition), func(c meta.Committed) bool { return c.Next >= 0 })
 }

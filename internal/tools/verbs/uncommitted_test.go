@@ -1,0 +1,57 @@
+package verbs_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// The instance has died before the task of partition 1 came to its first commit.
+func TestRestoreGivesATaskWithoutACommitNoClocks(t *testing.T) {
+	text := func(name string) topology.Topic[string, string] {
+		return topology.NewTopic(name, serde.String(), serde.String())
+	}
+	for name, group := range map[string]func(topology.Stream[string, string]) topology.Grouped[string, string]{
+		"with state": func(s topology.Stream[string, string]) topology.Grouped[string, string] { return s.GroupByKey() },
+		"without state": func(s topology.Stream[string, string]) topology.Grouped[string, string] {
+			return s.Repartition("again").GroupByKey()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
+				declare := func() *topology.Builder {
+					b := topology.New()
+					group(b.Stream(text("in"))).Windowed(window.Tumbling(10 * time.Second)).Count("n").Stream().
+						ByKey(func(window.Key[string], int64) string { return "counted" }).To(text("out"))
+					return b
+				}
+				now := time.Now().Truncate(time.Minute)
+				old := binaryOf(w, "old", declare)
+				w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("a"), Value: []byte("x"), Timestamp: now})
+				old.whileRunning(func() { w.Wait(3 * time.Second) })
+				_, err := w.Admin.DeleteOffsets(w.T.Context(), "old", kadm.TopicsSet{"in": {1: {}}})
+				w.OK(err)
+				w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("g"), Value: []byte("x"), Timestamp: now.Add(-time.Minute)})
+				restored := binaryOf(w, "new", declare)
+				restored.restore(0, old.savepoint())
+				offsets, err := w.Admin.FetchOffsets(w.T.Context(), "new")
+				w.OK(err)
+				if m, err := meta.DecodeMeta(offsets["in"][1].Metadata); err != nil || m.PartitionTime != -1 {
+					t.Errorf("in/1 has the time %d (%v), although none of its records was read", m.PartitionTime, err)
+				}
+				restored.whileRunning(func() { w.Wait(3 * time.Second) })
+				if got := len(w.Read("out")); got != 2 {
+					t.Errorf("%d records are counted, want 2", got)
+				}
+			})
+		})
+	}
+}
