@@ -106,12 +106,16 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error {
 	for _, name := range p.r.Old.Graph.Between() {
 		t := s.Topic(name)
+		if t == nil || !slices.ContainsFunc(t.Partitions, func(x savepoint.Partition) bool { return x.Next >= 0 }) {
+			continue // the old version does not read it
+		}
 		for i := range t.Count() {
 			x := t.Partitions[i]
-			if x.Next < 0 || x.Next >= x.End {
+			from := max(x.Next, x.Start) // its reader may not have committed yet
+			if from >= x.End {
 				continue
 			}
-			err := p.r.Old.Read(ctx, changelog.Range{Topic: name, Partition: i, From: x.Next, End: x.End},
+			err := p.r.Old.Read(ctx, changelog.Range{Topic: name, Partition: i, From: from, End: x.End},
 				func(r changelog.Record) error {
 					return refuse("%s was unread at the savepoint; take another while the application runs without lag, "+
 						"or after `pause --at end`", engine.RecordName(name, i, r.Offset))

@@ -135,7 +135,7 @@ func (m *migration) noteLate(in *savepoint.Position) error {
 		if err == nil && r.Partition >= in.Was && r.Partition < in.Partitions {
 			r.From = min(in.Offsets[r.Partition], r.End)
 			err = m.Client.Read(m.ctx, r, func(first changelog.Record) error {
-				behind = max(behind, in.Committed(r.Partition).Meta.PartitionTime-first.Timestamp)
+				behind = max(behind, in.Committed(r.Partition%in.Was).Meta.PartitionTime-first.Timestamp)
 				return cluster.ErrStop
 			})
 		}

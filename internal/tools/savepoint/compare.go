@@ -114,8 +114,10 @@ func (m *Manifest) Readable(d *state.Decl) (*Topic, error) {
 
 func (m *Manifest) formatOf(store string) (hash uint64, ok bool) {
 	for _, t := range m.Topics {
-		if part := new(t.Committed(0).Meta).Part(meta.NameHash(store)); part != nil {
-			return part.Format, true
+		for p := range t.Count() { // a task may not have committed yet
+			if part := new(t.Committed(p).Meta).Part(meta.NameHash(store)); part != nil {
+				return part.Format, true
+			}
 		}
 	}
 	return 0, false

@@ -154,6 +154,14 @@ func (t *Topic) Committed(partition int32) meta.Committed {
 	return c
 }
 
+// firstCount returns for how many partitions the start position of an input holds.
+func (t *Topic) firstCount() (n int32) {
+	for p := range t.Count() {
+		n = max(n, int32(t.Committed(p).Meta.Sent[meta.FirstCountEntry]))
+	}
+	return n
+}
+
 // Records returns how many records of the topic the savepoint has.
 func (t *Topic) Records() (n int64) {
 	for p := range t.Count() {

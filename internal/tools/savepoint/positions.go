@@ -74,10 +74,11 @@ type Position struct {
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
 func (x *Position) Committed(partition int32) meta.Committed {
-	if !x.lacksChangelog || partition >= x.Saved.Count() {
-		partition %= max(x.Was, 1)
+	count := x.Was
+	if x.lacksChangelog {
+		count = x.Saved.Count()
 	}
-	c := x.Saved.Committed(partition)
+	c := x.Saved.Committed(partition % max(count, 1))
 	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
 	return c
 }
@@ -237,6 +238,9 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 		}
 		if saved := x.Saved.Partitions[r.Partition]; saved.Next >= 0 {
 			return saved.Next, nil
+		}
+		if x.Input.Start != (graph.Start{}) && r.Partition < x.Saved.firstCount() { // as its task would have begun
+			return p.beginning(ctx, r, x.Input.Start)
 		}
 		return x.Saved.Partitions[r.Partition].Start, nil
 	case r.From == r.End:

@@ -187,7 +187,7 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		}
 	}
 	if isExact {
-		for count > 0 && count < min(t.Count(), m.tasks(s)) && !m.hasCommitted(s, count) {
+		for count > 0 && count < min(t.Count(), m.tasks(s)) && !m.hasLacked(t, count) {
 			count++ // its task has existed, but has not come to its first commit
 		}
 		return t, count
@@ -210,7 +210,12 @@ func (m *Manifest) tasks(s *graph.Sub) (n int32) {
 	return n
 }
 
-// hasCommitted reports whether a task has an offset of any input.
-func (m *Manifest) hasCommitted(s *graph.Sub, partition int32) bool {
-	return slices.ContainsFunc(m.Committed(s, partition), func(c meta.Committed) bool { return c.Next >= 0 })
+// hasLacked reports whether a task has committed without an offset of its input t.
+func (m *Manifest) hasLacked(t *Topic, partition int32) bool {
+	first := slices.IndexFunc(t.Partitions, func(p Partition) bool { return p.Next >= 0 })
+	inputs := t.Committed(int32(first)).Meta.Inputs // they name a match by its anchor
+	return slices.ContainsFunc(m.Topics, func(other *Topic) bool {
+		c := other.Committed(partition)
+		return c.Next >= 0 && (slices.Equal(c.Meta.Inputs, inputs) || slices.Contains(c.Meta.Inputs, meta.NameHash(t.Name)))
+	})
 }

@@ -9,16 +9,24 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
 
+func plainTopic(name string) topology.Topic[string, string] {
+	return topology.NewTopic(name, serde.String(), serde.String())
+}
+
+// uncommit makes a partition look as if its task had not come to its first commit.
+func uncommit(w *apptest.World, app, topic string, partition int32) {
+	_, err := w.Admin.DeleteOffsets(w.T.Context(), app, kadm.TopicsSet{topic: {partition: {}}})
+	w.OK(err)
+}
+
 // The instance has died before the task of partition 1 came to its first commit.
 func TestRestoreGivesATaskWithoutACommitNoClocks(t *testing.T) {
-	text := func(name string) topology.Topic[string, string] {
-		return topology.NewTopic(name, serde.String(), serde.String())
-	}
 	for name, group := range map[string]func(topology.Stream[string, string]) topology.Grouped[string, string]{
 		"with state": func(s topology.Stream[string, string]) topology.Grouped[string, string] { return s.GroupByKey() },
 		"without state": func(s topology.Stream[string, string]) topology.Grouped[string, string] {
@@ -29,16 +37,15 @@ func TestRestoreGivesATaskWithoutACommitNoClocks(t *testing.T) {
 			savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 				declare := func() *topology.Builder {
 					b := topology.New()
-					group(b.Stream(text("in"))).Windowed(window.Tumbling(10 * time.Second)).Count("n").Stream().
-						ByKey(func(window.Key[string], int64) string { return "counted" }).To(text("out"))
+					group(b.Stream(plainTopic("in"))).Windowed(window.Tumbling(10 * time.Second)).Count("n").Stream().
+						ByKey(func(window.Key[string], int64) string { return "counted" }).To(plainTopic("out"))
 					return b
 				}
 				now := time.Now().Truncate(time.Minute)
 				old := binaryOf(w, "old", declare)
 				w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("a"), Value: []byte("x"), Timestamp: now})
 				old.whileRunning(func() { w.Wait(3 * time.Second) })
-				_, err := w.Admin.DeleteOffsets(w.T.Context(), "old", kadm.TopicsSet{"in": {1: {}}})
-				w.OK(err)
+				uncommit(w, "old", "in", 1)
 				w.SendAtOnce(&kgo.Record{Topic: "in", Key: []byte("g"), Value: []byte("x"), Timestamp: now.Add(-time.Minute)})
 				restored := binaryOf(w, "new", declare)
 				restored.restore(0, old.savepoint())
@@ -54,4 +61,38 @@ func TestRestoreGivesATaskWithoutACommitNoClocks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRestoreKeepsTheStartOfATaskWithoutACommit(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
+		declare := func() *topology.Builder {
+			b := topology.New()
+			b.Stream(plainTopic("in"), topology.From(topology.Latest)).To(plainTopic("out"))
+			return b
+		}
+		w.Send("in", "a=history", "g=history")
+		old, restored := binaryOf(w, "old", declare), binaryOf(w, "new", declare)
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "in", 1)
+		restored.restore(0, old.savepoint())
+		restored.whileRunning(func() { w.Wait(3 * time.Second); w.Send("in", "g=new"); w.Wait(3 * time.Second) })
+		if got := w.Read("out"); len(got) != 1 || string(got[0].Value) != "new" {
+			t.Errorf("%d results, want only that of the new record", len(got))
+		}
+	})
+}
+
+func TestDualRunRefusesUnreadRecordsOfATaskWithoutACommit(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in": 2, "between": 2, "out": 1}, func(w *apptest.World) {
+		old := binaryOf(w, "old", func() *topology.Builder {
+			b := topology.New()
+			b.Stream(plainTopic("in")).To(plainTopic("between"))
+			b.Stream(plainTopic("between")).To(plainTopic("out"))
+			return b
+		})
+		w.Send("in", "a=x", "g=x")
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "between", 1)
+		old.exits(verbs.Negative, "dualrun", "start", "v2", "--savepoint", old.savepoint()).says("unread at the savepoint")
+	})
 }
