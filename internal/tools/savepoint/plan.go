@@ -118,7 +118,7 @@ func (p *Plan) findTopics(context.Context) error {
 	for _, sub := range c.Resolved().Subs {
 		for _, in := range sub.Inputs {
 			x := &Position{Topic: in.Full(app), Partitions: counts[in.Full(app)], Sub: sub, Input: in,
-				lacksChangelog: s.tasks(sub) == 0}
+				lacksRows: !slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return s.Log(d) != nil })}
 			x.Saved, x.Was = s.Source(sub, in)
 			for old, now := range p.o.Renamed {
 				if now == x.Topic {

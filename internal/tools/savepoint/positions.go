@@ -68,17 +68,16 @@ type Position struct {
 	Sub   *graph.Sub   `json:"-"`
 	Input *graph.Input `json:"-"`
 
-	lacksChangelog bool // so a partition without an offset may be an old one that was never read
+	lacksRows bool // of its sub-topology; so a saved partition without an offset needs no clocks
 }
 
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
 func (x *Position) Committed(partition int32) meta.Committed {
-	count := x.Was
-	if x.lacksChangelog {
-		count = x.Saved.Count()
+	if !x.lacksRows || partition >= x.Saved.Count() {
+		partition %= max(x.Was, 1)
 	}
-	c := x.Saved.Committed(partition % max(count, 1))
+	c := x.Saved.Committed(partition)
 	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
 	return c
 }
@@ -240,7 +239,12 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 			return saved.Next, nil
 		}
 		if x.Input.Start != (graph.Start{}) && r.Partition < x.Saved.firstCount() { // as its task would have begun
-			return p.beginning(ctx, r, x.Input.Start)
+			start := x.Input.Start
+			if start.Back > 0 {
+				start = graph.Start{At: max(0, p.Savepoint.Created.UnixMilli()-start.Back)}
+			}
+			next, err := p.beginning(ctx, r, start)
+			return min(next, x.Saved.Partitions[r.Partition].End), err // later records are new to it
 		}
 		return x.Saved.Partitions[r.Partition].Start, nil
 	case r.From == r.End:

@@ -74,8 +74,10 @@ func TestRestoreKeepsTheStartOfATaskWithoutACommit(t *testing.T) {
 		old, restored := binaryOf(w, "old", declare), binaryOf(w, "new", declare)
 		old.whileRunning(func() { w.Wait(3 * time.Second) })
 		uncommit(w, "old", "in", 1)
-		restored.restore(0, old.savepoint())
-		restored.whileRunning(func() { w.Wait(3 * time.Second); w.Send("in", "g=new"); w.Wait(3 * time.Second) })
+		dir := old.savepoint()
+		w.Send("in", "g=new")
+		restored.restore(0, dir)
+		restored.whileRunning(func() { w.Wait(3 * time.Second) })
 		if got := w.Read("out"); len(got) != 1 || string(got[0].Value) != "new" {
 			t.Errorf("%d results, want only that of the new record", len(got))
 		}
