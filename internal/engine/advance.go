@@ -94,29 +94,52 @@ func (t *Task) nextStep(next int64) int64 {
 		}
 	}
 	for _, x := range t.agenda.onStream() {
-		due, o := x.Due(), x.Time
-		reach := o.reach(-1)
-		switch {
-		case x.kind == KeyedTimers:
-			reach = o.reach(next)
-		case due < x.nextStep:
-			due = max(x.nextStep, reach)
-		case x.kind == Expiry && o.gate.KeepsOrder && o.nudged <= o.Now():
-			continue // see expireBefore
-		case !o.gate.KeepsOrder && o.Now() >= 0 && o.nudged <= o.Now():
-			// A timer makes up for all missed times with one call. After a record with a wrong event
-			// time, there may be years of them. So the clock gets there in few steps.
-			if (reach-due)/exactSteps > t.intervalOf(x) {
-				due = max(due, o.Now()+(reach-o.Now())/timerSteps)
-			}
-		default:
-			due = max(due, reach)
-		}
-		if due <= reach && !x.waitsForCalls() {
-			at = min(at, due)
+		if due, reach := t.stepOf(x, next); due < at && (due < reach || x.kind == KeyedTimers || !t.leapsFrom(due, next)) {
+			at = due
 		}
 	}
 	return at
+}
+
+// stepOf returns the time of the step that a timer or an expiry asks for, or Never, and how far its
+// clock may go.
+func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
+	o := x.Time
+	due, reach = x.Due(), o.reach(-1)
+	switch {
+	case x.kind == KeyedTimers:
+		reach = o.reach(next)
+	case due < x.nextStep:
+		due = max(x.nextStep, reach)
+	case x.kind == Expiry && o.gate.KeepsOrder && o.nudged <= o.Now():
+		return Never, reach // see expireBefore
+	case !o.gate.KeepsOrder && o.Now() >= 0 && o.nudged <= o.Now():
+		// A timer makes up for all missed times with one call. After a record with a wrong event
+		// time, there may be years of them. So the clock gets there in few steps.
+		if (reach-due)/exactSteps > t.intervalOf(x) {
+			due = max(due, o.Now()+(reach-o.Now())/timerSteps)
+		}
+	default:
+		due = max(due, reach)
+	}
+	if due > reach || x.waitsForCalls() {
+		return Never, reach
+	}
+	return due, reach
+}
+
+// leapsFrom reports whether an item is due at a time, but asks for a later step. Its hold stops the
+// clocks behind it at that time. If their items cut its step short, it would never leap. They run in
+// its step instead.
+func (t *Task) leapsFrom(at, next int64) bool {
+	for _, x := range t.agenda.onStream() {
+		if x.Hold != nil && x.Due() == at {
+			if due, _ := t.stepOf(x, next); due > at && due != Never {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // moveClocks moves all clocks up to a time as far as they may go, and runs the operators for which

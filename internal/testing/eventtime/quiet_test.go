@@ -252,3 +252,22 @@ func TestStoreThatACheckpointFindsEmptyHoldsNothing(t *testing.T) {
 		w.wantTotal(r, time.Minute, 1)
 	})
 }
+
+// The clock of the second table waits for each look of the first. In steps of an eighth of the TTL,
+// they would need hours for these years.
+func TestChainedTablesWithATTLPassYearsInFewSteps(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			first := b.Stream(in).Repartition("all").ToTable("first", store.TTL(8*time.Second))
+			first.Stream().ToTable("second", store.TTL(8*time.Second)).To(out)
+		})
+		w.SendAtOnce(record("in", "k", "old", past.AddDate(-20, 0, 0)))
+		w.Wait(time.Second)
+		w.SendAtOnce(record("in", "k", "new", past))
+		w.Wait(5 * time.Second)
+		w.SendAtOnce(record("in", "k", "newer", past.Add(time.Second)))
+		if got := w.results(5 * time.Second); got["k"] != "newer" {
+			w.T.Errorf("got %v, want the last row", got)
+		}
+	})
+}
