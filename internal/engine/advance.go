@@ -94,7 +94,7 @@ func (t *Task) nextStep(next int64) int64 {
 		}
 	}
 	for _, x := range t.agenda.onStream() {
-		if due, reach := t.stepOf(x, next); due < at && (due < reach || x.kind == KeyedTimers || !t.leapsFrom(due, next)) {
+		if due, reach := t.stepOf(x, next); due < at && (x.kind == KeyedTimers || !t.leapsFrom(reach, next)) {
 			at = due
 		}
 	}
@@ -128,13 +128,13 @@ func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 	return due, reach
 }
 
-// leapsFrom reports whether an item is due at a time, but asks for a later step. Its hold stops the
-// clocks behind it at that time. If their items cut its step short, it would never leap. They run in
-// its step instead.
+// leapsFrom reports whether an item that is due at a time has far to go, and asks for a later step.
+// Its hold stops the clocks behind it at that time. If their items cut its step short, it would
+// never leap. They run in its step instead.
 func (t *Task) leapsFrom(at, next int64) bool {
-	for _, x := range t.agenda.onStream() {
+	for _, x := range t.agenda.span(Expiry, PeriodicTimers) {
 		if x.Hold != nil && x.Due() == at {
-			if due, _ := t.stepOf(x, next); due > at && due != Never {
+			if due, reach := t.stepOf(x, next); due > at && due != Never && (reach-at)/exactSteps > t.intervalOf(x) {
 				return true
 			}
 		}

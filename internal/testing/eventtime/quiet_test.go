@@ -253,13 +253,16 @@ func TestStoreThatACheckpointFindsEmptyHoldsNothing(t *testing.T) {
 	})
 }
 
-// The clock of the second table waits for each look of the first. In steps of an eighth of the TTL,
-// they would need hours for these years.
+// The clock of each table waits for each look of the one before. In steps of an eighth of the
+// TTL, they would need hours for these years.
 func TestChainedTablesWithATTLPassYearsInFewSteps(t *testing.T) {
 	inWorld(t, 2, func(w world) {
 		w.start(0, func(b *topology.Builder) {
-			first := b.Stream(in).Repartition("all").ToTable("first", store.TTL(8*time.Second))
-			first.Stream().ToTable("second", store.TTL(8*time.Second)).To(out)
+			s := b.Stream(in).Repartition("all")
+			for i := range 5 {
+				s = s.ToTable(fmt.Sprint("rows", i), store.TTL(8*time.Second)).Stream()
+			}
+			s.ToTable("last", many).To(out)
 		})
 		w.SendAtOnce(record("in", "k", "old", past.AddDate(-20, 0, 0)))
 		w.Wait(time.Second)
