@@ -94,7 +94,7 @@ func (t *Task) nextStep(next int64) int64 {
 		}
 	}
 	for _, x := range t.agenda.onStream() {
-		if due, reach := t.stepOf(x, next); due < at && (x.kind == KeyedTimers || !t.leapsFrom(reach, next)) {
+		if due, reach := t.stepOf(x, next); due < at && !t.joinsLeap(x, due, reach, next) {
 			at = due
 		}
 	}
@@ -128,15 +128,18 @@ func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 	return due, reach
 }
 
-// leapsFrom reports whether an item that is due at a time has far to go, and asks for a later step.
-// Its hold stops the clocks behind it at that time. If their items cut its step short, it would
-// never leap. They run in its step instead.
-func (t *Task) leapsFrom(at, next int64) bool {
-	for _, x := range t.agenda.span(Expiry, PeriodicTimers) {
-		if x.Hold != nil && x.Due() == at {
-			if due, reach := t.stepOf(x, next); due > at && due != Never && (reach-at)/exactSteps > t.intervalOf(x) {
-				return true
-			}
+// joinsLeap reports whether an item runs in the later step of another one, which has far to go and
+// whose hold stops its clock. If it cut that step short, the other would never leap. An item with
+// few runs on that way keeps their times.
+func (t *Task) joinsLeap(x *Item, due, reach, next int64) bool {
+	for _, y := range t.agenda.span(Expiry, PeriodicTimers) {
+		if x.kind == KeyedTimers || y.Hold == nil || y.Due() != reach {
+			continue
+		}
+		to, goal := t.stepOf(y, next)
+		if to > reach && to != Never && (goal-reach)/exactSteps > t.intervalOf(y) &&
+			(due == reach || (goal-due)/exactSteps > t.intervalOf(x)) {
+			return true
 		}
 	}
 	return false

@@ -2,6 +2,7 @@ package eventtime
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"testing"
 	"time"
@@ -328,6 +329,37 @@ func TestNudgedDeleteDoesNotFireATimerBeforeTheResultOfACall(t *testing.T) {
 			record("in", keyIn(1), "fast", second(100)))
 		if got := w.results(3 * time.Minute)["all 1 00:00:00"]; got != "1" {
 			w.T.Errorf("%q timers have fired in the first window, want 1", got)
+		}
+	})
+}
+
+// minutes sends the time of each call of its timer.
+type minutes struct{ beats }
+
+func (minutes) Init(ctx *processor.Context[string, string]) error {
+	ctx.Every(time.Minute, processor.StreamTime, func(now time.Time) error {
+		ctx.Forward(processor.Record[string, string]{Key: now.UTC().Format("04:05"), Value: "1", Time: now})
+		return nil
+	})
+	return nil
+}
+
+// The timer before it has 1,200 calls ahead, and makes up for them in few steps.
+func TestTimerBehindALeapKeepsItsCalls(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			b.Stream(in).Repartition("all").Process("beats", func() beats { return beats{} }).
+				Process("minutes", func() minutes { return minutes{} }).To(out)
+		})
+		w.SendAtOnce(record("in", "k", "x", past))
+		w.Wait(2 * time.Second)
+		w.SendAtOnce(record("in", "k", "x", past.Add(20*time.Minute)))
+		got := w.results(5 * time.Second)
+		for minute := 1; minute < 20; minute++ {
+			if at := fmt.Sprintf("%02d:00", minute); got[at] == "" {
+				w.T.Fatalf("no call at %s: %v", at, got)
+			}
 		}
 	})
 }
