@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
@@ -160,6 +161,9 @@ func (s *run) supervise(in *process) {
 			s.start(in.application, in.dir)
 		}
 	default:
+		if stack := engine.StackOf(err); stack != "" {
+			s.tell("%s has panicked in %s", in.name, stack)
+		}
 		s.check(fmt.Errorf("instance %s has ended: %v", in.name, err))
 	}
 }
