@@ -262,9 +262,9 @@ func (t *tableInfo) needDeletes() {
 	}
 }
 
-// mayForgetRows reports whether a task that has died may have sent a row of t of which the next
-// owner finds no trace. At-least-once, results are written before the state, and the next owner may
-// merge the update of that row with a later one.
+// mayForgetRows reports whether t can have sent a row that its state does not show. This happens
+// under at-least-once if a task dies after it sends the row and before it stores it. The next owner
+// may then merge that update with a later one.
 func (t *tableInfo) mayForgetRows(w *wiring) bool {
 	before := func(n *node) []*node {
 		all := slices.Clone(n.parents)
