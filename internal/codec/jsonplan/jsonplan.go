@@ -181,6 +181,10 @@ var escape struct {
 // result is only for methods of reflect.Value that do not keep it.
 func at(t reflect.Type, v unsafe.Pointer) reflect.Value { return reflect.NewAt(t, hide(v)).Elem() }
 
+// hide returns v. The runtime does not adjust an integer when it moves the stack, so no call may
+// come between the two conversions. Inlined, the compiler is free to put one there.
+//
+//go:noinline
 //go:nosplit
 //go:norace
 func hide(v unsafe.Pointer) unsafe.Pointer {
