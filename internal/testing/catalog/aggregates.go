@@ -173,7 +173,8 @@ func (b *batch) lastLife(f fold, sorted []rec) want {
 // expiring notes when the delete of a row must have come: an eighth of the TTL may pass before it.
 func (b *batch) expiring(w want, written int64) want {
 	if b.ttl > 0 {
-		if w.gone = written + b.ttl + b.ttl/8 + 1; !b.hasOwnTime() {
+		getsCopiesLate := b.AtLeastOnce && b.isRemote && !b.hasWriters // its clock does not wait for a replay
+		if w.gone = written + b.ttl + b.ttl/8 + 1; !b.hasOwnTime() || getsCopiesLate {
 			w.gone = never // it may have come after the time has moved for the last time
 		}
 	}
