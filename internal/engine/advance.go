@@ -132,8 +132,11 @@ func (t *Task) stepOf(x *Item, next int64) (due, reach int64) {
 // whose hold stops its clock. If it cut that step short, the other would never leap. An item with
 // few runs on that way keeps their times.
 func (t *Task) joinsLeap(x *Item, due, reach, next int64) bool {
+	if x.kind == KeyedTimers {
+		return false
+	}
 	for _, y := range t.agenda.span(Expiry, PeriodicTimers) {
-		if x.kind == KeyedTimers || y.Hold == nil || y.Due() != reach {
+		if y.Hold == nil || y.Due() != reach {
 			continue
 		}
 		to, goal := t.stepOf(y, next)
