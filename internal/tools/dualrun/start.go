@@ -106,8 +106,13 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error {
 	for _, name := range p.r.Old.Graph.Between() {
 		t := s.Topic(name)
-		if t == nil || !slices.ContainsFunc(t.Partitions, func(x savepoint.Partition) bool { return x.Next >= 0 }) {
-			continue // the old version does not read it
+		if !t.HasOffsets() {
+			if t != nil && slices.ContainsFunc(t.Partitions, func(x savepoint.Partition) bool { return x.Start < x.End }) {
+				p.Notes = append(p.Notes, fmt.Sprintf("%s has no offsets for %s, and the dual run does not read the records "+
+					"that are there now. If the old version reads it too, let that run, and take another savepoint.",
+					s.Application, name))
+			}
+			continue
 		}
 		for i := range t.Count() {
 			x := t.Partitions[i]

@@ -155,11 +155,19 @@ func (t *Topic) Committed(partition int32) meta.Committed {
 }
 
 // firstCount returns for how many partitions the start position of an input holds.
-func (t *Topic) firstCount() (n int32) {
+func (t *Topic) firstCount() int32 {
+	var all []meta.Committed
 	for p := range t.Count() {
-		n = max(n, int32(t.Committed(p).Meta.Sent[meta.FirstCountEntry]))
+		all = append(all, t.Committed(p))
 	}
-	return n
+	return meta.FirstCount(0, all, nil)
+}
+
+// HasOffsets reports whether a task has committed an offset of the topic.
+func (t *Topic) HasOffsets() bool { return t != nil && t.firstWithOffset() >= 0 }
+
+func (t *Topic) firstWithOffset() int32 {
+	return int32(slices.IndexFunc(t.Partitions, func(p Partition) bool { return p.Next >= 0 }))
 }
 
 // Records returns how many records of the topic the savepoint has.

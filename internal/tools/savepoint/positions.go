@@ -238,11 +238,7 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 		if saved := x.Saved.Partitions[r.Partition]; saved.Next >= 0 {
 			return saved.Next, nil
 		}
-		if x.Input.Start != (graph.Start{}) && r.Partition < x.Saved.firstCount() { // as its task would have begun
-			start := x.Input.Start
-			if start.Back > 0 {
-				start = graph.Start{At: max(0, p.Savepoint.Created.UnixMilli()-start.Back)}
-			}
+		if start := p.firstStart(x, r.Partition); start != (graph.Start{}) {
 			next, err := p.beginning(ctx, r, start)
 			return min(next, x.Saved.Partitions[r.Partition].End), err // later records are new to it
 		}
@@ -253,6 +249,22 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 	return 0, Refuse("input %s has records, but there are no offsets for this very topic; say where the records begin "+
 		"that are not in the state: --from %[1]s=earliest, =latest, =TIME, or =saved if a mirror has kept the offsets",
 		x.Topic)
+}
+
+// firstStart returns where the task of a partition without an offset would have begun, if it had
+// come to its first commit before the savepoint.
+func (p *Plan) firstStart(x *Position, partition int32) graph.Start {
+	declared, start := x.Saved, x.Input.Start
+	if x.Input.IsMatch() {
+		declared, _ = p.Savepoint.Source(x.Sub, x.Input.Match.Anchor)
+	}
+	switch {
+	case declared.Committed(partition).Next >= 0 || partition >= declared.firstCount():
+		return graph.Start{}
+	case start.Back > 0:
+		return graph.Start{At: max(0, p.Savepoint.Created.UnixMilli()-start.Back)}
+	}
+	return start
 }
 
 func (p *Plan) beginning(ctx context.Context, r changelog.Range, at graph.Start) (int64, error) {

@@ -180,6 +180,11 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		t = m.Topic(graph.Topic{Name: in.Name, Pattern: &graph.Pattern{Partitions: in.Pattern.Partitions - n}}.
 			Full(m.Application))
 	}
+	if in.IsMatch() && t.wasMatch() { // each task of the pattern has read it, or was about to
+		if _, tasks := m.Source(s, in.Match.Anchor); tasks > 0 {
+			return t, min(tasks, t.Count())
+		}
+	}
 	isExact := t == nil || t.Role != Internal
 	for p := range t.Count() {
 		if c := t.Committed(p); c.Next >= 0 {
@@ -200,6 +205,14 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 	return t, t.Count()
 }
 
+// wasMatch reports whether a pattern has read the topic.
+func (t *Topic) wasMatch() (ok bool) {
+	if t.HasOffsets() {
+		_, ok = t.Committed(t.firstWithOffset()).Meta.Sent[meta.TopicEntry]
+	}
+	return ok
+}
+
 // tasks returns how many tasks a sub-topology had; 0 if it has no changelog that tells.
 func (m *Manifest) tasks(s *graph.Sub) (n int32) {
 	for _, d := range s.Stores {
@@ -212,8 +225,7 @@ func (m *Manifest) tasks(s *graph.Sub) (n int32) {
 
 // hasLacked reports whether a task has committed without an offset of its input t.
 func (m *Manifest) hasLacked(t *Topic, partition int32) bool {
-	first := slices.IndexFunc(t.Partitions, func(p Partition) bool { return p.Next >= 0 })
-	inputs := t.Committed(int32(first)).Meta.Inputs // they name a match by its anchor
+	inputs := t.Committed(t.firstWithOffset()).Meta.Inputs // they name a match by its anchor
 	return slices.ContainsFunc(m.Topics, func(other *Topic) bool {
 		c := other.Committed(partition)
 		return c.Next >= 0 && (slices.Equal(c.Meta.Inputs, inputs) || slices.Contains(c.Meta.Inputs, meta.NameHash(t.Name)))

@@ -69,6 +69,10 @@ func (p *Plan) checkTable(ctx context.Context, f *Fill) error {
 	case f.Input == nil || !p.isSame(f.Topic, f.Saved):
 		p.Note("Table %s has the rows of topic %s, not those of the savepoint.", f.Decl.Name, f.Topic)
 		return nil
+	case f.Was < f.Partitions && f.Partitions == f.Saved.Count():
+		return Refuse("table %s is restored from %s, and the savepoint has no offset for partition %d. Either its task has "+
+			"not committed yet: run the application, and take another savepoint. Or the topic has grown: %s",
+			f.Decl.Name, f.Topic, f.Was, remedy)
 	case f.Was != f.Partitions:
 		return Refuse("table %s is restored from %s, whose records are placed for %d partitions; %s", f.Decl.Name, f.Topic,
 			f.Was, remedy)

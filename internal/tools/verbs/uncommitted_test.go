@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -96,5 +97,80 @@ func TestDualRunRefusesUnreadRecordsOfATaskWithoutACommit(t *testing.T) {
 		old.whileRunning(func() { w.Wait(3 * time.Second) })
 		uncommit(w, "old", "between", 1)
 		old.exits(verbs.Negative, "dualrun", "start", "v2", "--savepoint", old.savepoint()).says("unread at the savepoint")
+	})
+}
+
+func TestDualRunNamesRecordsOfATopicWithoutAnyOffset(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in": 1, "between": 1, "out": 1}, func(w *apptest.World) {
+		old := binaryOf(w, "old", func() *topology.Builder {
+			b := topology.New()
+			b.Stream(plainTopic("in")).To(plainTopic("between"))
+			b.Stream(plainTopic("between")).To(plainTopic("out"))
+			return b
+		})
+		w.Send("in", "a=x")
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "between", 0)
+		old.exits(0, "dualrun", "start", "v2", "--savepoint", old.savepoint(), "--sole-writer", "--execute").
+			says("old has no offsets for between")
+	})
+}
+
+func matching(opts ...topology.SourceOption) func() *topology.Builder {
+	return func() *topology.Builder {
+		b := topology.New()
+		b.StreamMatching(plainTopic("all"), `in-.*`, 2, opts...).GroupByKey().Windowed(window.Tumbling(10 * time.Second)).
+			Count("n").Stream().ByKey(func(window.Key[string], int64) string { return "counted" }).To(plainTopic("out"))
+		return b
+	}
+}
+
+func TestRestoreKeepsTheStartOfAPatternForATaskWithoutACommit(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in-a": 2, "out": 1}, func(w *apptest.World) {
+		declare := matching(topology.From(topology.Latest))
+		w.Send("in-a", "a=history", "g=history")
+		old, restored := binaryOf(w, "old", declare), binaryOf(w, "new", declare)
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "in-a", 1)
+		uncommit(w, "old", "old-all-2-anchor", 1)
+		restored.restore(0, old.savepoint())
+		restored.whileRunning(func() { w.Wait(3 * time.Second); w.Send("in-a", "g=new"); w.Wait(3 * time.Second) })
+		if got := len(w.Read("out")); got != 1 {
+			t.Errorf("%d results, want only that of the new record", got)
+		}
+	})
+}
+
+// Only the task of partition 0 has committed since the pattern has found the topic.
+func TestRestoreGivesANewMatchNoClocks(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in-a": 2, "out": 1}, func(w *apptest.World) {
+		old, restored := binaryOf(w, "old", matching()), binaryOf(w, "new", matching())
+		w.Send("in-a", "a=x")
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "in-a", 1)
+		restored.restore(0, old.savepoint())
+		offsets, err := w.Admin.FetchOffsets(w.T.Context(), "new")
+		w.OK(err)
+		if m, err := meta.DecodeMeta(offsets["in-a"][1].Metadata); err != nil || m.PartitionTime != -1 {
+			t.Errorf("in-a/1 has the time %d (%v), although none of its records was read", m.PartitionTime, err)
+		}
+	})
+}
+
+func TestRestoreNamesBothCausesOfATableWithoutOffsets(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
+		compact := "compact"
+		_, err := w.Admin.AlterTopicConfigs(w.T.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: &compact}}, "in")
+		w.OK(err)
+		declare := func() *topology.Builder {
+			b := topology.New()
+			b.Table("rows", plainTopic("in"), store.FiniteKeys(10), topology.SourceIsChangelog()).Store()
+			return b
+		}
+		w.Send("in", "a=x")
+		old := binaryOf(w, "old", declare)
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "in", 1)
+		binaryOf(w, "new", declare).restore(verbs.Negative, old.savepoint()).says("its task has not committed yet")
 	})
 }
