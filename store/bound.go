@@ -17,8 +17,9 @@ type Bound struct {
 }
 
 // TTL makes an entry expire when stream time is d past the entry's last write. From exactly that
-// time on, reads do not return the entry. The delete follows within about d/8 of stream time. It
-// reaches the changelog, and the operators that follow a table.
+// time on, reads do not return the entry. The delete follows within about d/8 of stream time, also
+// for an entry that is already older than d when it is written. It reaches the changelog, and the
+// operators that follow a table.
 //
 // Behind a repartition topic, or an operator that holds records back, a record may be far ahead of
 // stream time. A join does not find a row that has expired at the record's own time. But aggregates

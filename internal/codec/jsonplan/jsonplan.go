@@ -182,7 +182,8 @@ var escape struct {
 func at(t reflect.Type, v unsafe.Pointer) reflect.Value { return reflect.NewAt(t, hide(v)).Elem() }
 
 // hide returns v. The runtime does not adjust an integer when it moves the stack, so no call may
-// come between the two conversions. Inlined, the compiler is free to put one there.
+// come between the two conversions. Inlining, preemption and the race detector could each put one
+// there.
 //
 //go:noinline
 //go:nosplit

@@ -255,7 +255,7 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 // come to its first commit before the savepoint.
 func (p *Plan) firstStart(x *Position, partition int32) graph.Start {
 	declared, start := x.Saved, x.Input.Start
-	if x.Input.IsMatch() {
+	if x.Input.IsMatch() && declared.firstCount() == 0 { // else the topic was read by its name
 		declared, _ = p.Savepoint.Source(x.Sub, x.Input.Match.Anchor)
 	}
 	switch {

@@ -180,8 +180,8 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 		t = m.Topic(graph.Topic{Name: in.Name, Pattern: &graph.Pattern{Partitions: in.Pattern.Partitions - n}}.
 			Full(m.Application))
 	}
-	if in.IsMatch() && t.wasMatch() { // each task of the pattern has read it, or was about to
-		if _, tasks := m.Source(s, in.Match.Anchor); tasks > 0 {
+	if in.IsMatch() && in.ChecksPartitions && t.wasMatch() { // so it had a partition for each task
+		if anchor, tasks := m.Source(s, in.Match.Anchor); anchor.HasOffsets() {
 			return t, min(tasks, t.Count())
 		}
 	}

@@ -74,6 +74,7 @@ type dualrunStart struct {
 	from         []string
 	migration    migrate.Options
 	isSoleWriter bool
+	notesSaid    int
 }
 
 func dualrunStartCommand(e *Env) *cobra.Command {
@@ -131,9 +132,7 @@ func (x *dualrunStart) run(ctx context.Context, t *Target, r *dualrun.Run) error
 		if err := p.Finish(ctx); err != nil {
 			return err
 		}
-		for _, note := range p.Notes {
-			x.Out.Say("%s", note)
-		}
+		x.sayNotes(p)
 		delete(x.settings, "application")
 		x.Out.Say("Start the new version: %s", x.Command("run", "--application", p.Application))
 		return nil
@@ -156,6 +155,14 @@ func (x *dualrunStart) show(p *dualrun.Start, old string) {
 		table.Row(name, p.Outputs[name])
 	}
 	table.End()
+	x.sayNotes(p)
+}
+
+// sayNotes prints the notes that have not been printed yet.
+func (x *dualrunStart) sayNotes(p *dualrun.Start) {
+	for ; x.notesSaid < len(p.Notes); x.notesSaid++ {
+		x.Out.Say("%s", p.Notes[x.notesSaid])
+	}
 }
 
 func (x *dualrunStart) restore(ctx context.Context, t *Target, r *dualrun.Run, p *dualrun.Start,

@@ -111,7 +111,7 @@ func TestDualRunNamesRecordsOfATopicWithoutAnyOffset(t *testing.T) {
 		w.Send("in", "a=x")
 		old.whileRunning(func() { w.Wait(3 * time.Second) })
 		uncommit(w, "old", "between", 0)
-		old.exits(0, "dualrun", "start", "v2", "--savepoint", old.savepoint(), "--sole-writer", "--execute").
+		old.exits(0, "dualrun", "start", "v2", "--savepoint", old.savepoint(), "--sole-writer").
 			says("old has no offsets for between")
 	})
 }
@@ -172,5 +172,29 @@ func TestRestoreNamesBothCausesOfATableWithoutOffsets(t *testing.T) {
 		old.whileRunning(func() { w.Wait(3 * time.Second) })
 		uncommit(w, "old", "in", 1)
 		binaryOf(w, "new", declare).restore(verbs.Negative, old.savepoint()).says("its task has not committed yet")
+	})
+}
+
+func TestRestoreKeepsTheStartOfATopicThatAPatternTakesOver(t *testing.T) {
+	savepointWorld(t, map[string]int32{"in-a": 2, "out": 1}, func(w *apptest.World) {
+		latest := topology.From(topology.Latest)
+		old := binaryOf(w, "old", func() *topology.Builder {
+			b := topology.New()
+			b.Stream(plainTopic("in-a"), latest).To(plainTopic("out"))
+			return b
+		})
+		restored := binaryOf(w, "new", func() *topology.Builder {
+			b := topology.New()
+			b.StreamMatching(plainTopic("all"), `in-.*`, 2, latest).To(plainTopic("out"))
+			return b
+		})
+		w.Send("in-a", "a=history", "g=history")
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		uncommit(w, "old", "in-a", 1)
+		restored.restore(0, old.savepoint())
+		restored.whileRunning(func() { w.Wait(3 * time.Second); w.Send("in-a", "g=new"); w.Wait(3 * time.Second) })
+		if got := w.Read("out"); len(got) != 1 || string(got[0].Value) != "new" {
+			t.Errorf("%d results, want only that of the new record", len(got))
+		}
 	})
 }
