@@ -109,8 +109,8 @@ func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error 
 		if !t.HasOffsets() {
 			if t != nil && slices.ContainsFunc(t.Partitions, func(x savepoint.Partition) bool { return x.Start < x.End }) {
 				p.Notes = append(p.Notes, fmt.Sprintf("%s has no offsets for %s, and the dual run does not read the records "+
-					"that are there now. If the old version reads it too, run that until it has committed, and start again "+
-					"with another label.", s.Application, name))
+					"that are there now. If the old version reads it too, run that until it has committed, and start from a "+
+					"newer savepoint, with a label that has no state yet.", s.Application, name))
 			}
 			continue
 		}

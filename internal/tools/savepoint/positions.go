@@ -227,7 +227,7 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 		return from.Offset, nil
 	case from != nil && !from.IsSaved:
 		return p.beginning(ctx, r, from.Start)
-	case x.Was == 0 && p.Savepoint.ID != "" && !x.Input.IsMatch(): // this build adds the input
+	case x.Was == 0 && p.Savepoint.ID != "" && !p.hasPatternRun(x): // this build adds the input
 		return p.beginning(ctx, r, x.Input.Start)
 	case x.Saved == nil && p.Savepoint.ID != "":
 		return r.From, nil
@@ -249,6 +249,15 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 	return 0, Refuse("input %s has records, but there are no offsets for this very topic; say where the records begin "+
 		"that are not in the state: --from %[1]s=earliest, =latest, =TIME, or =saved if a mirror has kept the offsets",
 		x.Topic)
+}
+
+// hasPatternRun reports whether an input is the match of a pattern that has run before the
+// savepoint, also under another name. Its start position is then used up.
+func (p *Plan) hasPatternRun(x *Position) bool {
+	anchor := x.Input.Match.Anchor
+	return anchor != nil && slices.ContainsFunc(p.Positions, func(y *Position) bool {
+		return y.Input == anchor && y.Saved.HasOffsets() || y.Input.Match.Anchor == anchor && y.Saved.wasMatch()
+	})
 }
 
 // firstStart returns where the task of a partition without an offset would have begun, if it had

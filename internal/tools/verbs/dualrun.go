@@ -180,6 +180,7 @@ func (x *dualrunStart) restore(ctx context.Context, t *Target, r *dualrun.Run, p
 			return err
 		}
 	}
+	x.sayNotes(p)
 	bar := x.Out.Progress("restoring")
 	defer bar.End()
 	o.Progress = bar.Set

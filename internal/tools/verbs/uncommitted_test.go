@@ -198,3 +198,25 @@ func TestRestoreKeepsTheStartOfATopicThatAPatternTakesOver(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoreKeepsTheStartOfANewPattern(t *testing.T) {
+	savepointWorld(t, map[string]int32{"first": 1, "in-a": 2, "out": 1}, func(w *apptest.World) {
+		first := func() *topology.Builder {
+			b := topology.New()
+			b.Stream(plainTopic("first")).To(plainTopic("out"))
+			return b
+		}
+		old, restored := binaryOf(w, "old", first), binaryOf(w, "new", func() *topology.Builder {
+			b := first()
+			b.StreamMatching(plainTopic("all"), `in-.*`, 2, topology.From(topology.Latest)).To(plainTopic("out"))
+			return b
+		})
+		w.Send("in-a", "a=history", "g=history")
+		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		restored.restore(0, old.savepoint())
+		restored.whileRunning(func() { w.Wait(3 * time.Second); w.Send("in-a", "g=new"); w.Wait(3 * time.Second) })
+		if got := w.Read("out"); len(got) != 1 || string(got[0].Value) != "new" {
+			t.Errorf("%d results, want only that of the new record", len(got))
+		}
+	})
+}
