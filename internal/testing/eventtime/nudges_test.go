@@ -363,3 +363,24 @@ func TestTimerBehindALeapKeepsItsCalls(t *testing.T) {
 		}
 	})
 }
+
+// The next result comes at the end of the next day. So the watermark is there, but the time is not.
+func TestNoNudgeBehindARegroupPassesTheSources(t *testing.T) {
+	inWorld(t, 2, func(w world) {
+		w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			b.Stream(in).GroupByKey().Windowed(window.Tumbling(24*time.Hour)).Count("n").Final().
+				Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("keys").Stream().
+				ByKey(func(_ window.Key[string], n int64) string { return strconv.FormatInt(n, 10) }).
+				GroupByKey().Reduce("last", store.TTL(time.Hour), func(_, v string) string { return v }).To(out)
+		})
+		w.SendAtOnce(record("in", "k", "x", past), record("in", "k", "x", past.Add(24*time.Hour)))
+		if got := w.results(time.Minute); got["all"] != "1" {
+			w.T.Fatalf("the table has %v, although the TTL of its row has just begun", got)
+		}
+		w.SendAtOnce(record("in", "k", "x", past.Add(26*time.Hour)))
+		if got := w.results(time.Minute); got["all"] != "" {
+			w.T.Errorf("the table has %v, although the TTL of its row is over", got)
+		}
+	})
+}
