@@ -384,3 +384,32 @@ func TestNoNudgeBehindARegroupPassesTheSources(t *testing.T) {
 		}
 	})
 }
+
+// reminders sends each call of its timer with a time of an hour later.
+type reminders struct{ beats }
+
+func (reminders) Init(ctx *processor.Context[string, string]) error {
+	ctx.Every(time.Minute, processor.StreamTime, func(now time.Time) error {
+		ctx.Forward(processor.Record[string, string]{Key: "k", Value: "sale", Time: now.Add(time.Hour)})
+		return nil
+	})
+	return nil
+}
+
+func (reminders) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	ctx.Forward(r)
+	return nil
+}
+
+// No source has the time of the reminder, but the task of the window has read it.
+func TestNudgeGoesAsFarAsItsTaskHasRead(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			show(b.Stream(in).Process("reminders", func() reminders { return reminders{} }).Repartition("all").
+				Filter(isRefund).GroupByKey().Windowed(tenSeconds).Count("n").Final())
+		})
+		w.SendAtOnce(record("in", "k", "refund", past))
+		w.wantTotal(r, time.Minute, 1)
+	})
+}
