@@ -65,10 +65,13 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	if g.sources = at.own; idle < t.env.CloseIdle && at.own == g.idleFrom { // it begins anew without a record
 		g.anchor = max(g.anchor, g.time.Now())
 	}
-	g.ceiling = min(t.ceilingOf(g, s), max(at.own, t.newest)) // behind a Regroup, the watermark is ahead of both
+	g.ceiling = t.ceilingOf(g, s)
 	if t.planIdle(g, q.at, idle, max(min(at.own, g.ceiling), g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
 		g.idleFrom, g.ceiling = at.own, span.Add(max(g.ceiling, g.anchor), idle)
 		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
+	}
+	if g.followsRegroup {
+		g.ceiling = min(g.ceiling, max(at.own, t.newest))
 	}
 	if g.isStanding = !t.halt.Rests && q.at-g.movedAt >= t.standsFor(); !g.isStanding {
 		return none

@@ -48,8 +48,8 @@ type gate struct {
 	time   *OperatorTime // nil if there is only a watermark
 	input  int           // whose watermark this is; else -1
 	limit  int64         // ms; Never if there is none
-	// followsTopic is Clock.FollowsTopic, and feedsProcessor is Clock.HasProcessorBehind.
-	followsTopic, feedsProcessor bool
+	// These are Clock.FollowsTopic, Clock.FollowsRegroup and Clock.HasProcessorBehind.
+	followsTopic, followsRegroup, feedsProcessor bool
 
 	callers []*caller // before a clock that KeepsOrder
 	awaited []*caller // that a nudge of the clock waits for
@@ -80,7 +80,7 @@ type lent struct {
 func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.Clock) *gate {
 	g := &gate{Clock: c, name: name, node: n, stores: stores, input: -1, limit: Never, followsTopic: c.FollowsTopic(),
 		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
-	g.feedsProcessor = c.HasProcessorBehind()
+	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
 	g.nudging.reset()
 	g.anchor, g.goal, g.most = -1, -1, Never
 	t.limits.gates = append(t.limits.gates, g)

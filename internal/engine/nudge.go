@@ -35,7 +35,7 @@ type nudging struct {
 	sources    int64 // newest without idle time
 	askEvery   int64 // the time between two surveys, which grows while sources stays
 	idleFrom   int64 // sources, when idle time was last added to it
-	ceiling    int64 // no nudge goes further: a time that records have had; see Task.ceilingOf
+	ceiling    int64 // no nudge goes further: see Task.ceilingOf and Clock.FollowsRegroup
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
 	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
 	// from there at least, so a restart loses only the time in which the task did not run.

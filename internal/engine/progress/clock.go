@@ -112,6 +112,12 @@ func (c *Clock) FollowsTopic() bool {
 	})
 }
 
+// FollowsRegroup reports whether a Regroup is before the clock. Its watermark is then at the end of
+// the next window, which no record may have reached.
+func (c *Clock) FollowsRegroup() bool {
+	return slices.ContainsFunc(graph.Walk(c.plan.before, c.Inputs...), func(n *graph.Node) bool { return n.Regroups })
+}
+
 // clocksBehind returns the nodes with clocks that the results of the clock's nodes reach. For
 // lenders the walk ends at a Regroup, which waits for a quiet partition rather than lose records.
 func (c *Clock) clocksBehind(forLenders bool) (all []Lender) {

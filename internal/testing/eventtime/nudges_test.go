@@ -364,16 +364,19 @@ func TestTimerBehindALeapKeepsItsCalls(t *testing.T) {
 	})
 }
 
+// lastDay keeps the number of keys of the last day for a minute.
+func lastDay(b *topology.Builder) {
+	b.Default(serde.String())
+	b.Stream(in).GroupByKey().Windowed(window.Tumbling(24*time.Hour)).Count("n").Final().
+		Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("keys").Stream().
+		ByKey(func(_ window.Key[string], n int64) string { return strconv.FormatInt(n, 10) }).
+		GroupByKey().Reduce("last", store.TTL(time.Minute), func(_, v string) string { return v }).To(out)
+}
+
 // The next result comes at the end of the next day. So the watermark is there, but the time is not.
 func TestNoNudgeBehindARegroupPassesTheSources(t *testing.T) {
 	inWorld(t, 2, func(w world) {
-		w.start(0, func(b *topology.Builder) {
-			b.Default(serde.String())
-			b.Stream(in).GroupByKey().Windowed(window.Tumbling(24*time.Hour)).Count("n").Final().
-				Regroup(func(_ window.Key[string], n int64) (string, int64) { return "all", n }).Count("keys").Stream().
-				ByKey(func(_ window.Key[string], n int64) string { return strconv.FormatInt(n, 10) }).
-				GroupByKey().Reduce("last", store.TTL(time.Hour), func(_, v string) string { return v }).To(out)
-		})
+		w.start(0, lastDay)
 		w.SendAtOnce(record("in", "k", "x", past), record("in", "k", "x", past.Add(24*time.Hour)))
 		if got := w.results(time.Minute); got["all"] != "1" {
 			w.T.Fatalf("the table has %v, although the TTL of its row has just begun", got)
@@ -381,6 +384,19 @@ func TestNoNudgeBehindARegroupPassesTheSources(t *testing.T) {
 		w.SendAtOnce(record("in", "k", "x", past.Add(26*time.Hour)))
 		if got := w.results(time.Minute); got["all"] != "" {
 			w.T.Errorf("the table has %v, although the TTL of its row is over", got)
+		}
+	})
+}
+
+func TestIdleTimeMovesAClockBehindARegroup(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		w.start(10*time.Second, lastDay)
+		w.SendAtOnce(record("in", "k", "x", past.Add(24*time.Hour-10*time.Second)))
+		if got := w.results(time.Minute); got["all"] != "1" {
+			w.T.Fatalf("the table has %v, although the TTL of its row is not over", got)
+		}
+		if got, ok := w.results(time.Minute)["all"]; !ok || got != "" {
+			w.T.Errorf("the last result is %q (%v), want a tombstone", got, ok)
 		}
 	})
 }
@@ -401,13 +417,13 @@ func (reminders) Process(ctx *processor.Context[string, string], r processor.Rec
 	return nil
 }
 
-// No source has the time of the reminder, but the task of the window has read it.
-func TestNudgeGoesAsFarAsItsTaskHasRead(t *testing.T) {
+// No source has the time of the reminder, and the task of the window does not read it.
+func TestNudgeGoesAsFarAsTheRecordOfATimer(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		r := w.start(0, func(b *topology.Builder) {
 			b.Default(serde.String())
 			show(b.Stream(in).Process("reminders", func() reminders { return reminders{} }).Repartition("all").
-				Filter(isRefund).GroupByKey().Windowed(tenSeconds).Count("n").Final())
+				Filter(isRefund).GroupBy(asOne).Windowed(tenSeconds).Count("n").Final())
 		})
 		w.SendAtOnce(record("in", "k", "refund", past))
 		w.wantTotal(r, time.Minute, 1)
