@@ -2,10 +2,13 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -47,5 +50,31 @@ func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 	}
 	if got, err := read(1); err != nil || len(got) != 1 || got[0].Name != asked || got[0].Log != 1 {
 		t.Errorf("got %v, %v from the other partition", got, err)
+	}
+}
+
+// The client forgets ids whenever another request refreshes its metadata. A broker that does not
+// know them yet has the same effect.
+func TestCommittedOffsetsNeedNoLookUpOfTopicIDs(t *testing.T) {
+	c, fake := openFake(t)
+	var offsets kadm.Offsets
+	offsets.Add(kadm.Offset{Topic: "words", At: 7, LeaderEpoch: -1})
+	if _, err := c.Admin.CommitOffsets(t.Context(), "app", offsets); err != nil {
+		t.Fatal(err)
+	}
+	fake.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		isByID := func(x kmsg.MetadataRequestTopic) bool { return x.Topic == nil }
+		return r.ResponseKind(), nil, slices.ContainsFunc(r.(*kmsg.MetadataRequest).Topics, isByID)
+	})
+	cl, err := kgo.NewClient(c.Options("new")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	fresh := &Cluster{Admin: kadm.NewClient(cl)}
+	got, err := fresh.FetchCommitted(t.Context(), "app", false)
+	if o := got.At("words", 0); err != nil || o.Next != 7 {
+		t.Errorf("got the offset %d (%v), want 7", o.Next, err)
 	}
 }
