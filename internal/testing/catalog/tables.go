@@ -148,11 +148,18 @@ func (b *batch) checkWaits(seen []rec) error {
 
 // seesWaitingRows reports whether rows still wait on one side of a join whose other side has the
 // same origin. As in Kafka Streams, an update that takes the other path first finds its new row
-// there.
-func (b *batch) seesWaitingRows() bool {
+// there. A join behind it that looks the row up later does not, until the row has left.
+func (b *batch) seesWaitingRows(join *node) bool {
+	if !join.out.isTable() {
+		return false
+	} else if slices.ContainsFunc(join.parents, b.seesWaitingRows) {
+		return true
+	} else if len(join.parents) != 2 {
+		return false
+	}
 	sameRow := func(x, y rec) bool { return x.name == y.name && x.value == y.value }
-	for side, p := range b.parents {
-		others := b.parents[1-side].upstream()
+	for side, p := range join.parents {
+		others := join.parents[1-side].upstream()
 		for _, n := range p.upstream() {
 			if n.has(holds) && n.out.isTable() && len(n.parents) == 1 && n.ttl == 0 &&
 				slices.ContainsFunc(n.upstream(), func(m *node) bool { return slices.Contains(others, m) }) &&
@@ -167,7 +174,7 @@ func (b *batch) seesWaitingRows() bool {
 // joinTables joins the last rows. A row that has expired may be gone before its delete is sent.
 func joinTables(kind joinKind) func(*batch) {
 	return func(b *batch) {
-		b.anyEvents, b.anyRows = true, b.parents[0].isVolatile || b.parents[1].isVolatile || b.seesWaitingRows()
+		b.anyEvents, b.anyRows = true, b.parents[0].isVolatile || b.parents[1].isVolatile || b.seesWaitingRows(b.node)
 		sides := [2]map[name][]rec{indexByName(b.rowsOf(0)), indexByName(b.rowsOf(1))}
 		states := func(side int, n name) []*int64 {
 			switch row := sides[side][n]; {
