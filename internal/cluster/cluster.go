@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -134,10 +133,6 @@ func (c *Cluster) Close() {
 
 // Options returns the options that all clients have in common. The name tells the clients apart.
 func (c *Cluster) Options(name string) []kgo.Opt {
-	versions := kversion.V4_4_0() // the newest that the hand-made requests are tested with
-	// Later answers have only the ids of topics. One that the client fails to look up would seem
-	// deleted, and its offsets would be missing.
-	versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9)
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(c.Brokers...),
 		kgo.ClientID(c.Application + "-" + c.Process + "-" + name),
@@ -146,7 +141,7 @@ func (c *Cluster) Options(name string) []kgo.Opt {
 		kgo.RetryBackoffFn(func(failures int) time.Duration {
 			return min(20*time.Millisecond<<min(failures, 10), time.Second)
 		}),
-		kgo.MaxVersions(versions),
+		kgo.MaxVersions(kversion.V4_4_0()), // the newest that the hand-made requests are tested with
 		kgo.WithLogger(c.clientLogger(name)),
 		kgo.WithHooks(&c.contact, waker{}),
 	}

@@ -35,6 +35,9 @@ func (c *Cluster) FetchCommitted(ctx context.Context, group string, stable bool)
 		ctx = kadm.RequireStable(ctx)
 	}
 	got, err := c.Admin.FetchOffsets(ctx, group)
+	if _, ok := got[""]; ok {
+		return nil, GroupError("read the committed offsets of", group, errUnnamedTopic)
+	}
 	for _, r := range got.Sorted() {
 		if IsGone(r.Err) || r.Err == nil && r.At < 0 {
 			continue
@@ -51,6 +54,10 @@ func (c *Cluster) FetchCommitted(ctx context.Context, group string, stable bool)
 	}
 	return all, GroupError("read the committed offsets of", group, err)
 }
+
+// errUnnamedTopic is for an answer with ids in place of names. The client looks them up in a cache
+// that its other requests prune. It reports a miss as an unknown topic, which would seem deleted.
+var errUnnamedTopic = fmt.Errorf("the name of a topic could not be looked up: %w", kerr.LeaderNotAvailable)
 
 var notCommitted = committedOf(exactlyonce.CommittedOffset{Offset: -1, LeaderEpoch: -1})
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -267,6 +269,13 @@ func (o *Offsets) endsOf(ctx context.Context, names []string) (*logEnds, error) 
 	ends := &logEnds{List(ctx, o.c.Client, First, names...), List(ctx, o.c.Client, Stable, names...)}
 	if err := cmp.Or(ends.start.ErrUnlessGone(), ends.end.ErrUnlessGone()); err != nil {
 		return nil, fmt.Errorf("look up the ends of internal topics: %w", err)
+	}
+	for _, topic := range names { // a broker that has just started may not know it yet
+		isListed := len(ends.start.Partitions(topic)) > 0 && len(ends.end.Partitions(topic)) > 0
+		if !isListed && o.c.Topics.ID(topic) != [16]byte{} {
+			return nil, fmt.Errorf("look up the ends of %s: a broker does not know it, or it was just deleted: %w", topic,
+				kerr.LeaderNotAvailable)
+		}
 	}
 	return ends, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,6 +27,7 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 		"a failing disk":                        {Keys: []kmsg.Key{kmsg.ListOffsets}, When: asksFor(-1), Err: kerr.KafkaStorageError},
 		"an unknown error":                      {Keys: []kmsg.Key{kmsg.ListOffsets}, When: asksFor(-1), Err: kerr.UnknownServerError},
 		"the leader does not know the topic":    {Keys: []kmsg.Key{kmsg.ListOffsets}, Err: kerr.UnknownTopicOrPartition},
+		"a new broker does not know the topic":  {Keys: []kmsg.Key{kmsg.Metadata}, Err: kerr.UnknownTopicOrPartition},
 		"the leader is being elected":           {Keys: []kmsg.Key{kmsg.Metadata}, Err: kerr.LeaderNotAvailable},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -42,6 +44,7 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 				store := &state.Decl{Name: "counts"}
 				fault.Topic, fault.Count = log, -1
 				cut := fake.Fault(fault)
+				synctest.Sleep(time.Second) // the client forgets its metadata
 				want := fault.Err
 				if IsGone(want) { // the metadata has the topic
 					want = kerr.LeaderNotAvailable
@@ -50,6 +53,7 @@ func TestPartitionWithoutAnswerIsNotEmpty(t *testing.T) {
 					t.Errorf("got %v, %v; want the error %v, which passes", found, err, want)
 				}
 				cut.Remove()
+				synctest.Sleep(time.Second)
 				if found, err := o.HasRecord(t.Context(), store, r.Partition); !found || err != nil {
 					t.Errorf("got %v, %v afterwards; want the record", found, err)
 				}

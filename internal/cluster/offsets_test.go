@@ -55,15 +55,14 @@ func TestPartsAreNotThoseBeforeAnOpenTransaction(t *testing.T) {
 
 // The client forgets ids whenever another request refreshes its metadata. A broker that does not
 // know them yet has the same effect.
-func TestCommittedOffsetsNeedNoLookUpOfTopicIDs(t *testing.T) {
+func TestOffsetsOfATopicWithAnUnknownIDAreNotLeftOut(t *testing.T) {
 	c, fake := openFake(t)
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: "words", At: 7, LeaderEpoch: -1})
 	if _, err := c.Admin.CommitOffsets(t.Context(), "app", offsets); err != nil {
 		t.Fatal(err)
 	}
-	fake.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) {
-		fake.KeepControl()
+	fake.ControlKey(int16(kmsg.Metadata), func(r kmsg.Request) (kmsg.Response, error, bool) { // answers once
 		isByID := func(x kmsg.MetadataRequestTopic) bool { return x.Topic == nil }
 		return r.ResponseKind(), nil, slices.ContainsFunc(r.(*kmsg.MetadataRequest).Topics, isByID)
 	})
@@ -73,6 +72,9 @@ func TestCommittedOffsetsNeedNoLookUpOfTopicIDs(t *testing.T) {
 	}
 	defer cl.Close()
 	fresh := &Cluster{Admin: kadm.NewClient(cl)}
+	if got, err := fresh.FetchCommitted(t.Context(), "app", false); !IsTemporary(err) || IsGone(err) {
+		t.Errorf("got %v, %v; want an error that passes", got, err)
+	}
 	got, err := fresh.FetchCommitted(t.Context(), "app", false)
 	if o := got.At("words", 0); err != nil || o.Next != 7 {
 		t.Errorf("got the offset %d (%v), want 7", o.Next, err)
