@@ -150,8 +150,8 @@ func (b *batch) checkWaits(seen []rec) error {
 // same origin. As in Kafka Streams, an update that takes the other path first finds its new row
 // there. A join behind it that looks the row up later does not, until the row has left.
 func (b *batch) seesWaitingRows(join *node) bool {
-	if !join.out.isTable() {
-		return false
+	if !join.out.isTable() || join != b.node && (join.has(viaTopic) || join.uses("Stored")) {
+		return false // a look-up finds what it has sent
 	} else if slices.ContainsFunc(join.parents, b.seesWaitingRows) {
 		return true
 	} else if len(join.parents) != 2 {
