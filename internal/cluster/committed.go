@@ -35,9 +35,10 @@ func (c *Cluster) FetchCommitted(ctx context.Context, group string, stable bool)
 		ctx = kadm.RequireStable(ctx)
 	}
 	got, err := c.Admin.FetchOffsets(ctx, group)
-	if _, ok := got[""]; ok {
+	if lacksName(got) {
 		return nil, GroupError("read the committed offsets of", group, errUnnamedTopic)
 	}
+	delete(got, "")
 	for _, r := range got.Sorted() {
 		if IsGone(r.Err) || r.Err == nil && r.At < 0 {
 			continue
@@ -55,8 +56,17 @@ func (c *Cluster) FetchCommitted(ctx context.Context, group string, stable bool)
 	return all, GroupError("read the committed offsets of", group, err)
 }
 
-// errUnnamedTopic is for an answer with ids in place of names. The client looks them up in a cache
-// that its other requests prune. It reports a miss as an unknown topic, which would seem deleted.
+// lacksName reports whether the client has found no name for a topic's id. It looks in a cache that
+// its other requests prune, and reports a miss as if the topic were deleted. One that is has no id.
+func lacksName(got kadm.OffsetResponses) bool {
+	for _, r := range got[""] {
+		if r.TopicID != (kadm.TopicID{}) {
+			return true
+		}
+	}
+	return false
+}
+
 var errUnnamedTopic = fmt.Errorf("the name of a topic could not be looked up: %w", kerr.LeaderNotAvailable)
 
 var notCommitted = committedOf(exactlyonce.CommittedOffset{Offset: -1, LeaderEpoch: -1})
@@ -107,12 +117,16 @@ func (c *Cluster) CommittedBy(ctx context.Context, group string, stable bool, p 
 	return all, nil
 }
 
-// TopicsOfGroups returns, by group, the topics that have offsets. It asks each coordinator once,
-// and leaves out the groups for which it gets no answer.
+// TopicsOfGroups returns, by group, the topics that have offsets. It leaves out the groups for
+// which it gets no answer.
 func (c *Cluster) TopicsOfGroups(ctx context.Context, groups []string) map[string][]string {
 	out := make(map[string][]string)
 	for group, r := range c.Admin.FetchManyOffsets(ctx, groups...) {
-		out[group] = r.Fetched.Partitions().Topics()
+		if !lacksName(r.Fetched) {
+			out[group] = r.Fetched.Partitions().Topics()
+		} else if all, err := c.CommittedBy(ctx, group, false, c.Retries("committed offsets")); err == nil {
+			out[group] = all.Topics()
+		}
 	}
 	return out
 }

@@ -74,7 +74,8 @@ func checkOffsets(ctx context.Context, c *admin.Client, offsets []cluster.Offset
 	if err != nil {
 		return err
 	}
-	fault, err := own.Moved(ctx)
+	var fault error
+	err = c.Retry(ctx, "moved offsets", func() (err error) { fault, err = own.Moved(ctx); return err })
 	if fault != nil {
 		return Refuse("%w", fault)
 	}
