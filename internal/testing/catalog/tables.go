@@ -3,6 +3,7 @@ package catalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -150,7 +151,8 @@ func (b *batch) checkWaits(seen []rec) error {
 // same origin. As in Kafka Streams, an update that takes the other path first finds its new row
 // there. A join behind it that looks the row up later does not, until the row has left.
 func (b *batch) seesWaitingRows(join *node) bool {
-	if !join.out.isTable() || join != b.node && (join.has(viaTopic) || join.uses("Stored")) {
+	isStored := join.uses("Stored") || strings.HasSuffix(join.name, ".Stored")
+	if !join.out.isTable() || join != b.node && (join.has(viaTopic) || isStored) {
 		return false // a look-up finds what it has sent
 	} else if slices.ContainsFunc(join.parents, b.seesWaitingRows) {
 		return true
