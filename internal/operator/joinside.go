@@ -53,6 +53,9 @@ func newJoinWaits(
 	if unmatched != nil {
 		timer.Due, timer.Run, timer.Hold = j.due, j.sendDue, j.oldest
 	}
+	if unmatched != nil && isLate {
+		timer.Waiting = j.overdue
+	}
 	j.work = t.AddItem(timer)
 	return j
 }
@@ -100,6 +103,15 @@ func (j *joinWaits) oldest() int64 {
 		}
 	}
 	return at
+}
+
+// overdue names the rows that sendDueLate has left behind. The clock does not tell which they are.
+func (j *joinWaits) overdue(yield func([]byte) bool) {
+	for _, row := range j.unmatched.Sorted() {
+		if j.waitsUntil(row) < j.time.Now() && !yield(row.Name) {
+			return
+		}
+	}
 }
 
 // sendDue sends the unmatched records whose waiting time is over, ordered by time. At equal times

@@ -174,6 +174,32 @@ func TestCutoverOfEqualBuildsLosesNoRecordThatWaitsForARow(t *testing.T) {
 	})
 }
 
+// The old version has looked for unmatched records at 12 s, because of a, and does not look again
+// before 19 s. The new one has looked at 16 s, and has sent b.
+func TestCutoverLosesNoUnmatchedRecordThatIsOverdue(t *testing.T) {
+	without := func(key string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			return b.Stream(migrateTopic("in")).Filter(func(k, _ string) bool { return k != key }).
+				LeftJoin("pairs", b.Stream(migrateTopic("rows")), window.Within(10*time.Second),
+					func(v string, _ *string) string { return v }, topology.UnmatchedLate())
+		}
+	}
+	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		next := w.both(without(""), without("a"))
+		for i, second := range []int{0, 4, 9, 12, 16} {
+			w.send(w.record("in", second, "abcde"[i:i+1], "x"))
+		}
+		w.Wait(5 * time.Second)
+		next.exits(verbs.Negative, "dualrun", "cutover", "v2", "--execute").says("the same records")
+		w.send(w.record("in", 100, "f", "x"))
+		w.Wait(5 * time.Second)
+		next.ok("dualrun", "cutover", "v2", "--execute")
+		if all := w.want(map[string]string{"a": "x", "b": "x", "c": "x", "d": "x", "e": "x"}); len(all) != 5 {
+			w.T.Errorf("%d results for 5 records", len(all))
+		}
+	})
+}
+
 // The role keeps them, so that a command that ends an interrupted cut-over names them too.
 func TestCutoverNamesTheStoresThatItHasNotChecked(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
