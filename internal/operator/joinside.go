@@ -69,11 +69,7 @@ func (j *joinWaits) open(side buffer.Side, n *graph.Node, own, other *buffer.Joi
 	h.nullKeys = newMisses(t, n, processor.NullKey, !sendsUnmatched)
 	h.closed = newMisses(t, n, processor.Closed, !sendsUnmatched)
 	if sendsUnmatched {
-		wait := span.Add(span.Add(h.after, j.spec.Grace()), 1)
-		if j.minTime != nil { // see sendDueLate
-			wait = span.Add(wait, j.spec.Retention())
-		}
-		j.work.SideWaits[side] = wait
+		j.work.SideWaits[side] = span.Add(span.Add(h.after, j.spec.Grace()), 1) // see also overdue
 	}
 	return h
 }
@@ -108,7 +104,7 @@ func (j *joinWaits) oldest() int64 {
 // overdue names the rows that sendDueLate has left behind. The clock does not tell which they are.
 func (j *joinWaits) overdue(yield func([]byte) bool) {
 	for _, row := range j.unmatched.Sorted() {
-		if j.waitsUntil(row) < j.time.Now() && !yield(row.Name) {
+		if j.waitsUntil(row) < j.time.Now() && !yield(j.unmatched.CountedName(row)) {
 			return
 		}
 	}

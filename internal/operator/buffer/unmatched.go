@@ -141,6 +141,11 @@ func (r Row) Side() Side { return Side(r.Name[8]) }
 // Key returns the encoded key of the records.
 func (r Row) Key() []byte { return r.Name[unmatchedPrefix:] }
 
+// CountedName returns the name of a row, followed by the number of its records.
+func (s *Unmatched) CountedName(r Row) []byte {
+	return append(bytes.Clone(r.Name), s.Get(r.Name)[1:5]...)
+}
+
 // First returns the earliest row of a side.
 func (s *Unmatched) First(side Side) (row Row, ok bool) {
 	w, ok := s.Ordered.First(uint8(side))

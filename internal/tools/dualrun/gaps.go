@@ -110,7 +110,7 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 		}
 		a, b := both[0].sample(), both[1].sample()
 		if !isFormer(a) && !isFormer(b) && both[0].digest() != both[1].digest() {
-			if a.Holder == nil || a.Holder.Waits >= 0 {
+			if (a.Holder == nil || a.Holder.Waits >= 0) && !isJoin(a) && !isJoin(b) {
 				oldest = -1 // the results of these may be older than their holds
 			}
 			c := noCure
@@ -182,6 +182,9 @@ func overlap(a, b []string) bool {
 func isFormer(c engine.StoreClock) bool { return c.Oldest == 0 }
 
 func holdsRecords(c engine.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
+
+// isJoin reports whether a store has unmatched records of a join of streams.
+func isJoin(c engine.StoreClock) bool { return c.Holder != nil && c.Holder.SideWaits != [2]int64{} }
 
 // mayWait reports whether a store may have records or timers that its clocks alone do not tell of.
 func mayWait(c engine.StoreClock) bool {
