@@ -122,23 +122,26 @@ func (c *Clock) FollowsRegroup() bool {
 // lenders the walk ends at a Regroup, which waits for a quiet partition rather than lose records.
 func (c *Clock) clocksBehind(forLenders bool) (all []Lender) {
 	f := c.plan.flow
-	var from []Lender
+	var from, ends []Lender
 	for _, n := range c.nodes {
 		from = append(from, Lender{Node: n})
 	}
 	behind := graph.Walk(func(x Lender) (next []Lender) {
 		for _, n := range f.After[x.Node] {
 			y := Lender{Node: n, IsRemote: x.IsRemote || f.Input[n] != nil}
-			if x.For != nil || !slices.Contains(f.Before[n], x.Node) {
+			isLink := !slices.Contains(f.Before[n], x.Node)
+			if x.For != nil || isLink {
 				y.For = n
 			}
-			if !n.Regroups || !forLenders {
+			if isLink && c.plan.expiring(n) == nil { // it forgets without deletes, so nothing behind it waits
+				ends = append(ends, y)
+			} else if !n.Regroups || !forLenders {
 				next = append(next, y)
 			}
 		}
 		return next
 	}, from...)
-	return slices.DeleteFunc(behind[len(from):], func(x Lender) bool {
+	return slices.DeleteFunc(append(behind[len(from):], ends...), func(x Lender) bool {
 		// Final results go by the clock of their windows. Past a table, they say that results wait.
 		return !c.plan.hasClock(x.Node) || x.Node.Sends == graph.Finals && x.For == nil
 	})
