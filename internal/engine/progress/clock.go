@@ -229,7 +229,9 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, isDue bool, hasTimers fu
 				keeps = keeps || newest > e.hold
 			default:
 				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, LeastKept)) > e.hold
-				next = append(next, edge{m, e.hold, hasOthers})
+				if slices.Contains(p.flow.Before[m], e.from) || p.expiring(m) != nil { // as in clocksBehind
+					next = append(next, edge{m, e.hold, hasOthers})
+				}
 			}
 		}
 		return next

@@ -433,22 +433,31 @@ func TestNudgeGoesAsFarAsTheRecordOfATimer(t *testing.T) {
 // The table forgets versions by both streams, but sends no deletes. So the join of the other stream
 // does not wait for the quiet one.
 func TestStreamsThatShareAVersionedTableDoNotNudgeEachOther(t *testing.T) {
-	inWorld(t, 1, func(w world) {
-		_, err := w.Admin.CreateTopic(w.T.Context(), 1, 1, nil, "rows")
-		w.OK(err)
-		r := w.start(0, func(b *topology.Builder) {
-			b.Default(serde.String())
-			rows, first := b.VersionedTable("rows", topic("rows"), many, time.Minute).Table, func(v, _ string) string { return v }
-			b.Stream(in).GroupByKey().Windowed(tenSeconds).Count("n").Final().
-				ByKey(func(window.Key[string], int64) string { return "counted" }).
-				JoinTableWithin("quiet", rows, time.Second, first).To(out)
-			b.Stream(other).JoinTableWithin("busy", rows, time.Second, first).To(out)
+	// After an hour, rows count for a nudge.
+	for quiet, waits := range map[time.Duration]bool{time.Minute: true, 61 * time.Minute: false} {
+		inWorld(t, 1, func(w world) {
+			_, err := w.Admin.CreateTopic(w.T.Context(), 1, 1, nil, "rows")
+			w.OK(err)
+			r := w.start(0, func(b *topology.Builder) {
+				b.Default(serde.String())
+				rows := b.VersionedTable("rows", topic("rows"), many, 24*time.Hour).Table
+				first := func(v, _ string) string { return v }
+				counted := b.Stream(in).GroupByKey().Windowed(tenSeconds).Count("n").Final().
+					ByKey(func(window.Key[string], int64) string { return "counted" })
+				if waits {
+					counted.JoinTableWithin("quiet", rows, time.Second, first).To(out)
+				} else {
+					counted.JoinTable(rows, first).To(out)
+				}
+				b.Stream(other).JoinTableWithin("busy", rows, time.Second, first).To(out)
+			})
+			w.SendAtOnce(record("in", "k", "x", second(1)), record("other", "k", "x", second(100)),
+				record("rows", "z", "x", second(100)))
+			w.Wait(quiet)
+			w.SendAtOnce(record("in", "k", "x", second(2)))
+			if w.Wait(time.Second); dropped(r)["late"] != 0 {
+				w.T.Errorf("after %v, a record in order was dropped: %v", quiet, dropped(r))
+			}
 		})
-		w.SendAtOnce(record("in", "k", "x", second(1)), record("other", "k", "x", second(100)))
-		w.Wait(time.Minute)
-		w.SendAtOnce(record("in", "k", "x", second(2)))
-		if w.Wait(time.Second); dropped(r)["late"] != 0 {
-			w.T.Errorf("a record in order was dropped: %v", dropped(r))
-		}
-	})
+	}
 }
