@@ -85,7 +85,8 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 // the clock has stood still for so long that the table would grow without end.
 func (t *Task) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
-		return now-g.movedAt < progress.LeastKept && l.IsOnlyForExpiry(t.mayHaveTimers)
+		return l.IsOnlyForExpiry(t.mayHaveTimers) && (now-g.movedAt < progress.LeastKept ||
+			span.Sub(t.newestKnown([]progress.Lender{l}), t.env.Plan.Kept(l.For)) <= g.time.Now())
 	})
 }
 

@@ -201,6 +201,9 @@ func (c *Clock) HasRemoteLenders(withBehind bool) bool {
 // LeastKept is for how many ms a hold may delay a clock that only forgets, at least.
 const LeastKept = 3_600_000
 
+// Kept returns by how many ms a hold may keep the store of a node from forgetting.
+func (p *Plan) Kept(n *graph.Node) int64 { return max(p.life(n), LeastKept) }
+
 // Keeps reports whether a hold of a node keeps a clock behind it from a result that would be due at
 // the newest time. hasTimers reports whether a processor has timers of stream time.
 //
@@ -228,7 +231,7 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, isDue bool, hasTimers fu
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
 				keeps = keeps || newest > e.hold
 			default:
-				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, max(life, LeastKept)) > e.hold
+				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, p.Kept(m)) > e.hold
 				if slices.Contains(p.flow.Before[m], e.from) || p.expiring(m) != nil { // as in clocksBehind
 					next = append(next, edge{m, e.hold, hasOthers})
 				}

@@ -402,7 +402,7 @@ func TestIdleTimeMovesAClockBehindARegroup(t *testing.T) {
 }
 
 // reminders sends each call of its timer with a time of an hour later.
-type reminders struct{ beats }
+type reminders struct{}
 
 func (reminders) Init(ctx *processor.Context[string, string]) error {
 	ctx.Every(time.Minute, processor.StreamTime, func(now time.Time) error {
@@ -433,8 +433,8 @@ func TestNudgeGoesAsFarAsTheRecordOfATimer(t *testing.T) {
 // The table forgets versions by both streams, but sends no deletes. So the join of the other stream
 // does not wait for the quiet one.
 func TestStreamsThatShareAVersionedTableDoNotNudgeEachOther(t *testing.T) {
-	// After an hour, rows count for a nudge.
-	for quiet, waits := range map[time.Duration]bool{time.Minute: true, 61 * time.Minute: false} {
+	const quiet = 61 * time.Minute // after an hour, rows that are far ahead count for a nudge
+	for _, waits := range []bool{true, false} {
 		inWorld(t, 1, func(w world) {
 			_, err := w.Admin.CreateTopic(w.T.Context(), 1, 1, nil, "rows")
 			w.OK(err)
@@ -456,7 +456,7 @@ func TestStreamsThatShareAVersionedTableDoNotNudgeEachOther(t *testing.T) {
 			w.Wait(quiet)
 			w.SendAtOnce(record("in", "k", "x", second(2)))
 			if w.Wait(time.Second); dropped(r)["late"] != 0 {
-				w.T.Errorf("after %v, a record in order was dropped: %v", quiet, dropped(r))
+				w.T.Errorf("a record in order was dropped (its join waits: %v): %v", waits, dropped(r))
 			}
 		})
 	}
