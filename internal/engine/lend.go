@@ -86,7 +86,7 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 func (t *Task) lendersOfNudge(g *gate, now int64) []progress.Lender {
 	return slices.DeleteFunc(slices.Clone(g.Lenders(true)), func(l progress.Lender) bool {
 		return l.IsOnlyForExpiry(t.mayHaveTimers) && (now-g.movedAt < progress.LeastKept ||
-			span.Sub(t.newestKnown([]progress.Lender{l}), t.env.Plan.Kept(l.For)) <= g.time.Now())
+			!t.env.Plan.Outgrows(l.For, g.time.Now(), t.newestKnown([]progress.Lender{l})))
 	})
 }
 

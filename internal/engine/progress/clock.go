@@ -129,11 +129,10 @@ func (c *Clock) clocksBehind(forLenders bool) (all []Lender) {
 	behind := graph.Walk(func(x Lender) (next []Lender) {
 		for _, n := range f.After[x.Node] {
 			y := Lender{Node: n, IsRemote: x.IsRemote || f.Input[n] != nil}
-			isLink := !slices.Contains(f.Before[n], x.Node)
-			if x.For != nil || isLink {
+			if x.For != nil || c.plan.isLink(x.Node, n) {
 				y.For = n
 			}
-			if isLink && c.plan.expiring(n) == nil { // it forgets without deletes, so nothing behind it waits
+			if !c.plan.passesOn(x.Node, n) {
 				ends = append(ends, y)
 			} else if !n.Regroups || !forLenders {
 				next = append(next, y)
@@ -201,8 +200,19 @@ func (c *Clock) HasRemoteLenders(withBehind bool) bool {
 // LeastKept is for how many ms a hold may delay a clock that only forgets, at least.
 const LeastKept = 3_600_000
 
-// Kept returns by how many ms a hold may keep the store of a node from forgetting.
-func (p *Plan) Kept(n *graph.Node) int64 { return max(p.life(n), LeastKept) }
+// Outgrows reports whether a hold has kept the stores of a node from forgetting for longer than
+// their entries live, and than LeastKept. It is false for a node that forgets nothing.
+func (p *Plan) Outgrows(n *graph.Node, hold, newest int64) bool {
+	life := p.life(n)
+	return life > 0 && span.Sub(newest, max(life, LeastKept)) > hold
+}
+
+// isLink reports whether a node follows another only by linkReaders, and gets none of its records.
+func (p *Plan) isLink(from, n *graph.Node) bool { return !slices.Contains(p.flow.Before[n], from) }
+
+// passesOn reports whether what follows a node waits for a hold before it. A store that is only
+// linked and forgets without deletes keeps nothing waiting.
+func (p *Plan) passesOn(from, n *graph.Node) bool { return !p.isLink(from, n) || p.expiring(n) != nil }
 
 // Keeps reports whether a hold of a node keeps a clock behind it from a result that would be due at
 // the newest time. hasTimers reports whether a processor has timers of stream time.
@@ -221,8 +231,7 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, isDue bool, hasTimers fu
 	graph.Walk(func(e edge) (next []edge) {
 		for _, m := range p.flow.After[e.from] {
 			hasOthers := e.hasOthers || len(p.flow.Before[m]) > 1 || p.flow.Input[m] != nil && p.Races() && p.writerTasks(m) > 1
-			hasOthers = hasOthers || !slices.Contains(p.flow.Before[m], e.from)
-			switch life := p.life(m); {
+			switch hasOthers = hasOthers || p.isLink(e.from, m); {
 			case m.Regroups && !isDue:
 			case m.Regroups && m.Earliest != nil:
 				next = append(next, edge{m, m.Earliest(e.hold), hasOthers})
@@ -231,8 +240,8 @@ func (p *Plan) Keeps(n *graph.Node, hold, newest int64, isDue bool, hasTimers fu
 			case m.Holds == graph.UntilEventTime || m.IsProcessor && hasTimers(m):
 				keeps = keeps || newest > e.hold
 			default:
-				keeps = keeps || hasOthers && life > 0 && span.Sub(newest, p.Kept(m)) > e.hold
-				if slices.Contains(p.flow.Before[m], e.from) || p.expiring(m) != nil { // as in clocksBehind
+				keeps = keeps || hasOthers && p.Outgrows(m, e.hold, newest)
+				if p.passesOn(e.from, m) {
 					next = append(next, edge{m, e.hold, hasOthers})
 				}
 			}

@@ -461,3 +461,24 @@ func TestStreamsThatShareAVersionedTableDoNotNudgeEachOther(t *testing.T) {
 		})
 	}
 }
+
+// The table keeps its rows for a day, so two hours do not make it grow. The processor behind it
+// forgets nothing.
+func TestRowsWithinTheirTTLDoNotNudgeAQuietStream(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			rows := b.Table("rows", other, store.TTL(24*time.Hour))
+			rows.Stream().Process("pass", func() passes { return passes{} }).To(out)
+			b.Stream(in).Repartition("all").GroupByKey().Windowed(tenSeconds).Count("n").Final().
+				ByKey(func(window.Key[string], int64) string { return "counted" }).
+				JoinTable(rows, func(v, _ string) string { return v }).To(out)
+		})
+		w.SendAtOnce(record("in", "k", "x", second(1)), record("other", "z", "x", second(2*3600)))
+		w.Wait(61 * time.Minute)
+		w.SendAtOnce(record("in", "k", "x", second(2)))
+		if w.Wait(time.Second); dropped(r)["late"] != 0 {
+			w.T.Errorf("a record in order was dropped: %v", dropped(r))
+		}
+	})
+}
