@@ -59,6 +59,8 @@ type Item struct {
 	Waits int64
 	// SideWaits is Waits for each side of a join; 0 for one that sends no unmatched records.
 	SideWaits [2]int64
+	// Overdue is Waiting for a side of a join that keeps unmatched records past their wait.
+	Overdue func(side int) iter.Seq[[]byte]
 	// Waiting yields a name for each record or timer that the item held at the last commit. An item
 	// sets it if two versions with equal clocks and waits can still hold different ones.
 	Waiting iter.Seq[[]byte]

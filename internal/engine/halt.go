@@ -160,7 +160,8 @@ type Holder struct {
 	CanFlush      bool `json:",omitzero"`
 	HasLimit      bool `json:",omitzero"` // so its clock depends on the speed of other tasks
 
-	SideWaits [2]int64 `json:",omitzero"` // see Item
+	SideWaits [2]int64  `json:",omitzero"` // see Item
+	Overdue   [2]uint64 `json:",omitzero"` // like StoreClock.Digest, for Item.Overdue
 }
 
 // Owes reports whether the operator has yet to send what another one has passed.
@@ -224,6 +225,9 @@ func (t *Task) clockOfStore(slot int, name string, compared *graph.Graph) StoreC
 			ClosesWindows: x.ClosesWindows, CanFlush: x.CanFlush, HasLimit: x.Time.gate.HasLimit}
 		if x.kind == KeyedTimers {
 			h.Waits = -1
+		}
+		if isOwn && x.Overdue != nil && compared != nil {
+			h.Overdue = [2]uint64{digestOf(x.Overdue(0)), digestOf(x.Overdue(1))}
 		}
 		if isOwn && x.kind != Expiry && x.holder.Sends != graph.Finals {
 			c.Holder = &h

@@ -1,6 +1,8 @@
 package operator
 
 import (
+	"iter"
+
 	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -54,7 +56,7 @@ func newJoinWaits(
 		timer.Due, timer.Run, timer.Hold = j.due, j.sendDue, j.oldest
 	}
 	if unmatched != nil && isLate {
-		timer.Waiting = j.overdue
+		timer.Overdue = j.overdue
 	}
 	j.work = t.AddItem(timer)
 	return j
@@ -102,10 +104,12 @@ func (j *joinWaits) oldest() int64 {
 }
 
 // overdue names the rows that sendDueLate has left behind. The clock does not tell which they are.
-func (j *joinWaits) overdue(yield func([]byte) bool) {
-	for _, row := range j.unmatched.Sorted() {
-		if j.waitsUntil(row) < j.time.Now() && !yield(j.unmatched.CountedName(row)) {
-			return
+func (j *joinWaits) overdue(side int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for _, row := range j.unmatched.Sorted() {
+			if int(row.Side()) == side && j.waitsUntil(row) < j.time.Now() && !yield(j.unmatched.CountedName(row)) {
+				return
+			}
 		}
 	}
 }

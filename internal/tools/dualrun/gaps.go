@@ -109,8 +109,9 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 			}
 		}
 		a, b := both[0].sample(), both[1].sample()
-		if !isFormer(a) && !isFormer(b) && both[0].digest() != both[1].digest() {
-			if (a.Holder == nil || a.Holder.Waits >= 0) && !isJoin(a) && !isJoin(b) {
+		differ := both[0].digest() != both[1].digest()
+		if !isFormer(a) && !isFormer(b) && (differ || overdueDiffer(both)) {
+			if differ && (a.Holder == nil || a.Holder.Waits >= 0) {
 				oldest = -1 // the results of these may be older than their holds
 			}
 			c := noCure
@@ -183,8 +184,22 @@ func isFormer(c engine.StoreClock) bool { return c.Oldest == 0 }
 
 func holdsRecords(c engine.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
 
-// isJoin reports whether a store has unmatched records of a join of streams.
-func isJoin(c engine.StoreClock) bool { return c.Holder != nil && c.Holder.SideWaits != [2]int64{} }
+// overdueDiffer reports whether two joins hold different records past their wait, on a side whose
+// unmatched records both send.
+func overdueDiffer(both *[2]clocks) bool {
+	var sums [2][2]uint64 // by side and version
+	var sends [2][2]bool
+	for i, own := range both {
+		for _, c := range own {
+			for side := 0; c.Holder != nil && side < 2; side++ {
+				sums[side][i] += c.Holder.Overdue[side]
+				sends[side][i] = sends[side][i] || c.Holder.SideWaits[side] > 0
+			}
+		}
+	}
+	differ := func(side int) bool { return sends[side] == [2]bool{true, true} && sums[side][0] != sums[side][1] }
+	return differ(0) || differ(1)
+}
 
 // mayWait reports whether a store may have records or timers that its clocks alone do not tell of.
 func mayWait(c engine.StoreClock) bool {

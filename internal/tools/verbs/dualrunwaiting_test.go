@@ -200,6 +200,29 @@ func TestCutoverLosesNoUnmatchedRecordThatIsOverdue(t *testing.T) {
 	})
 }
 
+// Only the new version sends unmatched records of that side, so none can be lost or repeated.
+func TestCutoverToAJoinThatSendsMoreUnmatchedRecords(t *testing.T) {
+	within, rows := window.Within(10*time.Second), migrateTopic("rows")
+	inner := func(b *topology.Builder) migrateStream {
+		return b.Stream(migrateTopic("in")).Join("pairs", b.Stream(rows), within, func(v, _ string) string { return v })
+	}
+	left := func(b *topology.Builder) migrateStream {
+		return b.Stream(migrateTopic("in")).LeftJoin("pairs", b.Stream(rows), within,
+			func(v string, _ *string) string { return v }, topology.UnmatchedLate())
+	}
+	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		next := w.both(inner, left)
+		for i, second := range []int{0, 4, 9, 12, 16} {
+			w.send(w.record("in", second, "abcde"[i:i+1], "x"))
+		}
+		w.Wait(5 * time.Second)
+		next.ok("dualrun", "cutover", "v2", "--execute")
+		w.send(w.record("in", 100, "f", "x"))
+		w.Wait(5 * time.Second)
+		w.want(map[string]string{"b": "x", "c": "x", "d": "x", "e": "x"})
+	})
+}
+
 // The role keeps them, so that a command that ends an interrupted cut-over names them too.
 func TestCutoverNamesTheStoresThatItHasNotChecked(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
