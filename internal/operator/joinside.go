@@ -1,9 +1,8 @@
 package operator
 
 import (
-	"iter"
-
 	"fmt"
+	"iter"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"

@@ -177,13 +177,27 @@ func TestCutoverOfEqualBuildsLosesNoRecordThatWaitsForARow(t *testing.T) {
 // The old version has looked for unmatched records at 12 s, because of a, and does not look again
 // before 19 s. The new one has looked at 16 s, and has sent b.
 func TestCutoverLosesNoUnmatchedRecordThatIsOverdue(t *testing.T) {
-	without := func(key string) declaration {
+	keepsOverdue(t, func(key string) declaration {
 		return func(b *topology.Builder) migrateStream {
 			return b.Stream(migrateTopic("in")).Filter(func(k, _ string) bool { return k != key }).
 				LeftJoin("pairs", b.Stream(migrateTopic("rows")), window.Within(10*time.Second),
 					func(v string, _ *string) string { return v }, topology.UnmatchedLate())
 		}
-	}
+	})
+}
+
+func TestCutoverLosesNoOverdueRecordOfTheRightSide(t *testing.T) {
+	keepsOverdue(t, func(key string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			right := b.Stream(migrateTopic("in")).Filter(func(k, _ string) bool { return k != key })
+			return b.Stream(migrateTopic("rows")).OuterJoin("pairs", right, window.Within(10*time.Second),
+				func(_, v *string) string { return *v }, topology.UnmatchedLate())
+		}
+	})
+}
+
+// keepsOverdue cuts over to a version of a join that drops key a of topic in.
+func keepsOverdue(t *testing.T, without func(key string) declaration) {
 	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
 		next := w.both(without(""), without("a"))
 		for i, second := range []int{0, 4, 9, 12, 16} {
