@@ -154,6 +154,9 @@ func (c *conn) Read(b []byte) (int, error) {
 // Write gets one whole request.
 func (c *conn) Write(b []byte) (int, error) {
 	q := request{header: headerOf(b)}
+	if q.key == kmsg.JoinGroup {
+		c.awaitSync(b)
+	}
 	c.net.mu.Lock()
 	isClosed := c.isClosed
 	if !isClosed {
@@ -174,13 +177,7 @@ func (c *conn) Write(b []byte) (int, error) {
 // attend keeps the member alive that has sent a request, until the request is answered. kfake never
 // answers one if the member asks again, so only the last one counts.
 func (n *network) attend(q request, frame []byte) {
-	var group, member string
-	switch body, _, _ := decodeRequest(frame); body := body.(type) {
-	case *kmsg.JoinGroupRequest:
-		group, member = body.Group, body.MemberID
-	case *kmsg.SyncGroupRequest:
-		group, member = body.Group, body.MemberID
-	}
+	group, member := memberOf(frame)
 	n.lastAsked.Store(member, q)
 	for sleep(q.answered, 2*time.Second) {
 		if last, _ := n.lastAsked.Load(member); last != q {
@@ -188,6 +185,28 @@ func (n *network) attend(q request, frame []byte) {
 		}
 		n.keepAlive(group, member)
 	}
+}
+
+// awaitSync delays a JoinGroup until kfake has answered the member's SyncGroup on a connection that
+// has broken. kfake would not count the member as joined, and the group might never form.
+func (c *conn) awaitSync(frame []byte) {
+	_, member := memberOf(frame)
+	if last, ok := c.net.lastAsked.Load(member); ok && last.(request).key == kmsg.SyncGroup {
+		select {
+		case <-last.(request).answered:
+		case <-c.closed:
+		}
+	}
+}
+
+func memberOf(frame []byte) (group, member string) {
+	switch body, _, _ := decodeRequest(frame); body := body.(type) {
+	case *kmsg.JoinGroupRequest:
+		return body.Group, body.MemberID
+	case *kmsg.SyncGroupRequest:
+		return body.Group, body.MemberID
+	}
+	return "", ""
 }
 
 // asNetwork turns the error of a pipe into that of a socket.
