@@ -31,6 +31,24 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
+func TestHeadersAreListedAndRemoved(t *testing.T) {
+	all := processor.Headers{}.With("a", []byte("1")).With("b", nil).With("a", []byte("2")).With("c", []byte("3"))
+	for want, h := range map[string]processor.Headers{
+		"a=1 b= a=2 c=3 ": all, "b= c=3 ": all.Without("a", "d"), "a=1 a=2 ": all.Without("c", "b").Without(), "": all.Without("a", "b", "c"),
+	} {
+		got := ""
+		for name, value := range h.All() {
+			got += name + "=" + string(value) + " "
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	for range all.All() {
+		break // it panics if All goes on
+	}
+}
+
 func TestRecord(t *testing.T) {
 	at := time.UnixMilli(7)
 	r := processor.Record[string, int]{Value: 1, Time: at, NullKey: true, Headers: processor.Headers{}.With("a", nil)}

@@ -1,6 +1,8 @@
 package processor
 
 import (
+	"iter"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -73,7 +75,34 @@ func (h Headers) With(key string, value []byte) Headers {
 	longer := make([]engine.Header, len(list), len(list)+1)
 	copy(longer, list)
 	var out Headers
-	engine.SetHeaders(&out, append(longer, engine.Header{Key: key, Value: value}))
+	engine.SetHeaders(&out, append(longer, engine.OwnHeader(key, value)))
+	return out
+}
+
+// All returns the names and values in order, also those of a name that occurs several times. As
+// with Get, do not change the bytes, and copy them if you keep them.
+func (h Headers) All() iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		for _, x := range engine.ListOf(&h.headers) {
+			if !yield(x.Key, x.Value) {
+				return
+			}
+		}
+	}
+}
+
+// Without returns the headers that have none of the names. h does not change. To replace a header,
+// call Without and then With.
+func (h Headers) Without(keys ...string) Headers {
+	list := engine.ListOf(&h.headers)
+	isNamed := func(x engine.Header) bool { return slices.Contains(keys, x.Key) }
+	if !slices.ContainsFunc(list, isNamed) {
+		return h
+	}
+	var out Headers
+	if list = slices.DeleteFunc(slices.Clone(list), isNamed); len(list) > 0 {
+		engine.SetHeaders(&out, list)
+	}
 	return out
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Sender is an operator that sends records which are not the present input record: records that
@@ -100,8 +99,8 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 // describesSource reports whether a header holds only for the bytes of an input record. A dead
 // letter that was sent to its topic again still names that topic.
 func describesSource(h Header) bool {
-	return h.Key == serde.KeySchemaHeader || h.Key == serde.ValueSchemaHeader ||
-		strings.HasPrefix(h.Key, "__streams.errors.")
+	ofKey, ofValue := SchemaOf(h)
+	return ofKey || ofValue || strings.HasPrefix(h.Key, "__streams.errors.")
 }
 
 // CombinedHeader is the header of a record that stands for several. Its value is their number.

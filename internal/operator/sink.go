@@ -115,7 +115,8 @@ func (s *sink) isRaw(r *engine.Rec, unchanged bool) bool {
 // schema in its first bytes, so the header must not go with it.
 func headersFor(headers []engine.Header, newKey, newValue bool) []engine.Header {
 	isOld := func(h engine.Header) bool {
-		return newKey && h.Key == serde.KeySchemaHeader || newValue && h.Key == serde.ValueSchemaHeader
+		ofKey, ofValue := engine.SchemaOf(h)
+		return newKey && ofKey || newValue && ofValue
 	}
 	if !slices.ContainsFunc(headers, isOld) {
 		return headers

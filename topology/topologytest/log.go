@@ -3,6 +3,7 @@ package topologytest
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
@@ -39,7 +40,8 @@ func newEntry(partition int32, key, value []byte, at int64, headers []engine.Hea
 	e := &entry{partition: partition, input: input}
 	e.Key, e.Value, e.Time = bytes.Clone(key), bytes.Clone(value), at
 	for _, h := range headers {
-		e.Headers = append(e.Headers, engine.Header{Key: h.Key, Value: bytes.Clone(h.Value)})
+		// As in a real topic, a name does not keep the mark of engine.OwnHeader.
+		e.Headers = append(e.Headers, engine.Header{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
 	}
 	return e
 }

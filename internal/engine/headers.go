@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"strings"
+	"unsafe"
+
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// apicurioNames are the headers in which Apicurio's serializers say how to read a key or a value.
+// A program may write them for a serde of its own. Such a header has the map's copy of the name, so
+// the mark needs no field in the Header of every record.
+var apicurioNames = func() map[string]string {
+	names := make(map[string]string)
+	for _, what := range strings.Fields("globalId contentId contentHash groupId artifactId version encoding msgType") {
+		for _, name := range []string{"apicurio.key." + what, "apicurio.value." + what} {
+			names[name] = strings.Clone(name)
+		}
+	}
+	return names
+}()
+
+// OwnHeader returns a header that the program adds to a record.
+func OwnHeader(name string, value []byte) Header {
+	if own, ok := apicurioNames[name]; ok {
+		name = own
+	}
+	return Header{name, value}
+}
+
+// SchemaOf reports whether a header names the schema of the key or the value that came in.
+func SchemaOf(h Header) (ofKey, ofValue bool) {
+	if !strings.HasPrefix(h.Key, "apicurio.") {
+		return h.Key == serde.KeySchemaHeader, h.Key == serde.ValueSchemaHeader
+	}
+	if own, ok := apicurioNames[h.Key]; !ok || unsafe.StringData(own) == unsafe.StringData(h.Key) {
+		return false, false
+	}
+	ofKey = strings.HasPrefix(h.Key, "apicurio.key.")
+	return ofKey, !ofKey
+}
