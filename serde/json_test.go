@@ -98,6 +98,7 @@ var otherJSON = [][3]string{
 	{`{"At":1709633700}`, `!unit`},
 	{`{"Amount":5,"cut":["\ud83d"],"\ud83d":1}`, `{"Amount":5}`},
 	{`{"Größe":"\ud83d"}`, `!surrogate`},
+	{`"{\"amount\":5}"`, `{"Amount":5}`},
 	{`{"amount":5} x`, `!after top-level value`},
 	{`{"parts":[{"amount":`, `!EOF`},
 	{``, `!EOF`},
@@ -160,6 +161,48 @@ func TestOnlyTypesThatCannotReadTheWrapperAreUnwrapped(t *testing.T) {
 	reads(t, serde.JSON[struct{ Payload buyer }](), userValues, text, `{"Payload":{"Name":"x"}}`, "")
 	reads(t, serde.JSON[struct{ Schema struct{} }](), userValues, text, `{"Schema":{}}`, "")
 	reads(t, serde.JSON[map[string]any](), userValues, text, `{"payload":{"Name":"x"},"schema":{"type":"struct"}}`, "")
+}
+
+func TestLogicalTypesOfConnectAreNamed(t *testing.T) {
+	const decimal, micros = "org.apache.kafka.connect.data.Decimal", "io.debezium.time.MicroTime"
+	flat := func(name, value string) string {
+		return `{"schema":{"type":"struct","fields":[{"field":"c","name":"` + name + `"},{"field":"unread","name":"` + decimal +
+			`"}]},"payload":{"c":` + value + `,"unread":"AQ=="}}`
+	}
+	text := serde.JSON[struct{ C string }]()
+	reads(t, text, userValues, flat(decimal, `"MDk="`), `{"C":"MDk="}`, `the column "c" is `+decimal+";")
+	reads(t, text, userValues, flat(decimal, `null`), `{"C":""}`, "debezium.JSON")
+	reads(t, text, userValues, flat("io.debezium.time.ZonedTime", `"10:15:00Z"`), `{"C":"10:15:00Z"}`, "")
+	reads(t, serde.JSON[struct{ C any }](), userValues, flat(decimal, `"MDk="`), `{"C":"MDk="}`, decimal)
+	reads(t, serde.JSON[struct{ C []byte }](), userValues, flat(decimal, `"MDk="`), `{"C":"MDk="}`, "")
+	reads(t, serde.JSON[struct{ C float64 }](), userValues, flat(decimal, `123.45`), `{"C":123.45}`, "")
+	reads(t, serde.JSON[struct{ C float64 }](), userValues, flat(decimal, `"MDk="`), "!"+decimal, "")
+	reads(t, serde.JSON[struct{ C int64 }](), userValues, flat(micros, `7`), `{"C":7}`, "")
+	reads(t, serde.JSON[struct{ C time.Duration }](), userValues, flat(micros, `7`), `{"C":7}`, micros)
+	reads(t, serde.JSON[struct{ C time.Time }](), userValues, flat("io.debezium.time.Date", `7`), "!debezium.JSON", "")
+	reads(t, serde.JSON[[]string](), userValues, `{"schema":{"items":{"name":"`+decimal+`"}},"payload":["MDk="]}`, `["MDk="]`, decimal)
+}
+
+func TestAnUnreadMarkOfDeletesIsNamed(t *testing.T) {
+	type marked struct {
+		Deleted string `json:"__deleted"`
+	}
+	const text = `{"Name":"x","__deleted":"true"}`
+	reads(t, serde.JSON[buyer](), userValues, text, `{"Name":"x"}`, "debezium.Rows")
+	reads(t, serde.JSON[marked](), userValues, text, `{"__deleted":"true"}`, "")
+}
+
+func TestJSONInsideAString(t *testing.T) {
+	const text = `"{\"name\":\"x\"}"`
+	s := serde.JSON[buyer]()
+	reads(t, s, userValues, text, `{"Name":"x"}`, "")
+	reads(t, s, userValues, wrapped(text), `{"Name":"x"}`, "")
+	reads(t, s, userKeys, text, `!JSON string`, "")
+	reads(t, s, userValues, `"x"`, `!JSON string`, "")
+	reads(t, serde.JSON[[]int](), userValues, `"[1]"`, `[1]`, "")
+	reads(t, serde.JSON[string](), userValues, wrapped(text), text, "")
+	converted := serde.Converted(s, serde.JSON[sale](), func(sale) buyer { return buyer{"old"} })
+	reads(t, converted, userValues, text, `{"Name":"x"}`, "")
 }
 
 func TestKeysKeepTheirValue(t *testing.T) {

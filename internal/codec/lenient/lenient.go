@@ -47,7 +47,7 @@ type Reader struct {
 	names   *nameIndex
 
 	foldsHidden bool // folding would take _id for ID
-	hasOwn      bool // the options have unmarshalers
+	schemas     seenSchemas
 
 	records, zeros atomic.Uint64
 	isExact        atomic.Bool // no record has had an unknown member, so none needs a scan of its names
@@ -58,10 +58,10 @@ func NewReader(t reflect.Type, topic *usertopic.Topic, repairs *usertopic.Repair
 	r := &Reader{topic: topic, repairs: repairs, typ: t, plan: jsonplan.Of(t)}
 	strict := json.JoinOptions(Defaults, opts)
 	own, _ := json.GetOption(strict, json.WithUnmarshalers)
-	r.hasOwn = own != nil
 	anyCase, isSet := json.GetOption(strict, json.MatchCaseInsensitiveNames)
 	// A key must keep the value that older releases read: state is stored under it.
-	r.rules = rules{nodes: shape.Of(t).Nodes, isKey: topic.Key, folds: anyCase || !isSet && !topic.Key}
+	r.rules = rules{nodes: shape.Of(t).Nodes, isKey: topic.Key, folds: anyCase || !isSet && !topic.Key,
+		hasOwn: own != nil}
 	r.names = newNameIndex(r.nodes)
 	lastWins, _ := json.GetOption(strict, jsontext.AllowDuplicateNames)
 	inheritsOptions := func(n shape.Node) bool {
@@ -164,12 +164,25 @@ func (r *Reader) decodeRepaired(src []byte, out unsafe.Pointer) error {
 			"change the field so that it fits, or give its json tag the option case:strict")
 		return nil
 	}
+	if cause := r.unapplied(p); cause != "" {
+		return fmt.Errorf("serde: %w; %s; %s", err, cause, useDebezium)
+	}
 	return fmt.Errorf("serde: %w", err)
 }
 
 func (r *Reader) notify(p *repair) {
 	if p.problem != "" {
 		r.topic.Notice("names", p.problem, p.remedy)
+	}
+	if p.missesDeletes {
+		r.topic.Notice("deletes", fmt.Sprintf("a record has the member %s, with which Debezium marks deleted rows, "+
+			"and %v has no field for it: a delete is read as a row", deletedMember, r.typ),
+			"read the topic with debezium.Rows, or add a field with the tag `json:\"__deleted\"`")
+	}
+	if p.schema != nil && p.payload.Kind() != 'n' && r.schemas.isNew(p.schema) {
+		if problem := r.unapplied(p); problem != "" {
+			r.topic.Notice("logical types", problem+"; a decimal stays base64, and a time a count of its unit", useDebezium)
+		}
 	}
 }
 

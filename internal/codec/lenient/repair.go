@@ -18,6 +18,7 @@ type rules struct {
 	isKey bool
 	folds bool // names match in any letter case
 
+	hasOwn       bool // the options have unmarshalers
 	anyDelimiter bool // all names match as with case:ignore
 }
 
@@ -29,7 +30,10 @@ type repair struct {
 	edits   []edit
 	depth   int
 
+	schema, payload jsontext.Value // of Connect's wrapper, if the text was taken out of it
+
 	isUnwrapped     bool
+	missesDeletes   bool // no field reads deletedMember
 	hasExact        bool // a member has exactly the name of its field
 	hasSuited       bool // a member in another spelling has the kind of value that its field takes
 	err             error
@@ -52,15 +56,18 @@ func (r *rules) repair(src []byte, scalars, hasFailed bool) *repair {
 	root := &r.nodes[0]
 	isStruct := len(root.Members) > 0 && root.Elem == 0
 	if (isStruct || hasFailed) && !hasName(root, "schema") && !hasName(root, "payload") {
-		switch payload := unwrap(p.text); {
+		switch schema, payload := unwrap(p.text); {
 		case payload == nil:
 		case isStruct && r.isKey:
 			p.problem = fmt.Sprintf("a key is in Kafka Connect's wrapper, with the members \"schema\" and \"payload\", "+
 				"and %v has %s: all such keys are read as the same zero value", root.Go, list(namesOf(root)))
 			p.remedy = "use a key type with one field: Payload, of the present type, with the tag `json:\"payload\"`" + newKeys
 		default:
-			p.text, p.isUnwrapped = payload, true
+			p.text, p.isUnwrapped, p.schema, p.payload = payload, true, schema, payload
 		}
+	}
+	if !r.isKey && (hasFailed || !r.hasOwn) {
+		p.text = outOfString(p.text, root)
 	}
 	if p.walk(0, root); len(p.edits) == 0 {
 		return p
@@ -82,10 +89,22 @@ func mayBeWrapped(text []byte) bool {
 	return bytes.Contains(text, []byte(`payload"`)) && bytes.Contains(text, []byte(`schema"`))
 }
 
-// unwrap returns the payload if the text is the wrapper of Connect's JSON converter, or else nil.
-func unwrap(text []byte) []byte {
+// outOfString takes an object or a list out of a string, as Debezium's outbox router writes them.
+func outOfString(text []byte, n *shape.Node) []byte {
+	if n.Kind != "object" && n.Kind != "list" || jsontext.Value(text).Kind() != '"' {
+		return text
+	}
+	if inner, err := jsontext.AppendUnquote(nil, bytes.TrimSpace(text)); err == nil &&
+		suits(n, jsontext.Value(inner).Kind()) {
+		return inner
+	}
+	return text
+}
+
+// unwrap returns the parts of the wrapper of Connect's JSON converter, or nil for another text.
+func unwrap(text []byte) (schema, payload []byte) {
 	if !mayBeWrapped(text) {
-		return nil
+		return nil, nil
 	}
 	var w struct {
 		Schema  jsontext.Value `json:"schema"`
@@ -93,9 +112,9 @@ func unwrap(text []byte) []byte {
 	}
 	err := json.Unmarshal(text, &w, jsontext.AllowInvalidUTF8(true), json.RejectUnknownMembers(true))
 	if kind := w.Schema.Kind(); err != nil || kind != '{' && kind != 'n' {
-		return nil
+		return nil, nil
 	}
-	return w.Payload
+	return w.Schema, w.Payload
 }
 
 // cursor reads a text from an offset on.
@@ -175,6 +194,7 @@ func (p *repair) object(c *cursor, n *shape.Node) {
 		taken   = make([]string, len(n.Members)) // by which name
 		similar []member                         // they wait, because an exact name may follow
 		others  []string
+		hasMark bool // of deletes
 	)
 	for c.bracket(); !c.failed && c.PeekKind() != '}'; {
 		start, end := c.next()
@@ -185,7 +205,7 @@ func (p *repair) object(c *cursor, n *shape.Node) {
 			p.value(c, &p.nodes[n.Members[i].Node])
 			continue
 		}
-		if len(others) <= listed {
+		if hasMark = hasMark || name == deletedMember; len(others) <= listed {
 			others = append(others, name)
 		}
 		if hasName(n, name) {
@@ -203,6 +223,9 @@ func (p *repair) object(c *cursor, n *shape.Node) {
 	}
 	for _, m := range similar {
 		p.walk(m.value, p.rename(n, m, taken))
+	}
+	if hasMark && n == &p.nodes[0] && n.Elem == 0 && !slices.Contains(taken, deletedMember) {
+		p.missesDeletes = true
 	}
 	// A nested struct whose fields are all optional may well have none of them.
 	isExpected := n == &p.nodes[0] && len(n.Members) > 0 ||
