@@ -20,13 +20,15 @@
 //		PlacedAt time.Time `debezium:"micros"`  // or "days", "millis", "nanos"
 //	}
 //
-// docs/cdc.md has all types, and the settings that the connector needs.
+// Rows also reads flat rows, as the transformation ExtractNewRecordState and other connectors write
+// them. docs/cdc.md has all types, and the settings that the connector needs.
 package debezium
 
 import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/codec/cdc"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -47,17 +49,20 @@ const (
 
 // Change is a change event. The zero Change is a tombstone, which only a TimedBy function sees.
 type Change[Row any] struct {
+	// Op is none of the constants for a flat row without __op and __deleted, which only Rows reads.
 	Op Op `json:"op"`
 	// Before is the old row, or nil if the event has none that fits Row. With PostgreSQL, use it
 	// only if the table has REPLICA IDENTITY FULL. Otherwise a Delete has made-up values.
 	Before *Row `json:"before"`
 	// After is the new row. It is nil for Delete and Truncate.
 	After *Row `json:"after"`
-	// Time is when the database made the change, or when the snapshot was taken.
+	// Time is when the database made the change, or when the snapshot was taken. It is zero for
+	// a flat row without __source_ts_ms.
 	Time time.Time `json:"time"`
 }
 
-// JSON describes a topic that Connect's JsonConverter writes, with or without schemas.
+// JSON describes a topic that Connect's JsonConverter writes, with or without schemas. Its keys
+// may also be from the StringConverter.
 //
 // The topic cannot be a sink. Tests can send to it with topologytest or Topic.Record, which write a
 // form that only this package reads.
@@ -65,7 +70,7 @@ func JSON[K comparable, Row any](topic string) topology.Topic[K, Change[Row]] {
 	return topology.NewTopic[K, Change[Row]](topic, events[K]{}, values[Row]{})
 }
 
-// Avro is like JSON, for a topic that an AvroConverter writes.
+// Avro is like JSON, for a topic whose keys, values or both an AvroConverter writes.
 func Avro[K comparable, Row any](topic string, reg *registry.Registry) topology.Topic[K, Change[Row]] {
 	return topology.NewTopic[K, Change[Row]](topic, events[K]{isAvro: true, reg: reg},
 		values[Row]{events[Change[Row]]{isAvro: true, reg: reg}})
@@ -92,12 +97,20 @@ func Rows[K comparable, Row any](
 	}, onError...).WithValue(serde.JSON[*Row]())
 }
 
-// Changes reads the events. It leaves out tombstones, which only repeat a Delete.
+// Changes reads the events. It leaves out tombstones, which only repeat a Delete. A flat row is a
+// failed record unless it has __op and __deleted: without them, a delete may be only a tombstone.
 func Changes[K comparable, Row any](
 	b *topology.Builder, t topology.Topic[K, Change[Row]], opts ...topology.SourceOption,
 ) topology.Stream[K, Change[Row]] {
 	return source(b, t, opts).
-		FilterValues(func(c Change[Row]) bool { return c.Op != "" }).
+		FilterValues(func(c Change[Row]) bool {
+			if c.Op == cdc.Flat { // a node that can return an error would renumber the nodes of existing programs
+				panic(fmt.Errorf("topic %s has a flat row that does not say what happened, so Changes would miss deletes: "+
+					"read it with Rows, or give ExtractNewRecordState add.fields=op and "+
+					"delete.tombstone.handling.mode=rewrite-with-tombstone", t.Name()))
+			}
+			return c.Op != ""
+		}).
 		WithValue(serde.JSON[Change[Row]]())
 }
 

@@ -128,9 +128,10 @@ func TestBuildNamesTheCallersLine(t *testing.T) {
 func TestAnotherFormatIsNamed(t *testing.T) {
 	avro, avroRecords := topicOf[lineKey, line]("avro_adaptive", "lines")
 	plain, plainRecords := topicOf[lineKey, line]("plain_adaptive", "lines")
-	_, _, err := avro.Decode(plainRecords[0])
-	wantError(t, err, "debezium.JSON")
-	_, _, err = plain.Decode(avroRecords[0])
+	if key, c, err := avro.Decode(plainRecords[0]); err != nil || fmt.Sprint(key, c.After) != "1@14 tea=1.25/false" {
+		t.Errorf("debezium.Avro reads JSON as %v, %v, %v", key, c.After, err)
+	}
+	_, _, err := plain.Decode(avroRecords[0])
 	wantError(t, err, "debezium.Avro")
 	_, _, err = debezium.Avro[lineKey, line]("lines", nil).Decode(avroRecords[0])
 	wantError(t, err, "the registry is nil")

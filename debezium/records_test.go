@@ -19,7 +19,10 @@ import (
 )
 
 // Debezium wrote the records, for the SQL in integration/cdc/testdata: make cdc ARGS=-update.
-var path = flag.String("records", "testdata/records.json.gz", "what Debezium has written")
+var (
+	path        = flag.String("records", "testdata/records.json.gz", "what Debezium has written for PostgreSQL")
+	mariaDBPath = flag.String("mariadb", "testdata/mariadb.json.gz", "and for MariaDB")
+)
 
 var (
 	formats = []string{"schemas", "plain", "avro"}
@@ -35,8 +38,15 @@ func must[T any](v T, err error) T {
 
 var schemas = map[int]string{} // by id; recorded fills it
 
-var recorded = sync.OnceValues(func() (map[string][]*kgo.Record, *registry.Registry) {
-	f := must(os.Open(*path))
+var (
+	recorded        = sync.OnceValues(func() (map[string][]*kgo.Record, *registry.Registry) { return load(*path, schemas) })
+	recordedMariaDB = sync.OnceValues(func() (map[string][]*kgo.Record, *registry.Registry) {
+		return load(*mariaDBPath, map[int]string{})
+	})
+)
+
+func load(path string, schemas map[int]string) (map[string][]*kgo.Record, *registry.Registry) {
+	f := must(os.Open(path))
 	defer f.Close()
 	var all struct {
 		Schemas []sr.SubjectSchema
@@ -61,11 +71,16 @@ var recorded = sync.OnceValues(func() (map[string][]*kgo.Record, *registry.Regis
 		}
 	}
 	return topics, reg
-})
+}
 
 func topicOf[K comparable, Row any](connector, table string) (topology.Topic[K, debezium.Change[Row]], []*kgo.Record) {
 	topics, reg := recorded()
-	name := connector + ".public." + table
+	return topicIn[K, Row](topics, reg, connector+".public."+table)
+}
+
+func topicIn[K comparable, Row any](
+	topics map[string][]*kgo.Record, reg *registry.Registry, name string,
+) (topology.Topic[K, debezium.Change[Row]], []*kgo.Record) {
 	if strings.HasPrefix(name, "avro") {
 		return debezium.Avro[K, Row](name, reg), topics[name]
 	}

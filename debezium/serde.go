@@ -3,6 +3,7 @@ package debezium
 import (
 	"bytes"
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"reflect"
@@ -20,8 +21,9 @@ type events[T any] struct {
 	isAvro bool
 	reg    *registry.Registry
 
-	reader *cdc.Reader // set by Bind, like avro
+	reader *cdc.Reader // set by Bind, like the rest
 	avro   serde.Serde[T]
+	isKey  bool
 }
 
 // fromTest begins what Encode writes. Neither JSON nor a schema id begins so.
@@ -40,15 +42,33 @@ func (e events[T]) Decode(src []byte) (T, error) {
 // DecodeWith implements serde.Headed.
 func (e events[T]) DecodeWith(src []byte, header func(string) []byte) (v T, err error) {
 	if text, ok := bytes.CutPrefix(src, []byte(fromTest)); ok {
-		return serde.JSON[T]().Decode(text)
+		if v, err := serde.JSON[T]().Decode(text); err == nil || !e.isKey { // a key of text may begin so too
+			return v, err
+		}
 	}
-	if !e.isAvro {
+	// Keys and values each have their own converter. Neither JSON nor text begins with a zero.
+	switch {
+	case e.isAvro && (len(src) > 0 && src[0] == 0 || e.hasSchemaHeader(header)):
+		if v, err = serde.DecodeWith(e.avro, src, header); errors.Is(err, registry.ErrNotFramed) {
+			err = fmt.Errorf("%w: only Avro, JSON and keys of text are read; for Apicurio's converter, set "+
+				"as-confluent=true, use-id=contentId and headers.enabled=false", err)
+		}
+	case e.isKey && e.hasSchemaHeader(header) && !jsontext.Value(src).IsValid():
+		err = errors.New("the key is no JSON, and a header names its schema: read Avro with debezium.Avro")
+	default:
 		err = e.reader.JSON(src, &v)
-	} else if v, err = serde.DecodeWith(e.avro, src, header); errors.Is(err, registry.ErrNotFramed) {
-		err = fmt.Errorf("%w: read JSON with debezium.JSON; for Apicurio's converter, set as-confluent=true, "+
-			"use-id=contentId and headers.enabled=false", err)
 	}
 	return v, err
+}
+
+// hasSchemaHeader reports whether the bytes may be bare Avro, which can look like JSON or text.
+func (e events[T]) hasSchemaHeader(header func(string) []byte) bool {
+	if e.isKey {
+		return header(serde.KeySchemaHeader) != nil ||
+			header("apicurio.key.globalId") != nil || header("apicurio.key.contentId") != nil
+	}
+	return header(serde.ValueSchemaHeader) != nil ||
+		header("apicurio.value.globalId") != nil || header("apicurio.value.contentId") != nil
 }
 
 // Bind implements serde.Binder.
@@ -64,7 +84,7 @@ func (e events[T]) Bind(ctx context.Context, at serde.Target) (_ serde.Serde[T],
 	if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", at.Topic, err)
 	}
-	if e.isAvro {
+	if e.isKey = at.Key; e.isAvro {
 		at.Use = serde.Reads
 		e.avro, err = serde.Bind(ctx, registry.Serde[T](e.reg, avroFormat[T]{}), at)
 	}

@@ -99,6 +99,7 @@ func (known records) object(n map[string]any, space string) (s *schema, err erro
 	scale, _ := n["scale"].(float64)
 	parameters, _ := n["connect.parameters"].(map[string]any)
 	scaleText, _ := parameters["scale"].(string)
+	s.Parameters.Column, _ = parameters["__debezium.source.column.type"].(string)
 	s.Name, s.Parameters.Scale = cmp.Or(logical, logicalTypes[standard], s.Name), cmp.Or(scaleText, fmt.Sprint(scale))
 	return s, nil
 }

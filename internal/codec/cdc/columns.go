@@ -34,13 +34,14 @@ type field struct {
 
 // tag says what a missing schema would have said.
 type tag struct {
-	unit   time.Duration
-	scale  string
-	isText bool
+	unit       time.Duration
+	scale      string
+	isText     bool
+	isUnsigned bool
 }
 
 var tags = map[string]tag{
-	"": {}, "text": {isText: true}, "days": {unit: connect.Day},
+	"": {}, "text": {isText: true}, "unsigned": {isUnsigned: true}, "days": {unit: connect.Day},
 	"millis": {unit: time.Millisecond}, "micros": {unit: time.Microsecond}, "nanos": {unit: time.Nanosecond},
 }
 
@@ -99,7 +100,7 @@ func (r *Reader) addFields(l *layout, t reflect.Type, path []int) error {
 			err = errors.New("only a plain struct can be embedded: give the field a name, or remove the pointer")
 		case !f.IsExported() || name == "-":
 		case !ok:
-			err = fmt.Errorf("the tag debezium:%q is unknown: use days, millis, micros, nanos, scale=N or text",
+			err = fmt.Errorf("the tag debezium:%q is unknown: use days, millis, micros, nanos, scale=N, text or unsigned",
 				f.Tag.Get("debezium"))
 		case isTaken:
 			err = fmt.Errorf("another field also reads the column %s: remove one", name)
@@ -126,6 +127,19 @@ func fold(dst, name []byte) []byte {
 	return dst
 }
 
+// readsAny reports whether an object has a column for one of the fields.
+func (l *layout) readsAny(raw value) (found bool) {
+	_ = each(raw, func(name []byte, _ value) { // the caller has checked the syntax
+		if !found {
+			_, found = l.exact[string(name)]
+		}
+		if !found {
+			_, found = l.folded[string(fold(make([]byte, 0, 64), name))]
+		}
+	})
+	return found
+}
+
 // match is the column of a field.
 type match struct {
 	name, raw            []byte
@@ -134,7 +148,7 @@ type match struct {
 
 // columns reads an object into a struct. It reports all bad columns at once, so that one edit of
 // the struct is enough.
-func (r *Reader) columns(raw value, s *schema, v reflect.Value) error {
+func (r reading) columns(raw value, s *schema, v reflect.Value) error {
 	l := r.structs[v.Type()]
 	if len(l.fields) == 0 && v.NumField() > 0 {
 		return misfitf("%v has no field for a column: export its fields", v.Type())

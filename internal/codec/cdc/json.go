@@ -19,7 +19,8 @@ type schema struct {
 	Name       string `json:"name"`  // of the logical type
 	Field      string `json:"field"` // its name in a struct
 	Parameters struct {
-		Scale string `json:"scale"`
+		Scale  string `json:"scale"`
+		Column string `json:"__debezium.source.column.type"` // with column.propagate.source.type
 	} `json:"parameters"`
 	Fields []schema `json:"fields"`
 	Items  *schema  `json:"items"` // of an array; in Avro also the values of a map
@@ -32,6 +33,9 @@ type schema struct {
 var unknown = new(schema)
 
 func (s *schema) field(name string) *schema {
+	if s == asText {
+		return s
+	}
 	for i := range s.Fields {
 		if s.Fields[i].Field == name {
 			return &s.Fields[i]
@@ -78,7 +82,7 @@ func (r *Reader) unwrap(src []byte) (payload value, _ *schema, _ error) {
 		}
 	}
 	if value(src).Kind() != '{' && !value(src).IsValid() {
-		return nil, nil, errors.New("the record is no JSON: set key.converter and value.converter to JsonConverter")
+		return nil, nil, errors.New("the record is no JSON: set value.converter to JsonConverter or an AvroConverter")
 	}
 	var text value
 	count := 0

@@ -2,16 +2,11 @@ package cdc
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
 )
-
-var errUnavailable = errors.New("its value is unavailable, because the database does not log large values that an " +
-	"update leaves as they are (TOAST): remove the field, or skip this record; " +
-	"for later events, run ALTER TABLE with REPLICA IDENTITY FULL")
 
 // placeholders has the default of unavailable.value.placeholder, as each type of column holds it.
 // The keys are JSON without white space.
@@ -43,7 +38,10 @@ func isUnavailable(raw value) bool {
 
 // checkArrays is for an update without the old row. Debezium has no placeholder for arrays such as
 // numeric[], and writes NULL for them. That may also be the true value, so the record passes.
-func (r *Reader) checkArrays(row reflect.Value) {
+func (r reading) checkArrays(row reflect.Value) {
+	if !r.mayBe(postgreSQL) {
+		return
+	}
 	for _, f := range r.structs[r.row].fields {
 		v := row.FieldByIndex(f.index)
 		t := v.Type()
@@ -52,9 +50,13 @@ func (r *Reader) checkArrays(row reflect.Value) {
 		}
 		isArray := t.Kind() == reflect.Slice && t.Elem().Kind() != reflect.Uint8
 		if isArray && (!v.IsValid() || v.Len() == 0) && !f.wasEmpty.Swap(true) {
-			r.notice("array "+f.name, fmt.Sprintf("an update has no elements for field %s of %v, and Debezium writes the "+
-				"same for some large arrays whose value is unavailable (TOAST)", f.name, r.row),
-				"run ALTER TABLE with REPLICA IDENTITY FULL")
+			remedy := fullIdentity
+			if r.database == unnamed {
+				remedy = "if the table is in PostgreSQL, " + remedy + ", unless it has that already"
+			}
+			r.notice("array "+f.name, fmt.Sprintf("a row that may be an update has no elements for field %s of %v, "+
+				"and Debezium writes the same for some large arrays whose value is unavailable (TOAST)",
+				f.name, r.row), remedy)
 		}
 	}
 }

@@ -14,13 +14,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"uuid"
 
 	"github.com/kolkstreams/kolk/internal/codec/connect"
 )
 
 // set reads the value of a column into v.
-func (r *Reader) set(raw value, s *schema, t tag, v reflect.Value) (err error) {
+func (r reading) set(raw value, s *schema, t tag, v reflect.Value) (err error) {
 	kind := raw.Kind()
 	switch {
 	case kind == 'n' && isNullable(v.Type()):
@@ -34,7 +33,17 @@ func (r *Reader) set(raw value, s *schema, t tag, v reflect.Value) (err error) {
 		v.Field(1).SetBool(true)
 		return r.set(raw, s, t, v.Field(0))
 	case isUnavailable(raw):
-		return errUnavailable
+		return r.unavailable()
+	case s == asText:
+		raw = fromText(raw, v.Type())
+	}
+	switch {
+	case isByteArray(v.Type()):
+		return setArray(raw, s, t, v)
+	case r.isKey && isBinary(s) && v.Kind() != reflect.Slice:
+		return errBinaryKey(v.Type())
+	case raw.Kind() == '0' && raw[0] == '-':
+		raw = r.unsigned(raw, s, t, v)
 	}
 	switch p := v.Addr().Interface().(type) {
 	case *time.Time:
@@ -51,8 +60,6 @@ func (r *Reader) set(raw value, s *schema, t tag, v reflect.Value) (err error) {
 		if n, err = number(raw, s, t, v.Type()); err == nil {
 			*p = *n
 		}
-	case *[16]byte:
-		err = setText(raw, s, t, (*uuid.UUID)(p))
 	case encoding.TextUnmarshaler:
 		err = setText(raw, s, t, p)
 	default:
@@ -61,7 +68,7 @@ func (r *Reader) set(raw value, s *schema, t tag, v reflect.Value) (err error) {
 	return err
 }
 
-func (r *Reader) setKind(raw value, s *schema, t tag, v reflect.Value) error {
+func (r reading) setKind(raw value, s *schema, t tag, v reflect.Value) error {
 	from, to := raw.Kind(), v.Kind()
 	switch {
 	case to == reflect.String:
@@ -69,7 +76,7 @@ func (r *Reader) setKind(raw value, s *schema, t tag, v reflect.Value) error {
 		v.SetString(text)
 		return err
 	case v.CanInt() || v.CanUint() || v.CanFloat():
-		return setNumber(raw, s, t, v)
+		return r.setNumber(raw, s, t, v)
 	case to == reflect.Bool && (from == 't' || from == 'f' || string(raw) == "0" || string(raw) == "1"):
 		v.SetBool(from == 't' || raw[0] == '1') // MySQL's BOOLEAN is a number
 		return nil
@@ -164,7 +171,7 @@ func mayBeUnscaled(raw value, s *schema, t tag) bool {
 const enableSchemas = "or let the connector write a new topic with schemas.enable=true"
 
 var errNoScale = errors.New("it may be a decimal in base64, and JSON without schemas does not have the scale: " +
-	`tag the field debezium:"scale=N" for NUMERIC(p,N), or debezium:"text" if it is text, as with ` +
+	`tag the field debezium:"scale=N" for NUMERIC(p,N) or DECIMAL(p,N), or debezium:"text" if it is text, as with ` +
 	"decimal.handling.mode=string; " + enableSchemas)
 
 // checkText is for a string field, which takes any text. Short base64 with padding is seldom meant.
@@ -203,7 +210,7 @@ func number(raw value, s *schema, t tag, to reflect.Type) (*big.Rat, error) {
 }
 
 // setNumber refuses NaN and infinity, because stores keep rows as JSON.
-func setNumber(raw value, s *schema, t tag, v reflect.Value) error {
+func (r reading) setNumber(raw value, s *schema, t tag, v reflect.Value) error {
 	switch {
 	case string(raw) == `"Infinity"`:
 		t.isText = true // it is valid base64
@@ -230,6 +237,12 @@ func setNumber(raw value, s *schema, t tag, v reflect.Value) error {
 		v.SetInt(n.Num().Int64())
 	case v.CanUint() && n.IsInt() && n.Num().IsUint64() && !v.OverflowUint(n.Num().Uint64()):
 		v.SetUint(n.Num().Uint64())
+	case v.CanUint() && n.Sign() < 0 && n.IsInt():
+		remedy := "use a signed type"
+		if r.mayBe(mySQL) && s.mayBeBigint() && s.Parameters.Column == "" {
+			remedy += "; " + declareUnsigned + ", and use a uint64"
+		}
+		return fmt.Errorf("%v cannot hold %v: %s", v.Type(), n.Num(), remedy)
 	default:
 		return fmt.Errorf("%v cannot hold %v: use a larger type, such as *big.Rat", v.Type(), f)
 	}
