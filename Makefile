@@ -130,8 +130,8 @@ savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitio
 	@go test -vet=off -count 1 -timeout 1h -run Savepoint ./internal/tools/verbs -savepoints 1
 	@cd integration && go test -tags savepoints -vet=off -count 1 -timeout 3h -v -run Savepoints ./upgrade
 
-cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode
-	@.ci/tools java javac mvn initdb
+cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode; MariaDB and flat rows
+	@.ci/tools java javac mvn initdb mariadbd
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v ./cdc -seed $(SEED) $(ARGS)
 
 sink: ## the SQL sink on PostgreSQL, while instances and the database are killed or frozen: ROUNDS=10 SEED=1

@@ -3,6 +3,7 @@
 package cdc
 
 import (
+	"cmp"
 	"embed"
 	"fmt"
 	"net"
@@ -28,9 +29,8 @@ import (
 //go:embed pom.xml
 var pom embed.FS
 
-// servers is all that runs beside kolk.
+// servers is what runs between the database and kolk.
 type servers struct {
-	db       *postgres.Server
 	kafka    *kafka.Cluster
 	registry *registry.Registry
 	serial   string // URL of the registry for Connect
@@ -50,16 +50,22 @@ func startServers(t *testing.T) servers {
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(serial.Close)
-	return servers{postgres.Start(t), kafka.Start(t, 1), reg, serial.URL + "/apis/registry/v2"}
+	return servers{kafka.Start(t, 1), reg, serial.URL + "/apis/registry/v2"}
 }
 
 // formats are JSON with Connect's schemas, JSON without them, and Avro.
 var formats = []string{"schemas", "plain", "avro"}
 
 // connector has the settings of a Debezium connector. Its name is the prefix of its topics.
-type connector struct{ name, format, settings string }
+type connector struct {
+	name, format, settings string
+	keyFormat              string // if it is not format; "text" is the StringConverter
+}
 
 func (s servers) converter(format string) string {
+	if format == "text" {
+		return "*=org.apache.kafka.connect.storage.StringConverter"
+	}
 	if format != "avro" {
 		return fmt.Sprintf("*=org.apache.kafka.connect.json.JsonConverter *.schemas.enable=%v", format == "schemas")
 	}
@@ -68,8 +74,21 @@ func (s servers) converter(format string) string {
 		*.apicurio.registry.url=` + s.serial
 }
 
-// connect starts Kafka Connect, and returns when all connectors have taken their snapshots.
-func (s servers) connect(t *testing.T, connectors []connector) process {
+// connect is startConnect for PostgreSQL.
+func (s servers) connect(t *testing.T, db *postgres.Server, connectors []connector) process {
+	db.SQL("CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+	for i, c := range connectors {
+		connectors[i].settings += fmt.Sprintf(` connector.class=io.debezium.connector.postgresql.PostgresConnector plugin.name=pgoutput
+			slot.name=%s database.user=postgres database.dbname=postgres database.port=%s database.password=%s`, c.name, db.Port, db.Password)
+	}
+	return s.startConnect(t, connectors, func() int {
+		return len(db.SQL("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'"))
+	})
+}
+
+// startConnect starts Kafka Connect, and returns when all connectors have taken their snapshots.
+// streaming counts those that read the database's log.
+func (s servers) startConnect(t *testing.T, connectors []connector, streaming func() int) process {
 	cache, err := maven.CacheDir()
 	check(t, err)
 	// skipDefault turns off the further repositories that Apicurio's pom names.
@@ -78,25 +97,21 @@ func (s servers) connect(t *testing.T, connectors []connector) process {
 	cmd := exec.Command("java", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-cp", filepath.Join(jars, "libs", "*"), "org.apache.kafka.connect.cli.ConnectStandalone")
 	cmd.Dir = t.TempDir()
-	add := func(name, format string, settings ...string) {
-		for _, part := range []string{"key", "value"} {
-			settings = append(settings, strings.ReplaceAll(s.converter(format), "*", part+".converter"))
-		}
+	add := func(c connector, settings ...string) {
+		settings = append(settings, c.settings, strings.ReplaceAll(s.converter(c.format), "*", "value.converter"),
+			strings.ReplaceAll(s.converter(cmp.Or(c.keyFormat, c.format)), "*", "key.converter"))
 		text := strings.Join(strings.Fields(strings.Join(settings, " ")), "\n")
-		check(t, os.WriteFile(filepath.Join(cmd.Dir, name+".properties"), []byte(text), 0o600))
-		cmd.Args = append(cmd.Args, name+".properties")
+		check(t, os.WriteFile(filepath.Join(cmd.Dir, c.name+".properties"), []byte(text), 0o600))
+		cmd.Args = append(cmd.Args, c.name+".properties")
 	}
-	add("worker", "schemas", "bootstrap.servers="+s.kafka.Seeds()[0], "listeners=http://127.0.0.1:0 offset.storage.file.filename=offsets")
-	s.db.SQL("CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+	add(connector{name: "worker", format: "schemas"}, "bootstrap.servers="+s.kafka.Seeds()[0],
+		"listeners=http://127.0.0.1:0 offset.storage.file.filename=offsets")
 	for _, c := range connectors {
-		add(c.name, c.format, "name="+c.name, "topic.prefix="+c.name, "slot.name="+c.name,
-			"connector.class=io.debezium.connector.postgresql.PostgresConnector plugin.name=pgoutput skipped.operations=none",
-			"database.hostname=127.0.0.1 database.user=postgres database.dbname=postgres",
-			"database.port="+s.db.Port, "database.password="+s.db.Password, c.settings)
+		add(c, "name="+c.name, "topic.prefix="+c.name, "skipped.operations=none database.hostname=127.0.0.1")
 	}
 	p := start(t, cmd, os.Kill)
 	await(t, "Debezium's snapshots", func() error {
-		if n := len(s.db.SQL("SELECT pid FROM pg_stat_replication WHERE state = 'streaming'")); n < len(connectors) {
+		if n := streaming(); n < len(connectors) {
 			return fmt.Errorf("%d of %d connectors stream changes", n, len(connectors))
 		}
 		return nil

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/kolkstreams/kolk/integration/postgres"
 )
 
 var seed = flag.Uint64("seed", 1, "of the random changes")
@@ -38,11 +40,12 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-C", "../../examples", "-o", program, "./cdc").CombinedOutput(); err != nil {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
-	s, shop := startServers(t), shop{rand: rand.New(rand.NewPCG(*seed, 0)), exists: map[string]bool{}}
-	s.db.SQL("CREATE TABLE customers (id int PRIMARY KEY, country text NOT NULL, note text)",
+	s, db := startServers(t), postgres.Start(t)
+	shop := shop{rand: rand.New(rand.NewPCG(*seed, 0)), exists: map[string]bool{}}
+	db.SQL("CREATE TABLE customers (id int PRIMARY KEY, country text NOT NULL, note text)",
 		`CREATE TABLE orders (id bigint PRIMARY KEY, customer_id int NOT NULL, amount numeric(12, 2) NOT NULL,
 			placed_at timestamp NOT NULL)`)
-	s.db.SQL(shop.changes(1000)...) // for the snapshot
+	db.SQL(shop.changes(1000)...) // for the snapshot
 
 	var connectors []connector
 	var apps []*app
@@ -55,7 +58,7 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 		}
 		connectors, apps = append(connectors, connector{name: format, format: format}), append(apps, a)
 	}
-	connect := s.connect(t, connectors)
+	connect := s.connect(t, db, connectors)
 	startAndCompare := func(when string) {
 		for _, a := range apps {
 			a.address = "127.0.0.1:" + freePort(t)
@@ -65,7 +68,7 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 		}
 		for _, a := range apps {
 			for _, store := range []string{"sales", "revenue"} {
-				want := s.db.SQL(queries[store])
+				want := db.SQL(queries[store])
 				await(t, a.format+": store "+store, func() error { return a.compare(store, want) }, a.process, connect)
 				t.Logf("%s, format %s: store %s equals SQL: %d rows", when, a.format, store, len(want))
 			}
@@ -74,19 +77,19 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 	startAndCompare("after the snapshot")
 
 	// Each program is killed when it has committed some changes, and more have just been made.
-	changes, before := shop.changes(10_000), s.db.SQL(queries["revenue"])
+	changes, before := shop.changes(10_000), db.SQL(queries["revenue"])
 	for i, a := range apps {
-		s.db.SQL(changes[2000*i:][:1000]...)
+		db.SQL(changes[2000*i:][:1000]...)
 		await(t, a.format+": a commit", func() error {
 			if err := a.compare("revenue", before); !errors.Is(err, errDiffers) {
 				return errors.Join(errors.New("no change was seen"), err)
 			}
 			return nil
 		}, a.process, connect)
-		s.db.SQL(changes[2000*i+1000:][:1000]...)
+		db.SQL(changes[2000*i+1000:][:1000]...)
 		check(t, a.Kill())
 	}
-	s.db.SQL(changes[2000*len(apps):]...)
+	db.SQL(changes[2000*len(apps):]...)
 	startAndCompare(fmt.Sprintf("after %d changes and a kill", len(changes)))
 }
 

@@ -19,6 +19,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/kolkstreams/kolk/integration/postgres"
 )
 
 var update = flag.Bool("update", false, "keep the records as the testdata of package debezium")
@@ -37,22 +39,27 @@ var modes = map[string]string{
 // Debezium writes tables with every type, in each format and mode. The tests of package debezium
 // then read these records in place of their testdata.
 func TestEveryTypeInEveryMode(t *testing.T) {
-	s := startServers(t)
+	s, db := startServers(t), postgres.Start(t)
 	var connectors []connector
 	counts := map[string]int{}
 	for mode, others := range modes {
 		for _, format := range formats {
 			name := format + "_" + mode
-			connectors = append(connectors, connector{name, format, "time.precision.mode=" + mode + " " + others})
+			connectors = append(connectors, connector{name: name, format: format, settings: "time.precision.mode=" + mode + " " + others})
 			counts[name+".public.kinds"], counts[name+".public.lines"], counts[name+".public.toast"] = 6, 11, 3
 		}
 	}
 	topics := slices.Sorted(maps.Keys(counts))
 	check(t, s.kafka.CreateTopics(t.Context(), 1, topics...))
-	s.db.SQL(`\i testdata/tables.sql`)
-	connect := s.connect(t, connectors)
-	s.db.SQL(`\i testdata/changes.sql`)
+	db.SQL(`\i testdata/tables.sql`)
+	connect := s.connect(t, db, connectors)
+	db.SQL(`\i testdata/changes.sql`)
+	s.record(t, connect, "records", topics, func(topic string, records [][2]string) bool { return len(records) >= counts[topic] })
+}
 
+// record reads the topics until they are complete. It then runs the tests of package debezium with
+// these records in place of the file of testdata that has the name.
+func (s servers) record(t *testing.T, connect process, name string, topics []string, isComplete func(string, [][2]string) bool) {
 	var all struct {
 		Schemas []sr.SubjectSchema
 		Topics  map[string][][2]string // keys and values, with a rune for each byte
@@ -65,9 +72,9 @@ func TestEveryTypeInEveryMode(t *testing.T) {
 		for r := range client.PollFetches(ctx).RecordsAll() {
 			all.Topics[r.Topic] = append(all.Topics[r.Topic], [2]string{latin1(r.Key), latin1(r.Value)})
 		}
-		for topic, want := range counts {
-			if n := len(all.Topics[topic]); n < want {
-				return fmt.Errorf("%s has %d of %d", topic, n, want)
+		for _, topic := range topics {
+			if records := all.Topics[topic]; !isComplete(topic, records) {
+				return fmt.Errorf("%s has only %d records", topic, len(records))
 			}
 		}
 		return nil
@@ -82,9 +89,9 @@ func TestEveryTypeInEveryMode(t *testing.T) {
 		all.Schemas = append(all.Schemas, versions...)
 	}
 
-	path := filepath.Join(t.TempDir(), "records.json.gz")
+	path := filepath.Join(t.TempDir(), name+".json.gz")
 	if *update {
-		path, err = filepath.Abs("../../debezium/testdata/records.json.gz")
+		path, err = filepath.Abs("../../debezium/testdata/" + name + ".json.gz")
 		check(t, err)
 	}
 	var packed bytes.Buffer
@@ -93,10 +100,10 @@ func TestEveryTypeInEveryMode(t *testing.T) {
 	check(t, json.MarshalWrite(w, all, json.Deterministic(true)))
 	check(t, w.Close())
 	check(t, os.WriteFile(path, packed.Bytes(), 0o644))
-	if out, err := exec.Command("go", "test", "-C", "../../debezium", "-vet=off", "-records", path).CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "test", "-C", "../../debezium", "-vet=off", "-"+name, path).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	t.Logf("read the records of %d connectors", len(connectors))
+	t.Logf("read the records of %d topics", len(topics))
 }
 
 // latin1 keeps JSON readable, unlike base64.
