@@ -103,6 +103,7 @@ func (g Grouped[K, V]) AggregateDistinct[M comparable, A any](
 	rows := declare[K, A](b, name, bound, o)
 	limits.Faults = nil // reported for the first store
 	x := addMembers[K, M](g.g, rows.storeRef, limits, o)
+	x.second.isAside = true
 	t := tableBehind(x.second, opDistinct, x.key, codec[A]{s: state}, rows, add != nil)
 	t.at.forRows = distinctRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
@@ -128,6 +129,7 @@ func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 	o := gather(b, opts)
 	rows := declareWindows[K, A](b, name, w.spans, o)
 	x := addMembers[K, M](w.g, rows.storeRef, state.Decl{}, o)
+	x.second.isAside = true
 	t := windowsBehind(x.second, opDistinct, x.key, codec[A]{s: aggregates}, rows, add != nil)
 	t.at.forRows = distinctWindowRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {

@@ -120,14 +120,6 @@ func aggregateTable[K comparable, V, A any](
 	rows.setOwner(out.node, g.key, value)
 	t := storedTable(out, g.key, value, rows)
 	t.info.regroups = true
-	if send := t.info.sendEdit; x != nil {
-		t.info.sendEdit = func(w *wiring, e state.Edit) {
-			if e.New == nil {
-				w.built[x].(func(K))(e.Key.(K))
-			}
-			send(w, e)
-		}
-	}
 	in.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		table, next := t.open(w), out.receive(w)
 		if table == nil {
@@ -143,7 +135,6 @@ func aggregateTable[K comparable, V, A any](
 			return operator.WithoutRowHeader(nil, build(fold, next))
 		}
 		tracker, key := x.open(w), keysOf(w, g.key, x.second)
-		w.built[x] = func(k K) { operator.ForgetAggregate(tracker, key, k) }
 		return operator.WithoutRowHeader(tracker, operator.TrackAggregates(tracker, out.run, name, key, fold, next, build))
 	})
 	return Table[K, A]{t}

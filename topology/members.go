@@ -20,6 +20,8 @@ type second struct {
 	// layout returns what the rows are, and the serde of the user whose bytes they have, or nil. It
 	// returns no layout after a fault.
 	layout func() (string, any)
+	// isAside is set if the rows of the first store do not follow from these alone.
+	isAside bool
 }
 
 // declareSecond declares a second store, which is named after the first. Only TTL and Expected of
@@ -27,7 +29,7 @@ type second struct {
 func declareSecond(b *Builder, first *storeRef, ending string, limits state.Decl, layout func() (string, any)) *second {
 	d := &state.Decl{Name: first.decl.Name + ending, Place: first.decl.Place, TTL: limits.TTL, Expected: limits.Expected,
 		Faults: limits.Faults}
-	x := &second{&storeRef{decl: d, isUsed: true}, first, layout}
+	x := &second{storeRef: &storeRef{decl: d, isUsed: true}, first: first, layout: layout}
 	b.stores = append(b.stores, x.storeRef)
 	return x
 }
@@ -51,6 +53,7 @@ func (x *second) describe(key any, decode func([]byte) (any, error), partitioner
 		value = serde.Bytes()
 	}
 	rank.Declare(d, x.first.decl, key, layout)
+	d.Layout.Decides = !x.isAside
 	d.KeySerdes, d.ValueSerdes, d.DecodeKey, d.KeyPartitioner = []any{key}, []any{value}, decode, partitioner
 }
 

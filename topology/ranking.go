@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/operator/rank"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/window"
@@ -159,6 +160,8 @@ func addSlots[K comparable, V, R any](
 			first.node.fault(fmt.Sprintf("it is to keep %d values", n), "give a number from 1 to 65,536")
 		}
 		first.decl.IsIndexed, first.decl.KeyPartitioner = true, slotPartitioner[K](keyPartitionerOf[K](first.node))
+		first.decl.Layout.Erasure.Key, _ = key.find(b)
+		first.decl.Layout.Erasure.Tail, first.decl.Layout.Erasure.Refusal = span.SlotSize, first.noErase
 		return layout()
 	})
 	at := addSecond(from, key, x, o)
@@ -243,6 +246,8 @@ func contenders[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[
 		out.node.fault("HotKeys would leave out records that get a slot when better ones have expired",
 			"leave HotKeys out, or use store.FiniteKeys")
 	}
+	first.noErase = "with HotKeys, tasks upstream remember the key's best values, and would go on leaving out " +
+		"worse ones; deploy the ranking without HotKeys first"
 	s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
 		ks, _ := s.key.find(b)
 		vs, _ := s.value.find(b)

@@ -24,6 +24,7 @@ type storeRef struct {
 	isUsed   bool // the store is part of the topology
 	// derived means that the user cannot give options for the store.
 	derived bool
+	noErase string // state.Erasure.Refusal of a ranking
 	// keys is the serde of the keys of the operator's records, and keyType their type. Both may be
 	// nil.
 	keys    any

@@ -11,6 +11,18 @@ import (
 // OnEdited registers the function that sends a corrected row of a table downstream.
 func (t *Context) OnEdited(f func(store string, e state.Edit)) { t.edited = f }
 
+// OnErased registers a function that is called when rows were erased behind the back of their
+// operator. It must forget what the operator remembers of them.
+func (t *Context) OnErased(f func()) { t.erased = append(t.erased, f) }
+
+// EraseWith registers the function that erases a row of a store, in place of state.Eraser.
+func (t *Context) EraseWith(store string, f func(name []byte)) {
+	if t.erasers == nil {
+		t.erasers = make(map[string]func([]byte))
+	}
+	t.erasers[store] = f
+}
+
 // Correct gives entries of a store another value, or deletes them if value is nil, the last entry
 // first. A table sends each change downstream as an update. Call Correct between two records, and
 // not between two steps. After an error the task must be rolled back.
@@ -34,6 +46,10 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
 	defer func() { t.steps.finishing = false }()
 	d := t.Sub.Stores[slot]
 	table, isTable := t.Sub.Tables[d.Name]
+	if value == nil && !isTable && d.Layout.Form != state.ByVersion {
+		t.erase(slot, entries)
+		return nil
+	}
 	for _, f := range slices.Backward(entries) {
 		t.setTimerRec(max(f.At, 0))
 		t.context().SetNode(table.Node)
@@ -53,6 +69,21 @@ func (t *Task) edit(slot int, entries []state.Found, value []byte) (err error) {
 		t.edited(d.Name, e)
 	}
 	return nil
+}
+
+// erase deletes rows that are not those of a table.
+func (t *Task) erase(slot int, rows []state.Found) {
+	own := t.erasers[t.Sub.Stores[slot].Name]
+	for _, row := range rows {
+		if t.setTimerRec(max(row.At, 0)); own != nil {
+			own(row.Key)
+		} else {
+			t.stores[slot].(state.Eraser).Erase(row)
+		}
+	}
+	for _, forget := range t.erased {
+		forget()
+	}
 }
 
 // Horizon returns the earliest time whose entries have not expired in a store, if its latest entry

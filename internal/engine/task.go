@@ -164,6 +164,8 @@ type operators struct {
 	closers      []func() error
 	globals      []*GlobalReader
 	edited       func(store string, e state.Edit)
+	erasers      map[string]func(name []byte) // by store
+	erased       []func()
 }
 
 // counts has what is counted and measured, by node.

@@ -55,6 +55,7 @@ const (
 // CallsLayout returns the layout of the store of a LookUpAsync, for the serdes of its records.
 func CallsLayout(key, value any) state.Layout {
 	l := buffer.Waiting(key, value)
+	l.Erasure.Refusal = "its records have calls under way; they leave the store when the calls end"
 	l.Stays = func(name []byte) bool {
 		return len(name) >= 4 && binary.BigEndian.Uint32(name[len(name)-4:])&staysInPartition != 0
 	}

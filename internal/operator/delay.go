@@ -69,6 +69,7 @@ func Delay(t *engine.Context, n *graph.Node, d DelayOptions, newPort func() *Por
 		Node: n, Time: w.time, Hold: w.first, Due: func() int64 { return span.Add(w.first(), w.Wait) },
 		Run: func(r *engine.Rec) { w.release(r, w.time.Now()-w.Wait) },
 	})
+	t.OnErased(func() { w.oldest = 0 })
 	return w.in.Receive(w.receive), nil
 }
 

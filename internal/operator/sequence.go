@@ -55,6 +55,7 @@ func Sequence[K comparable, V, R any](
 		item.Hold, item.Waits = first, p.Within
 	}
 	s.work = t.AddItem(item)
+	t.OnErased(s.due.Reset)
 	return s.receive, nil
 }
 

@@ -119,12 +119,14 @@ func RedirectSubscription(b []byte, route func(key []byte, old int32) (int32, er
 
 // SubscriptionLayout returns the layout of the subscription store, for the serde of foreign keys.
 func SubscriptionLayout(foreign any) state.Layout {
-	return state.Layout{Form: state.ByKey, Key: foreign, IsInternal: true, Margins: func(name []byte) (head, tail int) {
+	l := state.Layout{Form: state.ByKey, Key: foreign, IsInternal: true, Margins: func(name []byte) (head, tail int) {
 		if len(name) < 4 {
 			return 4, 0
 		}
 		return 4, len(name) - 4 - int(binary.BigEndian.Uint32(name))
 	}}
+	l.Erasure.Refusal = "the rows of a foreign-key join follow its left table; erase the key there"
+	return l
 }
 
 // SubscriptionKeys returns the serde of the subscription store's keys. They are bytes already: the

@@ -62,6 +62,10 @@ func Suppress[K comparable, V any](
 	run := guarded(t, n, func() { waits = x.wait(rec, key, change) })
 	x.work = t.AddItem(engine.Item{Node: n, Time: x.time, Due: x.due, Run: x.release, Hold: x.hold,
 		ClosesWindows: s.Since != nil, CanFlush: s.Since == nil, Waits: s.Wait})
+	t.EraseWith(s.Store, func(key []byte) { // it is a delete, which must not get lost
+		t.SetNode(n)
+		x.send(t.Rec(), key)
+	})
 	return func(r *engine.Rec, k K, c Change[V]) {
 		rec, key, change = r, k, c
 		if x.work.HasYielded() && (r.Time > x.time.Received() || x.full()) {

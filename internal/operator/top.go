@@ -54,6 +54,7 @@ func Top[K, S comparable, V any](
 		c                    Change[V]
 	)
 	top, nulls := x.Top, t.Counter(n, string(processor.NullValue))
+	t.OnErased(top.Forget)
 	// All that can fail comes before the first write, also with several windows.
 	run := guarded(t, n, func() {
 		if taken = -1; !isKnown {

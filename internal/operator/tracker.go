@@ -147,11 +147,6 @@ func (x *Tracker) forget(entry []byte) {
 	}
 }
 
-// ForgetAggregate is called when the aggregate of a key is gone.
-func ForgetAggregate[K comparable](x *Tracker, key serde.Serde[K], k K) {
-	x.forget(element.Prefix(nil, encodeKey(nil, key, k, x.Rows)))
-}
-
 // TrackAggregates returns an aggregation with a TTL, which has its rows in store. build makes
 // AggregateTable and Expiry of its arguments, which stand for fold and next.
 func TrackAggregates[K comparable, V, A any](
@@ -169,7 +164,7 @@ func TrackAggregates[K comparable, V, A any](
 	fold.Added = &isAdded
 	receive := build(fold, func(r *engine.Rec, k K, c Change[A]) {
 		if isDeleted = !c.HasNew; isDeleted {
-			ForgetAggregate(x, key, k)
+			x.forget(element.Prefix(nil, encodeKey(nil, key, k, x.Rows)))
 		}
 		next(r, k, c)
 	})

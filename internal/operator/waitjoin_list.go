@@ -66,6 +66,7 @@ func newWaitList(
 	w.deadlines = rows.NewQueue(w.table, element.Index(nil, deadlines, 0))
 	w.work = t.AddItem(engine.Item{Node: n, Time: w.time, Due: w.due, Run: w.run, Hold: w.first, Waiting: w.waiting})
 	o.BeforeCommit(w.storeFresh)
+	t.OnErased(w.deadlines.Reset)
 	return w, nil
 }
 

@@ -1,6 +1,6 @@
 package state
 
-// Editor is a Live whose entries can be corrected from outside. Every Queried implements it.
+// Editor is a Live whose entries can be corrected from outside. The stores of tables implement it.
 type Editor interface {
 	// Edit gives an entry that a query has found another encoded value, or deletes it if value is nil.
 	// The entry keeps its times. A new entry has only Key and At. Like a write, Edit may panic.

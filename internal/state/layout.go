@@ -42,9 +42,13 @@ type Layout struct {
 	// IsByID is set if the names have ids in place of keys, and their times are not windows of the
 	// user. A record of any key may need any row, so rows are copied to added partitions.
 	IsByID bool
-	// IsInternal is set if rows mean something only to their operator. No tool loads, corrects or
+	// IsInternal is set if rows mean something only to their operator. No tool loads, sets or
 	// compares them.
 	IsInternal bool
+	// Decides is set if the table of the operator follows from these rows alone.
+	Decides bool
+	// Erasure says how a key is erased. An operator that remembers rows needs engine.Context.OnErased.
+	Erasure Erasure
 	// IsBare is set if a row in the backend does not begin with the time of its last write.
 	IsBare bool
 	// IsAppended is set if each changelog record is a row of its own, so compaction gains nothing.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
@@ -38,6 +39,11 @@ type Request struct {
 	Expect      string // a Plan.Digest, Any, or empty
 	Reason      string
 	Execute     bool
+
+	// Release 598abfd refuses a request with one of these members. It erases from one store alone.
+	IsPart   bool `json:",omitzero"` // of an Erasure
+	WasEmpty bool `json:",omitzero"` // the plan has found nothing in the partition
+	IsOnly   bool `json:",omitzero"` // the other stores of a processor stay
 }
 
 // Plan is the response to a Request.
@@ -50,6 +56,8 @@ type Plan struct {
 	Entries    int            `json:"entries"`    // that the key has before the correction
 	Before     []text.Row     `json:"before"`     // the first of them
 	Digest     string         `json:"digest"`     // of all of them
+	Rows       map[string]int `json:"rows"`       // of the key, by store; also those that only the operator reads
+	Partitions int32          `json:"partitions"` // of the store
 	Downstream []string       `json:"downstream"` // stores and topics that get the update
 	Warnings   []string       `json:"warnings"`
 	Remains    []Remainder    `json:"remains,omitzero"`
@@ -118,6 +126,11 @@ func post(ctx context.Context, c *serve.Client, url string, body []byte) (p Plan
 		}
 	}
 	s, ok := errors.AsType[*serve.StatusError](err)
+	isOld := ok && s.Status == http.StatusBadRequest && strings.Contains(s.Text, "IsPart")
+	if isOld {
+		return p, fmt.Errorf("the instance at %s has an earlier release, which erases from one store alone; for an erase, "+
+			"it %w", url, ErrUnsupported)
+	}
 	if err == nil || ok && (s.Status == http.StatusNotFound || s.Status == http.StatusMethodNotAllowed) {
 		return p, fmt.Errorf("the instance at %s %w", url, ErrUnsupported)
 	}

@@ -2,6 +2,7 @@ package correction
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,21 +19,19 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/element"
 )
 
-// All entries of a key must fit into one transaction.
-const mostEntries, mostBytes = 100_000, 64 << 20
-
 // correction is a request in an instance.
 type correction struct {
 	*Server
 	Request
-	in         *instance.Instance
-	store      *text.Store
-	sub        *graph.Sub
-	slot       int
-	partition  int32
-	key, value []byte // encoded
-	found      []state.Found
-	plan       Plan
+	in          *instance.Instance
+	sub         *graph.Sub
+	targets     []*target     // in the order in which they are changed
+	main        *target       // the one whose entries people are shown
+	beside      []*state.Decl // the stores of the operator that stay as they are
+	isProcessor bool
+	partition   int32
+	value       []byte // encoded
+	plan        Plan
 }
 
 type visitor = func(state.Found) bool
@@ -48,32 +47,34 @@ func (x *correction) parse(ctx context.Context) (err error) {
 	case len(x.Reason) > 1000:
 		return invalid{errors.New("--reason has more than 1000 bytes; shorten it")}
 	}
-	if x.store, err = text.New(ctx, c.Graph, c.Application).Store(x.Store); err != nil {
+	catalog := text.New(ctx, c.Graph, c.Application)
+	named, err := catalog.Store(x.Store)
+	if err != nil {
 		return invalid{err}
 	}
-	d := x.store.Decl
+	d := named.Decl
 	for _, sub := range c.Graph.Subs {
-		if slot := slices.Index(sub.Stores, d); slot >= 0 {
-			x.sub, x.slot = sub, slot
+		if slices.Contains(sub.Stores, d) {
+			x.sub = sub
 		}
 	}
-	switch {
-	case x.sub == nil || d.Source != "":
+	if x.sub == nil || d.Source != "" {
 		return fmt.Errorf("store %q is restored from topic %s, which would undo the correction; "+
-			"produce the row, or a tombstone, to that topic", d.Name, x.store.Changelog)
-	case d.Layout.IsInternal || d.Derived || d.Read == nil:
-		return fmt.Errorf("only its operator can write store %q; its entries expire, or follow the table upstream", d.Name)
-	case d.IsIndexed:
-		return fmt.Errorf("only its operator can write store %q, because an index has the order of its slots", d.Name)
-	case d.Elements != nil && x.Op == Set:
-		return fmt.Errorf("only its processor can set the elements of store %q; `state erase` deletes all of a key", d.Name)
-	case !x.Window.IsZero() && !x.store.IsWindowed():
+			"produce the row, or a tombstone, to that topic", d.Name, named.Changelog)
+	}
+	switch err := x.choose(ctx, catalog); {
+	case err != nil:
+		return err
+	case !x.Window.IsZero() && !x.main.IsWindowed():
 		return invalid{fmt.Errorf("store %q has no windows; leave --window out", d.Name)}
-	case x.Window.IsZero() && x.store.IsWindowed() && x.Op == Set:
+	case x.Window.IsZero() && x.main.IsWindowed() && x.Op == Set:
 		return invalid{fmt.Errorf("store %q has windows; give the start of one with --window", d.Name)}
 	}
-	if x.key, err = encode(x.store.Key, x.Key); err == nil && x.Op == Set {
-		x.value, err = encode(x.store.Value, x.Value)
+	for i := 0; i < len(x.targets) && err == nil; i++ {
+		x.targets[i].key, err = encode(x.targets[i].keys, x.Key)
+	}
+	if err == nil && x.Op == Set {
+		x.value, err = encode(x.main.Value, x.Value)
 	}
 	if engine.IsOutage(err) {
 		return err
@@ -81,10 +82,10 @@ func (x *correction) parse(ctx context.Context) (err error) {
 		return invalid{err}
 	}
 	// A changelog record that the brokers refuse would end the instance.
-	limit := int(c.Topics.BatchLimit(x.store.Changelog)) - 512
-	if len(x.key) > state.MaxKey || len(x.key)+len(x.value) > limit {
+	limit := int(c.Topics.BatchLimit(x.main.Changelog)) - 512
+	if len(x.main.key) > state.MaxKey || len(x.main.key)+len(x.value) > limit {
 		return invalid{fmt.Errorf("the entry is too large: a key may have %d bytes, and %s takes %d for key and value",
-			state.MaxKey, x.store.Changelog, limit)}
+			state.MaxKey, x.main.Changelog, limit)}
 	}
 	return nil
 }
@@ -118,35 +119,40 @@ func (s *search) Ask(_ context.Context, partition int32, _ *state.Question, _ vi
 	return nil
 }
 
-// locate finds the partition. Unless the topology says it, it is the one that has the key.
+// locate finds the partition. It is the one that has the key, wherever producers have put it. Only
+// for a new key does the topology say it.
 func (x *correction) locate(ctx context.Context) error {
-	view := x.View(x.store.Decl)
+	n := x.in.Cluster().Topics.Tasks(x.sub)
+	if x.plan.Partitions = n; n == 0 {
+		return state.ErrRestoring
+	}
+	if p := x.Partition; p != nil && (*p < 0 || *p >= n) {
+		return invalid{fmt.Errorf("store %q has the partitions 0 to %d; give one of them", x.Store, n-1)}
+	} else if p != nil && x.Op == Erase {
+		x.partition = *p
+		return nil
+	}
+	view := x.View(x.main.Decl)
 	s := &search{View: view}
 	key := string(x.Key)
-	if j, err := x.store.Key.JSON(x.key); err == nil && !bytes.Equal(j, text.Raw(x.key)) {
+	if j, err := x.main.Key.JSON(x.main.key); err == nil && !bytes.Equal(j, text.Raw(x.main.key)) {
 		key = text.Plain(j)
-	} else if k, err := x.store.Key.Decode(x.key); err == nil {
+	} else if k, err := x.main.Key.Decode(x.main.key); err == nil {
 		key = fmt.Sprint(k)
 	}
-	if entries, _, err := x.store.Decl.Read(s).(state.Texts).Text(ctx, url.Values{"key": {key}}); err == nil {
+	if entries, _, err := x.main.Decl.Read(s).(state.Texts).Text(ctx, url.Values{"key": {key}}); err == nil {
 		for range entries {
 		}
 	}
-	n := view.Tasks()
-	if n == 0 {
-		return state.ErrRestoring
+	var possible []int32
+	for p := range n {
+		possible = append(possible, p)
 	}
 	if len(s.partitions) == 0 {
-		for p := range n {
-			s.partitions = append(s.partitions, p)
-		}
+		s.partitions = possible
 	}
-	possible := s.partitions
-	if p := x.Partition; p != nil {
-		if *p < 0 || *p >= n {
-			return invalid{fmt.Errorf("store %q has the partitions 0 to %d; give one of them", x.Store, n-1)}
-		}
-		possible = []int32{*p}
+	if x.Partition != nil {
+		possible = []int32{*x.Partition}
 	}
 	if x.partition = possible[0]; len(possible) == 1 && slices.Contains(s.partitions, x.partition) {
 		return nil
@@ -164,66 +170,69 @@ func (x *correction) locate(ctx context.Context) error {
 	switch {
 	case len(with) > 1:
 		return fmt.Errorf("the partitions %v have this key; correct each of them with --partition", with)
-	case len(with) == 1 || x.Op == Erase || x.store.IsWindowed():
+	case len(with) == 1 || x.Op == Erase || x.main.IsWindowed():
 		return nil
 	case x.Partition != nil:
 		return fmt.Errorf("the key belongs in partition %d; leave --partition out", s.partitions[0])
+	case len(s.partitions) == 1:
+		x.partition = s.partitions[0]
+		x.plan.Warnings = append(x.plan.Warnings, "no partition has the key, so it goes where the declared partitioner "+
+			"puts it; that is wrong if its producers use another one")
+		return nil
 	}
 	return errors.New("the key is new, and the topology does not say where it belongs; " +
 		"give the partition of its input records with --partition")
 }
 
-// look returns the entries that the request is about.
+// look returns the entries that queries show of the key.
 func (x *correction) look(ask func(*state.Question, visitor) error) (found []state.Found, err error) {
-	q := state.Question{Op: state.OpGet, Key: x.key, Lo: math.MaxInt64}
-	if x.store.IsWindowed() || x.store.Decl.Layout.Form == state.ByVersion && x.Op == Erase {
-		q = state.Question{Op: state.OpFetch, Key: x.key, Hi: math.MaxInt64}
+	q := state.Question{Op: state.OpGet, Key: x.main.key, Lo: math.MaxInt64}
+	if x.main.IsWindowed() || x.main.Decl.Layout.Form == state.ByVersion && x.Op == Erase {
+		q = state.Question{Op: state.OpFetch, Key: x.main.key, Hi: math.MaxInt64}
 	}
-	hasElements := x.store.Element != nil
-	if prefix := element.Prefix(nil, x.key); hasElements {
+	hasElements := x.main.Element != nil
+	if prefix := element.Prefix(nil, x.main.key); hasElements {
 		q = state.Question{Op: state.OpRange, From: prefix, To: element.After(prefix)}
 	}
 	if !x.Window.IsZero() {
 		q.Lo, q.Hi = x.Window.UnixMilli(), x.Window.UnixMilli()
 	}
-	size := 0
-	fits := func() bool { return len(found) <= mostEntries && size <= mostBytes }
+	var n size
 	err = ask(&q, func(f state.Found) bool {
 		if x.Window.IsZero() || f.Lo == q.Lo {
-			name := x.key
+			name := x.main.key
 			if hasElements {
 				name = bytes.Clone(f.Key)
 			}
 			f.Key, f.Value = name, append([]byte{}, f.Value...)
-			found, size = append(found, f), size+len(f.Key)+len(f.Value)
+			found = append(found, f)
+			return n.add(f)
 		}
-		return fits()
+		return true
 	})
-	if !fits() {
-		return nil, fmt.Errorf("the key has more than %d entries or %d MiB, too much for one transaction; "+
-			"let them expire, or erase single windows with --window", mostEntries, mostBytes>>20)
-	}
-	return found, err
+	return found, cmp.Or(err, n.check())
 }
 
-// targets returns the entries to write. now is the time of a new one.
-func (x *correction) targets(now int64) ([]state.Found, error) {
-	switch {
-	case x.Op == Erase || len(x.found) == 1:
-		return x.found, nil
-	case x.store.IsWindowed(): // a new window could move the store's clock, or never be closed
+// entry returns the entry to set. now is the time of a new one.
+func (x *correction) entry(now int64) ([]state.Found, error) {
+	switch found := x.main.found; {
+	case len(found) == 1:
+		return found, nil
+	case x.main.IsWindowed(): // a new window could move the store's clock, or never be closed
 		return nil, fmt.Errorf("the key has %d windows with this start, and only a record can open one; "+
-			"`state get` lists its windows", len(x.found))
+			"`state get` lists its windows", len(found))
 	}
-	return []state.Found{{Key: x.key, At: now}}, nil
+	return []state.Found{{Key: x.main.key, At: now}}, nil
 }
 
 func (x *correction) digest() string {
 	h := sha256.New()
-	for _, f := range x.found {
-		fmt.Fprintln(h, f.At, f.Lo, f.Hi, len(f.Value))
-		if h.Write(f.Value); x.store.Element != nil {
-			h.Write(f.Key)
+	for _, t := range x.targets {
+		for _, f := range t.found {
+			fmt.Fprintln(h, f.At, f.Lo, f.Hi, len(f.Value))
+			if h.Write(f.Value); !bytes.Equal(f.Key, t.key) {
+				h.Write(f.Key)
+			}
 		}
 	}
 	return fmt.Sprintf("%.8x", h.Sum(nil))

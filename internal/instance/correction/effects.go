@@ -1,6 +1,7 @@
 package correction
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,19 +16,35 @@ type Remainder struct {
 	Until string `json:"until"`
 }
 
+// mostShown is the length of Plan.Before.
+const mostShown = 20
+
 // describe completes the plan.
 func (x *correction) describe() {
 	p := &x.plan
-	p.Entries, p.Digest = len(x.found), x.digest()
-	for _, f := range x.found[:min(len(x.found), 20)] {
-		if x.store.Decl.Layout.Form == state.ByVersion {
+	p.Digest, p.Rows = x.digest(), make(map[string]int)
+	var tables []*graph.Node
+	for _, t := range x.targets {
+		p.Rows[t.Decl.Name] = len(t.found)
+		if table, ok := x.sub.Tables[t.Decl.Name]; ok {
+			tables = append(tables, table.Node)
+		}
+	}
+	d := x.main.Decl
+	for _, f := range x.main.found {
+		if d.Layout.IsInternal || d.IsAuxiliary(f.Key) {
+			continue
+		}
+		if d.Layout.Form == state.ByVersion {
 			f.At = f.Lo
 		}
-		row, _ := x.store.Row(x.store.Decl.Join(f.Key, f.Lo, f.Hi), f.Value, f.At) // raw if it cannot be decoded
-		p.Before = append(p.Before, row)
+		if p.Entries++; p.Entries <= mostShown {
+			row, _ := x.main.Row(d.Join(f.Key, f.Lo, f.Hi), f.Value, f.At) // raw if it cannot be decoded
+			p.Before = append(p.Before, row)
+		}
 	}
 	if x.Op == Set {
-		p.Value, _ = x.store.Value.JSON(x.value)
+		p.Value, _ = x.main.Value.JSON(x.value)
 	} else {
 		p.Remains = x.remains()
 	}
@@ -36,17 +53,27 @@ func (x *correction) describe() {
 			p.Warnings = append(p.Warnings, text)
 		}
 	}
-	table, isTable := x.sub.Tables[x.Store]
+	table, isTable := x.sub.Tables[d.Name]
 	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.Choices, x.in.Cluster().Graph.Subs...)
 	var streamFed []string
-	p.Downstream, streamFed = x.downstream(flow, flow.Downstream(nil, table.Node))
-	warn(!isTable, "a processor writes this store: it is not told of the correction, and nothing is sent downstream")
+	p.Downstream, streamFed = x.downstream(flow, flow.Downstream(nil, tables...))
+	for _, other := range x.beside {
+		warn(x.Op == Erase, fmt.Sprintf("the processor's store %q is left out, and was not looked at", other.Name))
+		warn(x.Op == Set && !x.isProcessor && !other.MayLag && other.Layout.IsInternal,
+			fmt.Sprintf("store %q of the same operator stays as it is", other.Name))
+	}
+	warn(d.Layout.IsByID, "this store has ids in place of keys, so the argument counts as an id; a record with this id "+
+		"passes again")
+	warn(d.Layout.IsInternal && !d.Layout.IsByID, "what waits in this store is not sent, except for deletes")
+	warn(x.Op == Erase && table.IsDerived, "erase or delete the rows upstream first: an aggregate that begins again "+
+		"may take out a row that it never had")
+	warn(x.isProcessor, "a processor writes this store: it is not told of the correction, and nothing is sent downstream")
 	warn(table.IsDerived, "these rows are computed from another table, whose next update replaces the correction or "+
 		"builds on it; if that table is wrong too, correct only that one")
-	warn(isTable && x.store.IsWindowed(), "Final does not send a closed window again: correct its result where it went")
+	warn(isTable && x.main.IsWindowed(), "Final does not send a closed window again: correct its result where it went")
 	warn(len(streamFed) > 0, "a stream of updates feeds "+strings.Join(streamFed, ", ")+", where the correction is "+
 		"at most one more event, and earlier events stay")
-	warn(slices.ContainsFunc(x.sub.Nodes, func(n *graph.Node) bool { return slices.Contains(n.Lookups, x.Store) }),
+	warn(slices.ContainsFunc(x.sub.Nodes, func(n *graph.Node) bool { return slices.Contains(n.Lookups, d.Name) }),
 		"if a stream is joined with this table, its earlier records are not joined again")
 	warn(x.IsAtLeastOnce && len(p.Downstream) > 0, "at-least-once, a failed commit can send the update twice")
 }
@@ -57,7 +84,7 @@ func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, str
 	for _, sub := range x.in.Cluster().Graph.Subs {
 		for _, d := range sub.Stores {
 			isReached := slices.ContainsFunc(flow.Writers[d.Name], func(n *graph.Node) bool { return slices.Contains(nodes, n) })
-			if isReached && d.Name != x.Store && !d.Derived {
+			if isReached && !x.changes(d) && !d.Derived {
 				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived {
 					streamFed = append(streamFed, "store "+d.Name)
 				}
@@ -73,6 +100,10 @@ func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, str
 	return slices.Compact(all), streamFed
 }
 
+func (x *correction) changes(d *state.Decl) bool {
+	return slices.ContainsFunc(x.targets, func(t *target) bool { return t.Decl.Name == d.Name })
+}
+
 // remains lists all that may have the data. Keys change along a topology, so nothing is left out.
 func (x *correction) remains() (all []Remainder) {
 	c := x.in.Cluster()
@@ -84,7 +115,7 @@ func (x *correction) remains() (all []Remainder) {
 	var stores, inputs, outputs, internal []string
 	for _, sub := range c.Resolved().Subs {
 		for _, d := range sub.Stores {
-			if d.Name != x.Store {
+			if !x.changes(d) {
 				stores = append(stores, d.Name)
 			}
 		}
@@ -108,7 +139,14 @@ func (x *correction) remains() (all []Remainder) {
 	add("inputs:", inputs, "their retention ends; new records, or a reset, bring the key back")
 	add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
 	add("repartition topics:", internal, "kolk deletes the processed records")
-	add("changelog:", []string{x.store.Changelog}, "it is compacted; max.compaction.lag.ms bounds that")
+	var changelogs, windowed []string
+	for _, t := range x.targets {
+		if changelogs = append(changelogs, t.Changelog); t.IsWindowed() {
+			windowed = append(windowed, t.Changelog)
+		}
+	}
+	add("changelogs:", changelogs, "they are compacted; max.compaction.lag.ms bounds that")
+	add("windows that have expired:", windowed, "their retention ends, and their segments on disk are dropped")
 	add("a hash of the key:", []string{control.Topic(c.Application)}, "the topic is deleted")
 	return append(all,
 		Remainder{"state directories, also of standbys", "their files are compacted, or you delete them"},

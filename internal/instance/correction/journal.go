@@ -27,6 +27,7 @@ type Entry struct {
 	Store     string           `json:"store"`
 	Partition int32            `json:"partition"`
 	KeyHash   string           `json:"key_hash"`
+	Tail      int              `json:"tail,omitzero"`   // bytes of a slot that follow the key in the store
 	Window    time.Time        `json:"window,omitzero"` // its start, if only one was corrected
 	Rows      int              `json:"rows"`
 	Offsets   map[string]int64 `json:"offsets"` // of the next records of the task's inputs
@@ -39,7 +40,8 @@ func keyHash(id string, key []byte) string {
 
 // Concerns reports whether the correction was of an encoded key, which has no window.
 func (e Entry) Concerns(store string, key []byte) bool {
-	return e.Store == store && e.KeyHash == keyHash(e.ID, key)
+	return e.Store == store &&
+		(e.KeyHash == keyHash(e.ID, key) || e.Tail > 0 && e.KeyHash == keyHash(e.ID, key[:max(0, len(key)-e.Tail)]))
 }
 
 // Journal returns the corrections of an application, the oldest first.

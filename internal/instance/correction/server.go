@@ -91,17 +91,31 @@ func (x *correction) run(ctx context.Context) error {
 		return nil
 	}
 	// Once the task answers, no earlier owner can add to the journal.
-	found, err := x.look(func(q *state.Question, visit visitor) error { return task.Ask(ctx, x.slot, q, visit) })
+	var err error
+	switch {
+	case x.Op == Set:
+		x.main.found, err = x.look(func(q *state.Question, visit visitor) error {
+			return task.Ask(ctx, x.main.slot, q, visit)
+		})
+	case x.Execute && x.WasEmpty: // the commit shows whether it still is; then the journal is not needed
+		err = task.Correct(ctx, func(map[string]int64) (worker.Correction, error) {
+			return worker.Correction{}, x.gather(task)
+		})
+	case x.Execute:
+		err = task.Look(ctx, func() error { return nil })
+	default:
+		err = task.Look(ctx, func() error { return x.gather(task) })
+	}
 	if err != nil {
 		return err
 	}
-	x.found = found
-	if !x.Execute {
-		x.describe()
-		_, err := x.targets(0)
-		return err
+	if x.Execute && (!x.WasEmpty || x.total() > 0) {
+		return x.write(ctx, task)
 	}
-	return x.write(ctx, task)
+	if x.describe(); x.Op == Set {
+		_, err = x.entry(0)
+	}
+	return err
 }
 
 func (x *correction) write(ctx context.Context, task *worker.Task) error {
@@ -118,28 +132,25 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 		}
 		return fmt.Errorf("%w: %w", worker.ErrTryAgain, err)
 	}
-	e := Entry{ID: x.ID, Time: time.Now().UTC(), Op: x.Op, Store: x.Store, Partition: x.partition,
-		KeyHash: keyHash(x.ID, x.key), Window: x.Window, Reason: x.Reason}
+	e := Entry{ID: x.ID, Time: time.Now().UTC(), Op: x.Op, Store: x.main.Decl.Name, Partition: x.partition,
+		KeyHash: keyHash(x.ID, x.main.key), Tail: x.main.Decl.Layout.Erasure.Tail, Window: x.Window, Reason: x.Reason}
 	var earlier Entry
 	for _, j := range journal {
 		if j.ID == e.ID && !x.IsAtLeastOnce { // only the response was lost
 			x.plan.IsWritten = true
 			return nil
 		}
-		if j.Op == e.Op && j.Partition == e.Partition && j.Window.Equal(e.Window) && j.Concerns(e.Store, x.key) {
+		if j.Op == e.Op && j.Partition == e.Partition && j.Window.Equal(e.Window) && j.Concerns(e.Store, x.main.key) {
 			earlier = j
 		}
 	}
 	err = task.Correct(ctx, func(offsets map[string]int64) (c worker.Correction, err error) {
-		x.found, err = x.look(func(q *state.Question, visit visitor) error {
-			return state.Ask(task.Stores()[x.slot], q, task.CommittedTime(), visit)
-		})
-		if err != nil || !x.mayWrite(earlier, offsets) {
+		if err = x.gather(task); err != nil || !x.mayWrite(earlier, offsets) {
 			return c, err
 		}
-		c = worker.Correction{Slot: x.slot, Value: x.value, JournalKey: []byte(journalPrefix + e.ID)}
-		if c.Entries, err = x.targets(max(0, task.StreamTime())); err == nil {
-			e.Rows, e.Offsets = len(c.Entries), offsets
+		if c, err = x.change(task); err == nil {
+			e.Rows, e.Offsets = max(x.total(), 1), offsets
+			c.JournalKey = []byte(journalPrefix + e.ID)
 			c.JournalValue, err = json.Marshal(e)
 		}
 		return c, err
@@ -152,16 +163,38 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 	return err
 }
 
+// change returns what the task is to do with the rows that were found.
+func (x *correction) change(task *worker.Task) (c worker.Correction, err error) {
+	if x.Op == Set {
+		entry, err := x.entry(max(0, task.StreamTime()))
+		return worker.Correction{Slots: []int{x.main.slot}, Value: x.value,
+			Entries: func(int) ([]state.Found, error) { return entry, nil }}, err
+	}
+	targets := make(map[int]*target)
+	for _, t := range x.targets {
+		if len(t.found) > 0 {
+			c.Slots, targets[t.slot] = append(c.Slots, t.slot), t
+		}
+	}
+	c.Entries = func(slot int) ([]state.Found, error) {
+		if _, isTable := x.sub.Tables[targets[slot].Decl.Name]; isTable && slot != c.Slots[0] {
+			return x.rows(task, targets[slot], new(size)) // it may have followed the store before
+		}
+		return targets[slot].found, nil
+	}
+	return c, nil
+}
+
 // mayWrite keeps a command that is run again from undoing the records since its first run. earlier
 // is the last correction that may have been that run, if there is one.
 func (x *correction) mayWrite(earlier Entry, offsets map[string]int64) bool {
 	switch {
-	case x.Op == Erase && len(x.found) == 0:
-	case x.Expect == x.digest() || x.Expect == Any && earlier.ID != x.ID:
+	case x.Op == Erase && x.total() == 0:
+	case expects(x.Expect, x.digest()) || x.Expect == Any && earlier.ID != x.ID:
 		return true
-	case x.Op == Set && earlier.ID != "" && len(x.found) == 1 && bytes.Equal(x.found[0].Value, x.value):
+	case x.Op == Set && earlier.ID != "" && x.total() == 1 && bytes.Equal(x.main.found[0].Value, x.value):
 	case x.Expect != "" && x.Expect != Any:
-		x.plan.Conflict = "the key has changed since --expect was printed"
+		x.plan.Conflict = hasChanged
 	case earlier.ID != "" && !maps.Equal(earlier.Offsets, offsets):
 		x.plan.Conflict = fmt.Sprintf("the key was corrected at %s already, and this would undo the records since then",
 			earlier.Time.Format(time.RFC3339))

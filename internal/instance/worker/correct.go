@@ -10,11 +10,13 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// Correction changes entries of a store from outside.
+// Correction changes entries of stores from outside.
 type Correction struct {
-	Slot    int
-	Entries []state.Found // none if there is nothing to do
-	Value   []byte        // nil deletes them
+	// Slots are the stores, in the order in which they are changed; none if there is nothing to do.
+	Slots []int
+	// Entries returns those of a store when its turn has come: it may have followed an earlier one.
+	Entries func(slot int) ([]state.Found, error)
+	Value   []byte // nil deletes them
 	// JournalKey and JournalValue go to the control topic. At-least-once, they arrive before the
 	// changelog records.
 	JournalKey, JournalValue []byte
@@ -28,6 +30,17 @@ var ErrTryAgain = errors.New("the task cannot commit at the moment")
 func (t *Task) Correct(ctx context.Context, decide func(offsets map[string]int64) (Correction, error)) error {
 	err := state.ErrMoved
 	t.worker.do(context.WithoutCancel(ctx), func() { err = t.correct(ctx, decide) })
+	return err
+}
+
+// Look calls f between two records. f may read the task, with what is not committed yet.
+func (t *Task) Look(ctx context.Context, f func() error) error {
+	err := state.ErrMoved
+	t.worker.do(context.WithoutCancel(ctx), func() {
+		if err = ErrTryAgain; ctx.Err() == nil && slices.Contains(t.worker.tasks, t) && !t.Failed() {
+			err = f()
+		}
+	})
 	return err
 }
 
@@ -48,11 +61,16 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 		offsets[t.topic(i)] = t.Next(i)
 	}
 	c, err := decide(offsets)
-	if err != nil || len(c.Entries) == 0 {
+	if err != nil || len(c.Slots) == 0 {
 		return err
 	}
 	w.calls.task.Store(t)
-	err = t.Task.Correct(c.Slot, c.Entries, c.Value)
+	for i := 0; i < len(c.Slots) && err == nil; i++ {
+		var entries []state.Found
+		if entries, err = c.Entries(c.Slots[i]); err == nil {
+			err = t.Task.Correct(c.Slots[i], entries, c.Value)
+		}
+	}
 	w.calls.task.Store(nil)
 	if err == nil {
 		err = w.sink.Emit(control.Topic(w.env.Application), 0, c.JournalKey, c.JournalValue, state.NoTime, nil)
@@ -65,9 +83,9 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 		w.abort()
 		return fmt.Errorf("the correction was rolled back: %w", err)
 	}
-	before := t.replica.Position(c.Slot)
+	before := t.replica.Position(c.Slots[0])
 	// A task that has left the worker is being closed by another goroutine.
-	if w.commit(); !slices.Contains(w.tasks, t) || t.replica.Position(c.Slot) == before {
+	if w.commit(); !slices.Contains(w.tasks, t) || t.replica.Position(c.Slots[0]) == before {
 		return ErrTryAgain
 	}
 	return nil

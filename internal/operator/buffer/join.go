@@ -15,6 +15,8 @@ const JoinKind = "join"
 // serdes of its records. retention is in ms.
 func DeclareJoin(d *state.Decl, key, value any, retention int64) {
 	d.Layout = state.Layout{Form: state.ByWindow, Key: key, Value: value, IsInternal: true, IsBare: true, IsAppended: true}
+	d.Layout.Erasure.Refusal = "the changelog of a join of streams has no deletes, so a restore would bring the " +
+		"records back; they expire after the window and its grace"
 	d.Segmented = true
 	d.Kind, d.Retention, d.Ends, d.Read = JoinKind, retention, nil, nil
 	d.Beyond = 1 // a record whose age is exactly the retention can still find a partner

@@ -2,11 +2,14 @@ package buffer
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -28,7 +31,7 @@ const SuppressKind = "suppress"
 func DeclareSuppressed(d *state.Decl, key, value any) {
 	d.Key, d.Value, d.KeySerdes, d.ValueSerdes = serde.Name(key), serde.Name(value), []any{key}, []any{value}
 	d.Layout = state.Layout{Form: state.ByKey, Key: key, Value: value, Rewrite: rewrite, IsInternal: true, IsBare: true,
-		HasWallTimes: true}
+		HasWallTimes: true, Erasure: erasureOf(key)}
 	d.Kind, d.Format, d.Upgrade = SuppressKind, valueVersion, upgradeValue
 	d.Open = func(env state.Env) state.Live {
 		return &Suppressed{Ordered: rows.NewOrdered(d.Name, env, rows.Layout{
@@ -39,6 +42,22 @@ func DeclareSuppressed(d *state.Decl, key, value any) {
 			AllDeletes: true, // as Kafka Streams does
 		})}
 	}
+}
+
+// erasureOf returns the Erasure of a suppression, which takes all windows and slots of a key.
+// Without an update that waits, the tables downstream would keep an older value for ever.
+func erasureOf(key any) (e state.Erasure) {
+	for w, ok := key.(shape.Wrapper); ok && span.TailOf(w) > 0; w, ok = e.Key.(shape.Wrapper) {
+		e.Key, e.Tail = w.WrappedSerde(), e.Tail+span.TailOf(w)
+	}
+	e.Check = func(row []byte) error {
+		v, err := ParseValue(row)
+		if err == nil && v.New != nil {
+			return errors.New("an update of the key waits there; erase the key in the table upstream first")
+		}
+		return err
+	}
+	return e
 }
 
 // Find returns the update that waits under a key. It is valid until the next Put or commit.

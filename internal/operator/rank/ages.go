@@ -23,6 +23,12 @@ const mostAges = 4 << 20
 // ExpireAfter gives the values a TTL in ms. Their orders must end with Earliest.
 func (t *Top) ExpireAfter(ttl int64) { t.ttl, t.known = ttl, make(map[string]ages) }
 
+// Forget is called when something else has changed the index.
+func (t *Top) Forget() {
+	clear(t.known)
+	t.knownBytes = 0
+}
+
 func timeOf(order []byte) int64 { return int64(binary.BigEndian.Uint64(order[len(order)-8:]) ^ sign) }
 
 // challengeByAge is Challenge for a key without a free slot, if times decide and not scores. last
@@ -65,8 +71,7 @@ func (t *Top) agesOf(level, node int) ages {
 		add(t.agesOf(level-1, child))
 	}
 	if t.knownBytes += len(t.key) + 96; t.knownBytes > mostAges {
-		clear(t.known)
-		t.knownBytes = 0
+		t.Forget()
 	}
 	t.known[string(t.nodeName(level, node))] = a
 	return a

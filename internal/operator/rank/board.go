@@ -75,6 +75,9 @@ func (b *Board) Seek(key []byte, start int64) {
 	b.prefix = element.Prefix(element.Index(b.prefix[:0], 0, start), key)
 }
 
+// Forget is called when something else has changed the index.
+func (b *Board) Forget() { b.known = nil }
+
 // Takes reports whether the names of a row are short enough.
 func (b *Board) Takes(id, order []byte) bool {
 	return b.Index.TakesKey(append(b.sortedName(order), id...), nil)

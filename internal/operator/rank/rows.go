@@ -62,7 +62,7 @@ func (r Rows) set(name []byte, start int64, value []byte, at int64) {
 // options from the first. key is the serde of the records' keys. layout says what the rows are,
 // for meta.StoreFormat.
 func Declare(d, first *state.Decl, key any, layout string) {
-	d.Layout = state.Layout{Form: first.Layout.Form, Key: key, IsInternal: true}
+	d.Layout = state.Layout{Form: first.Layout.Form, Key: key, IsInternal: true, Erasure: state.Erasure{Like: first}}
 	d.Kind, d.Key, d.Value, d.Elements, d.Own = first.Kind, first.Key, layout, &state.Elements{}, true
 	d.Retention, d.Beyond, d.Ends, d.Segmented = first.Retention, first.Beyond, first.Ends, first.Segmented
 	d.InMemory, d.Config, d.Version, d.Fresh = first.InMemory, first.Config, first.Version, first.Fresh

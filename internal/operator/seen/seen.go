@@ -20,8 +20,9 @@ type Set struct {
 	key   []byte // of the last Seek
 }
 
-// live leaves out queries and corrections, which need serdes.
+// live leaves out queries and edits, which need serdes.
 type live interface {
+	state.Eraser
 	state.SegmentedLive
 	state.Ageing
 }

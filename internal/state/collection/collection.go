@@ -101,12 +101,3 @@ func (b *base) eachRow(prefix []byte, visit func(name []byte)) {
 		return true
 	})
 }
-
-// erased returns the prefix of an entry that a correction deletes.
-func (b *base) erased(f state.Found, value []byte) (prefix []byte) {
-	if value != nil {
-		b.Refuse("only its processor can set an element")
-	}
-	_, prefix = b.keyOf(f.Key)
-	return prefix
-}

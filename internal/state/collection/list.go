@@ -169,9 +169,3 @@ func (l *List) Clear(prefix []byte) {
 		l.store(span{})
 	}
 }
-
-// Edit implements state.Editor. A correction erases all elements of a key, so the first call does.
-func (l *List) Edit(f state.Found, value []byte) state.Edit {
-	l.Clear(l.erased(f, value))
-	return state.Edit{}
-}

@@ -118,10 +118,3 @@ func (m *Map) Expire(streamTime int64, limit int) (more bool) {
 	}
 	return more
 }
-
-// Edit implements state.Editor. It can only delete.
-func (m *Map) Edit(f state.Found, value []byte) state.Edit {
-	m.erased(f, value)
-	m.Delete(f.Key)
-	return state.Edit{}
-}

@@ -175,9 +175,16 @@ func (t *Timers) Flush(write func(key, value []byte, at int64) error) error {
 	return err
 }
 
-// Edit implements state.Editor. It can only cancel.
-func (t *Timers) Edit(f state.Found, value []byte) state.Edit {
-	t.erased(f, value)
-	t.Delete(f.Key)
-	return state.Edit{}
+// ErasesIndex reports whether an erase need not search the index, because each of its rows goes
+// with a timer. Without transactions, a crash may leave one without.
+func (t *Timers) ErasesIndex() bool { return t.stamp == nil }
+
+// Erase implements state.Eraser.
+func (t *Timers) Erase(row state.Found) {
+	if at, name, isIndex := element.CutIndex(row.Key); isIndex {
+		t.setIndex(name, at, false)
+		t.refresh()
+	} else {
+		t.Delete(row.Key)
+	}
 }

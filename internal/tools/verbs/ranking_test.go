@@ -130,7 +130,7 @@ func TestRankingsRefuseCorrections(t *testing.T) {
 		w.Wait(3 * time.Second)
 		r.ok("state", "get", "top", `{"Key":"a","Index":1}`).says(`y`)
 		r.ok("state", "scan", "count-members", "--changelog").says(`a`)
-		r.exits(verbs.Negative, "state", "erase", "top", `{"Key":"a","Index":0}`).says("an index has the order")
-		r.exits(verbs.Negative, "state", "erase", "count-members", "a").says("only its operator")
+		r.exits(verbs.Negative, "state", "set", "top", `{"Key":"a","Index":0}`, "z").says("an index has the order")
+		r.exits(verbs.Negative, "state", "set", "count-members", "a", "z").says("only its operator")
 	})
 }

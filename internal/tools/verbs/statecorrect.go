@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,14 +26,17 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 		Short: "Replace the value of a key, and send the update downstream"}
 	if op == correction.Erase {
 		cmd = &cobra.Command{Use: "erase STORE KEY", Args: cobra.ExactArgs(2),
-			Short: "Delete a key with all its windows and versions, and list where its data remains"}
+			Short: "Delete a key from all stores of an operator, and list where its data remains"}
 	}
 	at, f, r := instanceFlag(cmd), cmd.Flags(), correction.Request{Op: op}
 	window := f.String("window", "", "only the window or session that starts at this `time`")
-	partition := f.Int32("partition", 0, "the key's partition, if the topology does not say it")
+	partition := f.Int32("partition", 0, "look for the key only in this partition")
 	wait := f.Duration("wait", 2*time.Minute, "how long to wait for the owner")
 	f.StringVar(&r.Expect, "expect", "", "write only if the key has the `digest` that the plan printed; or \"any\"")
 	f.StringVar(&r.Reason, "reason", "", "`text` for the journal and the log")
+	if op == correction.Erase {
+		f.BoolVar(&r.IsOnly, "only", false, "leave the other stores of a processor as they are")
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		config, _, err := e.Settings()
 		if err != nil {
@@ -54,12 +59,23 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 		}
 		client := serve.NewClient(serve.Config(config.HTTP))
 		defer client.Close()
-		return e.correct(cmd, args, func(execute bool) (correction.Plan, error) {
+		send := func(r correction.Request) (correction.Plan, error) {
 			ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
 			defer cancel()
-			r.Execute = execute
 			p, err := correction.Send(ctx, client, func() ([]string, error) { return at.urls(ctx, e) }, r)
-			return p, correctionError(err, execute)
+			return p, correctionError(err, r.Execute)
+		}
+		erasure := correction.Erasure{Request: r, Send: send}
+		return e.correct(cmd, args, func(execute bool) (p correction.Plan, committed []string, err error) {
+			switch r.Execute = execute; {
+			case op == correction.Set:
+				p, err = send(r)
+			case execute:
+				return erasure.Execute()
+			default:
+				p, err = erasure.Plan()
+			}
+			return p, nil, err
 		})
 	}
 	return e.writes(cmd)
@@ -79,8 +95,11 @@ func correctionError(err error, execute bool) error {
 	return err
 }
 
-func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool) (correction.Plan, error)) error {
-	plan, err := send(false)
+// correct plans a correction, and makes it. send also returns the tasks that have committed their
+// part of an erase.
+func (e *Env) correct(cmd *cobra.Command, args []string,
+	send func(execute bool) (correction.Plan, []string, error)) error {
+	plan, _, err := send(false)
 	if err != nil {
 		return err
 	}
@@ -91,6 +110,9 @@ func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool)
 				words = append(words, "--"+name, f.Value.String())
 			}
 		}
+		if only, _ := cmd.Flags().GetBool("only"); only {
+			words = append(words, "--only")
+		}
 		return "\n    " + e.Command(append(append(words, "--"), args...)...)
 	}
 	return e.Apply(&plan, func() {
@@ -99,7 +121,14 @@ func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool)
 		}
 	}, func() error {
 		planned := plan
-		if plan, err = send(true); err != nil {
+		var tasks []string
+		written := "nothing was written"
+		if plan, tasks, err = send(true); len(tasks) > 0 {
+			written = "the erase is unfinished, and was committed only in task " + strings.Join(tasks, ", ")
+		}
+		if err != nil && len(tasks) > 0 {
+			return fmt.Errorf("%s: %w", written, err)
+		} else if err != nil {
 			return err
 		}
 		if plan.Digest == "" { // an earlier attempt has written
@@ -112,10 +141,12 @@ func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool)
 		}
 		switch {
 		case plan.Conflict != "":
-			return exit(Negative, "nothing was written: %s. To replace what it has now, run this; "+
-				"for a key that changes all the time, with --expect any:%s", plan.Conflict, confirmed())
+			return exit(Negative, "%s: %s. To replace what it has now, run this; "+
+				"for a key that changes all the time, with --expect any:%s", written, plan.Conflict, confirmed())
 		case plan.IsWritten:
 			e.Out.Say("Committed.")
+		case plan.Op == correction.Erase && cmd.Flag("partition").Changed:
+			e.Out.Say("Nothing is left to do in task %s.", plan.Task)
 		default:
 			e.Out.Say("Nothing is left to do.")
 		}
@@ -125,11 +156,18 @@ func (e *Env) correct(cmd *cobra.Command, args []string, send func(execute bool)
 
 func showCorrected(out *output.Printer, p *correction.Plan) {
 	form := state.ByKey
-	if p.Entries == 0 {
+	if p.Op == correction.Erase {
+		for _, store := range slices.Sorted(maps.Keys(p.Rows)) {
+			out.Say("Rows in store %q: %d", store, p.Rows[store])
+		}
+	}
+	switch {
+	case p.Entries == 0 && p.Op == correction.Set:
 		out.Say("no entry of this key")
-	} else if !p.Before[0].Start.IsZero() {
+	case p.Entries == 0:
+	case !p.Before[0].Start.IsZero():
 		form = state.ByWindow
-	} else if p.Before[0].Element != nil {
+	case p.Before[0].Element != nil:
 		form = state.ByElement
 	}
 	t, add := entryTable(out, form)

@@ -124,12 +124,12 @@ func TestStateOfEveryKindIsCorrected(t *testing.T) {
 		r.ok("state", "erase", "grouped", "south").says("computed from another table")
 		r.correct(3, "erase", "names", "A").says("topic shop.names")
 		for _, name := range []string{"dedup", "throttle", "sequence", "waiting"} {
-			r.correct(3, "erase", name, "A").says("only its operator")
+			r.correct(3, "set", name, "A", "x").says("only its operator")
 		}
 		r.correct(3, "set", "previous", "new", "x").says("--partition")
 		r.correct(0, "set", "previous", "new", "x", "--partition", "1").says("a processor")
 		r.correct(0, "set", "previous", "new", "x", "--partition", "2")
-		r.correct(3, "erase", "previous", "new").says("[1 2]")
+		r.correct(3, "set", "previous", "new", "y").says("[1 2]")
 		r.correct(2, "set", "daily", "B", "x").says("--window")
 		r.correct(3, "set", "daily", "B", "x", "--window", "2033-11-14T00:00:00Z").says("only a record")
 		r.correct(0, "set", "daily", "B", "corrected", "--window", "2023-11-14T00:00:00Z")

@@ -129,10 +129,10 @@ func TestRankingsOfTablesRefuseCorrections(t *testing.T) {
 		w.Send("in", "a1=x", "b1=y")
 		w.Wait(3 * time.Second)
 		r.ok("state", "get", "top", `{"Key":"1","Index":1}`).says("xa1")
-		r.exits(verbs.Negative, "state", "erase", "top", `{"Key":"1","Index":0}`).says("an index has the order")
+		r.exits(verbs.Negative, "state", "set", "top", `{"Key":"1","Index":0}`, "z").says("an index has the order")
 		for _, name := range []string{"top-index", "daily-index", "distinct-members", "all-tracked-rows"} {
 			r.ok("state", "scan", name, "--changelog").says("1")
-			r.exits(verbs.Negative, "state", "erase", name, "1").says("only its operator")
+			r.exits(verbs.Negative, "state", "set", name, "1", "z").says("only its operator")
 		}
 		r.ok("plan").says("top-index kept", "all-tracked-rows kept")
 

@@ -1,0 +1,215 @@
+package correction
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json/v2"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+)
+
+// target is a store that a correction changes.
+type target struct {
+	*text.Store
+	slot  int
+	keys  *text.Codec // of the keys of records
+	key   []byte      // encoded
+	found []state.Found
+}
+
+// together returns the stores of the operator that writes a store. A processor has only those that
+// are not another operator's.
+func (x *correction) together(store string) (names []string, isProcessor bool) {
+	writers := graph.NewFlow(graph.Parents, x.sub).Writers
+	isOperator := func(n *graph.Node) bool { return !n.IsProcessor }
+	owners := func(store string) (all []*graph.Node) {
+		for _, n := range x.sub.Nodes {
+			if isOperator(n) && slices.Contains(n.Together, store) {
+				all = append(all, n)
+			}
+		}
+		return all
+	}
+	names, nodes := []string{store}, owners(store)
+	if isProcessor = len(nodes) == 0; isProcessor {
+		nodes = writers[store]
+	}
+	for _, n := range nodes {
+		for _, name := range n.Together {
+			if !slices.Contains(names, name) && (!isProcessor || len(owners(name)) == 0) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names, isProcessor
+}
+
+// choose finds the stores that the request changes, and refuses it if that cannot be right.
+func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
+	names, isProcessor := x.together(x.Store)
+	if x.isProcessor = isProcessor; x.IsOnly && !isProcessor {
+		return invalid{fmt.Errorf("store %q is not that of a processor; leave --only out", x.Store)}
+	}
+	for _, name := range names {
+		s, err := catalog.Store(name)
+		if err != nil {
+			return err
+		}
+		d, t := s.Decl, x.targetOf(ctx, s)
+		switch {
+		case name == x.Store:
+			x.main = t
+		case x.Op == Set:
+			x.beside = append(x.beside, d)
+			continue
+		case isProcessor && (x.IsOnly || t.keys.Type() != x.main.keys.Type() || !x.Window.IsZero()):
+			x.beside = append(x.beside, d)
+			continue
+		}
+		if x.Op == Erase && d.Layout.Erasure.Refusal != "" {
+			return fmt.Errorf("no key can be erased from store %q: %s", name, d.Layout.Erasure.Refusal)
+		}
+		x.targets = append(x.targets, t)
+	}
+	// Operators downstream may read the second store of a table whose delete they get.
+	rank := func(t *target) int {
+		if t.Decl.Layout.IsInternal {
+			return t.slot - len(x.sub.Stores)
+		}
+		return t.slot
+	}
+	slices.SortFunc(x.targets, func(a, b *target) int { return rank(a) - rank(b) })
+	isShown := func(t *target) bool { return !t.Decl.Layout.IsInternal }
+	if i := slices.IndexFunc(x.targets, isShown); i >= 0 && !isShown(x.main) {
+		x.main = x.targets[i]
+	}
+	return x.refusal()
+}
+
+func (x *correction) targetOf(ctx context.Context, s *text.Store) *target {
+	l := s.Decl.Layout
+	at := serde.Target{Topic: graph.Changelog(x.in.Cluster().Application, cmp.Or(l.Erasure.Like, s.Decl)), Key: true,
+		Use: serde.Owns}
+	if l.Erasure.Key != nil {
+		l.Key = l.Erasure.Key
+	}
+	return &target{Store: s, slot: slices.Index(x.sub.Stores, s.Decl), keys: text.NewCodec(ctx, l.Key, at)}
+}
+
+// refusal returns why the stores cannot be corrected as requested, or nil.
+func (x *correction) refusal() error {
+	d := x.main.Decl
+	table, isTable := x.sub.Tables[d.Name]
+	decides := slices.IndexFunc(x.beside, func(d *state.Decl) bool { return d.Layout.Decides })
+	switch isOwn := d.Layout.IsInternal || d.Derived || d.Read == nil; {
+	case x.Op == Erase && d.Derived && isTable && len(x.targets) == 1:
+		return fmt.Errorf("store %q follows the table upstream; erase the key there", d.Name)
+	case x.Op == Erase && !(x.IsPart && x.Partition != nil) && (isOwn || d.IsIndexed):
+		return fmt.Errorf("an erase in store %q needs the verb of the instance's release; use that", d.Name)
+	case x.Op == Erase && !x.Window.IsZero() && d.Layout.IsByID:
+		return invalid{fmt.Errorf("store %q has no windows; leave --window out", d.Name)}
+	case x.Op == Erase && d.Layout.Erasure.Tail > 0 && x.hasTail():
+		return invalid{fmt.Errorf("an erase takes all slots and windows of a key from store %q; give the key alone", d.Name)}
+	case x.Op == Erase:
+	case isOwn:
+		return fmt.Errorf("only its operator can set the entries of store %q", d.Name)
+	case d.IsIndexed:
+		return fmt.Errorf("only its operator can set store %q, because an index has the order of its slots; "+
+			"`state erase` deletes all of a key", d.Name)
+	case decides >= 0 && table.Node != nil && table.Node.Keys != graph.ListKeys:
+		return fmt.Errorf("only its operator can set store %q, because its values follow from store %q; "+
+			"`state erase` deletes a key from both", d.Name, x.beside[decides].Name)
+	case d.Elements != nil:
+		return fmt.Errorf("only its processor can set the elements of store %q; `state erase` deletes all of a key", d.Name)
+	}
+	return nil
+}
+
+// hasTail reports whether the user has typed a key with its slot or window, as for `state get`.
+// Taken for a string, it would be a key that nobody has.
+func (x *correction) hasTail() bool {
+	var members map[string]any
+	if json.Unmarshal(x.Key, &members) != nil {
+		return false
+	}
+	for name := range members {
+		if strings.EqualFold(name, "key") && len(members) > 1 {
+			_, err := x.main.Key.Parse(x.Key)
+			return err == nil
+		}
+	}
+	return false
+}
+
+// rows returns the rows that an erase takes from a store. Only the task's goroutine may call it.
+func (x *correction) rows(task *worker.Task, t *target, n *size) (found []state.Found, err error) {
+	s := state.Selection{Key: t.key, Start: -1}
+	if !x.Window.IsZero() && t.IsWindowed() {
+		s.Start = x.Window.UnixMilli()
+	}
+	var refusal error
+	err = t.Decl.RowsOf(task.Stores()[t.slot], s, task.CommittedTime(), func(f state.Found) bool {
+		if check := t.Decl.Layout.Erasure.Check; check != nil {
+			refusal = check(f.Value)
+		}
+		f.Key, f.Value = bytes.Clone(f.Key), append([]byte{}, f.Value...)
+		found = append(found, f)
+		return n.add(f) && refusal == nil
+	})
+	if refusal != nil {
+		return nil, fmt.Errorf("the key cannot be erased from store %q: %w", t.Decl.Name, refusal)
+	}
+	return found, cmp.Or(err, n.check())
+}
+
+// gather finds what the request is about in a task. Only the task's goroutine may call it.
+func (x *correction) gather(task *worker.Task) (err error) {
+	if x.Op == Set {
+		x.main.found, err = x.look(func(q *state.Question, visit visitor) error {
+			return state.Ask(task.Stores()[x.main.slot], q, task.CommittedTime(), visit)
+		})
+		return err
+	}
+	var n size
+	for _, t := range x.targets {
+		if t.found, err = x.rows(task, t, &n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// total returns the number of rows that were found.
+func (x *correction) total() (n int) {
+	for _, t := range x.targets {
+		n += len(t.found)
+	}
+	return n
+}
+
+// All entries of a key must fit into one transaction.
+const mostEntries, mostBytes = 100_000, 64 << 20
+
+type size struct{ entries, bytes int }
+
+// add counts an entry, and reports whether all still fit.
+func (s *size) add(f state.Found) bool {
+	s.entries, s.bytes = s.entries+1, s.bytes+len(f.Key)+len(f.Value)
+	return s.check() == nil
+}
+
+func (s *size) check() error {
+	if s.entries <= mostEntries && s.bytes <= mostBytes {
+		return nil
+	}
+	return fmt.Errorf("the key has more than %d entries or %d MiB, too much for one transaction; "+
+		"let them expire, or erase single windows with --window", mostEntries, mostBytes>>20)
+}
