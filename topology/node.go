@@ -272,6 +272,9 @@ func (p *outlet) receive(w *wiring) any {
 	for i, child := range p.children {
 		children[i].Receive = child.build(w)
 		children[i].RecordsIn = w.task.RecordsIn(child.node.run)
+		if (len(children) > 1 || p.kind == source) && w.task.MayReenter() {
+			children[i].Parent, children[i].Node = p.node.run, child.node.run
+		}
 	}
 	port := p.types.newPort()
 	r := port.FanOut(children)

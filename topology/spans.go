@@ -98,6 +98,16 @@ func (x *spans) isLate(at, streamTime int64) bool {
 	return span.Add(at, x.closing()) <= streamTime
 }
 
+// isLost is isLate for the last window of a record. A late record may join a session that is open,
+// and change a later sliding window.
+func (x *spans) isLost(at, streamTime int64) bool {
+	if x.session || x.w.Kind() == span.Sliding {
+		return false
+	}
+	first, advance, n := x.w.Starts(at)
+	return span.Add(x.w.End(first+advance*int64(max(n-1, 0))), x.closing()) <= streamTime
+}
+
 // earliest returns the earliest event time that a final result can still have when stream time is
 // at, in ms.
 func (x *spans) earliest(at int64) int64 {

@@ -43,7 +43,7 @@ func (r *windowStore[K, V]) setOwner(n *node, key codec[K], value codec[V]) {
 		if len(r.spans.faults()) > 0 {
 			fresh.Faults = nil // follow from the faults of the windows, which are already reported
 		}
-		fresh.IsLate = r.spans.isLate
+		fresh.IsLate, fresh.IsLost = r.spans.isLate, r.spans.isLost
 		fresh.KeyPartitioner = keyPartitionerOf[K](n)
 		r.set(n, fresh, r.o)
 		*state.Of(r.windows) = *fresh

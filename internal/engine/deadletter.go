@@ -53,6 +53,9 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 	} else if !slices.ContainsFunc(h, IsCombined) {
 		h = append(h, t.combinedHeaderOf(r)...)
 	}
+	if r.Reentry != nil {
+		h = append(h, r.Reentry.header)
+	}
 	if cause != nil {
 		add("__streams.errors.exception", fmt.Sprintf("%T", cause))
 		add("__streams.errors.message", cause.Error())

@@ -159,7 +159,9 @@ func (t *Task) take(i int) {
 	if t.env.Trace != nil {
 		t.traced = t.env.Trace(&t.rec)
 	}
-	q.reader.Process(&t.rec)
+	if n := len(r.Headers); n == 0 || r.Headers[n-1].Key != ReentryHeader || t.reenter(t.Sub.Inputs[i].Node) {
+		q.reader.Process(&t.rec)
+	}
 	t.popHead(i)
 	if t.timing.left--; t.timing.left < 0 {
 		t.context().SetWeight(0)

@@ -39,6 +39,8 @@ type Rec struct {
 	IsRestored bool
 	// Sender has the dead letter of a kept record, or of one that a timer sends; may be nil.
 	Sender *Sender
+	// Reentry is set for a replayed dead letter that is meant for one node.
+	Reentry *Reentry
 }
 
 // Repaired has the bytes of an input record for strict serdes. What is nil must be encoded anew.

@@ -45,6 +45,10 @@ func Deduplicate[K comparable, V any, ID comparable](
 			t.Drop(noKeys, r)
 			return
 		}
+		if r.Reentry.IsBefore(n) {
+			next(r, k, v)
+			return
+		}
 		d.clock.Observe(r.Time)
 		mark := d.markOf(r)
 		if r.Time < max(span.Sub(d.clock.Now(), horizon), *floor) {
@@ -203,6 +207,7 @@ func DedupStore[ID comparable](name string, horizon int64, id serde.Serde[ID], o
 	d.Key, d.Cell = serde.Name(id), horizon+1 // if the horizon changes, entries are restored into the new cells
 	d.Layout = state.Layout{Form: state.ByWindow, Key: id, IsByID: true, IsInternal: true}
 	d.IsLate = func(at, streamTime int64) bool { return at < span.Sub(streamTime, horizon) }
+	d.IsLost = d.IsLate
 	of := *d
 	open := func(env state.Env, id serde.Serde[ID]) state.Live {
 		set := seen.Open(&of, env)

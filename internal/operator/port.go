@@ -7,6 +7,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/codec/usertopic"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -138,6 +139,8 @@ type Port struct {
 type Child struct {
 	Receive   any
 	RecordsIn *int64 // nil if the operator counts its records itself
+	// Parent and Node are set if a record with an engine.Reentry may have to leave the child out.
+	Parent, Node *graph.Node
 }
 
 // NewPort returns a Port for one operator in one task.
@@ -160,10 +163,12 @@ func NewPort[K comparable, V any]() *Port {
 	p.link = func(c Child, rest any) any {
 		first, _ := c.Receive.(engine.Receive[K, V])
 		second, _ := rest.(engine.Receive[K, V])
-		recordsIn := c.RecordsIn
+		recordsIn, parent, node := c.RecordsIn, c.Parent, c.Node
 		return engine.Receive[K, V](func(r *engine.Rec, k K, v V) {
-			if *recordsIn++; first != nil {
-				first(r, k, v)
+			if node == nil || r.Reentry == nil || !r.Reentry.Skips(parent, node) {
+				if *recordsIn++; first != nil {
+					first(r, k, v)
+				}
 			}
 			if second != nil {
 				second(r, k, v)
@@ -185,7 +190,7 @@ func (p *Port) FanOut(children []Child) (all any) {
 		children = []Child{{}}
 	}
 	for _, c := range slices.Backward(children) {
-		if all == nil && c.RecordsIn == nil && c.Receive != nil {
+		if all == nil && c.RecordsIn == nil && c.Receive != nil && c.Node == nil {
 			all = c.Receive
 			continue
 		}

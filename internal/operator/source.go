@@ -24,13 +24,14 @@ type Receiver struct {
 	Take      func(*engine.Rec)
 	TakesNull bool            // it also gets records with a null value
 	nulls     *engine.Counter // counts those that it does not get; may be nil
+	isStream  bool
 }
 
 // ToStream returns the Receiver of a stream. Records with a null value are left out if the serde
 // has no value for null. counts reports whether they are counted as dropped; only one of a source's
 // receivers does that.
 func ToStream(t *engine.Context, n *graph.Node, value Codec, counts bool, next func(*engine.Rec)) Receiver {
-	to := Receiver{Take: next, TakesNull: value.SetNull != nil}
+	to := Receiver{Take: next, TakesNull: value.SetNull != nil, isStream: true}
 	if !to.TakesNull {
 		if nulls := t.Counter(n, string(processor.NullValue)); counts {
 			to.nulls = nulls
@@ -267,6 +268,7 @@ func (s *Source) Process(r *engine.Rec) {
 	r.Repaired = s.repaired
 	for _, to := range s.receivers {
 		switch {
+		case r.Reentry != nil && !to.isStream: // a table has had the record
 		case !s.port.isNull || to.TakesNull:
 			to.Take(r)
 		case to.nulls != nil:

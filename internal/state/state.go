@@ -47,6 +47,8 @@ type Decl struct {
 	// IsLate reports whether a record misses a window, or the horizon, at a stream time of the
 	// store's operator. Only windowed aggregations and deduplications have it.
 	IsLate func(at, streamTime int64) bool
+	// IsLost is IsLate for a record that is sure to miss all windows. It is nil if that is never sure.
+	IsLost func(at, streamTime int64) bool
 	// NoLoad says that the store cannot be restored by a bulk load, but only with Restore. It is
 	// set if restoring a record needs the records before it.
 	NoLoad   bool

@@ -6,24 +6,32 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // forecast says what a replay would do, from the graph and the committed clocks. It calls no
 // function of the user, so it takes every branch for one that the record passes.
 type forecast struct {
-	c      *admin.Client
-	inputs map[string]input
+	c       *admin.Client
+	catalog *text.Catalog
+	inputs  map[string]input
 	// near stays within a task. far also goes through the topics that have a watermark.
 	near, far *graph.Flow
 	times     map[uint32]map[int32]int64 // stream times, by store and partition
-	routes    map[[3]string]*route       // by topic, node and reason
+	routes    map[[4]string]*route       // by topic, node, reason and Letter.meantFor
 	lock      string                     // see cluster.LockOf
+	// These ask the brokers when a letter first needs them.
+	changelogs func() (kadm.TopicDetails, error)
+	noReentry  func() string
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -34,8 +42,11 @@ type input struct {
 	node       *graph.Node
 }
 
-func newForecast(ctx context.Context, c *admin.Client) (*forecast, error) {
-	f := &forecast{c: c, inputs: map[string]input{}, times: map[uint32]map[int32]int64{}, routes: map[[3]string]*route{}}
+func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*forecast, error) {
+	f := &forecast{c: c, catalog: catalog, inputs: map[string]input{}, times: map[uint32]map[int32]int64{},
+		routes: map[[4]string]*route{}}
+	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
+	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))
@@ -72,19 +83,21 @@ type route struct {
 	isRisky  bool
 	// The stores that drop late records: in the task, and downstream of repartition topics.
 	near, far []*state.Decl
+	// ends has the first node with an effect on each way, unless it takes the record for a duplicate.
+	ends           []*graph.Node
+	isJudged       bool   // ends is known
+	scope, reentry string // see course
 }
 
-// warn sets the warnings of a letter, and reports whether its replay can make right results wrong.
-func (f *forecast) warn(l *Letter) (isRisky bool) {
-	in, key := f.inputs[l.topic], [3]string{l.topic, l.Node, l.Reason}
-	if in.sub == nil {
-		l.Warnings = []string{"may count twice: only the application's own binary can tell"}
-		return true
+func (r *route) warn(isRisky bool, format string, args ...any) {
+	r.isRisky = r.isRisky || isRisky
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.warnings, text) {
+		r.warnings = append(r.warnings, text)
 	}
-	if f.routes[key] == nil {
-		f.routes[key] = f.routeOf(in, l)
-	}
-	r := f.routes[key]
+}
+
+// warn sets the warnings of a letter, and reports whether its replay is sure to be dropped.
+func (f *forecast) warn(l *Letter, r *route) (isDropped bool) {
 	l.Warnings = slices.Clone(r.warnings)
 	for i, d := range slices.Concat(r.near, r.far) {
 		late := make(map[bool]bool)
@@ -99,39 +112,100 @@ func (f *forecast) warn(l *Letter) (isRisky bool) {
 			l.Warnings = append(l.Warnings, fmt.Sprintf("late for %q", d.Name))
 		}
 	}
-	return r.isRisky
+	return r.isJudged && !slices.ContainsFunc(r.ends, func(n *graph.Node) bool { return !f.loses(n, l) })
 }
 
-func (f *forecast) routeOf(in input, l *Letter) *route {
-	r, s := new(route), in.sub
-	warn := func(isRisky bool, format, name string) {
-		r.isRisky = r.isRisky || isRisky
-		if text := fmt.Sprintf(format, name); !slices.Contains(r.warnings, text) {
-			r.warnings = append(r.warnings, text)
+// loses reports whether a node is sure to drop a letter as late. Clocks never go back.
+func (f *forecast) loses(n *graph.Node, l *Letter) bool {
+	d, in := f.far.StoreOf(n), f.inputs[l.topic]
+	// The letter of a record that was not decoded has the time of the broker.
+	if d.IsLost == nil || l.Node == in.node.Name && f.far.Input[in.node].HasOwnTime {
+		return false
+	}
+	times, tasks := f.times[meta.NameHash(d.Full())], f.c.Topics.Tasks(f.far.Sub[n])
+	for p := range tasks {
+		now, ok := times[p]
+		if (f.far.Sub[n] != in.sub || p == l.partition) && !(ok && d.IsLost(l.record.Timestamp, now)) {
+			return false
 		}
 	}
-	if !slices.ContainsFunc(s.Nodes, func(n *graph.Node) bool { return n.Name == l.Node }) {
-		warn(true, "this build has no node %q, so it is not known what took the record before", l.Node)
+	return tasks > l.partition || tasks > 0 && f.far.Sub[n] != in.sub
+}
+
+func (f *forecast) routeOf(l *Letter) *route {
+	key := [4]string{l.topic, l.Node, l.Reason, l.meantFor}
+	if f.routes[key] == nil {
+		f.routes[key] = f.newRoute(f.inputs[l.topic], l)
+	}
+	return f.routes[key]
+}
+
+func (f *forecast) newRoute(in input, l *Letter) *route {
+	r := new(route)
+	if in.sub == nil {
+		r.warn(true, "may count twice: only the application's own binary can tell")
 		return r
 	}
-	took := f.tookBefore(in.node, l)
+	name := l.Node
+	if meant := in.nodeNamed(l.meantFor); l.meantFor != "" &&
+		(meant == nil || slices.Contains(meant.Upstream(), in.nodeNamed(l.Node))) {
+		name = l.meantFor // the record has not come that far
+	}
+	failed := in.nodeNamed(name)
+	if failed == nil {
+		r.warn(true, "this build has no node %q, so it is not known what took the record before", name)
+		return r
+	}
+	took := f.tookBefore(in.node, failed, l.Reason)
 	dropsIt := func(n *graph.Node) bool { return f.near.StoreOf(n).Layout.IsByID && slices.Contains(took, n) }
+	nodes, first := f.near.Downstream(dropsIt, in.node), in.node
+	isCutOff := !slices.Contains(nodes, failed) && slices.Contains(f.near.Downstream(nil, in.node), failed)
+	if isCutOff {
+		if way := f.reenter(r, in, failed); way != nil {
+			way = slices.DeleteFunc(way, dropsIt)
+			nodes, first, isCutOff = append(way, f.near.Downstream(dropsIt, failed)...), failed, false
+		}
+	}
+	f.follow(r, nodes, took, dropsIt)
+	// What other branches do with the record does not repair the one that has failed.
+	if r.isJudged = true; isCutOff || dropsIt(failed) {
+		return r
+	}
+	hasEffect := func(n *graph.Node) bool {
+		return n.WrittenStore != "" || n.IsProcessor || len(f.far.After[n]) == 0 ||
+			f.far.Output[n] != nil && !f.far.Output[n].Repartition
+	}
+	r.ends = slices.DeleteFunc(f.far.Downstream(hasEffect, first), func(n *graph.Node) bool {
+		return !hasEffect(n) || dropsIt(n)
+	})
+	return r
+}
+
+func (in input) nodeNamed(name string) *graph.Node {
+	if i := slices.IndexFunc(in.sub.Nodes, func(n *graph.Node) bool { return n.Name == name }); i >= 0 {
+		return in.sub.Nodes[i]
+	}
+	return nil
+}
+
+// follow notes what happens at the nodes of a task that a replay reaches.
+func (f *forecast) follow(r *route, nodes, took []*graph.Node, dropsIt func(*graph.Node) bool) {
 	var sources []*graph.Node // behind the sinks that the record reaches
-	for _, n := range f.near.Downstream(dropsIt, in.node) {
+	for _, n := range nodes {
 		d, topic := f.near.StoreOf(n), ""
 		if out := f.near.Output[n]; out != nil {
 			topic, sources = out.Name, append(sources, f.far.After[n]...)
 		}
 		switch {
 		case dropsIt(n):
-			warn(false, "dropped as a duplicate by %q", d.Name)
+			r.warn(false, "dropped as a duplicate by %q", d.Name)
 			continue
 		case n.ReplacesRows:
 			if d.Layout.Form != state.ByVersion {
-				warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Name))
+				r.warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Name))
 			}
 		case slices.Contains(took, n) && (d.Name != "" || topic != ""):
-			warn(true, "may count twice in %q", cmp.Or(d.Name, topic))
+			r.warn(true, "may count twice in %q", cmp.Or(d.Name, topic))
 		}
 		if d.IsLate != nil && !slices.Contains(r.near, d) {
 			r.near = append(r.near, d)
@@ -142,20 +216,19 @@ func (f *forecast) routeOf(in input, l *Letter) *route {
 			r.far = append(r.far, d)
 		}
 	}
-	return r
 }
 
 // tookBefore returns the nodes that may have processed a record, or a part of it, although it
 // became a letter.
-func (f *forecast) tookBefore(source *graph.Node, l *Letter) []*graph.Node {
-	hasFailed := func(n *graph.Node) bool { return n.Name == l.Node }
+func (f *forecast) tookBefore(source, failed *graph.Node, reason string) []*graph.Node {
+	hasFailed := func(n *graph.Node) bool { return n == failed }
 	var took []*graph.Node
 	for _, n := range f.near.Downstream(hasFailed, source) {
 		d := f.near.StoreOf(n)
-		isPartlyLate := hasFailed(n) && l.Reason == "late" && !d.Layout.IsByID // other windows may have been open
+		isPartlyLate := hasFailed(n) && reason == "late" && !d.Layout.IsByID // other windows may have been open
 		if n.SendsSeveral || isPartlyLate {
 			took = append(took, f.near.Downstream(nil, n)...) // its other results went on
-		} else if !hasFailed(n) || l.Reason == "duplicate" {
+		} else if !hasFailed(n) || reason == "duplicate" {
 			took = append(took, n)
 		}
 	}

@@ -3,6 +3,7 @@ package dlq
 import (
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The ledger is a compacted topic, because the offsets of a group would expire. Keys have all of
-// its content.
+// The ledger is a compacted topic, because the offsets of a group would expire. Release 598abfd
+// reads only its keys, so it sends no letter that was dismissed.
 const (
 	replayedKey = "replayed %s %d %x" // position and origin of a letter
 	resetKey    = "reset %s %d"       // the end of a partition at a reset
@@ -24,17 +25,39 @@ const (
 
 type ledger struct {
 	resets   map[string]int64 // by position.log
-	replayed map[identity]position
+	settled  map[position]mark
+	covering map[identity]mark
+}
+
+// mark is the value of a letter's entry.
+type mark struct {
+	at          position
+	origin      [16]byte
+	Node        string `json:"node,omitzero"` // see course.scope
+	HasEntered  bool   `json:"entered,omitzero"`
+	IsDismissed bool   `json:"dismissed,omitzero"`
+}
+
+// markOf returns the entry of a letter, or of one of its twins.
+func (g *ledger) markOf(l *Letter) (m mark, ok bool) {
+	m, ok = g.settled[l.at]
+	for _, node := range []string{l.Node, ""} {
+		if !ok {
+			m, ok = g.covering[g.identity(l.origin(), l.at, node)]
+		}
+	}
+	return m, ok
 }
 
 // identity names an input record. After a reset it is read again, and may fail again.
 type identity struct {
 	origin        [16]byte
 	isBeforeReset bool
+	node          string // see course.scope
 }
 
-func (g *ledger) identity(origin [16]byte, at position) identity {
-	return identity{origin, at.offset < g.resets[at.log]}
+func (g *ledger) identity(origin [16]byte, at position, node string) identity {
+	return identity{origin, at.offset < g.resets[at.log], node}
 }
 
 func ledgerTable(c *admin.Client, app string) cluster.Table {
@@ -43,8 +66,7 @@ func ledgerTable(c *admin.Client, app string) cluster.Table {
 
 // readLedger reads the entries that were written before a time, in ms.
 func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until int64) (*ledger, error) {
-	g := &ledger{resets: make(map[string]int64), replayed: make(map[identity]position)}
-	origins := make(map[position][16]byte)
+	g := &ledger{resets: make(map[string]int64), settled: make(map[position]mark), covering: make(map[identity]mark)}
 	err := c.Read(ctx, in, func(r changelog.Record) error {
 		if r.Timestamp >= until {
 			return nil
@@ -53,7 +75,9 @@ func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until 
 		var origin []byte
 		key := string(r.Key)
 		if _, err := fmt.Sscanf(key, replayedKey, &at.log, &at.offset, &origin); err == nil && len(origin) == 16 {
-			origins[at] = [16]byte(origin)
+			m := mark{at: at, origin: [16]byte(origin)}
+			_ = json.Unmarshal(r.Value, &m) // the key alone says that the letter is not sent again
+			g.settled[at] = m
 		} else if _, err := fmt.Sscanf(key, resetKey, &at.log, &at.offset); err == nil {
 			g.resets[at.log] = max(g.resets[at.log], at.offset)
 		} else {
@@ -65,8 +89,8 @@ func readLedger(ctx context.Context, c *admin.Client, in changelog.Range, until 
 	if err != nil {
 		return nil, err
 	}
-	for at, origin := range origins {
-		g.replayed[g.identity(origin, at)] = at
+	for at, m := range g.settled {
+		g.covering[g.identity(m.origin, at, m.Node)] = m
 	}
 	return g, nil
 }
@@ -103,6 +127,14 @@ func (w *writer) entry(format string, args ...any) *kgo.Record {
 	return &kgo.Record{Topic: w.ledger.Name, Key: fmt.Appendf(nil, format, args...), Value: []byte("{}")}
 }
 
+// settle returns the entry of a letter.
+func (w *writer) settle(l *Letter, isDismissed bool) *kgo.Record {
+	r := w.entry(replayedKey, l.at.log, l.at.offset, l.origin())
+	// It cannot fail: parse has made the node's name valid UTF-8.
+	r.Value, _ = json.Marshal(mark{Node: l.scope, HasEntered: !isDismissed && l.reentry != "", IsDismissed: isDismissed})
+	return r
+}
+
 // commit writes records in one transaction. After an error the writer must not be used again: it
 // may have been fenced, and the ledger may have changed.
 func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
@@ -119,8 +151,10 @@ func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
 		if r := sent.Record; sent.Err != nil {
 			_ = w.EndTransaction(ctx, kgo.TryAbort) // else its timeout ends it
 			what := "a record"
-			if n := len(r.Headers); n > 0 {
-				what = "letter " + string(r.Headers[n-1].Value)
+			for _, h := range r.Headers {
+				if h.Key == ReplayHeader {
+					what = "letter " + string(h.Value)
+				}
 			}
 			return w.explain(fmt.Errorf("write %s to %s/%d: %w", what, r.Topic, r.Partition, cmp.Or(ctx.Err(), sent.Err)))
 		}

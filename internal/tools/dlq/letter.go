@@ -1,5 +1,5 @@
-// Package dlq lists the dead letters of an application, and sends each back once to the partition
-// from which it was read.
+// Package dlq lists the dead letters of an application, and sends each back once to the topic from
+// which it was read, or dismisses it.
 package dlq
 
 import (
@@ -21,19 +21,23 @@ import (
 const (
 	Waiting     = "waiting"
 	Risky       = "risky"
+	Dropped     = "dropped"
 	Unnamed     = "unnamed"
 	BeforeReset = "before-reset"
 	Replayed    = "replayed"
+	Dismissed   = "dismissed"
 	Twin        = "twin"
 	NoSource    = "no-source"
 	Foreign     = "foreign"
 	Unknown     = "unknown" // only from Newest
 )
 
-// Replayable are the states in which a letter can be replayed, and States are all of a listing.
+// Replayable and Dismissible are the states in which a letter can be replayed and dismissed, and
+// States are all of a listing.
 var (
-	Replayable = []string{Waiting, Risky, Unnamed, BeforeReset}
-	States     = slices.Concat(Replayable, []string{Replayed, Twin, NoSource, Foreign})
+	Replayable  = []string{Waiting, Risky, Dropped, Unnamed, BeforeReset}
+	Dismissible = slices.Concat(Replayable, []string{NoSource})
+	States      = slices.Concat(Replayable, []string{Replayed, Dismissed, Twin, NoSource, Foreign})
 )
 
 // ReplayHeader has the ID of the letter in a replayed record.
@@ -61,6 +65,15 @@ type Letter struct {
 	at        position
 	topic     string // of Source
 	partition int32
+	meantFor  string // the node for which the record was replayed before it failed again
+	course    `json:"-"`
+}
+
+// course is how a letter is sent.
+type course struct {
+	to      int32  // the partition
+	scope   string // the only node that the letter is about; empty if it is about the whole record
+	reentry string // the value of engine.ReentryHeader, if it gets one
 }
 
 // position is where a letter lies. It has the topic's id, because a new topic reuses the offsets.
@@ -79,6 +92,7 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: text.Time(max(r.Timestamp, 0)),
 		Application: h["kolk.application"], Node: h["kolk.node"], Reason: h["kolk.reason"],
 		Error: h[sourceHeaders+"message"], ReplayOf: h[ReplayHeader], record: r, at: position{logOf(in), r.Offset}}
+	_, l.meantFor, _ = strings.Cut(h[engine.ReentryHeader], " ")
 	partition, err := strconv.ParseUint(h[sourceHeaders+"partition"], 10, 31)
 	offset, offsetErr := strconv.ParseUint(h[sourceHeaders+"offset"], 10, 63)
 	if topic := h[sourceHeaders+"topic"]; topic != "" && err == nil && offsetErr == nil {
@@ -86,6 +100,7 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	} else {
 		l.Sender = h["kolk.sender"]
 	}
+	l.to = l.partition
 	return l
 }
 
@@ -118,14 +133,17 @@ func (l *Letter) decoded(catalog *text.Catalog) Letter {
 
 // original returns the record as its task has read it.
 func (l *Letter) original() *kgo.Record {
-	r := &kgo.Record{Topic: l.topic, Partition: l.partition, Key: slices.Clone(l.record.Key),
+	r := &kgo.Record{Topic: l.topic, Partition: l.to, Key: slices.Clone(l.record.Key),
 		Value: slices.Clone(l.record.Value), Timestamp: time.UnixMilli(l.record.Timestamp)}
-	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader}
+	added := []string{"kolk.application", "kolk.node", "kolk.reason", ReplayHeader, engine.ReentryHeader}
 	for _, h := range l.record.Headers {
 		if !strings.HasPrefix(h.Key, sourceHeaders) && !slices.Contains(added, h.Key) {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: slices.Clone(h.Value)})
 		}
 	}
 	r.Headers = append(r.Headers, kgo.RecordHeader{Key: ReplayHeader, Value: []byte(l.ID)})
+	if l.reentry != "" {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: engine.ReentryHeader, Value: []byte(l.reentry)})
+	}
 	return r
 }

@@ -22,7 +22,12 @@ type Options struct {
 	IDs, States []string // empty means all
 	Except      []string // IDs
 	Limit       int      // of Listing.Letters; 0 means none
-	Progress    func(done, total int64)
+	// IsReplay makes a letter that is held back for two reasons need both states.
+	IsReplay bool
+	// ByKey says that the inputs have grown, and that the state of a key is where the declared
+	// partitioner puts it.
+	ByKey    bool
+	Progress func(done, total int64)
 }
 
 // Listing describes the selected letters.
@@ -42,7 +47,7 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 	if err != nil {
 		return nil, err
 	}
-	s, err := newScanner(ctx, c, ranges, o)
+	s, err := newScanner(ctx, c, catalog, ranges, o)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +104,7 @@ func Newest(ctx context.Context, c *admin.Client, catalog *text.Catalog, n int) 
 	for i, r := range ranges { // markers and the letters of others take offsets too
 		ranges[i].From = max(r.From, r.End-4*int64(n))
 	}
-	s, err := newScanner(ctx, c, ranges, Options{})
+	s, err := newScanner(ctx, c, catalog, ranges, Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -132,8 +137,10 @@ type scanner struct {
 	versions []string        // see versionWarnings
 }
 
-func newScanner(ctx context.Context, c *admin.Client, ranges []changelog.Range, o Options) (*scanner, error) {
-	f, err := newForecast(ctx, c)
+func newScanner(
+	ctx context.Context, c *admin.Client, catalog *text.Catalog, ranges []changelog.Range, o Options,
+) (*scanner, error) {
+	f, err := newForecast(ctx, c, catalog)
 	return &scanner{o, f, ranges, func(string) {}, versionWarnings(ctx, c)}, err
 }
 
@@ -175,17 +182,23 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	switch {
 	case l.Application != s.c.Application && (l.Application != "" || !isRead && l.Sender == ""):
 		return Foreign
+	case g.settled[l.at].IsDismissed:
+		return Dismissed
 	case l.partition >= in.partitions:
 		return NoSource
 	}
-	id := g.identity(l.origin(), l.at)
-	switch at, ok := g.replayed[id]; {
-	case at == l.at:
+	if _, ok := g.settled[l.at]; ok {
 		return Replayed
-	case ok || seen[id]:
+	}
+	r := s.routeOf(l)
+	l.scope, l.reentry = r.scope, r.reentry
+	id := g.identity(l.origin(), l.at, l.scope)
+	if _, ok := g.covering[id]; ok || seen[id] {
 		return Twin
 	}
-	isRisky := s.warn(l) || len(s.versions) > 0
+	isDropped := s.warn(l, r)
+	isMisplaced := s.place(l, id.isBeforeReset, s.ByKey)
+	isRisky := r.isRisky || isMisplaced || len(s.versions) > 0
 	l.Warnings = append(l.Warnings, s.versions...)
 	if l.Application == "" && !in.isInternal && !id.isBeforeReset {
 		// It may be the letter of another application, which must not hide ours for the same record.
@@ -194,9 +207,12 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 			return Unnamed
 		}
 	}
+	claims := func(state string) bool { return s.IsReplay && slices.Contains(s.States, state) }
 	switch seen[id] = true; {
-	case id.isBeforeReset:
+	case id.isBeforeReset && !(isMisplaced && claims(BeforeReset)):
 		return BeforeReset
+	case isDropped && !(isRisky && claims(Dropped)):
+		return Dropped
 	case isRisky:
 		return Risky
 	}

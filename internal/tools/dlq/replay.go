@@ -18,13 +18,22 @@ const (
 
 // Replay sends the selected letters to their sources, and returns how many it has sent. Letters
 // that came after List are left for the next replay, so one that fails again makes no loop.
-func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
+func (x *Listing) Replay(ctx context.Context) (sent int, err error) { return x.settle(ctx, false) }
+
+// Dismiss notes that the selected letters are never to be sent, and returns their number.
+func (x *Listing) Dismiss(ctx context.Context) (int, error) { return x.settle(ctx, true) }
+
+func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err error) {
 	s, c := x.scanner, x.scanner.c
+	verb, states := "replay", Replayable
+	if dismisses {
+		verb, states = "dismiss", Dismissible
+	}
 	if x.Selected == 0 {
 		return 0, nil
 	}
 	if s.lock != "" {
-		return 0, fmt.Errorf("replay dead letters: `%s` has not finished; run that again first", s.lock)
+		return 0, fmt.Errorf("%s dead letters: `%s` has not finished; run that again first", verb, s.lock)
 	}
 	for topic := range x.Sources {
 		_, _ = c.Topics.LookUp(topic) // for its largest batch; without an answer, Kafka's default holds
@@ -44,20 +53,23 @@ func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
 		return 0, err
 	}
 	var batch []*kgo.Record // each letter, and its entry
-	size := 0
+	size, letters := 0, 0
 	flush := func() error {
 		err := w.commit(ctx, batch)
 		if err == nil {
-			sent, batch, size = sent+len(batch)/2, nil, 0
+			sent, batch, size, letters = sent+letters, nil, 0, 0
 		}
 		return err
 	}
 	err = s.scan(ctx, entries, func(l *Letter) error {
-		if !s.selects(l) || !slices.Contains(Replayable, l.State) {
+		if !s.selects(l) || !slices.Contains(states, l.State) {
 			return nil
 		}
-		batch = append(batch, l.original(), w.entry(replayedKey, l.at.log, l.at.offset, l.origin()))
-		if size += len(l.record.Key) + len(l.record.Value); size < batchBytes && len(batch) < 2*batchLetters {
+		if !dismisses {
+			batch, size = append(batch, l.original()), size+len(l.record.Key)+len(l.record.Value)
+		}
+		batch = append(batch, w.settle(l, dismisses))
+		if letters++; size < batchBytes && letters < batchLetters {
 			return nil
 		}
 		return flush()
@@ -66,7 +78,7 @@ func (x *Listing) Replay(ctx context.Context) (sent int, err error) {
 		err = flush()
 	}
 	if err != nil {
-		return sent, fmt.Errorf("replay dead letters, after %d of %d: %w", sent, x.Selected, err)
+		return sent, fmt.Errorf("%s dead letters, after %d of %d: %w", verb, sent, x.Selected, err)
 	}
 	return sent, nil
 }

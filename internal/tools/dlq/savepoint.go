@@ -29,14 +29,15 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 		saved := ends[fmt.Sprintf("%x", in.ID)]
 		if err := c.Read(ctx, in, func(r changelog.Record) error {
 			l := parse(in, r)
-			at, isReplayed := now.replayed[now.identity(l.origin(), l.at)]
-			id := then.identity(l.origin(), l.at)
-			_, wasReplayed := then.replayed[id]
+			m, isSettled := now.markOf(l)
+			_, wasSettled := then.markOf(l)
+			// The restored application has other changelogs, so it drops a copy for one node as a duplicate.
+			isReadAgain := isSettled && !m.HasEntered && isInput(l.topic)
 			switch isOld := int(in.Partition) < len(saved) && r.Offset < saved[in.Partition]; {
-			case cmp.Or(l.Application, app) != app || l.Source == "" || id.isBeforeReset:
-			case isOld && !wasReplayed && !(isReplayed && isInput(l.topic)):
+			case cmp.Or(l.Application, app) != app || l.Source == "" || m.IsDismissed || r.Offset < then.resets[l.at.log]:
+			case isOld && !wasSettled && !isReadAgain:
 				lacking = append(lacking, l.ID)
-			case !isOld && at == l.at && isInput(l.topic):
+			case !isOld && m.at == l.at && isInput(l.topic):
 				doubled = append(doubled, l.Source)
 			}
 			return nil

@@ -18,22 +18,34 @@ import (
 
 func dlqCommand(e *Env) *cobra.Command {
 	list := &cobra.Command{Use: "list [ID...]", Short: "Show dead letters, with their errors and what a replay would do"}
-	e.selectsLetters(list, dlq.States, nil, func(_ context.Context, x *dlq.Listing) error {
+	e.selectsLetters(list, new(dlq.Options), dlq.States, nil, func(_ context.Context, x *dlq.Listing) error {
 		defer e.showLetterCounts(x)
 		return e.Out.Result(x.Letters, func() { e.showLetters(x) })
 	})
-	replay := &cobra.Command{Use: "replay [ID...]", Short: "Send each dead letter once to the partition that it came from"}
-	e.selectsLetters(replay, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
-	cmd := &cobra.Command{Use: "dlq", Short: "List and replay dead letters"}
-	cmd.AddCommand(list, e.writes(replay))
+	replay := &cobra.Command{Use: "replay [ID...]", Short: "Send each dead letter once to the topic that it came from"}
+	o := &dlq.Options{IsReplay: true}
+	replay.Flags().BoolVar(&o.ByKey, "by-key", false, "the input has grown: use the partition of the declared partitioner")
+	e.selectsLetters(replay, o, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
+	dismiss := &cobra.Command{Use: "dismiss [ID...]", Short: "Note that dead letters are never to be replayed"}
+	o = new(dlq.Options)
+	e.selectsLetters(dismiss, o, dlq.Dismissible, nil, e.dismissLetters)
+	dismiss.PreRunE = func(_ *cobra.Command, ids []string) error {
+		if len(o.States) == 0 && len(ids) == 0 {
+			return exit(Usage, "a dismissal is for good; give the IDs of the letters, or --state")
+		} else if len(o.States) == 0 {
+			o.States = slices.Clone(dlq.Dismissible)
+		}
+		return nil
+	}
+	cmd := &cobra.Command{Use: "dlq", Short: "List, replay and dismiss dead letters"}
+	cmd.AddCommand(list, e.writes(replay), e.writes(dismiss))
 	return cmd
 }
 
 // selectsLetters gives a command the arguments and flags that select letters. states are those that
 // may be selected, and usual those that are without a flag.
-func (e *Env) selectsLetters(cmd *cobra.Command, states, usual []string,
+func (e *Env) selectsLetters(cmd *cobra.Command, o *dlq.Options, states, usual []string,
 	then func(context.Context, *dlq.Listing) error) {
-	var o dlq.Options
 	var topics []string
 	cmd.Flags().StringSliceVar(&topics, "topic", nil, "the dead letter `topic`, instead of those of the settings")
 	cmd.Flags().StringSliceVar(&o.States, "state", usual, "only letters in these `states`: "+strings.Join(states, ", "))
@@ -61,7 +73,7 @@ func (e *Env) selectsLetters(cmd *cobra.Command, states, usual []string,
 			bar := e.Out.Progress("dead letters")
 			defer bar.End()
 			o.IDs, o.Progress = ids, bar.Set
-			x, err := dlq.List(ctx, c, text.New(ctx, t.Graph, t.Application), o)
+			x, err := dlq.List(ctx, c, text.New(ctx, t.Graph, t.Application), *o)
 			if bar.End(); errors.Is(err, dlq.ErrNotFound) {
 				return exitError{err, Negative}
 			} else if err != nil {
@@ -94,6 +106,8 @@ func (e *Env) showLetters(x *dlq.Listing) {
 var letterStates = map[string]string{
 	dlq.Waiting:     "`dlq replay` sends them",
 	dlq.Risky:       "a replay can make right results wrong; to send them, add --state risky",
+	dlq.Dropped:     "a replay would be dropped now, and `dlq list` says why; --state dropped sends them anyway",
+	dlq.Dismissed:   "they are never sent",
 	dlq.Unnamed:     "they name no application; if no other one uses the topic, replay with --state unnamed",
 	dlq.BeforeReset: "their records are read again since the reset",
 	dlq.Replayed:    "they are not sent again",
@@ -143,6 +157,24 @@ func (e *Env) replayLetters(ctx context.Context, x *dlq.Listing) error {
 	return e.Apply(&p, show, func() (err error) {
 		if p.Sent, err = x.Replay(ctx); err == nil {
 			e.Out.Say("Letters sent: %d.", p.Sent)
+		}
+		return err
+	})
+}
+
+func (e *Env) dismissLetters(ctx context.Context, x *dlq.Listing) error {
+	p := struct {
+		*dlq.Listing
+		Dismissed int `json:"dismissed"`
+	}{Listing: x}
+	show := func() {
+		e.showLetters(x)
+		e.showLetterCounts(x)
+		e.Out.Say("Dismiss %d, for good. They stay in their topic until its retention ends.", x.Selected)
+	}
+	return e.Apply(&p, show, func() (err error) {
+		if p.Dismissed, err = x.Dismiss(ctx); err == nil {
+			e.Out.Say("Letters dismissed: %d.", p.Dismissed)
 		}
 		return err
 	})

@@ -117,8 +117,10 @@ func TestDLQHoldsBackLettersWhoseRecordsWerePartlyProcessed(t *testing.T) {
 				return func(yield func(string) bool) { yield(v); panic("no") }
 			}).To(tallyTopic("parts"))
 		},
-		`waiting; dropped as a duplicate by "seen"`: func(s stream) {
-			fail(s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k }))
+		`dropped; cannot enter at "last": no instance runs, so its release is not known; start the application; ` +
+			`dropped as a duplicate by "seen"`: func(s stream) {
+			s.Deduplicate("seen", time.Hour, func(k, _ string) string { return k }).
+				Filter(func(_, _ string) bool { panic("no") }, topology.Named("last"))
 		},
 		`risky; may replace a newer row of "rows"`: func(s stream) {
 			fail(s.ToTable("rows", store.FiniteKeys(9)).Stream())

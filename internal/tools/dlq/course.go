@@ -1,0 +1,127 @@
+package dlq
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// reentryVersion is the version of the group's user data from which on instances know
+// engine.ReentryHeader.
+const reentryVersion = 3
+
+// noReentry says why the instances may not let a record enter at a node; empty if they do.
+func noReentry(ctx context.Context, c *admin.Client) string {
+	g, err := c.Group(ctx)
+	switch {
+	case err != nil:
+		return fmt.Sprintf("the releases of the instances are not known: %v", err)
+	case len(g.Members) == 0:
+		return "no instance runs, so its release is not known; start the application"
+	case slices.ContainsFunc(g.Members, func(m admin.Member) bool { return m.Version < reentryVersion }):
+		return "an instance has an earlier release, or is joining; finish the deploy"
+	}
+	return ""
+}
+
+func listChangelogs(ctx context.Context, c *admin.Client) (kadm.TopicDetails, error) {
+	var names []string
+	for _, d := range c.Graph.Stores() {
+		names = append(names, graph.LogTopic(c.Application, d))
+	}
+	return c.Admin.ListTopics(ctx, names...)
+}
+
+// changelogOf returns the topic of a store as the brokers have it.
+func (f *forecast) changelogOf(d *state.Decl) (_ kadm.TopicDetail, ok bool) {
+	all, _ := f.changelogs()
+	t, ok := all[graph.LogTopic(f.c.Application, d)]
+	return t, ok && t.Err == nil
+}
+
+// reenter lets a route that a deduplication cuts off enter at the node that has failed. It returns
+// the nodes on the way there; nil if that is not possible.
+func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph.Node) {
+	reached := f.near.Downstream(nil, in.node)
+	isApart := func(n *graph.Node) bool { return !slices.Contains(reached, n) }
+	var seen *state.Decl
+	needsEntry := false // a node below must know that the record is a replay
+	for n := failed; n != in.node; {
+		parents := slices.DeleteFunc(slices.Clone(n.Parents), isApart)
+		if len(parents) != 1 {
+			r.warn(false, "cannot enter at %q: the record comes to %q in several ways", failed.Name, n.Name)
+			return nil
+		}
+		n = parents[0]
+		if d := f.near.StoreOf(n); d.Layout.IsByID {
+			seen, needsEntry = d, true
+		}
+		needsEntry = needsEntry || len(f.near.After[n]) > 1
+		if n.ReplacesRows || n.Holds != graph.HoldsNothing && (n.Holds != graph.UntilAnswer || needsEntry) {
+			r.warn(false, "cannot enter at %q: %q keeps the record before", failed.Name, n.Name)
+			return nil
+		}
+		way = append(way, n)
+	}
+	r.scope = failed.Name
+	log, ok := f.changelogOf(seen)
+	why := f.noReentry()
+	if why == "" && (!ok || log.ID == kadm.TopicID{}) {
+		why = fmt.Sprintf("the brokers give no id for the changelog of %q", seen.Name)
+	}
+	if why != "" {
+		r.warn(false, "cannot enter at %q: %s", failed.Name, why)
+		return nil
+	}
+	r.reentry = engine.ReentryValue(log.ID, failed.Name)
+	r.warn(false, "enters at %q", failed.Name)
+	return way
+}
+
+// place sets the partition of a letter whose topic has grown, and reports whether the letter may
+// miss the state of its key. byKey is Options.ByKey.
+func (f *forecast) place(l *Letter, isBeforeReset, byKey bool) (isRisky bool) {
+	in := f.inputs[l.topic]
+	if in.sub == nil || !in.sub.Stateful() || l.record.Key == nil || in.partitions == 1 {
+		return false
+	}
+	topic, _ := f.catalog.Topic(l.topic)
+	to, err := topic.Partition(l.record.Key, l.record.Value, in.partitions)
+	wasAt := func(n int32) bool {
+		p, err := topic.Partition(l.record.Key, l.record.Value, n)
+		return err == nil && p == l.partition
+	}
+	// A changelog has the partitions that the task's inputs had, unless a reset has replaced it.
+	was := int32(0)
+	for _, d := range in.sub.Stores {
+		if log, ok := f.changelogOf(d); ok && d.Source == "" && !isBeforeReset {
+			was = int32(len(log.Partitions))
+		}
+	}
+	warn := func(format string, args ...any) { l.Warnings = append(l.Warnings, fmt.Sprintf(format, args...)) }
+	switch hasGrown := was > 0 && was < in.partitions; {
+	case was >= in.partitions:
+	case err == nil && (byKey || hasGrown && wasAt(was)):
+		if l.to = to; to != l.partition {
+			warn("goes to another partition, because %s has grown", l.topic)
+		}
+	case hasGrown:
+		warn("may miss the state of its key: %s has grown, and the declared partitioner did not place the record", l.topic)
+		return true
+	case err == nil && to != l.partition:
+		for n := l.partition + 1; n < in.partitions; n++ {
+			if wasAt(n) {
+				warn("may miss the state of its key if %s has grown; then give --by-key", l.topic)
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,201 @@
+package verbs_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// failsIn returns a filter that fails for the value "bad" while broken has its name.
+func failsIn(broken *atomic.Value, name string) func(_, v string) bool {
+	return func(_, v string) bool {
+		if names, _ := broken.Load().(string); v == "bad" && strings.Contains(names, name) {
+			panic("no")
+		}
+		return true
+	}
+}
+
+// branchedBehindDeduplicate writes each record once for each of five branches.
+func branchedBehindDeduplicate(broken *atomic.Value) func() *topology.Builder {
+	return ofStream(func(b *topology.Builder, s textStream) {
+		to := func(s textStream, name string) {
+			s.MapValues(func(v string) string { return name + " " + v }).To(tallyTopic("out"))
+		}
+		to(b.Table("rows", tallyTopic("in"), store.FiniteKeys(9)).Stream(), "table")
+		to(b.Stream(tallyTopic("in")), "raw")
+		s = s.Filter(failsIn(broken, "early"), topology.Named("early")).
+			Deduplicate("seen", time.Hour, func(_, v string) string { return v })
+		to(s.Filter(failsIn(broken, "check"), topology.Named("check")), "checked")
+		to(s, "once")
+		to(s.LookUpAsync("eta", topology.Calls{AtOnce: 1, Timeout: time.Second},
+			func(_ context.Context, _, v string) (string, error) {
+				if v == "bad" && strings.Contains(broken.Load().(string), "eta") {
+					return "", errors.New("no")
+				}
+				return v, nil
+			}), "called")
+	})
+}
+
+func TestDLQRepairsALetterBehindDeduplicateInItsBranchAlone(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check eta")
+		b := dlqBinary(w, "shop", branchedBehindDeduplicate(&broken))
+		read := 0
+		sent := func(want ...string) {
+			t.Helper()
+			w.Wait(15 * time.Second)
+			var got []string
+			for _, r := range w.Read("out")[read:] {
+				got, read = append(got, string(r.Value)), read+1
+				if slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == "kolk.replay.node" }) {
+					t.Errorf("the header has passed downstream: %v", r.Headers)
+				}
+			}
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Fatalf("results %q, want %q", got, want)
+			}
+		}
+		w.Send("in", "k=bad")
+		b.whileRunning(func() { sent("once bad", "raw bad", "table bad") })
+		b.ok("dlq", "replay", "--execute").says("sent: 0.", "2 dropped")
+		b.ok("dlq", "replay", "--execute", "--state", "dropped").says("sent: 0.", "2 risky")
+		b.ok("dlq", "list").says("start the application")
+
+		b.whileRunning(func() {
+			dlqHas(b, `waiting; enters at "check"`, `waiting; enters at "eta"`)
+			broken.Store("early") // so both copies fail before they get there
+			b.ok("dlq", "replay", "--execute").says("sent: 2.")
+			sent()
+			dlqHas(b, "replayed", "replayed", `waiting; enters at "check"`, `waiting; enters at "eta"`)
+			broken.Store("")
+			b.ok("dlq", "replay", "--execute").says("sent: 2.")
+			sent("called bad", "checked bad")
+			b.ok("dlq", "replay", "--execute").says("sent: 0.")
+			w.Send("in", "k=bad")
+			sent("raw bad", "table bad")
+		})
+
+		// Another reader, like this one after a reset, has the original. It takes each copy for a duplicate.
+		dlqBinary(w, "audit", branchedBehindDeduplicate(&broken)).whileRunning(func() {
+			sent(slices.Concat([]string{"called bad", "checked bad", "once bad"}, slices.Repeat([]string{"raw bad"}, 6),
+				slices.Repeat([]string{"table bad"}, 6))...)
+		})
+	})
+}
+
+func TestDLQHoldsALetterBehindDeduplicateWhileAnEarlierReleaseRuns(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check")
+		b := dlqBinary(w, "shop", branchedBehindDeduplicate(&broken))
+		w.Send("in", "k=bad")
+		dlqRun(w, b)
+		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
+			joined := kmsg.ConsumerMemberMetadata{UserData: []byte{2, 1}}
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "shop", State: "Stable", ProtocolType: "consumer",
+				Members: []kmsg.DescribeGroupsResponseGroupMember{{MemberID: "old", ProtocolMetadata: joined.AppendTo(nil)}}}}
+			return resp, nil, true
+		})
+		b.ok("dlq", "list").says("1 dropped", "finish the deploy")
+		b.ok("dlq", "replay", "--execute").says("sent: 0.")
+	})
+}
+
+func TestDLQHoldsALetterWhoseWindowsHaveAllClosed(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check")
+		b := dlqBinary(w, "shop", ofStream(func(_ *topology.Builder, s textStream) {
+			s.Filter(failsIn(&broken, "check")).GroupByKey().Windowed(window.Hopping(time.Hour, 30*time.Minute)).Count("hours")
+		}))
+		sendTo(w, 0, 0, "k", "bad")
+		sendTo(w, 0, 40*time.Minute, "k", "bad")
+		sendTo(w, 0, 70*time.Minute, "k", "good")
+		dlqRun(w, b)
+		dlqHas(b, `dropped; late for "hours"`, `waiting; late for "hours"`)
+		b.ok("dlq", "replay", "--execute").says("sent: 1.")
+		b.ok("dlq", "replay", "--execute", "--state", "dropped").says("sent: 1.")
+	})
+}
+
+func TestDLQNeverSendsADismissedLetter(t *testing.T) {
+	t.Parallel()
+	dlqWorld(t, func(w *apptest.World, b binary) {
+		produce(w, []*kgo.Record{dlqLetter("shop", 0, "a"), dlqLetter("shop", 0, "a"), dlqLetter("shop", 1, "b"),
+			dlqLetter("shop", 2, "c", "__streams.errors.topic", "", "kolk.sender", "hourly"), dlqLetter("audit", 3, "d")})
+		b.exits(verbs.Usage, "dlq", "dismiss", "--execute").says("give the IDs")
+		b.provenReadOnly().ok("dlq", "dismiss", "dead/0@0").says("Dismiss 1,", "Nothing was changed")
+		b.ok("dlq", "dismiss", "dead/0@0", "dead/0@4", "--execute").says("dismissed: 1.")
+		b.ok("dlq", "dismiss", "--state", "no-source", "--execute").says("dismissed: 1.")
+		dlqHas(b, "dismissed", "twin", "risky"+dlqUnjudged, "dismissed", "foreign")
+		b.ok("dlq", "replay", "--state", "risky", "--execute").says("sent: 1.")
+		if in := w.Read("in"); len(in) != 1 || string(in[0].Value) != "b" {
+			t.Errorf("the input has %v", in)
+		}
+	})
+}
+
+func TestDLQReplayAfterGrowthFindsTheState(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 2, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check")
+		declare := ofStream(func(_ *topology.Builder, s textStream) {
+			s.Filter(failsIn(&broken, "check")).GroupByKey().
+				Reduce("letters", store.FiniteKeys(99), func(a, b string) string { return a + b }).To(tallyTopic("out"))
+		})
+		old, grown := dlqBinary(w, "old", declare), dlqBinary(w, "grown", declare)
+		migrateSend(w, "in", "good", 2, graph.Partition)
+		migrateSend(w, "in", "bad", 2, graph.Partition)
+		sendTo(w, 1-graph.Partition([]byte("stray"), 2), 0, "stray", "bad")
+		dlqRun(w, old)
+		old.ok("dlq", "list").says(fmt.Sprint(migrateKeys+1, " waiting"))
+		dir := old.savepoint()
+		savepointGrow(w, 4, "in")
+		grown.restore(0, dir)
+		broken.Store("")
+		old.ok("dlq", "replay", "--execute").says(fmt.Sprintf("sent: %d.", migrateKeys), "has grown", "1 risky")
+		dlqRun(w, grown)
+		w.Same("results", collected(w), map[string]int64{"good": migrateKeys, "goodbad": migrateKeys})
+
+		// After a reset, nothing tells how many partitions the topic had.
+		key := "k"
+		for graph.Partition([]byte(key), 4) != 3 {
+			key += "k"
+		}
+		letter := dlqLetter("grown", 999, "late", "kolk.node", "letters")
+		letter.Key = []byte(key)
+		produce(w, []*kgo.Record{letter})
+		grown.ok("reset", "--execute")
+		dlqRun(w, grown)
+		replay := []string{"dlq", "replay", "--execute", "--state", "before-reset"}
+		grown.ok(replay...).says("sent: 0.", "1 risky")
+		grown.ok(append(replay, "--by-key")...).says("sent: 1.")
+		if !slices.ContainsFunc(w.Read("in"), func(r *kgo.Record) bool { return string(r.Key) == key && r.Partition == 3 }) {
+			t.Error("the letter is not in the partition of its key")
+		}
+	})
+}
