@@ -145,7 +145,11 @@ func (g *Guard) settle(ctx context.Context) error {
 			if l.outcome == unknown {
 				continue
 			}
-			if err := g.brokers.repair(ctx, l); err != nil {
+			err := g.brokers.repair(ctx, l, func(epoch int16) {
+				g.ledger.entry(l.partition).Repair = epoch
+				g.save(transaction{ProducerID: l.txn.ProducerID, ProducerEpoch: epoch})
+			})
+			if err != nil {
 				return fmt.Errorf("%w; writing the marker failed: %w; %s", l.problem(), err, l.remedy())
 			}
 			g.brokers.Log.Warn("wrote a transaction marker that the brokers had lost (KAFKA-20734)",
@@ -200,6 +204,9 @@ func (g *Guard) look(ctx context.Context, before time.Time) (found []*lost, wait
 		switch {
 		case l != nil:
 			found, wait = append(found, l), fmt.Errorf("%s: the transaction is still open", p)
+			if l.isBegun { // it must end before another repair begins
+				found[0], found[len(found)-1] = l, found[0]
+			}
 		case errors.Is(err, errLost):
 			return nil, err
 		case !isTemporary(err):
@@ -228,12 +235,21 @@ func (g *Guard) judge(ctx context.Context, e *entry, txn transaction, v *view) (
 	}
 	if l := findLost(txn, e.Partition, v); l != nil {
 		e.wasOffline = true
+		l.outcome, l.isBegun = e.outcome(l), txn.State == "Ongoing" && e.Repair == txn.ProducerEpoch
+		if l.outcome != unknown && !e.hasCommitted(l) {
+			if isAlone, err := g.brokers.isAlone(ctx, l, v); isTemporary(err) {
+				e.isUrgent = true
+				return nil, err
+			} else if !isAlone {
+				l.outcome = unknown
+			}
+		}
 		// A repair makes the coordinator forget the outcome, and may have to be repeated.
-		switch l.outcome = e.outcome(l); {
+		switch {
 		case l.outcome == aborted:
 			e.Aborted = true
 		case l.outcome == committed && e.Commit == nil:
-			e.Commit = &record{l.open.CurrentTxnStartOffset, l.open.ProducerID, int16(l.open.ProducerEpoch)}
+			e.Commit = new(l.first())
 		}
 		return l, nil
 	}

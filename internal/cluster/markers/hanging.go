@@ -11,7 +11,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -118,19 +117,8 @@ func (b Brokers) outcomeOf(ctx context.Context, t *Transaction, txn transaction,
 	if l == nil || !isOurs || !hasEpochs {
 		return Unknown, err
 	}
-	// If the first record is of an earlier epoch, several transactions wait for this marker.
-	got, err := b.fetchBatch(ctx, t.partition, v, t.open.CurrentTxnStartOffset, readUncommitted)
-	if err == nil && got.ErrorCode != kerr.OffsetOutOfRange.Code {
-		err = kerr.ErrorForCode(got.ErrorCode)
-	}
-	if err != nil {
-		return "", err
-	}
-	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: t.open.CurrentTxnStartOffset}, got,
-		kgo.DefaultDecompressor(), nil)
-	want := record{t.open.CurrentTxnStartOffset, t.open.ProducerID, int16(t.open.ProducerEpoch)}
-	if len(read.Records) == 0 || recordOf(read.Records[0]) != want {
-		return Unknown, nil
+	if isAlone, err := b.isAlone(ctx, l, v); !isAlone {
+		return Unknown, err
 	}
 	return string(l.outcome), nil
 }

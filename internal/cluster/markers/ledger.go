@@ -20,6 +20,7 @@ type entry struct {
 	Commit    *record // the first record of the last committed transaction; nil if there is none
 	Aborted   bool    // an aborted transaction has written here since
 	AtRisk    bool    // a transaction has been aborted since, and its marker may have come here
+	Repair    int16   `json:",omitzero"` // the epoch of the last repair; 0 if none has begun
 
 	committedAt time.Time
 	isUrgent    bool // the producer must not write until the partition's leader has answered
@@ -40,10 +41,15 @@ func (l ledger) entry(p partition) *entry {
 	return l[p]
 }
 
+// hasCommitted reports whether the producer has seen the commit of a lost transaction.
+func (e *entry) hasCommitted(l *lost) bool {
+	return e.Commit != nil && e.Commit.Producer == l.open.ProducerID && int32(e.Commit.Epoch) == l.open.ProducerEpoch
+}
+
 // outcome returns the outcome of a lost transaction, by what the producer has done here.
 func (e *entry) outcome(l *lost) outcome {
 	switch c := e.Commit; {
-	case c != nil && c.Producer == l.open.ProducerID && int32(c.Epoch) == l.open.ProducerEpoch:
+	case e.hasCommitted(l):
 		return committed
 	case c != nil && (c.Offset < 0 || l.open.CurrentTxnStartOffset <= c.Offset):
 		return unknown // committed and aborted records wait for the same marker
@@ -69,16 +75,23 @@ func (l ledger) save(file string, txn transaction) error {
 	return os.WriteFile(file, binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0o644)
 }
 
-// load adds the saved entries. A file that is missing, damaged or outdated proves nothing.
+// load adds the saved entries. A file that is missing or damaged proves nothing. An outdated one
+// only names the commits whose repair had begun, and may have ended as an abort.
 func (l ledger) load(file string, txn transaction) {
 	b, _ := os.ReadFile(file)
 	n := len(b) - crc32.Size
 	var s savedLedger
-	if n < 0 || crc32.ChecksumIEEE(b[:n]) != binary.BigEndian.Uint32(b[n:]) || json.Unmarshal(b[:n], &s) != nil ||
-		s.Producer != txn.ProducerID || s.Epoch != txn.ProducerEpoch {
+	if n < 0 || crc32.ChecksumIEEE(b[:n]) != binary.BigEndian.Uint32(b[n:]) || json.Unmarshal(b[:n], &s) != nil {
 		return
 	}
 	for _, e := range s.Entries {
+		if s.Producer != txn.ProducerID || s.Epoch != txn.ProducerEpoch {
+			if e.Repair == 0 || e.Commit == nil {
+				continue
+			}
+			e.Aborted = false
+		}
+		e.AtRisk = e.AtRisk || e.Repair != 0
 		e.isUrgent, e.wasOffline = true, e.Commit != nil || e.Aborted
 		l[e.Partition] = e
 	}

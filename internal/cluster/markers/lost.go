@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -28,6 +29,7 @@ type lost struct {
 	txn       transaction
 	open      producer
 	outcome   outcome
+	isBegun   bool // txn is a repair that has not ended
 }
 
 // findLost returns the lost transaction of a producer in a partition, or nil. txn must have been
@@ -37,7 +39,7 @@ func findLost(txn transaction, p partition, v *view) *lost {
 		if open.ProducerID != txn.ProducerID || open.ProducerEpoch >= int32(txn.ProducerEpoch) {
 			continue
 		}
-		l := &lost{p, txn, open, unknown}
+		l := &lost{partition: p, txn: txn, open: open, outcome: unknown}
 		if open.ProducerEpoch+1 == int32(txn.ProducerEpoch) { // the coordinator knows only the last outcome
 			switch txn.State {
 			case "CompleteCommit":
@@ -49,6 +51,27 @@ func findLost(txn transaction, p partition, v *view) *lost {
 		return l
 	}
 	return nil
+}
+
+// first returns the first open record, as it is if only one transaction is open.
+func (l *lost) first() record {
+	return record{l.open.CurrentTxnStartOffset, l.open.ProducerID, int16(l.open.ProducerEpoch)}
+}
+
+// isAlone reports whether only one transaction waits for the marker. If the first record is of an
+// earlier epoch, several do, and their outcomes may differ.
+func (b Brokers) isAlone(ctx context.Context, l *lost, v *view) (bool, error) {
+	first := l.first()
+	got, err := b.fetchBatch(ctx, l.partition, v, first.Offset, readUncommitted)
+	if err == nil && got.ErrorCode != kerr.OffsetOutOfRange.Code {
+		err = kerr.ErrorForCode(got.ErrorCode)
+	}
+	if err != nil {
+		return false, err
+	}
+	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: first.Offset}, got,
+		kgo.DefaultDecompressor(), nil)
+	return len(read.Records) > 0 && recordOf(read.Records[0]) == first, nil
 }
 
 func (l *lost) problem() error {
@@ -71,8 +94,9 @@ func (l *lost) err() error { return fmt.Errorf("%w; %s", l.problem(), l.remedy()
 const repairGrace = 3 * time.Second
 
 // repair writes the marker by an empty transaction, which needs no ACL on the cluster. This fences
-// the worker's client, so the worker repeats its next transaction.
-func (b Brokers) repair(stop context.Context, l *lost) error {
+// the worker's client, so the worker repeats its next transaction. begun gets the epoch of the
+// transaction, before an abort of it could reach the partition.
+func (b Brokers) repair(stop context.Context, l *lost, begun func(epoch int16)) error {
 	// A repair that is left halfway would end as an abort, so it goes on a little after a stop.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(stop))
 	defer cancel()
@@ -80,8 +104,11 @@ func (b Brokers) repair(stop context.Context, l *lost) error {
 	id, pid := l.txn.TransactionalID, l.txn.ProducerID
 	begin := kmsg.NewPtrInitProducerIDRequest()
 	begin.TransactionalID, begin.TransactionTimeoutMillis = &id, l.txn.TimeoutMillis
-	var epoch int16
+	epoch := l.txn.ProducerEpoch
 	err := patiently.Do(ctx, func() error {
+		if l.isBegun { // a new epoch would abort it
+			return nil
+		}
 		resp, err := begin.RequestWith(ctx, b.Client)
 		if err != nil {
 			return err
@@ -94,6 +121,7 @@ func (b Brokers) repair(stop context.Context, l *lost) error {
 	if err != nil {
 		return err
 	}
+	begun(epoch)
 	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: l.partition.Topic, Partitions: []int32{l.partition.Index}}}}
 	err = patiently.Do(ctx, func() error {

@@ -40,6 +40,7 @@ type bed struct {
 	state   string    // of the coordinator, until the id is initialised; the fake knows no outcomes
 	offline time.Time // until when out/0 has no leader
 	isAdded bool      // out/0 is in the current transaction
+	isDying bool      // no EndTxn arrives
 	markers []outcome // those that have ended open
 	notices map[string]string
 }
@@ -88,10 +89,15 @@ func (b *bed) control(req kmsg.Request) (kmsg.Response, error, bool) {
 			ProducerID: b.open.ProducerID, ProducerEpoch: int16(b.open.ProducerEpoch) + 1}}
 		return resp, nil, b.state != ""
 	case *kmsg.InitProducerIDResponse:
-		b.state = ""
+		if b.state = ""; b.isAdded {
+			mark(false)
+		}
 	case *kmsg.AddPartitionsToTxnResponse:
 		b.isAdded = slices.Contains(req.(*kmsg.AddPartitionsToTxnRequest).Topics[0].Partitions, 0)
 	case *kmsg.EndTxnResponse:
+		if resp.ErrorCode = kerr.InvalidRequest.Code; b.isDying {
+			return resp, nil, true
+		}
 		if b.isAdded {
 			mark(req.(*kmsg.EndTxnRequest).Commit)
 		}
@@ -146,8 +152,9 @@ func (b *bed) end(o outcome) {
 }
 
 // lose ends a transaction whose marker is lost, because out/0 has no leader for a minute.
-func (b *bed) lose(o outcome) *kgo.Record {
-	r := b.begin(0)
+func (b *bed) lose(o outcome) *kgo.Record { return b.loseFrom(b.begin(0), o) }
+
+func (b *bed) loseFrom(r *kgo.Record, o outcome) *kgo.Record {
 	b.end(o)
 	b.locked(func() {
 		b.open = &producer{ProducerID: r.ProducerID, ProducerEpoch: int32(r.ProducerEpoch), CurrentTxnStartOffset: r.Offset}
@@ -278,6 +285,44 @@ func TestUnknownOutcomeIsNotGuessed(t *testing.T) {
 		b.wantLost(b.check(time.Hour), "outcome: unknown")
 		b.wantLost(b.restart(), "outcome: unknown")
 		b.want("")
+	})
+}
+
+func TestRepairNeverAbortsCommittedRecords(t *testing.T) {
+	run(t, "two outcomes wait for one marker, and the process has died", func(b *bed) {
+		first := b.begin(0)
+		b.end(committed)
+		b.lose(aborted)
+		b.locked(func() { b.open.CurrentTxnStartOffset = first.Offset })
+		err := b.restart()
+		b.want("")
+		b.wantLost(err, "outcome: unknown")
+		go Watch(b.Context(), b.brokers, "app-")
+		<-time.After(3*watchEvery + time.Second)
+		b.want("an abort loses its records there if it was committed")
+	})
+}
+
+func TestRepairThatIsKilledBeforeItsEnd(t *testing.T) {
+	die := func(b *bed) {
+		b.locked(func() { b.isDying = true })
+		b.wantLost(b.restart(), "writing the marker failed")
+		b.locked(func() { b.isDying = false })
+	}
+	run(t, "the next start commits it", func(b *bed) {
+		b.lose(committed)
+		die(b)
+		b.ok(b.restart())
+		b.want("", committed)
+	})
+	run(t, "the next start reports its timeout", func(b *bed) {
+		r := b.begin(0)
+		b.abortByHand(r) // what readers see in the end
+		b.loseFrom(r, committed)
+		die(b)
+		b.reopen()
+		b.wantLost(b.restart(), "count as aborted in out/0, from offset 0")
+		b.ok(b.restart())
 	})
 }
 

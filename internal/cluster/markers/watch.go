@@ -96,6 +96,9 @@ func (w *watcher) report(ctx context.Context, still map[int64][]partition) {
 		views, _ := w.views(ctx, still[txn.ProducerID])
 		for p, v := range views {
 			if l := findLost(txn, p, v); l != nil {
+				if isAlone, _ := w.isAlone(ctx, l, v); !isAlone {
+					l.outcome = unknown
+				}
 				o := opening{p, l.open.ProducerID, l.open.CurrentTxnStartOffset}
 				w.noticed[o] = true
 				w.Notice(notice.Notice{Kind: notice.Marker, Subject: o.subject(), Problem: l.problem().Error(),
