@@ -21,7 +21,7 @@ var decoration = regexp.MustCompile(`^([-+|= ]+|\(\d+ \pL+\)|# .*|sep=.?|\\\.|\x
 // records returns the rows of CSV that have something. Empty cells at the end are left out.
 func records(r io.Reader, comma rune) iter.Seq2[record, error] {
 	return func(yield func(record, error) bool) {
-		limited := &io.LimitedReader{R: r}
+		limited := &io.LimitedReader{R: &cellCounter{Reader: r, comma: byte(comma)}}
 		c := csv.NewReader(limited)
 		c.Comma, c.FieldsPerRecord, c.LazyQuotes, c.TrimLeadingSpace = comma, -1, true, comma != '\t'
 		for line := 0; ; {
@@ -29,6 +29,8 @@ func records(r io.Reader, comma rune) iter.Seq2[record, error] {
 			cells, err := c.Read()
 			if limited.N <= 0 {
 				err = fmt.Errorf("the row after line %d is longer than %d MiB; is a quote open?", line, text.MaxLine>>20)
+			} else if err == errCells {
+				err = fmt.Errorf("the row after line %d has more than %d cells; check its line ends", line, mostCells)
 			}
 			if err != nil {
 				_ = err == io.EOF || yield(record{}, err)
@@ -47,6 +49,52 @@ func records(r io.Reader, comma rune) iter.Seq2[record, error] {
 			}
 		}
 	}
+}
+
+// mostCells counts empty cells too, of which Excel may write 16,384.
+const mostCells = 20_000
+
+var errCells = errors.New("too many cells")
+
+// cellCounter fails in a row with too many cells, before csv.Reader has allocated them. It finds
+// the quotes as that does with LazyQuotes.
+type cellCounter struct {
+	io.Reader
+	comma  byte
+	commas int // in this row
+	at     place
+}
+
+type place int
+
+const (
+	beforeCell place = iota
+	inCell
+	inQuotes
+	afterQuote // which ends the cell if a separator follows
+)
+
+func (c *cellCounter) Read(p []byte) (int, error) {
+	n, err := c.Reader.Read(p)
+	for i, b := range p[:n] {
+		switch {
+		case c.at == inQuotes:
+			if b == '"' {
+				c.at = afterQuote
+			}
+		case b == '\n':
+			c.at, c.commas = beforeCell, 0
+		case b == c.comma:
+			if c.at, c.commas = beforeCell, c.commas+1; c.commas >= mostCells {
+				return i, errCells
+			}
+		case c.at == afterQuote && b != '\r', c.at == beforeCell && b == '"':
+			c.at = inQuotes
+		case c.at == beforeCell && (b != ' ' && b != '\t' || c.comma == '\t'):
+			c.at = inCell
+		}
+	}
+	return n, err
 }
 
 type record struct {

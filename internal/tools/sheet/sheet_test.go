@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -50,7 +51,7 @@ var spellings = map[string]string{
 	"tabs":        "name\tday\tsum\nann\t1769940000\t1 234,5\nbob\t46066\t−2\n",
 	"psql": " name | day | sum\n-----+---+---\n ann | 2026-02-01 11:00:00+01 | 1234.5000\n" +
 		" bob | 2026-02-13 | -2\n(2 rows)\n",
-	"JSON Lines": `{"Name":"ann","day":1769940000000,"sum":1234.50,"x":NaN}` + "\r\n\r\n" +
+	"JSON Lines": `{"Name":"ann","day":1769940000000,"sum":1234.50,"x":NaN,"y\"NaN":[-Infinity,Infinity]}` + "\r\n\r\n" +
 		`{"sum":"-2","Name":"bob","day":"2026-02-13T00:00:00.000"}`,
 }
 
@@ -102,6 +103,36 @@ func TestAmbiguousFilesNameTheCause(t *testing.T) {
 		if got, err := read(c.file, c.header, c.remedy); got != c.want {
 			t.Errorf("%.90q with the remedy: %q, %v", c.file, got, err)
 		}
+	}
+}
+
+func TestFilesPastALimitAreRefusedInLittleMemory(t *testing.T) {
+	members := func(n int) string {
+		var all []byte
+		for i := range n {
+			all = fmt.Appendf(all, `"%d":0,`, i)
+		}
+		return "{" + string(all) + `"":0}`
+	}
+	for _, c := range []struct{ file, says string }{
+		{`{"` + strings.Repeat("a", 200_000) + `":` + members(1000) + "}", "line 1: the paths of its members have more than 16 MiB"},
+		{members(500_000), "line 1: it has more than 100000 members"},
+		{`{"a":NaN,"b":` + members(500_000) + "}", "line 1: it has more than 100000 members"},
+		{clean + "eve" + strings.Repeat(",", 5_000_000), "the row after line 3 has more than 20000 cells"},
+		{clean + `e"ve,"a""",` + strings.Repeat(`"",`, 2_000_000), "the row after line 3 has more than 20000 cells"},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		_, err := read(c.file, nil, Format{})
+		runtime.ReadMemStats(&after)
+		if used := after.TotalAlloc - before.TotalAlloc; !strings.Contains(fmt.Sprint(err), c.says) || used > 100e6 {
+			t.Errorf("%.70q: %.200v after %d bytes, want %q", c.file, err, used, c.says)
+		}
+	}
+	name := `a"` + strings.Repeat(",", 30_000) + "b"
+	quoted := ` "` + strings.ReplaceAll(name, `"`, `""`) + `"`
+	if got, err := read(strings.Replace(clean, "bob", quoted, 1), nil, Format{}); got != strings.Replace(want, "bob", name, 1) {
+		t.Errorf("commas in quotes: %.70q, %v", got, err)
 	}
 }
 
