@@ -25,9 +25,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/plugin/kotel"
 	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/kolkstreams/kolk/internal/instance/group"
 )
 
 // Tracer makes spans. It is a hook of the Kafka client too. Make one with New.
@@ -67,12 +70,19 @@ type mark struct{}
 
 // Process begins the span of a record. Set it as kolk.Hooks.OnProcess.
 func (t *Tracer) Process(r *kgo.Record, hasState bool) (ctx context.Context, done func(error)) {
+	name := group.Of(r.Context)
 	r.Context = t.propagator.Extract(context.Background(), kotel.NewRecordCarrier(r))
 	by := t.child
 	if hasState {
 		by = t.linked
 	}
 	ctx, span := by.WithProcessSpan(r)
+	if span.IsRecording() { // kotel has the names of the conventions 1.18
+		span.SetAttributes(attribute.String("messaging.destination.name", r.Topic))
+		if name != "" {
+			span.SetAttributes(attribute.String("messaging.consumer.group.name", name))
+		}
+	}
 	return context.WithValue(ctx, mark{}, true), func(err error) {
 		if err != nil {
 			span.RecordError(err)

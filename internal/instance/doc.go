@@ -28,6 +28,7 @@
 //	figures     metrics and probes
 //	hotkeys     frequent keys and large entries
 //	serve       the built-in HTTP server
+//	group       the group's name, for spans
 //	host        the inside of a kolk.App, for the tools
 //
 // The public packages metrics and tracing belong to this layer too.

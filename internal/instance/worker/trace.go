@@ -1,9 +1,11 @@
 package worker
 
 import (
+	"context"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/instance/group"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -15,10 +17,11 @@ func (t *Task) trace() func(*engine.Rec) func(error) {
 	if begin == nil {
 		return nil
 	}
+	named := group.With(context.Background(), t.worker.env.Application)
 	return func(r *engine.Rec) func(error) {
 		in := &kgo.Record{
 			Topic: t.topic(r.Input), Partition: t.taskID.Partition, Offset: r.Offset,
-			Key: r.RawKey, Value: r.RawValue, Timestamp: time.UnixMilli(r.Time),
+			Key: r.RawKey, Value: r.RawValue, Timestamp: time.UnixMilli(r.Time), Context: named,
 		}
 		for _, h := range r.Headers {
 			in.Headers = append(in.Headers, kgo.RecordHeader{Key: h.Key, Value: h.Value})

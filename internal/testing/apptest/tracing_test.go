@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/tracing"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/propagation"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
@@ -46,6 +47,11 @@ func TestTracesGoThroughRepartitionTopicsAndNotIntoChangelogs(t *testing.T) {
 		var got []string
 		for _, s := range exporter.GetSpans() {
 			text := s.Name
+			if topic, ok := strings.CutSuffix(text, " process"); ok &&
+				!(slices.Contains(s.Attributes, attribute.String("messaging.destination.name", topic)) &&
+					slices.Contains(s.Attributes, attribute.String("messaging.consumer.group.name", "count"))) {
+				t.Errorf("span %s does not name its topic and its group: %v", text, s.Attributes)
+			}
 			if s.SpanContext.TraceID().String() == given {
 				text += " in the given trace"
 			}
