@@ -48,15 +48,58 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 			t.logs[name] = Changelog{Store: d, Topic: topic}
 		}
 		for _, note := range topic.Notes {
-			if c.IsReadOnly {
-				c.Notice(notice.Notice{Kind: notice.TopicSettings, Subject: "topic " + name, Problem: note})
-			} else {
-				c.Log.Warn("internal topic differs from what kolk would create", "topic", name, "difference", note)
-			}
+			c.noteDifference(name, note)
 		}
 	}
 	t.declared = slices.Sorted(maps.Keys(t.counts))
-	return t, t.readLimits(ctx, t.declared...)
+	if err := t.readLimits(ctx, t.declared...); err != nil {
+		return t, err
+	}
+	c.fitToInputs(ctx, t, slices.Sorted(maps.Keys(found)))
+	return t, nil
+}
+
+func (c *Cluster) noteDifference(topic, note string) {
+	if c.IsReadOnly {
+		c.Notice(notice.Notice{Kind: notice.TopicSettings, Subject: "topic " + topic, Problem: note})
+	} else {
+		c.Log.Warn("internal topic differs from what kolk would create", "topic", topic, "difference", note)
+	}
+}
+
+// fitToInputs lets internal topics take records as large as an input does. A limit that somebody
+// has set for a topic stays. Most records are smaller, so a refusal does not end the start.
+func (c *Cluster) fitToInputs(ctx context.Context, t *Topics, internal []string) {
+	input, limit := "", int32(0)
+	for _, in := range c.Graph.Inputs() {
+		if n := min(t.largest[in.Name], maxBatch); !in.IsInternal() && n > limit {
+			input, limit = in.Name, n
+		}
+	}
+	for _, name := range internal {
+		if n := t.largest[name]; n == 0 || n >= limit {
+			continue
+		}
+		note := fmt.Sprintf("max.message.bytes is %d, but the input %s takes %d", t.largest[name], input, limit)
+		switch {
+		case t.isOwnLimit[name]:
+			c.noteDifference(name, note+": raise it, unless the records that go here are smaller")
+		case c.IsReadOnly:
+			c.noteDifference(name, note+": the next start raises it, for which it needs ALTER_CONFIGS")
+		default:
+			raise := []kadm.AlterConfig{{Name: "max.message.bytes", Value: new(strconv.Itoa(int(limit)))}}
+			altered, err := c.Admin.AlterTopicConfigs(ctx, raise, name)
+			for _, a := range altered {
+				err = cmp.Or(err, a.Err)
+			}
+			if err != nil {
+				c.noteDifference(name, fmt.Sprintf("%s: raise it, or grant ALTER_CONFIGS; kolk could not: %v", note, err))
+				continue
+			}
+			t.largest[name] = limit
+			c.Log.Info("raised max.message.bytes to that of an input", "topic", name, "input", input, "bytes", limit)
+		}
+	}
 }
 
 // internalTopics returns the repartition topics and changelogs of the graph, and the stores by

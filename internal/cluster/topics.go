@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
@@ -42,6 +43,7 @@ type Topics struct {
 	unknown    map[string]time.Time // when a broker last said that a topic does not exist
 	tombstones map[string]time.Duration
 	largest    map[string]int32      // the largest batch that a topic accepts, bytes
+	isOwnLimit map[string]bool       // largest is set for the topic, and not a default of the brokers
 	times      map[string]timeLimits // of topics that do not accept every time
 	compacted  map[string]bool       // topics that accept no record without a key
 }
@@ -71,6 +73,7 @@ func newTopics(admin *kadm.Client, app string) *Topics {
 		counts: make(map[string]int32), written: make(map[string]bool), ids: make(map[string][16]byte),
 		unknown: make(map[string]time.Time), tombstones: make(map[string]time.Duration),
 		largest: make(map[string]int32), times: make(map[string]timeLimits), compacted: make(map[string]bool),
+		isOwnLimit: make(map[string]bool),
 	}
 }
 
@@ -136,7 +139,6 @@ func (t *Topics) BatchLimit(topic string) int32 {
 // not less. LowerBatchLimit returns false if a record of the given size would not fit then: the
 // record itself is too large.
 func (t *Topics) LowerBatchLimit(ctx context.Context, topic string, used int32, record int) bool {
-	const overhead = 1 << 10 // of a batch with one record
 	ctx, cancel := context.WithTimeout(ctx, lookUpWithin)
 	defer cancel()
 	_ = t.readLimits(ctx, topic) // the application may not be allowed to
@@ -144,7 +146,7 @@ func (t *Topics) LowerBatchLimit(ctx context.Context, topic string, used int32, 
 	if limit >= used {
 		limit = used / 2
 	}
-	if int(limit) < record+overhead {
+	if int(limit) < record+batchOverhead {
 		return false
 	}
 	t.mu.Lock()
@@ -320,6 +322,7 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 			case err != nil:
 			case kv.Key == "max.message.bytes" && n > 0:
 				t.largest[c.Name] = int32(min(n, math.MaxInt32))
+				t.isOwnLimit[c.Name] = kv.Source == kmsg.ConfigSourceDynamicTopicConfig
 			default:
 				limits.read(kv.Key, n)
 			}

@@ -40,7 +40,7 @@ func (t *Task) largeNotice(d *state.Decl, entry string, size, limit int64) notic
 		Kind: notice.LargeEntry, Task: t.id(), Store: d.Name,
 		Subject: fmt.Sprintf("store %s of task %s", d.Name, t.id()),
 		Problem: fmt.Sprintf("%s has %d bytes; its changelog takes records of up to %d bytes, "+
-			"and Run ends when an entry is larger", entry, size, limit),
+			"and Run ends when a compressed entry is larger", entry, size, limit),
 		Remedy: t.largeRemedy(d, max(size, limit)),
 	}
 }

@@ -33,7 +33,7 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 		}
 		w.limitNext(out)
 	}
-	w.records = 0
+	w.records, w.sink.flushes = 0, flushes{}
 	if !w.checkMarkers(out.Kind) {
 		return false
 	}
@@ -153,7 +153,11 @@ func (w *Worker) countEncodeFailure() bool {
 // has taken long since.
 func (w *Worker) noteSlow(t *Task) {
 	due := w.commitDueAt.Load()
-	if due == 0 || w.clock.uptime()-due-w.driver.Waited().Milliseconds() < w.env.TransactionTimeout.Milliseconds()/4 {
+	if due == 0 {
+		return
+	}
+	waited := w.driver.Waited() + w.sink.flushes.took
+	if w.clock.uptime()-due-waited.Milliseconds() < w.env.TransactionTimeout.Milliseconds()/4 {
 		return
 	}
 	topic, offset := t.Last()
@@ -181,15 +185,15 @@ func (w *Worker) countTimeout() bool {
 
 // handleRejected deals with a record that the broker does not accept. If only its batch was too
 // large, the records are sent again in smaller ones. A changelog record that is refused for another
-// reason ends the instance, because state must not be lost. A sink may have a policy that lets the
-// task go on: then records of this size are not sent again.
+// reason ends the instance, because state must not be lost. The record of a sink is left to its
+// task.
 func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 	e, ok := errors.AsType[*exactlyonce.ProduceError](out.Err)
 	switch {
 	case !ok:
 		w.fail(fmt.Errorf("worker %d: %w", w.index, out.Err))
 		return false
-	case exactlyonce.IsTooLarge(out.Err) && (w.sink.lowerBatchLimit(e) || w.dropsLarge(e)):
+	case exactlyonce.IsTooLarge(out.Err) && (w.sink.mayFit(e) || w.leavesToTask(e)):
 		return true
 	case cluster.IsGone(e.Err):
 		if w.env.Cluster.Topics.Forget(e.Topic) {
@@ -199,7 +203,13 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 		return false
 	}
 	r := &engine.RecordError{Stage: "produce", Topic: e.Topic, Partition: e.Partition, Offset: -1, Err: e}
-	if errors.Is(e, kerr.InvalidTimestamp) {
+	switch {
+	case exactlyonce.IsTooLarge(e):
+		r.Err = fmt.Errorf("%w: the topic does not take the record: %s", e, largerTopic)
+	case errors.Is(e, kerr.UnsupportedForMessageFormat):
+		r.Err = fmt.Errorf("%w: perhaps the brokers take no compressed batches: try compression.type=none, "+
+			"or kgo.ProducerBatchCompression(kgo.NoCompression()) in Config.Kafka", e)
+	case errors.Is(e, kerr.InvalidTimestamp):
 		r.Err = fmt.Errorf("%w: drop records that are ahead of the clock at the source with Config.MaxAhead, "+
 			"or raise the topic's message.timestamp.after.max.ms; for old records, raise its "+
 			"message.timestamp.before.max.ms; before Kafka 3.6, both are message.timestamp.difference.max.ms", e)
@@ -223,36 +233,36 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 	return false
 }
 
-// dropsLarge reports whether records that are too large for a topic may be dropped, and remembers
-// their size.
-func (w *Worker) dropsLarge(e *exactlyonce.ProduceError) bool {
-	var sink *graph.Node
+// leavesToTask reports whether the task can deal with a record that is too large for its topic,
+// when it sends the record again. Only the task knows the input record, and the policy.
+func (w *Worker) leavesToTask(e *exactlyonce.ProduceError) bool {
 	names := []string{e.Topic, graph.RealTopic(w.env.Application, e.Topic)}
+	isKnown := slices.ContainsFunc(names, w.env.isDeadLetterTopic)
+	var dropsAt *graph.Node
 	for _, t := range w.tasks {
 		isLog := func(tp exactlyonce.TopicPartition) bool { return tp.Topic == e.Topic }
 		if slices.ContainsFunc(t.changelogs(), isLog) {
 			return false
 		}
 		for _, o := range t.sub.Outputs {
-			isNamed := slices.Contains(names, o.Full(w.env.Application))
-			if isNamed && o.Repartition {
+			if !slices.Contains(names, o.Full(w.env.Application)) && !o.Dynamic {
+				continue
+			}
+			if isKnown = true; t.ErrorPolicy(o.Node, "produce").Kind == graph.Stop {
+				continue
+			}
+			if dropsAt = o.Node; o.Repartition { // the policy would drop it
 				return false
 			}
-			if (isNamed || o.Dynamic) && t.ErrorPolicy(o.Node, "produce").Kind != graph.Stop {
-				sink = o.Node
-			}
 		}
 	}
-	if sink == nil {
-		if !slices.ContainsFunc(names, w.env.isDeadLetterTopic) {
-			return false
-		}
-		w.sink.tooLarge[e.Topic] = e.RecordSize // the task decides when it sends the letter again
-		return true
+	if !isKnown || !w.sink.refuse(e) {
+		return false
 	}
-	w.sink.tooLarge[e.Topic] = e.RecordSize
-	w.env.Log.Warn("the broker refuses a record; records of this size will be dropped", "topic", e.Topic,
-		"bytes", e.RecordSize, "node", sink.Name)
+	if dropsAt != nil {
+		w.env.Log.Warn("the broker refuses a record; records of this size will be dropped", "topic", e.Topic,
+			"bytes", e.RecordSize, "node", dropsAt.Name)
+	}
 	return true
 }
 

@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
@@ -26,27 +25,10 @@ type sink struct {
 	slab    []kgo.Record
 	turn    int32           // spreads records without a key
 	trace   context.Context // of the record that is being processed; nil if it is not traced
-	// tooLarge has, by topic, the size of a record that the broker has refused.
-	tooLarge map[string]int
-	// limits has, by topic, the largest batch that the client may send: an int32.
-	limits sync.Map
+	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
 	from, to int64
-}
-
-// batchLimit returns the largest batch of a topic, and notes that the client goes by it. The client
-// asks once for each partition.
-func (s *sink) batchLimit(topic string) int32 {
-	n := s.topics.BatchLimit(topic)
-	s.limits.Store(topic, n)
-	return n
-}
-
-// lowerBatchLimit reports whether only a batch was too large for its topic, and not the record.
-func (s *sink) lowerBatchLimit(e *exactlyonce.ProduceError) bool {
-	used, ok := s.limits.Load(e.Topic)
-	return ok && s.topics.LowerBatchLimit(s.ctx, e.Topic, used.(int32), e.RecordSize)
 }
 
 const (
@@ -56,9 +38,9 @@ const (
 
 // Emit implements engine.Sink.
 func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
-	if limit, ok := s.tooLarge[topic]; ok && size(key, value, headers) >= limit {
-		return fmt.Errorf("the broker refuses records of %d bytes to topic %s: raise its max.message.bytes, "+
-			"or make the record smaller", limit, topic)
+	if refused := s.tooLarge[topic]; refused != nil && s.isTooLarge(topic, refused, key, value, headers) {
+		return fmt.Errorf("the broker refuses records of %d bytes to topic %s: %s", size(key, value, headers), topic,
+			largerTopic)
 	}
 	if (at < s.from || at > s.to) && at != state.NoTime {
 		now := time.Now().UnixMilli()
@@ -111,6 +93,9 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 		for i, h := range headers {
 			r.Headers[i] = kgo.RecordHeader{Key: h.Key, Value: s.keep(h.Value)}
 		}
+	}
+	if s.batches.IsFull(r) {
+		s.flush()
 	}
 	if s.markers != nil {
 		s.markers.Add(r)

@@ -147,7 +147,7 @@ func New(env *Env, index int) (*Worker, error) {
 		w.commitDueAt.Store(w.clock.uptime())
 		w.interrupt.Store(true)
 	})
-	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, tooLarge: make(map[string]int), turn: rand.Int32()}
+	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), sizes: newSizes(env)}
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,
 		Timeout: env.TransactionTimeout, Client: w.clientOptions(), Identity: w.identity, TopicID: env.Cluster.Topics.ID,
@@ -172,9 +172,9 @@ func (w *Worker) clientOptions() []kgo.Opt {
 		kgo.FetchMaxBytes(8 << 20), kgo.FetchMaxPartitionBytes(1 << 20), kgo.FetchMaxWait(500 * time.Millisecond),
 	}, append(w.env.Cluster.Options(fmt.Sprintf("worker-%d", w.index)),
 		kgo.MetadataMinAge(20*time.Millisecond), // also the wait for markers of the last transaction
-		kgo.ProducerBatchMaxBytesFn(w.sink.batchLimit),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.KeepControlRecords())...)
+	opts = w.sink.batches.Options(opts)
 	if len(w.env.Graph.Anchors()) > 0 {
 		// In a session, the client repeats the fetch of a deleted topic without a pause or an error.
 		opts = append(opts, kgo.DisableFetchSessions())
@@ -195,10 +195,12 @@ func (w *Worker) identity() (exactlyonce.Identity, bool) {
 	return id, ok
 }
 
-// transactionalID returns the same id after a restart, so that the worker ends what the former
+func (w *Worker) transactionalID() string { return w.env.TransactionalID(w.index) }
+
+// TransactionalID returns the same id after a restart, so that the worker ends what the former
 // process left open.
-func (w *Worker) transactionalID() string {
-	return fmt.Sprintf("%s-%s-%d", w.env.Application, w.env.Dir.Process(), w.index)
+func (env *Env) TransactionalID(worker int) string {
+	return fmt.Sprintf("%s-%s-%d", env.Application, env.Dir.Process(), worker)
 }
 
 // failed deals with a task that could not go on. The transaction is aborted, and the instance

@@ -232,7 +232,7 @@ func TestTooLargeForASink(t *testing.T) {
 			feed(w)
 			err := w.Start(pass(), w.Config("app")).Failed()
 			e, ok := errors.AsType[*kolk.RecordError](err)
-			if !ok || e.Stage != "produce" || e.Topic != "texts" {
+			if !ok || e.Stage != "produce" || e.Topic != "words" || e.Offset != 1 {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -31,7 +31,7 @@ func TestTooLargeForAChosenTopic(t *testing.T) {
 				r := w.Start(b, w.Config("app"))
 				if name == "stop" {
 					err := r.Failed()
-					if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Stage != "produce" || e.Topic != "texts" || e.Node != "each" {
+					if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Stage != "produce" || e.Topic != "words" || e.Offset != 1 || e.Node != "each" {
 						t.Errorf("got %v", err)
 					}
 					return

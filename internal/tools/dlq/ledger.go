@@ -100,6 +100,8 @@ type writer struct {
 	*kgo.Client
 	ledger cluster.Table
 	id     string
+
+	batches *cluster.Batches
 }
 
 const commitWithin = time.Minute
@@ -110,9 +112,11 @@ func newWriter(ctx context.Context, c *admin.Client) (_ *writer, err error) {
 		return nil, err
 	}
 	// After a kill, the application waits at the open transaction until its timeout.
-	w.Client, err = kgo.NewClient(append(c.Options("replay"), kgo.TransactionalID(w.id),
+	w.batches = c.Batches()
+	w.batches.AdmitAll()
+	w.Client, err = kgo.NewClient(append(w.batches.Options(c.Options("replay")), kgo.TransactionalID(w.id),
 		kgo.TransactionTimeout(cmp.Or(c.TransactionTimeout, 10*time.Second)),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytesFn(c.Topics.BatchLimit))...)
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +151,7 @@ func (w *writer) commit(ctx context.Context, records []*kgo.Record) error {
 	if err := w.BeginTransaction(); err != nil {
 		return w.explain(err)
 	}
-	for _, sent := range w.ProduceSync(ctx, records...) {
+	for _, sent := range w.batches.ProduceSync(ctx, w.Client, records) {
 		if r := sent.Record; sent.Err != nil {
 			_ = w.EndTransaction(ctx, kgo.TryAbort) // else its timeout ends it
 			what := "a record"

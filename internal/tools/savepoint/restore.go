@@ -136,8 +136,12 @@ func (x *restore) createTopics(ctx context.Context) (err error) {
 
 // fill writes all records, and checks by the ends of the topics that they have no others.
 func (x *restore) fill(ctx context.Context) error {
-	producer, err := kgo.NewClient(append(x.to.Options("savepoint"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytesFn(x.to.Topics.BatchLimit), kgo.MaxBufferedBytes(maxRecord/2),
+	batches := x.to.Batches()
+	if batches.HasRequestLimit() { // else the flushes would slow every restore
+		batches.AdmitAll()
+	}
+	producer, err := kgo.NewClient(append(batches.Options(x.to.Options("savepoint")),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedBytes(maxRecord/2),
 		kgo.UnknownTopicRetries(-1))...)
 	if err != nil {
 		return err
@@ -149,7 +153,7 @@ func (x *restore) fill(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := x.produce(ctx, producer); err != nil {
+	if err := x.produce(ctx, producer, batches); err != nil {
 		return err
 	}
 	if err := x.findRanges(ctx); err != nil {
@@ -208,7 +212,7 @@ func (x *restore) prepareLog(ctx context.Context, keeper *retention.Keeper, f *F
 // stallAfter is how long the brokers may acknowledge no record.
 const stallAfter = 2 * time.Minute
 
-func (x *restore) produce(ctx context.Context, producer *kgo.Client) error {
+func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cluster.Batches) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	stall := time.AfterFunc(stallAfter, func() { fail(errors.New("the brokers take no records")) })
@@ -235,6 +239,9 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client) error {
 			}
 			if f.isUsers {
 				out.Headers = append(out.Headers, x.header())
+			}
+			if batches.IsFull(out) {
+				_ = producer.Flush(ctx) // it fails only if ctx ends
 			}
 			producer.Produce(ctx, out, acknowledged)
 			return ctx.Err()

@@ -1,0 +1,175 @@
+package apptest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// sendValues produces records of any size to partition 0 of words, each in a batch of its own.
+func (w *World) sendValues(values ...[]byte) {
+	w.T.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(w.Fake.ListenAddrs()...), kgo.Dialer(w.Net.DialContext),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(10<<20), kgo.ProducerLinger(0))
+	w.OK(err)
+	defer cl.Close()
+	for _, v := range values {
+		w.OK(cl.ProduceSync(w.T.Context(), &kgo.Record{Topic: "words", Key: []byte("k"), Value: v}).FirstErr())
+	}
+}
+
+func (w *World) hasBytes(topic string, want ...[]byte) {
+	w.T.Helper()
+	got := w.Read(topic)
+	if !slices.EqualFunc(got, want, func(r *kgo.Record, v []byte) bool { return bytes.Equal(r.Value, v) }) {
+		w.T.Errorf("%s has %d records, which are not the %d that were sent", topic, len(got), len(want))
+	}
+}
+
+func TestRecordThatFitsOnlyCompressedIsPassedOn(t *testing.T) {
+	t.Parallel()
+	text := bytes.Repeat([]byte("abc "), 100_000)
+	for name, opts := range map[string][]kgo.Opt{"no setting": nil, "a higher": {cluster.MaxRequestSize(5_000_000)},
+		"a lower": {cluster.MaxRequestSize(50_000)}} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, nil, func(w *World) {
+				w.Create("words", 1, "max.message.bytes", "1000000")
+				w.Create("texts", 1, "max.message.bytes", "100000")
+				part := slices.Collect(slices.Chunk(noise(240_000), 60_000)) // two are too much for a batch
+				w.sendValues(part[0], text, part[1], part[2], noise(150_000), text, part[3])
+				b, c := topology.New(), w.Config("app")
+				b.Stream(words).To(texts, topology.OnError(topology.Skip))
+				c.Kafka = opts
+				w.Start(b, c)
+				w.Settled("app", "words")
+				w.hasBytes("texts", part[0], text, part[1], part[2], text, part[3])
+			})
+		})
+	}
+}
+
+func TestOutageBetweenLargeRecordsDropsNone(t *testing.T) {
+	t.Parallel()
+	for _, g := range []kolk.Guarantee{kolk.ExactlyOnce, kolk.AtLeastOnce} {
+		Run(t, map[string]int32{"words": 1}, func(w *World) {
+			w.Create("texts", 1, "max.message.bytes", "100000")
+			text := bytes.Repeat([]byte("abc "), 100_000)
+			b, c := topology.New(), w.Config("app")
+			b.Stream(words).To(texts, topology.OnError(topology.Skip))
+			c.Guarantee = g
+			r := w.Start(b, c)
+			w.sendValues(text)
+			w.Settled("app", "words")
+			until := time.Now().Add(3 * time.Minute)
+			w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "texts", Err: kerr.NotEnoughReplicas, Count: -1,
+				When: func(kmsg.Request) bool { return time.Now().Before(until) }})
+			parts := slices.Collect(slices.Chunk(noise(480_000), 60_000))
+			w.sendValues(parts...)
+			w.Settled("app", "words")
+			w.OK(r.Stop())
+			got := w.Read("texts")
+			for i, part := range parts {
+				if !slices.ContainsFunc(got, func(r *kgo.Record) bool { return bytes.Equal(r.Value, part) }) {
+					t.Errorf("%v: record %d is missing", g, i)
+				}
+			}
+		})
+	}
+}
+
+func TestInternalTopicsTakeWhatTheInputsTake(t *testing.T) {
+	t.Parallel()
+	large := noise(1_200_000)
+	Run(t, nil, func(w *World) {
+		w.Create("words", 1, "max.message.bytes", "3000000")
+		w.Create("texts", 1, "max.message.bytes", "3000000")
+		w.sendValues(large)
+		b := topology.New()
+		moved := b.Stream(words).Repartition("moved")
+		moved.To(texts)
+		moved.GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v })
+		w.Start(b, w.Config("app")).Ready()
+		w.Settled("app", "words", "app-moved-repartition")
+		w.hasBytes("texts", large)
+		if log := w.Read("app-last-changelog"); len(log) != 1 || !bytes.Contains(log[0].Value, large) {
+			t.Errorf("the changelog has %d records", len(log))
+		}
+	})
+}
+
+func TestErrorOfALargeRecordNamesItsInputAndTheSetting(t *testing.T) {
+	t.Parallel()
+	for _, to := range []string{"texts", "app-moved-repartition"} {
+		Run(t, map[string]int32{"words": 1}, func(w *World) {
+			w.Create("texts", 1, "max.message.bytes", "100000")
+			w.sendValues([]byte("small"), noise(150_000))
+			b, c := topology.New(), w.Config("app")
+			c.InternalTopics.Config["max.message.bytes"] = "100000"
+			if s := b.Stream(words); to == "texts" {
+				s.To(texts)
+			} else {
+				s.Repartition("moved").To(texts)
+			}
+			err := w.Start(b, c).Failed()
+			if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Topic != "words" || e.Offset != 1 ||
+				!strings.Contains(err.Error(), to+": raise its max.message.bytes") {
+				t.Errorf("%s: got %v", to, err)
+			}
+		})
+	}
+}
+
+func TestMaxRequestSizeLimitsTheRequestsOfWorkers(t *testing.T) {
+	t.Parallel()
+	const limit, n = 300_000, 100
+	for _, first := range []int{20_000, 400_000} { // a larger record goes alone
+		Run(t, nil, func(w *World) {
+			w.Create("words", 4, "max.message.bytes", "1000000")
+			w.Create("texts", 4, "max.message.bytes", "1000000")
+			w.sendValues(noise(first))
+			w.SendN(n, func(i int) *kgo.Record {
+				return &kgo.Record{Topic: "words", Partition: int32(i % 4), Key: fmt.Append(nil, i), Value: noise(20_000)}
+			})
+			var tooLarge atomic.Int32
+			w.Fake.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				w.Fake.KeepControl()
+				if size := len(req.AppendTo(nil)); size > limit && (size < first || size > first+1000) {
+					tooLarge.Store(int32(size))
+				}
+				return nil, nil, false
+			})
+			c := w.Config("app")
+			c.Kafka = []kgo.Opt{cluster.MaxRequestSize(limit), kgo.ProducerBatchCompression(kgo.NoCompression())}
+			w.Start(copyingFrom(topology.Earliest), c)
+			w.Settled("app", "words")
+			if got := len(w.Read("texts")); got != n+1 || tooLarge.Load() > 0 {
+				t.Errorf("%d records, and a request of %d bytes", got, tooLarge.Load())
+			}
+		})
+	}
+}
+
+func TestRefusedCompressionNamesTheSetting(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
+		w.Send("words", "k=v")
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.UnsupportedForMessageFormat, Count: -1})
+		if err := w.Start(copyingFrom(topology.Earliest), w.Config("app")).Failed(); !strings.Contains(err.Error(), "compression.type=none") {
+			t.Error(err)
+		}
+	})
+}
