@@ -174,7 +174,8 @@ func (c *Cluster) connect(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil { // err may say only that ctx has ended
 			return err
 		}
-		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) ||
+			certificateRemedy(err) != "" {
 			refusals++
 		}
 		if last == nil {
@@ -183,7 +184,9 @@ func (c *Cluster) connect(ctx context.Context) error {
 		last = err
 		return err
 	})
-	switch {
+	switch remedy := certificateRemedy(err); {
+	case remedy != "":
+		return fmt.Errorf("%w: the certificate of %v is not accepted: %w; %s", ErrUnreachable, c.Brokers, err, remedy)
 	case refusals == loginAttempts:
 		return fmt.Errorf("%w: %v refused the login: %w; check the SASL mechanism and credentials in Config.Kafka",
 			ErrUnreachable, c.Brokers, err)

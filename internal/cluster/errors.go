@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -49,6 +51,27 @@ func IsTemporary(err error) bool {
 	// A broker with a failing disk or coordinator may return nothing but UnknownServerError.
 	return network || closed || kerr.IsRetriable(err) || kgo.IsRetryableBrokerErr(err) ||
 		errors.Is(err, kerr.UnknownServerError)
+}
+
+// certificateRemedy returns what to do if the certificate of a broker has failed its check.
+func certificateRemedy(err error) string {
+	const anyName = "or set ssl.endpoint.identification.algorithm=none, with which only the CA is checked"
+	name, hasOtherName := errors.AsType[x509.HostnameError](err)
+	_, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
+	_, hasOtherCA := errors.AsType[x509.UnknownAuthorityError](err)
+	_, isOther := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case hasOtherName && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
+		return "it has only a common name, which Java accepts and Go does not: issue it with a subject alternative " +
+			"name (keytool -ext SAN=dns:HOST), " + anyName
+	case hasOtherName:
+		return "use an address that it names, " + anyName
+	case hasOtherCA:
+		return "give the CA that has issued it in ssl.truststore.location, or in RootCAs of Config.Kafka"
+	case isInvalid || isOther:
+		return "check the certificate, its CA, and the clock of this machine"
+	}
+	return ""
 }
 
 // DeletedError returns the error for a topic that was deleted while the application uses it.

@@ -91,6 +91,8 @@ func (l *loader) jaas() (ok bool) {
 		}
 		if s, known := byName[cmp.Or(jaasOptions[name], ofOAuth+name)]; known {
 			l.set(s.Name, with(s.Name, o.Value))
+		} else if tuning.MatchString(ofOAuth + name) {
+			l.ignore(with(name, ""))
 		} else if name != "servicename" { // only Kerberos uses it
 			l.fail(v, "has an unknown option, number %d; correct it by docs/settings.md, or remove it", i+1)
 		}
@@ -100,18 +102,22 @@ func (l *loader) jaas() (ok bool) {
 }
 
 func (l *loader) extensions() map[string]string {
-	v, all, last := l.get(ofOAuth+"extensions"), make(map[string]string), ""
+	v, all, last := l.get(ofOAuth+"extensions"), make(map[string][]byte), ""
 	for part := range strings.SplitSeq(v.text, ",") {
 		name, text, ok := strings.Cut(part, "=")
 		switch name = strings.TrimSpace(name); {
 		case ok:
-			all[name], last = strings.TrimSpace(text), name
+			all[name], last = []byte(strings.TrimSpace(text)), name
 		case name == "":
 		case last != "": // a value may be a list, as that of identity pools
-			all[last] += "," + name
+			all[last] = append(append(all[last], ','), name...)
 		default:
 			l.fail(v, "must be name=value, with commas between several")
 		}
 	}
-	return all
+	texts := make(map[string]string)
+	for name, text := range all {
+		texts[name] = string(text)
+	}
+	return texts
 }

@@ -11,12 +11,15 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +35,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
 )
@@ -269,6 +273,54 @@ func TestLoginWithOAuth(t *testing.T) {
 		}
 	}
 	expect(t, "wrong secret", p.ping(t, b, head+librdkafka, "KOLK_SASL_OAUTHBEARER_CLIENT_SECRET=madeup2"), "status 401")
+}
+
+func TestSecretWithSignsIsSentInTheFormThatTheEndpointTakes(t *testing.T) {
+	const secret = "madeup@b+c/d="
+	for _, c := range []struct {
+		takes, setting string
+		refusals       int32
+	}{
+		{secret, "", 0}, {url.QueryEscape(secret), "true", 0}, {url.QueryEscape(secret), "", 1}, {secret, "true", 2},
+	} {
+		var refusals atomic.Int32
+		endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if id, given, _ := r.BasicAuth(); id != "app" || given != c.takes {
+				refusals.Add(1)
+				w.WriteHeader(http.StatusUnauthorized)
+				return
+			}
+			fmt.Fprint(w, "access_token=T")
+		}))
+		defer endpoint.Close()
+		for _, of := range [][2]string{{ofOAuth, "token.endpoint.url"}, {ofBearer, "issuer.endpoint.url"}} {
+			l := newLoader(nil)
+			l.read(Sources{Flags: map[string]string{of[0] + of[1]: endpoint.URL, of[0] + "client.id": "app",
+				of[0] + "client.secret": secret, ofOAuth + "header.urlencode": c.setting}})
+			token, err := l.tokens(of[0], of[1], of[0])(t.Context())
+			if n := refusals.Swap(0); token != "T" || n != c.refusals {
+				t.Errorf("%s, %+v: %v after %d refusals", of[0], c, err, n)
+			}
+		}
+	}
+}
+
+func TestCertificateThatFailsItsCheckEndsTheStartWithItsRemedy(t *testing.T) {
+	p := newPKI(t)
+	b := broker(t, kfake.TLS(&tls.Config{Certificates: []tls.Certificate{issue("localhost", &p.ca)}}))
+	head := "brokers=ssl://" + strings.Replace(b.ListenAddrs()[0], "127.0.0.1", "localhost", 1) + "\n"
+	for file, want := range map[string]string{
+		"ssl.ca.location=" + filepath.ToSlash(p.dir) + "/ca.pem": hostCheck + "=none",
+		hostCheck + "=none": "ssl.truststore.location",
+	} {
+		r := load(t, kolk.Config{}, head+file)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		_, err := cluster.Open(ctx, cluster.Config{Brokers: r.Brokers, Kafka: must(r.Kafka, r.err), Log: slog.New(slog.DiscardHandler)})
+		if expect(t, file, err, want); ctx.Err() != nil {
+			t.Errorf("%s: the start has waited", file)
+		}
+	}
 }
 
 type handled http.HandlerFunc

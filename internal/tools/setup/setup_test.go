@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -155,6 +156,45 @@ func TestDoubtfulSettingIsLogged(t *testing.T) {
 		if !strings.Contains(r.log, want) || r.Application != "shop" {
 			t.Errorf("%s: %+v", want, r)
 		}
+	}
+}
+
+func TestNamesThatOnlyLookLikeSecurityDoNotStopTheStart(t *testing.T) {
+	const oauth = "security.protocol=SASL_SSL\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token=madeup\n"
+	const module = "sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required "
+	for line, name := range map[string]string{
+		"sasl.login.connect.timeout.ms=15000":                        "sasl.login.connect.timeout.ms",
+		"sasl.login.refresh.window.factor=0.8":                       "sasl.login.refresh.window.factor",
+		"sasl.oauthbearer.header.urlencode=true":                     "sasl.oauthbearer.header.urlencode",
+		"ssl.trustmanager.algorithm=PKIX":                            "ssl.trustmanager.algorithm",
+		"schema.registry.bearer.auth.cache.expiry.buffer.seconds=60": "cache.expiry.buffer.seconds",
+		module + `oauth.username.claim="madeup";`:                    "username.claim",
+		module + `oauth.access.token.is.jwt="false";`:                "access.token.is.jwt",
+	} {
+		if r := load(t, kolk.Config{}, oauth+line); r.err != nil || !strings.Contains(r.log, name) {
+			t.Errorf("%s: %v, logged %q", line, r.err, r.log)
+		}
+	}
+	var service []string
+	for _, end := range strings.Fields("SERVICE_HOST SERVICE_PORT SERVICE_PORT_TLS PORT PORT_80_TCP PORT_80_TCP_PROTO PORT_53_UDP_ADDR") {
+		service = append(service, "KOLK_AUTH_EVENTS_"+end+"=x", "KOLK_"+end+"=x")
+	}
+	if r := load(t, kolk.Config{}, "", service...); r.err != nil || r.log != "" {
+		t.Errorf("the variables of a Service: %v, logged %q", r.err, r.log)
+	}
+	expect(t, "beside a Service", load(t, kolk.Config{}, "", append(service, "KOLK_AUTH_EVENTS_TOKEN=madeup")...).err, "no security setting")
+	expect(t, "misspelt", load(t, kolk.Config{}, "ssl.truststore.loaction=x").err, "no security setting")
+}
+
+func TestLongListOfExtensionsIsNotCopiedForEachElement(t *testing.T) {
+	l, value := newLoader(nil), value{text: "a=b" + strings.Repeat(",c", 50_000), order: 1}
+	l.values[ofOAuth+"extensions"] = value
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	got := l.extensions()
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; got["a"] != value.text[2:] || used > 10e6 {
+		t.Errorf("%.20q after %d bytes", got, used)
 	}
 }
 

@@ -25,6 +25,19 @@ var (
 	// harmless matches what providers put into their files, and what kolk does in its own way.
 	harmless = regexp.MustCompile(`^(acks|retries|enable\.idempotence|client\.dns\.lookup|group\.protocol|` +
 		`config\.providers.*|(default\.)?(key|value)\.(serde|(de)?serializer))$`)
+	// tuning matches settings of Java, librdkafka and Strimzi without which no connection is weaker.
+	tuning = regexp.MustCompile(`^(schema\.registry\.)?(connections\.max\.reauth\.ms|` +
+		`sasl\.login\.((connect|read)\.timeout\.ms|retry\.backoff(\.max)?\.ms|` +
+		`refresh\.(window\.(factor|jitter)|(min\.period|buffer)\.seconds))|` +
+		`sasl\.kerberos\.(service\.name|kinit\.cmd|min\.time\.before\.relogin|` +
+		`ticket\.renew\.(jitter|window\.factor))|` +
+		`ssl\.((key|trust)manager\.algorithm|secure\.random\.implementation)|` +
+		`(sasl\.oauthbearer|bearer\.auth)\.((scope|sub)\.claim\.name|(clock\.skew|cache\.expiry\.buffer)\.seconds|` +
+		`jwks\.endpoint\.(refresh|retry\.backoff(\.max)?)\.ms|(fallback\.)?username\.(claim|prefix)|` +
+		`access\.token\.is\.jwt|(max\.token\.expiry|(connect|read)\.timeout)\.seconds|` +
+		`http\.(retries|retry\.pause\.millis)|include\.accept\.header|enable\.metrics|config\.id))$`)
+	// ofService matches the ends of the variables that Kubernetes makes for a Service.
+	ofService = regexp.MustCompile(`^_(SERVICE_(HOST|PORT(_\w+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)?)$`)
 	// showable matches unknown names that end in a word of Kafka's, and so not in a part of a secret.
 	showable = regexp.MustCompile(`^([a-z]+\.)+(ms|seconds|bytes|size|id|reset|commit|records|level|class(es)?|type|` +
 		`name|location|password|protocols?|providers?|algorithm|config|url|uri|keytab|principal|servers?|file|enable)$`)
@@ -63,7 +76,7 @@ func (l *loader) read(from Sources) {
 	// The variable may hold the content of a file by mistake.
 	l.file(env["KOLK_PROPERTIES"], "KOLK_PROPERTIES", env)
 	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if strings.HasPrefix(name, "KOLK_") && name != "KOLK_PROPERTIES" && env[name] != "" {
+		if strings.HasPrefix(name, "KOLK_") && name != "KOLK_PROPERTIES" && env[name] != "" && !isOfService(name, env) {
 			l.add(value{name: normal(name), text: env[name], place: name})
 		}
 	}
@@ -72,6 +85,16 @@ func (l *loader) read(from Sources) {
 			l.add(value{name: normal(name), text: text, place: "--" + name})
 		}
 	}
+}
+
+// isOfService reports whether Kubernetes has set a variable for a Service, such as kolk-auth.
+func isOfService(name string, env map[string]string) bool {
+	for i := range len(name) {
+		if ofService.MatchString(name[i:]) && env[name[:i]+"_SERVICE_HOST"] != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func (l *loader) file(path, place string, env map[string]string) {
@@ -88,7 +111,7 @@ func (l *loader) file(path, place string, env map[string]string) {
 	for _, p := range all {
 		v := value{name: normal(p.Name), text: p.Value, place: fmt.Sprintf("%s:%d", path, p.Line)}
 		s, known := byName[v.name]
-		known = known || harmless.MatchString(v.name) || showable.MatchString(v.name)
+		known = known || harmless.MatchString(v.name) || tuning.MatchString(v.name) || showable.MatchString(v.name)
 		switch {
 		case !p.Assigned && (!known || p.Value == ""):
 			l.fail(value{place: v.place, name: "the line"},
@@ -110,7 +133,7 @@ func (l *loader) file(path, place string, env map[string]string) {
 func (l *loader) add(v value) {
 	name := v.name
 	s, known := byName[name]
-	if !known && !showable.MatchString(name) {
+	if !known && !showable.MatchString(name) && !tuning.MatchString(name) {
 		v.name = "the name"
 	}
 	hasSyntax := !s.Secret || s.Name == registryURL // a password may have any character
@@ -137,6 +160,8 @@ func (l *loader) add(v value) {
 		v.order = l.count
 		l.set(s.Name, v)
 	case harmless.MatchString(name):
+	case tuning.MatchString(name):
+		l.ignore(v)
 	case security.MatchString(name):
 		l.fail(v, "is no security setting that kolk knows; correct it by docs/settings.md, or remove it")
 	case topicName.MatchString(name) && !strings.HasPrefix(name, "topic.metadata.") && name != "topic.blacklist":

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster"
 )
 
 // Setting is a row of Table.
@@ -79,7 +80,7 @@ var clientRows = []Setting{
 	option(func(c kgo.CompressionCodec) kgo.Opt { return kgo.ProducerBatchCompression(c) },
 		"compression.type compression.codec", codecs),
 	option(kgo.ProducerLinger, "linger.ms", "time that a batch waits for more records"),
-	option(kgo.ProducerBatchMaxBytes, "max.request.size message.max.bytes", "bytes of the largest batch"),
+	option(cluster.MaxRequestSize, "max.request.size message.max.bytes", "bytes of the largest batch and request"),
 	option(kgo.FetchMaxBytes, "fetch.max.bytes", "bytes of a fetch"),
 	option(kgo.FetchMaxPartitionBytes, "max.partition.fetch.bytes", "bytes of a fetch for one partition"),
 }
@@ -116,6 +117,7 @@ var saslRows = []Setting{
 	row(ofOAuth+"token.endpoint.url", "URL that issues tokens, or a file: URL of a token"),
 	row(ofOAuth+"client.id "+ofOAuth+"client.credentials.client.id", "client at the token endpoint"),
 	row(ofOAuth+"client.secret "+ofOAuth+"client.credentials.client.secret", "secret of that client").secret(),
+	row(ofOAuth+"header.urlencode", "true tries id and secret URL-encoded first"),
 	row(ofOAuth+"scope", "scope of the token"),
 	row(ofOAuth+"audience", "audience of the token"),
 	row(ofOAuth+"token", "a fixed token").secret(),

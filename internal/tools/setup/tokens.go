@@ -43,6 +43,10 @@ func (l *loader) tokens(prefix, endpoint, tlsPrefix string) func(context.Context
 		TokenURL: v.text, Scopes: strings.Fields(l.get(prefix + "scope").text),
 		ClientID: l.need(prefix+"client.id", "OAuth"), ClientSecret: l.need(prefix+"client.secret", "OAuth"),
 	}
+	encodes := l.choice(ofOAuth+"header.urlencode", "false", "true") == "true"
+	if both := i.config.ClientID + i.config.ClientSecret; url.QueryEscape(both) != both {
+		i.hasTwoForms, i.isRaw = true, !encodes
+	}
 	if audience := l.get(prefix + "audience"); audience.isSet() {
 		i.config.EndpointParams = url.Values{"audience": {audience.text}}
 	}
@@ -66,6 +70,44 @@ type issuer struct {
 	turn  chan struct{} // a lock that a context can give up
 	last  oauth2.Token
 	renew time.Time
+
+	// RFC 6749 wants id and secret URL-encoded in the header, but Java and librdkafka send them raw.
+	// Endpoints take one form or the other.
+	hasTwoForms, isRaw bool
+}
+
+// fetch asks for a token in the form that was last accepted, and after a refusal in the other.
+func (i *issuer) fetch(ctx context.Context) (*oauth2.Token, error) {
+	t, err := i.fetchAs(ctx, i.isRaw)
+	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok && i.hasTwoForms && !isOutage(e.Response.StatusCode) {
+		if t, err = i.fetchAs(ctx, !i.isRaw); err == nil {
+			i.isRaw = !i.isRaw
+		}
+	}
+	return t, err
+}
+
+func (i *issuer) fetchAs(ctx context.Context, isRaw bool) (*oauth2.Token, error) {
+	c, client := i.config, *i.client
+	if isRaw {
+		client.Transport = basicAuth{client.Transport, c.ClientID, c.ClientSecret}
+		c = &clientcredentials.Config{TokenURL: c.TokenURL, Scopes: c.Scopes, EndpointParams: c.EndpointParams,
+			AuthStyle: oauth2.AuthStyleInHeader}
+	}
+	return c.Token(context.WithValue(ctx, oauth2.HTTPClient, &client))
+}
+
+// basicAuth replaces the credentials of each request.
+type basicAuth struct {
+	http.RoundTripper
+	id, secret string
+}
+
+// RoundTrip sends a copy of the request, because a RoundTripper must not change the request.
+func (b basicAuth) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.SetBasicAuth(b.id, b.secret)
+	return b.RoundTripper.RoundTrip(r)
 }
 
 // token renews the token after half of its life, because a broker ends a session with its token.
@@ -80,7 +122,7 @@ func (i *issuer) token(ctx context.Context) (string, error) {
 	if time.Now().Before(i.renew) {
 		return i.last.AccessToken, nil
 	}
-	t, err := i.config.Token(context.WithValue(ctx, oauth2.HTTPClient, i.client))
+	t, err := i.fetch(ctx)
 	if err == nil {
 		if i.last = *t; t.Expiry.IsZero() {
 			i.last.Expiry = time.Now().Add(time.Minute)
@@ -95,7 +137,7 @@ func (i *issuer) token(ctx context.Context) (string, error) {
 // withoutResponse drops the text of the server, which may repeat the request.
 func withoutResponse(err error) error {
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		if status := e.Response.StatusCode; status >= 500 || status == http.StatusTooManyRequests {
+		if status := e.Response.StatusCode; isOutage(status) {
 			return outage{fmt.Errorf("status %d", status)}
 		}
 		return fmt.Errorf("status %d; check the URL, and the client's id, secret and scope", e.Response.StatusCode)
@@ -105,6 +147,8 @@ func withoutResponse(err error) error {
 	}
 	return errors.New("the response has no token; check the URL")
 }
+
+func isOutage(status int) bool { return status >= 500 || status == http.StatusTooManyRequests }
 
 // outage is a net.Error, after which the Kafka client and kolk try again.
 type outage struct{ error }
