@@ -194,11 +194,15 @@ func (d *Driver) cycle(ctx context.Context, ev event) Outcome {
 	return out
 }
 
+// warnEvery is the time between the log lines of an Open that waits.
+const warnEvery = 30 * time.Second
+
 // run passes events to the machine and performs its actions until the cycle ends.
 func (d *Driver) run(ctx context.Context, ev event) Outcome {
 	d.isAsking.Store(true)
 	defer d.isAsking.Store(false)
 	var took Outcome
+	var waiting time.Time // since Open began, or last said why it waits
 	for {
 		ev.now, ev.acked = time.Now(), d.deliveries.acked.Load()
 		a := d.m.step(ev)
@@ -213,6 +217,13 @@ func (d *Driver) run(ctx context.Context, ev event) Outcome {
 		began, waited := time.Now(), d.beginWait
 		if ev = d.perform(ctx, a); ev.kind == evFailed {
 			d.cfg.Logger.Debug("commit cycle", "action", a.kind.String(), "err", ev.err)
+		}
+		if a.kind == actOpen && waiting.IsZero() {
+			waiting = began
+		}
+		if a.kind == actOpen && ev.kind == evFailed && ctx.Err() == nil && time.Since(waiting) >= warnEvery {
+			waiting = time.Now()
+			d.cfg.Logger.Warn("no producer id yet; trying again", "err", ev.err, "transactional_id", d.cfg.TransactionalID)
 		}
 		switch elapsed := time.Since(began); a.kind {
 		case actStage:

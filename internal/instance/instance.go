@@ -75,6 +75,7 @@ type Instance struct {
 
 // Start connects to the brokers, compares state and offsets with the topology, and joins the group.
 func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
+	steps := watchStart(ctx, cfg.Observer)
 	isDual, err := pause.IsDual(ctx, cfg.Cluster("role"))
 	if err != nil {
 		return nil, err
@@ -100,8 +101,12 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)
-	start := func() error { return env.Patterns.Start(env.Context) }
-	if err := env.Retry(env.Context, worker.Owner{Name: "patterns"}, start); err != nil {
+	withGroup := func(doing string) step {
+		return step{doing: doing, cluster: env.Cluster, needs: cluster.OfGroups, key: cfg.Application}
+	}
+	steps.begin(withGroup("looking for the topics of patterns"))
+	match := func() error { return env.Patterns.Start(env.Context) }
+	if err := env.Retry(env.Context, worker.Owner{Name: "patterns"}, match); err != nil {
 		return nil, err
 	}
 	env.Retention = retention.New(env.Cluster)
@@ -112,16 +117,20 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	env.Pauses = in.newAgent(isDual)
 	env.Surveyor.Pauses = env.Pauses
 	in.shareMemory()
+	steps.begin(step{})
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {
 		return nil, err
 	}
 	for i := range cfg.Workers { // they end what a former process with this state directory left open
+		steps.begin(step{doing: fmt.Sprint("opening the producer of worker ", i), cluster: env.Cluster,
+			needs: cluster.OfTransactions, key: env.TransactionalID(i)})
 		w, err := worker.New(env, i)
 		if err != nil {
 			return nil, err
 		}
 		in.workers = append(in.workers, w)
 	}
+	steps.begin(withGroup("comparing state and offsets with the topology"))
 	if err := env.Cluster.Retry(env.Context, "offsets", func() error { return in.checkState(env.Context) }); err != nil {
 		return nil, err
 	}
@@ -129,22 +138,31 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	in.agent.Go(func() { env.Pauses.Run(env.Context) })
+	steps.begin(step{doing: "reading the control topic"})
 	if _, err := env.AwaitRole(env.Context); err != nil { // a member that opens no task would take tasks away
 		return nil, err
 	}
+	steps.begin(step{doing: "preparing the serdes"})
 	if err := in.bindSerdes(); err != nil {
 		return nil, err
 	}
+	steps.begin(withGroup("waiting for the group to assign tasks"))
 	if err := in.join(); err != nil {
 		return nil, err
 	}
+	in.watch()
+	return in, nil
+}
+
+// watch starts the goroutines that run beside the tasks.
+func (in *Instance) watch() {
+	env := in.env
 	go in.maintain()
 	go env.Patterns.Run(env.Context, in.Rejoin)
 	go in.watchWorkers()
 	go env.Cluster.WatchInputs(env.Context)
 	go env.Cluster.WatchMarkers(env.Context)
 	go func() { in.Fail(env.Cluster.WatchTopics(env.Context)) }()
-	return in, nil
 }
 
 // shareMemory divides the memory budget. Go's collector lets the heap grow to twice what is in use,

@@ -30,6 +30,10 @@ var (
 
 // Tasks that do not start.
 var (
+	// A step of the start has taken 45 seconds, or has had no coordinator for 15.
+	// Subject: `start`
+	// See: requirements.md#a-single-broker
+	SlowStart = define("slow-start", Warning, "doctor")
 	// The instance waits for its group, which has members of another program or lacks topics.
 	// Subject: `group shop`
 	Group = define("group", Warning)
@@ -211,6 +215,10 @@ var (
 	// Subject: `instance 5d0c7a`
 	// See: queries.md#several-instances
 	NoAddress = define("no-address", Warning)
+	// `HTTP.URL` names another host than this one's loopback, and reading state needs no token.
+	// Subject: `HTTP.URL`
+	// See: queries.md#several-instances
+	Unguarded = define("unguarded", Warning)
 	// The instance cannot look for a pause or acknowledge one, or a member of the group ignores it.
 	// Subject: `topic shop-control-topic`, `acknowledgement of the pause`, `pause`
 	// See: pause.md

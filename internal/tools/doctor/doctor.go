@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/markers"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -37,6 +39,7 @@ type Finding struct {
 type Options struct {
 	Role          admin.Role // whose ACLs the client must have; if empty, those of an instance give a warning
 	IsExactlyOnce bool
+	Session       time.Duration    // Config.SessionTimeout
 	Notices       *[]notice.Notice // where the client puts its notices
 }
 
@@ -151,7 +154,7 @@ func (x *examiner) brokers(ctx context.Context) error {
 				x.add(Problem, name, "lacks the request "+key.Name(), "see docs/requirements.md")
 			}
 		}
-		x.brokerSettings(ctx, name, b.NodeID)
+		x.brokerSettings(ctx, name, b.NodeID, len(all))
 	}
 	isAffected, err := x.c.Markers().AreAffected(ctx)
 	if isAffected && x.IsExactlyOnce {
@@ -161,7 +164,7 @@ func (x *examiner) brokers(ctx context.Context) error {
 	return err
 }
 
-func (x *examiner) brokerSettings(ctx context.Context, name string, id int32) {
+func (x *examiner) brokerSettings(ctx context.Context, name string, id int32, brokers int) {
 	s, err := settingsOf(x.c.Admin.DescribeBrokerConfigs(ctx, id))
 	if err != nil {
 		x.add(Unchecked, name, "its settings cannot be read: "+err.Error(), "grant DESCRIBE_CONFIGS on the cluster")
@@ -176,6 +179,39 @@ func (x *examiner) brokerSettings(ctx context.Context, name string, id int32) {
 	if x.IsExactlyOnce {
 		atLeast(Problem, "transaction.max.timeout.ms", int(x.c.TransactionTimeout.Milliseconds()),
 			"Config.TransactionTimeout is refused")
+		x.coordinators(ctx, name, s, cluster.OfTransactions, brokers)
+	}
+	x.coordinators(ctx, name, s, cluster.OfGroups, brokers)
+	const shortest, longest, refused = "group.min.session.timeout.ms", "group.max.session.timeout.ms",
+		"%s is %d: Config.SessionTimeout, %v, is refused"
+	switch session := int(x.Session.Milliseconds()); {
+	case session > 0 && session < s.number(shortest):
+		x.add(Problem, name, fmt.Sprintf(refused, shortest, s.number(shortest), x.Session), "raise the timeout")
+	case s.number(longest) > 0 && session > s.number(longest):
+		x.add(Problem, name, fmt.Sprintf(refused, longest, s.number(longest), x.Session), "lower the timeout")
+	}
+	if s["log.cleaner.enable"] == "false" {
+		x.add(Warning, name, "log.cleaner.enable is false: changelogs are never compacted, so they and their restores grow",
+			"set it to true")
+	}
+}
+
+// coordinators checks that a broker can create the topic of coordinators. Once the topic exists,
+// the check of replication judges it.
+func (x *examiner) coordinators(ctx context.Context, name string, s settings, k cluster.Coordinators, brokers int) {
+	if problem, remedy := cluster.Exceeds(s, k.MinISR, brokers); problem != "" {
+		x.add(Warning, name, problem+": the brokers may refuse every transaction", remedy)
+	}
+	problem, remedy := cluster.Exceeds(s, k.Replicas, brokers)
+	if problem == "" {
+		return
+	}
+	found, err := x.c.Admin.Metadata(ctx, k.Topic)
+	switch err = cmp.Or(err, found.Topics[k.Topic].Err); {
+	case cluster.IsGone(err):
+		x.add(Problem, name, problem+": "+k.Topic+" cannot be created, so no instance starts", remedy)
+	case err != nil:
+		x.add(Warning, name, problem+": no instance starts unless "+k.Topic+" exists, which cannot be looked up", remedy)
 	}
 }
 

@@ -11,12 +11,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 )
 
-// The topics in which the brokers keep offsets and transactions.
-const (
-	offsetsTopic      = "__consumer_offsets"
-	transactionsTopic = "__transaction_state"
-)
-
 func (x *examiner) topicSettings(ctx context.Context) error {
 	c := x.c
 	inv, err := c.Inventory(ctx)
@@ -61,7 +55,8 @@ func (x *examiner) findTopics(ctx context.Context, inv admin.Inventory) error {
 	if !c.HasTopology() && len(inv.Groups) == 0 {
 		x.add(Problem, "", "there is no group "+c.Application, "check --application and --brokers")
 	}
-	names := slices.Concat(slices.Concat(c.Graph.UserTopics()), c.DeadLetters, []string{offsetsTopic, transactionsTopic})
+	names := slices.Concat(slices.Concat(c.Graph.UserTopics()), c.DeadLetters,
+		[]string{cluster.OfGroups.Topic, cluster.OfTransactions.Topic})
 	for _, o := range offsets {
 		if names = append(names, o.Topic); cluster.LockOf(&o.Meta) != "" {
 			x.add(Problem, "", fmt.Sprintf("`%s` has not finished", cluster.LockOf(&o.Meta)), "run it again")

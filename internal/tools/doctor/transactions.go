@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/markers"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,7 +18,7 @@ import (
 func (x *examiner) transactions(ctx context.Context) error {
 	var parts kadm.TopicsSet
 	for _, t := range x.topics {
-		if t.Topic != transactionsTopic {
+		if t.Topic != cluster.OfTransactions.Topic {
 			parts.Add(t.Topic, t.Partitions.Numbers()...)
 		}
 	}
@@ -32,7 +33,7 @@ func (x *examiner) transactions(ctx context.Context) error {
 	}
 	for _, t := range found {
 		isOurs := ours.MatchString(t.TransactionalID)
-		if !isOurs && strings.HasPrefix(t.At, offsetsTopic+"/") {
+		if !isOurs && strings.HasPrefix(t.At, cluster.OfGroups.Topic+"/") {
 			continue
 		}
 		x.Transactions = append(x.Transactions, t)
@@ -58,7 +59,7 @@ func (x *examiner) transactions(ctx context.Context) error {
 
 func abort(t markers.Transaction) string {
 	cost := "its records there"
-	if strings.HasPrefix(t.At, offsetsTopic+"/") {
+	if strings.HasPrefix(t.At, cluster.OfGroups.Topic+"/") {
 		cost = "counting its input twice"
 	}
 	return fmt.Sprintf("at the cost of %s if it was committed, run `doctor --abort %s --execute`", cost, t.At)

@@ -49,7 +49,8 @@ func (e *Env) doctor(ctx context.Context, role admin.Role, aborts []string) erro
 		return err
 	}
 	defer c.Close()
-	o := doctor.Options{Role: role, IsExactlyOnce: t.Guarantee == exactlyonce.ExactlyOnce, Notices: &notices}
+	o := doctor.Options{Role: role, IsExactlyOnce: t.Guarantee == exactlyonce.ExactlyOnce, Notices: &notices,
+		Session: t.SessionTimeout}
 	r := doctor.Examine(ctx, c, o)
 	repairs, err := r.Repairs(aborts)
 	if err != nil {

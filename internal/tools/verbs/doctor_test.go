@@ -36,6 +36,19 @@ func TestDoctorChecksTopicsAndReplication(t *testing.T) {
 	})
 }
 
+func TestDoctorFindsBrokersOnWhichAStartFails(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := binaryOf(w, "shop", tally{name: "a"}.declare).provenReadOnly()
+		b.exits(3, "doctor", "--session-timeout", "3s").says(
+			"problem transaction.state.log.replication.factor is 3, and 1 broker is up", "transaction.state.log.min.isr is 2",
+			"problem group.min.session.timeout.ms is 6000", "log.cleaner.enable is false")
+		b.exits(3, "doctor", "--session-timeout", "1h").says("problem group.max.session.timeout.ms is 300000")
+		b.ok("doctor", "--guarantee", "at_least_once")
+	}, kfake.BrokerConfigs(map[string]string{"transaction.state.log.replication.factor": "3",
+		"transaction.state.log.min.isr": "2", "log.cleaner.enable": "false"}))
+}
+
 // The transaction is really open in the partition. Only the coordinator's response is made up.
 func TestDoctorEndsHangingTransactionsOnlyByTheirProvenOutcome(t *testing.T) {
 	t.Parallel()
