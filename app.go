@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/metrics"
 	"github.com/kolkstreams/kolk/store"
@@ -136,6 +137,11 @@ func (a *App) run(ctx context.Context) (err error) {
 	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*graph.Sub).Stateful) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+
 			"if there are others, set HTTP.URL", "listen", a.config.HTTP.Listen)
+	}
+	if serve.Config(a.config.HTTP).IsUnguarded() {
+		a.status.Notice(notice.Notice{Kind: notice.Unguarded, Subject: "HTTP.URL",
+			Problem: "it is for other machines, and kolk lets everybody who reaches it read all state",
+			Remedy:  "set HTTP.Token in all instances; if your own server checks requests, set HTTP.Authorize to say so"})
 	}
 	a.status.SetURL(server.URL())
 	a.status.Set(report.Joining, "connecting to the brokers")

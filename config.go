@@ -297,6 +297,7 @@ func (c *Config) fill() {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
+	c.HTTP.URL = serve.Config(c.HTTP).BracketedURL()
 	if c.Hooks == nil {
 		c.Hooks = new(Hooks)
 	}

@@ -1,6 +1,7 @@
 package kolk
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -93,5 +94,17 @@ func TestRunReportsHandlersThatConflict(t *testing.T) {
 	app.Handle("/livez", http.NotFoundHandler())
 	if err := app.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "/livez") {
 		t.Errorf("error %v, want one that names the pattern", err)
+	}
+}
+
+func TestURLOfAPodMayHaveAnIPv6Address(t *testing.T) {
+	for given, want := range map[string]string{
+		"http://fd00::7:8080": "http://[fd00::7]:8080", "https://fd00:0:0:0:0:0:0:7:8080/kolk": "https://[fd00:0:0:0:0:0:0:7]:8080/kolk",
+		"http://[fd00::7]:8080": "", "http://10.0.0.7:8080": "", "http://fd00::7:80": "",
+	} {
+		c := Config{HTTP: HTTP{Listen: ":8080", URL: given}}
+		if c.fill(); c.HTTP.URL != cmp.Or(want, given) {
+			t.Errorf("%s has become %s", given, c.HTTP.URL)
+		}
 	}
 }

@@ -70,7 +70,15 @@ func Started(s report.Snapshot) (no string) {
 	return why(s)
 }
 
-func why(s report.Snapshot) string { return cmp.Or(s.Reason, s.State.String()) }
+func why(s report.Snapshot) string { return cmp.Or(reason(s), s.State.String()) }
+
+// reason leaves out the error of Run. It may quote a record, and probes need no token.
+func reason(s report.Snapshot) string {
+	if s.State == report.Failed {
+		return "Run has failed; the log and Health have its error"
+	}
+	return s.Reason
+}
 
 // Handler returns a handler that answers a probe: 200 for yes, and 503 for no.
 func Handler(ask Probe, snapshot func() report.Snapshot) http.Handler {
@@ -88,7 +96,7 @@ func Handler(ask Probe, snapshot func() report.Snapshot) http.Handler {
 func (v *view) answer(ask Probe) Answer {
 	a := Answer{State: v.State.String(), Reason: ask(v.Snapshot), Running: v.CountTasks(report.TaskRunning)}
 	if a.OK = a.Reason == ""; a.OK {
-		a.Reason = v.Reason
+		a.Reason = reason(v.Snapshot)
 	}
 	if v.RestoreLeft > 0 {
 		a.Left = v.RestoreLeft.Round(time.Second).String()

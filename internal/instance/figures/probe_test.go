@@ -38,7 +38,7 @@ func TestProbes(t *testing.T) {
 			true, worker{hasEnded: true}, 503, 200, 200, "worker 0 has ended"},
 		{"while it stops", app{State: report.Stopping}, true, worker{hasEnded: true}, 200, 503, 200, ""},
 		{"after a failure", app{State: report.Failed, Reason: "the disk is full"},
-			true, worker{hasEnded: true}, 503, 503, 200, "the disk is full"},
+			true, worker{hasEnded: true}, 503, 503, 200, "Run has failed"},
 		{"after the end", app{State: report.Stopped}, true, worker{hasEnded: true}, 503, 503, 200, "stopped"},
 	} {
 		r := reporttest.New()

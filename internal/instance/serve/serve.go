@@ -52,6 +52,25 @@ func (c Config) Validate() error {
 	return nil
 }
 
+// IsUnguarded reports whether URL invites other machines, although a request needs no credentials.
+func (c Config) IsUnguarded() bool {
+	u, err := url.Parse(c.URL)
+	return err == nil && u.Host != "" && !isLoopback(u.Host) && c.Authorize == nil && c.Token == ""
+}
+
+// BracketedURL returns URL with brackets around an IPv6 address that the port of Listen follows.
+// A manifest cannot know whether the address in http://$(POD_IP):8080 needs them.
+func (c Config) BracketedURL() string {
+	_, port, _ := net.SplitHostPort(c.Listen)
+	_, rest, _ := strings.Cut(c.URL, "://")
+	address, _, _ := strings.Cut(rest, "/")
+	host, hasPort := strings.CutSuffix(address, ":"+port)
+	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() && hasPort && port != "" {
+		return strings.Replace(c.URL, "://"+host, "://["+host+"]", 1)
+	}
+	return c.URL
+}
+
 // Client returns what sends requests to other instances.
 func (c Config) Client() http.RoundTripper {
 	if c.Token != "" {
