@@ -1,5 +1,16 @@
 # The parts of a Deployment that matter to kolk. The program is examples/shop: its built-in server has the probes. A new
 # pod has an empty disk and a new name, so it sets no Config.InstanceID.
+apiVersion: v1
+kind: Service
+metadata:
+  name: shop
+spec:
+  clusterIP: None # ../prometheus/scrape.yml finds each pod in DNS
+  publishNotReadyAddresses: true # a pod that warms up or drains has metrics too
+  selector: {app: shop}
+  ports:
+    - {name: http, port: 8080}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -16,6 +27,7 @@ spec:
       labels: {app: shop}
     spec:
       terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout, which includes the drain
+      enableServiceLinks: false # a Service named kolk-* would set KOLK_ variables
       topologySpreadConstraints: # a standby on the same node dies with its task
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -26,7 +38,7 @@ spec:
           image: example.com/shop:1
           args: ["-listen=:8080", "-url=http://$(POD_IP):8080", "-state=/state", "-standbys=1"]
           env:
-            - name: POD_IP
+            - name: POD_IP # kolk puts an IPv6 address into brackets if the URL has the port of -listen
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: KOLK_HTTP_METRICS_TOKEN # see ../prometheus/scrape.yml
               valueFrom: {secretKeyRef: {name: shop-metrics, key: token}}
@@ -48,9 +60,19 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
           resources:
-            limits: {memory: 2Gi}
+            requests: {cpu: "2", memory: 2Gi}
+            limits: {cpu: "2", memory: 2Gi} # without a limit, each core of the node gets a worker
           volumeMounts:
             - {name: state, mountPath: /state}
       volumes:
         - name: state # for tasks, standbys and warm-ups
           emptyDir: {}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+spec:
+  maxUnavailable: 1 # draining nodes must not take a task and its standby at once
+  selector:
+    matchLabels: {app: shop}

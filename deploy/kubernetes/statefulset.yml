@@ -26,6 +26,7 @@ spec:
       labels: {app: shop}
     spec:
       terminationGracePeriodSeconds: 60 # longer than Config.CloseTimeout, which includes the drain
+      enableServiceLinks: false # a Service named kolk-* would set KOLK_ variables
       topologySpreadConstraints: # a standby on the same node dies with its task
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -61,7 +62,8 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
           resources:
-            limits: {memory: 2Gi}
+            requests: {cpu: "2", memory: 2Gi}
+            limits: {cpu: "2", memory: 2Gi} # without a limit, each core of the node gets a worker
           volumeMounts:
             - {name: state, mountPath: /state}
   volumeClaimTemplates:
@@ -70,3 +72,12 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 50Gi}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: shop
+spec:
+  maxUnavailable: 1 # draining nodes must not take a task and its standby at once
+  selector:
+    matchLabels: {app: shop}

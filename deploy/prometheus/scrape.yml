@@ -1,4 +1,4 @@
-# Scrapes the pods of ../kubernetes/statefulset.yml. It sends HTTP.MetricsToken, which reads no state.
+# Scrapes the pods of either file in ../kubernetes. It sends HTTP.MetricsToken, which reads no state.
 scrape_configs:
   - job_name: shop
     authorization:
