@@ -203,6 +203,48 @@ func TestJSONInsideAString(t *testing.T) {
 	reads(t, serde.JSON[string](), userValues, wrapped(text), text, "")
 	converted := serde.Converted(s, serde.JSON[sale](), func(sale) buyer { return buyer{"old"} })
 	reads(t, converted, userValues, text, `{"Name":"x"}`, "")
+	wasText := serde.Converted(s, serde.JSON[string](), func(old string) buyer { return buyer{old} })
+	reads(t, wasText, userValues, text, `{"Name":`+text+`}`, "")
+}
+
+func TestANoticeIsNotWordedForEachRecord(t *testing.T) {
+	allocations := func(member string) float64 {
+		s, err := serde.Bind(t.Context(), serde.JSON[buyer](), userValues)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, least := []byte(wrapped(`{"Name":"x","`+member+`":"false"}`)), 1e9
+		for range 100 { // the race detector empties pools at random
+			least = min(least, testing.AllocsPerRun(1, func() { _, _ = s.Decode(text) }))
+		}
+		return least
+	}
+	if marked, other := allocations("__deleted"), allocations("__another"); marked > other {
+		t.Errorf("%v allocations with __deleted, %v with another member", marked, other)
+	}
+}
+
+func TestTheSearchForLogicalTypesDoesNotRepeatItsWork(t *testing.T) {
+	const n = 300
+	s, err := serde.Bind(t.Context(), serde.JSON[struct{ C any }](), userValues)
+	if err != nil {
+		t.Fatal(err)
+	}
+	members := `"":0`
+	for i := range n {
+		members += fmt.Sprintf(`,"m%d":0`, i)
+	}
+	column, schemas := `{"field":"c","fields":[{}]}`, 0
+	allocations := testing.AllocsPerRun(1, func() {
+		schemas++ // one that was seen is not searched again
+		if _, err := s.Decode(fmt.Appendf(nil, `{"schema":{"version":%d,"fields":[%s%s]},"payload":{"c":{%s}}}`,
+			schemas, strings.Repeat(column+",", n), column, members)); err != nil {
+			t.Error(err)
+		}
+	})
+	if allocations > 50*n {
+		t.Errorf("%v allocations for %d columns", allocations, n)
+	}
 }
 
 func TestKeysKeepTheirValue(t *testing.T) {

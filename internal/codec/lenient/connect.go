@@ -54,9 +54,12 @@ func (r *Reader) unapplied(p *repair) string {
 	return "serde.JSON does not apply the logical types in Kafka Connect's schema: " + strings.Join(found, ", ")
 }
 
+// longestPath limits the levels of a search, because each level reads its text again.
+const longestPath = 200
+
 func (r *Reader) misread(found []string, path string, c *column, n *shape.Node, v jsontext.Value) []string {
 	switch {
-	case len(found) == listed:
+	case len(found) == listed || len(path) > longestPath:
 	case r.needsSchema(c, n, v):
 		if path == "" {
 			return append(found, "the value is "+c.Name)
@@ -79,6 +82,7 @@ func (r *Reader) misread(found []string, path string, c *column, n *shape.Node, 
 				continue
 			}
 			found = r.misread(found, path+"."+f.Field, &f, to, members[f.Field])
+			delete(members, f.Field) // a schema may repeat the name
 		}
 	}
 	return found

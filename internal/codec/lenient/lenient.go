@@ -48,6 +48,7 @@ type Reader struct {
 
 	foldsHidden bool // folding would take _id for ID
 	schemas     seenSchemas
+	hadMark     atomic.Bool // of deletes
 
 	records, zeros atomic.Uint64
 	isExact        atomic.Bool // no record has had an unknown member, so none needs a scan of its names
@@ -174,7 +175,7 @@ func (r *Reader) notify(p *repair) {
 	if p.problem != "" {
 		r.topic.Notice("names", p.problem, p.remedy)
 	}
-	if p.missesDeletes {
+	if p.missesDeletes && !r.hadMark.Load() && !r.hadMark.Swap(true) {
 		r.topic.Notice("deletes", fmt.Sprintf("a record has the member %s, with which Debezium marks deleted rows, "+
 			"and %v has no field for it: a delete is read as a row", deletedMember, r.typ),
 			"read the topic with debezium.Rows, or add a field with the tag `json:\"__deleted\"`")
@@ -195,6 +196,7 @@ func IsOld(t *shape.Type) func(text []byte) bool {
 	}
 	for old := t.Old(); old != nil; old = old.Old() {
 		r.keepCase(0, old, 0, map[[2]int]bool{})
+		r.keepsText = r.keepsText || suits(&old.Nodes[0], '"')
 	}
 	return func(text []byte) bool { return t.IsOld(text) && t.IsOld(r.repair(text, false, false).text) }
 }

@@ -19,6 +19,7 @@ type rules struct {
 	folds bool // names match in any letter case
 
 	hasOwn       bool // the options have unmarshalers
+	keepsText    bool // a string is not opened, because an old type may be one
 	anyDelimiter bool // all names match as with case:ignore
 }
 
@@ -66,7 +67,7 @@ func (r *rules) repair(src []byte, scalars, hasFailed bool) *repair {
 			p.text, p.isUnwrapped, p.schema, p.payload = payload, true, schema, payload
 		}
 	}
-	if !r.isKey && (hasFailed || !r.hasOwn) {
+	if !r.isKey && !r.keepsText && (hasFailed || !r.hasOwn) {
 		p.text = outOfString(p.text, root)
 	}
 	if p.walk(0, root); len(p.edits) == 0 {
