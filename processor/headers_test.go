@@ -10,37 +10,59 @@ import (
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
-func TestApicuriosIDsStayWithTheirBytes(t *testing.T) {
+func TestApicuriosIDsStayWithTheirTypeAndFormat(t *testing.T) {
 	const keyID, valueID = "apicurio.key.contentId", "apicurio.value.globalId"
+	const key, value, own = keyID + "=2 ", valueID + "=3 ", valueID + "=own "
+	type other string
 	type stream = topology.Stream[string, string]
 	type record = processor.FixedKeyRecord[string, string]
-	in, out := topology.NewTopic("in", serde.String(), serde.String()), topology.NewTopic("out", serde.String(), serde.String())
-	for want, change := range map[string]func(stream) stream{
-		"ce_id=1 " + keyID + "=2 " + valueID + "=3 ": func(s stream) stream { return s },
-		"ce_id=1 " + keyID + "=2 ":                   func(s stream) stream { return s.MapValues(strings.ToUpper) },
-		"ce_id=1 " + valueID + "=3 ":                 func(s stream) stream { return s.SelectKey(func(_, v string) string { return v }) },
-		keyID + "=2 " + valueID + "=own ": func(s stream) stream {
-			return s.MapRecordValues(func(r record) record {
-				r.Headers = r.Headers.Without("ce_id").With(valueID, []byte("own"))
-				return r
-			})
-		},
+	text, inJSON := serde.String(), serde.JSON[string]()
+	in, same := topology.NewTopic("in", text, inJSON), topology.NewTopic("out", text, inJSON)
+	plain := topology.NewTopic("out", text, text)
+	rekey := func(_, v string) string { return v }
+	addOwn := func(r record) record {
+		r.Headers = r.Headers.Without(keyID).With(valueID, []byte("own"))
+		return r
+	}
+	for name, c := range map[string]struct {
+		write func(stream)
+		want  string
+	}{
+		"unchanged":     {func(s stream) { s.To(same) }, key + value},
+		"the same type": {func(s stream) { s.MapValues(strings.ToUpper).SelectKey(rekey).To(same) }, key + value},
+		"repartitioned": {func(s stream) {
+			s.MapValues(strings.ToUpper).WithValue(inJSON).SelectKey(rekey).WithKey(text).Repartition("r").
+				MapValues(strings.ToLower).To(same)
+		}, key + value},
+		"optional": {func(s stream) {
+			s.MapValues(func(v string) *string { return &v }).To(topology.NewTopic("out", text, serde.Optional(inJSON)))
+		}, key + value},
+		"another type": {func(s stream) {
+			s.MapValues(func(v string) other { return other(v) }).To(topology.NewTopic("out", text, serde.JSON[other]()))
+		}, key},
+		"another format":         {func(s stream) { s.To(plain) }, key},
+		"another format before":  {func(s stream) { s.WithValue(text).Repartition("r").To(plain) }, key},
+		"another format of keys": {func(s stream) { s.To(topology.NewTopic("out", inJSON, inJSON)) }, value},
+		"added":                  {func(s stream) { s.MapRecordValues(addOwn).To(plain) }, own},
+		"added before": {func(s stream) {
+			s.MapRecordValues(addOwn).WithValue(text).Repartition("r").MapValues(strings.ToUpper).To(plain)
+		}, own},
 	} {
 		b := topology.New()
-		change(b.Stream(in)).To(out)
+		c.write(b.Stream(in))
 		built, err := b.Build()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatal(name, err)
 		}
 		d := topologytest.New(t, built)
 		d.Input(in).SendRecord(processor.Record[string, string]{Key: "k", Value: "v",
 			Headers: processor.Headers{}.With("ce_id", []byte("1")).With(keyID, []byte("2")).With(valueID, []byte("3"))})
 		got := ""
-		for name, value := range d.Output(out).Take()[0].Headers.All() {
+		for name, value := range d.Records("out")[0].Headers.All() {
 			got += name + "=" + string(value) + " "
 		}
-		if got != want {
-			t.Errorf("got %q, want %q", got, want)
+		if want := "ce_id=1 " + c.want; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

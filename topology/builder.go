@@ -127,7 +127,7 @@ func (b *Builder) sourceOf(t *topicSpec, o settings) *topicSource {
 func (b *Builder) newSource(t *topicSpec, o settings) *topicSource {
 	n := b.addOutlet(t.types, b.number(opSource, o), o).node
 	n.kind, n.start, n.topic, n.hasPartitioner = source, o.start, &graph.Topic{Name: t.name}, t.partition != nil
-	n.hasOwnTime = t.timed != nil
+	n.hasOwnTime, n.format = t.timed != nil, &t.serdes
 	_, n.isCaptured = t.value.s.(captured)
 	n.byKey, n.placeKey, n.hash, n.run.Serdes = t.byKey, t.placeKey, t.hash, t.forTools()
 	n.setKeys(t.key)

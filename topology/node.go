@@ -61,6 +61,7 @@ type topicNode struct {
 	isCaptured     bool                                          // see captured
 	placeKey       func(k any, n int) int                        // byKey for a pointer to the key
 	byKey          any                                           // the function of PartitionedByKey, or nil
+	format         *serdes                                       // of a source; nil for a layout of kolk's own
 	from           *node                                         // the sink that writes this repartition topic
 	// partitionsLike is set for the internal topics of a foreign-key join: they have as many
 	// partitions as the topic of this source.

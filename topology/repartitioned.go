@@ -71,7 +71,7 @@ func (s *topicSource) repartition() *topicSource {
 	from := fromTopic(sink, opRelay.named(name+"-repartition-source"), topic, nil, false, o, nil)
 	out := &topicSource{node: from.node, topic: new(*s.topic), opts: s.opts}
 	out.topic.timed, out.topic.partition = nil, nil
-	out.origin, out.reader = s.node, out.wire
+	out.origin, out.reader, out.format = s.node, out.wire, s.format
 	out.setKeys(s.topic.key)
 	sink.binds = func(ctx context.Context, full string) error {
 		key, at := out.leader.keySerde(), out.leader.keyTarget(full[:len(full)-len(topic.Full(""))])

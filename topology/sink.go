@@ -1,6 +1,9 @@
 package topology
 
 import (
+	"reflect"
+	"strings"
+
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
@@ -66,9 +69,34 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 		send, err := sink(w.task, n.run, operator.Target{Topic: full, Key: key, Value: value,
 			RawKey: b.copiesBytes(f.fromKey, t.key, key.Serde), RawValue: b.copiesBytes(f.fromValue, t.value, value.Serde),
 			Tail: span.TailOf(t.key.s), Partition: t.partitionOf(), Hash: t.hash, Choose: choose,
-			Check: b.unmatched(app)}, port)
+			Check: b.unmatched(app), Same: n.sameAsSources(&t.serdes)}, port)
 		w.fail(err)
 		return port.Receive(send)
 	})
 	return n
+}
+
+// sameAsSources compares the serdes with which n writes with those of its sources.
+func (n *node) sameAsSources(written *serdes) (same operator.Same) {
+	for _, s := range n.sources() {
+		if s.format != nil {
+			same.Key = same.Key || formOf(s.format.key) == formOf(written.key)
+			same.Value = same.Value || formOf(s.format.value) == formOf(written.value)
+		}
+	}
+	return same
+}
+
+// form is the type and the format of the keys or values that are not null.
+type form struct {
+	typ    reflect.Type
+	format string
+}
+
+func formOf(c anyCodec) form {
+	f := form{c.typ.Of, strings.TrimRight(strings.ReplaceAll(serde.Name(c.s), "optional(", ""), ")")}
+	if f.typ.Kind() == reflect.Pointer {
+		f.typ = f.typ.Elem()
+	}
+	return f
 }

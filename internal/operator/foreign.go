@@ -292,7 +292,7 @@ func (s *Subscriber[K, V, K2]) send(r *engine.Rec, at foreignKey, sub Subscripti
 	if at.has {
 		partition = at.partition
 	}
-	s.task.Emit(s.Topic, partition, at.bytes, s.value, r.Time, headersFor(r.Headers, true, true))
+	s.task.Emit(s.Topic, partition, at.bytes, s.value, r.Time, headersFor(r.Headers, true, true, Same{}))
 }
 
 // Resolve returns the function that handles answers. It joins each answer with the row of the left

@@ -60,7 +60,7 @@ func (x *Responder[V]) send(r *engine.Rec, s Subscription, row []byte, at int64)
 		return
 	}
 	x.buf = appendResponse(x.buf[:0], s, row)
-	x.task.Emit(x.Topic, partition, s.key, x.buf, at, headersFor(r.Headers, true, true))
+	x.task.Emit(x.Topic, partition, s.key, x.buf, at, headersFor(r.Headers, true, true, Same{}))
 }
 
 // SubscriptionRows is the subscription store of a task.

@@ -22,7 +22,7 @@ func TestHeadersOfOldSchemasStayBehind(t *testing.T) {
 		{true, true, []string{"trace"}},
 	} {
 		var got []string
-		for _, h := range headersFor(all, c.newKey, c.newValue) {
+		for _, h := range headersFor(all, c.newKey, c.newValue, Same{true, true}) {
 			got = append(got, h.Key)
 		}
 		if !slices.Equal(got, c.want) {

@@ -19,6 +19,7 @@ type Target struct {
 	// RawKey and RawValue report whether the key or value is unchanged since the source, and has
 	// the same serde. Then the source's bytes are written.
 	RawKey, RawValue bool
+	Same             Same
 	// IsInternal is set for a repartition topic, which older releases read strictly.
 	IsInternal bool
 	// IsLenient is set if this release reads its values like those of the source.
@@ -36,6 +37,9 @@ type Target struct {
 	// Check returns an error if a chosen topic must not be written. It may be nil.
 	Check func(topic string) error
 }
+
+// Same reports whether a source before a sink has keys or values of the sink's type and format.
+type Same struct{ Key, Value bool }
 
 type sink struct {
 	Target
@@ -102,7 +106,7 @@ func (s *sink) send(r *engine.Rec, null bool) {
 		return
 	}
 	s.task.Emit(topic, partition, key, value, r.Time,
-		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue)))
+		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue), s.Same))
 }
 
 // isRaw reports whether the sink writes the bytes of the source. unchanged is RawKey or RawValue.
@@ -112,10 +116,14 @@ func (s *sink) isRaw(r *engine.Rec, unchanged bool) bool {
 
 // headersFor returns the headers of a record for its way to another topic. Some serializers name
 // the schema of the key or the value in a header. A key or value that was encoded anew has the
-// schema in its first bytes, so the header must not go with it.
-func headersFor(headers []engine.Header, newKey, newValue bool) []engine.Header {
+// schema in its first bytes, so Confluent's header must not go with it. Nothing replaces those of
+// Apicurio, so they stay where they may still hold.
+func headersFor(headers []engine.Header, newKey, newValue bool, same Same) []engine.Header {
 	isOld := func(h engine.Header) bool {
 		ofKey, ofValue := engine.SchemaOf(h)
+		if h.Key != serde.KeySchemaHeader && h.Key != serde.ValueSchemaHeader {
+			ofKey, ofValue = ofKey && !same.Key, ofValue && !same.Value
+		}
 		return newKey && ofKey || newValue && ofValue
 	}
 	if !slices.ContainsFunc(headers, isOld) {
