@@ -76,10 +76,14 @@ type item struct {
 	Price string `debezium:"scale=2"`
 }
 
+type itemKey struct {
+	ID uint64 `debezium:"unsigned"`
+}
+
 func TestRowsFollowMariaDB(t *testing.T) {
-	copies := topology.NewTopic("out", serde.JSON[uint64](), serde.JSON[*item]())
+	copies := topology.NewTopic("out", serde.JSON[itemKey](), serde.JSON[*item]())
 	eachOf(t, func(t *testing.T, connector string) {
-		items, records := mariaTopic[uint64, item](connector, "items")
+		items, records := mariaTopic[itemKey, item](connector, "items")
 		b := topology.New()
 		debezium.Rows(b, items).ToTable("items", store.FiniteKeys(10)).To(copies)
 		d := topologytest.New(t, must(b.Build()), topologytest.Partitions(3))
@@ -88,7 +92,7 @@ func TestRowsFollowMariaDB(t *testing.T) {
 				d.Input(items).SendBytes(r.Key, r.Value)
 			}
 		}
-		want := map[uint64]*item{3: {"tea", "1.25"}, 4: {"zzz", "0.00"}, math.MaxUint64: {"oil", "4.00"}}
+		want := map[itemKey]*item{{3}: {"tea", "1.25"}, {4}: {"zzz", "0.00"}, {math.MaxUint64}: {"oil", "4.00"}}
 		if diff := cmp.Diff(want, d.Output(copies).Map()); diff != "" {
 			t.Error(diff)
 		}
@@ -105,10 +109,10 @@ func (f *failure) Fatalf(format string, args ...any) { f.text += fmt.Sprintf(for
 
 func TestChangesNeedFlatRowsThatSayWhatHappened(t *testing.T) {
 	eachOf(t, func(t *testing.T, connector string) {
-		items, records := mariaTopic[uint64, item](connector, "items")
+		items, records := mariaTopic[itemKey, item](connector, "items")
 		b := topology.New()
 		var changes []string
-		debezium.Changes(b, items).Peek(func(_ uint64, c debezium.Change[item]) {
+		debezium.Changes(b, items).Peek(func(_ itemKey, c debezium.Change[item]) {
 			changes = append(changes, fmt.Sprint(c.Op, c.Before, c.After, c.Time.Year() > 2024))
 		})
 		failure := &failure{TB: t}
@@ -129,8 +133,8 @@ func TestChangesNeedFlatRowsThatSayWhatHappened(t *testing.T) {
 
 func TestTheTypeOfAColumnSaysWhetherItIsUnsigned(t *testing.T) {
 	eachOf(t, func(t *testing.T, connector string) {
-		large, records := mariaTopic[[16]byte, struct{ Large string }](connector, "kinds")
-		if _, c, err := large.Decode(records[1]); err != nil || c.After.Large != "18446744073709551615" {
+		large, records := mariaTopic[[16]byte, struct{ Large *big.Rat }](connector, "kinds")
+		if _, c, err := large.Decode(records[1]); err != nil || c.After.Large.RatString() != "18446744073709551615" {
 			t.Error(c.After, err)
 		}
 		negative, _ := mariaTopic[[16]byte, struct{ Negative uint64 }](connector, "kinds")

@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"bytes"
 	"cmp"
 	"encoding"
 	"errors"
@@ -146,6 +147,10 @@ type match struct {
 	isExact, isAmbiguous bool
 }
 
+// isAdded reports whether a name is like those that Debezium adds to a flat row. A field Deleted
+// reads the table's column deleted, and not __deleted.
+func isAdded(name []byte) bool { return bytes.HasPrefix(name, []byte("__")) }
+
 // columns reads an object into a struct. It reports all bad columns at once, so that one edit of
 // the struct is enough.
 func (r reading) columns(raw value, s *schema, v reflect.Value) error {
@@ -160,7 +165,12 @@ func (r reading) columns(raw value, s *schema, v reflect.Value) error {
 		if i, ok := l.exact[string(name)]; ok {
 			matches[i] = match{name: name, raw: x, isExact: true}
 		} else if i, ok := l.folded[string(fold(make([]byte, 0, 64), name))]; ok && !matches[i].isExact {
-			matches[i] = match{name: name, raw: x, isAmbiguous: matches[i].raw != nil}
+			switch m := &matches[i]; {
+			case m.raw == nil, isAdded(m.name) && !isAdded(name):
+				*m = match{name: name, raw: x}
+			case isAdded(m.name) == isAdded(name):
+				m.isAmbiguous = true
+			}
 		}
 	})
 	if err != nil {

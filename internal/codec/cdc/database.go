@@ -72,22 +72,25 @@ func (s *schema) mayBeBigint() bool {
 }
 
 // unsigned returns what a negative number stands for. By default, MySQL's BIGINT UNSIGNED arrives
-// as the int64 with the same bits. A tag or the column's type says that it is one. Otherwise an
-// event of MySQL goes by the type of the field. So does a key: no two keys become equal by it.
+// as the int64 with the same bits. Only a tag or the column's type says that it is one.
 func (r reading) unsigned(raw value, s *schema, t tag, to reflect.Value) value {
 	column := strings.ToUpper(s.Parameters.Column)
 	isDeclared := strings.Contains(column, "UNSIGNED") || column == "SERIAL" || column == "" && t.isUnsigned
-	goesByField := column == "" && (r.database == mySQL || r.isKey) && to.CanUint() && to.Type().Bits() == 64
-	if !isDeclared && !goesByField || !s.mayBeBigint() {
+	if !isDeclared || !s.mayBeBigint() {
 		return raw
 	}
 	n, err := strconv.ParseInt(string(raw), 10, 64)
 	if err != nil || n == 0 {
 		return raw
 	}
-	if !isDeclared && !r.wasUnsigned.Swap(true) {
-		r.notice("unsigned", fmt.Sprintf("%d is read as %d for a %v in %v, which is right only for an unsigned column",
-			n, uint64(n), to.Type(), r.row), "if the column is signed, use an int64; "+declareUnsigned)
+	// State may be stored under the negative number, and a foreign key must still find it.
+	if !t.isUnsigned && !to.CanUint() && (r.isKey || to.CanInt() || to.Kind() == reflect.String) {
+		if !r.wasUnsigned.Load() && !r.wasUnsigned.Swap(true) {
+			r.notice("unsigned", fmt.Sprintf("%d of an unsigned column arrives as %d, and in %v of %v it stays negative",
+				uint64(n), n, to.Type(), r.row), `use a uint64, or tag a string debezium:"unsigned"; `+
+				"keys then get other values, so reset state that was stored under the old ones")
+		}
+		return raw
 	}
 	return strconv.AppendUint(nil, uint64(n), 10)
 }

@@ -94,6 +94,7 @@ func withSchema(column, payload string) string {
 func TestFlatRows(t *testing.T) {
 	type row struct{ C *string }
 	type audit struct{ Op, After string }
+	type soft = change[struct{ Deleted bool }]
 	const decimal = `"type":"bytes","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}`
 	expectParts(t, map[string][2]string{
 		"a decimal":            {decoded[change[row]](withSchema(decimal, `{"c":"MDk="}`)), `{"Op":"flat","Before":null,"After":{"C":"123.45"}`},
@@ -102,6 +103,8 @@ func TestFlatRows(t *testing.T) {
 		"only the operation":   {decoded[change[row]](`{"c":"x","__op":"c"}`), `{"Op":"flat"`},
 		"an unknown operation": {decoded[change[row]](`{"c":"x","__op":"m"}`), "no change event"},
 		"a column op":          {decoded[change[audit]](`{"id":1,"op":"d","before":null,"after":"x"}`), `"After":{"Op":"d","After":"x"}`},
+		"a column deleted":     {decoded[soft](`{"deleted":true,"__deleted":"false"}`), `"After":{"Deleted":true}`},
+		"after its mark":       {decoded[soft](`{"__deleted":"false","deleted":true}`), `"After":{"Deleted":true}`},
 		"a bare delete":        {decoded[change[row]](`{"op":"d","before":null,"ts_ms":1}`), `{"Op":"d"`},
 		"a delete with more":   {decoded[change[row]](`{"op":"d","source":{},"c":"x"}`), `{"Op":"d"`},
 		"a heartbeat":          {decoded[change[row]](`{"ts_ms":1}`), "no field for any of the members (ts_ms)"},
@@ -160,8 +163,8 @@ func TestValuesAndRemediesFitTheDatabase(t *testing.T) {
 	}
 	const minusOne, large = `{"c":-1}`, `{"c":"__debezium_unavailable_value"}`
 	for name, c := range map[string][3]string{ // the result, what it has, and what it has not
-		"unsigned":           {decoded[unsigned](event("mysql", minusOne)), `unsigned column{"Op":"u","Before":null,"After":{"C":18446744073709551615}`, "cannot"},
-		"an unsigned key":    {decoded[uint64](minusOne), "unsigned column18446744073709551615", "cannot"},
+		"unsigned":           {decoded[unsigned](event("mysql", minusOne)), `tag the field debezium:"unsigned"`, "18446744073709551615"},
+		"an unsigned key":    {decoded[uint64](minusOne), "use a struct", "18446744073709551615"},
 		"a signed field":     {decoded[change[struct{ C int64 }]](event("mysql", minusOne)), `{"C":-1}`, "unsigned"},
 		"a small field":      {decoded[change[struct{ C uint32 }]](event("mysql", minusOne)), "use a signed type", "big.Rat"},
 		"signed":             {decoded[unsigned](event("postgresql", minusOne)), "use a signed type", "MySQL"},
@@ -177,6 +180,23 @@ func TestValuesAndRemediesFitTheDatabase(t *testing.T) {
 			t.Errorf("%s: got %s, want %s in it, and not %s", name, c[0], c[1], c[2])
 		}
 	}
+}
+
+// Release 598abfd reads such numbers as negative. Programs convert them, and state has them as keys.
+func TestAnUnsignedColumnKeepsItsSignWhereProgramsRelyOnIt(t *testing.T) {
+	type tagged struct {
+		C string `debezium:"unsigned"`
+	}
+	const large = "18446744073709551615"
+	record := withSchema(`"type":"int64","parameters":{"__debezium.source.column.type":"BIGINT UNSIGNED"}`, `{"c":-1}`)
+	expectParts(t, map[string][2]string{
+		"a signed field": {decoded[change[struct{ C int64 }]](record), `stays negative{"Op":"flat","Before":null,"After":{"C":-1}`},
+		"a signed key":   {decoded[int64](record), "stays negative-1"},
+		"a key of text":  {decoded[string](record), `stays negative"-1"`},
+		"a foreign key":  {decoded[change[struct{ C string }]](record), `"After":{"C":"-1"}`},
+		"a tagged key":   {decoded[tagged](record), `{"C":"` + large + `"}`},
+		"a uint64 key":   {decoded[uint64](record), large},
+	})
 }
 
 func TestAvroOfOtherTopicsIsRefusedAtTheStart(t *testing.T) {

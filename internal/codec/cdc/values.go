@@ -241,6 +241,9 @@ func (r reading) setNumber(raw value, s *schema, t tag, v reflect.Value) error {
 		remedy := "use a signed type"
 		if r.mayBe(mySQL) && s.mayBeBigint() && s.Parameters.Column == "" {
 			remedy += "; " + declareUnsigned + ", and use a uint64"
+			if r.structs[r.row] == nil {
+				remedy += "; for a tag in a key, use a struct with the column as its only field"
+			}
 		}
 		return fmt.Errorf("%v cannot hold %v: %s", v.Type(), n.Num(), remedy)
 	default:
