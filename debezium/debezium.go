@@ -25,6 +25,7 @@
 package debezium
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -102,16 +103,23 @@ func Rows[K comparable, Row any](
 func Changes[K comparable, Row any](
 	b *topology.Builder, t topology.Topic[K, Change[Row]], opts ...topology.SourceOption,
 ) topology.Stream[K, Change[Row]] {
-	return source(b, t, opts).
-		FilterValues(func(c Change[Row]) bool {
-			if c.Op == cdc.Flat { // a node that can return an error would renumber the nodes of existing programs
-				panic(fmt.Errorf("topic %s has a flat row that does not say what happened, so Changes would miss deletes: "+
-					"read it with Rows, or give ExtractNewRecordState add.fields=op and "+
-					"delete.tombstone.handling.mode=rewrite-with-tombstone", t.Name()))
-			}
-			return c.Op != ""
-		}).
+	return source(b, t, append([]topology.SourceOption{needsOp[Row]{}}, opts...)).
+		FilterValues(func(c Change[Row]) bool { return c.Op != "" }).
 		WithValue(serde.JSON[Change[Row]]())
+}
+
+// needsOp is an option for one stream of a source. The serde cannot refuse the row, because Rows
+// may share it. A node that can fail would renumber the nodes of existing programs.
+type needsOp[Row any] struct{ topology.SourceOption }
+
+var errNoOp = errors.New("the flat row does not say what happened, so Changes would miss deletes: read it with Rows, " +
+	"or give ExtractNewRecordState add.fields=op and delete.tombstone.handling.mode=rewrite-with-tombstone")
+
+func (needsOp[Row]) CheckValue(v any) error {
+	if v.(*Change[Row]).Op == cdc.Flat {
+		return errNoOp
+	}
+	return nil
 }
 
 // source marks the keys as changed, so that they are repartitioned before they reach state. The

@@ -121,7 +121,7 @@ func TestChangesNeedFlatRowsThatSayWhatHappened(t *testing.T) {
 			d.Input(items).SendBytes(r.Key, r.Value)
 		}
 		if strings.HasSuffix(connector, "_flat") {
-			if len(changes) > 0 || !strings.Contains(failure.text, "add.fields=op") {
+			if len(changes) > 0 || !strings.Contains(failure.text, "add.fields=op") || strings.Contains(failure.text, "panic") {
 				t.Errorf("changes %v, error %s", changes, failure.text)
 			}
 		} else if diff := cmp.Diff([]string{"r<nil> &{rye 2.50} true", "c<nil> &{oil 3.75} true", "u<nil> &{oil 4.00} true",
@@ -129,6 +129,23 @@ func TestChangesNeedFlatRowsThatSayWhatHappened(t *testing.T) {
 			t.Error(diff, failure.text)
 		}
 	}, flatConnectors, opsConnectors)
+}
+
+func TestTheSourcesPolicyTakesFlatRowsThatChangesRefuses(t *testing.T) {
+	items, records := mariaTopic[itemKey, item]("plain_flat", "items")
+	b, dead := topology.New(), topology.OnError(topology.DeadLetter("dead"))
+	changes, rows := 0, 0
+	debezium.Changes(b, items, dead).Peek(func(itemKey, debezium.Change[item]) { changes++ })
+	debezium.Rows(b, items, dead).Peek(func(itemKey, *item) { rows++ })
+	d := topologytest.New(t, must(b.Build()))
+	d.Input(items).SendBytes(records[0].Key, records[0].Value)
+	letters := d.DeadLetters("dead")
+	if len(letters) != 1 || changes != 0 || rows != 1 {
+		t.Fatalf("%d dead letters, %d changes and %d rows, want 1, 0 and 1", len(letters), changes, rows)
+	}
+	if message, _ := letters[0].Headers.Get("__streams.errors.message"); !strings.Contains(string(message), "add.fields=op") {
+		t.Errorf("the row failed with %s", message)
+	}
 }
 
 func TestTheTypeOfAColumnSaysWhetherItIsUnsigned(t *testing.T) {

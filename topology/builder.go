@@ -175,11 +175,17 @@ func (s *topicSource) wire(w *wiring) {
 // topic, declare the table first: then each record finds its own row. A null value deletes the row
 // of the table and does not reach the stream. Build reports a fault if the options differ.
 func (b *Builder) Stream[K comparable, V any](t Topic[K, V], opts ...SourceOption) Stream[K, V] {
-	return streamOf[K, V](b.sourceOf(specOf[K, V](t.spec), gather(b, opts)).stream())
+	return streamOf[K, V](b.stream(specOf[K, V](t.spec), opts))
 }
 
-// stream returns a new stream of s, or nil if s is nil.
-func (s *topicSource) stream() *flow {
+//go:noinline
+func (b *Builder) stream(t *topicSpec, opts []SourceOption) *flow {
+	o := b.gather(opts)
+	return b.sourceOf(t, o).stream(o.check)
+}
+
+// stream returns a new stream of s, or nil if s is nil. check may be nil.
+func (s *topicSource) stream(check valueCheck) *flow {
 	if s == nil {
 		return nil
 	}
@@ -187,7 +193,11 @@ func (s *topicSource) stream() *flow {
 	counts := !s.events
 	s.events = true
 	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver {
-		return operator.ToStream(w.task, s.run, value, counts, p.To(out.receive(w)))
+		next := p.To(out.receive(w))
+		if check != nil {
+			next = operator.Checked(w.task, s.run, p, check.CheckValue, next)
+		}
+		return operator.ToStream(w.task, s.run, value, counts, next)
 	})
 	key, value := s.topic.key, s.topic.value
 	key.from, value.from = s.node, s.node

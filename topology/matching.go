@@ -26,7 +26,7 @@ func (b *Builder) StreamMatching[K comparable, V any](
 	b.useTopic(spec, o.place)
 	src := b.newSource(spec, o)
 	src.match(expr, partitions)
-	return streamOf[K, V](src.repartition().stream())
+	return streamOf[K, V](src.repartition().stream(o.check))
 }
 
 // maxPatternTasks is the most partitions that StreamMatching accepts.

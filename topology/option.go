@@ -150,6 +150,10 @@ func FillTime() interface {
 	return fillOption{}
 }
 
+// valueCheck is an option of package debezium. It gets a pointer to each value of one stream of a
+// source. An error fails the record as one that cannot be decoded.
+type valueCheck interface{ CheckValue(v any) error }
+
 type errorOption struct {
 	tableMark
 	processMark
@@ -297,6 +301,7 @@ type settings struct {
 	onDrop          []graph.DropRule
 	start           graph.Start
 	fillTime        bool
+	check           valueCheck // may be nil
 	partitions      int
 	shared          string
 	hotKeys         bool
@@ -336,6 +341,8 @@ func (b *Builder) gather(options any) settings {
 			if s.start = o.start.start; o.start.problem != "" {
 				wrong("From", o.start.problem, o.start.remedy)
 			}
+		case valueCheck:
+			s.check = o
 		case fillOption:
 			s.fillTime = true
 		case errorOption:

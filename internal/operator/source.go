@@ -40,6 +40,20 @@ func ToStream(t *engine.Context, n *graph.Node, value Codec, counts bool, next f
 	return to
 }
 
+// Checked passes the records of the source n to next, unless check refuses the pointer to their
+// value. They then fail as if they could not be decoded.
+func Checked(
+	t *engine.Context, n *graph.Node, p *Port, check func(v any) error, next func(*engine.Rec),
+) func(*engine.Rec) {
+	return func(r *engine.Rec) {
+		if err := check(p.Value); err != nil {
+			t.Fail("decode", n, r, err)
+			return
+		}
+		next(r)
+	}
+}
+
 // Taking returns the Receiver that passes all records to take.
 //
 //go:noinline
