@@ -134,9 +134,9 @@ cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: S
 	@.ci/tools java javac mvn initdb mariadbd
 	@cd integration && go test -tags cdc -vet=off -count 1 -timeout 1h -v ./cdc -seed $(SEED) $(ARGS)
 
-sink: ## the SQL sink on PostgreSQL, while instances and the database are killed or frozen: ROUNDS=10 SEED=1
-	@.ci/tools java javac mvn initdb
-	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./sqlsink -rounds $(ROUNDS) -seed $(SEED)
+sink: ## the SQL sink on PostgreSQL, MariaDB and SQLite, and behind pgbouncer; also while instances and the database are killed or frozen: ROUNDS=10 SEED=1
+	@.ci/tools java javac mvn initdb mariadbd pgbouncer cc
+	@cd integration && go test -tags sink -vet=off -count 1 -timeout 1h -v ./sqlsink -rounds $(ROUNDS) -seed $(SEED) $(ARGS)
 
 reconcile: ## reconcile finds planted faults in 3 million records, and a wrong function against PostgreSQL; 200 random topologies
 	@.ci/tools java javac mvn initdb

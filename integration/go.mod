@@ -7,10 +7,12 @@ replace github.com/kolkstreams/kolk => ../
 require (
 	github.com/IBM/sarama v1.47.0
 	github.com/dgraph-io/ristretto/v2 v2.2.0
+	github.com/go-sql-driver/mysql v1.11.0
 	github.com/google/go-cmp v0.7.0
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/kolkstreams/kolk v0.0.0-00010101000000-000000000000
 	github.com/kolkstreams/kolk/examples v0.0.0-00010101000000-000000000000
+	github.com/mattn/go-sqlite3 v1.14.55
 	github.com/twmb/avro v1.9.1
 	github.com/twmb/franz-go v1.22.4
 	github.com/twmb/franz-go/pkg/kadm v1.20.1
@@ -23,6 +25,7 @@ require (
 )
 
 require (
+	filippo.io/edwards25519 v1.2.0 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/bufbuild/protocompile v0.14.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect

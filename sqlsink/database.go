@@ -6,154 +6,149 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/internal/engine"
 )
 
 // The sink's own statements have no placeholders, because those differ between drivers. Their
 // values are numbers, and names that have been checked.
 
-const columns = "(sink VARCHAR(100) NOT NULL, topic VARCHAR(249) NOT NULL, topic_partition INTEGER NOT NULL, " +
-	"topic_id VARCHAR(32) NOT NULL, next_offset BIGINT NOT NULL, PRIMARY KEY (sink, topic, topic_partition))"
+const (
+	columns = "(sink VARCHAR(100) NOT NULL, topic VARCHAR(249) NOT NULL, topic_partition INTEGER NOT NULL, " +
+		"topic_id VARCHAR(32) NOT NULL, next_offset BIGINT NOT NULL, PRIMARY KEY (sink, topic, topic_partition))"
+	// mysqlOptions replace defaults that may lack transactions, and that ignore the case of letters.
+	mysqlOptions = " ENGINE = InnoDB CHARACTER SET ascii COLLATE ascii_bin"
+)
 
-// position is a row of the table of offsets.
+// position is how far a partition is written.
 type position struct {
 	topicID string
 	next    int64
 }
 
+// row is a row of the table of offsets. Its names may differ in case from those asked for.
+type row struct {
+	position
+	sink, topic string
+}
+
 var topicID = regexp.MustCompile(`^[0-9a-f]*$`)
 
-func (p *partition) where() string {
-	return fmt.Sprintf("WHERE sink = '%s' AND topic = '%s' AND topic_partition = %d", p.name, p.topic, p.index)
+func (m *member) whereSink() string {
+	return fmt.Sprintf("WHERE sink = '%s' AND topic = '%s'", m.name, m.topic)
+}
+
+func (m *member) where(index int32) string {
+	return fmt.Sprintf("%s AND topic_partition = %d", m.whereSink(), index)
 }
 
 // move returns the statement that sets the position, unless somebody else has moved it.
-func (p *partition) move(to position) string {
+func (p *partition) move(from, to position) string {
 	return fmt.Sprintf("UPDATE %s SET topic_id = '%s', next_offset = %d %s AND topic_id = '%s' AND next_offset = %d",
-		p.table, to.topicID, to.next, p.where(), p.at.topicID, p.at.next)
+		p.table, to.topicID, to.next, p.where(p.index), from.topicID, from.next)
 }
 
-func (p *partition) withTurn(ctx context.Context, use func(context.Context) error) error {
-	select {
-	case p.turns <- struct{}{}:
-		defer func() { <-p.turns }()
-	case <-ctx.Done():
-		return ctx.Err()
+var errTimeout = errors.New("the database took longer than Config.Timeout")
+
+// withTurn limits how many use the database at a time, and for how long. Those that are alone wait
+// for each other. In SQLite all are: there a writer makes even readers fail.
+func (m *member) withTurn(ctx context.Context, isAlone bool, use func(context.Context) error) error {
+	queues := []chan struct{}{m.alone, m.turns}
+	if !isAlone && m.dialect() != sqlite {
+		queues = queues[1:]
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	for _, queue := range queues {
+		select {
+		case queue <- struct{}{}:
+			defer func() { <-queue }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, m.timeout, errTimeout)
 	defer cancel()
-	return use(ctx)
+	err := use(ctx)
+	if err != nil && context.Cause(ctx) == errTimeout {
+		return fmt.Errorf("%w, %v: %w", errTimeout, m.timeout, err)
+	}
+	return err
 }
 
-// load reads the position. A new partition begins at first.
-func (p *partition) load(ctx context.Context, first position) error {
-	read := func() error {
-		row := p.db.QueryRowContext(ctx, "SELECT topic_id, next_offset FROM "+p.table+" "+p.where())
-		return row.Scan(&p.at.topicID, &p.at.next)
+// read returns the row of a partition, or sql.ErrNoRows. It creates the table if that is missing.
+func (m *member) read(ctx context.Context, index int32) (row, error) {
+	m.findDialect(ctx)
+	r := row{sink: m.name, topic: m.topic}
+	names, to, options := "topic_id, next_offset", []any{&r.topicID, &r.next}, ""
+	if m.dialect() == mysql {
+		names, to, options = names+", sink, topic", append(to, &r.sink, &r.topic), mysqlOptions
 	}
-	// Another writer may be first to create or insert, so the next read decides.
+	read := func() error {
+		return m.db.QueryRowContext(ctx, "SELECT "+names+" FROM "+m.table+" "+m.where(index)).Scan(to...)
+	}
+	// Another writer may be first to create it, so the next read decides.
 	err := read()
-	if err != nil && !errors.Is(err, sql.ErrNoRows) && p.db.PingContext(ctx) == nil {
-		_, refusal := p.db.ExecContext(ctx, "CREATE TABLE "+p.table+" "+columns)
+	if err != nil && !errors.Is(err, sql.ErrNoRows) && m.db.PingContext(ctx) == nil {
+		_, refusal := m.db.ExecContext(ctx, "CREATE TABLE "+m.table+" "+columns+options)
 		if err = read(); err != nil && refusal != nil {
 			err = fmt.Errorf("%w; create the table: %w", err, refusal)
 		}
 	}
-	if errors.Is(err, sql.ErrNoRows) {
+	if err == nil && !topicID.MatchString(r.topicID) {
+		err = fmt.Errorf("topic_id is %q instead of hexadecimal digits", r.topicID)
+	}
+	return r, err
+}
+
+// load reads the partition's row. A new partition begins at first.
+func (p *partition) load(ctx context.Context, first position) (r row, isNew bool, err error) {
+	r, err = p.read(ctx, p.index)
+	if isNew = errors.Is(err, sql.ErrNoRows); isNew {
 		_, refusal := p.db.ExecContext(ctx, fmt.Sprintf(
 			"INSERT INTO %s (sink, topic, topic_partition, topic_id, next_offset) VALUES ('%s', '%s', %d, '%s', %d)",
 			p.table, p.name, p.topic, p.index, first.topicID, first.next))
-		if err = read(); err != nil && refusal != nil {
+		if r, err = p.read(ctx, p.index); err != nil && refusal != nil {
 			err = refusal
 		}
 	}
-	if err == nil && !topicID.MatchString(p.at.topicID) {
-		err = fmt.Errorf("topic_id is %q instead of hexadecimal digits", p.at.topicID)
-	}
 	if err != nil {
-		return fmt.Errorf("read the offset from table %s: %w", p.table, err)
+		return r, false, fmt.Errorf("read the offset from table %s: %w", p.table, err)
 	}
-	if !p.knowsDialect {
-		var version string
-		err := p.db.QueryRowContext(ctx, "SELECT version()").Scan(&version) // not every database has it
-		p.knowsDialect, p.isPostgres = err == nil, strings.HasPrefix(version, "PostgreSQL")
-	}
-	return nil
+	return r, isNew, p.checkOffsetsTable(ctx)
 }
 
-// write commits records. Drivers do not tell a bad row from an outage or a slow batch. So a batch
-// that fails is halved until one record is left, and a database that still answers has refused it.
-func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
-	to, isLocked := position{p.at.topicID, records[len(records)-1].Offset + 1}, false
-	err := p.withTurn(ctx, func(ctx context.Context) error {
-		tx, err := p.db.BeginTx(ctx, nil)
-		if err != nil {
-			return err
-		}
-		defer tx.Rollback()
-		if err := p.lock(ctx, tx, to); err != nil {
-			return fmt.Errorf("update the offset in table %s: %w", p.table, err)
-		}
-		isLocked = true
-		for _, r := range records {
-			if err := p.execute(ctx, tx, r); err != nil {
-				return err
-			}
-		}
-		return tx.Commit()
-	})
-	switch {
-	case err == nil:
-		p.at, p.limit = to, min(p.limit+p.limit/4+1, maxBatch)
-		return nil
-	case engine.IsOutage(err):
-		return problem{err, "check the schema registry; the sink keeps trying"}
-	case !isLocked || p.withTurn(ctx, p.db.PingContext) != nil:
-		return err
-	case len(records) > 1:
-		p.limit = len(records) / 2
-		return fmt.Errorf("%w: %w", errAgain, err)
-	}
-	return problem{fmt.Errorf("the record at offset %d cannot be written, and later ones wait: %w", to.next-1, err),
-		"correct the table or the sink, which keeps trying; to leave this record out, run: " + p.move(to)}
-}
+var errFenced = errors.New("another writer may have moved it")
 
 // lock moves the offset before any row is written. Of two writers, the second waits here, and then
 // finds that it is fenced.
-func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
-	if p.isPostgres { // the context of a frozen process does not end
-		limit := fmt.Sprint("SET LOCAL idle_in_transaction_session_timeout = ", p.timeout.Milliseconds())
-		if _, err := tx.ExecContext(ctx, limit); err != nil {
-			return err
+//
+// A writer that is alone first locks the offsets of all partitions. Every transaction of the sink
+// begins with one of them, so none runs beside it, in any process.
+func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position, isAlone bool) error {
+	var first []string
+	if p.dialect() == postgres { // the context of a frozen process does not end
+		first = append(first, fmt.Sprint("SET LOCAL idle_in_transaction_session_timeout = ", p.timeout.Milliseconds()))
+	}
+	if isAlone && (p.dialect() == postgres || p.dialect() == mysql) {
+		first = append(first,
+			"SELECT topic_partition FROM "+p.table+" "+p.whereSink()+" ORDER BY topic_partition FOR UPDATE")
+	}
+	for _, statement := range first {
+		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			return fmt.Errorf("lock the offsets in table %s: %w", p.table, err)
 		}
 	}
-	result, err := tx.ExecContext(ctx, p.move(to))
-	if err != nil {
-		return err
-	}
-	n, err := result.RowsAffected()
-	if err == nil && n != 1 {
-		err = fmt.Errorf("%d rows have offset %d: another writer may have moved it", n, p.at.next)
-	}
-	return err
+	return p.update(ctx, tx, p.at, to)
 }
 
-func (p *partition) execute(ctx context.Context, tx *sql.Tx, r *kgo.Record) (err error) {
-	if r.Attrs.IsControl() {
-		return nil
+func (p *partition) update(ctx context.Context, tx *sql.Tx, from, to position) error {
+	var n int64
+	result, err := tx.ExecContext(ctx, p.move(from, to))
+	if err == nil {
+		n, err = result.RowsAffected()
 	}
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("panic: %v", v)
-		}
-	}()
-	query, args, err := p.statement(r)
-	if err == nil && args != nil {
-		_, err = tx.ExecContext(ctx, query, args...)
+	if err == nil && n != 1 {
+		err = fmt.Errorf("%d rows have offset %d: %w", n, from.next, errFenced)
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("update the offset in table %s: %w", p.table, err)
+	}
+	return nil
 }

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
 
@@ -33,16 +37,28 @@ type member struct {
 	cfg      instance.Config
 	mayWrite func() bool
 	turns    chan struct{} // has an element for each use of the database
+	alone    chan struct{} // has an element for a use that others wait for
 
-	mu      sync.Mutex
-	notices map[int32]notice.Notice // by partition, or ofGroup
+	knownDialect   atomic.Int32
+	isTableChecked atomic.Bool
+	conflicts      conflicts
+	owned          owned
+
+	mu       sync.Mutex
+	subjects map[concern]string // of the notices
+}
+
+// concern is a kind of problem in a partition, or in ofGroup. That of a wait has no name.
+type concern struct {
+	index int32
+	name  string
 }
 
 const ofGroup = -1
 
 func newMember(s *Sink, cfg instance.Config, mayWrite func() bool) *member {
 	return &member{Sink: s, cfg: cfg, mayWrite: mayWrite, turns: make(chan struct{}, maxTransactions),
-		notices: make(map[int32]notice.Notice)}
+		alone: make(chan struct{}, 1), owned: owned{all: make(map[int32]*progress)}, subjects: make(map[concern]string)}
 }
 
 func (m *member) groupName() string { return m.cfg.Application + "-sqlsink-" + m.name }
@@ -70,7 +86,7 @@ func (m *member) serve(ctx context.Context) error {
 	assign := func(_ context.Context, group *kgo.Client, assigned map[string][]int32) {
 		for _, index := range assigned[m.topic] {
 			if stops[index] == nil {
-				stops[index] = (&partition{member: m, group: group, index: index, limit: maxBatch}).start(ctx)
+				stops[index] = newPartition(m, group, index).start(ctx)
 			}
 		}
 	}
@@ -91,9 +107,12 @@ func (m *member) serve(ctx context.Context) error {
 	}
 	defer group.Close()
 	group.PauseFetchTopics(m.topic) // each partition has a client, so that it can wait alone
+	defer m.end(concern{ofGroup, "databases"})
+	defer repeat(ctx, group, m.measure, (&comparison{member: m}).run)()
 	var first kadm.TopicID
 	for groupErr := error(nil); ctx.Err() == nil && m.mayWrite(); {
-		id, err := m.topicID(ctx, group)
+		topic, err := m.describe(ctx, group)
+		id := kadm.TopicID(topic.TopicID)
 		if err == nil && first != (kadm.TopicID{}) && id != first || ctx.Err() != nil {
 			break
 		}
@@ -110,20 +129,37 @@ func (m *member) serve(ctx context.Context) error {
 	return nil
 }
 
-// topicID asks a broker, because the client's cache may have a deleted topic.
-func (m *member) topicID(ctx context.Context, cl *kgo.Client) (id kadm.TopicID, err error) {
+// repeat calls each check now and then, until stop. One that waits does not hold up the others.
+func repeat(ctx context.Context, cl *kgo.Client, checks ...func(context.Context, *kgo.Client)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var all sync.WaitGroup
+	for _, check := range checks {
+		all.Go(func() {
+			for retry.Sleep(ctx, checkEvery) {
+				check(ctx, cl)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		all.Wait()
+	}
+}
+
+// describe asks a broker, because the client's cache may have a deleted topic.
+func (m *member) describe(ctx context.Context, cl *kgo.Client) (t kmsg.MetadataResponseTopic, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*checkEvery)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &m.topic}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return id, err
+		return t, err
 	}
 	if len(resp.Topics) != 1 {
-		return id, kerr.UnknownTopicOrPartition
+		return t, kerr.UnknownTopicOrPartition
 	}
-	return resp.Topics[0].TopicID, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	return resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
 // problem is an error with its remedy. Other errors are those of the database.
@@ -140,28 +176,49 @@ func (m *member) ofKafka(err error) error {
 		"check the brokers, that the topic exists, and the ACL READ on it and on group " + m.groupName()}
 }
 
-// report sets or ends the notice of a partition. All that wait for the database share one.
+// report sets or ends the notice of a partition's wait. All that wait for the database share one.
 func (m *member) report(index int32, err error) {
-	n := notice.Notice{Kind: notice.Sink}
-	if p, ok := errors.AsType[problem](err); ok {
-		n.Subject, n.Problem, n.Remedy = fmt.Sprintf("sink %s: %s/%d", m.name, m.topic, index), p.Error(), p.remedy
-	} else if err != nil {
-		n.Subject, n.Problem = "sink "+m.name+": database", "the sink waits: "+err.Error()
-		n.Remedy = "check the database, and its locks and grants on " + m.table + "; the sink keeps trying"
+	c := concern{index: index}
+	switch p, isProblem := errors.AsType[problem](err); {
+	case err == nil:
+		m.end(c)
+	case !isProblem:
+		m.set(c, ": database", notice.Sink, "the sink waits: "+err.Error(), m.databaseRemedy(err))
+	case index == ofGroup:
+		m.set(c, "", notice.Sink, p.Error(), p.remedy)
+	default:
+		m.set(c, fmt.Sprintf(": %s/%d", m.topic, index), notice.Sink, p.Error(), p.remedy)
 	}
-	if index == ofGroup && err != nil {
-		n.Subject = "sink " + m.name
-	}
+}
+
+// warn sets the notice of a concern, or ends it if there is no problem. Partitions share it.
+func (m *member) warn(c concern, kind notice.Kind, problem, remedy string) {
+	m.set(c, ": "+c.name, kind, problem, remedy)
+}
+
+func (m *member) end(c concern) { m.set(c, "", notice.Sink, "", "") }
+
+// endAll ends the notices of a partition.
+func (m *member) endAll(index int32) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	old := m.notices[index].Subject
-	if m.notices[index] = n; err != nil {
-		m.cfg.Observer.Notice(n)
-	}
-	for _, other := range m.notices {
-		if old == "" || other.Subject == old {
-			return
+	all := slices.Collect(maps.Keys(m.subjects))
+	m.mu.Unlock()
+	for _, c := range all {
+		if c.index == index {
+			m.end(c)
 		}
 	}
-	m.cfg.Observer.Notice(notice.End(old))
+}
+
+func (m *member) set(c concern, where string, kind notice.Kind, problem, remedy string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old, node := m.subjects[c], report.SinkState{Name: m.name}.Node()
+	if delete(m.subjects, c); problem != "" {
+		m.subjects[c] = node + where
+		m.cfg.Observer.Notice(notice.Notice{Kind: kind, Subject: node + where, Problem: problem, Remedy: remedy, Node: node})
+	}
+	if old != "" && !slices.Contains(slices.Collect(maps.Values(m.subjects)), old) {
+		m.cfg.Observer.Notice(notice.End(old))
+	}
 }

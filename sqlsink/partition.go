@@ -2,34 +2,50 @@ package sqlsink
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
-
-// maxBatch is the most records in one transaction.
-const maxBatch = 512
 
 // partition copies one partition. After any error it begins again with what the database says. That
 // also settles a commit whose outcome is unknown.
 type partition struct {
 	*member
-	group *kgo.Client
-	index int32
+	group    *kgo.Client
+	index    int32
+	progress *progress
 
-	at        position // as last read or written
-	limit     int      // of records in a transaction
-	failures  int      // at this position
-	published time.Time
+	at          position // as last read or written
+	limit       int      // of records in a transaction
+	probes      map[string]probe
+	publishedAt time.Time
 
-	knowsDialect, isPostgres bool
+	failures  int // at this position
+	succeeded time.Time
+	setbacks  []time.Time // the first failures after successes
+	lastError error
+
+	storedName              string            // the name of the sink in its row
+	expected                map[position]bool // where the offset may go without a rival
+	moves                   int               // by rivals
+	movedAt, foreignMovedAt time.Time
+
+	gap         gap
+	emptyUntil  int64 // compaction has left no record between the position and this offset
+	retention   int64 // delete.retention.ms
+	retentionAt time.Time
+}
+
+func newPartition(m *member, group *kgo.Client, index int32) *partition {
+	return &partition{member: m, group: group, index: index, progress: &progress{started: time.Now()}, limit: maxBatch,
+		probes: make(map[string]probe), succeeded: time.Now(), expected: make(map[position]bool)}
 }
 
 // errAgain says to begin again at once.
@@ -38,24 +54,52 @@ var errAgain = errors.New("the offset must be read again")
 func (p *partition) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
+	p.owned.set(p.index, p.progress)
 	go func() {
 		defer close(done)
-		defer p.report(p.index, nil)
+		defer p.owned.set(p.index, nil)
+		defer p.endAll(p.index)
 		for err := p.follow(ctx); ctx.Err() == nil; err = p.follow(ctx) {
 			p.cfg.Log.Debug("a SQL sink begins again", "sink", p.name, "partition", p.index, "error", err)
-			if errors.Is(err, errAgain) {
-				continue
+			if err != errAgain { // somebody has moved the offset of an idle partition
+				p.progress.retry()
 			}
-			if p.failures++; p.failures > 1 { // the first may be a deadlock, or a stale connection
-				p.report(p.index, err)
+			if !errors.Is(err, errAgain) {
+				p.fail(err)
+				retry.Sleep(ctx, min(50*time.Millisecond<<min(p.failures, 10), checkEvery))
 			}
-			retry.Sleep(ctx, min(50*time.Millisecond<<min(p.failures, 10), checkEvery))
 		}
 	}()
 	return func() {
 		cancel()
 		<-done
 	}
+}
+
+// A partition with maxSetbacks within setbacksWithin crawls, although it does not stand still.
+const maxSetbacks, setbacksWithin = 5, 5 * time.Minute
+
+// fail reports an error, unless it is the first and has come quickly, as from a stale connection.
+func (p *partition) fail(err error) {
+	_, isProblem := errors.AsType[problem](err)
+	if p.failures++; p.failures == 1 && !isProblem && !errors.Is(err, errFenced) {
+		p.setbacks, p.lastError = append(p.setbacks, time.Now()), err
+	}
+	if p.failures > 1 || time.Since(p.succeeded) > 2*checkEvery {
+		p.report(p.index, err)
+	}
+}
+
+// succeed ends the notice of a wait, unless transactions keep failing.
+func (p *partition) succeed() {
+	p.failures, p.succeeded = 0, time.Now()
+	p.setbacks = slices.DeleteFunc(p.setbacks, func(at time.Time) bool { return time.Since(at) > setbacksWithin })
+	var err error
+	if n := len(p.setbacks); n >= maxSetbacks {
+		err = problem{fmt.Errorf("the sink goes on, but has failed %d times in %v, last with: %w", n, setbacksWithin,
+			p.lastError), p.databaseRemedy(p.lastError)}
+	}
+	p.report(p.index, err)
 }
 
 // follow copies records until something fails.
@@ -75,7 +119,12 @@ func (p *partition) follow(ctx context.Context) error {
 	}
 	cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{p.topic: {p.index: kgo.NewOffset().At(p.at.next)}})
 	for {
-		p.publish(ctx, cl)
+		if time.Since(p.publishedAt) >= checkEvery {
+			p.publish(ctx, cl)
+			p.reportGap()
+			p.reportRival()
+		}
+		end := p.progress.lastEnd()
 		records, err := p.poll(ctx, cl)
 		for !p.mayWrite() && ctx.Err() == nil { // the records may be those of another version
 			retry.Sleep(ctx, time.Second)
@@ -83,32 +132,19 @@ func (p *partition) follow(ctx context.Context) error {
 		if was := p.at; err == nil && len(records) == 0 {
 			if err = p.locate(ctx, cl); err == nil && p.at != was {
 				err = errAgain
+			} else if err == nil {
+				p.checkTail(ctx, cl, end)
 			}
 		} else if err == nil {
-			err = p.write(ctx, records)
+			if err = p.checkGaps(ctx, cl, records); err == nil {
+				err = p.write(ctx, records)
+			}
 		}
 		if err != nil {
 			return err
 		}
-		p.failures = 0
-		p.report(p.index, nil)
+		p.succeed()
 	}
-}
-
-// publish copies the offset to the group now and then, for tools that watch lag. The group's client
-// commits only what it has fetched itself.
-func (p *partition) publish(ctx context.Context, cl *kgo.Client) {
-	if time.Since(p.published) < checkEvery {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	req, t := kmsg.NewPtrOffsetCommitRequest(), kmsg.OffsetCommitRequestTopic{Topic: p.topic}
-	_, _ = hex.Decode(t.TopicID[:], []byte(p.at.topicID)) // locate has compared it with the real one
-	t.Partitions = []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.index, Offset: p.at.next, LeaderEpoch: -1}}
-	req.Group, req.Topics, p.published = p.groupName(), append(req.Topics, t), time.Now()
-	req.MemberID, req.Generation = p.group.GroupMetadata()
-	_, _ = req.RequestWith(ctx, cl) // the next one makes up for a failure
 }
 
 func (p *partition) poll(ctx context.Context, cl *kgo.Client) (_ []*kgo.Record, err error) {
@@ -134,31 +170,52 @@ func idText(id [16]byte) string { return fmt.Sprintf("%x", id) }
 
 // locate reads the position, and checks that the topic still has it.
 func (p *partition) locate(ctx context.Context, cl *kgo.Client) error {
-	id, err := p.topicID(ctx, cl)
+	topic, err := p.describe(ctx, cl)
 	if err != nil {
 		return p.ofKafka(err)
 	}
 	// In this order, the progress of another writer cannot look like a fault.
-	first := position{topicID: idText(id)}
+	first, before := position{topicID: idText(topic.TopicID)}, p.at
 	if first.next, err = p.list(ctx, cl, cluster.First); err != nil {
 		return err
 	}
-	if err := p.withTurn(ctx, func(ctx context.Context) error { return p.load(ctx, first) }); err != nil {
+	var r row
+	var isNew bool
+	if err := p.withTurn(ctx, false, func(ctx context.Context) (err error) {
+		r, isNew, err = p.load(ctx, first)
+		return err
+	}); err != nil {
 		return err
 	}
+	if p.at, p.storedName = r.position, r.sink; r.topicID != first.topicID || r.topic != p.topic {
+		p.progress.reset(first.next, time.Time{})
+		return p.foreign(r, before, first)
+	}
+	switch {
+	case isNew || r.next == 0: // no row is written yet that a tombstone could delete
+		p.emptyUntil, p.gap = 0, gap{}
+		p.progress.reset(r.next, time.Now())
+	case before.topicID != r.topicID || before.next > r.next:
+		p.emptyUntil = 0
+		p.progress.reset(r.next, p.inherit(ctx))
+	case before.next < r.next:
+		p.progress.move(r.next, 0)
+		p.countMove(ctx, cl, before)
+	}
+	p.reportGap()
+	p.reportRival()
 	end, err := p.list(ctx, cl, cluster.Written)
 	switch {
 	case err != nil:
 		return err
-	case p.at.topicID != first.topicID:
-		return problem{errors.New("the topic was created again, or is on another cluster, so its offset does not hold"),
-			"to write the topic from its beginning, run: " + p.move(first)}
 	case p.at.next < first.next:
+		p.expected[first] = true
 		return problem{fmt.Errorf("offsets %d to %d were deleted before they were written", p.at.next, first.next-1),
-			"raise retention.ms; to go on without these records, run: " + p.move(first)}
+			"raise retention.ms; to go on without these records, run: " + p.move(p.at, first)}
 	case p.at.next > end:
 		return problem{fmt.Errorf("the database is at offset %d, but the partition ends at %d", p.at.next, end),
-			"check whether the brokers have lost records; to go on from the end, run: " + p.move(position{first.topicID, end})}
+			"check whether the brokers have lost records; to go on from the end, run: " +
+				p.move(p.at, position{first.topicID, end})}
 	}
 	return nil
 }

@@ -2,7 +2,7 @@
 //
 // Rows and offsets are written in one transaction of the database. It moves the offset only from
 // the value that its writer has read, which fences zombies. Records of aborted Kafka transactions
-// are not read. See docs/sql-sink.md.
+// are not read. It is tested on PostgreSQL, MariaDB and SQLite. See docs/sql-sink.md.
 package sqlsink
 
 import (
@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
@@ -29,7 +30,8 @@ import (
 // called again for a record.
 type Config[K comparable, V any] struct {
 	// Name identifies the sink's offsets in the database. It is required. Under another name, the
-	// topic is written again from its beginning.
+	// topic is written again from its beginning. Sinks of one topic need different names, unless they
+	// write the same table.
 	Name string
 
 	// Statement is executed for each record, with the placeholders of your driver. It is required.
@@ -55,6 +57,7 @@ type Sink struct {
 	db                 *sql.DB
 	name, topic, table string
 	timeout            time.Duration
+	takesTombstones    bool
 	statement          func(*kgo.Record) (query string, args []any, err error)
 }
 
@@ -83,6 +86,8 @@ func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
+	_, _, err := t.Decode(new(kgo.Record))
+	s.takesTombstones = c.Delete != "" || err == nil
 	return s, nil
 }
 
@@ -110,15 +115,25 @@ func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string,
 
 // Attach makes the sink run as long as app.Run does, with the brokers and the log of app. Call it
 // before Run, as in cli.Service.Setup. Problems become notices of app.Health, and never end the
-// App.
+// App. The App's metrics and its page include the sink. A second sink of the same name and topic
+// gets a notice, and does not run.
 //
 // The sink writes nothing under the verb dev, nor in a dual run before its cut-over.
 func (s *Sink) Attach(app *kolk.App) {
 	inside := host.Of(app)
-	inside.Beside = append(inside.Beside, newMember(s, inside.Settings(), func() bool {
+	m := newMember(s, inside.Settings(), func() bool {
 		in := inside.Instance()
 		return in != nil && in.Pauses().OwnsOutputs()
-	}).run)
+	})
+	for _, other := range inside.Snapshot().Sinks {
+		if other.Name == s.name && other.Topic == s.topic { // their group would divide the partitions
+			m.warn(concern{ofGroup, "attached twice"}, notice.SinkRows,
+				"two sinks of topic "+s.topic+" have this name, and only the first runs", "give the second its own Config.Name")
+			return
+		}
+	}
+	m.cfg.Observer.Sink(m.state)
+	inside.Beside = append(inside.Beside, m.run)
 }
 
 // Run runs the sink without an App until ctx ends. Of c it uses Application, Brokers, Kafka, Rack,

@@ -293,3 +293,46 @@ tests:
             exp_annotations:
               summary: shop has been paused for an hour
               runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkpaused
+
+  - name: one sink stands still, one crawls, one leaves all out, and one has a rival
+    interval: 1m
+    input_series:
+      - series: kolk_sink_lag_seconds{application="shop",instance="a",sink="stuck",topic="out",partition="0"}
+        values: 0+60x30
+      - series: kolk_sink_rows_total{application="shop",instance="a",sink="stuck",topic="out",partition="0"}
+        values: 7x30
+      - series: kolk_sink_lag_seconds{application="shop",instance="a",sink="slow",topic="out",partition="0"}
+        values: 600x30
+      - series: kolk_sink_rows_total{application="shop",instance="a",sink="slow",topic="out",partition="0"}
+        values: 0+70x30
+      - series: kolk_sink_lag_seconds{application="shop",instance="a",sink="filter",topic="out",partition="0"}
+        values: 5x30
+      - series: kolk_sink_rows_total{application="shop",instance="a",sink="filter",topic="out",partition="0"}
+        values: 0x30
+      - series: kolk_sink_notices{application="shop",instance="a",sink="filter"}
+        values: 0 1 1 0x27
+      - series: kolk_sink_notices{application="shop",instance="a",sink="shared"}
+        values: 1x30
+    alert_rule_test:
+      - {alertname: KolkSinkStuck, eval_time: 5m, exp_alerts: []}
+      - alertname: KolkSinkStuck
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {application: shop, instance: a, sink: stuck, topic: out, partition: "0", severity: critical}
+            exp_annotations:
+              summary: sink stuck of shop writes no records of out/0, though there are some
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinkstuck
+      - alertname: KolkSinkLate
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {application: shop, sink: slow, severity: warning}
+            exp_annotations:
+              summary: sink slow of shop is 10m 0s behind
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinklate
+      - alertname: KolkSinkNotice
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {application: shop, sink: shared, severity: warning}
+            exp_annotations:
+              summary: sink shared of shop waits, or its table may be wrong
+              runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinknotice

@@ -148,6 +148,34 @@ groups:
           summary: "{{ $labels.application }} on {{ $labels.instance }} loses its tasks again and again"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkevicted
 
+      - alert: KolkSinkStuck
+        # A sink that leaves all its records out writes no rows, but they do not wait.
+        expr: kolk_sink_lag_seconds > 60 and rate(kolk_sink_rows_total[5m]) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "sink {{ $labels.sink }} of {{ $labels.application }} writes no records of {{ $labels.topic }}/{{ $labels.partition }}, though there are some"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinkstuck
+
+      - alert: KolkSinkLate
+        expr: max by (application, sink) (kolk_sink_lag_seconds) > 300
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "sink {{ $labels.sink }} of {{ $labels.application }} is {{ $value | humanizeDuration }} behind"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinklate
+
+      - alert: KolkSinkNotice
+        expr: max by (application, sink) (kolk_sink_notices) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "sink {{ $labels.sink }} of {{ $labels.application }} waits, or its table may be wrong"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolksinknotice
+
       - alert: KolkNotice
         expr: kolk_notices > 0
         for: 15m

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -18,21 +19,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/integration/postgres"
-	"github.com/kolkstreams/kolk/sqlsink"
 )
 
 func TestSink(t *testing.T) {
 	t.Parallel()
-	server := postgres.Start(t)
-	var cases sync.WaitGroup // they mostly wait, so all run at once
-	for name, run := range map[string]func(*world){
-		"aborted records and tombstones": abortedAndDeleted, "poison records": poison, "unknown commits": unknownCommits,
-		"two writers": twoWriters, "retention": retention, "a topic grows and is created again": changedTopic,
-	} {
-		cases.Go(func() { t.Run(name, func(t *testing.T) { run(newWorld(t, server, 1)) }) })
-	}
-	cases.Wait()
+	onEach(t, func(t *testing.T, s server) {
+		all := map[string]func(*world){
+			"aborted records and tombstones": abortedAndDeleted, "poison records": poison, "bad values": badValues,
+			"two writers": twoWriters, "retention": retention, "a topic grows and is created again": changedTopic,
+			"a locked table": lockedTable, "a missing table": missingTable, "deadlocks": deadlocks, "a crawl": crawl,
+			"a rival": rival, "a rival of another cluster": rivalOfAnotherCluster, "two databases": twoDatabases,
+			"metrics and page": figures,
+		}
+		maps.Copy(all, s.cases)
+		var cases sync.WaitGroup // they mostly wait, so all run at once
+		for name, run := range all {
+			cases.Go(func() { t.Run(name, func(t *testing.T) { run(newWorld(t, s, 1)) }) })
+		}
+		cases.Wait()
+	})
 }
 
 func abortedAndDeleted(w *world) {
@@ -46,13 +51,25 @@ func abortedAndDeleted(w *world) {
 	app, stop := w.start(c)
 	w.notice(app, "no Config.Delete")
 	stop()
-	c.Delete, c.DeleteArgs = "DELETE FROM rows WHERE k = $1", func(k string) []any { return []any{k} }
-	w.start(c)
+	c.Delete, c.DeleteArgs = "DELETE FROM copies WHERE k = $1", func(k string) []any { return []any{k} }
+	_, stop = w.start(c)
 	w.hasRows("b=it's; -- d=")
 	w.await("9", func() string { // the group has no lag, although a marker is last
 		offsets, _ := w.admin.FetchOffsets(w.Context(), w.name+"-sqlsink-rows")
 		return fmt.Sprint(offsets[w.out][0].At)
 	})
+
+	// Nothing says any more how long the sink was behind, but aborted records are no compaction.
+	stop()
+	w.ok(must(w.admin.DeleteGroup(w.Context(), w.name+"-sqlsink-rows")).Err)
+	for i, pair := range []string{"e=aborted", "f=6"} {
+		w.ok(cl.BeginTransaction())
+		w.ok(cl.ProduceSync(w.Context(), w.records(0, pair)...).FirstErr())
+		w.ok(cl.EndTransaction(w.Context(), i == 1))
+	}
+	app, _ = w.start(c)
+	w.hasRows("b=it's; -- d= f=6")
+	w.isQuiet(app, "deletes")
 }
 
 func poison(w *world) {
@@ -71,7 +88,7 @@ func poison(w *world) {
 	w.exec(w.notice(app, "offset 5 cannot be written, and later ones wait: panic"))
 	w.notice(app, "offset 6")
 	w.exec(skip) // has no effect any more
-	w.exec("ALTER TABLE rows DROP CONSTRAINT rows_v_check")
+	w.exec(w.mend)
 	w.hasRows("a=1 c=3 e=5 g=bad h=8")
 	w.recovers(app)
 }
@@ -111,7 +128,7 @@ func unknownCommits(w *world) {
 
 // Both writers own the partition all the time, as a zombie does for a moment.
 func twoWriters(w *world) {
-	sink := must(sqlsink.New(w.db, topic(w.out), inserts()))
+	sink := w.sink(inserts())
 	for _, group := range []string{"-a", "-b"} {
 		c := w.config
 		c.Application += group
@@ -119,7 +136,7 @@ func twoWriters(w *world) {
 	}
 	for i := 1; i <= 30; i++ {
 		w.ok(w.client.ProduceSync(w.Context(), w.records(0, fmt.Sprint("k=", i))...).FirstErr())
-		w.selects(fmt.Sprint(i, i), "SELECT count(*) || ' ' || count(DISTINCT v) FROM rows")
+		w.selects(fmt.Sprint(i, i), "SELECT count(*), count(DISTINCT v) FROM copies")
 	}
 }
 

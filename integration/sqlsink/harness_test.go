@@ -19,7 +19,6 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/integration/postgres"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/sqlsink"
@@ -28,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "instance" {
-		panic(runInstance(os.Args[2], os.Args[3], os.Args[4], os.Args[5]))
+		panic(runInstance(os.Args[2], os.Args[3], os.Args[4], os.Args[5], os.Args[6]))
 	}
 	kafka.Main(m)
 }
@@ -48,7 +47,7 @@ func topic(name string) topology.Topic[string, string] {
 
 // inserts writes to a table without a unique key.
 func inserts() sqlsink.Config[string, string] {
-	return sqlsink.Config[string, string]{Name: "rows", Statement: "INSERT INTO rows (k, v) VALUES ($1, $2)",
+	return sqlsink.Config[string, string]{Name: "rows", Statement: "INSERT INTO copies (k, v) VALUES ($1, $2)",
 		Args: func(r record) []any { return []any{r.Key, r.Value} }, Timeout: 3 * time.Second}
 }
 
@@ -60,9 +59,10 @@ func copier(c kolk.Config, from, to string) *kolk.App {
 	return must(kolk.New(must(b.Build()), c))
 }
 
-// world has a schema with the table "rows", and the topics in, out and other.
+// world has a schema with the table "copies", and the topics in, out and other.
 type world struct {
 	*testing.T
+	server
 	name, out, url string
 	config         kolk.Config
 	db             *sql.DB
@@ -70,18 +70,31 @@ type world struct {
 	admin          *kadm.Client
 }
 
-func newWorld(t *testing.T, server *postgres.Server, partitions int32) *world {
+func newWorld(t *testing.T, s server, partitions int32) *world {
 	c := kafka.Shared(t)
 	name := c.Name(t)
-	schema := "s" + name[len(name)-8:]
-	w := &world{T: t, name: name, out: name + ".out", url: server.URL() + "&search_path=" + schema,
+	w := &world{T: t, server: s, name: name, out: name + ".out",
 		client: c.Client(t), config: kolk.Config{Application: name, Brokers: c.Seeds(),
 			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))}}
-	w.admin, w.db = kadm.NewClient(w.client), must(sql.Open("pgx", w.url))
-	t.Cleanup(func() { w.db.Close() })
+	w.admin = kadm.NewClient(w.client)
 	w.ok(c.CreateTopics(t.Context(), partitions, name+".in", w.out, name+".other"))
-	w.exec("CREATE SCHEMA " + schema + "; CREATE TABLE rows (n serial, k text, v text CHECK (v <> 'bad'))")
+	w.useSchema("a")
 	return w
+}
+
+// useSchema makes w.db a new schema.
+func (w *world) useSchema(prefix string) {
+	w.url = w.newSchema(prefix + w.name[len(w.name)-8:])
+	w.db = w.open(w.url)
+	for _, statement := range w.create {
+		w.exec(statement)
+	}
+}
+
+func (w *world) open(url string) *sql.DB {
+	db := must(sql.Open(w.driver, url))
+	w.Cleanup(func() { db.Close() })
+	return db
 }
 
 func (w *world) ok(err error) {
@@ -110,10 +123,14 @@ func (w *world) background(run func(context.Context) error) (stop func()) {
 	return stop
 }
 
+func (w *world) sink(c sqlsink.Config[string, string]) *sqlsink.Sink {
+	return newSink(w.driver, w.db, w.out, c)
+}
+
 // start runs a sink beside an App that does not use its topic.
 func (w *world) start(c sqlsink.Config[string, string]) (app *kolk.App, stop func()) {
 	app = copier(w.config, w.name+".in", w.name+".other")
-	must(sqlsink.New(w.db, topic(w.out), c)).Attach(app)
+	w.sink(c).Attach(app)
 	return app, w.background(app.Run)
 }
 
@@ -132,8 +149,14 @@ func (w *world) records(partition int32, pairs ...string) (all []*kgo.Record) {
 
 // send uses a new client, which knows the topic as it is now.
 func (w *world) send(partition int32, pairs ...string) {
-	cl := kafka.Shared(w).Client(w, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	w.ok(cl.ProduceSync(w.Context(), w.records(partition, pairs...)...).FirstErr())
+	w.ok(w.newClient().ProduceSync(w.Context(), w.records(partition, pairs...)...).FirstErr())
+}
+
+func (w *world) newClient(opts ...kgo.Opt) *kgo.Client {
+	cl := must(kgo.NewClient(append(opts, kgo.SeedBrokers(w.config.Brokers...),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))...))
+	w.Cleanup(cl.Close)
+	return cl
 }
 
 func (w *world) await(want string, got func() string) {
@@ -148,35 +171,98 @@ func (w *world) await(want string, got func() string) {
 	}
 }
 
-func (w *world) selects(want, query string) {
-	w.Helper()
-	w.await(want, func() (s string) {
-		if err := w.db.QueryRow(query).Scan(&s); err != nil {
+// query returns the rows with spaces between them, or the error.
+func (w *world) query(query, betweenColumns string) string {
+	rows, err := w.db.Query(query)
+	if err != nil {
+		return err.Error()
+	}
+	defer rows.Close()
+	var all []string
+	for rows.Next() {
+		values := make([]string, len(must(rows.Columns())))
+		var to []any
+		for i := range values {
+			to = append(to, &values[i])
+		}
+		if err := rows.Scan(to...); err != nil {
 			return err.Error()
 		}
-		return s
-	})
+		all = append(all, strings.Join(values, betweenColumns))
+	}
+	if err := rows.Err(); err != nil {
+		return err.Error()
+	}
+	return strings.Join(all, " ")
+}
+
+func (w *world) selects(want, query string) {
+	w.Helper()
+	w.await(want, func() string { return w.query(query, " ") })
 }
 
 func (w *world) hasRows(want string) {
 	w.Helper()
-	w.selects(want, "SELECT string_agg(k || '=' || v, ' ' ORDER BY n) FROM rows")
+	w.await(want, func() string { return w.query("SELECT k, v FROM copies ORDER BY n", "=") })
 }
 
-// notice waits for a notice with these words, and returns the statement of its remedy.
-func (w *world) notice(app *kolk.App, words string) (statement string) {
+func (w *world) hasMembers(n int) {
+	w.Helper()
+	group := w.name + "-sqlsink-rows"
+	w.await(fmt.Sprint(n, " Stable"), func() string {
+		groups, _ := w.admin.DescribeGroups(w.Context(), group)
+		return fmt.Sprint(len(groups[group].Members), " ", groups[group].State)
+	})
+}
+
+// metric returns the values of a metric's series, with spaces between them.
+func metric(app *kolk.App, name string) string {
+	var values []any
+	for _, f := range app.Metrics().Families {
+		for _, s := range f.Series {
+			if f.Name == name {
+				values = append(values, s.Value)
+			}
+		}
+	}
+	return fmt.Sprint(values...)
+}
+
+func (w *world) measures(app *kolk.App, name, want string) {
+	w.Helper()
+	w.await(want, func() string { return metric(app, name) })
+}
+
+// awaitNotice waits for a notice with these words.
+func (w *world) awaitNotice(app *kolk.App, words string) (found kolk.Notice) {
 	w.Helper()
 	w.await(words, func() string {
 		notices := app.Health().Notices
-		for _, n := range notices {
-			if strings.Contains(n.Subject+": "+n.Problem, words) {
-				_, statement, _ = strings.Cut(n.Remedy, "run: ")
+		for _, found = range notices {
+			if strings.Contains(found.Subject+": "+found.Problem, words) {
 				return words
 			}
 		}
 		return fmt.Sprint(notices)
 	})
+	return found
+}
+
+// notice waits for a notice with these words, and returns the statement of its remedy.
+func (w *world) notice(app *kolk.App, words string) (statement string) {
+	w.Helper()
+	_, statement, _ = strings.Cut(w.awaitNotice(app, words).Remedy, "run: ")
 	return statement
+}
+
+// isQuiet fails if a notice has these words in its subject now.
+func (w *world) isQuiet(app *kolk.App, words string) {
+	w.Helper()
+	for _, n := range app.Health().Notices {
+		if strings.Contains(n.Subject, words) {
+			w.Errorf("there is the notice %q", n)
+		}
+	}
 }
 
 func (w *world) recovers(app *kolk.App) {

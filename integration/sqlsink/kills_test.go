@@ -22,8 +22,6 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/child"
-	"github.com/kolkstreams/kolk/integration/postgres"
-	"github.com/kolkstreams/kolk/sqlsink"
 )
 
 var (
@@ -32,7 +30,7 @@ var (
 )
 
 // runInstance is a child process. At its nth row it freezes, inside the transaction.
-func runInstance(brokers, name, url, nth string) error {
+func runInstance(brokers, name, driver, url, nth string) error {
 	slog.SetLogLoggerLevel(slog.LevelError)
 	var rows atomic.Int64
 	c := inserts()
@@ -44,13 +42,14 @@ func runInstance(brokers, name, url, nth string) error {
 		return []any{r.Key, r.Value}
 	}
 	app := copier(kolk.Config{Application: name, Brokers: []string{brokers}}, name+".in", name+".out")
-	must(sqlsink.New(must(sql.Open("pgx", url)), topic(name+".out"), c)).Attach(app)
+	newSink(driver, must(sql.Open(driver, url)), name+".out", c).Attach(app)
 	return app.Run(context.Background())
 }
 
 // frozen starts an instance, and waits until it freezes.
 func (w *world) frozen(nth int) *child.Process {
-	cmd := exec.Command(os.Args[0], "instance", strings.Join(w.config.Brokers, ","), w.name, w.url, fmt.Sprint(nth))
+	cmd := exec.Command(os.Args[0], "instance", strings.Join(w.config.Brokers, ","), w.name, w.driver, w.url,
+		fmt.Sprint(nth))
 	out := must(os.CreateTemp(w.TempDir(), ""))
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, os.Stderr
@@ -62,10 +61,13 @@ func (w *world) frozen(nth int) *child.Process {
 
 func TestEachRowOnceUnderKills(t *testing.T) {
 	t.Parallel()
-	server, random := postgres.Start(t), rand.New(rand.NewPCG(*seed, 0))
-	w := newWorld(t, server, 4)
+	onEach(t, eachRowOnce)
+}
+
+func eachRowOnce(t *testing.T, s server) {
+	w, random := newWorld(t, s, 4), rand.New(rand.NewPCG(*seed, 0))
 	app := copier(w.config, w.name+".in", w.out)
-	must(sqlsink.New(w.db, topic(w.out), inserts())).Attach(app)
+	w.sink(inserts()).Attach(app)
 	w.background(app.Run)
 	var sent atomic.Int64
 	stopFeeding := w.background(func(ctx context.Context) error {
@@ -85,28 +87,31 @@ func TestEachRowOnceUnderKills(t *testing.T) {
 		t.Helper()
 		n := sent.Load()
 		w.selects(fmt.Sprint(n, n),
-			fmt.Sprint("SELECT count(*) || ' ' || count(DISTINCT v) FROM rows WHERE v::int <= ", n))
+			fmt.Sprint("SELECT count(*), count(DISTINCT v) FROM copies WHERE CAST(v AS integer) <= ", n))
 	}
 	for range *rounds {
 		w.ok(w.frozen(20 + random.IntN(100)).Kill())
 
 		zombie := w.frozen(20 + random.IntN(100))
-		catchesUp() // although the zombie had a row lock
+		if s.kill != nil { // only a server can end the zombie's transaction
+			catchesUp()
+		}
 		w.ok(zombie.Signal(syscall.SIGCONT))
-		w.await("2", func() string {
-			groups, _ := w.admin.DescribeGroups(t.Context(), w.name+"-sqlsink-rows")
-			return fmt.Sprint(len(groups[w.name+"-sqlsink-rows"].Members))
-		})
+		w.hasMembers(2)
 
-		server.Kill()
-		w.notice(app, "sink rows: database: the sink waits")
-		server.Restart()
+		if s.kill != nil {
+			s.kill()
+			w.notice(app, "sink rows: database: the sink waits")
+			s.restart()
+		}
 		w.ok(zombie.Kill())
 	}
 	stopFeeding()
 	catchesUp()
-	w.recovers(app)
-	w.selects("0", "SELECT count(*) FROM (SELECT v::int - lag(v::int) OVER (PARTITION BY k ORDER BY n) AS step "+
-		"FROM rows) AS steps WHERE step <> 40")
+	w.await("false", func() string { return fmt.Sprint(strings.Contains(fmt.Sprint(app.Health().Notices), "the sink waits")) })
+	w.isQuiet(app, "rival") // a zombie is none
+	w.isQuiet(app, "databases")
+	w.selects("0", "SELECT count(*) FROM (SELECT CAST(v AS integer) - lag(CAST(v AS integer)) "+
+		"OVER (PARTITION BY k ORDER BY n) AS step FROM copies) AS steps WHERE step <> 40")
 	t.Logf("%d rows, each once and in the order of its key", sent.Load())
 }

@@ -227,4 +227,9 @@ var (
 	// Subject: `sink <name>`, `sink <name>: database`, `sink <name>: totals/3`
 	// See: sql-sink.md
 	Sink = define("sink", Warning)
+	// The table of a SQL sink may lack rows, have some twice, or keep deleted ones.
+	// Subject: `sink <name>: rival`, `sink <name>: databases`, `sink <name>: attached twice`,
+	// `sink <name>: transactions`, `sink <name>: journal`, `sink <name>: deletes of totals/3`
+	// See: sql-sink.md#when-rows-may-be-wrong
+	SinkRows = define("sink-rows", Critical)
 )

@@ -119,6 +119,16 @@ var table = []metric{
 		func(v *view) {
 			v.eachRestore(func(s changelog.State, store, p string) { v.set(float64(max(0, s.End-s.Position)), store, p) })
 		}, "store", "partition"),
+	gauge("kolk_sink_lag_records", "Offsets that a SQL sink has yet to write, without those of open transactions.",
+		ofSinks(func(p report.SinkPartition) float64 { return float64(p.Lag) }), "sink", "topic", "partition"),
+	gauge("kolk_sink_lag_seconds", "Time for which the next record has waited for a SQL sink, or 0 if there is none.",
+		ofSinks(func(p report.SinkPartition) float64 { return p.Behind.Seconds() }), "sink", "topic", "partition"),
+	gauge("kolk_sink_notices", "Problems of a SQL sink that somebody should look at.",
+		(*view).sinkNotices, "sink"),
+	counter("kolk_sink_retries_total", "Attempts of a SQL sink that have failed.",
+		ofSinks(func(p report.SinkPartition) float64 { return float64(p.Retries) }), "sink", "topic", "partition"),
+	counter("kolk_sink_rows_total", "Records for which a SQL sink has committed a statement.",
+		ofSinks(func(p report.SinkPartition) float64 { return float64(p.Rows) }), "sink", "topic", "partition"),
 	gauge("kolk_standby_lag_records", "Changelog offsets that the standbys or warm-ups here have yet to read.",
 		(*view).standbyLag, "kind"),
 	gauge("kolk_standby_lag_seconds", "Largest age of a standby or warm-up here, without those in their first load.",
@@ -177,19 +187,6 @@ func unitOf(name string) metrics.Unit {
 		}
 	}
 	return ""
-}
-
-func (v *view) dropped() {
-	v.eachOperator(func(w engine.NodeStats, p string) {
-		for reason, n := range w.Dropped {
-			v.set(float64(n), w.Node.Name, p, reason)
-		}
-	})
-	for _, g := range v.Globals {
-		for reason, n := range g.Dropped {
-			v.set(float64(n), g.Table.Node.Name, "", reason)
-		}
-	}
 }
 
 // lag returns the age of the last processed record. It is zero at the end of the input: then

@@ -136,7 +136,8 @@ func TestOperatorsAndGlobalTables(t *testing.T) {
 	r.Rebalanced("members")
 	check(t, r, "kolk_operator_records_total", "totals 3 9")
 	check(t, r, "kolk_operator_busy_seconds_total", "totals 3 1.5")
-	check(t, r, "kolk_dropped_records_total", "colors  null_key 1\ntotals 3 late 2")
+	check(t, r, "kolk_dropped_records_total",
+		"colors  null_key 1\ncolors  skipped 0\ntotals 3 ahead 0\ntotals 3 late 2\ntotals 3 skipped 0")
 	check(t, r, "kolk_dead_letters_total", "totals 3 1")
 	check(t, r, "kolk_join_misses_total", "enrich 3 no_row 4")
 	check(t, r, "kolk_rebalances_total", "members 2\nstart 1")
@@ -163,4 +164,13 @@ func TestCountersOfATaskStartAgainWhenItReturns(t *testing.T) {
 			r.TaskState("0_0", 0, report.TaskClosed)
 		}
 	})
+}
+
+func TestDropsBeginAtZero(t *testing.T) {
+	r, source := reporttest.New(), &graph.Node{Name: "source"}
+	join := &graph.Node{Name: "join", Parents: []*graph.Node{source}}
+	r.TaskState("0_0", 0, report.TaskRunning)
+	r.Task(report.Task{ID: "0_0", Nodes: []engine.NodeStats{{Node: source}, {Node: join}},
+		Losses: []engine.Loss{{Node: join, Reason: "late"}, {Node: join, Reason: "no_row", Forwarded: true, Lost: 4}}})
+	check(t, r, "kolk_dropped_records_total", "join 0 late 0\njoin 0 skipped 0\nsource 0 ahead 0\nsource 0 skipped 0")
 }

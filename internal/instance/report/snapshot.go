@@ -27,6 +27,7 @@ type Snapshot struct {
 	Tasks    map[string]TaskStatus // by id; also while they are restored
 	Replicas map[string]Replica    // by task
 	Globals  []GlobalState
+	Sinks    []SinkState
 	Workers  map[int]Busy
 
 	Commits, Records             int64
@@ -96,6 +97,9 @@ func (s *Status) Snapshot() Snapshot {
 	}
 	for _, g := range s.globals {
 		out.Globals = append(out.Globals, g.State())
+	}
+	for _, state := range s.sinks {
+		out.Sinks = append(out.Sinks, state())
 	}
 	out.Notices = append(out.findNotices(), set...)
 	return out

@@ -20,6 +20,7 @@ type Status struct {
 	changed    chan struct{}
 	isAssigned bool // the group has assigned tasks
 	globals    []*Global
+	sinks      []func() SinkState
 	notices    map[string]notice.Notice // by subject
 	isLogged   map[string]bool          // topics and subjects whose misplaced keys are in the log
 	losses     *Losses

@@ -106,6 +106,7 @@ func (m *meter) since(w report.Snapshot) period {
 			}
 		}
 	}
+	addSinkWork(p.nodes, m.last.Sinks, w.Sinks)
 	return p
 }
 
@@ -190,6 +191,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 			r.Slipping = append(r.Slipping, t.ID)
 		}
 	}
+	addSinks(r.Nodes, w.Sinks)
 	for _, p := range append(slices.Clip(m.periods), current) {
 		for name, n := range p.nodes {
 			addNode(r.Nodes, name, NodeStats{Rate: perSecond(n.records, seconds), DropRate: perSecond(n.dropped, seconds),
@@ -233,6 +235,8 @@ func addNode(nodes map[string]NodeStats, name string, n NodeStats) {
 	sum.DropRate += n.DropRate
 	sum.DeadLetters += n.DeadLetters
 	sum.RecentFailures += n.RecentFailures
+	sum.Lag += n.Lag
+	sum.Retries += n.Retries
 	if sum.Dropped == nil {
 		sum.Dropped = make(map[string]int64)
 	}

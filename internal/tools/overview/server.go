@@ -44,7 +44,7 @@ func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func
 	for path, answer := range map[string]func(context.Context) (any, error){
 		"status":           func(ctx context.Context) (any, error) { return s.status(ctx), nil },
 		"history":          func(ctx context.Context) (any, error) { return s.history(ctx), nil },
-		"topology":         func(context.Context) (any, error) { return s.topology, nil },
+		"topology":         func(context.Context) (any, error) { return s.picture(), nil },
 		"instance":         func(context.Context) (any, error) { return s.report(), nil },
 		"instance/history": func(context.Context) (any, error) { return s.ownHistory(), nil },
 	} {
@@ -53,6 +53,9 @@ func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func
 	s.inside.Mount(serve.Route{Pattern: "GET " + api + "dead-letters", Handler: cached(4*time.Second, s.letters),
 		Added: true})
 }
+
+// picture is made for each request, because sinks are attached after Mount.
+func (s *server) picture() Topology { return s.topology.withSinks(s.inside.Snapshot().Sinks) }
 
 // cached returns a handler whose requests share one answer for a while.
 func cached(d time.Duration, answer func(context.Context) (any, error)) http.Handler {

@@ -168,7 +168,9 @@ type NodeStats struct {
 	Dropped        map[string]int64 `json:"dropped"`
 	DropRate       float64          `json:"drop_rate"`
 	DeadLetters    int64            `json:"dead_letters"`
-	RecentFailures int64            `json:"recent_failures"` // in the last ten minutes
+	RecentFailures int64            `json:"recent_failures"`  // in the last ten minutes
+	Lag            int64            `json:"lag,omitzero"`     // of a SQL sink
+	Retries        int64            `json:"retries,omitzero"` // of a SQL sink
 }
 
 // History has the last ten minutes, in columns of equal length. Nil is no value.
@@ -190,7 +192,7 @@ type Topology struct {
 	Edges []Edge `json:"edges"`
 }
 
-// Node is a topic, a source, an operator, a sink or a store.
+// Node is a topic, a source, an operator, a sink, a store, or the database of a SQL sink.
 type Node struct {
 	ID               string  `json:"id"`
 	Name             string  `json:"name"`

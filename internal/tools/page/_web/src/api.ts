@@ -117,6 +117,8 @@ export interface NodeStats {
   drop_rate: number;
   dead_letters: number;
   recent_failures: number;
+  lag?: number;
+  retries?: number;
 }
 
 export interface Node {

@@ -29,6 +29,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
   const stats = statsOf(status, node);
   const store = storeOf(status, node);
   const held = heldOf(status, node);
+  const isSink = node.kind === "database";
   const inputs = status.tasks.flatMap((task) => task.inputs).filter(({ topic }) => `topic:${topic}` === node.id);
   function neighbours(here: "from" | "to", there: "from" | "to") {
     const ids = new Set(topology.edges.filter((edge) => edge[here] === node.id).map((edge) => edge[there]));
@@ -54,12 +55,13 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             "Declared at": node.place && <code>{node.place}</code>,
             Rate: stats && rate(stats.rate),
             Records: stats && count(stats.records),
-            Busy: busyShare(stats?.busy),
+            Busy: !isSink && busyShare(stats?.busy),
+            Retries: stats?.retries && count(stats.retries),
             "Clock behind": held?.behind_seconds && duration(held.behind_seconds),
             "Held back by": held && visible(held.by),
             Dropped: stats && byReason(stats.dropped),
             "Dead letters": stats?.dead_letters && <a href={link("dead-letters")}>{count(stats.dead_letters)}</a>,
-            Lag: inputs.length && count(sum(inputs, (input) => input.lag)),
+            Lag: isSink ? stats && count(stats.lag ?? 0) : inputs.length && count(sum(inputs, (input) => input.lag)),
             Entries: store && count(store.entries),
             Size: store && bytes(store.bytes),
             Retention: node.retention_seconds && duration(node.retention_seconds),

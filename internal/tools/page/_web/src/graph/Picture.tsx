@@ -7,7 +7,9 @@ import { label, nodeHeight, type Layout, type Placed } from "./layout";
 export function Picture({ status, layout, zoom }: { status: Status; layout: Layout; zoom: number }) {
   const { sub, width, height } = layout;
   const tasks = status.tasks.filter((task) => task.sub === sub);
-  const title = sub === undefined ? "Global tables" : `Sub-topology ${sub}`;
+  const has = (kind: string) => layout.nodes.some(({ node }) => node.kind === kind);
+  const outside = [has("store") && "Global tables", has("database") && "SQL sinks"].filter(Boolean).join(" and ");
+  const title = sub === undefined ? outside : `Sub-topology ${sub}`;
   return (
     <figure style={{ flex: `${width} 1 ${0.85 * width * zoom}px` }}>
       <figcaption>
@@ -39,7 +41,8 @@ function Box({ status, placed }: { status: Status; placed: Placed }) {
   const { node, x, y, width } = placed;
   const stats = statsOf(status, node);
   const middle = width / 2 + (node.kind === "store" ? 6 : 0);
-  const mark = stats?.recent_failures ? "failing" : heldOf(status, node) ? "held" : "";
+  const hasNotice = node.kind === "database" && status.attention.some((item) => item.node === node.name);
+  const mark = stats?.recent_failures || hasNotice ? "failing" : heldOf(status, node) ? "held" : "";
   const found = matches(node);
   return (
     <a
@@ -74,6 +77,7 @@ function caption(status: Status, { node, writers, readers }: Placed) {
   }
   const stats = statsOf(status, node);
   if (!stats) return node.kind;
+  if (node.kind === "database") return `${rate(stats.rate)} · lag ${compact(stats.lag ?? 0)}`;
   if (stats.recent_failures) return `${rate(stats.rate)} · ${compact(stats.recent_failures)} failed`;
   if (!stats.drop_rate && heldOf(status, node)) return `${rate(stats.rate)} · held back`;
   return rate(stats.rate) + (stats.drop_rate ? ` · drops ${rate(stats.drop_rate)}` : "");

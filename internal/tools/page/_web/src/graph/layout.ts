@@ -33,7 +33,7 @@ export interface Placed extends Point {
 }
 
 export interface Layout {
-  /** Missing for the picture of the global tables. */
+  /** Missing for the picture of the global tables, and of SQL sinks of other topics. */
   sub?: number;
   width: number;
   height: number;

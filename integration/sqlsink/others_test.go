@@ -1,0 +1,177 @@
+//go:build unix && sink
+
+package sqlsink
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	_ "github.com/go-sql-driver/mysql"
+	_ "github.com/mattn/go-sqlite3"
+
+	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/mariadb"
+	"github.com/kolkstreams/kolk/integration/postgres"
+)
+
+func init() { databases = append(databases, mariaDB, sqLite, behindPooler()) }
+
+var mariaDB = database{
+	name: "MariaDB", driver: "mysql",
+	start: func(t *testing.T) server {
+		// The table of offsets must not rely on the default engine.
+		m := mariadb.Start(t, "--idle-transaction-timeout=5", "--default-storage-engine=MyISAM", "--max-connections=500")
+		return server{kill: m.Kill, restart: m.Restart, newSchema: func(name string) string {
+			m.SQL("CREATE DATABASE " + name)
+			return strings.TrimSuffix(m.DSN(), mariadb.Database) + name
+		}}
+	},
+	create: []string{"CREATE TABLE copies (n serial, k text, v text, CONSTRAINT good CHECK (v <> 'bad')) ENGINE = InnoDB"},
+	mend:   "ALTER TABLE copies DROP CONSTRAINT good",
+	lock:   []string{"LOCK TABLES copies WRITE"}, unlock: []string{"UNLOCK TABLES"},
+	upsert: "ON DUPLICATE KEY UPDATE total = total + 1", options: " ENGINE = InnoDB",
+	cases: map[string]func(*world){
+		"MyISAM": withoutTransactions("MyISAM"), "Aria": withoutTransactions("Aria"),
+		"offsets without transactions": offsetsWithoutTransactions,
+		"names in other case":          namesInOtherCase, "a table that ignores case": tableIgnoresCase,
+	},
+}
+
+var sqLite = database{
+	name: "SQLite", driver: "sqlite3",
+	start: func(t *testing.T) server {
+		dir := t.TempDir()
+		return server{newSchema: func(name string) string {
+			return "file:" + filepath.Join(dir, name) + "?_busy_timeout=2000&_sync=0&_fk=1"
+		}}
+	},
+	create: []string{"CREATE TABLE copies (n integer PRIMARY KEY, k text, v text)",
+		"CREATE TRIGGER good BEFORE INSERT ON copies WHEN new.v = 'bad' BEGIN SELECT raise(ABORT, 'it is bad'); END"},
+	mend: "DROP TRIGGER good",
+	lock: []string{"BEGIN", "SELECT count(*) FROM copies"}, unlock: []string{"ROLLBACK"}, // a reader stops commits
+	deferred: postgreSQL.deferred, upsert: postgreSQL.upsert,
+	cases: map[string]func(*world){"no journal": noJournal, "compaction by Kafka": compactionByKafka},
+}
+
+const unprepared = "&default_query_exec_mode=exec"
+
+func behindPooler() database {
+	d := postgreSQL
+	d.name, d.cases = "pgbouncer", map[string]func(*world){"prepared statements": preparedStatements}
+	d.start = func(t *testing.T) server {
+		p := postgres.Start(t)
+		url := strings.Replace(p.URL(), ":"+p.Port+"/postgres", ":"+p.Pooler()+"/%s", 1) + unprepared
+		return server{kill: p.Kill, restart: p.Restart, newSchema: func(name string) string {
+			p.SQL("CREATE DATABASE " + name) // pgbouncer takes no search_path
+			return fmt.Sprintf(url, name)
+		}}
+	}
+	return d
+}
+
+// With the defaults of pgx, a client finds that another one has prepared its statement.
+func preparedStatements(w *world) {
+	c, good := inserts(), w.db
+	w.db = w.open(strings.TrimSuffix(w.url, unprepared))
+	w.db.SetMaxIdleConns(0) // each transaction has a new client
+	w.send(0, "a=1")
+	app, stop := w.start(c)
+	n := w.awaitNotice(app, "42P05")
+	if n.Subject != "sink rows: database" || !strings.Contains(n.Remedy, "default_query_exec_mode=exec") ||
+		strings.Contains(n.Remedy, "UPDATE") {
+		w.Errorf("the notice is %q", n)
+	}
+	stop()
+	w.db = good
+	w.start(c)
+	w.hasRows("a=1")
+}
+
+func withoutTransactions(engine string) func(*world) {
+	return func(w *world) {
+		w.exec("ALTER TABLE copies ENGINE = " + engine)
+		w.send(0, append(numbered(0, 300), "k=bad", "k=last")...)
+		app, _ := w.start(inserts())
+		skip := w.notice(app, "offset 300 cannot be written")
+		if got := w.query("SELECT count(*) FROM copies", ""); got != "300" {
+			w.Fatalf("300 records have become %s rows", got)
+		}
+		w.notice(app, "a table without transactions")
+		w.exec("ALTER TABLE copies ENGINE = InnoDB")
+		w.exec(skip)
+		w.selects("301 301", "SELECT count(*), count(DISTINCT v) FROM copies")
+		w.recovers(app)
+	}
+}
+
+// oldOffsets is the table as 598abfd creates it, with the defaults of the server.
+const oldOffsets = "CREATE TABLE kolk_sink_offsets (sink VARCHAR(100) NOT NULL, topic VARCHAR(249) NOT NULL, " +
+	"topic_partition INTEGER NOT NULL, topic_id VARCHAR(32) NOT NULL, next_offset BIGINT NOT NULL, " +
+	"PRIMARY KEY (sink, topic, topic_partition)) CHARACTER SET latin1"
+
+func offsetsWithoutTransactions(w *world) {
+	w.exec(oldOffsets + " ENGINE = MyISAM")
+	w.send(0, "a=1", "b=bad", "c=3")
+	app, _ := w.start(inserts())
+	w.exec(w.notice(app, "offset 1 cannot be written"))
+	w.hasRows("a=1 c=3")
+}
+
+func namesInOtherCase(w *world) {
+	w.send(0, "a=1")
+	w.start(inserts())
+	w.hasRows("a=1")
+	c := inserts()
+	c.Name = "Rows"
+	w.config.Application += "-b"
+	w.start(c)
+	w.hasRows("a=1 a=1")
+}
+
+func tableIgnoresCase(w *world) {
+	w.exec(oldOffsets + " ENGINE = InnoDB")
+	w.send(0, "a=1")
+	_, stop := w.start(inserts())
+	w.hasRows("a=1")
+	stop()
+	c := inserts()
+	c.Name = "Rows"
+	app, stop := w.start(c)
+	w.notice(app, "it uses the offsets of sink rows")
+	w.send(0, "b=2")
+	w.hasRows("a=1 b=2") // it may be the same sink
+	stop()
+	w.out = w.name + ".Out"
+	w.ok(kafka.Shared(w).CreateTopics(w.Context(), 1, w.out))
+	app, _ = w.start(inserts())
+	if statement := w.notice(app, "its row of offsets is that of topic "+w.name+".out"); statement != "" {
+		w.Errorf("the remedy changes the offset of the other sink: %s", statement)
+	}
+}
+
+func noJournal(w *world) {
+	w.db = w.open(w.url + "&_journal=OFF")
+	app, _ := w.start(inserts())
+	w.notice(app, "journal_mode OFF")
+}
+
+// The cleaner needs two passes for a tombstone, and new records for each. It looks every 15 s.
+func compactionByKafka(w *world) {
+	for name, value := range map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "1",
+		"segment.ms": "1000", "min.cleanable.dirty.ratio": "0.0"} {
+		w.configure(name, value)
+	}
+	w.send(0, "a=1")
+	_, stop := w.start(deleting("rows"))
+	w.hasRows("a=rows")
+	stop()
+	w.send(0, "a")
+	w.await("true", func() string {
+		w.ok(w.client.ProduceSync(w.Context(), w.records(0, "b=1")...).FirstErr())
+		return fmt.Sprint(w.nextRecord(0, 0) > 1)
+	})
+	app, _ := w.start(deleting("rows"))
+	w.notice(app, "compaction has removed records from offset 1")
+}

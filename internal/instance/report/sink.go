@@ -1,0 +1,28 @@
+package report
+
+import "time"
+
+// SinkState is a SQL sink that is attached to the instance.
+type SinkState struct {
+	Name, Topic string
+	Partitions  []SinkPartition // those of this instance
+}
+
+// Node returns the name of the sink on the page, and in notice.Notice.Node.
+func (s SinkState) Node() string { return "sink " + s.Name }
+
+// SinkPartition is how far a SQL sink has come in a partition.
+type SinkPartition struct {
+	Partition     int32
+	Started       time.Time     // when the partition came to this instance; the counts begin there
+	Lag           int64         // offsets up to the last stable offset
+	Behind        time.Duration // since the partition ended where the sink is now; 0 without lag
+	Rows, Retries int64
+}
+
+// Sink adds a SQL sink. Snapshot calls state with the lock, so it must neither wait nor report.
+func (s *Status) Sink(state func() SinkState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sinks = append(s.sinks, state)
+}

@@ -1,0 +1,169 @@
+package sqlsink
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// dialect is a kind of database. An unknown one gets only statements of standard SQL.
+type dialect int32
+
+const (
+	unknown dialect = iota
+	postgres
+	mysql // or MariaDB
+	sqlite
+)
+
+func (m *member) dialect() dialect { return dialect(m.knownDialect.Load()) }
+
+// findDialect asks until it gets an answer: a missing function cannot be told from an outage.
+func (m *member) findDialect(ctx context.Context) {
+	var text string
+	answers := func(query string) bool { return m.db.QueryRowContext(ctx, query).Scan(&text) == nil }
+	switch {
+	case m.dialect() != unknown:
+	case !answers("SELECT version()"):
+		if answers("SELECT sqlite_version()") {
+			m.knownDialect.Store(int32(sqlite))
+		}
+	case strings.HasPrefix(text, "PostgreSQL"):
+		m.knownDialect.Store(int32(postgres))
+	case answers("SELECT @@version_comment"):
+		m.knownDialect.Store(int32(mysql))
+	}
+}
+
+// badData is an error of a record's own data. Only that justifies leaving a record out.
+type badData struct{ error }
+
+// conflict is the end of a transaction because of another one, as in a deadlock.
+type conflict struct{ error }
+
+var (
+	// mysqlError finds number and SQLSTATE, for which go-sql-driver/mysql has no methods.
+	mysqlError = regexp.MustCompile(`^Error (\d+)(?: \((\w{5})\))?: `)
+	// badArgument matches how database/sql, pgx and go-sql-driver/mysql refuse to send a value.
+	badArgument = regexp.MustCompile(`^(sql: converting argument |failed to encode args\[|packet for query is too large)`)
+)
+
+// judge marks an error of a user's statement, or of a commit, if the database has told its cause.
+func (d dialect) judge(err error) error {
+	if err == nil {
+		return nil
+	}
+	number, state := codesOf(err)
+	is := func(classes ...string) bool {
+		return slices.ContainsFunc(classes, func(c string) bool { return strings.HasPrefix(state, c) })
+	}
+	switch {
+	case is("40"), number == "1213":
+		return conflict{err}
+	case number == "1052": // an ambiguous column, which MySQL counts as a violated constraint
+	case is("22", "23", "44", "54000"), badArgument.MatchString(err.Error()),
+		slices.Contains([]string{"1153", "1265", "1366", "3819"}, number),    // too large, cut, no text, CHECK
+		d == sqlite && slices.Contains([]int64{18, 19, 20}, sqliteCode(err)): // TOOBIG, CONSTRAINT, MISMATCH
+		return badData{err}
+	}
+	return err
+}
+
+// codesOf returns MySQL's number of an error, and its SQLSTATE. Each may be empty.
+func codesOf(err error) (number, state string) {
+	if e, ok := errors.AsType[interface {
+		error
+		SQLState() string
+	}](err); ok {
+		return "", e.SQLState()
+	}
+	if m := mysqlError.FindStringSubmatch(err.Error()); m != nil {
+		return m[1], m[2]
+	}
+	return "", ""
+}
+
+// sqliteCode returns the primary result code, or 0. Each driver has a type of its own for it, in a
+// method or a field.
+func sqliteCode(err error) int64 {
+	var code reflect.Value
+	v := reflect.ValueOf(err)
+	if f := v.MethodByName("Code"); f.IsValid() && f.Type().NumIn() == 0 && f.Type().NumOut() == 1 {
+		code = f.Call(nil)[0]
+	} else if v = reflect.Indirect(v); v.Kind() == reflect.Struct {
+		code = v.FieldByName("Code")
+	}
+	if !code.CanInt() && !code.CanUint() {
+		return 0
+	}
+	return code.Convert(reflect.TypeFor[int64]()).Int() & 0xff
+}
+
+// databaseRemedy is the remedy for an error that is not known to be a record's.
+func (m *member) databaseRemedy(err error) string {
+	if _, state := codesOf(err); state == "42P05" || state == "26000" {
+		return "probably a pooler such as pgbouncer shares connections that have prepared statements; " +
+			"with pgx, add default_query_exec_mode=exec to the URL; the sink keeps trying"
+	}
+	return "check the database, its locks, the sink's statements, and the grants on their tables and on " + m.table +
+		"; the sink keeps trying"
+}
+
+// checkOffsetsTable sees to it that a rollback takes the offset back. If it did not, each failed
+// batch would be lost.
+func (m *member) checkOffsetsTable(ctx context.Context) error {
+	if m.isTableChecked.Load() {
+		return nil
+	}
+	var answer string
+	var err error
+	switch m.dialect() {
+	case unknown:
+		return nil
+	case sqlite:
+		if err = m.db.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&answer); answer == "off" {
+			m.warn(concern{ofGroup, "journal"}, notice.SinkRows,
+				"SQLite has journal_mode OFF, so a failed transaction may lose or repeat rows",
+				"open the database with another journal_mode, such as WAL")
+		}
+	case mysql:
+		schema, name := "DATABASE()", m.table
+		if before, after, ok := strings.Cut(name, "."); ok {
+			schema, name = "'"+before+"'", after
+		}
+		err = m.db.QueryRowContext(ctx, "SELECT e.transactions FROM information_schema.tables t "+
+			"JOIN information_schema.engines e ON e.engine = t.engine "+
+			"WHERE t.table_schema = "+schema+" AND t.table_name = '"+name+"'").Scan(&answer)
+		if alter := "ALTER TABLE " + m.table + " ENGINE = InnoDB"; answer == "NO" {
+			if _, err := m.db.ExecContext(ctx, alter); err != nil {
+				return problem{fmt.Errorf("table %s has no transactions, so a failed batch would be lost; "+
+					"change its engine: %w", m.table, err), "as a user who may alter it, run: " + alter}
+			}
+		}
+	}
+	m.isTableChecked.Store(err == nil || errors.Is(err, sql.ErrNoRows))
+	return nil
+}
+
+// cannotRollBack reports whether a transaction of MySQL has changed a table without transactions.
+// The server warns of that at any rollback, also at one that undoes nothing.
+func cannotRollBack(ctx context.Context, tx *sql.Tx) bool {
+	const lacksSavepoints, incompleteRollback = "1178", 1196
+	for _, statement := range []string{"SAVEPOINT kolk", "ROLLBACK TO SAVEPOINT kolk"} {
+		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			number, _ := codesOf(err)
+			return number == lacksSavepoints // a broken transaction fails at its commit
+		}
+	}
+	var level, message string
+	var number int
+	err := tx.QueryRowContext(ctx, "SHOW WARNINGS").Scan(&level, &number, &message)
+	return err == nil && number == incompleteRollback
+}

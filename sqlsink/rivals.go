@@ -1,0 +1,121 @@
+package sqlsink
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/notice"
+)
+
+// Two sinks of one name each get only a part of the records. With two groups and one database, they
+// take turns at a row of offsets. With one group and two databases, the group divides the
+// partitions between them.
+
+const (
+	// rivalMoves is more than an earlier owner makes before it learns that it is none any more.
+	rivalMoves = 3
+	// rivalLasts is how long the notice stays after the last move.
+	rivalLasts  = time.Hour
+	rivalRemedy = "give each sink its own Config.Name; a new name writes the topic from its beginning, " +
+		"so first empty a table that takes no upserts"
+)
+
+// countMove counts an advance of the offset that this process has neither made nor proposed, if the
+// group confirms that the partition is its own.
+func (p *partition) countMove(ctx context.Context, cl *kgo.Client, from position) {
+	if p.expected[p.at] || !p.publish(ctx, cl) {
+		return
+	}
+	if p.moves, p.movedAt = p.moves+1, time.Now(); p.moves == 1 {
+		p.cfg.Log.Warn("another writer has moved the offset of a SQL sink; that is normal after a rebalance",
+			"sink", p.name, "partition", p.index, "from", from.next, "to", p.at.next)
+	}
+}
+
+// reportRival sets or ends the notice of a row that has two writers.
+func (p *partition) reportRival() {
+	switch c := (concern{p.index, "rival"}); {
+	case p.storedName != p.name:
+		p.warn(c, notice.SinkRows, fmt.Sprintf("it uses the offsets of sink %s, because table %s ignores the case of "+
+			"letters; if these are two sinks, each lacks the records that the other has taken", p.storedName, p.table),
+			"if it is one sink, call it "+p.storedName+" again; otherwise "+rivalRemedy)
+	case p.moves >= rivalMoves && time.Since(p.movedAt) < rivalLasts:
+		p.warn(c, notice.SinkRows, fmt.Sprintf("another writer has moved the offset of %s/%d in table %s %d times while "+
+			"this instance owned the partition, so this sink has not written those records", p.topic, p.index, p.table,
+			p.moves), "probably another application has a sink of this name in this database; "+rivalRemedy)
+	default:
+		p.end(c)
+	}
+}
+
+// foreign explains a row whose offset belongs to another topic. It offers to begin again only if
+// nothing shows that the row is in use.
+func (p *partition) foreign(r row, before, first position) error {
+	if before.topicID == r.topicID && before.next < r.next {
+		p.foreignMovedAt = time.Now()
+	}
+	switch {
+	case r.topic != p.topic:
+		return problem{fmt.Errorf("its row of offsets is that of topic %s, because table %s ignores the case of letters",
+			r.topic, p.table), "give this sink another Config.Name"}
+	case time.Since(p.foreignMovedAt) < rivalLasts:
+		return problem{errors.New("another writer moves its offset, for a topic of this name with another id"),
+			"probably a sink of this name reads another cluster; give this one another Config.Name or database"}
+	}
+	return problem{errors.New("the topic was created again, or is on another cluster, so its offset does not hold"),
+		"if a sink on another cluster uses this database, give this one another Config.Name; " +
+			"otherwise, to write the topic from its beginning, run: " + p.move(p.at, first)}
+}
+
+// comparison finds members of the group that write to another database. A member publishes only an
+// offset that its database has. So one that this database lacks is either from before a restore, or
+// from another database; and only the latter is published again.
+type comparison struct {
+	*member
+	lacking map[int32]cluster.Offset // the first one of each partition
+}
+
+func (c *comparison) run(ctx context.Context, cl *kgo.Client) {
+	published, own := c.published(ctx, cl), c.owned.now()
+	if len(published) == 0 {
+		return
+	}
+	lacking, found := make(map[int32]cluster.Offset), ""
+	for _, o := range published {
+		if o.Topic != c.topic || o.Err != nil || own[o.Partition] != nil {
+			continue
+		}
+		var r row
+		err := c.withTurn(ctx, false, func(ctx context.Context) (err error) {
+			r, err = c.read(ctx, o.Partition)
+			return err
+		})
+		has := fmt.Sprint("offset ", r.next)
+		switch {
+		case errors.Is(err, sql.ErrNoRows):
+			has = "no offset"
+		case err != nil:
+			return // the partitions report it
+		case r.next >= o.Next:
+			continue
+		}
+		first, ok := c.lacking[o.Partition]
+		if !ok {
+			first = o
+		}
+		if lacking[o.Partition] = first; first.Next != o.Next || first.Stamped != o.Stamped {
+			found = fmt.Sprintf("another member of group %s has written %s/%d up to offset %d, but table %s of this "+
+				"database has %s; so each database gets only some partitions", c.groupName(), o.Topic, o.Partition, o.Next,
+				c.table, has)
+		}
+	}
+	c.lacking = lacking
+	c.warn(concern{ofGroup, "databases"}, notice.SinkRows, found,
+		"give all instances the same database and Config.OffsetsTable, or the sink of each database its own Config.Name")
+}
