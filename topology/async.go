@@ -42,7 +42,7 @@ type Calls struct {
 // worker. Describe and the verb plan say so. A call that would outlast its transaction goes on,
 // and its record is processed again when the result is there.
 //
-// In the verb reconcile, and in topologytest without DelayCalls, each call ends before the next
+// In the verb explain, and in topologytest without DelayCalls, each call ends before the next
 // record is taken. docs/services.md has more.
 func (s Stream[K, V]) LookUpAsync[R any](
 	name string, calls Calls, f func(context.Context, K, V) (R, error), opts ...TryOption,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -33,6 +34,9 @@ type Config struct {
 	Offsets map[Partition]Offset
 	Saved   func(Partition, func(*engine.Record) error) error
 	Order   Order
+	// Overlaps lets look-ups make as many calls at once as in an application. Without it, each call
+	// ends before the next record is taken.
+	Overlaps bool
 	Hooks
 }
 
@@ -46,6 +50,8 @@ type Order struct {
 	// Disorder, unless it is 0, brings the watermarks up to date before a record that is at least so
 	// many ms behind its partition. The record is then as late as in a live application.
 	Disorder int64
+	// Eager is before how many records, from the first on, the watermarks are brought up to date.
+	Eager int64
 }
 
 // Hooks see what a Replay does. Each may be nil, and must copy the bytes that it keeps.
@@ -72,6 +78,9 @@ func Open(c Config) (*Replay, error) {
 	r.Env.Budget.Reserve(r.Env.Budget.Limit() * 3 / 2)
 	r.Env.MaxIdle, r.Env.CloseIdle = -1, 0 // the replay decides what comes next, and how far clocks go
 	r.Env.Yield = func(items int, _ bool) bool { return items >= checkEvery }
+	if c.Overlaps && c.Step == nil {
+		r.overlapCalls()
+	}
 	if err := r.open(); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -110,6 +119,9 @@ func (r *Replay) openTask(sub *graph.Sub, partition int32) error {
 	}
 	if r.Step != nil {
 		env.Trace = func(rec *engine.Rec) func(error) { t.last, t.lastRec = t.origin(), *rec; return nil }
+	}
+	if r.callEnded != nil && slices.ContainsFunc(sub.Nodes, makesCalls) {
+		t.taken, env.Trace = make(map[taken]Origin), t.noteTaken
 	}
 	if err := r.group.Open(&t.Task, sub, partition, env, storage{r, sub, partition}); err != nil {
 		return err

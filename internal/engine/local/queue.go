@@ -28,6 +28,8 @@ type running struct {
 	lastRec                    engine.Rec // its record; Input is -1 without one
 	isReady                    bool       // it is in Replay.ready
 	head                       int64      // event time of the next record of its sources
+
+	taken map[taken]Origin // of the records whose calls may be under way; nil if calls block
 }
 
 // queue is an input of a task.
@@ -82,7 +84,9 @@ func (t *running) origin() (o Origin) {
 		return o
 	}
 	q := t.byInput[rec.Input]
-	if !t.Sub.Inputs[rec.Input].Repartition {
+	if first, ok := t.taken[taken{rec.Input, rec.Offset}]; ok {
+		o = first
+	} else if !t.Sub.Inputs[rec.Input].Repartition {
 		o = Origin{Partition: &q.Partition, Offset: rec.Offset, Due: t.PartitionTime(rec.Input)}
 	} else if i := rec.Offset - q.first; i >= 0 && i < int64(len(q.origins)) {
 		o = q.origins[i]

@@ -24,6 +24,9 @@ type Replay struct {
 	ready    []*running // a stack, so that downstream tasks go first and queues stay short
 	goal     Goal
 	lag      int64 // see Origin.Lag
+	taken    int64 // records of sources
+
+	callEnded chan struct{} // nil if calls block
 
 	steps, commits, committedAt       int64
 	hasBegun, isFlushing, isPreparing bool
@@ -146,7 +149,7 @@ func (r *Replay) take(q *queue) error {
 	q.disorder, r.lag = max(q.disorder, behind), max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
-	if mayBeLate || r.steps-r.committedAt >= commitEvery {
+	if r.taken++; mayBeLate || r.taken <= r.Order.Eager || r.steps-r.committedAt >= commitEvery {
 		if _, err := r.commit(); err != nil {
 			return err
 		}
@@ -182,9 +185,14 @@ func (r *Replay) drain() error {
 
 // finish leaves nothing on its way.
 func (r *Replay) finish() (err error) {
-	for err == nil && len(r.ready)+len(r.outbox.list) > 0 {
-		if err = r.flush(); err == nil {
-			err = r.drain()
+	for hasCalls := true; err == nil && hasCalls; {
+		for err == nil && len(r.ready)+len(r.outbox.list) > 0 {
+			if err = r.flush(); err == nil {
+				err = r.drain()
+			}
+		}
+		if err == nil {
+			hasCalls, err = r.awaitResults()
 		}
 	}
 	return err
@@ -198,7 +206,7 @@ func (r *Replay) step(t *running) error {
 		}
 		t.head, t.last = head, Origin{}
 	}
-	if _, err := t.Run(1); err != nil {
+	if err := r.runOne(t); err != nil {
 		return err
 	}
 	return r.stepped(t)
