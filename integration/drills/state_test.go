@@ -29,7 +29,10 @@ func totalJSON(t shoptest.Total) string {
 func reconcile(d *drill) {
 	d.running(1)
 	d.open("reconcile.md", "Recompute")
-	d.underLoad(func() { d.do(0, "shop reconcile --since 2023-11-14 --until 2023-11-15").says(`-hourly +equal +[1-9]`) })
+	d.underLoad(func() { // the load goes on in that day, so only its first hours are at rest
+		d.do(0, "shop reconcile --since 2023-11-14 --until 2023-11-15", "2023-11-15", "2023-11-14T02:00:00Z").
+			says(`-hourly +equal +[1-9]`)
+	})
 	d.settle()
 
 	want, file := d.batch(), "customer,hour,sum\n"

@@ -48,6 +48,7 @@ type Row struct {
 	Kind      string         `json:"kind"` // missing, extra, different or unknown
 	Partition *int32         `json:"partition,omitzero"`
 	Key       jsontext.Value `json:"key"`
+	Element   jsontext.Value `json:"element,omitzero"` // of a map, a list or the timers of a key
 	Start     time.Time      `json:"start,omitzero"`
 	End       time.Time      `json:"end,omitzero"`
 	Want      jsontext.Value `json:"want,omitzero"`

@@ -23,16 +23,19 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state/extsort"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
+	"github.com/kolkstreams/kolk/internal/tools/reconcile"
 )
 
 // CompareOptions are the options of Compare.
 type CompareOptions struct {
-	// Streams are the outputs of which every record counts. Of others the last one of each key does,
-	// because the updates of a table depend on timing.
+	// Streams are tables of which every record counts, and not only the last one of each key.
 	Streams   []string
 	Show      int
 	Tolerance float64
 	Memory    int64
+	// Env and Progress are as in reconcile.Options.
+	Env      engine.Env
+	Progress func(done, total int64)
 }
 
 // Compare compares what both versions have written since the start, up to a cut.
@@ -73,18 +76,50 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 		}
 	}
 	var open gaps
-	err = r.atCut(ctx, both, func(ctx context.Context, c *cut) error {
-		open = c.gaps
+	var acks []pause.Ack
+	if err := r.atCut(ctx, both, func(ctx context.Context, c *cut) error {
+		open, acks = c.gaps, c.leases[0].Acks
 		return errors.Join(read(ctx, cluster.Written), c.check(ctx))
+	}); err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, x := range outputs {
+		names = append(names, x.names[0])
+	}
+	leeway := sync.OnceValues(func() (*reconcile.Leeway, error) {
+		return reconcile.FindLeeway(ctx, r.New.Client, r.Old.Client, reconcile.Options{Env: o.Env, Memory: o.Memory,
+			Tolerance: o.Tolerance, Progress: o.Progress}, names)
 	})
 	for _, x := range outputs {
-		if err != nil {
+		if err := x.compare(ctx, o, r.oldestGap(open, x.names[0]), leeway); err != nil {
 			return nil, err
 		}
-		err = x.compare(ctx, o, r.oldestGap(open, x.names[0]))
 		reports = append(reports, x.report)
 	}
-	return reports, err
+	hasRows := slices.ContainsFunc(reports, func(r diff.Report) bool { return r.Equal > 0 })
+	if !hasRows && diff.Overall(reports) == diff.Equal {
+		for i := range reports {
+			reports[i].Doubt("neither version has written a result since the start; wait for input")
+		}
+	}
+	return append(reports, r.onlyOld(acks, names)...), nil
+}
+
+// onlyOld returns a report for each output that the old version has, and the new one lacks.
+func (r *Run) onlyOld(acks []pause.Ack, compared []string) (reports []diff.Report) {
+	choosesTopics := slices.ContainsFunc(r.config.Graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
+	for _, ack := range acks {
+		for _, topic := range ack.Outputs {
+			topic = graph.RealTopic(r.Old.Application, topic)
+			if !slices.Contains(compared, topic) && (topic != graph.AnyTopic || !choosesTopics) {
+				compared = append(compared, topic)
+				reports = append(reports, diff.Report{Name: topic, Want: "old", Got: "new",
+					Doubts: []string{"it is left out: only the old version writes it"}})
+			}
+		}
+	}
+	return reports
 }
 
 // oldestGap returns the gap before an output that begins first. Its time is engine.Never if there
@@ -124,8 +159,11 @@ func (r *Run) checkCompare(ctx context.Context) error {
 type output struct {
 	names    [2]string
 	topic    *text.Topic
-	isStream bool
+	shape    reconcile.Shape
+	dir      string
+	memory   int64
 	hasStart bool          // it is known where the real topic was at the start
+	hasPast  bool          // it had records then
 	next     pause.Offsets // to read
 	lost     string        // why differences prove nothing
 	mu       sync.Mutex    // for put
@@ -148,22 +186,40 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 	catalog := text.New(ctx, r.config.Graph, r.New.Application)
 	for i, name := range names {
 		x := &output{names: [2]string{name, graph.TrialTopic(r.New.Application, name)}, next: make(pause.Offsets),
-			isStream: slices.Contains(o.Streams, name) || slices.Contains(r.New.DeadLetters, name),
+			shape: reconcile.ShapeOf(r.config.Graph, name), dir: dir, memory: o.Memory / 2 / int64(len(names)),
 			hasStart: r.New.Role.Starts[name] != nil, report: diff.Report{Name: name, Want: "old", Got: "new"}}
-		x.topic, _ = catalog.Topic(name)
-		memory := o.Memory / 2 / int64(len(names))
+		var isKnown bool
+		if x.topic, isKnown = catalog.Topic(name); !isKnown && !slices.Contains(r.New.DeadLetters, name) {
+			x.topic = chosenTopic(r.config.Graph, catalog, x.topic)
+		}
+		if slices.Contains(r.New.DeadLetters, name) {
+			x.shape = reconcile.Shape{HasEvents: true}
+		} else if slices.Contains(o.Streams, name) {
+			x.shape.HasEvents, x.shape.HasSlots = true, false
+		}
 		for side, name := range x.names {
-			x.streams[side] = extsort.Sorter{Dir: filepath.Join(dir, fmt.Sprint(i, "-", side)), Memory: memory / 8}
+			x.streams[side] = extsort.Sorter{Dir: filepath.Join(dir, fmt.Sprint(i, "-", side)), Memory: x.memory / 8}
 			for partition, at := range r.New.Role.Starts[name] {
 				x.next.Raise(name, partition, at)
+				x.hasPast = x.hasPast || side == 0 && at > 0
 			}
 		}
-		if x.logs, err = diff.New(dir, memory); err != nil {
+		if x.logs, err = diff.New(dir, x.memory); err != nil {
 			break
 		}
 		all = append(all, x)
 	}
 	return all, err
+}
+
+// chosenTopic returns the codecs of the only sink whose records choose their topics, or else raw.
+func chosenTopic(g *graph.Graph, catalog *text.Catalog, raw *text.Topic) *text.Topic {
+	sinks := slices.DeleteFunc(g.Outputs(), func(out *graph.Output) bool { return !out.Dynamic })
+	if len(sinks) != 1 {
+		return raw
+	}
+	t, _ := catalog.Topic(sinks[0].Name)
+	return t
 }
 
 func (x *output) close() {
@@ -209,11 +265,16 @@ func (x *output) put(side int, k changelog.Record) error {
 	row := slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(k.Timestamp)), key, []byte{0}, value)
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.isStream && k.Key != nil {
+	if !x.shape.HasEvents && k.Key != nil {
 		return x.log(side).Put(shortened(key), row)
 	}
+	return x.addEvent(side, row[8:], row)
+}
+
+// addEvent adds a row that does not replace others with its id.
+func (x *output) addEvent(side int, id, row []byte) error {
 	x.count++
-	return x.streams[side].Add(nil, binary.BigEndian.AppendUint64(shortened(row[8:]), x.count), row)
+	return x.streams[side].Add(nil, binary.BigEndian.AppendUint64(shortened(id), x.count), row)
 }
 
 // jsonOf keeps the members of a JSON object that the new version's type does not have.
@@ -246,47 +307,4 @@ func (x *output) number(side int) error {
 		}
 		return x.log(side).Put(binary.BigEndian.AppendUint64(last, n), value)
 	})
-}
-
-func (x *output) compare(ctx context.Context, o CompareOptions, open gap) error {
-	if err := errors.Join(x.number(0), x.number(1)); err != nil {
-		return err
-	}
-	split := func(row []byte) (key, value jsontext.Value) {
-		if row != nil {
-			key, value, _ = bytes.Cut(slices.Clone(row[8:]), []byte{0})
-		}
-		return key, value
-	}
-	isInGap := func(row []byte) bool { return row != nil && int64(binary.BigEndian.Uint64(row)) >= open.oldest }
-	rowOf := func(_, want, got []byte) (r diff.Row) {
-		if r.Key, r.Want = split(want); got != nil {
-			r.Key, r.Got = split(got)
-		}
-		return r
-	}
-	var earlier int
-	err := x.logs.Compare(ctx, &x.report, diff.Options{Show: o.Show, Row: rowOf,
-		Judge: func(_, want, got []byte) (diff.Verdict, error) {
-			switch r := rowOf(nil, want, got); {
-			case got == nil && !x.hasStart:
-				earlier++
-				return diff.Ignored, nil
-			case want != nil && got != nil && (bytes.Equal(want[8:], got[8:]) || diff.EqualJSON(r.Want, r.Got, o.Tolerance)):
-				return diff.Equal, nil
-			case isInGap(want) || isInGap(got):
-				x.report.Doubt("some results are not sent yet: %s", open.why)
-				return diff.CannotTell, nil
-			case x.lost != "" && (want == nil || got == nil):
-				return diff.CannotTell, nil
-			}
-			return diff.Different, nil
-		}})
-	if earlier > 0 {
-		x.report.Doubt("only the real topic has %d keys, which may be from before the start", earlier)
-	}
-	if x.lost != "" {
-		x.report.Doubt("%s", x.lost)
-	}
-	return err
 }

@@ -43,7 +43,7 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 			continue
 		}
 		x := doubt{why: d.why, concerns: func(diff.Row) bool { return true }}
-		if d.concerns != nil && j.keepsKeys(d.node, t.upstream) && !j.endsInSlots(t.upstream) {
+		if d.concerns != nil && j.keepsKeys(d.node, t.upstream) && (t.HasSlots || !j.endsInSlots(t.upstream)) {
 			x.concerns = d.concerns
 		} else if reach, ok := j.reach(d.node, t); ok && d.before > 0 {
 			sure := time.UnixMilli(d.before + reach).UTC()
@@ -51,6 +51,13 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 			x.why += ", or --since " + sure.Add(time.Second).Format(time.RFC3339)
 		}
 		own = append(own, x)
+	}
+	all := func(diff.Row) bool { return true }
+	if t.isMixed && (j.isRacy(t.upstream) || t.upstream.has(isOnCommit)) {
+		own = append(own, doubt{why: "which updates of a table it gets depends on timing", concerns: all})
+	}
+	if j.Env.KeepsAborted && !j.hasFile && t.upstream.has(keepsState) {
+		own = append(own, doubt{why: repeated, concerns: all})
 	}
 	return own
 }
@@ -81,14 +88,16 @@ func (j *job) doubtOperators(v *view) {
 		up := j.upstream(n)
 		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
 		_, isTimed := j.graceOf(n)
+		isTimed = isTimed || v.hasTimers[n]
+		countsUpdates := slices.ContainsFunc(n.Parents, sendsUpdates) && !j.writesTable(n)
 		switch {
-		case n.Holds == graph.UntilAnswer:
-			v.doubts.add(n, "%q calls a service, whose answers may have changed", n.Name)
-		case isRacy && n.Order == graph.ClockOrder, n.IsProcessor && len(j.Sub[n].Inputs) > 1:
+		case isRacy && n.Order == graph.ClockOrder && !n.IsProcessor: // for those, see doubtTasks
 			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
-		case slices.ContainsFunc(n.Parents, sendsUpdates) && seesCommits:
+		case j.wasDual && n.Order == graph.ClockOrder && n.Sends == graph.Updates:
+			v.doubts.add(n, "a cut-over may have made %q send its rows early", n.Name)
+		case countsUpdates && seesCommits:
 			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)
-		case slices.ContainsFunc(n.Parents, sendsUpdates) && isRacy && !j.writesTable(n):
+		case countsUpdates && isRacy:
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
@@ -161,20 +170,41 @@ func (j *job) doubtNudges(v *view, sub *graph.Sub, m *meta.Meta) {
 			newest = max(newest, c.Meta.PartitionTime)
 		}
 	}
-	if _, isFormer := m.Clocks[meta.IdleClock]; isFormer || j.Env.CloseIdle > 0 || m.IdleTime() > newest {
+	if _, isFormer := m.Clocks[meta.IdleClock]; j.Env.CloseIdle > 0 {
 		j.doubtClocks(v, sub.Nodes, "CloseIdle has moved the time of %q by the wall clock")
 		return
+	} else if isFormer || m.IdleTime() > newest && !j.hasRival {
+		j.doubtClocks(v, sub.Nodes, "the clock of %q may have gone past all input, perhaps by CloseIdle in an earlier run")
+		return
 	}
-	plan := progress.New(j.graph, nil)
+	// With no topic before it, a node is nudged only while it keeps another clock back. The windows
+	// before it go along, and so does what meets its results in the task.
+	plan, nudged := progress.New(j.graph, nil), make(nodes)
+	for _, n := range sub.Nodes {
+		behind := j.withLinks.Downstream(nil, n)
+		holds := n.Holds == graph.UntilEventTime || v.hasTimers[n] || j.StoreOf(n).TTL > 0
+		isAwaited := slices.ContainsFunc(behind[1:], func(m *graph.Node) bool { return j.hasClock(m) || isFinal(m) })
+		for _, m := range behind {
+			if holds && isAwaited && j.Sub[m] == sub && !plan.OfOperator(n).FollowsTopic() {
+				maps.Copy(nudged, j.upstream(m))
+			}
+		}
+	}
 	j.doubtClocks(v, slices.DeleteFunc(slices.Clone(sub.Nodes), func(n *graph.Node) bool {
-		return plan.OfOperator(n).FollowsTopic()
+		return !nudged[n] || plan.OfOperator(n).FollowsTopic()
 	}), "the clock of %q may have gone on without a record, and the log does not say when")
+}
+
+// hasClock reports whether a node may go by event time.
+func (j *job) hasClock(n *graph.Node) bool {
+	_, isTimed := j.graceOf(n)
+	return isTimed || n.IsProcessor || j.StoreOf(n).TTL > 0
 }
 
 // doubtClocks doubts those of some nodes that go by event time.
 func (j *job) doubtClocks(v *view, nodes []*graph.Node, format string) {
 	for _, n := range nodes {
-		if _, isTimed := j.graceOf(n); isTimed || n.IsProcessor || j.StoreOf(n).TTL > 0 {
+		if j.hasClock(n) {
 			v.doubts.add(n, format, n.Name)
 		}
 	}

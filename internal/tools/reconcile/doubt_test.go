@@ -96,7 +96,7 @@ func TestNamedOutputsOfAProcessorHaveOtherKeys(t *testing.T) {
 	b := topology.New()
 	p := b.Stream(words).ProcessValues("p", func() idle { return idle{} })
 	p.Output(processor.NewOutput[string, string]("side"))
-	if w := witnessOf(t, b); !changesKeys(w.named("p-side")) {
+	if w := witnessOf(t, b); hasOwnKeys(w.named("p-side")) {
 		t.Error("the output has the keys of the processor")
 	}
 }

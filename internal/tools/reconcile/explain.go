@@ -70,6 +70,7 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 		if err != nil {
 			return MisuseError{err}
 		}
+		j.isRowByRow = true
 		x.job, x.target = j, j.allTargets()[slices.Index(j.catalog.Stores(), s)]
 		if s.Decl.Layout.IsInternal || len(x.target.upstream) == 0 {
 			return misuse("%s is a global table, or an operator's own; explain a store downstream", x.target.name)

@@ -57,7 +57,8 @@ func WithFile(ctx context.Context, c *admin.Client, o Options, file File) (out R
 		return out, cannotTell("%s has no rows", file.Name)
 	}
 	err = withJob(ctx, c, o, func(j *job) (err error) {
-		if _, err := j.choose(); err != nil {
+		j.hasFile, j.isRowByRow = true, true
+		if err := j.choose(); err != nil {
 			return err
 		}
 		f := &fileJob{job: j, t: j.targets[0], sheet: s, first: math.MaxInt64}
@@ -92,7 +93,7 @@ func WithFile(ctx context.Context, c *admin.Client, o Options, file File) (out R
 
 // flatten visits the fields of one of the application's records.
 func (f *fileJob) flatten(key, value []byte, visit func(string, sheet.Cell)) error {
-	row := f.t.row(new(ledger).idOf(f.t, key, 0))
+	row := f.t.decode(key)
 	err := sheet.Flatten("key", row.Key, visit)
 	if f.t.hasWindows() {
 		visit("start", sheet.Cell{Text: row.Start.Format(time.RFC3339Nano), Kind: '"'})
@@ -154,7 +155,7 @@ func (f *fileJob) use(all fields) {
 			}
 		}
 		switch {
-		case f.clock == nil && (x.path == "start" || x.kind == timeKind && f.t.hasEvents && !f.t.hasWindows()):
+		case f.clock == nil && (x.path == "start" || x.kind == timeKind && f.t.HasEvents && !f.t.hasWindows()):
 			f.clock = x
 		case x.isValue() || x.path == "end":
 			f.values = append(f.values, x)
@@ -217,7 +218,7 @@ func (f *fileJob) readApplication(v *view) error {
 	return f.readTarget(v, f.t, func(partition int32, key, raw []byte, written int64) error {
 		clear(cells)
 		if err := f.flatten(key, raw, func(path string, c sheet.Cell) { cells[path] = c }); err != nil ||
-			raw == nil && f.t.hasEvents {
+			raw == nil && f.t.HasEvents {
 			return err
 		}
 		at, id, value, err := f.encode(func(x *field) (c sheet.Cell, ok bool) { c, ok = cells[x.path]; return c, ok },
@@ -354,8 +355,8 @@ func (f *fileJob) compare() (*tally, error) {
 				t.ignored["the file has only NULL for them, and the application no row"]++
 			case isClosed != nil && !isClosed(at, p.want.value, p.got.value) &&
 				(hasFinals && isAbsent || !hasFinals && isBehind):
-				if f.Until.IsZero() {
-					t.ignored["their windows are still open in some task"]++
+				if f.Until.IsZero() && row.Want == nil {
+					t.ignored["their windows are still open in some task, and the file lacks them"]++
 				} else {
 					t.count(row, "windows of the period are still open in some task; wait, or give an earlier --until")
 				}
@@ -382,9 +383,9 @@ func (f *fileJob) compare() (*tally, error) {
 func (f *fileJob) excuse(v *view, g *group, row diff.Row) string {
 	row.End = row.Start
 	switch {
-	case len(g.cells[want]) > 1 && (!f.t.hasEvents || f.t.hasWindows()):
+	case len(g.cells[want]) > 1 && (!f.t.HasEvents || f.t.hasWindows()):
 		return "the file has several rows for one key and window; keep one of each"
-	case f.t.store == nil && !f.t.hasEvents && g.places[got] > 1 && f.t.tail <= 8: // sessions share their starts
+	case f.t.store == nil && !f.t.HasEvents && g.places[got] > 1 && f.t.tail <= 8: // sessions share their starts
 		return scattered
 	case row.Got != nil:
 		return ""

@@ -13,13 +13,14 @@ type nodes map[*graph.Node]bool
 type flow struct {
 	*graph.Flow // of records alone
 	withStores  *graph.Flow
+	withLinks   *graph.Flow // also through the users' topics that it reads again
 	known       map[*graph.Node]nodes
 }
 
 func newFlow(g *graph.Graph) *flow {
 	const records = graph.Parents | graph.Repartitions
 	return &flow{graph.NewFlow(records, g.Subs...), graph.NewFlow(records|graph.SharedStores, g.Subs...),
-		make(map[*graph.Node]nodes)}
+		graph.NewFlow(records|graph.SharedStores|graph.Rereads, g.Subs...), make(map[*graph.Node]nodes)}
 }
 
 // upstream returns some nodes, and all that their results depend on.
@@ -63,7 +64,7 @@ func (f *flow) isLoop(n *graph.Node) bool {
 // processor's own state is no exception: it may use the row of any key for any result.
 func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {
 	return !from.IsProcessor && !through.has(func(n *graph.Node) bool {
-		return n != from && f.upstream(n)[from] && (changesKeys(n) || f.Sub[n] != f.Sub[from])
+		return n != from && f.upstream(n)[from] && (!hasOwnKeys(n) || f.Sub[n] != f.Sub[from])
 	})
 }
 
@@ -85,15 +86,21 @@ func (f *flow) named(name string) *graph.Node {
 	return nil
 }
 
-func isFinal(n *graph.Node) bool      { return n.Sends == graph.Finals }
-func sendsUpdates(n *graph.Node) bool { return n.Sends == graph.EachUpdate }
-func joinsTable(n *graph.Node) bool   { return n.LooksUpRows }
+func isFinal(n *graph.Node) bool    { return n.Sends == graph.Finals }
+func joinsTable(n *graph.Node) bool { return n.LooksUpRows }
+func callsOut(n *graph.Node) bool   { return n.Holds == graph.UntilAnswer }
+func keepsState(n *graph.Node) bool { return n.IsProcessor || n.WrittenStore != "" }
+
+// sendsUpdates reports whether a node makes records of the updates of a table. One that gives them
+// other keys also takes the old values back, so only the last update counts behind it.
+func sendsUpdates(n *graph.Node) bool { return n.Sends == graph.EachUpdate && n.Keys == graph.SameKeys }
 
 // isOnCommit reports whether commits decide which updates of a table are sent.
 func isOnCommit(n *graph.Node) bool { return n.Holds == graph.UntilCommit && n.Sends == graph.Updates }
 
-// changesKeys counts every processor, because a record may change its results for other keys.
-func changesKeys(n *graph.Node) bool { return n.Keys == graph.OtherKeys || n.IsProcessor }
+// hasOwnKeys reports whether a record can change only the results of its own key at a node. A
+// processor may use the row of any key for any result.
+func hasOwnKeys(n *graph.Node) bool { return n.Keys != graph.OtherKeys && !n.IsProcessor }
 
 // endsInSlots reports whether records that pass some nodes may leave them as slots of a ranking.
 func (f *flow) endsInSlots(through nodes) bool {
@@ -101,4 +108,28 @@ func (f *flow) endsInSlots(through nodes) bool {
 		return n.Keys == graph.SlotKeys &&
 			!through.has(func(m *graph.Node) bool { return m.Keys == graph.ListKeys && f.upstream(m)[n] })
 	})
+}
+
+// hasLooseSlots reports whether some nodes get the slots of a stream's ranking. Which slot a value
+// has depends on the order of the records. The slots of a table's ranking are its ranks.
+func (f *flow) hasLooseSlots(ends ...*graph.Node) bool {
+	isRanking := func(n *graph.Node) bool { return n.Keys == graph.SlotKeys }
+	path := f.Upstream(isRanking, ends...)
+	i := slices.IndexFunc(path, isRanking)
+	if i < 0 || slices.ContainsFunc(path, func(n *graph.Node) bool {
+		return n != path[i] && (n.Keys != graph.SameKeys || n.IsProcessor || len(f.Before[n]) != 1)
+	}) {
+		return false
+	}
+	isOwn := func(n *graph.Node) bool { return slices.Contains(path[i].Together, n.WrittenStore) }
+	operator := f.Upstream(func(n *graph.Node) bool { return !isOwn(n) }, path[i]) // with its input
+	return !slices.ContainsFunc(operator, func(n *graph.Node) bool {
+		return !isOwn(n) && n.Sends != graph.Events && !isFinal(n) && !sendsUpdates(n)
+	})
+}
+
+// followsOthers reports whether records that do not reach a processor, or that reach it in an open
+// order, move its clock.
+func (f *flow) followsOthers(n *graph.Node) bool {
+	return n.IsProcessor && (len(f.Sub[n].Inputs) > 1 || f.isRacy(f.upstream(n)))
 }

@@ -6,6 +6,9 @@
 //   - The application may have changed it meanwhile: see position.go.
 //   - The log may lack something that the application has seen or done: see doubt.go.
 //   - Another order of the partitions may give another value: see order.go.
+//
+// A comparison is equal only if no result was left out. A dual run is judged in the same way: see
+// shape.go and versions.go.
 package reconcile
 
 import (
@@ -25,6 +28,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -67,12 +71,20 @@ type job struct {
 	configs kadm.ResourceConfigs
 	inputs  map[string]*graph.Input // by topic
 	targets []*target
+	leftOut []*target
+	written map[string]bool // the users' topics that a recomputation has written
+
+	hasFile    bool // the other side is no recomputation
+	isRowByRow bool // rows are taken as the log has them: for a file, or for one key
+	hasRival   bool // it is compared with another version
+	isTrial    bool // the application is a dual run before its cut-over
+	wasDual    bool // it has taken part in a dual run
 }
 
 func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) (err error) {
 	g := c.Resolved()
 	j := &job{Options: o, flow: newFlow(g), ctx: ctx, c: c, graph: g, catalog: text.New(ctx, g, c.Application),
-		inputs: make(map[string]*graph.Input)}
+		inputs: make(map[string]*graph.Input), written: make(map[string]bool)}
 	if c.TopicFaults != nil {
 		return cannotTell("the topics do not fit this build: %w", c.TopicFaults)
 	}
@@ -87,7 +99,7 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 		return err
 	}
 	_, outputs := g.UserTopics()
-	j.configs, _ = c.Admin.DescribeTopicConfigs(ctx, append(j.userInputs(), outputs...)...) // see setting
+	j.describe(append(j.userInputs(), outputs...)...)
 	// With room for one fetch, the reader does not fetch ahead what would be thrown away.
 	if j.reader, err = changelog.NewReader(changelog.Config{Opts: c.Options("replay"), FetchBytes: 1}); err != nil {
 		return err
@@ -110,6 +122,21 @@ func skipsOf(c *admin.Client, names []string) (valid []string) {
 		}
 	}
 	return valid
+}
+
+// readRole finds out whether the outputs are the application's own.
+func (j *job) readRole() error {
+	pauses := pause.NewClient(j.c.Cluster)
+	defer pauses.Close()
+	role, err := pauses.Role(j.ctx)
+	j.isTrial, j.wasDual = role.Of != "" && !role.IsLive && role.Heir == "", role.Generation > 0
+	return err
+}
+
+// describe asks for the configurations of some topics: see setting.
+func (j *job) describe(topics ...string) {
+	more, _ := j.c.Admin.DescribeTopicConfigs(j.ctx, topics...)
+	j.configs = append(j.configs, more...)
 }
 
 // setting returns a configuration of a user's topic; empty if the brokers do not tell.

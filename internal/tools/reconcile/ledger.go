@@ -44,7 +44,7 @@ func (j *job) newLedger() (*ledger, error) {
 
 // put adds a row. It replaces the one with the same id, side and place. Each event has a new place.
 func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) error {
-	if t.hasEvents {
+	if t.HasEvents {
 		if l.events, place = l.events+1, l.events; value == nil {
 			value = null
 		}
@@ -56,20 +56,40 @@ func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) e
 	return l.Add(nil, l.key, value)
 }
 
-// idOf returns the id of a record. It is valid until the next call.
-func (l *ledger) idOf(t *target, key []byte, at int64) []byte {
-	if !t.hasEvents || t.tail > 0 {
-		return key
+// idOf returns the id of a record, and its place. The id is valid until the next call.
+func (l *ledger) idOf(t *target, partition int32, key []byte, at int64) (id []byte, place uint64) {
+	var slot uint16
+	switch id = key; {
+	case t.HasSlots:
+		l.id, slot = t.slotID(l.id[:0], key)
+		id = l.id
+	case t.isByTime:
+		l.id = binary.BigEndian.AppendUint64(append(l.id[:0], key...), uint64(at))
+		id = l.id
 	}
-	l.id = binary.BigEndian.AppendUint64(append(l.id[:0], key...), uint64(at))
-	return l.id
+	return id, uint64(partition)<<16 | uint64(slot)
 }
 
-// cell is a value of a row. In a store, its place is the partition.
+// take adds a record of a target's log, unless keeps refuses its time. Headers and indexes follow
+// from the elements.
+func (l *ledger) take(t *target, s side, partition int32, key, value []byte, at int64, keeps func(int64) bool) error {
+	if t.store != nil && t.store.Decl.IsAuxiliary(key) {
+		return nil
+	}
+	id, place := l.idOf(t, partition, key, at)
+	if keeps != nil && !keeps(t.time(id)) {
+		return nil
+	}
+	return l.put(t, s, id, place, value)
+}
+
+// cell is a value of a row. Unless it is an event, its place has the partition and the slot.
 type cell struct {
 	place uint64
 	value []byte
 }
+
+func (c cell) partition() int32 { return int32(c.place >> 16) }
 
 // group has the rows with one id.
 type group struct {
@@ -77,6 +97,9 @@ type group struct {
 	cells  [later + 1][]cell // without deleted rows
 	places [later + 1]int    // with them
 	arena  []byte
+	// home is the partition of the application's first row, and isScattered is set if it has others.
+	home        int32
+	isScattered bool
 }
 
 func (g *group) target() uint16 { return binary.BigEndian.Uint16(g.head) }
@@ -103,6 +126,7 @@ func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
 				err = visit(g)
 			}
 			g.head, g.arena = append(g.head[:0], head...), append(g.arena[:0], 0) // an empty value is not nil
+			g.isScattered = false
 			for s := range g.cells {
 				g.cells[s], g.places[s] = g.cells[s][:0], 0
 			}
@@ -110,10 +134,15 @@ func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
 		if row == nil || err != nil {
 			return err
 		}
-		if g.places[rest[0]]++; row.Value() != nil {
+		s, c := side(rest[0]), cell{place: binary.BigEndian.Uint64(rest[1:])}
+		if g.places[s]++; s == got && g.places[s] == 1 {
+			g.home = c.partition()
+		}
+		if g.isScattered = g.isScattered || s == got && c.partition() != g.home; row.Value() != nil {
 			at := len(g.arena)
 			g.arena = append(g.arena, row.Value()...)
-			g.cells[rest[0]] = append(g.cells[rest[0]], cell{binary.BigEndian.Uint64(rest[1:]), g.arena[at:]})
+			c.value = g.arena[at:]
+			g.cells[s] = append(g.cells[s], c)
 		}
 	}
 	return context.Cause(ctx)
@@ -126,10 +155,10 @@ type pair struct{ want, got cell }
 const lookAhead = 100
 
 // match counts the cells that are equal on both sides, and pairs the others. With byPlace, cells of
-// different places have nothing to do with each other.
+// different partitions have nothing to do with each other.
 func (g *group) match(byPlace bool, same func(want, got []byte) bool) (equal int64, rest []pair) {
 	wants, gots := g.cells[want], g.cells[got]
-	meet := func(a, b cell) bool { return !byPlace || a.place == b.place }
+	meet := func(a, b cell) bool { return !byPlace || a.partition() == b.partition() }
 	if len(wants) == 1 && len(gots) == 1 && meet(wants[0], gots[0]) && bytes.Equal(wants[0].value, gots[0].value) {
 		return 1, nil
 	}

@@ -1,16 +1,23 @@
 package reconcile
 
 import (
+	"encoding/json/jsontext"
+	"fmt"
 	"hash/crc32"
+	"hash/maphash"
 	"maps"
+	"regexp"
 	"slices"
+	"strconv"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/text"
 )
 
 // The log does not say in which order partitions were read, and the graph does not say whether a
-// function minds. So rows that differ are recomputed in other orders. If one of them changes, no
-// difference in its store or topic counts.
+// function minds. So rows that differ are recomputed in other orders. If any row of one of their
+// keys changes, no difference in its store or topic counts.
 
 // live is the order of an application that keeps up with its producers.
 func (j *job) live() (o local.Order) {
@@ -37,7 +44,7 @@ const mostRotations = 8
 
 // rotations returns orders that read one partition after the other. If there are few partitions,
 // each is the first once, and the last once. Any two are read in both orders.
-func (j *job) rotations(v *view) (all []local.Order) {
+func (j *job) rotations(v *view) (all []local.Order, areFew bool) {
 	tables := j.tableInputs()
 	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.ranges), byName), func(p local.Partition) bool {
 		return tables[p.Topic] != nil || v.ranges[p].From == v.ranges[p].End
@@ -64,59 +71,143 @@ func (j *job) rotations(v *view) (all []local.Order) {
 			},
 		})
 	}
-	return all
+	return all, n <= mostRotations
+}
+
+// mostEager is before how many records an order may bring the watermarks up to date. That is slow.
+const mostEager = 50_000
+
+// hasOpenOrder reports whether the order of the partitions may change the rows of a target.
+func (j *job) hasOpenOrder(t *target) bool {
+	return j.isRacy(t.upstream) || t.upstream.has(j.followsOthers)
+}
+
+// racingTimers returns a processor before a target whose timers fire by a watermark, or nil. A record
+// may come before or after a timer that is earlier.
+func (j *job) racingTimers(v *view, t *target) *graph.Node {
+	i := slices.IndexFunc(j.Nodes, func(n *graph.Node) bool {
+		return t.upstream[n] && v.hasTimers[n] && j.isRacy(j.upstream(n))
+	})
+	if i < 0 {
+		return nil
+	}
+	return j.Nodes[i]
 }
 
 // confirm takes back the differences that depend on the order.
 func (j *job) confirm(v *view, tallies []*tally) error {
-	for i, o := range append([]local.Order{j.backlog()}, j.rotations(v)...) {
-		// Even without a race, one more run finds functions that read a clock or draw lots.
-		if !slices.ContainsFunc(tallies, func(t *tally) bool {
-			return len(t.suspects) > 0 && (i == 0 || j.isRacy(t.upstream))
-		}) {
-			break
+	tallies = slices.DeleteFunc(slices.Clone(tallies), func(t *tally) bool { return len(t.suspects) == 0 })
+	err := j.findUnstable(v, tallies)
+	for _, t := range tallies {
+		for bucket := range t.suspects {
+			if why := t.whyUnstable(bucket); why != "" {
+				t.Distrust(why)
+				break
+			}
 		}
-		if err := j.tryOrder(v, o, tallies); err != nil {
+	}
+	return err
+}
+
+// stability is what recomputations in several orders have shown of a target.
+type stability struct {
+	unstable map[uint16]bool // buckets
+	untested string          // why the orders show too little
+}
+
+func (s *stability) whyUnstable(bucket uint16) string {
+	if s.unstable[bucket] {
+		return "two recomputations disagree: the rows depend on the order in which partitions are read, " +
+			"or on more than the input"
+	}
+	return s.untested
+}
+
+// findUnstable sets the stability of some tallies.
+func (j *job) findUnstable(v *view, tallies []*tally) error {
+	if len(tallies) == 0 {
+		return nil
+	}
+	// Even without a race, a second run finds functions that read a clock or draw lots.
+	orders := []local.Order{j.live(), j.backlog()}
+	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
+		rotations, isComplete := j.rotations(v)
+		for _, t := range tallies {
+			n := j.racingTimers(v, t.target)
+			if n != nil && (!isComplete || v.records > mostEager) {
+				t.untested = fmt.Sprintf("when the timers of %q fire depends on the order in which partitions are read, "+
+					"and the input is too large to try that; compare a shorter stretch of it with reconcile --start", n.Name)
+			}
+			for i := 0; n != nil && t.untested == "" && i < len(rotations); i++ {
+				rotations[i].Eager = mostEager
+			}
+		}
+		orders = append(orders, rotations...)
+	}
+	var first map[uint32]uint64
+	for _, o := range orders {
+		sums, err := j.digest(v, o, tallies)
+		if err != nil {
 			return err
+		}
+		if first == nil {
+			first = sums
+		}
+		for _, t := range tallies {
+			for _, side := range []map[uint32]uint64{first, sums} {
+				for at := range side {
+					if uint16(at>>16) == t.number && sums[at] != first[at] {
+						t.unstable[uint16(at)] = true
+					}
+				}
+			}
 		}
 	}
 	return nil
 }
 
-func (j *job) tryOrder(v *view, o local.Order, tallies []*tally) error {
+var bucketSeed = maphash.MakeSeed()
+
+// bucketOf spreads keys over buckets, so that a digest of any number of rows fits into memory.
+func bucketOf(key jsontext.Value) uint16 { return uint16(maphash.String(bucketSeed, text.Plain(key))) }
+
+var fraction = regexp.MustCompile(`\d+\.\d+`)
+
+// rounded leaves out the digits in which sums of floats differ by their order.
+func rounded(number []byte) []byte {
+	x, _ := strconv.ParseFloat(string(number), 64)
+	return strconv.AppendFloat(nil, x, 'e', 5, 64)
+}
+
+// digest recomputes some targets, and returns a sum of the rows by target and bucket.
+func (j *job) digest(v *view, o local.Order, tallies []*tally) (map[uint32]uint64, error) {
 	l, err := j.newLedger()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer l.Discard()
-	for _, t := range tallies {
-		for id, cells := range t.suspects {
-			for _, c := range cells {
-				if err := l.put(t.target, got, []byte(id), c.place, c.value); err != nil {
-					return err
-				}
-			}
-		}
-	}
 	hooks, err := j.recomputed(func(t *target, partition int32, key, value []byte, at int64) error {
-		id := l.idOf(t, key, at)
-		if _, ok := tallies[t.number].suspects[string(id)]; !ok {
+		if !slices.ContainsFunc(tallies, func(x *tally) bool { return x.target == t }) {
 			return nil
 		}
-		return l.put(t, want, id, uint64(partition), value)
+		return l.take(t, want, partition, key, value, at, nil)
 	})
+	if err == nil {
+		err = j.replay(v, o, hooks, nil, func(r *local.Replay) error { return r.Advance(j.lastGoal(v)) })
+	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := j.replay(v, o, hooks, nil, func(r *local.Replay) error { return r.Advance(j.lastGoal(v)) }); err != nil {
-		return err
-	}
-	return l.groups(j.ctx, func(g *group) error {
-		t := tallies[g.target()]
-		if _, rest := g.match(t.store != nil, t.same); len(rest) > 0 {
-			t.suspects = nil
-			t.Distrust("two recomputations disagree: the rows depend on the order in which partitions are read, " +
-				"or on more than the input")
+	sums := make(map[uint32]uint64)
+	return sums, l.groups(j.ctx, func(g *group) error {
+		t := j.targets[g.target()]
+		at := uint32(t.number)<<16 | uint32(bucketOf(t.row(g.id()).Key))
+		for _, c := range g.cells[want] {
+			value := t.json(c.value)
+			if _ = value.Format(jsontext.ReorderRawObjects(true)); j.Tolerance > 0 {
+				value = fraction.ReplaceAllFunc(value, rounded)
+			}
+			sums[at] += maphash.Bytes(bucketSeed, slices.Concat(g.id(), value))
 		}
 		return nil
 	})

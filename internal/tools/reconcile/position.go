@@ -35,8 +35,12 @@ type view struct {
 	before, after position
 	isRunning     bool
 	ranges        map[local.Partition]local.Range // what the recomputation reads
+	ends          map[local.Partition]int64       // of the inputs
+	records       int64                           // in the ranges
+	hasTimers     nodes                           // the processors that may have timers of stream time
 	doubts        doubts
-	incomplete    map[*target]string // why rows may be absent from its log
+	versioned     map[*target]map[uint16]bool // the buckets of the keys in the changelog
+	incomplete    map[*target]string          // why rows may be absent from its log
 }
 
 func (j *job) position(stable bool) (position, error) {
@@ -74,7 +78,7 @@ func (j *job) goal(at position) local.Goal {
 
 // look calls read between two positions.
 func (j *job) look(read func(*view) error) (v *view, err error) {
-	v = &view{incomplete: make(map[*target]string)}
+	v = &view{incomplete: make(map[*target]string), versioned: make(map[*target]map[uint16]bool)}
 	if j.End == nil {
 		g, err := j.c.Group(j.ctx)
 		if err != nil {
@@ -245,7 +249,7 @@ func (j *job) readTarget(v *view, t *target, visit visitor) error {
 	if err != nil {
 		return err
 	}
-	if t.store == nil && j.mayBeCompacted(t.log) && (t.hasEvents && t.tail == 0 || j.End != nil) {
+	if t.store == nil && j.mayBeCompacted(t.log) && (t.HasEvents && t.tail == 0 || j.End != nil) {
 		v.incomplete[t] = "compaction may have removed records of " + t.log
 	}
 	for _, r := range ranges {

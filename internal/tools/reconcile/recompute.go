@@ -1,8 +1,10 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -18,43 +20,69 @@ import (
 // Recompute compares stores and outputs with what the topology makes of the inputs.
 func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err error) {
 	err = withJob(ctx, c, o, func(j *job) (err error) {
-		if out.LeftOut, err = j.choose(); err != nil || len(j.targets) == 0 {
-			return err
+		if err = j.readRole(); err == nil {
+			err = j.choose()
 		}
-		w, tallies, err := j.compare(j.live())
+		var tallies []*tally
+		if err == nil && (len(j.targets) > 0 || j.choosesTopics()) {
+			tallies, out.Records, err = j.tally()
+		}
 		if err != nil {
 			return err
 		}
-		if err := j.confirm(w.v, tallies); err != nil {
-			return err
-		}
-		// Any possible order that gives the application's rows shows them to be right.
-		var second []*tally
-		if slices.ContainsFunc(tallies, func(t *tally) bool {
-			return t.Unknown > 0 && t.Verdict() == diff.CannotTell && j.isRacy(t.upstream)
-		}) {
-			if _, second, err = j.compare(j.backlog()); err != nil {
-				return err
+		for _, t := range j.leftOut {
+			if t.isGap {
+				out.Reports = append(out.Reports, diff.Report{Name: t.name, Want: "recomputed", Got: "application",
+					Doubts: []string{"it is left out: " + t.unfit}})
+			} else {
+				out.LeftOut = append(out.LeftOut, t.name+": "+t.unfit)
 			}
 		}
-		for i, t := range tallies {
-			if second != nil && t.Verdict() == diff.CannotTell && second[i].Verdict() == diff.Equal &&
-				second[i].Equal > t.Equal {
-				t = second[i]
-			}
-			if t.isEmpty() && t.ignored[moved] == 0 && len(j.Stores)+len(j.Topics) == 0 {
+		for _, t := range tallies {
+			if t.isEmpty() && len(j.Stores)+len(j.Topics) == 0 {
 				out.LeftOut = append(out.LeftOut, t.name+": it has no rows to compare")
 				continue
 			}
 			j.addHints(t)
 			out.Reports = append(out.Reports, t.report())
 		}
-		for _, n := range w.read {
-			out.Records += n
-		}
 		return nil
 	})
 	return out, err
+}
+
+// tally compares all targets, and returns the number of input records too.
+func (j *job) tally() (tallies []*tally, records int64, err error) {
+	w, tallies, err := j.compare(j.live())
+	if err == nil && j.addChosen() {
+		w, tallies, err = j.compare(j.live())
+	}
+	if err == nil {
+		err = j.confirm(w.v, tallies)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	// Any possible order that gives the application's rows shows them to be right.
+	isOpen := func(t *tally) bool {
+		return t.Unknown > 0 && t.Verdict() == diff.CannotTell && j.hasOpenOrder(t.target)
+	}
+	orders := []local.Order{j.backlog()}
+	if slices.ContainsFunc(tallies, func(t *tally) bool { return isOpen(t) && t.upstream.has(j.followsOthers) }) {
+		orders = append(orders, local.Order{Eager: mostEager})
+	}
+	for i := 0; i < len(orders) && slices.ContainsFunc(tallies, isOpen); i++ {
+		_, others, err := j.compare(orders[i])
+		if err != nil {
+			return nil, 0, err
+		}
+		for n, t := range tallies {
+			if isOpen(t) && others[n].Verdict() == diff.Equal && (others[n].Equal > t.Equal || others[n].moved == 0) {
+				tallies[n] = others[n]
+			}
+		}
+	}
+	return tallies, w.v.records, nil
 }
 
 // addHints names the causes of wrong results that leave no trace in the log.
@@ -62,8 +90,11 @@ func (j *job) addHints(t *tally) {
 	if t.Verdict() != diff.Different {
 		return
 	}
-	if j.Env.KeepsAborted {
-		t.Notes = append(t.Notes, "under at-least-once, a crash makes records count twice")
+	for _, n := range j.Nodes {
+		if t.upstream[n] && callsOut(n) {
+			t.Notes = append(t.Notes, fmt.Sprintf("%q has asked its service again; if the answers have changed, "+
+				"the application may have been right", n.Name))
+		}
 	}
 	if j.isRacy(t.upstream) && (t.hasTimes() || t.upstream.has(joinsTable)) {
 		t.Notes = append(t.Notes, "if a producer was slow, the application has dropped records as late, "+
@@ -98,6 +129,7 @@ func (j *job) recomputed(put func(t *target, partition int32, key, value []byte,
 		if t := topics[topic]; t != nil {
 			return put(t, 0, r.Key, r.Value, r.Time)
 		}
+		j.written[topic] = true
 		return nil
 	}
 	return h, nil
@@ -110,16 +142,24 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 		return nil, nil, err
 	}
 	defer l.Discard()
-	from, hasPeriod := got, !j.Since.IsZero() || !j.Until.IsZero()
+	from := got
+	var keeps func(int64) bool
+	if j.hasPeriod() {
+		keeps = j.inPeriod
+	}
+	unread := make(map[*target]bool)
 	put := func(t *target, partition int32, key, value []byte, at int64) error {
-		if id := l.idOf(t, key, at); !hasPeriod || j.inPeriod(t.time(id)) {
-			return l.put(t, from, id, uint64(partition), value)
+		if w != nil && w.isOver {
+			id, _ := l.idOf(t, partition, key, at)
+			unread[t] = unread[t] || w.hasUnread && j.inPeriod(t.time(id))
+			return nil
 		}
-		return nil
+		return l.take(t, from, partition, key, value, at, keeps)
 	}
 	v, err := j.look(func(v *view) error {
 		for _, t := range j.targets {
 			if err := j.readTarget(v, t, func(partition int32, key, value []byte, at int64) error {
+				v.noteVersion(t, key)
 				return put(t, partition, key, value, at)
 			}); err != nil {
 				return err
@@ -146,12 +186,21 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}
-		return w.finish(r)
+		if err := w.finish(r); err != nil || !j.hasPeriod() {
+			return err
+		}
+		return j.readOn(v, r)
 	}); err != nil {
 		return nil, nil, err
 	}
 	for _, t := range j.targets {
-		tallies = append(tallies, j.newTally(v, t, "recomputed"))
+		x := j.newTally(v, t, "recomputed")
+		if tallies = append(tallies, x); unread[t] {
+			x.Doubt("the application has not read all input of the period; let it run, or give an earlier --until")
+		}
+		if why := w.splitBefore(t); why != "" {
+			x.Doubt("%s", why)
+		}
 	}
 	return w, tallies, l.groups(j.ctx, func(g *group) error {
 		j.judge(v, tallies[g.target()], g)
@@ -159,29 +208,48 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 	})
 }
 
-// Why rows are left out.
-const (
-	moved   = "the application changed them meanwhile; to compare them too, pause it, or give --end a savepoint"
-	expired = "their windows have expired"
-)
+// readOn recomputes the input that the application has not read. Only that shows which rows it
+// would change, since operators may shift times, and hold results back.
+func (j *job) readOn(v *view, r *local.Replay) error {
+	read := maps.Clone(v.ranges)
+	defer maps.Copy(v.ranges, read)
+	goal, isBehind := local.Goal{Offsets: j.lastGoal(v).Offsets}, false
+	for p, end := range v.ends {
+		if x := v.ranges[p]; j.inputs[p.Topic] != nil && end > x.End {
+			v.ranges[p], goal.Offsets[p], isBehind = local.Range{From: x.From, End: end}, end, true
+		}
+	}
+	if !isBehind {
+		return nil
+	}
+	return r.Advance(goal)
+}
 
-const scattered = "keys are in several partitions of the topic, so their last record is not known"
+const (
+	expired   = "they have expired"
+	scattered = "keys are in several partitions of the topic, so their last record is not known"
+)
 
 func (j *job) judge(v *view, t *tally, g *group) {
 	if g.places[later] > 0 {
-		t.ignored[moved]++
+		t.moved++
 		return
 	}
 	equal, rest := g.match(t.store != nil, t.same)
-	if len(rest) == 0 && (equal < 2 || !j.hasOnePlace(t.target)) {
+	cells, twin := g.cells[got], -1
+	if g.isScattered {
+		twin = slices.IndexFunc(cells, func(c cell) bool { return c.partition() != cells[0].partition() })
+	}
+	if len(rest) == 0 && (twin < 0 || !j.hasOnePlace(t.target)) {
 		t.Equal += equal
 		return
 	}
 	row := t.row(g.id())
 	if len(rest) == 0 { // the recomputation has repeated a producer's mistake
-		a, b := g.cells[got][0], g.cells[got][1]
-		row.Partition, row.Got = new(int32(a.place)), t.json(a.value)
-		row.Note = fmt.Sprintf("partition %d has this key too, with %s: the input has it in both", b.place, t.json(b.value))
+		a, b := cells[0], cells[twin]
+		row.Partition, row.Got = new(a.partition()), t.json(a.value)
+		row.Note = fmt.Sprintf("partition %d has this key too, with %s: the input has it in both", b.partition(),
+			t.json(b.value))
 		t.count(row, "")
 		return
 	}
@@ -189,7 +257,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 	for _, p := range rest {
 		row.Want, row.Got = t.json(p.want.value), t.json(p.got.value)
 		if t.store != nil {
-			row.Partition = new(int32(max(p.want.place, p.got.place)))
+			row.Partition = new(max(p.want.partition(), p.got.partition()))
 		}
 		excuse := t.excuse(row)
 		switch {
@@ -197,19 +265,25 @@ func (j *job) judge(v *view, t *tally, g *group) {
 			t.ignored[expired]++
 			continue
 		case row.Want == nil && j.mayBeMerged(v, t.target, row):
-			t.ignored[moved]++
+			t.moved++
 			continue
 		case row.Got == nil && v.incomplete[t.target] != "":
 			excuse = v.incomplete[t.target]
-		case t.store == nil && !t.hasEvents && g.places[got] > 1:
+		case t.store == nil && !t.HasEvents && g.isScattered:
 			excuse = scattered
+		case t.HasSlots:
+			row.Note = "a value in the slots of the key"
 		case t.store != nil && (len(rest) > 1 || equal > 0):
 			row.Note = "the key is in another partition too, or instead"
 		case equal > 0 && row.Want == nil:
-			row.Note = "another record has the same key and time"
+			if row.Note = "another record has the same key and time"; j.Env.KeepsAborted {
+				excuse = cmp.Or(excuse, repeated)
+			}
+		case row.Element != nil:
+			row.Note = "element " + string(row.Element)
 		}
 		if t.count(row, excuse); excuse == "" {
-			t.suspect(g)
+			t.suspects[bucketOf(row.Key)] = true
 		}
 	}
 }
@@ -234,13 +308,27 @@ func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int
 	return min(earliest, latest), latest
 }
 
-// hasExpired reports whether the changelog may have dropped a window.
+// noteVersion notes that the changelog of a versioned store has a key.
+func (v *view) noteVersion(t *target, key []byte) {
+	if !t.hasVersions() {
+		return
+	}
+	if v.versioned[t] == nil {
+		v.versioned[t] = make(map[uint16]bool)
+	}
+	v.versioned[t][bucketOf(t.decode(key).Key)] = true
+}
+
+// hasExpired reports whether the changelog may have dropped a window or a version.
 func (j *job) hasExpired(v *view, t *target, row diff.Row) bool {
-	if t.store == nil || !t.hasWindows() {
+	if t.store == nil || !t.hasWindows() && !t.isByTime {
 		return false
 	}
 	d := t.store.Decl
 	_, latest := v.after.clocks(d, row.Partition)
+	if t.isByTime { // compaction leaves the last record of a key
+		return v.versioned[t][bucketOf(row.Key)] && row.Start.UnixMilli() <= latest-d.Retention
+	}
 	return d.Layout.Form.ExpiresBy(row.Start.UnixMilli(), row.End.UnixMilli()) <= latest-d.Retention
 }
 
@@ -257,7 +345,7 @@ func (j *job) hasMoved(v *view) bool {
 // mayBeMerged reports whether a row may be a session that exists for a moment, and only in some
 // orders of the records that were on their way.
 func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
-	return !t.hasEvents && j.hasMoved(v) && t.upstream.has(func(n *graph.Node) bool {
+	return !t.HasEvents && j.hasMoved(v) && t.upstream.has(func(n *graph.Node) bool {
 		d := j.StoreOf(n)
 		earliest, _ := v.before.clocks(d, nil)
 		return d.Layout.Form == state.BySession && row.End.UnixMilli() >= earliest-n.Grace

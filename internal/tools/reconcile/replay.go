@@ -25,9 +25,10 @@ func (j *job) startOf(p local.Partition) int64 {
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) error {
 	all, err := j.c.Ranges(j.ctx, cluster.Written, j.userInputs()...)
-	v.ranges = make(map[local.Partition]local.Range)
+	v.ranges, v.ends = make(map[local.Partition]local.Range), make(map[local.Partition]int64)
 	for _, r := range all {
 		p := partitionOf(r)
+		v.ends[p] = r.End
 		if c, isInput := v.after[p]; isInput {
 			switch start := j.startOf(p); {
 			case start > max(0, v.before[p].Next):
@@ -119,7 +120,8 @@ func (j *job) env() engine.Env {
 
 // replay opens a recomputation, and calls run. w may be nil.
 func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func(*local.Replay) error) error {
-	c := local.Config{Graph: j.graph, Env: j.env(), Memory: j.Memory, Ranges: v.ranges, Order: o, Hooks: h}
+	c := local.Config{Graph: j.graph, Env: j.env(), Memory: j.Memory, Ranges: v.ranges, Order: o, Hooks: h,
+		Overlaps: true}
 	c.Disk = func() (state.Backend, error) { return scratch.New(j.dir, j.Memory/8) }
 	var done, total int64
 	var recs []engine.Record
@@ -131,7 +133,7 @@ func (j *job) replay(v *view, o local.Order, h local.Hooks, w *witness, run func
 			w.fetched(p, recs)
 		}
 		done += next - r.From
-		j.Progress(done, total)
+		j.Progress(min(done, total), total)
 		return recs, next, err
 	}
 	if j.Start != nil {

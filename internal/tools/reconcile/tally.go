@@ -15,23 +15,25 @@ import (
 type Result struct {
 	Reports []diff.Report
 	Records int64    // of the inputs, or rows of the file
-	LeftOut []string // the stores and topics that were not compared, with the reason
+	LeftOut []string // the stores and topics that have no results to compare, with the reason
 }
 
 // tally is the comparison of one target.
 type tally struct {
 	diff.Report
 	*target
+	stability
 	options  *Options
 	doubts   []doubt
-	ignored  map[string]int64  // number of rows, by reason
-	suspects map[string][]cell // the recomputed values of rows that differ, by id
-	bytes    int64             // of suspects
+	ignored  map[string]int64 // number of rows that are no results to check, by reason
+	moved    int64            // rows that the application has changed while they were read
+	suspects map[uint16]bool  // the buckets of the keys that differ without an excuse
 }
 
 func (j *job) newTally(v *view, t *target, wanted string) *tally {
 	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &j.Options,
-		doubts: j.doubtsOf(v, t), ignored: make(map[string]int64), suspects: make(map[string][]cell)}
+		doubts: j.doubtsOf(v, t), ignored: make(map[string]int64), suspects: make(map[uint16]bool),
+		stability: stability{unstable: make(map[uint16]bool)}}
 }
 
 // json decodes a value. It returns nil for an absent one.
@@ -48,6 +50,8 @@ func (t *target) json(value []byte) (text jsontext.Value) {
 func (t *tally) same(a, b []byte) bool {
 	return diff.EqualJSON(t.json(a), t.json(b), t.options.Tolerance)
 }
+
+const repeated = "under at-least-once, a crash makes records count twice"
 
 // excuse returns why a row may differ without a fault, or nothing.
 func (t *tally) excuse(row diff.Row) string {
@@ -69,25 +73,16 @@ func (t *tally) count(row diff.Row, excuse string) {
 	t.Add(row, v, t.options.Show)
 }
 
-// suspect keeps a row for confirm, as long as there is room.
-func (t *tally) suspect(g *group) {
-	if t.bytes > t.options.Memory/128 {
-		return
-	}
-	cells := slices.Clone(g.cells[want])
-	for i := range cells {
-		cells[i].value = bytes.Clone(cells[i].value)
-	}
-	t.suspects[string(g.id())] = cells
-	t.bytes += int64(len(g.head) + len(g.arena) + 100)
-}
-
-func (t *tally) isEmpty() bool { return t.Equal == 0 && t.Verdict() == diff.Equal }
+func (t *tally) isEmpty() bool { return t.Equal == 0 && t.moved == 0 && t.Verdict() == diff.Equal }
 
 // report ends the comparison.
 func (t *tally) report() diff.Report {
 	for _, why := range slices.Sorted(maps.Keys(t.ignored)) {
 		t.Notes = append(t.Notes, fmt.Sprintf("%d rows are left out: %s", t.ignored[why], why))
+	}
+	if t.moved > 0 {
+		t.Doubt("%d rows are left out: the application changed them meanwhile; to compare them too, pause it, "+
+			"or give --end a savepoint", t.moved)
 	}
 	if t.isEmpty() {
 		t.Doubt("no row could be compared")

@@ -2,39 +2,41 @@ package reconcile
 
 import (
 	"encoding/binary"
-	"encoding/json/v2"
-	"fmt"
-	"reflect"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
-	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
-// target is a store or an output topic. The id of a row is its key in the log. An event without a
-// window has its time appended.
+// target is a store or an output topic. The id of a row is its key in the log. A version, and an
+// event without a window, have their time appended. For slots, see slotID.
 type target struct {
+	Shape
 	number     uint16
 	name       string      // as "store totals"
 	log        string      // the topic with its rows
 	store      *text.Store // nil for a topic
 	key, value *text.Codec
 	upstream   nodes
-	tail       int    // of a topic: the bytes of a key that are its window
-	hasEvents  bool   // each record counts, not the last one of a key
+	isByTime   bool   // ids have a time appended
 	unfit      string // why it cannot be compared
+	isGap      bool   // unfit leaves results unchecked
 }
 
 func (t *target) hasWindows() bool { return t.tail > 0 || t.store != nil && t.store.IsWindowed() }
-func (t *target) hasTimes() bool   { return t.hasEvents || t.hasWindows() }
+func (t *target) hasTimes() bool   { return t.HasEvents || t.hasWindows() }
+
+func (t *target) hasVersions() bool {
+	return t.store != nil && t.store.Decl.Layout.Form == state.ByVersion
+}
 
 // time returns the start of a row's window, or the time of an event.
 func (t *target) time(id []byte) (at int64) {
-	if t.store != nil {
+	if t.store != nil && !t.isByTime && !t.HasSlots {
 		_, at, _, _ = t.store.Decl.Split(id)
 	} else if len(id) >= 8 {
 		at = int64(binary.BigEndian.Uint64(id[len(id)-8:]))
@@ -43,108 +45,158 @@ func (t *target) time(id []byte) (at int64) {
 }
 
 // row decodes an id. What cannot be decoded stays raw.
-func (t *target) row(id []byte) diff.Row {
-	var r text.Row
-	switch {
-	case t.store != nil:
-		r, _ = t.store.Row(id, nil, -1)
-	case t.hasEvents && t.tail == 0:
-		r.Key, _ = t.key.JSON(id[:len(id)-8])
+func (t *target) row(id []byte) (r diff.Row) {
+	switch n := len(id); {
+	case t.HasSlots:
+		if r.Key = slices.Clone(id[:n-16]); t.hasWindows() {
+			r.Start, r.End = text.Time(t.time(id)), text.Time(int64(binary.BigEndian.Uint64(id[n-16:])))
+		}
+	case t.isByTime:
+		r.Key, _ = t.key.JSON(id[:n-8])
 		r.Start = text.Time(t.time(id))
 	default:
-		key, err := t.key.JSON(id)
-		if err != nil || t.tail == 0 || json.Unmarshal(key, &r) != nil {
-			r.Key = key
-		}
+		r = t.decode(id)
 	}
-	return diff.Row{Key: r.Key, Start: r.Start, End: r.End}
+	return r
+}
+
+// decode decodes a key of the log.
+func (t *target) decode(key []byte) diff.Row {
+	if t.store == nil {
+		name, _ := t.key.JSON(key)
+		return t.Split(name)
+	}
+	r, _ := t.store.Row(key, nil, -1)
+	return diff.Row{Key: r.Key, Element: r.Element, Start: r.Start, End: r.End}
+}
+
+// slotID appends the id that all slots of a key and a window share: the JSON of the key, the end and
+// the start.
+func (t *target) slotID(dst, key []byte) (id []byte, slot uint16) {
+	r := t.decode(key)
+	r.Key, slot = cutSlot(r.Key)
+	id = binary.BigEndian.AppendUint64(append(dst, r.Key...), uint64(r.End.UnixMilli()))
+	return binary.BigEndian.AppendUint64(id, uint64(r.Start.UnixMilli())), slot
 }
 
 func (j *job) allTargets() (all []*target) {
 	for _, s := range j.catalog.Stores() {
+		writers := j.Writers[s.Decl.Name]
 		t := &target{name: "store " + s.Decl.Name, log: s.Changelog, store: s, key: s.Key, value: s.Value,
-			upstream: j.upstream(j.Writers[s.Decl.Name]...)}
+			upstream: j.upstream(writers...)}
 		switch {
 		case s.Decl.Layout.IsInternal:
 			t.unfit = "its rows are an operator's own, and show in the results downstream"
-		case s.Element != nil:
-			t.unfit = "it has many rows for each key, which show in the results downstream"
 		case s.Decl.Source != "":
 			t.unfit = "its input is its changelog"
-		case s.Decl.Layout.Form == state.ByVersion:
-			t.unfit = "its changelog forgets versions"
+		case !j.isRowByRow:
+			t.isByTime, t.HasSlots = t.hasVersions(), j.hasLooseSlots(writers...)
+		case s.Element != nil:
+			t.unfit = "it has many rows for each key"
+		case t.hasVersions():
+			t.unfit = "it has many versions of each row"
 		}
 		all = append(all, t)
 	}
 	for _, out := range j.graph.Outputs() {
-		if !out.Repartition && !slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+out.Name }) {
-			all = append(all, j.topicTarget(out))
+		isCopy := graph.RealTopic(j.Env.App, out.Name) != out.Name // a dual run writes the real topic too
+		isKnown := slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+out.Name })
+		if !out.Repartition && !out.Dynamic && !isCopy && !isKnown {
+			all = append(all, j.topicTarget(out.Name))
 		}
 	}
 	return all
 }
 
-func (j *job) topicTarget(out *graph.Output) *target {
-	var sinks []*graph.Node
-	for _, other := range j.graph.Outputs() {
-		if other.Topic == out.Topic {
-			sinks = append(sinks, other.Node)
-		}
+func (j *job) topicTarget(name string) *target {
+	sinks := sinksOf(j.graph, name)
+	topic, isKnown := j.catalog.Topic(name)
+	if !isKnown && len(sinks) == 1 {
+		topic, _ = j.catalog.Topic(j.Output[sinks[0]].Name)
 	}
-	topic, _ := j.catalog.Topic(out.Name)
-	t := &target{name: "topic " + out.Name, log: out.Name, key: topic.Key, value: topic.Value, hasEvents: true,
-		upstream: j.upstream(sinks...), tail: span.TailOf(reflect.ValueOf(out.Node.Serdes.Key).Elem().Interface())}
-	isMixed := len(sinks) > 1
-	for _, n := range j.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
-		if sendsUpdates(n) {
-			t.hasEvents = false
-		} else if !isFinal(n) {
-			isMixed = isMixed || changesKeys(n) || len(j.Before[n]) > 1
-		}
-	}
+	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
+		upstream: j.upstream(sinks...)}
+	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
 	switch {
-	case out.Dynamic:
-		t.unfit = "its records choose their topics"
-	case isMixed && !t.hasEvents:
+	case j.isTrial:
+		t.unfit, t.isGap = "a dual run does not write it before the cut-over; use `dualrun compare`", true
+	case t.isMixed && j.isRowByRow:
 		t.unfit = "it has updates of a table under other keys, or among other records"
-	case t.hasEvents && t.tail == 0 && j.setting(t.log, "message.timestamp.type") == "LogAppendTime":
-		t.unfit = "the brokers replace the times of its records"
+	case !isKnown && (j.Start != nil || j.End != nil):
+		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
+	case t.isByTime && j.setting(name, "message.timestamp.type") == "LogAppendTime":
+		if t.isByTime = false; j.hasPeriod() || j.isRowByRow {
+			t.unfit, t.isGap = "the brokers replace the times of its records", true
+		}
 	}
 	return t
 }
 
-// choose sets the targets, and returns a sentence for each that is left out.
-func (j *job) choose() (leftOut []string, err error) {
+// choose sets the targets.
+func (j *job) choose() error {
 	var asked, names []string
 	for _, name := range j.Stores {
 		asked = append(asked, "store "+name)
 	}
+	all := j.allTargets()
 	for _, name := range j.Topics {
 		asked = append(asked, "topic "+name)
-	}
-	for _, t := range j.allTargets() {
-		names = append(names, t.name)
-		isAsked := slices.Contains(asked, t.name)
-		if t.unfit == "" && !t.hasTimes() && !(j.Since.IsZero() && j.Until.IsZero()) {
-			t.unfit = "it has no windows, so --since and --until do not apply"
+		if !slices.ContainsFunc(all, func(t *target) bool { return t.name == "topic "+name }) &&
+			sinksOf(j.graph, name) != nil && !j.isRowByRow {
+			j.describe(name)
+			all = append(all, j.topicTarget(name))
 		}
-		switch {
-		case isAsked && t.unfit != "":
-			return nil, misuse("%s cannot be compared: %s", t.name, t.unfit)
-		case !isAsked && len(asked) > 0:
-		case t.unfit != "":
-			leftOut = append(leftOut, fmt.Sprintf("%s: %s", t.name, t.unfit))
-		default:
-			t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
+	}
+	for _, t := range all {
+		names = append(names, t.name)
+		if isAsked := slices.Contains(asked, t.name); isAsked || len(asked) == 0 {
+			if j.add(t); isAsked && t.unfit != "" {
+				return misuse("%s cannot be compared: %s", t.name, t.unfit)
+			}
 		}
 	}
 	for _, name := range asked {
 		if !slices.Contains(names, name) {
-			return nil, misuse("the topology writes no %s; it has %s", name, strings.Join(names, ", "))
+			return misuse("the topology writes no %s; it has %s", name, strings.Join(names, ", "))
 		}
 	}
-	return leftOut, nil
+	return nil
 }
+
+// add makes a target one of those that are compared, or of those that are left out.
+func (j *job) add(t *target) {
+	if t.unfit == "" && !t.hasTimes() && j.hasPeriod() {
+		t.unfit = "it has no windows, so --since and --until do not apply"
+	}
+	if t.unfit != "" {
+		j.leftOut = append(j.leftOut, t)
+		return
+	}
+	t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
+}
+
+// choosesTopics reports whether topics are to be compared that only a recomputation can name.
+func (j *job) choosesTopics() bool {
+	return len(j.Stores)+len(j.Topics) == 0 &&
+		slices.ContainsFunc(j.graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
+}
+
+// addChosen adds the topics that the records of a recomputation have chosen, and reports whether
+// there is more to compare.
+func (j *job) addChosen() bool {
+	before := len(j.targets)
+	for _, name := range slices.Sorted(maps.Keys(j.written)) {
+		isKnown := func(t *target) bool { return t.log == name && t.store == nil }
+		if j.choosesTopics() && !slices.ContainsFunc(slices.Concat(j.targets, j.leftOut), isKnown) &&
+			!slices.Contains(j.letterTopics(), name) {
+			j.describe(name)
+			j.add(j.topicTarget(name))
+		}
+	}
+	return len(j.targets) > before
+}
+
+func (o *Options) hasPeriod() bool { return !o.Since.IsZero() || !o.Until.IsZero() }
 
 // inPeriod reports whether a time lies between Since and Until.
 func (o *Options) inPeriod(at int64) bool {

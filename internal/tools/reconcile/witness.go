@@ -35,6 +35,10 @@ type witness struct {
 	seed    maphash.Seed
 	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
 	keepsLag map[*graph.Input]bool
+	homes    map[string]*homes // by topic
+
+	isOver    bool // the recomputation has gone beyond the application
+	hasUnread bool // and has found records there
 }
 
 type timedNode struct {
@@ -61,7 +65,7 @@ func (j *job) newWitness(v *view) *witness {
 	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}}
+		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, homes: j.newHomes()}
 	for _, in := range j.inputs {
 		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool { return n.IsProcessor })
 		for _, n := range j.Sub[in.Node].Nodes {
@@ -116,8 +120,11 @@ func (w *witness) doubtKey(d *doubt, topic string, key []byte, at int64) {
 
 // fetched sees the records of users' topics.
 func (w *witness) fetched(p local.Partition, recs []engine.Record) {
-	if len(recs) == 0 {
+	if w.hasUnread = w.hasUnread || w.isOver && len(recs) > 0; len(recs) == 0 || w.isOver {
 		return
+	}
+	if h := w.homes[p.Topic]; h != nil {
+		h.see(p.Number, recs)
 	}
 	t := w.tables[p.Topic]
 	if w.read[p] == 0 {
@@ -153,7 +160,7 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 // doubtReplays finds the copies that `dlq replay` has sent. The settings may no longer name the
 // topic of their letters.
 func (w *witness) doubtReplays(topic string, recs []engine.Record) {
-	for i, in := 0, w.inputs[topic]; in != nil && i < len(recs); i++ {
+	for i, in := 0, w.inputs[topic]; in != nil && !w.hasRival && i < len(recs); i++ {
 		if slices.ContainsFunc(recs[i].Headers, func(h engine.Header) bool { return h.Key == "kolk.replay" }) {
 			d := w.v.doubts.add(in.Node, "%s has replayed dead letters, whose originals may pass now; %s", topic, useSavepoint)
 			w.doubtKey(d, topic, recs[i].Key, -1)
@@ -167,7 +174,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 	if from.IsKept && w.keepsLag[to] {
 		from.Due = span.Add(r.Time, from.Lag) // the hold of the operator has kept the watermark back
 	}
-	if r.Time >= from.Due {
+	if r.Time >= from.Due || w.isOver {
 		return
 	}
 	for i := range w.timed[to] {
@@ -191,7 +198,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 
 // dropped sees records that fail here, and would have stopped the application.
 func (w *witness) dropped(d engine.Drop, from local.Origin) {
-	if d.Reason != "skipped" {
+	if d.Reason != "skipped" || w.isOver || w.hasRival {
 		return
 	}
 	n, in := w.named(d.Node), w.inputs[d.Topic]
@@ -310,7 +317,7 @@ func (w *witness) doubtInputs() {
 					w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Name, p.Topic)
 				}
 			}
-		case in == nil:
+		case in == nil || w.hasRival:
 		case isThinned:
 			w.v.doubts.add(in.Node, "compaction may have removed records of %s; %s", p.Topic, useSavepoint)
 		case r.From > w.startOf(p):
@@ -322,7 +329,7 @@ func (w *witness) doubtInputs() {
 	}
 	for _, name := range w.Env.SkipRecords {
 		topic, _, _, _ := engine.ParseRecordName(name)
-		if in := w.inputs[topic]; in != nil && in.Repartition {
+		if in := w.inputs[topic]; in != nil && in.Repartition && !w.hasRival {
 			if w.failed[topic]--; w.failed[topic] < 0 {
 				w.v.doubts.add(in.Node, "the application skips %s, which the input does not show", name)
 			}
@@ -333,8 +340,9 @@ func (w *witness) doubtInputs() {
 // doubtTasks looks at the clocks after a recomputation.
 func (w *witness) doubtTasks(r *local.Replay) (err error) {
 	clocks := w.goal(w.v.after).Clocks
+	w.v.hasTimers = make(nodes)
 	for t := range r.Tasks {
-		if slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool {
+		if !w.hasRival && slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool {
 			return max(t.StreamTime(), m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
 		}) {
 			w.doubtClocks(w.v, t.Sub.Nodes, "the application's stream time at %q is later than the input explains")
@@ -342,8 +350,14 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 		agenda, agendaErr := t.Agenda()
 		err = cmp.Or(err, agendaErr)
 		for _, p := range agenda {
-			if p.Kind.IsOnWall() {
+			switch {
+			case p.Kind.IsOnWall():
 				w.v.doubts.add(p.Node, "%q may have a timer of the wall clock", p.Node.Name)
+			case p.Kind == engine.PeriodicTimers && w.followsOthers(p.Node):
+				w.v.doubts.add(p.Node, "%q depends on the order in which partitions are read", p.Node.Name)
+				fallthrough
+			case p.Kind == engine.PeriodicTimers || p.Kind == engine.KeyedTimers:
+				w.v.hasTimers[p.Node] = true
 			}
 		}
 		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
@@ -380,9 +394,16 @@ func (w *witness) hadRecords(n *graph.Node, until int64) bool {
 // finish adds all doubts to the view.
 func (w *witness) finish(r *local.Replay) error {
 	w.doubtInputs()
-	w.doubtHistory(w.v)
-	err := cmp.Or(w.doubtCorrections(w.v), w.doubtLetters(), w.doubtTasks(r))
+	err := w.doubtTasks(r)
+	if !w.hasRival { // both versions have the same past
+		w.doubtHistory(w.v)
+		err = cmp.Or(err, w.doubtCorrections(w.v), w.doubtLetters())
+	}
 	w.doubtOperators(w.v)
+	for _, n := range w.read {
+		w.v.records += n
+	}
+	w.isOver = true
 	return err
 }
 

@@ -195,7 +195,9 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 				return exit(CannotTell, "compare pauses both versions for up to %v; nothing was compared: add --execute",
 					r.MaxPause)
 			}
-			o.Memory = t.Memory
+			bar := e.Out.Progress("recomputing")
+			defer bar.End()
+			o.Memory, o.Env, o.Progress = t.Memory, replayEnv(t), bar.Set
 			e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
 			reports, err := r.Compare(ctx, o)
 			if err != nil {
@@ -205,7 +207,7 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 			return printReports(e, reports)
 		})
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Streams, "stream", nil, "compare every record of this `topic`, and not the last of each key")
+	f.StringSliceVar(&o.Streams, "stream", nil, "compare every update in this `topic` of a table, and not the last")
 	showFlag(cmd, &o.Show, 20, "differences of each output")
 	toleranceFlag(cmd, &o.Tolerance)
 	return e.writes(cmd)

@@ -133,6 +133,7 @@ func TestDualRunShowsExactlyTheKeysThatDiffer(t *testing.T) {
 		s.exits(verbs.CannotTell, "dualrun", "compare", "v2").says("nothing was compared: add --execute")
 		s.exits(verbs.Negative, "dualrun", "compare", "v2", "--execute").says("no instance of " + dualrunName)
 		s.run(dualrunName, capped)
+		s.send(5)
 		s.underLoad(40*time.Millisecond, func() { s.ok("dualrun", "compare", "v2", "--execute") })
 		s.hasEachResultOnce()
 		at := s.input[len(s.input)-1].Timestamp
@@ -282,7 +283,7 @@ func TestDualRunRedirectsEveryKindOfOutput(t *testing.T) {
 		w.Start(upper(), w.Config(dualrunName)).Ready()
 		step("b")
 		step("1")
-		want := map[string][]string{"each-k": {"different k"}, "mid": {"extra k", "missing k"}}
+		want := map[string][]string{"each-k": {"different k"}, "mid": {"different k"}}
 		if got := dualrunKeys(b, verbs.Negative, "--stream=mid"); !maps.EqualFunc(got, want, slices.Equal) {
 			t.Errorf("differences: %q, want %q", got, want)
 		}

@@ -74,11 +74,7 @@ func (p *period) run(ctx context.Context, e *Env, f func(*admin.Client) error) e
 		}
 		bar := e.Out.Progress("recomputing")
 		defer bar.End()
-		p.Memory, p.Progress = t.Memory, bar.Set
-		p.Env = engine.Env{OnDecode: t.OnDecode, OnProcess: t.OnProcess, OnProduce: t.OnProduce, SkipRecords: t.SkipRecords,
-			MaxIdle: int64(max(-1, min(t.MaxIdle, 0))), MaxAhead: t.MaxAhead.Milliseconds(),
-			CloseIdle:    t.CloseIdle.Milliseconds(),
-			KeepsAborted: t.Guarantee == exactlyonce.AtLeastOnce}
+		p.Memory, p.Progress, p.Env = t.Memory, bar.Set, replayEnv(t)
 		return f(c)
 	})
 	if _, ok := errors.AsType[reconcile.MisuseError](err); ok {
@@ -88,6 +84,13 @@ func (p *period) run(ctx context.Context, e *Env, f func(*admin.Client) error) e
 		return exitError{err, CannotTell}
 	}
 	return err
+}
+
+// replayEnv returns the settings that a recomputation goes by.
+func replayEnv(t *Target) engine.Env {
+	return engine.Env{OnDecode: t.OnDecode, OnProcess: t.OnProcess, OnProduce: t.OnProduce, SkipRecords: t.SkipRecords,
+		MaxIdle: int64(max(-1, min(t.MaxIdle, 0))), MaxAhead: t.MaxAhead.Milliseconds(),
+		CloseIdle: t.CloseIdle.Milliseconds(), KeepsAborted: t.Guarantee == exactlyonce.AtLeastOnce}
 }
 
 type reconcileVerb struct {

@@ -166,7 +166,7 @@ func TestReconcileLeavesOutWhatMoves(t *testing.T) {
 		_, stop := a.start()
 		defer stop()
 		defer reconcileLoad(a.w, &a.binary, func(i int) []*kgo.Record { return a.Events(400+i, 401+i) })()
-		a.ok("reconcile").says("changed them meanwhile")
+		a.exits(4, "reconcile").says("changed them meanwhile")
 		a.plant("quiet", 0, a.total("quiet", 1))
 		a.exits(3, "reconcile", "-o", "json").finds("store totals quiet different")
 	})
@@ -272,6 +272,10 @@ func TestReconcileWithAFile(t *testing.T) {
 		a.process()
 		a.NoSideEffects = false
 		batch := a.Batch(a.input)
+		open := shoptest.Start.Add(3 * time.Hour).UnixMilli()
+		a.stdin = fmt.Sprintf("customer,hour,sum\nc1,%d,1\n", open)
+		a.exits(4, "reconcile", "--topic=hourly", "--file=-").says("still open")
+		maps.DeleteFunc(batch.Hourly, func(h shoptest.Hour, _ int64) bool { return h.Start == open })
 		hourly := func(head, row, layout string, more ...string) []string {
 			a.stdin = head
 			for h, cents := range batch.Hourly {
@@ -283,7 +287,7 @@ func TestReconcileWithAFile(t *testing.T) {
 			return hourly("\ufeffUmsatz;;\r\n\r\nKUNDE;Stunde;Summe\r\n", "%s;%s;%d,00\r\n;;\r\n", "02.01.2006 15:04", more...)
 		}
 		a.ok(hourly("customer,hour,sum\n", "%s,%s,%d\n", "2006-01-02 15:04:05-07")...).
-			says("equal: 120 rows", "customer=key, hour=start, sum=value", "still open")
+			says("equal: 120 rows", "customer=key, hour=start, sum=value")
 		a.ok(german()...).says("equal: 120 rows")
 		a.ok(hourly("", `{"who":%q,"when":%q,"sum":%d.0}`+"\n", time.RFC3339)...).says("equal: 120 rows")
 		two := hourly("customer,hour,sum,count\n", "%s,%s,%d,1\n", time.RFC3339)

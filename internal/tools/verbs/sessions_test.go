@@ -29,7 +29,8 @@ func TestSessionsAreExplainedAndComparedWithAFile(t *testing.T) {
 
 		compare := []string{"reconcile", "--topic", "out", "--file", "-"}
 		b.stdin = "key,start,end,value\na,1700000001000,1700000002000,xy\nb,1700000003000,1700000007000,pqrst\n"
-		b.ok(compare...).says("equal: 1 rows", "still open")
+		b.exits(verbs.CannotTell, compare...).says("still open")
+		b.ok(append(compare, "--until=2023-11-14T22:13:23Z")...).says("equal: 1 rows")
 		b.stdin += "lost,1700000001000,1700000002000,z\n"
 		b.exits(verbs.Negative, compare...).says("missing lost")
 	})

@@ -1,0 +1,94 @@
+package reconcile
+
+import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"reflect"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state/span"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// Shape says what counts of the records in a topic or a changelog.
+type Shape struct {
+	// HasEvents is set if each record counts, and not only the last one of a key.
+	HasEvents bool
+	// HasSlots is set if the keys are slots of a ranking whose index means nothing. The values of a key
+	// are then compared as a set.
+	HasSlots bool
+
+	tail    int  // of a topic: the bytes of a key that are its window
+	isMixed bool // it has updates of a table under other keys, or among other records
+}
+
+// ShapeOf returns the shape of an output. A name that the graph lacks is one that records choose.
+func ShapeOf(g *graph.Graph, topic string) Shape { return newFlow(g).shapeOf(sinksOf(g, topic)) }
+
+// sinksOf returns the nodes that may write a user's topic.
+func sinksOf(g *graph.Graph, topic string) []*graph.Node {
+	var named, dynamic []*graph.Node
+	for _, out := range g.Outputs() {
+		if out.Dynamic {
+			dynamic = append(dynamic, out.Node)
+		} else if !out.Repartition && out.Name == topic {
+			named = append(named, out.Node)
+		}
+	}
+	if named == nil {
+		return dynamic
+	}
+	return named
+}
+
+func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
+	hasUpdates, hasOthers := false, len(sinks) > 1
+	for _, n := range f.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
+		if sendsUpdates(n) {
+			hasUpdates = true
+		} else if !isFinal(n) {
+			hasOthers = hasOthers || !hasOwnKeys(n) || len(f.Before[n]) > 1
+		}
+	}
+	s.isMixed = hasUpdates && hasOthers
+	s.HasEvents = !hasUpdates || hasOthers
+	s.HasSlots = !s.HasEvents && f.hasLooseSlots(sinks...)
+	if len(sinks) == 1 || len(sinks) > 1 && !f.Output[sinks[0]].Dynamic {
+		if tail := span.TailOf(reflect.ValueOf(sinks[0].Serdes.Key).Elem().Interface()); tail != span.SlotSize {
+			s.tail = tail
+		}
+	}
+	return s
+}
+
+// Split takes the window off the JSON of a topic's key.
+func (s Shape) Split(key jsontext.Value) diff.Row {
+	var r text.Row
+	if s.tail == 0 || json.Unmarshal(key, &r) != nil || r.Key == nil {
+		return diff.Row{Key: key}
+	}
+	return diff.Row{Key: r.Key, Start: r.Start, End: r.End}
+}
+
+// Plain is Split without the index of a slot.
+func (s Shape) Plain(key jsontext.Value) diff.Row {
+	r := s.Split(key)
+	if s.HasSlots {
+		r.Key, _ = cutSlot(r.Key)
+	}
+	return r
+}
+
+// cutSlot takes the JSON of a topology.Slot apart. It returns other keys as they are.
+func cutSlot(name jsontext.Value) (key jsontext.Value, index uint16) {
+	var slot struct {
+		Key   jsontext.Value
+		Index uint16
+	}
+	if json.Unmarshal(name, &slot, json.MatchCaseInsensitiveNames(true)) != nil || slot.Key == nil {
+		return name, 0
+	}
+	return slices.Clone(slot.Key), slot.Index
+}

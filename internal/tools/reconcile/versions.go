@@ -1,0 +1,147 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
+)
+
+// Leeway says in which results two versions of an application may differ although their builds are
+// equal. It has the doubts that a recomputation has, without those about the past, which both share.
+type Leeway struct {
+	tallies map[string]*tally // by topic
+	isLoose map[string]bool   // see MaySkipUpdates
+	unknown string            // why nothing is known
+}
+
+// FindLeeway recomputes some outputs of the version c, if timing can have a say in them. Of rival it
+// needs only the offsets.
+func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics []string) (*Leeway, error) {
+	l := &Leeway{tallies: make(map[string]*tally), isLoose: make(map[string]bool)}
+	err := withJob(ctx, c, o, func(j *job) (err error) {
+		j.hasRival = true
+		for _, name := range topics {
+			t := j.topicTarget(name)
+			if slices.Contains(j.letterTopics(), name) { // any node may send a letter
+				t.Shape, t.isByTime, t.upstream = Shape{HasEvents: true}, false, j.upstream(j.Nodes...)
+			}
+			t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
+		}
+		v := &view{}
+		if v.after, err = j.position(false); err != nil {
+			return err
+		}
+		isTimed := func(n *graph.Node) bool { return n.IsProcessor || joinsTable(n) }
+		isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
+		if v.before = v.after; slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
+			err = j.witnessAll(v)
+		} else {
+			j.doubtOperators(v)
+		}
+		if err = errors.Join(err, j.doubtIdleClocks(v, c), j.doubtIdleClocks(v, rival)); err != nil {
+			return err
+		}
+		j.doubtCopies(v)
+		var open []*tally
+		for _, t := range j.targets {
+			if l.tallies[t.log] = j.newTally(v, t, ""); j.hasOpenOrder(t) {
+				open = append(open, l.tallies[t.log])
+			}
+			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted
+		}
+		return j.findUnstable(v, open)
+	})
+	if errors.Is(err, ErrCannotTell) {
+		l.unknown, err = "it is not known whether results depend on timing: "+err.Error(), nil
+	}
+	return l, err
+}
+
+// witnessAll adds the doubts that the input gives rise to.
+func (j *job) witnessAll(v *view) error {
+	if err := j.findRanges(v); err != nil {
+		return err
+	}
+	w := j.newWitness(v)
+	return j.replay(v, j.live(), w.watch(local.Hooks{}), w, func(r *local.Replay) error {
+		if err := r.Advance(j.lastGoal(v)); err != nil {
+			return err
+		}
+		return w.finish(r)
+	})
+}
+
+// doubtIdleClocks finds the clocks of one version that have moved without a record.
+func (j *job) doubtIdleClocks(v *view, version *admin.Client) error {
+	offsets, err := version.Offsets(j.ctx, false)
+	if err != nil {
+		return err
+	}
+	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
+		name := p.Topic
+		if rest, isOwn := strings.CutPrefix(name, j.Env.App+"-"); isOwn {
+			name = version.Application + "-" + rest
+		}
+		for _, topic := range []string{name, graph.RealTopic(j.Env.App, p.Topic)} {
+			if c := offsets.At(topic, p.Number); c.Meta.IdleTime() >= 0 {
+				j.doubtNudges(v, j.Sub[j.inputs[p.Topic].Node], &c.Meta)
+			}
+		}
+	}
+	return nil
+}
+
+// doubtCopies is for the topics that the topology writes and reads again. Each version has its own
+// copy, and the recomputation reads only one.
+func (j *job) doubtCopies(v *view) {
+	for _, n := range j.Nodes {
+		in := j.Input[n]
+		if in == nil || in.IsInternal() || len(j.withLinks.Before[n]) == 0 {
+			continue
+		}
+		name, before := graph.RealTopic(j.Env.App, in.Name), make(nodes)
+		for _, m := range j.withLinks.Upstream(nil, j.withLinks.Before[n]...) {
+			before[m] = true
+		}
+		if j.isRacy(before) || before.has(j.followsOthers) || before.has(isOnCommit) ||
+			slices.ContainsFunc(v.doubts, func(d *doubt) bool { return before[d.node] }) {
+			v.doubts.add(n, "each version reads its own copy of %s, whose records may depend on timing", name)
+			continue
+		}
+		hasWriters := before.has(func(m *graph.Node) bool {
+			return j.Input[m] != nil && j.c.Topics.Count(j.Input[m].Full(j.Env.App)) > 1
+		})
+		for _, m := range j.withStores.Downstream(nil, n) {
+			if hasWriters && m.Order != graph.AnyOrder {
+				v.doubts.add(m, "each version reads its own copy of %s, whose order may matter to %q", name, m.Name)
+			}
+		}
+	}
+}
+
+// Excuse returns why a row of a topic may differ between equal builds, or nothing. The row is as
+// Shape.Plain returns it. isForAll is set if then no difference in the topic counts.
+func (l *Leeway) Excuse(topic string, row diff.Row) (why string, isForAll bool) {
+	if l.unknown != "" {
+		return l.unknown, true
+	}
+	t := l.tallies[topic]
+	if why := t.excuse(row); why != "" {
+		return why, false
+	}
+	why = t.whyUnstable(bucketOf(row.Key))
+	return why, why != ""
+}
+
+// MaySkipUpdates reports whether one version may send updates of a table that the other does not,
+// and both end with the same rows.
+func (l *Leeway) MaySkipUpdates(topic string) bool {
+	return l.unknown != "" || l.isLoose[topic]
+}
