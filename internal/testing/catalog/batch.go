@@ -37,6 +37,8 @@ type expected struct {
 	// isBlind says that the input is not known. If records may have been processed twice, that is so
 	// behind a result that depends on order: the topics need not show each attempt.
 	isBlind bool
+	// usesOrder says that the model, or a store of the node, goes by the order in which records came.
+	usesOrder bool
 	// check is a further test of all that the node has sent.
 	check func(seen []rec) error
 }
@@ -60,7 +62,7 @@ func (b *batch) records(i int) []rec {
 
 // arrived returns the records that have come, and whether those of each key came in this order.
 func (b *batch) arrived() (records []rec, isOrdered bool) {
-	b.isBlind = b.isBlind || b.parent(0).areEventsUnknown
+	b.isBlind, b.usesOrder = b.isBlind || b.parent(0).areEventsUnknown, true
 	return b.parent(0).events[sent], b.isOrdered && !b.AtLeastOnce
 }
 

@@ -52,12 +52,14 @@ type Record struct {
 	Time       int64 // Unix milliseconds, before the year 2000
 }
 
-// Hooks let records cost time. Both may be nil.
+// Hooks let records cost time. The functions may be nil.
 type Hooks struct {
 	// Work is called for each record that an operator sends.
 	Work func(node string)
 	// Call is called by the function of each LookUpAsync. After an error the call is tried again.
 	Call func(ctx context.Context, node string) error
+	// Flaw, unless it is the zero value, makes the build a wrong one.
+	Flaw Flaw
 }
 
 // Drop is a call of kolk.Hooks.OnDrop. It may repeat, and may be of an aborted transaction.

@@ -182,10 +182,13 @@ func (s site) tap(results any) {
 		if s.hooks.Work != nil {
 			s.hooks.Work(s.id)
 		}
-		return v
+		return s.hooks.Flaw.change(s.output(), v)
 	}
 	switch r := results.(type) {
 	case stream:
+		if s.hooks.Flaw == (Flaw{Topic: s.output(), Drops: true}) {
+			r = r.FilterValues(func(v int64) bool { return !isFlawed(v) })
+		}
 		r.MapValues(work).To(topic(s.output()))
 	case table:
 		r.MapValues(work).To(topic(s.output()))

@@ -153,6 +153,7 @@ func (s site) relay() relay { return relay{s.node} }
 
 func process(b *batch) {
 	if !b.has(holds) {
+		b.usesOrder = b.has(rekeys) // the lists of a keeper
 		same(b)
 		return
 	}

@@ -61,6 +61,9 @@ func TestSimulation(t *testing.T) {
 	if idle := c.coverage.Idle(); len(idle) > 0 && *only == "" {
 		t.Errorf("these commands were always refused, or these faults have never hit: %q", idle)
 	}
+	if err := c.coverage.Undecided(); err != nil {
+		t.Error(err)
+	}
 	if n < 5000 { // too few for all pairs, and finding the possible ones takes seconds
 		return
 	}

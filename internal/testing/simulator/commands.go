@@ -62,7 +62,7 @@ func (s *run) dualRun(r *rand.Rand) {
 		pick(r, &s.nextCall, &s.nextCall, &s.nextTrialCall).Store(int64(25 * time.Second))
 	}
 	if s.sleep(upTo(r, time.Second, 5*time.Second)); r.IntN(2) == 0 {
-		s.command(old, "dualrun compare", label)
+		s.compare(old, label)
 	}
 	writer, other := old, trial
 	cuts := handover{trial: trial, since: since}

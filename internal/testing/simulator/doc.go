@@ -23,6 +23,7 @@
 //	history.go               what a seed draws, and what can be left out of it
 //	moves.go                 the table of moves, and the faults
 //	commands.go              moves that are verbs
+//	judgements.go            what reconcile and dualrun compare may say; planted flaws
 //	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed
 //	frames.go, prefix.go     the wire; how histories share a real broker

@@ -64,7 +64,7 @@ func (s *run) build(application string) (*topology.Topology, error) {
 	if graph.IsDual(application) {
 		nextCall = &s.nextTrialCall
 	}
-	top, err := s.Case.Build(catalog.Hooks{
+	top, err := s.Case.Build(catalog.Hooks{Flaw: s.flawOf(application),
 		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
 		Call: func(ctx context.Context, _ string) error {
 			sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))

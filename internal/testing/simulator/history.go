@@ -80,6 +80,9 @@ func Draw(seed uint64) *History {
 	if len(h.topics(isInput)) > 1 && s.Ragged == 0 { // it matters most where topics meet
 		s.Ragged = pick(r, 0, time.Second)
 	}
+	if r.IntN(4) == 0 {
+		h.Moves = append(h.Moves, Move{Kind: "reconcile", Burst: r.IntN(len(h.Case.Bursts)), After: drawMoment(r)})
+	}
 	slices.SortStableFunc(h.Moves, func(a, b Move) int { return a.Burst - b.Burst })
 	return h
 }

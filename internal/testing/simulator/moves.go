@@ -31,6 +31,7 @@ var kinds = []kind{
 	{"slow call", 2, (*run).slowCall},
 	{"pause", 2, alone((*run).pause)},
 	{"savepoint", 1, alone((*run).savepoint)},
+	{"reconcile", 0, alone((*run).reconcile)}, // see Draw
 	{"dual run", 2, alone((*run).dualRun)},
 }
 

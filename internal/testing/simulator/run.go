@@ -58,6 +58,7 @@ type run struct {
 	versions   versions
 	isUnjudged bool // see versions
 	wasCutOver atomic.Bool
+	flaw       catalog.Flaw  // see flawOf
 	took       time.Duration // until the last burst was written
 
 	moving, background sync.WaitGroup
@@ -118,6 +119,7 @@ func (s *run) run() (err error) {
 	s.moving.Wait()
 	if s.ctx.Err() == nil {
 		s.check(s.settle())
+		s.judgeAtRest()
 	}
 	if s.ctx.Err() != nil {
 		s.tellHealth()
@@ -259,7 +261,7 @@ func (s *run) progress() (records int64, isCaughtUp bool) {
 	return records, isCaughtUp
 }
 
-func (s *run) judge() error {
+func (s *run) observed() catalog.Observed {
 	s.mu.Lock()
 	drops := slices.Clone(s.drops)
 	s.mu.Unlock()
@@ -270,7 +272,11 @@ func (s *run) judge() error {
 		o.Outputs = append(o.Outputs, catalog.Record{Topic: r.Topic, Partition: r.Partition, Key: r.Key, Value: r.Value,
 			Time: r.Timestamp.UnixMilli()})
 	}
-	err := s.Case.Check(o)
+	return o
+}
+
+func (s *run) judge() error {
+	err := s.Case.Check(s.observed())
 	if s.isUnjudged = err != nil && s.versions.explains(err); s.isUnjudged {
 		return nil
 	}
@@ -281,7 +287,7 @@ func (s *run) judge() error {
 func (s *run) dropped(in *process, d kolk.Drop) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !in.isKilled.Load() {
+	if !in.isKilled.Load() && s.flawOf(in.application).Topic == "" {
 		s.drops = append(s.drops, catalog.Drop{Node: d.Node, Reason: d.Reason, Time: d.Time.UnixMilli()})
 	}
 }

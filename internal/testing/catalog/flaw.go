@@ -1,0 +1,69 @@
+package catalog
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// Flaw is a fault that is planted in a build: half of the values for one output topic are changed,
+// or dropped.
+type Flaw struct {
+	Topic string
+	Drops bool // only in the topic of a stream
+}
+
+func isFlawed(v int64) bool { return hash("flaw", uint64(v))%2 == 0 }
+
+func (f Flaw) change(topic string, v int64) int64 {
+	if topic == f.Topic && !f.Drops && isFlawed(v) {
+		return v ^ 1<<31
+	}
+	return v
+}
+
+// Flaws returns those that would have changed the results of a right build.
+func (c *Case) Flaws(outputs []Record) (all []Flaw) {
+	for _, n := range c.nodes {
+		values := map[string][]byte{}
+		for i, r := range outputs {
+			if r.Topic != n.output() {
+				continue
+			}
+			if n.out.isTable() {
+				values[string(r.Key)] = r.Value
+			} else {
+				values[string(binary.AppendUvarint(nil, uint64(i)))] = r.Value
+			}
+		}
+		for _, v := range values {
+			if len(v) == 8 && isFlawed(int64(binary.BigEndian.Uint64(v))) {
+				all = append(all, Flaw{Topic: n.output(), Drops: n.out == aStream && n.chance("flaw", 2)})
+				break
+			}
+		}
+	}
+	return all
+}
+
+// DependsOnOrder reports whether another order of reading, or other moments of commits, could have
+// given other results or other state. It goes by the models alone.
+func (c *Case) DependsOnOrder(o Observed) bool {
+	j := c.newJudge(o)
+	return o.AtLeastOnce || slices.ContainsFunc(c.nodes, func(n *node) bool {
+		_ = j.judgeNode(n) // Check has the verdict
+		e := j.facts[n.index].expected[whole]
+		isRacy := slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.hasWriters || len(m.parents) > 1 })
+		isTimed := isRacy || slices.ContainsFunc(n.upstream(), func(m *node) bool {
+			return m.has(delays) && m.name != "Stream.LookUpAsync" || o.WasCutOver && j.mayFlush(m)
+		})
+		takesUpdates := len(n.parents) > 0 && (n.out == aStream || n.out == aWindowStream) && !n.has(closes) &&
+			!slices.Contains([]kind{aStream, aWindowStream, aSplit}, n.parents[0].out)
+		switch {
+		case j.excepts(n) && (n.has(hasClock|looksUp) || n.ttl > 0), isTimed && takesUpdates, isRacy && e.usesOrder:
+			return true
+		case n.out.isTable():
+			return e.anyRows && isTimed || !areCertain(e.rows)
+		}
+		return n.out.isWritable() && !takesUpdates && (e.anyEvents || !areCertain(e.events))
+	})
+}

@@ -1,0 +1,138 @@
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// Two verbs judge results: reconcile and dualrun compare. With a right build neither may say
+// "different". With a flaw that has changed a result, neither may say "equal".
+
+// The notes of a history at whose end reconcile has run, and whose results do not depend on order.
+const (
+	reconciled = "reconcile of results that do not depend on order"
+	decided    = reconciled + " says equal"
+)
+
+// leastDecided is the part of these histories in which reconcile must say "equal".
+const leastDecided = 0.95
+
+// flawedLabel is that of a dual run whose build has run.flaw.
+const flawedLabel = "flawed"
+
+// judgeWith runs a verb with a build that has a flaw, or none. Its functions cost no time.
+func (s *run) judgeWith(flaw catalog.Flaw, application string, line ...string) (code int, text string) {
+	c := s.config(application, "command")
+	c.Kafka = append(c.Kafka, kgo.Dialer(s.Dial))
+	e := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
+		Topology: func(*registry.Registry) (*topology.Topology, error) {
+			return s.Case.Build(catalog.Hooks{Flaw: flaw})
+		}}}
+	root, out := e.Root("app"), new(Output)
+	root.SetOut(out)
+	root.SetErr(out)
+	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Minute)
+	defer cancel()
+	name := strings.Join(slices.DeleteFunc(slices.Clone(line), func(word string) bool {
+		return !slices.Contains([]string{"reconcile", "dualrun", "compare"}, word)
+	}), " ")
+	s.tell("%s %s", application, strings.Join(line, " "))
+	code, text = e.Execute(ctx, root, append(line, "--show=3")), strings.TrimSpace(out.Take())
+	isDifferent := code == verbs.Negative && strings.HasSuffix(text, "different") // a refusal has that code too
+	if flaw == (catalog.Flaw{}) {
+		s.note(fmt.Sprintf("%s exits with %d", name, code))
+	} else {
+		s.note(fmt.Sprintf("%s with a flaw gives %d", name, code))
+	}
+	s.tell("  %s exits with %d", name, code)
+	switch {
+	case s.ctx.Err() != nil:
+	case flaw == (catalog.Flaw{}) && isDifferent:
+		s.check(fmt.Errorf("%s calls a right build different:\n%s", name, text))
+	case flaw != (catalog.Flaw{}) && code == 0:
+		s.check(fmt.Errorf("%s says equal despite the flaw %+v:\n%s", name, flaw, text))
+	}
+	return code, text
+}
+
+func (s *run) note(outcome string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.commands = append(s.commands, outcome)
+}
+
+// reconcile is the move.
+func (s *run) reconcile(*rand.Rand) { s.judgeWith(catalog.Flaw{}, s.application(), "reconcile") }
+
+// compare compares two versions of the right build.
+func (s *run) compare(old, label string) {
+	s.judgeWith(catalog.Flaw{}, old, "dualrun", "compare", label, "--execute")
+}
+
+// flawOf returns the flaw in the build of an application's instances.
+func (s *run) flawOf(application string) catalog.Flaw {
+	if application != graph.DualName(application, flawedLabel) {
+		return catalog.Flaw{}
+	}
+	return s.flaw
+}
+
+// judgeAtRest runs the verbs in some histories, when the oracle has found the results right.
+func (s *run) judgeAtRest() {
+	if s.ctx.Err() != nil {
+		return
+	}
+	r, app, o := rand.New(rand.NewPCG(s.Seed, 1<<32)), s.application(), s.observed()
+	isCertain := len(o.Outputs) > 0 && !s.Case.DependsOnOrder(o)
+	if r.IntN(3) > 0 && !isCertain {
+		return
+	}
+	code, text := s.judgeWith(catalog.Flaw{}, app, "reconcile")
+	if code != 0 && code != verbs.CannotTell {
+		s.check(fmt.Errorf("reconcile exits with %d:\n%s", code, text))
+	}
+	if isCertain {
+		if s.note(reconciled); code == 0 {
+			s.note(decided)
+		} else {
+			s.tell("  no result depends on order, but:\n%s", text)
+			s.note(reconciled + " cannot tell in history " + s.Name)
+		}
+	}
+	flaws := s.Case.Flaws(o.Outputs)
+	if len(flaws) == 0 {
+		return
+	}
+	switch s.flaw = pick(r, flaws...); r.IntN(4) {
+	case 0:
+		s.judgeWith(s.flaw, app, "reconcile")
+	case 1:
+		if s.command(app, "dualrun start", flawedLabel, "--sole-writer --from earliest") == nil {
+			s.start(graph.DualName(app, flawedLabel), "")
+			s.sleep(3 * time.Second)
+			s.judgeWith(s.flaw, app, "dualrun", "compare", flawedLabel, "--execute")
+		}
+	}
+}
+
+// Undecided returns an error if reconcile has said "equal" too rarely. Few histories show nothing.
+func (c *Coverage) Undecided() error {
+	all, equal := c.moves[reconciled], c.moves[decided]
+	if all >= 50 && float64(equal) < leastDecided*float64(all) {
+		return fmt.Errorf("reconcile has said equal in only %d of %d histories whose results do not depend on order",
+			equal, all)
+	}
+	return nil
+}
