@@ -86,6 +86,11 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 		}
 		v.isRunning = len(g.Members) > 0
 	}
+	if j.isAhead(v) {
+		if err := j.awaitCommit(); err != nil {
+			return nil, err
+		}
+	}
 	if v.before, err = j.position(false); err != nil {
 		return nil, err
 	}
@@ -113,6 +118,23 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 // patience is how long offsets of a repartition topic may stand still. At-least-once commits are
 // 30 seconds apart.
 const patience = 40 * time.Second
+
+// awaitCommit gives an application the time to commit the input that there is. At-least-once, the rows
+// of all later records would be left out, even if it is at rest.
+func (j *job) awaitCommit() error {
+	left, err := j.c.Ranges(j.ctx, cluster.Stable, slices.DeleteFunc(j.userInputs(), func(topic string) bool {
+		return j.inputs[topic] == nil
+	})...)
+	for began := time.Now(); err == nil; {
+		if left, err = j.unread(left); err != nil || len(left) == 0 || time.Since(began) > patience {
+			break
+		}
+		if !retry.Sleep(j.ctx, time.Second) {
+			err = context.Cause(j.ctx)
+		}
+	}
+	return err
+}
 
 // awaitRepartitions waits until what is in the repartition topics has passed all of them.
 func (j *job) awaitRepartitions(v *view) error {

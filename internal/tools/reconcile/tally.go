@@ -78,7 +78,7 @@ func (t *tally) isEmpty() bool { return t.Equal == 0 && t.moved == 0 && t.Verdic
 // report ends the comparison.
 func (t *tally) report() diff.Report {
 	for _, why := range slices.Sorted(maps.Keys(t.ignored)) {
-		t.Notes = append(t.Notes, fmt.Sprintf("%d rows are left out: %s", t.ignored[why], why))
+		t.Notes = append(t.Notes, fmt.Sprintf("%d rows do not count: %s", t.ignored[why], why))
 	}
 	if t.moved > 0 {
 		t.Doubt("%d rows are left out: the application changed them meanwhile; to compare them too, pause it, "+

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
@@ -266,5 +267,18 @@ func TestReconcileDoesNotCallAKeyOfTwoPartitionsEqual(t *testing.T) {
 		})
 		w.processes(func(b *topology.Builder) migrateStream { return tracker{}.behind(judgedIn(b)) }).
 			exits(verbs.CannotTell, "reconcile").says(`in has the key "parcel" in the partitions 0 and 1`)
+	})
+}
+
+func TestReconcileWaitsForTheCommitOfAtLeastOnce(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		texts := func(b *topology.Builder) migrateStream { return migrateConcat(judgedIn(b)) }
+		c, shop := w.Config("shop"), migrateBinary(w.World, "shop", texts)
+		c.Guarantee, c.CommitEvery, shop.Config.Guarantee = kolk.AtLeastOnce, 30*time.Second, kolk.AtLeastOnce
+		w.runWith(c, texts)
+		w.send(w.record("in", 1, "k", "x"))
+		shop.ok("reconcile").says("store rows equal 1")
+		w.send(w.record("shop-rows-changelog", 1, "k", "xx"))
+		shop.exits(verbs.CannotTell, "reconcile", "-o", "json").finds("store rows k unknown").says("count twice")
 	})
 }
