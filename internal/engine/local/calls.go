@@ -49,7 +49,8 @@ func (r *Replay) runOne(t *running) error {
 	}
 }
 
-// patience is how long no call may end while a service has an outage. An application waits for ever.
+// patience is how long no call may end while a service has an outage. An application waits for
+// ever.
 const patience = 30 * time.Second
 
 func (r *Replay) awaitCall() (err error) {
@@ -71,8 +72,8 @@ func (r *Replay) awaitCall() (err error) {
 	return err
 }
 
-// awaitResults reports whether results of calls are yet to be sent. It then wakes the tasks that have
-// one, or waits until a call ends.
+// awaitResults reports whether results of calls are yet to be sent. It then wakes the tasks
+// that have one, or waits until a call ends.
 func (r *Replay) awaitResults() (hasCalls bool, err error) {
 	for _, t := range r.tasks {
 		if t.taken == nil {

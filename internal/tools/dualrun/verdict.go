@@ -32,8 +32,8 @@ func (x *output) isDelete(row []byte) bool {
 	return !x.shape.HasEvents && string(value) == "null"
 }
 
-// regroup counts the rows that are equal. It pairs the others anew, by their ids. A row without an id
-// is left out.
+// regroup counts the rows that are equal. It pairs the others anew, by their ids. A row without
+// an id is left out.
 func (x *output) regroup(ctx context.Context, idOf func(place, row []byte) []byte) error {
 	if err := errors.Join(x.number(0), x.number(1)); err != nil {
 		return err

@@ -82,8 +82,8 @@ func (j *job) hasOpenOrder(t *target) bool {
 	return j.isRacy(t.upstream) || t.upstream.has(j.followsOthers)
 }
 
-// racingTimers returns a processor before a target whose timers fire by a watermark, or nil. A record
-// may come before or after a timer that is earlier.
+// racingTimers returns a processor before a target whose timers fire by a watermark, or nil. A
+// record may come before or after a timer that is earlier.
 func (j *job) racingTimers(v *view, t *target) *graph.Node {
 	i := slices.IndexFunc(j.Nodes, func(n *graph.Node) bool {
 		return t.upstream[n] && v.hasTimers[n] && j.isRacy(j.upstream(n))

@@ -119,8 +119,8 @@ func (j *job) look(read func(*view) error) (v *view, err error) {
 // 30 seconds apart.
 const patience = 40 * time.Second
 
-// awaitCommit gives an application the time to commit the input that there is. At-least-once, the rows
-// of all later records would be left out, even if it is at rest.
+// awaitCommit gives an application the time to commit the input that there is. At-least-once,
+// the rows of all later records would be left out, even if it is at rest.
 func (j *job) awaitCommit() error {
 	left, err := j.c.Ranges(j.ctx, cluster.Stable, slices.DeleteFunc(j.userInputs(), func(topic string) bool {
 		return j.inputs[topic] == nil

@@ -16,8 +16,8 @@ import (
 type Shape struct {
 	// HasEvents is set if each record counts, and not only the last one of a key.
 	HasEvents bool
-	// HasSlots is set if the keys are slots of a ranking whose index means nothing. The values of a key
-	// are then compared as a set.
+	// HasSlots is set if the keys are slots of a ranking whose index means nothing. The values of a
+	// key are then compared as a set.
 	HasSlots bool
 
 	tail    int  // of a topic: the bytes of a key that are its window

@@ -70,8 +70,8 @@ func (t *target) decode(key []byte) diff.Row {
 	return diff.Row{Key: r.Key, Element: r.Element, Start: r.Start, End: r.End}
 }
 
-// slotID appends the id that all slots of a key and a window share: the JSON of the key, the end and
-// the start.
+// slotID appends the id that all slots of a key and a window share: the JSON of the key, the
+// end and the start.
 func (t *target) slotID(dst, key []byte) (id []byte, slot uint16) {
 	r := t.decode(key)
 	r.Key, slot = cutSlot(r.Key)

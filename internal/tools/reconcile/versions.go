@@ -14,15 +14,16 @@ import (
 )
 
 // Leeway says in which results two versions of an application may differ although their builds are
-// equal. It has the doubts that a recomputation has, without those about the past, which both share.
+// equal. It has the doubts that a recomputation has, without those about the past, which both
+// share.
 type Leeway struct {
 	tallies map[string]*tally // by topic
 	isLoose map[string]bool   // see MaySkipUpdates
 	unknown string            // why nothing is known
 }
 
-// FindLeeway recomputes some outputs of the version c, if timing can have a say in them. Of rival it
-// needs only the offsets.
+// FindLeeway recomputes some outputs of the version c, if timing can have a say in them. Of
+// rival it needs only the offsets.
 func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics []string) (*Leeway, error) {
 	l := &Leeway{tallies: make(map[string]*tally), isLoose: make(map[string]bool)}
 	err := withJob(ctx, c, o, func(j *job) (err error) {
