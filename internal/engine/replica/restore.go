@@ -65,10 +65,9 @@ func (r *Replica) plan() ([]Range, error) {
 			if why := b.Stale(r.Topic(slot), r.Partition, s.Next); why != "" {
 				return nil, &StaleError{why}
 			}
-			if s.Next > ranges[slot].End && slices.ContainsFunc(r.committed, func(c meta.Committed) bool {
-				return c.Meta.Clocks[meta.RestoredClock] > 0
-			}) {
-				return nil, &StaleError{fmt.Sprintf("table %q has rows from after the savepoint that was restored", d.Name)}
+			if s.Next > ranges[slot].End { // whatever has moved the offset, these records come again
+				return nil, &StaleError{fmt.Sprintf("table %q has rows from after the committed offset of %s/%d, as after a "+
+					"reset or the restore of a savepoint", d.Name, r.Topic(slot), r.Partition)}
 			}
 			ranges[slot].From = max(s.Next, b.Start)
 		} else if b.Start > 0 && d.Source == "" && !b.Expires {
