@@ -72,10 +72,12 @@ func (o *Offsets) suspects() (out []suspect) {
 
 // The ways on from offsets that do not fit the state. The cost of each comes first.
 const (
-	movedRemedy = "at the cost of losing the records that the offsets were moved past, or of counting twice those " +
-		"that they were moved back over, start once with Config.AllowMovedOffsets; or, " + upgrade.Reset
-	absentRemedy = "they were deleted, or have expired: brokers drop the offsets of a group that has been empty for " +
-		"offsets.retention.minutes, 7 days by default; Config.AllowMovedOffsets alone would read these topics as at a " +
+	onMirror    = "if this cluster is a mirror, restore a savepoint under a new name (docs/recovery.md); otherwise"
+	movedRemedy = onMirror + ", at the cost of losing the records that the offsets were moved past, or of counting " +
+		"twice those that they were moved back over, start once with Config.AllowMovedOffsets; or, " + upgrade.Reset
+	absentRemedy = onMirror + " they were deleted, or have expired: brokers drop the offsets of a group that has been " +
+		"empty for offsets.retention.minutes, 7 days by default; " +
+		"Config.AllowMovedOffsets alone would read these topics as at a " +
 		"first start, and count twice what was processed before; at the cost of the records that were unprocessed " +
 		"when the application stopped, set the offsets of your topics to that time and those of internal topics to " +
 		"their ends (docs/recovery.md), and then start once with Config.AllowMovedOffsets; or, " + upgrade.Reset

@@ -18,6 +18,7 @@ const (
 	GapBehind    Gap = "/behind"    // a version of the application without a part has read on
 	GapUnread    Gap = "/unread"    // records are left in a former repartition topic
 	GapChangelog Gap = "/changelog" // a store has another changelog than before
+	GapCopied    Gap = "/copied"    // likewise, and that has records which the task has not written
 )
 
 // Entries of Meta.Sent: see OffsetEntry.
@@ -38,6 +39,10 @@ func (m *Meta) IsOfFormerTopic(id [16]byte) bool {
 
 // IsOfAnchor reports whether the offset is that of an anchor.
 func (m *Meta) IsOfAnchor() bool { return m.Sent[AnchorEntry] != 0 }
+
+// ResetEntry is the entry of Meta.Sent that marks an offset which a reset has set, until a task
+// commits. There is no state from the records before it.
+const ResetEntry = "/reset"
 
 // RestoredClock has the wall clock time at which a savepoint was last restored.
 const RestoredClock = "/restored"

@@ -18,7 +18,8 @@ const (
 	isNew         kind = iota // it is new, but the task has read records before
 	isBehind                  // another version of the application read on without it
 	formatChanged             // its format has changed
-	recreated                 // its changelog was deleted and created again
+	recreated                 // its changelog is another topic of the same name, and is empty
+	copied                    // likewise, but it has records, as on a mirror
 	usedSource                // it was restored from the source topic, and the changelog lacks the records of that time
 	isUnread                  // the topology no longer reads it, although it has new records
 )
@@ -74,6 +75,10 @@ func (r *comparison) compareTask(
 				return r.past.Log(&state.Decl{Source: in.Full(r.app)}) == f.was.Log
 			}) {
 				f.kind = usedSource
+			} else if has, err := r.past.HasRecord(ctx, d, partition); err != nil {
+				return nil, err
+			} else if has { // a task commits the id of its changelog before it writes there
+				f.kind = copied
 			}
 		case listed || d.MayLag:
 			continue
@@ -308,10 +313,17 @@ func (f *finding) err(allow bool) error {
 			"declared; declare it again, or store.Version(%d), with which the store starts empty under a new name",
 			ErrIncompatible, f.store.Name, f.unused)
 	case f.kind == recreated:
-		return fmt.Errorf("%w: store %q: its changelog %s was deleted and made anew, so what was counted before is gone "+
-			"from it, and StateDir may have the last copy; at the cost of this store's state, start once with "+
-			"Config.AllowMovedOffsets, which sets the local store aside; or, %s",
+		return fmt.Errorf("%w: store %q: its changelog %s is empty, and is not the topic with which the offsets were "+
+			"committed; if this cluster is a mirror, restore a savepoint under a new name (docs/recovery.md); if the topic "+
+			"was deleted and made anew, StateDir may have the last copy: restore a savepoint, or, at the cost of this "+
+			"store's state, start once with Config.AllowMovedOffsets, which sets the local store aside; or, %s",
 			ErrIncompatible, f.store.Name, graph.LogTopic(f.app, f.store), Reset)
+	case f.kind == copied:
+		return fmt.Errorf("%w: store %q: its changelog %s has records, but is not the topic with which the offsets were "+
+			"committed; probably it is a copy, from a mirror of another cluster or from a backup; state and offsets are then "+
+			"of different moments, so records would count twice or be missing; restore a savepoint under a new name "+
+			"(docs/recovery.md); only if the application was stopped before the last records and offsets were copied is it "+
+			"safe to start once with Config.AllowMovedOffsets", ErrIncompatible, f.store.Name, graph.LogTopic(f.app, f.store))
 	}
 	has := "lacks records"
 	if f.was != nil {

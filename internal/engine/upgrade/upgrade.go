@@ -179,7 +179,9 @@ func (r *comparison) compareAll(ctx context.Context, counts map[string]int32) (a
 			}
 		}
 	}
-	return all, nil
+	return slices.DeleteFunc(all, func(f *finding) bool { // a copy may have empty partitions
+		return f.kind == recreated && first[subject{copied, f.subject()}] != nil
+	}), nil
 }
 
 // lost returns the stores that the topology no longer has, although committed offsets list them and

@@ -21,6 +21,8 @@ var gapTexts = map[meta.Gap]struct{ name, effect string }{
 	meta.GapBehind:    {"state that was left behind", "it lacks the records that another version has read"},
 	meta.GapUnread:    {"unread records", "what was left in a former repartition topic is missing"},
 	meta.GapChangelog: {"a new changelog", "its store lacks what it had before"},
+	meta.GapCopied: {"a copied changelog", "unless it is of the same moment as the offsets, which a mirror does not " +
+		"ensure, records count twice or are missing"},
 }
 
 // acceptGaps makes the task commit what AllowMovedOffsets accepts, and sets notices for what was
@@ -63,9 +65,10 @@ func (o *opener) acceptStateGaps(now int64) error {
 		switch g.Kind {
 		case meta.GapChangelog:
 			o.DoubtStore(g.Slot)
-		case meta.GapUnread:
+		case meta.GapUnread, meta.GapCopied:
 			for _, i := range o.inputs {
-				if o.sub.Inputs[i].Repartition {
+				if in := o.sub.Inputs[i]; g.Kind == meta.GapUnread && in.Repartition ||
+					g.Kind == meta.GapCopied && in.Feeds(g.Slot) {
 					o.DoubtInput(i, now)
 				}
 			}
