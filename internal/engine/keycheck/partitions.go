@@ -43,6 +43,8 @@ type PartitionCheck struct {
 	// crc32 and fnv count the keys in a wrong partition that partitioners with these hashes put
 	// there.
 	crc32, fnv int64
+	// fewer counts those that the topic's own hash puts there if it has fewer partitions.
+	fewer int64
 }
 
 // Misplaced is a record whose key belongs to another partition.
@@ -80,6 +82,11 @@ func (p *PartitionCheck) Count(hashed []byte, partitions, actual, expected int32
 	if graph.Sarama.Partition(hashed, partitions) == actual {
 		p.fnv++
 	}
+	for n := actual + 1; n < partitions && p.fewer == p.Misplaced-1; n++ { // one key that does not fit ends it
+		if p.Hash.Partition(hashed, n) == actual {
+			p.fewer++
+		}
+	}
 }
 
 // Stop ends the checks. It is for a partitioner that panics.
@@ -95,6 +102,21 @@ func (p *PartitionCheck) Problem() string {
 
 // Remedy says what the user can do about it.
 func (p *PartitionCheck) Remedy() string {
+	if !p.HasGrown() {
+		return p.producerRemedy()
+	}
+	return "the topic has probably got more partitions since these records were written; if so, they miss the later " +
+		"records of their keys, and results are wrong: start from a savepoint or after the growth (docs/savepoints.md); " +
+		"if not, " + p.producerRemedy()
+}
+
+// HasGrown reports whether fewer partitions explain all keys in a wrong one, and no other hash
+// does. It is a guess.
+func (p *PartitionCheck) HasGrown() bool {
+	return p.Misplaced >= sampleSure && !p.HasPartitioner && p.fewer == p.Misplaced && max(p.crc32, p.fnv) < p.Misplaced
+}
+
+func (p *PartitionCheck) producerRemedy() string {
 	// With a join, PartitionedAs is not enough: the other side must follow.
 	declare := func(client string) string {
 		if len(p.With) > 0 {
@@ -125,6 +147,7 @@ func (p PartitionCheck) Add(o PartitionCheck) PartitionCheck {
 		p.Example = o.Example
 	}
 	p.Sampled, p.Misplaced, p.crc32, p.fnv = p.Sampled+o.Sampled, p.Misplaced+o.Misplaced, p.crc32+o.crc32, p.fnv+o.fnv
+	p.fewer += o.fewer
 	p.Spelling.merge(o.Spelling)
 	return p
 }
