@@ -57,6 +57,15 @@ func (x *second) describe(key any, decode func([]byte) (any, error), partitioner
 	d.KeySerdes, d.ValueSerdes, d.DecodeKey, d.KeyPartitioner = []any{key}, []any{value}, decode, partitioner
 }
 
+// ranksBy declares state.Layout.Scores and Score.
+func (x *second) ranksBy(scores func(name, row []byte, visit func(ranked, score []byte)), score func(any) []byte) {
+	complete := x.complete
+	x.complete = func() {
+		complete()
+		x.decl.Layout.Scores, x.decl.Layout.Score = scores, score
+	}
+}
+
 func (x *second) rows(w *wiring) rank.Rows { return rank.RowsOf(w.task.StoreNamed(x.decl.Name)) }
 
 // addSecond adds a node that only owns the second store, for the operator to follow. So

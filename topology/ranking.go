@@ -188,6 +188,10 @@ func addIndex[K comparable, V any](g *grouped[K, V], first *storeRef, r ranks[V]
 		first.decl.Expected = min(first.decl.Expected, math.MaxInt64/rank.MaxSlots/2) * int64(r.n)
 		return fmt.Sprintf("top(%d,%s)", r.n, r.by), nil
 	})
+	x.second.ranksBy(rank.SlotScores, func(value any) []byte {
+		v, _ := value.(V)
+		return rank.WithoutTime(r.order()(nil, v, 0))
+	})
 	x.from, x.open = s.fromValue, func(w *wiring) operator.Ranking[K, V] {
 		vs, _ := s.value.find(s.at.b)
 		top := rank.NewTop(rank.RowsOf(w.task.StoreNamed(first.decl.Name)), x.second.rows(w), r.n)

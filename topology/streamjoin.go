@@ -333,6 +333,12 @@ func (j *streamJoin) settle() {
 			buffer.Serde[[]byte](left), store.FiniteKeys(1), j.o.store...))
 		buffer.DeclareUnmatched(d, key)
 		d.ValueSerdes = []any{left, right}
+		if j.keepLeft {
+			d.Layout.Repeats = append(d.Layout.Repeats, j.stores.left.decl.Name)
+		}
+		if j.keepRight {
+			d.Layout.Repeats = append(d.Layout.Repeats, j.stores.right.decl.Name)
+		}
 		j.complete(j.stores.unmatched, d, serde.Name(key), serde.Name(left)+"|"+serde.Name(right))
 	}
 }

@@ -37,7 +37,7 @@ func TableTop[K comparable, V any, S cmp.Ordered](
 	}
 	o := gather(g.g.at.b, opts)
 	rows := declare[Slot[K], V](g.g.at.b, name, store.FiniteKeys(1), o)
-	x := addBoard(g.g, rows.storeRef, g.g.rows.limits(bound, 2), n, reflect.TypeFor[S](), o)
+	x := addBoard(g.g, rows.storeRef, g.g.rows.limits(bound, 2), n, score, o)
 	rows.bounds = []*storeRef{x.second.storeRef}
 	t := tableBehind(x.second, opTableTop, x.slot, g.g.value, rows, score != nil)
 	t.info.regroups = true
@@ -61,7 +61,7 @@ func WindowTableTop[K comparable, V any, S cmp.Ordered](
 	}
 	o := gather(g.g.at.b, opts)
 	rows := declareWindows[Slot[K], V](g.g.at.b, name, g.g.spans, o)
-	x := addBoard(g.g, rows.storeRef, state.Decl{}, n, reflect.TypeFor[S](), o)
+	x := addBoard(g.g, rows.storeRef, state.Decl{}, n, score, o)
 	t := windowsBehind(x.second, opTableTop, x.slot, g.g.value, rows, score != nil)
 	t.info.regroups = true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.NamedRow[V]] {
@@ -82,11 +82,11 @@ type board[K comparable, V any] struct {
 	open func(*wiring) operator.TableRanking[K, V]
 }
 
-func addBoard[K comparable, V any](
-	g *groupedTable[K, V], first *storeRef, limits state.Decl, n int, score reflect.Type, o settings,
+func addBoard[K comparable, V any, S cmp.Ordered](
+	g *groupedTable[K, V], first *storeRef, limits state.Decl, n int, score func(V) S, o settings,
 ) (x board[K, V]) {
-	b, in := g.at.b, namedRows(g, first.decl)
-	layout := func(value any) string { return fmt.Sprintf("ranked(%d,%s,%s)", n, score.Kind(), serde.Name(value)) }
+	b, in, kind := g.at.b, namedRows(g, first.decl), reflect.TypeFor[S]().Kind()
+	layout := func(value any) string { return fmt.Sprintf("ranked(%d,%s,%s)", n, kind, serde.Name(value)) }
 	x.slots, x.at = addSlots[K, V](in, g.key, first, limits, n, o, func() (string, any) {
 		if vs, ok := g.value.find(b); ok {
 			return layout(vs), vs
@@ -100,6 +100,10 @@ func addBoard[K comparable, V any](
 			l.Value, l.Rewrite, l.ValueName = index.decl.ValueSerdes[0], rank.RewriteRow, layout
 		}
 	}
+	index.ranksBy(rank.RowScore, func(value any) []byte {
+		v, _ := value.(V)
+		return rank.ScoreAt(new(score(v)), true).Append(nil)
+	})
 	x.open = func(w *wiring) operator.TableRanking[K, V] {
 		vs, _ := g.value.find(b)
 		return operator.TableRanking[K, V]{Store: index.decl.Name, Key: keysOf(w, g.key, index),

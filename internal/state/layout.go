@@ -36,6 +36,13 @@ type Layout struct {
 	Rewrite func(row []byte, f func(value *[]byte) error) ([]byte, error)
 	// ValueName returns what Decl.Value would be with another serde. Nil stands for serde.Name.
 	ValueName func(value any) string
+	// Repeats names the stores of the same operator of whose values the rows have copies.
+	Repeats []string
+	// Score returns the bytes by which the rows rank a value. Scores calls visit with the name and
+	// the score of each row that one of these rows ranks. Those are in this store if it has a Value,
+	// and else in the operator's table. Names lack the Tail of the form. Only rankings have the two.
+	Score  func(value any) []byte
+	Scores func(name, row []byte, visit func(ranked, score []byte))
 	// Stays reports whether a row stays in its partition when partitions are added. If it is nil, all
 	// rows move with their keys.
 	Stays func(name []byte) bool

@@ -134,6 +134,13 @@ func RewriteRow(row []byte, f func(value *[]byte) error) ([]byte, error) {
 	return append(head, value...), err
 }
 
+// RowScore is state.Layout.Scores for the index of a Board.
+func RowScore(name, row []byte, visit func(name, score []byte)) {
+	if order, _, _ := cutOrder(row); len(order) > 0 {
+		visit(name, order)
+	}
+}
+
 // Set sets a row, or deletes it if order is nil. The slots from from up to to may be wrong then.
 func (b *Board) Set(id, order, value []byte, at int64) (from, to int) {
 	l, isNew := b.leaders()

@@ -104,5 +104,8 @@ func Earliest(dst []byte, at int64) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(at)^sign)
 }
 
+// WithoutTime returns what Earliest or Latest has appended to.
+func WithoutTime(order []byte) []byte { return order[:max(0, len(order)-8)] }
+
 // Latest appends the order in which the latest event time is the best.
 func Latest(dst []byte, at int64) []byte { return Earliest(dst, ^at) }

@@ -251,3 +251,17 @@ func (t *Top) lastOf(level, node int, entries [][]byte) (last int) {
 	}
 	return last
 }
+
+// SlotScores is state.Layout.Scores for the index of a Top.
+func SlotScores(name, row []byte, visit func(slot, score []byte)) {
+	key, node, ok := element.Cut(name)
+	if !ok || len(node) != 3 || node[0] != 0 {
+		return
+	}
+	for slot, rest := binary.BigEndian.Uint16(node[1:])*fanOut, row[min(1, len(row)):]; len(rest) > 0; slot++ {
+		var entry []byte
+		if entry, rest, ok = cutOrder(rest); ok && isFull(entry) {
+			visit(binary.BigEndian.AppendUint16(key, slot), WithoutTime(entry))
+		}
+	}
+}
