@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"sync"
@@ -72,15 +73,21 @@ func (c *Client) NewLease(ctx context.Context, holder string) *Lease {
 func (l *Lease) Move(ctx context.Context, r Request) error {
 	if len(r.At)+len(r.Others) == 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, holdWithin)
+		ctx, cancel = context.WithTimeout(ctx, cmp.Or(r.Within, holdWithin))
 		defer cancel()
 	}
-	r.Lease = LeaseTime.Milliseconds()
-	p, err := l.c.Set(ctx, l.name, r)
-	if l.pause.Store(&p); err == nil {
+	p, err := l.set(ctx, r)
+	if err == nil {
 		l.Held, err = l.c.Wait(ctx, p)
 	}
 	return err
+}
+
+func (l *Lease) set(ctx context.Context, r Request) (Pause, error) {
+	r.Lease = LeaseTime.Milliseconds()
+	p, err := l.c.Set(ctx, l.name, r)
+	l.pause.Store(&p)
+	return p, err
 }
 
 // Check returns nil if the pause has held from Take or Move until now.

@@ -62,6 +62,8 @@ type Request struct {
 	Clocks  Offsets `json:",omitzero"`
 	Flushes bool    `json:",omitzero"` // see engine.Halt; release 598abfd ignores it
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
+	// Within, unless it is 0, is how long a lease without offsets may take to hold.
+	Within time.Duration `json:"-"`
 
 	// The client sets the rest.
 	Version int
