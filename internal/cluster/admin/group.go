@@ -18,6 +18,8 @@ import (
 type Group struct {
 	State   string   // as the broker says; "Empty" if the group does not exist
 	Members []Member // by process
+	// Protocol is the name on which the members have agreed; empty during a rebalance.
+	Protocol string
 }
 
 // Member is a member of the group. Its Description is empty if it is no instance of kolk, and
@@ -51,7 +53,7 @@ func (c *Client) GroupWithin(ctx context.Context, patience time.Duration) (Group
 		}
 		return cmp.Or(err, found.Err)
 	})
-	g := Group{State: "Empty"}
+	g := Group{State: "Empty", Protocol: found.Protocol}
 	for _, m := range found.Members {
 		member := Member{ID: m.MemberID, ClientID: m.ClientID, ClientHost: m.ClientHost}
 		if m.InstanceID != nil {

@@ -29,7 +29,13 @@ type Backlog struct {
 	First     int64  `json:"first_offset"`
 	Last      int64  `json:"last_offset"`
 
-	newest int64 // timestamp
+	newest     int64 // timestamp
+	needsPlace bool
+}
+
+// String says how many records there are, and where.
+func (b Backlog) String() string {
+	return fmt.Sprintf("%d in %s/%d from offset %d to %d", b.Records, b.Topic, b.Partition, b.First, b.Last)
 }
 
 // needsPlace reports whether the records of an input must be in the partitions of their keys.
@@ -51,7 +57,7 @@ func findBacklog(ctx context.Context, c *admin.Client, catalog *text.Catalog, in
 		if err != nil || int(r.Partition) >= len(in.Offsets) {
 			break
 		}
-		b := Backlog{Topic: r.Topic, Partition: r.Partition}
+		b := Backlog{Topic: r.Topic, Partition: r.Partition, needsPlace: needsPlace(in)}
 		r.From = in.Offsets[r.Partition]
 		err = c.Read(ctx, r, func(rec changelog.Record) error {
 			p, err := topic.Partition(rec.Key, rec.Value, in.Partitions)
@@ -113,8 +119,7 @@ func (m *migration) checkInputs() error {
 			continue
 		}
 		for _, b := range found {
-			backlog = append(backlog, fmt.Sprintf("%d in %s/%d from offset %d to %d", b.Records, b.Topic, b.Partition,
-				b.First, b.Last))
+			backlog = append(backlog, b.String())
 		}
 	}
 	if len(backlog) > 0 {
@@ -196,7 +201,29 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 			offsets[p] = max(offsets[p], next)
 		}
 	}
+	for _, topic := range c.Graph.Between() { // the instance writes more of it, so it is drained like a repartition topic
+		delete(out.Until, topic)
+	}
 	return out, nil
+}
+
+// CheckCaughtUp refuses if a stopped application still has unread records that a restore refuses.
+func CheckCaughtUp(ctx context.Context, c *admin.Client) error {
+	plan, err := PlanCatchUp(ctx, c)
+	if err != nil {
+		return err
+	}
+	var left []string
+	for _, b := range plan.Backlog {
+		if b.needsPlace {
+			left = append(left, b.String())
+		}
+	}
+	if len(left) > 0 {
+		return savepoint.Refuse("%s has not caught up: more records were placed by the old partition count: %s; when all "+
+			"producers use the new count, run `savepoint catch-up` again", c.Application, strings.Join(left, ", "))
+	}
+	return nil
 }
 
 // inputsOf returns the user's topics that have offsets, also matches that no longer fit a pattern.

@@ -35,31 +35,51 @@ func (m *migration) convert(f *savepoint.Fill) error {
 		old.Value = d.Layout.ValueName(given.Old)
 	}
 	f.Reader, f.Changes = &old, append(f.Changes, "converted")
+	x := conversion{f, from, given.Convert}
+	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) error {
+		err := x.each(r, func(b *[]byte, v any) (err error) {
+			*b, err = to.Encode(v)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return emit(p, r)
+	})
+	return m.checkPartners(x)
+}
+
+// conversion is the function of the user for the values of a store.
+type conversion struct {
+	*savepoint.Fill
+	from *text.Codec
+	f    any
+}
+
+// each calls visit for the bytes of each value in a row, with the result of the function.
+func (x conversion) each(r *engine.Record, visit func(b *[]byte, converted any) error) (err error) {
 	convert := func(b *[]byte) error {
 		if *b == nil {
 			return nil
 		}
-		v, err := from.Decode(*b)
+		v, err := x.from.Decode(*b)
 		if err == nil {
-			v, err = call(given.Convert, v)
+			v, err = call(x.f, v)
 		}
 		if err == nil {
-			*b, err = to.Encode(v)
+			err = visit(b, v)
 		}
 		return err
 	}
-	f.Rows = f.Rows.Through(func(p int32, r *engine.Record, emit savepoint.Emit) (err error) {
-		if d.Layout.Rewrite != nil && r.Value != nil {
-			r.Value, err = d.Layout.Rewrite(r.Value, convert)
-		} else if !d.IsAuxiliary(r.Key) {
-			err = convert(&r.Value)
-		}
-		if err != nil {
-			return savepoint.Refuse("convert row %.80q of store %s: %w; correct cli.ConvertValues, which also gets earlier "+
-				"values of a row", r.Key, d.Name, err)
-		}
-		return emit(p, r)
-	})
+	if d := x.Decl; d.Layout.Rewrite != nil && r.Value != nil {
+		r.Value, err = d.Layout.Rewrite(r.Value, convert)
+	} else if !d.IsAuxiliary(r.Key) {
+		err = convert(&r.Value)
+	}
+	if err != nil {
+		return savepoint.Refuse("convert row %.80q of store %s: %w; correct cli.ConvertValues, which also gets earlier "+
+			"values of a row", r.Key, x.Decl.Name, err)
+	}
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -21,6 +22,8 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 		return savepoint.Refuse("read the rows of store %s: %w; give a regular file, because it is read twice", f.Decl.Name,
 			cmp.Or(err, errors.New(path+" is a pipe or a directory")))
 	}
+	// A failed export leaves an empty file. That of a store without rows is right.
+	mayBeEmpty := slices.Contains(m.AllowEmpty, f.Decl.Name) || f.Saved != nil && f.Saved.Records() == 0
 	f.Saved, f.Changes = nil, append(f.Changes, "from "+path)
 	in, place, err := m.placer(f, store)
 	if err != nil {
@@ -32,9 +35,10 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 			return err
 		}
 		defer file.Close()
+		isEmpty := true
 		for line, err := range text.Lines(file) {
 			var r engine.Record
-			if err == nil {
+			if isEmpty = false; err == nil {
 				r, err = parse(line, store)
 			}
 			if err != nil {
@@ -47,9 +51,15 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 			for p := max(to, 0); err == nil && (p == to || to == everywhere && p < in.Partitions); p++ {
 				err = cmp.Or(ctx.Err(), emit(p, &r))
 			}
-			if err != nil {
+			if errors.Is(err, savepoint.ErrRefused) {
+				return fmt.Errorf("%s: %w", path, line.Wrap(err))
+			} else if err != nil {
 				return err
 			}
+		}
+		if isEmpty && !mayBeEmpty {
+			return savepoint.Refuse("%s has no rows, so store %s would be empty; if the export has failed, repeat it; "+
+				"else give --allow-empty %[2]s", path, f.Decl.Name)
 		}
 		return nil
 	}

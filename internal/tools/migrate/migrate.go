@@ -33,6 +33,8 @@ type Options struct {
 	Convert []string          // stores whose values are converted
 	ByKey   []string          // stores of processors that have the keys of their records
 	Rows    map[string]string // JSON Lines files that replace the rows of stores
+	// AllowEmpty are the stores whose files may have no rows.
+	AllowEmpty []string
 	// Registers allows to register the schemas that new rows need.
 	Registers bool
 }
@@ -62,7 +64,7 @@ func (o Options) Apply(ctx context.Context, p *savepoint.Plan) error {
 		ctx = text.ReadOnly(ctx)
 	}
 	m := &migration{o, p, ctx, text.NewRegistering(ctx, p.Client.Graph, p.Application)}
-	for _, name := range slices.Concat(o.Convert, o.ByKey, slices.Collect(maps.Keys(o.Rows))) {
+	for _, name := range slices.Concat(o.Convert, o.ByKey, o.AllowEmpty, slices.Collect(maps.Keys(o.Rows))) {
 		if s, err := m.catalog.Store(name); err != nil {
 			return savepoint.Refuse("%w", err)
 		} else if s.Decl.Source != "" {
@@ -102,7 +104,7 @@ func (m *migration) apply(f *savepoint.Fill) (err error) {
 	case isLoaded && isConverted:
 		return savepoint.Refuse("store %s has both --rows and --convert; give one of them", name)
 	case isLoaded:
-		return cmp.Or(m.checkSubscribed(f), m.load(f, store, file))
+		return cmp.Or(m.checkSubscribed(f), m.checkLoadable(f), m.load(f, store, file))
 	case isConverted:
 		err = cmp.Or(m.checkSubscribed(f), m.convert(f))
 	case f.Saved != nil && f.Saved.Role == savepoint.Input:

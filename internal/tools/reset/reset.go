@@ -1,8 +1,8 @@
 // Package reset deletes the offsets and the internal topics of an application.
 //
 // That takes several requests, and a start in between would go on with a part of the state. So the
-// first step commits a lock, which lists the topics to delete. The last step deletes the group, and
-// with it the lock.
+// first step commits a lock, which lists the topics to delete. The last step deletes the offsets, and
+// with them the lock. Meanwhile the reset is the only member of the group: see package solo.
 package reset
 
 import (
@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
+	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
 // ErrRefused means that nothing was changed, because somebody has to act or decide first.
@@ -29,6 +31,8 @@ var ErrRefused = errors.New("reset refused")
 // Options are the decisions of the operator.
 type Options struct {
 	Delete, Keep []string // topics whose owner the offsets do not tell
+	// IsAtEnd says, by input, whether it goes on at its end, and is not read again.
+	IsAtEnd map[string]bool
 	// Patience is how long static members are waited for. Waits is called before.
 	Patience time.Duration
 	Waits    func(members string)
@@ -43,8 +47,12 @@ type Plan struct {
 	Truncated []string `json:"truncated"`
 	// Corrections is the number of those in the journal. The reset undoes them.
 	Corrections int `json:"corrections"`
+	// AtEnd are the inputs that go on at their ends.
+	AtEnd []string `json:"at_end"`
+	Notes []string `json:"notes"`
 
 	c          *admin.Client
+	offsets    []cluster.Offset
 	inputs     []string
 	tombstones map[string][]byte
 }
@@ -62,8 +70,11 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{c: c, Groups: append([]string{}, inv.Groups...), Delete: []admin.Topic{}, Keep: []admin.Topic{},
-		Truncated: []string{}}
+	p := &Plan{c: c, offsets: offsets, Groups: []string{}, Delete: []admin.Topic{}, Keep: []admin.Topic{},
+		Truncated: []string{}, AtEnd: []string{}, Notes: []string{}}
+	if len(offsets) > 0 { // brokers remove a group without offsets by themselves
+		p.Groups = append(p.Groups, c.Application)
+	}
 	if err := p.choose(ctx, inv, o); err != nil {
 		return nil, err
 	}
@@ -80,10 +91,13 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	p.inputs = slices.DeleteFunc(slices.Compact(p.inputs), func(topic string) bool {
 		return c.Topics.IsMissing(topic) || has(p.Delete, topic)
 	})
+	if err := p.chooseStarts(ctx, o); err != nil {
+		return nil, err
+	}
 	for _, topic := range p.inputs {
 		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
 		for _, r := range ranges {
-			if r.From > 0 && !slices.Contains(p.Truncated, topic) {
+			if r.From > 0 && !o.IsAtEnd[topic] && !slices.Contains(p.Truncated, topic) {
 				p.Truncated = append(p.Truncated, topic)
 			}
 		}
@@ -96,7 +110,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 func awaitEmpty(ctx context.Context, c *admin.Client, o Options) error {
 	for waited := time.Duration(0); ; waited += time.Second {
 		g, err := c.Group(ctx)
-		if err != nil || len(g.Members) == 0 {
+		if err != nil || len(g.Members) == 0 || solo.Has(g) { // Execute waits for a verb
 			return err
 		}
 		var names []string
@@ -161,28 +175,48 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 	return nil
 }
 
+// IsEmpty reports whether the application has neither offsets nor state, and is to get no offsets.
+func (p *Plan) IsEmpty() bool { return len(p.Groups)+len(p.Delete)+len(p.AtEnd) == 0 }
+
 // Execute resets the application.
 func (p *Plan) Execute(ctx context.Context) error {
 	c := p.c
-	if len(p.Groups)+len(p.Delete) == 0 {
-		return p.deleteAll(ctx)
+	if p.IsEmpty() && len(c.DeadLetters)+p.Corrections == 0 {
+		return nil
 	}
-	if err := p.checkACLs(ctx); err != nil {
-		return err
+	if !p.IsEmpty() {
+		if err := p.checkACLs(ctx); err != nil {
+			return err
+		}
 	}
+	m, ctx, leave, err := solo.Join(ctx, c)
+	if errors.Is(err, solo.ErrTaken) {
+		return fmt.Errorf("%w: %w", ErrRefused, err)
+	} else if err != nil {
+		return fmt.Errorf("reset: %w", err)
+	}
+	defer leave()
 	// The last transaction of a killed instance could bring offsets back.
 	offsets, err := c.Committed(ctx, true)
 	if err != nil {
-		return fmt.Errorf("reset: %w; `doctor` finds transactions that hang", err)
+		return fmt.Errorf("reset: %w; `doctor` finds transactions that hang", cmp.Or(context.Cause(ctx), err))
 	}
-	if err := p.lock(ctx, offsets); err != nil {
-		return err
+	if !slices.EqualFunc(offsets, p.offsets, func(a, b cluster.Offset) bool {
+		return a.Topic == b.Topic && a.Next == b.Next && a.Stamped == b.Stamped
+	}) {
+		return fmt.Errorf("%w: an instance or another command has changed the offsets of %s since the plan was made; "+
+			"if it is still to be reset, run `reset` again", ErrRefused, c.Application)
 	}
-	if err := p.deleteAll(ctx); err != nil {
-		return fmt.Errorf("reset: %w; the application cannot start until `reset` is run again to its end", err)
+	if err := p.lock(ctx, m); err != nil {
+		return fmt.Errorf("reset: %w; %s", cmp.Or(context.Cause(ctx), err), unfinished)
+	}
+	if err := p.deleteAll(ctx, m); err != nil {
+		return fmt.Errorf("reset: %w; %s", cmp.Or(context.Cause(ctx), err), unfinished)
 	}
 	return nil
 }
+
+const unfinished = "if `plan` says that `reset` has not finished, the application cannot start until it is run again"
 
 // checkACLs refuses a reset that would lock the application and then get stuck.
 func (p *Plan) checkACLs(ctx context.Context) error {
@@ -198,7 +232,7 @@ func (p *Plan) checkACLs(ctx context.Context) error {
 }
 
 // locks returns a lock for each partition that a task reads.
-func (p *Plan) locks(ctx context.Context, offsets []cluster.Offset) (locks kadm.OffsetsList, err error) {
+func (p *Plan) locks(ctx context.Context) (locks []kadm.Offset, ids map[string][16]byte, err error) {
 	var parts []uint32
 	topics := slices.Clone(p.inputs)
 	for _, t := range p.Delete {
@@ -207,10 +241,10 @@ func (p *Plan) locks(ctx context.Context, offsets []cluster.Offset) (locks kadm.
 		}
 	}
 	if len(topics) == 0 { // Find would return all
-		return nil, nil
+		return nil, nil, nil
 	}
 	var committed kadm.Offsets
-	for _, o := range offsets {
+	for _, o := range p.offsets {
 		committed.AddOffset(o.Topic, o.Partition, o.Next, -1)
 		for _, part := range o.Meta.Parts { // a refused start creates again what an earlier attempt has deleted
 			if cluster.LockOf(&o.Meta) == admin.ResetLock && !slices.Contains(parts, part.Name) {
@@ -225,68 +259,45 @@ func (p *Plan) locks(ctx context.Context, offsets []cluster.Offset) (locks kadm.
 		}
 		return err
 	})
-	lock := cluster.Lock(admin.ResetLock, parts)
+	lock, ids := cluster.Lock(admin.ResetLock, parts), make(map[string][16]byte)
 	for _, f := range found {
+		ids[f.Name] = f.ID
 		for i := range f.Partitions {
 			locks = append(locks,
 				kadm.Offset{Topic: f.Name, Partition: i, At: committed[f.Name][i].At, LeaderEpoch: -1, Metadata: lock})
 		}
 	}
-	return locks, err
+	return locks, ids, err
 }
 
-// lock fails if an instance has joined meanwhile: brokers take offsets from outside only for an
-// empty group.
-func (p *Plan) lock(ctx context.Context, offsets []cluster.Offset) error {
-	c := p.c
-	locks, err := p.locks(ctx, offsets)
-	if err != nil {
-		return fmt.Errorf("reset: find the partitions of the inputs: %w; run `reset` again", err)
+func (p *Plan) lock(ctx context.Context, m *solo.Member) error {
+	if p.IsEmpty() {
+		return nil
 	}
-	for some := range slices.Chunk(locks, cluster.LocksInCommit) {
-		err := c.Retry(ctx, "lock", func() error {
-			done, err := c.Admin.CommitOffsets(ctx, c.Application, some.Offsets())
-			return cmp.Or(err, done.Error())
-		})
-		if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
-			return fmt.Errorf("reset: an instance has joined group %s; stop it, and run `reset` again", c.Application)
-		} else if err != nil {
-			return fmt.Errorf("reset: lock the offsets of %q, which needs READ on topics and group, and "+
-				"offset.metadata.max.bytes of 4096: %w; run `reset` again", some.Offsets().TopicsSet().Topics(), err)
-		}
+	locks, ids, err := p.locks(ctx)
+	if err != nil {
+		return fmt.Errorf("find the partitions of the inputs: %w", err)
+	}
+	if err := m.Commit(ctx, locks, func(topic string) [16]byte { return ids[topic] }); err != nil {
+		return fmt.Errorf("lock the offsets of %q, which needs READ on topics and group, and offset.metadata.max.bytes "+
+			"of 4096: %w", slices.Sorted(maps.Keys(ids)), err)
 	}
 	return nil
 }
 
-func (p *Plan) deleteAll(ctx context.Context) error {
-	c := p.c
-	if err := errors.Join(dlq.Retire(ctx, c), p.clearJournal(ctx)); err != nil {
+func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
+	if err := errors.Join(dlq.Retire(ctx, p.c), p.clearJournal(ctx)); err != nil {
 		return err
 	}
+	var topics []cluster.Found
 	for _, t := range p.Delete {
-		err := c.Retry(ctx, "deletion", func() error {
-			if _, err := c.Admin.DeleteTopic(ctx, t.Name); !cluster.IsGone(err) {
-				return err
-			}
-			return nil
-		})
-		if err != nil {
-			return fmt.Errorf("delete topic %s: %w", t.Name, err)
-		}
+		topics = append(topics, cluster.Found{Name: t.Name, ID: t.ID})
 	}
-	return c.Retry(ctx, "deletion", func() error {
-		found, err := c.Find(ctx, nil)
-		for _, t := range p.Delete { // brokers learn of it later than the controller
-			if slices.ContainsFunc(found, func(f cluster.Found) bool { return f.Name == t.Name && f.ID == t.ID }) {
-				return fmt.Errorf("delete topic %s: %w", t.Name, kerr.RequestTimedOut)
-			}
-		}
-		if err == nil {
-			_, err = c.Admin.DeleteGroup(ctx, c.Application)
-		}
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			return fmt.Errorf("delete group %s: %w", c.Application, err)
-		}
-		return nil
-	})
+	if err := m.DeleteTopics(ctx, topics); err != nil {
+		return err
+	}
+	if err := p.commitEnds(ctx, m); err != nil {
+		return err
+	}
+	return m.DeleteOffsets(ctx, p.AtEnd)
 }

@@ -18,7 +18,11 @@ import (
 type CreateOptions struct {
 	// Pause is called if instances run, and returns when the application commits nothing any more.
 	// Without it, instances must be stopped.
-	Pause       func(context.Context) (resume func() error, err error)
+	Pause func(context.Context) (resume func() error, err error)
+	// Await is called before Pause, and returns when a pause would hold soon. It may be nil.
+	Await func(context.Context) error
+	// MaxPause is how long the pause may take; 0 is without a limit.
+	MaxPause    time.Duration
 	AtLeastOnce bool
 	MinFreeDisk int64                   // bytes to leave for stores on the same disk
 	Progress    func(done, total int64) // in offsets; may be nil
@@ -68,7 +72,8 @@ func Create(ctx context.Context, c *admin.Client, dir string, o CreateOptions) (
 		return nil, err
 	}
 	defer func() { release(err == nil) }()
-	for _, step := range []func(context.Context) error{x.open, x.approach, x.cut, x.saveShapes, x.saveSchemas, x.seal} {
+	for _, step := range []func(context.Context) error{x.open, x.approach, x.await, x.cut, x.saveShapes,
+		x.saveSchemas, x.seal} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -95,6 +100,21 @@ func (x *copier) approach(ctx context.Context) error {
 	}
 }
 
+// await comes after the long part of the copy, in which an instance may have died.
+func (x *copier) await(ctx context.Context) error {
+	if !x.WasRunning || x.o.Await == nil {
+		return nil
+	}
+	began := time.Now()
+	if err := x.o.Await(ctx); err != nil || time.Since(began) < time.Second {
+		return err
+	}
+	if _, err := x.look(ctx, cluster.Stable); err != nil {
+		return err
+	}
+	return x.approach(ctx)
+}
+
 func (x *copier) look(ctx context.Context, end cluster.Bound) ([]cluster.Offset, error) {
 	x.located = time.Now()
 	offsets, err := x.c.Committed(ctx, end == cluster.Written)
@@ -106,6 +126,17 @@ func (x *copier) look(ctx context.Context, end cluster.Bound) ([]cluster.Offset,
 
 // cut copies the rest while the application stands still. A second look proves that it did.
 func (x *copier) cut(ctx context.Context) (err error) {
+	if x.WasRunning && x.o.MaxPause > 0 {
+		tooLong := fmt.Errorf("the pause has taken longer than --max-pause %v; try again, or raise it", x.o.MaxPause)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, x.o.MaxPause, tooLong)
+		defer cancel()
+		defer func() {
+			if err != nil && context.Cause(ctx) == tooLong {
+				err = fmt.Errorf("%w: %w", tooLong, err)
+			}
+		}()
+	}
 	if x.WasRunning {
 		began := time.Now()
 		resume, pauseErr := x.o.Pause(ctx)

@@ -154,14 +154,16 @@ func (t *Topic) Committed(partition int32) meta.Committed {
 	return c
 }
 
-// firstCount returns for how many partitions the start position of an input holds.
-func (t *Topic) firstCount() int32 {
-	var all []meta.Committed
+// offsets returns Committed for all partitions.
+func (t *Topic) offsets() (all []meta.Committed) {
 	for p := range t.Count() {
 		all = append(all, t.Committed(p))
 	}
-	return meta.FirstCount(0, all, nil)
+	return all
 }
+
+// hasRun reports whether an input with these offsets has had its first start.
+func hasRun(own, matches []meta.Committed) bool { return meta.FirstCount(-1, own, matches) >= 0 }
 
 // HasOffsets reports whether a task has committed an offset of the topic.
 func (t *Topic) HasOffsets() bool { return t != nil && t.firstWithOffset() >= 0 }

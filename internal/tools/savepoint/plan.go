@@ -79,8 +79,8 @@ func (p *Plan) Note(format string, args ...any) {
 // every row as Execute will.
 func Prepare(ctx context.Context, c *admin.Client, s *Savepoint, o RestoreOptions) (*Plan, error) {
 	p := &Plan{Application: c.Application, Savepoint: s, Client: c, o: o, Fills: []*Fill{}, Notes: []string{}}
-	for _, step := range []func(context.Context) error{s.Verify, p.findTopics, p.checkTarget, p.findTables,
-		p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
+	for _, step := range []func(context.Context) error{s.Verify, p.leaveDualRun, p.findTopics, p.checkTarget,
+		p.findTables, p.findOffsets, p.checkSchemas, p.migrate, p.compare, p.count} {
 		if err := step(ctx); err != nil {
 			return nil, fmt.Errorf("restore %s: %w", p.Application, err)
 		}
@@ -202,6 +202,7 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 		missing += x.Partitions
 	}
 	p.IsRepeated = false
+	offsets = slices.DeleteFunc(offsets, func(o cluster.Offset) bool { return o.Meta.Sent[meta.ResetEntry] != 0 })
 	for _, o := range offsets {
 		isLock := cluster.LockOf(&o.Meta) == lockVerb
 		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
@@ -282,10 +283,11 @@ func (p *Plan) count(ctx context.Context) error {
 	var faults []error
 	for _, f := range p.Fills {
 		f.newest, f.Changes = make(map[int32]int64), append([]string{}, f.Changes...)
+		checkSize := p.sizeCheck(ctx, f)
 		err := f.Rows(ctx, func(partition int32, r *engine.Record) error {
 			f.Records++
 			f.newest[partition] = max(f.newest[partition], r.Time)
-			return nil
+			return checkSize(r)
 		})
 		if err != nil && !errors.Is(err, ErrRefused) {
 			return err

@@ -256,7 +256,7 @@ func (p *Plan) offset(ctx context.Context, x *Position, r changelog.Range) (int6
 func (p *Plan) hasPatternRun(x *Position) bool {
 	anchor := x.Input.Match.Anchor
 	return anchor != nil && slices.ContainsFunc(p.Positions, func(y *Position) bool {
-		return y.Input == anchor && y.Saved.HasOffsets() || y.Input.Match.Anchor == anchor && y.Saved.wasMatch()
+		return y.Input == anchor && hasRun(y.Saved.offsets(), nil) || y.Input.Match.Anchor == anchor && y.Saved.wasMatch()
 	})
 }
 
@@ -264,11 +264,11 @@ func (p *Plan) hasPatternRun(x *Position) bool {
 // come to its first commit before the savepoint.
 func (p *Plan) firstStart(x *Position, partition int32) graph.Start {
 	declared, start := x.Saved, x.Input.Start
-	if x.Input.IsMatch() && declared.firstCount() == 0 { // else the topic was read by its name
+	if x.Input.IsMatch() && meta.FirstCount(0, declared.offsets(), nil) == 0 { // else the topic was read by its name
 		declared, _ = p.Savepoint.Source(x.Sub, x.Input.Match.Anchor)
 	}
 	switch {
-	case declared.Committed(partition).Next >= 0 || partition >= declared.firstCount():
+	case declared.Committed(partition).Next >= 0 || partition >= meta.FirstCount(0, declared.offsets(), nil):
 		return graph.Start{}
 	case start.Back > 0:
 		return graph.Start{At: max(0, p.Savepoint.Created.UnixMilli()-start.Back)}

@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
 const lockVerb = "savepoint restore"
@@ -25,7 +26,7 @@ const lockVerb = "savepoint restore"
 // restore is a running Execute.
 type restore struct {
 	*Plan
-	member
+	*solo.Member
 	to *cluster.Cluster // may write
 }
 
@@ -41,12 +42,14 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	if err := p.bindSerdes(ctx); err != nil {
 		return err
 	}
-	x := &restore{Plan: p, member: member{c: p.Client}}
-	ctx, leave, err := x.join(ctx)
-	if err != nil {
+	member, ctx, leave, err := solo.Join(ctx, p.Client)
+	if errors.Is(err, solo.ErrTaken) {
+		return Refuse("%w", err)
+	} else if err != nil {
 		return err
 	}
 	defer leave()
+	x := &restore{Plan: p, Member: member}
 	if err := p.checkTarget(ctx); err != nil || p.IsDone { // another restore may have come first
 		return err
 	}
@@ -77,7 +80,7 @@ func (x *restore) lock(ctx context.Context) error {
 			offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: lock})
 		}
 	}
-	return x.commit(ctx, offsets, x.topicID)
+	return x.Commit(ctx, offsets, x.topicID)
 }
 
 func (p *Plan) topicID(topic string) [16]byte { return p.ranges[topic][0].ID }
@@ -85,41 +88,23 @@ func (p *Plan) topicID(topic string) [16]byte { return p.ranges[topic][0].ID }
 // deleteTopics deletes what an earlier attempt has left. Repartition topics stay if they can, since
 // their locks would go with them.
 func (x *restore) deleteTopics(ctx context.Context) error {
-	var names []string
+	var topics []cluster.Found
 	for _, f := range x.Fills {
 		all := x.ranges[f.Topic]
 		if !f.isUsers && len(all) > 0 && (len(all) != int(f.Partitions) || f.Input == nil && x.IsRepeated) {
-			names = append(names, f.Topic)
+			topics = append(topics, cluster.Found{Name: f.Topic, ID: all[0].ID})
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	return x.c.Retry(ctx, "delete topics", func() error {
-		if err := x.heartbeat(ctx); err != nil {
-			return err
-		}
-		deleted, err := x.c.Admin.DeleteTopics(ctx, names...)
-		for _, d := range deleted {
-			if d.Err != nil && !cluster.IsGone(d.Err) {
-				return fmt.Errorf("delete topic %s: %w", d.Topic, d.Err)
-			}
-		}
-		found, findErr := x.c.Find(ctx, names)
-		if err = cmp.Or(err, findErr); err == nil && len(found) > 0 {
-			return fmt.Errorf("delete topic %s: %w", found[0].Name, kerr.RequestTimedOut)
-		}
-		return err
-	})
+	return x.DeleteTopics(ctx, topics)
 }
 
 func (x *restore) createTopics(ctx context.Context) (err error) {
-	config := x.c.Config
+	config := x.Client.Config
 	config.IsReadOnly = false
 	if x.to, err = cluster.Open(ctx, config); err != nil {
 		return err
 	}
-	return x.c.Retry(ctx, "new topics", func() error { // a broker may not know them yet
+	return x.Client.Retry(ctx, "new topics", func() error { // a broker may not know them yet
 		if err := x.findRanges(ctx); err != nil {
 			return err
 		}
@@ -196,7 +181,8 @@ func (x *restore) prepareLog(ctx context.Context, keeper *retention.Keeper, f *F
 			}
 		}
 	}
-	if err := x.c.Retry(ctx, "retention", func() error { return keeper.Protect(ctx, f.Topic, f.Decl, at) }); err != nil {
+	err := x.Client.Retry(ctx, "retention", func() error { return keeper.Protect(ctx, f.Topic, f.Decl, at) })
+	if err != nil {
 		return err
 	}
 	own, ok := upgrade.ShapeOf(f.Decl)
@@ -222,7 +208,10 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cl
 		total += f.Records
 	}
 	acknowledged := func(r *kgo.Record, err error) { // one call at a time
-		if done++; err != nil {
+		if done++; errors.Is(err, kerr.MessageTooLarge) {
+			fail(fmt.Errorf("write the row %.80q of %d bytes to %s: %w; %s", r.Key, len(r.Key)+len(r.Value), r.Topic, err,
+				sizeRemedy))
+		} else if err != nil {
 			fail(fmt.Errorf("write %d bytes to %s/%d: %w", len(r.Key)+len(r.Value), r.Topic, r.Partition, err))
 		} else if done%64 == 0 && ctx.Err() == nil && stall.Reset(stallAfter) && x.o.Progress != nil {
 			x.o.Progress(done, total)
@@ -268,5 +257,5 @@ func (x *restore) unlock(ctx context.Context) error {
 			offsets = append(offsets, kadm.Offset{Topic: in.Topic, Partition: int32(partition), At: next, Metadata: m.Encode()})
 		}
 	}
-	return x.commit(ctx, offsets, x.topicID)
+	return x.Commit(ctx, offsets, x.topicID)
 }

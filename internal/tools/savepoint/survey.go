@@ -207,12 +207,7 @@ func (m *Manifest) Source(s *graph.Sub, in *graph.Input) (t *Topic, count int32)
 }
 
 // wasMatch reports whether a pattern has read the topic.
-func (t *Topic) wasMatch() (ok bool) {
-	if t.HasOffsets() {
-		_, ok = t.Committed(t.firstWithOffset()).Meta.Sent[meta.TopicEntry]
-	}
-	return ok
-}
+func (t *Topic) wasMatch() bool { return hasRun(nil, t.offsets()) }
 
 // tasks returns how many tasks a sub-topology had; 0 if it has no changelog that tells.
 func (m *Manifest) tasks(s *graph.Sub) (n int32) {

@@ -79,6 +79,9 @@ func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *mig
 	if err := cmp.Or(<-ended, err); err != nil {
 		return err
 	}
+	if err := migrate.CheckCaughtUp(ctx, c); err != nil {
+		return err
+	}
 	e.Out.Say("%s has caught up. Now create a savepoint.", c.Application)
 	return nil
 }

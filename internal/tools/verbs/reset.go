@@ -14,10 +14,18 @@ import (
 
 func resetCommand(e *Env) *cobra.Command {
 	var o reset.Options
-	var letters []string
+	var letters, from []string
 	cmd := &cobra.Command{
 		Use: "reset", Short: "Delete the offsets and the internal topics, to start again with empty state",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			o.IsAtEnd = make(map[string]bool)
+			for _, arg := range from {
+				topic, position, _ := strings.Cut(arg, "=")
+				if position = strings.ToLower(position); position != "earliest" && position != "latest" {
+					return exit(Usage, "--from %q: give TOPIC=earliest or TOPIC=latest", arg)
+				}
+				o.IsAtEnd[topic] = position == "latest"
+			}
 			err := e.withAdmin(cmd.Context(), func(t *Target, c *admin.Client) error {
 				c = admin.Of(c.Cluster, append(letters, c.DeadLetters...)...)
 				o.Patience = t.SessionTimeout + 5*time.Second
@@ -30,7 +38,7 @@ func resetCommand(e *Env) *cobra.Command {
 				}
 				return e.Apply(p, func() { e.showReset(t, c, p) }, func() error {
 					err := p.Execute(cmd.Context())
-					if err == nil && len(p.Groups)+len(p.Delete) > 0 {
+					if err == nil && !p.IsEmpty() {
 						e.Out.Say("%s is reset. Delete its state directories, or the next start sets their stores aside.",
 							c.Application)
 					}
@@ -45,6 +53,8 @@ func resetCommand(e *Env) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&o.Delete, "delete", nil, "delete this `topic`, whose owner the offsets do not tell")
 	cmd.Flags().StringSliceVar(&o.Keep, "keep", nil, "keep this `topic`, whose owner the offsets do not tell")
+	cmd.Flags().StringSliceVar(&from, "from", nil,
+		"`where` a topic that the application writes and reads goes on: TOPIC=earliest or TOPIC=latest")
 	cmd.Flags().StringSliceVar(&letters, "dead-letters", nil, "a dead letter `topic` that the settings do not name")
 	return e.writes(cmd)
 }
@@ -66,11 +76,18 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 		}
 		table.Row("keep", topic.Name, topic.Kind)
 	}
-	if table.End(); len(p.Groups)+len(p.Delete) == 0 {
+	if table.End(); p.IsEmpty() {
 		e.Out.Say("%s has no offsets and no state in this cluster.", c.Application)
 		return
 	}
 	e.Out.Say("The inputs are read as at a first start. Results stay in the outputs, and are sent again.")
+	for _, topic := range p.AtEnd {
+		e.Out.Say("But %s goes on at its end, if the application starts within the brokers' offsets.retention.minutes.",
+			topic)
+	}
+	for _, note := range p.Notes {
+		e.Out.Say("%s", note)
+	}
 	if len(p.Truncated) > 0 {
 		e.Out.Say("The new state will lack what these inputs no longer retain: %s.", strings.Join(p.Truncated, ", "))
 	}

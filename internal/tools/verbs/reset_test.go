@@ -49,10 +49,11 @@ func (b binary) diesAfter(w *apptest.World, n int, args ...string) bool {
 		conn, err := w.Net.DialContext(ctx, network, host)
 		return dyingConn{conn, &left, kill}, err
 	})}
-	if o := b.call(ctx, args...); (o.code != 0) != (left.Load() < 0) {
+	o := b.call(ctx, args...)
+	if o.code != 0 && left.Load() >= 0 {
 		w.T.Fatalf("%q with %d requests: exit code %d: %s", args, n, o.code, o.stderr)
 	}
-	return left.Load() < 0
+	return o.code != 0
 }
 
 // killStride says at every how many requests a verb is killed.
@@ -172,11 +173,20 @@ func TestResetThatWasKilledCannotStartAndCanBeRepeated(t *testing.T) {
 		apptest.Run(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 			w.Send("in", "k=1", "k=2")
 			b := binaryOf(w, "shop", declare)
-			for n := 1; ; n += killStride() {
+			for n, refusals := 1, 0; ; n += killStride() {
 				w.OK(tallyRun(w, w.Config("shop"), shop))
+				before, _ := w.Admin.FetchOffsets(w.T.Context(), "shop")
 				if tallyIs(w, "out", "||"); !b.diesAfter(w, n, "reset", "--execute") {
+					if refusals == 0 {
+						t.Error("no reset was killed half way")
+					}
 					return
 				}
+				if offsets, _ := w.Admin.FetchOffsets(w.T.Context(), "shop"); offsets["in"][0].Metadata == before["in"][0].Metadata {
+					w.Wait(7 * time.Second) // it has only joined the group
+					continue
+				}
+				refusals++
 				c := w.Config("shop")
 				c.AllowMovedOffsets = true
 				if err := tallyRun(w, c, shop); !errors.Is(err, kolk.ErrIncompatible) {

@@ -66,6 +66,7 @@ func restoreCommand(e *Env) *cobra.Command {
 	f.StringSliceVar(&m.Convert, "convert", nil, "apply cli.ConvertValues to this `store`")
 	f.StringSliceVar(&m.ByKey, "by-key", nil, "this `store` of a processor has the keys of its records")
 	f.StringArrayVar(&rows, "rows", nil, "replace the rows of a store by JSON Lines: `STORE=FILE`")
+	f.StringSliceVar(&m.AllowEmpty, "allow-empty", nil, "the file of this `store` may have no rows")
 	f.Uint16Var(&assumed, "assume-partitions", 0, "only check whether the state could move to `n` partitions")
 	return cmd
 }

@@ -3,6 +3,7 @@ package verbs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -32,7 +33,8 @@ func savepointExit(err error) error {
 }
 
 func savepointCreateCommand(e *Env) *cobra.Command {
-	return e.writes(&cobra.Command{
+	var limits pauseLimits
+	cmd := e.writes(&cobra.Command{
 		Use: "create DIR", Short: "Write a savepoint; running instances pause for a moment",
 		Args: cobra.ExactArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,7 +54,7 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 						e.Out.Say("Its instances pause while the last changes are copied.")
 					}
 				}, func() error {
-					s, err := e.createSavepoint(ctx, t, c, dir)
+					s, err := e.createSavepointWithin(ctx, t, c, dir, limits)
 					if err == nil {
 						plan = summaryOf(s)
 						e.saySavepoint(plan)
@@ -62,13 +64,31 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 			}))
 		},
 	})
+	cmd.Flags().DurationVar(&limits.wait, "wait", defaultLimits.wait, "how long to wait until all tasks run")
+	cmd.Flags().DurationVar(&limits.pause, "max-pause", defaultLimits.pause,
+		"give up if the application pauses for longer")
+	return cmd
 }
+
+// pauseLimits bound the wait for tasks that restore, and the pause after it.
+type pauseLimits struct{ wait, pause time.Duration }
+
+var defaultLimits = pauseLimits{10 * time.Minute, 30 * time.Second}
 
 func (t *Target) isAtLeastOnce() bool { return t.Given.Guarantee == kolk.AtLeastOnce }
 
 // createSavepoint pauses the application if it runs.
 func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, dir string) (
 	*savepoint.Savepoint, error) {
+	return e.createSavepointWithin(ctx, t, c, dir, defaultLimits)
+}
+
+func (e *Env) createSavepointWithin(ctx context.Context, t *Target, c *admin.Client, dir string, limits pauseLimits) (
+	*savepoint.Savepoint, error) {
+	const holder = "savepoint"
+	if limits.wait <= 0 || limits.pause <= 0 {
+		return nil, exit(Usage, "--wait and --max-pause must be longer than 0")
+	}
 	pauses := pause.NewClient(c.Cluster)
 	defer pauses.Close()
 	n, err := pauses.Members(ctx)
@@ -82,9 +102,21 @@ func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, d
 	bar := e.Out.Progress("copying")
 	defer bar.End()
 	return savepoint.Create(ctx, c, dir, savepoint.CreateOptions{
-		AtLeastOnce: t.isAtLeastOnce(), MinFreeDisk: t.MinFreeDisk, Progress: bar.Set,
+		AtLeastOnce: t.isAtLeastOnce(), MinFreeDisk: t.MinFreeDisk, Progress: bar.Set, MaxPause: limits.pause,
+		Await: func(ctx context.Context) error {
+			within, cancel := context.WithTimeout(ctx, limits.wait)
+			defer cancel()
+			err := pauses.AwaitTasks(within, holder, c.Topics.Counts(), func(why string) {
+				e.Out.Note("Waiting up to %v before the pause: %s.", limits.wait, why)
+			})
+			if err != nil && within.Err() != nil && ctx.Err() == nil {
+				return fmt.Errorf("not all tasks run after %v, and none was stopped; try again later, or give "+
+					"`savepoint create` a longer --wait: %w", limits.wait, err)
+			}
+			return err
+		},
 		Pause: func(ctx context.Context) (func() error, error) {
-			lease, err := pauses.Take(ctx, pause.Request{Holder: "savepoint"})
+			lease, err := pauses.Take(ctx, pause.Request{Holder: holder, Within: limits.pause})
 			return func() error {
 				_, err := lease.Release(ctx)
 				return err

@@ -1,0 +1,98 @@
+package reset
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/tools/solo"
+)
+
+// chooseStarts asks about the topics that the application writes and reads. Its own records there
+// are sent again, and those of other producers are not. Nothing tells them apart.
+func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
+	g := p.c.Graph
+	for _, topic := range slices.Sorted(maps.Keys(o.IsAtEnd)) {
+		in := inputOf(g, topic)
+		switch {
+		case !slices.Contains(p.inputs, topic) || p.c.HasTopology() && in == nil:
+			return fmt.Errorf("%w: --from names %s, which is no input of %s by this name; `topics` lists them", ErrRefused,
+				topic, p.c.Application)
+		case o.IsAtEnd[topic] && in != nil && isTable(g, in):
+			return fmt.Errorf("%w: %s is a table, which is always read whole; leave it out of --from", ErrRefused, topic)
+		case o.IsAtEnd[topic]:
+			p.AtEnd = append(p.AtEnd, topic)
+		}
+	}
+	if len(p.Groups)+len(p.Delete) == 0 {
+		return nil
+	}
+	if !p.c.HasTopology() && len(o.IsAtEnd) == 0 {
+		p.Notes = append(p.Notes, "Not checked without the topology: whether the application writes one of its inputs. "+
+			"Its records there would count twice, unless you give --from TOPIC=latest.")
+	}
+	var open []string
+	for _, topic := range g.Between() {
+		in := inputOf(g, topic)
+		if _, isChosen := o.IsAtEnd[topic]; isChosen || in == nil || in.Start.Latest || !slices.Contains(p.inputs, topic) {
+			continue
+		}
+		ranges, err := p.c.Ranges(ctx, cluster.Written, topic)
+		switch {
+		case err != nil:
+			return err
+		case !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }):
+		case isTable(g, in):
+			p.Notes = append(p.Notes, "The table of "+topic+" begins with the rows that the application has written there. "+
+				"A row that is not sent again stays.")
+		default:
+			open = append(open, fmt.Sprintf("the topology writes and reads %s, and what it has written there would count "+
+				"twice; if no other producer writes it, give --from %[1]s=latest; if its records are all from others, "+
+				"give --from %[1]s=earliest", topic))
+		}
+	}
+	if len(open) > 0 {
+		return fmt.Errorf("%w: %s", ErrRefused, strings.Join(open, "; "))
+	}
+	return nil
+}
+
+func inputOf(g *graph.Graph, topic string) *graph.Input {
+	for _, in := range g.Inputs() {
+		if !in.IsInternal() && in.Name == topic {
+			return in
+		}
+	}
+	return nil
+}
+
+func isTable(g *graph.Graph, in *graph.Input) bool {
+	hasStore := func(n *graph.Node) bool { return n.WrittenStore != "" }
+	return slices.ContainsFunc(graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...).Downstream(hasStore, in.Node),
+		func(n *graph.Node) bool { return n.NeedsWholeTopic })
+}
+
+// commitEnds replaces the locks of the inputs that go on at their ends. The offsets list no stores,
+// so any build may start from them.
+func (p *Plan) commitEnds(ctx context.Context, m *solo.Member) error {
+	ranges, err := p.c.Ranges(ctx, cluster.Written, p.AtEnd...)
+	if err != nil {
+		return err
+	}
+	var offsets []kadm.Offset
+	ids := make(map[string][16]byte)
+	for _, r := range ranges {
+		mark := meta.Meta{PartitionTime: -1, Sent: map[string]int64{meta.OffsetEntry: r.End, meta.ResetEntry: 1}}
+		offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: mark.Encode()})
+		ids[r.Topic] = r.ID
+	}
+	return m.Commit(ctx, offsets, func(topic string) [16]byte { return ids[topic] })
+}

@@ -1,0 +1,123 @@
+package verbs_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func concatOfInput(b *topology.Builder) migrateStream {
+	return migrateConcat(b.Stream(migrateTopic("in")))
+}
+
+// concatInTwoSteps writes and reads the topic mid.
+func concatInTwoSteps(b *topology.Builder) migrateStream {
+	b.Stream(migrateTopic("in")).To(migrateTopic("mid"))
+	return migrateConcat(b.Stream(migrateTopic("mid")))
+}
+
+func TestResetWipesEveryDiskOfASourceTable(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"out": 1}, func(w *apptest.World) {
+		w.Create("users", 1, "cleanup.policy", "compact")
+		declare := func(b *topology.Builder) migrateStream {
+			return b.Table("users", migrateTopic("users"), migrateBound, topology.SourceIsChangelog()).
+				GroupBy(func(_, city string) (string, string) { return city, "" }).Count("cities", migrateBound).
+				MapValues(func(n int64) string { return fmt.Sprint(n) }).Stream()
+		}
+		first, second := migrateBinary(w, "shop", declare), migrateBinary(w, "shop", declare)
+		migrateSend(w, "users", "Oslo", 1, graph.Partition)
+		second.whileRunning(func() { w.Wait(2 * time.Second) })
+		first.ok("reset", "--execute")
+		first.call(w.T.Context(), "pause", "--at", "users/0@10", "--execute", "--wait=1s") // stands for a backlog
+		first.whileRunning(func() { w.Wait(5 * time.Second) })
+		first.ok("resume", "--execute")
+		second.whileRunning(func() { w.Wait(5 * time.Second) })
+		tallyIs(w, "out", fmt.Sprint(migrateKeys))
+	})
+}
+
+func TestResetDoesNotReadItsOwnResultsTwice(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 2, "mid": 2, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", concatInTwoSteps)
+		migrateSend(w, "in", "a", 2, graph.Partition)
+		migrateGives(w, b, "a")
+		dir := b.savepoint()
+		b.exits(verbs.Negative, "reset", "--execute").says("writes and reads mid", "--from mid=latest", "--from mid=earliest")
+		b.exits(verbs.Negative, "reset", "--from=out=latest").says("no input")
+		b.exits(verbs.Usage, "reset", "--from=mid=saved")
+		for _, program := range []binary{b, binaryOf(w, "shop", nil)} {
+			program.ok("reset", "--execute", "--from=mid=latest").says("mid goes on at its end")
+			migrateGives(w, b, "a")
+		}
+		for n := 1; b.diesAfter(w, n, "reset", "--execute", "--from=mid=latest"); n += killStride() {
+			if o := b.call(w.T.Context(), "plan"); o.code == 0 {
+				w.Wait(7 * time.Second) // for its session
+				b.whileRunning(func() { w.Wait(2 * time.Second) })
+				tallyIs(w, "out", "a")
+			}
+		}
+		b.restore(0, dir, "--from=mid=latest")
+		migrateSend(w, "in", "b", 2, graph.Partition)
+		migrateGives(w, b, "ab")
+	})
+}
+
+// cutAt is a connection whose network is cut at the first request of a kind.
+type cutAt struct {
+	net.Conn
+	isCut func(kmsg.Key) bool
+}
+
+func (c cutAt) Write(request []byte) (int, error) {
+	if c.isCut(kmsg.Key(request[5])) {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(request)
+}
+
+func TestResetThatWasCutOffSparesWhatCameAfterIt(t *testing.T) {
+	t.Parallel()
+	for _, key := range []kmsg.Key{kmsg.JoinGroup, kmsg.OffsetCommit, kmsg.DeleteTopics, kmsg.OffsetDelete} {
+		savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+			b := migrateBinary(w, "shop", concatOfInput)
+			migrateSend(w, "in", "a", 1, graph.Partition)
+			migrateGives(w, b, "a")
+			dir := b.savepoint()
+			w.OK(w.Fake.DeleteRecords("in", 0, migrateKeys))
+
+			slow, ended := b, make(chan outcome)
+			var wasCut, isBack atomic.Bool
+			isCut := func(k kmsg.Key) bool {
+				wasCut.CompareAndSwap(false, k == key)
+				return wasCut.Load() && !isBack.Load()
+			}
+			slow.Config.Kafka = []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				c, err := w.Net.DialContext(ctx, network, addr)
+				return cutAt{c, isCut}, err
+			})}
+			go func() { ended <- slow.call(w.T.Context(), "reset", "--execute") }()
+			w.Wait(time.Second)
+			b.ok("reset", "--execute")
+			b.restore(0, dir)
+			isBack.Store(true)
+			if o := <-ended; o.code == 0 {
+				t.Errorf("cut at %s: %s", key.Name(), o.stdout)
+			}
+			migrateSend(w, "in", "b", 1, graph.Partition)
+			migrateGives(w, b, "ab")
+		})
+	}
+}
