@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/grown"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -75,7 +76,8 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 	if err != nil {
 		return err
 	}
-	for _, r := range ranges {
+	var unread []changelog.Range
+	for i, r := range ranges {
 		var next int64
 		if t := s.Topic(r.Topic); s.ID != "" {
 			if next = t.Committed(r.Partition).Next; next < 0 {
@@ -97,6 +99,10 @@ func (p *Start) Check(ctx context.Context, s *savepoint.Savepoint, from []savepo
 		if next < r.From {
 			return refuse("retention does not cover the start: the records of %s/%d before offset %d are deleted; "+
 				"without --from and --savepoint, the dual run starts from the present state", r.Topic, r.Partition, r.From)
+		}
+		r.From = next
+		if unread = append(unread, r); s.ID == "" && (i+1 == len(ranges) || ranges[i+1].Topic != r.Topic) {
+			p.Notes, unread = append(p.Notes, grown.Note(ctx, c.Client, unread)...), nil
 		}
 	}
 	return p.checkDrained(ctx, s)

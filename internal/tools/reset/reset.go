@@ -1,8 +1,8 @@
 // Package reset deletes the offsets and the internal topics of an application.
 //
 // That takes several requests, and a start in between would go on with a part of the state. So the
-// first step commits a lock, which lists the topics to delete. The last step deletes the offsets, and
-// with them the lock. Meanwhile the reset is the only member of the group: see package solo.
+// first step commits a lock, which lists the topics to delete. The last step deletes the offsets,
+// and with them the lock. Meanwhile the reset is the only member of the group: see package solo.
 package reset
 
 import (
@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
+	"github.com/kolkstreams/kolk/internal/tools/grown"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
@@ -96,6 +97,9 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	}
 	for _, topic := range p.inputs {
 		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
+		if !o.IsAtEnd[topic] && !p.IsEmpty() {
+			p.Notes = append(p.Notes, grown.Note(ctx, c, ranges)...)
+		}
 		for _, r := range ranges {
 			if r.From > 0 && !o.IsAtEnd[topic] && !slices.Contains(p.Truncated, topic) {
 				p.Truncated = append(p.Truncated, topic)

@@ -41,7 +41,7 @@ func (p *Plan) leaveDualRun(ctx context.Context) error {
 }
 
 // checkDrained refuses a copy with unread records, whose offsets in the real topic are not known.
-func (p *Plan) checkDrained(ctx context.Context, own *Topic, real string) error {
+func (p *Plan) checkDrained(ctx context.Context, own *Topic, topic string) error {
 	const remedy = "take another savepoint while the application runs without lag; or, at the cost of the unread " +
 		"records, give --from %s=latest"
 	for n, x := range own.Partitions {
@@ -56,13 +56,13 @@ func (p *Plan) checkDrained(ctx context.Context, own *Topic, real string) error 
 		case n < len(now) && now[n].ID == own.id() && now[n].From <= r.From:
 			err = p.Client.Read(ctx, r, func(first changelog.Record) error {
 				return Refuse("%s was unread at the savepoint, and its offset in %s is not known; "+remedy,
-					engine.RecordName(r.Topic, r.Partition, first.Offset), real, real)
+					engine.RecordName(r.Topic, r.Partition, first.Offset), topic, topic)
 			})
 			if err != nil {
 				return err
 			}
 		case r.End-r.From > 1 || p.Savepoint.AtLeastOnce: // else it is the marker of the last transaction
-			return Refuse("%s may have been unread at the savepoint from offset %d on, and is gone; "+remedy, r, r.From, real)
+			return Refuse("%s may have been unread at the savepoint from offset %d on, and is gone; "+remedy, r, r.From, topic)
 		}
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -120,4 +122,46 @@ func TestResetThatWasCutOffSparesWhatCameAfterIt(t *testing.T) {
 			migrateGives(w, b, "ab")
 		})
 	}
+}
+
+func TestVerbsThatReadAGrownInputAgainSaySo(t *testing.T) {
+	t.Parallel()
+	const grown = "in has probably got more partitions"
+	savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
+		old, b := migrateBinary(w, "old", concatOfInput), migrateBinary(w, "shop", concatOfInput)
+		saysNothing := func(o outcome) {
+			if strings.Contains(o.stdout+o.stderr, "more partitions") {
+				t.Errorf("%q: %s", o.args, o.stdout)
+			}
+		}
+		migrateSend(w, "in", "a", 2, graph.Partition)
+		migrateGives(w, old, "a")
+		saysNothing(old.ok("reset"))
+		dir := old.savepoint()
+		savepointGrow(w, 4, "in")
+		old.ok("reset").says(grown)
+		binaryOf(w, "old", nil).ok("reset").says(grown)
+		saysNothing(b.restore(0, dir))
+		b.ok("dualrun", "start", "v2", "--from=earliest").says(grown)
+		saysNothing(b.ok("dualrun", "start", "v2"))
+
+		app, stop := migrateBinary(w, "again", concatOfInput).start("run")
+		defer stop()
+		w.Wait(time.Minute)
+		var remedies []string
+		for _, n := range app.Health().Notices {
+			remedies = append(remedies, n.Remedy)
+		}
+		if !slices.ContainsFunc(remedies, func(r string) bool { return strings.Contains(r, "probably got more partitions") }) {
+			t.Errorf("remedies: %q", remedies)
+		}
+	})
+	savepointWorld(t, map[string]int32{"in": 4, "out": 1}, func(w *apptest.World) {
+		migrateSend(w, "in", "a", 4, graph.Librdkafka.Partition)
+		b := migrateBinary(w, "shop", concatOfInput)
+		migrateGives(w, b, "a")
+		if o := b.ok("reset"); strings.Contains(o.stdout, grown) {
+			t.Errorf("with another partitioner: %s", o.stdout)
+		}
+	})
 }
