@@ -40,6 +40,7 @@ func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 		p.at, p.limit, records = b.after(b.done), min(p.limit+p.limit/4+1, maxBatch), records[b.done:]
 		p.progress.move(p.at.next, b.rows)
 		clear(p.expected)
+		clear(p.unsure)
 	}
 	return nil
 }
@@ -135,6 +136,9 @@ func (b *batch) failed(err error) error {
 	if isConflict && b.conflicts.add() {
 		b.cfg.Log.Warn("transactions of a SQL sink conflict, so it writes one at a time for a while",
 			"sink", b.name, "error", err)
+	}
+	if !isAtRecord && !isOfData && !isConflict {
+		b.unsure[b.after(b.done)] = b.rows
 	}
 	if b.isLocked { // a commit may arrive after all, or an operator leave the record out
 		b.expected[b.after(len(b.records))], b.expected[first] = true, true

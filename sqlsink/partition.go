@@ -22,8 +22,9 @@ type partition struct {
 	index    int32
 	progress *progress
 
-	at          position // as last read or written
-	limit       int      // of records in a transaction
+	at          position           // as last read or written
+	limit       int                // of records in a transaction
+	unsure      map[position]int64 // rows of the commits from there whose outcome is unknown
 	probes      map[string]probe
 	publishedAt time.Time
 
@@ -45,7 +46,8 @@ type partition struct {
 
 func newPartition(m *member, group *kgo.Client, index int32) *partition {
 	return &partition{member: m, group: group, index: index, progress: &progress{started: time.Now()}, limit: maxBatch,
-		probes: make(map[string]probe), succeeded: time.Now(), expected: make(map[position]bool)}
+		probes: make(map[string]probe), succeeded: time.Now(), expected: make(map[position]bool),
+		unsure: make(map[position]int64)}
 }
 
 // errAgain says to begin again at once.
@@ -199,7 +201,8 @@ func (p *partition) locate(ctx context.Context, cl *kgo.Client) error {
 		p.emptyUntil = 0
 		p.progress.reset(r.next, p.inherit(ctx))
 	case before.next < r.next:
-		p.progress.move(r.next, 0)
+		p.progress.move(r.next, p.unsure[p.at])
+		clear(p.unsure)
 		p.countMove(ctx, cl, before)
 	}
 	p.reportGap()

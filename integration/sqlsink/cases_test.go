@@ -120,10 +120,12 @@ func unknownCommits(w *world) {
 	w.db.Close()
 	w.db = stdlib.OpenDB(*c)
 	w.send(0, "a=1", "b=2", "c=3", "d=4")
-	w.start(inserts())
+	app, _ := w.start(inserts())
 	if w.hasRows("a=1 b=2 c=3 d=4"); commits.Load() < 3 {
 		w.Errorf("%d commits were disturbed", commits.Load())
 	}
+	w.measures(app, "kolk_sink_rows_total", "4")
+	w.isQuiet(app, "rival")
 }
 
 // Both writers own the partition all the time, as a zombie does for a moment.
