@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
@@ -141,10 +142,13 @@ type InputOffset struct {
 // the next owner of the task needs to know.
 func (t *Task) Offsets() []InputOffset {
 	t.followMatches()
-	out := make([]InputOffset, len(t.queues))
+	out, remarked := make([]InputOffset, len(t.queues)), t.remarksInput()
 	for i := range t.queues {
 		m := t.meta(i)
 		t.writeSteps(i, &m)
+		if i == remarked {
+			m.Remarks = meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar()}
+		}
 		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: m.Encode()}
 	}
 	return out
@@ -165,6 +169,7 @@ func (t *Task) Committed() (err error) {
 		s.Committed()
 	}
 	t.commitKeptCalls()
+	t.commitLost()
 	t.lastCommit, t.hasUncommitted, t.commitRequested, t.formerHold = t.markCommitted(), false, false, Never
 	for i := range t.inputParts {
 		f := &t.inputParts[i]
@@ -248,6 +253,7 @@ func (t *Task) Rollback() (err error) {
 	for _, c := range t.counters {
 		// The dead letters were part of the aborted transaction, so they must be sent again.
 		c.sent = -1
+		c.open = meta.Lost{} // its records are read again
 	}
 	t.hasUncommitted, t.commitRequested = false, false
 	if err := t.build(); err != nil {

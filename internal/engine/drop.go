@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Counter counts the records that one node drops for one reason. Other goroutines may call Count.
@@ -26,6 +27,8 @@ type Counter struct {
 	recordsIn   *int64 // see Context.RecordsIn
 	last        int64  // value of recordsIn at the last drop
 	maxLateness int64  // see Loss.MaxLateness
+
+	open meta.Lost // the part of records that belongs to the open transaction
 
 	logged   time.Time // time of the last log line
 	unlogged int64     // records since then
@@ -94,6 +97,9 @@ func (t *Context) Drop(c *Counter, r *Rec) {
 	c.n.Add(1)
 	if c.recordsIn == nil || r.Kept || r.Input < 0 || *c.recordsIn != c.last {
 		c.records++
+		if c.open.Records++; t.env.Wall != nil {
+			c.open.Last = t.env.Wall()
+		}
 	}
 	if c.recordsIn != nil {
 		c.last = *c.recordsIn

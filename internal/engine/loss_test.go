@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // losses returns the task's losses as text, without the operators that have lost nothing.
@@ -47,6 +48,47 @@ func TestLossesCountRecordsAndNotWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, "losses after a rollback", w.losses(), []string{"operator late 2/4 behind 0, goes on false"})
+}
+
+func TestCommittedTotalsCountEachDroppedRecordOnce(t *testing.T) {
+	now := int64(5000)
+	open := func() *world {
+		return newWorld(t, 1, func(w *world) {
+			w.env.Wall = func() int64 { return now }
+			w.process = func(w *world, r *engine.Rec, _, _ string) {
+				w.context().Drop(w.context().Counter(w.operator(), "late"), r)
+				w.context().Drop(w.context().Counter(w.operator(), "duplicate"), r)
+			}
+		})
+	}
+	committed := func(w *world) meta.Meta {
+		m, err := meta.DecodeMeta(w.Offsets()[0].Metadata)
+		if w.commit(); err != nil {
+			t.Fatal(err)
+		}
+		return m
+	}
+	w := open()
+	w.add(0, 0, "k=drop@10", "k=drop@40")
+	w.run()
+	if err := w.Rollback(); err != nil {
+		t.Fatal(err)
+	}
+	w.add(0, 0, "k=drop@10", "k=drop@40")
+	w.run()
+	committed(w)
+	now = 6000
+	m := committed(w)
+	if got, want := m.Lost["late"], (meta.Lost{Records: 2, Last: 5000}); got != want || len(m.Lost) != 1 {
+		t.Errorf("after an abort: got %+v, want only %+v", m.Lost, want)
+	}
+	w = open()
+	w.Start(0, 2, -1, m)
+	w.add(0, 2, "k=drop@50")
+	w.run()
+	if got, want := committed(w).Lost["late"], (meta.Lost{Records: 3, Last: 6000}); got != want {
+		t.Errorf("the next owner: got %+v, want %+v", got, want)
+	}
 }
 
 func TestLossesOfAnUncountedNodeAreAShareOfItsParents(t *testing.T) {

@@ -85,6 +85,9 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.streamTime = max(t.streamTime, committedStreamTime(&m))
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
+	if t.lost == nil {
+		t.lost = m.Lost
+	}
 	for name, at := range m.Clocks {
 		if !meta.IsDerived(name) {
 			c := t.context().Clock(name)

@@ -66,6 +66,11 @@ type Env struct {
 	Former meta.Meta
 	// Globals are the open global tables of the process, by store name.
 	Globals map[string]*Global
+	// HasOtherProducers is set if other programs have chosen the partitions in users' topics, so that
+	// a key does not tell its task.
+	HasOtherProducers bool
+	// Writes is committed as meta.Remarks.Writes.
+	Writes []uint32
 	// Dropped is called for every dropped record; may be nil.
 	Dropped func(Drop)
 	// Missed is called for every record for which a join finds no partner, with the cause; may be
@@ -174,6 +179,8 @@ type counts struct {
 	misses   map[missKey]*Misses
 	nodes    map[*graph.Node]*nodeCounters
 	timing   timing
+	lost     map[string]meta.Lost // as committed; it is replaced, never changed
+	strays   []*graph.Node
 }
 
 // activity says what a task is doing, and what the next commit must do.

@@ -3,6 +3,7 @@ package graph
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/state"
@@ -36,6 +37,20 @@ func LogTopic(app string, d *state.Decl) string {
 // Changelog returns the name of a store's changelog. A store with a source topic does not have one.
 func Changelog(app string, d *state.Decl) string {
 	return fmt.Sprintf("%s-%s-changelog", app, d.Full())
+}
+
+// SoleOutputs returns the users' topics that some sub-topologies write, sorted, except for those
+// that are shared, those that records name, and dead letter topics.
+func SoleOutputs(shared []string, subs ...*Sub) (topics []string) {
+	for _, s := range subs {
+		for _, o := range s.Outputs {
+			if !o.Repartition && !o.Dynamic && !slices.Contains(shared, o.Name) {
+				topics = append(topics, o.Name)
+			}
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 // The name of an aggregation's repartition topic has one of these endings if the topic does not

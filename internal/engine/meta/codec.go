@@ -56,6 +56,12 @@ const (
 // time and a map. Kafka Streams ignores the rest. The length is a multiple of four characters
 // without padding, so that more base64 can follow.
 func (m Meta) Encode() string {
+	if !m.Remarks.isEmpty() {
+		if text := base64.StdEncoding.EncodeToString(m.encode(0)); len(text) <= MaxMeta {
+			return text
+		}
+		m.Remarks = Remarks{}
+	}
 	for without := 0; ; without = without<<1 | 1 {
 		text := base64.StdEncoding.EncodeToString(m.encode(without))
 		if len(text) <= MaxMeta {
@@ -102,6 +108,7 @@ func (m Meta) encode(without int) []byte {
 		short.Times, short.LacksTimes = nil, true
 		b = short.append(b, m.PartitionTime)
 	}
+	b = m.Remarks.append(b)
 	for len(b)%3 != 0 {
 		b = append(b, 0)
 	}

@@ -32,6 +32,7 @@ type Meta struct {
 	Clocks map[string]int64
 	// Marks is nil if there are none, as in the offsets of 598abfd and before.
 	Marks *Marks
+	Remarks
 }
 
 // Part describes a store or a repartition topic in Meta.

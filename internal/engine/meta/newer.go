@@ -32,6 +32,10 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			var ok bool
 			m.Marks, ok = decodeMarksField(tag, field, m.PartitionTime)
 			d.Require(ok)
+		case tag == writesTag:
+			m.Writes = decodeWrites(field)
+		case tag == lostTag:
+			m.Lost = decodeLost(field)
 		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}

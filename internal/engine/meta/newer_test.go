@@ -18,7 +18,7 @@ func TestMetaWithAppendedFields(t *testing.T) {
 	}
 	known = bytes.TrimRight(known, "\x00")
 	for appended, want := range map[string]error{
-		"\x03\x03abc": nil, "\x03\x00\x05\x01\x02\x00\x00": nil,
+		"\x07\x03abc": nil, "\x03\x03abc": nil, "\x03\x00\x05\x01\x02\x00\x00": nil,
 		"\x04\x00": meta.ErrNewer, "\x03\x01a\x06\x01b": meta.ErrNewer,
 		"\x03\x09abc": meta.ErrMeta, "\x04": meta.ErrMeta, "\x01\x03abc": meta.ErrMeta, "\x02\x00": meta.ErrMeta,
 	} {

@@ -72,7 +72,7 @@ func (w *releaseWorld) takeOutTimes(p *everystate.Partition) (text string) {
 			add(w.nameOfMark(hash), x.Times[hash])
 		}
 	}
-	m.Marks = nil
+	m.Marks, m.Remarks = nil, meta.Remarks{} // remarks have the wall clock, and tests of their own
 	p.Metadata = m.Encode() + p.Metadata[len(stored):]
 	return text
 }

@@ -1,0 +1,68 @@
+package meta
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/codec/wire"
+)
+
+// Remarks are what a task tells people, in the offset of one of its inputs. No result depends on
+// them. So they are the first thing that long metadata leaves out, and damaged ones are ignored.
+// Release 598abfd skips them, and drops them at its next commit.
+type Remarks struct {
+	// Writes has the users' topics that the task writes and does not share, by NameHash.
+	Writes []uint32
+	// Lost has the records that the task and its former owners have lost, by reason.
+	Lost map[string]Lost
+}
+
+// Lost is a total of dropped records.
+type Lost struct {
+	Records int64
+	Last    int64 // when the last one was dropped, by the wall clock, in ms
+}
+
+// The tags of the fields.
+const writesTag, lostTag = 3, 5
+
+func (r Remarks) isEmpty() bool { return len(r.Writes)+len(r.Lost) == 0 }
+
+func (r Remarks) append(b []byte) []byte {
+	var writes, lost []byte
+	for _, topic := range r.Writes {
+		writes = binary.BigEndian.AppendUint32(writes, topic)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(r.Lost)) {
+		lost = append(binary.AppendUvarint(lost, uint64(len(reason))), reason...)
+		lost = binary.AppendVarint(binary.AppendUvarint(lost, uint64(r.Lost[reason].Records)), r.Lost[reason].Last)
+	}
+	return appendField(appendField(b, writesTag, writes), lostTag, lost)
+}
+
+func appendField(b []byte, tag byte, field []byte) []byte {
+	if len(field) == 0 {
+		return b
+	}
+	return append(binary.AppendUvarint(append(b, tag), uint64(len(field))), field...)
+}
+
+func decodeWrites(field []byte) (topics []uint32) {
+	for ; len(field) >= 4; field = field[4:] {
+		topics = append(topics, binary.BigEndian.Uint32(field))
+	}
+	return topics
+}
+
+func decodeLost(field []byte) map[string]Lost {
+	d, all := wire.Reader{Rest: field}, make(map[string]Lost)
+	for len(d.Rest) > 0 && !d.IsBad {
+		reason := string(d.Counted())
+		all[reason] = Lost{Records: int64(d.Uvarint()), Last: d.Varint()}
+	}
+	if d.IsBad || len(all) == 0 {
+		return nil
+	}
+	return all
+}
