@@ -48,8 +48,9 @@ func (c *FixedKeyContext[K, V2]) Forward(r FixedKeyRecord[K, V2]) {
 }
 
 // Record returns a new record, for timers, which have no record to start from. Use only keys that
-// this task has received, for example keys from its store. A key of another partition is an error,
-// unless the topic is PartitionedBy, where this is not checked.
+// this task has received, for example keys from its store. A key of another partition is an error
+// in topologytest, and behind a repartition topic. The producers of your own topics may have any
+// partitioner, so there an application only gets a notice. With PartitionedBy nothing is checked.
 func (c *FixedKeyContext[K, V2]) Record(key K, value V2, at time.Time) FixedKeyRecord[K, V2] {
 	if err := engine.CheckOf(&c.check, key); err != nil {
 		engine.TaskOf(&c.contextNode).Throw(err)

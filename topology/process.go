@@ -45,7 +45,8 @@ func (s Stream[K, V]) ProcessValues[P processor.FixedKeyProcessor[K, V, V2], V2 
 	out := stage[K, V2](s.s.at.node, opProcessValues.named(name), newProcessor != nil, gather(s.s.at.b, opts))
 	out.node.checkInit(reflect.TypeFor[P](), reflect.TypeFor[*processor.FixedKeyContext[K, V2]]())
 	s.s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		return operator.ProcessValues(w.task, out.run, newProcessor, check(w, s.s), out.receive(w), out.node.named(w))
+		return operator.ProcessValues(w.task, out.run, newProcessor, check(w, out.run, s.s), out.receive(w),
+			out.node.named(w))
 	})
 	after := sendingOwn(withNewValues(s.s, out))
 	after.fromKey = nil // the processor may forward keys and values from earlier records
@@ -113,15 +114,19 @@ type output struct {
 
 // check returns a function that reports an error for keys that belong to another task. It returns
 // nil if the partition of a key cannot be computed.
-func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
+func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(K) error {
 	key, ok := s.key.find(s.at.b)
 	sources := s.at.node.sources()
 	if !ok || s.rekeyedBy != nil {
 		return nil
 	}
+	var guessed *graph.Node
 	for _, src := range sources {
 		if src.hasPartitioner || src.root().leader != nil || src.root().hash != graph.Java {
 			return nil
+		}
+		if !src.root().topic.Repartition {
+			guessed = n
 		}
 	}
 	topic, use := sources[0].topic.Full(w.task.Env().App), serde.Owns
@@ -132,10 +137,11 @@ func check[K comparable, V any](w *wiring, s *stream[K, V]) func(K) error {
 	if use == serde.Reads && !encodesAlike(key, bound) {
 		return nil // the records may come from producers that encode keys differently
 	}
-	return belongs(w.task, bound, topic)
+	return belongs(w.task, guessed, bound, topic)
 }
 
-func belongs[K comparable](t *engine.Context, key serde.Serde[K], topic string) func(K) error {
+// belongs gets the processor's node if murmur2 is only a guess, because a user's topic feeds it.
+func belongs[K comparable](t *engine.Context, guessed *graph.Node, key serde.Serde[K], topic string) func(K) error {
 	count := t.Env().Partitions(topic)
 	var buf []byte
 	tail := span.TailOf(key) // the window of a key does not affect the partition
@@ -145,7 +151,8 @@ func belongs[K comparable](t *engine.Context, key serde.Serde[K], topic string) 
 			return fmt.Errorf("encode key: %w", err)
 		}
 		buf = b
-		if p := graph.Partition(b[:max(0, len(b)-tail)], count); count > 0 && p != t.Partition {
+		p := graph.Partition(b[:max(0, len(b)-tail)], count)
+		if count > 0 && p != t.Partition && (guessed == nil || !t.Stray(guessed)) {
 			return fmt.Errorf("a record was made for a key of partition %d in task %s: use keys that this task has received, "+
 				"or Process, which may change keys", p, t.ID)
 		}

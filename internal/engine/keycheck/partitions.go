@@ -137,8 +137,12 @@ func (p *PartitionCheck) producerRemedy() string {
 		return "they lie where sarama and goka put them unless told otherwise: set a murmur2 partitioner in the producer " +
 			"and write the topic anew" + declare("Sarama") + cure
 	}
-	return "let its producers hash keys as Java's do (murmur2; partitioner=murmur2_random in clients on librdkafka), " +
-		"declare how it is partitioned with PartitionedBy" + cure
+	const asJava = "let its producers hash keys as Java's do " +
+		"(murmur2; partitioner=murmur2_random in clients on librdkafka)"
+	if len(p.With) > 0 {
+		return asJava + cure
+	}
+	return asJava + ", declare how it is partitioned with PartitionedBy" + cure
 }
 
 // Add returns the sum of what two tasks have found in one topic.

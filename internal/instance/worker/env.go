@@ -39,7 +39,7 @@ type Config struct {
 	CommitAfter int
 
 	OnDecode, OnProcess, OnProduce graph.Policy
-	SkipRecords                    []string
+	SkipRecords, SharedOutputs     []string
 
 	// Dropped, Missed and DeadLettered are called for records that an operator drops, that find no
 	// partner in a join, and that go to a dead letter topic. They may be nil.

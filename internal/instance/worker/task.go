@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/hotkeys"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -318,6 +319,13 @@ func (t *Task) report() report.Task {
 	t.reportKeys(&r, time.Now())
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
+	for _, n := range t.Strays() {
+		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Keys, Task: t.id(), Node: n.Name,
+			Subject: fmt.Sprintf("keys of %s, task %s", report.OperatorName(n), t.id()),
+			Problem: "it has made a record for a key that Java's partitioner gives to another task",
+			Remedy: "if the task has received the key, declare the producers' partitioner with PartitionedAs or " +
+				"PartitionedByKey; otherwise the record misses the state of its key: use Process, which may change keys"})
+	}
 	return r
 }
 
@@ -341,7 +349,12 @@ func (t *Task) engineEnv(former meta.Meta) engine.Env {
 	e := w.env.Engine(t.ctx, t.sub, former)
 	e.Output, e.Wall, e.TransactionalID = t.output(), w.clock.wall, w.transactionalID()
 	e.Globals, e.Trace, e.Yield, e.Wake = t.globals.tables, t.trace(), w.yield, w.wake
-	e.MayBlock = w.mayBlock
+	e.MayBlock, e.HasOtherProducers = w.mayBlock, true
+	if t.role.Load().IsLive {
+		for _, topic := range graph.SoleOutputs(w.env.SharedOutputs, t.sub) {
+			e.Writes = append(e.Writes, meta.NameHash(topic))
+		}
+	}
 	return e
 }
 
