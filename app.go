@@ -189,6 +189,7 @@ func (a *App) settings() instance.Config {
 			OnProduce: graph.PolicyOf(c.OnProduceError),
 			Dropped:   dropHook(c.Hooks.OnDrop), Missed: dropHook(c.Hooks.OnMiss), DeadLettered: c.Hooks.OnDeadLetter,
 			Trace: c.Hooks.OnProcess, SkipRecords: slices.Clone(c.SkipRecords),
+			SharedOutputs: slices.Clone(c.SharedOutputs),
 		},
 		Graph: a.graph, Declared: a.declared, Brokers: c.Brokers, StateDir: c.StateDir, Rack: c.Rack, Kafka: c.Kafka,
 		Internal: cluster.InternalTopics(c.InternalTopics), Standbys: c.Standbys,
@@ -198,7 +199,8 @@ func (a *App) settings() instance.Config {
 
 // WaitReady waits until all tasks of this instance are restored and run. A new instance also waits
 // for the warm-ups of the group: see Health.Ready. WaitReady returns an error if ctx ends, or if
-// the App stops or fails.
+// the App stops or fails. It also returns nil in a retired version, which must be able to start
+// for the way back from a cut-over.
 func (a *App) WaitReady(ctx context.Context) error {
 	for {
 		s := a.status.Snapshot()
@@ -265,6 +267,9 @@ func (a *App) Handler() http.Handler {
 // running returns the instance that answers queries.
 func (a *App) running() (query.Instance, error) {
 	if in := a.instance.Load(); in != nil {
+		if err := in.Pauses().Role.Retired(a.config.Application); err != nil { // its state stands still
+			return nil, fmt.Errorf("%w: %w", store.ErrMoved, err)
+		}
 		return in, nil
 	}
 	if a.status.Snapshot().State >= report.Stopping {

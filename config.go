@@ -171,6 +171,13 @@ type Config struct {
 	// until the key has a newer record, because restores read the record again.
 	SkipRecords []string
 
+	// SharedOutputs names the outputs that other kolk applications are meant to write too. For any
+	// other output, a second application gets a critical notice, and so does this one.
+	//
+	// It is enough if one of the two names the topic. Dead letter topics are always shared. See
+	// docs/changing.md.
+	SharedOutputs []string
+
 	// MinFreeDisk is how many bytes must stay free on the disk of StateDir. With less, Run ends with
 	// ErrStateDir before a store breaks. Zero means 256 MiB.
 	MinFreeDisk int64

@@ -56,7 +56,7 @@ type Health struct {
 	RestoreLeft time.Duration
 	// Ready reports whether all tasks of this instance run. A new instance also waits until all
 	// standbys and warm-ups of the group are warm. With Config.Standbys, the promotion of a warm
-	// replica does not end Ready.
+	// replica does not end Ready. A version that has given its outputs to another one is not ready.
 	Ready bool
 	// Notices lists problems that do not end Run, such as lost records or commits that fail. It is
 	// empty if all is well.

@@ -28,6 +28,12 @@ func (a *App) snapshot() report.Snapshot {
 	if s.State == report.Running && in.IsTrial() {
 		s.Reason += "; another version writes the real outputs"
 	}
+	if order.Role.Heir != "" {
+		s.IsReady = false
+		if s.State == report.Running {
+			s.Reason += "; this one is retired"
+		}
+	}
 	if s.State == report.Running && s.IsPaused {
 		s.Reason += "; the application is paused" // probes show this to everybody, so without its reason
 	}

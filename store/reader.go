@@ -16,7 +16,8 @@ import (
 var (
 	// ErrRestoring means that an instance has taken over the partition, and restores its state.
 	ErrRestoring = state.ErrRestoring
-	// ErrMoved means that the partition is on its way from one instance to another.
+	// ErrMoved means that the partition is on its way from one instance to another. A version
+	// that has given its outputs to another one answers so for good: see docs/dual-run.md.
 	ErrMoved = state.ErrMoved
 	// ErrUnreachable means that the instance with the partition does not answer. If the instance is
 	// dead, others take over its partitions when its session has ended.

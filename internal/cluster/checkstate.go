@@ -15,6 +15,8 @@ import (
 type StateCheck struct {
 	upgrade.Result
 	Moved map[exactlyonce.TopicPartition]meta.Gap // see Offsets.Accept
+	// IsFirst is set if the group has no offsets.
+	IsFirst bool
 }
 
 // CheckState finds state that does not fit the topology, and offsets that do not fit the state.
@@ -29,6 +31,7 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 		}
 	}
 	if out, err = c.checkState(ctx, allowMoved, false); err != nil || len(out.Faults)+len(out.Moved) == 0 {
+		out.IsFirst = len(all) == 0
 		return out, err
 	}
 	// The second look waits for open transactions: another instance may have committed for the first

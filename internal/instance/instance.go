@@ -68,9 +68,10 @@ type Instance struct {
 	member  rebalance.MembershipConfig
 	background
 	tasks tasks
-	agent sync.WaitGroup // of env.Pauses
+	agent sync.WaitGroup // of env.Pauses, and of watchWriters
 
 	drainTook time.Duration // of CloseTimeout
+	isFirst   bool          // the application had no offsets at the start
 }
 
 // Start connects to the brokers, compares state and offsets with the topology, and joins the group.
@@ -160,6 +161,7 @@ func (in *Instance) watch() {
 	go in.maintain()
 	go env.Patterns.Run(env.Context, in.Rejoin)
 	go in.watchWorkers()
+	in.agent.Go(in.watchWriters)
 	go env.Cluster.WatchInputs(env.Context)
 	go env.Cluster.WatchMarkers(env.Context)
 	go func() { in.Fail(env.Cluster.WatchTopics(env.Context)) }()
@@ -198,7 +200,7 @@ func (in *Instance) checkState(ctx context.Context) error {
 	if len(found.Faults) > 0 {
 		return errors.Join(found.Faults...)
 	}
-	env.Moved, env.Since = found.Moved, found.Since
+	env.Moved, env.Since, in.isFirst = found.Moved, found.Since, found.IsFirst
 	for _, n := range found.Notices {
 		env.Observer.Notice(n)
 	}

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/rebalance"
 )
 
@@ -21,11 +22,21 @@ func (in *Instance) newAgent(isDual bool) *pause.Agent {
 				w.Wake()
 			}
 		},
-		Leads: func() bool {
-			subs := in.env.Graph.Subs
-			in.tasks.mu.Lock()
-			defer in.tasks.mu.Unlock()
-			return len(subs) == 0 || in.tasks.open[rebalance.TaskID{Sub: subs[0].ID}] != nil
-		},
+		Leads: in.leads,
 	})
+}
+
+// leads reports whether the instance has the first task.
+func (in *Instance) leads() bool {
+	subs := in.env.Graph.Subs
+	in.tasks.mu.Lock()
+	defer in.tasks.mu.Unlock()
+	return len(subs) == 0 || in.tasks.open[rebalance.TaskID{Sub: subs[0].ID}] != nil
+}
+
+// watchWriters looks for other applications that write the outputs, until the instance ends.
+func (in *Instance) watchWriters() {
+	env := in.env
+	writers.Watch(env.Context, env.Cluster, writers.Host{Shared: env.SharedOutputs, IsFirst: in.isFirst, Leads: in.leads,
+		OwnsOutputs: func() bool { return in.Pauses().OwnsOutputs() }})
 }

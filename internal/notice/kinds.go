@@ -103,7 +103,8 @@ var (
 	// See: event-time.md
 	FutureTime = define("future-time", Warning)
 	// Equal keys do not meet, because they are in wrong partitions or have different bytes.
-	// Subject: `topic orders`, `keys of topics orders and users`
+	// Subject: `topic orders`, `keys of topics orders and users`, `keys of operator track
+	// (main.go:31), task 0_3`
 	// See: keys.md
 	Keys = define("keys", Warning)
 	// Records do not fit their Go type in names, encoding or precision. The notice stays until the
@@ -191,6 +192,15 @@ var (
 	// that.
 	// Subject: `topic <name>`
 	SharedName = define("shared-name", Warning)
+	// Another kolk application runs, and writes the same output.
+	// Subject: `second writer shop2`
+	// See: changing.md#a-second-writer
+	SecondWriter = define("second-writer", Critical)
+	// At a first start: another kolk application has written the same output, and still has offsets.
+	// The notice stays for an hour.
+	// Subject: `former writer shop2`
+	// See: changing.md#a-second-writer
+	FormerWriter = define("former-writer", Warning)
 	// kolk cannot raise a changelog's limit of age, or may not delete records that it no longer
 	// needs.
 	// Subject: `changelog <topic>`, `expired records of changelogs`, `processed records of

@@ -28,7 +28,7 @@ type Role struct {
 	// Heir is the only application that may become live, with its generation HeirGeneration.
 	Heir           string   `json:",omitzero"`
 	HeirGeneration int      `json:",omitzero"`
-	Pause          string   `json:",omitzero"` // id of the pause in which it has given up the outputs
+	Pause          string   `json:",omitzero"` // id of the pause in which it has given up the outputs, or got them
 	Between        []string `json:",omitzero"` // the real outputs that it reads
 	Unchecked      []string `json:",omitzero"` // the stores that the cut-over to Heir could not compare
 	// Starts has the offsets of outputs from which on both versions can be compared.

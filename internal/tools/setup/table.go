@@ -63,6 +63,7 @@ var configRows = []Setting{
 	field("OnProcessError", "on.process.error", policies),
 	field("OnProduceError", "on.produce.error", policies),
 	field("SkipRecords", "skip.records", "poison records, as topic/partition@offset"),
+	field("SharedOutputs", "shared.outputs", "topics that other kolk applications may write too"),
 	field("MinFreeDisk", "min.free.disk", "size that must stay free on the disk"),
 	field("Rack", "rack client.rack", "rack of this instance"),
 	field("AllowMovedOffsets", "allow.moved.offsets", "true accepts state that does not fit the offsets"),
