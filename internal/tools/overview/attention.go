@@ -46,6 +46,7 @@ func attention(f *facts, s *Status, command func(...string) string) (out []Atten
 	t.checkInstances()
 	t.checkTasks()
 	t.checkRecords()
+	t.checkLost()
 	t.checkStores()
 	t.checkVersions()
 	for _, it := range t.items {
@@ -286,6 +287,32 @@ func (t *triage) checkRecords() {
 			a.Remedy, a.Command = "read the dead letters, correct the cause, and replay them", t.dlqCommand()
 		}
 		t.add(name, a)
+	}
+}
+
+// lostFor is how long after the last dropped record its total is worth a look.
+const lostFor = 7 * 24 * time.Hour
+
+// checkLost shows the losses whose notices may have ended with their tasks. A total does not tell
+// whether its share of the records matters, so it is no warning.
+func (t *triage) checkLost() {
+	sums, tasks := make(map[string]Lost), make(map[string][]string)
+	for _, task := range t.s.Tasks {
+		for reason, total := range task.Lost {
+			sum := sums[reason]
+			if sum.Records += total.Records; total.Last.After(sum.Last) {
+				sum.Last = total.Last
+			}
+			sums[reason], tasks[reason] = sum, append(tasks[reason], task.ID)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(sums)) {
+		if sum := sums[reason]; time.Since(sum.Last) < lostFor {
+			t.add("lost "+reason, Attention{Severity: notice.Info, Kind: "records", Tasks: tasks[reason],
+				Subject: "dropped records, reason " + reason,
+				Problem: fmt.Sprintf("%d in all, the last at %s", sum.Records, sum.Last.Format(time.RFC3339)),
+				Remedy:  "unless that is meant, results lack these records; docs/errors.md explains the reason"})
+		}
 	}
 }
 

@@ -184,7 +184,7 @@ func (f *facts) readOffsets(ctx context.Context, c *admin.Client) error {
 	}
 	for _, o := range committed {
 		if of := f.partitions[o.Topic]; of != nil {
-			left := span{committed: &o.Next, lag: lag(o.Topic, o.Partition, o.Next)}
+			left := span{committed: &o.Next, lag: lag(o.Topic, o.Partition, o.Next), lost: o.Meta.Lost}
 			if o.Meta.PartitionTime >= 0 {
 				left.at = time.UnixMilli(o.Meta.PartitionTime)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -40,6 +41,7 @@ type span struct {
 	committed *int64
 	at        time.Time // event time at the committed offset
 	lag       int64
+	lost      map[string]meta.Lost
 }
 
 // status combines the facts. command returns the command line of a verb.
@@ -218,6 +220,12 @@ func (f *facts) withOffsets(t Task, topics ...string) Task {
 	for _, topic := range topics {
 		if _, ok := f.partitions[topic][t.Partition]; ok && !isMeasured {
 			t.Inputs = append(t.Inputs, Input{Topic: topic})
+		}
+		if lost := f.partitions[topic][t.Partition].lost; len(lost) > 0 { // only one input has them
+			t.Lost = make(map[string]Lost)
+			for reason, total := range lost {
+				t.Lost[reason] = Lost{total.Records, printable(time.UnixMilli(total.Last))}
+			}
 		}
 	}
 	var lag int64

@@ -88,6 +88,13 @@ type Task struct {
 	HotKeys      []HotKey         `json:"hot_keys"`
 	LargeEntries []LargeEntry     `json:"large_entries"`
 	Dropped      map[string]int64 `json:"dropped"`
+	Lost         map[string]Lost  `json:"lost,omitempty"` // by reason; committed, so also of former owners
+}
+
+// Lost is a total of dropped records.
+type Lost struct {
+	Records int64     `json:"records"`
+	Last    time.Time `json:"last"` // when the last one was dropped
 }
 
 // HeldClock is as in Health.

@@ -68,7 +68,8 @@ func TestStatusNamesThePoisonRecordThatEndedAllInstances(t *testing.T) {
 		shop.exits(verbs.CannotTell, "status").says("it has no URL", "--listen")
 		stop()
 		produce(w, s.Events(100, 107))
-		if got := shop.status(verbs.Negative); len(got.Attention) != 1 || got.Attention[0].Kind != "down" || got.Lag != 7 {
+		if got := shop.status(verbs.Negative); len(got.Attention) != 2 || got.Attention[0].Kind != "down" || got.Lag != 7 ||
+			!strings.HasPrefix(got.Attention[1].Problem, "1 in all") {
 			t.Errorf("after the skip and a stop: lag %d, %+v", got.Lag, got.Attention)
 		}
 	})
