@@ -41,6 +41,7 @@ type Options struct {
 	IsExactlyOnce bool
 	Session       time.Duration    // Config.SessionTimeout
 	Notices       *[]notice.Notice // where the client puts its notices
+	SharedOutputs []string
 }
 
 // Report has the findings of all checks.
@@ -81,6 +82,8 @@ func Examine(ctx context.Context, c *admin.Client, o Options) *Report {
 		{"topics", "they have the settings that the application needs", x.topicSettings},
 		{"replication", "each partition survives the loss of a broker", x.replication},
 		{"transactions", "none hangs", x.transactions},
+		{"writers", "no other kolk application is seen to write the outputs", x.otherWriters},
+		{"keys", "no sampled key lies in a wrong partition", x.keys},
 	} {
 		x.check = check.name
 		before := len(x.Findings)

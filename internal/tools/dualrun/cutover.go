@@ -39,6 +39,7 @@ type Cutover struct {
 
 	r        *Run
 	from, to *Version
+	verb     string // that completes it after an interruption
 }
 
 // PlanCutover checks a cut-over to the new version, or back.
@@ -48,7 +49,7 @@ func (r *Run) PlanCutover(ctx context.Context, back, resend bool) (*Cutover, err
 		from, to = to, from
 	}
 	p := &Cutover{From: from.Application, To: to.Application, Resends: resend, r: r, from: from, to: to,
-		IsDecided: to.Role.IsLive || from.handsTo(to)}
+		IsDecided: to.Role.IsLive || from.handsTo(to), verb: "dualrun cutover"}
 	if err := r.checkStarted(); err != nil || p.IsDecided {
 		return p, err
 	}
@@ -246,7 +247,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 // the lease expires.
 func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.Held, err error) {
 	x, err = v.Pauses.Set(ctx, holder, pause.Request{Holder: holder, NoDrain: true,
-		Reason: fmt.Sprintf("cut-over from %s to %s; if both stay paused, run `dualrun cutover` again", p.From, p.To)})
+		Reason: fmt.Sprintf("cut-over from %s to %s; if both stay paused, run `%s` again", p.From, p.To, p.verb)})
 	if err == nil {
 		h, err = v.Pauses.Wait(ctx, x)
 	}
@@ -256,6 +257,11 @@ func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.
 // finish is step 4. If the heir is live already, it takes back an interrupted cut-over from there.
 func (p *Cutover) finish(ctx context.Context) error {
 	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied}
+	if left, err := p.to.pause(ctx, holder); err != nil {
+		return err
+	} else if left != nil {
+		live.Pause = left.ID // so that resume may end it, if this process dies before
+	}
 	if err := p.to.setRole(ctx, live); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,10 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/keysample"
 )
 
 // What becomes of a store.
@@ -65,8 +68,8 @@ type planner struct {
 	refused []string         // topics of stores
 }
 
-// Make returns the plan. allowMoved is Config.AllowMovedOffsets.
-func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err error) {
+// Make returns the plan. allowMoved and shared are AllowMovedOffsets and SharedOutputs of Config.
+func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...string) (_ *Plan, err error) {
 	p := &planner{catalog: text.New(ctx, cfg.Graph, cfg.Application)}
 	p.Plan = Plan{Stores: []Store{}, Refusals: []string{}, Notices: []Notice{}}
 	cfg.Notice = p.notice
@@ -101,7 +104,21 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool) (_ *Plan, err 
 	for _, t := range inv.Shared {
 		p.notice(t.Collision())
 	}
-	return &p.Plan, err
+	found, lookErr := writers.Find(ctx, p.c.Cluster, shared)
+	p.warn("other writers of the outputs", found, lookErr)
+	found, lookErr = keysample.Notices(ctx, p.c.Cluster)
+	p.warn("partitions of keys", found, lookErr)
+	return &p.Plan, cmp.Or(err, context.Cause(ctx))
+}
+
+// warn notes the result of a look that no start depends on.
+func (p *planner) warn(subject string, found []notice.Notice, err error) {
+	for _, n := range found {
+		p.notice(n)
+	}
+	if err != nil {
+		p.Notices = append(p.Notices, Notice{Subject: subject, Problem: "not all were checked: " + err.Error()})
+	}
 }
 
 func (p *planner) notice(n notice.Notice) {

@@ -50,7 +50,7 @@ func (e *Env) doctor(ctx context.Context, role admin.Role, aborts []string) erro
 	}
 	defer c.Close()
 	o := doctor.Options{Role: role, IsExactlyOnce: t.Guarantee == exactlyonce.ExactlyOnce, Notices: &notices,
-		Session: t.SessionTimeout}
+		Session: t.SessionTimeout, SharedOutputs: t.SharedOutputs}
 	r := doctor.Examine(ctx, c, o)
 	repairs, err := r.Repairs(aborts)
 	if err != nil {

@@ -162,7 +162,7 @@ func TestCutoverAndTheWayBackSendEachResultOnce(t *testing.T) {
 		s.hasEachResultOnce()
 		s.exits(verbs.Negative, "dualrun", "cutover", "v2", "--back", "--execute").says("run --application shop`")
 		s.exits(verbs.Negative, "dualrun", "start", "v3").says("such as " + dualrunName)
-		s.ok("resume", "--execute").says("Only dualrun")
+		s.exits(verbs.Negative, "resume", "--execute").says("shop is retired", "cutover --back")
 		if old = s.run("shop", shop); old.App.Health().Records > 0 {
 			t.Error("the old version runs after the cut-over")
 		}

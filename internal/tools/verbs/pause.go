@@ -161,6 +161,9 @@ func resumeCommand(e *Env) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if was, err := e.resumeRetired(cmd.Context(), t, c, all); was || err != nil {
+					return err
+				}
 				plan := []map[string]any{}
 				for _, p := range all {
 					plan = append(plan, map[string]any{"holder": p.Holder, "reason": p.Reason, "since": p.Since,

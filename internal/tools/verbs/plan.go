@@ -16,7 +16,7 @@ func planCommand(e *Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p, err := plan.Make(cmd.Context(), t.Admin(), t.AllowMovedOffsets)
+			p, err := plan.Make(cmd.Context(), t.Admin(), t.AllowMovedOffsets, t.SharedOutputs...)
 			if err != nil {
 				return err
 			}

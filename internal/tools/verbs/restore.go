@@ -18,6 +18,7 @@ func restoreCommand(e *Env) *cobra.Command {
 	var m migrate.Options
 	var from, rows []string
 	var assumed uint16
+	retire := &retirement{Env: e}
 	cmd := e.writes(&cobra.Command{
 		Use: "restore [DIR]", Short: "Fill the empty topics of an application from a savepoint or from rows",
 		Long: "Fill the empty topics of an application from a savepoint or from rows.\n" +
@@ -35,7 +36,7 @@ func restoreCommand(e *Env) *cobra.Command {
 			if err != nil {
 				return savepointExit(err)
 			}
-			return savepointExit(e.withAdmin(ctx, func(_ *Target, c *admin.Client) error {
+			return savepointExit(e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
 				bar := e.Out.Progress("restoring")
 				o.Progress, o.Assumed = bar.Set, int32(assumed)
 				notes := readTablesWhole(c.Resolved(), s, rows, &o)
@@ -45,6 +46,10 @@ func restoreCommand(e *Env) *cobra.Command {
 				}
 				plan.Notes = append(plan.Notes, notes...)
 				noteLetters(ctx, plan)
+				defer retire.close()
+				if err := retire.plan(ctx, t, plan); err != nil {
+					return err
+				}
 				if assumed > 0 && !e.execute {
 					return e.Out.Result(applied{Plan: plan}, func() {
 						e.showRestore(plan)
@@ -54,6 +59,9 @@ func restoreCommand(e *Env) *cobra.Command {
 				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
 					err := plan.Execute(ctx)
 					if bar.End(); err == nil {
+						err = retire.execute(ctx)
+					}
+					if err == nil {
 						e.Out.Say("%s is restored. Start it with: %s", c.Application, e.Command("run"))
 					}
 					return err
@@ -61,6 +69,7 @@ func restoreCommand(e *Env) *cobra.Command {
 			}))
 		},
 	})
+	retire.flag(cmd)
 	f := cmd.Flags()
 	f.StringSliceVar(&from, "from", nil, "`where` inputs go on: "+restoreFromForms)
 	f.StringSliceVar(&m.Convert, "convert", nil, "apply cli.ConvertValues to this `store`")
@@ -169,9 +178,6 @@ func (e *Env) showRestore(p *savepoint.Plan) {
 	table.End()
 	if p.IsRepeated {
 		e.Out.Say("An earlier restore has not finished. Its changelogs are deleted first.")
-	}
-	if old := p.Savepoint.Application; old != "" && old != p.Application {
-		e.Out.Say("Stop %s before you start %s, if both write the same outputs.", old, p.Application)
 	}
 	for _, note := range p.Notes {
 		e.Out.Say("%s", note)

@@ -40,6 +40,9 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, dir := cmd.Context(), args[0]
 			return savepointExit(e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
+				if err := refuseRetired(ctx, c); err != nil {
+					return err
+				}
 				m, err := savepoint.Survey(ctx, c)
 				if err != nil {
 					return err

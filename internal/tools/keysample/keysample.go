@@ -1,0 +1,151 @@
+// Package keysample reads some keys of an application's inputs, and says whether they lie in the
+// partitions that the topology expects. A sample gives notices, and never a refusal.
+package keysample
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/changelog"
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/keycheck"
+	"github.com/kolkstreams/kolk/internal/notice"
+	"github.com/kolkstreams/kolk/internal/state/span"
+)
+
+const (
+	perPartition   = 100 // offsets at the end of a partition, and at its beginning if that is unread
+	mostPartitions = 16
+	within         = 20 * time.Second // for a topic
+)
+
+// Notices returns a notice for each input with keys in wrong partitions. It samples the inputs
+// whose keys must meet state, unless a function of the user partitions them. The error names an
+// input that could not be sampled.
+func Notices(ctx context.Context, c *cluster.Cluster) (all []notice.Notice, err error) {
+	committed, err := c.Committed(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range c.Resolved().Subs {
+		for i, in := range s.Inputs {
+			if !in.ChecksPartitions || in.IsInternal() || in.HasPartitioner || in.Node.Placing == nil ||
+				c.Topics.Count(in.Name) < 2 {
+				continue
+			}
+			placing := in.Node.Placing(c.Application)
+			x := sample{tail: span.TailOf(placing.Own), partitions: c.Topics.Count(in.Name),
+				PartitionCheck: keycheck.PartitionCheck{Topic: in.Name, Hash: placing.Hash, With: peers(c.Application, s, i)}}
+			if e := x.read(ctx, c, committed); e != nil {
+				err = cmp.Or(err, fmt.Errorf("sample the keys of %s: %w", in.Name, e))
+			}
+			if x.Misplaced > 0 {
+				all = append(all, x.notice())
+			}
+		}
+	}
+	return all, err
+}
+
+// peers returns the topics that an input is joined with.
+func peers(app string, s *graph.Sub, input int) (topics []string) {
+	for _, group := range s.Copartitioned {
+		for _, i := range group.Inputs {
+			name := s.Inputs[i].Full(app)
+			if i != input && slices.Contains(group.Inputs, input) && !slices.Contains(topics, name) {
+				topics = append(topics, name)
+			}
+		}
+	}
+	return topics
+}
+
+type sample struct {
+	keycheck.PartitionCheck
+	tail       int // bytes at the end of a key that are not hashed
+	partitions int32
+	strays     map[stray]bool // the keys in wrong partitions
+}
+
+type stray struct {
+	key       string
+	partition int32
+}
+
+func (x *sample) read(ctx context.Context, c *cluster.Cluster, committed cluster.GroupOffsets) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	ranges, err := c.Ranges(ctx, cluster.Stable, x.Topic)
+	if err != nil {
+		return err
+	}
+	x.strays = make(map[stray]bool)
+	ranges = slices.DeleteFunc(ranges, func(r changelog.Range) bool { return r.From >= r.End })
+	for _, r := range ranges[:min(len(ranges), mostPartitions)] {
+		first, last := r, r
+		last.From = max(r.From, r.End-perPartition)
+		if first.End = min(r.From+perPartition, last.From); committed.At(r.Topic, r.Partition).Next > r.From {
+			first.End = first.From
+		}
+		for _, part := range []changelog.Range{first, last} {
+			if part.From >= part.End {
+				continue
+			}
+			err := c.Read(ctx, part, func(record changelog.Record) error {
+				x.count(r.Partition, record)
+				return nil
+			})
+			if err != nil && !errors.Is(err, changelog.ErrTruncated) { // retention was faster
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (x *sample) count(partition int32, r changelog.Record) {
+	if r.Key == nil {
+		return
+	}
+	hashed := r.Key[:max(0, len(r.Key)-x.tail)]
+	expected := x.Hash.Partition(hashed, x.partitions)
+	x.Count(hashed, x.partitions, partition, expected, r.Offset, func() string { return keycheck.Readable(string(r.Key)) })
+	if expected != partition && len(hashed) <= longestKept {
+		x.strays[stray{string(hashed), partition}] = true
+	}
+}
+
+// longestKept bounds the memory of a sample, in bytes for each key.
+const longestKept = 4 << 10
+
+// sureAfter is how many different keys must fit a cause before a notice names it.
+const sureAfter = 8
+
+// formerCount returns a smaller number of partitions with which all strays would be right, or 0.
+func (x *sample) formerCount() int32 {
+next:
+	for n := x.partitions - 1; n > 0 && len(x.strays) >= sureAfter; n-- {
+		for s := range x.strays {
+			if x.Hash.Partition([]byte(s.key), n) != s.partition {
+				continue next
+			}
+		}
+		return n
+	}
+	return 0
+}
+
+func (x *sample) notice() notice.Notice {
+	n := notice.Notice{Kind: notice.Keys, Subject: "topic " + x.Topic, Problem: x.Problem(), Remedy: x.Remedy()}
+	if was := x.formerCount(); was > 0 {
+		n.Problem += fmt.Sprintf("; they fit a partition count of %d, so the topic has probably grown", was)
+		n.Remedy = "if it has, records from before the growth miss the later ones of their keys: start from a savepoint " +
+			"or after the growth, and not from the beginning (docs/savepoints.md); if not, " + n.Remedy
+	}
+	return n
+}

@@ -1,0 +1,109 @@
+package verbs
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/dualrun"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+)
+
+// retirement is what savepoint restore does with the application of the savepoint.
+type retirement struct {
+	*Env
+	isAsked  bool
+	handover *dualrun.Handover
+}
+
+func (r *retirement) flag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&r.isAsked, "retire", false, "afterwards pause the application of the savepoint for good")
+}
+
+// plan adds to the notes of a restore. Call close afterwards.
+func (r *retirement) plan(ctx context.Context, t *Target, p *savepoint.Plan) (err error) {
+	old := p.Savepoint.Application
+	if !r.isAsked {
+		if old != "" && old != p.Application {
+			p.Note("Stop %s before you start %s, if both write the same outputs. With --retire, this command does it.",
+				old, p.Application)
+		}
+		return nil
+	}
+	r.handover, err = dualrun.PlanRetirement(ctx, t.Admin(), p.Savepoint)
+	p.Note("Afterwards %s is retired: it stays paused, is not ready, and answers no query. "+
+		"%s sends the results since the savepoint again.", old, p.Application)
+	return err
+}
+
+// execute comes after the restore, so that one that fails stops no application.
+func (r *retirement) execute(ctx context.Context) error {
+	if r.handover == nil {
+		return nil
+	}
+	err := r.handover.Execute(ctx)
+	if err == nil {
+		r.Out.Say("%s is retired. Stop its instances.", r.handover.From)
+	}
+	return err
+}
+
+func (r *retirement) close() {
+	if r.handover != nil {
+		r.handover.Close()
+		r.handover = nil
+	}
+}
+
+// refuseRetired refuses an application whose state stands still since a cut-over.
+func refuseRetired(ctx context.Context, c *admin.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	role, _ := pause.RoleIn(ctx, c.Cluster) // a backup must not fail for lack of the answer
+	if err := role.Retired(c.Application); err != nil {
+		return exitError{err, Negative}
+	}
+	return nil
+}
+
+// resumeRetired is the verb resume for a retired application, and for one to which an interrupted
+// command has given the outputs. It reports false for any other, and during an operator's pause.
+func (e *Env) resumeRetired(ctx context.Context, t *Target, c *pause.Client, all []pause.Pause) (bool, error) {
+	role, err := c.Role(ctx)
+	switch {
+	case err != nil || slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Name == pause.Operator }):
+		return false, err
+	case role.Heir != "":
+		return true, e.giveBack(ctx, t, role.Heir)
+	case !role.IsLive || !slices.ContainsFunc(all, func(p pause.Pause) bool { return p.ID == role.Pause }):
+		return false, nil
+	}
+	return true, e.Apply(map[string]any{"pauses": []any{}, "to": t.Application}, func() {
+		e.Out.Say("The real outputs belong to %s already. End the pause that is left.", t.Application)
+	}, func() error { return c.Remove(ctx, pause.Cutover) })
+}
+
+func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {
+	h, err := dualrun.PlanReturn(ctx, t.Admin(), heir)
+	if err != nil {
+		return savepointExit(err)
+	}
+	defer h.Close()
+	plan := map[string]any{"pauses": []any{}, "from": h.From, "to": h.To, "resends": h.Resends()}
+	return e.Apply(plan, func() {
+		e.Out.Say("%s has neither instances nor offsets. Retire it, and give the real outputs back to %s.", h.From, h.To)
+		if h.Resends() {
+			e.Out.Say("%s goes on where it stopped, and sends all results since then again.", h.To)
+		}
+	}, func() error {
+		err := h.Execute(ctx)
+		if err == nil {
+			e.Out.Say("%s is resumed, and writes the real outputs.", h.To)
+		}
+		return err
+	})
+}
