@@ -84,7 +84,9 @@ func TestMatchesThatSpellKeysDifferentlyAreReported(t *testing.T) {
 		notices := func(app string, in topology.Topic[string, string]) string {
 			b := topology.New()
 			b.StreamMatching(in, `words-.*`, 2).GroupByKey().Count("counts", store.FiniteKeys(99)).To(totals)
-			r := w.Start(b, w.Config(app)).Ready()
+			c := w.Config(app)
+			c.SharedOutputs = []string{"totals"}
+			r := w.Start(b, c).Ready()
 			defer r.Stop()
 			w.Wait(5 * time.Second)
 			return fmt.Sprint(r.App.Health().Notices)
