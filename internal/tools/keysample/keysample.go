@@ -45,7 +45,8 @@ func Notices(ctx context.Context, c *cluster.Cluster) (all []notice.Notice, err 
 				err = cmp.Or(err, fmt.Errorf("sample the keys of %s: %w", in.Name, e))
 			}
 			if x.Misplaced > 0 {
-				all = append(all, x.notice())
+				all = append(all,
+					notice.Notice{Kind: notice.Keys, Subject: "topic " + x.Topic, Problem: x.Problem(), Remedy: x.Remedy()})
 			}
 		}
 	}
@@ -69,12 +70,6 @@ type sample struct {
 	keycheck.PartitionCheck
 	tail       int // bytes at the end of a key that are not hashed
 	partitions int32
-	strays     map[stray]bool // the keys in wrong partitions
-}
-
-type stray struct {
-	key       string
-	partition int32
 }
 
 func (x *sample) read(ctx context.Context, c *cluster.Cluster, committed cluster.GroupOffsets) error {
@@ -84,7 +79,6 @@ func (x *sample) read(ctx context.Context, c *cluster.Cluster, committed cluster
 	if err != nil {
 		return err
 	}
-	x.strays = make(map[stray]bool)
 	ranges = slices.DeleteFunc(ranges, func(r changelog.Range) bool { return r.From >= r.End })
 	for _, r := range ranges[:min(len(ranges), mostPartitions)] {
 		first, last := r, r
@@ -114,38 +108,6 @@ func (x *sample) count(partition int32, r changelog.Record) {
 	}
 	hashed := r.Key[:max(0, len(r.Key)-x.tail)]
 	expected := x.Hash.Partition(hashed, x.partitions)
-	x.Count(hashed, x.partitions, partition, expected, r.Offset, func() string { return keycheck.Readable(string(r.Key)) })
-	if expected != partition && len(hashed) <= longestKept {
-		x.strays[stray{string(hashed), partition}] = true
-	}
-}
-
-// longestKept bounds the memory of a sample, in bytes for each key.
-const longestKept = 4 << 10
-
-// sureAfter is how many different keys must fit a cause before a notice names it.
-const sureAfter = 8
-
-// formerCount returns a smaller number of partitions with which all strays would be right, or 0.
-func (x *sample) formerCount() int32 {
-next:
-	for n := x.partitions - 1; n > 0 && len(x.strays) >= sureAfter; n-- {
-		for s := range x.strays {
-			if x.Hash.Partition([]byte(s.key), n) != s.partition {
-				continue next
-			}
-		}
-		return n
-	}
-	return 0
-}
-
-func (x *sample) notice() notice.Notice {
-	n := notice.Notice{Kind: notice.Keys, Subject: "topic " + x.Topic, Problem: x.Problem(), Remedy: x.Remedy()}
-	if was := x.formerCount(); was > 0 {
-		n.Problem += fmt.Sprintf("; they fit a partition count of %d, so the topic has probably grown", was)
-		n.Remedy = "if it has, records from before the growth miss the later ones of their keys: start from a savepoint " +
-			"or after the growth, and not from the beginning (docs/savepoints.md); if not, " + n.Remedy
-	}
-	return n
+	readable := func() string { return keycheck.Readable(string(r.Key)) }
+	x.Count(hashed, x.partitions, partition, expected, r.Offset, readable)
 }

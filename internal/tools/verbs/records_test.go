@@ -51,7 +51,7 @@ func TestPlanAndDoctorSampleTheKeysOfInputs(t *testing.T) {
 		reading(python, reduces).ok("plan").says("topic python: of 40 sampled keys", "PartitionedAs(topology.Librdkafka)")
 		reading(python, reduces).ok("doctor").says("keys warning of 40 sampled keys", "where: topic python")
 		reading(python, joins).ok("plan").says("must meet the keys of java", "Repartitioned()").lacks("PartitionedAs")
-		reading(tallyTopic("grown"), reduces).ok("plan").says("partition count of 2", "probably grown")
+		reading(tallyTopic("grown"), reduces).ok("plan").says("topic grown: of 40", "probably got more partitions")
 		for _, right := range []binary{reading(tallyTopic("java"), reduces), reading(tallyTopic("empty"), reduces),
 			reading(python, copies), reading(python.PartitionedAs(topology.Librdkafka), reduces),
 			reading(python.Repartitioned(), joins)} {
