@@ -99,7 +99,7 @@ func (b *batch) mayDrop(d Drop) bool {
 	}
 	var observed [mostPartitions]int64
 	return slices.ContainsFunc(b.parent(0).events[sent], func(r rec) bool {
-		clock := &observed[b.partitionOf(r.key)]
+		clock := &observed[b.taskOf(b.node, r.key)]
 		*clock = max(*clock, r.time)
 		return r.time == d.Time && r.time+b.windows.grace < *clock
 	})

@@ -34,6 +34,7 @@ type Topic struct {
 	Name       string
 	Partitions int32
 	IsInput    bool // bursts write it
+	IsStream   bool // it is an input, and the task that reads it decodes its records as events
 	IsOutput   bool // Check needs its records
 	IsCompact  bool // a table is restored from it, so its cleanup.policy must be compact
 }
@@ -85,6 +86,20 @@ type Observed struct {
 
 // ErrMissing says that nothing is wrong, except that results which are due have not come.
 var ErrMissing = errors.New("results are missing")
+
+// Oldest returns a time that no input record is older than, in Unix milliseconds.
+func (c *Case) Oldest() int64 {
+	oldest := c.newest
+	for _, b := range c.Bursts {
+		for _, r := range b.Records {
+			oldest = min(oldest, r.Time)
+		}
+	}
+	return oldest
+}
+
+// Newest returns the time of the newest input record.
+func (c *Case) Newest() int64 { return c.newest }
 
 // JoinsPairs reports whether the results of a join of streams reach another one. One record can
 // then have thousands of results.

@@ -176,7 +176,7 @@ func (j *judge) dueTest(n *node) func(key string, t int64) bool {
 	observed := [mostPartitions]int64{always, always, always}
 	partition := map[string]int{}
 	for _, key := range keys {
-		partition[key] = j.partitionOf(key)
+		partition[key] = j.taskOf(n, key)
 	}
 	holder, isKeyed := n.holder(), true
 	for i, p := range holder.leaders() {

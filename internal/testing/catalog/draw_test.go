@@ -97,7 +97,7 @@ func TestInputKeepsClearOfTheFirstException(t *testing.T) {
 func TestEachRecordIsInThePartitionOfItsKey(t *testing.T) {
 	for seed := range uint64(100) {
 		Draw(seed).eachRecord(func(n *node, _ int, r Record) {
-			if partitionOf(string(r.Key), n.width) != int(r.Partition) {
+			if n.inputOf(string(r.Key)) != int(r.Partition) {
 				t.Fatalf("seed %d has %v in %s/%d", seed, decode(r), r.Topic, r.Partition)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
 
@@ -22,7 +23,11 @@ func drive(t topologytest.TB, c *Case) *topologytest.Driver {
 	for i, b := range c.Bursts {
 		d.Advance(b.Pause)
 		for _, r := range c.inTurns(b.Records, i == 0) {
-			if x, in := decode(r), d.Input(topic(r.Topic)); x.isDelete {
+			to := topic(r.Topic)
+			if slices.ContainsFunc(c.nodes, func(n *node) bool { return n.input() == r.Topic && n.uses("written by librdkafka") }) {
+				to = to.PartitionedAs(topology.Librdkafka)
+			}
+			if x, in := decode(r), d.Input(to); x.isDelete {
 				in.SendNullAt(time.UnixMilli(x.time), x.key)
 			} else {
 				in.SendAt(time.UnixMilli(x.time), x.key, x.value)

@@ -116,7 +116,7 @@ func (w *writer) append(b *Burst, n *node, p int, at int64, count int) {
 			at = max(at, t)
 		}
 		key := oneOf(w.Rand, keys...)
-		for partitionOf(key, n.width) != p {
+		for n.inputOf(key) != p {
 			key = oneOf(w.Rand, keys...)
 		}
 		if near := w.onBounds(n, p, at); len(near) > 0 && w.IntN(3) == 0 {
@@ -141,7 +141,7 @@ func (w *writer) onBounds(source *node, p int, at int64) (near []Record) {
 		}
 		for _, r := range w.written {
 			r.Time += cmp.Or(n.ttl, n.span)
-			if at <= r.Time && r.Time <= at+4*grid && partitionOf(string(r.Key), source.width) == p {
+			if at <= r.Time && r.Time <= at+4*grid && source.inputOf(string(r.Key)) == p {
 				near = append(near, r)
 			}
 		}

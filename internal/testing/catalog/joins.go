@@ -235,7 +235,7 @@ func anyVersion(b *batch, r rec, updates map[name][]rec) found {
 // lastBefore returns the origin of the last record in the backlog of a source that the task of r
 // must take before r, or 0.
 func (b *batch) lastBefore(source *node, r rec) (last int) {
-	topic, partition, origin := source.input(), int32(b.partitionOf(r.key)), 0
+	topic, partition, origin := source.input(), int32(b.taskOf(b.node, r.key)), 0
 	for _, x := range b.Bursts[0].Records {
 		if x.Topic != topic {
 			continue

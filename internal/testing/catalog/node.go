@@ -41,6 +41,7 @@ type node struct {
 
 	isRekeyed  bool
 	isHot      bool
+	isForeign  bool  // its records are where librdkafka has put them
 	isOrdered  bool  // the last topic of results before it shows the order in which a key's records come
 	isExposed  bool  // to an exception of the guarantee that follows from the topology or the settings
 	getsOld    bool  // exception 1: a source before it has records with more lag than it admits
@@ -142,6 +143,8 @@ func (n *node) chooseOptions() {
 	case "Builder.Stream", "Builder.Table":
 		offer("Repartitioned", n.chance("Repartitioned", 5), viaTopic)
 		offer("SourceIsChangelog", n.out == aTable && n.options == nil && n.chance("SourceIsChangelog", 4), 0)
+		offer("written by librdkafka", n.chance("librdkafka", 3) && (n.has(viaTopic) || !n.meetsOthers()), 0)
+		offer("PartitionedAs", n.uses("written by librdkafka") && !n.has(viaTopic) && n.chance("PartitionedAs", 2), 0)
 	case "Stream.LeftJoin", "Stream.OuterJoin":
 		offer("UnmatchedLate", n.chance("UnmatchedLate", 4), 0)
 	case "Grouped.Windowed", "Cogrouped.Windowed":
@@ -177,9 +180,14 @@ func (n *node) chooseOptions() {
 	}
 }
 
+// meetsOthers reports whether the records of a node reach one with several inputs.
+func (n *node) meetsOthers() bool {
+	return slices.ContainsFunc(n.children, func(m *node) bool { return len(m.parents) > 1 || m.meetsOthers() })
+}
+
 func (c *Case) followKeys(n *node) {
 	if n.isSource() && !n.has(viaTopic) {
-		n.root = n
+		n.root, n.isForeign = n, n.uses("written by librdkafka")
 	}
 	if n.width = c.partitions; n.uses("Repartitioned") || n.out == aGlobal { // they need not be co-partitioned
 		n.width = int(n.pick("width", 1, 2, mostPartitions))
@@ -195,7 +203,7 @@ func (c *Case) followKeys(n *node) {
 		if i > 0 && n.has(looksUp) {
 			continue
 		}
-		n.isRemote = n.isRemote || p.isRemote || crosses
+		n.isRemote, n.isForeign = n.isRemote || p.isRemote || crosses, p.isForeign && !crosses
 		n.hasWriters = n.hasWriters || p.hasWriters || crosses && c.partitions > 1
 		n.keepsTimes = n.keepsTimes && p.keepsTimes && !p.has(hasClock|bounded|shifts) && !p.isHot && !p.out.isTable()
 		n.isRekeyed = n.isRekeyed || p.isRekeyed && !crosses
@@ -310,8 +318,8 @@ func (c *Case) derive() {
 			c.Topics = append(c.Topics, Topic{Name: name, Partitions: int32(c.partitions), IsOutput: isOutput})
 		}
 		if n.isSource() {
-			c.Topics = append(c.Topics,
-				Topic{Name: n.input(), Partitions: int32(n.width), IsInput: true, IsCompact: n.uses("SourceIsChangelog")})
+			c.Topics = append(c.Topics, Topic{Name: n.input(), Partitions: int32(n.width), IsInput: true,
+				IsStream: n.out == aStream && !n.has(viaTopic), IsCompact: n.uses("SourceIsChangelog")})
 		}
 		if strings.HasSuffix(n.name, ".To") || n.name == "Stream.ToEach" {
 			add(n.via(), n.name == "Stream.ToEach")

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"hash/crc32"
 	"math"
 	"slices"
 
@@ -30,7 +31,18 @@ type places struct {
 	waitsForReader bool
 }
 
-func (c *Case) partitionOf(key string) int { return partitionOf(key, c.partitions) }
+// taskOf returns the partition in which a node gets the records of a key.
+func (c *Case) taskOf(n *node, key string) int { return place(key, c.partitions, n.isForeign) }
+
+// inputOf returns the partition of a key in the topic of a source.
+func (n *node) inputOf(key string) int { return place(key, n.width, n.uses("written by librdkafka")) }
+
+func place(key string, partitions int, isForeign bool) int {
+	if isForeign {
+		return int(crc32.ChecksumIEEE([]byte(key)) % uint32(partitions))
+	}
+	return partitionOf(key, partitions)
+}
 
 // byKey is made once, because each new one seeds a generator. Records with keys do not change it.
 var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")

@@ -153,7 +153,7 @@ func (c *Case) simpler(yield func(draft) bool) {
 		for _, b := range d.Bursts {
 			for i, r := range b.Records {
 				source := d.nodes[slices.IndexFunc(d.nodes, func(n *node) bool { return n.input() == r.Topic })]
-				b.Records[i].Partition = int32(partitionOf(string(r.Key), source.width))
+				b.Records[i].Partition = int32(source.inputOf(string(r.Key)))
 			}
 			slices.SortStableFunc(b.Records, func(x, y Record) int {
 				return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition),

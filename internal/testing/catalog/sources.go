@@ -32,6 +32,9 @@ func (s site) source() topology.Topic[string, int64] {
 	if s.uses("Repartitioned") {
 		return topic(s.input()).Repartitioned(topology.Partitions(s.partitions))
 	}
+	if s.uses("PartitionedAs") {
+		return topic(s.input()).PartitionedAs(topology.Librdkafka)
+	}
 	if s.uses("PartitionedBy") {
 		return topic(s.input()).PartitionedByKey(partitionOf)
 	}

@@ -22,6 +22,7 @@ var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means the fixed set")
 	firstSeed  = flag.Uint64("seed", 0, "the first seed of -histories; 0 means a new one")
 	only       = flag.String("history", "", "run only these histories, with commas between them, and tell their stories")
+	withMove   = flag.String("move", "", "run only those of -histories that have one of these moves, with commas between them")
 	failures   = flag.Int("failures", 1, "stop after so many failed histories; 0 means never")
 	shrinkFor  = flag.Duration("shrink", time.Minute, "how long to shrink each failure; 0 means not at all")
 	processes  = flag.Int("processes", runtime.GOMAXPROCS(0), "how many run histories; 0 means this one, for profiles")
@@ -64,7 +65,10 @@ func TestSimulation(t *testing.T) {
 	if err := c.coverage.Undecided(); err != nil {
 		t.Error(err)
 	}
-	if n < 5000 { // too few for all pairs, and finding the possible ones takes seconds
+	if unused := c.coverage.Unused(); len(unused) > 0 && n >= fixedSet && *only == "" && *withMove == "" {
+		t.Errorf("these verbs write, and no move has run them with success: %q; add them to moves.go", unused)
+	}
+	if n < 5000 || *withMove != "" { // too few for all pairs, and finding the possible ones takes seconds
 		return
 	}
 	if missing := c.coverage.Missing(); len(missing) > 0 {
@@ -80,11 +84,18 @@ func chosen() []string {
 	case *histories > 0:
 		names := simulator.Seeds(*firstSeed, *histories)
 		fmt.Printf("seeds %s to %s\n", names[0], names[len(names)-1])
-		return names
+		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
 	case testing.Short():
 		return simulator.Seeds(1, shortSet)
 	}
 	return simulator.Seeds(1, fixedSet)
+}
+
+func hasMove(name string) bool {
+	h, err := simulator.Named(name)
+	return err != nil || slices.ContainsFunc(h.Moves, func(m simulator.Move) bool {
+		return slices.Contains(strings.Split(*withMove, ","), m.Kind)
+	})
 }
 
 func (c *campaign) next() (name string, ok bool) {

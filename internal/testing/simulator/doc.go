@@ -4,7 +4,8 @@
 // A seed gives a History: a case of the catalogue, the settings that the case leaves open, and some
 // moves, which are faults and commands. Simulate runs it on an in-process broker in virtual time,
 // and Run on any cluster. A history fails if the results are wrong, if they do not come, or if an
-// instance ends with an error. TestSimulation runs many, and shrinks those that fail.
+// instance ends with an error. It also fails if a command has not done what it claims.
+// TestSimulation runs many, and shrinks those that fail.
 //
 // A seed does not fix the order of goroutines. So a failure that needs a race may not repeat.
 //
@@ -22,7 +23,11 @@
 //
 //	history.go               what a seed draws, and what can be left out of it
 //	moves.go                 the table of moves, and the faults
-//	commands.go              moves that are verbs
+//	verbs.go, stalls.go      how a verb runs: twice, killed or cut off; how long it may pause tasks
+//	commands.go, restores.go moves that are verbs; those that stop the application
+//	sink.go, database.go     a SQL sink, and what it writes to
+//	letters.go               records that fail, and their replay
+//	corrections.go           verbs that change a key, after the verdict
 //	judgements.go            what reconcile and dualrun compare may say; planted flaws
 //	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed

@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -51,6 +52,12 @@ func (s *run) config(application, name string) kolk.Config {
 	}
 	if set.FetchBytes > 0 {
 		c.Kafka = append(c.Kafka, kgo.FetchMaxPartitionBytes(int32(set.FetchBytes)))
+	}
+	if s.has(lettersMove) {
+		c.OnDecodeError = topology.DeadLetter(lettersTopic)
+	}
+	if s.has(correctionMove) {
+		c.HTTP = kolk.HTTP{URL: "http://" + name, Token: "read", WriteToken: "write", Transport: s}
 	}
 	if os.Getenv("KOLK_LOG") != "" {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", name)
@@ -126,12 +133,16 @@ func (s *run) start(application, dir string) {
 	if dir != "" && !s.isInUse(dir) {
 		c.StateDir = dir
 	}
-	in.dir, c.Hooks = c.StateDir, &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
-	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, application}))
+	in.dir = c.StateDir
+	s.observe(&c, in)
 	if s.IsVirtual && s.Settings.AtLeastOnce {
 		c.Kafka = append(c.Kafka, kgo.WithHooks(&earlyID{isKilled: &in.isKilled}))
 	}
+	var db *sql.DB
 	in.Instance, err = apptest.Launch(top, c, s.net.dialer(in.name), func(a *kolk.App) {
+		if s.has(sinkMove) {
+			db = s.attachSink(a, in)
+		}
 		settings := host.Of(a).Settings()
 		settings.CommitAfter = s.Settings.CommitAfter
 		host.Of(a).Settings = func() instance.Config { return settings }
@@ -143,7 +154,17 @@ func (s *run) start(application, dir string) {
 	s.mu.Lock()
 	s.all = append(s.all, in)
 	s.mu.Unlock()
-	s.background.Go(func() { s.supervise(in) })
+	s.background.Go(func() {
+		if s.supervise(in); db != nil {
+			db.Close()
+		}
+	})
+}
+
+// observe gives the settings of an instance the hooks of the simulator.
+func (s *run) observe(c *kolk.Config, in *process) {
+	c.Hooks = &kolk.Hooks{OnDrop: func(d kolk.Drop) { s.dropped(in, d) }}
+	c.Kafka = append(c.Kafka, kgo.WithHooks(writer{&s.versions, in.application}))
 }
 
 // supervise fails the history if an instance ends by itself, or with an error. Two errors are

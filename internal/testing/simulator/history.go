@@ -87,6 +87,11 @@ func Draw(seed uint64) *History {
 	return h
 }
 
+// has reports whether the history has a move of a kind.
+func (h *History) has(kind string) bool {
+	return slices.ContainsFunc(h.Moves, func(m Move) bool { return m.Kind == kind })
+}
+
 // drawMoment returns a time after a burst: while its records are processed, or while the clocks
 // that it has left standing are nudged.
 func drawMoment(r *rand.Rand) time.Duration {

@@ -1,19 +1,16 @@
 package simulator
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
-	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -33,38 +30,35 @@ const leastDecided = 0.95
 const flawedLabel = "flawed"
 
 // judgeWith runs a verb with a build that has a flaw, or none. Its functions cost no time.
-func (s *run) judgeWith(flaw catalog.Flaw, application string, line ...string) (code int, text string) {
-	c := s.config(application, "command")
-	c.Kafka = append(c.Kafka, kgo.Dialer(s.Dial))
-	e := &verbs.Env{Service: verbs.Service{Config: c, NoSideEffects: true,
-		Topology: func(*registry.Registry) (*topology.Topology, error) {
-			return s.Case.Build(catalog.Hooks{Flaw: flaw})
-		}}}
-	root, out := e.Root("app"), new(Output)
-	root.SetOut(out)
-	root.SetErr(out)
-	ctx, cancel := context.WithTimeout(s.ctx, 10*time.Minute)
-	defer cancel()
-	name := strings.Join(slices.DeleteFunc(slices.Clone(line), func(word string) bool {
-		return !slices.Contains([]string{"reconcile", "dualrun", "compare"}, word)
-	}), " ")
-	s.tell("%s %s", application, strings.Join(line, " "))
-	code, text = e.Execute(ctx, root, append(line, "--show=3")), strings.TrimSpace(out.Take())
+func (s *run) judgeWith(flaw catalog.Flaw, application, name string, args ...string) (code int, text string) {
+	c := s.newCall(application, name, append(args, "--show=3")...)
+	c.build = func() (*topology.Topology, error) { return s.Case.Build(catalog.Hooks{Flaw: flaw}) }
+	c.isFlawed = flaw != catalog.Flaw{}
+	s.execute(c)
+	code, text = c.code, c.text
 	isDifferent := code == verbs.Negative && strings.HasSuffix(text, "different") // a refusal has that code too
-	if flaw == (catalog.Flaw{}) {
-		s.note(fmt.Sprintf("%s exits with %d", name, code))
-	} else {
-		s.note(fmt.Sprintf("%s with a flaw gives %d", name, code))
-	}
-	s.tell("  %s exits with %d", name, code)
 	switch {
 	case s.ctx.Err() != nil:
+	case flaw == (catalog.Flaw{}) && isDifferent && s.wasReset.Load() && areOnlyRepeats(text):
+		return verbs.CannotTell, text
 	case flaw == (catalog.Flaw{}) && isDifferent:
 		s.check(fmt.Errorf("%s calls a right build different:\n%s", name, text))
 	case flaw != (catalog.Flaw{}) && code == 0:
 		s.check(fmt.Errorf("%s says equal despite the flaw %+v:\n%s", name, flaw, text))
 	}
 	return code, text
+}
+
+// differences finds the kind and the counts of missing, extra and different rows in a report.
+var differences = regexp.MustCompile(`(?m)^(\w+) \S+ +different +\d+ +(\d+) +(\d+) +(\d+) `)
+
+// areOnlyRepeats reports whether the differences are those that a reset leaves: the outputs have
+// events of both runs.
+func areOnlyRepeats(report string) bool {
+	all := differences.FindAllStringSubmatch(report, -1)
+	return len(all) > 0 && !slices.ContainsFunc(all, func(m []string) bool {
+		return m[1] == "store" || m[2] != "0" && m[3] != "0" || m[4] != "0"
+	})
 }
 
 func (s *run) note(outcome string) {
@@ -78,7 +72,7 @@ func (s *run) reconcile(*rand.Rand) { s.judgeWith(catalog.Flaw{}, s.application(
 
 // compare compares two versions of the right build.
 func (s *run) compare(old, label string) {
-	s.judgeWith(catalog.Flaw{}, old, "dualrun", "compare", label, "--execute")
+	s.judgeWith(catalog.Flaw{}, old, "dualrun compare", label)
 }
 
 // flawOf returns the flaw in the build of an application's instances.
@@ -95,7 +89,7 @@ func (s *run) judgeAtRest() {
 		return
 	}
 	r, app, o := rand.New(rand.NewPCG(s.Seed, 1<<32)), s.application(), s.observed()
-	isCertain := len(o.Outputs) > 0 && !s.Case.DependsOnOrder(o)
+	isCertain := len(o.Outputs) > 0 && !s.Case.DependsOnOrder(o) && !s.wasReset.Load()
 	if r.IntN(3) > 0 && !isCertain {
 		return
 	}
@@ -122,13 +116,20 @@ func (s *run) judgeAtRest() {
 		if s.command(app, "dualrun start", flawedLabel, "--sole-writer --from earliest") == nil {
 			s.start(graph.DualName(app, flawedLabel), "")
 			s.sleep(3 * time.Second)
-			s.judgeWith(s.flaw, app, "dualrun", "compare", flawedLabel, "--execute")
+			s.judgeWith(s.flaw, app, "dualrun compare", flawedLabel)
 		}
 	}
 }
 
-// Undecided returns an error if reconcile has said "equal" too rarely. Few histories show nothing.
+// Undecided returns an error if reconcile has said "equal" too rarely, or a verb has found no
+// flaw. Few histories show nothing.
 func (c *Coverage) Undecided() error {
+	for _, verb := range []string{"reconcile", "dualrun compare"} {
+		gives := func(code int) int { return c.moves[fmt.Sprintf("%s with a flaw gives %d", verb, code)] }
+		if missed := gives(verbs.Failed) + gives(verbs.CannotTell); missed >= 20 && gives(verbs.Negative) == 0 {
+			return fmt.Errorf("%s has found none of %d flaws", verb, missed)
+		}
+	}
 	all, equal := c.moves[reconciled], c.moves[decided]
 	if all >= 50 && float64(equal) < leastDecided*float64(all) {
 		return fmt.Errorf("reconcile has said equal in only %d of %d histories whose results do not depend on order",

@@ -29,10 +29,16 @@ var kinds = []kind{
 	{"new leader", 1, (*run).newLeader},
 	{"slow record", 1, (*run).slowRecord},
 	{"slow call", 2, (*run).slowCall},
-	{"pause", 2, alone((*run).pause)},
-	{"savepoint", 1, alone((*run).savepoint)},
+	{sinkMove, 2, (*run).hitDatabase},
+	{"pause", 2, maybeAlone((*run).pause)},
+	{"savepoint", 1, maybeAlone((*run).savepoint)},
 	{"reconcile", 0, alone((*run).reconcile)}, // see Draw
 	{"dual run", 2, alone((*run).dualRun)},
+	{"doctor", 1, (*run).doctor},
+	{"restore", 2, alone((*run).restore)},
+	{"reset", 1, alone((*run).reset)},
+	{lettersMove, 1, alone((*run).deadLetters)},
+	{correctionMove, 1, func(s *run, r *rand.Rand) { s.correction.Store(r) }},
 }
 
 func drawKind(r *rand.Rand) string {

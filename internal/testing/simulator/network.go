@@ -43,9 +43,11 @@ type fault struct {
 	keys         []kmsg.Key // nil means all
 	until        time.Time
 	times        int // how many responses it hits; 0 means all
+	spares       int // how many responses pass before that
 
-	isDown  bool // connections break, and are refused
-	isLost  bool // the broker does what was asked, and then the connection breaks
+	isDown  bool   // connections break, and are refused
+	isLost  bool   // the broker does what was asked, and then the connection breaks
+	then    func() // is called after a response was lost
 	delay   time.Duration
 	rewrite func(kmsg.Response) (isChanged bool)
 }
@@ -155,7 +157,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	q := request{header: headerOf(b)}
 	if q.key == kmsg.JoinGroup {
-		c.awaitSync(b)
+		c.awaitAnswer(b)
 	}
 	c.net.mu.Lock()
 	isClosed := c.isClosed
@@ -187,15 +189,20 @@ func (n *network) attend(q request, frame []byte) {
 	}
 }
 
-// awaitSync delays a JoinGroup until kfake has answered the member's SyncGroup on a connection that
-// has broken. kfake would not count the member as joined, and the group might never form.
-func (c *conn) awaitSync(frame []byte) {
+// awaitAnswer delays a JoinGroup until kfake has answered what the member has asked on an earlier
+// connection. kfake can miscount the members that have joined, and each JoinGroup restarts its
+// rebalance timeout. So the group might never form.
+func (c *conn) awaitAnswer(frame []byte) {
 	_, member := memberOf(frame)
-	if last, ok := c.net.lastAsked.Load(member); ok && last.(request).key == kmsg.SyncGroup {
+	if last, ok := c.net.lastAsked.Load(member); ok && member != "" {
+		limit := time.NewTimer(2 * time.Minute) // a member that has left gets no answer
+		defer limit.Stop()
 		select {
 		case <-last.(request).answered:
 		case <-c.closed:
+		case <-limit.C:
 		}
+		c.SetWriteDeadline(time.Time{})
 	}
 }
 
@@ -262,6 +269,9 @@ func (c *conn) pump(out net.Conn) {
 		delay := c.net.latency
 		for _, f := range faults {
 			if c.net.note(f, f.isLost || f.delay > 0); f.isLost {
+				if f.then != nil {
+					f.then()
+				}
 				return
 			}
 			delay += f.delay
@@ -295,6 +305,9 @@ func (c *conn) answered() (q request, faults []*fault, gate chan struct{}) {
 	}
 	for _, f := range n.faults {
 		if c.isClosed || !f.reaches(c) || f.keys != nil && !slices.Contains(f.keys, q.key) {
+			continue
+		}
+		if f.spares--; f.spares >= 0 {
 			continue
 		}
 		faults = append(faults, f)

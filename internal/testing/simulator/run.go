@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
+	"github.com/kolkstreams/kolk/processor"
 )
 
 // Cluster is the brokers on which a history runs.
@@ -55,17 +56,21 @@ type run struct {
 	producer   *kgo.Client
 	admin      *kadm.Client
 	outputs    *reader
+	database   database
 	versions   versions
 	isUnjudged bool // see versions
 	wasCutOver atomic.Bool
+	wasReset   atomic.Bool
 	flaw       catalog.Flaw  // see flawOf
 	took       time.Duration // until the last burst was written
 
 	moving, background sync.WaitGroup
 	// These are locks that are held while time passes. Virtual time would stop at a mutex.
 	starting, commanding              chan struct{}
-	nextWork, nextCall, nextTrialCall atomic.Int64 // durations
-	holds                             atomic.Int32 // of the producer
+	nextWork, nextCall, nextTrialCall atomic.Int64              // durations
+	holds                             atomic.Int32              // of the producer
+	calls                             atomic.Int32              // of verbs, so far
+	correction                        atomic.Pointer[rand.Rand] // of the move that comes after the verdict
 
 	mu            sync.Mutex
 	failure       error
@@ -77,6 +82,7 @@ type run struct {
 	drops         []catalog.Drop
 	commands      []string
 	hinderedUntil time.Time
+	lastChecks    []func() error
 }
 
 // Run runs a history, with the instances' disks in dir.
@@ -121,6 +127,15 @@ func (s *run) run() (err error) {
 		s.check(s.settle())
 		s.judgeAtRest()
 	}
+	for _, check := range s.lastChecks {
+		if s.ctx.Err() == nil {
+			s.check(check())
+		}
+	}
+	r := s.correction.Load()
+	if r != nil && s.ctx.Err() == nil {
+		s.correct(r)
+	}
 	if s.ctx.Err() != nil {
 		s.tellHealth()
 	}
@@ -128,7 +143,7 @@ func (s *run) run() (err error) {
 	s.net.heal()
 	s.stop("")
 	s.background.Wait()
-	if _, err := s.read(s.outputs); err != nil {
+	if _, err := s.read(s.outputs); err != nil || r != nil {
 		return err
 	}
 	if err := s.judge(); !errors.Is(err, catalog.ErrMissing) { // nobody reads what the last commits send
@@ -287,7 +302,8 @@ func (s *run) judge() error {
 func (s *run) dropped(in *process, d kolk.Drop) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !in.isKilled.Load() && s.flawOf(in.application).Topic == "" {
+	isLetter := d.Reason == processor.Skipped && s.has(lettersMove) && d.Time.UnixMilli() == s.Case.Oldest()
+	if !in.isKilled.Load() && !isLetter && s.flawOf(in.application).Topic == "" {
 		s.drops = append(s.drops, catalog.Drop{Node: d.Node, Reason: d.Reason, Time: d.Time.UnixMilli()})
 	}
 }
@@ -303,6 +319,13 @@ func (s *run) isRetired(application string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Contains(s.retired, application)
+}
+
+// lastly adds a check for the time when all moves are over.
+func (s *run) lastly(check func() error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastChecks = append(s.lastChecks, check)
 }
 
 // check fails the history if err is not nil, and reports whether it is. The first failure counts.

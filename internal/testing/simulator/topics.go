@@ -37,6 +37,13 @@ func (s *run) createTopics() error {
 		}
 	}
 	names := s.topics(func(catalog.Topic) bool { return true })
+	if s.has(lettersMove) {
+		names = append(names, lettersTopic)
+		configs := map[string]*string{"retention.ms": new("-1")}
+		if _, err := s.admin.CreateTopic(s.ctx, 1, -1, configs, lettersTopic); err != nil {
+			return fmt.Errorf("create topic %s: %w", lettersTopic, err)
+		}
+	}
 	for end := time.Now().Add(time.Minute); ; s.sleep(100 * ms) {
 		if _, err := s.ends(names); err == nil || time.Now().After(end) {
 			return err
@@ -110,6 +117,16 @@ func (s *run) write(b catalog.Burst) error {
 	return err
 }
 
+// produce writes records that are no part of the case.
+func (s *run) produce(records []*kgo.Record) error {
+	cl, err := s.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return cl.ProduceSync(context.Background(), records...).FirstErr()
+}
+
 // isStable reports whether no transaction is open in the topics.
 func (s *run) isStable(topics []string) bool {
 	last, err := s.admin.ListEndOffsets(s.ctx, topics...)
@@ -124,6 +141,7 @@ type reader struct {
 	client  *kgo.Client
 	topics  []string
 	next    map[partition]int64
+	from    kadm.ListedOffsets // earlier records are left out
 	records []*kgo.Record
 }
 
@@ -144,7 +162,8 @@ func (s *run) read(o *reader) (hasNew bool, err error) {
 			fetches := o.client.PollFetches(ctx)
 			err = fetches.Err()
 			for r := range fetches.RecordsAll() {
-				if o.next[partition{topic: r.Topic, number: r.Partition}] = r.Offset + 1; !r.Attrs.IsControl() {
+				o.next[partition{topic: r.Topic, number: r.Partition}] = r.Offset + 1
+				if !r.Attrs.IsControl() && r.Offset >= o.from[r.Topic][r.Partition].Offset {
 					o.records = append(o.records, r)
 				}
 			}
@@ -154,4 +173,17 @@ func (s *run) read(o *reader) (hasNew bool, err error) {
 		return false, fmt.Errorf("read the outputs: %w", err)
 	}
 	return len(o.records) > before, nil
+}
+
+// readAll returns the committed records of some topics. It waits for open transactions.
+func (s *run) readAll(topics []string) ([]*kgo.Record, error) {
+	o, err := s.newReader(topics)
+	if err != nil {
+		return nil, err
+	}
+	defer o.client.Close()
+	for end := time.Now().Add(time.Minute); !s.isStable(topics) && time.Now().Before(end) && s.sleep(100*ms); {
+	}
+	_, err = s.read(o)
+	return o.records, err
 }

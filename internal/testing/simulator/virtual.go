@@ -39,16 +39,19 @@ func Simulate(t *testing.T, h *History) (r Result) {
 	return r
 }
 
-// earlyID gets the producer id of a worker before its first record. Without transactions the client
+// earlyID gets the producer id of a client before its first record. Without transactions the client
 // would ask for it from a goroutine for each broker, under a mutex, at which virtual time stops.
 type earlyID struct {
 	isKilled *atomic.Bool
 	asking   atomic.Int32 // clients
+	isOfVerb bool         // then it is for all clients, and not only for those of workers
 }
 
 // OnNewClient implements kgo.HookNewClient. The client cannot be used before the hook has returned.
 func (e *earlyID) OnNewClient(cl *kgo.Client) {
-	if id, _ := cl.OptValue(kgo.ClientID).(string); !strings.Contains(id, "-worker-") {
+	id, _ := cl.OptValue(kgo.ClientID).(string)
+	if isTransactional := cl.OptValues(kgo.TransactionalID)[1].(bool); isTransactional ||
+		!e.isOfVerb && !strings.Contains(id, "-worker-") {
 		return
 	}
 	e.asking.Add(1)

@@ -1,0 +1,101 @@
+package simulator
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+// These moves stop the application, and start it again with state that a verb has written.
+
+// restore moves the state through a savepoint: to a new name, or back to the old one after a reset.
+// No result may be lost or repeated.
+func (s *run) restore(r *rand.Rand) {
+	defer s.holdProducer()()
+	for i := r.IntN(4) * 20; i > 0 && !s.hasCommitted() && s.sleep(time.Second); i-- { // else it is refused
+	}
+	name, dir := s.shutDown(), filepath.Join(s.dir, fmt.Sprint("savepoint", r.Uint32()))
+	defer func() { s.startUp(r, name) }()
+	if r.IntN(3) == 0 {
+		<-s.risk(r, name, "savepoint catch-up").ended
+	}
+	if s.insist(r, name, "savepoint create", dir) != nil {
+		return
+	}
+	retire := ""
+	if r.IntN(2) == 0 {
+		name, retire = fmt.Sprint(s.Prefix, "app", r.Uint32()), pick(r, "", "--retire")
+	} else if s.insist(r, name, "reset", s.fromBetween(name, "earliest")...) != nil {
+		return // if it has changed anything, the start fails
+	}
+	if err := s.insist(r, name, "savepoint restore", dir, retire); s.ctx.Err() == nil {
+		s.check(err)
+	}
+}
+
+// hasCommitted reports whether the application has an offset.
+func (s *run) hasCommitted() bool {
+	offsets, err := s.admin.FetchOffsets(s.ctx, s.application())
+	return err == nil && len(offsets) > 0
+}
+
+// reset lets the application read all input again. Only its new results are judged.
+func (s *run) reset(r *rand.Rand) {
+	defer s.holdProducer()()
+	name := s.shutDown()
+	if s.insist(r, name, "reset", s.fromBetween(name, "latest")...) == nil {
+		s.wasReset.Store(true)
+		s.check(s.forgetOutputs())
+	}
+	s.startUp(r, name)
+}
+
+// fromBetween returns the flags that tell a reset where to read the topics that the application
+// also writes.
+func (s *run) fromBetween(application, where string) (flags []string) {
+	top, err := s.build(application)
+	if !s.check(err) {
+		return nil
+	}
+	for _, topic := range graph.GraphOf(top).For(application).Between() {
+		flags = append(flags, "--from "+topic+"="+where)
+	}
+	return flags
+}
+
+// forgetOutputs hides all records that the outputs have from the oracle.
+func (s *run) forgetOutputs() error {
+	ends, err := s.admin.ListEndOffsets(s.ctx, s.outputs.topics...)
+	s.outputs.records, s.outputs.from = nil, ends
+	return err
+}
+
+// shutDown stops the application that writes the outputs, and keeps other moves from starting it.
+func (s *run) shutDown() (application string) {
+	application = s.application()
+	s.mu.Lock()
+	s.retired = append(s.retired, application)
+	s.mu.Unlock()
+	s.stop(application)
+	for _, in := range s.processes() {
+		if in.application == application && !in.isKilled.Load() { // another move may have begun to stop it
+			<-in.Ended()
+		}
+	}
+	return application
+}
+
+// startUp lets an application write the outputs. Its instances may find the disks of earlier ones.
+func (s *run) startUp(r *rand.Rand, application string) {
+	s.mu.Lock()
+	s.live, s.retired = application, slices.DeleteFunc(s.retired, func(name string) bool { return name == application })
+	s.mu.Unlock()
+	for range 1 + s.Settings.MoreInstances {
+		s.start(application, s.freeDisk(r))
+		s.sleep(upTo(r, 10*ms, time.Second))
+	}
+}

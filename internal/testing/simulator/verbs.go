@@ -1,0 +1,206 @@
+package simulator
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// call is one run of a verb, in a process of its own.
+type call struct {
+	process
+	verb string
+	args []string
+	dial apptest.Dialer
+	// build is the topology of its binary; nil means that of the instances.
+	build    func() (*topology.Topology, error)
+	isFlawed bool // then it must not succeed
+
+	ctx     context.Context
+	cancel  context.CancelFunc
+	ended   chan struct{} // then the rest is set
+	endedAt time.Time
+	code    int
+	text    string // what it has printed
+}
+
+// newCall returns a call that no fault reaches.
+func (s *run) newCall(application, verb string, args ...string) *call {
+	c := &call{verb: verb, args: args, dial: s.Dial, ended: make(chan struct{})}
+	c.name, c.application = fmt.Sprint("command", s.calls.Add(1)), application
+	c.ctx, c.cancel = context.WithTimeout(s.ctx, 10*time.Minute)
+	return c
+}
+
+func (c *call) lastLine() string {
+	return c.text[strings.LastIndex(c.text, "\n")+1:]
+}
+
+// err waits for the end of the call.
+func (c *call) err() error {
+	if <-c.ended; c.code == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s exits with %d: %s", c.verb, c.code, c.lastLine())
+}
+
+// execute runs a call, with --execute if its verb has that flag.
+func (s *run) execute(c *call) *call {
+	defer close(c.ended)
+	defer c.cancel()
+	config := s.config(c.application, c.name)
+	if c.verb == "savepoint catch-up" { // it runs an instance
+		s.observe(&config, &c.process)
+	}
+	if config.Kafka = append(config.Kafka, kgo.Dialer(c.dial)); s.IsVirtual {
+		config.Kafka = append(config.Kafka, kgo.WithHooks(&earlyID{isKilled: &c.isKilled, isOfVerb: true}))
+	}
+	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
+		Topology: func(*registry.Registry) (*topology.Topology, error) {
+			if c.build != nil {
+				return c.build()
+			}
+			return s.build(c.application)
+		}}}
+	root, out := e.Root("app"), new(Output)
+	root.SetOut(out)
+	root.SetErr(out)
+	line := strings.Fields(strings.Join(slices.Concat([]string{c.verb}, c.args), " "))
+	if cmd, _, _ := root.Find(strings.Fields(c.verb)); cmd.Flag(execute) != nil {
+		line = append(line, "--"+execute)
+		s.watchPauses(c)
+	}
+	s.tell("%s: %s %s", c.name, c.application, strings.Join(line, " "))
+	c.code, c.text = e.Execute(c.ctx, root, line), strings.TrimSpace(out.Take())
+	if c.endedAt = time.Now(); c.isKilled.Load() {
+		c.code, c.text = killed, "it was killed"
+	}
+	s.tell("  %s: %s exits with %d: %.400s", c.name, c.verb, c.code, c.lastLine())
+	if c.isFlawed {
+		s.note(fmt.Sprintf("%s with a flaw gives %d", c.verb, c.code))
+	} else {
+		s.note(fmt.Sprintf("%s exits with %d", c.verb, c.code))
+	}
+	return c
+}
+
+// killed is the exit code after SIGKILL.
+const killed = 137
+
+// execute is the flag of the verbs that write.
+const execute = "execute"
+
+// writingVerbs returns the verbs that have the flag --execute.
+func writingVerbs() (all []string) {
+	e := &verbs.Env{Service: verbs.Service{Topology: func(*registry.Registry) (*topology.Topology, error) {
+		return nil, errors.ErrUnsupported
+	}}}
+	for open := e.Commands(); len(open) > 0; open = append(open[1:], open[0].Commands()...) {
+		if open[0].Flag(execute) != nil {
+			all = append(all, open[0].CommandPath())
+		}
+	}
+	return all
+}
+
+// command runs a verb that no fault reaches.
+func (s *run) command(application, verb string, args ...string) error {
+	return s.execute(s.newCall(application, verb, args...)).err()
+}
+
+// changes are the requests with which verbs write.
+var changes = []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.TxnOffsetCommit, kmsg.OffsetCommit, kmsg.SyncGroup,
+	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.IncrementalAlterConfigs}
+
+// risk runs a verb that may be started twice, killed or cut off. In the last case it returns before
+// the call has ended, as an operator would give up on it.
+func (s *run) risk(r *rand.Rand, application, verb string, args ...string) *call {
+	c, isCutOff := s.newCall(application, verb, args...), make(chan struct{})
+	c.dial = s.net.dialer(c.name)
+	mishap := fault{host: c.name, keys: changes, spares: r.IntN(pick(r, 2, 6, 20)), times: 1, isLost: true}
+	switch d := upTo(r, 3*time.Second, 40*time.Second); r.IntN(6) {
+	case 0:
+		twin := s.newCall(application, verb, args...)
+		s.moving.Go(func() { s.sleep(d / 100); s.execute(twin) })
+		if s.execute(c); twin.err() == nil {
+			return twin
+		}
+		return c
+	case 1:
+		mishap.name, mishap.then = "killed command", func() {
+			s.tell("%s is killed", c.name)
+			c.isKilled.Store(true)
+			s.net.add(time.Hour, fault{name: "killed command", host: c.name, isDown: true})
+			c.cancel()
+		}
+	case 2:
+		mishap.name, mishap.then = "command cut off", func() {
+			s.tell("%s is cut off for %v", c.name, d)
+			s.net.add(d, fault{name: "command cut off", host: c.name, isDown: true})
+			close(isCutOff)
+		}
+	}
+	if mishap.then != nil {
+		s.net.add(time.Hour, mishap)
+	}
+	s.moving.Go(func() { s.execute(c) })
+	select {
+	case <-c.ended:
+	case <-isCutOff:
+	}
+	return c
+}
+
+// insist is risk, and runs the verb again after a failure. Many refusals hold only for the moment,
+// and a command that has failed half way must be run again.
+func (s *run) insist(r *rand.Rand, application, verb string, args ...string) error {
+	again := func(err error, pauses ...time.Duration) error {
+		for i := 0; err != nil && i < len(pauses) && s.sleep(pauses[i]*time.Second); i++ {
+			err = s.command(application, verb, args...)
+		}
+		return err
+	}
+	first := s.risk(r, application, verb, args...)
+	if sleep(first.ended, 0) && again(errors.New("no answer"), 1) == nil {
+		return nil
+	}
+	if err := first.err(); first.code == verbs.Negative && len(s.running("")) > 0 {
+		return again(err, 3, 3)
+	}
+	return again(first.err(), 3, 15, 30, 30) // the sessions of the dead must end
+}
+
+// Output collects what several goroutines print.
+type Output struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+// Write implements io.Writer.
+func (o *Output) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(b)
+}
+
+// Take returns what was printed since the last call.
+func (o *Output) Take() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	defer o.text.Reset()
+	return o.text.String()
+}
