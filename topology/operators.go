@@ -46,6 +46,8 @@ var (
 	opBranch        = &op{"KSTREAM-BRANCH-", eachEvent}
 	opMerge         = &op{"KSTREAM-MERGE-", traits{Sends: graph.Events, OnlyForwards: true}}
 	opMap           = &op{"KSTREAM-MAP-", newKeys}
+	opMapRecord     = &op{opMap.prefix, traits{Sends: graph.Events, Keys: graph.OtherKeys, SetsTime: true}}
+	opMapFixedKey   = &op{opMapValues.prefix, traits{Sends: graph.Events, IsRowByRow: true, SetsTime: true}}
 	opSelectKey     = &op{"KSTREAM-KEY-SELECT-", newKeys}
 	opFlatMap       = &op{"KSTREAM-FLATMAP-", traits{Sends: graph.Events, Keys: graph.OtherKeys, SendsSeveral: true}}
 	opFlatMapValues = &op{"KSTREAM-FLATMAPVALUES-", traits{Sends: graph.Events, SendsSeveral: true}}

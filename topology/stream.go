@@ -114,7 +114,7 @@ func (s Stream[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) St
 func (s Stream[K, V]) MapRecord[K2 comparable, V2 any](
 	f func(processor.Record[K, V]) processor.Record[K2, V2], opts ...NodeOption,
 ) Stream[K2, V2] {
-	return apply(s, opMap, opts, f != nil, f, operator.MapRecord, withNewKeys)
+	return apply(s, opMapRecord, opts, f != nil, f, operator.MapRecord, withNewKeys)
 }
 
 // MapRecordValues changes value, time and headers, but not the key. So no repartition topic is
@@ -122,7 +122,7 @@ func (s Stream[K, V]) MapRecord[K2 comparable, V2 any](
 func (s Stream[K, V]) MapRecordValues[V2 any](
 	f func(processor.FixedKeyRecord[K, V]) processor.FixedKeyRecord[K, V2], opts ...NodeOption,
 ) Stream[K, V2] {
-	return apply(s, opMapValues, opts, f != nil, f, operator.MapRecordValues, withNewValues)
+	return apply(s, opMapFixedKey, opts, f != nil, f, operator.MapRecordValues, withNewValues)
 }
 
 // TryMapValues is MapValues with a function that can fail. The policy of OnError decides about

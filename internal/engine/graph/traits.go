@@ -14,6 +14,8 @@ type Traits struct {
 	OnlyForwards bool
 	// SendsSeveral is set if a record may fail at the node after some of its results were sent.
 	SendsSeveral bool
+	// SetsTime is set if the user's function may give a record any event time.
+	SetsTime bool
 	// Splits is set if each record goes to at most one of the node's children.
 	Splits bool
 	// LooksUpRows is set if the node joins events with the rows that a table has at the moment.

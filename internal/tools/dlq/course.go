@@ -3,13 +3,17 @@ package dlq
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -30,6 +34,46 @@ func noReentry(ctx context.Context, c *admin.Client) string {
 	}
 	return ""
 }
+
+// whyMoved says why the application does not run under its name again; empty if nothing shows that.
+func (f *forecast) whyMoved(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if role, _ := pause.RoleIn(ctx, f.c.Cluster); role.Retired(f.c.Application) != nil {
+		return fmt.Sprintf("%s was cut over to %s", f.c.Application, role.Heir)
+	}
+	for _, s := range f.c.Resolved().Subs {
+		for _, d := range s.Stores {
+			if log, ok := f.changelogOf(d); ok && d.Source == "" && int32(len(log.Partitions)) < f.c.Topics.Tasks(s) {
+				return fmt.Sprintf("the inputs have more partitions than the state of %s", f.c.Application)
+			}
+		}
+	}
+	return ""
+}
+
+// meantFor returns the node that a value of engine.ReentryHeader names, unless the header is that
+// of another application, or from before a reset.
+func (f *forecast) meantFor(r *route, in input, header string) string {
+	_, node, ok := strings.Cut(header, " ")
+	if !ok {
+		return ""
+	}
+	for _, d := range in.sub.Stores {
+		if !d.Layout.IsByID {
+			continue
+		}
+		if log, ok := f.changelogOf(d); !ok {
+			r.warn(true, "may have been meant for %q alone: the brokers give no id for the changelog of %q", node, d.Name)
+		} else if engine.ReentryValue(log.ID, node) == header {
+			return node
+		}
+	}
+	return ""
+}
+
+// numbered matches the names that change when a node is declared before theirs.
+var numbered = regexp.MustCompile(`-\d{10}\b`)
 
 func listChangelogs(ctx context.Context, c *admin.Client) (kadm.TopicDetails, error) {
 	var names []string
@@ -72,16 +116,25 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 	}
 	r.scope = failed.Name
 	log, ok := f.changelogOf(seen)
-	why := f.noReentry()
+	why := f.moved() // its instances must not be started beside those of the new name
+	if why == "" {
+		why = f.noReentry()
+	}
 	if why == "" && (!ok || log.ID == kadm.TopicID{}) {
 		why = fmt.Sprintf("the brokers give no id for the changelog of %q", seen.Name)
 	}
 	if why != "" {
 		r.warn(false, "cannot enter at %q: %s", failed.Name, why)
+		r.isHeld = true
 		return nil
 	}
 	r.reentry = engine.ReentryValue(log.ID, failed.Name)
 	r.warn(false, "enters at %q", failed.Name)
+	isFork := func(n *graph.Node) bool { return len(f.near.After[n]) > 1 }
+	if numbered.MatchString(failed.Name) && slices.ContainsFunc(reached, isFork) {
+		r.warn(true, "may enter another branch: the name is generated, so check that the record has failed at %s",
+			failed.Place)
+	}
 	return way
 }
 

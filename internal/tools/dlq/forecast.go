@@ -27,11 +27,11 @@ type forecast struct {
 	// near stays within a task. far also goes through the topics that have a watermark.
 	near, far *graph.Flow
 	times     map[uint32]map[int32]int64 // stream times, by store and partition
-	routes    map[[4]string]*route       // by topic, node, reason and Letter.meantFor
-	lock      string                     // see cluster.LockOf
+	routes    map[routeKey]*route
+	lock      string // see cluster.LockOf
 	// These ask the brokers when a letter first needs them.
-	changelogs func() (kadm.TopicDetails, error)
-	noReentry  func() string
+	changelogs       func() (kadm.TopicDetails, error)
+	noReentry, moved func() string
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -44,9 +44,10 @@ type input struct {
 
 func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*forecast, error) {
 	f := &forecast{c: c, catalog: catalog, inputs: map[string]input{}, times: map[uint32]map[int32]int64{},
-		routes: map[[4]string]*route{}}
+		routes: map[routeKey]*route{}}
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
+	f.moved = sync.OnceValue(func() string { return f.whyMoved(ctx) })
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))
@@ -77,10 +78,18 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	return f, err
 }
 
-// route is what holds for all letters of one source, node and reason.
+type routeKey struct {
+	topic, node, reason, enteredAs string
+	// mayEnter is set if the deduplications that run now have seen the record when it failed. Else
+	// they may have seen it succeed, or never.
+	mayEnter bool
+}
+
+// route is what holds for all letters of one routeKey.
 type route struct {
 	warnings []string
 	isRisky  bool
+	isHeld   bool // a replay would be dropped for a cause that lies in the deployment, not in the letter
 	// The stores that drop late records: in the task, and downstream of repartition topics.
 	near, far []*state.Decl
 	// ends has the first node with an effect on each way, unless it takes the record for a duplicate.
@@ -132,52 +141,64 @@ func (f *forecast) loses(n *graph.Node, l *Letter) bool {
 	return tasks > l.partition || tasks > 0 && f.far.Sub[n] != in.sub
 }
 
-func (f *forecast) routeOf(l *Letter) *route {
-	key := [4]string{l.topic, l.Node, l.Reason, l.meantFor}
+func (f *forecast) routeOf(l *Letter, mayEnter bool) *route {
+	key := routeKey{l.topic, l.Node, l.Reason, l.enteredAs, mayEnter}
 	if f.routes[key] == nil {
-		f.routes[key] = f.newRoute(f.inputs[l.topic], l)
+		f.routes[key] = f.newRoute(f.inputs[l.topic], key)
 	}
 	return f.routes[key]
 }
 
-func (f *forecast) newRoute(in input, l *Letter) *route {
+func (f *forecast) newRoute(in input, key routeKey) *route {
 	r := new(route)
+	if in.isInternal && f.moved() != "" {
+		r.warn(false, "no instance would read it: %s", f.moved())
+		r.isJudged, r.isHeld = true, true
+		return r
+	}
 	if in.sub == nil {
 		r.warn(true, "may count twice: only the application's own binary can tell")
 		return r
 	}
-	name := l.Node
-	if meant := in.nodeNamed(l.meantFor); l.meantFor != "" &&
-		(meant == nil || slices.Contains(meant.Upstream(), in.nodeNamed(l.Node))) {
-		name = l.meantFor // the record has not come that far
+	name, meantFor := key.node, f.meantFor(r, in, key.enteredAs)
+	if meant := in.nodeNamed(meantFor); meantFor != "" &&
+		(meant == nil || slices.Contains(meant.Upstream(), in.nodeNamed(key.node))) {
+		name = meantFor // the record has not come that far
 	}
 	failed := in.nodeNamed(name)
 	if failed == nil {
 		r.warn(true, "this build has no node %q, so it is not known what took the record before", name)
 		return r
 	}
-	took := f.tookBefore(in.node, failed, l.Reason)
+	took := f.tookBefore(in.node, failed, key.reason)
 	dropsIt := func(n *graph.Node) bool { return f.near.StoreOf(n).Layout.IsByID && slices.Contains(took, n) }
 	nodes, first := f.near.Downstream(dropsIt, in.node), in.node
 	isCutOff := !slices.Contains(nodes, failed) && slices.Contains(f.near.Downstream(nil, in.node), failed)
-	if isCutOff {
-		if way := f.reenter(r, in, failed); way != nil {
+	var way []*graph.Node
+	if isCutOff && key.mayEnter {
+		if way = f.reenter(r, in, failed); way != nil {
 			way = slices.DeleteFunc(way, dropsIt)
-			nodes, first, isCutOff = append(way, f.near.Downstream(dropsIt, failed)...), failed, false
+			nodes, first, isCutOff = slices.Concat(way, f.near.Downstream(dropsIt, failed)), failed, false
 		}
 	}
-	f.follow(r, nodes, took, dropsIt)
+	// A deduplication from the failure on may know other parts of the record, but not the failed one.
+	rest := f.near.Downstream(nil, failed)
+	hasSeenIt := func(n *graph.Node) bool {
+		return dropsIt(n) && (!slices.Contains(rest, n) || n == failed && key.reason == "duplicate")
+	}
+	f.follow(r, nodes, took, dropsIt, hasSeenIt)
 	// What other branches do with the record does not repair the one that has failed.
-	if r.isJudged = true; isCutOff || dropsIt(failed) {
+	if r.isJudged = true; isCutOff || hasSeenIt(failed) {
 		return r
 	}
 	hasEffect := func(n *graph.Node) bool {
-		return n.WrittenStore != "" || n.IsProcessor || len(f.far.After[n]) == 0 ||
+		return n.WrittenStore != "" || n.IsProcessor || n.SetsTime || len(f.far.After[n]) == 0 ||
 			f.far.Output[n] != nil && !f.far.Output[n].Repartition
 	}
 	r.ends = slices.DeleteFunc(f.far.Downstream(hasEffect, first), func(n *graph.Node) bool {
-		return !hasEffect(n) || dropsIt(n)
+		return !hasEffect(n) || hasSeenIt(n)
 	})
+	r.ends = append(r.ends, slices.DeleteFunc(way, func(n *graph.Node) bool { return !n.SetsTime })...)
 	return r
 }
 
@@ -189,7 +210,7 @@ func (in input) nodeNamed(name string) *graph.Node {
 }
 
 // follow notes what happens at the nodes of a task that a replay reaches.
-func (f *forecast) follow(r *route, nodes, took []*graph.Node, dropsIt func(*graph.Node) bool) {
+func (f *forecast) follow(r *route, nodes, took []*graph.Node, dropsIt, hasSeenIt func(*graph.Node) bool) {
 	var sources []*graph.Node // behind the sinks that the record reaches
 	for _, n := range nodes {
 		d, topic := f.near.StoreOf(n), ""
@@ -197,9 +218,11 @@ func (f *forecast) follow(r *route, nodes, took []*graph.Node, dropsIt func(*gra
 			topic, sources = out.Name, append(sources, f.far.After[n]...)
 		}
 		switch {
-		case dropsIt(n):
+		case hasSeenIt(n):
 			r.warn(false, "dropped as a duplicate by %q", d.Name)
 			continue
+		case dropsIt(n):
+			r.warn(false, "%q may drop what it has seen before", d.Name)
 		case n.ReplacesRows:
 			if d.Layout.Form != state.ByVersion {
 				r.warn(true, "may replace a newer row of %q", cmp.Or(d.Name, n.Name))

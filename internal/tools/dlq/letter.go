@@ -65,7 +65,8 @@ type Letter struct {
 	at        position
 	topic     string // of Source
 	partition int32
-	meantFor  string // the node for which the record was replayed before it failed again
+	enteredAs string // the engine.ReentryHeader of a replayed record that has failed again
+	isHeld    bool   // see route
 	course    `json:"-"`
 }
 
@@ -92,7 +93,7 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	l := &Letter{ID: fmt.Sprintf("%s@%d", in, r.Offset), Time: text.Time(max(r.Timestamp, 0)),
 		Application: h["kolk.application"], Node: h["kolk.node"], Reason: h["kolk.reason"],
 		Error: h[sourceHeaders+"message"], ReplayOf: h[ReplayHeader], record: r, at: position{logOf(in), r.Offset}}
-	_, l.meantFor, _ = strings.Cut(h[engine.ReentryHeader], " ")
+	l.enteredAs = h[engine.ReentryHeader]
 	partition, err := strconv.ParseUint(h[sourceHeaders+"partition"], 10, 31)
 	offset, offsetErr := strconv.ParseUint(h[sourceHeaders+"offset"], 10, 63)
 	if topic := h[sourceHeaders+"topic"]; topic != "" && err == nil && offsetErr == nil {

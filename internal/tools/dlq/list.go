@@ -24,6 +24,8 @@ type Options struct {
 	Limit       int      // of Listing.Letters; 0 means none
 	// IsReplay makes a letter that is held back for two reasons need both states.
 	IsReplay bool
+	// IsDismissal leaves out the letters that only the deployment holds back, unless IDs has them.
+	IsDismissal bool
 	// ByKey says that the inputs have grown, and that the state of a key is where the declared
 	// partitioner puts it.
 	ByKey    bool
@@ -34,9 +36,10 @@ type Options struct {
 type Listing struct {
 	Letters  []Letter       `json:"letters"`
 	Selected int            `json:"selected"`
-	Sources  map[string]int `json:"sources"`  // of the selected letters, by topic
-	Warnings map[string]int `json:"warnings"` // of the selected letters
-	States   map[string]int `json:"states"`   // also of the letters that are left out for their state
+	Sources  map[string]int `json:"sources"`         // of the selected letters, by topic
+	Warnings map[string]int `json:"warnings"`        // of the selected letters
+	States   map[string]int `json:"states"`          // also of the letters that are left out for their state
+	Spared   int            `json:"spared,omitzero"` // see Options.IsDismissal
 
 	scanner *scanner
 }
@@ -60,6 +63,9 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 	missing := setOf(slices.Concat(o.IDs, o.Except))
 	s.passed = func(id string) { delete(missing, id) }
 	err = s.scan(ctx, entries, func(l *Letter) error {
+		if o.spares(l) {
+			out.Spared++
+		}
 		if out.States[l.State]++; !o.selects(l) {
 			return nil
 		}
@@ -80,7 +86,11 @@ func List(ctx context.Context, c *admin.Client, catalog *text.Catalog, o Options
 }
 
 func (o *Options) selects(l *Letter) bool {
-	return len(o.States) == 0 || slices.Contains(o.States, l.State)
+	return (len(o.States) == 0 || slices.Contains(o.States, l.State)) && !o.spares(l)
+}
+
+func (o *Options) spares(l *Letter) bool {
+	return o.IsDismissal && len(o.IDs) == 0 && l.isHeld && l.State == Dropped && slices.Contains(o.States, Dropped)
 }
 
 func setOf(ids []string) map[string]bool {
@@ -190,10 +200,12 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	if _, ok := g.settled[l.at]; ok {
 		return Replayed
 	}
-	r := s.routeOf(l)
-	l.scope, l.reentry = r.scope, r.reentry
-	id := g.identity(l.origin(), l.at, l.scope)
-	if _, ok := g.covering[id]; ok || seen[id] {
+	whole := g.identity(l.origin(), l.at, "")
+	r := s.routeOf(l, !whole.isBeforeReset && (l.Application != "" || in.isInternal))
+	l.scope, l.reentry, l.isHeld = r.scope, r.reentry, r.isHeld
+	id := whole
+	id.node = l.scope
+	if _, ok := g.covering[id]; ok || seen[id] || g.covering[whole].IsDismissed {
 		return Twin
 	}
 	isDropped := s.warn(l, r)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -15,9 +17,11 @@ import (
 // AtSavepoint returns the letters whose records a restore of a savepoint of app would lack, and the
 // input records that it would read together with their replayed copies. ends has the saved ends of
 // the dead letter topics, by hexadecimal id. isInput tells users' topics from repartition topics,
-// whose later records a restore does not have.
+// whose later records a restore does not have. unread returns the offsets of an input that the
+// application had yet to read.
 func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.Time, ends map[string][]int64,
-	isInput func(topic string) bool) (lacking, doubled []string, err error) {
+	isInput func(topic string) bool, unread func(topic string, partition int32) (from, end int64),
+) (lacking, doubled []string, err error) {
 	entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
 	now, nowErr := readLedger(ctx, c, entries, math.MaxInt64)
 	then, thenErr := readLedger(ctx, c, entries, created.UnixMilli())
@@ -25,6 +29,7 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 	if err := cmp.Or(err, nowErr, thenErr, rangesErr); err != nil {
 		return nil, nil, err
 	}
+	entered := make(map[string][]string) // the IDs of letters, by input
 	for _, in := range ranges {
 		saved := ends[fmt.Sprintf("%x", in.ID)]
 		if err := c.Read(ctx, in, func(r changelog.Record) error {
@@ -37,6 +42,8 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 			case cmp.Or(l.Application, app) != app || l.Source == "" || m.IsDismissed || r.Offset < then.resets[l.at.log]:
 			case isOld && !wasSettled && !isReadAgain:
 				lacking = append(lacking, l.ID)
+			case isOld && m.at == l.at && m.HasEntered && isInput(l.topic):
+				entered[l.topic] = append(entered[l.topic], l.ID)
 			case !isOld && m.at == l.at && isInput(l.topic):
 				doubled = append(doubled, l.Source)
 			}
@@ -45,5 +52,34 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 			return nil, nil, err
 		}
 	}
+	for _, topic := range slices.Sorted(maps.Keys(entered)) {
+		ids, err := unreadCopies(ctx, c, topic, setOf(entered[topic]), unread)
+		if err != nil {
+			return nil, nil, err
+		}
+		lacking = append(lacking, ids...)
+	}
 	return lacking, doubled, nil
+}
+
+// unreadCopies returns those of some letters whose copies were sent, but not processed yet.
+func unreadCopies(ctx context.Context, c *admin.Client, topic string, ids map[string]bool,
+	unread func(topic string, partition int32) (from, end int64)) (found []string, err error) {
+	ranges, err := c.Ranges(ctx, cluster.Stable, topic)
+	for i := 0; i < len(ranges) && err == nil; i++ {
+		in := ranges[i]
+		from, end := unread(topic, in.Partition)
+		if in.From, in.End = max(in.From, from), min(in.End, end); in.From >= in.End {
+			continue
+		}
+		err = c.Read(ctx, in, func(r changelog.Record) error {
+			for _, h := range r.Headers {
+				if h.Key == ReplayHeader && ids[string(h.Value)] {
+					found = append(found, string(h.Value))
+				}
+			}
+			return nil
+		})
+	}
+	return found, err
 }

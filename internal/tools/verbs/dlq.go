@@ -27,7 +27,7 @@ func dlqCommand(e *Env) *cobra.Command {
 	replay.Flags().BoolVar(&o.ByKey, "by-key", false, "the input has grown: use the partition of the declared partitioner")
 	e.selectsLetters(replay, o, dlq.Replayable, []string{dlq.Waiting}, e.replayLetters)
 	dismiss := &cobra.Command{Use: "dismiss [ID...]", Short: "Note that dead letters are never to be replayed"}
-	o = new(dlq.Options)
+	o = &dlq.Options{IsDismissal: true}
 	e.selectsLetters(dismiss, o, dlq.Dismissible, nil, e.dismissLetters)
 	dismiss.PreRunE = func(_ *cobra.Command, ids []string) error {
 		if len(o.States) == 0 && len(ids) == 0 {
@@ -145,6 +145,8 @@ func (e *Env) replayLetters(ctx context.Context, x *dlq.Listing) error {
 				e.Out.Say("  These groups read them again too: %q", groups)
 			} else if groups != nil {
 				e.Out.Say("  Any other consumer of the topic reads them again too.")
+			} else {
+				e.Out.Say("  An application that was restored under another name does not read this topic.")
 			}
 		}
 		for _, warning := range slices.Sorted(maps.Keys(x.Warnings)) {
@@ -170,6 +172,10 @@ func (e *Env) dismissLetters(ctx context.Context, x *dlq.Listing) error {
 	show := func() {
 		e.showLetters(x)
 		e.showLetterCounts(x)
+		if x.Spared > 0 {
+			e.Out.Say("%d are left out, because only the state of the deployment holds them back; to dismiss them, give "+
+				"their IDs.", x.Spared)
+		}
 		e.Out.Say("Dismiss %d, for good. They stay in their topic until its retention ends.", x.Selected)
 	}
 	return e.Apply(&p, show, func() (err error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -197,5 +198,174 @@ func TestDLQReplayAfterGrowthFindsTheState(t *testing.T) {
 		if !slices.ContainsFunc(w.Read("in"), func(r *kgo.Record) bool { return string(r.Key) == key && r.Partition == 3 }) {
 			t.Error("the letter is not in the partition of its key")
 		}
+	})
+}
+
+// checkedBehindDeduplicate sends each value once to "out".
+func checkedBehindDeduplicate(broken *atomic.Value) func() *topology.Builder {
+	return ofStream(func(_ *topology.Builder, s textStream) {
+		once(s).Filter(failsIn(broken, "check"), topology.Named("check")).To(tallyTopic("out"))
+	})
+}
+
+func once(s textStream) textStream {
+	return s.Deduplicate("seen", time.Hour, func(_, v string) string { return v })
+}
+
+// withLetter runs an application until the value "bad" has failed in "check", and mends that.
+func withLetter(t *testing.T, value string, declare func(*atomic.Value) func() *topology.Builder,
+	body func(*apptest.World, binary)) {
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check eta")
+		b := dlqBinary(w, "shop", declare(&broken))
+		w.Send("in", "k="+value)
+		dlqRun(w, b)
+		broken.Store("")
+		body(w, b)
+	})
+}
+
+func outHas(w *apptest.World, want string) {
+	w.T.Helper()
+	w.Wait(10 * time.Second)
+	var got []string
+	for _, r := range w.Read("out") {
+		got = append(got, string(r.Value))
+	}
+	if strings.Join(got, " ") != want {
+		w.T.Errorf("results %q, want %q", got, want)
+	}
+}
+
+func TestDLQLetsNoLetterEnterWhoseRecordMayHavePassedSince(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", checkedBehindDeduplicate, func(w *apptest.World, b binary) {
+		b.ok("reset", "--execute")
+		unnamed := dlqLetter("", 0, "bad", "__streams.errors.partition", "0", "kolk.node", "check")
+		unnamed.Timestamp = w.Read("in")[0].Timestamp
+		produce(w, []*kgo.Record{unnamed})
+		b.whileRunning(func() {
+			outHas(w, "bad")
+			for _, state := range []string{"before-reset", "unnamed"} {
+				b.ok("dlq", "replay", "--execute", "--state", state).says("sent: 1.")
+				outHas(w, "bad")
+			}
+		})
+	})
+}
+
+func TestDLQRepairsAPartThatDeduplicateHasNotSeen(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "a bad c", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			once(s.FlatMapValues(strings.FieldsSeq).Filter(failsIn(broken, "check"))).To(tallyTopic("out"))
+		})
+	}, func(w *apptest.World, b binary) {
+		dlqHas(b, `waiting; "seen" may drop what it has seen before`)
+		b.ok("dlq", "replay", "--execute").says("sent: 1.")
+		b.whileRunning(func() { outHas(w, "a c bad") })
+	})
+}
+
+func TestDLQDoubtsAGeneratedNameBehindAFork(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			s = once(s)
+			s.Filter(failsIn(broken, "other")).To(tallyTopic("out"))
+			s.Filter(failsIn(broken, "check")).To(tallyTopic("out"))
+		})
+	}, func(w *apptest.World, b binary) {
+		b.whileRunning(func() {
+			b.ok("dlq", "replay", "--execute").says("sent: 0.", "1 risky")
+			b.ok("dlq", "replay", "--execute", "--state", "risky").says("sent: 1.", "dlqrepair_test.go:")
+			outHas(w, "bad bad")
+		})
+	})
+}
+
+func TestDLQHoldsWhatAMovedApplicationCannotTake(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			once(s).Filter(failsIn(broken, "check"), topology.Named("check"))
+			s.GroupBy(func(_, v string) string { return v }).
+				Reduce("last", store.FiniteKeys(9), func(_, v string) string { return v }).
+				Filter(failsIn(broken, "eta")).To(tallyTopic("out"))
+		})
+	}, func(w *apptest.World, b binary) {
+		savepointGrow(w, 2, "in")
+		const cause = "the inputs have more partitions than the state of shop"
+		b.ok("dlq", "list").says("2 dropped", `cannot enter at "check": `+cause, "no instance would read it: "+cause)
+		b.ok("dlq", "replay", "--execute").says("sent: 0.")
+	})
+}
+
+func TestDLQDismissesAHeldLetterOnlyByItsID(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", checkedBehindDeduplicate, func(_ *apptest.World, b binary) {
+		b.ok("dlq", "dismiss", "--state", "dropped", "--execute").says("dismissed: 0.", "1 are left out")
+		b.ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
+	})
+}
+
+func TestDLQDismissalWithoutATopologyCoversAllBranches(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", branchedBehindDeduplicate, func(w *apptest.World, b binary) {
+		dlqBinary(w, "shop", nil).ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
+		dlqHas(b, "dismissed", "twin")
+	})
+}
+
+func TestRestoreNamesALetterWhoseCopyWasNotProcessedYet(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", checkedBehindDeduplicate, func(w *apptest.World, b binary) {
+		b.whileRunning(func() {
+			b.ok("pause", "--execute")
+			b.ok("dlq", "replay", "--execute").says("sent: 1.")
+			w.Wait(time.Second)
+			b.ok("savepoint", "restore", b.savepoint(), "--application=copy").says("lacks the records of 1 dead letters")
+			b.ok("resume", "--execute")
+			outHas(w, "bad")
+			o := b.ok("savepoint", "restore", b.savepoint(), "--application=copy")
+			if strings.Contains(o.stdout+o.stderr, "dead letters") {
+				t.Errorf("after the copy was processed: %s", o.stdout)
+			}
+		})
+	})
+}
+
+func TestDLQIgnoresTheNodeThatAnotherApplicationHasMeant(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "good", checkedBehindDeduplicate, func(w *apptest.World, b binary) {
+		letter := dlqLetter("shop", 7, "good", "__streams.errors.partition", "0", "kolk.node", "in-source",
+			"kolk.replay.node", strings.Repeat("ab", 16)+" check")
+		letter.Timestamp = w.Read("in")[0].Timestamp
+		produce(w, []*kgo.Record{letter})
+		b.whileRunning(func() {
+			dlqHas(b, "waiting")
+			b.ok("dlq", "replay", "--execute").says("sent: 1.")
+			outHas(w, "good")
+		})
+	})
+}
+
+func TestDLQIsNotSureOfLatenessBeforeAChangeOfTime(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		broken.Store("check")
+		b := dlqBinary(w, "shop", ofStream(func(_ *topology.Builder, s textStream) {
+			type record = processor.FixedKeyRecord[string, string]
+			s.Filter(failsIn(&broken, "check")).MapRecordValues(func(r record) record { r.Time = time.Now(); return r }).
+				GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("hours")
+		}))
+		w.SendN(2, func(i int) *kgo.Record {
+			return &kgo.Record{Topic: "in", Key: []byte("k"), Value: []byte([]string{"bad", "good"}[i]),
+				Timestamp: time.Now().Add(-5 * time.Hour)}
+		})
+		dlqRun(w, b)
+		b.ok("dlq", "replay", "--execute").says("sent: 1.")
 	})
 }

@@ -135,7 +135,13 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 		return
 	}
 	isInput := func(topic string) bool { return s.Topic(topic) != nil && s.Topic(topic).Role == savepoint.Input }
-	lacking, doubled, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput)
+	unread := func(topic string, partition int32) (from, end int64) {
+		if t := s.Topic(topic); partition < t.Count() {
+			return t.Partitions[partition].Next, t.Partitions[partition].End
+		}
+		return 0, 0
+	}
+	lacking, doubled, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput, unread)
 	if err != nil {
 		p.Note("The dead letters are not checked: %v.", err)
 	}
