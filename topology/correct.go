@@ -24,7 +24,7 @@ func (b *Builder) storedTables(s *graph.Sub) map[string]*tableInfo {
 		if t.stored() && slices.Contains(s.Nodes, t.node.run) {
 			name := t.rows.decl.Name
 			all[name] = t
-			s.Tables[name] = graph.Table{Node: t.node.run, SendsOld: t.sendsOld,
+			s.Tables[name] = graph.Table{Node: t.node.run, SendsOld: t.sendsOld, Subtracts: t.subtracts,
 				IsDerived: t.parent != nil || t.sides != nil || t.boundedBy != nil || t.regroups}
 		}
 	}

@@ -54,7 +54,7 @@ func extreme[K comparable, V any, S cmp.Ordered](
 	in = addSecond(in, g.key, x, o)
 	tracked.belongsTo(x.node)
 	t := tableBehind(x, opExtreme, g.key, inherit[V, S](g.value, nil), rows, score != nil)
-	t.info.regroups = true
+	t.info.regroups, t.info.subtracts = true, tracked == nil
 	in.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		e := operator.Extreme[K, V, S]{Store: x.decl.Name, Key: keysOf(w, g.key, x), Score: score, IsMax: isMax,
 			Tracker: tracked.open(w), Results: t.open(w), Next: t.at.receive(w)}

@@ -119,7 +119,7 @@ func aggregateTable[K comparable, V, A any](
 	}
 	rows.setOwner(out.node, g.key, value)
 	t := storedTable(out, g.key, value, rows)
-	t.info.regroups = true
+	t.info.regroups, t.info.subtracts = true, x == nil
 	in.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		table, next := t.open(w), out.receive(w)
 		if table == nil {

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 
@@ -20,6 +21,9 @@ type Erasure struct {
 	Tail int
 	// Like is set if the keys have the bytes that they have in another store.
 	Like *Decl
+	// IsSwept is set if an erase takes only the headers of a key. The operator then deletes the other
+	// rows, some at once and the rest with later records, so that any number of them can go.
+	IsSwept bool
 }
 
 // Scan visits the rows with from <= name < to in order, until visit returns false. A nil bound is
@@ -38,7 +42,12 @@ type Eraser interface {
 type Selection struct {
 	Key   []byte // encoded, without the Tail of Erasure
 	Start int64  // of the only window or session; -1 selects all
+	// Done ends the search with ErrUnfinished when it is closed. It may be nil.
+	Done <-chan struct{}
 }
+
+// ErrUnfinished means that a search for the rows of a key was ended.
+var ErrUnfinished = errors.New("the search for the key was not finished")
 
 // RowsOf visits the selected rows of an open store, or the versions in a versioned one. Nobody else
 // may use the store meanwhile. streamTime is that of the last commit.
@@ -69,12 +78,27 @@ func (d *Decl) RowsOf(live Live, s Selection, streamTime int64, visit func(Found
 		}
 		return goesOn
 	}
-	for _, scan := range store.Scans() {
+	for _, whole := range store.Scans() {
+		scan := func(from, to []byte, visit func(Found) bool) {
+			whole(from, to, func(f Found) bool {
+				select {
+				case <-s.Done:
+					err = ErrUnfinished
+					return false
+				default:
+					return visit(f)
+				}
+			})
+		}
 		switch prefix := element.Prefix(nil, s.Key); {
 		case d.Layout.Margins != nil: // the rows are in the order of times
 			scan(nil, nil, filter)
 		case d.Elements != nil:
 			header := element.Header(nil, s.Key)
+			if d.Layout.Erasure.IsSwept {
+				scan(header, element.After(header), filter)
+				continue
+			}
 			scan(prefix, element.After(prefix), filter)
 			scan(header, element.After(header), filter)
 			if x, ok := live.(interface{ ErasesIndex() bool }); !ok || !x.ErasesIndex() {
@@ -86,7 +110,7 @@ func (d *Decl) RowsOf(live Live, s Selection, streamTime int64, visit func(Found
 			scan(s.Key, element.After(s.Key), filter)
 		}
 	}
-	return nil
+	return err
 }
 
 // scanIndex visits the index rows of the elements with a prefix. It jumps over long runs of other

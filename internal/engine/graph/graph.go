@@ -263,6 +263,9 @@ type Table struct {
 	SendsOld bool
 	// IsDerived is set if the rows are computed from those of other tables.
 	IsDerived bool
+	// Subtracts is set if the old value of a row upstream is taken out of its group, and no store says
+	// whether the group has that row.
+	Subtracts bool
 }
 
 // GlobalTable is a table with all its rows in every process. It belongs to no task.

@@ -41,9 +41,10 @@ type Request struct {
 	Execute     bool
 
 	// Release 598abfd refuses a request with one of these members. It erases from one store alone.
-	IsPart   bool `json:",omitzero"` // of an Erasure
-	WasEmpty bool `json:",omitzero"` // the plan has found nothing in the partition
-	IsOnly   bool `json:",omitzero"` // the other stores of a processor stay
+	IsPart    bool `json:",omitzero"` // of an Erasure
+	WasEmpty  bool `json:",omitzero"` // the plan has found nothing in the partition
+	IsWide    bool `json:",omitzero"` // the other stores of a processor lose the key too
+	HasNoRows bool `json:",omitzero"` // the user says that no row upstream is in the group any more
 }
 
 // Plan is the response to a Request.
@@ -72,6 +73,9 @@ var ErrUnsupported = errors.New("takes no corrections; run it with this release 
 // ErrUnconfirmed means that an attempt had no clear result, and no later one succeeded.
 var ErrUnconfirmed = errors.New("the owner has not confirmed")
 
+// ErrRebalance means that the instances cannot be found at the moment. Send waits that out.
+var ErrRebalance = errors.New("the brokers hide the instances' URLs during a rebalance")
+
 // Send sends a request to the owner of its key, which any instance names. It tries again while
 // tasks move or commits fail, until ctx ends.
 func Send(ctx context.Context, c *serve.Client, instances func() ([]string, error), r Request) (Plan, error) {
@@ -79,11 +83,15 @@ func Send(ctx context.Context, c *serve.Client, instances func() ([]string, erro
 	if err != nil {
 		return Plan{}, err
 	}
-	var temporary error
+	var temporary, hidden error
 	for {
 		urls, err := instances()
-		if err != nil && temporary == nil {
+		if errors.Is(err, ErrRebalance) {
+			hidden = err
+		} else if err != nil && temporary == nil && (hidden == nil || ctx.Err() == nil) {
 			return Plan{}, err
+		} else if err == nil {
+			hidden = nil
 		}
 		unsupported := 0
 		for _, url := range urls {
@@ -109,6 +117,9 @@ func Send(ctx context.Context, c *serve.Client, instances func() ([]string, erro
 			}
 		}
 		if !retry.Sleep(ctx, 500*time.Millisecond) {
+			if temporary == nil && hidden != nil { // no instance was asked
+				return Plan{}, hidden
+			}
 			return Plan{}, fmt.Errorf("%w: %w", ErrUnconfirmed, cmp.Or(temporary, context.Cause(ctx)))
 		}
 	}

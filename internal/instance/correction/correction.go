@@ -210,7 +210,7 @@ func (x *correction) look(ask func(*state.Question, visitor) error) (found []sta
 		}
 		return true
 	})
-	return found, cmp.Or(err, n.check())
+	return found, cmp.Or(err, n.check(x.main))
 }
 
 // entry returns the entry to set. now is the time of a new one.

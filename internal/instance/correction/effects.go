@@ -58,15 +58,20 @@ func (x *correction) describe() {
 	var streamFed []string
 	p.Downstream, streamFed = x.downstream(flow, flow.Downstream(nil, tables...))
 	for _, other := range x.beside {
-		warn(x.Op == Erase, fmt.Sprintf("the processor's store %q is left out, and was not looked at", other.Name))
+		warn(x.Op == Erase, fmt.Sprintf("the processor's store %q is left out, and was not looked at; --all-stores takes "+
+			"the key from each store with keys of this type", other.Name))
 		warn(x.Op == Set && !x.isProcessor && !other.MayLag && other.Layout.IsInternal,
 			fmt.Sprintf("store %q of the same operator stays as it is", other.Name))
 	}
 	warn(d.Layout.IsByID, "this store has ids in place of keys, so the argument counts as an id; a record with this id "+
 		"passes again")
 	warn(d.Layout.IsInternal && !d.Layout.IsByID, "what waits in this store is not sent, except for deletes")
-	warn(x.Op == Erase && table.IsDerived, "erase or delete the rows upstream first: an aggregate that begins again "+
-		"may take out a row that it never had")
+	warn(table.Subtracts && x.Op == Erase, "the table upstream was not looked at: if it still has a row of the group, "+
+		"the next aggregate will be wrong")
+	for _, t := range x.targets {
+		warn(t.Decl.Layout.Erasure.IsSwept, fmt.Sprintf("store %q also has a mark of each row; of a large group, "+
+			"most are deleted as later records come", t.Decl.Name))
+	}
 	warn(x.isProcessor, "a processor writes this store: it is not told of the correction, and nothing is sent downstream")
 	warn(table.IsDerived, "these rows are computed from another table, whose next update replaces the correction or "+
 		"builds on it; if that table is wrong too, correct only that one")

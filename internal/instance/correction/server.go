@@ -97,14 +97,17 @@ func (x *correction) run(ctx context.Context) error {
 		x.main.found, err = x.look(func(q *state.Question, visit visitor) error {
 			return task.Ask(ctx, x.main.slot, q, visit)
 		})
+		if err == nil && x.decider() != nil {
+			err = task.Look(ctx, func() error { return x.mayBeSet(task) })
+		}
 	case x.Execute && x.WasEmpty: // the commit shows whether it still is; then the journal is not needed
 		err = task.Correct(ctx, func(map[string]int64) (worker.Correction, error) {
-			return worker.Correction{}, x.gather(task)
+			return worker.Correction{}, x.gather(ctx, task)
 		})
 	case x.Execute:
 		err = task.Look(ctx, func() error { return nil })
 	default:
-		err = task.Look(ctx, func() error { return x.gather(task) })
+		err = task.Look(ctx, func() error { return x.gather(ctx, task) })
 	}
 	if err != nil {
 		return err
@@ -145,7 +148,7 @@ func (x *correction) write(ctx context.Context, task *worker.Task) error {
 		}
 	}
 	err = task.Correct(ctx, func(offsets map[string]int64) (c worker.Correction, err error) {
-		if err = x.gather(task); err != nil || !x.mayWrite(earlier, offsets) {
+		if err = x.gather(ctx, task); err != nil || !x.mayWrite(earlier, offsets) {
 			return c, err
 		}
 		if c, err = x.change(task); err == nil {
@@ -178,7 +181,7 @@ func (x *correction) change(task *worker.Task) (c worker.Correction, err error) 
 	}
 	c.Entries = func(slot int) ([]state.Found, error) {
 		if _, isTable := x.sub.Tables[targets[slot].Decl.Name]; isTable && slot != c.Slots[0] {
-			return x.rows(task, targets[slot], new(size)) // it may have followed the store before
+			return x.rows(context.Background(), task, targets[slot], new(size)) // it may have followed the store before
 		}
 		return targets[slot].found, nil
 	}

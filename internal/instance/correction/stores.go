@@ -5,9 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json/v2"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -55,8 +58,10 @@ func (x *correction) together(store string) (names []string, isProcessor bool) {
 // choose finds the stores that the request changes, and refuses it if that cannot be right.
 func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
 	names, isProcessor := x.together(x.Store)
-	if x.isProcessor = isProcessor; x.IsOnly && !isProcessor {
-		return invalid{fmt.Errorf("store %q is not that of a processor; leave --only out", x.Store)}
+	if x.isProcessor = isProcessor; x.IsWide && !isProcessor {
+		return invalid{fmt.Errorf("store %q is not that of a processor; leave --all-stores out", x.Store)}
+	} else if x.IsWide && !x.Window.IsZero() {
+		return invalid{errors.New("--window is about one store; leave --all-stores out")}
 	}
 	for _, name := range names {
 		s, err := catalog.Store(name)
@@ -70,7 +75,7 @@ func (x *correction) choose(ctx context.Context, catalog *text.Catalog) error {
 		case x.Op == Set:
 			x.beside = append(x.beside, d)
 			continue
-		case isProcessor && (x.IsOnly || t.keys.Type() != x.main.keys.Type() || !x.Window.IsZero()):
+		case isProcessor && (!x.IsWide || t.keys.Type() != x.main.keys.Type()):
 			x.beside = append(x.beside, d)
 			continue
 		}
@@ -107,8 +112,7 @@ func (x *correction) targetOf(ctx context.Context, s *text.Store) *target {
 // refusal returns why the stores cannot be corrected as requested, or nil.
 func (x *correction) refusal() error {
 	d := x.main.Decl
-	table, isTable := x.sub.Tables[d.Name]
-	decides := slices.IndexFunc(x.beside, func(d *state.Decl) bool { return d.Layout.Decides })
+	_, isTable := x.sub.Tables[d.Name]
 	switch isOwn := d.Layout.IsInternal || d.Derived || d.Read == nil; {
 	case x.Op == Erase && d.Derived && isTable && len(x.targets) == 1:
 		return fmt.Errorf("store %q follows the table upstream; erase the key there", d.Name)
@@ -124,13 +128,78 @@ func (x *correction) refusal() error {
 	case d.IsIndexed:
 		return fmt.Errorf("only its operator can set store %q, because an index has the order of its slots; "+
 			"`state erase` deletes all of a key", d.Name)
-	case decides >= 0 && table.Node != nil && table.Node.Keys != graph.ListKeys:
-		return fmt.Errorf("only its operator can set store %q, because its values follow from store %q; "+
-			"`state erase` deletes a key from both", d.Name, x.beside[decides].Name)
+	case x.decider() != nil && (d.IsLost == nil || x.Window.IsZero()): // else see mayBeSet
+		return x.followsDecider()
 	case d.Elements != nil:
 		return fmt.Errorf("only its processor can set the elements of store %q; `state erase` deletes all of a key", d.Name)
 	}
 	return nil
+}
+
+// decider returns the second store from which the values of the main one follow, or nil.
+func (x *correction) decider() *state.Decl {
+	table := x.sub.Tables[x.main.Decl.Name]
+	i := slices.IndexFunc(x.beside, func(d *state.Decl) bool { return d.Layout.Decides })
+	if i < 0 || table.Node == nil || table.Node.Keys == graph.ListKeys {
+		return nil
+	}
+	return x.beside[i]
+}
+
+func (x *correction) followsDecider() error {
+	return fmt.Errorf("only its operator can set store %q, because its values follow from store %q while they can "+
+		"change; `state erase` deletes a key from both", x.main.Decl.Name, x.decider().Name)
+}
+
+// mayBeSet refuses a value that follows from a second store, unless its window has closed. Only the
+// task's goroutine may call it.
+func (x *correction) mayBeSet(task *worker.Task) error {
+	if x.decider() == nil {
+		return nil
+	}
+	// A record at the start of a window is in no later one, so it is lost once that window has closed.
+	clocks, err := task.StoreClocks(nil)
+	if d := x.main.Decl; err == nil && !d.IsLost(x.Window.UnixMilli(), clocks[d.Name].Now) {
+		return x.followsDecider()
+	}
+	return err
+}
+
+// mayBeErased refuses a group that may still have rows upstream. The next change of such a row
+// would be taken out of a new aggregate that never had it.
+func (x *correction) mayBeErased() error {
+	d := x.main.Decl
+	if !x.sub.Tables[d.Name].Subtracts || x.HasNoRows || len(x.main.found) == 0 {
+		return nil
+	}
+	// A minimum or a maximum is deleted with its last row. Other aggregates go back to zero.
+	v, err := x.main.Value.Decode(x.main.found[0].Value)
+	if err == nil && len(x.targets) == 1 && isBlank(reflect.ValueOf(v)) {
+		return nil
+	}
+	return fmt.Errorf("the group is not empty in store %q, and a later change of one of its rows would be taken out of "+
+		"an aggregate that never had it; delete or erase the rows upstream first, and let that be processed. "+
+		"If the table upstream has no row of the group, add --rows-gone", d.Name)
+}
+
+// isBlank is IsZero, except that it looks behind pointers, and takes empty maps and slices for nil.
+func isBlank(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Invalid:
+		return true
+	case reflect.Pointer, reflect.Interface:
+		return isBlank(v.Elem())
+	case reflect.Map, reflect.Slice:
+		return v.Len() == 0
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if !isBlank(v.Field(i)) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.IsZero()
 }
 
 // hasTail reports whether the user has typed a key with its slot or window, as for `state get`.
@@ -149,9 +218,12 @@ func (x *correction) hasTail() bool {
 	return false
 }
 
+// longestSearch is how long the tasks of a worker stand still for one. A client waits a bit longer.
+const longestSearch = 25 * time.Second
+
 // rows returns the rows that an erase takes from a store. Only the task's goroutine may call it.
-func (x *correction) rows(task *worker.Task, t *target, n *size) (found []state.Found, err error) {
-	s := state.Selection{Key: t.key, Start: -1}
+func (x *correction) rows(ctx context.Context, task *worker.Task, t *target, n *size) (found []state.Found, err error) {
+	s := state.Selection{Key: t.key, Start: -1, Done: ctx.Done()}
 	if !x.Window.IsZero() && t.IsWindowed() {
 		s.Start = x.Window.UnixMilli()
 	}
@@ -167,24 +239,30 @@ func (x *correction) rows(task *worker.Task, t *target, n *size) (found []state.
 	if refusal != nil {
 		return nil, fmt.Errorf("the key cannot be erased from store %q: %w", t.Decl.Name, refusal)
 	}
-	return found, cmp.Or(err, n.check())
+	if errors.Is(err, state.ErrUnfinished) {
+		return nil, fmt.Errorf("store %q is too large to be searched within %v, while its task stands still; "+
+			"try again when it has fewer rows: %w", t.Decl.Name, longestSearch, err)
+	}
+	return found, cmp.Or(err, n.check(x.main))
 }
 
 // gather finds what the request is about in a task. Only the task's goroutine may call it.
-func (x *correction) gather(task *worker.Task) (err error) {
+func (x *correction) gather(ctx context.Context, task *worker.Task) (err error) {
 	if x.Op == Set {
 		x.main.found, err = x.look(func(q *state.Question, visit visitor) error {
 			return state.Ask(task.Stores()[x.main.slot], q, task.CommittedTime(), visit)
 		})
-		return err
+		return cmp.Or(err, x.mayBeSet(task))
 	}
+	ctx, cancel := context.WithTimeout(ctx, longestSearch)
+	defer cancel()
 	var n size
 	for _, t := range x.targets {
-		if t.found, err = x.rows(task, t, &n); err != nil {
+		if t.found, err = x.rows(ctx, task, t, &n); err != nil {
 			return err
 		}
 	}
-	return nil
+	return x.mayBeErased()
 }
 
 // total returns the number of rows that were found.
@@ -203,13 +281,21 @@ type size struct{ entries, bytes int }
 // add counts an entry, and reports whether all still fit.
 func (s *size) add(f state.Found) bool {
 	s.entries, s.bytes = s.entries+1, s.bytes+len(f.Key)+len(f.Value)
-	return s.check() == nil
+	return s.fits()
 }
 
-func (s *size) check() error {
-	if s.entries <= mostEntries && s.bytes <= mostBytes {
+func (s *size) fits() bool { return s.entries <= mostEntries && s.bytes <= mostBytes }
+
+func (s *size) check(main *target) error {
+	if s.fits() {
 		return nil
 	}
-	return fmt.Errorf("the key has more than %d entries or %d MiB, too much for one transaction; "+
-		"let them expire, or erase single windows with --window", mostEntries, mostBytes>>20)
+	remedy := "no verb can erase it while it is that large"
+	if d := main.Decl; main.IsWindowed() && !d.Layout.IsByID && !d.Layout.IsInternal {
+		remedy = "let them expire, or erase single windows with --window"
+	} else if d.TTL > 0 || d.Retention > 0 {
+		remedy = "let them expire"
+	}
+	return fmt.Errorf("the key has more than %d entries or %d MiB, too much for one transaction; %s",
+		mostEntries, mostBytes>>20, remedy)
 }

@@ -33,11 +33,17 @@ func (t *Task) Correct(ctx context.Context, decide func(offsets map[string]int64
 	return err
 }
 
-// Look calls f between two records. f may read the task, with what is not committed yet.
+// Look calls f between two records. f may read the task, with what is not committed yet. It may
+// take long, so the worker commits before if it can.
 func (t *Task) Look(ctx context.Context, f func() error) error {
 	err := state.ErrMoved
 	t.worker.do(context.WithoutCancel(ctx), func() {
-		if err = ErrTryAgain; ctx.Err() == nil && slices.Contains(t.worker.tasks, t) && !t.Failed() {
+		w := t.worker
+		isReady := func() bool { return ctx.Err() == nil && slices.Contains(w.tasks, t) && !t.Failed() }
+		if isReady() && w.state == processing && !w.isResting() && !t.Unfinished() {
+			w.commit()
+		}
+		if err = ErrTryAgain; isReady() {
 			err = f()
 		}
 	})

@@ -116,10 +116,10 @@ func TestCollectionsAreReadErasedAndTakenOver(t *testing.T) {
 
 		r.correct(verbs.Negative, "set", "list", "7", "x").says("only its processor")
 		for _, name := range []string{"map", "list"} {
-			r.correct(0, "erase", name, "7", "--only").says("Committed")
+			r.correct(0, "erase", name, "7").says("Committed")
 			r.exits(verbs.Negative, "state", "get", name, "7")
 		}
-		r.correct(0, "erase", "timers", "8", "--only").says("Committed")
+		r.correct(0, "erase", "timers", "8").says("Committed")
 
 		if h := b.App.Health(); len(h.Standbys) == 0 {
 			t.Fatalf("no standby: %+v", h)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/instance/correction"
 )
 
 // instanceURL is the value of the flag --instance.
@@ -44,7 +45,7 @@ func (at *instanceURL) urls(ctx context.Context, e *Env) (all []string, err erro
 		case len(g.Members) == 0:
 			return fmt.Errorf("no instance of %s runs; see %s", c.Application, e.Command("status"))
 		case g.State != "Stable":
-			return errors.New("the brokers hide the instances' URLs during a rebalance; try again, or give --instance URL")
+			return fmt.Errorf("%w; try again, or give --instance URL", correction.ErrRebalance)
 		}
 		return errors.New("no instance has a URL; start them with --listen and --url, or give --instance URL")
 	})

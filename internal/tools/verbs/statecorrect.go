@@ -35,7 +35,8 @@ func stateCorrectCommand(e *Env, op string) *cobra.Command {
 	f.StringVar(&r.Expect, "expect", "", "write only if the key has the `digest` that the plan printed; or \"any\"")
 	f.StringVar(&r.Reason, "reason", "", "`text` for the journal and the log")
 	if op == correction.Erase {
-		f.BoolVar(&r.IsOnly, "only", false, "leave the other stores of a processor as they are")
+		f.BoolVar(&r.IsWide, "all-stores", false, "also erase in the processor's other stores with keys of this type")
+		f.BoolVar(&r.HasNoRows, "rows-gone", false, "the grouped table upstream has no row of this group any more")
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		config, _, err := e.Settings()
@@ -110,8 +111,10 @@ func (e *Env) correct(cmd *cobra.Command, args []string,
 				words = append(words, "--"+name, f.Value.String())
 			}
 		}
-		if only, _ := cmd.Flags().GetBool("only"); only {
-			words = append(words, "--only")
+		for _, name := range []string{"all-stores", "rows-gone"} {
+			if isSet, _ := cmd.Flags().GetBool(name); isSet {
+				words = append(words, "--"+name)
+			}
 		}
 		return "\n    " + e.Command(append(append(words, "--"), args...)...)
 	}

@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -180,7 +182,11 @@ func TestEraseLeavesAKeyInNoStoreOfItsOperator(t *testing.T) {
 						t.Fatalf("store %s never had the key", s)
 					}
 				}
-				r.correct(0, "erase", stores[0], "gone").says("Committed")
+				erase := []string{"erase", stores[0], "gone"}
+				if flag, ok := map[string]string{"list": "--all-stores", "min": "--rows-gone"}[stores[0]]; ok {
+					erase = append(erase, flag)
+				}
+				r.correct(0, erase...).says("Committed")
 				r.correct(0, "erase", stores[0], "gone").says("Nothing is left")
 				for _, s := range stores {
 					if all, n := rowsWith(w, s, "gone"), rowsWith(w, s, "gone2"); all != n || n != neighbours[s] {
@@ -268,7 +274,7 @@ func TestEraseRefusesWhatItCannotTake(t *testing.T) {
 			r.correct(verbs.Negative, strings.Fields(command)...).says(why)
 		}
 		r.correct(verbs.Usage, "erase", "top", `{"Key":"gone","Index":0}`).says("the key alone")
-		r.correct(verbs.Usage, "erase", "pages", "gone", "--only").says("leave --only out")
+		r.correct(verbs.Usage, "erase", "pages", "gone", "--all-stores").says("leave --all-stores out")
 		if j := r.journal(); len(j) > 0 {
 			t.Errorf("a refused command has written: %+v", j)
 		}
@@ -329,6 +335,120 @@ func TestCorrectionsFindKeysOfAnotherPartitioner(t *testing.T) {
 		r.tamper = nil
 		if r.correct(0, "erase", "letters", "twice").says("task 0_3", "Committed"); rowsWith(w, "letters", "twice") > 0 {
 			t.Error("the key is still there")
+		}
+	})
+}
+
+func TestEraseKeepsToTheNamedStoreOfAProcessor(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		r := newStateRig(w, ofStream(erasable()["list map timers"]))
+		r.run("a")
+		sendTo(w, 0, 0, "gone", "x")
+		r.correct(0, "erase", "list", "gone").says("Committed", `"map" is left out`, "--all-stores")
+		if list, other := rowsWith(w, "list", "gone"), rowsWith(w, "map", "gone"); list > 0 || other == 0 {
+			t.Errorf("the named store has %d rows of the key, and another one %d", list, other)
+		}
+	})
+}
+
+// groupedByValue puts each row into the group that its value names.
+func groupedByValue(s textStream) topology.GroupedTable[string, string] {
+	return s.ToTable("rows", store.FiniteKeys(10_000)).GroupBy(func(k, v string) (string, string) { return v, k })
+}
+
+func TestEraseRefusesAGroupWhoseRowsWouldBeTakenOutAgain(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
+		r := newStateRig(w, ofStream(func(_ *topology.Builder, s textStream) {
+			g := groupedByValue(s)
+			g.Count("count", store.FiniteKeys(9))
+			g.Min("least", store.FiniteKeys(9), func(string) int64 { return 0 })
+		}))
+		r.run("a")
+		w.Send("in", "ann=south", "bob=south")
+		for _, row := range []string{"ann", "bob"} {
+			w.Wait(3 * time.Second)
+			for _, name := range []string{"count", "least"} {
+				r.correct(verbs.Negative, "erase", name, "south").says("not empty", "upstream first", "--rows-gone")
+			}
+			r.correct(0, "erase", "rows", row).says("Committed")
+		}
+		w.Wait(3 * time.Second)
+		r.correct(0, "erase", "count", "south").says("Committed")
+		r.correct(0, "erase", "least", "south").says("Nothing is left")
+		w.Send("in", "cid=south", "ann=north")
+		w.Wait(3 * time.Second)
+		if got := r.entries("get", "count", "south"); len(got) != 1 || !strings.Contains(got[0], `"value":1,`) {
+			t.Errorf("the new group has %q, want 1", got)
+		}
+	})
+}
+
+func TestEraseLeavesTheMarksOfALargeGroupToItsOperator(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
+		r := newStateRig(w, ofStream(func(_ *topology.Builder, s textStream) {
+			groupedByValue(s).Count("count", store.TTL(1000*time.Hour))
+		}))
+		r.run("a")
+		w.SendN(1500, func(i int) *kgo.Record {
+			return &kgo.Record{Topic: "in", Key: fmt.Append(nil, i), Value: []byte("south")}
+		})
+		w.Wait(5 * time.Second)
+		r.correct(0, "erase", "count", "south").says(`"count-tracked-rows": 1 `, "later records", "Committed")
+		w.Send("in", "new=south", "1499=north", "0=north")
+		w.Wait(5 * time.Second)
+		if got := r.entries("get", "count", "south"); len(got) != 1 || !strings.Contains(got[0], `"value":1,`) {
+			t.Errorf("the new group has %q, want 1", got)
+		}
+		if n := rowsWith(w, "count-tracked-rows", "south"); n != 2 {
+			t.Errorf("the group has %d rows, want its header and one mark", n)
+		}
+	})
+}
+
+func TestSetTakesADistinctCountOnceItsWindowHasClosed(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
+		r := newStateRig(w, ofStream(func(_ *topology.Builder, s textStream) {
+			s.GroupByKey().Windowed(window.Tumbling(time.Hour).Retain(24*time.Hour)).
+				CountDistinct("hourly", func(v string) string { return v })
+		}))
+		r.run("a")
+		sendTo(w, 0, 0, "k", "x")
+		set := []string{"set", "hourly", "k", "77", "--window", "2023-11-15T00:00:00Z"}
+		r.correct(verbs.Negative, set...).says(`store "hourly-members"`)
+		sendTo(w, 0, 90*time.Minute, "k", "x")
+		w.Wait(3 * time.Second)
+		r.correct(0, set...).says("Committed", `"hourly-members" of the same operator stays`)
+		if got := r.entries("get", "hourly", "k"); !strings.Contains(strings.Join(got, ""), `"value":77`) {
+			t.Errorf("the windows are %q", got)
+		}
+	})
+}
+
+func TestCorrectionsWaitOutARebalance(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		r := newStateRig(w, stateLetters)
+		r.run("a")
+		sendTo(w, 0, 0, "k", "x")
+		var until atomic.Int64
+		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "shop", State: "PreparingRebalance",
+				ProtocolType: "consumer", Members: []kmsg.DescribeGroupsResponseGroupMember{{MemberID: "a"}}}}
+			if time.Now().Unix() >= until.Load() {
+				return nil, nil, false
+			}
+			return resp, nil, true
+		})
+		for _, command := range [][]string{{"set", "letters", "k", "y"}, {"erase", "letters", "k"}} {
+			until.Store(time.Now().Unix() + 60)
+			r.correct(1, append(command, "--wait", "20s")...).says("during a rebalance")
+			r.correct(0, command...).says("Committed")
 		}
 	})
 }
