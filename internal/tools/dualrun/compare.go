@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -33,6 +34,8 @@ type CompareOptions struct {
 	Show      int
 	Tolerance float64
 	Memory    int64
+	// SharedOutputs are the topics that other applications write too.
+	SharedOutputs []string
 	// Env and Progress are as in reconcile.Options.
 	Env      engine.Env
 	Progress func(done, total int64)
@@ -103,19 +106,29 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 			reports[i].Doubt("neither version has written a result since the start; wait for input")
 		}
 	}
+	if slices.ContainsFunc(acks, pause.Ack.IsFormer) {
+		reports[0].Notes = append(reports[0].Notes,
+			"the old version's release does not report its outputs, so one that only it writes is not noticed")
+	}
 	return append(reports, r.onlyOld(acks, names)...), nil
 }
 
-// onlyOld returns a report for each output that the old version has, and the new one lacks.
+// onlyOld returns a report for each output that the old version has, and the new one may lack.
 func (r *Run) onlyOld(acks []pause.Ack, compared []string) (reports []diff.Report) {
 	choosesTopics := slices.ContainsFunc(r.config.Graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
 	for _, ack := range acks {
-		for _, topic := range ack.Outputs {
-			topic = graph.RealTopic(r.Old.Application, topic)
-			if !slices.Contains(compared, topic) && (topic != graph.AnyTopic || !choosesTopics) {
+		topics := ack.Outputs
+		if ack.IsFormer() && choosesTopics {
+			topics = []string{graph.AnyTopic}
+		}
+		for _, topic := range topics {
+			why := "it is left out: only the old version writes it"
+			if topic == graph.AnyTopic {
+				why = "topics that only the old version has chosen with ToEach are not known, and are left out"
+			}
+			if topic = graph.RealTopic(r.Old.Application, topic); !slices.Contains(compared, topic) {
 				compared = append(compared, topic)
-				reports = append(reports, diff.Report{Name: topic, Want: "old", Got: "new",
-					Doubts: []string{"it is left out: only the old version writes it"}})
+				reports = append(reports, diff.Report{Name: topic, Want: "old", Got: "new", Doubts: []string{why}})
 			}
 		}
 	}
@@ -157,20 +170,21 @@ func (r *Run) checkCompare(ctx context.Context) error {
 
 // output is the comparison of a real topic, side 0, with its copy.
 type output struct {
-	names    [2]string
-	topic    *text.Topic
-	shape    reconcile.Shape
-	dir      string
-	memory   int64
-	hasStart bool          // it is known where the real topic was at the start
-	hasPast  bool          // it had records then
-	next     pause.Offsets // to read
-	lost     string        // why differences prove nothing
-	mu       sync.Mutex    // for put
-	logs     *diff.Logs
-	streams  [2]extsort.Sorter // records that all count, before equal ones are numbered
-	count    uint64
-	report   diff.Report
+	names     [2]string
+	topic     *text.Topic
+	shape     reconcile.Shape
+	dir       string
+	memory    int64
+	hasStart  bool          // it is known where the real topic was at the start
+	hasPast   bool          // it had records then
+	next      pause.Offsets // to read
+	isThinned bool          // compaction may have removed records that count
+	lost      string        // why differences prove nothing
+	mu        sync.Mutex    // for put
+	logs      *diff.Logs
+	streams   [2]extsort.Sorter // records that all count, before equal ones are numbered
+	count     uint64
+	report    diff.Report
 }
 
 func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (all []*output, err error) {
@@ -192,11 +206,16 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 		if x.topic, isKnown = catalog.Topic(name); !isKnown && !slices.Contains(r.New.DeadLetters, name) {
 			x.topic = chosenTopic(r.config.Graph, catalog, x.topic)
 		}
-		if slices.Contains(r.New.DeadLetters, name) {
+		isCompacted := r.isCompacted(ctx, name)
+		switch {
+		case slices.Contains(r.New.DeadLetters, name):
 			x.shape = reconcile.Shape{HasEvents: true}
-		} else if slices.Contains(o.Streams, name) {
+		case slices.Contains(o.Streams, name):
 			x.shape.HasEvents, x.shape.HasSlots = true, false
+		case isCompacted && x.shape.HasEvents:
+			x.shape = x.shape.Compacted()
 		}
+		x.isThinned, x.report.Notes = isCompacted && x.shape.HasEvents, x.shape.Limits()
 		for side, name := range x.names {
 			x.streams[side] = extsort.Sorter{Dir: filepath.Join(dir, fmt.Sprint(i, "-", side)), Memory: x.memory / 8}
 			for partition, at := range r.New.Role.Starts[name] {
@@ -210,6 +229,18 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 		all = append(all, x)
 	}
 	return all, err
+}
+
+// isCompacted reports whether the brokers say that they compact a topic.
+func (r *Run) isCompacted(ctx context.Context, topic string) bool {
+	all, _ := r.New.Admin.DescribeTopicConfigs(ctx, topic)
+	rc, _ := all.On(topic, nil)
+	for _, c := range rc.Configs {
+		if c.Key == "cleanup.policy" {
+			return strings.Contains(c.MaybeValue(), "compact")
+		}
+	}
+	return false
 }
 
 // chosenTopic returns the codecs of the only sink whose records choose their topics, or else raw.

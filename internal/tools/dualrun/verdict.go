@@ -34,7 +34,7 @@ func (x *output) isDelete(row []byte) bool {
 
 // regroup counts the rows that are equal. It pairs the others anew, by their ids. A row without
 // an id is left out.
-func (x *output) regroup(ctx context.Context, idOf func(place, row []byte) []byte) error {
+func (x *output) regroup(ctx context.Context, idOf func(place, row []byte, isAlone bool) []byte) error {
 	if err := errors.Join(x.number(0), x.number(1)); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (x *output) regroup(ctx context.Context, idOf func(place, row []byte) []byt
 			if row == nil {
 				continue
 			}
-			if id := idOf(place, row); id != nil {
+			if id := idOf(place, row, want == nil || got == nil); id != nil {
 				err = errors.Join(err, x.addEvent(side, id, row))
 			}
 		}
@@ -80,7 +80,11 @@ func (x *output) pairUp(ctx context.Context, mayRepeat bool) error {
 		return fmt.Appendf(nil, "%s %d %d", []byte(r.Key), r.Start.UnixMilli(), r.End.UnixMilli())
 	}
 	if x.shape.HasSlots {
-		if err := x.regroup(ctx, func(_, row []byte) []byte {
+		if err := x.regroup(ctx, func(_, row []byte, isAlone bool) []byte {
+			if isAlone && x.hasPast {
+				x.report.Doubt("the versions have written other slots of a key, so they may have kept other values " +
+					"from before the start; start a dual run with --from earliest, or reconcile the store")
+			}
 			if _, value := parts(row); !x.isDelete(row) {
 				return append(plain(row), value...)
 			}
@@ -91,7 +95,7 @@ func (x *output) pairUp(ctx context.Context, mayRepeat bool) error {
 	} else if !x.shape.HasEvents {
 		return nil
 	}
-	return x.regroup(ctx, func(place, row []byte) []byte {
+	return x.regroup(ctx, func(place, row []byte, _ bool) []byte {
 		if isCopy := binary.BigEndian.Uint64(place[len(place)-8:]) > 0; isCopy && mayRepeat {
 			x.report.Unknown++
 			x.report.Doubt("one version has more copies of a record: under at-least-once, a crash repeats results")
@@ -133,6 +137,12 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 				x.report.Doubt("some results are not sent yet: %s", open.why)
 				return diff.CannotTell, nil
 			case x.lost != "" && (want == nil || got == nil):
+				return diff.CannotTell, nil
+			case x.isThinned && (want == nil || got == nil):
+				x.report.Doubt("compaction may have removed records of %s or its copy", x.names[0])
+				return diff.CannotTell, nil
+			case slices.Contains(o.SharedOutputs, x.names[0]) && (got == nil || want != nil && !x.shape.HasEvents):
+				x.report.Doubt("%s", reconcile.Shared)
 				return diff.CannotTell, nil
 			}
 			l, err := leeway()

@@ -182,3 +182,19 @@ func TestWallTimerConcernsAllWhoShareItsStoreAndNoOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
+	b := topology.New()
+	rows := b.Table("rows", topology.NewTopic("rows", serde.String(), serde.String()), few)
+	b.Stream(words).JoinTable(rows, func(_, row string) string { return row }).GroupByKey().Count("counts", few)
+	w, p := witnessOf(t, b), local.Partition{Topic: "rows"}
+	w.hasRival, w.tables = true, w.tableInputs()
+	w.v.ranges = map[local.Partition]local.Range{p: {End: 2}}
+	for _, read := range []int64{2, 1} {
+		w.read = map[local.Partition]int64{p: read}
+		w.doubtInputs()
+		if got := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers["counts"]...)}); len(got) != int(2-read) {
+			t.Errorf("%d of 2 records are left, and there are %d doubts", read, len(got))
+		}
+	}
+}

@@ -58,6 +58,9 @@ func WithFile(ctx context.Context, c *admin.Client, o Options, file File) (out R
 	}
 	err = withJob(ctx, c, o, func(j *job) (err error) {
 		j.hasFile, j.isRowByRow = true, true
+		if err := j.readRole(); err != nil {
+			return err
+		}
 		if err := j.choose(); err != nil {
 			return err
 		}

@@ -1,6 +1,9 @@
 package reconcile
 
 import (
+	"cmp"
+	"context"
+	"encoding/binary"
 	"fmt"
 	"hash/maphash"
 	"maps"
@@ -9,25 +12,33 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/local"
 )
 
 // After partitions were added to an input, the records of a key lie in two of them. An application
 // that reads both has two states for the key, and so has the recomputation. That they agree then
 // proves nothing.
 
-// homes has the partitions of an input's keys. When it is full, it goes on with half of the keys.
+// homes has the partitions of the inputs' keys.
 type homes struct {
-	users []*graph.Node    // that keep state under these keys
-	of    map[uint64]int32 // by hash
-	most  uint64           // the largest hash that is kept
-	room  int
-
-	split      []byte // the first key that is in two partitions
-	partitions [2]int32
+	keys   *ledger // its targets are the inputs, its places partitions, and its values times
+	inputs map[string]*keyedInput
+	err    error
 }
 
-func (j *job) newHomes() map[string]*homes {
-	all := make(map[string]*homes)
+type keyedInput struct {
+	target
+	source *graph.Input
+	users  []*graph.Node   // that keep state under these keys
+	newest map[int32]int64 // time so far, by partition
+
+	split      []byte // of the keys in two partitions, the one that was there last
+	partitions [2]int32
+	until      int64 // no later than this time
+}
+
+func (j *job) newHomes() (h *homes, err error) {
+	h = &homes{inputs: make(map[string]*keyedInput)}
 	for topic, in := range j.inputs {
 		if in.IsInternal() || !in.ChecksPartitions || in.HasPartitioner || j.c.Topics.Count(topic) < 2 {
 			continue
@@ -37,40 +48,75 @@ func (j *job) newHomes() map[string]*homes {
 			return callsOut(n) || n.WrittenStore == "" && len(n.Stores)+len(n.Lookups) == 0
 		})
 		if len(users) > 0 {
-			all[topic] = &homes{users: users, of: make(map[uint64]int32), most: math.MaxUint64,
-				room: 1024 + int(j.Memory/1024)/len(j.inputs)}
+			h.inputs[topic] = &keyedInput{target: target{number: uint16(len(h.inputs))}, source: in, users: users,
+				newest: make(map[int32]int64), until: math.MinInt64}
 		}
 	}
-	return all
+	h.keys, err = j.newLedger()
+	return h, err
 }
 
-func (h *homes) see(partition int32, recs []engine.Record) {
-	for i := 0; i < len(recs) && h.split == nil; i++ {
-		hash := maphash.Bytes(bucketSeed, recs[i].Key)
-		if recs[i].Key == nil || hash > h.most {
-			continue
+// longestKey keeps the keys within the sorter's limit.
+const longestKey = 1024
+
+func (h *homes) see(p local.Partition, recs []engine.Record) {
+	in := h.inputs[p.Topic]
+	if in == nil {
+		return
+	}
+	newest, value := in.newest[p.Number], make([]byte, 8)
+	for i := 0; i < len(recs) && h.err == nil; i++ {
+		key := recs[i].Key
+		if len(key) > longestKey {
+			key = fmt.Appendf(key[:longestKey:longestKey], "... %x", maphash.Bytes(bucketSeed, key))
 		}
-		if home, isKnown := h.of[hash]; isKnown && home != partition {
-			h.split, h.partitions = slices.Clone(recs[i].Key), [2]int32{min(home, partition), max(home, partition)}
-		} else if h.of[hash] = partition; len(h.of) > h.room {
-			h.most /= 2
-			maps.DeleteFunc(h.of, func(hash uint64, _ int32) bool { return hash > h.most })
+		if newest = max(newest, recs[i].Time); key != nil {
+			binary.BigEndian.PutUint64(value, uint64(newest))
+			h.err = h.keys.put(&in.target, want, key, uint64(p.Number)<<16, value)
 		}
 	}
+	in.newest[p.Number] = newest
+}
+
+func (h *homes) findSplits(ctx context.Context) error {
+	if h.err != nil {
+		return h.err
+	}
+	inputs := make([]*keyedInput, len(h.inputs))
+	for _, in := range h.inputs {
+		inputs[in.number] = in
+	}
+	timeOf := func(c cell) int64 { return int64(binary.BigEndian.Uint64(c.value)) }
+	return h.keys.groups(ctx, func(g *group) error {
+		in, cells := inputs[g.target()], g.cells[want]
+		slices.SortFunc(cells, func(a, b cell) int { return cmp.Compare(timeOf(b), timeOf(a)) })
+		if len(cells) > 1 && timeOf(cells[1]) > in.until {
+			a, b := cells[0].partition(), cells[1].partition()
+			in.split, in.partitions, in.until = slices.Clone(g.id()), [2]int32{min(a, b), max(a, b)}, timeOf(cells[1])
+		}
+		return nil
+	})
 }
 
 // splitBefore says why a target may be wrong on both sides, or nothing.
 func (w *witness) splitBefore(t *target) string {
-	for _, topic := range slices.Sorted(maps.Keys(w.homes)) {
-		h := w.homes[topic]
-		if i := slices.IndexFunc(h.users, func(n *graph.Node) bool { return t.upstream[n] }); i >= 0 && h.split != nil {
-			codecs, _ := w.catalog.Topic(topic)
-			key, _ := codecs.Key.JSON(h.split)
-			return fmt.Sprintf("%s has the key %s in the partitions %d and %d, perhaps because partitions were added; "+
-				"%q sees each part alone, and so does the recomputation; compare with --file, "+
-				"or give --start a savepoint from after the change",
-				topic, key, h.partitions[0], h.partitions[1], h.users[i].Name)
+	for _, topic := range slices.Sorted(maps.Keys(w.homes.inputs)) {
+		in := w.homes.inputs[topic]
+		i := slices.IndexFunc(in.users, func(n *graph.Node) bool { return t.upstream[n] })
+		if i < 0 || in.split == nil {
+			continue
 		}
+		reach, isLimited := w.reach(in.source.Node, t)
+		isLimited = isLimited && !t.upstream.has(func(n *graph.Node) bool { return n.IsProcessor || joinsTable(n) })
+		if isLimited && !in.source.HasOwnTime && !w.Since.IsZero() && in.until+reach < w.Since.UnixMilli() {
+			continue
+		}
+		codecs, _ := w.catalog.Topic(topic)
+		key, _ := codecs.Key.JSON(in.split)
+		return fmt.Sprintf("%s has the key %s in the partitions %d and %d, perhaps because partitions were added; "+
+			"%q sees each part alone, and so does the recomputation; compare with --file, "+
+			"or give --start a savepoint from after the change",
+			topic, key, in.partitions[0], in.partitions[1], in.users[i].Name)
 	}
 	return ""
 }

@@ -37,6 +37,8 @@ type Options struct {
 	// Env has the application's policies, SkipRecords, MaxIdle, MaxAhead, CloseIdle and KeepsAborted.
 	Env    engine.Env
 	Memory int64
+	// SharedOutputs are the topics that other applications write too.
+	SharedOutputs []string
 	// Start and End are savepoints. nil stands for empty state, and for the application as it is.
 	Start, End     *savepoint.Savepoint
 	Stores, Topics []string  // all if both are empty
@@ -72,7 +74,7 @@ type job struct {
 	inputs  map[string]*graph.Input // by topic
 	targets []*target
 	leftOut []*target
-	written map[string]bool // the users' topics that a recomputation has written
+	written map[string]bool // the users' topics that a recomputation has written or chosen
 
 	hasFile    bool // the other side is no recomputation
 	isRowByRow bool // rows are taken as the log has them: for a file, or for one key
@@ -90,7 +92,7 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 	}
 	wall := time.Now().UnixMilli()
 	j.Env.App, j.Env.Context, j.Env.Log = c.Application, text.ReadOnly(ctx), slog.New(slog.DiscardHandler)
-	j.Env.Partitions, j.Env.Wall = c.Topics.Partitions, func() int64 { return wall }
+	j.Env.Partitions, j.Env.Wall = j.partitions, func() int64 { return wall }
 	j.Env.SkipRecords = skipsOf(c, o.Env.SkipRecords)
 	for _, in := range g.Inputs() {
 		j.inputs[in.Full(c.Application)] = in
@@ -110,6 +112,15 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 	}
 	defer os.RemoveAll(j.dir)
 	return f(j)
+}
+
+// partitions notes a topic that is chosen and not found: its records fail, and reach no hook.
+func (j *job) partitions(topic string) int32 {
+	n := j.c.Topics.Partitions(topic)
+	if n == 0 {
+		j.written[topic] = true
+	}
+	return n
 }
 
 // skipsOf returns the skips that hold for the present topics, as engine.RecordName writes them.
@@ -152,6 +163,10 @@ func (j *job) setting(topic, name string) string {
 
 func (j *job) mayBeCompacted(topic string) bool {
 	return j.setting(topic, "cleanup.policy") != "delete"
+}
+
+func (j *job) isCompacted(topic string) bool {
+	return strings.Contains(j.setting(topic, "cleanup.policy"), "compact")
 }
 
 // userInputs returns the users' topics that tasks and global tables read.

@@ -34,7 +34,7 @@ const headSize, placeSize = 8, 9
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// null stands for the null value of an event, which deletes nothing.
+// null stands for the null value of an event or a version, which deletes no row of the ledger.
 var null = []byte("\x00kolk: null")
 
 func (j *job) newLedger() (*ledger, error) {
@@ -45,12 +45,17 @@ func (j *job) newLedger() (*ledger, error) {
 // put adds a row. It replaces the one with the same id, side and place. Each event has a new place.
 func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) error {
 	if t.HasEvents {
-		if l.events, place = l.events+1, l.events; value == nil {
-			value = null
-		}
+		l.events, place = l.events+1, l.events
+	}
+	if value == nil && (t.HasEvents || t.isByTime) {
+		value = null
+	}
+	hashed := id
+	if t.isByTime && t.hasVersions() {
+		hashed = id[:len(id)-8] // the versions of a key stay together
 	}
 	k := binary.BigEndian.AppendUint16(l.key[:0], t.number)
-	k = binary.BigEndian.AppendUint32(k, crc32.Checksum(id, castagnoli))
+	k = binary.BigEndian.AppendUint32(k, crc32.Checksum(hashed, castagnoli))
 	k = binary.BigEndian.AppendUint16(k, uint16(len(id)))
 	l.key = binary.BigEndian.AppendUint64(append(append(k, id...), byte(s)), place)
 	return l.Add(nil, l.key, value)
@@ -64,6 +69,9 @@ func (l *ledger) idOf(t *target, partition int32, key []byte, at int64) (id []by
 		l.id, slot = t.slotID(l.id[:0], key)
 		id = l.id
 	case t.isByTime:
+		if t.hasVersions() {
+			at = ^at
+		}
 		l.id = binary.BigEndian.AppendUint64(append(l.id[:0], key...), uint64(at))
 		id = l.id
 	}

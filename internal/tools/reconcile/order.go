@@ -6,9 +6,7 @@ import (
 	"hash/crc32"
 	"hash/maphash"
 	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -144,70 +142,64 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 		}
 		orders = append(orders, rotations...)
 	}
-	var first map[uint32]uint64
+	var first *ledger
 	for _, o := range orders {
-		sums, err := j.digest(v, o, tallies)
-		if err != nil {
+		var err error
+		if first, err = j.tryOrder(v, o, tallies, first); err != nil {
 			return err
 		}
-		if first == nil {
-			first = sums
-		}
-		for _, t := range tallies {
-			for _, side := range []map[uint32]uint64{first, sums} {
-				for at := range side {
-					if uint16(at>>16) == t.number && sums[at] != first[at] {
-						t.unstable[uint16(at)] = true
-					}
-				}
-			}
-		}
 	}
-	return nil
+	return first.Discard()
 }
 
 var bucketSeed = maphash.MakeSeed()
 
-// bucketOf spreads keys over buckets, so that a digest of any number of rows fits into memory.
+// bucketOf spreads keys over buckets, so that a set of any number of them fits into memory.
 func bucketOf(key jsontext.Value) uint16 { return uint16(maphash.String(bucketSeed, text.Plain(key))) }
 
-var fraction = regexp.MustCompile(`\d+\.\d+`)
-
-// rounded leaves out the digits in which sums of floats differ by their order.
-func rounded(number []byte) []byte {
-	x, _ := strconv.ParseFloat(string(number), 64)
-	return strconv.AppendFloat(nil, x, 'e', 5, 64)
-}
-
-// digest recomputes some targets, and returns a sum of the rows by target and bucket.
-func (j *job) digest(v *view, o local.Order, tallies []*tally) (map[uint32]uint64, error) {
-	l, err := j.newLedger()
+// tryOrder recomputes some targets, and marks the keys whose rows are not those of first. It uses
+// first up, and returns a copy. If first is nil, it returns its own rows.
+func (j *job) tryOrder(v *view, o local.Order, tallies []*tally, first *ledger) (_ *ledger, err error) {
+	next, err := j.newLedger()
 	if err != nil {
 		return nil, err
 	}
-	defer l.Discard()
+	defer func() {
+		if err != nil {
+			next.Discard()
+		}
+	}()
+	l, s := next, want
+	if first != nil {
+		l, s = first, got
+		defer first.Discard()
+	}
+	byNumber := make([]*tally, len(j.targets))
+	for _, t := range tallies {
+		byNumber[t.number] = t
+	}
+	keeps := j.keeps()
 	hooks, err := j.recomputed(func(t *target, partition int32, key, value []byte, at int64) error {
-		if !slices.ContainsFunc(tallies, func(x *tally) bool { return x.target == t }) {
+		if byNumber[t.number] == nil {
 			return nil
 		}
-		return l.take(t, want, partition, key, value, at, nil)
+		return l.take(t, s, partition, key, value, at, keeps)
 	})
 	if err == nil {
 		err = j.replay(v, o, hooks, nil, func(r *local.Replay) error { return r.Advance(j.lastGoal(v)) })
 	}
-	if err != nil {
-		return nil, err
+	if err != nil || first == nil {
+		return next, err
 	}
-	sums := make(map[uint32]uint64)
-	return sums, l.groups(j.ctx, func(g *group) error {
-		t := j.targets[g.target()]
-		at := uint32(t.number)<<16 | uint32(bucketOf(t.row(g.id()).Key))
+	return next, first.groups(j.ctx, func(g *group) error {
+		t := byNumber[g.target()]
 		for _, c := range g.cells[want] {
-			value := t.json(c.value)
-			if _ = value.Format(jsontext.ReorderRawObjects(true)); j.Tolerance > 0 {
-				value = fraction.ReplaceAllFunc(value, rounded)
+			if err := next.put(t.target, want, g.id(), c.place, c.value); err != nil {
+				return err
 			}
-			sums[at] += maphash.Bytes(bucketSeed, slices.Concat(g.id(), value))
+		}
+		if _, rest := g.match(false, t.same); len(rest) > 0 {
+			t.unstable[bucketOf(t.row(g.id()).Key)] = true
 		}
 		return nil
 	})

@@ -39,8 +39,7 @@ type view struct {
 	records       int64                           // in the ranges
 	hasTimers     nodes                           // the processors that may have timers of stream time
 	doubts        doubts
-	versioned     map[*target]map[uint16]bool // the buckets of the keys in the changelog
-	incomplete    map[*target]string          // why rows may be absent from its log
+	incomplete    map[*target]string // why rows may be absent from its log
 }
 
 func (j *job) position(stable bool) (position, error) {
@@ -78,7 +77,7 @@ func (j *job) goal(at position) local.Goal {
 
 // look calls read between two positions.
 func (j *job) look(read func(*view) error) (v *view, err error) {
-	v = &view{incomplete: make(map[*target]string), versioned: make(map[*target]map[uint16]bool)}
+	v = &view{incomplete: make(map[*target]string)}
 	if j.End == nil {
 		g, err := j.c.Group(j.ctx)
 		if err != nil {

@@ -142,11 +142,7 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 		return nil, nil, err
 	}
 	defer l.Discard()
-	from := got
-	var keeps func(int64) bool
-	if j.hasPeriod() {
-		keeps = j.inPeriod
-	}
+	from, keeps := got, j.keeps()
 	unread := make(map[*target]bool)
 	put := func(t *target, partition int32, key, value []byte, at int64) error {
 		if w != nil && w.isOver {
@@ -159,7 +155,6 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 	v, err := j.look(func(v *view) error {
 		for _, t := range j.targets {
 			if err := j.readTarget(v, t, func(partition int32, key, value []byte, at int64) error {
-				v.noteVersion(t, key)
 				return put(t, partition, key, value, at)
 			}); err != nil {
 				return err
@@ -174,6 +169,10 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 		return nil, nil, err
 	}
 	from, w = want, j.newWitness(v)
+	if w.homes, err = j.newHomes(); err != nil {
+		return nil, nil, err
+	}
+	defer w.homes.keys.Discard()
 	hooks, err := j.recomputed(put)
 	if err != nil {
 		return nil, nil, err
@@ -186,17 +185,25 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}
-		if err := w.finish(r); err != nil || !j.hasPeriod() {
+		// Without Until, the savepoint at the end is where the period ends.
+		if err := w.finish(r); err != nil || !j.hasPeriod() || j.End != nil && j.Until.IsZero() {
 			return err
 		}
 		return j.readOn(v, r)
 	}); err != nil {
 		return nil, nil, err
 	}
+	if err := w.homes.findSplits(j.ctx); err != nil {
+		return nil, nil, err
+	}
 	for _, t := range j.targets {
 		x := j.newTally(v, t, "recomputed")
-		if tallies = append(tallies, x); unread[t] {
-			x.Doubt("the application has not read all input of the period; let it run, or give an earlier --until")
+		if tallies = append(tallies, x); unread[t] || t.upstream.has(func(n *graph.Node) bool { return w.unread[n] }) {
+			remedy := "let it run"
+			if j.End != nil {
+				remedy = "give --end a later savepoint"
+			}
+			x.Doubt("the application has not read all input of the period; %s, or give an earlier --until", remedy)
 		}
 		if why := w.splitBefore(t); why != "" {
 			x.Doubt("%s", why)
@@ -231,6 +238,10 @@ const (
 )
 
 func (j *job) judge(v *view, t *tally, g *group) {
+	if t.hasVersions() {
+		t.history.enter(g)
+		defer t.leaveVersion(g)
+	}
 	if g.places[later] > 0 {
 		t.moved++
 		return
@@ -261,7 +272,8 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		}
 		excuse := t.excuse(row)
 		switch {
-		case (row.Got == nil || row.Want == nil && j.Start != nil) && j.hasExpired(v, t.target, row):
+		case (row.Got == nil || row.Want == nil && j.Start != nil) && j.hasExpired(v, t.target, row) &&
+			(!t.hasVersions() || t.history.mayLack(row)):
 			t.ignored[expired]++
 			continue
 		case row.Want == nil && j.mayBeMerged(v, t.target, row):
@@ -269,6 +281,8 @@ func (j *job) judge(v *view, t *tally, g *group) {
 			continue
 		case row.Got == nil && v.incomplete[t.target] != "":
 			excuse = v.incomplete[t.target]
+		case t.otherWriters != "" && (row.Want == nil || row.Got != nil && t.isShared && !t.HasEvents):
+			excuse = t.otherWriters
 		case t.store == nil && !t.HasEvents && g.isScattered:
 			excuse = scattered
 		case t.HasSlots:
@@ -308,26 +322,15 @@ func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int
 	return min(earliest, latest), latest
 }
 
-// noteVersion notes that the changelog of a versioned store has a key.
-func (v *view) noteVersion(t *target, key []byte) {
-	if !t.hasVersions() {
-		return
-	}
-	if v.versioned[t] == nil {
-		v.versioned[t] = make(map[uint16]bool)
-	}
-	v.versioned[t][bucketOf(t.decode(key).Key)] = true
-}
-
-// hasExpired reports whether the changelog may have dropped a window or a version.
+// hasExpired reports whether a window or a version is older than the changelog must keep it.
 func (j *job) hasExpired(v *view, t *target, row diff.Row) bool {
 	if t.store == nil || !t.hasWindows() && !t.isByTime {
 		return false
 	}
 	d := t.store.Decl
 	_, latest := v.after.clocks(d, row.Partition)
-	if t.isByTime { // compaction leaves the last record of a key
-		return v.versioned[t][bucketOf(row.Key)] && row.Start.UnixMilli() <= latest-d.Retention
+	if t.isByTime {
+		return row.Start.UnixMilli() <= latest-d.Retention
 	}
 	return d.Layout.Form.ExpiresBy(row.Start.UnixMilli(), row.End.UnixMilli()) <= latest-d.Retention
 }

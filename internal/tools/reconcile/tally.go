@@ -23,6 +23,7 @@ type tally struct {
 	diff.Report
 	*target
 	stability
+	history  history
 	options  *Options
 	doubts   []doubt
 	ignored  map[string]int64 // number of rows that are no results to check, by reason
@@ -80,6 +81,7 @@ func (t *tally) report() diff.Report {
 	for _, why := range slices.Sorted(maps.Keys(t.ignored)) {
 		t.Notes = append(t.Notes, fmt.Sprintf("%d rows do not count: %s", t.ignored[why], why))
 	}
+	t.Notes = append(t.Notes, t.Limits()...)
 	if t.moved > 0 {
 		t.Doubt("%d rows are left out: the application changed them meanwhile; to compare them too, pause it, "+
 			"or give --end a savepoint", t.moved)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -13,7 +14,8 @@ import (
 )
 
 // target is a store or an output topic. The id of a row is its key in the log. A version, and an
-// event without a window, have their time appended. For slots, see slotID.
+// event without a window, have their time appended: a version with all bits flipped, so that the
+// newest comes first. For slots, see slotID.
 type target struct {
 	Shape
 	number     uint16
@@ -25,6 +27,9 @@ type target struct {
 	isByTime   bool   // ids have a time appended
 	unfit      string // why it cannot be compared
 	isGap      bool   // unfit leaves results unchecked
+
+	otherWriters string // why the topic may have records of others
+	isShared     bool   // that is declared
 }
 
 func (t *target) hasWindows() bool { return t.tail > 0 || t.store != nil && t.store.IsWindowed() }
@@ -40,6 +45,9 @@ func (t *target) time(id []byte) (at int64) {
 		_, at, _, _ = t.store.Decl.Split(id)
 	} else if len(id) >= 8 {
 		at = int64(binary.BigEndian.Uint64(id[len(id)-8:]))
+	}
+	if t.isByTime && t.hasVersions() {
+		return ^at
 	}
 	return at
 }
@@ -108,6 +116,9 @@ func (j *job) allTargets() (all []*target) {
 	return all
 }
 
+// Shared is the excuse for records that only a topic of SharedOutputs has.
+const Shared = "SharedOutputs says that other applications write the topic too"
+
 func (j *job) topicTarget(name string) *target {
 	sinks := sinksOf(j.graph, name)
 	topic, isKnown := j.catalog.Topic(name)
@@ -116,7 +127,15 @@ func (j *job) topicTarget(name string) *target {
 	}
 	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
 		upstream: j.upstream(sinks...)}
+	if j.hasRival && t.HasEvents && j.isCompacted(name) {
+		t.Shape = t.Compacted()
+	}
 	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
+	if t.isShared = slices.Contains(j.SharedOutputs, name); t.isShared {
+		t.otherWriters = Shared
+	} else if !isKnown {
+		t.otherWriters = "records choose the topic, so it is not known whether others write it too"
+	}
 	switch {
 	case j.isTrial:
 		t.unfit, t.isGap = "a dual run does not write it before the cut-over; use `dualrun compare`", true
@@ -190,13 +209,27 @@ func (j *job) addChosen() bool {
 		if j.choosesTopics() && !slices.ContainsFunc(slices.Concat(j.targets, j.leftOut), isKnown) &&
 			!slices.Contains(j.letterTopics(), name) {
 			j.describe(name)
-			j.add(j.topicTarget(name))
+			t := j.topicTarget(name)
+			if _, err := j.c.Ranges(j.ctx, cluster.Written, name); cluster.IsGone(err) {
+				t.unfit, t.isGap = "records choose it, and it does not exist", false
+			} else if err != nil {
+				t.unfit, t.isGap = err.Error(), true
+			}
+			j.add(t)
 		}
 	}
 	return len(j.targets) > before
 }
 
 func (o *Options) hasPeriod() bool { return !o.Since.IsZero() || !o.Until.IsZero() }
+
+// keeps returns the filter for ledger.take.
+func (o *Options) keeps() func(int64) bool {
+	if o.hasPeriod() {
+		return o.inPeriod
+	}
+	return nil
+}
 
 // inPeriod reports whether a time lies between Since and Until.
 func (o *Options) inPeriod(at int64) bool {

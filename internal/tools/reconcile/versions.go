@@ -28,6 +28,7 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 	l := &Leeway{tallies: make(map[string]*tally), isLoose: make(map[string]bool)}
 	err := withJob(ctx, c, o, func(j *job) (err error) {
 		j.hasRival = true
+		j.describe(topics...)
 		for _, name := range topics {
 			t := j.topicTarget(name)
 			if slices.Contains(j.letterTopics(), name) { // any node may send a letter
@@ -59,7 +60,7 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 		}
 		return j.findUnstable(v, open)
 	})
-	if errors.Is(err, ErrCannotTell) {
+	if err != nil && ctx.Err() == nil { // the differences are worth showing all the same
 		l.unknown, err = "it is not known whether results depend on timing: "+err.Error(), nil
 	}
 	return l, err

@@ -35,10 +35,11 @@ type witness struct {
 	seed    maphash.Seed
 	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
 	keepsLag map[*graph.Input]bool
-	homes    map[string]*homes // by topic
+	homes    *homes // may be nil
 
-	isOver    bool // the recomputation has gone beyond the application
-	hasUnread bool // and has found records there
+	isOver    bool  // the recomputation has gone beyond the application
+	hasUnread bool  // and has found records there
+	unread    nodes // the sources and stores that have had records of the period there
 }
 
 type timedNode struct {
@@ -65,7 +66,7 @@ func (j *job) newWitness(v *view) *witness {
 	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, homes: j.newHomes()}
+		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
 	for _, in := range j.inputs {
 		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool { return n.IsProcessor })
 		for _, n := range j.Sub[in.Node].Nodes {
@@ -120,11 +121,19 @@ func (w *witness) doubtKey(d *doubt, topic string, key []byte, at int64) {
 
 // fetched sees the records of users' topics.
 func (w *witness) fetched(p local.Partition, recs []engine.Record) {
-	if w.hasUnread = w.hasUnread || w.isOver && len(recs) > 0; len(recs) == 0 || w.isOver {
+	if len(recs) == 0 {
 		return
 	}
-	if h := w.homes[p.Topic]; h != nil {
-		h.see(p.Number, recs)
+	if in := w.inputs[p.Topic]; w.isOver {
+		w.hasUnread = true
+		inPeriod := func(r engine.Record) bool { return w.inPeriod(r.Time) }
+		if in != nil && !in.HasOwnTime && slices.ContainsFunc(recs, inPeriod) {
+			w.unread[in.Node] = true
+		}
+		return
+	}
+	if w.homes != nil {
+		w.homes.see(p, recs)
 	}
 	t := w.tables[p.Topic]
 	if w.read[p] == 0 {
@@ -154,6 +163,20 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 				w.doubtKey(d, p.Topic, r.Key, -1)
 			}
 		}
+	}
+}
+
+// changed sees the rows of all stores. Unread input may change one whose result is held back, and
+// the times in the log do not show that if the source takes its own, or the window began earlier.
+func (w *witness) changed(d *state.Decl, key, value []byte, at int64) {
+	if !w.hasUnread || value == nil || d.IsAuxiliary(key) {
+		return
+	}
+	if form := d.Layout.Form; !d.Layout.IsInternal && (form == state.ByWindow || form == state.BySession) {
+		_, at, _, _ = d.Split(key)
+	}
+	for _, n := range w.Writers[d.Name] {
+		w.unread[n] = w.unread[n] || w.inPeriod(at)
 	}
 }
 
@@ -317,6 +340,10 @@ func (w *witness) doubtInputs() {
 					w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Name, p.Topic)
 				}
 			}
+		case w.hasRival && t != nil && isThinned:
+			for _, n := range t.joins {
+				w.v.doubts.add(n, "compaction may have removed rows of %s that only one version has seen at %q", p.Topic, n.Name)
+			}
 		case in == nil || w.hasRival:
 		case isThinned:
 			w.v.doubts.add(in.Node, "compaction may have removed records of %s; %s", p.Topic, useSavepoint)
@@ -411,6 +438,12 @@ func (w *witness) finish(r *local.Replay) error {
 func (w *witness) watch(h local.Hooks) local.Hooks {
 	inner, letters := h, w.letterTopics()
 	h.Sent = w.sent
+	if inner.Row != nil {
+		h.Row = func(partition int32, d *state.Decl, key, value []byte, at int64) error {
+			w.changed(d, key, value, at)
+			return inner.Row(partition, d, key, value, at)
+		}
+	}
 	h.Dropped = func(d engine.Drop, from local.Origin) {
 		if w.dropped(d, from); inner.Dropped != nil {
 			inner.Dropped(d, from)

@@ -197,7 +197,8 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 			}
 			bar := e.Out.Progress("recomputing")
 			defer bar.End()
-			o.Memory, o.Env, o.Progress = t.Memory, replayEnv(t), bar.Set
+			defer e.limitMemory(t.Memory)()
+			o.Memory, o.Env, o.Progress, o.SharedOutputs = t.Memory, replayEnv(t), bar.Set, t.SharedOutputs
 			e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
 			reports, err := r.Compare(ctx, o)
 			if err != nil {

@@ -74,7 +74,7 @@ func (p *period) run(ctx context.Context, e *Env, f func(*admin.Client) error) e
 		}
 		bar := e.Out.Progress("recomputing")
 		defer bar.End()
-		p.Memory, p.Progress, p.Env = t.Memory, bar.Set, replayEnv(t)
+		p.Memory, p.Progress, p.Env, p.SharedOutputs = t.Memory, bar.Set, replayEnv(t), t.SharedOutputs
 		return f(c)
 	})
 	if _, ok := errors.AsType[reconcile.MisuseError](err); ok {
