@@ -32,20 +32,20 @@ func (s *run) pause(r *rand.Rand) {
 	app := s.application()
 	<-s.risk(r, app, "pause", pick(r, "", "--no-drain", "--at end"), "--wait 1m").ended
 	s.sleep(upTo(r, time.Second, 20*time.Second))
-	resume := func() error {
-		if app != s.application() { // it would take the outputs back from a version that is reset
-			return nil
-		}
-		return s.insist(r, app, "resume")
+	// Any other name would take the outputs back from a version that is being reset.
+	if app == s.application() && s.risk(r, app, "resume").err() == nil {
+		return
 	}
-	if resume() != nil { // a dual run may have retired it for a while
-		s.moving.Go(func() {
-			alone(func(*run, *rand.Rand) {
-				if err := resume(); s.ctx.Err() == nil {
-					s.check(err)
-				}
-			})(s, r)
-		})
+	s.moving.Go(func() { alone(func(*run, *rand.Rand) { s.resume(r, app) })(s, r) })
+}
+
+// resume ends a pause that is left, as when a dual run has retired the application for a while.
+func (s *run) resume(r *rand.Rand, app string) {
+	if app != s.application() {
+		return
+	}
+	if err := s.insist(r, app, "resume"); s.ctx.Err() == nil {
+		s.check(err)
 	}
 }
 
@@ -102,5 +102,5 @@ func (s *run) startDualRun(r *rand.Rand, old, label string, isFromEarliest bool)
 	return since, s.check(err) && s.insist(r, old, "dualrun start", label, "--sole-writer --savepoint", dir) == nil
 }
 
-// doctor finds no hanging transaction here, so it must end none.
+// doctor must do no harm. The brokers lose no marker, so it has nothing to repair.
 func (s *run) doctor(r *rand.Rand) { s.insist(r, s.application(), "doctor") }

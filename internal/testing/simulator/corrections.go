@@ -84,7 +84,7 @@ func (s *run) set(r *rand.Rand, app string, d *state.Decl) error {
 	if c := s.retry(r, app, "state set", d.Name, secret, value); c.code != 0 {
 		return refusalOnly(c)
 	}
-	rows, err := s.liveRows(graph.LogTopic(app, d))
+	rows, err := s.readAll([]string{graph.LogTopic(app, d)}) // an update from upstream may follow
 	hasValue := func(r *kgo.Record) bool { return bytes.Contains(r.Value, []byte(asBytes)) }
 	if err == nil && !slices.ContainsFunc(rows, hasValue) {
 		return fmt.Errorf("state set has succeeded, but the changelog of %s has no row with the value", d.Name)
@@ -92,23 +92,41 @@ func (s *run) set(r *rand.Rand, app string, d *state.Decl) error {
 	return err
 }
 
-// erase checks that no store of an operator has the key, if the verb has succeeded.
+// erasedRows is the note of an erase that has found the key.
+const erasedRows = "state erase of a key that has rows"
+
+// erase checks that no store of an operator keeps a row of the key, if the verb has succeeded. Rows
+// that are written meanwhile do not count: an earlier correction may be on its way.
 func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub) error {
+	var logs []string
+	for _, d := range sub.Stores {
+		if d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name) {
+			logs = append(logs, graph.LogTopic(app, d))
+		}
+	}
+	before, err := s.liveRows(logs)
+	if err != nil {
+		return err
+	}
 	if c := s.retry(r, app, "state erase", n.WrittenStore, secret); c.code != 0 {
 		return refusalOnly(c)
 	}
-	for _, d := range sub.Stores {
-		if d.Name != n.WrittenStore && !slices.Contains(n.Together, d.Name) {
-			continue
-		}
-		if rows, err := s.liveRows(graph.LogTopic(app, d)); err != nil {
-			return err
-		} else if len(rows) > 0 {
-			return fmt.Errorf("state erase of %s has succeeded, but partition %d of %s has the row %q", n.WrittenStore,
-				rows[0].Partition, d.Name, rows[0].Key)
+	if len(before) > 0 {
+		s.note(erasedRows + " exits with 0")
+	}
+	after, err := s.liveRows(logs)
+	for _, row := range after {
+		isSame := func(old *kgo.Record) bool { return isSameRow(old, row) && old.Offset == row.Offset }
+		if slices.ContainsFunc(before, isSame) {
+			return fmt.Errorf("state erase of %s has succeeded, but %s/%d has the row %q", n.WrittenStore, row.Topic,
+				row.Partition, row.Key)
 		}
 	}
-	return nil
+	return err
+}
+
+func isSameRow(a, b *kgo.Record) bool {
+	return a.Topic == b.Topic && a.Partition == b.Partition && bytes.Equal(a.Key, b.Key)
 }
 
 // retry runs a correction until it is done or refused.
@@ -122,20 +140,18 @@ func (s *run) retry(r *rand.Rand, app, verb string, args ...string) *call {
 }
 
 func refusalOnly(c *call) error {
-	if c.code == verbs.Negative || c.code == verbs.Usage {
+	if (c.code == verbs.Negative || c.code == verbs.Usage) && !strings.Contains(c.lastLine(), "unfinished") {
 		return nil
 	}
 	return c.err()
 }
 
-// liveRows returns the rows with the secret key that compaction would leave in a topic.
-func (s *run) liveRows(topic string) (rows []*kgo.Record, err error) {
-	all, err := s.readAll([]string{topic})
+// liveRows returns the rows with the secret key that compaction would leave in some topics.
+func (s *run) liveRows(topics []string) (rows []*kgo.Record, err error) {
+	all, err := s.readAll(topics)
 	for _, r := range all {
 		if bytes.Contains(r.Key, []byte(secret)) {
-			rows = slices.DeleteFunc(rows, func(old *kgo.Record) bool {
-				return old.Partition == r.Partition && bytes.Equal(old.Key, r.Key)
-			})
+			rows = slices.DeleteFunc(rows, func(old *kgo.Record) bool { return isSameRow(old, r) })
 			if r.Value != nil {
 				rows = append(rows, r)
 			}
@@ -144,16 +160,19 @@ func (s *run) liveRows(topic string) (rows []*kgo.Record, err error) {
 	return rows, err
 }
 
-// RoundTrip implements http.RoundTripper: it hands a request to an instance.
-func (s *run) RoundTrip(q *http.Request) (*http.Response, error) {
-	all := s.processes()
-	i := slices.IndexFunc(all, func(in *process) bool { return strings.EqualFold(in.name, q.URL.Host) })
+// transport hands the HTTP requests of a process to an instance.
+type transport struct {
+	*run
+	host string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t transport) RoundTrip(q *http.Request) (*http.Response, error) {
+	all := t.processes()
+	i := slices.IndexFunc(all, func(in *process) bool { return in.name == q.URL.Host })
 	isUp := func() bool { return i >= 0 && !all[i].isKilled.Load() && sleep(all[i].Ended(), 0) }
-	if !isUp() {
-		return nil, errors.New("connection refused")
-	}
 	out := httptest.NewRecorder()
-	if all[i].App.Handler().ServeHTTP(out, q); !isUp() {
+	if !isUp() || !t.net.carry(t.host, func() { all[i].App.Handler().ServeHTTP(out, q) }) || !isUp() {
 		return nil, errors.New("connection reset")
 	}
 	return out.Result(), nil

@@ -73,7 +73,7 @@ func (c *Coverage) Idle() []string {
 
 // Unused returns the verbs that write, and that have succeeded in no history.
 func (c *Coverage) Unused() []string {
-	return slices.DeleteFunc(writingVerbs(), func(verb string) bool { return c.worked[verb] > 0 })
+	return slices.DeleteFunc(append(writingVerbs(), erasedRows), func(verb string) bool { return c.worked[verb] > 0 })
 }
 
 // Missing returns the pairs that Build accepts, and that have not occurred.

@@ -20,3 +20,14 @@ func TestMovesThatNeverTakeEffectAreFound(t *testing.T) {
 		t.Errorf("idle: %q", idle)
 	}
 }
+
+func TestVerbsThatWriteAndNeverSucceedAreFound(t *testing.T) {
+	var c simulator.Coverage
+	c.Add(simulator.Draw(1), simulator.Result{Commands: []string{"pause exits with 0", "dlq replay exits with 1"}})
+	unused := c.Unused()
+	for verb, want := range map[string]bool{"pause": false, "status": false, "dlq replay": true, "reset": true} {
+		if slices.Contains(unused, verb) != want {
+			t.Errorf("%s: the unused verbs are %q", verb, unused)
+		}
+	}
+}

@@ -17,7 +17,8 @@
 //   - No mutex is held while time passes, here or in kolk: virtual time would stop.
 //   - After a cut-over between versions that differ, the oracle judges the heir's own results. If
 //     only one version had extra results at a node, the oracle skips the nodes downstream.
-//   - A killed instance loses its network, and then stops. So its disk has no torn write.
+//   - A killed instance loses its network, and then stops. So its disk has no torn write. A
+//     killed command likewise still cleans its files up.
 //
 // # Where to look
 //

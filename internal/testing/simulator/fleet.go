@@ -57,7 +57,7 @@ func (s *run) config(application, name string) kolk.Config {
 		c.OnDecodeError = topology.DeadLetter(lettersTopic)
 	}
 	if s.has(correctionMove) {
-		c.HTTP = kolk.HTTP{URL: "http://" + name, Token: "read", WriteToken: "write", Transport: s}
+		c.HTTP = kolk.HTTP{URL: "http://" + name, Token: "read", WriteToken: "write", Transport: transport{s, name}}
 	}
 	if os.Getenv("KOLK_LOG") != "" {
 		c.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("host", name)

@@ -39,7 +39,7 @@ func (s *run) judgeWith(flaw catalog.Flaw, application, name string, args ...str
 	isDifferent := code == verbs.Negative && strings.HasSuffix(text, "different") // a refusal has that code too
 	switch {
 	case s.ctx.Err() != nil:
-	case flaw == (catalog.Flaw{}) && isDifferent && s.wasReset.Load() && areOnlyRepeats(text):
+	case flaw == (catalog.Flaw{}) && isDifferent && s.wasReset.Load() && areOnlyRepeats(name, text):
 		return verbs.CannotTell, text
 	case flaw == (catalog.Flaw{}) && isDifferent:
 		s.check(fmt.Errorf("%s calls a right build different:\n%s", name, text))
@@ -49,15 +49,18 @@ func (s *run) judgeWith(flaw catalog.Flaw, application, name string, args ...str
 	return code, text
 }
 
-// differences finds the kind and the counts of missing, extra and different rows in a report.
-var differences = regexp.MustCompile(`(?m)^(\w+) \S+ +different +\d+ +(\d+) +(\d+) +(\d+) `)
+// differences finds the name, and the counts of missing, extra and different rows in a report.
+var differences = regexp.MustCompile(`(?m)^(\S+(?: \S+)?) +different +\d+ +(\d+) +(\d+) +(\d+) `)
 
-// areOnlyRepeats reports whether the differences are those that a reset leaves: the outputs have
-// events of both runs.
-func areOnlyRepeats(report string) bool {
-	all := differences.FindAllStringSubmatch(report, -1)
+// areOnlyRepeats reports whether the differences are those that a reset leaves: the real outputs
+// have the events of both runs. They are extra for reconcile, and missing in a new version.
+func areOnlyRepeats(verb, report string) bool {
+	all, lost := differences.FindAllStringSubmatch(report, -1), 3
+	if verb == "reconcile" {
+		lost = 2
+	}
 	return len(all) > 0 && !slices.ContainsFunc(all, func(m []string) bool {
-		return m[1] == "store" || m[2] != "0" && m[3] != "0" || m[4] != "0"
+		return strings.HasPrefix(m[1], "store ") || m[lost] != "0" || m[4] != "0"
 	})
 }
 

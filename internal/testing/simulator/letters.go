@@ -26,6 +26,9 @@ func (s *run) deadLetters(r *rand.Rand) {
 	if len(inputs) == 0 {
 		return
 	}
+	if s.Case.MaxIdle > 0 || s.Case.CloseIdle > 0 { // the transaction of a replay would hide a part of a burst
+		<-s.isFed
+	}
 	defer s.holdProducer()()
 	var bad []*kgo.Record
 	for i := range 1 + r.IntN(3) {
@@ -33,7 +36,16 @@ func (s *run) deadLetters(r *rand.Rand) {
 		bad = append(bad, &kgo.Record{Topic: t.Name, Partition: r.Int32N(t.Partitions), Key: []byte("a"),
 			Value: fmt.Appendf(nil, "no number %d/%d", r.Uint32(), i), Timestamp: time.UnixMilli(s.Case.Oldest())})
 	}
-	if !s.check(s.produce(bad)) || !s.awaitLetters(bad) {
+	if !s.check(s.produce(bad)) {
+		return
+	}
+	if !s.awaitLetters(bad) {
+		s.lastly(func() error {
+			if !s.awaitLetters(bad) && s.ctx.Err() == nil {
+				return errors.New("a record that cannot be decoded has no dead letter")
+			}
+			return nil
+		})
 		return
 	}
 	app := s.application()
@@ -83,7 +95,7 @@ func (s *run) checkReplays(bad []*kgo.Record, isReplayed, isDismissed bool) erro
 		}
 		if isReplayed && len(sent) == 0 {
 			err = errors.Join(err, fmt.Errorf("dlq replay has succeeded, but has not sent %q", b.Value))
-		} else if isDismissed && len(sent) > 0 {
+		} else if isDismissed && len(sent) > 0 && !s.wasReset.Load() { // which gives a new letter
 			err = errors.Join(err, fmt.Errorf("dlq replay has sent %q, whose letter was dismissed", b.Value))
 		}
 	}

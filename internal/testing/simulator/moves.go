@@ -177,7 +177,9 @@ func (s *run) newLeader(r *rand.Rand) {
 	if all := s.partitions(true); len(all) > 0 && s.SetLeader != nil {
 		p, broker := pick(r, all...), r.IntN(len(s.Brokers))
 		s.tell("%s leads %s/%d", s.Brokers[broker], p.topic, p.number)
-		s.check(s.SetLeader(p.topic, p.number, broker))
+		if err := s.SetLeader(p.topic, p.number, broker); err != nil && slices.Contains(s.partitions(true), p) {
+			s.check(err) // else a reset has deleted it
+		}
 	}
 }
 

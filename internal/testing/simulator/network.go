@@ -303,8 +303,15 @@ func (c *conn) answered() (q request, faults []*fault, gate chan struct{}) {
 	if q, c.asked = c.asked[0], c.asked[1:]; q.answered != nil {
 		close(q.answered)
 	}
+	return q, n.befall(func(f *fault) bool {
+		return !c.isClosed && f.reaches(c) && (f.keys == nil || slices.Contains(f.keys, q.key))
+	}), n.gate
+}
+
+// befall returns the faults that hit a response, of those that concern it. The mutex must be held.
+func (n *network) befall(concerns func(*fault) bool) (faults []*fault) {
 	for _, f := range n.faults {
-		if c.isClosed || !f.reaches(c) || f.keys != nil && !slices.Contains(f.keys, q.key) {
+		if !concerns(f) {
 			continue
 		}
 		if f.spares--; f.spares >= 0 {
@@ -315,7 +322,27 @@ func (c *conn) answered() (q request, faults []*fault, gate chan struct{}) {
 			f.until = time.Time{}
 		}
 	}
-	return q, faults, n.gate
+	return faults
+}
+
+// carry lets a command exchange a request and its answer with an instance. Only the command's own
+// faults reach that. It reports whether the answer has come.
+func (n *network) carry(host string, exchange func()) bool {
+	own := func(is func(*fault) bool) []*fault {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.befall(func(f *fault) bool { return f.host == host && time.Now().Before(f.until) && is(f) })
+	}
+	if len(own(func(f *fault) bool { return f.isDown })) > 0 {
+		return false
+	}
+	exchange()
+	lost := own(func(f *fault) bool { return f.then != nil })
+	for _, f := range lost {
+		n.note(f, true)
+		f.then()
+	}
+	return len(lost) == 0
 }
 
 // sleep waits for d, and reports whether done has stayed open.

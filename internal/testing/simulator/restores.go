@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -67,11 +68,14 @@ func (s *run) fromBetween(application, where string) (flags []string) {
 	return flags
 }
 
-// forgetOutputs hides all records that the outputs have from the oracle.
+// forgetOutputs hides all results and drops so far from the oracle.
 func (s *run) forgetOutputs() error {
 	ends, err := s.admin.ListEndOffsets(s.ctx, s.outputs.topics...)
 	s.outputs.records, s.outputs.from = nil, ends
-	return err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.drops = nil
+	return errors.Join(err, ends.Error())
 }
 
 // shutDown stops the application that writes the outputs, and keeps other moves from starting it.

@@ -63,6 +63,7 @@ type run struct {
 	wasReset   atomic.Bool
 	flaw       catalog.Flaw  // see flawOf
 	took       time.Duration // until the last burst was written
+	isFed      chan struct{} // is closed then
 
 	moving, background sync.WaitGroup
 	// These are locks that are held while time passes. Virtual time would stop at a mutex.
@@ -92,7 +93,7 @@ func Run(h *History, c Cluster, dir string) Result {
 	}
 	s := &run{History: h, Cluster: c, dir: dir, began: time.Now(), live: c.Prefix + "app", net: newNetwork(c.Dial),
 		costs: rand.New(rand.NewPCG(h.Seed, 4)), starting: make(chan struct{}, 1), commanding: make(chan struct{}, 1)}
-	s.net.latency, s.net.keepAlive = h.Settings.Latency, c.keepAlive
+	s.net.latency, s.net.keepAlive, s.isFed = h.Settings.Latency, c.keepAlive, make(chan struct{})
 	s.ctx, s.fail = context.WithCancelCause(context.Background())
 	s.check(s.run())
 	r := Result{Story: s.story, Commands: s.commands, Hits: s.net.heal(), Took: time.Since(s.began)}
@@ -122,6 +123,7 @@ func (s *run) run() (err error) {
 	defer s.outputs.client.Close()
 
 	s.feed()
+	close(s.isFed)
 	s.moving.Wait()
 	if s.ctx.Err() == nil {
 		s.check(s.settle())
