@@ -95,3 +95,11 @@ func ExampleHeaders() {
 	fmt.Printf("%s %v\n", value, ok)
 	// Output: keyboard true
 }
+
+func ExampleHeaders_Without() {
+	h := processor.Headers{}.With("token", []byte("secret")).With("source", []byte("import"))
+	for name, value := range h.Without("token").All() {
+		fmt.Printf("%s=%s\n", name, value)
+	}
+	// Output: source=import
+}

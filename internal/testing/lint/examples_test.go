@@ -28,7 +28,8 @@ var shared = map[string]map[string]string{
 		"": "Context_Forward Timer_Stop Record_WithValue",
 		"NewOutput": "Output_Name Record_WithKey FixedKeyContext_Forward FixedKeyContext_Record FixedKeyRecord_Key " +
 			"FixedKeyRecord_NullKey FixedKeyRecord_WithValue",
-		"Headers": "Headers_Get Headers_With",
+		"Headers":         "Headers_Get Headers_With",
+		"Headers_Without": "Headers_All",
 	},
 	"topology": {
 		"":              "New NewTopic Topic_Name Builder_Stream Named",

@@ -308,7 +308,7 @@ func (t *triage) checkLost() {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(sums)) {
 		if sum := sums[reason]; time.Since(sum.Last) < lostFor {
-			t.add("lost "+reason, Attention{Severity: notice.Info, Kind: "records", Tasks: tasks[reason],
+			t.add("lost "+reason, Attention{Severity: notice.Info, Kind: "lost-records", Tasks: tasks[reason],
 				Subject: "dropped records, reason " + reason,
 				Problem: fmt.Sprintf("%d in all, the last at %s", sum.Records, sum.Last.Format(time.RFC3339)),
 				Remedy:  "unless that is meant, results lack these records; docs/errors.md explains the reason"})

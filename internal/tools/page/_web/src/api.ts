@@ -97,6 +97,7 @@ export interface Task {
   hot_keys: Array<HotKey>;
   large_entries: Array<LargeEntry>;
   dropped: Record<string, number>;
+  lost?: Record<string, Lost>;
 }
 
 export interface Store {
@@ -204,4 +205,9 @@ export interface LargeEntry {
   store: string;
   key: string;
   bytes: number;
+}
+
+export interface Lost {
+  records: number;
+  last: string;
 }
