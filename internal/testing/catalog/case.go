@@ -61,7 +61,18 @@ type Hooks struct {
 	Call func(ctx context.Context, node string) error
 	// Flaw, unless it is the zero value, makes the build a wrong one.
 	Flaw Flaw
+	// Change, unless it is 0, makes the build another one with the same outputs.
+	Change Change
 }
+
+// Change is a store that a new version adds, which counts the events of an input.
+type Change int
+
+// The changes. A version that starts from a savepoint cannot have counted the earlier events.
+const (
+	CountsAll Change = iota + 1
+	CountsNone
+)
 
 // Drop is a call of kolk.Hooks.OnDrop. It may repeat, and may be of an aborted transaction.
 type Drop struct {

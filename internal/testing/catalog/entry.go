@@ -173,6 +173,11 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 			s.tap(s.made[i])
 		}
 	}
+	isEvents := func(n *node) bool { return len(n.parents) == 0 && n.out == aStream }
+	if i := slices.IndexFunc(c.nodes, isEvents); i >= 0 && hooks.Change != 0 {
+		s.made[i].(stream).Filter(func(key string, _ int64) bool { return key != "" && hooks.Change == CountsAll }).
+			GroupByKey().Count("added", few)
+	}
 	return s.b.Build()
 }
 

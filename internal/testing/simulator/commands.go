@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
 )
 
 // Commands run while faults hit the instances and the commands themselves. None of those here may
@@ -53,12 +55,20 @@ func (s *run) savepoint(r *rand.Rand) {
 	s.risk(r, s.application(), "savepoint create", filepath.Join(s.dir, fmt.Sprint("savepoint", r.Uint32())))
 }
 
-// dualRun runs the same build beside the application. It may compare the two, cut over, and cut
-// back. The version that does not write the outputs in the end is stopped.
+// dualRun runs the same build, or a changed one, beside the application. It may compare the two,
+// cut over, and cut back. The version that does not write the outputs in the end is stopped.
 func (s *run) dualRun(r *rand.Rand) {
 	old, label := s.application(), fmt.Sprint("v", r.Uint32())
 	trial := graph.DualName(old, label)
-	since, isStarted := s.startDualRun(r, old, label, r.IntN(3) == 0 || s.Settings.AtLeastOnce)
+	isFromEarliest := r.IntN(3) == 0 || s.Settings.AtLeastOnce
+	change := s.changeOf(old)
+	if change == 0 && r.IntN(2) == 0 {
+		if change = catalog.CountsNone; isFromEarliest {
+			change = catalog.CountsAll
+		}
+	}
+	s.changes.Store(trial, change)
+	since, isStarted := s.startDualRun(r, old, label, isFromEarliest)
 	if !isStarted {
 		return
 	}
@@ -69,7 +79,7 @@ func (s *run) dualRun(r *rand.Rand) {
 		pick(r, &s.nextCall, &s.nextCall, &s.nextTrialCall).Store(int64(25 * time.Second))
 	}
 	if s.sleep(upTo(r, time.Second, 5*time.Second)); r.IntN(2) == 0 {
-		s.compare(old, label)
+		<-s.risk(r, old, "dualrun compare", label, show).ended
 	}
 	writer, other := old, trial
 	cuts := handover{trial: trial, since: since}
@@ -103,4 +113,9 @@ func (s *run) startDualRun(r *rand.Rand, old, label string, isFromEarliest bool)
 }
 
 // doctor must do no harm. The brokers lose no marker, so it has nothing to repair.
-func (s *run) doctor(r *rand.Rand) { s.insist(r, s.application(), "doctor") }
+func (s *run) doctor(r *rand.Rand) {
+	c := s.risk(r, s.application(), "doctor")
+	if <-c.ended; strings.Contains(c.text, "has got") {
+		s.check(fmt.Errorf("doctor has ended a transaction that did not hang:\n%s", c.text))
+	}
+}

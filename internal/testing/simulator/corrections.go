@@ -47,7 +47,7 @@ func (s *run) correct(r *rand.Rand) {
 			if r.IntN(3) == 0 {
 				s.check(s.set(r, app, sub.Stores[i]))
 			}
-			s.check(s.erase(r, app, n, sub))
+			s.check(s.erase(r, app, n, sub, sub.Stores[i]))
 		}
 	}
 	s.moving.Wait()
@@ -96,8 +96,8 @@ func (s *run) set(r *rand.Rand, app string, d *state.Decl) error {
 const erasedRows = "state erase of a key that has rows"
 
 // erase checks that no store of an operator keeps a row of the key, if the verb has succeeded. Rows
-// that are written meanwhile do not count: an earlier correction may be on its way.
-func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub) error {
+// that are written meanwhile do not count: a correction may be on its way. Other keys must stay.
+func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, main *state.Decl) error {
 	var logs []string
 	for _, d := range sub.Stores {
 		if d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name) {
@@ -108,25 +108,43 @@ func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub) err
 	if err != nil {
 		return err
 	}
-	if c := s.retry(r, app, "state erase", n.WrittenStore, secret); c.code != 0 {
+	var wide string
+	if n.IsProcessor {
+		wide = "--all-stores"
+	}
+	if c := s.retry(r, app, "state erase", n.WrittenStore, secret, wide); c.code != 0 {
 		return refusalOnly(c)
 	}
-	if len(before) > 0 {
-		s.note(erasedRows + " exits with 0")
-	}
 	after, err := s.liveRows(logs)
-	for _, row := range after {
-		isSame := func(old *kgo.Record) bool { return isSameRow(old, row) && old.Offset == row.Offset }
-		if slices.ContainsFunc(before, isSame) {
-			return fmt.Errorf("state erase of %s has succeeded, but %s/%d has the row %q", n.WrittenStore, row.Topic,
-				row.Partition, row.Key)
+	if err != nil {
+		return err
+	}
+	// Elsewhere rows also go with time, or with a correction upstream.
+	table, isTable := sub.Tables[main.Name]
+	keepsOthers := isTable && !table.IsDerived && main.TTL == 0 && main.Retention == 0 && n.Sends == graph.Updates &&
+		n.Holds == graph.HoldsNothing && n.Keys == graph.SameKeys && !n.ReplacesRows && !main.IsIndexed
+	for row, offset := range before {
+		now, isLive := after[row]
+		switch isSecret := strings.Contains(row.key, secret); {
+		case isSecret && isLive && now == offset:
+			return fmt.Errorf("state erase of %s has succeeded, but %s/%d has the row %q", main.Name, row.topic,
+				row.partition, row.key)
+		case isSecret:
+			s.note(erasedRows + " exits with 0")
+		case keepsOthers && row.topic == graph.LogTopic(app, main):
+			if s.note("state erase beside other keys"); !isLive {
+				return fmt.Errorf("state erase of %s has also deleted the row %q", main.Name, row.key)
+			}
 		}
 	}
-	return err
+	return nil
 }
 
-func isSameRow(a, b *kgo.Record) bool {
-	return a.Topic == b.Topic && a.Partition == b.Partition && bytes.Equal(a.Key, b.Key)
+// row is a key in a partition.
+type row struct {
+	topic     string
+	partition int32
+	key       string
 }
 
 // retry runs a correction until it is done or refused.
@@ -146,15 +164,14 @@ func refusalOnly(c *call) error {
 	return c.err()
 }
 
-// liveRows returns the rows with the secret key that compaction would leave in some topics.
-func (s *run) liveRows(topics []string) (rows []*kgo.Record, err error) {
+// liveRows returns the rows that compaction would leave in some topics, with their offsets.
+func (s *run) liveRows(topics []string) (map[row]int64, error) {
 	all, err := s.readAll(topics)
+	rows := make(map[row]int64)
 	for _, r := range all {
-		if bytes.Contains(r.Key, []byte(secret)) {
-			rows = slices.DeleteFunc(rows, func(old *kgo.Record) bool { return isSameRow(old, r) })
-			if r.Value != nil {
-				rows = append(rows, r)
-			}
+		at := row{r.Topic, r.Partition, string(r.Key)}
+		if rows[at] = r.Offset; r.Value == nil {
+			delete(rows, at)
 		}
 	}
 	return rows, err

@@ -71,7 +71,7 @@ func (s *run) build(application string) (*topology.Topology, error) {
 	if graph.IsDual(application) {
 		nextCall = &s.nextTrialCall
 	}
-	top, err := s.Case.Build(catalog.Hooks{Flaw: s.flawOf(application),
+	top, err := s.Case.Build(catalog.Hooks{Flaw: s.flawOf(application), Change: s.changeOf(application),
 		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
 		Call: func(ctx context.Context, _ string) error {
 			sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))
@@ -88,6 +88,13 @@ func (s *run) build(application string) (*topology.Topology, error) {
 		}
 	}
 	return top, err
+}
+
+// changeOf returns how the build of an application differs from the case.
+func (s *run) changeOf(application string) catalog.Change {
+	stored, _ := s.changes.Load(application)
+	change, _ := stored.(catalog.Change)
+	return change
 }
 
 // cost returns what a move has planned for the next record or call, or else a time of up to most.

@@ -11,7 +11,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
-	"github.com/kolkstreams/kolk/topology"
 )
 
 // Two verbs judge results: reconcile and dualrun compare. With a right build neither may say
@@ -29,24 +28,29 @@ const leastDecided = 0.95
 // flawedLabel is that of a dual run whose build has run.flaw.
 const flawedLabel = "flawed"
 
-// judgeWith runs a verb with a build that has a flaw, or none. Its functions cost no time.
-func (s *run) judgeWith(flaw catalog.Flaw, application, name string, args ...string) (code int, text string) {
-	c := s.newCall(application, name, append(args, "--show=3")...)
-	c.build = func() (*topology.Topology, error) { return s.Case.Build(catalog.Hooks{Flaw: flaw}) }
-	c.isFlawed = flaw != catalog.Flaw{}
-	s.execute(c)
-	code, text = c.code, c.text
-	isDifferent := code == verbs.Negative && strings.HasSuffix(text, "different") // a refusal has that code too
-	switch {
-	case s.ctx.Err() != nil:
-	case flaw == (catalog.Flaw{}) && isDifferent && s.wasReset.Load() && areOnlyRepeats(name, text):
-		return verbs.CannotTell, text
-	case flaw == (catalog.Flaw{}) && isDifferent:
-		s.check(fmt.Errorf("%s calls a right build different:\n%s", name, text))
-	case flaw != (catalog.Flaw{}) && code == 0:
-		s.check(fmt.Errorf("%s says equal despite the flaw %+v:\n%s", name, flaw, text))
+// show limits the rows in the story.
+const show = "--show=3"
+
+// judgeWith runs a verb with a build that has a flaw, or none.
+func (s *run) judgeWith(flaw catalog.Flaw, application, name string, args ...string) *call {
+	c := s.newCall(application, name, append(args, show)...)
+	c.flaw = flaw
+	return s.execute(c)
+}
+
+// isDifferent tells the verdict from a refusal, which has the same exit code.
+func (c *call) isDifferent() bool {
+	return c.code == verbs.Negative && strings.HasSuffix(c.text, "different")
+}
+
+func (s *run) judgeVerdict(c *call) error {
+	switch isRight := c.flaw == (catalog.Flaw{}); {
+	case isRight && c.isDifferent() && !(s.wasReset.Load() && areOnlyRepeats(c.verb, c.text)):
+		return fmt.Errorf("%s calls a right build different:\n%s", c.verb, c.text)
+	case !isRight && c.code == 0:
+		return fmt.Errorf("%s says equal despite the flaw %+v:\n%s", c.verb, c.flaw, c.text)
 	}
-	return code, text
+	return nil
 }
 
 // differences finds the name, and the counts of missing, extra and different rows in a report.
@@ -73,11 +77,6 @@ func (s *run) note(outcome string) {
 // reconcile is the move.
 func (s *run) reconcile(*rand.Rand) { s.judgeWith(catalog.Flaw{}, s.application(), "reconcile") }
 
-// compare compares two versions of the right build.
-func (s *run) compare(old, label string) {
-	s.judgeWith(catalog.Flaw{}, old, "dualrun compare", label)
-}
-
 // flawOf returns the flaw in the build of an application's instances.
 func (s *run) flawOf(application string) catalog.Flaw {
 	if application != graph.DualName(application, flawedLabel) {
@@ -96,8 +95,9 @@ func (s *run) judgeAtRest() {
 	if r.IntN(3) > 0 && !isCertain {
 		return
 	}
-	code, text := s.judgeWith(catalog.Flaw{}, app, "reconcile")
-	if code != 0 && code != verbs.CannotTell {
+	right := s.judgeWith(catalog.Flaw{}, app, "reconcile")
+	code, text := right.code, right.text
+	if code != 0 && code != verbs.CannotTell && !right.isDifferent() {
 		s.check(fmt.Errorf("reconcile exits with %d:\n%s", code, text))
 	}
 	if isCertain {
@@ -114,7 +114,11 @@ func (s *run) judgeAtRest() {
 	}
 	switch s.flaw = pick(r, flaws...); r.IntN(4) {
 	case 0:
-		s.judgeWith(s.flaw, app, "reconcile")
+		isOwn := !s.wasCutOver.Load() && !s.has("restore") // else another build may have sent the results
+		if c := s.judgeWith(s.flaw, app, "reconcile"); isCertain && isOwn && code == 0 && !c.isDifferent() {
+			s.check(fmt.Errorf("reconcile exits with %d for the flaw %+v, though no result depends on order:\n%s",
+				c.code, s.flaw, c.text))
+		}
 	case 1:
 		if s.command(app, "dualrun start", flawedLabel, "--sole-writer --from earliest") == nil {
 			s.start(graph.DualName(app, flawedLabel), "")

@@ -52,6 +52,10 @@ func (s *run) deadLetters(r *rand.Rand) {
 	const states = "--state waiting,risky,dropped"
 	mayBeDismissed := r.IntN(3) == 0
 	isDismissed := mayBeDismissed && s.insist(r, app, "dlq dismiss", states) == nil
+	if !mayBeDismissed && r.IntN(4) == 0 { // both at once: either may win
+		mayBeDismissed = true
+		s.moving.Go(func() { s.execute(s.newCall(app, "dlq dismiss", states)) })
+	}
 	isReplayed := s.insist(r, app, "dlq replay", states) == nil && !mayBeDismissed
 	s.lastly(func() error { return s.checkReplays(bad, isReplayed, isDismissed) })
 }

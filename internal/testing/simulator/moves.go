@@ -32,6 +32,7 @@ var kinds = []kind{
 	{sinkMove, 2, (*run).hitDatabase},
 	{"pause", 2, maybeAlone((*run).pause)},
 	{"savepoint", 1, maybeAlone((*run).savepoint)},
+	{"savepoint in a restore", 1, alone((*run).savepointInRestore)},
 	{"reconcile", 0, alone((*run).reconcile)}, // see Draw
 	{"dual run", 2, alone((*run).dualRun)},
 	{"doctor", 1, (*run).doctor},

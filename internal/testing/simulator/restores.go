@@ -29,7 +29,9 @@ func (s *run) restore(r *rand.Rand) {
 	}
 	retire := ""
 	if r.IntN(2) == 0 {
+		change := s.changeOf(name)
 		name, retire = fmt.Sprint(s.Prefix, "app", r.Uint32()), pick(r, "", "--retire")
+		s.changes.Store(name, change)
 	} else if s.insist(r, name, "reset", s.fromBetween(name, "earliest")...) != nil {
 		return // if it has changed anything, the start fails
 	}

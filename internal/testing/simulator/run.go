@@ -62,6 +62,7 @@ type run struct {
 	wasCutOver atomic.Bool
 	wasReset   atomic.Bool
 	flaw       catalog.Flaw  // see flawOf
+	changes    sync.Map      // see changeOf
 	took       time.Duration // until the last burst was written
 	isFed      chan struct{} // is closed then
 
@@ -70,7 +71,7 @@ type run struct {
 	starting, commanding              chan struct{}
 	nextWork, nextCall, nextTrialCall atomic.Int64              // durations
 	holds                             atomic.Int32              // of the producer
-	calls                             atomic.Int32              // of verbs, so far
+	calls, openCalls                  atomic.Int32              // of verbs: so far, and under way
 	correction                        atomic.Pointer[rand.Rand] // of the move that comes after the verdict
 
 	mu            sync.Mutex

@@ -2,7 +2,13 @@ package simulator
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/kolkstreams/kolk"
 )
 
 // longestStall is how long a verb may keep tasks paused that no fault hinders: the default of
@@ -51,4 +57,49 @@ func (s *run) watchPauses(c *call) {
 			stoppedAt = still
 		}
 	})
+}
+
+// savepointInRestore asks for a savepoint while a task cannot read its changelog. Until it can, no
+// other task may stop.
+func (s *run) savepointInRestore(r *rand.Rand) {
+	const away = 40 * time.Second
+	app := s.application()
+	logs := slices.DeleteFunc(s.partitions(true), func(p partition) bool {
+		return !strings.HasPrefix(p.topic, app) || !strings.HasSuffix(p.topic, "-changelog")
+	})
+	if len(logs) == 0 {
+		return
+	}
+	defer s.holdProducer()()
+	p := pick(r, logs...)
+	s.stop(app)
+	s.tell("%s/%d refuses Fetch for %v", p.topic, p.number, away)
+	s.net.add(away, fault{name: "slow changelog", keys: readKeys[:1], rewrite: p.noLeader})
+	back := time.Now().Add(away)
+	s.start(app, "")
+	s.sleep(15 * time.Second)
+	isRestoring := func(h kolk.Health) bool {
+		return slices.ContainsFunc(h.Tasks, func(t kolk.TaskHealth) bool { return t.State == kolk.TaskRestoring })
+	}
+	all := s.running(app)
+	if len(all) != 1 || !isRestoring(all[0].App.Health()) || s.openCalls.Load() > 0 {
+		s.sleep(time.Until(back))
+		return
+	}
+	c := s.newCall(app, "savepoint create", filepath.Join(s.dir, fmt.Sprint("savepoint", r.Uint32())))
+	began, calls := time.Now(), s.calls.Load()
+	s.moving.Go(func() { s.execute(c) })
+	s.note("savepoint create beside a task that restores")
+	for sleep(c.ended, time.Second) && time.Now().Before(back) && s.calls.Load() == calls {
+		h := all[0].App.Health()
+		if !isRestoring(h) || len(s.processes()) > slices.Index(s.processes(), all[0])+1 {
+			break // it may have run for a moment, here or in a new instance
+		}
+		for _, p := range h.Pauses {
+			if p.Holder == holders[c.verb] && p.Stage != "approaching" && p.Since.After(began) {
+				s.check(fmt.Errorf("savepoint create stops %s, while a task of it restores", all[0].name))
+			}
+		}
+	}
+	<-c.ended
 }

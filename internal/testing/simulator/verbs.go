@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/catalog"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
@@ -26,9 +28,7 @@ type call struct {
 	verb string
 	args []string
 	dial apptest.Dialer
-	// build is the topology of its binary; nil means that of the instances.
-	build    func() (*topology.Topology, error)
-	isFlawed bool // then it must not succeed
+	flaw catalog.Flaw // in its binary; then it must not succeed
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -46,6 +46,16 @@ func (s *run) newCall(application, verb string, args ...string) *call {
 	return c
 }
 
+// version returns the application whose binary runs the call.
+func (c *call) version() string {
+	if strings.HasPrefix(c.verb, "dualrun ") {
+		return graph.DualName(c.application, c.args[0])
+	}
+	return c.application
+}
+
+func (c *call) judges() bool { return c.verb == "reconcile" || c.verb == "dualrun compare" }
+
 func (c *call) lastLine() string {
 	return c.text[strings.LastIndex(c.text, "\n")+1:]
 }
@@ -62,6 +72,8 @@ func (c *call) err() error {
 func (s *run) execute(c *call) *call {
 	defer close(c.ended)
 	defer c.cancel()
+	s.openCalls.Add(1)
+	defer s.openCalls.Add(-1)
 	config := s.config(c.application, c.name)
 	if c.verb == "savepoint catch-up" { // it runs an instance
 		s.observe(&config, &c.process)
@@ -71,10 +83,10 @@ func (s *run) execute(c *call) *call {
 	}
 	e := &verbs.Env{Service: verbs.Service{Config: config, NoSideEffects: true,
 		Topology: func(*registry.Registry) (*topology.Topology, error) {
-			if c.build != nil {
-				return c.build()
+			if c.judges() { // its functions cost no time
+				return s.Case.Build(catalog.Hooks{Flaw: c.flaw, Change: s.changeOf(c.version())})
 			}
-			return s.build(c.application)
+			return s.build(c.version())
 		}}}
 	root, out := e.Root("app"), new(Output)
 	root.SetOut(out)
@@ -82,18 +94,24 @@ func (s *run) execute(c *call) *call {
 	line := strings.Fields(strings.Join(slices.Concat([]string{c.verb}, c.args), " "))
 	if cmd, _, _ := root.Find(strings.Fields(c.verb)); cmd.Flag(execute) != nil {
 		line = append(line, "--"+execute)
-		s.watchPauses(c)
 	}
+	s.watchPauses(c)
 	s.tell("%s: %s %s", c.name, c.application, strings.Join(line, " "))
 	c.code, c.text = e.Execute(c.ctx, root, line), strings.TrimSpace(out.Take())
 	if c.endedAt = time.Now(); c.isKilled.Load() {
 		c.code, c.text = killed, "it was killed"
 	}
 	s.tell("  %s: %s exits with %d: %.400s", c.name, c.verb, c.code, c.lastLine())
-	if c.isFlawed {
+	switch {
+	case c.flaw != catalog.Flaw{}:
 		s.note(fmt.Sprintf("%s with a flaw gives %d", c.verb, c.code))
-	} else {
+	case c.version() != c.application && s.changeOf(c.version()) != s.changeOf(c.application):
+		s.note(fmt.Sprintf("%s of a changed build exits with %d", c.verb, c.code))
+	default:
 		s.note(fmt.Sprintf("%s exits with %d", c.verb, c.code))
+	}
+	if c.judges() && s.ctx.Err() == nil {
+		s.check(s.judgeVerdict(c))
 	}
 	return c
 }
@@ -126,8 +144,8 @@ func (s *run) command(application, verb string, args ...string) error {
 var changes = []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.TxnOffsetCommit, kmsg.OffsetCommit, kmsg.SyncGroup,
 	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.IncrementalAlterConfigs}
 
-// risk runs a verb that may be started twice, killed or cut off. In the last case it returns before
-// the call has ended, as an operator would give up on it.
+// risk runs a verb that may be started twice, killed or cut off. In the last two cases it returns
+// before the call has ended, as an operator would give up on it.
 func (s *run) risk(r *rand.Rand, application, verb string, args ...string) *call {
 	c, isCutOff := s.newCall(application, verb, args...), make(chan struct{})
 	c.dial = s.net.dialer(c.name)
@@ -146,6 +164,7 @@ func (s *run) risk(r *rand.Rand, application, verb string, args ...string) *call
 			c.isKilled.Store(true)
 			s.net.add(time.Hour, fault{name: "killed command", host: c.name, isDown: true})
 			c.cancel()
+			close(isCutOff)
 		}
 	case 2:
 		mishap.name, mishap.then = "command cut off", func() {
