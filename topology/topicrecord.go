@@ -180,11 +180,19 @@ func (s *onDemand) encode(p any) (out []byte, err error) {
 	return out, err
 }
 
+// unready is the error of a serde that has not looked at a record, because it cannot be bound.
+type unready struct{ error }
+
+func (e unready) Unwrap() error { return e.error }
+
+// SerdeIsUnready tells package sqlsink that the record is not at fault.
+func (unready) SerdeIsUnready() {}
+
 // decode ignores the headers if header is nil.
 func (s *onDemand) decode(src []byte, header func(string) []byte, p any) error {
 	switch b, err := s.ready(); {
 	case err != nil:
-		return err
+		return unready{err}
 	case header != nil && b.DecodeWith != nil:
 		return b.DecodeWith(src, header, p)
 	default:
