@@ -5,11 +5,11 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -21,8 +21,8 @@ const maxBatch = 512
 type batch struct {
 	*partition
 	records  []*kgo.Record
-	isAlone  bool
 	isLocked bool
+	isBare   bool  // no rollback takes its offset back
 	done     int   // records that have not failed
 	rows     int64 // statements among them
 }
@@ -33,8 +33,12 @@ func (b *batch) after(n int) position { return position{b.at.topicID, b.records[
 // write commits records, as a rule in one transaction.
 func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
-		b := batch{partition: p, records: records, isAlone: p.conflicts.areRecent()}
-		if err := p.withTurn(ctx, b.isAlone, b.transact); err != nil {
+		b := batch{partition: p, records: records, isBare: p.offsetsAreBare.Load()}
+		run := b.run
+		if b.isBare {
+			run = b.runBare
+		}
+		if err := run(ctx); err != nil {
 			return b.failed(err)
 		}
 		p.at, p.limit, records = b.after(b.done), min(p.limit+p.limit/4+1, maxBatch), records[b.done:]
@@ -45,6 +49,34 @@ func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	return nil
 }
 
+func (b *batch) run(ctx context.Context) error {
+	return b.withTurn(ctx, b.conflicts.areRecent(), b.transact)
+}
+
+// runBare is for a table of offsets without transactions. It writes one record, so that a crash
+// loses no more, and a stop waits for that. After a failure it moves the offset back.
+func (b *batch) runBare(ctx context.Context) error {
+	if b.records = b.records[:1]; ctx.Err() != nil {
+		return ctx.Err()
+	}
+	failure := b.run(context.WithoutCancel(ctx))
+	for back := b.move(b.after(1), b.at); failure != nil && b.isLocked; {
+		err := b.withTurn(context.WithoutCancel(ctx), false, func(ctx context.Context) error {
+			_, err := b.db.ExecContext(ctx, back)
+			return err
+		})
+		if err == nil {
+			break
+		}
+		if b.fail(fmt.Errorf("move the offset back in table %s: %w", b.table, err)); !retry.Sleep(ctx, time.Second) {
+			b.cfg.Log.Error("a SQL sink could not move its offset back, so its table may lack this record",
+				"sink", b.name, "partition", b.index, "offset", b.records[0].Offset, "error", err)
+			break
+		}
+	}
+	return failure
+}
+
 func (b *batch) transact(ctx context.Context) error {
 	tx, err := b.db.BeginTx(ctx, nil)
 	if err != nil {
@@ -52,7 +84,7 @@ func (b *batch) transact(ctx context.Context) error {
 	}
 	defer tx.Rollback()
 	end := b.after(len(b.records))
-	if err := b.lock(ctx, tx, end, b.isAlone); err != nil {
+	if err := b.lock(ctx, tx, end); err != nil {
 		return err
 	}
 	b.isLocked = true
@@ -82,9 +114,11 @@ func (b *batch) execute(ctx context.Context, tx *sql.Tx, r *kgo.Record) (isLast 
 		}
 	}()
 	query, args, err := b.statement(r)
-	switch {
+	switch _, isUnready := errors.AsType[unready](err); {
 	case engine.IsOutage(err):
 		return false, problem{err, "check the schema registry; the sink keeps trying"}
+	case isUnready:
+		return false, problem{err, "check the topic's serde, and the settings of its schema registry; the sink keeps trying"}
 	case err != nil:
 		return false, badData{err}
 	case args == nil:
@@ -95,7 +129,16 @@ func (b *batch) execute(ctx context.Context, tx *sql.Tx, r *kgo.Record) (isLast 
 		return false, b.dialect().judge(err)
 	}
 	b.rows++
-	return b.dialect() == mysql && b.lacksTransactions(ctx, tx, query, result), nil
+	if b.dialect() != mysql || b.isBare { // the probe would find the table of offsets
+		return false, nil
+	}
+	return b.lacksTransactions(ctx, tx, query, result)
+}
+
+// unready is the error of a serde that cannot be bound, and so has not seen the record.
+type unready interface {
+	error
+	SerdeIsUnready()
 }
 
 // probe is what is known of the tables of a statement.
@@ -106,34 +149,38 @@ type probe struct {
 
 // lacksTransactions asks the server now and then. A statement that has changed nothing proves
 // nothing, but that of a procedure may only seem so.
-func (p *partition) lacksTransactions(ctx context.Context, tx *sql.Tx, query string, result sql.Result) bool {
+func (p *partition) lacksTransactions(ctx context.Context, tx *sql.Tx, query string, result sql.Result) (bool, error) {
 	changed, _ := result.RowsAffected()
 	last := p.probes[query]
-	if !last.lacksTransactions && time.Since(last.at) < checkEvery && (last.isSure || changed == 0) {
-		return false
+	if time.Since(last.at) < checkEvery && (last.isSure || last.lacksTransactions || changed == 0) {
+		return last.lacksTransactions, nil
 	}
-	lacks := cannotRollBack(ctx, tx)
-	p.probes[query] = probe{time.Now(), changed > 0, lacks || last.lacksTransactions && changed == 0}
+	lacks, err := cannotRollBack(ctx, tx)
+	if err != nil { // it may have ended the transaction, and later statements would commit by themselves
+		return false, fmt.Errorf("ask whether the table has transactions: %w", mysql.judge(err))
+	}
+	lacks = lacks || last.lacksTransactions && changed == 0
+	p.probes[query] = probe{time.Now(), changed > 0, lacks}
 	c := concern{p.index, "transactions"}
 	for _, each := range p.probes {
 		if each.lacksTransactions {
 			p.warn(c, notice.SinkRows, "it changes a table without transactions, such as one of MyISAM or Aria; "+
 				"so it commits each record alone, and a crash or a timeout may repeat one",
 				"change the table with ALTER TABLE and ENGINE = InnoDB")
-			return lacks
+			return lacks, nil
 		}
 	}
 	p.end(c)
-	return false
+	return false, nil
 }
 
 // failed says what an error means, and makes the next batch smaller. That ends before a record that
 // has failed, or is half as long if none is known.
 func (b *batch) failed(err error) error {
 	_, isOfData := errors.AsType[badData](err)
-	_, isConflict := errors.AsType[conflict](err)
+	c, isConflict := errors.AsType[conflict](err)
 	isAtRecord, first := b.done < len(b.records), b.after(1)
-	if isConflict && b.conflicts.add() {
+	if isConflict && b.conflicts.add(c) {
 		b.cfg.Log.Warn("transactions of a SQL sink conflict, so it writes one at a time for a while",
 			"sink", b.name, "error", err)
 	}
@@ -155,36 +202,4 @@ func (b *batch) failed(err error) error {
 	}
 	return problem{fmt.Errorf("the record at offset %d cannot be written, and later ones wait: %w", first.next-1, err),
 		"correct the table or the sink, which keeps trying; to leave this record out, run: " + b.move(b.at, first)}
-}
-
-// conflicts says for how long the transactions of a process take turns. The time doubles while
-// conflicts come back, because PostgreSQL needs a second to find each deadlock.
-type conflicts struct {
-	mu    sync.Mutex
-	until time.Time
-	span  time.Duration
-}
-
-const minAlone, maxAlone = 30 * time.Second, 10 * time.Minute
-
-func (c *conflicts) areRecent() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return time.Now().Before(c.until)
-}
-
-// add counts a conflict, and reports whether it is the first for a long time.
-func (c *conflicts) add() (isFirst bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch since := time.Since(c.until); {
-	case since < 0:
-		return false
-	case since > maxAlone:
-		c.span, isFirst = minAlone, true
-	default:
-		c.span = min(2*c.span, maxAlone)
-	}
-	c.until = time.Now().Add(c.span)
-	return isFirst
 }

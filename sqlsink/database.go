@@ -97,6 +97,43 @@ func (m *member) read(ctx context.Context, index int32) (row, error) {
 	return r, err
 }
 
+// readAll returns the offsets of those partitions that have a row, and maybe of others.
+func (m *member) readAll(ctx context.Context, indexes []int32) (map[int32]int64, error) {
+	all := make(map[int32]int64)
+	atOnce := func(ctx context.Context) error {
+		rows, err := m.db.QueryContext(ctx, "SELECT topic_partition, next_offset FROM "+m.table+" "+m.whereSink())
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+		for rows.Next() {
+			var index int32
+			var next int64
+			if err := rows.Scan(&index, &next); err != nil {
+				return err
+			}
+			all[index] = next
+		}
+		return rows.Err()
+	}
+	if len(indexes) == 0 || m.dialect() != unknown && m.withTurn(ctx, false, atOnce) == nil {
+		return all, nil
+	}
+	for _, index := range indexes { // read finds the dialect, and creates the table
+		err := m.withTurn(ctx, false, func(ctx context.Context) error {
+			r, err := m.read(ctx, index)
+			if err == nil {
+				all[index] = r.next
+			}
+			return err
+		})
+		if err != nil && !errors.Is(err, sql.ErrNoRows) {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
 // load reads the partition's row. A new partition begins at first.
 func (p *partition) load(ctx context.Context, first position) (r row, isNew bool, err error) {
 	r, err = p.read(ctx, p.index)
@@ -111,7 +148,8 @@ func (p *partition) load(ctx context.Context, first position) (r row, isNew bool
 	if err != nil {
 		return r, false, fmt.Errorf("read the offset from table %s: %w", p.table, err)
 	}
-	return r, isNew, p.checkOffsetsTable(ctx)
+	p.checkOffsetsTable(ctx)
+	return r, isNew, nil
 }
 
 var errFenced = errors.New("another writer may have moved it")
@@ -119,19 +157,22 @@ var errFenced = errors.New("another writer may have moved it")
 // lock moves the offset before any row is written. Of two writers, the second waits here, and then
 // finds that it is fenced.
 //
-// A writer that is alone first locks the offsets of all partitions. Every transaction of the sink
-// begins with one of them, so none runs beside it, in any process.
-func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position, isAlone bool) error {
+// After a deadlock, a writer first locks the offsets of all partitions. Every transaction of the
+// sink begins with one of them, so none runs beside it, in any process.
+func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 	var first []string
 	if p.dialect() == postgres { // the context of a frozen process does not end
 		first = append(first, fmt.Sprint("SET LOCAL idle_in_transaction_session_timeout = ", p.timeout.Milliseconds()))
 	}
-	if isAlone && (p.dialect() == postgres || p.dialect() == mysql) {
+	if p.conflicts.needLock() && (p.dialect() == postgres || p.dialect() == mysql) {
 		first = append(first,
 			"SELECT topic_partition FROM "+p.table+" "+p.whereSink()+" ORDER BY topic_partition FOR UPDATE")
 	}
 	for _, statement := range first {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {
+			if _, state := codesOf(err); state == "40001" && p.dialect() == postgres {
+				p.conflicts.giveUpLock()
+			}
 			return fmt.Errorf("lock the offsets in table %s: %w", p.table, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -79,7 +80,7 @@ func (p *partition) reportGap() {
 	}
 	p.warn(c, notice.SinkRows, fmt.Sprintf("compaction has removed records from offset %d on before they were written, "+
 		"and they may have been older than delete.retention.ms; so the table may keep rows that were deleted",
-		p.gap.Offset), "compare the table with the topic, or write the topic to an empty table under another "+
+		p.gap.Offset), "compare the table with the topic, or write the topic to a new table under another "+
 		"Config.Name; raise delete.retention.ms; this notice ends after a day")
 }
 
@@ -89,24 +90,30 @@ func (p *partition) mayMissDeletes(ctx context.Context, cl *kgo.Client) bool {
 		return false
 	}
 	if time.Since(p.retentionAt) > time.Minute {
-		p.retention, p.retentionAt = p.deleteRetention(ctx, cl), time.Now()
+		p.retention, p.mayCompact = p.deleteRetention(ctx, cl)
+		p.retentionAt = time.Now()
 	}
-	return time.Since(p.progress.lastCaughtUp()).Milliseconds() > p.retention || p.progress.lastCaughtUp().IsZero()
+	caughtUp := p.progress.lastCaughtUp()
+	return p.mayCompact && (caughtUp.IsZero() || time.Since(caughtUp).Milliseconds() > p.retention)
 }
 
-// deleteRetention returns delete.retention.ms, or Kafka's default if the brokers do not tell it.
-func (p *partition) deleteRetention(ctx context.Context, cl *kgo.Client) int64 {
+// deleteRetention returns delete.retention.ms, and whether the topic is compacted. If the brokers
+// do not tell, it may be, with Kafka's default.
+func (p *partition) deleteRetention(ctx context.Context, cl *kgo.Client) (retention int64, mayCompact bool) {
+	retention, mayCompact = (24 * time.Hour).Milliseconds(), true
 	ctx, cancel := context.WithTimeout(ctx, checkEvery)
 	defer cancel()
 	topics, _ := kadm.NewClient(cl).DescribeTopicConfigs(ctx, p.topic)
 	for _, t := range topics {
 		for _, c := range t.Configs {
 			if ms, err := strconv.ParseInt(c.MaybeValue(), 10, 64); err == nil && c.Key == "delete.retention.ms" {
-				return ms
+				retention = ms
+			} else if c.Key == "cleanup.policy" && c.Value != nil {
+				mayCompact = strings.Contains(*c.Value, "compact")
 			}
 		}
 	}
-	return (24 * time.Hour).Milliseconds()
+	return retention, mayCompact
 }
 
 // isCompacted reports whether compaction has removed an offset that the client has passed over. The

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -45,9 +44,6 @@ func (m *member) findDialect(ctx context.Context) {
 // badData is an error of a record's own data. Only that justifies leaving a record out.
 type badData struct{ error }
 
-// conflict is the end of a transaction because of another one, as in a deadlock.
-type conflict struct{ error }
-
 var (
 	// mysqlError finds number and SQLSTATE, for which go-sql-driver/mysql has no methods.
 	mysqlError = regexp.MustCompile(`^Error (\d+)(?: \((\w{5})\))?: `)
@@ -66,8 +62,9 @@ func (d dialect) judge(err error) error {
 	}
 	switch {
 	case is("40"), number == "1213":
-		return conflict{err}
+		return conflict{err, state == "40P01" || number == "1213"}
 	case number == "1052": // an ambiguous column, which MySQL counts as a violated constraint
+	case state == "2200H", number == "167": // a sequence or an AUTO_INCREMENT has run out
 	case is("22", "23", "44", "54000"), badArgument.MatchString(err.Error()),
 		slices.Contains([]string{"1153", "1265", "1366", "3819"}, number),    // too large, cut, no text, CHECK
 		d == sqlite && slices.Contains([]int64{18, 19, 20}, sqliteCode(err)): // TOOBIG, CONSTRAINT, MISMATCH
@@ -116,17 +113,16 @@ func (m *member) databaseRemedy(err error) string {
 		"; the sink keeps trying"
 }
 
-// checkOffsetsTable sees to it that a rollback takes the offset back. If it did not, each failed
-// batch would be lost.
-func (m *member) checkOffsetsTable(ctx context.Context) error {
+// checkOffsetsTable finds out whether a rollback takes the offset back. It asks until it does.
+func (m *member) checkOffsetsTable(ctx context.Context) {
 	if m.isTableChecked.Load() {
-		return nil
+		return
 	}
 	var answer string
 	var err error
 	switch m.dialect() {
 	case unknown:
-		return nil
+		return
 	case sqlite:
 		if err = m.db.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&answer); answer == "off" {
 			m.warn(concern{ofGroup, "journal"}, notice.SinkRows,
@@ -141,29 +137,38 @@ func (m *member) checkOffsetsTable(ctx context.Context) error {
 		err = m.db.QueryRowContext(ctx, "SELECT e.transactions FROM information_schema.tables t "+
 			"JOIN information_schema.engines e ON e.engine = t.engine "+
 			"WHERE t.table_schema = "+schema+" AND t.table_name = '"+name+"'").Scan(&answer)
-		if alter := "ALTER TABLE " + m.table + " ENGINE = InnoDB"; answer == "NO" {
-			if _, err := m.db.ExecContext(ctx, alter); err != nil {
-				return problem{fmt.Errorf("table %s has no transactions, so a failed batch would be lost; "+
-					"change its engine: %w", m.table, err), "as a user who may alter it, run: " + alter}
-			}
+		if err != nil {
+			break
+		}
+		c := concern{ofGroup, "offsets"}
+		if m.offsetsAreBare.Store(answer == "NO"); answer == "NO" {
+			m.warn(c, notice.SinkRows, "table "+m.table+" is without transactions; so the sink commits each record alone, "+
+				"and a crash, a timeout or a lost connection may lose or repeat one",
+				"as a user who may alter it, run: ALTER TABLE "+m.table+" ENGINE = InnoDB")
+		} else {
+			m.end(c)
 		}
 	}
-	m.isTableChecked.Store(err == nil || errors.Is(err, sql.ErrNoRows))
-	return nil
+	m.isTableChecked.Store((err == nil || errors.Is(err, sql.ErrNoRows)) && !m.offsetsAreBare.Load())
 }
 
 // cannotRollBack reports whether a transaction of MySQL has changed a table without transactions.
 // The server warns of that at any rollback, also at one that undoes nothing.
-func cannotRollBack(ctx context.Context, tx *sql.Tx) bool {
+func cannotRollBack(ctx context.Context, tx *sql.Tx) (bool, error) {
 	const lacksSavepoints, incompleteRollback = "1178", 1196
 	for _, statement := range []string{"SAVEPOINT kolk", "ROLLBACK TO SAVEPOINT kolk"} {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {
-			number, _ := codesOf(err)
-			return number == lacksSavepoints // a broken transaction fails at its commit
+			if number, _ := codesOf(err); number == lacksSavepoints {
+				return true, nil
+			}
+			return false, err
 		}
 	}
 	var level, message string
 	var number int
 	err := tx.QueryRowContext(ctx, "SHOW WARNINGS").Scan(&level, &number, &message)
-	return err == nil && number == incompleteRollback
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, nil
+	}
+	return number == incompleteRollback, err
 }

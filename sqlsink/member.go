@@ -41,11 +41,13 @@ type member struct {
 
 	knownDialect   atomic.Int32
 	isTableChecked atomic.Bool
+	offsetsAreBare atomic.Bool // their table has no transactions
 	conflicts      conflicts
 	owned          owned
 
 	mu       sync.Mutex
 	subjects map[concern]string // of the notices
+	remedies map[concern]string
 }
 
 // concern is a kind of problem in a partition, or in ofGroup. That of a wait has no name.
@@ -58,7 +60,8 @@ const ofGroup = -1
 
 func newMember(s *Sink, cfg instance.Config, mayWrite func() bool) *member {
 	return &member{Sink: s, cfg: cfg, mayWrite: mayWrite, turns: make(chan struct{}, maxTransactions),
-		alone: make(chan struct{}, 1), owned: owned{all: make(map[int32]*progress)}, subjects: make(map[concern]string)}
+		alone: make(chan struct{}, 1), owned: owned{all: make(map[int32]*progress)}, subjects: make(map[concern]string),
+		remedies: make(map[concern]string)}
 }
 
 func (m *member) groupName() string { return m.cfg.Application + "-sqlsink-" + m.name }
@@ -108,7 +111,8 @@ func (m *member) serve(ctx context.Context) error {
 	defer group.Close()
 	group.PauseFetchTopics(m.topic) // each partition has a client, so that it can wait alone
 	defer m.end(concern{ofGroup, "databases"})
-	defer repeat(ctx, group, m.measure, (&comparison{member: m}).run)()
+	defer m.end(concern{ofGroup, "conflicts"})
+	defer repeat(ctx, group, m.measure, m.reportConflicts, (&comparison{member: m}).run)()
 	var first kadm.TopicID
 	for groupErr := error(nil); ctx.Err() == nil && m.mayWrite(); {
 		topic, err := m.describe(ctx, group)
@@ -214,8 +218,12 @@ func (m *member) set(c concern, where string, kind notice.Kind, problem, remedy 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	old, node := m.subjects[c], report.SinkState{Name: m.name}.Node()
+	if problem != "" && old == node+where && remedy != m.remedies[c] { // the observer logs only a new subject
+		m.cfg.Log.Warn("notice", "subject", old, "problem", problem, "remedy", remedy)
+	}
+	delete(m.remedies, c)
 	if delete(m.subjects, c); problem != "" {
-		m.subjects[c] = node + where
+		m.subjects[c], m.remedies[c] = node+where, remedy
 		m.cfg.Observer.Notice(notice.Notice{Kind: kind, Subject: node + where, Problem: problem, Remedy: remedy, Node: node})
 	}
 	if old != "" && !slices.Contains(slices.Collect(maps.Values(m.subjects)), old) {

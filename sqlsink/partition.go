@@ -41,6 +41,7 @@ type partition struct {
 	gap         gap
 	emptyUntil  int64 // compaction has left no record between the position and this offset
 	retention   int64 // delete.retention.ms
+	mayCompact  bool
 	retentionAt time.Time
 }
 
@@ -125,6 +126,9 @@ func (p *partition) follow(ctx context.Context) error {
 			p.publish(ctx, cl)
 			p.reportGap()
 			p.reportRival()
+			if p.dialect() == mysql && !p.isTableChecked.Load() { // a busy partition does not locate
+				_ = p.withTurn(ctx, false, func(ctx context.Context) error { p.checkOffsetsTable(ctx); return nil })
+			}
 		}
 		end := p.progress.lastEnd()
 		records, err := p.poll(ctx, cl)
@@ -189,7 +193,8 @@ func (p *partition) locate(ctx context.Context, cl *kgo.Client) error {
 	}); err != nil {
 		return err
 	}
-	if p.at, p.storedName = r.position, r.sink; r.topicID != first.topicID || r.topic != p.topic {
+	hasID := topic.TopicID != [16]byte{} // an id proves whose row it is, however that spells the topic
+	if p.at, p.storedName = r.position, r.sink; r.topicID != first.topicID || !hasID && r.topic != p.topic {
 		p.progress.reset(first.next, time.Time{})
 		return p.foreign(r, before, first)
 	}

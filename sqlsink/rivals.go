@@ -2,7 +2,6 @@ package sqlsink
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"time"
@@ -21,9 +20,11 @@ const (
 	// rivalMoves is more than an earlier owner makes before it learns that it is none any more.
 	rivalMoves = 3
 	// rivalLasts is how long the notice stays after the last move.
-	rivalLasts  = time.Hour
-	rivalRemedy = "give each sink its own Config.Name; a new name writes the topic from its beginning, " +
-		"so first empty a table that takes no upserts"
+	rivalLasts = time.Hour
+	// ownNames must not say to empty a table, nor to write to the old one, which would double rows.
+	ownNames = "give each its own Config.Name and a new table, and keep the old one: " +
+		"a new name writes all that the topic still has, and no more"
+	rivalRemedy = "if both write the same table, no row is missing, and one sink is enough; otherwise " + ownNames
 )
 
 // countMove counts an advance of the offset that this process has neither made nor proposed, if the
@@ -44,7 +45,7 @@ func (p *partition) reportRival() {
 	case p.storedName != p.name:
 		p.warn(c, notice.SinkRows, fmt.Sprintf("it uses the offsets of sink %s, because table %s ignores the case of "+
 			"letters; if these are two sinks, each lacks the records that the other has taken", p.storedName, p.table),
-			"if it is one sink, call it "+p.storedName+" again; otherwise "+rivalRemedy)
+			"if it is one sink, call it "+p.storedName+" again; if they are two, "+ownNames)
 	case p.moves >= rivalMoves && time.Since(p.movedAt) < rivalLasts:
 		p.warn(c, notice.SinkRows, fmt.Sprintf("another writer has moved the offset of %s/%d in table %s %d times while "+
 			"this instance owned the partition, so this sink has not written those records", p.topic, p.index, p.table,
@@ -75,10 +76,17 @@ func (p *partition) foreign(r row, before, first position) error {
 
 // comparison finds members of the group that write to another database. A member publishes only an
 // offset that its database has. So one that this database lacks is either from before a restore, or
-// from another database; and only the latter is published again.
+// from another database; and only the latter is published again. A row that moves meanwhile is that
+// of a replica, to which a proxy sends reads.
 type comparison struct {
 	*member
-	lacking map[int32]cluster.Offset // the first one of each partition
+	lacking map[int32]lack // the first one of each partition since its row has moved
+}
+
+// lack is a published offset, and what the database has instead.
+type lack struct {
+	cluster.Offset
+	has string
 }
 
 func (c *comparison) run(ctx context.Context, cl *kgo.Client) {
@@ -86,36 +94,35 @@ func (c *comparison) run(ctx context.Context, cl *kgo.Client) {
 	if len(published) == 0 {
 		return
 	}
-	lacking, found := make(map[int32]cluster.Offset), ""
+	var others []int32
 	for _, o := range published {
-		if o.Topic != c.topic || o.Err != nil || own[o.Partition] != nil {
+		if o.Topic == c.topic && o.Err == nil && own[o.Partition] == nil {
+			others = append(others, o.Partition)
+		}
+	}
+	stored, err := c.readAll(ctx, others)
+	if err != nil {
+		return // the partitions report it
+	}
+	lacking, found := make(map[int32]lack), ""
+	for _, index := range others {
+		o, has := published.At(c.topic, index), "no offset"
+		if next, ok := stored[index]; ok && next >= o.Next {
 			continue
+		} else if ok {
+			has = fmt.Sprint("offset ", next)
 		}
-		var r row
-		err := c.withTurn(ctx, false, func(ctx context.Context) (err error) {
-			r, err = c.read(ctx, o.Partition)
-			return err
-		})
-		has := fmt.Sprint("offset ", r.next)
-		switch {
-		case errors.Is(err, sql.ErrNoRows):
-			has = "no offset"
-		case err != nil:
-			return // the partitions report it
-		case r.next >= o.Next:
-			continue
+		first := c.lacking[index]
+		if first.has != has {
+			first = lack{o, has}
 		}
-		first, ok := c.lacking[o.Partition]
-		if !ok {
-			first = o
-		}
-		if lacking[o.Partition] = first; first.Next != o.Next || first.Stamped != o.Stamped {
+		if lacking[index] = first; first.Next != o.Next || first.Stamped != o.Stamped {
 			found = fmt.Sprintf("another member of group %s has written %s/%d up to offset %d, but table %s of this "+
-				"database has %s; so each database gets only some partitions", c.groupName(), o.Topic, o.Partition, o.Next,
-				c.table, has)
+				"database has %s; so each database gets only some partitions, unless reads go to a replica that stands still",
+				c.groupName(), o.Topic, index, o.Next, c.table, has)
 		}
 	}
 	c.lacking = lacking
 	c.warn(concern{ofGroup, "databases"}, notice.SinkRows, found,
-		"give all instances the same database and Config.OffsetsTable, or the sink of each database its own Config.Name")
+		"give all instances the same database and Config.OffsetsTable; if two sinks are meant, "+ownNames)
 }

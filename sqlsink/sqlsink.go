@@ -128,7 +128,7 @@ func (s *Sink) Attach(app *kolk.App) {
 	for _, other := range inside.Snapshot().Sinks {
 		if other.Name == s.name && other.Topic == s.topic { // their group would divide the partitions
 			m.warn(concern{ofGroup, "attached twice"}, notice.SinkRows,
-				"two sinks of topic "+s.topic+" have this name, and only the first runs", "give the second its own Config.Name")
+				"two sinks of topic "+s.topic+" have this name, and only the first runs", rivalRemedy)
 			return
 		}
 	}

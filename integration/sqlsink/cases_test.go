@@ -29,7 +29,7 @@ func TestSink(t *testing.T) {
 			"two writers": twoWriters, "retention": retention, "a topic grows and is created again": changedTopic,
 			"a locked table": lockedTable, "a missing table": missingTable, "deadlocks": deadlocks, "a crawl": crawl,
 			"a rival": rival, "a rival of another cluster": rivalOfAnotherCluster, "two databases": twoDatabases,
-			"metrics and page": figures,
+			"metrics and page": figures, "a serde without its registry": noRegistry, "only the log": onlyTheLog,
 		}
 		maps.Copy(all, s.cases)
 		var cases sync.WaitGroup // they mostly wait, so all run at once
@@ -41,6 +41,7 @@ func TestSink(t *testing.T) {
 }
 
 func abortedAndDeleted(w *world) {
+	w.configure("cleanup.policy", "compact")
 	cl := kafka.Shared(w).Client(w, kgo.TransactionalID(w.name))
 	for i, pairs := range [][]string{{"a=1", "b=it's; --"}, {"c=aborted", "b"}, {"a", "d="}} {
 		w.ok(cl.BeginTransaction())

@@ -21,6 +21,7 @@ type database struct {
 	deferred     string   // ends a foreign key
 	upsert       string   // ends an insert into sums
 	options      string   // end a CREATE TABLE
+	useUp        string   // leaves no value for column n of copies after its first row
 	cases        map[string]func(*world)
 }
 
@@ -47,7 +48,11 @@ var postgreSQL = database{
 	lock:   []string{"BEGIN", "LOCK TABLE copies"}, unlock: []string{"ROLLBACK"},
 	deferred: "DEFERRABLE INITIALLY DEFERRED",
 	upsert:   "ON CONFLICT (k) DO UPDATE SET total = sums.total + 1",
-	cases:    map[string]func(*world){"unknown commits": unknownCommits, "compaction": compaction},
+	useUp:    "ALTER SEQUENCE copies_n_seq MINVALUE 0 MAXVALUE 1",
+	cases: map[string]func(*world){"unknown commits": unknownCommits, "compaction": compaction, "no serial": noSerial,
+		"repeatable read": deadlocksUnderRepeatableRead, "a serialization failure": besideBusyInstance("40001", "1"),
+		"a deadlock under repeatable read": besideBusyInstance("40P01", "2"), "a lagging replica": laggingReplica,
+		"attached twice": attachedTwice},
 }
 
 // onEach runs a test on one database after the other.

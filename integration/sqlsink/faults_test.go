@@ -4,10 +4,13 @@ package sqlsink
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +22,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/sqlsink"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -91,10 +95,8 @@ func deadlocks(w *world) {
 	c := inserts()
 	c.Statement, c.Timeout = "INSERT INTO sums VALUES ($1, 1) "+w.upsert, 0
 	c.Args = func(r record) []any { return []any{r.Key} }
-	for range 2 {
-		sink := w.sink(c)
-		w.background(func(ctx context.Context) error { return sink.Run(ctx, w.config) })
-	}
+	w.start(c)
+	w.start(c)
 	w.hasMembers(2)
 	w.selects(fmt.Sprint(partitions), "SELECT count(*) FROM kolk_sink_offsets")
 	var records []*kgo.Record
@@ -103,6 +105,129 @@ func deadlocks(w *world) {
 	}
 	w.ok(w.newClient().ProduceSync(w.Context(), records...).FirstErr())
 	w.selects(fmt.Sprint(partitions*each), "SELECT sum(total) FROM sums")
+	if w.driver != "sqlite3" {
+		w.logs("transactions of a SQL sink conflict")
+	}
+	w.staysOneDatabase(func() {})
+}
+
+// staysOneDatabase calls meanwhile until the instances have compared each other's offsets with
+// their database, which they do about as often as those are published.
+func (w *world) staysOneDatabase(meanwhile func()) {
+	w.Helper()
+	notes := make(map[string]bool)
+	w.await("5", func() string {
+		meanwhile()
+		offsets, _ := w.admin.FetchOffsets(w.Context(), w.name+"-sqlsink-rows")
+		if note := offsets[w.out][0].Metadata; note != "" {
+			notes[note] = true
+		}
+		return fmt.Sprint(len(notes))
+	})
+	if w.log.has("sink rows: databases") {
+		w.Error("two instances with one database have had the notice for two")
+	}
+}
+
+// The second instance has nothing to write, and reads a copy of the offsets that follows far behind.
+func laggingReplica(w *world) {
+	w.send(0, numbered(0, 3000)...)
+	w.start(inserts())
+	w.selects("3000", "SELECT count(*) FROM copies")
+	primary := w.query("SELECT current_schema()", "")
+	w.useSchema("b")
+	w.exec("CREATE TABLE kolk_sink_offsets AS SELECT sink, topic, topic_partition, topic_id, 0 AS next_offset FROM " +
+		primary + ".kolk_sink_offsets")
+	w.start(inserts())
+	w.hasMembers(2)
+	w.staysOneDatabase(func() { w.exec("UPDATE kolk_sink_offsets SET next_offset = next_offset + 1") })
+}
+
+func attachedTwice(w *world) {
+	app := copier(w.config, w.name+".in", w.name+".other")
+	w.sink(inserts()).Attach(app)
+	w.sink(inserts()).Attach(app)
+	w.background(app.Run)
+	w.keepsOldTable(w.awaitNotice(app, "attached twice"))
+}
+
+const repeatableRead = "&default_transaction_isolation=repeatable%20read"
+
+func deadlocksUnderRepeatableRead(w *world) {
+	w.db = w.open(w.url + repeatableRead)
+	deadlocks(w)
+}
+
+// The first statement fails with a SQLSTATE. Other instances have open transactions, of which one
+// commits while the sink waits for it.
+func besideBusyInstance(state, retries string) func(*world) {
+	return func(w *world) {
+		w.exec("CREATE SEQUENCE calls")
+		w.exec("CREATE FUNCTION once(state text) RETURNS text LANGUAGE plpgsql AS $$ BEGIN " +
+			"IF nextval('calls') = 1 THEN RAISE USING ERRCODE = state; END IF; RETURN state; END $$")
+		w.db = w.open(w.url + repeatableRead)
+		c := inserts()
+		c.Statement, c.Timeout = "INSERT INTO copies (k, v) VALUES ($1, once($2))", 20*time.Second
+		app, _ := w.start(c)
+		w.selects("1", "SELECT count(*) FROM kolk_sink_offsets")
+		begin := func(partition string) *sql.Tx {
+			w.exec("INSERT INTO kolk_sink_offsets SELECT sink, topic, " + partition + ", topic_id, 0 " +
+				"FROM kolk_sink_offsets WHERE topic_partition = 0")
+			tx := must(w.db.BeginTx(w.Context(), nil))
+			must(tx.Exec("UPDATE kolk_sink_offsets SET next_offset = 1 WHERE topic_partition = " + partition))
+			return tx
+		}
+		other := begin("8")
+		defer begin("9").Rollback()
+		var pid string
+		w.ok(other.QueryRow("SELECT pg_backend_pid()::text").Scan(&pid))
+		w.send(0, "a="+state)
+		if state == "40P01" {
+			w.selects("1", "SELECT count(*) FROM pg_stat_activity WHERE "+pid+" = ANY (pg_blocking_pids(pid))")
+			w.ok(other.Commit())
+		}
+		w.hasRows("a=" + state)
+		if got := metric(app, "kolk_sink_retries_total"); got != retries {
+			w.Errorf("%s attempts have failed, want %s", got, retries)
+		}
+	}
+}
+
+func noSerial(w *world) {
+	w.exec(w.useUp)
+	w.send(0, "a=1")
+	app, _ := w.start(inserts())
+	w.hasRows("a=1")
+	w.send(0, "b=2")
+	w.blamesNoRecord(app, "offset 1")
+}
+
+// unbound is a serde whose registry is not configured.
+type unbound struct{ serde.Serde[string] }
+
+func (unbound) Bind(context.Context, serde.Target) (serde.Serde[string], error) {
+	return nil, errors.New("no registry")
+}
+
+func noRegistry(w *world) {
+	w.send(0, "a=1")
+	app := copier(w.config, w.name+".in", w.name+".other")
+	must(sqlsink.New(w.db, topology.NewTopic[string, string](w.out, serde.String(), unbound{serde.String()}),
+		inserts())).Attach(app)
+	w.background(app.Run)
+	if statement := w.notice(app, "no registry"); statement != "" {
+		w.Errorf("the remedy loses a good record: %s", statement)
+	}
+}
+
+// One notice follows another of its subject, and there is no App to ask for it.
+func onlyTheLog(w *world) {
+	w.send(0, "a=bad", "b=bad")
+	sink := w.sink(inserts())
+	w.background(func(ctx context.Context) error { return sink.Run(ctx, w.config) })
+	w.logs("offset 0 cannot be written")
+	w.exec("UPDATE kolk_sink_offsets SET next_offset = 1")
+	w.logs("next_offset = 2 WHERE")
 }
 
 // Each record fails once, so the sink never stands still.
@@ -135,6 +260,20 @@ func rival(w *world) {
 		return fmt.Sprint(strings.Contains(fmt.Sprint(shop.Health().Notices, billing.Health().Notices),
 			"sink rows: rival another writer has moved the offset of "+w.out+"/0"))
 	})
+	for _, n := range append(shop.Health().Notices, billing.Health().Notices...) {
+		if n.Subject == "sink rows: rival" {
+			w.keepsOldTable(n)
+		}
+	}
+}
+
+// keepsOldTable checks the remedy for two sinks of one name. An emptied table loses what the topic
+// no longer has, and a new name doubles rows in the old one.
+func (w *world) keepsOldTable(n kolk.Notice) {
+	w.Helper()
+	if !strings.Contains(n.Remedy, "a new table, and keep the old") || strings.Contains(n.Remedy, "empty") {
+		w.Errorf("the remedy is %q", n.Remedy)
+	}
 }
 
 // The row belongs to a topic of the same name on another cluster.
@@ -154,13 +293,13 @@ func rivalOfAnotherCluster(w *world) {
 // With one partition, the second instance has nothing to write.
 func twoDatabases(w *world) {
 	w.send(0, "a=1")
-	first, stop := w.start(inserts())
+	_, stop := w.start(inserts())
 	w.hasRows("a=1")
 	w.useSchema("b")
 	second, _ := w.start(inserts())
 	w.hasMembers(2)
 	w.notice(second, "sink rows: databases: another member of group "+w.name+"-sqlsink-rows has written")
-	w.isQuiet(first, "databases")
+	w.keepsOldTable(w.awaitNotice(second, "databases"))
 	stop()
 	w.hasRows("a=1")
 	w.recovers(second)
@@ -191,6 +330,14 @@ func (w *world) nextRecord(partition int32, from int64) int64 {
 	fetches := cl.PollRecords(ctx, 1)
 	w.ok(fetches.Err())
 	return fetches.Records()[0].Offset
+}
+
+// hasPassedTail waits until both partitions have no lag, after their ends were measured.
+func (w *world) hasPassedTail(app *kolk.App) {
+	w.Helper()
+	const lag = "kolk_sink_lag_records"
+	w.await("true", func() string { return fmt.Sprint(regexp.MustCompile(`^0 [1-9]`).MatchString(metric(app, lag))) })
+	w.measures(app, lag, "0 0")
 }
 
 // Partition 0 gets a record after its tombstone, and partition 1 none that is committed. The broker
@@ -240,6 +387,7 @@ func compaction(w *world) {
 	for name, keys := range map[string]string{"timely": "a b c x y", "new": "c x y"} {
 		app, stop = start(name)
 		has(name, keys)
+		w.hasPassedTail(app)
 		w.isQuiet(app, "deletes")
 		stop()
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -68,14 +69,40 @@ type world struct {
 	db             *sql.DB
 	client         *kgo.Client
 	admin          *kadm.Client
+	log            journal
+}
+
+// journal keeps what is logged.
+type journal struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (j *journal) Write(b []byte) (int, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.text = append(j.text, b...)
+	return len(b), nil
+}
+
+func (j *journal) has(words string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return strings.Contains(string(j.text), words)
+}
+
+func (w *world) logs(words string) {
+	w.Helper()
+	w.await(words+": true", func() string { return fmt.Sprint(words, ": ", w.log.has(words)) })
 }
 
 func newWorld(t *testing.T, s server, partitions int32) *world {
 	c := kafka.Shared(t)
 	name := c.Name(t)
 	w := &world{T: t, server: s, name: name, out: name + ".out",
-		client: c.Client(t), config: kolk.Config{Application: name, Brokers: c.Seeds(),
-			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))}}
+		client: c.Client(t), config: kolk.Config{Application: name, Brokers: c.Seeds()}}
+	w.config.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), &w.log),
+		&slog.HandlerOptions{Level: slog.LevelWarn}))
 	w.admin = kadm.NewClient(w.client)
 	w.ok(c.CreateTopics(t.Context(), partitions, name+".in", w.out, name+".other"))
 	w.useSchema("a")

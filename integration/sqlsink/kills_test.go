@@ -108,9 +108,17 @@ func eachRowOnce(t *testing.T, s server) {
 	}
 	stopFeeding()
 	catchesUp()
-	w.await("false", func() string { return fmt.Sprint(strings.Contains(fmt.Sprint(app.Health().Notices), "the sink waits")) })
-	w.isQuiet(app, "rival") // a zombie is none
-	w.isQuiet(app, "databases")
+	w.await("", func() string { // after many rounds, only the notice of frequent failures may stay
+		for _, n := range app.Health().Notices {
+			if strings.HasPrefix(n.Subject, "sink") && !strings.HasPrefix(n.Problem, "the sink goes on") {
+				return n.Problem
+			}
+		}
+		return ""
+	})
+	if w.log.has("sink rows: rival") || w.log.has("sink rows: databases") {
+		t.Error("a zombie was taken for another sink")
+	}
 	w.selects("0", "SELECT count(*) FROM (SELECT CAST(v AS integer) - lag(CAST(v AS integer)) "+
 		"OVER (PARTITION BY k ORDER BY n) AS step FROM copies) AS steps WHERE step <> 40")
 	t.Logf("%d rows, each once and in the order of its key", sent.Load())

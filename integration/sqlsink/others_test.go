@@ -3,14 +3,20 @@
 package sqlsink
 
 import (
+	"bytes"
+	"context"
+	"database/sql"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
-	_ "github.com/go-sql-driver/mysql"
+	"github.com/go-sql-driver/mysql"
 	_ "github.com/mattn/go-sqlite3"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/mariadb"
 	"github.com/kolkstreams/kolk/integration/postgres"
@@ -32,7 +38,9 @@ var mariaDB = database{
 	mend:   "ALTER TABLE copies DROP CONSTRAINT good",
 	lock:   []string{"LOCK TABLES copies WRITE"}, unlock: []string{"UNLOCK TABLES"},
 	upsert: "ON DUPLICATE KEY UPDATE total = total + 1", options: " ENGINE = InnoDB",
+	useUp: "ALTER TABLE copies MODIFY n tinyint AUTO_INCREMENT, AUTO_INCREMENT = 127",
 	cases: map[string]func(*world){
+		"no serial": noSerial, "a rollback at the probe": rollbackAtProbe, "a topic in another case": respelledTopic,
 		"MyISAM": withoutTransactions("MyISAM"), "Aria": withoutTransactions("Aria"),
 		"offsets without transactions": offsetsWithoutTransactions,
 		"names in other case":          namesInOtherCase, "a table that ignores case": tableIgnoresCase,
@@ -102,7 +110,49 @@ func withoutTransactions(engine string) func(*world) {
 		w.exec("ALTER TABLE copies ENGINE = InnoDB")
 		w.exec(skip)
 		w.selects("301 301", "SELECT count(*), count(DISTINCT v) FROM copies")
-		w.recovers(app)
+		w.recoversWhileBusy(app)
+	}
+}
+
+// recoversWhileBusy is for notices that end when a statement shows that the cause is gone.
+func (w *world) recoversWhileBusy(app *kolk.App) {
+	w.Helper()
+	w.await("false", func() string {
+		w.ok(w.client.ProduceSync(w.Context(), w.records(0, "k=more")...).FirstErr())
+		return fmt.Sprint(strings.Contains(fmt.Sprint(app.Health().Notices), "without transactions"))
+	})
+	w.recovers(app)
+}
+
+// aborting is a connection whose first SAVEPOINT ends the transaction, as a node of Galera may.
+type aborting struct {
+	net.Conn
+	hasAborted *atomic.Bool
+}
+
+func (c aborting) Write(b []byte) (int, error) {
+	if !bytes.HasSuffix(b, []byte("\x03SAVEPOINT kolk")) || c.hasAborted.Swap(true) {
+		return c.Conn.Write(b)
+	}
+	const query = "\x03BEGIN NOT ATOMIC ROLLBACK; SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213; END"
+	_, err := c.Conn.Write(append([]byte{byte(len(query)), 0, 0, 0}, query...))
+	return len(b), err
+}
+
+func rollbackAtProbe(w *world) {
+	var hasAborted atomic.Bool
+	c := must(mysql.ParseDSN(w.url))
+	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return aborting{conn, &hasAborted}, err
+	}
+	w.db.Close()
+	w.db = sql.OpenDB(must(mysql.NewConnector(c)))
+	w.send(0, "a=1", "b=2", "c=3")
+	w.start(inserts())
+	w.selects("3", "SELECT next_offset FROM kolk_sink_offsets")
+	if got := w.query("SELECT k FROM copies ORDER BY n", ""); got != "a b c" || !hasAborted.Load() {
+		w.Errorf("the rows are %q; aborted: %v", got, hasAborted.Load())
 	}
 }
 
@@ -115,8 +165,27 @@ func offsetsWithoutTransactions(w *world) {
 	w.exec(oldOffsets + " ENGINE = MyISAM")
 	w.send(0, "a=1", "b=bad", "c=3")
 	app, _ := w.start(inserts())
-	w.exec(w.notice(app, "offset 1 cannot be written"))
-	w.hasRows("a=1 c=3")
+	alter := w.notice(app, "kolk_sink_offsets is without transactions")
+	w.notice(app, "offset 1 cannot be written") // it has failed twice, so the offset has come back
+	w.exec(w.mend)
+	w.hasRows("a=1 b=bad c=3")
+	w.selects("MyISAM", "SELECT engine FROM information_schema.tables "+
+		"WHERE table_schema = DATABASE() AND table_name = 'kolk_sink_offsets'")
+	w.exec(alter)
+	w.recoversWhileBusy(app)
+}
+
+// The row was made for a topic whose name had another case, and an operator has given it the new id.
+func respelledTopic(w *world) {
+	w.exec(oldOffsets + " ENGINE = InnoDB")
+	w.send(0, "a=1")
+	_, stop := w.start(inserts())
+	w.hasRows("a=1")
+	stop()
+	w.exec("UPDATE kolk_sink_offsets SET topic = upper(topic)")
+	w.send(0, "b=2")
+	w.start(inserts())
+	w.hasRows("a=1 b=2")
 }
 
 func namesInOtherCase(w *world) {
