@@ -86,7 +86,7 @@ func addTracker[K comparable, V any](
 	}
 	layout := func() (string, any) { return "tracked", nil }
 	x := &tracker{declareSecond(g.at.b, first, ending, state.Decl{}, layout), entries, in.topic}
-	x.second.isAside, x.second.isSwept = true, true
+	x.second.isAside = true
 	x.second.decl.MayLag, g.rows.tracked = true, append(g.rows.tracked, in.topic)
 	// The node takes no number, so that other nodes keep the names that earlier releases gave them.
 	return addOwner(in, g.key, x.second, opMembers.named(x.second.decl.Name), settings{place: o.place}), x

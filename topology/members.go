@@ -22,7 +22,6 @@ type second struct {
 	layout func() (string, any)
 	// isAside is set if the rows of the first store do not follow from these alone.
 	isAside bool
-	isSwept bool // see state.Erasure
 }
 
 // declareSecond declares a second store, which is named after the first. Only TTL and Expected of
@@ -54,7 +53,7 @@ func (x *second) describe(key any, decode func([]byte) (any, error), partitioner
 		value = serde.Bytes()
 	}
 	rank.Declare(d, x.first.decl, key, layout)
-	d.Layout.Decides, d.Layout.Erasure.IsSwept = !x.isAside, x.isSwept
+	d.Layout.Decides = !x.isAside
 	d.KeySerdes, d.ValueSerdes, d.DecodeKey, d.KeyPartitioner = []any{key}, []any{value}, decode, partitioner
 }
 

@@ -71,13 +71,8 @@ func NewTracker(t *engine.Context, store string, entries *state.Decl, topic *gra
 	since := func() int64 { return (*engine.Task)(t).Since(slot) }
 	timed := rank.RowsOf(t.StoreNamed(entries.Name))
 	hasPassed := func(at int64) bool { return timed.Gone(span.Sub(at, entries.TTL)) }
-	x := &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.StoreNamed(store)), Since: since, HasPassed: hasPassed},
+	return &Tracker{Tracked: rank.Tracked{Rows: rank.RowsOf(t.StoreNamed(store)), Since: since, HasPassed: hasPassed},
 		task: t, tag: topicTag(topic)}
-	t.EraseWith(store, func(header []byte) {
-		key, score, _ := element.Cut(header)
-		x.forget(append(element.Prefix(nil, key), score...))
-	})
-	return x
 }
 
 // WithoutRowHeader returns next, behind a function that gives the header of a row to x. An

@@ -21,9 +21,6 @@ type Erasure struct {
 	Tail int
 	// Like is set if the keys have the bytes that they have in another store.
 	Like *Decl
-	// IsSwept is set if an erase takes only the headers of a key. The operator then deletes the other
-	// rows, some at once and the rest with later records, so that any number of them can go.
-	IsSwept bool
 }
 
 // Scan visits the rows with from <= name < to in order, until visit returns false. A nil bound is
@@ -95,10 +92,6 @@ func (d *Decl) RowsOf(live Live, s Selection, streamTime int64, visit func(Found
 			scan(nil, nil, filter)
 		case d.Elements != nil:
 			header := element.Header(nil, s.Key)
-			if d.Layout.Erasure.IsSwept {
-				scan(header, element.After(header), filter)
-				continue
-			}
 			scan(prefix, element.After(prefix), filter)
 			scan(header, element.After(header), filter)
 			if x, ok := live.(interface{ ErasesIndex() bool }); !ok || !x.ErasesIndex() {

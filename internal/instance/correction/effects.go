@@ -68,10 +68,6 @@ func (x *correction) describe() {
 	warn(d.Layout.IsInternal && !d.Layout.IsByID, "what waits in this store is not sent, except for deletes")
 	warn(table.Subtracts && x.Op == Erase, "the table upstream was not looked at: if it still has a row of the group, "+
 		"the next aggregate will be wrong")
-	for _, t := range x.targets {
-		warn(t.Decl.Layout.Erasure.IsSwept, fmt.Sprintf("store %q also has a mark of each row; of a large group, "+
-			"most are deleted as later records come", t.Decl.Name))
-	}
 	warn(x.isProcessor, "a processor writes this store: it is not told of the correction, and nothing is sent downstream")
 	warn(table.IsDerived, "these rows are computed from another table, whose next update replaces the correction or "+
 		"builds on it; if that table is wrong too, correct only that one")

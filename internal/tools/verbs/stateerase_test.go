@@ -385,7 +385,7 @@ func TestEraseRefusesAGroupWhoseRowsWouldBeTakenOutAgain(t *testing.T) {
 	})
 }
 
-func TestEraseLeavesTheMarksOfALargeGroupToItsOperator(t *testing.T) {
+func TestEraseTakesAllMarksOfALargeGroup(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
 		r := newStateRig(w, ofStream(func(_ *topology.Builder, s textStream) {
@@ -396,7 +396,10 @@ func TestEraseLeavesTheMarksOfALargeGroupToItsOperator(t *testing.T) {
 			return &kgo.Record{Topic: "in", Key: fmt.Append(nil, i), Value: []byte("south")}
 		})
 		w.Wait(5 * time.Second)
-		r.correct(0, "erase", "count", "south").says(`"count-tracked-rows": 1 `, "later records", "Committed")
+		r.correct(0, "erase", "count", "south").says("Committed")
+		if n := rowsWith(w, "count-tracked-rows", "south"); n > 0 {
+			t.Errorf("%d rows of the group are left", n)
+		}
 		w.Send("in", "new=south", "1499=north", "0=north")
 		w.Wait(5 * time.Second)
 		if got := r.entries("get", "count", "south"); len(got) != 1 || !strings.Contains(got[0], `"value":1,`) {
