@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -36,20 +38,31 @@ func noReentry(ctx context.Context, c *admin.Client) string {
 }
 
 // whyMoved says why the application does not run under its name again; empty if nothing shows that.
-func (f *forecast) whyMoved(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+func (f *forecast) whyMoved(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if role, _ := pause.RoleIn(ctx, f.c.Cluster); role.Retired(f.c.Application) != nil {
-		return fmt.Sprintf("%s was cut over to %s", f.c.Application, role.Heir)
+	role, err := pause.RoleIn(ctx, f.c.Cluster)
+	if role.Retired(f.c.Application) != nil {
+		return fmt.Sprintf("%s was cut over to %s", f.c.Application, role.Heir), nil
 	}
 	for _, s := range f.c.Resolved().Subs {
 		for _, d := range s.Stores {
 			if log, ok := f.changelogOf(d); ok && d.Source == "" && int32(len(log.Partitions)) < f.c.Topics.Tasks(s) {
-				return fmt.Sprintf("the inputs have more partitions than the state of %s", f.c.Application)
+				return fmt.Sprintf("the inputs have more partitions than the state of %s", f.c.Application), nil
 			}
 		}
 	}
-	return ""
+	_, listErr := f.changelogs()
+	return "", cmp.Or(err, listErr)
+}
+
+// movedFor is whyMoved for a route that a move would make useless.
+func (f *forecast) movedFor(r *route) string {
+	why, err := f.moved()
+	if err != nil {
+		r.warn(!cluster.IsDenied(err), "it is not known whether %s has moved to another name: %v", f.c.Application, err)
+	}
+	return why
 }
 
 // meantFor returns the node that a value of engine.ReentryHeader names, unless the header is that
@@ -116,7 +129,7 @@ func (f *forecast) reenter(r *route, in input, failed *graph.Node) (way []*graph
 	}
 	r.scope = failed.Name
 	log, ok := f.changelogOf(seen)
-	why := f.moved() // its instances must not be started beside those of the new name
+	why := f.movedFor(r) // its instances must not be started beside those of the new name
 	if why == "" {
 		why = f.noReentry()
 	}

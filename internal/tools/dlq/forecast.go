@@ -30,8 +30,9 @@ type forecast struct {
 	routes    map[routeKey]*route
 	lock      string // see cluster.LockOf
 	// These ask the brokers when a letter first needs them.
-	changelogs       func() (kadm.TopicDetails, error)
-	noReentry, moved func() string
+	changelogs func() (kadm.TopicDetails, error)
+	noReentry  func() string
+	moved      func() (string, error)
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -47,7 +48,7 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 		routes: map[routeKey]*route{}}
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
-	f.moved = sync.OnceValue(func() string { return f.whyMoved(ctx) })
+	f.moved = sync.OnceValues(func() (string, error) { return f.whyMoved(ctx) })
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))
@@ -151,8 +152,8 @@ func (f *forecast) routeOf(l *Letter, mayEnter bool) *route {
 
 func (f *forecast) newRoute(in input, key routeKey) *route {
 	r := new(route)
-	if in.isInternal && f.moved() != "" {
-		r.warn(false, "no instance would read it: %s", f.moved())
+	if in.isInternal && f.movedFor(r) != "" {
+		r.warn(false, "no instance would read it: %s", f.movedFor(r))
 		r.isJudged, r.isHeld = true, true
 		return r
 	}
@@ -172,21 +173,24 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 	}
 	took := f.tookBefore(in.node, failed, key.reason)
 	dropsIt := func(n *graph.Node) bool { return f.near.StoreOf(n).Layout.IsByID && slices.Contains(took, n) }
-	nodes, first := f.near.Downstream(dropsIt, in.node), in.node
-	isCutOff := !slices.Contains(nodes, failed) && slices.Contains(f.near.Downstream(nil, in.node), failed)
-	var way []*graph.Node
-	if isCutOff && key.mayEnter {
-		if way = f.reenter(r, in, failed); way != nil {
-			way = slices.DeleteFunc(way, dropsIt)
-			nodes, first, isCutOff = slices.Concat(way, f.near.Downstream(dropsIt, failed)), failed, false
-		}
-	}
 	// A deduplication from the failure on may know other parts of the record, but not the failed one.
 	rest := f.near.Downstream(nil, failed)
 	hasSeenIt := func(n *graph.Node) bool {
 		return dropsIt(n) && (!slices.Contains(rest, n) || n == failed && key.reason == "duplicate")
 	}
-	f.follow(r, nodes, took, dropsIt, hasSeenIt)
+	nodes, first := f.near.Downstream(hasSeenIt, in.node), in.node
+	again := f.near.Downstream(dropsIt, in.node) // what the other parts reach too
+	isCutOff := !slices.Contains(nodes, failed) && slices.Contains(f.near.Downstream(nil, in.node), failed)
+	var way []*graph.Node
+	if isCutOff && key.mayEnter {
+		if way = f.reenter(r, in, failed); way != nil {
+			way = slices.DeleteFunc(way, dropsIt)
+			nodes, first, isCutOff = slices.Concat(way, f.near.Downstream(hasSeenIt, failed)), failed, false
+			again = slices.Concat(way, f.near.Downstream(dropsIt, failed))
+		}
+	}
+	twice := slices.DeleteFunc(again, func(n *graph.Node) bool { return !slices.Contains(took, n) })
+	f.follow(r, nodes, twice, dropsIt, hasSeenIt)
 	// What other branches do with the record does not repair the one that has failed.
 	if r.isJudged = true; isCutOff || hasSeenIt(failed) {
 		return r

@@ -36,6 +36,8 @@ type mark struct {
 	Node        string `json:"node,omitzero"` // see course.scope
 	HasEntered  bool   `json:"entered,omitzero"`
 	IsDismissed bool   `json:"dismissed,omitzero"`
+	// CoversNodes is set for a dismissal without a topology, which cannot tell the nodes apart.
+	CoversNodes bool `json:"all,omitzero"`
 }
 
 // markOf returns the entry of a letter, or of one of its twins.
@@ -132,10 +134,11 @@ func (w *writer) entry(format string, args ...any) *kgo.Record {
 }
 
 // settle returns the entry of a letter.
-func (w *writer) settle(l *Letter, isDismissed bool) *kgo.Record {
+func (w *writer) settle(l *Letter, isDismissed, hasTopology bool) *kgo.Record {
 	r := w.entry(replayedKey, l.at.log, l.at.offset, l.origin())
 	// It cannot fail: parse has made the node's name valid UTF-8.
-	r.Value, _ = json.Marshal(mark{Node: l.scope, HasEntered: !isDismissed && l.reentry != "", IsDismissed: isDismissed})
+	r.Value, _ = json.Marshal(mark{Node: l.scope, HasEntered: !isDismissed && l.reentry != "", IsDismissed: isDismissed,
+		CoversNodes: isDismissed && !hasTopology})
 	return r
 }
 

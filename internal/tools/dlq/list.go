@@ -205,7 +205,7 @@ func (s *scanner) stateOf(l *Letter, g *ledger, seen map[identity]bool) string {
 	l.scope, l.reentry, l.isHeld = r.scope, r.reentry, r.isHeld
 	id := whole
 	id.node = l.scope
-	if _, ok := g.covering[id]; ok || seen[id] || g.covering[whole].IsDismissed {
+	if _, ok := g.covering[id]; ok || seen[id] || g.covering[whole].CoversNodes {
 		return Twin
 	}
 	isDropped := s.warn(l, r)

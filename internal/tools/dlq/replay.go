@@ -68,7 +68,7 @@ func (x *Listing) settle(ctx context.Context, dismisses bool) (sent int, err err
 		if !dismisses {
 			batch, size = append(batch, l.original()), size+len(l.record.Key)+len(l.record.Value)
 		}
-		batch = append(batch, w.settle(l, dismisses))
+		batch = append(batch, w.settle(l, dismisses, c.HasTopology()))
 		if letters++; size < batchBytes && letters < batchLetters {
 			return nil
 		}

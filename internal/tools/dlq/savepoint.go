@@ -42,8 +42,10 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 			case cmp.Or(l.Application, app) != app || l.Source == "" || m.IsDismissed || r.Offset < then.resets[l.at.log]:
 			case isOld && !wasSettled && !isReadAgain:
 				lacking = append(lacking, l.ID)
-			case isOld && m.at == l.at && m.HasEntered && isInput(l.topic):
-				entered[l.topic] = append(entered[l.topic], l.ID)
+			case isOld && m.at == l.at && m.HasEntered:
+				if from, end := unread(l.topic, l.partition); from < end || isInput(l.topic) {
+					entered[l.topic] = append(entered[l.topic], l.ID)
+				}
 			case !isOld && m.at == l.at && isInput(l.topic):
 				doubled = append(doubled, l.Source)
 			}
@@ -53,13 +55,10 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(entered)) {
-		ids, err := unreadCopies(ctx, c, topic, setOf(entered[topic]), unread)
-		if err != nil {
-			return nil, nil, err
-		}
-		lacking = append(lacking, ids...)
+		ids, topicErr := unreadCopies(ctx, c, topic, setOf(entered[topic]), unread)
+		lacking, err = append(lacking, ids...), cmp.Or(err, topicErr)
 	}
-	return lacking, doubled, nil
+	return lacking, doubled, err
 }
 
 // unreadCopies returns those of some letters whose copies were sent, but not processed yet.
@@ -69,9 +68,13 @@ func unreadCopies(ctx context.Context, c *admin.Client, topic string, ids map[st
 	for i := 0; i < len(ranges) && err == nil; i++ {
 		in := ranges[i]
 		from, end := unread(topic, in.Partition)
-		if in.From, in.End = max(in.From, from), min(in.End, end); in.From >= in.End {
+		if from >= end {
 			continue
+		} else if in.From > from {
+			return found, fmt.Errorf("%s no longer has the records that were unread, so it is not known whether "+
+				"the replays of %d letters were among them", in, len(ids))
 		}
+		in.From, in.End = from, min(in.End, end)
 		err = c.Read(ctx, in, func(r changelog.Record) error {
 			for _, h := range r.Headers {
 				if h.Key == ReplayHeader && ids[string(h.Value)] {

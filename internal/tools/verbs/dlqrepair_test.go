@@ -369,3 +369,48 @@ func TestDLQIsNotSureOfLatenessBeforeAChangeOfTime(t *testing.T) {
 		b.ok("dlq", "replay", "--execute").says("sent: 1.")
 	})
 }
+
+func TestDLQDismissalInOneBranchLeavesTheOther(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			s.Filter(failsIn(broken, "eta"), topology.Named("eta"))
+			once(s).Filter(failsIn(broken, "check"), topology.Named("check")).To(tallyTopic("out"))
+		})
+	}, func(w *apptest.World, b binary) {
+		b.ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
+		b.whileRunning(func() {
+			b.ok("dlq", "replay", "--execute").says("sent: 1.")
+			outHas(w, "bad")
+		})
+	})
+}
+
+func TestDLQWarnsOfATableBehindADeduplicateThatPassesThePart(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "a bad c", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			once(s.FlatMapValues(strings.FieldsSeq).Filter(failsIn(broken, "check"))).ToTable("rows", store.FiniteKeys(9))
+		})
+	}, func(_ *apptest.World, b binary) {
+		b.ok("dlq", "replay", "--execute").says("sent: 0.", "1 risky")
+		b.ok("dlq", "list").says(`may replace a newer row of "rows"`)
+	})
+}
+
+func TestRestoreNamesALetterWhoseCopyWaitsInARepartitionTopic(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			once(s.SelectKey(func(_, v string) string { return v })).
+				Filter(failsIn(broken, "check"), topology.Named("check")).To(tallyTopic("out"))
+		})
+	}, func(w *apptest.World, b binary) {
+		b.whileRunning(func() {
+			b.ok("pause", "--execute")
+			b.ok("dlq", "replay", "--execute").says("sent: 1.")
+			w.Wait(time.Second)
+			b.ok("savepoint", "restore", b.savepoint(), "--application=copy").says("lacks the records of 1 dead letters")
+		})
+	})
+}
