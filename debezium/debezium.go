@@ -108,8 +108,8 @@ func Changes[K comparable, Row any](
 		WithValue(serde.JSON[Change[Row]]())
 }
 
-// needsOp is an option for one stream of a source. The serde cannot refuse the row, because Rows
-// may share it. A node that can fail would renumber the nodes of existing programs.
+// needsOp is an option of a source. The serde cannot refuse the row, because it does not know who
+// reads the topic. A node that can fail would renumber the nodes of existing programs.
 type needsOp[Row any] struct{ topology.SourceOption }
 
 var errNoOp = errors.New("the flat row does not say what happened, so Changes would miss deletes: read it with Rows, " +

@@ -140,8 +140,8 @@ func TestTheSourcesPolicyTakesFlatRowsThatChangesRefuses(t *testing.T) {
 	d := topologytest.New(t, must(b.Build()))
 	d.Input(items).SendBytes(records[0].Key, records[0].Value)
 	letters := d.DeadLetters("dead")
-	if len(letters) != 1 || changes != 0 || rows != 1 {
-		t.Fatalf("%d dead letters, %d changes and %d rows, want 1, 0 and 1", len(letters), changes, rows)
+	if len(letters) != 1 || changes != 0 || rows != 0 {
+		t.Fatalf("%d dead letters, %d changes and %d rows, want 1, 0 and 0", len(letters), changes, rows)
 	}
 	if message, _ := letters[0].Headers.Get("__streams.errors.message"); !strings.Contains(string(message), "add.fields=op") {
 		t.Errorf("the row failed with %s", message)

@@ -156,6 +156,9 @@ func (s *topicSource) wire(w *wiring) {
 	for i, take := range s.receivers {
 		receivers[i] = take(w, port, value)
 	}
+	if s.opts.check != nil {
+		operator.Checked(w.task, s.run, port, s.opts.check.CheckValue, receivers)
+	}
 	reader := operator.NewSource(w.task, s.run, port, key, value, s.topic.timeOf(), receivers...)
 	if len(s.tables) > 0 {
 		reader.WriteRows(s.topic.bind(w, graph.Changelog(w.task.Env().App, s.tables[0]), serde.Owns))
@@ -193,12 +196,11 @@ func (s *topicSource) stream(check valueCheck) *flow {
 	counts := !s.events
 	s.events = true
 	s.receivers = append(s.receivers, func(w *wiring, p *operator.Port, value operator.Codec) operator.Receiver {
-		next := p.To(out.receive(w))
-		if check != nil {
-			next = operator.Checked(w.task, s.run, p, check.CheckValue, next)
-		}
-		return operator.ToStream(w.task, s.run, value, counts, next)
+		return operator.ToStream(w.task, s.run, value, counts, p.To(out.receive(w)))
 	})
+	if check != nil {
+		s.opts.check = check
+	}
 	key, value := s.topic.key, s.topic.value
 	key.from, value.from = s.node, s.node
 	return &flow{at: out, key: key, value: value, fromKey: &key, fromValue: &value}

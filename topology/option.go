@@ -150,7 +150,7 @@ func FillTime() interface {
 	return fillOption{}
 }
 
-// valueCheck is an option of package debezium. It gets a pointer to each value of one stream of a
+// valueCheck is an option of package debezium. It gets a pointer to each value of a
 // source. An error fails the record as one that cannot be decoded.
 type valueCheck interface{ CheckValue(v any) error }
 

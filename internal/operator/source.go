@@ -40,17 +40,17 @@ func ToStream(t *engine.Context, n *graph.Node, value Codec, counts bool, next f
 	return to
 }
 
-// Checked passes the records of the source n to next, unless check refuses the pointer to their
-// value. They then fail as if they could not be decoded.
-func Checked(
-	t *engine.Context, n *graph.Node, p *Port, check func(v any) error, next func(*engine.Rec),
-) func(*engine.Rec) {
-	return func(r *engine.Rec) {
-		if err := check(p.Value); err != nil {
-			t.Fail("decode", n, r, err)
-			return
+// Checked passes a record of the source n to its receivers, unless check refuses the pointer to its
+// value. It then fails as if it could not be decoded. None gets it, so a replay repeats nothing.
+func Checked(t *engine.Context, n *graph.Node, p *Port, check func(v any) error, all []Receiver) {
+	for i, to := range all {
+		all[i].Take = func(r *engine.Rec) {
+			if err := check(p.Value); err == nil {
+				to.Take(r)
+			} else if i == 0 {
+				t.Fail("decode", n, r, err)
+			}
 		}
-		next(r)
 	}
 }
 
