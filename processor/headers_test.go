@@ -66,3 +66,24 @@ func TestApicuriosIDsStayWithTheirTypeAndFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestApicuriosIDsOfAnotherSourceDoNotGoOn(t *testing.T) {
+	text := serde.String()
+	old, in := topology.NewTopic("old", text, serde.JSON[string]()), topology.NewTopic("in", text, text)
+	b := topology.New()
+	b.Stream(old).Merge(b.Stream(in)).MapValues(strings.ToUpper).To(topology.NewTopic("out", text, text))
+	built, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := topologytest.New(t, built)
+	const id = "apicurio.value.globalId"
+	for topic, want := range map[*topology.Topic[string, string]]bool{&old: false, &in: true} {
+		d.Input(*topic).SendRecord(processor.Record[string, string]{Key: "k", Value: "v",
+			Headers: processor.Headers{}.With(id, []byte("3"))})
+		all := d.Records("out")
+		if _, has := all[len(all)-1].Headers.Get(id); has != want {
+			t.Errorf("a record of %s has the id: %v", topic.Name(), has)
+		}
+	}
+}

@@ -80,7 +80,7 @@ func (f *flow) repartition(
 		send, err := operator.Sink(w.task, sink.run, operator.Target{Topic: full, Key: key, Value: value,
 			RawKey: b.copiesBytes(f.fromKey, x.key, key.Serde), RawValue: b.copiesBytes(f.fromValue, x.value, value.Serde),
 			Tail: span.TailOf(x.key.s), Partition: partition, IsInternal: true, IsLenient: x.isLenient(),
-			Place: out.node.placer(w), Same: filter.sameAsSources(&x.serdes)}, port)
+			Place: out.node.placer(w), Same: filter.sameAsSources(w.task.Sub, &x.serdes)}, port)
 		w.fail(err)
 		if combine != nil && w.err == nil {
 			next := types.newPort().Sending(w.task, sink.run, x.key.typ.Format(key.Serde), x.value.typ.Format(value.Serde),

@@ -69,7 +69,7 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 		send, err := sink(w.task, n.run, operator.Target{Topic: full, Key: key, Value: value,
 			RawKey: b.copiesBytes(f.fromKey, t.key, key.Serde), RawValue: b.copiesBytes(f.fromValue, t.value, value.Serde),
 			Tail: span.TailOf(t.key.s), Partition: t.partitionOf(), Hash: t.hash, Choose: choose,
-			Check: b.unmatched(app), Same: n.sameAsSources(&t.serdes)}, port)
+			Check: b.unmatched(app), Same: n.sameAsSources(w.task.Sub, &t.serdes)}, port)
 		w.fail(err)
 		return port.Receive(send)
 	})
@@ -77,14 +77,18 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 }
 
 // sameAsSources compares the serdes with which n writes with those of its sources.
-func (n *node) sameAsSources(written *serdes) (same operator.Same) {
+func (n *node) sameAsSources(sub *graph.Sub, written *serdes) []operator.Same {
+	all, of := operator.Same{Key: true, Value: true}, make(map[*graph.Node]operator.Same)
 	for _, s := range n.sources() {
-		if s.format != nil {
-			same.Key = same.Key || formOf(s.format.key) == formOf(written.key)
-			same.Value = same.Value || formOf(s.format.value) == formOf(written.value)
-		}
+		same := operator.Same{Key: s.format != nil && formOf(s.format.key) == formOf(written.key),
+			Value: s.format != nil && formOf(s.format.value) == formOf(written.value)}
+		of[s.run], all = same, operator.Same{Key: all.Key && same.Key, Value: all.Value && same.Value}
 	}
-	return same
+	byInput := []operator.Same{all}
+	for _, in := range sub.Inputs {
+		byInput = append(byInput, of[in.Node])
+	}
+	return byInput
 }
 
 // form is the type and the format of the keys or values that are not null.

@@ -19,7 +19,8 @@ type Target struct {
 	// RawKey and RawValue report whether the key or value is unchanged since the source, and has
 	// the same serde. Then the source's bytes are written.
 	RawKey, RawValue bool
-	Same             Same
+	// Same is by input. The first element holds for all inputs, and is for timers and kept records.
+	Same []Same
 	// IsInternal is set for a repartition topic, which older releases read strictly.
 	IsInternal bool
 	// IsLenient is set if this release reads its values like those of the source.
@@ -38,7 +39,7 @@ type Target struct {
 	Check func(topic string) error
 }
 
-// Same reports whether a source before a sink has keys or values of the sink's type and format.
+// Same reports whether the source of a record has keys or values of the sink's type and format.
 type Same struct{ Key, Value bool }
 
 type sink struct {
@@ -106,7 +107,17 @@ func (s *sink) send(r *engine.Rec, null bool) {
 		return
 	}
 	s.task.Emit(topic, partition, key, value, r.Time,
-		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue), s.Same))
+		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue), s.sameAs(r)))
+}
+
+func (s *sink) sameAs(r *engine.Rec) Same {
+	switch {
+	case s.Same == nil:
+		return Same{}
+	case r.Kept:
+		return s.Same[0]
+	}
+	return s.Same[1+r.Input]
 }
 
 // isRaw reports whether the sink writes the bytes of the source. unchanged is RawKey or RawValue.
