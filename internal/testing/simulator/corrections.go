@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -92,9 +93,6 @@ func (s *run) set(r *rand.Rand, app string, d *state.Decl) error {
 	return err
 }
 
-// erasedRows is the note of an erase that has found the key.
-const erasedRows = "state erase of a key that has rows"
-
 // erase checks that no store of an operator keeps a row of the key, if the verb has succeeded. Rows
 // that are written meanwhile do not count: a correction may be on its way. Other keys must stay.
 func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, main *state.Decl) error {
@@ -130,9 +128,9 @@ func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, mai
 			return fmt.Errorf("state erase of %s has succeeded, but %s/%d has the row %q", main.Name, row.topic,
 				row.partition, row.key)
 		case isSecret:
-			s.note(erasedRows + " exits with 0")
+			s.reached(erasedRows)
 		case keepsOthers && row.topic == graph.LogTopic(app, main):
-			if s.note("state erase beside other keys"); !isLive {
+			if s.reached(erasedBeside); !isLive {
 				return fmt.Errorf("state erase of %s has also deleted the row %q", main.Name, row.key)
 			}
 		}
@@ -157,8 +155,13 @@ func (s *run) retry(r *rand.Rand, app, verb string, args ...string) *call {
 	return c
 }
 
+// refusals are those that the manual lists. The exit code of a correction that breaks is the same.
+var refusals = regexp.MustCompile(`follows the table upstream|no key can be erased|only its (operator|processor) can|` +
+	`the group is not empty|with --(partition|window)|the key is new|an update of the key waits|would undo the correction`)
+
 func refusalOnly(c *call) error {
-	if (c.code == verbs.Negative || c.code == verbs.Usage) && !strings.Contains(c.lastLine(), "unfinished") {
+	if (c.code == verbs.Negative || c.code == verbs.Usage) && refusals.MatchString(c.lastLine()) &&
+		!strings.Contains(c.lastLine(), "unfinished") {
 		return nil
 	}
 	return c.err()

@@ -71,9 +71,21 @@ func (c *Coverage) Idle() []string {
 	})
 }
 
-// Unused returns the verbs that write, and that have succeeded in no history.
+// These checks run only in some histories of their moves.
+const (
+	erasedRows   = "state erase of a key that has rows"
+	erasedBeside = "state erase beside other keys"
+	inRestore    = "savepoint create beside a task that restores"
+	changedBuild = " of a changed build"
+)
+
+func (s *run) reached(check string) { s.note(check + " exits with 0") }
+
+// Unused returns the verbs that write and have succeeded in no history, and the checks that have
+// run in none.
 func (c *Coverage) Unused() []string {
-	return slices.DeleteFunc(append(writingVerbs(), erasedRows), func(verb string) bool { return c.worked[verb] > 0 })
+	all := append(writingVerbs(), erasedRows, erasedBeside, inRestore, "dualrun cutover"+changedBuild)
+	return slices.DeleteFunc(all, func(verb string) bool { return c.worked[verb] > 0 })
 }
 
 // Missing returns the pairs that Build accepts, and that have not occurred.

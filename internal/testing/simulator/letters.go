@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/testing/catalog"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 )
@@ -53,10 +55,13 @@ func (s *run) deadLetters(r *rand.Rand) {
 	mayBeDismissed := r.IntN(3) == 0
 	isDismissed := mayBeDismissed && s.insist(r, app, "dlq dismiss", states) == nil
 	if !mayBeDismissed && r.IntN(4) == 0 { // both at once: either may win
+		rival := s.newCall(app, "dlq dismiss", states)
 		mayBeDismissed = true
-		s.moving.Go(func() { s.execute(s.newCall(app, "dlq dismiss", states)) })
+		s.moving.Go(func() { s.execute(rival) })
+		defer func() { <-rival.ended }()
 	}
 	isReplayed := s.insist(r, app, "dlq replay", states) == nil && !mayBeDismissed
+	s.lastly(func() error { return s.checkLedger(app) })
 	s.lastly(func() error { return s.checkReplays(bad, isReplayed, isDismissed) })
 }
 
@@ -102,6 +107,23 @@ func (s *run) checkReplays(bad []*kgo.Record, isReplayed, isDismissed bool) erro
 		} else if isDismissed && len(sent) > 0 && !s.wasReset.Load() { // which gives a new letter
 			err = errors.Join(err, fmt.Errorf("dlq replay has sent %q, whose letter was dismissed", b.Value))
 		}
+	}
+	return err
+}
+
+// checkLedger finds letters that two verbs have settled.
+func (s *run) checkLedger(app string) error {
+	topics, err := s.admin.ListTopics(s.ctx)
+	if err != nil || !topics.Has(admin.ReplayedTopic(app)) {
+		return err
+	}
+	all, err := s.readAll([]string{admin.ReplayedTopic(app)})
+	seen := make(map[string]bool)
+	for _, r := range all {
+		if key := string(r.Key); seen[key] && strings.HasPrefix(key, "replayed") {
+			return fmt.Errorf("two verbs have written the entry %q", key)
+		}
+		seen[string(r.Key)] = true
 	}
 	return err
 }

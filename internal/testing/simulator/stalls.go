@@ -82,21 +82,21 @@ func (s *run) savepointInRestore(r *rand.Rand) {
 		return slices.ContainsFunc(h.Tasks, func(t kolk.TaskHealth) bool { return t.State == kolk.TaskRestoring })
 	}
 	all := s.running(app)
-	if len(all) != 1 || !isRestoring(all[0].App.Health()) || s.openCalls.Load() > 0 {
+	if len(all) != 1 || !isRestoring(all[0].App.Health()) || s.openCalls.Load() > 0 || s.has("pause") {
 		s.sleep(time.Until(back))
 		return
 	}
 	c := s.newCall(app, "savepoint create", filepath.Join(s.dir, fmt.Sprint("savepoint", r.Uint32())))
 	began, calls := time.Now(), s.calls.Load()
 	s.moving.Go(func() { s.execute(c) })
-	s.note("savepoint create beside a task that restores")
+	s.reached(inRestore)
 	for sleep(c.ended, time.Second) && time.Now().Before(back) && s.calls.Load() == calls {
 		h := all[0].App.Health()
 		if !isRestoring(h) || len(s.processes()) > slices.Index(s.processes(), all[0])+1 {
 			break // it may have run for a moment, here or in a new instance
 		}
 		for _, p := range h.Pauses {
-			if p.Holder == holders[c.verb] && p.Stage != "approaching" && p.Since.After(began) {
+			if p.Holder == holders[c.verb] && p.Stage != "approaching" && !p.Since.Before(began.Truncate(ms)) {
 				s.check(fmt.Errorf("savepoint create stops %s, while a task of it restores", all[0].name))
 			}
 		}

@@ -106,7 +106,7 @@ func (s *run) execute(c *call) *call {
 	case c.flaw != catalog.Flaw{}:
 		s.note(fmt.Sprintf("%s with a flaw gives %d", c.verb, c.code))
 	case c.version() != c.application && s.changeOf(c.version()) != s.changeOf(c.application):
-		s.note(fmt.Sprintf("%s of a changed build exits with %d", c.verb, c.code))
+		s.note(fmt.Sprintf("%s exits with %d", c.verb+changedBuild, c.code))
 	default:
 		s.note(fmt.Sprintf("%s exits with %d", c.verb, c.code))
 	}
