@@ -106,11 +106,17 @@ func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, mai
 	if err != nil {
 		return err
 	}
-	var wide string
+	key, wide := secret, ""
+	for row := range before {
+		if main.Layout.IsByID && strings.Contains(row.key, secret) { // the id is made of the key
+			id, _ := main.KeyOf([]byte(row.key))
+			key = string(id)
+		}
+	}
 	if n.IsProcessor {
 		wide = "--all-stores"
 	}
-	if c := s.retry(r, app, "state erase", n.WrittenStore, secret, wide); c.code != 0 {
+	if c := s.retry(r, app, "state erase", n.WrittenStore, key, wide); c.code != 0 {
 		return refusalOnly(c)
 	}
 	after, err := s.liveRows(logs)
@@ -123,7 +129,7 @@ func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, mai
 		n.Holds == graph.HoldsNothing && n.Keys == graph.SameKeys && !n.ReplacesRows && !main.IsIndexed
 	for row, offset := range before {
 		now, isLive := after[row]
-		switch isSecret := strings.Contains(row.key, secret); {
+		switch isSecret := strings.Contains(row.key, key); {
 		case isSecret && isLive && now == offset:
 			return fmt.Errorf("state erase of %s has succeeded, but %s/%d has the row %q", main.Name, row.topic,
 				row.partition, row.key)
@@ -157,7 +163,8 @@ func (s *run) retry(r *rand.Rand, app, verb string, args ...string) *call {
 
 // refusals are those that the manual lists. The exit code of a correction that breaks is the same.
 var refusals = regexp.MustCompile(`follows the table upstream|no key can be erased|only its (operator|processor) can|` +
-	`the group is not empty|with --(partition|window)|the key is new|an update of the key waits|would undo the correction`)
+	`read the value as|the group is not empty|with --(partition|window)|the key is new|an update of the key waits|` +
+	`would undo the correction`)
 
 func refusalOnly(c *call) error {
 	if (c.code == verbs.Negative || c.code == verbs.Usage) && refusals.MatchString(c.lastLine()) &&

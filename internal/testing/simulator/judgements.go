@@ -20,10 +20,16 @@ import (
 const (
 	reconciled = "reconcile of results that do not depend on order"
 	decided    = reconciled + " says equal"
+	flawed     = reconciled + ", with a flaw,"
+	found      = flawed + " says different"
 )
 
-// leastDecided is the part of these histories in which reconcile must say "equal".
-const leastDecided = 0.95
+// The parts of these histories in which reconcile must say "equal", and must find a flaw. The
+// models know more than the topics tell, such as when a row of a global table has come.
+const (
+	leastDecided = 0.95
+	leastFound   = 0.75
+)
 
 // flawedLabel is that of a dual run whose build has run.flaw.
 const flawedLabel = "flawed"
@@ -115,9 +121,10 @@ func (s *run) judgeAtRest() {
 	switch s.flaw = pick(r, flaws...); r.IntN(4) {
 	case 0:
 		isOwn := !s.wasCutOver.Load() && !s.has("restore") // else another build may have sent the results
-		if c := s.judgeWith(s.flaw, app, "reconcile"); isCertain && isOwn && code == 0 && !c.isDifferent() {
-			s.check(fmt.Errorf("reconcile exits with %d for the flaw %+v, though no result depends on order:\n%s",
-				c.code, s.flaw, c.text))
+		if c := s.judgeWith(s.flaw, app, "reconcile"); isCertain && isOwn {
+			if s.note(flawed); c.isDifferent() {
+				s.note(found)
+			}
 		}
 	case 1:
 		if s.command(app, "dualrun start", flawedLabel, "--sole-writer --from earliest") == nil {
@@ -136,6 +143,10 @@ func (c *Coverage) Undecided() error {
 		if missed := gives(verbs.Failed) + gives(verbs.CannotTell); missed >= 20 && gives(verbs.Negative) == 0 {
 			return fmt.Errorf("%s has found none of %d flaws", verb, missed)
 		}
+	}
+	if all := c.moves[flawed]; all >= 8 && float64(c.moves[found]) < leastFound*float64(all) {
+		return fmt.Errorf("reconcile has found only %d of %d flaws in results that do not depend on order",
+			c.moves[found], all)
 	}
 	all, equal := c.moves[reconciled], c.moves[decided]
 	if all >= 50 && float64(equal) < leastDecided*float64(all) {
