@@ -3,10 +3,12 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 )
@@ -43,6 +45,11 @@ func (c *Cluster) checkState(ctx context.Context, allowMoved, stable bool) (out 
 	offsets, err := c.Offsets(ctx, stable)
 	if err != nil {
 		return out, err
+	}
+	for tp, at := range offsets.by { // Offsets does not refuse this on a read-only connection
+		if err := c.resetError(tp.Topic, at); err != nil {
+			return out, err
+		}
 	}
 	found, err := upgrade.Compare(ctx, c.Resolved(), c.Application, c.Topics.Counts(), offsets, allowMoved)
 	if err != nil {
@@ -100,6 +107,25 @@ func lockError(m meta.Meta) error {
 	if verb := LockOf(&m); verb != "" {
 		return fmt.Errorf("%w: `%s` has not finished, so the state is incomplete; if it was interrupted, run it again",
 			upgrade.ErrIncompatible, verb)
+	}
+	return nil
+}
+
+// IsTable reports whether an input is read as a table, which needs all its records.
+func (c *Cluster) IsTable(topic string) bool {
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions, c.Graph.Subs...)
+	return slices.ContainsFunc(c.Graph.Inputs(), func(in *graph.Input) bool {
+		return !in.IsInternal() && in.Name == topic && slices.ContainsFunc(
+			flow.Downstream(func(n *graph.Node) bool { return n.WrittenStore != "" }, in.Node),
+			func(n *graph.Node) bool { return n.NeedsWholeTopic })
+	})
+}
+
+// resetError refuses a table that a reset without the topology has set to its end.
+func (c *Cluster) resetError(topic string, at meta.Committed) error {
+	if at.Meta.Sent[meta.ResetEntry] != 0 && at.Next > 0 && c.IsTable(topic) {
+		return fmt.Errorf("%w: `reset` has set %s to its end, so its table would lack its rows; run `reset` again, "+
+			"without --from %[2]s=latest", upgrade.ErrIncompatible, topic)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +31,7 @@ type Commits struct {
 	// These are read first. They lack the partitions whose look-up has failed.
 	written   Listing // high watermarks
 	stable    GroupOffsets
-	hasStable bool
+	stableErr error
 }
 
 // marksWithin keeps a broker that is down from using up the time for the partitions of others.
@@ -48,8 +49,7 @@ func (c *Cluster) Commits(ctx context.Context) (out Commits) {
 	first, cancel := context.WithTimeout(ctx, marksWithin)
 	defer cancel()
 	if hasSource {
-		stable, err := c.FetchCommitted(first, c.Application, true)
-		out.stable, out.hasStable = stable, err == nil
+		out.stable, out.stableErr = c.FetchCommitted(first, c.Application, true)
 	}
 	out.written = List(first, c.Client, Written, topics...)
 	if out.offsets, out.err = c.Offsets(ctx, false); out.err == nil {
@@ -77,12 +77,25 @@ func (c Commits) Task(s *graph.Sub, partition int32) (*Offsets, []int64, error) 
 	return &own, ends, nil
 }
 
+// Settled returns an error if a source table's offset may be that of the commit before the last. A
+// disk that has the last one would seem to be ahead, and be wiped. Task must have succeeded.
+func (c Commits) Settled(s *graph.Sub, partition int32) error {
+	for _, d := range s.Stores {
+		if d.Source != "" {
+			if err := cmp.Or(c.stableErr, c.stable.At(d.Source, partition).Err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // Marks returns, by store, an offset below which the changelog has every commit that had ended when
 // Cluster.Commits was called. It is math.MaxInt64 if none is known. Task must have succeeded.
 func (c Commits) Marks(s *graph.Sub, partition int32) (marks []int64) {
 	for _, d := range s.Stores {
 		mark, err := c.written.At(graph.LogTopic(c.offsets.c.Application, d), partition)
-		if d.Source != "" && c.hasStable {
+		if d.Source != "" && c.stableErr == nil {
 			mark, err = max(0, c.offsets.At(d.Source, partition).Next), c.stable.At(d.Source, partition).Err
 			if errors.Is(err, kerr.UnstableOffsetCommit) { // the next commit may have ended already
 				mark, err = mark+1, nil

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,8 @@ func (c *Cluster) newOffsets(offsets map[exactlyonce.TopicPartition]exactlyonce.
 	o := &Offsets{c: c, by: make(map[exactlyonce.TopicPartition]meta.Committed, len(offsets))}
 	for tp, c := range offsets {
 		if o.by[tp] = committedOf(c); o.by[tp].Known {
-			if err := lockError(o.by[tp].Meta); err != nil && !o.c.IsReadOnly {
+			err := cmp.Or(lockError(o.by[tp].Meta), o.c.resetError(tp.Topic, o.by[tp]))
+			if err != nil && !o.c.IsReadOnly {
 				return nil, err
 			}
 			if m := o.by[tp].Meta; m.IsOfFormerTopic(o.c.Topics.ID(tp.Topic)) {

@@ -322,8 +322,10 @@ func (f *finding) err(allow bool) error {
 		return fmt.Errorf("%w: store %q: its changelog %s has records, but is not the topic with which the offsets were "+
 			"committed; probably it is a copy, from a mirror of another cluster or from a backup; state and offsets are then "+
 			"of different moments, so records would count twice or be missing; restore a savepoint under a new name "+
-			"(docs/recovery.md); only if the application was stopped before the last records and offsets were copied is it "+
-			"safe to start once with Config.AllowMovedOffsets", ErrIncompatible, f.store.Name, graph.LogTopic(f.app, f.store))
+			"(docs/recovery.md); a start with Config.AllowMovedOffsets is right only if the application was stopped before "+
+			"the last records and offsets were copied, the copy has no records of aborted transactions, and each offset, "+
+			"also of a repartition topic, names the same record in the copy", ErrIncompatible, f.store.Name,
+			graph.LogTopic(f.app, f.store))
 	}
 	has := "lacks records"
 	if f.was != nil {

@@ -123,6 +123,9 @@ func (b *standby) follow(ctx context.Context) error {
 			return err
 		}
 		offsets, ends, err := p.Task(b.lease.Sub, b.id.Partition)
+		if err == nil && b.task == nil {
+			err = p.Settled(b.lease.Sub, b.id.Partition)
+		}
 		hasState := false
 		if err == nil {
 			hasState, err = b.lease.CanFollow(offsets.Task(b.lease.Sub, b.id.Partition), ends)

@@ -244,6 +244,44 @@ func TestStandbyPastTheLastStableOffsetHasLostNothing(t *testing.T) {
 	})
 }
 
+func TestStandbyKeepsASourceTableWhoseLastCommitIsNotVisibleYet(t *testing.T) {
+	t.Parallel()
+	table := func() *topology.Builder {
+		b := topology.New()
+		rows := b.Table("table", words, store.FiniteKeys(10), topology.SourceIsChangelog())
+		rows.Store()
+		rows.Stream().To(texts)
+		return b
+	}
+	var own kolk.Config
+	runOwner(t, table, func(c *kolk.Config) { own = *c }, func(w *World, owner *Instance, _ *follower) {
+		var answers [2]*kmsg.OffsetFetchResponse // as long as the marker of the next commit is on its way
+		for i := range answers {
+			req := kmsg.NewPtrOffsetFetchRequest()
+			req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "app", MemberEpoch: -1}}
+			var err error
+			answers[i], err = req.RequestWith(w.T.Context(), w.Client)
+			w.OK(err)
+		}
+		answers[1].Groups[0].Topics[0].Partitions[0].ErrorCode = kerr.UnstableOffsetCommit.Code
+		w.sendAnHourLater("b")
+		w.OK(owner.Stop())
+		arrives := time.Now().Add(5 * time.Second)
+		w.Fake.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := *answers[0]
+			if req.(*kmsg.OffsetFetchRequest).RequireStable {
+				resp = *answers[1]
+			}
+			resp.Version = req.GetVersion()
+			return &resp, nil, time.Now().Before(arrives)
+		})
+		f := w.follower(table(), own).follow().warm().warm().warm()
+		f.has("ab")
+		f.wasWiped(false)
+	})
+}
+
 func TestStandbyWaitsForTheFirstCommit(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {

@@ -171,6 +171,10 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 		return nil, savepoint.Refuse("instances of %s run; stop them, and wait for the session timeout of killed ones",
 			c.Application)
 	}
+	return planCatchUp(ctx, c, m)
+}
+
+func planCatchUp(ctx context.Context, c *admin.Client, m *savepoint.Manifest) (*CatchUp, error) {
 	out := &CatchUp{Backlog: []Backlog{}, Counts: make(map[string]int32), Until: make(map[string]map[int32]int64)}
 	catalog := text.New(ctx, c.Graph, c.Application)
 	for _, in := range inputsOf(c.Graph, m) {
@@ -201,10 +205,56 @@ func PlanCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
 			offsets[p] = max(offsets[p], next)
 		}
 	}
-	for _, topic := range c.Graph.Between() { // the instance writes more of it, so it is drained like a repartition topic
-		delete(out.Until, topic)
+	return out, out.drainBetween(ctx, c)
+}
+
+// drainBetween takes the limits off the topics between sub-topologies, so that joins also see what
+// the instance writes there. A loop may never end, and keeps its limits. So does a topic that has
+// records after them, which would move the clocks.
+func (x *CatchUp) drainBetween(ctx context.Context, c *admin.Client) error {
+	for _, in := range c.Graph.Inputs() {
+		if in.IsInternal() || c.Graph.IsSource(in) || x.Until[in.Name] == nil {
+			continue
+		}
+		behind := c.Graph.OutputsBehind(in.Node)
+		isLimited := slices.Contains(behind, in.Name) || slices.Contains(behind, graph.AnyTopic)
+		ranges, err := c.Ranges(ctx, cluster.Written, in.Name)
+		for _, r := range ranges {
+			if r.From = max(r.From, x.Until[in.Name][r.Partition]); err == nil && !isLimited && r.From < r.End {
+				err = c.Read(ctx, r, func(changelog.Record) error {
+					isLimited = true
+					return cluster.ErrStop
+				})
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if !isLimited {
+			delete(x.Until, in.Name)
+		}
 	}
-	return out, nil
+	return nil
+}
+
+// NextCatchUp returns the plan for what a paused instance has written behind its own limits. It is
+// nil if there is nothing, or if another round would not help.
+func NextCatchUp(ctx context.Context, c *admin.Client) (*CatchUp, error) {
+	between := c.Graph.Between()
+	if len(between) == 0 {
+		return nil, nil
+	}
+	m, err := savepoint.Survey(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := planCatchUp(ctx, c, m)
+	isOwn := func(b Backlog) bool { return slices.Contains(between, b.Topic) }
+	if err != nil || !slices.ContainsFunc(plan.Backlog, isOwn) ||
+		slices.ContainsFunc(plan.Backlog, func(b Backlog) bool { return b.needsPlace && !isOwn(b) }) {
+		return nil, err
+	}
+	return plan, nil
 }
 
 // CheckCaughtUp refuses if a stopped application still has unread records that a restore refuses.

@@ -22,8 +22,7 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 		return savepoint.Refuse("read the rows of store %s: %w; give a regular file, because it is read twice", f.Decl.Name,
 			cmp.Or(err, errors.New(path+" is a pipe or a directory")))
 	}
-	// A failed export leaves an empty file. That of a store without rows is right.
-	mayBeEmpty := slices.Contains(m.AllowEmpty, f.Decl.Name) || f.Saved != nil && f.Saved.Records() == 0
+	was := *f
 	f.Saved, f.Changes = nil, append(f.Changes, "from "+path)
 	in, place, err := m.placer(f, store)
 	if err != nil {
@@ -57,13 +56,26 @@ func (m *migration) load(f *savepoint.Fill, store *text.Store, path string) erro
 				return err
 			}
 		}
-		if isEmpty && !mayBeEmpty {
-			return savepoint.Refuse("%s has no rows, so store %s would be empty; if the export has failed, repeat it; "+
-				"else give --allow-empty %[2]s", path, f.Decl.Name)
+		if isEmpty {
+			return m.checkEmpty(&was, path)
 		}
 		return nil
 	}
 	return nil
+}
+
+// checkEmpty refuses the empty file that a failed export leaves, unless the store had no rows.
+func (m *migration) checkEmpty(f *savepoint.Fill, path string) error {
+	if slices.Contains(m.AllowEmpty, f.Decl.Name) {
+		return nil
+	}
+	if f.Saved != nil {
+		if has, err := m.hasRows(f, f.Decl.IsAuxiliary); !has || err != nil {
+			return err
+		}
+	}
+	return savepoint.Refuse("%s has no rows, so store %s would be empty; if the export has failed, repeat it; "+
+		"else give --allow-empty %[2]s", path, f.Decl.Name)
 }
 
 func parse(line text.Line, store *text.Store) (r engine.Record, err error) {

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"fmt"
 	"hash/maphash"
 	"reflect"
 	"slices"
@@ -47,6 +48,7 @@ func (m *migration) checkPartners(x conversion) (err error) {
 			err = savepoint.Refuse("store %s has the same values as store %s; declare the function for both, and also give "+
 				"--convert %[1]s", o.Decl.Name, x.Decl.Name)
 		case l.Value != nil:
+			err = m.checkSame(x, o)
 		case l.Score != nil:
 			err = m.checkScores(x, o)
 		default:
@@ -119,16 +121,41 @@ func (m *migration) checkScores(x conversion, index *savepoint.Fill) error {
 	return err
 }
 
-// checkUnchanged refuses other values while a partner that cannot be converted has rows.
-func (m *migration) checkUnchanged(x conversion, o *savepoint.Fill) error {
+// checkSame refuses functions that give the two copies of a value different results.
+func (m *migration) checkSame(x conversion, o *savepoint.Fill) error {
+	other := m.funcOf(o.Decl.Name).Convert
+	if other == nil || x.Decl.Layout.Score != nil { // convert refuses the first; an index has more than the slots
+		return nil
+	}
+	name, differs, err := m.lastFault(x, func(_ rowID, b []byte, v any) (bool, error) {
+		copied, err := x.from.Decode(b)
+		if err == nil {
+			copied, err = call(other, copied)
+		}
+		return !reflect.DeepEqual(copied, v) && fmt.Sprintf("%#v", copied) != fmt.Sprintf("%#v", v), err // for NaN
+	})
+	if err == nil && differs {
+		return savepoint.Refuse("row %q of store %s would get another value than its copy in store %s; declare the same "+
+			"function for both, whose result depends on the value alone", name, x.Decl.Name, o.Decl.Name)
+	}
+	return err
+}
+
+// hasRows reports whether a saved store has a row that is neither deleted nor ignored.
+func (m *migration) hasRows(f *savepoint.Fill, ignores func(key []byte) bool) (bool, error) {
 	live := make(map[rowID]struct{})
-	err := m.Savepoint.Rows(o.Saved)(m.ctx, func(p int32, r *engine.Record) error {
-		if live[idOf(p, r.Key)] = struct{}{}; r.Value == nil {
+	err := m.Savepoint.Rows(f.Saved)(m.ctx, func(p int32, r *engine.Record) error {
+		if live[idOf(p, r.Key)] = struct{}{}; r.Value == nil || ignores(r.Key) {
 			delete(live, idOf(p, r.Key))
 		}
 		return nil
 	})
-	if err != nil || len(live) == 0 {
+	return len(live) > 0, err
+}
+
+// checkUnchanged refuses other values while a partner that cannot be converted has rows.
+func (m *migration) checkUnchanged(x conversion, o *savepoint.Fill) error {
+	if has, err := m.hasRows(o, func([]byte) bool { return false }); !has || err != nil {
 		return err
 	}
 	name, isChanged, err := m.lastFault(x, func(_ rowID, b []byte, v any) (bool, error) {

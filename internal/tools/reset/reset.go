@@ -21,6 +21,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dlq"
 	"github.com/kolkstreams/kolk/internal/tools/grown"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
@@ -55,6 +56,8 @@ type Plan struct {
 	c          *admin.Client
 	offsets    []cluster.Offset
 	inputs     []string
+	gone       []string // topics whose offsets have outlived them
+	isBlind    bool     // the group may have offsets that are not seen, of topics without DESCRIBE
 	tombstones map[string][]byte
 }
 
@@ -73,7 +76,12 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	}
 	p := &Plan{c: c, offsets: offsets, Groups: []string{}, Delete: []admin.Topic{}, Keep: []admin.Topic{},
 		Truncated: []string{}, AtEnd: []string{}, Notes: []string{}}
-	if len(offsets) > 0 { // brokers remove a group without offsets by themselves
+	p.isBlind = !c.HasTopology() || len(c.Graph.Anchors()) > 0 || slices.ContainsFunc(c.Graph.Inputs(),
+		func(in *graph.Input) bool { return !in.IsInternal() && c.Topics.IsMissing(in.Name) })
+	if err := p.findGone(ctx); err != nil {
+		return nil, err
+	}
+	if len(offsets) > 0 || p.isBlind && len(inv.Groups) > 0 { // brokers remove a group without offsets by themselves
 		p.Groups = append(p.Groups, c.Application)
 	}
 	if err := p.choose(ctx, inv, o); err != nil {
@@ -90,10 +98,17 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	}
 	slices.Sort(p.inputs)
 	p.inputs = slices.DeleteFunc(slices.Compact(p.inputs), func(topic string) bool {
-		return c.Topics.IsMissing(topic) || has(p.Delete, topic)
+		return c.Topics.IsMissing(topic) || has(p.Delete, topic) || slices.Contains(p.gone, topic)
 	})
 	if err := p.chooseStarts(ctx, o); err != nil {
 		return nil, err
+	}
+	if len(p.AtEnd) > 0 && p.isBlind {
+		p.Notes = append(p.Notes, "Not checked: whether there are offsets of topics that you may not describe. With "+
+			"--from TOPIC=latest, they stay.")
+	}
+	if len(p.AtEnd) > 0 && len(p.gone) > 0 {
+		p.Notes = append(p.Notes, "The offsets of these deleted topics stay: "+strings.Join(p.gone, ", ")+".")
 	}
 	for _, topic := range p.inputs {
 		ranges, _ := c.Ranges(ctx, cluster.Stable, topic) // a warning must not stand in the way
@@ -107,6 +122,20 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		}
 	}
 	return p, nil
+}
+
+func (p *Plan) findGone(ctx context.Context) error {
+	if len(p.offsets) == 0 {
+		return nil
+	}
+	return p.c.Retry(ctx, "topics", func() error {
+		p.gone = cluster.GroupOffsets(p.offsets).Topics()
+		found, err := p.c.Find(ctx, p.gone)
+		for _, f := range found {
+			p.gone = slices.DeleteFunc(p.gone, func(topic string) bool { return topic == f.Name })
+		}
+		return err
+	})
 }
 
 // awaitEmpty evicts nobody: from outside, a static member that has stopped looks like one that
@@ -217,6 +246,14 @@ func (p *Plan) Execute(ctx context.Context) error {
 	if err := p.deleteAll(ctx, m); err != nil {
 		return fmt.Errorf("reset: %w; %s", cmp.Or(context.Cause(ctx), err), unfinished)
 	}
+	if len(p.AtEnd) == 0 && (p.isBlind || len(p.gone) > 0) { // such offsets cannot be deleted by name
+		err = m.DeleteGroup(ctx)
+	} else if err = m.DeleteOffsets(ctx, slices.Concat(p.AtEnd, p.gone)); err != nil {
+		err = cmp.Or(context.Cause(ctx), err)
+	}
+	if err != nil {
+		return fmt.Errorf("reset: %w; %s", err, unfinished)
+	}
 	return nil
 }
 
@@ -290,8 +327,11 @@ func (p *Plan) lock(ctx context.Context, m *solo.Member) error {
 }
 
 func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
-	if err := errors.Join(dlq.Retire(ctx, p.c), p.clearJournal(ctx)); err != nil {
-		return err
+	retire := func(ctx context.Context) error { return dlq.Retire(ctx, p.c) }
+	for _, step := range []func(context.Context) error{m.Confirm, retire, m.Confirm, p.clearJournal} {
+		if err := step(ctx); err != nil {
+			return err
+		}
 	}
 	var topics []cluster.Found
 	for _, t := range p.Delete {
@@ -300,8 +340,5 @@ func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
 	if err := m.DeleteTopics(ctx, topics); err != nil {
 		return err
 	}
-	if err := p.commitEnds(ctx, m); err != nil {
-		return err
-	}
-	return m.DeleteOffsets(ctx, p.AtEnd)
+	return p.commitEnds(ctx, m)
 }

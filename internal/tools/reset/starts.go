@@ -26,7 +26,7 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		case !slices.Contains(p.inputs, topic) || p.c.HasTopology() && in == nil:
 			return fmt.Errorf("%w: --from names %s, which is no input of %s by this name; `topics` lists them", ErrRefused,
 				topic, p.c.Application)
-		case o.IsAtEnd[topic] && in != nil && isTable(g, in):
+		case o.IsAtEnd[topic] && p.c.IsTable(topic):
 			return fmt.Errorf("%w: %s is a table, which is always read whole; leave it out of --from", ErrRefused, topic)
 		case o.IsAtEnd[topic]:
 			p.AtEnd = append(p.AtEnd, topic)
@@ -37,7 +37,7 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 	}
 	if !p.c.HasTopology() && len(o.IsAtEnd) == 0 {
 		p.Notes = append(p.Notes, "Not checked without the topology: whether the application writes one of its inputs. "+
-			"Its records there would count twice, unless you give --from TOPIC=latest.")
+			"Its records there would count twice, unless you give --from TOPIC=latest. That is not possible for a table.")
 	}
 	var open []string
 	for _, topic := range g.Between() {
@@ -50,7 +50,11 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		case err != nil:
 			return err
 		case !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }):
-		case isTable(g, in):
+		case p.c.IsTable(topic) && countsUpdates(g, in):
+			open = append(open, fmt.Sprintf("the topology writes the table %s and keeps state of its updates, so what it has "+
+				"written there would count twice; a table is always read whole: if no other producer writes it, empty the "+
+				"topic first; if its records are all from others, give --from %[1]s=earliest", topic))
+		case p.c.IsTable(topic):
 			p.Notes = append(p.Notes, "The table of "+topic+" begins with the rows that the application has written there. "+
 				"A row that is not sent again stays.")
 		default:
@@ -60,7 +64,8 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		}
 	}
 	if len(open) > 0 {
-		return fmt.Errorf("%w: %s", ErrRefused, strings.Join(open, "; "))
+		return fmt.Errorf("%w: %s; before a `savepoint restore`, which sets all offsets, earliest will do", ErrRefused,
+			strings.Join(open, "; "))
 	}
 	return nil
 }
@@ -74,10 +79,16 @@ func inputOf(g *graph.Graph, topic string) *graph.Input {
 	return nil
 }
 
-func isTable(g *graph.Graph, in *graph.Input) bool {
-	hasStore := func(n *graph.Node) bool { return n.WrittenStore != "" }
-	return slices.ContainsFunc(graph.NewFlow(graph.Parents|graph.Repartitions, g.Subs...).Downstream(hasStore, in.Node),
-		func(n *graph.Node) bool { return n.NeedsWholeTopic })
+// countsUpdates reports whether the records of an input reach state as events, of which each one
+// counts. Updates become events in a table's stream, and in a user's topic.
+func countsUpdates(g *graph.Graph, in *graph.Input) bool {
+	flow := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads, g.Subs...)
+	events := slices.DeleteFunc(flow.Downstream(nil, in.Node), func(n *graph.Node) bool {
+		isStream := n.Sends == graph.EachUpdate && n.Keys == graph.SameKeys
+		return !isStream && (flow.Input[n] == nil || flow.Input[n].Repartition)
+	})
+	return slices.ContainsFunc(flow.Downstream(func(n *graph.Node) bool { return n.ReplacesRows }, events...),
+		func(n *graph.Node) bool { return !n.ReplacesRows && (n.WrittenStore != "" || n.IsProcessor) })
 }
 
 // commitEnds replaces the locks of the inputs that go on at their ends. The offsets list no stores,

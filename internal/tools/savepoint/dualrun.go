@@ -21,10 +21,8 @@ func (p *Plan) leaveDualRun(ctx context.Context) error {
 		if t.Role != Output || own == nil || own.Role != Input || !p.Client.Graph.Reads(p.Application, t.Name) {
 			continue
 		}
-		if !slices.ContainsFunc(p.o.From, func(f From) bool { return f.Topic == t.Name && !f.IsSaved }) {
-			if err := p.checkDrained(ctx, own, t.Name); err != nil {
-				return err
-			}
+		if err := p.checkDrained(ctx, own, t.Name); err != nil {
+			return err
 		}
 		read := &Topic{Name: t.Name, Role: Input, ID: t.ID}
 		for n, x := range t.Partitions {
@@ -41,12 +39,15 @@ func (p *Plan) leaveDualRun(ctx context.Context) error {
 }
 
 // checkDrained refuses a copy with unread records, whose offsets in the real topic are not known.
+// It leaves out the partitions for which --from has decided.
 func (p *Plan) checkDrained(ctx context.Context, own *Topic, topic string) error {
 	const remedy = "take another savepoint while the application runs without lag; or, at the cost of the unread " +
 		"records, give --from %s=latest"
 	for n, x := range own.Partitions {
 		r := changelog.Range{Topic: own.Name, Partition: int32(n), From: max(x.Next, x.Start), End: x.End}
-		if r.From >= r.End {
+		if r.From >= r.End || slices.ContainsFunc(p.o.From, func(f From) bool {
+			return f.Topic == topic && !f.IsSaved && (!f.IsOffset || f.Partition == r.Partition)
+		}) {
 			continue
 		}
 		now, err := p.Client.Ranges(ctx, cluster.Written, own.Name)

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -40,6 +41,7 @@ type Member struct {
 	id         string
 	generation int32
 	session    time.Duration
+	leave      func() // ends the context of Join
 }
 
 // Join waits until the session of a killed verb has ended. The returned context ends when the
@@ -66,14 +68,15 @@ func Join(ctx context.Context, c *admin.Client) (_ *Member, _ context.Context, l
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go m.stay(ctx, cancel)
-	return m, ctx, func() {
+	m.leave = sync.OnceFunc(func() {
 		cancel(nil)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.session)
 		defer cancel()
 		req := kmsg.LeaveGroupRequest{Group: m.c.Application, MemberID: m.id,
 			Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}
 		_, _ = req.RequestWith(ctx, m.c.Client) // else the session ends
-	}, nil
+	})
+	return m, ctx, m.leave, nil
 }
 
 func (m *Member) tryJoin(ctx context.Context, protocol string) error {
@@ -213,6 +216,38 @@ func (m *Member) DeleteOffsets(ctx context.Context, except []string) error {
 		return fmt.Errorf("delete the offsets of group %s: %w", m.c.Application, err)
 	}
 	return nil
+}
+
+// DeleteGroup ends the membership, and deletes the group with all its offsets. Others may join in
+// between, so the request is sent only once, and at once.
+func (m *Member) DeleteGroup(ctx context.Context) error {
+	var coordinator kadm.FindCoordinatorResponse
+	last, cancel := ctx, func() {}
+	defer func() { cancel() }()
+	err := m.c.Retry(ctx, "deletion", func() error {
+		cancel()
+		last, cancel = context.WithTimeout(context.WithoutCancel(ctx), m.session)
+		coordinator = m.c.Admin.FindGroupCoordinators(ctx, m.c.Application)[m.c.Application]
+		return cmp.Or(coordinator.Err, m.heartbeat(ctx))
+	})
+	if err == nil {
+		m.leave()
+		req := kmsg.DeleteGroupsRequest{Groups: []string{m.c.Application}}
+		var resp *kmsg.DeleteGroupsResponse
+		resp, err = req.RequestWith(last, m.c.Client.Broker(int(coordinator.NodeID))) // which never retries
+		for i := 0; err == nil && i < len(resp.Groups); i++ {
+			err = kerr.ErrorForCode(resp.Groups[i].ErrorCode)
+		}
+	}
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return fmt.Errorf("delete group %s: %w", m.c.Application, err)
+	}
+	return nil
+}
+
+// Confirm returns an error if the verb is no longer a member.
+func (m *Member) Confirm(ctx context.Context) error {
+	return m.whileMember(ctx, func() error { return nil })
 }
 
 func (m *Member) offsetsExcept(ctx context.Context, except []string) (set kadm.TopicsSet, _ error) {

@@ -40,6 +40,9 @@ func catchUpCommand(e *Env) *cobra.Command {
 	})
 }
 
+// catchUpRounds bounds a loop in the topology that never ends.
+const catchUpRounds = 20
+
 func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *migrate.CatchUp) (err error) {
 	pauses := pause.NewClient(c.Cluster)
 	defer pauses.Close()
@@ -73,8 +76,12 @@ func (e *Env) catchUp(ctx context.Context, t *Target, c *admin.Client, plan *mig
 		stop()
 		ended <- err
 	}()
-	request.At = plan.Until
-	err = lease.Move(running, request)
+	for round := 0; plan != nil && err == nil && round < catchUpRounds; round++ {
+		request.At = plan.Until
+		if err = lease.Move(running, request); err == nil {
+			plan, err = migrate.NextCatchUp(ctx, c)
+		}
+	}
 	stop()
 	if err := cmp.Or(<-ended, err); err != nil {
 		return err

@@ -73,6 +73,7 @@ type dualrunStart struct {
 	dir          string
 	from         []string
 	migration    migrate.Options
+	limits       pauseLimits
 	isSoleWriter bool
 	notesSaid    int
 }
@@ -85,6 +86,7 @@ func dualrunStartCommand(e *Env) *cobra.Command {
 	f.StringSliceVar(&x.from, "from", nil, "start without state, `at` earliest, TOPIC=TIME or TOPIC/PARTITION@OFFSET")
 	f.StringSliceVar(&x.migration.Convert, "convert", nil, "apply cli.ConvertValues to this `store`")
 	f.BoolVar(&x.isSoleWriter, "sole-writer", false, "no other producer writes the topics between sub-topologies")
+	x.limits.addFlags(cmd)
 	return e.writes(cmd)
 }
 
@@ -173,7 +175,7 @@ func (x *dualrunStart) restore(ctx context.Context, t *Target, r *dualrun.Run, p
 			return fmt.Errorf("create a directory for the state: %w; set TMPDIR, or give --savepoint", err)
 		}
 		defer os.RemoveAll(dir)
-		if s, err = x.createSavepoint(ctx, t, r.Old.Client, dir); err != nil {
+		if s, err = x.createSavepoint(ctx, t, r.Old.Client, dir, x.limits); err != nil {
 			return err
 		}
 		if err := p.Check(ctx, s, nil); err != nil {

@@ -62,7 +62,7 @@ func resetCommand(e *Env) *cobra.Command {
 func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 	table := e.Out.Table("action", "name", "what")
 	for _, group := range p.Groups {
-		table.Row("delete", group, "consumer group, with its offsets")
+		table.Row("delete", group, "the offsets of this consumer group")
 	}
 	for _, topic := range p.Delete {
 		if topic.IsFormer {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
@@ -27,12 +28,12 @@ import (
 type dyingConn struct {
 	net.Conn
 	left *atomic.Int64
-	kill func()
+	kill func(kmsg.Key)
 }
 
 func (c dyingConn) Write(request []byte) (int, error) {
-	if !admintest.IsRead(int16(request[4])<<8|int16(request[5])) && c.left.Add(-1) < 0 {
-		c.kill()
+	if key := int16(request[4])<<8 | int16(request[5]); !admintest.IsRead(key) && c.left.Add(-1) < 0 {
+		c.kill(kmsg.Key(key))
 		return 0, net.ErrClosed
 	}
 	return c.Conn.Write(request)
@@ -41,16 +42,21 @@ func (c dyingConn) Write(request []byte) (int, error) {
 // diesAfter runs a verb that is killed after n writing requests. It returns false if the verb needs
 // no more than these.
 func (b binary) diesAfter(w *apptest.World, n int, args ...string) bool {
-	ctx, kill := context.WithCancel(w.T.Context())
-	defer kill()
+	ctx, cancel := context.WithCancel(w.T.Context())
+	defer cancel()
 	var left atomic.Int64
+	var lacksWork atomic.Bool
+	kill := func(key kmsg.Key) {
+		lacksWork.CompareAndSwap(false, key != kmsg.LeaveGroup && key != kmsg.Heartbeat)
+		cancel()
+	}
 	left.Store(int64(n))
 	b.Config.Kafka = []kgo.Opt{kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
 		conn, err := w.Net.DialContext(ctx, network, host)
 		return dyingConn{conn, &left, kill}, err
 	})}
 	o := b.call(ctx, args...)
-	if o.code != 0 && left.Load() >= 0 {
+	if o.code != 0 && left.Load() >= 0 || o.code == 0 && lacksWork.Load() {
 		w.T.Fatalf("%q with %d requests: exit code %d: %s", args, n, o.code, o.stderr)
 	}
 	return o.code != 0
@@ -180,6 +186,10 @@ func TestResetThatWasKilledCannotStartAndCanBeRepeated(t *testing.T) {
 					if refusals == 0 {
 						t.Error("no reset was killed half way")
 					}
+					if offsets, err := w.Admin.FetchOffsets(w.T.Context(), "shop"); len(offsets.Sorted()) > 0 {
+						t.Errorf("offsets are left: %v, %v", offsets, err)
+					}
+					resetLeaves(w)
 					return
 				}
 				if offsets, _ := w.Admin.FetchOffsets(w.T.Context(), "shop"); offsets["in"][0].Metadata == before["in"][0].Metadata {

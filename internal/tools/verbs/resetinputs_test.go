@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -77,6 +78,93 @@ func TestResetDoesNotReadItsOwnResultsTwice(t *testing.T) {
 	})
 }
 
+func TestResetAsksAboutATableWhoseUpdatesAreCounted(t *testing.T) {
+	t.Parallel()
+	type table = topology.Table[string, string]
+	for code, behind := range map[int]func(table) migrateStream{
+		verbs.Negative: func(rows table) migrateStream { return migrateConcat(rows.Stream()) },
+		0: func(rows table) migrateStream {
+			return rows.GroupBy(func(k, v string) (string, string) { return v, k }).Count("n", migrateBound).
+				MapValues(func(n int64) string { return fmt.Sprint(n) }).Stream()
+		},
+	} {
+		savepointWorld(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+			b := migrateBinary(w, "shop", func(b *topology.Builder) migrateStream {
+				b.Stream(migrateTopic("in")).To(migrateTopic("mid"))
+				return behind(b.Table("table", migrateTopic("mid"), migrateBound))
+			})
+			migrateSend(w, "in", "a", 1, graph.Partition)
+			b.whileRunning(func() { w.Wait(2 * time.Second) })
+			b.exits(code, "reset").says(map[int]string{0: "not sent again stays", verbs.Negative: "count twice"}[code])
+			b.ok("reset", "--from=mid=earliest")
+		})
+	}
+}
+
+func TestStartIsRefusedAtTheEndOfATable(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", func(b *topology.Builder) migrateStream {
+			return b.Table("rows", migrateTopic("in"), migrateBound).Stream()
+		})
+		migrateSend(w, "in", "a", 1, graph.Partition)
+		migrateGives(w, b, "a")
+		binaryOf(w, "shop", nil).ok("reset", "--execute", "--from=in=latest")
+		ctx, stop := context.WithTimeout(w.T.Context(), time.Minute)
+		defer stop()
+		b.call(ctx, "run").says("would lack its rows", "without --from in=latest")
+		b.exits(verbs.Negative, "plan").says("would lack its rows")
+		b.ok("reset", "--execute")
+		migrateGives(w, b, "a")
+	})
+}
+
+// Brokers leave the topics that a user may not describe out of a group's offsets.
+func TestResetDeletesOffsetsThatItCannotSee(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", func(b *topology.Builder) migrateStream { return b.Stream(migrateTopic("in")) })
+		migrateSend(w, "in", "a", 1, graph.Partition)
+		migrateGives(w, b, "a")
+		var isHidden atomic.Bool
+		isHidden.Store(true)
+		w.Fake.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+			resp.Groups = []kmsg.OffsetFetchResponseGroup{{Group: "shop"}}
+			return resp, nil, isHidden.Load()
+		})
+		binaryOf(w, "shop", nil).ok("reset", "--execute").says("shop is reset")
+		isHidden.Store(false)
+		migrateGives(w, b, "a")
+	})
+}
+
+func TestResetDoesNotWaitForOffsetsThatOutliveTheirTopic(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", concatOfInput)
+		var isDeleted atomic.Bool
+		w.Fake.ControlKey(int16(kmsg.DeleteGroups), func(kmsg.Request) (kmsg.Response, error, bool) {
+			isDeleted.Store(true)
+			return nil, nil, false
+		})
+		w.Fake.ControlKey(int16(kmsg.OffsetFetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
+			resp.Groups = []kmsg.OffsetFetchResponseGroup{{Group: "shop", Topics: []kmsg.OffsetFetchResponseGroupTopic{
+				{Topic: "gone", Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{Offset: 7}}}}}}
+			return resp, nil, !isDeleted.Load()
+		})
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9) // later ones have ids instead of names
+		b.Config.Kafka = append(b.Config.Kafka, kgo.MaxVersions(versions))
+		if b.ok("reset", "--execute").says("shop is reset"); !isDeleted.Load() {
+			t.Error("the offsets are left")
+		}
+	})
+}
+
 // cutAt is a connection whose network is cut at the first request of a kind.
 type cutAt struct {
 	net.Conn
@@ -92,7 +180,8 @@ func (c cutAt) Write(request []byte) (int, error) {
 
 func TestResetThatWasCutOffSparesWhatCameAfterIt(t *testing.T) {
 	t.Parallel()
-	for _, key := range []kmsg.Key{kmsg.JoinGroup, kmsg.OffsetCommit, kmsg.DeleteTopics, kmsg.OffsetDelete} {
+	for _, key := range []kmsg.Key{kmsg.JoinGroup, kmsg.OffsetCommit, kmsg.DeleteTopics, kmsg.OffsetDelete,
+		kmsg.DeleteGroups} {
 		savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
 			b := migrateBinary(w, "shop", concatOfInput)
 			migrateSend(w, "in", "a", 1, graph.Partition)
@@ -101,6 +190,9 @@ func TestResetThatWasCutOffSparesWhatCameAfterIt(t *testing.T) {
 			w.OK(w.Fake.DeleteRecords("in", 0, migrateKeys))
 
 			slow, ended := b, make(chan outcome)
+			if key == kmsg.DeleteGroups {
+				slow.Topology = nil
+			}
 			var wasCut, isBack atomic.Bool
 			isCut := func(k kmsg.Key) bool {
 				wasCut.CompareAndSwap(false, k == key)

@@ -79,6 +79,10 @@ func TestConvertKeepsSecondStoresRightOrRefuses(t *testing.T) {
 		convert(0, text, rescore, "last", "seen")
 		convert(0, text, same, "least")
 		convert(0, text, keepScore, "top", "daily", "best", "best-index")
+		b.Migrations = []migrate.Func{{Store: "best", Old: text, Convert: same},
+			{Store: "best-index", Old: text, Convert: keepScore}}
+		b.exits(verbs.Negative, "savepoint", "restore", dir, "--convert=best,best-index").says("the same function")
+		convert(0, text, keepScore, "top")
 
 		file := filepath.Join(w.T.TempDir(), "rows")
 		w.OK(os.WriteFile(file, []byte(`{"key":"1","value":"a"}`), 0o600))
@@ -111,6 +115,26 @@ func TestRestoreChecksFilesOfRowsBeforeItWrites(t *testing.T) {
 	})
 }
 
+func TestExportOfDeletedRowsCanBeLoaded(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		declare := func(b *topology.Builder) migrateStream {
+			rows := b.Table("rows", migrateTopic("in"), migrateBound)
+			rows.Store()
+			return rows.Stream()
+		}
+		old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
+		file := filepath.Join(w.T.TempDir(), "rows")
+		w.OK(os.WriteFile(file, nil, 0o600))
+		produce(w, []*kgo.Record{{Topic: "in", Key: []byte("k"), Value: []byte("v")}})
+		old.whileRunning(func() { w.Wait(2 * time.Second) })
+		b.restore(verbs.Negative, old.savepoint(), "--rows", "rows="+file).says("has no rows")
+		produce(w, []*kgo.Record{{Topic: "in", Key: []byte("k")}})
+		old.whileRunning(func() { w.Wait(2 * time.Second) })
+		b.restore(0, old.savepoint(), "--rows", "rows="+file)
+	})
+}
+
 func TestSavepointAfterACutoverGoesOnUnderAnyName(t *testing.T) {
 	t.Parallel()
 	stateless := func(b *topology.Builder) migrateStream {
@@ -136,6 +160,8 @@ func TestSavepointAfterACutoverGoesOnUnderAnyName(t *testing.T) {
 
 			migrateSend(w, graph.TrialTopic(dualrunName, "mid"), "unread", 2, graph.Partition)
 			migrateBinary(w, "shop3", declare).restore(verbs.Negative, next.savepoint()).says("unread at the savepoint")
+			migrateBinary(w, "shop3", declare).restore(verbs.Negative, next.savepoint(), "--from=mid/0@0").
+				says("mid-trial-topic/1", "unread at the savepoint")
 		})
 	}
 }
@@ -151,6 +177,41 @@ func TestCatchUpLeavesNothingThatARestoreRefuses(t *testing.T) {
 		b.restore(0, old.savepoint())
 		migrateSend(w, "in", "b", 4, graph.Partition)
 		migrateGives(w, b, "ab")
+	})
+}
+
+func TestCatchUpProcessesALoop(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
+		declare := func(b *topology.Builder) migrateStream {
+			jobs := b.Stream(migrateTopic("in"))
+			jobs.Filter(func(_, v string) bool { return v == "a" }).MapValues(strings.ToUpper).To(migrateTopic("in"))
+			return migrateConcat(jobs)
+		}
+		old, b := migrateBinary(w, "old", declare), migrateBinary(w, "new", declare)
+		old.whileRunning(func() { w.Wait(time.Second) })
+		migrateSend(w, "in", "a", 2, graph.Partition)
+		savepointGrow(w, 4, "in")
+		old.ok("savepoint", "catch-up", "--execute").says("has caught up")
+		b.restore(0, old.savepoint())
+		b.whileRunning(func() { w.Wait(2 * time.Second) }) // for the keys that have not moved
+		migrateSend(w, "in", "b", 4, graph.Partition)
+		migrateGives(w, b, "aAb")
+	})
+}
+
+func TestCatchUpLeavesLaterRecordsOfASharedTopic(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 2, "mid": 2, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", concatInTwoSteps)
+		b.whileRunning(func() { w.Wait(time.Second) })
+		migrateSend(w, "in", "a", 2, graph.Partition)
+		savepointGrow(w, 4, "in")
+		migrateSend(w, "mid", "later", 2, graph.Partition)
+		b.ok("savepoint", "catch-up", "--execute").says("has caught up")
+		if sent, read := len(w.Read("mid"))-migrateKeys, len(w.Read("out")); sent != migrateKeys || read != 0 {
+			t.Errorf("%d records were sent to mid, and %d were read there", sent, read)
+		}
 	})
 }
 
@@ -224,5 +285,28 @@ func TestSavepointDoesNotStopAllTasksForOneRestore(t *testing.T) {
 		b.Config.Kafka = savepointDialer(w, func() bool { <-time.After(300 * time.Millisecond); return true })
 		b.exits(verbs.Failed, "savepoint", "create", w.T.TempDir(), "--execute", "--max-pause=1s").says("--max-pause 1s")
 		w.Wait(time.Second) // for its last request
+	})
+}
+
+func TestSavepointPausesAsLongAsItNeedsUnlessLimited(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", concatOfInput)
+		migrateSend(w, "in", "a", 1, graph.Partition)
+		b.whileRunning(func() {
+			w.Wait(2 * time.Second)
+			slow := b
+			slow.Config.Kafka = savepointDialer(w, func() bool { <-time.After(2 * time.Second); return true })
+			var done struct {
+				Plan struct {
+					Paused float64 `json:"paused_seconds"`
+				}
+			}
+			if slow.ok("savepoint", "create", w.T.TempDir(), "--execute", "-o", "json").decode(&done); done.Plan.Paused <= 30 {
+				t.Errorf("the pause took only %v s", done.Plan.Paused)
+			}
+			slow.exits(verbs.Failed, "dualrun", "start", "v2", "--execute", "--max-pause=1s").says("--max-pause 1s")
+			w.Wait(time.Minute) // for its last requests
+		})
 	})
 }

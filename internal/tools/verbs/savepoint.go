@@ -57,7 +57,7 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 						e.Out.Say("Its instances pause while the last changes are copied.")
 					}
 				}, func() error {
-					s, err := e.createSavepointWithin(ctx, t, c, dir, limits)
+					s, err := e.createSavepoint(ctx, t, c, dir, limits)
 					if err == nil {
 						plan = summaryOf(s)
 						e.saySavepoint(plan)
@@ -67,29 +67,25 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 			}))
 		},
 	})
-	cmd.Flags().DurationVar(&limits.wait, "wait", defaultLimits.wait, "how long to wait until all tasks run")
-	cmd.Flags().DurationVar(&limits.pause, "max-pause", defaultLimits.pause,
-		"give up if the application pauses for longer")
+	limits.addFlags(cmd)
 	return cmd
 }
 
 // pauseLimits bound the wait for tasks that restore, and the pause after it.
 type pauseLimits struct{ wait, pause time.Duration }
 
-var defaultLimits = pauseLimits{10 * time.Minute, 30 * time.Second}
+func (l *pauseLimits) addFlags(cmd *cobra.Command) {
+	cmd.Flags().DurationVar(&l.wait, "wait", 10*time.Minute, "how long to wait until all tasks run")
+	cmd.Flags().DurationVar(&l.pause, "max-pause", 0, "give up if the application pauses for longer")
+}
 
 func (t *Target) isAtLeastOnce() bool { return t.Given.Guarantee == kolk.AtLeastOnce }
 
 // createSavepoint pauses the application if it runs.
-func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, dir string) (
-	*savepoint.Savepoint, error) {
-	return e.createSavepointWithin(ctx, t, c, dir, defaultLimits)
-}
-
-func (e *Env) createSavepointWithin(ctx context.Context, t *Target, c *admin.Client, dir string, limits pauseLimits) (
+func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, dir string, limits pauseLimits) (
 	*savepoint.Savepoint, error) {
 	const holder = "savepoint"
-	if limits.wait <= 0 || limits.pause <= 0 {
+	if limits.wait <= 0 || limits.pause < 0 {
 		return nil, exit(Usage, "--wait and --max-pause must be longer than 0")
 	}
 	pauses := pause.NewClient(c.Cluster)
@@ -114,7 +110,7 @@ func (e *Env) createSavepointWithin(ctx context.Context, t *Target, c *admin.Cli
 			})
 			if err != nil && within.Err() != nil && ctx.Err() == nil {
 				return fmt.Errorf("not all tasks run after %v, and none was stopped; try again later, or give "+
-					"`savepoint create` a longer --wait: %w", limits.wait, err)
+					"a longer --wait: %w", limits.wait, err)
 			}
 			return err
 		},
