@@ -211,7 +211,7 @@ func (o *opener) startInputs() error {
 			return err
 		}
 		o.Start(i, next, end, c.Meta)
-		if c.Next < 0 || !o.Listed(i, c.Meta) {
+		if c.Next < 0 || !o.Listed(i, c.Meta) || o.namesFormerOutput(c.Meta.Writes) {
 			o.CommitFirst()
 		}
 		if n := o.MetaSize(i); n > meta.MaxMeta {

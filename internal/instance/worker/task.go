@@ -351,11 +351,24 @@ func (t *Task) engineEnv(former meta.Meta) engine.Env {
 	e.Globals, e.Trace, e.Yield, e.Wake = t.globals.tables, t.trace(), w.yield, w.wake
 	e.MayBlock, e.HasOtherProducers = w.mayBlock, true
 	if t.role.Load().IsLive {
-		for _, topic := range graph.SoleOutputs(w.env.SharedOutputs, t.sub) {
-			e.Writes = append(e.Writes, meta.NameHash(topic))
-		}
+		e.Writes = t.soleOutputs()
 	}
 	return e
+}
+
+// soleOutputs returns the value of meta.Remarks.Writes for a live task.
+func (t *Task) soleOutputs() (hashes []uint32) {
+	for _, topic := range graph.SoleOutputs(t.worker.env.SharedOutputs, t.sub) {
+		hashes = append(hashes, meta.NameHash(topic))
+	}
+	return hashes
+}
+
+// namesFormerOutput reports whether an offset names an output that the task now shares or lacks.
+// Without a commit, an idle task would remain a second writer for other applications.
+func (t *Task) namesFormerOutput(committed []uint32) bool {
+	now := t.soleOutputs()
+	return slices.ContainsFunc(committed, func(hash uint32) bool { return !slices.Contains(now, hash) })
 }
 
 // Engine returns the environment of an engine task that is only restored.
