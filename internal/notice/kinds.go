@@ -197,8 +197,8 @@ var (
 	// See: changing.md#a-second-writer
 	SecondWriter = define("second-writer", Critical)
 	// At a first start: another kolk application has written the same output, and still has offsets.
-	// The notice stays for an hour.
-	// Subject: `former writer shop2`
+	// The notice stays for an hour. At any time: one with the same output is paused.
+	// Subject: `former writer shop2`, `paused writer shop2`
 	// See: changing.md#a-second-writer
 	FormerWriter = define("former-writer", Warning)
 	// kolk cannot raise a changelog's limit of age, or may not delete records that it no longer

@@ -30,7 +30,7 @@ import (
 const (
 	lookEvery  = 20 * time.Second
 	lookWithin = 30 * time.Second
-	restFor    = 10 * time.Minute // between two looks at a group that writes none of the outputs
+	restFor    = 10 * time.Minute // at most, between two looks at a group that is no writer
 	newFor     = time.Hour        // after a first start
 )
 
@@ -60,7 +60,7 @@ func Watch(ctx context.Context, c *cluster.Cluster, h Host) {
 		if !looks || !h.OwnsOutputs() { // a cut-over may have come during the look
 			clear(l.found)
 		}
-		maps.DeleteFunc(l.found, func(_ string, n notice.Notice) bool { return n.Kind == notice.FormerWriter && !isNew })
+		maps.DeleteFunc(l.found, func(_ string, n notice.Notice) bool { return isFormer(n) && !isNew })
 		for group, n := range before {
 			if l.found[group].Subject != n.Subject {
 				c.Notice(notice.End(n.Subject))
@@ -72,39 +72,53 @@ func Watch(ctx context.Context, c *cluster.Cluster, h Host) {
 	}
 }
 
+// Seen says what a look has covered.
+type Seen struct {
+	Outputs int      // that no other application should write
+	Groups  int      // other than the application's, that the brokers list
+	Denied  []string // those whose offsets or members may not be read
+}
+
 // Find returns the notices that a start would get. With an error, there may be more.
-func Find(ctx context.Context, c *cluster.Cluster, shared []string) (all []notice.Notice, err error) {
+func Find(ctx context.Context, c *cluster.Cluster, shared []string) (all []notice.Notice, seen Seen, err error) {
 	l := newLookout(c, shared)
 	if len(l.outputs) == 0 {
-		return nil, nil
+		return nil, seen, nil
 	}
 	own, err := c.Committed(ctx, false)
 	if err != nil {
-		return nil, err
+		return nil, seen, err
 	}
 	if err = l.look(ctx, len(own) == 0); len(l.found) == 0 {
-		return nil, err
+		return nil, l.seen, err
 	}
 	role, roleErr := pause.RoleIn(ctx, c) // last, because a cut-over may have come during the look
 	if roleErr == nil && role.Generation > 0 && !role.IsLive {
-		return nil, nil
+		return nil, l.seen, nil
 	}
 	for _, group := range slices.Sorted(maps.Keys(l.found)) {
 		all = append(all, l.found[group])
 	}
-	return all, err
+	return all, l.seen, err
 }
 
 type lookout struct {
 	c       *cluster.Cluster
 	outputs []string
 	found   map[string]notice.Notice // by group
-	rests   map[string]time.Time     // until when a group is not asked again
+	rests   map[string]rest
+	seen    Seen // by the last look
+}
+
+// rest is a time in which a group is not asked.
+type rest struct {
+	until time.Time
+	next  time.Duration // the length of the next one
 }
 
 func newLookout(c *cluster.Cluster, shared []string) *lookout {
 	return &lookout{c: c, outputs: graph.SoleOutputs(shared, c.Graph.Subs...),
-		found: make(map[string]notice.Notice), rests: make(map[string]time.Time)}
+		found: make(map[string]notice.Notice), rests: make(map[string]rest)}
 }
 
 // look brings found up to date. What a group does not answer stays as it was.
@@ -114,22 +128,34 @@ func (l *lookout) look(ctx context.Context, withStopped bool) error {
 	groups, err := l.c.Admin.ListGroups(ctx)
 	if err == nil {
 		maps.DeleteFunc(l.found, func(g string, _ notice.Notice) bool { return groups[g].Group == "" })
-		maps.DeleteFunc(l.rests, func(g string, _ time.Time) bool { return groups[g].Group == "" })
+		maps.DeleteFunc(l.rests, func(g string, _ rest) bool { return groups[g].Group == "" })
 	} else {
 		err = fmt.Errorf("list the groups: %w", err)
 	}
+	delete(groups, l.c.Application)
+	l.seen = Seen{Outputs: len(l.outputs), Groups: len(groups)}
 	for _, g := range groups.Sorted() {
 		switch {
 		case ctx.Err() != nil:
 			return cmp.Or(err, fmt.Errorf("not all of the %d groups were asked: %w", len(groups), ctx.Err()))
-		case g.Group == l.c.Application || time.Now().Before(l.rests[g.Group]):
+		case g.ProtocolType != "consumer" && g.ProtocolType != "": // such as Kafka Connect
 		case g.State == "Empty" && !withStopped:
-			if l.found[g.Group].Kind != notice.FormerWriter {
+			if delete(l.rests, g.Group); !isFormer(l.found[g.Group]) {
 				delete(l.found, g.Group)
 			}
+		case time.Now().Before(l.rests[g.Group].until):
 		default:
-			if e := l.ask(ctx, g.Group, withStopped); !errors.Is(e, kerr.GroupAuthorizationFailed) {
+			e := l.ask(ctx, g.Group, withStopped)
+			if errors.Is(e, kerr.GroupAuthorizationFailed) {
+				l.seen.Denied = append(l.seen.Denied, g.Group)
+			} else {
 				err = cmp.Or(err, e)
+			}
+			if _, isWriter := l.found[g.Group]; isWriter && e == nil {
+				delete(l.rests, g.Group)
+			} else { // ever longer, because a group that has just begun has not named its outputs yet
+				length := l.rests[g.Group].next
+				l.rests[g.Group] = rest{time.Now().Add(length), min(max(2*length, lookEvery), restFor)}
 			}
 		}
 	}
@@ -150,7 +176,7 @@ func (l *lookout) ask(ctx context.Context, group string, withStopped bool) error
 		return err
 	}
 	if len(l.written(offsets)) == 0 {
-		l.rest(group, offsets)
+		delete(l.found, group)
 		return nil
 	}
 	described, err := l.c.Admin.DescribeGroups(ctx, group)
@@ -158,16 +184,18 @@ func (l *lookout) ask(ctx context.Context, group string, withStopped bool) error
 		return err
 	}
 	members := described[group].Members
-	if inputs := described.JoinTopics(); len(inputs) > 0 { // a rebalance hides them
+	if inputs := described.JoinTopics(); len(inputs) > 0 {
 		// The offset of a former input has the outputs of a former build.
 		offsets = slices.DeleteFunc(offsets, func(o cluster.Offset) bool { return !slices.Contains(inputs, o.Topic) })
+	} else if len(members) > 0 {
+		return fmt.Errorf("group %s does not tell its inputs, probably because it rebalances", group)
 	}
 	topics := strings.Join(l.written(offsets), ", ")
 	if topics == "" || len(members) == 0 && !withStopped {
 		delete(l.found, group)
 		return nil
 	}
-	isRetired, err := l.isRetired(ctx, group)
+	isRetired, isPaused, err := l.standing(ctx, group)
 	isHidden := cluster.IsDenied(err)
 	switch {
 	case isRetired || isHidden && graph.DualName(group, "") == graph.DualName(l.c.Application, ""):
@@ -176,37 +204,33 @@ func (l *lookout) ask(ctx context.Context, group string, withStopped bool) error
 		return err
 	case len(members) == 0:
 		l.found[group] = formerWriter(group, topics)
+	case isPaused:
+		l.found[group] = pausedWriter(group, topics)
 	default:
 		l.found[group] = secondWriter(group, topics, strings.TrimPrefix(members[0].ClientHost, "/"), isHidden)
 	}
 	return nil
 }
 
-// rest spares a group that writes none of the outputs. Tasks commit one by one, so it is asked
-// twice. One that has not named its outputs yet, as after a restore, is asked until it does.
-func (l *lookout) rest(group string, offsets cluster.GroupOffsets) {
-	delete(l.found, group)
-	isKolk := slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return o.Known && !o.Meta.Foreign })
-	hasNamed := slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return len(o.Meta.Writes) > 0 })
-	if _, wasAsked := l.rests[group]; len(offsets) == 0 || isKolk && !hasNamed {
-		delete(l.rests, group)
-	} else if l.rests[group] = (time.Time{}); wasAsked {
-		l.rests[group] = time.Now().Add(restFor)
-	}
-}
-
-// isRetired reads the role of another application. A retired one commits nothing, so its offsets
-// still name the outputs.
-func (l *lookout) isRetired(ctx context.Context, app string) (bool, error) {
+// standing reads the role and the pauses of another application. One that is retired or paused
+// commits nothing, so its offsets still name the outputs.
+func (l *lookout) standing(ctx context.Context, app string) (isRetired, isPaused bool, err error) {
 	cfg := l.c.Config
 	cfg.Application, cfg.IsReadOnly = app, true
 	c, err := cluster.New(cfg)
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
 	defer c.Close()
-	role, err := pause.RoleIn(ctx, c)
-	return err == nil && role.Generation > 0 && !role.IsLive, err
+	client := pause.NewClient(c)
+	defer client.Close()
+	all, err := client.List(ctx)
+	if err != nil {
+		return false, false, err
+	}
+	isPaused = slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Lease == 0 && p.Stage == pause.Paused })
+	role, err := client.Role(ctx)
+	return err == nil && role.Generation > 0 && !role.IsLive, isPaused, err
 }
 
 const ifMeant = "if several writers are meant, name the topics in Config.SharedOutputs"
@@ -222,8 +246,18 @@ func secondWriter(app, topics, host string, mayBeRetired bool) notice.Notice {
 	return n
 }
 
+func pausedWriter(app, topics string) notice.Notice {
+	return notice.Notice{Kind: notice.FormerWriter, Subject: "paused writer " + app,
+		Problem: fmt.Sprintf("application %s is paused, and would write %s too after `resume`", app, topics),
+		Remedy:  "stop its instances when it is no longer needed, and stop one of the two before a resume; " + ifMeant}
+}
+
+const formerSubject = "former writer "
+
+func isFormer(n notice.Notice) bool { return strings.HasPrefix(n.Subject, formerSubject) }
+
 func formerWriter(app, topics string) notice.Notice {
-	return notice.Notice{Kind: notice.FormerWriter, Subject: "former writer " + app,
+	return notice.Notice{Kind: notice.FormerWriter, Subject: formerSubject + app,
 		Problem: fmt.Sprintf("this is a first start, and application %s has written %s before; it does not run now, "+
 			"but its results may be sent again", app, topics),
 		Remedy: "check the name of the application; nothing is to do if the new name is meant; " + ifMeant}

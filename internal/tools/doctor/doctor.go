@@ -65,6 +65,7 @@ type examiner struct {
 	Options
 	c       *admin.Client
 	check   string
+	ok      string             // what the check says if it finds nothing
 	topics  []kadm.TopicDetail // all that the application uses, as far as they exist and are visible
 	configs map[string]settings
 }
@@ -82,15 +83,15 @@ func Examine(ctx context.Context, c *admin.Client, o Options) *Report {
 		{"topics", "they have the settings that the application needs", x.topicSettings},
 		{"replication", "each partition survives the loss of a broker", x.replication},
 		{"transactions", "none hangs", x.transactions},
-		{"writers", "no other kolk application is seen to write the outputs", x.otherWriters},
-		{"keys", "no sampled key lies in a wrong partition", x.keys},
+		{"writers", "", x.otherWriters},
+		{"keys", "", x.keys},
 	} {
-		x.check = check.name
+		x.check, x.ok = check.name, check.ok
 		before := len(x.Findings)
 		if err := check.run(ctx); err != nil {
 			x.add(Problem, "", "the check has failed: "+err.Error(), "")
 		} else if len(x.Findings) == before {
-			x.add(OK, "", check.ok, "")
+			x.add(OK, "", x.ok, "")
 		}
 	}
 	return &x.Report

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/notice"
@@ -9,12 +10,33 @@ import (
 )
 
 func (x *examiner) otherWriters(ctx context.Context) error {
-	x.warn(writers.Find(ctx, x.c.Cluster, x.SharedOutputs))
+	found, seen, err := writers.Find(ctx, x.c.Cluster, x.SharedOutputs)
+	x.warn(found, err)
+	const remedy = "to see other applications, allow DESCRIBE on their groups and topics"
+	for _, group := range seen.Denied {
+		x.add(Unchecked, "group "+group, "these credentials may not describe a group", remedy)
+	}
+	x.ok = fmt.Sprint("no other kolk application is seen to write the outputs; other groups: ", seen.Groups)
+	if seen.Outputs == 0 {
+		x.ok = "no output must have a single writer"
+	} else if seen.Groups == 0 && err == nil {
+		x.add(Unchecked, "", "no other group is visible: there is none, or the ACLs hide them", remedy)
+	}
 	return nil
 }
 
 func (x *examiner) keys(ctx context.Context) error {
-	x.warn(keysample.Notices(ctx, x.c.Cluster))
+	found, seen, err := keysample.Notices(ctx, x.c.Cluster)
+	x.warn(found, err)
+	for _, topic := range seen.Empty {
+		x.add(Unchecked, "topic "+topic, "the sample of an input has no key", "")
+	}
+	for _, topic := range seen.Own {
+		x.add(Unchecked, "topic "+topic, "an input with a partitioner of its own is not sampled", "")
+	}
+	if x.ok = fmt.Sprintf("none of %d sampled keys lies in a wrong partition", seen.Keys); seen.Keys == 0 {
+		x.ok = "no input has several partitions and keys that must meet"
+	}
 	return nil
 }
 

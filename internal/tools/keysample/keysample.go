@@ -21,21 +21,37 @@ import (
 const (
 	perPartition   = 100 // offsets at the end of a partition, and at its beginning if that is unread
 	mostPartitions = 16
-	within         = 20 * time.Second // for a topic
+	within         = 30 * time.Second // for all topics
 )
+
+// Seen says what a sample has covered.
+type Seen struct {
+	Keys  int
+	Empty []string // inputs that gave no key
+	Own   []string // inputs that were left out, because their partitioner is not known
+}
 
 // Notices returns a notice for each input with keys in wrong partitions. It samples the inputs
 // whose keys must meet state, unless a function of the user partitions them. The error names an
 // input that could not be sampled.
-func Notices(ctx context.Context, c *cluster.Cluster) (all []notice.Notice, err error) {
+func Notices(ctx context.Context, c *cluster.Cluster) (all []notice.Notice, seen Seen, err error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
 	committed, err := c.Committed(ctx, false)
 	if err != nil {
-		return nil, err
+		return nil, seen, err
 	}
 	for _, s := range c.Resolved().Subs {
 		for i, in := range s.Inputs {
-			if !in.ChecksPartitions || in.IsInternal() || in.HasPartitioner || in.Node.Placing == nil ||
-				c.Topics.Count(in.Name) < 2 {
+			if !in.ChecksPartitions || in.IsInternal() || c.Topics.Count(in.Name) == 1 {
+				continue
+			}
+			if in.HasPartitioner || in.Node.Placing == nil {
+				seen.Own = append(seen.Own, in.Name)
+				continue
+			}
+			if c.Topics.Count(in.Name) < 1 { // it does not exist
+				seen.Empty = append(seen.Empty, in.Name)
 				continue
 			}
 			placing := in.Node.Placing(c.Application)
@@ -43,14 +59,16 @@ func Notices(ctx context.Context, c *cluster.Cluster) (all []notice.Notice, err 
 				PartitionCheck: keycheck.PartitionCheck{Topic: in.Name, Hash: placing.Hash, With: peers(c.Application, s, i)}}
 			if e := x.read(ctx, c, committed); e != nil {
 				err = cmp.Or(err, fmt.Errorf("sample the keys of %s: %w", in.Name, e))
+			} else if x.keys == 0 {
+				seen.Empty = append(seen.Empty, in.Name)
 			}
-			if x.Misplaced > 0 {
+			if seen.Keys += x.keys; x.Misplaced > 0 {
 				all = append(all,
 					notice.Notice{Kind: notice.Keys, Subject: "topic " + x.Topic, Problem: x.Problem(), Remedy: x.Remedy()})
 			}
 		}
 	}
-	return all, err
+	return all, seen, err
 }
 
 // peers returns the topics that an input is joined with.
@@ -70,11 +88,10 @@ type sample struct {
 	keycheck.PartitionCheck
 	tail       int // bytes at the end of a key that are not hashed
 	partitions int32
+	keys       int
 }
 
 func (x *sample) read(ctx context.Context, c *cluster.Cluster, committed cluster.GroupOffsets) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
 	ranges, err := c.Ranges(ctx, cluster.Stable, x.Topic)
 	if err != nil {
 		return err
@@ -106,6 +123,7 @@ func (x *sample) count(partition int32, r changelog.Record) {
 	if r.Key == nil {
 		return
 	}
+	x.keys++
 	hashed := r.Key[:max(0, len(r.Key)-x.tail)]
 	expected := x.Hash.Partition(hashed, x.partitions)
 	readable := func() string { return keycheck.Readable(string(r.Key)) }

@@ -104,9 +104,9 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	for _, t := range inv.Shared {
 		p.notice(t.Collision())
 	}
-	found, lookErr := writers.Find(ctx, p.c.Cluster, shared)
+	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
 	p.warn("other writers of the outputs", found, lookErr)
-	found, lookErr = keysample.Notices(ctx, p.c.Cluster)
+	found, _, lookErr = keysample.Notices(ctx, p.c.Cluster)
 	p.warn("partitions of keys", found, lookErr)
 	return &p.Plan, cmp.Or(err, context.Cause(ctx))
 }

@@ -52,7 +52,13 @@ func TestPlanAndDoctorSampleTheKeysOfInputs(t *testing.T) {
 		reading(python, reduces).ok("doctor").says("keys warning of 40 sampled keys", "where: topic python")
 		reading(python, joins).ok("plan").says("must meet the keys of java", "Repartitioned()").lacks("PartitionedAs")
 		reading(tallyTopic("grown"), reduces).ok("plan").says("topic grown: of 40", "probably got more partitions")
-		for _, right := range []binary{reading(tallyTopic("java"), reduces), reading(tallyTopic("empty"), reduces),
+		reading(tallyTopic("java"), reduces).ok("doctor").says("keys ok none of 40 sampled keys")
+		for _, in := range []topology.Topic[string, string]{tallyTopic("empty"),
+			python.PartitionedBy(func(string, string, int) int { return 0 })} {
+			reading(in, reduces).ok("plan").lacks("Notice")
+			reading(in, reduces).ok("doctor").says("keys unchecked", "where: topic").lacks("keys ok")
+		}
+		for _, right := range []binary{reading(tallyTopic("java"), reduces),
 			reading(python, copies), reading(python.PartitionedAs(topology.Librdkafka), reduces),
 			reading(python.Repartitioned(), joins)} {
 			right.ok("plan").lacks("Notice")
