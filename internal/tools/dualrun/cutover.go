@@ -39,7 +39,8 @@ type Cutover struct {
 
 	r        *Run
 	from, to *Version
-	verb     string // that completes it after an interruption
+	verb     string   // that completes it after an interruption
+	between  []string // for Role.Between, if no instance of the giver tells
 }
 
 // PlanCutover checks a cut-over to the new version, or back.
@@ -115,11 +116,11 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 	if len(committed) == 0 {
 		return refuse("the offsets of %s have expired, or were reset; %s", p.To, remedy)
 	}
-	retired, err := p.to.pause(ctx, holder)
+	stands, err := p.to.standsStill(ctx)
 	if err != nil {
 		return err
 	}
-	if p.Resends && (retired == nil || retired.ID != p.to.Role.Pause || p.to.Role.Heir != p.From) {
+	if p.Resends && (!stands || p.to.Role.Heir != p.From) {
 		return refuse("%s has gone on without the real outputs, so --resend would lose results; "+
 			"let %s run, with --skip for a record that fails, and leave --resend out", p.To, p.From)
 	}
@@ -134,11 +135,23 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 	topics := slices.DeleteFunc(committed.Topics(), func(topic string) bool {
 		return !p.to.Graph.Reads(p.To, topic) // it may be a former input
 	})
-	ranges, err := p.to.Ranges(ctx, cluster.Written, topics...)
+	return p.to.checkRetention(ctx, committed, remedy, topics...)
+}
+
+// standsStill reports whether a version is still in the pause in which it gave up the outputs.
+func (v *Version) standsStill(ctx context.Context) (bool, error) {
+	retired, err := v.pause(ctx, holder)
+	return retired != nil && retired.ID == v.Role.Pause, err
+}
+
+// checkRetention refuses a version whose next record in one of the topics is deleted.
+func (v *Version) checkRetention(ctx context.Context, committed cluster.GroupOffsets, remedy string,
+	topics ...string) error {
+	ranges, err := v.Ranges(ctx, cluster.Written, topics...)
 	for _, r := range ranges {
 		next := committed.At(r.Topic, r.Partition).Next
-		if next >= 0 && next < r.From && !graph.IsInternalName(p.To, r.Topic) {
-			return refuse("%s would go on at %s, which retention has deleted; %s", p.To,
+		if next >= 0 && next < r.From && !graph.IsInternalName(v.Application, r.Topic) {
+			return refuse("%s would go on at %s, which retention has deleted; %s", v.Application,
 				engine.RecordName(r.Topic, r.Partition, next), remedy)
 		}
 	}
@@ -232,8 +245,9 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	if c != nil {
 		role.Unchecked = c.gaps.unchecked
 	}
-	for _, ack := range held.Acks {
-		if !graph.IsDual(p.From) {
+	if !graph.IsDual(p.From) {
+		role.Between = p.between
+		for _, ack := range held.Acks {
 			role.Between = ack.Between
 		}
 	}

@@ -2,11 +2,14 @@ package dualrun
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
@@ -19,14 +22,19 @@ type Handover struct {
 	verb     string
 	isDone   bool // the giver has named its heir
 	hasState bool
+	between  []string // the outputs that the topology reads
 }
+
+// Restorer is the holder of the pause in which a restored application waits for the outputs.
+const Restorer = "savepoint restore --retire"
 
 // stopWithin is how long the instances of the giver may take to pause.
 const stopWithin = 5 * time.Minute
 
 func openHandover(ctx context.Context, c admin.Config, from, verb string) (h *Handover, err error) {
+	h = &Handover{From: from, To: c.Application, verb: verb, between: c.Graph.Between()}
 	c.Graph = new(graph.Graph)
-	h = &Handover{From: from, To: c.Application, r: &Run{config: c, Wait: stopWithin}, verb: verb}
+	h.r = &Run{config: c, Wait: stopWithin}
 	if h.r.New, err = h.r.open(ctx, h.To); err != nil {
 		return nil, err
 	}
@@ -50,7 +58,7 @@ func PlanRetirement(ctx context.Context, c admin.Config, s *savepoint.Savepoint)
 		return nil, refuse("%s is the name of a dual run, which gets the outputs by a cut-over; choose another name",
 			c.Application)
 	}
-	h, err := openHandover(ctx, c, s.Application, "savepoint restore --retire")
+	h, err := openHandover(ctx, c, s.Application, Restorer)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +71,7 @@ func PlanRetirement(ctx context.Context, c admin.Config, s *savepoint.Savepoint)
 		err = refuse("%s does not write the real outputs, so retiring it would stop no writer; "+
 			"give a savepoint of the version that does", h.From)
 	default:
-		_, err = from.Pauses.Members(ctx)
+		err = h.checkGiver(ctx)
 	}
 	if err != nil {
 		h.Close()
@@ -72,10 +80,57 @@ func PlanRetirement(ctx context.Context, c admin.Config, s *savepoint.Savepoint)
 	return h, nil
 }
 
+// checkGiver refuses a giver that could write, during the restore, records that the heir both reads
+// and makes again.
+func (h *Handover) checkGiver(ctx context.Context) error {
+	n, err := h.r.Old.Pauses.Members(ctx)
+	if err != nil || n == 0 || h.isDone || len(h.between) == 0 {
+		return err
+	}
+	all, err := h.r.Old.Pauses.List(ctx)
+	if err != nil || slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Lease == 0 && p.Stage == pause.Paused }) {
+		return err
+	}
+	return refuse("the topology writes and reads %s, so %s would count twice what %s writes there during the restore; "+
+		"pause or stop %[3]s, and take the savepoint after that", h.between[0], h.To, h.From)
+}
+
+// Hold pauses the heir until Execute ends. Call it before the restore: an instance that started
+// between the two would be a second writer, and after its first commit no restore can be repeated.
+func (h *Handover) Hold(ctx context.Context) error {
+	if h.isDone {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopWithin)
+	defer cancel()
+	to := h.r.New
+	if err := h.claim(ctx); err != nil {
+		return err
+	}
+	if stands, err := to.standsStill(ctx); err != nil || stands && !to.Role.IsLive { // a retired name
+		return err
+	}
+	x, err := to.Pauses.Set(ctx, holder, pause.Request{Holder: Restorer, NoDrain: true,
+		Reason: fmt.Sprintf("%s is not retired yet; if no command is at work, run `%s` again", h.From, Restorer)})
+	if err == nil {
+		_, err = to.Pauses.Wait(ctx, x)
+	}
+	return err
+}
+
+// claim writes the role of the heir again. That fails if another command has changed it since the
+// plan, or if it may not be written: nothing must be paused then.
+func (h *Handover) claim(ctx context.Context) error {
+	to := h.r.New
+	if err := to.Pauses.Prepare(ctx); err != nil || h.isDone {
+		return err
+	}
+	return to.setRole(ctx, to.Role)
+}
+
 // PlanReturn checks that a retired application can have its outputs back, because the version that
 // has got them is gone. heir is that of its role. It changes nothing.
 func PlanReturn(ctx context.Context, c admin.Config, heir string) (*Handover, error) {
-	between := c.Graph.Between()
 	for asked := []string{c.Application, heir}; ; asked = append(asked, heir) {
 		h, err := openHandover(ctx, c, heir, "resume --application "+c.Application)
 		if err != nil {
@@ -85,7 +140,7 @@ func PlanReturn(ctx context.Context, c admin.Config, heir string) (*Handover, er
 			h.Close()
 			continue
 		}
-		if err := h.checkReturn(ctx, between); err != nil {
+		if err := h.checkReturn(ctx, c.Graph.For(h.To)); err != nil {
 			h.Close()
 			return nil, err
 		}
@@ -93,7 +148,7 @@ func PlanReturn(ctx context.Context, c admin.Config, heir string) (*Handover, er
 	}
 }
 
-func (h *Handover) checkReturn(ctx context.Context, between []string) error {
+func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 	from, to := h.r.Old, h.r.New
 	n, err := from.Pauses.Members(ctx)
 	if err != nil {
@@ -109,12 +164,29 @@ func (h *Handover) checkReturn(ctx context.Context, between []string) error {
 			"only when %[2]s has neither instances nor offsets (docs/dual-run.md)", h.To, h.From)
 	}
 	offsets, err = to.Pauses.Committed(ctx, false)
-	h.hasState, between = len(offsets) > 0, slices.Concat(to.Role.Between, between)
-	if h.hasState && len(between) > 0 {
-		return refuse("%s reads %s, which %s has written too, so it would count those records twice; "+
-			"it can begin anew after a reset, which deletes its state", h.To, between[0], h.From)
+	if h.hasState = len(offsets) > 0; err != nil || !h.hasState {
+		return err
 	}
-	return err
+	const remedy = "it can begin anew after a reset, which deletes its state"
+	if between := slices.Concat(to.Role.Between, h.between); len(between) > 0 {
+		return refuse("%s reads %s, which %s has written too, so it would count those records twice; %s",
+			h.To, between[0], h.From, remedy)
+	}
+	if stands, err := to.standsStill(ctx); err != nil {
+		return err
+	} else if !stands {
+		return refuse("%s has left the pause of its retirement, as after a failed `dualrun cutover --back`; what it has "+
+			"processed since would never reach the real outputs; %s", h.To, remedy)
+	}
+	for _, topic := range offsets.Topics() {
+		if len(g.Subs) > 0 && !g.Reads(h.To, topic) { // a former input
+			continue
+		}
+		if err := to.checkRetention(ctx, offsets, remedy, topic); err != nil && !cluster.IsGone(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // Resends reports whether the result of PlanReturn goes on from the offsets at which it stopped.
@@ -123,14 +195,10 @@ func (h *Handover) Resends() bool { return h.hasState }
 // Execute pauses the giver for good, and lets the heir write. After an interruption, plan and
 // execute it again.
 func (h *Handover) Execute(ctx context.Context) error {
-	to := h.r.New
-	err := to.Pauses.Prepare(ctx)
-	if err == nil && !h.isDone { // the giver must not stop for an heir whose role cannot be written
-		err = to.setRole(ctx, to.Role)
-	}
-	if err != nil {
+	if err := h.claim(ctx); err != nil {
 		return err
 	}
-	p := Cutover{From: h.From, To: h.To, IsDecided: h.isDone, Resends: true, r: h.r, from: h.r.Old, to: to, verb: h.verb}
+	p := Cutover{From: h.From, To: h.To, IsDecided: h.isDone, Resends: true, r: h.r, from: h.r.Old, to: h.r.New,
+		verb: h.verb, between: h.between}
 	return p.Execute(ctx)
 }

@@ -57,10 +57,10 @@ func restoreCommand(e *Env) *cobra.Command {
 					})
 				}
 				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
-					err := plan.Execute(ctx)
-					if bar.End(); err == nil {
-						err = retire.execute(ctx)
-					}
+					err := retire.around(ctx, func() error {
+						defer bar.End()
+						return plan.Execute(ctx)
+					})
 					if err == nil {
 						e.Out.Say("%s is restored. Start it with: %s", c.Application, e.Command("run"))
 					}

@@ -2,6 +2,7 @@ package verbs
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,16 +41,24 @@ func (r *retirement) plan(ctx context.Context, t *Target, p *savepoint.Plan) (er
 	return err
 }
 
-// execute comes after the restore, so that one that fails stops no application.
-func (r *retirement) execute(ctx context.Context) error {
-	if r.handover == nil {
-		return nil
+// around retires after the restore, so that one that fails stops no application.
+func (r *retirement) around(ctx context.Context, restore func() error) error {
+	h := r.handover
+	if h == nil {
+		return restore()
 	}
-	err := r.handover.Execute(ctx)
-	if err == nil {
-		r.Out.Say("%s is retired. Stop its instances.", r.handover.From)
+	if err := h.Hold(ctx); err != nil {
+		return fmt.Errorf("pause %s for its restore: %w", h.To, err)
 	}
-	return err
+	if err := restore(); err != nil {
+		return err
+	}
+	if err := h.Execute(ctx); err != nil {
+		return fmt.Errorf("%s is restored, and may stay paused until this command is run again: retire %s: %w",
+			h.To, h.From, err)
+	}
+	r.Out.Say("%s is retired. Stop its instances.", h.From)
+	return nil
 }
 
 func (r *retirement) close() {
@@ -65,25 +74,29 @@ func refuseRetired(ctx context.Context, c *admin.Client) error {
 	defer cancel()
 	role, _ := pause.RoleIn(ctx, c.Cluster) // a backup must not fail for lack of the answer
 	if err := role.Retired(c.Application); err != nil {
-		return exitError{err, Negative}
+		return exitError{fmt.Errorf("%w; to copy the old state, give --retired", err), Negative}
 	}
 	return nil
 }
 
-// resumeRetired is the verb resume for a retired application, and for one to which an interrupted
-// command has given the outputs. It reports false for any other, and during an operator's pause.
+// resumeRetired is the verb resume for a retired application, and for an heir that an interrupted
+// command has left paused. It reports false for any other, and during an operator's pause.
 func (e *Env) resumeRetired(ctx context.Context, t *Target, c *pause.Client, all []pause.Pause) (bool, error) {
 	role, err := c.Role(ctx)
+	what := "The real outputs belong to %s already. End the pause that is left."
 	switch {
 	case err != nil || slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Name == pause.Operator }):
 		return false, err
 	case role.Heir != "":
 		return true, e.giveBack(ctx, t, role.Heir)
+	case role.IsLive && slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Holder == dualrun.Restorer }):
+		what = "End the pause that an unfinished `savepoint restore --retire` has left. This retires no application, " +
+			"so %s may become a second writer. To retire the old one, run that command again instead."
 	case !role.IsLive || !slices.ContainsFunc(all, func(p pause.Pause) bool { return p.ID == role.Pause }):
 		return false, nil
 	}
 	return true, e.Apply(map[string]any{"pauses": []any{}, "to": t.Application}, func() {
-		e.Out.Say("The real outputs belong to %s already. End the pause that is left.", t.Application)
+		e.Out.Say(what, t.Application)
 	}, func() error { return c.Remove(ctx, pause.Cutover) })
 }
 
@@ -98,6 +111,9 @@ func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {
 		e.Out.Say("%s has neither instances nor offsets. Retire it, and give the real outputs back to %s.", h.From, h.To)
 		if h.Resends() {
 			e.Out.Say("%s goes on where it stopped, and sends all results since then again.", h.To)
+		} else {
+			e.Out.Say("%s has no offsets, so it begins anew. The outputs keep their results, and get those of all input "+
+				"that it reads again.", h.To)
 		}
 	}, func() error {
 		err := h.Execute(ctx)

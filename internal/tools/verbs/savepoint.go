@@ -34,13 +34,14 @@ func savepointExit(err error) error {
 
 func savepointCreateCommand(e *Env) *cobra.Command {
 	var limits pauseLimits
+	var mayBeRetired bool
 	cmd := e.writes(&cobra.Command{
 		Use: "create DIR", Short: "Write a savepoint; running instances pause for a moment",
 		Args: cobra.ExactArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, dir := cmd.Context(), args[0]
 			return savepointExit(e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
-				if err := refuseRetired(ctx, c); err != nil {
+				if err := refuseRetired(ctx, c); err != nil && !mayBeRetired {
 					return err
 				}
 				m, err := savepoint.Survey(ctx, c)
@@ -67,6 +68,7 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 			}))
 		},
 	})
+	cmd.Flags().BoolVar(&mayBeRetired, "retired", false, "copy the old state of a retired version")
 	limits.addFlags(cmd)
 	return cmd
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 // writersWorld has the application shop, which runs, and has sent one result.
@@ -119,6 +121,7 @@ func TestSecondWriterIsNoticedInBothApplications(t *testing.T) {
 		typo.provenReadOnly().ok("plan").says("second writer shop", "writes out too", "This build can start")
 		typo.provenReadOnly().ok("doctor").says("writers warning application shop runs")
 		w.as("shop").ok("plan").lacks("writer")
+		w.as("shop").ok("doctor").says("writers unchecked no other group is visible")
 		other := w.Start(tally{name: "a", out: "2"}.declare(), w.Config("other")).Ready()
 		second := w.run("shpo")
 		w.Wait(30 * time.Second)
@@ -139,6 +142,7 @@ func TestSecondWriterIsNoticedInBothApplications(t *testing.T) {
 		w.Wait(30 * time.Second)
 		w.notices(w.shop.App)
 		w.as("shop").ok("plan").lacks("writer")
+		w.as("shop").ok("doctor").says("writers ok", "other groups: 2")
 	})
 }
 
@@ -174,16 +178,63 @@ func TestOneApplicationCanDeclareASharedOutput(t *testing.T) {
 
 func TestGroupThatMayNotBeDescribedIsNoProblem(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
+		var asked atomic.Int32
 		w.Fake.ControlKey(int16(kmsg.OffsetFetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 			w.Fake.KeepControl()
 			resp := r.ResponseKind().(*kmsg.OffsetFetchResponse)
 			resp.Groups = []kmsg.OffsetFetchResponseGroup{{Group: "shop", ErrorCode: kerr.GroupAuthorizationFailed.Code}}
-			return resp, nil, r.(*kmsg.OffsetFetchRequest).Groups[0].Group == "shop"
+			isShop := r.(*kmsg.OffsetFetchRequest).Groups[0].Group == "shop"
+			if isShop {
+				asked.Add(1)
+			}
+			return resp, nil, isShop
 		})
 		w.as("shpo").ok("plan").lacks("Notice")
+		w.as("shpo").ok("doctor").says("writers unchecked", "where: group shop").lacks("writers ok")
 		r := w.run("shpo")
 		w.Wait(time.Minute)
 		w.notices(r.App)
+		before := asked.Load()
+		if w.Wait(4 * time.Minute); asked.Load()-before > 4 {
+			t.Errorf("the group was asked %d times in four minutes, want at most 4", asked.Load()-before)
+		}
+	})
+}
+
+func TestIdleTaskStopsNamingASharedOutput(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.as("audit").ok("plan").says("second writer shop")
+		w.OK(w.shop.Stop())
+		_, stop := w.as("shop").start("run", "--shared-outputs=out")
+		defer stop()
+		w.Wait(30 * time.Second)
+		w.as("audit").ok("plan").lacks("writer")
+	})
+}
+
+func TestPausedWriterGetsAWarning(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.as("shop").ok("pause", "--execute")
+		w.as("shop2").ok("savepoint", "restore", w.savepoint("shop"), "--execute")
+		r := w.run("shop2")
+		w.Wait(30 * time.Second)
+		w.notices(r.App, "paused writer shop")
+		w.as("shop").ok("resume", "--execute")
+		w.Wait(30 * time.Second)
+		w.notices(r.App, "second writer shop")
+	})
+}
+
+func TestWriterThatRebalancesIsNotJudged(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := r.ResponseKind().(*kmsg.DescribeGroupsResponse)
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "shop", State: "PreparingRebalance",
+				ProtocolType: "consumer", Members: []kmsg.DescribeGroupsResponseGroupMember{{MemberID: "a"}}}}
+			return resp, nil, r.(*kmsg.DescribeGroupsRequest).Groups[0] == "shop"
+		})
+		w.as("shpo").ok("plan").says("not all were checked", "rebalances").lacks("second writer")
 	})
 }
 
@@ -208,7 +259,8 @@ func TestRetiredVersionIsNotReadyAndNoSecondWriter(t *testing.T) {
 		w.serves(w.shop, false)
 		w.serves(next, true)
 		shop.exits(verbs.Negative, "savepoint", "create", filepath.Join(t.TempDir(), "old"), "--execute").
-			says("--application " + dualrunName)
+			says("--application "+dualrunName, "--retired")
+		shop.ok("savepoint", "create", filepath.Join(t.TempDir(), "old"), "--retired", "--execute")
 		shop.ok("state", "get", "a", "k").says("||", "was cut over")
 		w.as("shpo").ok("plan").says("second writer " + dualrunName).lacks("writer shop:")
 		shop.ok("dualrun", "cutover", "v2", "--back", "--execute")
@@ -225,8 +277,7 @@ func TestRestoreRetiresTheOldName(t *testing.T) {
 		next.ok("savepoint", "restore", dir).says("With --retire")
 		next.ok("savepoint", "restore", dir, "--retire").says("shop is retired", "Nothing was changed")
 		w.step()
-		for n := 1; savepointKilled(w.World, next, n, "savepoint", "restore", dir, "--retire", "--execute"); n += 11 {
-		}
+		next.ok("savepoint", "restore", dir, "--retire", "--execute")
 		next.ok("savepoint", "restore", dir, "--retire", "--execute")
 		w.step()
 		w.serves(w.shop, false)
@@ -247,6 +298,113 @@ func TestRestoreRetiresTheOldName(t *testing.T) {
 	})
 }
 
+// restoreUnretired kills a restore as shop2 soon after its unlock. It returns the command.
+func (w writersWorld) restoreUnretired() []string {
+	next, args := w.as("shop2"), []string{"savepoint", "restore", w.savepoint("shop"), "--retire", "--execute"}
+	for n := 1; !strings.Contains(next.ok(args[:4]...).stdout, "finished before"); n += 5 {
+		if !savepointKilled(w.World, next, n, args...) {
+			w.T.Fatal("no kill came between the restore and the retirement")
+		}
+	}
+	return args
+}
+
+func TestKilledRetirementNeverLeavesTwoWriters(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		args := w.restoreUnretired()
+		r, sent := w.run("shop2"), 1
+		for n, more := 1, true; more; n++ {
+			w.step()
+			sent++
+			more = savepointKilled(w.World, w.as("shop2"), n, args...)
+			if strings.Contains(w.as("shop").call(t.Context(), "resume").stderr, "is retired") && r.App.Health().Ready &&
+				strings.Contains(w.as("shop2").ok("resume").stdout, "is not paused") {
+				break // shop2 commits now, so the command is over
+			}
+		}
+		w.step()
+		w.serves(w.shop, false)
+		w.serves(r, true)
+		var want []int // all of shop, and then all of shop2 since the savepoint
+		for i := range len(w.Read("out")) - sent {
+			want = append(want, i+1)
+		}
+		for i := range sent {
+			want = append(want, i+2)
+		}
+		w.sent(want...)
+	})
+}
+
+func TestResumeEndsThePauseOfAnUnfinishedRetirement(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.restoreUnretired()
+		w.OK(w.shop.Stop())
+		w.run("shop2")
+		w.step()
+		w.sent(1)
+		w.as("shop2").ok("resume", "--execute").says("retires no application")
+		w.step()
+		w.sent(1, 2, 3)
+	})
+}
+
+func TestResumeRefusesAVersionThatHasGoneOn(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		shop, next := w.as("shop"), w.cutOver()
+		if shop.call(t.Context(), "dualrun", "cutover", "v2", "--back", "--max-pause=1ns", "--execute").code == 0 {
+			t.Fatal("the way back has not failed")
+		}
+		w.OK(next.Stop())
+		w.step()
+		w.as(dualrunName).ok("reset", "--execute")
+		shop.exits(verbs.Negative, "resume", "--execute").says("never reach the real outputs")
+		w.sent(1, 2, 3)
+	})
+}
+
+func TestResumeRefusesAVersionWhoseInputIsDeleted(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		next := w.cutOver()
+		w.OK(next.Stop())
+		w.as(dualrunName).ok("reset", "--execute")
+		ends, err := w.Admin.ListEndOffsets(t.Context(), "in")
+		w.OK(err)
+		_, err = w.Admin.DeleteRecords(t.Context(), ends.Offsets())
+		w.OK(err)
+		for _, b := range []binary{w.as("shop"), binaryOf(w.World, "shop", nil)} {
+			b.exits(verbs.Negative, "resume", "--execute").says("which retention has deleted")
+		}
+	})
+}
+
+func TestRetirementGuardsAnOutputThatIsReadAgain(t *testing.T) {
+	t.Parallel()
+	build := func() *topology.Builder {
+		b := topology.New()
+		b.Stream(tallyTopic("in")).To(tallyTopic("mid"))
+		b.Stream(tallyTopic("mid")).To(tallyTopic("out"))
+		return b
+	}
+	apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+		shop, next := binaryOf(w, "shop", build), binaryOf(w, "shop2", build)
+		r := w.Start(build(), w.Config("shop")).Ready()
+		w.Send("in", "k=v")
+		w.Wait(3 * time.Second)
+		dir := filepath.Join(t.TempDir(), "savepoint")
+		shop.ok("savepoint", "create", dir, "--execute")
+		next.exits(verbs.Negative, "savepoint", "restore", dir, "--retire", "--execute").says("pause or stop shop")
+		shop.ok("pause", "--execute")
+		next.ok("savepoint", "restore", dir, "--retire")
+		shop.ok("resume", "--execute")
+		w.OK(r.Stop())
+		next.ok("savepoint", "restore", dir, "--retire", "--execute")
+		_, err := w.Admin.DeleteGroups(t.Context(), "shop2")
+		w.OK(err)
+		binaryOf(w, "shop", nil).exits(verbs.Negative, "resume", "--execute").says("shop reads mid")
+	})
+}
+
 func TestNameCanBeUsedAgainAfterACutover(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
 		shop, next := w.as("shop"), w.cutOver()
@@ -255,7 +413,7 @@ func TestNameCanBeUsedAgainAfterACutover(t *testing.T) {
 		shop.exits(verbs.Negative, "resume", "--execute").says("belong to " + dualrunName)
 		w.as(dualrunName).ok("reset", "--execute")
 		r := w.run("shop")
-		shop.ok("resume").says("Nothing was changed")
+		shop.ok("resume").says("begins anew", "Nothing was changed")
 		w.step()
 		w.sent(1, 2, 3)
 		for n := 1; savepointKilled(w.World, binaryOf(w.World, "shop", nil), n, "resume", "--execute"); n += 2 {
