@@ -73,13 +73,14 @@ func (t Table) Entries(ctx context.Context, r changelog.Range, prefix string) (m
 // Write writes values in the order of their keys, and returns the offset after the last one. A nil
 // value deletes its key. Write returns when ctx ends. After an error the values may still be
 // written.
-func (t Table) Write(ctx context.Context, values map[string][]byte) (next int64, err error) {
+func (t Table) Write(ctx context.Context, values map[string][]byte, headers ...kgo.RecordHeader) (
+	next int64, err error) {
 	if len(values) == 0 || ctx.Err() != nil {
 		return 0, ctx.Err()
 	}
 	var records []*kgo.Record
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		records = append(records, &kgo.Record{Topic: t.Name, Key: []byte(key), Value: values[key]})
+		records = append(records, &kgo.Record{Topic: t.Name, Key: []byte(key), Value: values[key], Headers: headers})
 	}
 	client, sending := t.Writer, ctx
 	if client == nil { // the end of one caller would fail the records of the others too

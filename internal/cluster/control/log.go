@@ -26,6 +26,9 @@ const (
 
 // Log follows the topic once Sync has found it. It is safe for concurrent use.
 type Log struct {
+	// Guarded has the keys that PutSince protects, with those after "<key>/". Set it before any Sync.
+	Guarded []string
+
 	c        *cluster.Cluster
 	topic    string
 	prefixes []string
@@ -47,6 +50,8 @@ type reader struct {
 	id   [16]byte
 	next int64
 	err  error // of the last fetch
+	// last has the last record of each guarded key, also a void one. It is replaced, never changed.
+	last map[string]cluster.Entry
 }
 
 // NewLog returns a log of the keys with these prefixes. They must not be written in transactions,
@@ -209,7 +214,7 @@ func (l *Log) change(r *reader, f func()) {
 
 // follow shows nothing before it has come to end, so that nobody acts on the past.
 func (l *Log) follow(r *reader, end int64) {
-	entries, next := make(map[string]cluster.Entry), int64(0)
+	entries, last, next := make(map[string]cluster.Entry), make(map[string]cluster.Entry), int64(0)
 	for {
 		fetches := r.PollFetches(context.Background())
 		if fetches.IsClientClosed() {
@@ -219,6 +224,7 @@ func (l *Log) follow(r *reader, end int64) {
 			key := string(k.Key)
 			switch next = k.Offset + 1; {
 			case k.Attrs.IsControl():
+			case l.guards(key) && !admit(last, k):
 			case k.Value == nil:
 				delete(entries, key)
 			case slices.ContainsFunc(l.prefixes, func(p string) bool { return strings.HasPrefix(key, p) }):
@@ -227,7 +233,7 @@ func (l *Log) follow(r *reader, end int64) {
 		})
 		l.change(r, func() {
 			if r.err = fetches.Err(); next >= end {
-				r.next, l.entries = next, maps.Clone(entries)
+				r.next, r.last, l.entries = next, maps.Clone(last), maps.Clone(entries)
 			}
 		})
 		if fetches.NumRecords() == 0 {
@@ -238,7 +244,27 @@ func (l *Log) follow(r *reader, end int64) {
 
 // Put writes values as JSON, in the order of their keys, and waits until Entries has them. A nil
 // value deletes its key. After an error they may still be written.
-func (l *Log) Put(ctx context.Context, values map[string]any) (err error) {
+func (l *Log) Put(ctx context.Context, values map[string]any) error {
+	encoded, err := l.encode(values)
+	if err != nil {
+		return err
+	}
+	return l.write(ctx, encoded)
+}
+
+func (l *Log) encode(values map[string]any) (encoded map[string][]byte, err error) {
+	encoded = make(map[string][]byte)
+	for key, v := range values {
+		if encoded[key] = nil; v != nil {
+			if encoded[key], err = json.Marshal(v, json.Deterministic(true), json.FormatNilMapAsNull(true)); err != nil {
+				return nil, topicError("write to", l.topic, err)
+			}
+		}
+	}
+	return encoded, nil
+}
+
+func (l *Log) write(ctx context.Context, values map[string][]byte, headers ...kgo.RecordHeader) (err error) {
 	defer func() { err = topicError("write to", l.topic, err) }()
 	if len(values) == 0 || ctx.Err() != nil {
 		return ctx.Err()
@@ -247,17 +273,9 @@ func (l *Log) Put(ctx context.Context, values map[string]any) (err error) {
 	if t.Writer = l.current().Client; t.Writer == nil {
 		return kerr.UnknownTopicOrPartition
 	}
-	encoded := make(map[string][]byte)
-	for key, v := range values {
-		if encoded[key] = nil; v != nil {
-			if encoded[key], err = json.Marshal(v, json.Deterministic(true), json.FormatNilMapAsNull(true)); err != nil {
-				return err
-			}
-		}
-	}
 	ctx, cancel := context.WithTimeout(ctx, requestWithin)
 	defer cancel()
-	next, err := t.Write(ctx, encoded)
+	next, err := t.Write(ctx, values, headers...)
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ var noOrder = new(Order)
 
 // NewAgent returns an agent that has sent no request yet.
 func NewAgent(c *cluster.Cluster, host Host) *Agent {
-	a := &Agent{c: c, host: host, log: control.NewLog(c, prefixes...),
+	a := &Agent{c: c, host: host, log: newLog(c),
 		wake: make(chan struct{}, 1), acks: make(map[string]any)}
 	a.order.Store(orderOf(roleOf(nil, host.IsDual), nil))
 	return a
@@ -222,7 +222,7 @@ func (a *Agent) write(ctx context.Context) {
 	maps.Copy(values, a.acks)
 	clear(a.acks)
 	a.mu.Unlock()
-	err := a.log.Put(ctx, values)
+	err := errors.Join(a.log.Mend(ctx), a.log.Put(ctx, values))
 	o := a.Order()
 	if err == nil && o.WantsAcks && a.host.Leads() {
 		err = a.coordinate(ctx, o)
@@ -244,7 +244,7 @@ func (a *Agent) watch(ctx context.Context) {
 		if ends, err := a.c.Ends(ctx, a.c.Resolved().Inputs()); err == nil {
 			a.ends.Store(&ends)
 		}
-		if _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
+		if _, _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
 			n.Problem, n.Remedy = "it does not hold: "+err.Error(), "what that member has processed stays processed"
 		}
 	}

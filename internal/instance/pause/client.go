@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -27,17 +28,38 @@ var (
 type Client struct {
 	cluster *cluster.Cluster
 	log     *control.Log
+	// began is where the log ended at the first read since the operator's pause was last written.
+	began atomic.Pointer[int64]
 }
 
 // NewClient returns a client that has sent no request yet. A result of cluster.New is enough.
-func NewClient(c *cluster.Cluster) *Client { return &Client{c, control.NewLog(c, prefixes...)} }
+func NewClient(c *cluster.Cluster) *Client { return &Client{cluster: c, log: newLog(c)} }
 
 // Close ends the reading of the control topic. Pauses stay, and the Cluster stays open.
 func (c *Client) Close() { c.log.Close() }
 
+func (c *Client) read(ctx context.Context) error {
+	err := c.log.Retry(ctx)
+	if next := c.log.Next(); err == nil {
+		c.began.CompareAndSwap(nil, &next)
+	}
+	return err
+}
+
+// seen returns the offset from which another client's write of a pause beats that of this one. An
+// operator's command yields to all that came after its beginning.
+func (c *Client) seen(name string) int64 {
+	if name == Operator {
+		if began := c.began.Swap(nil); began != nil {
+			return *began
+		}
+	}
+	return c.log.Next()
+}
+
 // List returns the pauses, without leases that have expired by this machine's clock.
 func (c *Client) List(ctx context.Context) ([]Pause, error) {
-	err := c.log.Retry(ctx)
+	err := c.read(ctx)
 	entries, _ := c.log.Entries()
 	return slices.DeleteFunc(parse(entries), func(p Pause) bool {
 		return p.Lease > 0 && time.Since(p.renewed.Time) > p.lease()
@@ -47,26 +69,31 @@ func (c *Client) List(ctx context.Context) ([]Pause, error) {
 // Members returns the size of the group, or ErrOldMember.
 func (c *Client) Members(ctx context.Context) (n int, err error) {
 	err = patiently.Do(ctx, func() error {
-		n, err = members(ctx, c.cluster)
+		n, _, err = members(ctx, c.cluster)
 		return err
 	})
 	return n, err
 }
 
 // members sees no old member during a rebalance, in which brokers hide the subscriptions.
-func members(ctx context.Context, c *cluster.Cluster) (int, error) {
+// hasFormer is set if one runs release 598abfd.
+func members(ctx context.Context, c *cluster.Cluster) (n int, hasFormer bool, err error) {
 	app := c.Application
 	groups, err := c.Admin.DescribeGroups(ctx, app)
 	if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return 0, fmt.Errorf("describe group %s: %w", app, err)
+		return 0, false, fmt.Errorf("describe group %s: %w", app, err)
 	}
 	for _, m := range groups[app].Members {
-		if join, ok := m.Join.AsConsumer(); ok && len(join.UserData) > 0 && join.UserData[0] < 2 {
-			return 0, fmt.Errorf("member %q of group %s, on host %s, runs %w; upgrade or stop it", m.ClientID, app,
+		join, ok := m.Join.AsConsumer()
+		if !ok || len(join.UserData) == 0 {
+			continue
+		}
+		if hasFormer = hasFormer || join.UserData[0] == 2; join.UserData[0] < 2 {
+			return 0, false, fmt.Errorf("member %q of group %s, on host %s, runs %w; upgrade or stop it", m.ClientID, app,
 				strings.TrimPrefix(m.ClientHost, "/"), ErrOldMember)
 		}
 	}
-	return len(groups[app].Members), nil
+	return len(groups[app].Members), hasFormer, nil
 }
 
 // subscribed returns the topics that the members read, or have found for a pattern, unless they are
@@ -119,28 +146,43 @@ func (c *Client) Prepare(ctx context.Context) error {
 		if isNew && n > 0 {
 			retry.Sleep(ctx, discoverEvery+discoverEvery/4)
 		}
-		if err := c.log.Retry(ctx); err != nil || c.log.Exists() {
+		if err := c.read(ctx); err != nil || c.log.Exists() {
 			return err
 		}
 		return fmt.Errorf("find topic %s: %w", control.Topic(c.cluster.Application), kerr.UnknownTopicOrPartition)
 	})
 }
 
-// Set stores a request in place of the one with this name. Call Prepare before.
+// Set stores a request in place of the one with this name. If another client has come in between,
+// Wait returns ErrEnded. Call Prepare before.
 func (c *Client) Set(ctx context.Context, name string, r Request) (Pause, error) {
 	r.Version, r.ID, r.Since = version, rand.Text(), time.Now().UTC()
-	return Pause{Name: name, Request: r}, c.log.Put(ctx, map[string]any{pausePrefix + name: r})
+	return Pause{Name: name, Request: r}, c.log.PutSince(ctx, c.seen(name), map[string]any{pausePrefix + name: r})
 }
 
-// Remove ends the pause with this name, if there is one.
+// Remove ends the pause with this name, if there is one, and one that is still on its way.
 func (c *Client) Remove(ctx context.Context, name string) error {
-	if err := c.log.Retry(ctx); err != nil {
+	if err := c.read(ctx); err != nil {
 		return err
 	}
-	if entries, _ := c.log.Entries(); entries[pausePrefix+name].Value == nil {
-		return nil
+	key, seen := pausePrefix+name, c.seen(name)
+	isSet := func() bool {
+		entries, _ := c.log.Entries()
+		return entries[key].Value != nil
 	}
-	return c.log.Put(ctx, (&Pause{Name: name}).tombstones())
+	var err error
+	if isSet() {
+		err = c.log.PutSince(ctx, seen, (&Pause{Name: name}).tombstones())
+	} else if c.log.Exists() {
+		if err = c.log.Keep(ctx, seen, key); cluster.IsDenied(err) { // READ is enough where nothing is paused
+			err = nil
+		}
+	}
+	if err == nil && isSet() {
+		return fmt.Errorf("another command has paused %s meanwhile; if that pause is to end too, try again",
+			c.cluster.Application)
+	}
+	return err
 }
 
 // Held is a pause that holds.

@@ -23,6 +23,9 @@
 // read its last renewal. The holder relies on no clock: unchanged offset metadata proves that
 // nothing was committed.
 //
+// A pause without a lease is written with control.Log.PutSince, so a command that was cut off
+// undoes no later one.
+//
 // # Dual runs
 //
 // The same topic has the Role of an application in a dual run. A task that is not live gets a sink

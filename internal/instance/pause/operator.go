@@ -143,12 +143,20 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 		isSame := len(r.At) > 0 && maps.EqualFunc(p.At, r.At, maps.Equal)
 		if p.Name == Operator && (isSame || r.At == nil && p.Stage >= Stopping) {
 			p.At = r.At // for Confirm
-			return p, nil
+			return p, c.log.Keep(ctx, c.seen(Operator), pausePrefix+Operator)
 		} else if p.Name == Operator {
 			r.Reason = cmp.Or(r.Reason, p.Reason)
 		}
 	}
-	return c.Set(ctx, Operator, r)
+	own, err := c.Set(ctx, Operator, r)
+	entries, _ = c.log.Entries()
+	for _, p := range parse(entries) { // the same command may have come first
+		if p.Name == Operator && (p.At == nil) == (r.At == nil) && (p.NoDrain || !r.NoDrain) &&
+			maps.EqualFunc(p.At, r.At, maps.Equal) && maps.EqualFunc(p.Others, r.Others, maps.Equal) {
+			return p, err
+		}
+	}
+	return own, err
 }
 
 // Confirm is Wait for a result of Store. It fails if an input passed its offset before it stopped.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 )
 
@@ -62,6 +63,8 @@ type Request struct {
 	Clocks  Offsets `json:",omitzero"`
 	Flushes bool    `json:",omitzero"` // see engine.Halt; release 598abfd ignores it
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
+	// StopsNone lets the sources run that At lacks. Release 598abfd would stop them.
+	StopsNone bool `json:",omitzero"`
 	// Within, unless it is 0, is how long a lease without offsets may take to hold.
 	Within time.Duration `json:"-"`
 
@@ -94,7 +97,13 @@ const (
 	waitsNote   = "waits"
 )
 
-var prefixes = []string{pausePrefix, ackPrefix, rolePrefix}
+// newLog guards the pauses that have no lease. Their names are used again, so a command that was
+// cut off could undo a later one.
+func newLog(c *cluster.Cluster) *control.Log {
+	l := control.NewLog(c, pausePrefix, ackPrefix, rolePrefix)
+	l.Guarded = []string{pausePrefix + Operator, pausePrefix + Cutover}
+	return l
+}
 
 // Pause is a request, and how far it has come.
 type Pause struct {
@@ -125,7 +134,7 @@ func (r *Request) limit(topic string, partition int32, isSource bool) int64 {
 	if at, ok := r.At[topic][partition]; ok {
 		return at
 	}
-	if r.At != nil && isSource {
+	if r.At != nil && isSource && !r.StopsNone {
 		return r.Others[topic][partition]
 	}
 	return engine.NoLimit

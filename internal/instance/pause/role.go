@@ -61,7 +61,7 @@ func roleOf(entries map[string]cluster.Entry, isDual bool) Role {
 
 // Role returns the present role.
 func (c *Client) Role(ctx context.Context) (Role, error) {
-	err := c.log.Retry(ctx)
+	err := c.read(ctx)
 	entries, _ := c.log.Entries()
 	return roleOf(entries, graph.IsDual(c.cluster.Application)), err
 }

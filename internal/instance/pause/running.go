@@ -6,30 +6,18 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/kolkstreams/kolk/internal/engine"
 )
 
 // AwaitTasks returns when all tasks are open, so that a pause would not keep the others waiting for
-// a restore. It stops no task: its request has offsets that no input reaches, and leaves the stage
-// Approaching when all tasks have acknowledged it.
+// a restore. It stops no task: its request has no limits, and leaves the stage Approaching when all
+// tasks have acknowledged it. Release 598abfd lacks such requests, so nothing is awaited beside it.
 //
-// counts has the partitions of inputs that may have no offsets yet. waits is called when there is
-// another reason to wait. Call Prepare before.
-func (c *Client) AwaitTasks(ctx context.Context, holder string, counts map[string]int32, waits func(why string)) error {
-	r := Request{Holder: holder, Reason: "it waits until all tasks run, and stops none", At: Offsets{}, Others: Offsets{}}
-	committed, err := c.Committed(ctx, false)
-	if err != nil {
+// waits is called when there is another reason to wait. Call Prepare before.
+func (c *Client) AwaitTasks(ctx context.Context, holder string, waits func(why string)) error {
+	if can, err := c.canAwait(ctx); !can {
 		return err
 	}
-	for _, o := range committed {
-		r.Others.Raise(o.Topic, o.Partition, engine.NoLimit)
-	}
-	for topic, n := range counts {
-		for partition := range n {
-			r.Others.Raise(topic, partition, engine.NoLimit)
-		}
-	}
+	r := Request{Holder: holder, Reason: "it waits until all tasks run, and stops none", At: Offsets{}, StopsNone: true}
 	l := c.NewLease(ctx, holder)
 	defer l.Release(ctx) // or it expires
 	p, err := l.set(ctx, r)
@@ -49,8 +37,8 @@ func (c *Client) AwaitTasks(ctx context.Context, holder string, counts map[strin
 			err = ctx.Err()
 		case <-changed:
 		case <-tick:
-			var n int
-			if n, err = c.Members(ctx); n == 0 && err == nil {
+			var can bool
+			if can, err = c.canAwait(ctx); !can && err == nil {
 				return nil
 			}
 			tick = time.After(time.Second)
@@ -58,4 +46,13 @@ func (c *Client) AwaitTasks(ctx context.Context, holder string, counts map[strin
 	}
 	return fmt.Errorf("wait for the tasks of %s: %s: %w", c.cluster.Application,
 		cmp.Or(p.Waits, "no instance has answered; the one with the first task may be dead"), err)
+}
+
+func (c *Client) canAwait(ctx context.Context) (can bool, err error) {
+	err = patiently.Do(ctx, func() error {
+		n, hasFormer, err := members(ctx, c.cluster)
+		can = n > 0 && !hasFormer
+		return err
+	})
+	return can, err
 }

@@ -47,6 +47,58 @@ func (w *World) pauseClient(cable *Cable) *pause.Client {
 	return c
 }
 
+func TestWaitForTasksStopsNoNewMatchOfAPattern(t *testing.T) {
+	t.Parallel()
+	build := func() *topology.Builder {
+		b := counting()
+		b.StreamMatching(topology.NewTopic("logs", serde.String(), serde.String()), "log-.*", 1).To(texts)
+		return b
+	}
+	Run(t, map[string]int32{"words": 1, "totals": 1, "texts": 1}, func(w *World) {
+		first := w.Start(build(), w.Config("app")).Ready()
+		w.Send("words", "a=1")
+		w.Settled("app", "words")
+		w.OK(first.Stop())
+		cold := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "app-counts-changelog", Count: -1,
+			Err: kerr.OffsetNotAvailable})
+		config := w.Config("app")
+		config.StateDir = w.T.TempDir()
+		w.Start(build(), config)
+		w.Wait(5 * time.Second)
+		c, ended := w.pauseClient(new(Cable)), make(chan error, 1)
+		w.OK(c.Prepare(w.T.Context()))
+		go func() { ended <- c.AwaitTasks(w.T.Context(), "test", func(string) {}) }()
+		w.Wait(2 * time.Second)
+		w.Create("log-a", 1)
+		w.Send("log-a", "k=v")
+		if !w.Until(time.Minute, func() bool { return len(w.Read("texts")) > 0 }) || len(ended) > 0 {
+			t.Errorf("the new match stands still, or the wait has ended early: %t", len(ended) > 0)
+		}
+		cold.Remove()
+		w.OK(<-ended)
+	})
+}
+
+func TestNothingIsAwaitedBesideTheLastRelease(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1}, func(w *World) {
+		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "app", State: "Stable", ProtocolType: "consumer",
+				Members: []kmsg.DescribeGroupsResponseGroupMember{{
+					ProtocolMetadata: (&kmsg.ConsumerMemberMetadata{UserData: []byte{2, 1}}).AppendTo(nil)}}}}
+			return resp, nil, true
+		})
+		c := w.pauseClient(new(Cable))
+		w.OK(c.Prepare(w.T.Context()))
+		w.OK(c.AwaitTasks(w.pauseContext(), "test", func(string) {}))
+		if n := len(w.Read("app-control-topic")); n > 0 {
+			t.Errorf("%d records were written, whose request that release would take for a pause", n)
+		}
+	})
+}
+
 // staysPaused checks that nothing is committed during f, and that only these topics grow.
 func (w *World) staysPaused(f func(), inputs ...string) {
 	w.T.Helper()

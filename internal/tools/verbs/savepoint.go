@@ -107,7 +107,7 @@ func (e *Env) createSavepoint(ctx context.Context, t *Target, c *admin.Client, d
 		Await: func(ctx context.Context) error {
 			within, cancel := context.WithTimeout(ctx, limits.wait)
 			defer cancel()
-			err := pauses.AwaitTasks(within, holder, c.Topics.Counts(), func(why string) {
+			err := pauses.AwaitTasks(within, holder, func(why string) {
 				e.Out.Note("Waiting up to %v before the pause: %s.", limits.wait, why)
 			})
 			if err != nil && within.Err() != nil && ctx.Err() == nil {
