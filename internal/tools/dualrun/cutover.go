@@ -41,6 +41,8 @@ type Cutover struct {
 	from, to *Version
 	verb     string   // that completes it after an interruption
 	between  []string // for Role.Between, if no instance of the giver tells
+	// atRest, unless it is nil, may refuse a handover without a cut once the giver has stopped.
+	atRest func(context.Context) error
 }
 
 // PlanCutover checks a cut-over to the new version, or back.
@@ -236,6 +238,8 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	stopped, held, err := p.stop(ctx, p.from)
 	if err == nil && c != nil {
 		err = c.check(ctx)
+	} else if err == nil && p.atRest != nil {
+		err = p.atRest(ctx)
 	}
 	if err != nil {
 		return err
@@ -260,7 +264,11 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 // stop waits for acknowledgements, since an instance that has missed this pause would go on when
 // the lease expires.
 func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.Held, err error) {
-	x, err = v.Pauses.Set(ctx, holder, pause.Request{Holder: holder, NoDrain: true,
+	by := holder
+	if p.verb == Restorer { // so that resume may end it, if this process dies before step 3
+		by = Restorer
+	}
+	x, err = v.Pauses.Set(ctx, holder, pause.Request{Holder: by, NoDrain: true,
 		Reason: fmt.Sprintf("cut-over from %s to %s; if both stay paused, run `%s` again", p.From, p.To, p.verb)})
 	if err == nil {
 		h, err = v.Pauses.Wait(ctx, x)

@@ -22,17 +22,18 @@ type Handover struct {
 	verb     string
 	isDone   bool // the giver has named its heir
 	hasState bool
-	between  []string // the outputs that the topology reads
+	between  []string // the inputs of the giver that the heir writes
+	atRest   func(context.Context) error
 }
 
-// Restorer is the holder of the pause in which a restored application waits for the outputs.
+// Restorer is the holder of the pauses in which the outputs go to a restored application.
 const Restorer = "savepoint restore --retire"
 
 // stopWithin is how long the instances of the giver may take to pause.
 const stopWithin = 5 * time.Minute
 
 func openHandover(ctx context.Context, c admin.Config, from, verb string) (h *Handover, err error) {
-	h = &Handover{From: from, To: c.Application, verb: verb, between: c.Graph.Between()}
+	h = &Handover{From: from, To: c.Application, verb: verb}
 	c.Graph = new(graph.Graph)
 	h.r = &Run{config: c, Wait: stopWithin}
 	if h.r.New, err = h.r.open(ctx, h.To); err != nil {
@@ -49,8 +50,9 @@ func openHandover(ctx context.Context, c admin.Config, from, verb string) (h *Ha
 func (h *Handover) Close() { h.r.Close() }
 
 // PlanRetirement checks that the application of a savepoint can give its outputs to the application
-// of the configuration. It changes nothing.
-func PlanRetirement(ctx context.Context, c admin.Config, s *savepoint.Savepoint) (*Handover, error) {
+// of the configuration, which a plan restores. It changes nothing.
+func PlanRetirement(ctx context.Context, c admin.Config, p *savepoint.Plan) (*Handover, error) {
+	s := p.Savepoint
 	switch {
 	case s.Application == "" || s.Application == c.Application:
 		return nil, refuse("--retire needs the savepoint of another application than %s; leave it out", c.Application)
@@ -71,8 +73,15 @@ func PlanRetirement(ctx context.Context, c admin.Config, s *savepoint.Savepoint)
 		err = refuse("%s does not write the real outputs, so retiring it would stop no writer; "+
 			"give a savepoint of the version that does", h.From)
 	default:
-		err = h.checkGiver(ctx)
+		err = h.checkGiver(ctx, c.Graph.Between())
 	}
+	if h.atRest = p.CheckRestored; err == nil && p.IsDone && !h.isDone {
+		err = p.CheckRestored(ctx)
+	}
+	_, h.between = c.Graph.UserTopics() // the giver may be another build, whose inputs the savepoint has
+	h.between = slices.DeleteFunc(h.between, func(topic string) bool {
+		return s.Topic(topic) == nil || s.Topic(topic).Role != savepoint.Input
+	})
 	if err != nil {
 		h.Close()
 		return nil, err
@@ -82,17 +91,18 @@ func PlanRetirement(ctx context.Context, c admin.Config, s *savepoint.Savepoint)
 
 // checkGiver refuses a giver that could write, during the restore, records that the heir both reads
 // and makes again.
-func (h *Handover) checkGiver(ctx context.Context) error {
+func (h *Handover) checkGiver(ctx context.Context, between []string) error {
 	n, err := h.r.Old.Pauses.Members(ctx)
-	if err != nil || n == 0 || h.isDone || len(h.between) == 0 {
+	if err != nil || n == 0 || h.isDone || len(between) == 0 {
 		return err
 	}
 	all, err := h.r.Old.Pauses.List(ctx)
-	if err != nil || slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Lease == 0 && p.Stage == pause.Paused }) {
+	holds := func(p pause.Pause) bool { return p.Lease == 0 && p.Stage == pause.Paused }
+	if err != nil || slices.ContainsFunc(all, holds) {
 		return err
 	}
 	return refuse("the topology writes and reads %s, so %s would count twice what %s writes there during the restore; "+
-		"pause or stop %[3]s, and take the savepoint after that", h.between[0], h.To, h.From)
+		"pause or stop %[3]s, and take the savepoint after that", between[0], h.To, h.From)
 }
 
 // Hold pauses the heir until Execute ends. Call it before the restore: an instance that started
@@ -140,7 +150,7 @@ func PlanReturn(ctx context.Context, c admin.Config, heir string) (*Handover, er
 			h.Close()
 			continue
 		}
-		if err := h.checkReturn(ctx, c.Graph.For(h.To)); err != nil {
+		if err := h.checkReturn(ctx, c.Graph); err != nil {
 			h.Close()
 			return nil, err
 		}
@@ -168,7 +178,7 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 		return err
 	}
 	const remedy = "it can begin anew after a reset, which deletes its state"
-	if between := slices.Concat(to.Role.Between, h.between); len(between) > 0 {
+	if between := slices.Concat(to.Role.Between, g.Between()); len(between) > 0 {
 		return refuse("%s reads %s, which %s has written too, so it would count those records twice; %s",
 			h.To, between[0], h.From, remedy)
 	}
@@ -179,7 +189,7 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 			"processed since would never reach the real outputs; %s", h.To, remedy)
 	}
 	for _, topic := range offsets.Topics() {
-		if len(g.Subs) > 0 && !g.Reads(h.To, topic) { // a former input
+		if len(g.Subs) > 0 && !g.For(h.To).Reads(h.To, topic) { // a former input
 			continue
 		}
 		if err := to.checkRetention(ctx, offsets, remedy, topic); err != nil && !cluster.IsGone(err) {
@@ -199,6 +209,6 @@ func (h *Handover) Execute(ctx context.Context) error {
 		return err
 	}
 	p := Cutover{From: h.From, To: h.To, IsDecided: h.isDone, Resends: true, r: h.r, from: h.r.Old, to: h.r.New,
-		verb: h.verb, between: h.between}
+		verb: h.verb, between: h.between, atRest: h.atRest}
 	return p.Execute(ctx)
 }

@@ -2,6 +2,7 @@ package dualrun
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -58,10 +59,19 @@ func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
 			return nil, refuse("the output %s does not exist, and its copy gets its settings; create it", name)
 		}
 	}
-	offsets, err := r.New.Committed(ctx, false)
-	p.HasState = r.New.Role.Generation > 0 && len(offsets) > 0 &&
+	return p, p.findState(ctx)
+}
+
+// findState sets HasState. It reads the role last, because a start writes that before the offsets.
+func (p *Start) findState(ctx context.Context) error {
+	v := p.r.New
+	offsets, err := v.Committed(ctx, false)
+	if err == nil {
+		v.Role, err = v.Pauses.Role(ctx)
+	}
+	p.HasState = err == nil && v.Role.Generation > 0 && len(offsets) > 0 &&
 		!slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return cluster.LockOf(&o.Meta) != "" })
-	return p, err
+	return err
 }
 
 // Check refuses a start that the retention of the inputs does not cover. Without a savepoint, s is
@@ -141,6 +151,16 @@ func (p *Start) checkDrained(ctx context.Context, s *savepoint.Savepoint) error 
 
 // Restore gives the dual run its topics and its state. Call Check before, and Finish afterwards.
 func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint.RestoreOptions) error {
+	err := p.restore(ctx, s, o)
+	if errors.Is(err, savepoint.ErrRefused) && p.findState(ctx) == nil && p.HasState {
+		p.Notes = append(p.Notes, fmt.Sprintf("Another start has given %s its state meanwhile, and it keeps that.",
+			p.Application))
+		return nil
+	}
+	return err
+}
+
+func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint.RestoreOptions) error {
 	r := p.r
 	ctx = usertopic.Trial(ctx, p.Application)
 	isWhole := s.ID == "" && !slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic != "" })
@@ -178,6 +198,15 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 		return err
 	}
 	defer v.close()
+	o.Before = func(ctx context.Context) error { // only the start that gives the state may describe it
+		if err := p.findState(ctx); err != nil {
+			return err
+		}
+		if r.New.Role.IsLive || r.New.Role.Heir != "" {
+			return refuse("%s has been cut over; choose another label", p.Application)
+		}
+		return r.New.setRole(ctx, role)
+	}
 	plan, err := savepoint.Prepare(ctx, v.Client, s, o)
 	if err != nil {
 		return err
@@ -190,10 +219,13 @@ func (p *Start) Restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 	if err := r.New.Pauses.Prepare(ctx); err != nil {
 		return err
 	}
-	if err := r.New.setRole(ctx, role); err != nil {
+	if err := plan.Execute(ctx); err != nil || !plan.IsDone {
 		return err
 	}
-	return plan.Execute(ctx)
+	if err := p.findState(ctx); err != nil || p.HasState {
+		return err
+	}
+	return r.New.setRole(ctx, role) // `savepoint restore` has given the state
 }
 
 // Finish lets instances of the dual run start.
@@ -203,7 +235,11 @@ func (p *Start) Finish(ctx context.Context) error {
 		return nil
 	}
 	role.IsStarted = true
-	return p.r.New.setRole(ctx, role)
+	err := p.r.New.setRole(ctx, role)
+	if err != nil && p.findState(ctx) == nil && p.r.New.Role.IsStarted { // by another start
+		return nil
+	}
+	return err
 }
 
 // inputs returns some of the topics that the version reads if it has the new topology.

@@ -29,7 +29,9 @@ type RestoreOptions struct {
 	// Assumed, unless it is 0, replaces the partition counts of the inputs. Execute then refuses.
 	Assumed int32
 	// Variant tells apart restores that differ only in Migrate.
-	Variant  string
+	Variant string
+	// Before is called before the first write, when no other restore can come in between.
+	Before   func(context.Context) error
 	Progress func(done, total int64) // of Execute, in records
 }
 
@@ -48,6 +50,7 @@ type Plan struct {
 	o      RestoreOptions
 	ranges map[string][]changelog.Range // of the topics that exist
 	stamp  int64
+	inputs []*Position // Positions, also if IsDone
 }
 
 // Fill is what a restore writes to one topic.
@@ -140,7 +143,7 @@ func (p *Plan) findTopics(context.Context) error {
 		p.Fills = append(p.Fills, &Fill{Topic: g.Topic, Was: t.Count(), Partitions: counts[g.Topic], Saved: t,
 			Decl: g.Store, Rows: s.Rows(t), isUsers: true})
 	}
-	p.stamp = int64(stamp.Sum64()>>1 | 1)
+	p.stamp, p.inputs = int64(stamp.Sum64()>>1|1), p.Positions
 	return errors.Join(faults...)
 }
 

@@ -188,6 +188,40 @@ func (p *Plan) checkResults(ctx context.Context, x *Position) error {
 	return nil
 }
 
+// CheckRestored is checkResults for a restore that has finished, and whose application has not run.
+// The application of the savepoint may have gone on since Prepare.
+func (p *Plan) CheckRestored(ctx context.Context) error {
+	_, outputs := p.Client.Graph.UserTopics()
+	for _, x := range p.inputs {
+		if !slices.Contains(outputs, x.Topic) || !p.isSame(x.Topic, x.Saved) {
+			continue
+		}
+		offsets, err := p.Client.Committed(ctx, false)
+		if err != nil {
+			return err
+		}
+		ranges, err := p.Client.Ranges(ctx, cluster.Written, x.Topic)
+		for _, r := range ranges {
+			if r.From = max(r.From, offsets.At(r.Topic, r.Partition).Next); r.Partition < x.Saved.Count() {
+				r.From = max(r.From, x.Saved.Partitions[r.Partition].End)
+			}
+			if from := p.from(x, r.Partition); err != nil || from != nil && !from.Start.Latest || r.From >= r.End {
+				continue
+			}
+			err = p.Client.Read(ctx, r, func(first changelog.Record) error {
+				return Refuse("the topology writes and reads %s, which has got records since the restore was planned, such as "+
+					"%s@%d; if %s has sent them, they would count twice; pause or stop it, reset %s, and restore a newer "+
+					"savepoint, with --from %[1]s=saved if other producers write the topic",
+					x.Topic, r, first.Offset, p.Savepoint.Application, p.Application)
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkLeftOut finds saved offsets that the restore would drop. A pattern would read such a topic
 // from its beginning as soon as it fits.
 func (p *Plan) checkLeftOut(ctx context.Context) error {

@@ -53,6 +53,11 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 	if err := p.checkTarget(ctx); err != nil || p.IsDone { // another restore may have come first
 		return err
 	}
+	if p.o.Before != nil {
+		if err := p.o.Before(ctx); err != nil {
+			return err
+		}
+	}
 	defer func() {
 		if x.to != nil {
 			x.to.Close()

@@ -35,7 +35,7 @@ func (r *retirement) plan(ctx context.Context, t *Target, p *savepoint.Plan) (er
 		}
 		return nil
 	}
-	r.handover, err = dualrun.PlanRetirement(ctx, t.Admin(), p.Savepoint)
+	r.handover, err = dualrun.PlanRetirement(ctx, t.Admin(), p)
 	p.Note("Afterwards %s is retired: it stays paused, is not ready, and answers no query. "+
 		"%s sends the results since the savepoint again.", old, p.Application)
 	return err
@@ -79,8 +79,8 @@ func refuseRetired(ctx context.Context, c *admin.Client) error {
 	return nil
 }
 
-// resumeRetired is the verb resume for a retired application, and for an heir that an interrupted
-// command has left paused. It reports false for any other, and during an operator's pause.
+// resumeRetired is the verb resume for a retired application, and for one that an interrupted
+// handover has left paused. It reports false for any other, and during an operator's pause.
 func (e *Env) resumeRetired(ctx context.Context, t *Target, c *pause.Client, all []pause.Pause) (bool, error) {
 	role, err := c.Role(ctx)
 	what := "The real outputs belong to %s already. End the pause that is left."
@@ -89,15 +89,23 @@ func (e *Env) resumeRetired(ctx context.Context, t *Target, c *pause.Client, all
 		return false, err
 	case role.Heir != "":
 		return true, e.giveBack(ctx, t, role.Heir)
-	case role.IsLive && slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Holder == dualrun.Restorer }):
+	case !role.IsLive:
+		return false, nil
+	case slices.ContainsFunc(all, func(p pause.Pause) bool { return p.ID == role.Pause }):
+	case slices.ContainsFunc(all, func(p pause.Pause) bool { return p.Holder == dualrun.Restorer }):
 		what = "End the pause that an unfinished `savepoint restore --retire` has left. This retires no application, " +
 			"so %s may become a second writer. To retire the old one, run that command again instead."
-	case !role.IsLive || !slices.ContainsFunc(all, func(p pause.Pause) bool { return p.ID == role.Pause }):
+	default:
 		return false, nil
 	}
 	return true, e.Apply(map[string]any{"pauses": []any{}, "to": t.Application}, func() {
 		e.Out.Say(what, t.Application)
-	}, func() error { return c.Remove(ctx, pause.Cutover) })
+	}, func() error {
+		if _, err := c.SetRole(ctx, role.Generation, role); err != nil { // fences a command that is still at work
+			return err
+		}
+		return c.Remove(ctx, pause.Cutover)
+	})
 }
 
 func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {

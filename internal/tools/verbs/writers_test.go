@@ -1,8 +1,10 @@
 package verbs_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -298,14 +300,22 @@ func TestRestoreRetiresTheOldName(t *testing.T) {
 	})
 }
 
-// restoreUnretired kills a restore as shop2 soon after its unlock. It returns the command.
+// restoreUnretired kills a restore as shop2 just behind its unlock. It returns the command.
 func (w writersWorld) restoreUnretired() []string {
 	next, args := w.as("shop2"), []string{"savepoint", "restore", w.savepoint("shop"), "--retire", "--execute"}
-	for n := 1; !strings.Contains(next.ok(args[:4]...).stdout, "finished before"); n += 5 {
-		if !savepointKilled(w.World, next, n, args...) {
-			w.T.Fatal("no kill came between the restore and the retirement")
-		}
-	}
+	ctx, kill := context.WithCancel(w.T.Context())
+	defer kill()
+	next.through(w.World, func(c net.Conn) net.Conn {
+		return cutAt{c, func(key kmsg.Key) bool {
+			if key == kmsg.LeaveGroup {
+				defer kill()
+			}
+			return ctx.Err() != nil
+		}}
+	}).call(ctx, args...)
+	w.Wait(10 * time.Second) // for the end of its session
+	next.ok(args[:4]...).says("finished before")
+	w.as("shop").ok("resume").says("is not paused")
 	return args
 }
 
@@ -317,7 +327,7 @@ func TestKilledRetirementNeverLeavesTwoWriters(t *testing.T) {
 			w.step()
 			sent++
 			more = savepointKilled(w.World, w.as("shop2"), n, args...)
-			if strings.Contains(w.as("shop").call(t.Context(), "resume").stderr, "is retired") && r.App.Health().Ready &&
+			if strings.Contains(w.as("shop").call(w.T.Context(), "resume").stderr, "is retired") && r.App.Health().Ready &&
 				strings.Contains(w.as("shop2").ok("resume").stdout, "is not paused") {
 				break // shop2 commits now, so the command is over
 			}
@@ -352,9 +362,9 @@ func TestResumeEndsThePauseOfAnUnfinishedRetirement(t *testing.T) {
 func TestResumeRefusesAVersionThatHasGoneOn(t *testing.T) {
 	inWritersWorld(t, func(w writersWorld) {
 		shop, next := w.as("shop"), w.cutOver()
-		if shop.call(t.Context(), "dualrun", "cutover", "v2", "--back", "--max-pause=1ns", "--execute").code == 0 {
-			t.Fatal("the way back has not failed")
-		}
+		slow := shop
+		slow.Config.Kafka = savepointDialer(w.World, func() bool { <-time.After(10 * time.Millisecond); return true })
+		slow.exits(verbs.Failed, "dualrun", "cutover", "v2", "--back", "--max-pause=1ms", "--execute").says("--max-pause")
 		w.OK(next.Stop())
 		w.step()
 		w.as(dualrunName).ok("reset", "--execute")
@@ -368,9 +378,9 @@ func TestResumeRefusesAVersionWhoseInputIsDeleted(t *testing.T) {
 		next := w.cutOver()
 		w.OK(next.Stop())
 		w.as(dualrunName).ok("reset", "--execute")
-		ends, err := w.Admin.ListEndOffsets(t.Context(), "in")
+		ends, err := w.Admin.ListEndOffsets(w.T.Context(), "in")
 		w.OK(err)
-		_, err = w.Admin.DeleteRecords(t.Context(), ends.Offsets())
+		_, err = w.Admin.DeleteRecords(w.T.Context(), ends.Offsets())
 		w.OK(err)
 		for _, b := range []binary{w.as("shop"), binaryOf(w.World, "shop", nil)} {
 			b.exits(verbs.Negative, "resume", "--execute").says("which retention has deleted")
@@ -378,14 +388,16 @@ func TestResumeRefusesAVersionWhoseInputIsDeleted(t *testing.T) {
 	})
 }
 
+func copiesInTwoSteps() *topology.Builder {
+	b := topology.New()
+	b.Stream(tallyTopic("in")).To(tallyTopic("mid"))
+	b.Stream(tallyTopic("mid")).To(tallyTopic("out"))
+	return b
+}
+
 func TestRetirementGuardsAnOutputThatIsReadAgain(t *testing.T) {
 	t.Parallel()
-	build := func() *topology.Builder {
-		b := topology.New()
-		b.Stream(tallyTopic("in")).To(tallyTopic("mid"))
-		b.Stream(tallyTopic("mid")).To(tallyTopic("out"))
-		return b
-	}
+	build := copiesInTwoSteps
 	apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
 		shop, next := binaryOf(w, "shop", build), binaryOf(w, "shop2", build)
 		r := w.Start(build(), w.Config("shop")).Ready()
@@ -399,9 +411,79 @@ func TestRetirementGuardsAnOutputThatIsReadAgain(t *testing.T) {
 		shop.ok("resume", "--execute")
 		w.OK(r.Stop())
 		next.ok("savepoint", "restore", dir, "--retire", "--execute")
-		_, err := w.Admin.DeleteGroups(t.Context(), "shop2")
+		_, err := w.Admin.DeleteGroups(w.T.Context(), "shop2")
 		w.OK(err)
 		binaryOf(w, "shop", nil).exits(verbs.Negative, "resume", "--execute").says("shop reads mid")
+	})
+}
+
+func TestRetirementFindsResultsFromAfterThePlanOfTheRestore(t *testing.T) {
+	t.Parallel()
+	for _, isRestored := range []bool{true, false} {
+		apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(world *apptest.World) {
+			w := writersWorld{World: world}
+			shop, next := binaryOf(world, "shop", copiesInTwoSteps), binaryOf(world, "shop2", copiesInTwoSteps)
+			shop.whileRunning(w.step)
+			restore := []string{"savepoint", "restore", shop.savepoint(), "--from=mid=latest", "--execute", "--retire"}
+			var o outcome
+			if isRestored {
+				next.ok(restore[:5]...)
+				shop.whileRunning(w.step)
+				o = next.call(w.T.Context(), restore...)
+			} else {
+				finish := next.heldAt(world, kmsg.JoinGroup, restore...)
+				shop.whileRunning(w.step)
+				o = finish()
+			}
+			if o.says("mid/0@", "would count twice"); o.code != verbs.Negative {
+				t.Errorf("exit code %d", o.code)
+			}
+			shop.ok("resume").says("is not paused")
+			next.ok("reset", "--from=mid=earliest", "--execute")
+			restore[2] = shop.savepoint()
+			next.ok(restore...)
+			next.whileRunning(w.step)
+			w.sent(1, 1, 1)
+		})
+	}
+}
+
+func TestRetirementRemembersWhatTheOldBuildReads(t *testing.T) {
+	t.Parallel()
+	direct := func() *topology.Builder {
+		b := topology.New()
+		in := b.Stream(tallyTopic("in"))
+		in.To(tallyTopic("mid"))
+		in.To(tallyTopic("out"))
+		return b
+	}
+	for code, builds := range map[int][]func() *topology.Builder{verbs.Negative: {copiesInTwoSteps, direct},
+		0: {writersBuild, copiesInTwoSteps}} {
+		apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+			shop, next := binaryOf(w, "shop", builds[0]), binaryOf(w, "shop2", builds[1])
+			shop.whileRunning(writersWorld{World: w}.step)
+			next.ok("savepoint", "restore", shop.savepoint(), "--retire", "--execute")
+			_, err := w.Admin.DeleteGroups(w.T.Context(), "shop2")
+			w.OK(err)
+			binaryOf(w, "shop", nil).exits(code, "resume", "--execute")
+		})
+	}
+}
+
+func TestResumeEndsThePauseOfAVersionThatWasAboutToRetire(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		args := w.restoreUnretired()
+		for n := 1; len(w.shop.App.Health().Pauses) == 0; n++ {
+			savepointKilled(w.World, w.as("shop2"), n, args...)
+			w.Wait(3 * time.Second)
+		}
+		w.as("shop").ok("resume", "--execute").says("retires no application")
+		w.run("shop2")
+		w.step()
+		w.sent(1, 2)
+		w.as("shop2").ok(args...)
+		w.step()
+		w.sent(1, 2, 2, 3)
 	})
 }
 
