@@ -47,11 +47,12 @@ type producer struct {
 type deliveries struct {
 	acked   atomic.Int64
 	failure atomic.Pointer[ProduceError] // the first one
+	failed  chan struct{}                // closed when failure is set
 	report  func(*kgo.Record, error)     // add as a value, created once for all records
 }
 
 func newDeliveries() *deliveries {
-	d := new(deliveries)
+	d := &deliveries{failed: make(chan struct{})}
 	d.report = d.add
 	return d
 }
@@ -61,7 +62,23 @@ func (d *deliveries) add(r *kgo.Record, err error) {
 		d.acked.Add(1)
 		return
 	}
-	d.failure.CompareAndSwap(nil, produceError(r, err))
+	if d.failure.CompareAndSwap(nil, produceError(r, err)) {
+		close(d.failed)
+	}
+}
+
+// await follows a flush of the client, which does not wait for the report of a record that it has
+// refused before buffering it, as for its size. All other records have been reported by then.
+func (d *deliveries) await(ctx context.Context, produced int64) error {
+	if d.acked.Load() >= produced {
+		return nil
+	}
+	select {
+	case <-d.failed:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (d *deliveries) err() error {

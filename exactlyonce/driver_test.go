@@ -237,6 +237,37 @@ func TestRecordTooLarge(t *testing.T) {
 	}
 }
 
+// lateReports delays the client's report of a failed record.
+type lateReports struct{}
+
+func (lateReports) OnProduceRecordUnbuffered(_ *kgo.Record, err error) {
+	if err != nil {
+		<-time.After(time.Second)
+	}
+}
+
+func TestCommitWaitsForARecordThatTheClientNeverBuffered(t *testing.T) {
+	for _, g := range []Guarantee{ExactlyOnce, AtLeastOnce} {
+		synctest.Test(t, func(t *testing.T) {
+			b, c, ctx := newBenchOn(t, new(kfake.VirtualNetwork)), newCounter(0), t.Context()
+			cfg := b.config()
+			cfg.Guarantee, cfg.Client = g, append(cfg.Client, kgo.MaxBufferedBytes(1000), kgo.WithHooks(lateReports{}))
+			c.d = b.open(cfg, c)
+			c.skip()
+			c.d.Produce(ctx, &kgo.Record{Topic: "out", Value: []byte("small")})
+			if err := c.d.Client().Flush(ctx); err != nil {
+				t.Fatal(err)
+			}
+			c.d.Produce(ctx, &kgo.Record{Topic: "out", Value: make([]byte, 2000)})
+			out := c.d.Commit(ctx)
+			<-time.After(time.Second) // the hook must end in the bubble
+			if o := b.offset(0); out.Kind != Rejected || !IsTooLarge(out.Err) || o.Offset != -1 {
+				t.Errorf("%v: %v with %v, and offset %d is committed", g, out.Kind, out.Err, o.Offset)
+			}
+		})
+	}
+}
+
 func TestFirstRecordTooLargeLeavesNothingOpen(t *testing.T) {
 	b := newBench(t)
 	c := newCounter(0)

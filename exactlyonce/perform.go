@@ -177,6 +177,9 @@ func (d *Driver) flush(ctx context.Context) event {
 		watch.Go(func() { d.watchMember(bounded, cancel) })
 	}
 	err := d.cl.Flush(bounded)
+	if err == nil {
+		err = d.deliveries.await(bounded, d.produced)
+	}
 	switch {
 	case err == nil:
 		err = d.deliveries.err()
