@@ -1,6 +1,7 @@
 package exactlyonce
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -23,6 +24,7 @@ type Driver struct {
 
 	produced   int64 // number of records since the last cycle
 	deliveries *deliveries
+	unflushed  *event // why Flush has failed since the last cycle
 	topics     producedTopics
 	producer   producer
 	beginWait  time.Duration // time that Produce has waited for the markers of the previous transaction
@@ -125,16 +127,50 @@ func (d *Driver) IsWaiting() bool {
 // aborts. A record also fails if ctx ends, so ctx should only end when the process stops.
 func (d *Driver) Produce(ctx context.Context, r *kgo.Record) {
 	if d.m.txn.state == txnNone {
-		began := time.Now()
-		d.run(ctx, event{kind: evRecord})
-		d.beginWait += time.Since(began)
+		d.beginWithRecord(ctx)
 	}
-	if d.m.txn.state != txnOpen || d.m.txn.failure != nil || d.deliveries.failure.Load() != nil {
+	if !d.takesRecords() {
 		return
 	}
 	d.produced++
 	d.topics.add(r.Topic)
 	d.cl.Produce(ctx, r, d.deliveries.report)
+}
+
+// Fail is Produce for a record that must not be sent. The record fails as if the client had refused
+// it with err.
+func (d *Driver) Fail(ctx context.Context, r *kgo.Record, err error) {
+	if d.m.txn.state == txnNone {
+		d.beginWithRecord(ctx)
+	}
+	if d.takesRecords() {
+		d.deliveries.add(r, err)
+	}
+}
+
+func (d *Driver) beginWithRecord(ctx context.Context) {
+	began := time.Now()
+	d.run(ctx, event{kind: evRecord})
+	d.beginWait += time.Since(began)
+}
+
+func (d *Driver) takesRecords() bool {
+	return d.m.txn.state == txnOpen && d.m.txn.failure == nil && d.unflushed == nil && d.deliveries.failure.Load() == nil
+}
+
+// Flush waits until the records so far are acknowledged, so that the next one begins a new batch
+// and request. Participant.Stage may call it. It gives up when the flush of a commit would. Then
+// Err returns the cause, further records are dropped, and the transaction is not committed.
+func (d *Driver) Flush(ctx context.Context) {
+	if !d.takesRecords() {
+		return
+	}
+	if !d.isAsking.Load() { // a commit has checked the member itself
+		d.identity, _ = d.cfg.Identity()
+	}
+	if ev := d.flush(ctx); ev.kind != evDone {
+		d.unflushed = &ev
+	}
 }
 
 // Err returns the first error since the last cycle, or nil. After an error the caller can stop
@@ -147,6 +183,8 @@ func (d *Driver) Err() error {
 		return ErrClosed
 	case d.m.txn.failure != nil:
 		return d.m.txn.failure
+	case d.unflushed != nil:
+		return cmp.Or(d.unflushed.err, ErrRefused)
 	}
 	return d.deliveries.err()
 }
@@ -200,7 +238,7 @@ func (d *Driver) cycle(ctx context.Context, ev event) Outcome {
 	}
 	out.Records, out.Begin, out.Register = d.produced, d.beginWait, d.beginWait
 	d.produced, d.beginWait, d.offsets = 0, 0, nil
-	d.deliveries = newDeliveries()
+	d.deliveries, d.unflushed = newDeliveries(), nil
 	if out.Kind != Committed {
 		d.cfg.Logger.Warn("transaction not committed", "outcome", out.Kind.String(), "err", out.Err,
 			"reopened", out.Reopened, "timed_out", out.TimedOut, "transactional_id", d.cfg.TransactionalID)
@@ -216,8 +254,7 @@ const warnEvery = 30 * time.Second
 
 // run passes events to the machine and performs its actions until the cycle ends.
 func (d *Driver) run(ctx context.Context, ev event) Outcome {
-	d.isAsking.Store(true)
-	defer d.isAsking.Store(false)
+	defer d.isAsking.Store(d.isAsking.Swap(true)) // a staged record may begin the transaction
 	var took Outcome
 	var waiting time.Time // since Open began, or last said why it waits
 	for {

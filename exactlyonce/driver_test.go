@@ -1,6 +1,7 @@
 package exactlyonce
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -265,6 +266,49 @@ func TestCommitWaitsForARecordThatTheClientNeverBuffered(t *testing.T) {
 				t.Errorf("%v: %v with %v, and offset %d is committed", g, out.Kind, out.Err, o.Offset)
 			}
 		})
+	}
+}
+
+func TestFailedRecordIsNotSentAndRejectsTheTransaction(t *testing.T) {
+	for _, g := range []Guarantee{ExactlyOnce, AtLeastOnce} {
+		b, c, ctx := newBench(t), newCounter(0), t.Context()
+		cfg := b.config()
+		cfg.Guarantee = g
+		c.d = b.open(cfg, c)
+		c.d.Fail(ctx, c.record("out", "big", 1), kerr.MessageTooLarge)
+		c.take(ctx, "a")
+		out := c.d.Commit(ctx)
+		want(t, out, Rejected)
+		if e, ok := errors.AsType[*ProduceError](out.Err); !ok || e.RecordSize != 4 || !IsTooLarge(e) {
+			t.Fatalf("%v: err %v", g, out.Err)
+		}
+		c.take(ctx, "b")
+		want(t, c.d.Commit(ctx), Committed)
+		wantValues(t, b.committed("out", 0), "b=1")
+	}
+}
+
+func TestNoCommitFollowsAFlushThatGaveUp(t *testing.T) {
+	for _, g := range []Guarantee{ExactlyOnce, AtLeastOnce} {
+		b, c, ctx := newBench(t), newCounter(0), t.Context()
+		cfg := b.config()
+		cfg.Guarantee, cfg.Client = g, append(cfg.Client, kgo.ManualFlushing())
+		c.d = b.open(cfg, c)
+		refusal := b.k.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1})
+		c.take(ctx, "a")
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		if c.d.Flush(ended); !errors.Is(c.d.Err(), context.Canceled) {
+			t.Fatalf("%v: err %v", g, c.d.Err())
+		}
+		refusal.Remove()
+		c.take(ctx, "dropped")
+		want(t, c.d.Commit(ctx), Aborted)
+		wantValues(t, b.committed("log", 0))
+		c.take(ctx, "b")
+		c.d.Flush(ctx)
+		want(t, c.d.Commit(ctx), Committed)
+		wantValues(t, b.committed("log", 0), "b=1")
 	}
 }
 

@@ -138,7 +138,7 @@ func (d *Driver) checkMember() event {
 
 func (d *Driver) stage(ctx context.Context) event {
 	for round, more := 0, true; more; round++ {
-		if d.cfg.Guarantee == AtLeastOnce && d.produced > 0 {
+		if d.unflushed != nil || d.cfg.Guarantee == AtLeastOnce && d.produced > 0 {
 			// Wait for the outputs before any change is sent, and then for each round of changes.
 			// Without a transaction, a crash may lose some of the records that are under way. For
 			// example, a suppression emits a result and deletes it from its store. If only the
@@ -162,6 +162,9 @@ func (d *Driver) stage(ctx context.Context) event {
 // transaction after its timeout anyway. And if the client is stuck, a new client helps more than
 // waiting.
 func (d *Driver) flush(ctx context.Context) event {
+	if d.unflushed != nil { // records were dropped since
+		return *d.unflushed
+	}
 	limit := d.cfg.Timeout
 	if d.cfg.Guarantee == AtLeastOnce {
 		limit = max(limit, flushLimit)
