@@ -1,6 +1,7 @@
 package markers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -141,6 +142,7 @@ func (g *Guard) settle(ctx context.Context) error {
 	var unknownSince time.Time
 	return patiently.Do(ctx, func() error {
 		found, err := g.look(ctx, time.Now())
+		g.plan(found)
 		for _, l := range found {
 			if l.outcome == unknown {
 				continue
@@ -173,6 +175,18 @@ func (g *Guard) settle(ctx context.Context) error {
 	})
 }
 
+// plan saves the outcomes of all repairs before the first one, which outdates the file.
+func (g *Guard) plan(found []*lost) {
+	for _, l := range found {
+		if e := g.ledger.entry(l.partition); l.outcome != unknown {
+			e.Repair, e.AtRisk = cmp.Or(e.Repair, planned), true // a repair may end as an abort
+		}
+	}
+	if len(found) > 0 {
+		g.save(found[0].txn)
+	}
+}
+
 // look asks once for the partitions that had no commit after a time, and forgets those whose
 // markers are confirmed. It returns the lost transactions, and an error if the producer must wait.
 func (g *Guard) look(ctx context.Context, before time.Time) (found []*lost, wait error) {
@@ -198,6 +212,7 @@ func (g *Guard) look(ctx context.Context, before time.Time) (found []*lost, wait
 	if err != nil {
 		return nil, fmt.Errorf("look up the leaders of partitions: %w", err)
 	}
+	var unfinished error
 	for _, p := range parts {
 		e := g.ledger[p]
 		l, err := g.judge(ctx, e, txn, views[p])
@@ -211,9 +226,14 @@ func (g *Guard) look(ctx context.Context, before time.Time) (found []*lost, wait
 			return nil, err
 		case !isTemporary(err):
 			delete(g.ledger, p)
+		case e.isRepairing(txn):
+			unfinished = fmt.Errorf("%s: %w", p, err)
 		case e.isUrgent:
 			wait = fmt.Errorf("%s: %w", p, err)
 		}
+	}
+	if unfinished != nil { // another repair would abort that one
+		return nil, unfinished
 	}
 	return found, wait
 }
@@ -235,7 +255,7 @@ func (g *Guard) judge(ctx context.Context, e *entry, txn transaction, v *view) (
 	}
 	if l := findLost(txn, e.Partition, v); l != nil {
 		e.wasOffline = true
-		l.outcome, l.isBegun = e.outcome(l), txn.State == "Ongoing" && e.Repair == txn.ProducerEpoch
+		l.outcome, l.isBegun = e.outcome(l), e.isRepairing(txn)
 		if l.outcome != unknown && !e.hasCommitted(l) {
 			if isAlone, err := g.brokers.isAlone(ctx, l, v); isTemporary(err) {
 				e.isUrgent = true

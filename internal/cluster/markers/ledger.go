@@ -20,12 +20,15 @@ type entry struct {
 	Commit    *record // the first record of the last committed transaction; nil if there is none
 	Aborted   bool    // an aborted transaction has written here since
 	AtRisk    bool    // a transaction has been aborted since, and its marker may have come here
-	Repair    int16   `json:",omitzero"` // the epoch of the last repair; 0 if none has begun
+	Repair    int16   `json:",omitzero"` // the epoch of the last repair, or planned; 0 if there is none
 
 	committedAt time.Time
 	isUrgent    bool // the producer must not write until the partition's leader has answered
 	wasOffline  bool
 }
+
+// planned stands for the epoch of a repair that has none yet.
+const planned = -1
 
 type record struct {
 	Offset, Producer int64
@@ -39,6 +42,11 @@ func (l ledger) entry(p partition) *entry {
 		l[p] = &entry{Partition: p}
 	}
 	return l[p]
+}
+
+// isRepairing reports whether txn is a repair of this partition that has not ended.
+func (e *entry) isRepairing(txn transaction) bool {
+	return txn.State == "Ongoing" && e.Repair > 0 && e.Repair == txn.ProducerEpoch
 }
 
 // hasCommitted reports whether the producer has seen the commit of a lost transaction.
@@ -72,11 +80,15 @@ func (l ledger) save(file string, txn transaction) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0o644)
+	next := file + ".tmp" // a kill must leave the old content or the new
+	if err := os.WriteFile(next, binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(next, file)
 }
 
 // load adds the saved entries. A file that is missing or damaged proves nothing. An outdated one
-// only names the commits whose repair had begun, and may have ended as an abort.
+// only names the commits whose repair was planned, and may have ended as an abort.
 func (l ledger) load(file string, txn transaction) {
 	b, _ := os.ReadFile(file)
 	n := len(b) - crc32.Size
@@ -91,7 +103,6 @@ func (l ledger) load(file string, txn transaction) {
 			}
 			e.Aborted = false
 		}
-		e.AtRisk = e.AtRisk || e.Repair != 0
 		e.isUrgent, e.wasOffline = true, e.Commit != nil || e.Aborted
 		l[e.Partition] = e
 	}

@@ -69,6 +69,9 @@ func (b Brokers) isAlone(ctx context.Context, l *lost, v *view) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if got.ErrorCode == 0 && got.HighWatermark <= first.Offset { // as with too few replicas in sync
+		return false, kerr.OffsetNotAvailable
+	}
 	read, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: first.Offset}, got,
 		kgo.DefaultDecompressor(), nil)
 	return len(read.Records) > 0 && recordOf(read.Records[0]) == first, nil

@@ -43,6 +43,9 @@ type bed struct {
 	isDying bool      // no EndTxn arrives
 	markers []outcome // those that have ended open
 	notices map[string]string
+
+	hasSecond  bool      // out/1 has lost the same marker, as long as out/0 has
+	unreadable time.Time // until when the high watermark is 0
 }
 
 func run(t *testing.T, name string, test func(*bed), opts ...kfake.Opt) {
@@ -81,9 +84,16 @@ func (b *bed) control(req kmsg.Request) (kmsg.Response, error, bool) {
 		if time.Now().Before(b.offline) {
 			p = kmsg.DescribeProducersResponseTopicPartition{ErrorCode: kerr.LeaderNotAvailable.Code}
 		}
+		second := kmsg.DescribeProducersResponseTopicPartition{Partition: 1}
+		if b.hasSecond {
+			second.ActiveProducers = []producer{*b.open}
+		}
 		resp.Topics = []kmsg.DescribeProducersResponseTopic{{Topic: "out",
-			Partitions: []kmsg.DescribeProducersResponseTopicPartition{p, {Partition: 1}}}}
+			Partitions: []kmsg.DescribeProducersResponseTopicPartition{p, second}}}
 		return resp, nil, true
+	case *kmsg.FetchResponse:
+		resp.Topics = []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{{}}}}
+		return resp, nil, time.Now().Before(b.unreadable)
 	case *kmsg.DescribeTransactionsResponse:
 		resp.TransactionStates = []transaction{{TransactionalID: id, State: b.state, TimeoutMillis: 10_000,
 			ProducerID: b.open.ProducerID, ProducerEpoch: int16(b.open.ProducerEpoch) + 1}}
@@ -323,6 +333,50 @@ func TestRepairThatIsKilledBeforeItsEnd(t *testing.T) {
 		b.reopen()
 		b.wantLost(b.restart(), "count as aborted in out/0, from offset 0")
 		b.ok(b.restart())
+	})
+}
+
+func TestRepairThatIsKilledAtItsBeginningKeepsTheCommit(t *testing.T) {
+	run(t, "the id has a new epoch", func(b *bed) {
+		b.lose(committed)
+		var saved []byte
+		b.fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.InitProducerID}, Err: kerr.InvalidRequest,
+			When: func(kmsg.Request) bool { saved, _ = os.ReadFile(b.file); return true }})
+		b.wantLost(b.restart(), "writing the marker failed")
+		b.reopen()
+		b.ok(os.WriteFile(b.file, saved, 0o644))
+		b.ok(b.restart())
+		b.want("", committed)
+	})
+}
+
+func TestRepairOfAnotherPartitionWaitsForTheOneThatHasBegun(t *testing.T) {
+	run(t, "its leader does not answer", func(b *bed) {
+		b.brokers.Written = func() map[string]int32 { return map[string]int32{"out": 2} }
+		r := b.begin(0)
+		other := &kgo.Record{Topic: "out", Partition: 1}
+		b.ok(b.producer.ProduceSync(b.Context(), other).FirstErr())
+		b.loseFrom(r, committed)
+		b.locked(func() { b.offline, b.isDying = time.Time{}, true })
+		b.wantLost(b.restart(), "writing the marker failed")
+
+		// The file also has the commit of out/1, as if both markers had been found lost.
+		txn, err := b.brokers.transaction(b.Context(), id)
+		b.ok(err)
+		b.guard.ledger.entry(partition{"out", 1}).Commit = new(recordOf(other))
+		b.guard.save(txn)
+		b.locked(func() { b.offline, b.isDying, b.hasSecond = time.Now().Add(2*time.Second), false, true })
+		b.ok(b.restart())
+		b.want("", committed)
+	})
+}
+
+func TestRecordAboveTheHighWatermarkIsWaitedFor(t *testing.T) {
+	run(t, "aborted", func(b *bed) {
+		b.lose(aborted)
+		b.locked(func() { b.unreadable = time.Now().Add(2 * time.Minute) })
+		b.ok(b.check(time.Hour))
+		b.want("", aborted)
 	})
 }
 
