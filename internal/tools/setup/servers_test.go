@@ -10,6 +10,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -302,6 +303,37 @@ func TestSecretWithSignsIsSentInTheFormThatTheEndpointTakes(t *testing.T) {
 				t.Errorf("%s, %+v: %v after %d refusals", of[0], c, err, n)
 			}
 		}
+	}
+}
+
+func TestSecretThatTheEndpointFailsToDecodeIsSentEncoded(t *testing.T) {
+	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, given, _ := r.BasicAuth()
+		if _, err := url.QueryUnescape(given); err != nil {
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprint(w, "access_token=T")
+	}))
+	defer endpoint.Close()
+	if token, err := tokenOf(t, endpoint.URL, "madeup%zz"); token != "T" {
+		t.Errorf("got %q, %v", token, err)
+	}
+}
+
+func tokenOf(t *testing.T, endpoint, secret string) (string, error) {
+	l := newLoader(nil)
+	l.read(Sources{Flags: map[string]string{ofOAuth + "token.endpoint.url": endpoint, ofOAuth + "client.id": "app",
+		ofOAuth + "client.secret": secret}})
+	return l.tokens(ofOAuth, "token.endpoint.url", ofOAuth)(t.Context())
+}
+
+func TestCertificateOfTheTokenEndpointIsNotTakenForThatOfABroker(t *testing.T) {
+	const setting = ofOAuth + "ssl.truststore.location"
+	_, err := tokenOf(t, newPKI(t).web(t, issueToken), "madeup")
+	expect(t, "private CA", err, setting)
+	if _, isKnown := byName[setting]; !isKnown || errors.As(err, new(*tls.CertificateVerificationError)) {
+		t.Errorf("the setting is known: %v; error: %#v", isKnown, err)
 	}
 }
 

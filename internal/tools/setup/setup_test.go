@@ -183,6 +183,9 @@ func TestNamesThatOnlyLookLikeSecurityDoNotStopTheStart(t *testing.T) {
 		t.Errorf("the variables of a Service: %v, logged %q", r.err, r.log)
 	}
 	expect(t, "beside a Service", load(t, kolk.Config{}, "", append(service, "KOLK_AUTH_EVENTS_TOKEN=madeup")...).err, "no security setting")
+	for _, line := range []string{"ssl.trustmanager.algorithm=Spiffe", "schema.registry.ssl.keymanager.algorithm=Spiffe"} {
+		expect(t, line, load(t, kolk.Config{}, line).err, "must be PKIX")
+	}
 	expect(t, "misspelt", load(t, kolk.Config{}, "ssl.truststore.loaction=x").err, "no security setting")
 }
 

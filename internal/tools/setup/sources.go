@@ -36,6 +36,8 @@ var (
 		`jwks\.endpoint\.(refresh|retry\.backoff(\.max)?)\.ms|(fallback\.)?username\.(claim|prefix)|` +
 		`access\.token\.is\.jwt|(max\.token\.expiry|(connect|read)\.timeout)\.seconds|` +
 		`http\.(retries|retry\.pause\.millis)|include\.accept\.header|enable\.metrics|config\.id))$`)
+	// usualManager matches the algorithms of Java that read the stores. Others bring CAs or keys.
+	usualManager = regexp.MustCompile(`(?i)^"?(PKIX|(New)?SunX509|)"?$`)
 	// ofService matches the ends of the variables that Kubernetes makes for a Service.
 	ofService = regexp.MustCompile(`^_(SERVICE_(HOST|PORT(_\w+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?)?)$`)
 	// showable matches unknown names that end in a word of Kafka's, and so not in a part of a secret.
@@ -160,6 +162,8 @@ func (l *loader) add(v value) {
 		v.order = l.count
 		l.set(s.Name, v)
 	case harmless.MatchString(name):
+	case tuning.MatchString(name) && strings.HasSuffix(name, "manager.algorithm") && !usualManager.MatchString(v.text):
+		l.fail(v, "must be PKIX, SunX509 or NewSunX509; give the CAs and the key in files, as docs/settings.md says")
 	case tuning.MatchString(name):
 		l.ignore(v)
 	case security.MatchString(name):

@@ -2,6 +2,8 @@ package setup
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -38,7 +40,7 @@ func (l *loader) tokens(prefix, endpoint, tlsPrefix string) func(context.Context
 		u.Scheme != "https" && u.Scheme != "http" {
 		l.fail(v, "must be a URL with https, http or file, and without credentials")
 	}
-	i := &issuer{from: v, turn: make(chan struct{}, 1)}
+	i := &issuer{from: v, ssl: tlsPrefix + "ssl.", turn: make(chan struct{}, 1)}
 	i.config = &clientcredentials.Config{
 		TokenURL: v.text, Scopes: strings.Fields(l.get(prefix + "scope").text),
 		ClientID: l.need(prefix+"client.id", "OAuth"), ClientSecret: l.need(prefix+"client.secret", "OAuth"),
@@ -64,6 +66,7 @@ func (l *loader) tokens(prefix, endpoint, tlsPrefix string) func(context.Context
 // issuer gets tokens for a client's credentials. All connections share one token.
 type issuer struct {
 	from   value
+	ssl    string // the prefix of its TLS settings
 	config *clientcredentials.Config
 	client *http.Client
 
@@ -77,12 +80,17 @@ type issuer struct {
 }
 
 // fetch asks for a token in the form that was last accepted, and after a refusal in the other.
+// Until one was accepted, status 500 may be a refusal too: that of a secret that cannot be decoded.
 func (i *issuer) fetch(ctx context.Context) (*oauth2.Token, error) {
 	t, err := i.fetchAs(ctx, i.isRaw)
-	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok && i.hasTwoForms && !isOutage(e.Response.StatusCode) {
-		if t, err = i.fetchAs(ctx, !i.isRaw); err == nil {
-			i.isRaw = !i.isRaw
-		}
+	e, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok || !i.hasTwoForms || isOutage(e.Response.StatusCode) && i.last.AccessToken != "" {
+		return t, err
+	}
+	if t, err = i.fetchAs(ctx, !i.isRaw); err == nil {
+		i.isRaw = !i.isRaw
+	} else if isOutage(e.Response.StatusCode) { // the first form may yet be right
+		err = e
 	}
 	return t, err
 }
@@ -128,10 +136,22 @@ func (i *issuer) token(ctx context.Context) (string, error) {
 			i.last.Expiry = time.Now().Add(time.Minute)
 		}
 	} else if !time.Now().Before(i.last.Expiry) {
-		return "", fmt.Errorf("get an OAuth token: %s: %s: %w", i.from.place, i.from.name, withoutResponse(err))
+		return "", fmt.Errorf("get an OAuth token: %s: %s: %w", i.from.place, i.from.name, i.explain(err))
 	}
 	i.renew = time.Now().Add(time.Until(i.last.Expiry) / 2)
 	return i.last.AccessToken, nil
+}
+
+// explain does not wrap the error of a certificate, which callers would take for that of a broker.
+func (i *issuer) explain(err error) error {
+	_, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
+	_, hasOtherCA := errors.AsType[x509.UnknownAuthorityError](err)
+	_, isOther := errors.AsType[*tls.CertificateVerificationError](err)
+	if err = withoutResponse(err); isInvalid || hasOtherCA || isOther {
+		return fmt.Errorf("the certificate of the token endpoint is not accepted: %v; use a name that it has in the URL, "+
+			"and give its CA in %struststore.location", err, i.ssl)
+	}
+	return err
 }
 
 // withoutResponse drops the text of the server, which may repeat the request.
