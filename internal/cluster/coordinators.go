@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -65,11 +66,22 @@ func (c *Cluster) Diagnose(ctx context.Context, k Coordinators, key string) (pro
 		code = found.ErrorCode
 	}
 	if code != kerr.CoordinatorNotAvailable.Code {
-		problem, remedy = Exceeds(settings, k.MinISR, len(all.Brokers))
+		if problem, _ = Exceeds(settings, k.MinISR, len(all.Brokers)); problem != "" { // its topic exists
+			remedy = fmt.Sprintf("perhaps %s has too few replicas in sync: start the brokers that are missing, "+
+				"or lower min.insync.replicas of that topic", k.Topic)
+		}
 		return problem, remedy, false
 	}
 	missing := fmt.Sprintf("the %s %s has no coordinator (COORDINATOR_NOT_AVAILABLE)", k.of, key)
 	if problem, remedy = Exceeds(settings, k.Replicas, len(all.Brokers)); problem != "" {
+		found, err := c.Admin.Metadata(ctx, k.Topic) // the setting only counts when the topic is created
+		switch err = cmp.Or(err, found.Topics[k.Topic].Err); {
+		case err == nil:
+			remedy = fmt.Sprintf("%s exists, so perhaps a partition of it has no leader: start the brokers that are missing",
+				k.Topic)
+		case !IsGone(err):
+			remedy = fmt.Sprintf("perhaps the brokers cannot create %s, which kolk cannot look up; if so, %s", k.Topic, remedy)
+		}
 		return missing + "; " + problem, remedy, true
 	}
 	return missing, fmt.Sprintf("perhaps a partition of %s has no leader, or the brokers cannot create that topic: "+

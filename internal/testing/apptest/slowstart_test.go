@@ -34,7 +34,10 @@ func TestStartThatWaitsSaysForWhatWithinAMinute(t *testing.T) {
 		says    []string
 	}{
 		"transaction log": {"transaction.state.log.replication.factor", lacksCoordinator(1),
-			[]string{"COORDINATOR_NOT_AVAILABLE", "transaction.state.log.replication.factor is 3, and 1 broker is up"}},
+			[]string{"COORDINATOR_NOT_AVAILABLE", "transaction.state.log.replication.factor is 3, and 1 broker is up",
+				"set transaction.state.log.replication.factor=1"}},
+		"transaction log exists": {"transaction.state.log.replication.factor", lacksCoordinator(1),
+			[]string{"__transaction_state exists, so perhaps"}},
 		"offsets topic": {"offsets.topic.replication.factor", lacksCoordinator(0),
 			[]string{"COORDINATOR_NOT_AVAILABLE", "offsets.topic.replication.factor is 3, and 1 broker is up"}},
 		"unknown cause": {"num.partitions", lacksCoordinator(1),
@@ -45,7 +48,7 @@ func TestStartThatWaitsSaysForWhatWithinAMinute(t *testing.T) {
 				return resp
 			}
 			return nil
-		}, []string{"opening the producer of worker 0", "transaction.state.log.min.isr is 3"}},
+		}, []string{"opening the producer of worker 0", "transaction.state.log.min.isr is 3", "min.insync.replicas"}},
 		"group": {"num.partitions", func(r kmsg.Request) kmsg.Response {
 			if resp, ok := r.ResponseKind().(*kmsg.JoinGroupResponse); ok {
 				resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code
@@ -56,6 +59,9 @@ func TestStartThatWaitsSaysForWhatWithinAMinute(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
+				if name == "transaction log exists" {
+					w.Create("__transaction_state", 1)
+				}
 				var isOver atomic.Bool
 				w.Fake.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 					w.Fake.KeepControl()
