@@ -55,7 +55,7 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 	if err := t.readLimits(ctx, t.declared...); err != nil {
 		return t, err
 	}
-	c.fitToInputs(ctx, t, slices.Sorted(maps.Keys(found)))
+	c.fitToInputs(ctx, t)
 	return t, nil
 }
 
@@ -67,27 +67,43 @@ func (c *Cluster) noteDifference(topic, note string) {
 	}
 }
 
-// fitToInputs lets internal topics take records as large as an input does. A limit that somebody
-// has set for a topic stays. Most records are smaller, so a refusal does not end the start.
-func (c *Cluster) fitToInputs(ctx context.Context, t *Topics, internal []string) {
+// fitToInputs lets internal topics take records as large as a declared input does.
+func (c *Cluster) fitToInputs(ctx context.Context, t *Topics) {
 	input, limit := "", int32(0)
 	for _, in := range c.Graph.Inputs() {
-		if n := min(t.largest[in.Name], maxBatch); !in.IsInternal() && n > limit {
+		if n := t.statedLimit(in.Name).bytes; !in.IsInternal() && n > limit {
 			input, limit = in.Name, n
 		}
 	}
-	for _, name := range internal {
-		if n := t.largest[name]; n == 0 || n >= limit {
+	c.fitTo(ctx, t, input, limit)
+}
+
+// carriers returns the internal topics that get records.
+func (c *Cluster) carriers() []changelog.Spec {
+	specs, _ := c.internalTopics(nil)
+	return slices.DeleteFunc(specs, func(s changelog.Spec) bool {
+		return slices.ContainsFunc(c.Graph.Anchors(), func(in *graph.Input) bool { return in.Full(c.Application) == s.Name })
+	})
+}
+
+// fitTo raises the limits of internal topics to that of an input. A limit stays if the program sets
+// a lower one, or if it is a cap. Most records are smaller, so a refusal is no error.
+func (c *Cluster) fitTo(ctx context.Context, t *Topics, input string, limit int32) {
+	limit = min(limit, maxBatch)
+	for _, s := range c.carriers() {
+		name, has := s.Name, t.statedLimit(s.Name)
+		if has.bytes == 0 || has.bytes >= limit {
 			continue
 		}
-		note := fmt.Sprintf("max.message.bytes is %d, but the input %s takes %d", t.largest[name], input, limit)
+		note := fmt.Sprintf("max.message.bytes is %d, but the input %s takes %d", has.bytes, input, limit)
+		own, err := strconv.Atoi(cmp.Or(s.Overrides[maxMessageBytes], s.Common[maxMessageBytes]))
 		switch {
-		case t.isOwnLimit[name]:
+		case has.isCap || err == nil && own < int(limit):
 			c.noteDifference(name, note+": raise it, unless the records that go here are smaller")
 		case c.IsReadOnly:
 			c.noteDifference(name, note+": the next start raises it, for which it needs ALTER_CONFIGS")
 		default:
-			raise := []kadm.AlterConfig{{Name: "max.message.bytes", Value: new(strconv.Itoa(int(limit)))}}
+			raise := []kadm.AlterConfig{{Name: maxMessageBytes, Value: new(strconv.Itoa(int(limit)))}}
 			altered, err := c.Admin.AlterTopicConfigs(ctx, raise, name)
 			for _, a := range altered {
 				err = cmp.Or(err, a.Err)
@@ -96,7 +112,9 @@ func (c *Cluster) fitToInputs(ctx context.Context, t *Topics, internal []string)
 				c.noteDifference(name, fmt.Sprintf("%s: raise it, or grant ALTER_CONFIGS; kolk could not: %v", note, err))
 				continue
 			}
-			t.largest[name] = limit
+			t.mu.Lock()
+			t.largest[name], t.stated[name] = limit, sizeLimit{bytes: limit}
+			t.mu.Unlock()
 			c.Log.Info("raised max.message.bytes to that of an input", "topic", name, "input", input, "bytes", limit)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,6 +32,52 @@ func (c *Cluster) Resolve(matches []graph.Match) {
 	}
 	t.mu.Unlock()
 	c.resolved.Store(c.Resolved().Resolve(matches))
+}
+
+// FitToMatches lets internal topics take records as large as some topics of patterns do. It returns
+// those that should be tried again, because the broker does not know them yet.
+func (c *Cluster) FitToMatches(ctx context.Context, names []string) (again []string, err error) {
+	var internal []string
+	for _, s := range c.carriers() {
+		internal = append(internal, s.Name)
+	}
+	if len(names) == 0 || len(internal) == 0 {
+		return nil, nil
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest() // kadm would fail for all topics if one is denied
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{maxMessageBytes}})
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return nil, fmt.Errorf("look up max.message.bytes of the topics that match a pattern: %w", err)
+	}
+	input, limit := "", int32(0)
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); IsTemporary(err) {
+			again = append(again, r.ResourceName)
+		} else if err != nil {
+			c.Log.Warn("cannot look up max.message.bytes of an input, so internal topics may refuse its largest records; "+
+				"grant DESCRIBE_CONFIGS on it", "topic", r.ResourceName, "error", err)
+		}
+		for _, kv := range r.Configs {
+			if kv.Name != maxMessageBytes || kv.Value == nil {
+				continue
+			}
+			if n, _ := strconv.ParseInt(*kv.Value, 10, 32); int32(n) > limit {
+				input, limit = r.ResourceName, int32(n)
+			}
+		}
+	}
+	isLower := func(name string) bool { return c.Topics.statedLimit(name).bytes < limit }
+	if !c.IsReadOnly && slices.ContainsFunc(internal, isLower) { // somebody may have raised them further
+		if err := c.Topics.readLimits(ctx, internal...); err != nil {
+			return nil, err
+		}
+	}
+	c.fitTo(ctx, c.Topics, input, limit)
+	return again, nil
 }
 
 // Found is what a broker says about a topic.

@@ -43,9 +43,15 @@ type Topics struct {
 	unknown    map[string]time.Time // when a broker last said that a topic does not exist
 	tombstones map[string]time.Duration
 	largest    map[string]int32      // the largest batch that a topic accepts, bytes
-	isOwnLimit map[string]bool       // largest is set for the topic, and not a default of the brokers
+	stated     map[string]sizeLimit  // what the brokers say; largest may have been lowered since
 	times      map[string]timeLimits // of topics that do not accept every time
 	compacted  map[string]bool       // topics that accept no record without a key
+}
+
+// sizeLimit is the max.message.bytes of a topic; zero if it is not known.
+type sizeLimit struct {
+	bytes int32
+	isCap bool // it is set for the topic, and below Kafka's default; kolk only raises limits
 }
 
 // Changelog is the changelog of a store as it was found at the start.
@@ -61,6 +67,8 @@ const (
 	lookUpWithin = 5 * time.Second
 )
 
+const maxMessageBytes = "max.message.bytes"
+
 // Kafka's default for the largest batch, and the limit of any request.
 const (
 	defaultBatch = 1_000_012
@@ -73,7 +81,7 @@ func newTopics(admin *kadm.Client, app string) *Topics {
 		counts: make(map[string]int32), written: make(map[string]bool), ids: make(map[string][16]byte),
 		unknown: make(map[string]time.Time), tombstones: make(map[string]time.Duration),
 		largest: make(map[string]int32), times: make(map[string]timeLimits), compacted: make(map[string]bool),
-		isOwnLimit: make(map[string]bool),
+		stated: make(map[string]sizeLimit),
 	}
 }
 
@@ -132,6 +140,12 @@ func (t *Topics) BatchLimit(topic string) int32 {
 		return min(n, maxBatch)
 	}
 	return defaultBatch
+}
+
+func (t *Topics) statedLimit(topic string) sizeLimit {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stated[topic]
 }
 
 // LowerBatchLimit lowers the largest batch of a topic, because a broker has refused a batch of a
@@ -320,9 +334,10 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 			case kv.Key == "cleanup.policy":
 				t.compacted[c.Name] = strings.Contains(kv.MaybeValue(), "compact")
 			case err != nil:
-			case kv.Key == "max.message.bytes" && n > 0:
+			case kv.Key == maxMessageBytes && n > 0:
 				t.largest[c.Name] = int32(min(n, math.MaxInt32))
-				t.isOwnLimit[c.Name] = kv.Source == kmsg.ConfigSourceDynamicTopicConfig
+				isOwn := kv.Source == kmsg.ConfigSourceDynamicTopicConfig
+				t.stated[c.Name] = sizeLimit{bytes: t.largest[c.Name], isCap: isOwn && n <= defaultBatch}
 			default:
 				limits.read(kv.Key, n)
 			}

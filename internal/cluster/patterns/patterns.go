@@ -57,6 +57,7 @@ type topic struct {
 	anchors []*graph.Input
 	missed  int  // by so many looks in a row
 	isBound bool // its serdes can read it
+	isSized bool // its max.message.bytes has counted for the internal topics
 }
 
 // New returns a watcher. The topics in own never match.
@@ -150,6 +151,7 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 	if err != nil {
 		return err
 	}
+	whole := ctx
 	if !isFirst {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, bindWithin)
@@ -174,12 +176,35 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 		}
 		w.c.Notice(notice.Notice{Kind: notice.Pattern, Subject: "input " + name, Problem: problem, Remedy: remedy})
 	}
+	if err := w.size(whole, fit); err != nil {
+		return err
+	}
 	slices.SortFunc(fit, func(a, b graph.Match) int { return strings.Compare(a.Topic, b.Topic) })
 	names := w.byPattern(order[:min(len(order), maxTopics)])
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fit, w.names = fit, names
 	w.publish()
+	return nil
+}
+
+// size makes room in the internal topics for the records of new matches, before they are read.
+func (w *Watcher) size(ctx context.Context, fit []graph.Match) error {
+	var names []string
+	for _, m := range fit {
+		if !w.topics[m.Topic].isSized {
+			names = append(names, m.Topic)
+		}
+	}
+	again, err := w.c.FitToMatches(ctx, names)
+	if cluster.IsTemporary(err) {
+		return err
+	} else if err != nil { // most records are smaller
+		w.c.Log.Warn("internal topics may refuse the largest records of topics that match a pattern", "error", err)
+	}
+	for _, name := range names {
+		w.topics[name].isSized = !slices.Contains(again, name)
+	}
 	return nil
 }
 

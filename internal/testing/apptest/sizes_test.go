@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -89,6 +90,51 @@ func TestOutageBetweenLargeRecordsDropsNone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInternalTopicsTakeWhatTheTopicsOfAPatternTake(t *testing.T) {
+	t.Parallel()
+	Run(t, nil, func(w *World) {
+		w.Create("texts", 1, "max.message.bytes", "3000000")
+		w.Create("other-1", 1, "max.message.bytes", "1100000")
+		w.Create("other-denied", 1)
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DescribeConfigs}, Resource: "other-denied",
+			Err: kerr.TopicAuthorizationFailed, Count: -1})
+		b := topology.New()
+		moved := b.StreamMatching(topology.NewTopic("all", serde.String(), serde.String()), "other-.*|words", 1).Repartition("moved")
+		moved.To(texts)
+		moved.GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v })
+		r := w.Start(b, w.Config("app")).Ready()
+		if got := w.setting("app-last-changelog", "max.message.bytes"); got != "1100000" {
+			t.Errorf("after the start, the limit is %s", got)
+		}
+		large := noise(1_200_000)
+		w.Create("words", 1, "max.message.bytes", "3000000")
+		w.sendValues(large)
+		w.Wait(time.Minute)
+		w.OK(r.Stop())
+		w.hasBytes("texts", large)
+	})
+}
+
+func TestEachStartRaisesTheLimitOfInternalTopicsIfItMay(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1, "totals": 1}, func(w *World) {
+		for _, step := range []struct{ input, own, want string }{{"3000000", "", "3000000"}, {"5000000", "", "5000000"},
+			{"6000000", "5000000", "5000000"}, {"7000000", "denied", "5000000"}} {
+			w.set("words", "max.message.bytes", step.input)
+			c := w.Config("app")
+			if step.own == "denied" {
+				w.denyAlterConfigs()
+			} else if step.own != "" {
+				c.InternalTopics.Config["max.message.bytes"] = step.own
+			}
+			w.OK(w.Start(counting(), c).Ready().Stop())
+			if got := w.setting("app-counts-changelog", "max.message.bytes"); got != step.want {
+				t.Errorf("%+v: the limit is %s", step, got)
+			}
+		}
+	})
 }
 
 func TestInternalTopicsTakeWhatTheInputsTake(t *testing.T) {
