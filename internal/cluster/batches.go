@@ -10,7 +10,9 @@ import (
 const (
 	batchOverhead  = 1 << 10 // of a batch with one record, in its request
 	recordOverhead = 32      // of a record or a header in its batch
-	// leastRequest leaves room for the fetches and commits of a producer.
+	traceOverhead  = 256     // the headers that a hook of the client adds to a traced record
+	offsetSize     = 4500    // of an offset in a commit, with the most metadata that brokers take by default
+	// leastRequest leaves room for the fetches and commits of a producer with few inputs.
 	leastRequest = 256 << 10
 	mostRequest  = 100 << 20 // the default of clients and brokers
 )
@@ -56,9 +58,22 @@ func (c *Cluster) Batches() *Batches {
 		}
 	}
 	if b.most > 0 {
-		b.request = &struct{ kgo.Opt }{kgo.BrokerMaxWriteBytes(max(b.most, leastRequest))}
+		b.request = &struct{ kgo.Opt }{kgo.BrokerMaxWriteBytes(max(b.most, leastRequest, c.largestCommit()))}
 	}
 	return b
+}
+
+// largestCommit returns how large the commit of a worker with all tasks may be. The client has one
+// limit for all requests. Brokers store a commit as one batch.
+func (c *Cluster) largestCommit() int32 {
+	var bytes int64
+	for _, in := range c.Graph.Inputs() {
+		if in.Pattern != nil { // any number of topics may match later
+			return defaultBatch
+		}
+		bytes += offsetSize * int64(c.Topics.Count(in.Full(c.Application)))
+	}
+	return int32(min(bytes, defaultBatch))
 }
 
 // Options appends the options of the producer to others.
@@ -88,11 +103,26 @@ func (b *Batches) limit(topic string) int32 {
 // Admit then still refuses large records.
 func (b *Batches) HasRequestLimit() bool { return b.most > 0 }
 
-// Admit leaves it to the brokers whether a record is too large for a topic, in clients that have
-// not written to it yet. It reports whether that is new.
-func (b *Batches) Admit(topic string) bool {
+// RequestLimit returns max.request.size; 0 if it is not set.
+func (b *Batches) RequestLimit() int { return int(b.most) }
+
+// RecordLimit asks for the largest batch that a topic takes, after compression. Without an answer
+// it goes by the last one. If the brokers have never shown the limit, it is assumed.
+func (b *Batches) RecordLimit(ctx context.Context, topic string) (bytes int, isAssumed bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookUpWithin)
+	defer cancel()
+	_ = b.topics.readLimits(ctx, topic)
+	if n := b.topics.statedLimit(topic).bytes; n > 0 {
+		return int(min(n, maxBatch)), false
+	}
+	return int(min(max(b.most, defaultBatch), maxBatch)), true
+}
+
+// Admit leaves it to the producer and the brokers whether a record is too large for a topic, in
+// clients that have not written to it yet.
+func (b *Batches) Admit(topic string) {
 	if b.admitted[topic] != nil {
-		return false
+		return
 	}
 	if b.admitted == nil {
 		b.admitted = make(map[string]*batch)
@@ -102,7 +132,6 @@ func (b *Batches) Admit(topic string) bool {
 	}
 	b.admitted[topic] = &batch{limit: int(b.limit(topic))}
 	b.isOpen.Store(topic, true)
-	return true
 }
 
 // AdmitAll admits all topics. Call it before the client is made.
@@ -118,6 +147,9 @@ func (b *Batches) count(r *kgo.Record) (isFull bool) {
 	n := recordOverhead + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		n += recordOverhead + len(h.Key) + len(h.Value)
+	}
+	if r.Context != nil {
+		n += traceOverhead
 	}
 	if b.admitsAll {
 		b.Admit(r.Topic)

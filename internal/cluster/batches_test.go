@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 func TestProducerOfAVerbSendsLargeRecordsWithinTheLimits(t *testing.T) {
@@ -48,5 +50,27 @@ func TestProducerOfAVerbSendsLargeRecordsWithinTheLimits(t *testing.T) {
 				t.Errorf("max.request.size=%d: %d records, %v, and a request of %d bytes", setting, len(sent), sent.FirstErr(), largest.Load())
 			}
 		})
+	}
+}
+
+func TestMaxRequestSizeLeavesRoomForCommits(t *testing.T) {
+	words := graph.Topic{Name: "words"}
+	for _, test := range []struct {
+		input             graph.Topic
+		partitions, least int32
+	}{{words, 1, 256 << 10}, {words, 100, 100 * 4096}, {words, 5000, 1_000_000},
+		{graph.Topic{Name: "words", Pattern: new(graph.Pattern)}, 1, 1_000_000}} {
+		c := &Cluster{Topics: newTopics(nil, "app")}
+		c.Graph = &graph.Graph{Subs: []*graph.Sub{{Inputs: []*graph.Input{{Topic: test.input}}}}}
+		c.Kafka = []kgo.Opt{MaxRequestSize(100_000)}
+		c.Topics.SetCount("words", test.partitions)
+		cl, err := kgo.NewClient(c.Batches().Options([]kgo.Opt{kgo.Dialer(new(kfake.VirtualNetwork).DialContext)})...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := cl.OptValue(kgo.BrokerMaxWriteBytes).(int32); got < test.least || got > test.least+test.least/10 {
+			t.Errorf("%+v: requests may have %d bytes", test, got)
+		}
+		cl.Close()
 	}
 }

@@ -121,8 +121,10 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		w.failed(t, err)
 		return false
 	}
-	w.gate.open() // the methods of the Participant use the stores
+	w.gate.open()    // the methods of the Participant use the stores
+	w.sink.ctx = ctx // Stage may wait for full batches
 	out := w.driver.Commit(ctx)
+	w.sink.ctx = w.ctx
 	w.gate.close()
 	return w.handleOutcome(out, true)
 }

@@ -33,7 +33,8 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 		}
 		w.limitNext(out)
 	}
-	w.records, w.sink.flushes = 0, flushes{}
+	defer func() { w.sink.oversized = "" }()
+	w.records, w.sink.flushed = 0, 0
 	if !w.checkMarkers(out.Kind) {
 		return false
 	}
@@ -91,7 +92,7 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 // even if the brokers are still slow: a cluster that is slow because it is busy needs fewer
 // transactions, and not more of them with a record each.
 func (w *Worker) limitNext(out exactlyonce.Outcome) {
-	isSlow := out.Stage+out.Flush > w.env.TransactionTimeout/4
+	isSlow := max(out.Stage+out.Flush, w.sink.flushed) > w.env.TransactionTimeout/4
 	switch {
 	case out.Kind == exactlyonce.Aborted && (isSlow || out.TimedOut && w.slow == slowRecord{}):
 		w.maxRecords = max(1, w.records/2)
@@ -122,7 +123,7 @@ func (w *Worker) handleAborted(out exactlyonce.Outcome, isCommit bool) bool {
 		if w.backOff(); !(out.TimedOut && w.reportSlowTimer()) && w.failures >= 5 {
 			w.env.Observer.Notice(notice.Notice{Kind: notice.Commits, Subject: w.subject(),
 				Problem: fmt.Sprintf("%d commits in a row failed, the last with: %v", w.failures, out.Err),
-				Remedy:  "look at the brokers; nothing is lost, records are processed again"})
+				Remedy:  w.sink.oversizedHint() + "look at the brokers; nothing is lost, records are processed again"})
 		}
 	}
 	return true
@@ -156,7 +157,7 @@ func (w *Worker) noteSlow(t *Task) {
 	if due == 0 {
 		return
 	}
-	waited := w.driver.Waited() + w.sink.flushes.took
+	waited := w.driver.Waited() + w.sink.flushed
 	if w.clock.uptime()-due-waited.Milliseconds() < w.env.TransactionTimeout.Milliseconds()/4 {
 		return
 	}
@@ -205,7 +206,7 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 	r := &engine.RecordError{Stage: "produce", Topic: e.Topic, Partition: e.Partition, Offset: -1, Err: e}
 	switch {
 	case exactlyonce.IsTooLarge(e):
-		r.Err = fmt.Errorf("%w: the topic does not take the record: %s", e, largerTopic)
+		r.Err = fmt.Errorf("%w: the topic does not take the record: %s%s", e, largerTopic, w.sink.otherLimits(e.Topic))
 	case errors.Is(e, kerr.UnsupportedForMessageFormat):
 		r.Err = fmt.Errorf("%w: perhaps the brokers take no compressed batches: try compression.type=none, "+
 			"or kgo.ProducerBatchCompression(kgo.NoCompression()) in Config.Kafka", e)
@@ -214,6 +215,7 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 			"or raise the topic's message.timestamp.after.max.ms; for old records, raise its "+
 			"message.timestamp.before.max.ms; before Kafka 3.6, both are message.timestamp.difference.max.ms", e)
 	}
+	isChange := false
 	for _, t := range w.tasks {
 		for slot, d := range t.sub.Stores {
 			if t.logTopic(d) != e.Topic || t.Partition != e.Partition {
@@ -225,13 +227,20 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 		}
 		for _, o := range t.sub.Outputs {
 			if o.Full(w.env.Application) == e.Topic || o.Dynamic && r.Node == "" {
-				r.Task, r.Node = t.id(), o.Node.Name
+				r.Task, r.Node, isChange = t.id(), o.Node.Name, carriesChanges(o)
 			}
 		}
+	}
+	if isChange && exactlyonce.IsTooLarge(e) {
+		r.Err = fmt.Errorf("%w; no policy drops the change of a table, since the results behind it would stay wrong", r.Err)
 	}
 	w.fail(r)
 	return false
 }
+
+// carriesChanges reports whether a topic is inside an aggregation or a join of tables. Each of its
+// records builds on the earlier ones, as when it subtracts a row.
+func carriesChanges(o *graph.Output) bool { return o.Repartition && o.Node.Sends == graph.Updates }
 
 // leavesToTask reports whether the task can deal with a record that is too large for its topic,
 // when it sends the record again. Only the task knows the input record, and the policy.
@@ -251,7 +260,7 @@ func (w *Worker) leavesToTask(e *exactlyonce.ProduceError) bool {
 			if isKnown = true; t.ErrorPolicy(o.Node, "produce").Kind == graph.Stop {
 				continue
 			}
-			if dropsAt = o.Node; o.Repartition { // the policy would drop it
+			if dropsAt = o.Node; carriesChanges(o) {
 				return false
 			}
 		}
@@ -260,7 +269,7 @@ func (w *Worker) leavesToTask(e *exactlyonce.ProduceError) bool {
 		return false
 	}
 	if dropsAt != nil {
-		w.env.Log.Warn("the broker refuses a record; records of this size will be dropped", "topic", e.Topic,
+		w.env.Log.Warn("a record is too large for its topic; such records will be dropped", "topic", e.Topic,
 			"bytes", e.RecordSize, "node", dropsAt.Name)
 	}
 	return true

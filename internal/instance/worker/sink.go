@@ -38,10 +38,6 @@ const (
 
 // Emit implements engine.Sink.
 func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
-	if refused := s.tooLarge[topic]; refused != nil && s.isTooLarge(topic, refused, key, value, headers) {
-		return fmt.Errorf("the broker refuses records of %d bytes to topic %s: %s", size(key, value, headers), topic,
-			largerTopic)
-	}
 	if (at < s.from || at > s.to) && at != state.NoTime {
 		now := time.Now().UnixMilli()
 		s.from, s.to = s.topics.AcceptedTimes(now)
@@ -65,16 +61,19 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	}
 	r := s.record(topic, partition, key, value, at, headers)
 	r.Context = s.trace
+	if s.limits != nil {
+		isTooLarge := s.isTooLarge(r)
+		if isTooLarge && s.limits[topic].refused != nil {
+			return fmt.Errorf("a record of %d bytes is too large for topic %s: %s%s", size(r), topic, largerTopic,
+				s.otherLimits(topic))
+		}
+		s.prepare(r, isTooLarge)
+	}
+	if s.markers != nil {
+		s.markers.Add(r)
+	}
 	s.driver.Produce(s.ctx, r)
 	return nil
-}
-
-func size(key, value []byte, headers []engine.Header) int {
-	n := len(key) + len(value)
-	for _, h := range headers {
-		n += len(h.Key) + len(h.Value)
-	}
-	return n
 }
 
 func (s *sink) record(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) *kgo.Record {
@@ -93,12 +92,6 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 		for i, h := range headers {
 			r.Headers[i] = kgo.RecordHeader{Key: h.Key, Value: s.keep(h.Value)}
 		}
-	}
-	if s.batches.IsFull(r) {
-		s.flush()
-	}
-	if s.markers != nil {
-		s.markers.Add(r)
 	}
 	return r
 }

@@ -162,8 +162,15 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		if d.Source != "" {
 			return nil // the source topic has the records already
 		}
-		r := t.worker.sink.record(topic, t.taskID.Partition, key, value, at, engine.LogHeaders(d, value))
+		s := t.worker.sink
+		r := s.record(topic, t.taskID.Partition, key, value, at, engine.LogHeaders(d, value))
 		t.staged[slot] = r
+		if s.limits != nil {
+			s.prepare(r, s.isTooLarge(r))
+		}
+		if s.markers != nil {
+			s.markers.Add(r)
+		}
 		produce(r)
 		return nil
 	})

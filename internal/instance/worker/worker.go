@@ -147,7 +147,8 @@ func New(env *Env, index int) (*Worker, error) {
 		w.commitDueAt.Store(w.clock.uptime())
 		w.interrupt.Store(true)
 	})
-	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), sizes: newSizes(env)}
+	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(),
+		sizes: sizes{batches: env.Cluster.Batches()}}
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,
 		Timeout: env.TransactionTimeout, Client: w.clientOptions(), Identity: w.identity, TopicID: env.Cluster.Topics.ID,

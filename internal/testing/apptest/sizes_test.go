@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -82,6 +83,9 @@ func TestOutageBetweenLargeRecordsDropsNone(t *testing.T) {
 			w.sendValues(parts...)
 			w.Settled("app", "words")
 			w.OK(r.Stop())
+			if g == kolk.ExactlyOnce {
+				w.hasBytes("texts", append([][]byte{text}, parts...)...)
+			}
 			got := w.Read("texts")
 			for i, part := range parts {
 				if !slices.ContainsFunc(got, func(r *kgo.Record) bool { return bytes.Equal(r.Value, part) }) {
@@ -90,6 +94,166 @@ func TestOutageBetweenLargeRecordsDropsNone(t *testing.T) {
 			}
 		})
 	}
+}
+
+// onRecord is a hook that sees each record that a client is given.
+type onRecord func(*kgo.Record)
+
+func (f onRecord) OnProduceRecordBuffered(r *kgo.Record) { f(r) }
+
+func TestWorkerThatLosesItsTaskBetweenFullBatchesWritesNoStaleState(t *testing.T) {
+	t.Parallel()
+	Run(t, nil, func(w *World) {
+		w.Create("words", 1, "max.message.bytes", "2000000") // so the changelog takes a full batch
+		start := func(hook onRecord) *Instance {
+			b, c := topology.New(), w.Config("app")
+			b.Stream(words).GroupByKey().Reduce("last", store.FiniteKeys(10), func(_, v string) string { return v })
+			c.Guarantee, c.Kafka = kolk.AtLeastOnce, []kgo.Opt{cluster.MaxRequestSize(300_000), kgo.WithHooks(hook)}
+			return w.Start(b, c)
+		}
+		var zombie atomic.Pointer[Instance]
+		cut := sync.OnceFunc(func() { zombie.Load().Cable.Unplug() })
+		zombie.Store(start(func(r *kgo.Record) {
+			if len(r.Value) == 100_000 { // the commit has begun to write the changelog
+				cut()
+			}
+		}).Ready())
+		text := bytes.Repeat([]byte("abc "), 100_000)
+		w.sendValues(text) // from now on the worker waits after each full batch
+		w.Settled("app", "words")
+		w.hasBytes("app-last-changelog", text)
+		var old []*kgo.Record
+		for _, key := range "abcde" {
+			old = append(old, &kgo.Record{Topic: "words", Key: []byte{byte(key)}, Value: noise(100_000)})
+		}
+		w.SendAtOnce(old...)
+		w.Wait(35 * time.Second)
+		w.Send("words", "a=new", "b=new", "c=new", "d=new", "e=new")
+		start(func(*kgo.Record) {})
+		w.Settled("app", "words")
+		before := len(w.Read("app-last-changelog"))
+		zombie.Load().Cable.Plug()
+		w.Wait(time.Minute)
+		if after := len(w.Read("app-last-changelog")); before != 6 || after != before {
+			t.Errorf("the changelog had %d records, and has %d after the former owner is back", before, after)
+		}
+	})
+}
+
+// cutRequestsAbove closes the connection of a larger Produce request, as a proxy may.
+func (w *World) cutRequestsAbove(bytes int) {
+	w.Fake.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		w.Fake.KeepControl()
+		if len(req.AppendTo(nil)) > bytes {
+			return nil, errors.New("too large"), true
+		}
+		return nil, nil, false
+	})
+}
+
+func TestRecordAboveTheLimitIsNotSentToAServiceThatClosesTheConnection(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		option kgo.Opt
+		limit  string
+	}{
+		"no compression":                   {kgo.ProducerBatchCompression(kgo.NoCompression()), "300000"},
+		"lz4":                              {kgo.ProducerBatchCompression(kgo.Lz4Compression()), "300000"},
+		"max.request.size":                 {cluster.MaxRequestSize(300_000), "300000"},
+		"max.request.size below the topic": {cluster.MaxRequestSize(300_000), "500000"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, nil, func(w *World) {
+				w.Create("words", 1, "max.message.bytes", "1000000")
+				w.Create("texts", 1, "max.message.bytes", test.limit)
+				w.sendValues([]byte("small"), append(noise(400_000), make([]byte, 200_000)...), []byte("after"))
+				w.cutRequestsAbove(301_000)
+				b, c := topology.New(), w.Config("app")
+				b.Stream(words).To(texts, topology.OnError(topology.Skip))
+				c.Kafka = []kgo.Opt{test.option}
+				w.Start(b, c)
+				w.Wait(time.Minute)
+				w.hasBytes("texts", []byte("small"), []byte("after"))
+			})
+		})
+	}
+}
+
+func TestFailedCommitsNameARecordAboveMaxRequestSize(t *testing.T) {
+	t.Parallel()
+	Run(t, nil, func(w *World) {
+		w.Create("words", 1, "max.message.bytes", "1000000")
+		w.Create("texts", 1, "max.message.bytes", "1000000")
+		w.sendValues(noise(400_000), []byte("after"))
+		w.cutRequestsAbove(301_000)
+		c := w.Config("app")
+		c.Kafka, c.OnProduceError = []kgo.Opt{cluster.MaxRequestSize(300_000)}, topology.Skip
+		r := w.Start(copyingFrom(topology.Earliest), c)
+		hasRemedy := func(n kolk.Notice) bool { return strings.Contains(n.Remedy, "max.message.bytes to 300000") }
+		if !w.Until(5*time.Minute, func() bool { return slices.ContainsFunc(r.App.Health().Notices, hasRemedy) }) {
+			t.Fatalf("notices: %v", r.App.Health().Notices)
+		}
+		_ = r.Stop() // its last commit fails
+		w.set("texts", "max.message.bytes", "300000")
+		w.Start(copyingFrom(topology.Earliest), c)
+		w.Settled("app", "words")
+		w.hasBytes("texts", []byte("after"))
+	})
+}
+
+func TestRaisedLimitCountsWithoutARestart(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1}, func(w *World) {
+		w.Create("texts", 1, "max.message.bytes", "100000")
+		c, large := w.Config("app"), noise(150_000)
+		c.OnProduceError = topology.Skip
+		w.sendValues(large)
+		w.Start(copyingFrom(topology.Earliest), c)
+		w.Settled("app", "words")
+		w.set("texts", "max.message.bytes", "200000")
+		w.Wait(10 * time.Second)
+		w.sendValues(large)
+		w.Settled("app", "words")
+		w.hasBytes("texts", large)
+	})
+}
+
+func TestPolicyAppliesToARecordThatIsTooLargeForARepartitionTopic(t *testing.T) {
+	t.Parallel()
+	large := noise(150_000)
+	for name, letters := range map[string][][]byte{"skip": nil, "dead letter": {large}} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, map[string]int32{"words": 1, "texts": 1, "dead": 1}, func(w *World) {
+				w.sendValues([]byte("small"), large, []byte("after"))
+				b, c := topology.New(), w.Config("app")
+				b.Stream(words).Repartition("moved").To(texts)
+				c.InternalTopics.Config["max.message.bytes"], c.OnProduceError = "100000", topology.Skip
+				if letters != nil {
+					c.OnProduceError = topology.DeadLetter("dead")
+				}
+				r := w.Start(b, c)
+				w.Wait(time.Minute)
+				w.OK(r.Stop())
+				w.hasBytes("texts", []byte("small"), []byte("after"))
+				w.hasBytes("dead", letters...)
+			})
+		})
+	}
+}
+
+func TestNoPolicyDropsTheChangeOfATable(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1}, func(w *World) {
+		w.sendValues(noise(150_000))
+		w.Create("app-counts-repartition", 1, "max.message.bytes", "100000")
+		b, c := topology.New(), w.Config("app")
+		b.Table("rows", words, store.FiniteKeys(10)).GroupBy(func(k, v string) (string, string) { return k, v }).
+			Count("counts", store.FiniteKeys(10))
+		c.OnProduceError = topology.Skip
+		if err := w.Start(b, c).Failed(); !strings.Contains(err.Error(), "no policy drops the change of a table") {
+			t.Error(err)
+		}
+	})
 }
 
 func TestInternalTopicsTakeWhatTheTopicsOfAPatternTake(t *testing.T) {
@@ -114,6 +278,39 @@ func TestInternalTopicsTakeWhatTheTopicsOfAPatternTake(t *testing.T) {
 		w.Wait(time.Minute)
 		w.OK(r.Stop())
 		w.hasBytes("texts", large)
+	})
+}
+
+func TestRecordIsNotDroppedForTheSizeOfAnother(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{200_000, 99_935} { // only the broker sees that the second is too large
+		Run(t, nil, func(w *World) {
+			w.Create("words", 1, "max.message.bytes", "1000000")
+			w.Create("texts", 1, "max.message.bytes", "100000")
+			text := bytes.Repeat([]byte("a"), size)
+			w.sendValues(text, noise(size), text)
+			b := topology.New()
+			b.Stream(words).To(texts, topology.OnError(topology.Skip))
+			w.Start(b, w.Config("app"))
+			w.Settled("app", "words")
+			w.hasBytes("texts", text, text)
+		})
+	}
+}
+
+func TestPolicyAppliesToARecordThatAHookMakesTooLarge(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1}, func(w *World) {
+		w.Create("texts", 1, "max.message.bytes", "100000")
+		w.sendValues(noise(99_900), []byte("after"))
+		b, c := topology.New(), w.Config("app")
+		b.Stream(words).To(texts, topology.OnError(topology.Skip))
+		c.Kafka = []kgo.Opt{kgo.WithHooks(onRecord(func(r *kgo.Record) {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace", Value: noise(65)})
+		}))}
+		w.Start(b, c)
+		w.Settled("app", "words")
+		w.hasBytes("texts", []byte("after"))
 	})
 }
 
@@ -172,7 +369,8 @@ func TestErrorOfALargeRecordNamesItsInputAndTheSetting(t *testing.T) {
 			}
 			err := w.Start(b, c).Failed()
 			if e, ok := errors.AsType[*kolk.RecordError](err); !ok || e.Topic != "words" || e.Offset != 1 ||
-				!strings.Contains(err.Error(), to+": raise its max.message.bytes") {
+				!strings.Contains(err.Error(), to+": raise its max.message.bytes") ||
+				!strings.Contains(err.Error(), "compression.type") {
 				t.Errorf("%s: got %v", to, err)
 			}
 		})
