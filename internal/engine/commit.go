@@ -147,7 +147,7 @@ func (t *Task) Offsets() []InputOffset {
 		m := t.meta(i)
 		t.writeSteps(i, &m)
 		if i == remarked {
-			m.Remarks = meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar()}
+			m.Remarks = meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar(), Chosen: t.Chosen()}
 		}
 		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: m.Encode()}
 	}

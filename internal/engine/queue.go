@@ -85,6 +85,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.streamTime = max(t.streamTime, committedStreamTime(&m))
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
+	t.choices.inherit(&m)
 	if t.lost == nil {
 		t.lost = m.Lost
 	}

@@ -181,6 +181,7 @@ type counts struct {
 	timing   timing
 	lost     map[string]meta.Lost // as committed; it is replaced, never changed
 	strays   []*graph.Node
+	choices  choices
 }
 
 // activity says what a task is doing, and what the next commit must do.

@@ -106,6 +106,9 @@ func (s *sink) send(r *engine.Rec, null bool) {
 		s.task.Fail("produce", s.node, r, err)
 		return
 	}
+	if s.Choose != nil {
+		s.task.NoteChosen(topic)
+	}
 	s.task.Emit(topic, partition, key, value, r.Time,
 		headersFor(r.Headers, !s.isRaw(r, s.RawKey), !s.isRaw(r, s.RawValue), s.sameAs(r)))
 }

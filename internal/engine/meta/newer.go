@@ -36,6 +36,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.Writes = decodeWrites(field)
 		case tag == lostTag:
 			m.Lost = decodeLost(field)
+		case tag == chosenTag:
+			m.Chosen = decodeChosen(field)
 		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}

@@ -16,6 +16,8 @@ type Remarks struct {
 	Writes []uint32
 	// Lost has the records that the task and its former owners have lost, by reason.
 	Lost map[string]Lost
+	// Chosen is nil unless the task has a sink whose records choose their topics.
+	Chosen *Chosen
 }
 
 // Lost is a total of dropped records.
@@ -25,9 +27,9 @@ type Lost struct {
 }
 
 // The tags of the fields.
-const writesTag, lostTag = 3, 5
+const writesTag, lostTag, chosenTag = 3, 5, 7
 
-func (r Remarks) isEmpty() bool { return len(r.Writes)+len(r.Lost) == 0 }
+func (r Remarks) isEmpty() bool { return len(r.Writes)+len(r.Lost) == 0 && r.Chosen == nil }
 
 func (r Remarks) append(b []byte) []byte {
 	var writes, lost []byte
@@ -38,7 +40,8 @@ func (r Remarks) append(b []byte) []byte {
 		lost = append(binary.AppendUvarint(lost, uint64(len(reason))), reason...)
 		lost = binary.AppendVarint(binary.AppendUvarint(lost, uint64(r.Lost[reason].Records)), r.Lost[reason].Last)
 	}
-	return appendField(appendField(b, writesTag, writes), lostTag, lost)
+	b = appendField(appendField(b, writesTag, writes), lostTag, lost)
+	return appendField(b, chosenTag, r.Chosen.encode())
 }
 
 func appendField(b []byte, tag byte, field []byte) []byte {

@@ -10,7 +10,8 @@ import (
 )
 
 var someRemarks = meta.Remarks{Writes: []uint32{7, 1 << 31},
-	Lost: map[string]meta.Lost{"late": {Records: 1938, Last: 1_700_000_000_000}, "no_row": {Records: 1, Last: 5}}}
+	Lost:   map[string]meta.Lost{"late": {Records: 1938, Last: 1_700_000_000_000}, "no_row": {Records: 1, Last: 5}},
+	Chosen: &meta.Chosen{Since: 1_700_000_000, Last: map[uint32]int64{1 << 31: 1_699_999_999, 3: 1_700_000_060}}}
 
 func TestRemarksAreReadAgain(t *testing.T) {
 	m := someMeta
@@ -40,5 +41,15 @@ func TestRemarksNeverTakeTheRoomOfOtherFields(t *testing.T) {
 	}
 	if kept == 0 || kept == 600 {
 		t.Errorf("%d of 600 have remarks, so the limit was not met", kept)
+	}
+}
+
+func TestFullListOfChosenTopicsSaysSinceWhenItIsComplete(t *testing.T) {
+	var all meta.Chosen
+	for topic := range uint32(103) {
+		all = all.With(meta.Chosen{Last: map[uint32]int64{topic: 1000 + int64(topic), 0: 2000}})
+	}
+	if len(all.Last) != 100 || all.Since != 1004 || all.Last[0] != 2000 || all.Last[4] != 1004 {
+		t.Errorf("got %+v", all)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
 // Operator is the holder of the pause of the verb and of App.Pause.
@@ -256,6 +257,8 @@ type Ack struct {
 	Survey uint64 `json:",string,omitzero"`
 	// Outputs are the users' topics behind a task that has stopped.
 	Outputs []string `json:",omitzero"`
+	// Chosen is set if such a task has a sink whose records choose their topics.
+	Chosen *meta.Chosen `json:",omitzero"`
 }
 
 // IsFormer reports whether a task that has stopped runs release 598abfd.

@@ -198,6 +198,7 @@ func (t *Task) acknowledge() (err error) {
 			compared = w.env.Graph
 		}
 		ack.Between, ack.Outputs = w.env.Graph.Between(), w.env.Graph.OutputsBehind(t.sub.Nodes...)
+		ack.Chosen = t.Chosen()
 		if ack.Clocks, err = t.StoreClocks(compared); err != nil {
 			return err
 		}
