@@ -98,6 +98,7 @@ func (p *Plan) commitEnds(ctx context.Context, m *solo.Member) error {
 	if err != nil {
 		return err
 	}
+	p.noteOutputs(ctx, ranges)
 	var offsets []kadm.Offset
 	ids := make(map[string][16]byte)
 	for _, r := range ranges {

@@ -81,6 +81,7 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 		return
 	}
 	e.Out.Say("The inputs are read as at a first start. Results stay in the outputs, and are sent again.")
+	e.Out.Say("The control topic is created if needed, and keeps where the outputs end, for `reconcile`.")
 	for _, topic := range p.AtEnd {
 		e.Out.Say("But %s goes on at its end, if the application starts within the brokers' offsets.retention.minutes.",
 			topic)

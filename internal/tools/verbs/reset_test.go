@@ -75,7 +75,9 @@ func resetLeaves(w *apptest.World, want ...string) {
 	w.Wait(time.Second)
 	topics, err := w.Admin.ListTopics(w.T.Context())
 	w.OK(err)
-	got := slices.DeleteFunc(topics.Names(), func(name string) bool { return !strings.HasPrefix(name, "shop") })
+	got := slices.DeleteFunc(topics.Names(), func(name string) bool {
+		return !strings.HasPrefix(name, "shop") || strings.HasSuffix(name, "-control-topic") // it notes the reset
+	})
 	if !slices.Equal(got, want) {
 		w.T.Errorf("topics %q, want %q", got, want)
 	}
@@ -218,8 +220,8 @@ func TestResetClearsTheJournalAndKeepsPauses(t *testing.T) {
 		w.Create("shop-control-topic", 1, "cleanup.policy", "compact")
 		w.Send("shop-control-topic", "journal/1={}", "pause/operator={}")
 		binaryOf(w, "shop", nil).ok("reset", "--execute").says("Corrections that are undone: 1")
-		resetLeaves(w, "shop-control-topic", "shop-failures-topic")
-		if all := w.Read("shop-control-topic"); len(all) != 3 || string(all[2].Key) != "journal/1" || all[2].Value != nil {
+		resetLeaves(w, "shop-failures-topic")
+		if all := w.Read("shop-control-topic"); len(all) != 4 || string(all[2].Key) != "journal/1" || all[2].Value != nil {
 			w.T.Errorf("the control topic: %v", all)
 		}
 	})
