@@ -42,7 +42,7 @@ var (
 	opOutput        = &op{"", newKeys}   // a named output of a processor
 	opFilter        = &op{"KSTREAM-FILTER-", eachEvent}
 	opPeek          = &op{"KSTREAM-PEEK-", eachEvent}
-	opMapValues     = &op{"KSTREAM-MAPVALUES-", eachEvent}
+	opMapValues     = &op{"KSTREAM-MAPVALUES-", traits{Sends: graph.Events, IsRowByRow: true, OnlyMaps: true}}
 	opBranch        = &op{"KSTREAM-BRANCH-", eachEvent}
 	opMerge         = &op{"KSTREAM-MERGE-", traits{Sends: graph.Events, OnlyForwards: true}}
 	opMap           = &op{"KSTREAM-MAP-", newKeys}
@@ -102,7 +102,7 @@ var (
 		traits{Sends: graph.Updates, Order: graph.RecordOrder, IsRowByRow: true, ReplacesRows: true, NeedsWholeTopic: true}}
 	opToTable        = &op{"KSTREAM-TOTABLE-", traits{Sends: graph.Updates, Order: graph.RecordOrder, ReplacesRows: true}}
 	opTableFilter    = &op{"KTABLE-FILTER-", eachRow}
-	opTableMapValues = &op{"KTABLE-MAPVALUES-", eachRow}
+	opTableMapValues = &op{"KTABLE-MAPVALUES-", traits{Sends: graph.Updates, IsRowByRow: true, OnlyMaps: true}}
 	opToStream       = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.EachUpdate}}
 	opOnCommit       = &op{"KTABLE-ONCOMMIT-", traits{Sends: graph.Updates, Holds: graph.UntilCommit}}
 	opSuppress       = &op{"", traits{Sends: graph.Updates, Holds: graph.UntilEventTime, Order: graph.ClockOrder}}

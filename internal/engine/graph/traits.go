@@ -12,6 +12,8 @@ type Traits struct {
 	IsRowByRow bool
 	// OnlyForwards is set if the node passes its records on without looking at them.
 	OnlyForwards bool
+	// OnlyMaps is set if the node gives each record another value, and chooses none by its value.
+	OnlyMaps bool
 	// SendsSeveral is set if a record may fail at the node after some of its results were sent.
 	SendsSeveral bool
 	// SetsTime is set if the user's function may give a record any event time.

@@ -50,8 +50,11 @@ type Order struct {
 	// Disorder, unless it is 0, brings the watermarks up to date before a record that is at least so
 	// many ms behind its partition. The record is then as late as in a live application.
 	Disorder int64
-	// Eager is before how many records, from the first on, the watermarks are brought up to date.
-	Eager int64
+	// IsEager brings them up to date before each record at which something may be due. All partitions
+	// then count as read to their ends, as in an application that waits for its producers.
+	IsEager bool
+	// IsLazy does not bring them up to date on the way, as if a partition lagged far behind.
+	IsLazy bool
 }
 
 // Hooks see what a Replay does. Each may be nil, and must copy the bytes that it keeps.

@@ -28,6 +28,8 @@ type running struct {
 	lastRec                    engine.Rec // its record; Input is -1 without one
 	isReady                    bool       // it is in Replay.ready
 	head                       int64      // event time of the next record of its sources
+	due                        int64      // the earliest event time in its agenda, if hasDue
+	hasDue                     bool
 
 	taken map[taken]Origin // of the records whose calls may be under way; nil if calls block
 }

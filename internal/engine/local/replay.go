@@ -24,7 +24,7 @@ type Replay struct {
 	ready    []*running // a stack, so that downstream tasks go first and queues stay short
 	goal     Goal
 	lag      int64 // see Origin.Lag
-	taken    int64 // records of sources
+	newest   int64 // event time of the records of sources
 
 	callEnded chan struct{} // nil if calls block
 
@@ -149,15 +149,43 @@ func (r *Replay) take(q *queue) error {
 	q.disorder, r.lag = max(q.disorder, behind), max(r.lag, behind)
 	// Input that is all out of order must not cause a commit for each record.
 	mayBeLate := r.Order.Disorder > 0 && behind >= r.Order.Disorder && r.commits < 1000+r.steps/1000
-	if r.taken++; mayBeLate || r.taken <= r.Order.Eager || r.steps-r.committedAt >= commitEvery {
-		if _, err := r.commit(); err != nil {
-			return err
-		}
+	isDue, err := r.isDue()
+	if err == nil && (mayBeLate || isDue || !r.Order.IsLazy && r.steps-r.committedAt >= commitEvery) {
+		r.group.IsCaughtUp = r.Order.IsEager
+		_, err = r.commit()
+		r.group.IsCaughtUp = false
 	}
-	if err := r.step(t); err != nil {
+	if r.newest = max(r.newest, t.head); err == nil {
+		err = r.step(t)
+	}
+	if err != nil {
 		return err
 	}
 	return r.drain()
+}
+
+// isDue reports whether the watermarks of an eager order may make something due. A commit before
+// each record would be too slow.
+func (r *Replay) isDue() (bool, error) {
+	for i := 0; r.Order.IsEager && i < len(r.tasks); i++ {
+		t := r.tasks[i]
+		if !t.hasDue {
+			agenda, err := t.Agenda()
+			if err != nil {
+				return false, err
+			}
+			t.due, t.hasDue = engine.Never, true
+			for _, p := range agenda {
+				if !p.Kind.IsOnWall() && p.Kind != engine.CallResults {
+					t.due = min(t.due, p.Due)
+				}
+			}
+		}
+		if t.due <= r.newest {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 func (r *Replay) wake(t *running) {
@@ -213,7 +241,7 @@ func (r *Replay) step(t *running) error {
 }
 
 func (r *Replay) stepped(t *running) error {
-	if r.Step != nil {
+	if t.hasDue = false; r.Step != nil {
 		if err := r.prepare(t); err != nil {
 			return err
 		}
@@ -234,7 +262,7 @@ func (r *Replay) stepped(t *running) error {
 }
 
 func (r *Replay) prepare(t *running) error {
-	r.isPreparing = true
+	r.isPreparing, t.hasDue = true, false
 	defer func() { r.isPreparing = false }()
 	return t.Prepare()
 }
@@ -323,6 +351,9 @@ func (r *Replay) settle() error {
 func (r *Replay) end(p Partition) int64 {
 	if all := r.queues[p.Topic]; all != nil {
 		return all[p.Number].task.Position(all[p.Number].input)
+	}
+	if r.group.IsCaughtUp {
+		return max(0, r.group.Offsets[p].Next)
 	}
 	return r.Ranges[p].End
 }

@@ -73,7 +73,7 @@ func (g *Group) Survey(of *graph.Graph, tasks ...*Task) (isNew bool, idleAt int6
 		if err != nil {
 			return false, 0, err
 		}
-		if !needs.Survey.Exists() && !needs.Ends.Exists() {
+		if !needs.Survey.Exists() && !needs.Ends.Exists() && !g.IsCaughtUp {
 			continue
 		}
 		if s == nil {

@@ -40,6 +40,8 @@ type Group struct {
 	Offsets map[Partition]Offset
 	// ReadsUncommitted is set if all tasks share a transaction, and read what that has written.
 	ReadsUncommitted bool
+	// IsCaughtUp gives a survey to all tasks, as the nudges of an idle application would.
+	IsCaughtUp bool
 	// Limit returns how far a partition is read, as in a pause. It may be nil.
 	Limit    func(Partition) int64
 	Surveyor progress.Surveyor // its Plan is that of all tasks

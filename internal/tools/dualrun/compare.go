@@ -36,9 +36,10 @@ type CompareOptions struct {
 	Memory    int64
 	// SharedOutputs are the topics that other applications write too.
 	SharedOutputs []string
-	// Env and Progress are as in reconcile.Options.
+	// Env, Progress and Admit are as in reconcile.Options.
 	Env      engine.Env
 	Progress func(done, total int64)
+	Admit    func(records int64) error
 }
 
 // Compare compares what both versions have written since the start, up to a cut.
@@ -61,6 +62,9 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	outputs, err := r.openOutputs(ctx, dir, o)
 	for _, x := range outputs {
 		defer x.close()
+	}
+	if err == nil {
+		err = r.skipEarlierRun(ctx, outputs)
 	}
 	if err != nil || len(outputs) == 0 {
 		return nil, err
@@ -92,7 +96,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	}
 	leeway := sync.OnceValues(func() (*reconcile.Leeway, error) {
 		return reconcile.FindLeeway(ctx, r.New.Client, r.Old.Client, reconcile.Options{Env: o.Env, Memory: o.Memory,
-			Tolerance: o.Tolerance, Progress: o.Progress}, names)
+			Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit}, names)
 	})
 	for _, x := range outputs {
 		if err := x.compare(ctx, o, r.oldestGap(open, x.names[0]), leeway); err != nil {
@@ -110,29 +114,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 		reports[0].Notes = append(reports[0].Notes,
 			"the old version's release does not report its outputs, so one that only it writes is not noticed")
 	}
-	return append(reports, r.onlyOld(acks, names)...), nil
-}
-
-// onlyOld returns a report for each output that the old version has, and the new one may lack.
-func (r *Run) onlyOld(acks []pause.Ack, compared []string) (reports []diff.Report) {
-	choosesTopics := slices.ContainsFunc(r.config.Graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
-	for _, ack := range acks {
-		topics := ack.Outputs
-		if ack.IsFormer() && choosesTopics {
-			topics = []string{graph.AnyTopic}
-		}
-		for _, topic := range topics {
-			why := "it is left out: only the old version writes it"
-			if topic == graph.AnyTopic {
-				why = "topics that only the old version has chosen with ToEach are not known, and are left out"
-			}
-			if topic = graph.RealTopic(r.Old.Application, topic); !slices.Contains(compared, topic) {
-				compared = append(compared, topic)
-				reports = append(reports, diff.Report{Name: topic, Want: "old", Got: "new", Doubts: []string{why}})
-			}
-		}
-	}
-	return reports
+	return append(reports, r.onlyOld(ctx, acks, names)...), nil
 }
 
 // oldestGap returns the gap before an output that begins first. Its time is engine.Never if there
@@ -170,21 +152,22 @@ func (r *Run) checkCompare(ctx context.Context) error {
 
 // output is the comparison of a real topic, side 0, with its copy.
 type output struct {
-	names     [2]string
-	topic     *text.Topic
-	shape     reconcile.Shape
-	dir       string
-	memory    int64
-	hasStart  bool          // it is known where the real topic was at the start
-	hasPast   bool          // it had records then
-	next      pause.Offsets // to read
-	isThinned bool          // compaction may have removed records that count
-	lost      string        // why differences prove nothing
-	mu        sync.Mutex    // for put
-	logs      *diff.Logs
-	streams   [2]extsort.Sorter // records that all count, before equal ones are numbered
-	count     uint64
-	report    diff.Report
+	names      [2]string
+	topic      *text.Topic
+	shape      reconcile.Shape
+	dir        string
+	memory     int64
+	hasStart   bool          // it is known where the real topic was at the start
+	hasPast    bool          // it had records then
+	next       pause.Offsets // to read
+	isThinned  bool          // compaction may have removed records that count
+	hasRepeats bool          // the real topic may have results from before a reset
+	lost       string        // why differences prove nothing
+	mu         sync.Mutex    // for put
+	logs       *diff.Logs
+	streams    [2]extsort.Sorter // records that all count, before equal ones are numbered
+	count      uint64
+	report     diff.Report
 }
 
 func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (all []*output, err error) {

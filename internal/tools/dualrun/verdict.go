@@ -138,6 +138,9 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 				return diff.CannotTell, nil
 			case x.lost != "" && (want == nil || got == nil):
 				return diff.CannotTell, nil
+			case x.hasRepeats && got == nil:
+				x.report.Doubt("%s", reconcile.Repeated)
+				return diff.CannotTell, nil
 			case x.isThinned && (want == nil || got == nil):
 				x.report.Doubt("compaction may have removed records of %s or its copy", x.names[0])
 				return diff.CannotTell, nil
@@ -149,7 +152,9 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			if err != nil {
 				return diff.CannotTell, fmt.Errorf("find out which results depend on timing: %w", err)
 			}
-			why, isForAll := l.Excuse(x.names[0], x.shape.Plain(r.Key))
+			plain := x.shape.Plain(r.Key)
+			plain.Want, plain.Got = r.Want, r.Got
+			why, isForAll := l.Excuse(x.names[0], plain)
 			if isForAll {
 				distrust = why
 			}

@@ -3,6 +3,7 @@ package reconcile
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -57,9 +58,35 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 		own = append(own, doubt{why: "which updates of a table it gets depends on timing", concerns: all})
 	}
 	if j.Env.KeepsAborted && !j.hasFile && t.upstream.has(keepsState) {
-		own = append(own, doubt{why: repeated, concerns: all})
+		keepsRows := j.keepsRows(t)
+		own = append(own, doubt{why: repeated, concerns: func(r diff.Row) bool {
+			isLost := r.Got == nil && r.Want != nil || j.hasRival && r.Want == nil && r.Got != nil
+			return !keepsRows || !isLost
+		}})
 	}
 	return own
+}
+
+// keepsRows reports whether a record that comes twice can change the values of a target, but cannot
+// take a row away. That needs state that only aggregates, and nothing behind it that chooses by
+// values.
+func (j *job) keepsRows(t *target) bool {
+	if t.isMixed || t.HasEvents && j.hasRival { // the rival's second copy of an event may have another value
+		return false
+	}
+	return !t.upstream.has(func(n *graph.Node) bool {
+		aggregates := n.Sends == graph.Updates && n.Order == graph.RecordOrder && j.StoreOf(n).Layout.Form != state.BySession
+		passes := n.OnlyMaps || n.OnlyForwards || sendsUpdates(n) || isFinal(n) || isOnCommit(n) ||
+			j.Input[n] != nil || j.Output[n] != nil
+		return j.upstream(n).has(keepsState) && (n.Keys != graph.SameKeys || !passes && (!aggregates || j.mayDelete(n)))
+	})
+}
+
+// mayDelete reports whether an aggregation may delete a row for its value. A nil pointer does that.
+func (j *job) mayDelete(n *graph.Node) bool {
+	s, err := j.catalog.Store(n.WrittenStore)
+	return !n.ReplacesRows && (err != nil || s.Decl.Layout.Value == nil || s.Decl.Layout.Rewrite != nil ||
+		s.Value.Type().Kind() == reflect.Pointer)
 }
 
 // reach returns for how many ms a record of a source can change the rows of a target. ok is false
@@ -124,6 +151,9 @@ func (j *job) doubtHistory(v *view) {
 	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
 		c, in, start := v.after[p], j.inputs[p.Topic], j.saved(j.Start, p.Topic).Committed(p.Number)
 		sub := j.Sub[in.Node]
+		if j.reset != nil && j.Start != nil && j.Start.Created.Before(j.reset.Time) {
+			v.doubts.add(in.Node, "the application was reset after the savepoint; leave out --start, or give a later one")
+		}
 		if c.Moved() || c.Meta.Foreign {
 			v.doubts.add(in.Node, "another program has set the offsets of %s", p.Topic)
 		}

@@ -70,6 +70,9 @@ func Explain(ctx context.Context, c *admin.Client, o Options, key string) (Expla
 		if err != nil {
 			return MisuseError{err}
 		}
+		if err := j.readRole(); err != nil {
+			return err
+		}
 		j.isRowByRow = true
 		x.job, x.target = j, j.allTargets()[slices.Index(j.catalog.Stores(), s)]
 		if s.Decl.Layout.IsInternal || len(x.target.upstream) == 0 {
@@ -111,7 +114,7 @@ func (x *explainer) run() error {
 		if !x.IsCompared {
 			return nil
 		}
-		return x.readTarget(v, x.target, x.into(theirs))
+		return x.readTarget(v, x.target, func(side) visitor { return x.into(theirs) })
 	})
 	if err == nil {
 		err = x.findRanges(v)

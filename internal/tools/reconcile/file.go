@@ -116,7 +116,7 @@ func (f *fileJob) flatten(key, value []byte, visit func(string, sheet.Cell)) err
 func (f *fileJob) findFields() (all fields, _ error) {
 	const mostRows, mostFields = 5000, 2000
 	enough, rows, byPath := errors.New("enough"), 0, make(map[string]*field)
-	err := f.readTarget(&view{incomplete: map[*target]string{}}, f.t, func(_ int32, key, value []byte, _ int64) error {
+	visit := func(_ int32, key, value []byte, _ int64) error {
 		if value == nil {
 			return nil
 		}
@@ -135,8 +135,8 @@ func (f *fileJob) findFields() (all fields, _ error) {
 				x.kind = '"'
 			}
 		})
-	})
-	switch {
+	}
+	switch err := f.readTarget(&view{incomplete: map[*target]string{}}, f.t, func(side) visitor { return visit }); {
 	case err != nil && !errors.Is(err, enough):
 		return nil, err
 	case rows == 0:
@@ -216,9 +216,10 @@ func (f *fileJob) readFile() error {
 	return nil
 }
 
-func (f *fileJob) readApplication(v *view) error {
+// into returns the visitor of the application's records.
+func (f *fileJob) into(s side) visitor {
 	cells, seed := make(map[string]sheet.Cell), maphash.MakeSeed()
-	return f.readTarget(v, f.t, func(partition int32, key, raw []byte, written int64) error {
+	return func(partition int32, key, raw []byte, written int64) error {
 		clear(cells)
 		if err := f.flatten(key, raw, func(path string, c sheet.Cell) { cells[path] = c }); err != nil ||
 			raw == nil && f.t.HasEvents {
@@ -238,8 +239,8 @@ func (f *fileJob) readApplication(v *view) error {
 		if !f.inPeriod(at) {
 			return nil
 		}
-		return f.ledger.put(f.t, got, id, maphash.Bytes(seed, key)+uint64(partition), value)
-	})
+		return f.ledger.put(f.t, s, id, maphash.Bytes(seed, key)+uint64(partition), value)
+	}
 }
 
 // isNull reports whether canonical cells of the file may all be NULL. "NA" may be a text too.
@@ -330,7 +331,7 @@ func (f *fileJob) closed(v *view) func(start int64, sides ...[]byte) bool {
 var totalRow = regexp.MustCompile(`(?i)^"(grand |sub)?(totals?|sum|summe|gesamt|all):?"$|^null$`)
 
 func (f *fileJob) compare() (*tally, error) {
-	v, err := f.look(f.readApplication)
+	v, err := f.look(func(v *view) error { return f.readTarget(v, f.t, f.into) })
 	if err != nil {
 		return nil, err
 	}
@@ -341,7 +342,11 @@ func (f *fileJob) compare() (*tally, error) {
 	t, isClosed, hasFinals := f.newTally(v, f.t, "file"), f.closed(v), f.t.upstream.has(isFinal)
 	err = f.ledger.groups(f.ctx, func(g *group) error {
 		equal, rest := g.match(false, f.same)
-		t.Equal += equal
+		if t.Equal += equal; f.t.HasEvents {
+			var found int64
+			found, rest = g.standIn(rest, f.same)
+			t.Equal += found
+		}
 		for _, p := range rest {
 			at := int64(binary.BigEndian.Uint64(g.id()))
 			row := diff.Row{Key: f.ids.show(g.id()[8:]), Want: f.values.show(p.want.value), Got: f.values.show(p.got.value)}
@@ -354,6 +359,8 @@ func (f *fileJob) compare() (*tally, error) {
 			switch isAbsent := row.Got == nil; {
 			case at < f.first && f.Since.IsZero() || at > f.last && f.Until.IsZero():
 				t.ignored["they are earlier or later than all rows of the file; give --since and --until to compare them"]++
+			case row.Want == nil && g.isEarlier && f.t.HasEvents && (len(rest) > 1 || equal > 0):
+				t.ignored[beforeReset]++
 			case isAbsent && len(f.values) > 0 && isNull(string(p.want.value)):
 				t.ignored["the file has only NULL for them, and the application no row"]++
 			case isClosed != nil && !isClosed(at, p.want.value, p.got.value) &&
@@ -390,6 +397,10 @@ func (f *fileJob) excuse(v *view, g *group, row diff.Row) string {
 		return "the file has several rows for one key and window; keep one of each"
 	case f.t.store == nil && !f.t.HasEvents && g.places[got] > 1 && f.t.tail <= 8: // sessions share their starts
 		return scattered
+	case row.Want == nil && g.isEarlier:
+		return stale
+	case row.Want == nil:
+		return f.t.otherRuns
 	case row.Got != nil:
 		return ""
 	case totalRow.Match(row.Key):

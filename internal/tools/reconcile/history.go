@@ -44,10 +44,7 @@ func (t *tally) leaveVersion(g *group) {
 			if t.ignored[expired]--; t.ignored[expired] == 0 {
 				delete(t.ignored, expired)
 			}
-			excuse := t.excuse(*row)
-			if t.count(*row, excuse); excuse == "" {
-				t.suspects[bucketOf(row.Key)] = true
-			}
+			t.suspect(*row, t.excuse(*row))
 		}
 		h.hasNewer[s], h.deleted[s] = true, nil
 	}

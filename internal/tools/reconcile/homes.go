@@ -68,7 +68,7 @@ func (h *homes) see(p local.Partition, recs []engine.Record) {
 	for i := 0; i < len(recs) && h.err == nil; i++ {
 		key := recs[i].Key
 		if len(key) > longestKey {
-			key = fmt.Appendf(key[:longestKey:longestKey], "... %x", maphash.Bytes(bucketSeed, key))
+			key = fmt.Appendf(key[:longestKey:longestKey], "... %x", maphash.Bytes(hashSeed, key))
 		}
 		if newest = max(newest, recs[i].Time); key != nil {
 			binary.BigEndian.PutUint64(value, uint64(newest))

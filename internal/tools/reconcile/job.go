@@ -24,6 +24,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
@@ -46,6 +47,8 @@ type Options struct {
 	Tolerance      float64   // see diff.EqualJSON
 	Show           int       // how many rows or steps are kept; all if it is negative
 	Progress       func(done, total int64)
+	// Admit is asked before FindLeeway recomputes so many records. Its error says why not.
+	Admit func(records int64) error
 }
 
 // MisuseError is about the options or the file.
@@ -75,6 +78,7 @@ type job struct {
 	targets []*target
 	leftOut []*target
 	written map[string]bool // the users' topics that a recomputation has written or chosen
+	reset   *control.Reset  // may be nil
 
 	hasFile    bool // the other side is no recomputation
 	isRowByRow bool // rows are taken as the log has them: for a file, or for one key
@@ -117,7 +121,7 @@ func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error
 // partitions notes a topic that is chosen and not found: its records fail, and reach no hook.
 func (j *job) partitions(topic string) int32 {
 	n := j.c.Topics.Partitions(topic)
-	if n == 0 {
+	if n == 0 && j.inputs[topic] == nil {
 		j.written[topic] = true
 	}
 	return n
@@ -135,12 +139,18 @@ func skipsOf(c *admin.Client, names []string) (valid []string) {
 	return valid
 }
 
-// readRole finds out whether the outputs are the application's own.
+// readRole finds out whether the outputs are the application's own, and since when.
 func (j *job) readRole() error {
 	pauses := pause.NewClient(j.c.Cluster)
 	defer pauses.Close()
 	role, err := pauses.Role(j.ctx)
 	j.isTrial, j.wasDual = role.Of != "" && !role.IsLive && role.Heir == "", role.Generation > 0
+	if err == nil {
+		j.reset, err = LastReset(j.ctx, j.c, role)
+	}
+	if j.reset != nil && j.End != nil && j.End.Created.Before(j.reset.Time) {
+		j.reset = nil
+	}
 	return err
 }
 

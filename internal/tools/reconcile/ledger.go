@@ -2,8 +2,10 @@ package reconcile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"os"
 	"slices"
@@ -15,9 +17,11 @@ import (
 type side byte
 
 const (
-	want  side = iota // the recomputation or the file
-	got               // the application
-	later             // the recomputation of what the application did while it was read
+	want    side = iota // the recomputation or the file
+	got                 // the application
+	later               // the recomputation of what the application did while it was read
+	earlier             // the application before a reset
+	sides
 )
 
 // ledger brings all rows with the same id together. Unlike diff.Logs it keeps several for each
@@ -26,6 +30,8 @@ type ledger struct {
 	extsort.Sorter
 	key, id []byte
 	events  uint64
+	room    int  // for a group, in bytes; 0 if there is no limit
+	isByKey bool // see walk
 }
 
 // A key of the sorter is target, hash and length of the id, id, side and place. The hash lets the
@@ -54,8 +60,11 @@ func (l *ledger) put(t *target, s side, id []byte, place uint64, value []byte) e
 	if t.isByTime && t.hasVersions() {
 		hashed = id[:len(id)-8] // the versions of a key stay together
 	}
-	k := binary.BigEndian.AppendUint16(l.key[:0], t.number)
-	k = binary.BigEndian.AppendUint32(k, crc32.Checksum(hashed, castagnoli))
+	sum := crc32.Checksum(hashed, castagnoli)
+	if t.isByValue && !l.isByKey {
+		sum = crc32.Update(sum, castagnoli, value)
+	}
+	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(l.key[:0], t.number), sum)
 	k = binary.BigEndian.AppendUint16(k, uint16(len(id)))
 	l.key = binary.BigEndian.AppendUint64(append(append(k, id...), byte(s)), place)
 	return l.Add(nil, l.key, value)
@@ -102,13 +111,18 @@ func (c cell) partition() int32 { return int32(c.place >> 16) }
 // group has the rows with one id.
 type group struct {
 	head   []byte
-	cells  [later + 1][]cell // without deleted rows
-	places [later + 1]int    // with them
+	cells  [sides][]cell // without deleted rows
+	places [sides]int    // with them
 	arena  []byte
 	// home is the partition of the application's first row, and isScattered is set if it has others.
 	home        int32
 	isScattered bool
+	isEarlier   bool // the application's cells are from before a reset: it has written none since
+	isCut       bool // there was no room for all cells
 }
+
+// cellSize is the memory that a cell takes beside its value.
+const cellSize = 32
 
 func (g *group) target() uint16 { return binary.BigEndian.Uint16(g.head) }
 func (g *group) id() []byte     { return g.head[headSize:] }
@@ -130,11 +144,14 @@ func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
 			head, rest = row.Key()[:len(row.Key())-placeSize], row.Key()[len(row.Key())-placeSize:]
 		}
 		if !bytes.Equal(head, g.head) {
+			if g.isEarlier = g.places[got] == 0 && g.places[earlier] > 0; g.isEarlier {
+				g.cells[got], g.cells[earlier] = g.cells[earlier], g.cells[got]
+			}
 			if g.head != nil {
 				err = visit(g)
 			}
 			g.head, g.arena = append(g.head[:0], head...), append(g.arena[:0], 0) // an empty value is not nil
-			g.isScattered = false
+			g.isScattered, g.isCut = false, false
 			for s := range g.cells {
 				g.cells[s], g.places[s] = g.cells[s][:0], 0
 			}
@@ -146,7 +163,8 @@ func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
 		if g.places[s]++; s == got && g.places[s] == 1 {
 			g.home = c.partition()
 		}
-		if g.isScattered = g.isScattered || s == got && c.partition() != g.home; row.Value() != nil {
+		g.isCut = g.isCut || l.room > 0 && len(g.arena)+cellSize*g.places[s] > l.room
+		if g.isScattered = g.isScattered || s == got && c.partition() != g.home; row.Value() != nil && !g.isCut {
 			at := len(g.arena)
 			g.arena = append(g.arena, row.Value()...)
 			c.value = g.arena[at:]
@@ -154,6 +172,49 @@ func (l *ledger) groups(ctx context.Context, visit func(*group) error) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// walk visits the groups of the job's targets, within a share of the memory. Events that only their
+// values tell apart are in a group for each value. Those that find no partner there come last, by
+// key: their bytes may differ although their values are equal.
+func (j *job) walk(l *ledger, visit func(*group) error) error {
+	rest, err := j.newLedger()
+	if err != nil {
+		return err
+	}
+	defer rest.Discard()
+	l.room, rest.room, rest.isByKey = int(j.Memory/8), int(j.Memory/8), true
+	if err := l.groups(j.ctx, func(g *group) (err error) {
+		t := j.targets[g.target()]
+		switch {
+		case !t.isByValue || g.isCut || g.isEarlier:
+		case g.places[later] == 0:
+			if _, unpaired := g.match(false, bytes.Equal); len(unpaired) > 0 {
+				return errors.Join(rest.putAll(t, g, want), rest.putAll(t, g, got), rest.putAll(t, g, earlier))
+			}
+		case g.places[got] < g.places[want]+g.places[later]:
+			err = rest.putAll(t, g, later)
+		}
+		return cmp.Or(err, visit(g))
+	}); err != nil {
+		return err
+	}
+	return rest.groups(j.ctx, func(g *group) error {
+		if g.places[want]+g.places[got] == 0 {
+			return nil
+		}
+		return visit(g)
+	})
+}
+
+// putAll copies one side of another ledger's group.
+func (l *ledger) putAll(t *target, g *group, s side) error {
+	for _, c := range g.cells[s] {
+		if err := l.put(t, s, g.id(), c.place, c.value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // pair is a row that differs. The value of an absent side is nil.

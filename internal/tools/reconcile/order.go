@@ -1,8 +1,6 @@
 package reconcile
 
 import (
-	"encoding/json/jsontext"
-	"fmt"
 	"hash/crc32"
 	"hash/maphash"
 	"maps"
@@ -11,11 +9,17 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
 // The log does not say in which order partitions were read, and the graph does not say whether a
-// function minds. So rows that differ are recomputed in other orders. If any row of one of their
-// keys changes, no difference in its store or topic counts.
+// function minds. So rows that differ are recomputed in other orders. If one of them changes, the
+// function does mind, and no difference in its store or topic counts: the orders are only a sample.
+//
+// Timers are another matter. Behind a watermark, a record may come before or after a timer that is
+// due earlier. There is a first and a last moment for each timer, and an order for each. So only
+// the keys that differ between these two are in doubt.
 
 // live is the order of an application that keeps up with its producers.
 func (j *job) live() (o local.Order) {
@@ -42,7 +46,7 @@ const mostRotations = 8
 
 // rotations returns orders that read one partition after the other. If there are few partitions,
 // each is the first once, and the last once. Any two are read in both orders.
-func (j *job) rotations(v *view) (all []local.Order, areFew bool) {
+func (j *job) rotations(v *view) (all []local.Order) {
 	tables := j.tableInputs()
 	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.ranges), byName), func(p local.Partition) bool {
 		return tables[p.Topic] != nil || v.ranges[p].From == v.ranges[p].End
@@ -69,56 +73,72 @@ func (j *job) rotations(v *view) (all []local.Order, areFew bool) {
 			},
 		})
 	}
-	return all, n <= mostRotations
+	return all
 }
-
-// mostEager is before how many records an order may bring the watermarks up to date. That is slow.
-const mostEager = 50_000
 
 // hasOpenOrder reports whether the order of the partitions may change the rows of a target.
 func (j *job) hasOpenOrder(t *target) bool {
 	return j.isRacy(t.upstream) || t.upstream.has(j.followsOthers)
 }
 
-// racingTimers returns a processor before a target whose timers fire by a watermark, or nil. A
-// record may come before or after a timer that is earlier.
-func (j *job) racingTimers(v *view, t *target) *graph.Node {
-	i := slices.IndexFunc(j.Nodes, func(n *graph.Node) bool {
-		return t.upstream[n] && v.hasTimers[n] && j.isRacy(j.upstream(n))
-	})
-	if i < 0 {
-		return nil
-	}
-	return j.Nodes[i]
-}
-
-// confirm takes back the differences that depend on the order.
-func (j *job) confirm(v *view, tallies []*tally) error {
-	tallies = slices.DeleteFunc(slices.Clone(tallies), func(t *tally) bool { return len(t.suspects) == 0 })
-	err := j.findUnstable(v, tallies)
-	for _, t := range tallies {
-		for bucket := range t.suspects {
-			if why := t.whyUnstable(bucket); why != "" {
-				t.Distrust(why)
-				break
-			}
-		}
-	}
-	return err
-}
-
 // stability is what recomputations in several orders have shown of a target.
 type stability struct {
-	unstable map[uint16]bool // buckets
-	untested string          // why the orders show too little
+	hasRaces        bool // it follows timers that fire by a watermark
+	hasFixedWindows bool // all orders give a record the same windows
+	// changed has the hashes of the keys that have changed, and of their fixed windows. A value is
+	// true if that casts doubt on all rows.
+	changed map[uint64]bool
+	room    int // for hashes; with more, all rows are in doubt
 }
 
-func (s *stability) whyUnstable(bucket uint16) string {
-	if s.unstable[bucket] {
-		return "two recomputations disagree: the rows depend on the order in which partitions are read, " +
-			"or on more than the input"
+func (j *job) newStability(v *view, t *target) *stability {
+	return &stability{changed: make(map[uint64]bool), room: int(j.Memory/128) / max(1, len(j.targets)),
+		hasRaces: t.upstream.has(func(n *graph.Node) bool { return v.hasTimers[n] && j.isRacy(j.upstream(n)) }),
+		hasFixedWindows: t.hasWindows() && !t.upstream.has(func(n *graph.Node) bool {
+			return n.IsProcessor || j.StoreOf(n).Layout.Form == state.BySession
+		})}
+}
+
+var hashSeed = maphash.MakeSeed()
+
+// hashes returns the hash of a row's key, and that of the row. They differ only for fixed windows.
+func (s *stability) hashes(r diff.Row) (key, row uint64) {
+	if key = maphash.String(hashSeed, text.Plain(r.Key)); !s.hasFixedWindows {
+		return key, key
 	}
-	return s.untested
+	return key, maphash.Comparable(hashSeed, [2]uint64{key, uint64(r.Start.UnixMilli())})
+}
+
+// note notes a row that has changed in an order.
+func (s *stability) note(r diff.Row, o local.Order) {
+	if key, row := s.hashes(r); len(s.changed) <= s.room {
+		s.changed[row] = s.changed[row] || !s.hasRaces || o.IsLazy
+		if key != row {
+			s.changed[key] = false
+		}
+	}
+}
+
+const unstable = "two recomputations disagree: the rows depend on the order in which partitions are read, " +
+	"or on more than the input"
+
+// whyUnstable returns the excuse for a row that differs, or nothing. isForAll is set if then no
+// difference in the target counts.
+func (s *stability) whyUnstable(r diff.Row) (why string, isForAll bool) {
+	key, row := s.hashes(r)
+	_, hasChanged := s.changed[key]
+	switch {
+	case len(s.changed) > s.room:
+		return "too many keys depend on the order in which partitions are read to keep them apart; raise --memory", false
+	case s.changed[row]:
+		return unstable, true
+	case hasChanged && s.hasRaces:
+		return "records of some keys came after the time of a timer, and the log does not say whether that had fired; " +
+			"InOrder before the processor decides it", false
+	case hasChanged:
+		return "other windows of some keys depend on the order in which partitions are read", false
+	}
+	return "", false
 }
 
 // findUnstable sets the stability of some tallies.
@@ -129,18 +149,14 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 	// Even without a race, a second run finds functions that read a clock or draw lots.
 	orders := []local.Order{j.live(), j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
-		rotations, isComplete := j.rotations(v)
-		for _, t := range tallies {
-			n := j.racingTimers(v, t.target)
-			if n != nil && (!isComplete || v.records > mostEager) {
-				t.untested = fmt.Sprintf("when the timers of %q fire depends on the order in which partitions are read, "+
-					"and the input is too large to try that; compare a shorter stretch of it with reconcile --start", n.Name)
-			}
-			for i := 0; n != nil && t.untested == "" && i < len(rotations); i++ {
-				rotations[i].Eager = mostEager
-			}
+		orders = append(orders, j.rotations(v)...)
+	}
+	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.hasRaces }) {
+		orders[0].Disorder = 0
+		for i := range orders {
+			orders[i].IsLazy = true
 		}
-		orders = append(orders, rotations...)
+		orders = append(orders, j.live(), local.Order{IsEager: true})
 	}
 	var first *ledger
 	for _, o := range orders {
@@ -151,11 +167,6 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 	}
 	return first.Discard()
 }
-
-var bucketSeed = maphash.MakeSeed()
-
-// bucketOf spreads keys over buckets, so that a set of any number of them fits into memory.
-func bucketOf(key jsontext.Value) uint16 { return uint16(maphash.String(bucketSeed, text.Plain(key))) }
 
 // tryOrder recomputes some targets, and marks the keys whose rows are not those of first. It uses
 // first up, and returns a copy. If first is nil, it returns its own rows.
@@ -191,16 +202,11 @@ func (j *job) tryOrder(v *view, o local.Order, tallies []*tally, first *ledger) 
 	if err != nil || first == nil {
 		return next, err
 	}
-	return next, first.groups(j.ctx, func(g *group) error {
+	return next, j.walk(first, func(g *group) error {
 		t := byNumber[g.target()]
-		for _, c := range g.cells[want] {
-			if err := next.put(t.target, want, g.id(), c.place, c.value); err != nil {
-				return err
-			}
+		if _, rest := g.match(false, t.same); len(rest) > 0 && !g.isCut {
+			t.note(t.row(g.id()), o)
 		}
-		if _, rest := g.match(false, t.same); len(rest) > 0 {
-			t.unstable[bucketOf(t.row(g.id()).Key)] = true
-		}
-		return nil
+		return next.putAll(t.target, g, want)
 	})
 }

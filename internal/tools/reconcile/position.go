@@ -253,8 +253,9 @@ func (j *job) between(r *changelog.Range) (isWhole bool) {
 	return isWhole
 }
 
-// readTarget visits the application's rows.
-func (j *job) readTarget(v *view, t *target, visit visitor) error {
+// readTarget visits the application's rows, by the visitor of their side.
+func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
+	visit, visitEarlier := into(got), into(earlier)
 	if t.store != nil && j.End != nil {
 		return j.readSaved(j.End, t.log, visit)
 	}
@@ -279,7 +280,11 @@ func (j *job) readTarget(v *view, t *target, visit visitor) error {
 		} else if !j.between(&r) {
 			v.incomplete[t] = "retention has removed records of " + t.log + "; give a later --since or --start"
 		}
+		begin := j.reset.End(r.Topic, r.ID, r.Partition)
 		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
+			if rec.Offset < begin && t.store == nil && !t.HasSlots { // slots that are not sent again still count
+				return visitEarlier(r.Partition, rec.Key, rec.Value, rec.Timestamp)
+			}
 			return visit(r.Partition, rec.Key, rec.Value, rec.Timestamp)
 		})
 		if err != nil {

@@ -53,12 +53,17 @@ func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err
 
 // tally compares all targets, and returns the number of input records too.
 func (j *job) tally() (tallies []*tally, records int64, err error) {
-	w, tallies, err := j.compare(j.live())
+	c, err := j.compare(j.live())
+	if err == nil {
+		err = j.noteChosen(c.v.after)
+	}
 	if err == nil && j.addChosen() {
-		w, tallies, err = j.compare(j.live())
+		c.rows.Discard()
+		c, err = j.compare(j.live())
 	}
 	if err == nil {
-		err = j.confirm(w.v, tallies)
+		tallies, err = c.confirmed()
+		c.rows.Discard()
 	}
 	if err != nil {
 		return nil, 0, err
@@ -69,11 +74,15 @@ func (j *job) tally() (tallies []*tally, records int64, err error) {
 	}
 	orders := []local.Order{j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return isOpen(t) && t.upstream.has(j.followsOthers) }) {
-		orders = append(orders, local.Order{Eager: mostEager})
+		orders = append(orders, local.Order{IsEager: true})
 	}
 	for i := 0; i < len(orders) && slices.ContainsFunc(tallies, isOpen); i++ {
-		_, others, err := j.compare(orders[i])
+		other, err := j.compare(orders[i])
 		if err != nil {
+			return nil, 0, err
+		}
+		others, err := other.tallies(nil)
+		if other.rows.Discard(); err != nil {
 			return nil, 0, err
 		}
 		for n, t := range tallies {
@@ -82,7 +91,7 @@ func (j *job) tally() (tallies []*tally, records int64, err error) {
 			}
 		}
 	}
-	return tallies, w.v.records, nil
+	return tallies, c.v.records, nil
 }
 
 // addHints names the causes of wrong results that leave no trace in the log.
@@ -135,47 +144,56 @@ func (j *job) recomputed(put func(t *target, partition int32, key, value []byte,
 	return h, nil
 }
 
-// compare reads the application's rows, recomputes them in one order, and judges each.
-func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
+// comparison has the rows of both sides. Its user discards them.
+type comparison struct {
+	*witness
+	rows   *ledger
+	behind map[*target]bool // unread input would change rows of the period
+}
+
+// compare reads the application's rows, and recomputes them in one order.
+func (j *job) compare(o local.Order) (_ *comparison, err error) {
 	l, err := j.newLedger()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	defer l.Discard()
-	from, keeps := got, j.keeps()
-	unread := make(map[*target]bool)
-	put := func(t *target, partition int32, key, value []byte, at int64) error {
-		if w != nil && w.isOver {
-			id, _ := l.idOf(t, partition, key, at)
-			unread[t] = unread[t] || w.hasUnread && j.inPeriod(t.time(id))
-			return nil
+	defer func() {
+		if err != nil {
+			l.Discard()
 		}
-		return l.take(t, from, partition, key, value, at, keeps)
-	}
-	v, err := j.look(func(v *view) error {
-		for _, t := range j.targets {
-			if err := j.readTarget(v, t, func(partition int32, key, value []byte, at int64) error {
-				return put(t, partition, key, value, at)
-			}); err != nil {
-				return err
-			}
+	}()
+	keeps := j.keeps()
+	v, err := j.look(func(v *view) (err error) {
+		for i := 0; i < len(j.targets) && err == nil; i++ {
+			err = j.readTarget(v, j.targets[i], func(s side) visitor {
+				return func(partition int32, key, value []byte, at int64) error {
+					return l.take(j.targets[i], s, partition, key, value, at, keeps)
+				}
+			})
 		}
-		return nil
+		return err
 	})
 	if err == nil {
 		err = j.findRanges(v)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	from, w = want, j.newWitness(v)
+	from, w, behind := want, j.newWitness(v), make(map[*target]bool)
 	if w.homes, err = j.newHomes(); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer w.homes.keys.Discard()
-	hooks, err := j.recomputed(put)
+	hooks, err := j.recomputed(func(t *target, partition int32, key, value []byte, at int64) error {
+		if w.isOver {
+			id, _ := l.idOf(t, partition, key, at)
+			behind[t] = behind[t] || w.hasUnread && j.inPeriod(t.time(id))
+			return nil
+		}
+		return l.take(t, from, partition, key, value, at, keeps)
+	})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := j.replay(v, o, w.watch(hooks), w, func(r *local.Replay) error {
 		if err := r.Advance(j.goal(v.before)); err != nil {
@@ -191,28 +209,52 @@ func (j *job) compare(o local.Order) (w *witness, tallies []*tally, err error) {
 		}
 		return j.readOn(v, r)
 	}); err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if err := w.homes.findSplits(j.ctx); err != nil {
-		return nil, nil, err
-	}
-	for _, t := range j.targets {
-		x := j.newTally(v, t, "recomputed")
-		if tallies = append(tallies, x); unread[t] || t.upstream.has(func(n *graph.Node) bool { return w.unread[n] }) {
+	return &comparison{w, l, behind}, w.homes.findSplits(j.ctx)
+}
+
+// tallies judges each row. It takes the stability from before, unless that is nil.
+func (c *comparison) tallies(before []*tally) (all []*tally, err error) {
+	for n, t := range c.targets {
+		x := c.newTally(c.v, t, "recomputed")
+		if before != nil {
+			x.stability = before[n].stability
+		}
+		if all = append(all, x); c.behind[t] || t.upstream.has(func(n *graph.Node) bool { return c.unread[n] }) {
 			remedy := "let it run"
-			if j.End != nil {
+			if c.End != nil {
 				remedy = "give --end a later savepoint"
 			}
 			x.Doubt("the application has not read all input of the period; %s, or give an earlier --until", remedy)
 		}
-		if why := w.splitBefore(t); why != "" {
+		if why := c.splitBefore(t); why != "" {
 			x.Doubt("%s", why)
 		}
 	}
-	return w, tallies, l.groups(j.ctx, func(g *group) error {
-		j.judge(v, tallies[g.target()], g)
+	err = c.walk(c.rows, func(g *group) error {
+		c.judge(c.v, all[g.target()], g)
 		return nil
 	})
+	for _, t := range all {
+		if t.isUnstable {
+			t.Distrust(unstable)
+		}
+	}
+	return all, err
+}
+
+// confirmed is tallies without the differences that depend on the order.
+func (c *comparison) confirmed() ([]*tally, error) {
+	all, err := c.tallies(nil)
+	open := slices.DeleteFunc(slices.Clone(all), func(t *tally) bool { return !t.hasSuspects })
+	if err != nil || len(open) == 0 {
+		return all, err
+	}
+	if err := c.findUnstable(c.v, open); err != nil {
+		return nil, err
+	}
+	return c.tallies(all)
 }
 
 // readOn recomputes the input that the application has not read. Only that shows which rows it
@@ -246,7 +288,11 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		t.moved++
 		return
 	}
-	equal, rest := g.match(t.store != nil, t.same)
+	if g.isCut {
+		t.Doubt("events are left out: those of one key and time do not fit into memory; raise --memory")
+		return
+	}
+	equal, rest := t.match(v, g)
 	cells, twin := g.cells[got], -1
 	if g.isScattered {
 		twin = slices.IndexFunc(cells, func(c cell) bool { return c.partition() != cells[0].partition() })
@@ -276,6 +322,13 @@ func (j *job) judge(v *view, t *tally, g *group) {
 			(!t.hasVersions() || t.history.mayLack(row)):
 			t.ignored[expired]++
 			continue
+		case row.Want == nil && g.isEarlier && t.HasEvents:
+			t.ignored[beforeReset]++
+			continue
+		case row.Want == nil && g.isEarlier:
+			excuse = stale
+		case row.Want == nil && t.otherRuns != "":
+			excuse = t.otherRuns
 		case row.Want == nil && j.mayBeMerged(v, t.target, row):
 			t.moved++
 			continue
@@ -296,9 +349,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		case row.Element != nil:
 			row.Note = "element " + string(row.Element)
 		}
-		if t.count(row, excuse); excuse == "" {
-			t.suspects[bucketOf(row.Key)] = true
-		}
+		t.suspect(row, excuse)
 	}
 }
 

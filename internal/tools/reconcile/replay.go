@@ -19,11 +19,17 @@ func (j *job) isAhead(v *view) bool { return j.Env.KeepsAborted && v.isRunning }
 
 // startOf returns the offset of an input at the start.
 func (j *job) startOf(p local.Partition) int64 {
+	if j.Start == nil {
+		return j.resetStart(p)
+	}
 	return max(0, j.saved(j.Start, p.Topic).Committed(p.Number).Next)
 }
 
 // findRanges sets what a recomputation reads.
 func (j *job) findRanges(v *view) error {
+	if j.reset != nil && v.after.isRestored() {
+		j.reset.AtEnd = nil // the restore has set all offsets again
+	}
 	all, err := j.c.Ranges(j.ctx, cluster.Written, j.userInputs()...)
 	v.ranges, v.ends = make(map[local.Partition]local.Range), make(map[local.Partition]int64)
 	for _, r := range all {
@@ -31,7 +37,7 @@ func (j *job) findRanges(v *view) error {
 		v.ends[p] = r.End
 		if c, isInput := v.after[p]; isInput {
 			switch start := j.startOf(p); {
-			case start > max(0, v.before[p].Next):
+			case j.Start != nil && start > max(0, v.before[p].Next):
 				return misuse("the start is later than the end: %s is at offset %d there, and at %d at the end",
 					p, start, v.before[p].Next)
 			case c.Next > r.End:

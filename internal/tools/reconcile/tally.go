@@ -22,19 +22,20 @@ type Result struct {
 type tally struct {
 	diff.Report
 	*target
-	stability
-	history  history
-	options  *Options
-	doubts   []doubt
-	ignored  map[string]int64 // number of rows that are no results to check, by reason
-	moved    int64            // rows that the application has changed while they were read
-	suspects map[uint16]bool  // the buckets of the keys that differ without an excuse
+	*stability
+	history history
+	options *Options
+	doubts  []doubt
+	ignored map[string]int64 // number of rows that are no results to check, by reason
+	moved   int64            // rows that the application has changed while they were read
+
+	hasSuspects bool // rows differ without an excuse
+	isUnstable  bool // one of them shows that the target depends on the order
 }
 
 func (j *job) newTally(v *view, t *target, wanted string) *tally {
 	return &tally{Report: diff.Report{Name: t.name, Want: wanted, Got: "application"}, target: t, options: &j.Options,
-		doubts: j.doubtsOf(v, t), ignored: make(map[string]int64), suspects: make(map[uint16]bool),
-		stability: stability{unstable: make(map[uint16]bool)}}
+		doubts: j.doubtsOf(v, t), ignored: make(map[string]int64), stability: j.newStability(v, t)}
 }
 
 // json decodes a value. It returns nil for an absent one.
@@ -72,6 +73,16 @@ func (t *tally) count(row diff.Row, excuse string) {
 		t.Doubt("%s", excuse)
 	}
 	t.Add(row, v, t.options.Show)
+}
+
+// suspect is count for a row that other orders may excuse.
+func (t *tally) suspect(row diff.Row, excuse string) {
+	if excuse == "" {
+		var isForAll bool
+		excuse, isForAll = t.whyUnstable(row)
+		t.hasSuspects, t.isUnstable = true, t.isUnstable || isForAll
+	}
+	t.count(row, excuse)
 }
 
 func (t *tally) isEmpty() bool { return t.Equal == 0 && t.moved == 0 && t.Verdict() == diff.Equal }

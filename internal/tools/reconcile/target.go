@@ -1,13 +1,18 @@
 package reconcile
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -25,11 +30,13 @@ type target struct {
 	key, value *text.Codec
 	upstream   nodes
 	isByTime   bool   // ids have a time appended
+	isByValue  bool   // events have no times: see walk
 	unfit      string // why it cannot be compared
 	isGap      bool   // unfit leaves results unchecked
 
 	otherWriters string // why the topic may have records of others
 	isShared     bool   // that is declared
+	otherRuns    string // why it may have records of a run before a reset
 }
 
 func (t *target) hasWindows() bool { return t.tail > 0 || t.store != nil && t.store.IsWindowed() }
@@ -136,6 +143,9 @@ func (j *job) topicTarget(name string) *target {
 	} else if !isKnown {
 		t.otherWriters = "records choose the topic, so it is not known whether others write it too"
 	}
+	if j.reset != nil && j.reset.Ends[name].Offsets == nil && j.Start == nil {
+		t.otherRuns = Repeated
+	}
 	switch {
 	case j.isTrial:
 		t.unfit, t.isGap = "a dual run does not write it before the cut-over; use `dualrun compare`", true
@@ -144,7 +154,7 @@ func (j *job) topicTarget(name string) *target {
 	case !isKnown && (j.Start != nil || j.End != nil):
 		t.unfit, t.isGap = "records choose it, so no savepoint says where it ended", true
 	case t.isByTime && j.setting(name, "message.timestamp.type") == "LogAppendTime":
-		if t.isByTime = false; j.hasPeriod() || j.isRowByRow {
+		if t.isByTime, t.isByValue = false, true; j.hasPeriod() || j.isRowByRow {
 			t.unfit, t.isGap = "the brokers replace the times of its records", true
 		}
 	}
@@ -200,8 +210,36 @@ func (j *job) choosesTopics() bool {
 		slices.ContainsFunc(j.graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
 }
 
-// addChosen adds the topics that the records of a recomputation have chosen, and reports whether
-// there is more to compare.
+// TopicsByHash returns the names of the topics that may be described, by meta.NameHash.
+func TopicsByHash(ctx context.Context, c *admin.Client) (map[uint32]string, error) {
+	topics, err := c.Admin.ListTopics(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the topics, to name those that records have chosen: %w", err)
+	}
+	names := make(map[uint32]string)
+	for name := range topics {
+		names[meta.NameHash(name)] = name
+	}
+	return names, nil
+}
+
+// noteChosen notes the topics that the application has chosen. Another build may choose others.
+func (j *job) noteChosen(at position) error {
+	if !j.choosesTopics() {
+		return nil
+	}
+	names, err := TopicsByHash(j.ctx, j.c)
+	for _, c := range at {
+		for hash := range cmp.Or(c.Meta.Chosen, &meta.Chosen{}).Last {
+			if name, exists := names[hash]; exists {
+				j.written[name] = true
+			}
+		}
+	}
+	return err
+}
+
+// addChosen adds the topics that records have chosen, and reports whether there is more to compare.
 func (j *job) addChosen() bool {
 	before := len(j.targets)
 	for _, name := range slices.Sorted(maps.Keys(j.written)) {
@@ -211,7 +249,7 @@ func (j *job) addChosen() bool {
 			j.describe(name)
 			t := j.topicTarget(name)
 			if _, err := j.c.Ranges(j.ctx, cluster.Written, name); cluster.IsGone(err) {
-				t.unfit, t.isGap = "records choose it, and it does not exist", false
+				t.unfit, t.isGap = "records choose it, and it does not exist; choose the others with --store and --topic", true
 			} else if err != nil {
 				t.unfit, t.isGap = err.Error(), true
 			}

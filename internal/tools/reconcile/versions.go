@@ -71,6 +71,13 @@ func (j *job) witnessAll(v *view) error {
 	if err := j.findRanges(v); err != nil {
 		return err
 	}
+	var records int64
+	for _, r := range v.ranges {
+		records += r.End - r.From
+	}
+	if err := j.Admit(records); err != nil {
+		return err
+	}
 	w := j.newWitness(v)
 	return j.replay(v, j.live(), w.watch(local.Hooks{}), w, func(r *local.Replay) error {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
@@ -129,7 +136,8 @@ func (j *job) doubtCopies(v *view) {
 }
 
 // Excuse returns why a row of a topic may differ between equal builds, or nothing. The row is as
-// Shape.Plain returns it. isForAll is set if then no difference in the topic counts.
+// Shape.Plain returns it, with the values. isForAll is set if then no difference in the topic
+// counts.
 func (l *Leeway) Excuse(topic string, row diff.Row) (why string, isForAll bool) {
 	if l.unknown != "" {
 		return l.unknown, true
@@ -138,8 +146,7 @@ func (l *Leeway) Excuse(topic string, row diff.Row) (why string, isForAll bool) 
 	if why := t.excuse(row); why != "" {
 		return why, false
 	}
-	why = t.whyUnstable(bucketOf(row.Key))
-	return why, why != ""
+	return t.whyUnstable(row)
 }
 
 // MaySkipUpdates reports whether one version may send updates of a table that the other does not,

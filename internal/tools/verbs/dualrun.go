@@ -191,6 +191,15 @@ func (x *dualrunStart) restore(ctx context.Context, t *Target, r *dualrun.Run, p
 
 func dualrunCompareCommand(e *Env) *cobra.Command {
 	var o dualrun.CompareOptions
+	var most int64
+	o.Admit = func(records int64) error {
+		if records > most {
+			return fmt.Errorf("that takes a recomputation of up to %d input records; raise --max-records", records)
+		}
+		e.Out.Note("Results differ. To see whether timing is the cause, up to %d input records are recomputed, "+
+			"perhaps in several orders.", records)
+		return nil
+	}
 	cmd := e.dualrunVerb("compare", "Show the keys whose results differ; both versions pause for a moment", true,
 		func(ctx context.Context, t *Target, r *dualrun.Run) error {
 			if !e.execute {
@@ -200,6 +209,9 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 			bar := e.Out.Progress("recomputing")
 			defer bar.End()
 			defer e.limitMemory(t.Memory)()
+			if err := r.New.LimitFetches(t.Memory); err != nil {
+				return err
+			}
 			o.Memory, o.Env, o.Progress, o.SharedOutputs = t.Memory, replayEnv(t), bar.Set, t.SharedOutputs
 			e.Out.Note("Waiting up to %v for both versions to catch up.", r.Wait)
 			reports, err := r.Compare(ctx, o)
@@ -211,6 +223,8 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 		})
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Streams, "stream", nil, "compare every update in this `topic` of a table, and not the last")
+	f.Int64Var(&most, "max-records", 10_000_000,
+		"if results differ, recompute at most this `number` of input records to see whether timing is the cause")
 	showFlag(cmd, &o.Show, 20, "differences of each output")
 	toleranceFlag(cmd, &o.Tolerance)
 	return e.writes(cmd)

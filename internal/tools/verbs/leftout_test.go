@@ -24,19 +24,53 @@ func (w heldShop) timeFlag(name string, d time.Duration) string {
 	return "--" + name + "=" + w.began.Add(d).Format(time.RFC3339)
 }
 
-func TestCompareDoesNotCallChosenTopicsEqual(t *testing.T) {
+func judgedPayments(without string) declaration {
+	return func(b *topology.Builder) migrateStream {
+		in := judgedIn(b)
+		in.FilterValues(func(v string) bool { return v != without }).
+			ToEach(migrateTopic("pay"), func(_, v string) string { return "pay-" + v })
+		return in
+	}
+}
+
+// The task that has chosen pay-us is gone when the verbs run.
+func TestTopicThatOnlyOneBuildChoosesIsNoticed(t *testing.T) {
+	for without, code := range map[string]int{"nothing": 0, "us": verbs.CannotTell} {
+		t.Run(without, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1, "pay-us": 1}, func(w heldShop) {
+				w.processes(judgedPayments(""), w.record("in", 1, "b", "us"))
+				next := w.both(judgedPayments(""), judgedPayments(without))
+				w.send(w.record("in", 2, "a", "eu"))
+				if o := next.exits(code, judgedCompare...).says("pay-eu equal 1"); code == 0 {
+					o.says("pay-us equal 1")
+				} else {
+					o.says("pay-us: it is left out: only the old version has chosen it")
+				}
+				next.exits(code, "reconcile").says("topic pay-eu equal 1", "topic pay-us")
+			})
+		})
+	}
+}
+
+func TestCompareNeedsTheChosenTopicsSinceItsStart(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1, "pay-us": 1}, func(w heldShop) {
-		without := func(region string) declaration {
-			return func(b *topology.Builder) migrateStream {
-				in := judgedIn(b)
-				in.FilterValues(func(v string) bool { return v != region }).
-					ToEach(migrateTopic("pay"), func(_, v string) string { return "pay-" + v })
-				return in
-			}
-		}
-		next := w.both(without(""), without("us"))
-		w.send(w.record("in", 1, "a", "eu"), w.record("in", 2, "b", "us"))
-		next.exits(verbs.CannotTell, judgedCompare...).says("only the old version has chosen")
+		w.processes(judgedIn, w.record("in", 1, "a", "eu")) // its offsets have no list
+		next := w.both(judgedPayments(""), judgedPayments("eu"))
+		w.send(w.record("in", 2, "b", "us"))
+		next.exits(verbs.CannotTell, judgedCompare...).says("its list is complete only from")
+	})
+}
+
+func TestCompareIgnoresTopicsThatWereChosenBeforeItsStart(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1, "pay-us": 1}, func(w heldShop) {
+		w.run("shop", judgedPayments(""))
+		w.send(w.record("in", 1, "b", "us"))
+		w.Wait(70 * time.Second)
+		next := migrateBinary(w.World, "shop", judgedPayments(""))
+		next.ok("dualrun", "start", "v2", "--execute")
+		w.run(dualrunName, judgedPayments(""))
+		w.send(w.record("in", 2, "a", "eu"))
+		next.ok(judgedCompare...).says("pay-eu equal 1")
 	})
 }
 
@@ -230,7 +264,9 @@ func TestReconcileGoesOnBesideChosenTopicsThatAreSharedOrGone(t *testing.T) {
 		}, w.record("in", 1, "a", "x"), w.record("in", 2, "b", "y"))
 		_, err := w.Admin.DeleteTopic(w.T.Context(), "each-b")
 		w.OK(err)
-		shop.ok("reconcile").says("store rows equal 2", "topic each-a equal 1", "not compared: topic each-b")
+		shop.exits(verbs.CannotTell, "reconcile").
+			says("store rows equal 2", "topic each-a equal 1", "each-b: it is left out: records choose it, and it does not exist")
+		shop.ok("reconcile", "--store=rows", "--topic=each-a")
 		w.send(w.record("each-a", 3, "a", "foreign"))
 		shop.exits(verbs.CannotTell, "reconcile").says("whether others write it")
 	})
