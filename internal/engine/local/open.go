@@ -55,6 +55,9 @@ type Order struct {
 	IsEager bool
 	// IsLazy does not bring them up to date on the way, as if a partition lagged far behind.
 	IsLazy bool
+	// Rows and Streams are users' topics. A record of Rows goes first, whatever its event time, if its
+	// timestamp says that it was written before the next records of all Streams.
+	Rows, Streams []string
 }
 
 // Hooks see what a Replay does. Each may be nil, and must copy the bytes that it keeps.

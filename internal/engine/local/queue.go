@@ -44,6 +44,8 @@ type queue struct {
 	limit    int64 // of a source: how far it is read now
 	disorder int64 // of a source: see Replay.Disorder
 
+	timestamps []int64 // of a source: those of its last fetch
+
 	origins []Origin // of a repartition topic, by offset
 	first   int64    // the offset of origins[0]
 }
@@ -179,6 +181,10 @@ func (t *running) next() (first *queue, _ error) {
 			recs, next, fetchErr := t.replay.Fetch(q.Partition, Range{t.Position(q.input), q.limit})
 			if fetchErr != nil {
 				return nil, fetchErr
+			}
+			q.timestamps = q.timestamps[:0]
+			for i := range recs {
+				q.timestamps = append(q.timestamps, recs[i].Time)
 			}
 			t.Add(q.input, recs, next, -1)
 			at, ok, err = t.NextTime(q.input)

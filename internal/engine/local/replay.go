@@ -104,7 +104,7 @@ func (r *Replay) read(stage int) error {
 	if err := r.begin(); err != nil {
 		return err
 	}
-	tasks := byHead(slices.Clone(r.tasks))
+	tasks, awaited := byHead(slices.Clone(r.tasks)), r.findAwaited()
 	for heap.Init(&tasks); len(tasks) > 0; {
 		t := tasks[0]
 		q, err := t.next()
@@ -114,7 +114,10 @@ func (r *Replay) read(stage int) error {
 		if q == nil {
 			heap.Pop(&tasks)
 		} else if heap.Fix(&tasks, 0); tasks[0] == t {
-			if err := r.take(q); err != nil {
+			if err = r.takeRows(awaited, q); err == nil {
+				err = r.take(q)
+			}
+			if err != nil {
 				return err
 			}
 		}

@@ -165,7 +165,7 @@ func (x *explainer) try(v *view, o local.Order, saved, theirs map[place][]byte) 
 		row.Partition, row.Want, row.Got = &p.partition, t.json(value), t.json(theirs[p])
 		if x.moved[p] {
 			x.IsCompared = false
-		} else if !t.same(value, theirs[p]) && !(row.Got == nil && x.hasExpired(v, x.target, row)) {
+		} else if !t.same(value, theirs[p]) && !(v.mayBeDeleted(x.target, row) && x.hasExpired(v, x.target, row)) {
 			t.count(row, t.excuse(row))
 		}
 	}

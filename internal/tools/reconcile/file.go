@@ -401,7 +401,7 @@ func (f *fileJob) excuse(v *view, g *group, row diff.Row) string {
 		return stale
 	case row.Want == nil:
 		return f.t.otherRuns
-	case row.Got != nil:
+	case !v.mayBeDeleted(f.t, row):
 		return ""
 	case totalRow.Match(row.Key):
 		return "a row of the file has no key, or seems to be a total; remove it"

@@ -28,6 +28,26 @@ func (j *job) live() (o local.Order) {
 			o.Disorder = grace + 1
 		}
 	}
+	// A stream that waits for rows has found those that were there when it came, however old it is.
+	for _, in := range j.inputs {
+		for _, origin := range in.AwaitedOrigins {
+			o.Rows = append(o.Rows, origin.Name)
+		}
+		if in.AwaitsRows {
+			for n := range j.upstream(in.Node) {
+				if from := j.Input[n]; from != nil && !from.IsInternal() {
+					o.Streams = append(o.Streams, from.Name)
+				}
+			}
+		}
+	}
+	return o
+}
+
+// eager is live, with the watermarks as early as possible.
+func (j *job) eager() local.Order {
+	o := j.live()
+	o.Disorder, o.IsEager = 0, true
 	return o
 }
 
@@ -156,7 +176,7 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 		for i := range orders {
 			orders[i].IsLazy = true
 		}
-		orders = append(orders, j.live(), local.Order{IsEager: true})
+		orders = append(orders, j.live(), j.eager())
 	}
 	var first *ledger
 	for _, o := range orders {

@@ -40,6 +40,7 @@ type view struct {
 	hasTimers     nodes                           // the processors that may have timers of stream time
 	doubts        doubts
 	incomplete    map[*target]string // why rows may be absent from its log
+	overtaken     []*target          // stores whose expired windows were deleted during the read
 }
 
 func (j *job) position(stable bool) (position, error) {
@@ -281,12 +282,17 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 			v.incomplete[t] = "retention has removed records of " + t.log + "; give a later --since or --start"
 		}
 		begin := j.reset.End(r.Topic, r.ID, r.Partition)
-		err := j.c.Read(j.ctx, r, func(rec changelog.Record) error {
+		take := func(rec changelog.Record) error {
 			if rec.Offset < begin && t.store == nil && !t.HasSlots { // slots that are not sent again still count
 				return visitEarlier(r.Partition, rec.Key, rec.Value, rec.Timestamp)
 			}
 			return visit(r.Partition, rec.Key, rec.Value, rec.Timestamp)
-		})
+		}
+		err := j.c.Read(j.ctx, r, take)
+		for t.store != nil && t.hasWindows() && errors.Is(err, changelog.ErrTruncated) {
+			v.overtaken = append(v.overtaken, t)
+			err = j.c.Read(j.ctx, r, take) // from the new start
+		}
 		if err != nil {
 			return unlessDeleted(err)
 		}

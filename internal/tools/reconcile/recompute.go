@@ -74,7 +74,7 @@ func (j *job) tally() (tallies []*tally, records int64, err error) {
 	}
 	orders := []local.Order{j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return isOpen(t) && t.upstream.has(j.followsOthers) }) {
-		orders = append(orders, local.Order{IsEager: true})
+		orders = append(orders, j.eager())
 	}
 	for i := 0; i < len(orders) && slices.ContainsFunc(tallies, isOpen); i++ {
 		other, err := j.compare(orders[i])
@@ -318,7 +318,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		}
 		excuse := t.excuse(row)
 		switch {
-		case (row.Got == nil || row.Want == nil && j.Start != nil) && j.hasExpired(v, t.target, row) &&
+		case (v.mayBeDeleted(t.target, row) || row.Want == nil && j.Start != nil) && j.hasExpired(v, t.target, row) &&
 			(!t.hasVersions() || t.history.mayLack(row)):
 			t.ignored[expired]++
 			continue
@@ -371,6 +371,11 @@ func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int
 		}
 	}
 	return min(earliest, latest), latest
+}
+
+// mayBeDeleted reports whether the last record of a row may have left the log unread.
+func (v *view) mayBeDeleted(t *target, row diff.Row) bool {
+	return row.Got == nil || slices.Contains(v.overtaken, t)
 }
 
 // hasExpired reports whether a window or a version is older than the changelog must keep it.

@@ -1,0 +1,69 @@
+package local
+
+import (
+	"math"
+	"slices"
+)
+
+// awaited follows Order.Rows and Order.Streams.
+type awaited struct {
+	rows, streams []*queue
+	oldest        int64 // no row that is left has an earlier timestamp
+}
+
+func (r *Replay) findAwaited() *awaited {
+	a := new(awaited)
+	for _, t := range r.tasks {
+		for _, q := range t.sources {
+			if slices.Contains(r.Order.Streams, q.Topic) {
+				a.streams = append(a.streams, q)
+			} else if slices.Contains(r.Order.Rows, q.Topic) && len(t.sources) == 1 {
+				a.rows = append(a.rows, q)
+			}
+		}
+	}
+	if a.rows == nil || a.streams == nil {
+		a.oldest = math.MaxInt64
+	}
+	return a
+}
+
+// takeRows processes the rows that were written before all unread records of the streams. next is
+// the source whose turn it is.
+func (r *Replay) takeRows(a *awaited, next *queue) error {
+	if next.timestamp() < a.oldest || !slices.Contains(r.Order.Streams, next.Topic) {
+		return nil
+	}
+	until := int64(math.MaxInt64)
+	for _, q := range a.streams {
+		head := q.task.head // the heap goes by it
+		if _, err := q.task.next(); err != nil {
+			return err
+		}
+		q.task.head, until = head, min(until, q.timestamp())
+	}
+	defer func(newest int64) { r.newest = newest }(r.newest) // no watermark passes the streams
+	a.oldest = math.MaxInt64
+	for _, q := range a.rows {
+		head := q.task.head
+		row, err := q.task.next()
+		for err == nil && row != nil && q.timestamp() <= until {
+			if err = r.take(q); err == nil {
+				row, err = q.task.next()
+			}
+		}
+		if err != nil {
+			return err
+		}
+		q.task.head, a.oldest = head, min(a.oldest, q.timestamp())
+	}
+	return nil
+}
+
+// timestamp returns that of the record that running.next has found, or MaxInt64.
+func (q *queue) timestamp() int64 {
+	if n := q.task.Buffered(q.input); n > 0 {
+		return q.timestamps[len(q.timestamps)-n]
+	}
+	return math.MaxInt64
+}
