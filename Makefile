@@ -110,11 +110,11 @@ chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=
 	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(JOB),-job $(JOB)) $(ARGS)
 
 drills: ## an operator's tasks with the commands of docs/, compared with a batch: DRILLS=a,b selects; KILLS=20 SEED=1 kills the verbs that write (ARGS=-v: transcripts)
-	@.ci/tools java javac mvn
+	@.ci/tools java javac mvn cc
 	@cd integration/drills && go test -tags drills -vet=off -timeout 3h -run TestDrills -drills '$(DRILLS)' -kills $(or $(KILLS),0) -seed $(SEED) $(ARGS)
 
 examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, on a real broker
-	@.ci/tools java javac mvn
+	@.ci/tools java javac mvn cc
 	@cd integration && go test -tags drills -vet=off -count 1 -run TestExamples ./drills
 
 brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; a partition without a leader, ROUNDS=10 times, on LEADERLESS=4.2.2,4.3.1,4.4.0

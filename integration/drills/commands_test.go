@@ -30,12 +30,18 @@ var roles = []admin.Role{admin.Runs, admin.Reads, admin.Writes}
 // user is also the password.
 func (t task) user(role admin.Role) string { return t.id + "_" + string(role) }
 
-// grant gives each role the ACLs that "shop topics" prints for an application.
+// grant gives each role the ACLs that "shop topics" prints for an application. Those of
+// the sink are from docs/sql-sink.md.
 func (d *drill) grant(app string) {
 	var printed struct{ ACLs map[admin.Role][]admin.ACL }
 	p := d.spawn(admin.Reads, "shop topics --output json --application "+app)
 	d.exits(p, 0)
 	d.ok(json.Unmarshal([]byte(p.output()), &printed))
+	for _, role := range []admin.Role{admin.Runs, admin.Writes} { // "savepoint catch-up" runs an instance
+		printed.ACLs[role] = append(printed.ACLs[role],
+			admin.ACL{Resource: "topic", Name: d.topic("hourly"), Operations: []string{"READ"}},
+			admin.ACL{Resource: "group", Name: app + "-sqlsink-hourly", Operations: []string{"READ"}})
+	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	var last kmsg.CreateACLsRequestCreation
 	for _, role := range roles {
@@ -77,6 +83,9 @@ func (d *drill) open(page, heading string) {
 	d.section, d.lines = fmt.Sprintf("section %q of docs/%s", heading, page), strings.Split(section, "\n")
 }
 
+// nextCase begins another case of the task, with its own count of commands.
+func (d *drill) nextCase() { d.taken = 0 }
+
 // take counts a command of the open section, and returns it with the drill's names. values are pairs
 // of an argument and its replacement.
 func (d *drill) take(line string, values ...string) string {
@@ -87,7 +96,7 @@ func (d *drill) take(line string, values ...string) string {
 	if d.taken++; d.taken > d.commands {
 		d.Fatalf("the task takes more than %d commands", d.commands)
 	}
-	names := []string{"--application shop", "--application " + d.app, "--topic ", "--topic " + d.build.Prefix}
+	names := []string{"--application shop", "--application " + d.app, "--topic ", "--topic " + d.prefix}
 	return strings.NewReplacer(append(names, values...)...).Replace(line)
 }
 
@@ -165,9 +174,9 @@ func (p *process) output() string {
 // spawn gives a line to a shell that finds no other program than the present build of shop. Each
 // process gets an empty disk.
 func (d *drill) spawn(role admin.Role, line string) *process {
-	shop := shell.Command(d.program, "--shop-prefix="+d.build.Prefix, "--shop-delay=5ms",
-		fmt.Sprint("--shop-refunds=", d.build.Refunds), fmt.Sprint("--shop-cap=", d.build.Cap),
-		fmt.Sprint("--shop-accounts=", d.hasAccounts))
+	shop := shell.Command(d.program, "--prefix="+d.prefix, "--database="+d.database(), "--risks="+d.service.url,
+		fmt.Sprint("--refunds=", d.build.hasRefunds), fmt.Sprint("--cap=", d.build.cap),
+		fmt.Sprint("--accounts=", d.build.hasAccounts))
 	log, err := os.CreateTemp(d.dir, "log")
 	d.ok(err)
 	defer log.Close()

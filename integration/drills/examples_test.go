@@ -16,7 +16,6 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
-	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 // The tests beside the examples run only their topologies. This one runs the programs of a count, a
@@ -54,7 +53,7 @@ func TestExamplesRunOnKafka(t *testing.T) {
 			for i, line := range e.input {
 				f := strings.SplitN(line, " ", 3)
 				d.ok(client.ProduceSync(ctx, &kgo.Record{Topic: f[0], Key: []byte(f[1]), Value: []byte(f[2]),
-					Timestamp: shoptest.Start.Add(time.Duration(i) * time.Second)}).FirstErr())
+					Timestamp: at(0).Add(time.Duration(i) * time.Second)}).FirstErr())
 			}
 			cmd := exec.Command(filepath.Join(dir, name))
 			cmd.Dir, cmd.Stderr, cmd.Env = dir, t.Output(), []string{"KAFKA=" + c.Seeds()[0], "KOLK_BROKERS=" + c.Seeds()[0]}

@@ -27,7 +27,7 @@ var (
 // task is something that an operator has to do.
 type task struct {
 	id, name string
-	commands int // at most
+	commands int // at most, in each of its cases
 	run      func(*drill)
 }
 
@@ -62,8 +62,7 @@ type site struct {
 func TestDrills(t *testing.T) {
 	chosen := choose(t)
 	s := &site{program: filepath.Join(t.TempDir(), "shop"), slots: make(chan struct{}, max(1, *atOnce))}
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", s.program,
-		"./internal/testing/shoptest/shop")
+	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "drills", "-o", s.program, "./shop")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build shop: %v\n%s", err, out)
 	}

@@ -9,7 +9,6 @@ import (
 	"syscall"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 func seeWhatIsWrong(d *drill) {
@@ -17,7 +16,7 @@ func seeWhatIsWrong(d *drill) {
 	d.running(1)
 	d.open("health.md", "The whole application")
 	d.do(0, "shop status").says(`shop: running`).
-		lists(`^(\d_\d) .* running`, "0_0", "0_1", "0_2", "0_3", "1_0", "1_1", "1_2", "1_3")
+		lists(`^(\d)_3 .* running`, "0", "1", "2", "3")
 
 	d.start("shop")
 	d.joined()
@@ -28,8 +27,18 @@ func seeWhatIsWrong(d *drill) {
 
 	d.stop()
 	d.hours(1)
-	d.do(negative, "shop status").says(fmt.Sprintf(`shop: down .* lag %d$`, perHour), `^CRITICAL .*no instance`)
+	d.do(negative, "shop status").says(fmt.Sprintf(`shop: down .* lag %d$`, perHour+1), `^CRITICAL .*no instance`)
+
+	d.nextCase() // the database and the service are down
+	d.sql("ALTER TABLE hourly RENAME TO away")
 	d.start("shop")
+	d.logged("no such table")
+	d.service.isDown.Store(true)
+	d.hours(1)
+	d.logged("503 Service Unavailable")
+	d.do(negative, "shop status").says(`^CRITICAL .*503 Service Unavailable`, `^(CRITICAL|WARNING) .*no such table: hourly`)
+	d.sql("ALTER TABLE away RENAME TO hourly")
+	d.service.isDown.Store(false)
 }
 
 func passPoison(d *drill) {
@@ -52,18 +61,25 @@ func replayLetters(d *drill) {
 	d.running(1)
 	d.event("c2", -20)
 	d.event("c4", -40)
+	d.service.most.Store(5000) // these fail behind the deduplication, and count in the other branches
+	d.event("c7", 7001)
+	d.event("c8", 8002)
+	first, second := d.input[len(d.input)-2].cart, d.input[len(d.input)-1].cart
 	for range 8 { // follow the refunds through all partitions
 		d.ok(d.step())
 	}
 	d.settle()
 	d.stop()
-	d.build.Refunds = true
+	d.build.hasRefunds = true
+	d.service.most.Store(0)
 	d.start("shop")
+	d.joined()
 
 	d.open("dead-letters.md", "Dead letters")
-	d.do(0, "shop dlq list").lists(`waiting .* (c\d+) .*refunds have no price`, "c1", "c2", "c4")
+	d.do(0, "shop dlq list").lists(`waiting .* (c\d+) .*refunds have no price`, "c1", "c2", "c4").
+		lists(`waiting .* (x\d+) .*400 Bad Request`, first, second)
 	d.do(0, "shop dlq replay").lists(` (c\d+) .*late.*hourly`, "c1")
-	d.announced = func(r shoptest.Results) { r.Hourly[closed] += 10 }
+	d.announced = func(r results) { r.hourly[closed] += 10 }
 	d.do(0, "shop dlq replay --execute")
 	d.settle()
 }
@@ -72,12 +88,13 @@ func checkBuild(d *drill) {
 	d.running(1)
 	d.open("changing.md", "Before a deploy")
 	d.underLoad(func() {
-		d.hasAccounts = true
+		d.build.hasAccounts = true
 		d.do(negative, "shop plan").lists(`^(\w+) +refused`, "totals").says(`Refused: .*cents`)
 		d.exits(d.spawn(admin.Runs, "shop"), 1).says(`totals.*cents`)
 	})
-	d.hasAccounts, d.build.Refunds = false, true
-	d.do(0, "shop plan").lists(`^(\w+) +kept`, "hourly", "plans", "seen", "totals")
+	d.build = build{hasRefunds: true}
+	d.do(0, "shop plan").
+		lists(`^(\S+) +kept`, "best", "best-index", "carts", "deadlines", "hourly", "plans", "rate", "seen", "totals")
 	d.stop()
 	d.start("shop")
 	d.event("c7", -500)
@@ -85,23 +102,32 @@ func checkBuild(d *drill) {
 
 func correct(d *drill) {
 	d.running(2)
-	before, closed := d.build.Batch(d.input), d.batch().Hourly
+	before, closed := d.sums(), d.batch().hourly
 	d.open("state.md", "Correct a key")
 	d.do(0, `shop state set totals c7 '{"events": 3, "cents": 1200}' --execute`)
 	d.open("state.md", "Erase a key")
 	d.do(0, "shop state erase totals c7 --execute", "c7", "c8").says(`may remain in`, d.topic("events"), `hourly`)
 	d.do(0, "shop state erase hourly c7 --execute", "c7", "c8")
-	d.announced = func(r shoptest.Results) {
-		for key, set := range map[string]shoptest.Total{"c7": {Events: 3, Cents: 1200}, "c8": {}} {
-			set.Events += r.Totals[key].Events - before.Totals[key].Events
-			set.Cents += r.Totals[key].Cents - before.Totals[key].Cents
-			if r.Totals[key] = set; set.Events == 0 {
-				delete(r.Totals, key)
+
+	d.nextCase() // an open cart, with its timer
+	const cart = "k91"
+	d.ok(unless(before.abandoned[cart].at.After(at(d.next)), "the cart %s is not open", cart))
+	d.do(0, "shop state erase carts k7 --all-stores --execute", "k7", cart)
+
+	d.announced = func(r results) {
+		delete(r.abandoned, cart)
+		for key, set := range map[string]total{"c7": {Events: 3, Cents: 1200}, "c8": {}} {
+			set.Events += r.totals[key].Events - before.totals[key].Events
+			set.Cents += r.totals[key].Cents - before.totals[key].Cents
+			if r.totals[key] = set; set.Events == 0 {
+				delete(r.totals, key)
 			}
 		}
-		for h, cents := range before.Hourly {
-			if h.Customer == "c8" && closed[h] == 0 {
-				r.Hourly[h] -= cents
+		for h, cents := range before.hourly {
+			if h.key == "c8" && closed[h] == 0 {
+				if r.hourly[h] -= cents; r.hourly[h] == 0 {
+					delete(r.hourly, h)
+				}
 			}
 		}
 	}
@@ -112,7 +138,7 @@ func correct(d *drill) {
 
 func startAtEnd(d *drill) {
 	d.hours(3)
-	d.input = d.build.Plans() // the table is read whole
+	d.input = nil // but the table is read whole
 	d.open("sources.md", "Start position")
 	d.start(d.take("shop run --from latest"))
 	d.until(func() error {
@@ -129,7 +155,7 @@ func reset(d *drill) {
 	eu := d.newDrill(d.T, d.task, d.app+"-eu-", d.app+"-eu")
 	eu.running(1)
 	topics := d.topicIDs(eu.app)
-	d.build.Cap = 300 // the mistake
+	d.build.cap = 300 // the mistake
 	d.running(1)
 
 	d.open("reset.md", "Reset an application")
@@ -140,8 +166,8 @@ func reset(d *drill) {
 		d.do(0, "shop reset --execute")
 	})
 	d.ok(d.compare())
-	clear(d.output)
-	d.build.Cap = 0
+	d.output = nil
+	d.build.cap = 0
 	d.start("shop")
 
 	after := d.topicIDs(eu.app)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,13 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
-	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 )
 
 // differing matches the key of a row in a comparison.
-const differing = `  (?:different|missing|extra|unknown) .*?\b(c\d+)\b`
+const differing = `  (?:different|missing|extra|unknown) .*?\b(c\d+|Zürich|Bern|Genève)\b`
 
-func totalJSON(t shoptest.Total) string {
+func totalJSON(t total) string {
 	return fmt.Sprintf(`{"events":%d,"cents":%d}`, t.Events, t.Cents)
 }
 
@@ -31,23 +29,25 @@ func reconcile(d *drill) {
 	d.open("reconcile.md", "Recompute")
 	d.underLoad(func() { // the load goes on in that day, so only its first hours are at rest
 		d.do(0, "shop reconcile --since 2023-11-14 --until 2023-11-15", "2023-11-15", "2023-11-14T02:00:00Z").
-			says(`-hourly +equal +[1-9]`)
+			says(`-hourly +equal +[1-9]`, `-best +equal +[1-9]`, `-abandoned +equal +[1-9]`, `-risks +equal +[1-9]`)
 	})
 	d.settle()
+	d.do(0, "shop reconcile").says(`-totals +equal +40 `, `deadlines +equal +[1-9]`)
 
 	want, file := d.batch(), "customer,hour,sum\n"
-	for h, cents := range want.Hourly {
-		file += fmt.Sprintf("%s,%s+00,%d\n", h.Customer, time.UnixMilli(h.Start).UTC().Format(time.DateTime), cents)
+	for h, cents := range want.hourly {
+		file += fmt.Sprintf("%s,%s+00,%d\n", h.key, h.start.Format(time.DateTime), cents)
 	}
 	d.ok(os.WriteFile(filepath.Join(d.dir, "hourly.csv"), []byte(file), 0o600))
 	d.open("reconcile.md", "Compare with a batch job")
-	d.do(0, "shop reconcile --topic hourly --file hourly.csv").says(fmt.Sprintf(`equal +%d `, len(want.Hourly)))
+	d.do(0, "shop reconcile --topic hourly --file hourly.csv").says(fmt.Sprintf(`equal +%d `, len(want.hourly)))
 
 	d.stop()
-	right := want.Totals["c7"]
-	lost := totalJSON(shoptest.Total{Events: right.Events - 1, Cents: right.Cents - 137})
-	d.ok(d.client.ProduceSync(d.Context(), &kgo.Record{Topic: d.app + "-totals-changelog", Key: []byte("c7"),
-		Value: []byte(lost), Timestamp: shoptest.At(d.next - 1)}).FirstErr())
+	right := want.totals["c7"]
+	lost := totalJSON(total{Events: right.Events - 1, Cents: right.Cents - 137})
+	java := d.cluster.Client(d) // has kolk's partitioner
+	d.ok(java.ProduceSync(d.Context(), &kgo.Record{Topic: d.app + "-totals-changelog", Key: []byte("c7"),
+		Value: []byte(lost), Timestamp: at(d.next - 1)}).FirstErr())
 	d.start("shop")
 	d.joined()
 	d.open("reconcile.md", "Recompute")
@@ -61,17 +61,18 @@ func explain(d *drill) {
 	d.running(1)
 	var counted, dropped []string
 	seen := make(map[string]bool)
-	for _, r := range d.input {
-		switch place := fmt.Sprintf("%s/%d@%d", r.Topic, r.Partition, r.Offset); {
-		case !strings.Contains(string(r.Value), `"c21"`):
-		case seen[string(r.Key)]:
+	for _, e := range d.input {
+		switch place := fmt.Sprintf("%s/%d@%d", e.record.Topic, e.record.Partition, e.record.Offset); {
+		case e.customer != "c21":
+		case seen[e.id]:
 			dropped = append(dropped, place)
 		default:
-			counted, seen[string(r.Key)] = append(counted, place), true
+			counted, seen[e.id] = append(counted, place), true
 		}
 	}
+	d.ok(unless(dropped != nil, "c21 has no duplicate"))
 	d.open("reconcile.md", "Why this value?")
-	d.do(0, "shop explain totals c21").says(totalJSON(d.batch().Totals["c21"]), "duplicate", "has the same value").
+	d.do(0, "shop explain totals c21").says(totalJSON(d.batch().totals["c21"]), "duplicate", "has the same value").
 		lists(`^(\S+@\d+) .*{"events"`, counted...).lists(`^(\S+@\d+) .*duplicate at seen`, dropped...)
 }
 
@@ -81,7 +82,7 @@ func reprocess(d *drill) {
 	d.open("savepoints.md", "Create")
 	d.do(0, "shop savepoint create sp --execute")
 	d.do(0, "shop savepoint inspect sp").says("totals")
-	earlier := d.batch().Hourly
+	earlier := d.read()
 	for _, customer := range []string{"c1", "c2"} {
 		d.event(customer, -50)
 		d.hours(1)
@@ -89,13 +90,10 @@ func reprocess(d *drill) {
 	d.settle()
 	d.stop()
 
-	d.build.Refunds = true
+	d.build.hasRefunds = true
 	d.grant(d.app + "2")
 	d.open("savepoints.md", "Reprocess since a savepoint")
-	clear(d.output) // exactly the results since the savepoint come again
-	d.announced = func(r shoptest.Results) {
-		maps.DeleteFunc(r.Hourly, func(h shoptest.Hour, _ int64) bool { return earlier[h] != 0 })
-	}
+	d.output = d.output[:earlier] // exactly the results since the savepoint come again
 	d.do(0, "shop savepoint restore sp --application shop2 --execute").
 		says("are sent again|has finished before").follow("shop run --application shop2")
 }
@@ -120,9 +118,9 @@ func grow(d *drill) {
 		ends, err := d.adm.ListEndOffsets(d.Context(), d.topic("events"))
 		return errors.Join(err, ends.Error(), unless(len(ends[d.topic("events")]) == 8, "the input has not grown"))
 	})
-	d.client.PurgeTopicsFromProducing(d.topic("events"))
+	d.client.PurgeTopicsFromProducing(d.topic("events"), d.topic("plans"))
 	d.hours(1)
-	isNew := func(r *kgo.Record) bool { return r.Partition >= 4 }
+	isNew := func(e event) bool { return e.record.Partition >= 4 }
 	d.ok(unless(slices.ContainsFunc(d.input, isNew), "the producer still uses 4 partitions"))
 
 	d.open("savepoints.md", "More partitions")
@@ -134,7 +132,7 @@ func grow(d *drill) {
 func convert(d *drill) {
 	d.onlyState()
 	d.hours(1)
-	d.hasAccounts = true
+	d.build.hasAccounts = true
 	d.open("savepoints.md", "Convert values")
 	d.do(0, "shop savepoint create sp --execute")
 	d.do(0, "shop savepoint restore sp --application shop2 --convert totals --execute").
@@ -148,23 +146,23 @@ func exportAndLoad(d *drill) {
 	d.open("savepoints.md", "Rows as JSON Lines")
 	d.do(0, "shop savepoint inspect sp --rows totals > totals.jsonl")
 
-	path, rows := filepath.Join(d.dir, "totals.jsonl"), make(map[string]shoptest.Total)
+	path, rows := filepath.Join(d.dir, "totals.jsonl"), make(map[string]total)
 	file, err := os.ReadFile(path)
 	d.ok(err)
 	for line := range strings.Lines(string(file)) {
 		var row struct {
 			Key   string
-			Value shoptest.Total
+			Value total
 		}
 		d.ok(json.Unmarshal([]byte(line), &row))
 		rows[row.Key] = row.Value
 	}
-	d.ok(difference("the export", rows, d.batch().Totals))
+	d.ok(difference("the export", rows, d.batch().totals))
 
 	// One row changes, to show that the state comes from the file.
-	more := func(t shoptest.Total) shoptest.Total { return shoptest.Total{Events: t.Events, Cents: t.Cents + 1000} }
+	more := func(t total) total { return total{Events: t.Events, Cents: t.Cents + 1000} }
 	d.ok(os.WriteFile(path, fmt.Appendf(file, `{"key": "c7", "value": %s}`, totalJSON(more(rows["c7"]))), 0o600))
-	d.announced = func(r shoptest.Results) { r.Totals["c7"] = more(r.Totals["c7"]) }
+	d.announced = func(r results) { r.totals["c7"] = more(r.totals["c7"]) }
 	restored := d.do(0, "shop savepoint restore sp --application shop2 --rows totals=totals.jsonl --execute")
 	d.open("savepoints.md", "Reprocess since a savepoint")
 	restored.follow("shop run --application shop2")
@@ -176,14 +174,13 @@ func pause(d *drill) {
 		d.open("pause.md", "Pause")
 		d.do(0, "shop pause --reason 'database upgrade' --execute")
 		before := d.read()
-		sent, err := shoptest.Decode(d.output[d.topic("totals")], nil)
-		d.ok(err)
+		sent := d.sent()
 
 		d.stop()
 		d.start("shop")
 		d.joined()
 		d.open("state.md", "Read")
-		d.do(0, "shop state get totals c7").says(totalJSON(sent.Totals["c7"])).lists(`changelog`)
+		d.do(0, "shop state get totals c7").says(totalJSON(sent.totals["c7"])).lists(`changelog`)
 		d.open("health.md", "The whole application")
 		d.do(negative, "shop status").says(`database upgrade`, `, lag [1-9]`, `^ +shop resume$`)
 		d.taken++ // the printed remedy only plans
@@ -199,35 +196,39 @@ func dualRun(d *drill) {
 	const limit, over = 5000, 2000 // only the new version limits a price
 	d.running(1)
 	d.grant(d.app + "-dualrun-v2")
-	d.build.Cap = limit
+	d.build.cap = limit
 	d.open("dual-run.md", "Dual run")
 	d.underLoad(func() { d.do(0, "shop dualrun start v2 --execute").follow("shop run --application shop-dualrun-v2") })
 	d.restored()
+	d.underLoad(func() { d.do(0, "shop dualrun compare v2 --execute") })
+
+	d.nextCase() // the versions differ
 	first, second := d.event("c1", limit+over), d.event("c2", limit+over)
 	d.hours(1)
 	d.underLoad(func() {
-		d.do(negative, "shop dualrun compare v2 --execute").lists(differing, "c1", "c1", "c2", "c2") // in both outputs
+		d.do(negative, "shop dualrun compare v2 --execute").
+			lists(differing, "c1", "c1", regionOf("c1"), "c2", "c2", regionOf("c2")) // totals, hourly and best
 		d.do(0, "shop dualrun cutover v2 --execute")
 	})
-	d.announced = func(r shoptest.Results) { // the old version has sent these
-		r.Hourly[first] += over
-		r.Hourly[second] += over
+	d.announced = func(r results) { // the old version has sent these
+		r.hourly[first] += over
+		r.hourly[second] += over
 	}
 	d.hours(1)
 	d.settle()
 
 	d.open("dual-run.md", "The way back")
 	d.underLoad(func() { d.do(0, "shop dualrun cutover v2 --back --execute") })
-	d.build.Cap, d.announced = 0, nil
+	d.build.cap, d.announced = 0, nil
 	d.hours(1)
 	d.settle()
 
 	// The last total of a key would hide an update that was lost or doubled.
 	updates := make(map[string]int64)
-	for _, r := range d.output[d.topic("totals")] {
-		var t shoptest.Total
-		d.ok(json.Unmarshal(r.Value, &t))
-		updates[string(r.Key)]++
-		d.ok(unless(t.Events == updates[string(r.Key)], "update %d of %s is %s", updates[string(r.Key)], r.Key, r.Value))
+	for _, r := range d.output {
+		if key := string(r.Key); r.Topic == d.topic("totals") {
+			updates[key]++
+			d.ok(unless(valueOf[total](d, r).Events == updates[key], "update %d of %s is %s", updates[key], key, r.Value))
+		}
 	}
 }

@@ -1,6 +1,5 @@
-// Package shoptest has a typical service for the tests of verbs, page and drills, with its input
-// and a batch that computes the same results. It is a package so that the topology is compiled
-// once.
+// Package shoptest has a typical service for the tests of verbs and page, with its input and a
+// batch that computes the same results. It is a package so that the topology is compiled once.
 package shoptest
 
 import (
@@ -35,9 +34,6 @@ type Shop struct {
 	Refunds bool        // without it, the node "price" panics at negative cents
 	Cap     int64       // the highest price; 0 means none
 	Peek    func(Event) // is called by the node "price"; may be nil
-
-	// Totals declares the store "totals" in another way. It may be nil.
-	Totals func(prices topology.Grouped[string, int64], customers store.Bound) topology.Table[string, Total]
 }
 
 // Price returns what an event costs. The plan "gold" halves it.
@@ -63,10 +59,6 @@ func (s Shop) price(e Event, plan string) int64 {
 
 func add(_ string, cents int64, t Total) Total { return Total{t.Events + 1, t.Cents + cents} }
 
-func totals(prices topology.Grouped[string, int64], customers store.Bound) topology.Table[string, Total] {
-	return prices.Aggregate("totals", serde.JSON[Total](), customers, add)
-}
-
 // Builder declares the topology.
 func (s Shop) Builder() *topology.Builder {
 	b := topology.New()
@@ -78,10 +70,8 @@ func (s Shop) Builder() *topology.Builder {
 		Repartition("by-customer").
 		JoinTable(plans, s.price, topology.Named("price")).
 		GroupByKey()
-	if s.Totals == nil {
-		s.Totals = totals
-	}
-	s.Totals(prices, customers).To(topology.NewTopic(s.Prefix+"totals", text, serde.JSON[Total]()))
+	prices.Aggregate("totals", serde.JSON[Total](), customers, add).
+		To(topology.NewTopic(s.Prefix+"totals", text, serde.JSON[Total]()))
 	prices.Windowed(Hours).
 		Reduce("hourly", func(sum, cents int64) int64 { return sum + cents }).
 		Final().
