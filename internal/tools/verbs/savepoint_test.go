@@ -29,6 +29,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state/diskfree"
@@ -429,6 +430,7 @@ func savepointInterrupt(w *apptest.World, app string, declare func() *topology.B
 		offsets, _ := w.Admin.FetchOffsets(w.T.Context(), "copy")
 		topics, err := w.Admin.ListTopics(w.T.Context())
 		w.OK(err)
+		delete(topics, control.Topic("copy")) // the reset writes it
 		if (len(offsets) > 0 || strings.Contains(fmt.Sprint(topics.Names()), "copy-")) &&
 			!strings.Contains(b.ok("savepoint", "restore", dir).stdout, "has finished before") {
 			b.exits(verbs.Failed, "run", "--allow-moved-offsets=true").says("`savepoint restore` has not finished")

@@ -120,7 +120,9 @@ func TestVerbsSayThatAnApplicationWasCutOver(t *testing.T) {
 	versionWorld(t, func(w *apptest.World, b binary) {
 		versionsRun(w, b)
 		b.ok("dualrun", "cutover", "v2", "--execute")
-		b.ok("savepoint", "create", filepath.Join(w.T.TempDir(), "s"), "--execute").says("--application " + dualrunName)
+		create := []string{"savepoint", "create", filepath.Join(w.T.TempDir(), "s"), "--execute"}
+		b.exits(verbs.Negative, create...).says("--application "+dualrunName, "--retired")
+		b.ok(append(create, "--retired")...).says("--application " + dualrunName)
 		b.exits(verbs.Negative, "pause", "--execute").says("--application " + dualrunName)
 		b.ok("pause", "--application", dualrunName, "--reason=upgrade", "--execute")
 		b.ok("pause", "--application", dualrunName, "--at=end", "--execute")
