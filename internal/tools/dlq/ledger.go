@@ -40,13 +40,17 @@ type mark struct {
 	CoversNodes bool `json:"all,omitzero"`
 }
 
-// markOf returns the entry of a letter, or of one of its twins.
-func (g *ledger) markOf(l *Letter) (m mark, ok bool) {
+// markOf returns the entry of a letter, or of one of its twins. With isAlone, the letter is about
+// its node alone, so the dismissal of another branch's letter leaves it.
+func (g *ledger) markOf(l *Letter, isAlone bool) (m mark, ok bool) {
 	m, ok = g.settled[l.at]
 	for _, node := range []string{l.Node, ""} {
 		if !ok {
 			m, ok = g.covering[g.identity(l.origin(), l.at, node)]
 		}
+	}
+	if isAlone && m.IsDismissed && m.at != l.at && m.Node != l.Node && !m.CoversNodes {
+		return mark{}, false
 	}
 	return m, ok
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
 // AtSavepoint returns the letters whose records a restore of a savepoint of app would lack, and the
@@ -29,13 +30,14 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 	if err := cmp.Or(err, nowErr, thenErr, rangesErr); err != nil {
 		return nil, nil, err
 	}
+	alone := behindDeduplications(c)
 	entered := make(map[string][]string) // the IDs of letters, by input
 	for _, in := range ranges {
 		saved := ends[fmt.Sprintf("%x", in.ID)]
 		if err := c.Read(ctx, in, func(r changelog.Record) error {
 			l := parse(in, r)
-			m, isSettled := now.markOf(l)
-			_, wasSettled := then.markOf(l)
+			m, isSettled := now.markOf(l, alone[l.Node])
+			_, wasSettled := then.markOf(l, alone[l.Node])
 			// The restored application has other changelogs, so it drops a copy for one node as a duplicate.
 			isReadAgain := isSettled && !m.HasEntered && isInput(l.topic)
 			switch isOld := int(in.Partition) < len(saved) && r.Offset < saved[in.Partition]; {
@@ -59,6 +61,20 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 		lacking, err = append(lacking, ids...), cmp.Or(err, topicErr)
 	}
 	return lacking, doubled, err
+}
+
+// behindDeduplications returns the names of the nodes that a replay from the source does not reach.
+func behindDeduplications(c *admin.Client) map[string]bool {
+	names, subs := make(map[string]bool), c.Resolved().Subs
+	flow := graph.NewFlow(graph.Parents, subs...)
+	for _, s := range subs {
+		for _, n := range s.Nodes {
+			names[n.Name] = slices.ContainsFunc(n.Upstream(), func(above *graph.Node) bool {
+				return above != n && flow.StoreOf(above).Layout.IsByID
+			})
+		}
+	}
+	return names
 }
 
 // unreadCopies returns those of some letters whose copies were sent, but not processed yet.

@@ -379,10 +379,31 @@ func TestDLQDismissalInOneBranchLeavesTheOther(t *testing.T) {
 		})
 	}, func(w *apptest.World, b binary) {
 		b.ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
+		w.Wait(time.Second)
+		restore := []string{"savepoint", "restore", b.savepoint(), "--application=copy"}
+		b.ok(restore...).says("lacks the records of 1 dead letters")
+		w.Wait(time.Second)
 		b.whileRunning(func() {
 			b.ok("dlq", "replay", "--execute").says("sent: 1.")
 			outHas(w, "bad")
 		})
+		b.ok(restore...).says("lacks the records of 1 dead letters")
+	})
+}
+
+func TestRestoreDoesNotMissTheTwinOfADismissedLetter(t *testing.T) {
+	t.Parallel()
+	withLetter(t, "bad", func(broken *atomic.Value) func() *topology.Builder {
+		return ofStream(func(_ *topology.Builder, s textStream) {
+			s.Filter(failsIn(broken, "eta"), topology.Named("eta"))
+			s.Filter(failsIn(broken, "check"), topology.Named("check")).To(tallyTopic("out"))
+		})
+	}, func(w *apptest.World, b binary) {
+		b.ok("dlq", "dismiss", "dead/0@0", "--execute").says("dismissed: 1.")
+		w.Wait(time.Second)
+		if o := b.ok("savepoint", "restore", b.savepoint(), "--application=copy"); strings.Contains(o.stdout, "lacks") {
+			w.T.Error(o.stdout)
+		}
 	})
 }
 
