@@ -42,6 +42,7 @@ type Batches struct {
 	isOpen  sync.Map           // the admitted topics, for the client
 
 	admitsAll bool
+	counts    bool // the client would exceed a limit, so IsFull must keep to it
 	admitted  map[string]*batch
 	sent      int // bytes since the last flush
 }
@@ -58,7 +59,8 @@ func (c *Cluster) Batches() *Batches {
 		}
 	}
 	if b.most > 0 {
-		b.request = &struct{ kgo.Opt }{kgo.BrokerMaxWriteBytes(max(b.most, leastRequest, c.largestCommit()))}
+		own, commit := max(b.most, leastRequest), c.largestCommit()
+		b.request, b.counts = &struct{ kgo.Opt }{kgo.BrokerMaxWriteBytes(max(own, commit))}, commit > own
 	}
 	return b
 }
@@ -125,7 +127,7 @@ func (b *Batches) Admit(topic string) {
 		return
 	}
 	if b.admitted == nil {
-		b.admitted = make(map[string]*batch)
+		b.admitted, b.counts = make(map[string]*batch), true
 		if b.request != nil {
 			b.request.Opt = kgo.BrokerMaxWriteBytes(mostRequest)
 		}
@@ -136,12 +138,12 @@ func (b *Batches) Admit(topic string) {
 
 // AdmitAll admits all topics. Call it before the client is made.
 func (b *Batches) AdmitAll() {
-	b.admitsAll, b.admitted = true, make(map[string]*batch)
+	b.admitsAll, b.counts, b.admitted = true, true, make(map[string]*batch)
 	b.request = nil
 }
 
 // IsFull counts a record, and reports whether the producer must flush before it sends the record.
-func (b *Batches) IsFull(r *kgo.Record) bool { return b.admitted != nil && b.count(r) }
+func (b *Batches) IsFull(r *kgo.Record) bool { return b.counts && b.count(r) }
 
 func (b *Batches) count(r *kgo.Record) (isFull bool) {
 	n := recordOverhead + len(r.Key) + len(r.Value)

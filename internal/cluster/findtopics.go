@@ -75,7 +75,7 @@ func (c *Cluster) fitToInputs(ctx context.Context, t *Topics) {
 			input, limit = in.Name, n
 		}
 	}
-	c.fitTo(ctx, t, input, limit)
+	_ = c.fitTo(ctx, t, input, limit) // it is logged, and the next start tries again
 }
 
 // carriers returns the internal topics that get records.
@@ -87,8 +87,9 @@ func (c *Cluster) carriers() []changelog.Spec {
 }
 
 // fitTo raises the limits of internal topics to that of an input. A limit stays if the program sets
-// a lower one, or if it is a cap. Most records are smaller, so a refusal is no error.
-func (c *Cluster) fitTo(ctx context.Context, t *Topics, input string, limit int32) {
+// a lower one, or if it is a cap. Most records are smaller, so only an error that may pass is
+// returned.
+func (c *Cluster) fitTo(ctx context.Context, t *Topics, input string, limit int32) (temporary error) {
 	limit = min(limit, maxBatch)
 	for _, s := range c.carriers() {
 		name, has := s.Name, t.statedLimit(s.Name)
@@ -110,6 +111,9 @@ func (c *Cluster) fitTo(ctx context.Context, t *Topics, input string, limit int3
 			}
 			if err != nil {
 				c.noteDifference(name, fmt.Sprintf("%s: raise it, or grant ALTER_CONFIGS; kolk could not: %v", note, err))
+				if IsTemporary(err) {
+					temporary = err
+				}
 				continue
 			}
 			t.mu.Lock()
@@ -118,6 +122,7 @@ func (c *Cluster) fitTo(ctx context.Context, t *Topics, input string, limit int3
 			c.Log.Info("raised max.message.bytes to that of an input", "topic", name, "input", input, "bytes", limit)
 		}
 	}
+	return temporary
 }
 
 // internalTopics returns the repartition topics and changelogs of the graph, and the stores by

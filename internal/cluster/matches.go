@@ -76,8 +76,7 @@ func (c *Cluster) FitToMatches(ctx context.Context, names []string) (again []str
 			return nil, err
 		}
 	}
-	c.fitTo(ctx, c.Topics, input, limit)
-	return again, nil
+	return again, c.fitTo(ctx, c.Topics, input, limit)
 }
 
 // Found is what a broker says about a topic.

@@ -44,6 +44,7 @@ type Watcher struct {
 	wake    chan struct{}
 	doubted sync.Map          // names of topics whose serdes are to be bound again
 	topics  map[string]*topic // all that match; only looks use it
+	unsized int               // looks in a row that could not make room for new matches
 
 	mu     sync.Mutex
 	fit    []graph.Match
@@ -188,6 +189,9 @@ func (w *Watcher) look(ctx context.Context, isFirst bool) error {
 	return nil
 }
 
+// sizeTries is how many looks in a row may fail to make room, before the matches are read anyway.
+const sizeTries = 4
+
 // size makes room in the internal topics for the records of new matches, before they are read.
 func (w *Watcher) size(ctx context.Context, fit []graph.Match) error {
 	var names []string
@@ -198,8 +202,16 @@ func (w *Watcher) size(ctx context.Context, fit []graph.Match) error {
 	}
 	again, err := w.c.FitToMatches(ctx, names)
 	if cluster.IsTemporary(err) {
-		return err
-	} else if err != nil { // most records are smaller
+		if w.unsized++; w.unsized < sizeTries {
+			return err
+		} else if w.unsized > sizeTries {
+			return nil // the warning has been given, and the next look tries again
+		}
+		again = names
+	} else {
+		w.unsized = 0
+	}
+	if err != nil { // most records are smaller
 		w.c.Log.Warn("internal topics may refuse the largest records of topics that match a pattern", "error", err)
 	}
 	for _, name := range names {

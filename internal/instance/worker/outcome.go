@@ -232,15 +232,24 @@ func (w *Worker) handleRejected(out exactlyonce.Outcome) bool {
 		}
 	}
 	if isChange && exactlyonce.IsTooLarge(e) {
-		r.Err = fmt.Errorf("%w; no policy drops the change of a table, since the results behind it would stay wrong", r.Err)
+		r.Err = fmt.Errorf("%w; no policy drops the change of a table or a partial aggregate, since the results behind "+
+			"it would stay wrong", r.Err)
 	}
 	w.fail(r)
 	return false
 }
 
 // carriesChanges reports whether a topic is inside an aggregation or a join of tables. Each of its
-// records builds on the earlier ones, as when it subtracts a row.
-func carriesChanges(o *graph.Output) bool { return o.Repartition && o.Node.Sends == graph.Updates }
+// records builds on the earlier ones, as when it subtracts a row, or stands for many, as a partial
+// aggregate does.
+func carriesChanges(o *graph.Output) bool {
+	return o.Repartition && (o.Node.Sends == graph.Updates || sendsPartials(o.Node))
+}
+
+// sendsPartials reports whether n makes partial aggregates, or is on their way to a topic.
+func sendsPartials(n *graph.Node) bool {
+	return n.Holds == graph.UntilCommit && n.Sends == graph.Events || len(n.Parents) == 1 && sendsPartials(n.Parents[0])
+}
 
 // leavesToTask reports whether the task can deal with a record that is too large for its topic,
 // when it sends the record again. Only the task knows the input record, and the policy.

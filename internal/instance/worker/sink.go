@@ -68,6 +68,8 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 				s.otherLimits(topic))
 		}
 		s.prepare(r, isTooLarge)
+	} else if s.batches.IsFull(r) {
+		s.flush()
 	}
 	if s.markers != nil {
 		s.markers.Add(r)

@@ -24,6 +24,7 @@ type sizes struct {
 	limits map[string]*sizeLimit
 	// isUnsure is set if the next refusal proves nothing about its record.
 	isUnsure bool
+	isAlone  bool // the last record has a batch of its own
 
 	// Of the open transaction:
 	flushed   time.Duration // how long it has waited for full batches
@@ -54,14 +55,36 @@ func (s *sink) prepare(r *kgo.Record, isTooLarge bool) {
 		s.driver.Fail(s.ctx, r, errNotSent)
 		return
 	}
-	if s.batches.IsFull(r) {
-		began := time.Now()
-		s.driver.Flush(s.ctx)
-		s.flushed += time.Since(began)
+	// A record of about a refused size goes alone, so that the next refusal is its own.
+	followsSuspect := s.isAlone
+	s.isAlone = s.limits[r.Topic].suspects(size(r))
+	if s.batches.IsFull(r) || s.isAlone || followsSuspect {
+		s.flush()
 	}
 	if most := s.batches.RequestLimit(); most > 0 && size(r) > most {
 		s.oversized = r.Topic
 	}
+}
+
+func (s *sink) flush() {
+	began := time.Now()
+	s.driver.Flush(s.ctx)
+	s.flushed += time.Since(began)
+}
+
+// near is how much the hooks of a client may add to a record.
+const near = 1 << 10
+
+func (l *sizeLimit) suspects(size int) bool {
+	if l == nil || size+near < l.least {
+		return false
+	}
+	for refused := range l.refused {
+		if size <= refused && refused <= size+min(near, refused/8) { // not all records of a small topic
+			return true
+		}
+	}
+	return false
 }
 
 // mayFit reports whether a record that was refused for its size should be sent again.
@@ -143,7 +166,7 @@ func (s *sink) isTooLarge(r *kgo.Record) bool {
 //
 // A record that fits without compression is not held to max.request.size: releases have sent it.
 func (s *sink) exceeds(r *kgo.Record, l *sizeLimit) bool {
-	const batchHeader, near = 61, 1 << 10
+	const batchHeader = 61
 	n := size(r)
 	if n+near < l.least {
 		return false

@@ -273,6 +273,7 @@ func TestInternalTopicsTakeWhatTheTopicsOfAPatternTake(t *testing.T) {
 			t.Errorf("after the start, the limit is %s", got)
 		}
 		large := noise(1_200_000)
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.IncrementalAlterConfigs}, Err: kerr.RequestTimedOut, Count: 2})
 		w.Create("words", 1, "max.message.bytes", "3000000")
 		w.sendValues(large)
 		w.Wait(time.Minute)
@@ -415,5 +416,84 @@ func TestRefusedCompressionNamesTheSetting(t *testing.T) {
 		if err := w.Start(copyingFrom(topology.Earliest), w.Config("app")).Failed(); !strings.Contains(err.Error(), "compression.type=none") {
 			t.Error(err)
 		}
+	})
+}
+
+func TestPatternIsReadAlthoughNoLimitCanBeRaised(t *testing.T) {
+	t.Parallel()
+	Run(t, nil, func(w *World) {
+		w.Create("texts", 1)
+		w.Create("other-1", 1)
+		b := topology.New()
+		b.StreamMatching(topology.NewTopic("all", serde.String(), serde.String()), "other-.*|words", 1).
+			Repartition("moved").To(texts)
+		r := w.Start(b, w.Config("app")).Ready()
+		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.IncrementalAlterConfigs}, Err: kerr.UnknownServerError, Count: -1})
+		w.Create("words", 1, "max.message.bytes", "3000000")
+		w.sendValues([]byte("small"))
+		w.Wait(2 * time.Minute)
+		w.OK(r.Stop())
+		w.hasBytes("texts", []byte("small"))
+	})
+}
+
+func TestNoPolicyDropsAPartialAggregate(t *testing.T) {
+	t.Parallel()
+	join, bound := func(_, a, b string) string { return a + b }, store.FiniteKeys(10)
+	for name, aggregate := range map[string]func(topology.Grouped[string, string]){
+		"Reduce": func(g topology.Grouped[string, string]) {
+			g.Reduce("joined", bound, func(a, b string) string { return a + b })
+		},
+		"AggregateWithMerge": func(g topology.Grouped[string, string]) {
+			g.AggregateWithMerge("joined", serde.String(), bound, join, join)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, map[string]int32{"words": 1}, func(w *World) {
+				w.sendValues(slices.Collect(slices.Chunk(noise(20_000), 4000))...)
+				b, c := topology.New(), w.Config("app")
+				aggregate(b.Stream(words).GroupBy(func(string, string) string { return "all" }, topology.HotKeys()))
+				c.OnProduceError, c.InternalTopics.Config = topology.Skip, map[string]string{"max.message.bytes": "10000"}
+				if err := w.Start(b, c).Failed(); !strings.Contains(err.Error(), "a partial aggregate") {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func TestMaxRequestSizeHoldsWhereCommitsMayBeLarger(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 200, "texts": 16}, func(w *World) {
+		value := noise(20_000)
+		for i := range 50 {
+			w.SendAtOnce(&kgo.Record{Topic: "words", Key: fmt.Append(nil, i), Value: value})
+		}
+		w.cutRequestsAbove(301_000)
+		c := w.Config("app")
+		c.Kafka = []kgo.Opt{cluster.MaxRequestSize(300_000), kgo.ProducerBatchCompression(kgo.NoCompression())}
+		w.Start(copyingFrom(topology.Earliest), c)
+		if w.Wait(time.Minute); len(w.Read("texts")) != 50 {
+			t.Errorf("%d of 50 records have come", len(w.Read("texts")))
+		}
+	})
+}
+
+func TestRecordIsNotDroppedForTheHeadersOfItsBatch(t *testing.T) {
+	t.Parallel()
+	Run(t, nil, func(w *World) {
+		w.Create("words", 1, "max.message.bytes", "1000000")
+		w.Create("texts", 1, "max.message.bytes", "100000")
+		fitting := append([][]byte{noise(60_000)}, slices.Repeat([][]byte{[]byte("small")}, 300)...)
+		w.sendValues(append([][]byte{noise(200_000)}, fitting...)...)
+		b, c := topology.New(), w.Config("app")
+		b.Stream(words).To(texts, topology.OnError(topology.Skip))
+		c.Kafka = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.WithHooks(onRecord(func(r *kgo.Record) {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "trace", Value: make([]byte, 150)})
+		}))}
+		r := w.Start(b, c)
+		w.Wait(time.Minute)
+		w.OK(r.Stop())
+		w.hasBytes("texts", fitting...)
 	})
 }
