@@ -3,8 +3,6 @@ package simulator
 import (
 	"fmt"
 	"math/rand/v2"
-	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -51,27 +49,12 @@ func (c *call) isDifferent() bool {
 
 func (s *run) judgeVerdict(c *call) error {
 	switch isRight := c.flaw == (catalog.Flaw{}); {
-	case isRight && c.isDifferent() && !(s.wasReset.Load() && areOnlyRepeats(c.verb, c.text)):
+	case isRight && c.isDifferent():
 		return fmt.Errorf("%s calls a right build different:\n%s", c.verb, c.text)
 	case !isRight && c.code == 0:
 		return fmt.Errorf("%s says equal despite the flaw %+v:\n%s", c.verb, c.flaw, c.text)
 	}
 	return nil
-}
-
-// differences finds the name, and the counts of missing, extra and different rows in a report.
-var differences = regexp.MustCompile(`(?m)^(\S+(?: \S+)?) +different +\d+ +(\d+) +(\d+) +(\d+) `)
-
-// areOnlyRepeats reports whether the differences are those that a reset leaves: the real outputs
-// have the events of both runs. They are extra for reconcile, and missing in a new version.
-func areOnlyRepeats(verb, report string) bool {
-	all, lost := differences.FindAllStringSubmatch(report, -1), 3
-	if verb == "reconcile" {
-		lost = 2
-	}
-	return len(all) > 0 && !slices.ContainsFunc(all, func(m []string) bool {
-		return strings.HasPrefix(m[1], "store ") || m[lost] != "0" || m[4] != "0"
-	})
 }
 
 func (s *run) note(outcome string) {
@@ -103,7 +86,7 @@ func (s *run) judgeAtRest() {
 	}
 	right := s.judgeWith(catalog.Flaw{}, app, "reconcile")
 	code, text := right.code, right.text
-	if code != 0 && code != verbs.CannotTell && !right.isDifferent() {
+	if code != 0 && code != verbs.CannotTell {
 		s.check(fmt.Errorf("reconcile exits with %d:\n%s", code, text))
 	}
 	if isCertain {
@@ -124,6 +107,8 @@ func (s *run) judgeAtRest() {
 		if c := s.judgeWith(s.flaw, app, "reconcile"); isCertain && isOwn {
 			if s.note(flawed); c.isDifferent() {
 				s.note(found)
+			} else {
+				s.note(flawed + " cannot tell in history " + s.Name)
 			}
 		}
 	case 1:
