@@ -15,8 +15,10 @@ func seeWhatIsWrong(d *drill) {
 	d.settings = []string{"KOLK_SESSION_TIMEOUT=1m"} // the frozen instance stays a member
 	d.running(1)
 	d.open("health.md", "The whole application")
-	d.do(0, "shop status").says(`shop: running`).
-		lists(`^(\d)_3 .* running`, "0", "1", "2", "3")
+	status := d.do(0, "shop status").says(`shop: running`)
+	for sub := range 4 {
+		status.lists(fmt.Sprintf(`^%d_(\d) .* running`, sub), "0", "1", "2", "3")
+	}
 
 	d.start("shop")
 	d.joined()

@@ -26,6 +26,9 @@ func totalJSON(t total) string {
 
 func reconcile(d *drill) {
 	d.running(1)
+	d.subscribe("c6", "basic") // the events before it keep the old plan
+	d.hours(1)
+	d.settle()
 	d.open("reconcile.md", "Recompute")
 	d.underLoad(func() { // the load goes on in that day, so only its first hours are at rest
 		d.do(0, "shop reconcile --since 2023-11-14 --until 2023-11-15", "2023-11-15", "2023-11-14T02:00:00Z").
