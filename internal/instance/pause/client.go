@@ -161,6 +161,9 @@ func (c *Client) Set(ctx context.Context, name string, r Request) (Pause, error)
 }
 
 // Remove ends the pause with this name, if there is one, and one that is still on its way.
+//
+// The notes stay, and count for no other request. Writes are void key by key, so the tombstones of
+// a Remove that has lost could take a pause that holds back to an earlier stage.
 func (c *Client) Remove(ctx context.Context, name string) error {
 	if err := c.read(ctx); err != nil {
 		return err
@@ -172,7 +175,7 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 	}
 	var err error
 	if isSet() {
-		err = c.log.PutSince(ctx, seen, (&Pause{Name: name}).tombstones())
+		err = c.log.PutSince(ctx, seen, map[string]any{key: nil})
 	} else if c.log.Exists() {
 		if err = c.log.Keep(ctx, seen, key); cluster.IsDenied(err) { // READ is enough where nothing is paused
 			err = nil

@@ -119,7 +119,7 @@ type Pause struct {
 
 func (p *Pause) key(note any) string { return fmt.Sprint(pausePrefix, p.Name, "/", note) }
 
-// tombstones returns what ends the pause. The key of the request sorts first.
+// tombstones returns what ends a lease. The key of the request sorts first.
 func (p *Pause) tombstones() map[string]any {
 	all := map[string]any{pausePrefix + p.Name: nil}
 	for _, n := range []any{Draining, Stopping, Paused, leaseNote, waitsNote} {

@@ -3,6 +3,7 @@ package verbs_test
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 )
 
@@ -53,6 +56,56 @@ func (c *lateConn) Close() error {
 	return c.Conn.Close()
 }
 
+// late kills a verb at its first write. The result lets that write arrive.
+func (b binary) late(w *apptest.World, args ...string) (land func()) {
+	ctx, kill := context.WithCancel(w.T.Context())
+	defer kill()
+	late := make(chan func(), 10)
+	b.through(w, func(c net.Conn) net.Conn {
+		return &lateConn{Conn: c, keep: func(deliver func()) { late <- deliver; kill() }}
+	}).call(ctx, args...)
+	return func() {
+		for len(late) > 0 {
+			(<-late)()
+		}
+	}
+}
+
+// pausesOf returns a client that has read the control topic.
+func pausesOf(w *apptest.World, app string) *pause.Client {
+	conn, err := cluster.New(cluster.Config{Application: app, Brokers: w.Fake.ListenAddrs(),
+		Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, Log: slog.New(slog.DiscardHandler)})
+	w.OK(err)
+	w.T.Cleanup(conn.Close)
+	c := pause.NewClient(conn)
+	w.T.Cleanup(c.Close)
+	w.OK(c.Prepare(w.T.Context()))
+	return c
+}
+
+func onlyPause(w *apptest.World, c *pause.Client) pause.Pause {
+	w.T.Helper()
+	all, err := c.List(w.T.Context())
+	if err != nil || len(all) != 1 {
+		w.T.Fatalf("pauses %+v and error %v, want one pause", all, err)
+	}
+	return all[0]
+}
+
+func TestVoidResumeLeavesThePauseAtItsStage(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		shop := w.as("shop")
+		shop.ok("pause", "--execute")
+		land := shop.late(w.World, "resume", "--execute")
+		shop.ok("pause", "--execute")
+		w.OK(w.shop.Stop()) // it would go through the stages again
+		land()
+		if p := onlyPause(w.World, pausesOf(w.World, "shop")); p.Stage != pause.Paused {
+			t.Errorf("the stage is %v", p.Stage)
+		}
+	})
+}
+
 func TestPauseOrResumeThatLandsLateUndoesNothing(t *testing.T) {
 	t.Parallel()
 	for _, order := range []string{"resume pause", "resume resume pause", "pause resume", "pause pause resume"} {
@@ -63,18 +116,12 @@ func TestPauseOrResumeThatLandsLateUndoesNothing(t *testing.T) {
 				if shop.ok("pause", "--execute"); !staysPaused {
 					shop.ok("resume", "--execute")
 				}
-				ctx, kill := context.WithCancel(w.T.Context())
-				late := make(chan func(), 10)
-				shop.through(w.World, func(c net.Conn) net.Conn {
-					return &lateConn{Conn: c, keep: func(deliver func()) { late <- deliver; kill() }}
-				}).call(ctx, all[0], "--execute")
+				land := shop.late(w.World, all[0], "--execute")
 				for _, verb := range all[1:] {
 					shop.ok(verb, "--execute")
 				}
 				before := len(w.Read("shop-control-topic"))
-				for len(late) > 0 {
-					(<-late)()
-				}
+				land()
 				w.step()
 				records, isStored := w.Read("shop-control-topic"), false
 				for _, r := range records { // what compaction leaves, and what release 598abfd follows
