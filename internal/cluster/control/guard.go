@@ -54,6 +54,13 @@ func (l *Log) Keep(ctx context.Context, seen int64, key string) error {
 	return l.writeSince(ctx, seen, map[string][]byte{key: entries[key].Value})
 }
 
+// EndsVoid reports whether the last record of a guarded key is void, and has another value.
+func (l *Log) EndsVoid(key string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.reader != nil && !bytes.Equal(l.reader.last[key].Value, l.entries[key].Value)
+}
+
 // Mend writes the values again that a void record follows. Compaction would leave only that record,
 // and release 598abfd takes it for valid.
 func (l *Log) Mend(ctx context.Context) error {

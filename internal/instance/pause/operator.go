@@ -141,12 +141,18 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 	entries, _ := c.log.Entries()
 	for _, p := range parse(entries) {
 		isSame := len(r.At) > 0 && maps.EqualFunc(p.At, r.At, maps.Equal)
-		if p.Name == Operator && (isSame || r.At == nil && p.Stage >= Stopping) {
-			p.At = r.At // for Confirm
-			return p, c.log.Keep(ctx, c.seen(Operator), pausePrefix+Operator)
-		} else if p.Name == Operator {
-			r.Reason = cmp.Or(r.Reason, p.Reason)
+		if p.Name != Operator {
+			continue
 		}
+		if isSame || r.At == nil && p.Stage >= Stopping {
+			if !c.log.EndsVoid(pausePrefix + Operator) {
+				p.At = r.At // for Confirm
+				return p, c.log.Keep(ctx, c.seen(Operator), pausePrefix+Operator)
+			}
+			// Release 598abfd has followed the void record, so all tasks must acknowledge a new request.
+			c.began.Store(nil) // which does not yield to that record
+		}
+		r.Reason = cmp.Or(r.Reason, p.Reason)
 	}
 	own, err := c.Set(ctx, Operator, r)
 	entries, _ = c.log.Entries()

@@ -106,6 +106,24 @@ func TestVoidResumeLeavesThePauseAtItsStage(t *testing.T) {
 	})
 }
 
+// Instances of release 598abfd follow a void record, and do not mend it.
+func TestPauseAfterAVoidResumeIsAcknowledgedAnew(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		shop, c := w.as("shop"), pausesOf(w.World, "shop")
+		shop.ok("pause", "--execute")
+		land := shop.late(w.World, "resume", "--execute")
+		shop.ok("resume", "--execute")
+		shop.ok("pause", "--execute", "--reason=audit")
+		w.OK(w.shop.Stop())
+		land()
+		before := onlyPause(w.World, c)
+		shop.ok("pause", "--execute")
+		if p := onlyPause(w.World, c); p.ID == before.ID || p.Stage != pause.Paused || p.Reason != "audit" {
+			t.Errorf("pause %+v after %+v, want a new one that holds", p, before)
+		}
+	})
+}
+
 func TestPauseOrResumeThatLandsLateUndoesNothing(t *testing.T) {
 	t.Parallel()
 	for _, order := range []string{"resume pause", "resume resume pause", "pause resume", "pause pause resume"} {
