@@ -30,6 +30,7 @@ type Client struct {
 	log     *control.Log
 	// began is where the log ended at the first read since the operator's pause was last written.
 	began atomic.Pointer[int64]
+	role  atomic.Pointer[Role] // the last that SetRole has written
 }
 
 // NewClient returns a client that has sent no request yet. A result of cluster.New is enough.
@@ -47,14 +48,20 @@ func (c *Client) read(ctx context.Context) error {
 }
 
 // seen returns the offset from which another client's write of a pause beats that of this one. An
-// operator's command yields to all that came after its beginning.
+// operator's command yields to all that came after its beginning, and a cut-over whose role is
+// replaced to all that came after that role.
 func (c *Client) seen(name string) int64 {
 	if name == Operator {
 		if began := c.began.Swap(nil); began != nil {
 			return *began
 		}
 	}
-	return c.log.Next()
+	next := c.log.Next()
+	entries, _ := c.log.Entries() // later, so it has every role before next
+	if own := c.role.Load(); name == Cutover && own != nil && roleOf(entries, false).key != own.key {
+		return entries[own.key].Offset
+	}
+	return next
 }
 
 // List returns the pauses, without leases that have expired by this machine's clock.

@@ -77,6 +77,7 @@ func (c *Client) SetRole(ctx context.Context, generation int, r Role) (Role, err
 		return r, fmt.Errorf("another dualrun command has changed %s meanwhile; let it end, and run this one again",
 			c.cluster.Application)
 	}
+	c.role.Store(&r)
 	return r, nil
 }
 

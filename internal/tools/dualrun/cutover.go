@@ -194,6 +194,10 @@ func (p *Cutover) attempt(ctx context.Context) error {
 	if p.Resends {
 		ctx, cancel := context.WithTimeout(ctx, p.r.Wait)
 		defer cancel()
+		// Unfenced, the pause could replace that in which another command has retired the giver.
+		if err := p.from.setRole(ctx, p.from.Role); err != nil {
+			return err
+		}
 		return p.hand(ctx, nil)
 	}
 	if err := p.begin(ctx); err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // Handover moves the real outputs without a cut: to an application that was restored, or back to a
-// name whose heir is gone. It has the steps 2 to 4 of a Cutover, and needs no topology.
+// name whose heir is gone. It has the steps of a Cutover, and needs no topology.
 type Handover struct {
 	From, To string
 

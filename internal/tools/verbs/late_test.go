@@ -124,6 +124,39 @@ func TestPauseAfterAVoidResumeIsAcknowledgedAnew(t *testing.T) {
 	})
 }
 
+func TestRetirementThatHasLostLeavesThePauseOfTheWinner(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		args := []string{"savepoint", "restore", w.savepoint("shop"), "--retire", "--execute"}
+		loser := w.as("shop3").heldAt(w.World, kmsg.JoinGroup, args...)
+		w.as("shop2").ok(args...)
+		loser().says("has changed shop meanwhile")
+		_, err := w.Admin.DeleteGroups(w.T.Context(), "shop2")
+		w.OK(err)
+		w.as("shop").ok("resume", "--execute").says("shop is resumed")
+		w.step()
+		w.sent(1, 2)
+	})
+}
+
+func TestCutoverThatIsFencedReplacesNoPause(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		ctx, live := w.T.Context(), pause.Role{IsLive: true, IsStarted: true}
+		first, second := pausesOf(w.World, "shop"), pausesOf(w.World, "shop")
+		for generation, c := range []*pause.Client{first, second} {
+			_, err := c.SetRole(ctx, generation, live)
+			w.OK(err)
+		}
+		want, err := second.Set(ctx, pause.Cutover, pause.Request{Holder: "second"})
+		w.OK(err)
+		onlyPause(w.World, first) // it has read that pause
+		_, err = first.Set(ctx, pause.Cutover, pause.Request{Holder: "first"})
+		w.OK(err)
+		if p := onlyPause(w.World, second); p.ID != want.ID {
+			t.Errorf("the pause is that of the %s", p.Holder)
+		}
+	})
+}
+
 func TestPauseOrResumeThatLandsLateUndoesNothing(t *testing.T) {
 	t.Parallel()
 	for _, order := range []string{"resume pause", "resume resume pause", "pause resume", "pause pause resume"} {
