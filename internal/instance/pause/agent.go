@@ -244,7 +244,7 @@ func (a *Agent) watch(ctx context.Context) {
 		if ends, err := a.c.Ends(ctx, a.c.Resolved().Inputs()); err == nil {
 			a.ends.Store(&ends)
 		}
-		if _, _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
+		if _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
 			n.Problem, n.Remedy = "it does not hold: "+err.Error(), "what that member has processed stays processed"
 		}
 	}

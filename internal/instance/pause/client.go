@@ -75,32 +75,45 @@ func (c *Client) List(ctx context.Context) ([]Pause, error) {
 
 // Members returns the size of the group, or ErrOldMember.
 func (c *Client) Members(ctx context.Context) (n int, err error) {
+	g, err := c.group(ctx)
+	return g.size, err
+}
+
+// group is what the members of an application tell.
+type group struct {
+	size       int
+	hasFormer  bool // one runs release 598abfd
+	hasUnknown bool // one does not tell its release, or may be joining
+}
+
+func (c *Client) group(ctx context.Context) (g group, err error) {
 	err = patiently.Do(ctx, func() error {
-		n, _, err = members(ctx, c.cluster)
+		g, err = members(ctx, c.cluster)
 		return err
 	})
-	return n, err
+	return g, err
 }
 
 // members sees no old member during a rebalance, in which brokers hide the subscriptions.
-// hasFormer is set if one runs release 598abfd.
-func members(ctx context.Context, c *cluster.Cluster) (n int, hasFormer bool, err error) {
+func members(ctx context.Context, c *cluster.Cluster) (g group, err error) {
 	app := c.Application
 	groups, err := c.Admin.DescribeGroups(ctx, app)
 	if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return 0, false, fmt.Errorf("describe group %s: %w", app, err)
+		return g, fmt.Errorf("describe group %s: %w", app, err)
 	}
+	g.size, g.hasUnknown = len(groups[app].Members), strings.HasSuffix(groups[app].State, "Rebalance")
 	for _, m := range groups[app].Members {
 		join, ok := m.Join.AsConsumer()
 		if !ok || len(join.UserData) == 0 {
+			g.hasUnknown = true
 			continue
 		}
-		if hasFormer = hasFormer || join.UserData[0] == 2; join.UserData[0] < 2 {
-			return 0, false, fmt.Errorf("member %q of group %s, on host %s, runs %w; upgrade or stop it", m.ClientID, app,
+		if g.hasFormer = g.hasFormer || join.UserData[0] == 2; join.UserData[0] < 2 {
+			return group{}, fmt.Errorf("member %q of group %s, on host %s, runs %w; upgrade or stop it", m.ClientID, app,
 				strings.TrimPrefix(m.ClientHost, "/"), ErrOldMember)
 		}
 	}
-	return len(groups[app].Members), hasFormer, nil
+	return g, nil
 }
 
 // subscribed returns the topics that the members read, or have found for a pattern, unless they are
