@@ -107,25 +107,27 @@ func (h *Handover) checkGiver(ctx context.Context, between []string) error {
 
 // Hold pauses the heir until Execute ends. Call it before the restore: an instance that started
 // between the two would be a second writer, and after its first commit no restore can be repeated.
-func (h *Handover) Hold(ctx context.Context) error {
+//
+// isHeld is set, also with an error, if it may have stored a pause that resume ends.
+func (h *Handover) Hold(ctx context.Context) (isHeld bool, err error) {
 	if h.isDone {
-		return nil
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopWithin)
 	defer cancel()
 	to := h.r.New
 	if err := h.claim(ctx); err != nil {
-		return err
+		return false, err
 	}
 	if stands, err := to.standsStill(ctx); err != nil || stands && !to.Role.IsLive { // a retired name
-		return err
+		return false, err
 	}
 	x, err := to.Pauses.Set(ctx, holder, pause.Request{Holder: Restorer, NoDrain: true,
 		Reason: fmt.Sprintf("%s is not retired yet; if no command is at work, run `%s` again", h.From, Restorer)})
 	if err == nil {
 		_, err = to.Pauses.Wait(ctx, x)
 	}
-	return err
+	return to.Role.IsLive, err
 }
 
 // claim writes the role of the heir again. That fails if another command has changed it since the

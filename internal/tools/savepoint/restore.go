@@ -23,6 +23,9 @@ import (
 
 const lockVerb = "savepoint restore"
 
+// ErrAssumed refuses to execute a plan with RestoreOptions.Assumed.
+var ErrAssumed = Refuse("the partition counts are only assumed; grow the inputs, and leave --assume-partitions out")
+
 // restore is a running Execute.
 type restore struct {
 	*Plan
@@ -37,7 +40,7 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 		return nil
 	}
 	if p.o.Assumed != 0 {
-		return Refuse("the partition counts are only assumed; grow the inputs, and leave --assume-partitions out")
+		return ErrAssumed
 	}
 	if err := p.bindSerdes(ctx); err != nil {
 		return err

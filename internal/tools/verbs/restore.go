@@ -57,6 +57,9 @@ func restoreCommand(e *Env) *cobra.Command {
 					})
 				}
 				return e.Apply(plan, func() { e.showRestore(plan) }, func() error {
+					if assumed > 0 { // before --retire pauses the application, which may run
+						return savepoint.ErrAssumed
+					}
 					err := retire.around(ctx, func() error {
 						defer bar.End()
 						return plan.Execute(ctx)

@@ -47,10 +47,16 @@ func (r *retirement) around(ctx context.Context, restore func() error) error {
 	if h == nil {
 		return restore()
 	}
-	if err := h.Hold(ctx); err != nil {
-		return fmt.Errorf("pause %s for its restore: %w", h.To, err)
+	isHeld, err := h.Hold(ctx)
+	if err != nil {
+		err = fmt.Errorf("pause %s for its restore: %w", h.To, err)
+	} else {
+		err = restore()
 	}
-	if err := restore(); err != nil {
+	if err != nil && isHeld {
+		return fmt.Errorf("%w; %s is not retired, and %s may stay paused until this command succeeds; to give up, "+
+			"end that pause: %s", err, h.From, h.To, r.Command("resume", "--execute"))
+	} else if err != nil {
 		return err
 	}
 	if err := h.Execute(ctx); err != nil {

@@ -300,6 +300,27 @@ func TestRestoreRetiresTheOldName(t *testing.T) {
 	})
 }
 
+func TestRetirementWithAssumedPartitionsPausesNothing(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		dir, next := w.savepoint("shop"), w.as("shop2")
+		w.run("shop2")
+		next.exits(verbs.Negative, "savepoint", "restore", dir, "--retire", "--assume-partitions=1", "--execute").
+			says("only assumed")
+		next.ok("resume").says("is not paused")
+	})
+}
+
+func TestRestoreThatFailsTellsOfThePauseOfItsRetirement(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		dir, next := w.savepoint("shop"), w.as("shop2")
+		finish := next.heldAt(w.World, kmsg.JoinGroup, "savepoint", "restore", dir, "--retire", "--execute")
+		next.ok("savepoint", "restore", dir, "--from=earliest", "--execute")
+		finish().says("has committed offsets", "shop2 may stay paused", "resume")
+		next.ok("resume", "--execute").says("retires no application")
+		next.ok("resume").says("is not paused")
+	})
+}
+
 // restoreUnretired kills a restore as shop2 just behind its unlock. It returns the command.
 func (w writersWorld) restoreUnretired() []string {
 	next, args := w.as("shop2"), []string{"savepoint", "restore", w.savepoint("shop"), "--retire", "--execute"}
