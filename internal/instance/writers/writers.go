@@ -145,13 +145,16 @@ func (l *lookout) look(ctx context.Context, withStopped bool) error {
 			}
 		case time.Now().Before(l.rests[g.Group].until):
 		default:
-			e := l.ask(ctx, g.Group, withStopped)
+			offsets, e := l.c.FetchCommitted(ctx, g.Group, false)
+			if e == nil {
+				e = l.ask(ctx, g.Group, offsets, withStopped)
+			}
 			if errors.Is(e, kerr.GroupAuthorizationFailed) {
 				l.seen.Denied = append(l.seen.Denied, g.Group)
 			} else {
 				err = cmp.Or(err, e)
 			}
-			if _, isWriter := l.found[g.Group]; isWriter && e == nil {
+			if _, isWriter := l.found[g.Group]; e == nil && (isWriter || slices.ContainsFunc(offsets, isLoading)) {
 				delete(l.rests, g.Group)
 			} else { // ever longer, because a group that has just begun has not named its outputs yet
 				length := l.rests[g.Group].next
@@ -162,6 +165,12 @@ func (l *lookout) look(ctx context.Context, withStopped bool) error {
 	return err
 }
 
+// isLoading reports whether a verb has written an offset whose task has not named its outputs yet.
+// That takes as long as a restore and the loading of its state.
+func isLoading(o cluster.Offset) bool {
+	return o.Meta.Sent[pause.RestoreEntry] != 0 || cluster.LockOf(&o.Meta) != ""
+}
+
 // written returns the outputs that the tasks behind some offsets write.
 func (l *lookout) written(offsets cluster.GroupOffsets) []string {
 	return slices.DeleteFunc(slices.Clone(l.outputs), func(topic string) bool {
@@ -170,11 +179,7 @@ func (l *lookout) written(offsets cluster.GroupOffsets) []string {
 	})
 }
 
-func (l *lookout) ask(ctx context.Context, group string, withStopped bool) error {
-	offsets, err := l.c.FetchCommitted(ctx, group, false)
-	if err != nil {
-		return err
-	}
+func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOffsets, withStopped bool) error {
 	if len(l.written(offsets)) == 0 {
 		delete(l.found, group)
 		return nil

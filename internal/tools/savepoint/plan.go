@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -186,9 +187,6 @@ func (p *Plan) withoutMarks(f *Fill) Rows {
 	})
 }
 
-// stampEntry is the entry of Meta.Sent that identifies a restore, until a task commits.
-const stampEntry = "/restore"
-
 // checkTarget refuses an application that has instances, offsets or state.
 func (p *Plan) checkTarget(ctx context.Context) error {
 	const remedy = "restore under a new name with --application, or stop all instances and run `reset` first"
@@ -212,7 +210,7 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
 			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)
 		}
-		if isUsed && o.Meta.Sent[stampEntry] == p.stamp {
+		if isUsed && o.Meta.Sent[pause.RestoreEntry] == p.stamp {
 			missing--
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
@@ -224,6 +225,22 @@ func TestPausedWriterGetsAWarning(t *testing.T) {
 		w.as("shop").ok("resume", "--execute")
 		w.Wait(30 * time.Second)
 		w.notices(r.App, "second writer shop")
+	})
+}
+
+func TestRestoredWriterIsNoticedSoonAfterALongLoad(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.as("shop2").ok("savepoint", "restore", w.savepoint("shop"), "--execute")
+		cold := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "shop2-a-changelog", Count: -1,
+			Err: kerr.OffsetNotAvailable})
+		r := w.Start(writersBuild(), w.Config("shop2"))
+		w.Wait(200 * time.Second)
+		w.notices(w.shop.App)
+		cold.Remove()
+		r.Ready()
+		w.step()
+		w.Wait(25 * time.Second)
+		w.notices(w.shop.App, "second writer shop2")
 	})
 }
 
