@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
@@ -92,13 +93,13 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 			return nil, err
 		}
 	}
-	p.inputs = c.Resolved().InputTopics(c.Application)
+	p.inputs = slices.DeleteFunc(c.Resolved().InputTopics(c.Application), c.Topics.IsMissing)
 	for _, o := range offsets {
 		p.inputs = append(p.inputs, o.Topic)
 	}
 	slices.Sort(p.inputs)
 	p.inputs = slices.DeleteFunc(slices.Compact(p.inputs), func(topic string) bool {
-		return c.Topics.IsMissing(topic) || has(p.Delete, topic) || slices.Contains(p.gone, topic)
+		return has(p.Delete, topic) || slices.Contains(p.gone, topic)
 	})
 	if err := p.chooseStarts(ctx, o); err != nil {
 		return nil, err
@@ -124,18 +125,46 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	return p, nil
 }
 
+// findGone believes only brokers that call a topic unknown three times, and not if the topic was
+// found a moment ago. A broker may lag, and an input that is taken for gone could keep its offsets.
 func (p *Plan) findGone(ctx context.Context) error {
-	if len(p.offsets) == 0 {
-		return nil
-	}
-	return p.c.Retry(ctx, "topics", func() error {
-		p.gone = cluster.GroupOffsets(p.offsets).Topics()
-		found, err := p.c.Find(ctx, p.gone)
-		for _, f := range found {
-			p.gone = slices.DeleteFunc(p.gone, func(topic string) bool { return topic == f.Name })
-		}
-		return err
+	p.gone = slices.DeleteFunc(cluster.GroupOffsets(p.offsets).Topics(), func(topic string) bool {
+		return p.c.Topics.Count(topic) > 0 && !p.c.Topics.IsMissing(topic)
 	})
+	for look := 0; look < 3 && len(p.gone) > 0; look++ {
+		if look > 0 && !retry.Sleep(ctx, time.Second) {
+			return context.Cause(ctx)
+		}
+		if err := p.c.Retry(ctx, "topics", func() error { return p.narrowGone(ctx) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// narrowGone takes the topics out of gone that a broker knows. It asks past the client's cache.
+func (p *Plan) narrowGone(ctx context.Context) error {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, topic := range p.gone {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	resp, err := req.RequestWith(ctx, p.c.Cluster.Client)
+	if err != nil {
+		return fmt.Errorf("look up the topics of the offsets: %w", err)
+	}
+	var unknown []string
+	for _, t := range resp.Topics {
+		switch err := kerr.ErrorForCode(t.ErrorCode); {
+		case t.Topic == nil || len(t.Partitions) > 0:
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			unknown = append(unknown, *t.Topic)
+		case err != nil:
+			return fmt.Errorf("look up topic %s, which has offsets: %w", *t.Topic, err)
+		}
+	}
+	slices.Sort(unknown)
+	p.gone = unknown
+	return nil
 }
 
 // awaitEmpty evicts nobody: from outside, a static member that has stopped looks like one that

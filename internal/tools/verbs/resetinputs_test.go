@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -162,6 +164,42 @@ func TestResetDoesNotWaitForOffsetsThatOutliveTheirTopic(t *testing.T) {
 		if b.ok("reset", "--execute").says("shop is reset"); !isDeleted.Load() {
 			t.Error("the offsets are left")
 		}
+	})
+}
+
+func TestResetTakesNoInputForDeletedAfterOneMiss(t *testing.T) {
+	t.Parallel()
+	for _, miss := range []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable} {
+		for _, hasTopology := range []bool{true, false} {
+			savepointWorld(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+				b := migrateBinary(w, "shop", concatInTwoSteps)
+				migrateSend(w, "in", "a", 1, graph.Partition)
+				migrateGives(w, b, "a")
+				if !hasTopology {
+					b.Topology = nil
+				}
+				finish := b.heldAt(w, kmsg.ListGroups, "reset", "--from=mid=latest", "--execute")
+				w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "in", Count: 1, Err: miss})
+				finish().says("shop is reset")
+				if offsets, err := w.Admin.FetchOffsets(w.T.Context(), "shop"); err != nil || len(offsets["in"]) > 0 {
+					w.T.Errorf("%s, topology %t: offsets %v, error %v", miss.Message, hasTopology, offsets["in"], err)
+				}
+			})
+		}
+	}
+}
+
+func TestResetAsksAboutAnInputThatWasMissedAtFirst(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", concatInTwoSteps)
+		migrateSend(w, "in", "a", 1, graph.Partition)
+		migrateGives(w, b, "a")
+		miss := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: "mid", Count: -1,
+			Err: kerr.UnknownTopicOrPartition})
+		finish := b.heldAt(w, kmsg.ListGroups, "reset", "--execute")
+		miss.Remove()
+		finish().says("writes and reads mid")
 	})
 }
 
