@@ -167,6 +167,8 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		t.staged[slot] = r
 		if s.limits != nil {
 			s.prepare(r, s.isTooLarge(r))
+		} else if s.batches.IsFull(r) {
+			s.flush()
 		}
 		if s.markers != nil {
 			s.markers.Add(r)

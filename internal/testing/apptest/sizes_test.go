@@ -479,6 +479,25 @@ func TestMaxRequestSizeHoldsWhereCommitsMayBeLarger(t *testing.T) {
 	})
 }
 
+func TestMaxRequestSizeHoldsForChangelogsWhereCommitsMayBeLarger(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 16}, func(w *World) {
+		value := noise(20_000)
+		for i := range 50 {
+			w.SendAtOnce(&kgo.Record{Topic: "words", Key: fmt.Append(nil, i), Value: value})
+		}
+		w.cutRequestsAbove(301_000)
+		b, c := topology.New(), w.Config("app")
+		b.StreamMatching(topology.NewTopic("all", serde.String(), serde.String()), "words", 16).
+			GroupByKey().Reduce("last", store.FiniteKeys(100), func(_, v string) string { return v })
+		c.Kafka = []kgo.Opt{cluster.MaxRequestSize(300_000), kgo.ProducerBatchCompression(kgo.NoCompression())}
+		w.Start(b, c)
+		if w.Wait(time.Minute); len(w.Read("app-last-changelog")) != 50 {
+			t.Errorf("%d of 50 rows have come", len(w.Read("app-last-changelog")))
+		}
+	})
+}
+
 func TestRecordIsNotDroppedForTheHeadersOfItsBatch(t *testing.T) {
 	t.Parallel()
 	Run(t, nil, func(w *World) {
