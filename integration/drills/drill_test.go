@@ -185,7 +185,7 @@ func (d *drill) joined() {
 // finish shows that all stores are right. It repeats old events, updates every total, and closes
 // the open windows and carts. Then two customers change their plans.
 func (d *drill) finish() {
-	recent := max(0, d.next-2*perHour) // within the horizon, so that only the store can drop them
+	recent := max(0, d.next-perHour) // within the horizon, so that only the store can drop them
 	d.ok(d.produce(events(recent, recent+8)...))
 	d.hours(2)
 	d.settle()
