@@ -137,9 +137,17 @@ func (c *client) request(id schemaID, l *lookup) {
 		err = c.fetch(ctx, id, l)
 	}
 	if err != nil {
-		l.err, l.failedAt = requestError(fmt.Sprintf("schema %v", id), err), time.Now()
+		l.err, l.failedAt = noSchema{requestError(fmt.Sprintf("schema %v", id), err)}, time.Now()
 	}
 }
+
+// noSchema is the error of a lookup. The record may be good, and the registry the wrong one.
+type noSchema struct{ error }
+
+func (e noSchema) Unwrap() error { return e.error }
+
+// SerdeIsUnready tells package sqlsink not to blame the record.
+func (noSchema) SerdeIsUnready() {}
 
 // waitsForMissing reports whether records wait for a schema that the registry does not know. They
 // do not if another one has just waited in vain: there may be many invalid records.
