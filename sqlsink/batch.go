@@ -2,14 +2,16 @@ package sqlsink
 
 import (
 	"context"
+	"crypto/sha256"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -34,47 +36,71 @@ func (b *batch) after(n int) position { return position{b.at.topicID, b.records[
 func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
 		b := batch{partition: p, records: records, isBare: p.offsetsAreBare.Load()}
-		run := b.run
-		if b.isBare {
-			run = b.runBare
-		}
-		if err := run(ctx); err != nil {
+		if err := b.inTurn(ctx, p.conflicts.areRecent(), b.run); err != nil {
 			return b.failed(err)
 		}
 		p.at, p.limit, records = b.after(b.done), min(p.limit+p.limit/4+1, maxBatch), records[b.done:]
 		p.progress.move(p.at.next, b.rows)
+		p.unnoted = position{}
 		clear(p.expected)
 		clear(p.unsure)
 	}
 	return nil
 }
 
+// run lets a stop wait for a transaction that no rollback undoes.
 func (b *batch) run(ctx context.Context) error {
-	return b.withTurn(ctx, b.conflicts.areRecent(), b.transact)
+	switch {
+	case b.isBare:
+		return b.inTime(context.WithoutCancel(ctx), b.transactBare)
+	case b.hasBareTable():
+		ctx = context.WithoutCancel(ctx)
+	}
+	return b.inTime(ctx, b.transact)
 }
 
-// runBare is for a table of offsets without transactions. It writes one record, so that a crash
-// loses no more, and a stop waits for that. After a failure it moves the offset back.
-func (b *batch) runBare(ctx context.Context) error {
-	if b.records = b.records[:1]; ctx.Err() != nil {
-		return ctx.Err()
+// transactBare is for a table of offsets without transactions. It commits one record before it
+// moves the offset, so a crash may repeat that, but loses none. A named lock fences other writers.
+func (b *batch) transactBare(ctx context.Context) error {
+	b.records = b.records[:1]
+	conn, err := b.db.Conn(ctx)
+	if err != nil {
+		return err
 	}
-	failure := b.run(context.WithoutCancel(ctx))
-	for back := b.move(b.after(1), b.at); failure != nil && b.isLocked; {
-		err := b.withTurn(context.WithoutCancel(ctx), false, func(ctx context.Context) error {
-			_, err := b.db.ExecContext(ctx, back)
-			return err
-		})
-		if err == nil {
-			break
+	defer conn.Close()
+	name := fmt.Sprintf("'kolk %.16x'", sha256.Sum256([]byte(strings.ToLower(b.where(b.index)))))
+	defer func() {
+		if _, err := conn.ExecContext(ctx, "DO RELEASE_LOCK("+name+")"); err != nil {
+			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // the lock ends with the connection
 		}
-		if b.fail(fmt.Errorf("move the offset back in table %s: %w", b.table, err)); !retry.Sleep(ctx, time.Second) {
-			b.cfg.Log.Error("a SQL sink could not move its offset back, so its table may lack this record",
-				"sink", b.name, "partition", b.index, "offset", b.records[0].Offset, "error", err)
-			break
-		}
+	}()
+	tx, err := conn.BeginTx(ctx, nil)
+	if err != nil {
+		return err
 	}
-	return failure
+	defer tx.Rollback()
+	err = tx.QueryRowContext(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %.0f)", name, b.timeout.Seconds())).Scan(&b.isLocked)
+	if err == nil && !b.isLocked {
+		err = errTimeout
+	}
+	if err != nil {
+		return fmt.Errorf("wait for the lock %s of the offset: %w", name, err)
+	}
+	if err := b.expect(ctx, tx, b.at); err != nil {
+		b.isLocked = false
+		return err
+	}
+	if b.unnoted == b.after(1) {
+		b.rows = b.unsure[b.unnoted]
+	} else if _, err := b.execute(ctx, tx, b.records[0]); err != nil {
+		return err
+	}
+	b.done = 1
+	if err := tx.Commit(); err != nil {
+		return mysql.judge(err)
+	}
+	b.unnoted = b.after(1)
+	return b.update(ctx, conn, b.at, b.unnoted)
 }
 
 func (b *batch) transact(ctx context.Context) error {
@@ -118,7 +144,8 @@ func (b *batch) execute(ctx context.Context, tx *sql.Tx, r *kgo.Record) (isLast 
 	case engine.IsOutage(err):
 		return false, problem{err, "check the schema registry; the sink keeps trying"}
 	case isUnready:
-		return false, problem{err, "check the topic's serde, and the settings of its schema registry; the sink keeps trying"}
+		return false, problem{fmt.Errorf("the record at offset %d waits for its serde: %w", r.Offset, err),
+			"check the topic's serde, and that its schema registry is that of the producers; the sink keeps trying"}
 	case err != nil:
 		return false, badData{err}
 	case args == nil:
@@ -135,7 +162,7 @@ func (b *batch) execute(ctx context.Context, tx *sql.Tx, r *kgo.Record) (isLast 
 	return b.lacksTransactions(ctx, tx, query, result)
 }
 
-// unready is the error of a serde that cannot be bound, and so has not seen the record.
+// unready is the error of a serde that cannot be bound or lacks the record's schema.
 type unready interface {
 	error
 	SerdeIsUnready()
@@ -149,29 +176,43 @@ type probe struct {
 
 // lacksTransactions asks the server now and then. A statement that has changed nothing proves
 // nothing, but that of a procedure may only seem so.
-func (p *partition) lacksTransactions(ctx context.Context, tx *sql.Tx, query string, result sql.Result) (bool, error) {
+func (b *batch) lacksTransactions(ctx context.Context, tx *sql.Tx, query string, result sql.Result) (bool, error) {
 	changed, _ := result.RowsAffected()
-	last := p.probes[query]
+	last := b.probes[query]
 	if time.Since(last.at) < checkEvery && (last.isSure || last.lacksTransactions || changed == 0) {
 		return last.lacksTransactions, nil
 	}
 	lacks, err := cannotRollBack(ctx, tx)
 	if err != nil { // it may have ended the transaction, and later statements would commit by themselves
-		return false, fmt.Errorf("ask whether the table has transactions: %w", mysql.judge(err))
-	}
-	lacks = lacks || last.lacksTransactions && changed == 0
-	p.probes[query] = probe{time.Now(), changed > 0, lacks}
-	c := concern{p.index, "transactions"}
-	for _, each := range p.probes {
-		if each.lacksTransactions {
-			p.warn(c, notice.SinkRows, "it changes a table without transactions, such as one of MyISAM or Aria; "+
-				"so it commits each record alone, and a crash or a timeout may repeat one",
-				"change the table with ALTER TABLE and ENGINE = InnoDB")
-			return lacks, nil
+		err = fmt.Errorf("ask whether the table has transactions: %w", mysql.judge(err))
+		if _, hasEnded := errors.AsType[conflict](err); hasEnded || b.expect(ctx, tx, b.after(len(b.records))) != nil {
+			return false, err
+		}
+		if last.at.IsZero() {
+			b.cfg.Log.Warn("a SQL sink cannot tell whether its table has transactions, and goes on as if it had",
+				"sink", b.name, "partition", b.index, "error", err)
 		}
 	}
-	p.end(c)
-	return false, nil
+	lacks = lacks || last.lacksTransactions && (changed == 0 || err != nil)
+	b.probes[query] = probe{time.Now(), changed > 0, lacks}
+	if c := (concern{b.index, "transactions"}); b.hasBareTable() {
+		b.warn(c, notice.SinkRows, "it changes a table without transactions, such as one of MyISAM or Aria; "+
+			"so it commits each record alone, and a crash or a timeout may repeat one",
+			"change the table with ALTER TABLE and ENGINE = InnoDB")
+	} else {
+		b.end(c)
+	}
+	return lacks, nil
+}
+
+// hasBareTable reports whether a statement is known to change a table without transactions.
+func (p *partition) hasBareTable() bool {
+	for _, each := range p.probes {
+		if each.lacksTransactions {
+			return true
+		}
+	}
+	return false
 }
 
 // failed says what an error means, and makes the next batch smaller. That ends before a record that

@@ -48,9 +48,14 @@ func (p *partition) move(from, to position) string {
 
 var errTimeout = errors.New("the database took longer than Config.Timeout")
 
-// withTurn limits how many use the database at a time, and for how long. Those that are alone wait
-// for each other. In SQLite all are: there a writer makes even readers fail.
+// withTurn limits how many use the database at a time, and for how long.
 func (m *member) withTurn(ctx context.Context, isAlone bool, use func(context.Context) error) error {
+	return m.inTurn(ctx, isAlone, func(ctx context.Context) error { return m.inTime(ctx, use) })
+}
+
+// inTurn waits for a turn. Those that are alone wait for each other. In SQLite all are: there a
+// writer makes even readers fail.
+func (m *member) inTurn(ctx context.Context, isAlone bool, use func(context.Context) error) error {
 	queues := []chan struct{}{m.alone, m.turns}
 	if !isAlone && m.dialect() != sqlite {
 		queues = queues[1:]
@@ -60,9 +65,15 @@ func (m *member) withTurn(ctx context.Context, isAlone bool, use func(context.Co
 		case queue <- struct{}{}:
 			defer func() { <-queue }()
 		case <-ctx.Done():
+		}
+		if ctx.Err() != nil { // also if a turn was free
 			return ctx.Err()
 		}
 	}
+	return use(ctx)
+}
+
+func (m *member) inTime(ctx context.Context, use func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, m.timeout, errTimeout)
 	defer cancel()
 	err := use(ctx)
@@ -148,8 +159,7 @@ func (p *partition) load(ctx context.Context, first position) (r row, isNew bool
 	if err != nil {
 		return r, false, fmt.Errorf("read the offset from table %s: %w", p.table, err)
 	}
-	p.checkOffsetsTable(ctx)
-	return r, isNew, nil
+	return r, isNew, p.checkOffsetsTable(ctx)
 }
 
 var errFenced = errors.New("another writer may have moved it")
@@ -179,7 +189,26 @@ func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 	return p.update(ctx, tx, p.at, to)
 }
 
-func (p *partition) update(ctx context.Context, tx *sql.Tx, from, to position) error {
+// expect returns an error unless a transaction sees the offset at a position.
+func (p *partition) expect(ctx context.Context, tx *sql.Tx, want position) error {
+	var at position
+	err := tx.QueryRowContext(ctx, "SELECT topic_id, next_offset FROM "+p.table+" "+p.where(p.index)).
+		Scan(&at.topicID, &at.next)
+	if err == nil && at != want {
+		err = fmt.Errorf("it is %d instead of %d: %w", at.next, want.next, errFenced)
+	}
+	if err != nil {
+		return fmt.Errorf("read the offset from table %s: %w", p.table, err)
+	}
+	return nil
+}
+
+// session is a transaction or a connection.
+type session interface {
+	ExecContext(context.Context, string, ...any) (sql.Result, error)
+}
+
+func (p *partition) update(ctx context.Context, tx session, from, to position) error {
 	var n int64
 	result, err := tx.ExecContext(ctx, p.move(from, to))
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -114,15 +115,15 @@ func (m *member) databaseRemedy(err error) string {
 }
 
 // checkOffsetsTable finds out whether a rollback takes the offset back. It asks until it does.
-func (m *member) checkOffsetsTable(ctx context.Context) {
+func (m *member) checkOffsetsTable(ctx context.Context) error {
 	if m.isTableChecked.Load() {
-		return
+		return nil
 	}
 	var answer string
 	var err error
 	switch m.dialect() {
 	case unknown:
-		return
+		return nil
 	case sqlite:
 		if err = m.db.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&answer); answer == "off" {
 			m.warn(concern{ofGroup, "journal"}, notice.SinkRows,
@@ -138,18 +139,34 @@ func (m *member) checkOffsetsTable(ctx context.Context) {
 			"JOIN information_schema.engines e ON e.engine = t.engine "+
 			"WHERE t.table_schema = "+schema+" AND t.table_name = '"+name+"'").Scan(&answer)
 		if err != nil {
-			break
+			return m.engineIsUnknown(err)
 		}
 		c := concern{ofGroup, "offsets"}
 		if m.offsetsAreBare.Store(answer == "NO"); answer == "NO" {
 			m.warn(c, notice.SinkRows, "table "+m.table+" is without transactions; so the sink commits each record alone, "+
-				"and a crash, a timeout or a lost connection may lose or repeat one",
+				"and a crash, a timeout or a lost connection may repeat one",
 				"as a user who may alter it, run: ALTER TABLE "+m.table+" ENGINE = InnoDB")
 		} else {
 			m.end(c)
 		}
 	}
 	m.isTableChecked.Store((err == nil || errors.Is(err, sql.ErrNoRows)) && !m.offsetsAreBare.Load())
+	return nil
+}
+
+// engineIsUnknown returns an error if the question was lost or interrupted. A server that refuses
+// it may do so for good, and have transactions all the same, so that gets only a notice.
+func (m *member) engineIsUnknown(err error) error {
+	number, state := codesOf(err)
+	err = fmt.Errorf("ask whether table %s has transactions: %w", m.table, err)
+	if number == "" && !errors.Is(err, sql.ErrNoRows) || strings.HasPrefix(state, "08") || state == "70100" {
+		return err
+	}
+	if !m.offsetsAreBare.Load() {
+		m.warn(concern{ofGroup, "offsets"}, notice.SinkRows, err.Error()+"; if it has none, a failure loses records",
+			"check that it is a table of InnoDB, and that the sink's user finds it in information_schema.tables")
+	}
+	return nil
 }
 
 // cannotRollBack reports whether a transaction of MySQL has changed a table without transactions.

@@ -23,6 +23,7 @@ type partition struct {
 	progress *progress
 
 	at          position           // as last read or written
+	unnoted     position           // after a record that is committed, while the offset is not
 	limit       int                // of records in a transaction
 	unsure      map[position]int64 // rows of the commits from there whose outcome is unknown
 	probes      map[string]probe
@@ -127,7 +128,7 @@ func (p *partition) follow(ctx context.Context) error {
 			p.reportGap()
 			p.reportRival()
 			if p.dialect() == mysql && !p.isTableChecked.Load() { // a busy partition does not locate
-				_ = p.withTurn(ctx, false, func(ctx context.Context) error { p.checkOffsetsTable(ctx); return nil })
+				_ = p.withTurn(ctx, false, p.checkOffsetsTable) // a failure leaves what locate has found
 			}
 		}
 		end := p.progress.lastEnd()

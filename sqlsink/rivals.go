@@ -24,7 +24,8 @@ const (
 	// ownNames must not say to empty a table, nor to write to the old one, which would double rows.
 	ownNames = "give each its own Config.Name and a new table, and keep the old one: " +
 		"a new name writes all that the topic still has, and no more"
-	rivalRemedy = "if both write the same table, no row is missing, and one sink is enough; otherwise " + ownNames
+	rivalRemedy = "if both run the same statements for the same records, no row is missing, and one sink is enough; " +
+		"otherwise " + ownNames
 )
 
 // countMove counts an advance of the offset that this process has neither made nor proposed, if the
@@ -71,7 +72,9 @@ func (p *partition) foreign(r row, before, first position) error {
 	}
 	return problem{errors.New("the topic was created again, or is on another cluster, so its offset does not hold"),
 		"if a sink on another cluster uses this database, give this one another Config.Name; " +
-			"otherwise, to write the topic from its beginning, run: " + p.move(p.at, first)}
+			"if the topic is a copy, as after a mirror or a restore, its beginning has records that your table has " +
+			"already, and they are written again: take a new Config.Name and a new table, or SET next_offset to the " +
+			"first record that the table lacks; to write the topic from its beginning, run: " + p.move(p.at, first)}
 }
 
 // comparison finds members of the group that write to another database. A member publishes only an

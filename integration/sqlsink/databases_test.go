@@ -52,7 +52,7 @@ var postgreSQL = database{
 	cases: map[string]func(*world){"unknown commits": unknownCommits, "compaction": compaction, "no serial": noSerial,
 		"repeatable read": deadlocksUnderRepeatableRead, "a serialization failure": besideBusyInstance("40001", "1"),
 		"a deadlock under repeatable read": besideBusyInstance("40P01", "2"), "a lagging replica": laggingReplica,
-		"attached twice": attachedTwice},
+		"attached twice": attachedTwice, "an empty registry": emptyRegistry},
 }
 
 // onEach runs a test on one database after the other.

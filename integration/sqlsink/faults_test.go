@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"slices"
@@ -23,6 +24,8 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
 	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/serde/jsonschema"
+	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/sqlsink"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -220,6 +223,22 @@ func noRegistry(w *world) {
 	}
 }
 
+// The registry is of another environment, or was restored empty.
+func emptyRegistry(w *world) {
+	empty := httptest.NewServer(http.HandlerFunc(func(answer http.ResponseWriter, _ *http.Request) {
+		http.Error(answer, `{"error_code": 40401, "message": "not found"}`, http.StatusNotFound)
+	}))
+	w.Cleanup(empty.Close)
+	w.send(0, "a=\x00\x00\x00\x00\x07\"good\"")
+	app := copier(w.config, w.name+".in", w.name+".other")
+	values := jsonschema.For[string](must(registry.New(empty.URL)))
+	must(sqlsink.New(w.db, topology.NewTopic(w.out, serde.String(), values), inserts())).Attach(app)
+	w.background(app.Run)
+	if statement := w.notice(app, "schema registry: schema 7"); statement != "" {
+		w.Errorf("the remedy loses a good record: %s", statement)
+	}
+}
+
 // One notice follows another of its subject, and there is no App to ask for it.
 func onlyTheLog(w *world) {
 	w.send(0, "a=bad", "b=bad")
@@ -283,7 +302,9 @@ func rivalOfAnotherCluster(w *world) {
 	stop()
 	w.exec("UPDATE kolk_sink_offsets SET topic_id = 'abc'")
 	app, _ := w.start(inserts())
-	w.notice(app, "is on another cluster")
+	if n := w.awaitNotice(app, "is on another cluster"); !strings.Contains(n.Remedy, "they are written again") {
+		w.Errorf("the remedy does not warn of double rows: %s", n.Remedy)
+	}
 	w.exec("UPDATE kolk_sink_offsets SET next_offset = 7")
 	if statement := w.notice(app, "another writer moves its offset"); statement != "" {
 		w.Errorf("the remedy changes the offset of the other sink: %s", statement)

@@ -7,11 +7,13 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"math"
 	"net"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 	_ "github.com/mattn/go-sqlite3"
@@ -20,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/mariadb"
 	"github.com/kolkstreams/kolk/integration/postgres"
+	"github.com/kolkstreams/kolk/sqlsink"
 )
 
 func init() { databases = append(databases, mariaDB, sqLite, behindPooler()) }
@@ -40,10 +43,16 @@ var mariaDB = database{
 	upsert: "ON DUPLICATE KEY UPDATE total = total + 1", options: " ENGINE = InnoDB",
 	useUp: "ALTER TABLE copies MODIFY n tinyint AUTO_INCREMENT, AUTO_INCREMENT = 127",
 	cases: map[string]func(*world){
-		"no serial": noSerial, "a rollback at the probe": rollbackAtProbe, "a topic in another case": respelledTopic,
-		"MyISAM": withoutTransactions("MyISAM"), "Aria": withoutTransactions("Aria"),
+		"no serial": noSerial, "a topic in another case": respelledTopic,
+		"a rollback at the probe": rollbackAtProbe("'40001' SET MYSQL_ERRNO = 1213"),
+		"MyISAM":                  withoutTransactions("MyISAM"), "Aria": withoutTransactions("Aria"),
 		"offsets without transactions": offsetsWithoutTransactions,
-		"names in other case":          namesInOtherCase, "a table that ignores case": tableIgnoresCase,
+		"bare offsets and two writers": bareOffsetsAndTwoWriters, "bare offsets and a stop": bareOffsetsAndStop,
+		"bare offsets that cannot move": bareOffsetsCannotMove, "a stop before the commit": stopBeforeCommit,
+		"no SAVEPOINT": refusedProbe("SAVEPOINT kolk"), "no SHOW WARNINGS": refusedProbe("SHOW WARNINGS"),
+		"an interrupted engine check": interruptedEngineCheck, "a refused engine check": refusedEngineCheck,
+		"a silent rollback at the probe": rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
+		"names in other case":            namesInOtherCase, "a table that ignores case": tableIgnoresCase,
 	},
 }
 
@@ -124,36 +133,145 @@ func (w *world) recoversWhileBusy(app *kolk.App) {
 	w.recovers(app)
 }
 
-// aborting is a connection whose first SAVEPOINT ends the transaction, as a node of Galera may.
-type aborting struct {
+// tapped is a connection whose packets go through a function.
+type tapped struct {
 	net.Conn
-	hasAborted *atomic.Bool
+	write func(net.Conn, []byte) (int, error)
 }
 
-func (c aborting) Write(b []byte) (int, error) {
-	if !bytes.HasSuffix(b, []byte("\x03SAVEPOINT kolk")) || c.hasAborted.Swap(true) {
-		return c.Conn.Write(b)
-	}
-	const query = "\x03BEGIN NOT ATOMIC ROLLBACK; SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213; END"
-	_, err := c.Conn.Write(append([]byte{byte(len(query)), 0, 0, 0}, query...))
-	return len(b), err
-}
+func (c tapped) Write(b []byte) (int, error) { return c.write(c.Conn, b) }
 
-func rollbackAtProbe(w *world) {
-	var hasAborted atomic.Bool
+func (w *world) tap(write func(net.Conn, []byte) (int, error)) {
 	c := must(mysql.ParseDSN(w.url))
 	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		return aborting{conn, &hasAborted}, err
+		return tapped{conn, write}, err
 	}
 	w.db.Close()
 	w.db = sql.OpenDB(must(mysql.NewConnector(c)))
+}
+
+// replace sends another query in place of the first ones that have a beginning, and counts all.
+func (w *world) replace(times int32, beginning, query string) *atomic.Int32 {
+	var seen atomic.Int32
+	w.tap(func(conn net.Conn, b []byte) (int, error) {
+		if !bytes.Contains(b, []byte("\x03"+beginning)) || seen.Add(1) > times {
+			return conn.Write(b)
+		}
+		_, err := conn.Write(append([]byte{byte(len(query) + 1), 0, 0, 0, 3}, query...))
+		return len(b), err
+	})
+	return &seen
+}
+
+// copiesDespite checks that three records become three rows, although a query was replaced.
+func (w *world) copiesDespite(replaced *atomic.Int32) *kolk.App {
+	w.Helper()
 	w.send(0, "a=1", "b=2", "c=3")
-	w.start(inserts())
+	app, _ := w.start(inserts())
 	w.selects("3", "SELECT next_offset FROM kolk_sink_offsets")
-	if got := w.query("SELECT k FROM copies ORDER BY n", ""); got != "a b c" || !hasAborted.Load() {
-		w.Errorf("the rows are %q; aborted: %v", got, hasAborted.Load())
+	if got := w.query("SELECT k FROM copies ORDER BY n", ""); got != "a b c" || replaced.Load() == 0 {
+		w.Errorf("the rows are %q; replaced: %d", got, replaced.Load())
 	}
+	return app
+}
+
+// The first SAVEPOINT ends the transaction, as a node of Galera may.
+func rollbackAtProbe(state string) func(*world) {
+	return func(w *world) {
+		w.copiesDespite(w.replace(1, "SAVEPOINT kolk", "BEGIN NOT ATOMIC ROLLBACK; SIGNAL SQLSTATE "+state+"; END"))
+	}
+}
+
+func refusedProbe(statement string) func(*world) {
+	return func(w *world) {
+		w.copiesDespite(w.replace(math.MaxInt32, statement, "no such statement"))
+		w.logs("cannot tell whether its table has transactions")
+	}
+}
+
+const engineCheck = "SELECT e.transactions"
+
+func refusedEngineCheck(w *world) {
+	app := w.copiesDespite(w.replace(math.MaxInt32, engineCheck, "no such statement"))
+	w.notice(app, "offsets: ask whether table kolk_sink_offsets has transactions")
+}
+
+func interruptedEngineCheck(w *world) {
+	w.exec(oldOffsets + " ENGINE = MyISAM")
+	w.replace(2, engineCheck, "SIGNAL SQLSTATE '70100' SET MYSQL_ERRNO = 1317")
+	w.send(0, "a=bad", "b=2")
+	app, _ := w.start(inserts())
+	w.notice(app, "offset 0 cannot be written")
+	w.exec(w.mend)
+	w.hasRows("a=bad b=2")
+}
+
+// runUntil runs a sink alone, and returns what waits for its end.
+func (w *world) runUntil(ctx context.Context, c sqlsink.Config[string, string]) (wait func()) {
+	sink := w.sink(c)
+	return w.background(func(context.Context) error { return sink.Run(ctx, w.config) })
+}
+
+func stopBeforeCommit(w *world) {
+	w.exec("ALTER TABLE copies ENGINE = MyISAM")
+	ctx, stop := context.WithCancel(w.Context())
+	defer stop()
+	w.tap(func(conn net.Conn, b []byte) (int, error) {
+		if bytes.HasSuffix(b, []byte("stop")) {
+			defer stop()
+		}
+		return conn.Write(b)
+	})
+	w.send(0, "a=1", "b=stop", "c=3")
+	wait := w.runUntil(ctx, inserts())
+	w.hasRows("a=1 b=stop")
+	wait()
+	if got := w.query("SELECT next_offset FROM kolk_sink_offsets", ""); got != "2" {
+		w.Errorf("two rows are written, and the offset is %s", got)
+	}
+}
+
+func bareOffsetsAndTwoWriters(w *world) {
+	w.exec(oldOffsets + " ENGINE = MyISAM")
+	w.exec("ALTER TABLE copies ENGINE = MyISAM")
+	twoWriters(w)
+}
+
+// Eight partitions are inside their records at a stop, and the others wait for a turn.
+func bareOffsetsAndStop(w *world) {
+	const partitions = 12
+	w.exec(oldOffsets + " ENGINE = MyISAM")
+	w.ok(must(w.admin.UpdatePartitions(w.Context(), partitions, w.out)).Error())
+	ctx, stop := context.WithCancel(w.Context())
+	defer stop()
+	var inside atomic.Int32
+	c := inserts()
+	c.Timeout, c.Args = time.Minute, func(r record) []any {
+		inside.Add(1)
+		<-ctx.Done()
+		return []any{r.Key, r.Value}
+	}
+	wait := w.runUntil(ctx, c)
+	w.selects(fmt.Sprint(partitions), "SELECT count(*) FROM kolk_sink_offsets")
+	for i := range int32(partitions) {
+		w.send(i, "a=1", "b=2")
+	}
+	w.await("8", func() string { return fmt.Sprint(inside.Load()) })
+	const both = "SELECT sum(next_offset), (SELECT count(*) FROM copies) FROM kolk_sink_offsets"
+	if got := w.query(both, " "); got != "0 0" {
+		w.Errorf("another writer sees the offsets and rows %s, while no record is written", got)
+	}
+	stop()
+	wait()
+	if got := w.query(both, " "); got != "8 8" {
+		w.Errorf("the offsets and rows after the stop are %s, want 8 8", got)
+	}
+}
+
+func bareOffsetsCannotMove(w *world) {
+	w.exec(oldOffsets + " ENGINE = MyISAM")
+	w.copiesDespite(w.replace(3, "UPDATE kolk_sink_offsets", "no such statement"))
 }
 
 // oldOffsets is the table as 598abfd creates it, with the defaults of the server.
@@ -166,7 +284,7 @@ func offsetsWithoutTransactions(w *world) {
 	w.send(0, "a=1", "b=bad", "c=3")
 	app, _ := w.start(inserts())
 	alter := w.notice(app, "kolk_sink_offsets is without transactions")
-	w.notice(app, "offset 1 cannot be written") // it has failed twice, so the offset has come back
+	w.notice(app, "offset 1 cannot be written")
 	w.exec(w.mend)
 	w.hasRows("a=1 b=bad c=3")
 	w.selects("MyISAM", "SELECT engine FROM information_schema.tables "+
