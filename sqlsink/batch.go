@@ -48,13 +48,22 @@ func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	return nil
 }
 
+// stopGrace is how long a stop waits for a transaction of MySQL. Only a statement that has ended
+// shows whether a rollback undoes it.
+const stopGrace = 2 * time.Second
+
 // run lets a stop wait for a transaction that no rollback undoes.
 func (b *batch) run(ctx context.Context) error {
 	switch {
 	case b.isBare:
 		return b.inTime(context.WithoutCancel(ctx), b.transactBare)
 	case b.hasBareTable():
-		ctx = context.WithoutCancel(ctx)
+		return b.inTime(context.WithoutCancel(ctx), b.transact)
+	case b.dialect() == mysql:
+		later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, cancel) })()
+		return b.inTime(later, b.transact)
 	}
 	return b.inTime(ctx, b.transact)
 }

@@ -159,6 +159,9 @@ func (p *partition) load(ctx context.Context, first position) (r row, isNew bool
 	if err != nil {
 		return r, false, fmt.Errorf("read the offset from table %s: %w", p.table, err)
 	}
+	if p.at == (position{}) { // an outage may have ended between the question and the read
+		p.findDialect(ctx)
+	}
 	return r, isNew, p.checkOffsetsTable(ctx)
 }
 

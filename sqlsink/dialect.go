@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -154,12 +155,17 @@ func (m *member) checkOffsetsTable(ctx context.Context) error {
 	return nil
 }
 
-// engineIsUnknown returns an error if the question was lost or interrupted. A server that refuses
-// it may do so for good, and have transactions all the same, so that gets only a notice.
+// engineIsUnknown returns an error while the question may still get an answer. A server may refuse
+// it for good, and have transactions all the same, so a refusal that lasts gets only a notice.
 func (m *member) engineIsUnknown(err error) error {
 	number, state := codesOf(err)
 	err = fmt.Errorf("ask whether table %s has transactions: %w", m.table, err)
 	if number == "" && !errors.Is(err, sql.ErrNoRows) || strings.HasPrefix(state, "08") || state == "70100" {
+		return err
+	}
+	now := time.Now()
+	m.checkRefusedAt.CompareAndSwap(nil, &now)
+	if number != "" && time.Since(*m.checkRefusedAt.Load()) < m.timeout {
 		return err
 	}
 	if !m.offsetsAreBare.Load() {

@@ -41,7 +41,8 @@ type member struct {
 
 	knownDialect   atomic.Int32
 	isTableChecked atomic.Bool
-	offsetsAreBare atomic.Bool // their table has no transactions
+	checkRefusedAt atomic.Pointer[time.Time] // for the first time
+	offsetsAreBare atomic.Bool               // their table has no transactions
 	conflicts      conflicts
 	owned          owned
 

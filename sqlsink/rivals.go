@@ -24,8 +24,8 @@ const (
 	// ownNames must not say to empty a table, nor to write to the old one, which would double rows.
 	ownNames = "give each its own Config.Name and a new table, and keep the old one: " +
 		"a new name writes all that the topic still has, and no more"
-	rivalRemedy = "if both run the same statements for the same records, no row is missing, and one sink is enough; " +
-		"otherwise " + ownNames
+	rivalRemedy = "the sink has not checked for missing rows, so compare your table with the topic; " +
+		"if both write the same rows to the same table, one sink is enough; otherwise " + ownNames
 )
 
 // countMove counts an advance of the offset that this process has neither made nor proposed, if the

@@ -31,7 +31,7 @@ import (
 type Config[K comparable, V any] struct {
 	// Name identifies the sink's offsets in the database. It is required. Under another name, the
 	// topic is written again from its beginning. Sinks of one topic need different names, unless they
-	// run the same statements for the same records.
+	// write the same rows to the same table.
 	Name string
 
 	// Statement is executed for each record, with the placeholders of your driver. It is required.

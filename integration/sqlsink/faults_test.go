@@ -282,6 +282,9 @@ func rival(w *world) {
 	for _, n := range append(shop.Health().Notices, billing.Health().Notices...) {
 		if n.Subject == "sink rows: rival" {
 			w.keepsOldTable(n)
+			if !strings.Contains(n.Remedy, "has not checked for missing rows") {
+				w.Errorf("the remedy vouches for the rows: %s", n.Remedy)
+			}
 		}
 	}
 }

@@ -48,9 +48,13 @@ var mariaDB = database{
 		"MyISAM":                  withoutTransactions("MyISAM"), "Aria": withoutTransactions("Aria"),
 		"offsets without transactions": offsetsWithoutTransactions,
 		"bare offsets and two writers": bareOffsetsAndTwoWriters, "bare offsets and a stop": bareOffsetsAndStop,
-		"bare offsets that cannot move": bareOffsetsCannotMove, "a stop before the commit": stopBeforeCommit,
+		"bare offsets that cannot move": bareOffsetsCannotMove, "a stop before the commit": stopBeforeCommit("a=1", "b=stop"),
+		"a stop in the first statement": stopBeforeCommit("a=stop"), "a stop at a lock": stopAtLock,
 		"no SAVEPOINT": refusedProbe("SAVEPOINT kolk"), "no SHOW WARNINGS": refusedProbe("SHOW WARNINGS"),
-		"an interrupted engine check": interruptedEngineCheck, "a refused engine check": refusedEngineCheck,
+		"an interrupted engine check":    failedEngineCheck(engineCheck, 2, "'70100' SET MYSQL_ERRNO = 1317"),
+		"an engine check that times out": failedEngineCheck(engineCheck, 2, "'HY000' SET MYSQL_ERRNO = 1205"),
+		"an interrupted dialect check":   failedEngineCheck("SELECT version()", 1, "'70100' SET MYSQL_ERRNO = 1317"),
+		"a refused engine check":         refusedEngineCheck,
 		"a silent rollback at the probe": rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
 		"names in other case":            namesInOtherCase, "a table that ignores case": tableIgnoresCase,
 	},
@@ -197,14 +201,25 @@ func refusedEngineCheck(w *world) {
 	w.notice(app, "offsets: ask whether table kolk_sink_offsets has transactions")
 }
 
-func interruptedEngineCheck(w *world) {
-	w.exec(oldOffsets + " ENGINE = MyISAM")
-	w.replace(2, engineCheck, "SIGNAL SQLSTATE '70100' SET MYSQL_ERRNO = 1317")
-	w.send(0, "a=bad", "b=2")
-	app, _ := w.start(inserts())
-	w.notice(app, "offset 0 cannot be written")
-	w.exec(w.mend)
-	w.hasRows("a=bad b=2")
+// A sink that took the table of offsets for one of InnoDB would pass both records at its first failure.
+func failedEngineCheck(query string, times int32, state string) func(*world) {
+	return func(w *world) {
+		w.exec(oldOffsets + " ENGINE = MyISAM")
+		_, stop := w.start(inserts())
+		w.selects("0", "SELECT next_offset FROM kolk_sink_offsets")
+		stop()
+		w.replace(times, query, "SIGNAL SQLSTATE "+state)
+		w.send(0, "a=bad", "b=2")
+		app, _ := w.start(inserts())
+		w.await("true", func() string {
+			if got := w.query("SELECT next_offset FROM kolk_sink_offsets", ""); got != "0" {
+				w.Fatalf("no record can be written, and the offset is %s", got)
+			}
+			return fmt.Sprint(strings.Contains(fmt.Sprint(app.Health().Notices), "offset 0 cannot be written"))
+		})
+		w.exec(w.mend)
+		w.hasRows("a=bad b=2")
+	}
 }
 
 // runUntil runs a sink alone, and returns what waits for its end.
@@ -213,22 +228,48 @@ func (w *world) runUntil(ctx context.Context, c sqlsink.Config[string, string]) 
 	return w.background(func(context.Context) error { return sink.Run(ctx, w.config) })
 }
 
-func stopBeforeCommit(w *world) {
-	w.exec("ALTER TABLE copies ENGINE = MyISAM")
+// stopAt returns a context that ends when a statement with the last argument "stop" is sent.
+func (w *world) stopAt() context.Context {
 	ctx, stop := context.WithCancel(w.Context())
-	defer stop()
+	w.Cleanup(stop)
 	w.tap(func(conn net.Conn, b []byte) (int, error) {
 		if bytes.HasSuffix(b, []byte("stop")) {
 			defer stop()
 		}
 		return conn.Write(b)
 	})
-	w.send(0, "a=1", "b=stop", "c=3")
-	wait := w.runUntil(ctx, inserts())
-	w.hasRows("a=1 b=stop")
-	wait()
-	if got := w.query("SELECT next_offset FROM kolk_sink_offsets", ""); got != "2" {
-		w.Errorf("two rows are written, and the offset is %s", got)
+	return ctx
+}
+
+func stopBeforeCommit(pairs ...string) func(*world) {
+	return func(w *world) {
+		w.exec("ALTER TABLE copies ENGINE = MyISAM")
+		w.send(0, append(pairs, "z=later")...)
+		wait := w.runUntil(w.stopAt(), inserts())
+		w.hasRows(strings.Join(pairs, " "))
+		wait()
+		if got := w.query("SELECT next_offset FROM kolk_sink_offsets", ""); got != fmt.Sprint(len(pairs)) {
+			w.Errorf("%d rows are written, and the offset is %s", len(pairs), got)
+		}
+	}
+}
+
+// mayIdle keeps the server from ending a transaction that a test holds open.
+const mayIdle = "?idle_transaction_timeout=0"
+
+// With InnoDB, a stop does not wait for a lock until Config.Timeout.
+func stopAtLock(w *world) {
+	holder := must(w.open(w.url+mayIdle).BeginTx(w.Context(), nil))
+	defer holder.Rollback()
+	must(holder.Exec("SELECT * FROM copies FOR UPDATE"))
+	ctx, c := w.stopAt(), inserts()
+	c.Timeout, c.Statement = time.Hour, "SET STATEMENT innodb_lock_wait_timeout = 3600 FOR "+c.Statement
+	w.send(0, "a=stop")
+	sink, hasEnded := w.sink(c), new(atomic.Bool)
+	w.background(func(context.Context) error { defer hasEnded.Store(true); return sink.Run(ctx, w.config) })
+	w.await("true", func() string { return fmt.Sprint(hasEnded.Load()) })
+	if got := w.query("SELECT next_offset, (SELECT count(*) FROM copies) FROM kolk_sink_offsets", " "); got != "0 0" {
+		w.Errorf("the offset and the rows are %s, want 0 0", got)
 	}
 }
 
@@ -241,6 +282,7 @@ func bareOffsetsAndTwoWriters(w *world) {
 // Eight partitions are inside their records at a stop, and the others wait for a turn.
 func bareOffsetsAndStop(w *world) {
 	const partitions = 12
+	w.db = w.open(w.url + mayIdle)
 	w.exec(oldOffsets + " ENGINE = MyISAM")
 	w.ok(must(w.admin.UpdatePartitions(w.Context(), partitions, w.out)).Error())
 	ctx, stop := context.WithCancel(w.Context())
