@@ -142,3 +142,42 @@ func TestTimerBeforeARecordDoesNotMoveItsTaskAhead(t *testing.T) {
 		t.Errorf("results at %v, want %v; %v", got, want, err)
 	}
 }
+
+// All rows have one key, so each commit between them shows as a record of the changelog.
+func TestNewerRowsCauseNoCommitsInAnEagerOrder(t *testing.T) {
+	b, text := topology.New(), serde.String()
+	b.Stream(topology.NewTopic("rows", text, text)).GroupByKey().
+		Reduce("rows", store.FiniteKeys(1), func(a, b string) string { return a + b })
+	in := topology.NewTopic("in", text, text).TimedBy(func(_, _ string) time.Time { return time.UnixMilli(1) })
+	b.Stream(in).Process("alarm", func() *alarm { return new(alarm) }, alarms)
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	times := map[local.Partition][]int64{{Topic: "in"}: {1000, 3000}, {Topic: "rows"}: {2001, 2002, 2003, 2004}}
+	c, _ := config(t)
+	c.Graph, c.Ranges = graph.GraphOf(top), make(map[local.Partition]local.Range)
+	c.Order = local.Order{IsEager: true, Rows: []string{"rows"}, Streams: []string{"in"}}
+	goal := local.Goal{Offsets: make(map[local.Partition]int64)}
+	for p, all := range times {
+		c.Ranges[p], goal.Offsets[p] = local.Range{End: int64(len(all))}, int64(len(all))
+	}
+	c.Fetch = func(p local.Partition, r local.Range) ([]engine.Record, int64, error) {
+		rec := engine.Record{Key: []byte("k"), Value: []byte("set"), Time: times[p][r.From], Offset: r.From}
+		return []engine.Record{rec}, r.From + 1, nil
+	}
+	var got []int64
+	c.Row = func(_ int32, d *state.Decl, _, _ []byte, at int64) error {
+		if d.Name == "rows" {
+			got = append(got, at)
+		}
+		return nil
+	}
+	r, err := local.Open(c)
+	if err == nil {
+		err = errors.Join(r.Advance(goal), r.Close())
+	}
+	if want := []int64{2004}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("rows were committed at %v, want %v; %v", got, want, err)
+	}
+}

@@ -42,13 +42,14 @@ func (r *Replay) takeRows(a *awaited, next *queue) error {
 		}
 		q.task.head, until = head, min(until, q.timestamp())
 	}
-	defer func(newest int64) { r.newest = newest }(r.newest) // no watermark passes the streams
+	newest := r.newest // rows make nothing due, since no watermark passes the streams
 	a.oldest = math.MaxInt64
 	for _, q := range a.rows {
 		head := q.task.head
 		row, err := q.task.next()
 		for err == nil && row != nil && q.timestamp() <= until {
-			if err = r.take(q); err == nil {
+			err = r.take(q)
+			if r.newest = newest; err == nil {
 				row, err = q.task.next()
 			}
 		}
