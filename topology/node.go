@@ -92,13 +92,13 @@ type typedNode[K comparable, V any] outlet
 
 // types stands for the types of keys and values.
 type types struct {
-	key     reflect.Type // *K
-	newPort func() *operator.Port
+	key, value reflect.Type // *K and *V
+	newPort    func() *operator.Port
 }
 
 //go:noinline
 func typesOf[K comparable, V any]() types {
-	return types{reflect.TypeOf((*K)(nil)), operator.NewPort[K, V]}
+	return types{reflect.TypeOf((*K)(nil)), reflect.TypeOf((*V)(nil)), operator.NewPort[K, V]}
 }
 
 // child is a node that gets the records of an outlet. build returns its engine.Receive for a task.
@@ -218,6 +218,7 @@ func (b *Builder) addOutlet(t types, l label, o settings, parents ...*node) *out
 	name := l.name
 	n := &node{b: b, id: len(b.nodes), parents: parents,
 		run: &graph.Node{Name: name, Traits: l.op.traits, Place: o.place, OnError: o.onError, OnDrop: o.onDrop}}
+	n.run.OnlyMaps = n.run.OnlyMaps && t.value.Elem().Kind() != reflect.Pointer // nil is null
 	if b.built != nil {
 		b.faults.add(n.id, name, "it was declared after Build", "declare everything first, then call Build", o.place)
 	}

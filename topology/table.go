@@ -183,6 +183,7 @@ func (t Table[K, V]) MapWithKey[V2 any](f func(K, V) V2, opts ...NodeOption) Tab
 
 func mapTable[K comparable, V, V2 any](from *table[K, V], f func(K, V) V2, o settings) *table[K, V2] {
 	out := add[K, operator.Change[V2]](from.at.b, from.at.b.number(opTableMapValues, o), o, from.at.node)
+	out.run.OnlyMaps = operator.IsNull[V2]() == nil
 	out.node.needs(f != nil)
 	to := newTable(out, from.key, inherit[V, V2](from.value, out.node), tableInfo{parent: from.info})
 	to.fromKey = from.fromKey

@@ -172,6 +172,7 @@ func (t WindowTable[K, V]) MapValues[V2 any](f func(V) V2, opts ...NodeOption) W
 	from, o := t.t, gather(t.t.at.b, opts)
 	withKey := func(_ window.Key[K], v V) V2 { return f(v) }
 	out := add[window.Key[K], operator.Change[V2]](from.at.b, from.at.b.number(opTableMapValues, o), o, from.at.node)
+	out.run.OnlyMaps = operator.IsNull[V2]() == nil
 	out.node.needs(f != nil)
 	to := derived(from, out, inherit[V, V2](from.value, out.node), tableInfo{})
 	to.kept.lookup = func(w *wiring) operator.Lookup[window.Key[K], V2] {

@@ -19,6 +19,11 @@ type Reset struct {
 	// did not know.
 	Ends  map[string]Ends
 	AtEnd []string `json:",omitzero"` // the inputs that were not read again
+	// Heir and HeirGeneration are those of the role, if the application was retired. The heir goes on
+	// writing the outputs, so Ends lacks them. For the heir itself, Before is still the last reset.
+	Heir           string `json:",omitzero"`
+	HeirGeneration int    `json:",omitzero"`
+	Before         *Reset `json:",omitzero"`
 }
 
 // Ends are the end offsets of a topic.

@@ -13,6 +13,7 @@ type Traits struct {
 	// OnlyForwards is set if the node passes its records on without looking at them.
 	OnlyForwards bool
 	// OnlyMaps is set if the node gives each record another value, and chooses none by its value.
+	// A pointer would: nil deletes a row.
 	OnlyMaps bool
 	// SendsSeveral is set if a record may fail at the node after some of its results were sent.
 	SendsSeveral bool

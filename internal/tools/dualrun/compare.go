@@ -30,7 +30,9 @@ import (
 // CompareOptions are the options of Compare.
 type CompareOptions struct {
 	// Streams are tables of which every record counts, and not only the last one of each key.
-	Streams   []string
+	Streams []string
+	// Tables are events of which only the last one of each key counts.
+	Tables    []string
 	Show      int
 	Tolerance float64
 	Memory    int64
@@ -90,16 +92,19 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	}); err != nil {
 		return nil, err
 	}
-	var names []string
+	var names, compacted []string
 	for _, x := range outputs {
-		names = append(names, x.names[0])
+		if names = append(names, x.names[0]); x.last != nil {
+			compacted = append(compacted, x.names[0])
+		}
 	}
-	leeway := sync.OnceValues(func() (*reconcile.Leeway, error) {
-		return reconcile.FindLeeway(ctx, r.New.Client, r.Old.Client, reconcile.Options{Env: o.Env, Memory: o.Memory,
-			Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit}, names)
-	})
+	leeway, leewayOfLast := r.leeway(ctx, o, names, o.Tables), r.leeway(ctx, o, compacted, compacted)
 	for _, x := range outputs {
-		if err := x.compare(ctx, o, r.oldestGap(open, x.names[0]), leeway); err != nil {
+		first := r.oldestGap(open, x.names[0])
+		if err = x.compare(ctx, o, first, leeway); err == nil {
+			err = x.compareLast(ctx, o, first, leewayOfLast)
+		}
+		if err != nil {
 			return nil, err
 		}
 		reports = append(reports, x.report)
@@ -115,6 +120,14 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 			"the old version's release does not report its outputs, so one that only it writes is not noticed")
 	}
 	return append(reports, r.onlyOld(ctx, acks, names)...), nil
+}
+
+// leeway returns a function that recomputes some outputs at its first call.
+func (r *Run) leeway(ctx context.Context, o CompareOptions, names, tables []string) func() (*reconcile.Leeway, error) {
+	return sync.OnceValues(func() (*reconcile.Leeway, error) {
+		return reconcile.FindLeeway(ctx, r.New.Client, r.Old.Client, reconcile.Options{Env: o.Env, Memory: o.Memory,
+			Tables: tables, Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit}, names)
+	})
 }
 
 // oldestGap returns the gap before an output that begins first. Its time is engine.Never if there
@@ -168,6 +181,7 @@ type output struct {
 	streams    [2]extsort.Sorter // records that all count, before equal ones are numbered
 	count      uint64
 	report     diff.Report
+	last       *output // takes the events of a compacted topic as a table; else nil
 }
 
 func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (all []*output, err error) {
@@ -178,6 +192,13 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 	for _, name := range o.Streams {
 		if !slices.Contains(names, name) {
 			return nil, refuse("--stream names %q; the outputs are %q", name, names)
+		}
+	}
+	for _, name := range o.Tables {
+		if !slices.Contains(names, name) {
+			return nil, refuse("--table names %q; the outputs are %q", name, names)
+		} else if slices.Contains(o.Streams, name) {
+			return nil, refuse("--table names %q, and --stream too; give one of them", name)
 		}
 	}
 	catalog := text.New(ctx, r.config.Graph, r.New.Application)
@@ -195,23 +216,41 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 			x.shape = reconcile.Shape{HasEvents: true}
 		case slices.Contains(o.Streams, name):
 			x.shape.HasEvents, x.shape.HasSlots = true, false
+		case slices.Contains(o.Tables, name):
+			x.shape = x.shape.AsTable()
 		case isCompacted && x.shape.HasEvents:
-			x.shape = x.shape.Compacted()
+			x.memory /= 2
+			x.last = &output{names: x.names, topic: x.topic, shape: x.shape.AsTable(), dir: dir, memory: x.memory,
+				hasStart: x.hasStart, report: x.report}
 		}
 		x.isThinned, x.report.Notes = isCompacted && x.shape.HasEvents, x.shape.Limits()
+		if x.isThinned {
+			x.report.Notes = append(x.report.Notes, "the topic is compacted; what the brokers have removed is not compared")
+		}
 		for side, name := range x.names {
-			x.streams[side] = extsort.Sorter{Dir: filepath.Join(dir, fmt.Sprint(i, "-", side)), Memory: x.memory / 8}
 			for partition, at := range r.New.Role.Starts[name] {
 				x.next.Raise(name, partition, at)
 				x.hasPast = x.hasPast || side == 0 && at > 0
 			}
 		}
-		if x.logs, err = diff.New(dir, x.memory); err != nil {
+		if err = x.open(fmt.Sprint(i)); err != nil {
 			break
 		}
 		all = append(all, x)
 	}
 	return all, err
+}
+
+func (x *output) open(name string) (err error) {
+	for side := range x.streams {
+		x.streams[side] = extsort.Sorter{Dir: filepath.Join(x.dir, fmt.Sprint(name, "-", side)), Memory: x.memory / 8}
+	}
+	if x.logs, err = diff.New(x.dir, x.memory); err == nil && x.last != nil {
+		if err = x.last.open(name + "-last"); err != nil {
+			x.logs.Close()
+		}
+	}
+	return err
 }
 
 // isCompacted reports whether the brokers say that they compact a topic.
@@ -240,6 +279,9 @@ func (x *output) close() {
 	x.logs.Close()
 	x.streams[0].Discard()
 	x.streams[1].Discard()
+	if x.last != nil {
+		x.last.close()
+	}
 }
 
 func (x *output) log(side int) *diff.Log { return []*diff.Log{&x.logs.Want, &x.logs.Got}[side] }
@@ -279,6 +321,11 @@ func (x *output) put(side int, k changelog.Record) error {
 	row := slices.Concat(binary.BigEndian.AppendUint64(nil, uint64(k.Timestamp)), key, []byte{0}, value)
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if x.last != nil && k.Key != nil {
+		if err := x.last.log(side).Put(shortened(key), row); err != nil {
+			return err
+		}
+	}
 	if !x.shape.HasEvents && k.Key != nil {
 		return x.log(side).Put(shortened(key), row)
 	}

@@ -105,6 +105,23 @@ func (x *output) pairUp(ctx context.Context, mayRepeat bool) error {
 	})
 }
 
+// compareLast looks for differences in the last values, if the events leave the answer open.
+// Compaction does not explain those.
+func (x *output) compareLast(ctx context.Context, o CompareOptions, open gap,
+	leeway func() (*reconcile.Leeway, error)) error {
+	last := x.last
+	if last == nil || x.report.Verdict() != diff.CannotTell {
+		return nil
+	}
+	last.hasPast, last.hasRepeats, last.lost = x.hasPast, x.hasRepeats, x.lost
+	err := last.compare(ctx, o, open, leeway)
+	if last.report.Verdict() == diff.Different {
+		x.report = last.report
+		x.report.Notes = append(x.report.Notes, "the topic is compacted, so these are the last values of its keys")
+	}
+	return err
+}
+
 func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 	leeway func() (*reconcile.Leeway, error)) error {
 	if err := x.pairUp(ctx, o.Env.KeepsAborted); err != nil {
@@ -121,7 +138,10 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 		return r
 	}
 	var earlier int
-	var distrust string
+	var distrust, hint string
+	if x.last != nil {
+		hint = reconcile.TableHint(x.names[0])
+	}
 	err := x.logs.Compare(ctx, &x.report, diff.Options{Show: o.Show, Row: rowOf,
 		Judge: func(_, want, got []byte) (diff.Verdict, error) {
 			r, isLoneDelete := rowOf(nil, want, got), want == nil && x.isDelete(got) || got == nil && x.isDelete(want)
@@ -142,7 +162,7 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 				x.report.Doubt("%s", reconcile.Repeated)
 				return diff.CannotTell, nil
 			case x.isThinned && (want == nil || got == nil):
-				x.report.Doubt("compaction may have removed records of %s or its copy", x.names[0])
+				x.report.Doubt("compaction may have removed records of %s or its copy%s", x.names[0], hint)
 				return diff.CannotTell, nil
 			case slices.Contains(o.SharedOutputs, x.names[0]) && (got == nil || want != nil && !x.shape.HasEvents):
 				x.report.Doubt("%s", reconcile.Shared)

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -39,11 +40,19 @@ func (all *doubts) add(n *graph.Node, format string, args ...any) *doubt {
 
 // doubtsOf returns the doubts about a target. concerns is set in each.
 func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
+	all := func(diff.Row) bool { return true }
+	if t.isMixed && (j.isRacy(t.upstream) || t.upstream.has(isOnCommit)) { // first, for its remedy
+		why := "which updates of a table it gets depends on timing"
+		if t.HasEvents && !j.isRowByRow {
+			why += TableHint(t.log)
+		}
+		own = append(own, doubt{why: why, concerns: all})
+	}
 	for _, d := range v.doubts {
 		if !t.upstream[d.node] {
 			continue
 		}
-		x := doubt{why: d.why, concerns: func(diff.Row) bool { return true }}
+		x := doubt{why: d.why, concerns: all}
 		if d.concerns != nil && j.keepsKeys(d.node, t.upstream) && (t.HasSlots || !j.endsInSlots(t.upstream)) {
 			x.concerns = d.concerns
 		} else if reach, ok := j.reach(d.node, t); ok && d.before > 0 {
@@ -52,10 +61,6 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 			x.why += ", or --since " + sure.Add(time.Second).Format(time.RFC3339)
 		}
 		own = append(own, x)
-	}
-	all := func(diff.Row) bool { return true }
-	if t.isMixed && (j.isRacy(t.upstream) || t.upstream.has(isOnCommit)) {
-		own = append(own, doubt{why: "which updates of a table it gets depends on timing", concerns: all})
 	}
 	if j.Env.KeepsAborted && !j.hasFile && t.upstream.has(keepsState) {
 		keepsRows := j.keepsRows(t)
@@ -76,8 +81,9 @@ func (j *job) keepsRows(t *target) bool {
 	}
 	return !t.upstream.has(func(n *graph.Node) bool {
 		aggregates := n.Sends == graph.Updates && n.Order == graph.RecordOrder && j.StoreOf(n).Layout.Form != state.BySession
-		passes := n.OnlyMaps || n.OnlyForwards || sendsUpdates(n) || isFinal(n) || isOnCommit(n) ||
-			j.Input[n] != nil || j.Output[n] != nil
+		mapsAll := n.OnlyMaps && stops(cmp.Or(n.OnError, j.Env.OnProcess)) // else a failure leaves the record out
+		passes := mapsAll || n.OnlyForwards || sendsUpdates(n) || isFinal(n) || isOnCommit(n) ||
+			j.Input[n] != nil || j.Output[n] != nil && !j.Output[n].Dynamic
 		return j.upstream(n).has(keepsState) && (n.Keys != graph.SameKeys || !passes && (!aggregates || j.mayDelete(n)))
 	})
 }
@@ -161,7 +167,8 @@ func (j *job) doubtHistory(v *view) {
 			v.doubts.add(in.Node, "the application may not have begun at the first record of %s; %s", p.Topic, useSavepoint)
 		}
 		if c.Meta.Clocks[meta.RestoredClock] != start.Meta.Clocks[meta.RestoredClock] {
-			v.doubts.add(in.Node, "the application was restored from a savepoint; give --start one from after the restore")
+			v.doubts.add(in.Node, "`savepoint restore` or `dualrun start` has set the application's offsets and state; "+
+				"give --start a savepoint from after that")
 		}
 		lacks := func(name string) bool {
 			since := c.Since(meta.NameHash(name), false)

@@ -10,9 +10,11 @@ import (
 	"math"
 	"slices"
 
+	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/tools/grown"
 )
 
 // After partitions were added to an input, the records of a key lie in two of them. An application
@@ -96,6 +98,27 @@ func (h *homes) findSplits(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// noteGrown samples the inputs of the targets. If a key has no records from after the change, homes
+// finds nothing, although a join may look for its row in another task.
+func (j *job) noteGrown(v *view) (notes []string) {
+	for _, topic := range slices.Sorted(maps.Keys(j.inputs)) {
+		in := j.inputs[topic]
+		if in.IsInternal() || !slices.ContainsFunc(j.targets, func(t *target) bool { return t.upstream[in.Node] }) {
+			continue
+		}
+		var ranges []changelog.Range
+		for n := range j.c.Topics.Count(topic) {
+			r := v.ranges[local.Partition{Topic: topic, Number: n}]
+			ranges = append(ranges,
+				changelog.Range{Topic: topic, Partition: n, ID: j.c.Topics.ID(topic), From: r.From, End: r.End})
+		}
+		for _, note := range grown.Note(j.ctx, j.c, ranges) {
+			notes = append(notes, note+" The recomputation repeats such faults, and --file does not.")
+		}
+	}
+	return notes
 }
 
 // splitBefore says why a target may be wrong on both sides, or nothing.

@@ -40,6 +40,8 @@ type Options struct {
 	Memory int64
 	// SharedOutputs are the topics that other applications write too.
 	SharedOutputs []string
+	// Tables are outputs of which only the last value of each key counts, whatever the topology says.
+	Tables []string
 	// Start and End are savepoints. nil stands for empty state, and for the application as it is.
 	Start, End     *savepoint.Savepoint
 	Stores, Topics []string  // all if both are empty
@@ -173,10 +175,6 @@ func (j *job) setting(topic, name string) string {
 
 func (j *job) mayBeCompacted(topic string) bool {
 	return j.setting(topic, "cleanup.policy") != "delete"
-}
-
-func (j *job) isCompacted(topic string) bool {
-	return strings.Contains(j.setting(topic, "cleanup.policy"), "compact")
 }
 
 // userInputs returns the users' topics that tasks and global tables read.

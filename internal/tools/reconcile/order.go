@@ -34,7 +34,7 @@ func (j *job) live() (o local.Order) {
 			o.Rows = append(o.Rows, origin.Name)
 		}
 		if in.AwaitsRows {
-			for n := range j.upstream(in.Node) {
+			for _, n := range j.Upstream(nil, in.Node) { // without the tables of earlier joins
 				if from := j.Input[n]; from != nil && !from.IsInternal() {
 					o.Streams = append(o.Streams, from.Name)
 				}
@@ -96,9 +96,10 @@ func (j *job) rotations(v *view) (all []local.Order) {
 	return all
 }
 
-// hasOpenOrder reports whether the order of the partitions may change the rows of a target.
+// hasOpenOrder reports whether the order of the partitions may change the rows of a target. The
+// last event of a key may come from any task.
 func (j *job) hasOpenOrder(t *target) bool {
-	return j.isRacy(t.upstream) || t.upstream.has(j.followsOthers)
+	return t.isAsked || j.isRacy(t.upstream) || t.upstream.has(j.followsOthers)
 }
 
 // stability is what recomputations in several orders have shown of a target.

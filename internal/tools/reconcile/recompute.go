@@ -25,7 +25,7 @@ func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err
 		}
 		var tallies []*tally
 		if err == nil && (len(j.targets) > 0 || j.choosesTopics()) {
-			tallies, out.Records, err = j.tally()
+			tallies, err = j.tally(&out)
 		}
 		if err != nil {
 			return err
@@ -51,8 +51,8 @@ func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err
 	return out, err
 }
 
-// tally compares all targets, and returns the number of input records too.
-func (j *job) tally() (tallies []*tally, records int64, err error) {
+// tally compares all targets, and tells out about the inputs.
+func (j *job) tally(out *Result) (tallies []*tally, err error) {
 	c, err := j.compare(j.live())
 	if err == nil {
 		err = j.noteChosen(c.v.after)
@@ -66,7 +66,7 @@ func (j *job) tally() (tallies []*tally, records int64, err error) {
 		c.rows.Discard()
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	// Any possible order that gives the application's rows shows them to be right.
 	isOpen := func(t *tally) bool {
@@ -79,11 +79,11 @@ func (j *job) tally() (tallies []*tally, records int64, err error) {
 	for i := 0; i < len(orders) && slices.ContainsFunc(tallies, isOpen); i++ {
 		other, err := j.compare(orders[i])
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		others, err := other.tallies(nil)
 		if other.rows.Discard(); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		for n, t := range tallies {
 			if isOpen(t) && others[n].Verdict() == diff.Equal && (others[n].Equal > t.Equal || others[n].moved == 0) {
@@ -91,7 +91,8 @@ func (j *job) tally() (tallies []*tally, records int64, err error) {
 			}
 		}
 	}
-	return tallies, c.v.records, nil
+	out.Records, out.Notes = c.v.records, j.noteGrown(c.v)
+	return tallies, nil
 }
 
 // addHints names the causes of wrong results that leave no trace in the log.

@@ -25,7 +25,11 @@ func LastReset(ctx context.Context, c *admin.Client, role pause.Role) (*control.
 	if r != nil || err != nil || role.Of == "" {
 		return r, err
 	}
-	if r, err = control.ReadReset(ctx, c.Cluster, role.Of); r != nil {
+	r, err = control.ReadReset(ctx, c.Cluster, role.Of)
+	if r != nil && r.Heir == c.Application && r.HeirGeneration == role.Generation {
+		r = r.Before // the other one has sent nothing since its reset
+	}
+	if r != nil {
 		r.AtEnd = nil // those were the offsets of the other application
 	} else if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		err = nil

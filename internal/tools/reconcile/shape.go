@@ -20,23 +20,28 @@ type Shape struct {
 	// key are then compared as a set.
 	HasSlots bool
 
-	tail    int    // of a topic: the bytes of a key that are its window
-	isMixed bool   // it has updates of a table under other keys, or among other records
-	limit   string // why only last values count, although they are no table's
+	tail    int  // of a topic: the bytes of a key that are its window
+	isMixed bool // it has updates of a table under other keys, or among other records
+	isAsked bool // only last values count because --table says so
 }
 
-// Compacted returns the shape of events of which the brokers keep only the last one of a key.
-func (s Shape) Compacted() Shape {
-	s.HasEvents, s.limit = false, "the topic is compacted"
+// AsTable returns the shape in which only the last record of each key counts.
+func (s Shape) AsTable() Shape {
+	s.HasEvents, s.isAsked = false, s.HasEvents
 	return s
 }
 
 // Limits returns the notes about records that do not count.
 func (s Shape) Limits() []string {
-	if s.HasEvents || s.limit == "" {
+	if !s.isAsked {
 		return nil
 	}
-	return []string{"only the last value of each key counts: " + s.limit}
+	return []string{"only the last value of each key counts, as --table says"}
+}
+
+// TableHint is the remedy for a doubt that may concern only records before the last of their keys.
+func TableHint(topic string) string {
+	return "; if only the last value of each key counts, give --table " + topic
 }
 
 // ShapeOf returns the shape of an output. A name that the graph lacks is one that records choose.
@@ -59,23 +64,17 @@ func sinksOf(g *graph.Graph, topic string) []*graph.Node {
 }
 
 func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
-	hasUpdates, hasOthers, hasEvents := false, len(sinks) > 1, false
+	hasUpdates, hasOthers := false, len(sinks) > 1
 	for _, n := range f.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
 		if sendsUpdates(n) {
 			hasUpdates = true
 		} else if !isFinal(n) {
 			hasOthers = hasOthers || !hasOwnKeys(n) || n.SendsSeveral || len(f.Before[n]) > 1
-			hasEvents = hasEvents || n.SendsSeveral || len(f.Before[n]) == 0
-		} else {
-			hasEvents = true
 		}
 	}
 	s.isMixed = hasUpdates && hasOthers
 	s.HasEvents = !hasUpdates || hasOthers
 	s.HasSlots = !s.HasEvents && f.hasLooseSlots(sinks...)
-	if up := f.upstream(sinks...); s.isMixed && !hasEvents && (f.isRacy(up) || up.has(isOnCommit)) {
-		s.HasEvents, s.limit = false, "the topic has updates of tables, and those before the last depend on timing"
-	}
 	if len(sinks) == 1 || len(sinks) > 1 && !f.Output[sinks[0]].Dynamic {
 		if tail := span.TailOf(reflect.ValueOf(sinks[0].Serdes.Key).Elem().Interface()); tail != span.SlotSize {
 			s.tail = tail

@@ -16,6 +16,7 @@ type Result struct {
 	Reports []diff.Report
 	Records int64    // of the inputs, or rows of the file
 	LeftOut []string // the stores and topics that have no results to compare, with the reason
+	Notes   []string // guesses about the inputs
 }
 
 // tally is the comparison of one target.

@@ -1,13 +1,13 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
@@ -134,8 +134,8 @@ func (j *job) topicTarget(name string) *target {
 	}
 	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
 		upstream: j.upstream(sinks...)}
-	if j.hasRival && t.HasEvents && j.isCompacted(name) {
-		t.Shape = t.Compacted()
+	if slices.Contains(j.Tables, name) {
+		t.Shape = t.AsTable()
 	}
 	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
 	if t.isShared = slices.Contains(j.SharedOutputs, name); t.isShared {
@@ -163,6 +163,11 @@ func (j *job) topicTarget(name string) *target {
 
 // choose sets the targets.
 func (j *job) choose() error {
+	for _, name := range j.Tables {
+		if sinksOf(j.graph, name) == nil {
+			return misuse("--table names %q, which the topology does not write", name)
+		}
+	}
 	var asked, names []string
 	for _, name := range j.Stores {
 		asked = append(asked, "store "+name)
@@ -206,8 +211,7 @@ func (j *job) add(t *target) {
 
 // choosesTopics reports whether topics are to be compared that only a recomputation can name.
 func (j *job) choosesTopics() bool {
-	return len(j.Stores)+len(j.Topics) == 0 &&
-		slices.ContainsFunc(j.graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
+	return len(j.Stores)+len(j.Topics) == 0 && slices.ContainsFunc(j.graph.Outputs(), isDynamic)
 }
 
 // TopicsByHash returns the names of the topics that may be described, by meta.NameHash.
@@ -229,15 +233,54 @@ func (j *job) noteChosen(at position) error {
 		return nil
 	}
 	names, err := TopicsByHash(j.ctx, j.c)
-	for _, c := range at {
-		for hash := range cmp.Or(c.Meta.Chosen, &meta.Chosen{}).Last {
-			if name, exists := names[hash]; exists {
-				j.written[name] = true
-			}
+	if err != nil {
+		return err
+	}
+	for name := range j.written {
+		names[meta.NameHash(name)] = name
+	}
+	hashes, lack := j.chosenIn(at)
+	for _, hash := range hashes {
+		if name, exists := names[hash]; exists {
+			j.written[name] = true
+		} else {
+			j.add(&target{name: fmt.Sprintf("topic with the hash %08x", hash), isGap: true,
+				unfit: "the application has chosen it, and it is deleted or may not be described; " + chooseOthers})
 		}
 	}
-	return err
+	if lack != "" {
+		j.add(&target{name: "topics that only an earlier run may have chosen with ToEach",
+			unfit: lack + "; name such a topic with --topic"})
+	}
+	return nil
 }
+
+const chooseOthers = "choose the others with --store and --topic"
+
+// chosenIn returns the hashes of the chosen topics in some offsets, and why they may not be all.
+func (j *job) chosenIn(at position) (hashes []uint32, lack string) {
+	var since int64
+	hasList := make(map[string]bool) // by task; only one of its offsets has the list
+	for p, c := range at {
+		sub := j.Sub[j.inputs[p.Topic].Node]
+		if list := c.Meta.Chosen; list != nil {
+			hashes, since = slices.AppendSeq(hashes, maps.Keys(list.Last)), max(since, list.Since)
+			hasList[sub.TaskID(p.Number)] = true
+		} else if task := sub.TaskID(p.Number); c.Meta.PartitionTime >= 0 && !hasList[task] &&
+			slices.ContainsFunc(sub.Outputs, isDynamic) {
+			hasList[task] = false
+		}
+	}
+	if slices.Contains(slices.Collect(maps.Values(hasList)), false) {
+		lack = "the offsets of some tasks have no list of them"
+	} else if since > 0 {
+		lack = "their list is complete only from " + time.Unix(since, 0).UTC().Format(time.RFC3339) + " on"
+	}
+	slices.Sort(hashes)
+	return slices.Compact(hashes), lack
+}
+
+func isDynamic(out *graph.Output) bool { return out.Dynamic }
 
 // addChosen adds the topics that records have chosen, and reports whether there is more to compare.
 func (j *job) addChosen() bool {
@@ -249,7 +292,7 @@ func (j *job) addChosen() bool {
 			j.describe(name)
 			t := j.topicTarget(name)
 			if _, err := j.c.Ranges(j.ctx, cluster.Written, name); cluster.IsGone(err) {
-				t.unfit, t.isGap = "records choose it, and it does not exist; choose the others with --store and --topic", true
+				t.unfit, t.isGap = "records choose it, and it does not exist; "+chooseOthers, true
 			} else if err != nil {
 				t.unfit, t.isGap = err.Error(), true
 			}

@@ -26,22 +26,36 @@ func (p *Plan) noteOutputs(ctx context.Context, atEnd []changelog.Range) {
 func (p *Plan) writeEnds(ctx context.Context, atEnd []changelog.Range) error {
 	pauses := pause.NewClient(p.c.Cluster)
 	defer pauses.Close()
-	if role, err := pauses.Role(ctx); err != nil || !role.IsLive { // then another version writes the outputs
+	role, err := pauses.Role(ctx)
+	if err != nil || !role.IsLive && role.Heir == "" { // a dual run has written only its copies
 		return err
 	}
+	mark := control.Reset{Time: time.Now().UTC(), Ends: make(map[string]control.Ends), AtEnd: p.AtEnd}
 	var outputs []string
-	if p.c.HasTopology() {
-		_, outputs = p.c.Graph.UserTopics()
+	if role.IsLive {
+		if p.c.HasTopology() {
+			_, outputs = p.c.Graph.UserTopics()
+		}
+		outputs = slices.Concat(outputs, p.c.DeadLetters)
+	} else {
+		mark.Heir, mark.HeirGeneration = role.Heir, role.HeirGeneration
+		if mark.Before, err = control.ReadReset(ctx, p.c.Cluster, p.c.Application); err != nil {
+			return err
+		}
+		if last := mark.Before; last != nil && last.Heir == mark.Heir && last.HeirGeneration == mark.HeirGeneration {
+			mark.Before = last.Before
+		} else if last != nil {
+			last.Before = nil // its heir is gone
+		}
 	}
 	var ranges []changelog.Range
-	for _, topic := range slices.Concat(outputs, p.c.DeadLetters) {
+	for _, topic := range outputs {
 		more, err := p.c.Ranges(ctx, cluster.Written, topic)
 		if err != nil && !cluster.IsGone(err) {
 			return err
 		}
 		ranges = append(ranges, more...)
 	}
-	mark := control.Reset{Time: time.Now().UTC(), Ends: make(map[string]control.Ends), AtEnd: p.AtEnd}
 	for _, r := range append(ranges, atEnd...) {
 		if _, ok := mark.Ends[r.Topic]; !ok {
 			mark.Ends[r.Topic] = control.Ends{ID: r.ID, Offsets: make(map[int32]int64)}

@@ -1,6 +1,7 @@
 package verbs_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -164,4 +166,83 @@ func TestResetWithoutTheTopologyPutsRepeatsInDoubt(t *testing.T) {
 		next.exits(verbs.CannotTell, judgedCompare...).says("last equal 2", "from before a reset")
 		next.exits(verbs.CannotTell, "reconcile").says("topic last equal 2", "from before a reset")
 	})
+}
+
+// cutOver gives the outputs to a dual run, after two events, and stops both versions.
+func (w heldShop) cutOver() binary {
+	old, shop := w.run("shop", judgedEvents("")), migrateBinary(w.World, "shop", judgedEvents(""))
+	shop.ok("dualrun", "start", "v2", "--from", "earliest", "--execute")
+	next := w.run(dualrunName, judgedEvents(""))
+	w.send(w.twoEvents()...)
+	shop.ok("dualrun", "cutover", "v2", "--execute")
+	w.OK(old.Stop())
+	w.OK(next.Stop())
+	return shop
+}
+
+func TestResetOfARetiredNamePutsRepeatsInDoubt(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
+		shop := w.cutOver()
+		shop.ok("reset", "--execute")
+		shop.ok("reset", "--application", dualrunName, "--execute")
+		shop.ok("resume", "--execute")
+		w.processes(judgedEvents("")).exits(verbs.CannotTell, "reconcile").says("topic last equal 2", "from before a reset")
+	})
+}
+
+func TestResetOfARetiredNameDoesNotConcernItsHeir(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
+		w.processes(judgedEvents(""), w.record("in", 0, "c", "z")).ok("reset", "--execute")
+		shop := w.cutOver()
+		shop.ok("reset", "--execute")
+		shop.ok("reconcile", "--application", dualrunName).says("topic out equal 3", "1 rows do not count")
+	})
+}
+
+func TestDoubtAfterACutoverClaimsNoSavepoint(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
+		w.cutOver()
+		migrateBinary(w.World, dualrunName, judgedEvents("y")).exits(verbs.CannotTell, "reconcile").
+			says("`dualrun start` has set").lacks("was restored")
+	})
+}
+
+// The application has counted a record twice, as after a crash, so it never had the count 1.
+func TestAtLeastOnceExcusesRowsThatAreChosenByValue(t *testing.T) {
+	type counts = topology.Table[string, int64]
+	text := func(n int64) string { return fmt.Sprint(n) }
+	once := func(n int64) *string { return map[int64]*string{1: new("once")}[n] }
+	pointers := topology.NewTopic("chosen-1", serde.String(), serde.JSON[*string]())
+	for name, choose := range map[string]func(counts){
+		"ToEach": func(c counts) {
+			c.MapValues(text).Stream().ToEach(migrateTopic("chosen"), func(_, n string) string { return "chosen-" + n })
+		},
+		"TryMapValues": func(c counts) {
+			c.Stream().TryMapValues(func(n int64) (string, error) {
+				if n > 1 {
+					return "", errors.New("too many")
+				}
+				return "once", nil
+			}, topology.OnError(topology.Skip)).To(migrateTopic("chosen-1"))
+		},
+		"nil in a table":  func(c counts) { c.MapValues(once).To(pointers) },
+		"nil in a stream": func(c counts) { c.Stream().MapValues(once).To(pointers) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 1, "out": 1, "chosen-1": 1, "chosen-2": 1}, func(w heldShop) {
+				counting := func(step int64) declaration {
+					return func(b *topology.Builder) migrateStream {
+						in := judgedIn(b)
+						choose(in.GroupByKey().Aggregate("counts", serde.Int64(), migrateBound,
+							func(_, _ string, n int64) int64 { return n + step }))
+						return in
+					}
+				}
+				w.processes(counting(2), w.record("in", 1, "a", "x"))
+				right := migrateBinary(w.World, "shop", counting(1))
+				right.Config.Guarantee = kolk.AtLeastOnce
+				right.exits(verbs.CannotTell, "reconcile", "--topic=chosen-1").says("a crash makes records count twice")
+			})
+		})
+	}
 }

@@ -223,6 +223,7 @@ func dualrunCompareCommand(e *Env) *cobra.Command {
 		})
 	f := cmd.Flags()
 	f.StringSliceVar(&o.Streams, "stream", nil, "compare every update in this `topic` of a table, and not the last")
+	tableFlag(cmd, &o.Tables)
 	f.Int64Var(&most, "max-records", 10_000_000,
 		"if results differ, recompute at most this `number` of input records to see whether timing is the cause")
 	showFlag(cmd, &o.Show, 20, "differences of each output")

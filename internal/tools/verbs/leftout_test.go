@@ -1,7 +1,6 @@
 package verbs_test
 
 import (
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
@@ -203,20 +203,6 @@ func TestEachOfSeveralRecordsForAnUpdateCounts(t *testing.T) {
 	})
 }
 
-func TestCompareTakesTheLastEventsOfACompactedTopic(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 1}, func(w heldShop) {
-		w.Create("out", 1, "cleanup.policy", "compact")
-		next := w.both(judgedIn, func(b *topology.Builder) migrateStream {
-			return judgedIn(b).FilterValues(func(v string) bool { return v != "cleaned" })
-		})
-		w.send(w.record("in", 1, "k", "cleaned"), w.record("in", 2, "k", "last"))
-		next.ok(judgedCompare...).says("out equal 1", "the topic is compacted")
-		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("compaction may have removed")
-		w.send(w.record("in", 3, "k", "cleaned"))
-		next.exits(verbs.Negative, judgedCompare...)
-	})
-}
-
 // The application has the records in another order than that of their times.
 func (w heldShop) against(declare declaration, first, second string) binary {
 	a, b := judgedApart()
@@ -232,15 +218,6 @@ func TestReconcileSeesAnOrderInTheLaterDigitsOfANumber(t *testing.T) {
 		w.against(func(b *topology.Builder) migrateStream {
 			return judgedTogether(b, func(_, v string) string { return v })
 		}, "52.520008", "52.520011").exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
-	})
-}
-
-func TestReconcileTakesTheLastOfUpdatesThatDependOnTiming(t *testing.T) {
-	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
-		w.against(func(b *topology.Builder) migrateStream {
-			return judgedTogether(b, func(a, b string) string { return fmt.Sprint(judgedScore(a) + judgedScore(b)) }).
-				SelectKey(func(k, _ string) string { return "sum of " + k })
-		}, "1", "2").ok("reconcile").says("topic out equal 1", "only the last value of each key counts")
 	})
 }
 
@@ -269,5 +246,43 @@ func TestReconcileGoesOnBesideChosenTopicsThatAreSharedOrGone(t *testing.T) {
 		shop.ok("reconcile", "--store=rows", "--topic=each-a")
 		w.send(w.record("each-a", 3, "a", "foreign"))
 		shop.exits(verbs.CannotTell, "reconcile").says("whether others write it")
+	})
+}
+
+// The brokers list a deleted topic no more than one that the ACLs hide.
+func TestReconcileLeavesOutAChosenTopicWithoutAName(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1, "pay-us": 1}, func(w heldShop) {
+		shop := w.processes(judgedPayments(""), w.record("in", 1, "a", "eu"), w.record("in", 2, "b", "us"))
+		shop.ok("reconcile").lacks("not compared")
+		_, err := w.Admin.DeleteTopic(w.T.Context(), "pay-us")
+		w.OK(err)
+		migrateBinary(w.World, "shop", judgedPayments("us")).exits(verbs.CannotTell, "reconcile").
+			says("topic pay-eu equal 1", "topic with the hash")
+		shop.exits(verbs.CannotTell, "reconcile").lacks("topic with the hash") // this build has its name
+	})
+}
+
+func TestReconcileSaysThatTheListOfChosenTopicsIsNotWhole(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1}, func(w heldShop) {
+		w.processes(judgedIn, w.record("in", 1, "a", "us")) // its offsets have no list
+		migrateBinary(w.World, "shop", judgedPayments("us")).ok("reconcile").says("not compared", "have no list")
+		w.processes(judgedPayments("us"), w.record("in", 2, "b", "eu")).
+			ok("reconcile").says("topic pay-eu equal 1", "not compared", "complete only from")
+	})
+}
+
+// No key lies in two partitions of one topic, but most records do not meet their rows.
+func TestReconcileNotesAGrownInputOfAJoin(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 4, "rows": 4, "out": 1}, func(w heldShop) {
+		for topic, partitions := range map[string]int32{"rows": 4, "in": 2} {
+			w.SendN(100, func(i int) *kgo.Record {
+				r := w.record(topic, 10-int(partitions), "k"+strings.Repeat("x", i), "v")
+				r.Partition = graph.Partition(r.Key, partitions)
+				return r
+			})
+		}
+		w.processes(func(b *topology.Builder) migrateStream {
+			return judgedIn(b).JoinTable(b.Table("rows", migrateTopic("rows"), store.FiniteKeys(100)), migrateJoin)
+		}).ok("reconcile").says("in has probably got more partitions").lacks("rows has probably")
 	})
 }

@@ -45,6 +45,22 @@ func TestCompareDecidesBehindRowsThatAreNewerThanTheEvents(t *testing.T) {
 	})
 }
 
+func TestReconcileDecidesBehindTwoTablesWithNewerRows(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "table": 2, "more": 2, "out": 1}, func(w heldShop) {
+		twice := func(mark string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				more := b.Table("more", migrateTopic("more").Repartitioned(), migrateBound)
+				return w.joinsNewerRows(mark)(b).SelectKey(func(_, _ string) string { return "b" }).Repartition("twice").
+					JoinTable(more, migrateJoin)
+			}
+		}
+		w.processes(twice(""), w.record("table", 100, "a", "A"), w.record("more", 110, "b", "B"),
+			w.record("in", 200, "a", "1"), w.record("in", 300, "a", "2")).ok("reconcile").says("topic out equal 2")
+		migrateBinary(w.World, "shop", twice("!")).exits(verbs.Negative, "reconcile", "-o", "json").
+			finds("topic out b different")
+	})
+}
+
 func TestReconcileGoesOnWhenExpiredWindowsAreDeleted(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
 		b := w.processes(func(b *topology.Builder) migrateStream { return w.heldMinutes(judgedIn(b), 1) },

@@ -114,6 +114,7 @@ func reconcileCommand(e *Env) *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVar(&v.Stores, "store", nil, "compare the stores with these `names`, and not everything")
 	f.StringSliceVar(&v.Topics, "topic", nil, "compare the output topics with these `names`, and not everything")
+	tableFlag(cmd, &v.Tables)
 	showFlag(cmd, &v.Show, 20, "differences of each store and topic")
 	f.StringVar(&v.file.Name, "file", "", "compare with the CSV or JSON Lines at this `path`; - is standard input")
 	f.StringArrayVar(&v.columns, "column", nil, "what a column has, as `NAME=FIELD`: key, start, value or a member")
@@ -121,6 +122,10 @@ func reconcileCommand(e *Env) *cobra.Command {
 	f.StringVar(&v.format.Decimal, "decimal", "", "the decimal `mark` of the file: . or ,")
 	f.StringVar(&v.format.Dates, "dates", "", "the `order` in dates such as 01/02/2026: dmy or mdy")
 	return cmd
+}
+
+func tableFlag(cmd *cobra.Command, topics *[]string) {
+	cmd.Flags().StringSliceVar(topics, "table", nil, "compare only the last value of each key in this `topic` of events")
 }
 
 func (v *reconcileVerb) check(e *Env) error {
@@ -140,6 +145,8 @@ func (v *reconcileVerb) check(e *Env) error {
 		return exit(Usage, "--column, --header and --decimal describe a file; give --file")
 	case v.file.Name == "":
 		return e.mayRepeat("reconcile")
+	case len(v.Tables) > 0:
+		return exit(Usage, "--table is for a recomputation; leave out --table or --file")
 	case len(v.Stores)+len(v.Topics) != 1:
 		return exit(Usage, "a file is compared with one store or topic; give --store NAME or --topic NAME")
 	}
@@ -174,6 +181,9 @@ func (v *reconcileVerb) reconcile(ctx context.Context, e *Env) error {
 	err := printReports(e, result.Reports)
 	for _, why := range result.LeftOut {
 		e.Out.Note("not compared: %s", why)
+	}
+	for _, note := range result.Notes {
+		e.Out.Note("%s", note)
 	}
 	if err == nil {
 		var rows int64

@@ -251,7 +251,7 @@ func TestReconcileKnowsRestores(t *testing.T) {
 		a.ok("savepoint", "create", dir, "--execute")
 		a.Config.Application = "copy"
 		a.ok("savepoint", "restore", dir, "--execute")
-		a.exits(4, "reconcile").says("was restored")
+		a.exits(4, "reconcile").says("`savepoint restore` or `dualrun start` has set")
 		a.ok("reconcile", "--start", dir).says("store totals equal 41")
 	})
 }

@@ -1,0 +1,72 @@
+package verbs_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func TestCompareDoubtsEarlierEventsOfACompactedTopic(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1}, func(w heldShop) {
+		w.Create("out", 1, "cleanup.policy", "compact")
+		next := w.both(judgedIn, func(b *topology.Builder) migrateStream {
+			return judgedIn(b).FilterValues(func(v string) bool { return v != "dropped" })
+		})
+		w.send(w.record("in", 1, "k", "first"), w.record("in", 2, "k", "second"))
+		next.ok(judgedCompare...).says("out equal 2")
+		w.send(w.record("in", 3, "k", "dropped"), w.record("in", 4, "k", "last"))
+		next.exits(verbs.CannotTell, judgedCompare...).says("compaction may have removed", "--table out")
+		next.ok(append(judgedCompare, "--table=out")...).says("out equal 1", "only the last value of each key counts")
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("compaction may have removed")
+		w.send(w.record("in", 5, "k", "dropped"))
+		next.exits(verbs.Negative, judgedCompare...).says("out different")
+		next.exits(verbs.Negative, append(judgedCompare, "--table=out")...).says("out different")
+		next.exits(verbs.Negative, append(judgedCompare, "--table=other")...).says(`--table names "other"`)
+		next.exits(verbs.Negative, append(judgedCompare, "--table=out", "--stream=out")...).says("--stream too")
+	})
+}
+
+func TestDroppedUpdatesOfAJoinUnderOtherKeysAreNotEqual(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "payments": 1, "out": 1}, func(w heldShop) {
+		without := func(order string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				return b.Table("orders", migrateTopic("in"), migrateBound).
+					Join(b.Table("paid", migrateTopic("payments"), migrateBound), migrateJoin).Stream().
+					Filter(func(k, _ string) bool { return k != order }).SelectKey(func(_, _ string) string { return "customer" })
+			}
+		}
+		next := w.both(without(""), without("1"))
+		w.send(w.record("in", 1, "1", "a"), w.record("payments", 2, "1", "x"))
+		w.want(map[string]string{"customer": migrateJoin("a", "x")})
+		w.send(w.record("in", 3, "2", "b"), w.record("payments", 4, "2", "y"))
+		for _, verb := range [][]string{judgedCompare, {"reconcile"}} {
+			next.exits(verbs.CannotTell, verb...).says("depends on timing", "--table out")
+			next.ok(append(verb, "--table=out")...).says("out equal 1")
+		}
+		migrateBinary(w.World, "shop", without("")).ok("reconcile").says("topic out equal 2")
+		next.exits(verbs.Usage, "reconcile", "--table=out", "--topic=out", "--file=-").says("is for a recomputation")
+		next.exits(verbs.Usage, "reconcile", "--table=other").says(`--table names "other"`)
+	})
+}
+
+func TestReconcileTakesTheLastOfUpdatesThatDependOnTimingIfAsked(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+		w.against(func(b *topology.Builder) migrateStream {
+			return judgedTogether(b, func(a, b string) string { return fmt.Sprint(judgedScore(a) + judgedScore(b)) }).
+				SelectKey(func(k, _ string) string { return "sum of " + k })
+		}, "1", "2").ok("reconcile", "--table=out").says("topic out equal 1", "only the last value of each key counts")
+	})
+}
+
+// No topic lies between the two tasks and the output, so only the last value depends on their order.
+func TestLastEventOfAKeyFromTwoTasksIsNoDifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+		shop := w.against(func(b *topology.Builder) migrateStream {
+			return judgedIn(b).SelectKey(func(_, _ string) string { return "all" })
+		}, "1", "2")
+		shop.ok("reconcile").says("topic out equal 2")
+		shop.exits(verbs.CannotTell, "reconcile", "--table=out").says("two recomputations disagree")
+	})
+}
