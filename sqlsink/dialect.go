@@ -155,8 +155,8 @@ func (m *member) checkOffsetsTable(ctx context.Context) error {
 	return nil
 }
 
-// engineIsUnknown returns an error while the question may still get an answer. A server may refuse
-// it for good, and have transactions all the same, so a refusal that lasts gets only a notice.
+// engineIsUnknown returns an error while a retry of the engine query may succeed. Some servers
+// support transactions but always reject the query, so a persistent rejection only sets a notice.
 func (m *member) engineIsUnknown(err error) error {
 	number, state := codesOf(err)
 	err = fmt.Errorf("ask whether table %s has transactions: %w", m.table, err)

@@ -202,16 +202,14 @@ func (w *Watcher) size(ctx context.Context, fit []graph.Match) error {
 	}
 	again, err := w.c.FitToMatches(ctx, names)
 	if cluster.IsTemporary(err) {
-		if w.unsized++; w.unsized < sizeTries {
-			return err
-		} else if w.unsized > sizeTries {
-			return nil // the warning has been given, and the next look tries again
-		}
-		again = names
+		w.unsized, again = w.unsized+1, names
 	} else {
 		w.unsized = 0
 	}
-	if err != nil { // most records are smaller
+	if w.unsized > 0 && w.unsized < sizeTries {
+		return err
+	}
+	if err != nil && w.unsized <= sizeTries { // most records are smaller, so warn once and go on
 		w.c.Log.Warn("internal topics may refuse the largest records of topics that match a pattern", "error", err)
 	}
 	for _, name := range names {

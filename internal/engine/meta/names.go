@@ -44,6 +44,9 @@ func (m *Meta) IsOfAnchor() bool { return m.Sent[AnchorEntry] != 0 }
 // commits. There is no state from the records before it.
 const ResetEntry = "/reset"
 
+// RestoreEntry is the entry of Meta.Sent that identifies a restore, until a task commits.
+const RestoreEntry = "/restore"
+
 // RestoredClock has the wall clock time at which a savepoint was last restored.
 const RestoredClock = "/restored"
 

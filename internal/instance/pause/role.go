@@ -106,9 +106,6 @@ func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
 	return len(all) > 0 && !slices.ContainsFunc(all, isRestored), err
 }
 
-// RestoreEntry is the entry of Meta.Sent that identifies a restore, until a task commits.
-const RestoreEntry = "/restore"
-
 func isRestored(o cluster.Offset) bool {
 	return o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
 }

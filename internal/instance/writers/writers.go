@@ -168,7 +168,7 @@ func (l *lookout) look(ctx context.Context, withStopped bool) error {
 // isLoading reports whether a verb has written an offset whose task has not named its outputs yet.
 // That takes as long as a restore and the loading of its state.
 func isLoading(o cluster.Offset) bool {
-	return o.Meta.Sent[pause.RestoreEntry] != 0 || cluster.LockOf(&o.Meta) != ""
+	return o.Meta.Sent[meta.RestoreEntry] != 0 || cluster.LockOf(&o.Meta) != ""
 }
 
 // written returns the outputs that the tasks behind some offsets write.

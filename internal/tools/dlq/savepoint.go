@@ -70,7 +70,7 @@ func behindDeduplications(c *admin.Client) map[string]bool {
 	for _, s := range subs {
 		for _, n := range s.Nodes {
 			names[n.Name] = slices.ContainsFunc(n.Upstream(), func(above *graph.Node) bool {
-				return above != n && flow.StoreOf(above).Layout.IsByID
+				return flow.StoreOf(above).Layout.IsByID
 			})
 		}
 	}

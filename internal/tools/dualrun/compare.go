@@ -31,7 +31,7 @@ import (
 type CompareOptions struct {
 	// Streams are tables of which every record counts, and not only the last one of each key.
 	Streams []string
-	// Tables are events of which only the last one of each key counts.
+	// Tables names the outputs to compare by the last value of each key.
 	Tables    []string
 	Show      int
 	Tolerance float64

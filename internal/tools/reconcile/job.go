@@ -40,7 +40,7 @@ type Options struct {
 	Memory int64
 	// SharedOutputs are the topics that other applications write too.
 	SharedOutputs []string
-	// Tables are outputs of which only the last value of each key counts, whatever the topology says.
+	// Tables names the outputs to compare by the last value of each key, even if they carry events.
 	Tables []string
 	// Start and End are savepoints. nil stands for empty state, and for the application as it is.
 	Start, End     *savepoint.Savepoint

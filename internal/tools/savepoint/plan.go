@@ -15,7 +15,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -210,7 +209,7 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 		if p.IsRepeated = p.IsRepeated || isLock; isLock && !isUsed {
 			return Refuse("the restore of another build, which reads %s, has not finished; %s", o.Topic, remedy)
 		}
-		if isUsed && o.Meta.Sent[pause.RestoreEntry] == p.stamp {
+		if isUsed && o.Meta.Sent[meta.RestoreEntry] == p.stamp {
 			missing--
 		}
 	}

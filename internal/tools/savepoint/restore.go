@@ -18,7 +18,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
-	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
 )
 
@@ -262,7 +261,7 @@ func (x *restore) unlock(ctx context.Context) error {
 		for partition, next := range in.Offsets {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
-			m.Sent[pause.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
+			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
 			offsets = append(offsets, kadm.Offset{Topic: in.Topic, Partition: int32(partition), At: next, Metadata: m.Encode()})
 		}
 	}
