@@ -37,13 +37,35 @@ func noReentry(ctx context.Context, c *admin.Client) string {
 	return ""
 }
 
-// whyMoved says why the application does not run under its name again; empty if nothing shows that.
-func (f *forecast) whyMoved(ctx context.Context) (string, error) {
+// heirOf returns the application that has got the outputs; empty unless this one is retired.
+func heirOf(ctx context.Context, c *admin.Client) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	role, err := pause.RoleIn(ctx, f.c.Cluster)
-	if role.Retired(f.c.Application) != nil {
-		return fmt.Sprintf("%s was cut over to %s", f.c.Application, role.Heir), nil
+	role, err := pause.RoleIn(ctx, c.Cluster)
+	return role.Heir, err
+}
+
+// warnOfHeir doubts a letter of a user's topic. The heir has read the input again from its
+// savepoint on, and no role says where that was.
+func (f *forecast) warnOfHeir(r *route) {
+	heir, err := f.heir()
+	if f.warnOfUnknownMove(r, err); heir != "" {
+		r.warn(true, "may count twice in %s, which has read the record itself unless it has failed before the savepoint",
+			heir)
+	}
+}
+
+func (f *forecast) warnOfUnknownMove(r *route, err error) {
+	if err != nil {
+		r.warn(!cluster.IsDenied(err), "it is not known whether %s has moved to another name: %v", f.c.Application, err)
+	}
+}
+
+// whyMoved says why the application does not run under its name again; empty if nothing shows that.
+func (f *forecast) whyMoved() (string, error) {
+	heir, err := f.heir()
+	if heir != "" {
+		return fmt.Sprintf("%s was cut over to %s", f.c.Application, heir), nil
 	}
 	for _, s := range f.c.Resolved().Subs {
 		for _, d := range s.Stores {
@@ -59,9 +81,7 @@ func (f *forecast) whyMoved(ctx context.Context) (string, error) {
 // movedFor is whyMoved for a route that a move would make useless.
 func (f *forecast) movedFor(r *route) string {
 	why, err := f.moved()
-	if err != nil {
-		r.warn(!cluster.IsDenied(err), "it is not known whether %s has moved to another name: %v", f.c.Application, err)
-	}
+	f.warnOfUnknownMove(r, err)
 	return why
 }
 

@@ -33,6 +33,7 @@ type forecast struct {
 	changelogs func() (kadm.TopicDetails, error)
 	noReentry  func() string
 	moved      func() (string, error)
+	heir       func() (string, error)
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -48,7 +49,8 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 		routes: map[routeKey]*route{}}
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
-	f.moved = sync.OnceValues(func() (string, error) { return f.whyMoved(ctx) })
+	f.moved = sync.OnceValues(f.whyMoved)
+	f.heir = sync.OnceValues(func() (string, error) { return heirOf(ctx, c) })
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))
@@ -160,6 +162,9 @@ func (f *forecast) newRoute(in input, key routeKey) *route {
 	if in.sub == nil {
 		r.warn(true, "may count twice: only the application's own binary can tell")
 		return r
+	}
+	if !in.isInternal {
+		f.warnOfHeir(r)
 	}
 	name, meantFor := key.node, f.meantFor(r, in, key.enteredAs)
 	if meant := in.nodeNamed(meantFor); meantFor != "" &&

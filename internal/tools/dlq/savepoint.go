@@ -15,20 +15,21 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-// AtSavepoint returns the letters whose records a restore of a savepoint of app would lack, and the
-// input records that it would read together with their replayed copies. ends has the saved ends of
-// the dead letter topics, by hexadecimal id. isInput tells users' topics from repartition topics,
-// whose later records a restore does not have. unread returns the offsets of an input that the
-// application had yet to read.
+// AtSavepoint returns the letters whose records a restore of a savepoint of app would lack, the
+// input records that it would read together with their replayed copies, and the later letters that
+// a replay would make such copies of. ends has the saved ends of the dead letter topics, by
+// hexadecimal id. isInput tells users' topics from repartition topics, whose later records a
+// restore does not have. unread returns the offsets of an input that the application had yet to
+// read.
 func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.Time, ends map[string][]int64,
 	isInput func(topic string) bool, unread func(topic string, partition int32) (from, end int64),
-) (lacking, doubled []string, err error) {
+) (lacking, doubled, later []string, err error) {
 	entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
 	now, nowErr := readLedger(ctx, c, entries, math.MaxInt64)
 	then, thenErr := readLedger(ctx, c, entries, created.UnixMilli())
 	ranges, rangesErr := letterRanges(ctx, c, cluster.Stable)
 	if err := cmp.Or(err, nowErr, thenErr, rangesErr); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	alone := behindDeduplications(c)
 	entered := make(map[string][]string) // the IDs of letters, by input
@@ -50,17 +51,19 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 				}
 			case !isOld && m.at == l.at && isInput(l.topic):
 				doubled = append(doubled, l.Source)
+			case !isOld && !isSettled && isInput(l.topic):
+				later = append(later, l.ID)
 			}
 			return nil
 		}); err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(entered)) {
 		ids, topicErr := unreadCopies(ctx, c, topic, setOf(entered[topic]), unread)
 		lacking, err = append(lacking, ids...), cmp.Or(err, topicErr)
 	}
-	return lacking, doubled, err
+	return lacking, doubled, later, err
 }
 
 // behindDeduplications returns the names of the nodes that a replay from the source does not reach.

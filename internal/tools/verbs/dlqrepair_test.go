@@ -435,3 +435,29 @@ func TestRestoreNamesALetterWhoseCopyWaitsInARepartitionTopic(t *testing.T) {
 		})
 	})
 }
+
+func TestDLQHoldsALetterWhoseRecordTheHeirHasReadAgain(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		declare := ofStream(func(_ *topology.Builder, s textStream) {
+			s.Filter(failsIn(&broken, "check")).To(tallyTopic("out"))
+		})
+		old, heir := dlqBinary(w, "shop", declare), dlqBinary(w, "shop2", declare)
+		w.Send("in", "k=good")
+		dlqRun(w, old)
+		dir := old.savepoint()
+		broken.Store("check")
+		w.Send("in", "k=bad")
+		dlqRun(w, old)
+		broken.Store("")
+		dlqHas(old, "waiting")
+		plan := heir.ok("savepoint", "restore", dir, "--retire", "--execute")
+		replay := old.ok("dlq", "replay", "--execute")
+		dlqRun(w, heir)
+		outHas(w, "good bad")
+		plan.says("1 dead letters from after the savepoint, such as dead/0@0")
+		replay.says("sent: 0.", "1 risky")
+		old.ok("dlq", "list").says("may count twice in shop2")
+	})
+}

@@ -144,7 +144,7 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 		}
 		return 0, 0
 	}
-	lacking, doubled, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput, unread)
+	lacking, doubled, later, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput, unread)
 	if err != nil {
 		p.Note("The dead letters are not checked: %v.", err)
 	}
@@ -155,6 +155,10 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 	if len(doubled) > 0 {
 		p.Note("The inputs have %d records from after the savepoint, and their copies from `dlq replay`. Unless they "+
 			"still fail, they count twice. To leave them out, run with --skip %s", len(doubled), strings.Join(doubled, ","))
+	}
+	if len(later) > 0 && s.Application != p.Application { // else a reset has held them back
+		p.Note("%s has %d dead letters from after the savepoint, such as %s. %s reads their records itself, so a replay "+
+			"would count them twice.", s.Application, len(later), later[0], p.Application)
 	}
 }
 
