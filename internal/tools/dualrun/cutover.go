@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // Cutover moves the real outputs from one version to the other:
@@ -115,7 +116,7 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(committed) == 0 {
+	if len(slices.DeleteFunc(slices.Clone(committed), savepoint.IsOfReset)) == 0 {
 		return refuse("the offsets of %s have expired, or were reset; %s", p.To, remedy)
 	}
 	stands, err := p.to.standsStill(ctx)

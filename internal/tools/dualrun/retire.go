@@ -170,17 +170,20 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 	if err != nil {
 		return err
 	}
-	if n > 0 || len(offsets) > 0 {
+	if n > 0 || len(slices.DeleteFunc(offsets, savepoint.IsOfReset)) > 0 {
 		return refuse("%s is retired, and its outputs belong to %s; after a dual run, `dualrun cutover --back` gives them "+
 			"back; so does `savepoint restore --retire` with a savepoint of %[2]s, once %[1]s is reset; resume does it "+
 			"only when %[2]s has neither instances nor offsets (docs/dual-run.md)", h.To, h.From)
 	}
-	offsets, err = to.Pauses.Committed(ctx, false)
-	if h.hasState = len(offsets) > 0; err != nil || !h.hasState {
+	if offsets, err = to.Pauses.Committed(ctx, false); err != nil {
 		return err
 	}
+	between := slices.Concat(to.Role.Between, g.Between())
+	if h.hasState = len(slices.DeleteFunc(slices.Clone(offsets), savepoint.IsOfReset)) > 0; !h.hasState {
+		return h.checkEnds(ctx, offsets, between)
+	}
 	const remedy = "it can begin anew after a reset, which deletes its state"
-	if between := slices.Concat(to.Role.Between, g.Between()); len(between) > 0 {
+	if len(between) > 0 {
 		return refuse("%s reads %s, which %s has written too, so it would count those records twice; %s",
 			h.To, between[0], h.From, remedy)
 	}
@@ -196,6 +199,28 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 		}
 		if err := to.checkRetention(ctx, offsets, remedy, topic); err != nil && !cluster.IsGone(err) {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkEnds refuses the offsets of a reset in the topics that both versions write and read, if the
+// giver may have written there since.
+func (h *Handover) checkEnds(ctx context.Context, offsets cluster.GroupOffsets, between []string) error {
+	for _, topic := range offsets.Topics() {
+		if !slices.Contains(between, topic) {
+			continue
+		}
+		ranges, err := h.r.New.Ranges(ctx, cluster.Written, topic)
+		if err != nil {
+			return err
+		}
+		for _, r := range ranges {
+			if max(r.From, offsets.At(topic, r.Partition).Next) < r.End {
+				return refuse("%s has grown since the reset of %s; if %s has sent these records, they would count twice; "+
+					"reset %[2]s again, with --from %[4]s=latest, or with earliest if they are from other producers",
+					r, h.To, h.From, topic)
+			}
 		}
 	}
 	return nil

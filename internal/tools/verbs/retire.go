@@ -126,8 +126,8 @@ func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {
 		if h.Resends() {
 			e.Out.Say("%s goes on where it stopped, and sends all results since then again.", h.To)
 		} else {
-			e.Out.Say("%s has no offsets, so it begins anew. The outputs keep their results, and get those of all input "+
-				"that it reads again.", h.To)
+			e.Out.Say("%s has no offsets of its own, so it begins anew. The outputs keep their results, and get those of "+
+				"all input that it reads again.", h.To)
 		}
 	}, func() error {
 		err := h.Execute(ctx)

@@ -567,3 +567,45 @@ func TestRestoreMovesTheStateBackToARetiredName(t *testing.T) {
 		w.sent(1, 2, 3, 4)
 	})
 }
+
+func TestResumeTakesTheOffsetsOfAResetForNoState(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(world *apptest.World) {
+		w := writersWorld{World: world}
+		shop, next := binaryOf(world, "shop", copiesInTwoSteps), binaryOf(world, "shop2", copiesInTwoSteps)
+		reset := []string{"reset", "--from=mid=latest", "--execute"}
+		shop.whileRunning(w.step)
+		next.ok("savepoint", "restore", shop.savepoint(), "--retire", "--execute")
+		shop.ok(reset...)
+		next.whileRunning(w.step)
+		next.ok(reset...)
+		for _, b := range []binary{shop, binaryOf(world, "shop", nil)} {
+			b.exits(verbs.Negative, "resume", "--execute").says("mid/0 has grown since the reset", "--from mid=latest")
+		}
+		shop.ok(reset...)
+		shop.ok("resume", "--execute").says("begins anew")
+		shop.whileRunning(w.step)
+		w.sent(1, 1, 1, 1, 1) // two before, and each of the three records once more
+	})
+}
+
+func TestCutoverGoesNotBackToTheOffsetsOfAReset(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.cutOver()
+		w.OK(w.shop.Stop())
+		binaryOf(w.World, "shop", nil).ok("reset", "--from=in=latest", "--execute").says("598abfd")
+		w.as("shop").exits(verbs.Negative, "dualrun", "cutover", "v2", "--back", "--resend", "--execute").says("were reset")
+	})
+}
+
+func TestRestoredOffsetsAreNotThoseOfAReset(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+		shop, next := binaryOf(w, "shop", copiesInTwoSteps), binaryOf(w, "shop2", copiesInTwoSteps)
+		shop.whileRunning(writersWorld{World: w}.step)
+		shop.ok("reset", "--from=in=latest", "--from=mid=latest", "--execute")
+		restore := []string{"savepoint", "restore", shop.savepoint(), "--execute"}
+		next.ok(restore...)
+		next.ok(restore...).says("has finished before")
+	})
+}
