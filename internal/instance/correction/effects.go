@@ -140,12 +140,14 @@ func (x *correction) remains() (all []Remainder) {
 	add("inputs:", inputs, "their retention ends; new records, or a reset, bring the key back")
 	add("outputs and their readers:", outputs, "their retention ends, or a tombstone is compacted")
 	add("repartition topics:", internal, "kolk deletes the processed records")
-	var changelogs, windowed []string
+	var own, changelogs, windowed []string
 	for _, t := range x.targets {
+		own = append(own, t.Decl.Name)
 		if changelogs = append(changelogs, t.Changelog); t.IsWindowed() {
 			windowed = append(windowed, t.Changelog)
 		}
 	}
+	add("values and members of other keys in:", own, "those change, as when the row upstream is erased")
 	add("changelogs:", changelogs, "they are compacted; max.compaction.lag.ms bounds that")
 	add("windows that have expired:", windowed, "their retention ends, and their segments on disk are dropped")
 	add("a hash of the key:", []string{control.Topic(c.Application)}, "the topic is deleted")

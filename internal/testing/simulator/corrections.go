@@ -97,9 +97,11 @@ func (s *run) set(r *rand.Rand, app string, d *state.Decl) error {
 // that are written meanwhile do not count: a correction may be on its way. Other keys must stay.
 func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, main *state.Decl) error {
 	var logs []string
+	hasElements := make(map[string]bool)
 	for _, d := range sub.Stores {
 		if d.Name == n.WrittenStore || slices.Contains(n.Together, d.Name) {
 			logs = append(logs, graph.LogTopic(app, d))
+			hasElements[graph.LogTopic(app, d)] = d.Elements != nil
 		}
 	}
 	before, err := s.liveRows(logs)
@@ -129,7 +131,12 @@ func (s *run) erase(r *rand.Rand, app string, n *graph.Node, sub *graph.Sub, mai
 		n.Holds == graph.HoldsNothing && n.Keys == graph.SameKeys && !n.ReplacesRows && !main.IsIndexed
 	for row, offset := range before {
 		now, isLive := after[row]
-		switch isSecret := strings.Contains(row.key, key); {
+		// A group names its rows by their keys upstream. Such a row stays while its table has it.
+		name := key
+		if hasElements[row.topic] {
+			name = string([]byte{0, byte(len(key))}) + key
+		}
+		switch isSecret := strings.Contains(row.key, name); {
 		case isSecret && isLive && now == offset:
 			return fmt.Errorf("state erase of %s has succeeded, but %s/%d has the row %q", main.Name, row.topic,
 				row.partition, row.key)

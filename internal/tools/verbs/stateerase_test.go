@@ -455,3 +455,23 @@ func TestCorrectionsWaitOutARebalance(t *testing.T) {
 		}
 	})
 }
+
+func TestEraseNamesTheGroupsThatKeepAKeyAsARow(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		r := newStateRig(w, ofStream(erasable()["board board-index"]))
+		r.run("a")
+		w.Send("in", "group=gone")
+		w.Wait(5 * time.Second)
+		o := r.correct(0, "erase", "board", "group/gone")
+		if n := rowsWith(w, "board-index", "group/gone"); n != 2 {
+			t.Errorf("the group has %d rows of the key, want 2", n)
+		}
+		r.correct(0, "erase", "rows", "group/gone")
+		w.Wait(5 * time.Second)
+		if n := rowsWith(w, "board-index", "group/gone"); n != 0 {
+			t.Errorf("%d rows are left after the erase upstream", n)
+		}
+		o.says("members of other keys in: board, board-index")
+	})
+}
