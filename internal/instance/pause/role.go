@@ -99,6 +99,20 @@ func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
 	return client.Role(ctx)
 }
 
+// RoleOf reads the role of another application in the cluster.
+func RoleOf(ctx context.Context, c *cluster.Cluster, app string) (Role, error) {
+	t, entries := control.Table(c), map[string]cluster.Entry(nil)
+	t.Name = control.Topic(app)
+	all, err := t.Range(ctx, cluster.Written)
+	if err == nil {
+		entries, err = t.Entries(ctx, all, rolePrefix)
+	}
+	if err != nil {
+		return Role{}, fmt.Errorf("read the role of %s in topic %s: %w", app, t.Name, err)
+	}
+	return roleOf(entries, graph.IsDual(app)), nil
+}
+
 // RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
 // with which every dual run begins.
 func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {

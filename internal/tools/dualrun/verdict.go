@@ -105,17 +105,17 @@ func (x *output) pairUp(ctx context.Context, mayRepeat bool) error {
 	})
 }
 
-// compareLast looks for differences in the last values, if the events leave the answer open.
-// Compaction does not explain those.
+// compareLast looks for differences in the last values. Compaction does not explain those, and
+// equal events in another order leave other rows in the topic.
 func (x *output) compareLast(ctx context.Context, o CompareOptions, open gap,
 	leeway func() (*reconcile.Leeway, error)) error {
 	last := x.last
-	if last == nil || x.report.Verdict() != diff.CannotTell {
+	if last == nil || x.report.Verdict() == diff.Different {
 		return nil
 	}
 	last.hasPast, last.hasRepeats, last.lost = x.hasPast, x.hasRepeats, x.lost
 	err := last.compare(ctx, o, open, leeway)
-	if last.report.Verdict() == diff.Different {
+	if last.report.Verdict() > x.report.Verdict() {
 		x.report = last.report
 		x.report.Notes = append(x.report.Notes, "the topic is compacted, so these are the last values of its keys")
 	}

@@ -44,7 +44,9 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 	if t.isMixed && (j.isRacy(t.upstream) || t.upstream.has(isOnCommit)) { // first, for its remedy
 		why := "which updates of a table it gets depends on timing"
 		if t.HasEvents && !j.isRowByRow {
-			why += TableHint(t.log)
+			if why += TableHint(t.log); j.hasPeriod() && !t.hasWindows() {
+				why += ", and no period"
+			}
 		}
 		own = append(own, doubt{why: why, concerns: all})
 	}

@@ -26,8 +26,15 @@ func LastReset(ctx context.Context, c *admin.Client, role pause.Role) (*control.
 		return r, err
 	}
 	r, err = control.ReadReset(ctx, c.Cluster, role.Of)
-	if r != nil && r.Heir == c.Application && r.HeirGeneration == role.Generation {
-		r = r.Before // the other one has sent nothing since its reset
+	if r != nil && r.Heir == c.Application {
+		// Each fence gives a role a new generation, so only the giver's still names the cut-over.
+		giver, err := pause.RoleOf(ctx, c.Cluster, role.Of)
+		if err != nil {
+			return nil, err
+		}
+		if giver.Heir == r.Heir && giver.HeirGeneration == r.HeirGeneration {
+			r = r.Before // the other one has sent nothing since its reset
+		}
 	}
 	if r != nil {
 		r.AtEnd = nil // those were the offsets of the other application

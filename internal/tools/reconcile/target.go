@@ -201,6 +201,9 @@ func (j *job) choose() error {
 func (j *job) add(t *target) {
 	if t.unfit == "" && !t.hasTimes() && j.hasPeriod() {
 		t.unfit = "it has no windows, so --since and --until do not apply"
+		if t.isGap = t.store == nil && slices.Contains(j.Tables, t.log); t.isGap {
+			t.unfit += " to its last values; leave out --table, or the period"
+		}
 	}
 	if t.unfit != "" {
 		j.leftOut = append(j.leftOut, t)
@@ -249,8 +252,8 @@ func (j *job) noteChosen(at position) error {
 		}
 	}
 	if lack != "" {
-		j.add(&target{name: "topics that only an earlier run may have chosen with ToEach",
-			unfit: lack + "; name such a topic with --topic"})
+		j.add(&target{name: "topics that only an earlier run may have chosen with ToEach", isGap: true,
+			unfit: lack + "; name all that is to be compared with --store and --topic"})
 	}
 	return nil
 }

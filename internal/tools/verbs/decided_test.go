@@ -196,6 +196,8 @@ func TestResetOfARetiredNameDoesNotConcernItsHeir(t *testing.T) {
 		shop := w.cutOver()
 		shop.ok("reset", "--execute")
 		shop.ok("reconcile", "--application", dualrunName).says("topic out equal 3", "1 rows do not count")
+		shop.ok("dualrun", "cutover", "v2", "--execute") // gives the role of the heir a new generation
+		shop.ok("reconcile", "--application", dualrunName).says("topic out equal 3", "1 rows do not count")
 	})
 }
 

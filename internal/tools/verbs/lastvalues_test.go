@@ -3,8 +3,10 @@ package verbs_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -25,6 +27,53 @@ func TestCompareDoubtsEarlierEventsOfACompactedTopic(t *testing.T) {
 		next.exits(verbs.Negative, append(judgedCompare, "--table=out")...).says("out different")
 		next.exits(verbs.Negative, append(judgedCompare, "--table=other")...).says(`--table names "other"`)
 		next.exits(verbs.Negative, append(judgedCompare, "--table=out", "--stream=out")...).says("--stream too")
+	})
+}
+
+// Both versions send a value and a delete for the key, but only one of them keeps the row.
+func TestCompareFindsOtherLastValuesAmongEqualEvents(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.Create("rows", 1, "cleanup.policy", "compact")
+		keepsAt := func(at string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				in := judgedIn(b)
+				in.MapValues(func(v string) *string { return map[string]*string{at: new("row")}[v] }).
+					To(topology.NewTopic("rows", serde.String(), serde.JSON[*string]()))
+				return in
+			}
+		}
+		next := w.both(keepsAt("1"), keepsAt("2"))
+		w.send(w.record("in", 1, "k", "1"), w.record("in", 2, "k", "2"))
+		next.exits(verbs.Negative, judgedCompare...).says("rows different", "these are the last values")
+	})
+}
+
+// The old version takes the records as they come. The new one finds a backlog, and takes them by time.
+func TestCompareDoubtsLastValuesThatDependOnOrder(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "more": 1}, func(w heldShop) {
+		w.Create("out", 1, "cleanup.policy", "compact")
+		merged := func(b *topology.Builder) migrateStream { return judgedIn(b).Merge(b.Stream(migrateTopic("more"))) }
+		w.run("shop", merged)
+		next := migrateBinary(w.World, "shop", merged)
+		next.ok("dualrun", "start", "v2", "--execute")
+		w.send(w.record("in", 2, "k", "x"))
+		w.Wait(2 * time.Second)
+		w.send(w.record("more", 1, "k", "y"))
+		w.run(dualrunName, merged)
+		next.exits(verbs.CannotTell, judgedCompare...).says("two recomputations disagree", "these are the last values")
+	})
+}
+
+func TestReconcileDoesNotDropATableFromAPeriod(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "all": 1}, func(w heldShop) {
+		shop := w.processes(func(b *topology.Builder) migrateStream {
+			in := judgedIn(b)
+			in.To(migrateTopic("all"))
+			return in
+		}, w.record("in", 1, "k", "x"))
+		shop.ok("reconcile", w.timeFlag("since", 0)).says("topic out equal 1")
+		shop.exits(verbs.CannotTell, "reconcile", "--table=out", w.timeFlag("since", 0)).
+			says("topic all equal 1", "topic out: it is left out", "leave out --table, or the period")
 	})
 }
 

@@ -265,9 +265,10 @@ func TestReconcileLeavesOutAChosenTopicWithoutAName(t *testing.T) {
 func TestReconcileSaysThatTheListOfChosenTopicsIsNotWhole(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1}, func(w heldShop) {
 		w.processes(judgedIn, w.record("in", 1, "a", "us")) // its offsets have no list
-		migrateBinary(w.World, "shop", judgedPayments("us")).ok("reconcile").says("not compared", "have no list")
-		w.processes(judgedPayments("us"), w.record("in", 2, "b", "eu")).
-			ok("reconcile").says("topic pay-eu equal 1", "not compared", "complete only from")
+		migrateBinary(w.World, "shop", judgedPayments("us")).exits(verbs.CannotTell, "reconcile").says("have no list")
+		shop := w.processes(judgedPayments("us"), w.record("in", 2, "b", "eu"))
+		shop.exits(verbs.CannotTell, "reconcile").says("topic pay-eu equal 1", "complete only from")
+		shop.ok("reconcile", "--topic=out,pay-eu").says("topic pay-eu equal 1")
 	})
 }
 
