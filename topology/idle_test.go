@@ -1,6 +1,7 @@
 package topology_test
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"testing"
@@ -109,6 +110,23 @@ func TestCloseIdleOverRestart(t *testing.T) {
 			w.late(2 + 2 + 1) // one window of the last record is open
 		})
 	}
+}
+
+// A record comes that is newer than the last one, but behind the clock. Idle time counts from that
+// record, also if it is processed again after an abort.
+func TestCloseIdleCountsFromANewerRecordAfterAnAbort(t *testing.T) {
+	w := windows(t, countedIn(window.Hopping(millis(20), millis(10))), idleFor(5), topologytest.ManualCommit())
+	w.send("a@190")
+	w.Advance(millis(60))
+	w.Commit()
+	w.wants("finals", false, 20, "a[180,200]=1@190 a[190,210]=1@190")
+	w.send("a@200")
+	w.Abort()
+	w.Advance(millis(19))
+	w.Commit()
+	w.wants("finals", false, 20, "")
+	w.Advance(millis(1))
+	w.wants("finals", false, 20, "a[200,220]=1@200")
 }
 
 func TestCloseIdleSessions(t *testing.T) {
@@ -288,12 +306,15 @@ func TestCloseIdleChain(t *testing.T) {
 }
 
 // Runs with restarts, crashes and aborts give the same results as runs without, if idle times lie
-// between the same records.
+// between the same records. Idle time that has closed nothing is not committed, so an abort loses
+// it. A window that a record opens within that time then closes later, and not at once. Runs with
+// such a record are compared only up to there.
 func TestCloseIdleProperty(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		spec := window.Hopping(millis(20), millis(10)).Grace(millis(rapid.SampledFrom([]int64{0, 7}).Draw(rt, "grace")))
 		straight := windows(t, countedIn(spec), idleFor(5))
 		broken := windows(t, countedIn(spec), idleFor(5), topologytest.ManualCommit())
+		var sent []topologytest.Raw
 		for range rapid.IntRange(1, 25).Draw(rt, "steps") {
 			if rapid.IntRange(0, 3).Draw(rt, "idle") == 0 {
 				d := millis(rapid.Int64Range(1, 60).Draw(rt, "for"))
@@ -301,8 +322,14 @@ func TestCloseIdleProperty(t *testing.T) {
 				broken.Advance(d)
 				broken.Commit()
 			} else {
-				r := fmt.Sprintf("%s@%d", rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key"), rapid.Int64Range(0, 200).Draw(rt, "time"))
+				key, at := rapid.SampledFrom([]string{"a", "b"}).Draw(rt, "key"), rapid.Int64Range(0, 200).Draw(rt, "time")
+				r := fmt.Sprintf("%s@%d", key, at)
 				straight.send(r)
+				if slices.ContainsFunc(straight.Records("finals")[len(sent):], func(x topologytest.Raw) bool {
+					return int64(binary.BigEndian.Uint64(x.Key[len(x.Key)-8:]))+20 > at
+				}) {
+					break
+				}
 				broken.send(r)
 				switch rapid.IntRange(0, 5).Draw(rt, "then") {
 				case 0:
@@ -314,9 +341,10 @@ func TestCloseIdleProperty(t *testing.T) {
 					broken.Commit()
 				}
 			}
+			sent = straight.Records("finals")
 		}
 		broken.Commit()
-		got, want := inWindows(broken.Records("finals"), false, 20), inWindows(straight.Records("finals"), false, 20)
+		got, want := inWindows(broken.Records("finals"), false, 20), inWindows(sent, false, 20)
 		if got != want {
 			rt.Fatalf("finals with failures\n%s, without\n%s", got, want)
 		}

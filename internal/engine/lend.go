@@ -64,6 +64,8 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	}
 	if g.sources = at.own; idle < t.env.CloseIdle && at.own == g.idleFrom { // it begins anew without a record
 		g.anchor = max(g.anchor, g.time.Now())
+	} else if g.idleFrom >= 0 && at.own > g.idleFrom {
+		g.anchor = -1
 	}
 	g.ceiling = t.ceilingOf(g, s)
 	if t.planIdle(g, q.at, idle, max(min(at.own, g.ceiling), g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {

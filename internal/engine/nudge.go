@@ -38,13 +38,14 @@ type nudging struct {
 	ceiling    int64 // no nudge goes further: see Task.ceilingOf and Clock.FollowsRegroup
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
 	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
-	// from there at least, so a restart loses only the time in which the task did not run.
+	// from there at least, so a restart loses only the time in which the task did not run. It ends
+	// with a record that is newer than idleFrom.
 	anchor     int64
 	goal, most int64 // see Pursue and Cap; -1 and Never if there is none
 }
 
 func (n *nudging) reset() {
-	n.seen, n.isStanding, n.idleAt, n.askEvery, n.idleFrom = -2, false, Never, askNudge, -1
+	n.seen, n.isStanding, n.idleAt, n.askEvery = -2, false, Never, askNudge
 }
 
 // standsFor returns after how many ms a clock stands still.
