@@ -24,7 +24,7 @@ type batch struct {
 	*partition
 	records  []*kgo.Record
 	isLocked bool
-	isBare   bool  // no rollback takes its offset back
+	isBare   bool  // a rollback may not take its offset back
 	done     int   // records that have not failed
 	rows     int64 // statements among them
 }
@@ -35,7 +35,8 @@ func (b *batch) after(n int) position { return position{b.at.topicID, b.records[
 // write commits records, as a rule in one transaction.
 func (p *partition) write(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
-		b := batch{partition: p, records: records, isBare: p.offsetsAreBare.Load()}
+		b := batch{partition: p, records: records}
+		b.isBare = p.dialect() == mysql && !p.isTableChecked.Load() || p.unnoted == b.after(1)
 		if err := b.inTurn(ctx, p.conflicts.areRecent(), b.run); err != nil {
 			return b.failed(err)
 		}
@@ -68,48 +69,79 @@ func (b *batch) run(ctx context.Context) error {
 	return b.inTime(ctx, b.transact)
 }
 
-// transactBare is for a table of offsets without transactions. It commits one record before it
-// moves the offset, so a crash may repeat that, but loses none. A named lock fences other writers.
-func (b *batch) transactBare(ctx context.Context) error {
+// transactBare is for a table of offsets that is not known to have transactions. It commits one
+// record before it moves the offset, so a crash may repeat that, but loses none. A named lock
+// fences other writers. It is held only inside a chain of transactions: there a pooler keeps the
+// session, and the server ends that of a frozen process.
+func (b *batch) transactBare(ctx context.Context) (err error) {
 	b.records = b.records[:1]
 	conn, err := b.db.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	name := fmt.Sprintf("'kolk %.16x'", sha256.Sum256([]byte(strings.ToLower(b.where(b.index)))))
 	defer func() {
-		if _, err := conn.ExecContext(ctx, "DO RELEASE_LOCK("+name+")"); err != nil {
-			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // the lock ends with the connection
+		if err != nil { // the transaction and the lock end with the connection
+			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
 		}
 	}()
-	tx, err := conn.BeginTx(ctx, nil)
-	if err != nil {
+	if err := send(ctx, conn, "START TRANSACTION"); err != nil {
 		return err
 	}
-	defer tx.Rollback()
-	err = tx.QueryRowContext(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %.0f)", name, b.timeout.Seconds())).Scan(&b.isLocked)
+	name := fmt.Sprintf("'kolk %.16x'", sha256.Sum256([]byte(strings.ToLower(b.where(b.index)))))
+	err = conn.QueryRowContext(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %.0f)", name, b.timeout.Seconds())).Scan(&b.isLocked)
 	if err == nil && !b.isLocked {
 		err = errTimeout
 	}
 	if err != nil {
 		return fmt.Errorf("wait for the lock %s of the offset: %w", name, err)
 	}
-	if err := b.expect(ctx, tx, b.at); err != nil {
+	if err := b.expect(ctx, conn, b.at); err != nil {
 		b.isLocked = false
 		return err
 	}
 	if b.unnoted == b.after(1) {
 		b.rows = b.unsure[b.unnoted]
-	} else if _, err := b.execute(ctx, tx, b.records[0]); err != nil {
+	} else if _, err := b.execute(ctx, conn, b.records[0]); err != nil {
 		return err
 	}
 	b.done = 1
-	if err := tx.Commit(); err != nil {
-		return mysql.judge(err)
+	if err := send(ctx, conn, "COMMIT AND CHAIN"); err != nil {
+		return err
 	}
 	b.unnoted = b.after(1)
-	return b.update(ctx, conn, b.at, b.unnoted)
+	if err := b.moveBare(ctx, conn); err != nil {
+		return err
+	}
+	return send(ctx, conn, "DO RELEASE_LOCK("+name+")", "COMMIT")
+}
+
+// moveBare moves the offset past the committed record. If it can do so again after a rollback, the
+// table has transactions, whatever the server tells of its engine.
+func (b *batch) moveBare(ctx context.Context, conn *sql.Conn) error {
+	if err := b.update(ctx, conn, b.at, b.unnoted); err != nil {
+		return err
+	}
+	if err := send(ctx, conn, "ROLLBACK AND CHAIN"); err != nil {
+		return err
+	}
+	err := b.update(ctx, conn, b.at, b.unnoted)
+	if err == nil {
+		b.trustOffsetsTable()
+	} else if errors.Is(err, errFenced) { // the first move has stayed
+		return nil
+	}
+	return err
+}
+
+// send executes statements of MySQL until one fails.
+func send(ctx context.Context, conn *sql.Conn, statements ...string) error {
+	for _, statement := range statements {
+		if _, err := conn.ExecContext(ctx, statement); err != nil {
+			return mysql.judge(err)
+		}
+	}
+	return nil
 }
 
 func (b *batch) transact(ctx context.Context) error {
@@ -137,9 +169,9 @@ func (b *batch) transact(ctx context.Context) error {
 	return b.dialect().judge(tx.Commit())
 }
 
-// execute writes a record. isLast is set if no rollback undoes that, so that the transaction must
-// end before another record can fail.
-func (b *batch) execute(ctx context.Context, tx *sql.Tx, r *kgo.Record) (isLast bool, err error) {
+// execute writes a record. isLast is set if a rollback may not undo that, so that the transaction
+// must end before another record can fail.
+func (b *batch) execute(ctx context.Context, tx session, r *kgo.Record) (isLast bool, err error) {
 	if r.Attrs.IsControl() {
 		return false, nil
 	}
@@ -184,27 +216,31 @@ type probe struct {
 }
 
 // lacksTransactions asks the server now and then. A statement that has changed nothing proves
-// nothing, but that of a procedure may only seem so.
-func (b *batch) lacksTransactions(ctx context.Context, tx *sql.Tx, query string, result sql.Result) (bool, error) {
+// nothing, but that of a procedure may only seem so. Without an answer, the table counts as one
+// that lacks them, and the next statement asks again.
+func (b *batch) lacksTransactions(ctx context.Context, tx session, query string, result sql.Result) (bool, error) {
 	changed, _ := result.RowsAffected()
 	last := b.probes[query]
 	if time.Since(last.at) < checkEvery && (last.isSure || last.lacksTransactions || changed == 0) {
 		return last.lacksTransactions, nil
 	}
+	c := concern{b.index, "transactions"}
 	lacks, err := cannotRollBack(ctx, tx)
 	if err != nil { // it may have ended the transaction, and later statements would commit by themselves
 		err = fmt.Errorf("ask whether the table has transactions: %w", mysql.judge(err))
 		if _, hasEnded := errors.AsType[conflict](err); hasEnded || b.expect(ctx, tx, b.after(len(b.records))) != nil {
 			return false, err
 		}
-		if last.at.IsZero() {
-			b.cfg.Log.Warn("a SQL sink cannot tell whether its table has transactions, and goes on as if it had",
-				"sink", b.name, "partition", b.index, "error", err)
+		if !b.hasBareTable() {
+			b.warn(c, notice.SinkRows, err.Error()+"; so the sink commits each record alone, "+
+				"and if the table has none, a crash or a timeout may repeat one",
+				"check that it is a table of InnoDB, and that the server takes SAVEPOINT and SHOW WARNINGS")
 		}
+		return true, nil
 	}
-	lacks = lacks || last.lacksTransactions && (changed == 0 || err != nil)
+	lacks = lacks || last.lacksTransactions && changed == 0
 	b.probes[query] = probe{time.Now(), changed > 0, lacks}
-	if c := (concern{b.index, "transactions"}); b.hasBareTable() {
+	if b.hasBareTable() {
 		b.warn(c, notice.SinkRows, "it changes a table without transactions, such as one of MyISAM or Aria; "+
 			"so it commits each record alone, and a crash or a timeout may repeat one",
 			"change the table with ALTER TABLE and ENGINE = InnoDB")

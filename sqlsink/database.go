@@ -85,7 +85,7 @@ func (m *member) inTime(ctx context.Context, use func(context.Context) error) er
 
 // read returns the row of a partition, or sql.ErrNoRows. It creates the table if that is missing.
 func (m *member) read(ctx context.Context, index int32) (row, error) {
-	m.findDialect(ctx)
+	unanswered := m.findDialect(ctx)
 	r := row{sink: m.name, topic: m.topic}
 	names, to, options := "topic_id, next_offset", []any{&r.topicID, &r.next}, ""
 	if m.dialect() == mysql {
@@ -94,9 +94,14 @@ func (m *member) read(ctx context.Context, index int32) (row, error) {
 	read := func() error {
 		return m.db.QueryRowContext(ctx, "SELECT "+names+" FROM "+m.table+" "+m.where(index)).Scan(to...)
 	}
-	// Another writer may be first to create it, so the next read decides.
 	err := read()
-	if err != nil && !errors.Is(err, sql.ErrNoRows) && m.db.PingContext(ctx) == nil {
+	hasFailed := err != nil && !errors.Is(err, sql.ErrNoRows)
+	switch {
+	case hasFailed && m.db.PingContext(ctx) != nil:
+		m.unansweredAt.Store(nil) // an outage is no refusal
+	case unanswered != nil && m.waitsForAnswer():
+		err = fmt.Errorf("ask for the kind of database: %w", unanswered)
+	case hasFailed: // another writer may be first to create it, so the next read decides
 		_, refusal := m.db.ExecContext(ctx, "CREATE TABLE "+m.table+" "+columns+options)
 		if err = read(); err != nil && refusal != nil {
 			err = fmt.Errorf("%w; create the table: %w", err, refusal)
@@ -159,9 +164,6 @@ func (p *partition) load(ctx context.Context, first position) (r row, isNew bool
 	if err != nil {
 		return r, false, fmt.Errorf("read the offset from table %s: %w", p.table, err)
 	}
-	if p.at == (position{}) { // an outage may have ended between the question and the read
-		p.findDialect(ctx)
-	}
 	return r, isNew, p.checkOffsetsTable(ctx)
 }
 
@@ -192,10 +194,10 @@ func (p *partition) lock(ctx context.Context, tx *sql.Tx, to position) error {
 	return p.update(ctx, tx, p.at, to)
 }
 
-// expect returns an error unless a transaction sees the offset at a position.
-func (p *partition) expect(ctx context.Context, tx *sql.Tx, want position) error {
+// expect locks the offset in MySQL, and returns an error unless it is at a position.
+func (p *partition) expect(ctx context.Context, tx session, want position) error {
 	var at position
-	err := tx.QueryRowContext(ctx, "SELECT topic_id, next_offset FROM "+p.table+" "+p.where(p.index)).
+	err := tx.QueryRowContext(ctx, "SELECT topic_id, next_offset FROM "+p.table+" "+p.where(p.index)+" FOR UPDATE").
 		Scan(&at.topicID, &at.next)
 	if err == nil && at != want {
 		err = fmt.Errorf("it is %d instead of %d: %w", at.next, want.next, errFenced)
@@ -209,6 +211,7 @@ func (p *partition) expect(ctx context.Context, tx *sql.Tx, want position) error
 // session is a transaction or a connection.
 type session interface {
 	ExecContext(context.Context, string, ...any) (sql.Result, error)
+	QueryRowContext(context.Context, string, ...any) *sql.Row
 }
 
 func (p *partition) update(ctx context.Context, tx session, from, to position) error {

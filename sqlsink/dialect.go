@@ -26,21 +26,42 @@ const (
 
 func (m *member) dialect() dialect { return dialect(m.knownDialect.Load()) }
 
-// findDialect asks until it gets an answer: a missing function cannot be told from an outage.
-func (m *member) findDialect(ctx context.Context) {
-	var text string
-	answers := func(query string) bool { return m.db.QueryRowContext(ctx, query).Scan(&text) == nil }
-	switch {
-	case m.dialect() != unknown:
-	case !answers("SELECT version()"):
-		if answers("SELECT sqlite_version()") {
-			m.knownDialect.Store(int32(sqlite))
-		}
-	case strings.HasPrefix(text, "PostgreSQL"):
-		m.knownDialect.Store(int32(postgres))
-	case answers("SELECT @@version_comment"):
-		m.knownDialect.Store(int32(mysql))
+// findDialect asks until it gets an answer. It returns an error if the database may yet be MySQL,
+// where a rollback cannot be taken for granted. Only a connection that outlives the question shows
+// that it was refused, and not lost.
+func (m *member) findDialect(ctx context.Context) error {
+	if m.dialect() != unknown {
+		return nil
 	}
+	var text string
+	if m.db.QueryRowContext(ctx, "SELECT version()").Scan(&text) == nil && strings.HasPrefix(text, "PostgreSQL") {
+		m.knownDialect.Store(int32(postgres))
+		return nil
+	}
+	conn, err := m.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	err = conn.QueryRowContext(ctx, "SELECT @@version_comment").Scan(&text)
+	switch {
+	case err == nil || mysqlError.MatchString(err.Error()):
+		m.knownDialect.Store(int32(mysql))
+	case conn.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&text) == nil:
+		m.knownDialect.Store(int32(sqlite))
+	case conn.PingContext(ctx) != nil:
+		return err
+	}
+	return nil
+}
+
+// waitsForAnswer reports whether the sink should ask again before it writes. Some servers work, but
+// never answer a question, so the wait ends after Config.Timeout.
+func (m *member) waitsForAnswer() bool {
+	now := time.Now()
+	m.unansweredAt.CompareAndSwap(nil, &now)
+	first := m.unansweredAt.Load()
+	return first == nil || now.Sub(*first) < m.timeout
 }
 
 // badData is an error of a record's own data. Only that justifies leaving a record out.
@@ -115,69 +136,64 @@ func (m *member) databaseRemedy(err error) string {
 		"; the sink keeps trying"
 }
 
-// checkOffsetsTable finds out whether a rollback takes the offset back. It asks until it does.
+// checkOffsetsTable asks whether a rollback takes the offset back. Until that is known, a batch of
+// MySQL does not rely on it.
 func (m *member) checkOffsetsTable(ctx context.Context) error {
-	if m.isTableChecked.Load() {
-		return nil
-	}
-	var answer string
-	var err error
-	switch m.dialect() {
-	case unknown:
-		return nil
-	case sqlite:
-		if err = m.db.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&answer); answer == "off" {
+	switch {
+	case m.isTableChecked.Load():
+	case m.dialect() == mysql:
+		return m.checkEngine(ctx)
+	case m.dialect() == sqlite:
+		var mode string
+		err := m.db.QueryRowContext(ctx, "PRAGMA journal_mode").Scan(&mode)
+		if m.isTableChecked.Store(err == nil); mode == "off" {
 			m.warn(concern{ofGroup, "journal"}, notice.SinkRows,
 				"SQLite has journal_mode OFF, so a failed transaction may lose or repeat rows",
 				"open the database with another journal_mode, such as WAL")
 		}
-	case mysql:
-		schema, name := "DATABASE()", m.table
-		if before, after, ok := strings.Cut(name, "."); ok {
-			schema, name = "'"+before+"'", after
-		}
-		err = m.db.QueryRowContext(ctx, "SELECT e.transactions FROM information_schema.tables t "+
-			"JOIN information_schema.engines e ON e.engine = t.engine "+
-			"WHERE t.table_schema = "+schema+" AND t.table_name = '"+name+"'").Scan(&answer)
-		if err != nil {
-			return m.engineIsUnknown(err)
-		}
-		c := concern{ofGroup, "offsets"}
-		if m.offsetsAreBare.Store(answer == "NO"); answer == "NO" {
-			m.warn(c, notice.SinkRows, "table "+m.table+" is without transactions; so the sink commits each record alone, "+
-				"and a crash, a timeout or a lost connection may repeat one",
-				"as a user who may alter it, run: ALTER TABLE "+m.table+" ENGINE = InnoDB")
-		} else {
-			m.end(c)
-		}
 	}
-	m.isTableChecked.Store((err == nil || errors.Is(err, sql.ErrNoRows)) && !m.offsetsAreBare.Load())
 	return nil
 }
 
-// engineIsUnknown returns an error while a retry of the engine query may succeed. Some servers
-// support transactions but always reject the query, so a persistent rejection only sets a notice.
-func (m *member) engineIsUnknown(err error) error {
-	number, state := codesOf(err)
-	err = fmt.Errorf("ask whether table %s has transactions: %w", m.table, err)
-	if number == "" && !errors.Is(err, sql.ErrNoRows) || strings.HasPrefix(state, "08") || state == "70100" {
-		return err
+// checkEngine returns an error while an answer is worth the wait: a batch without one may repeat a
+// record, also in InnoDB.
+func (m *member) checkEngine(ctx context.Context) error {
+	schema, name := "DATABASE()", m.table
+	if before, after, ok := strings.Cut(name, "."); ok {
+		schema, name = "'"+before+"'", after
 	}
-	now := time.Now()
-	m.checkRefusedAt.CompareAndSwap(nil, &now)
-	if number != "" && time.Since(*m.checkRefusedAt.Load()) < m.timeout {
-		return err
-	}
-	if !m.offsetsAreBare.Load() {
-		m.warn(concern{ofGroup, "offsets"}, notice.SinkRows, err.Error()+"; if it has none, a failure loses records",
+	var answer string
+	err := m.db.QueryRowContext(ctx, "SELECT e.transactions FROM information_schema.tables t "+
+		"JOIN information_schema.engines e ON e.engine = t.engine "+
+		"WHERE t.table_schema = "+schema+" AND t.table_name = '"+name+"'").Scan(&answer)
+	const alone = "the sink commits each record alone, and a crash, a timeout or a lost connection may repeat one"
+	switch c := (concern{ofGroup, "offsets"}); {
+	case err != nil:
+		err = fmt.Errorf("ask whether table %s has transactions: %w", m.table, err)
+		if !errors.Is(err, sql.ErrNoRows) && m.waitsForAnswer() {
+			return err
+		}
+		m.warn(c, notice.SinkRows, err.Error()+"; until a record shows that it has, "+alone,
 			"check that it is a table of InnoDB, and that the sink's user finds it in information_schema.tables")
+	case answer != "YES":
+		m.warn(c, notice.SinkRows, "table "+m.table+" is without transactions; so "+alone,
+			"as a user who may alter it, run: ALTER TABLE "+m.table+" ENGINE = InnoDB")
+	}
+	if answer == "YES" || m.isTableChecked.Load() { // another partition may have found out meanwhile
+		m.trustOffsetsTable()
 	}
 	return nil
+}
+
+// trustOffsetsTable is for a table of MySQL that has shown that it has transactions.
+func (m *member) trustOffsetsTable() {
+	m.isTableChecked.Store(true)
+	m.end(concern{ofGroup, "offsets"})
 }
 
 // cannotRollBack reports whether a transaction of MySQL has changed a table without transactions.
 // The server warns of that at any rollback, also at one that undoes nothing.
-func cannotRollBack(ctx context.Context, tx *sql.Tx) (bool, error) {
+func cannotRollBack(ctx context.Context, tx session) (bool, error) {
 	const lacksSavepoints, incompleteRollback = "1178", 1196
 	for _, statement := range []string{"SAVEPOINT kolk", "ROLLBACK TO SAVEPOINT kolk"} {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {

@@ -40,9 +40,8 @@ type member struct {
 	alone    chan struct{} // has an element for a use that others wait for
 
 	knownDialect   atomic.Int32
-	isTableChecked atomic.Bool
-	checkRefusedAt atomic.Pointer[time.Time] // for the first time
-	offsetsAreBare atomic.Bool               // their table has no transactions
+	isTableChecked atomic.Bool               // in MySQL, the table of offsets is known to have transactions
+	unansweredAt   atomic.Pointer[time.Time] // when a question first failed while the database worked
 	conflicts      conflicts
 	owned          owned
 

@@ -127,9 +127,6 @@ func (p *partition) follow(ctx context.Context) error {
 			p.publish(ctx, cl)
 			p.reportGap()
 			p.reportRival()
-			if p.dialect() == mysql && !p.isTableChecked.Load() { // a busy partition does not locate
-				_ = p.withTurn(ctx, false, p.checkOffsetsTable) // a failure leaves what locate has found
-			}
 		}
 		end := p.progress.lastEnd()
 		records, err := p.poll(ctx, cl)

@@ -51,12 +51,21 @@ var mariaDB = database{
 		"bare offsets that cannot move": bareOffsetsCannotMove, "a stop before the commit": stopBeforeCommit("a=1", "b=stop"),
 		"a stop in the first statement": stopBeforeCommit("a=stop"), "a stop at a lock": stopAtLock,
 		"no SAVEPOINT": refusedProbe("SAVEPOINT kolk"), "no SHOW WARNINGS": refusedProbe("SHOW WARNINGS"),
-		"an interrupted engine check":    failedEngineCheck(engineCheck, 2, "'70100' SET MYSQL_ERRNO = 1317"),
-		"an engine check that times out": failedEngineCheck(engineCheck, 2, "'HY000' SET MYSQL_ERRNO = 1205"),
-		"an interrupted dialect check":   failedEngineCheck("SELECT version()", 1, "'70100' SET MYSQL_ERRNO = 1317"),
-		"a refused engine check":         refusedEngineCheck,
-		"a silent rollback at the probe": rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
-		"names in other case":            namesInOtherCase, "a table that ignores case": tableIgnoresCase,
+		"an interrupted probe": failedProbe(1), "a refused probe of MyISAM": failedProbe(math.MaxInt32),
+		"an interrupted engine check":      failedEngineCheck(engineCheck, 2, interrupted),
+		"an engine check that times out":   failedEngineCheck(engineCheck, 2, "SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1205"),
+		"a refused engine check of MyISAM": failedEngineCheck(engineCheck, math.MaxInt32, "no such statement"),
+		"a lost engine check of MyISAM":    failedEngineCheck(engineCheck, math.MaxInt32, hangUp),
+		"an interrupted dialect check":     failedEngineCheck("SELECT version()", 2, interrupted),
+		"a refused dialect check":          failedEngineCheck("SELECT @@version_comment", math.MaxInt32, "no such statement"),
+		"a lost dialect check":             failedEngineCheck("SELECT @@version_comment", 2, hangUp),
+		"a refused engine check":           unknownInnoDB("no such statement"), "a lost engine check": unknownInnoDB(hangUp),
+		"an engine check without rows": unknownInnoDB("SELECT 1 LIMIT 0"), "an engine check that recovers": engineCheckRecovers,
+		"bare offsets frozen at the move":    bareOffsetsFrozen("UPDATE kolk_sink_offsets", "a=1 a=1 b=2"),
+		"bare offsets frozen at the release": bareOffsetsFrozen("DO RELEASE_LOCK", "a=1 b=2"),
+		"bare offsets that become InnoDB":    bareOffsetsBecomeInnoDB,
+		"a silent rollback at the probe":     rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
+		"names in other case":                namesInOtherCase, "a table that ignores case": tableIgnoresCase,
 	},
 }
 
@@ -155,12 +164,20 @@ func (w *world) tap(write func(net.Conn, []byte) (int, error)) {
 	w.db = sql.OpenDB(must(mysql.NewConnector(c)))
 }
 
+const (
+	interrupted = "SIGNAL SQLSTATE '70100' SET MYSQL_ERRNO = 1317"
+	hangUp      = "" // loses the connection, so the error has no number
+)
+
 // replace sends another query in place of the first ones that have a beginning, and counts all.
 func (w *world) replace(times int32, beginning, query string) *atomic.Int32 {
 	var seen atomic.Int32
 	w.tap(func(conn net.Conn, b []byte) (int, error) {
 		if !bytes.Contains(b, []byte("\x03"+beginning)) || seen.Add(1) > times {
 			return conn.Write(b)
+		}
+		if query == hangUp {
+			return len(b), conn.Close()
 		}
 		_, err := conn.Write(append([]byte{byte(len(query) + 1), 0, 0, 0, 3}, query...))
 		return len(b), err
@@ -189,26 +206,68 @@ func rollbackAtProbe(state string) func(*world) {
 
 func refusedProbe(statement string) func(*world) {
 	return func(w *world) {
-		w.copiesDespite(w.replace(math.MaxInt32, statement, "no such statement"))
-		w.logs("cannot tell whether its table has transactions")
+		app := w.copiesDespite(w.replace(math.MaxInt32, statement, "no such statement"))
+		w.notice(app, "transactions: ask whether the table has transactions")
+	}
+}
+
+// A sink that took the table for one of InnoDB would write the first records again after the bad one.
+func failedProbe(times int32) func(*world) {
+	return func(w *world) {
+		w.exec("ALTER TABLE copies ENGINE = MyISAM")
+		w.replace(times, "SAVEPOINT kolk", interrupted)
+		w.send(0, "a=1", "b=2", "c=bad")
+		app, _ := w.start(inserts())
+		w.notice(app, "offset 2 cannot be written")
+		if got := w.query("SELECT k FROM copies ORDER BY n", ""); got != "a b" {
+			w.Errorf("the rows are %q, want a b", got)
+		}
 	}
 }
 
 const engineCheck = "SELECT e.transactions"
 
-func refusedEngineCheck(w *world) {
-	app := w.copiesDespite(w.replace(math.MaxInt32, engineCheck, "no such statement"))
-	w.notice(app, "offsets: ask whether table kolk_sink_offsets has transactions")
+// The first record shows that a rollback takes the offset back, so the others need no lock.
+func unknownInnoDB(instead string) func(*world) {
+	return func(w *world) {
+		w.replace(math.MaxInt32, engineCheck, instead)
+		app, _ := w.start(insertsWithLock(w))
+		w.notice(app, "offsets: ask whether table kolk_sink_offsets has transactions")
+		w.send(0, "a=", "b=", "c=")
+		w.hasRows("a=locked b=free c=free")
+		w.isQuiet(app, "offsets")
+	}
+}
+
+// A passing failure must not cost a table of InnoDB its guarantee, not even for one record.
+func engineCheckRecovers(w *world) {
+	w.replace(2, engineCheck, hangUp)
+	w.send(0, "a=")
+	c := insertsWithLock(w)
+	c.Timeout = time.Minute
+	w.start(c)
+	w.hasRows("a=free")
+}
+
+// insertsWithLock writes as the value whether the sink holds the named lock of partition 0.
+func insertsWithLock(w *world) sqlsink.Config[string, string] {
+	c := inserts()
+	c.Statement = "INSERT INTO copies (k, v) VALUES ($1, " +
+		"if(is_free_lock(concat('kolk ', left(sha2($2, 256), 32))), 'free', 'locked'))"
+	c.Args = func(r record) []any {
+		return []any{r.Key, strings.ToLower("WHERE sink = 'rows' AND topic = '" + w.out + "' AND topic_partition = 0")}
+	}
+	return c
 }
 
 // A sink that took the table of offsets for one of InnoDB would pass both records at its first failure.
-func failedEngineCheck(query string, times int32, state string) func(*world) {
+func failedEngineCheck(query string, times int32, instead string) func(*world) {
 	return func(w *world) {
 		w.exec(oldOffsets + " ENGINE = MyISAM")
 		_, stop := w.start(inserts())
 		w.selects("0", "SELECT next_offset FROM kolk_sink_offsets")
 		stop()
-		w.replace(times, query, "SIGNAL SQLSTATE "+state)
+		w.replace(times, query, instead)
 		w.send(0, "a=bad", "b=2")
 		app, _ := w.start(inserts())
 		w.await("true", func() string {
@@ -314,6 +373,46 @@ func bareOffsetsAndStop(w *world) {
 func bareOffsetsCannotMove(w *world) {
 	w.exec(oldOffsets + " ENGINE = MyISAM")
 	w.copiesDespite(w.replace(3, "UPDATE kolk_sink_offsets", "no such statement"))
+}
+
+// A writer freezes after its commit. The server ends an idle transaction, and only so the named lock.
+func bareOffsetsFrozen(statement, want string) func(*world) {
+	return func(w *world) {
+		w.exec(oldOffsets + " ENGINE = MyISAM")
+		var isFrozen atomic.Bool
+		w.tap(func(conn net.Conn, b []byte) (int, error) {
+			if bytes.Contains(b, []byte(statement)) {
+				isFrozen.Store(true)
+				<-w.Context().Done()
+			}
+			return conn.Write(b)
+		})
+		w.send(0, "a=1", "b=2")
+		c := inserts()
+		c.Timeout = time.Hour // a frozen process closes no connection
+		w.start(c)
+		w.await("true", func() string { return fmt.Sprint(isFrozen.Load()) })
+		w.db = w.open(w.url)
+		w.config.Application += "-b"
+		w.start(inserts())
+		w.hasRows(want)
+	}
+}
+
+// The table is altered while a record is committed and its offset is not.
+func bareOffsetsBecomeInnoDB(w *world) {
+	w.exec(oldOffsets + " ENGINE = MyISAM")
+	var moves atomic.Int32
+	operator := w.open(w.url)
+	w.tap(func(conn net.Conn, b []byte) (int, error) {
+		if !bytes.Contains(b, []byte("UPDATE kolk_sink_offsets")) || moves.Add(1) > 1 {
+			return conn.Write(b)
+		}
+		conn.Close()
+		must(operator.Exec("ALTER TABLE kolk_sink_offsets ENGINE = InnoDB"))
+		return len(b), nil
+	})
+	w.copiesDespite(&moves)
 }
 
 // oldOffsets is the table as 598abfd creates it, with the defaults of the server.
