@@ -108,6 +108,7 @@ func (s *run) judgeAtRest() {
 			if s.note(flawed); c.isDifferent() {
 				s.note(found)
 			} else {
+				s.tell("  the flaw %+v is not found:\n%s", s.flaw, c.text)
 				s.note(flawed + " cannot tell in history " + s.Name)
 			}
 		}
