@@ -31,6 +31,7 @@ var (
 	newKeys     = traits{Sends: graph.Events, Keys: graph.OtherKeys}
 	stateEvents = traits{Sends: graph.Events, Order: graph.RecordOrder}
 	stateRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder}
+	groupRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder, KeepsEmptyGroups: true}
 	lookUps     = traits{Sends: graph.Events, Order: graph.RecordOrder, LooksUpRows: true}
 )
 
@@ -109,8 +110,8 @@ var (
 	opGroupRows      = &op{"KTABLE-SELECT-", traits{Sends: graph.EachUpdate, Keys: graph.OtherKeys}}
 	opRowSink        = &op{"KSTREAM-SINK-", eachRow}
 	opRowSource      = &op{"KSTREAM-SOURCE-", eachRow}
-	opRowAggregate   = &op{"KTABLE-AGGREGATE-", stateRows}
-	opRowReduce      = &op{"KTABLE-REDUCE-", stateRows}
+	opRowAggregate   = &op{"KTABLE-AGGREGATE-", groupRows}
+	opRowReduce      = &op{"KTABLE-REDUCE-", groupRows}
 	opExtreme        = &op{"KTABLE-EXTREME-", stateRows}
 	opTableDistinct  = &op{"KTABLE-DISTINCT-", stateRows}
 	opTableTop       = &op{"KTABLE-TOP-", opTop.traits}
@@ -126,7 +127,7 @@ var (
 // record that is no more than grace behind leaves it without lag.
 func (n *node) waits(ms, grace int64) {
 	if n.run.Waits = ms; grace > 0 {
-		n.run.Earliest = func(at int64) int64 { return span.Sub(at, grace) }
+		n.run.Grace, n.run.Earliest = grace, func(at int64) int64 { return span.Sub(at, grace) }
 	}
 	if n.run.Holds == graph.HoldsNothing {
 		n.run.Holds, n.run.Order, n.run.OnlyForwards = graph.UntilEventTime, graph.ClockOrder, false

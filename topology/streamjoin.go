@@ -241,6 +241,7 @@ func (j *streamJoin) add(left, right *flow, results types, opts []StateOption) b
 	out.copartitioned = append(out.copartitioned, []*node{left.at.node, right.at.node})
 	fromLeft.nullKeys, fromRight.nullKeys = j.keepLeft, j.keepRight
 	inLeft.main, inRight.main, fromLeft.main, fromRight.main = out, out, out, out
+	inLeft.run.Grace, inRight.run.Grace = j.spec.Grace(), j.spec.Grace()
 	inLeft.uses(stores.left.decl)
 	inRight.uses(stores.right.decl)
 	fromLeft.reads(stores.right.decl)

@@ -142,7 +142,8 @@ type Node struct {
 	Name  string
 	Place string // file:line of the declaration
 	Traits
-	// Grace is how long after its end a window or session of the node's store closes, in ms.
+	// Grace is how long after its end a window or session of the node's store closes, in ms. For a
+	// node that buffers records, it is how far they may be behind.
 	Grace int64
 	// Parents are the nodes of the same sub-topology that send records to this node.
 	Parents []*Node

@@ -26,6 +26,8 @@ type Traits struct {
 	// ReplacesRows is set if each record becomes the row of its key. NeedsWholeTopic is set too if the
 	// topic of the records is a table, which cannot be read from a later offset.
 	ReplacesRows, NeedsWholeTopic bool
+	// KeepsEmptyGroups is set if an aggregate stays when the last row has left its group.
+	KeepsEmptyGroups bool
 	// IsProcessor is set if the user's code may keep state, set timers, and send what it likes.
 	IsProcessor bool
 	// Regroups is set if the node sends final results to be aggregated in the same windows again.

@@ -41,7 +41,7 @@ func (all *doubts) add(n *graph.Node, format string, args ...any) *doubt {
 // doubtsOf returns the doubts about a target. concerns is set in each.
 func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 	all := func(diff.Row) bool { return true }
-	if t.isMixed && (j.isRacy(t.upstream) || t.upstream.has(isOnCommit)) { // first, for its remedy
+	if t.isMixed && (j.hasRacyUpdates(t.upstream) || t.upstream.has(isOnCommit)) { // first, for its remedy
 		why := "which updates of a table it gets depends on timing"
 		if t.HasEvents && !j.isRowByRow {
 			if why += TableHint(t.log); j.hasPeriod() && !t.hasWindows() {
@@ -64,12 +64,54 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 		}
 		own = append(own, x)
 	}
+	own = append(own, j.doubtEmptyGroups(t)...)
 	if j.Env.KeepsAborted && !j.hasFile && t.upstream.has(keepsState) {
 		keepsRows := j.keepsRows(t)
 		own = append(own, doubt{why: repeated, concerns: func(r diff.Row) bool {
 			isLost := r.Got == nil && r.Want != nil || j.hasRival && r.Want == nil && r.Got != nil
 			return !keepsRows || !isLost
 		}})
+	}
+	return own
+}
+
+// hasRacyUpdates is isRacy for the updates of tables. Those have one order on a single path through
+// single partitions, if nothing holds them back.
+func (j *job) hasRacyUpdates(up nodes) bool {
+	ends := 0
+	return j.isRacy(up) && up.has(func(n *graph.Node) bool {
+		if in := j.Input[n]; in != nil && (in.IsMatch() || j.c.Topics.Count(in.Full(j.Env.App)) != 1) {
+			return true
+		}
+		if !slices.ContainsFunc(j.After[n], func(m *graph.Node) bool { return up[m] }) {
+			ends++
+		}
+		return ends > 1 || len(j.Before[n]) > 1 || n.Holds != graph.HoldsNothing
+	})
+}
+
+// doubtEmptyGroups is for aggregates of tables. An update that the next one takes back leaves the
+// row of its group behind, and timing may decide which updates there are.
+func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
+	for _, n := range j.Nodes {
+		if !n.KeepsEmptyGroups || !t.upstream[n] || j.hasFile {
+			continue
+		}
+		var isTimed bool
+		for _, m := range j.Upstream(regroupsRows, n) {
+			if regroupsRows(m) {
+				up := j.upstream(m.Parents...)
+				isTimed = up.has(isOnCommit) || up.has(isComputed) && j.hasRacyUpdates(up)
+			}
+		}
+		changesOthers := t.upstream.has(func(m *graph.Node) bool {
+			return m != n && j.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
+		})
+		if isTimed {
+			own = append(own, doubt{
+				why:      fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Name),
+				concerns: func(r diff.Row) bool { return changesOthers || r.Want == nil || r.Got == nil }})
+		}
 	}
 	return own
 }
@@ -132,7 +174,7 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "a cut-over may have made %q send its rows early", n.Name)
 		case countsUpdates && seesCommits:
 			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)
-		case countsUpdates && isRacy:
+		case countsUpdates && j.hasRacyUpdates(up):
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)

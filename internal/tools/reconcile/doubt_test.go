@@ -86,6 +86,21 @@ func TestDoubtAboutAKeyConcernsAllThatIsRegrouped(t *testing.T) {
 	}
 }
 
+// The duplicates of a record may have other keys.
+func TestDoubtAboutAKeyPassesARepartitionTopicAndNoDeduplication(t *testing.T) {
+	b := topology.New()
+	again := b.Stream(words).Repartition("again")
+	again.GroupByKey().Count("all", few)
+	again.Deduplicate("seen", time.Hour, func(_, id string) string { return id }).GroupByKey().Count("firsts", few)
+	w := witnessOf(t, b)
+	if !w.excuses("all", `"a"`) || w.excuses("all", `"b"`) {
+		t.Error("behind the topic, the doubt does not concern its key alone")
+	}
+	if !w.excuses("firsts", `"b"`) {
+		t.Error("another key behind the deduplication counts as different")
+	}
+}
+
 type idle struct{}
 
 func (idle) Process(*processor.FixedKeyContext[string, string], processor.FixedKeyRecord[string, string]) error {

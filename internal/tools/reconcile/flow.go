@@ -63,8 +63,12 @@ func (f *flow) isLoop(n *graph.Node) bool {
 // keepsKeys reports whether the records of a node keep their keys on the way through some nodes. A
 // processor's own state is no exception: it may use the row of any key for any result.
 func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {
+	isBehind := func(n *graph.Node) bool { return f.upstream(n)[from] }
+	// Behind a topic, a window or a slot may be part of the key.
+	mayExtend := func(n *graph.Node) bool { return isBehind(n) && isComputed(n) }
 	return !from.IsProcessor && !through.has(func(n *graph.Node) bool {
-		return n != from && f.upstream(n)[from] && (!hasOwnKeys(n) || f.Sub[n] != f.Sub[from])
+		return n != from && isBehind(n) &&
+			(!hasOwnKeys(n) || f.StoreOf(n).Layout.IsByID || f.Input[n] != nil && f.upstream(n).has(mayExtend))
 	})
 }
 
@@ -91,9 +95,12 @@ func joinsTable(n *graph.Node) bool { return n.LooksUpRows }
 func callsOut(n *graph.Node) bool   { return n.Holds == graph.UntilAnswer }
 func keepsState(n *graph.Node) bool { return n.IsProcessor || n.WrittenStore != "" }
 
-// sendsUpdates reports whether a node makes records of the updates of a table. One that gives them
-// other keys also takes the old values back, so only the last update counts behind it.
+// sendsUpdates reports whether a node makes records of the updates of a table.
 func sendsUpdates(n *graph.Node) bool { return n.Sends == graph.EachUpdate && n.Keys == graph.SameKeys }
+
+// regroupsRows reports whether a node gives the updates of a table other keys. It also takes the
+// old values back, so only the last update counts for the values behind it.
+func regroupsRows(n *graph.Node) bool { return n.Sends == graph.EachUpdate && n.Keys != graph.SameKeys }
 
 // isOnCommit reports whether commits decide which updates of a table are sent.
 func isOnCommit(n *graph.Node) bool { return n.Holds == graph.UntilCommit && n.Sends == graph.Updates }

@@ -68,6 +68,9 @@ const mostRotations = 8
 // each is the first once, and the last once. Any two are read in both orders.
 func (j *job) rotations(v *view) (all []local.Order) {
 	tables := j.tableInputs()
+	maps.DeleteFunc(tables, func(_ string, t *tableInput) bool { // the order may matter to a computed table itself
+		return !slices.ContainsFunc(t.joins, func(n *graph.Node) bool { return !j.tableOf(n).has(isComputed) })
+	})
 	streams := slices.DeleteFunc(slices.SortedFunc(maps.Keys(v.ranges), byName), func(p local.Partition) bool {
 		return tables[p.Topic] != nil || v.ranges[p].From == v.ranges[p].End
 	})

@@ -44,8 +44,9 @@ type witness struct {
 
 type timedNode struct {
 	*graph.Node
-	store *state.Decl
-	late  *doubt
+	store  *state.Decl
+	isLate func(at, streamTime int64) bool
+	late   *doubt
 }
 
 // tableInput is a topic whose rows are joined with streams.
@@ -71,11 +72,21 @@ func (j *job) newWitness(v *view) *witness {
 		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool { return n.IsProcessor })
 		for _, n := range j.Sub[in.Node].Nodes {
 			if _, ok := j.graceOf(n); ok && in.Repartition && j.upstream(n)[in.Node] {
-				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n)})
+				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n), isLate: j.lateness(n)})
 			}
 		}
 	}
 	return w
+}
+
+// lateness returns the test for late records of a node's operator.
+func (j *job) lateness(n *graph.Node) func(at, streamTime int64) bool {
+	for _, d := range j.Sub[n].Stores {
+		if d.IsLate != nil && slices.Contains(n.Together, d.Name) {
+			return d.IsLate
+		}
+	}
+	return func(at, streamTime int64) bool { return at < span.Sub(streamTime, n.Grace) }
 }
 
 func (j *job) tableInputs() map[string]*tableInput {
@@ -202,7 +213,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 	}
 	for i := range w.timed[to] {
 		n := &w.timed[to][i]
-		if n.store.IsLate != nil && !n.store.IsLate(r.Time, from.Due) {
+		if !n.isLate(r.Time, from.Due) {
 			continue
 		}
 		if n.late == nil {
@@ -369,8 +380,12 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 	clocks := w.goal(w.v.after).Clocks
 	w.v.hasTimers = make(nodes)
 	for t := range r.Tasks {
+		newest := t.StreamTime() // the goal may keep it behind the records
+		for _, i := range t.Inputs {
+			newest = max(newest, t.PartitionTime(i))
+		}
 		if !w.hasRival && slices.ContainsFunc(clocks[t.ID], func(m meta.Meta) bool {
-			return max(t.StreamTime(), m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
+			return max(newest, m.IdleTime(), 0) < m.StreamTime() // doubtNudges is for nudges
 		}) {
 			w.doubtClocks(w.v, t.Sub.Nodes, "the application's stream time at %q is later than the input explains")
 		}

@@ -36,6 +36,15 @@ func TestReconcileDecidesBehindRowsThatAreNewerThanTheEvents(t *testing.T) {
 	})
 }
 
+func TestChangedRowOfARepartitionedTableConcernsOnlyItsKey(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
+		w.processes(w.joinsNewerRows(""), w.record("table", 100, "a", "A"), w.record("table", 101, "b", "B"),
+			w.record("table", 102, "b", "C"), w.record("in", 200, "a", "2"), w.record("in", 300, "b", "2"))
+		migrateBinary(w.World, "shop", w.joinsNewerRows("!")).exits(verbs.Negative, "reconcile", "-o", "json").
+			finds("topic out a different", "topic out b unknown").says("rows of table have changed")
+	})
+}
+
 func TestCompareDecidesBehindRowsThatAreNewerThanTheEvents(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 2, "table": 2, "out": 1}, func(w heldShop) {
 		next := w.both(w.joinsNewerRows(""), w.joinsNewerRows("!"))
