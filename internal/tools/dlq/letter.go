@@ -65,6 +65,7 @@ type Letter struct {
 	at        position
 	topic     string // of Source
 	partition int32
+	offset    int64
 	enteredAs string // the engine.ReentryHeader of a replayed record that has failed again
 	isHeld    bool   // see route
 	course    `json:"-"`
@@ -98,6 +99,7 @@ func parse(in changelog.Range, r changelog.Record) *Letter {
 	offset, offsetErr := strconv.ParseUint(h[sourceHeaders+"offset"], 10, 63)
 	if topic := h[sourceHeaders+"topic"]; topic != "" && err == nil && offsetErr == nil {
 		l.topic, l.partition, l.Source = topic, int32(partition), fmt.Sprintf("%s/%d@%d", topic, partition, offset)
+		l.offset = int64(offset)
 	} else {
 		l.Sender = h["kolk.sender"]
 	}

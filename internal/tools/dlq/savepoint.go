@@ -20,9 +20,10 @@ import (
 // a replay would make such copies of. ends has the saved ends of the dead letter topics, by
 // hexadecimal id. isInput tells users' topics from repartition topics, whose later records a
 // restore does not have. unread returns the offsets of an input that the application had yet to
-// read.
+// read. reads tells whether the restored application reads a record of an input.
 func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.Time, ends map[string][]int64,
 	isInput func(topic string) bool, unread func(topic string, partition int32) (from, end int64),
+	reads func(topic string, partition int32, offset int64) bool,
 ) (lacking, doubled, later []string, err error) {
 	entries, err := ledgerTable(c, app).Range(ctx, cluster.Stable)
 	now, nowErr := readLedger(ctx, c, entries, math.MaxInt64)
@@ -49,9 +50,10 @@ func AtSavepoint(ctx context.Context, c *admin.Client, app string, created time.
 				if from, end := unread(l.topic, l.partition); from < end || isInput(l.topic) {
 					entered[l.topic] = append(entered[l.topic], l.ID)
 				}
-			case !isOld && m.at == l.at && isInput(l.topic):
+			case isOld || !isInput(l.topic) || !reads(l.topic, l.partition, l.offset):
+			case m.at == l.at:
 				doubled = append(doubled, l.Source)
-			case !isOld && !isSettled && isInput(l.topic):
+			case !isSettled && r.Offset >= now.resets[l.at.log]: // else a reset has held it back
 				later = append(later, l.ID)
 			}
 			return nil

@@ -144,7 +144,12 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 		}
 		return 0, 0
 	}
-	lacking, doubled, later, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput, unread)
+	reads := func(topic string, partition int32, offset int64) bool {
+		return slices.ContainsFunc(p.Positions, func(x *savepoint.Position) bool {
+			return x.Topic == topic && (int(partition) >= len(x.Offsets) || x.Offsets[partition] <= offset)
+		})
+	}
+	lacking, doubled, later, err := dlq.AtSavepoint(ctx, p.Client, s.Application, s.Created, ends, isInput, unread, reads)
 	if err != nil {
 		p.Note("The dead letters are not checked: %v.", err)
 	}
@@ -156,7 +161,7 @@ func noteLetters(ctx context.Context, p *savepoint.Plan) {
 		p.Note("The inputs have %d records from after the savepoint, and their copies from `dlq replay`. Unless they "+
 			"still fail, they count twice. To leave them out, run with --skip %s", len(doubled), strings.Join(doubled, ","))
 	}
-	if len(later) > 0 && s.Application != p.Application { // else a reset has held them back
+	if len(later) > 0 {
 		p.Note("%s has %d dead letters from after the savepoint, such as %s. %s reads their records itself, so a replay "+
 			"would count them twice.", s.Application, len(later), later[0], p.Application)
 	}
