@@ -17,13 +17,13 @@ import (
 type StateCheck struct {
 	upgrade.Result
 	Moved map[exactlyonce.TopicPartition]meta.Gap // see Offsets.Accept
-	// IsFirst is set if the group has no offsets.
+	// IsFirst is set if the group has no state: see HasState.
 	IsFirst bool
 }
 
 // CheckState finds state that does not fit the topology, and offsets that do not fit the state.
 func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateCheck, err error) {
-	all, err := (&Offsets{c: c}).All(ctx) // another version may have other inputs
+	all, err := c.Committed(ctx, false) // another version may have other inputs
 	if err != nil {
 		return out, err
 	}
@@ -33,7 +33,8 @@ func (c *Cluster) CheckState(ctx context.Context, allowMoved bool) (out StateChe
 		}
 	}
 	if out, err = c.checkState(ctx, allowMoved, false); err != nil || len(out.Faults)+len(out.Moved) == 0 {
-		out.IsFirst = len(all) == 0
+		hasState, unknown := c.HasState(ctx, all) // a notice must not fail the start
+		out.IsFirst = !hasState && unknown == nil
 		return out, err
 	}
 	// The second look waits for open transactions: another instance may have committed for the first

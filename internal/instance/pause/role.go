@@ -113,11 +113,14 @@ func RoleOf(ctx context.Context, c *cluster.Cluster, app string) (Role, error) {
 	return roleOf(entries, graph.IsDual(app)), nil
 }
 
-// RanWithoutRestore reports whether an application has offsets that do not go back to a restore,
+// RanWithoutRestore reports whether an application has state that does not go back to a restore,
 // with which every dual run begins.
 func RanWithoutRestore(ctx context.Context, c *cluster.Cluster) (bool, error) {
 	all, err := c.Committed(ctx, false)
-	return len(all) > 0 && !slices.ContainsFunc(all, isRestored), err
+	if err != nil || slices.ContainsFunc(all, isRestored) {
+		return false, err
+	}
+	return c.HasState(ctx, all)
 }
 
 func isRestored(o cluster.Offset) bool {

@@ -37,7 +37,7 @@ const (
 // Host is the instance, as Watch uses it.
 type Host struct {
 	Shared  []string // the outputs that may have other writers
-	IsFirst bool     // the application had no offsets at the start
+	IsFirst bool     // the application had no state at the start
 	// Leads reports whether the instance looks for the whole application.
 	Leads func() bool
 	// OwnsOutputs is as in pause.Order.
@@ -89,7 +89,11 @@ func Find(ctx context.Context, c *cluster.Cluster, shared []string) (all []notic
 	if err != nil {
 		return nil, seen, err
 	}
-	if err = l.look(ctx, len(own) == 0); len(l.found) == 0 {
+	hasState, err := c.HasState(ctx, own)
+	if err != nil {
+		return nil, seen, err
+	}
+	if err = l.look(ctx, !hasState); len(l.found) == 0 {
 		return nil, l.seen, err
 	}
 	role, roleErr := pause.RoleIn(ctx, c) // last, because a cut-over may have come during the look

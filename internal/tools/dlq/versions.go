@@ -21,8 +21,10 @@ func versionWarnings(ctx context.Context, c *admin.Client) (all []string) {
 		label, isDual := strings.CutPrefix(g, prefix)
 		if g != c.Application && graph.DualName(g, "") == prefix && !(isDual && strings.Contains(label, "-")) {
 			offsets, err := c.FetchCommitted(ctx, g, false)
-			if err == nil && len(offsets) == 0 && groups[g].State == "Empty" { // it was reset
-				continue
+			if err == nil && groups[g].State == "Empty" {
+				if hasState, err := c.HasState(ctx, offsets); err == nil && !hasState { // it was reset
+					continue
+				}
 			}
 			all = append(all, fmt.Sprintf("version %s may count it twice, or miss it", g))
 		}

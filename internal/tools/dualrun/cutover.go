@@ -14,7 +14,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
-	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 )
 
 // Cutover moves the real outputs from one version to the other:
@@ -112,11 +111,11 @@ func (v *Version) notLive() error {
 // checkHeir refuses a version that cannot go on where it is.
 func (p *Cutover) checkHeir(ctx context.Context) error {
 	const remedy = "start its build as a new dual run instead"
-	committed, err := p.to.Pauses.Committed(ctx, false)
+	committed, hasState, err := p.to.state(ctx)
 	if err != nil {
 		return err
 	}
-	if len(slices.DeleteFunc(slices.Clone(committed), savepoint.IsOfReset)) == 0 {
+	if !hasState {
 		return refuse("the offsets of %s have expired, or were reset; %s", p.To, remedy)
 	}
 	stands, err := p.to.standsStill(ctx)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -86,6 +87,14 @@ func (v *Version) setRole(ctx context.Context, r pause.Role) error {
 		v.Role = r
 	}
 	return err
+}
+
+// state returns the committed offsets, and whether they stand for state.
+func (v *Version) state(ctx context.Context) (offsets cluster.GroupOffsets, hasState bool, err error) {
+	if offsets, err = v.Pauses.Committed(ctx, false); err == nil {
+		hasState, err = v.HasState(ctx, offsets)
+	}
+	return offsets, hasState, err
 }
 
 // pause returns the pause with a name, or nil.

@@ -17,6 +17,7 @@ import (
 // name whose heir is gone. It has the steps of a Cutover, and needs no topology.
 type Handover struct {
 	From, To string
+	Notes    []string
 
 	r        *Run // Old gives the outputs to New
 	verb     string
@@ -166,20 +167,26 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 	if err != nil {
 		return err
 	}
-	offsets, err := from.Pauses.Committed(ctx, false)
+	given, hasState, err := from.state(ctx)
 	if err != nil {
 		return err
 	}
-	if n > 0 || len(slices.DeleteFunc(offsets, savepoint.IsOfReset)) > 0 {
+	if n > 0 || hasState {
 		return refuse("%s is retired, and its outputs belong to %s; after a dual run, `dualrun cutover --back` gives them "+
 			"back; so does `savepoint restore --retire` with a savepoint of %[2]s, once %[1]s is reset; resume does it "+
 			"only when %[2]s has neither instances nor offsets (docs/dual-run.md)", h.To, h.From)
 	}
-	if offsets, err = to.Pauses.Committed(ctx, false); err != nil {
+	offsets, hasState, err := to.state(ctx)
+	if err != nil {
 		return err
 	}
-	between := slices.Concat(to.Role.Between, g.Between())
-	if h.hasState = len(slices.DeleteFunc(slices.Clone(offsets), savepoint.IsOfReset)) > 0; !h.hasState {
+	between := slices.Compact(slices.Sorted(slices.Values(slices.Concat(to.Role.Between, g.Between()))))
+	// The giver's build is not known. It may read what the heir reads, and what it has offsets for.
+	_, written := g.UserTopics()
+	h.between = append(slices.DeleteFunc(given.Topics(), func(topic string) bool {
+		return !slices.Contains(written, topic) || slices.Contains(between, topic)
+	}), between...)
+	if h.hasState = hasState; !hasState {
 		return h.checkEnds(ctx, offsets, between)
 	}
 	const remedy = "it can begin anew after a reset, which deletes its state"
@@ -205,22 +212,27 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 }
 
 // checkEnds refuses the offsets of a reset in the topics that both versions write and read, if the
-// giver may have written there since.
+// giver may have written there since. A topic without offsets gets a note: its reset may have found
+// it empty, or have been told that its records are from others.
 func (h *Handover) checkEnds(ctx context.Context, offsets cluster.GroupOffsets, between []string) error {
-	for _, topic := range offsets.Topics() {
-		if !slices.Contains(between, topic) {
-			continue
-		}
+	for _, topic := range between {
 		ranges, err := h.r.New.Ranges(ctx, cluster.Written, topic)
-		if err != nil {
+		if err != nil && !cluster.IsGone(err) {
 			return err
 		}
 		for _, r := range ranges {
-			if max(r.From, offsets.At(topic, r.Partition).Next) < r.End {
+			if max(r.From, offsets.At(topic, r.Partition).Next) >= r.End {
+				continue
+			}
+			if slices.Contains(offsets.Topics(), topic) {
 				return refuse("%s has grown since the reset of %s; if %s has sent these records, they would count twice; "+
 					"reset %[2]s again, with --from %[4]s=latest, or with earliest if they are from other producers",
 					r, h.To, h.From, topic)
 			}
+			h.Notes = append(h.Notes, fmt.Sprintf("%s has no offsets for %s, and reads it as at a first start. What %s or "+
+				"%[1]s has sent there may count twice. To skip it, reset %[1]s with its own binary and --from %[2]s=latest "+
+				"before it runs; a table cannot be skipped (docs/reset.md).", h.To, topic, h.From))
+			break
 		}
 	}
 	return nil

@@ -65,11 +65,11 @@ func (r *Run) PlanStart(ctx context.Context) (*Start, error) {
 // findState sets HasState. It reads the role last, because a start writes that before the offsets.
 func (p *Start) findState(ctx context.Context) error {
 	v := p.r.New
-	offsets, err := v.Committed(ctx, false)
+	offsets, hasState, err := v.state(ctx)
 	if err == nil {
 		v.Role, err = v.Pauses.Role(ctx)
 	}
-	p.HasState = err == nil && v.Role.Generation > 0 && len(offsets) > 0 &&
+	p.HasState = err == nil && v.Role.Generation > 0 && hasState &&
 		!slices.ContainsFunc(offsets, func(o cluster.Offset) bool { return cluster.LockOf(&o.Meta) != "" })
 	return err
 }

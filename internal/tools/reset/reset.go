@@ -17,7 +17,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
@@ -79,7 +78,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		Truncated: []string{}, AtEnd: []string{}, Notes: []string{}}
 	p.isBlind = !c.HasTopology() || len(c.Graph.Anchors()) > 0 || slices.ContainsFunc(c.Graph.Inputs(),
 		func(in *graph.Input) bool { return !in.IsInternal() && c.Topics.IsMissing(in.Name) })
-	if err := p.findGone(ctx); err != nil {
+	if p.gone, err = c.GoneTopics(ctx, offsets); err != nil {
 		return nil, err
 	}
 	if len(offsets) > 0 || p.isBlind && len(inv.Groups) > 0 { // brokers remove a group without offsets by themselves
@@ -123,48 +122,6 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		}
 	}
 	return p, nil
-}
-
-// findGone believes only brokers that call a topic unknown three times, and not if the topic was
-// found a moment ago. A broker may lag, and an input that is taken for gone could keep its offsets.
-func (p *Plan) findGone(ctx context.Context) error {
-	p.gone = slices.DeleteFunc(cluster.GroupOffsets(p.offsets).Topics(), func(topic string) bool {
-		return p.c.Topics.Count(topic) > 0 && !p.c.Topics.IsMissing(topic)
-	})
-	for look := 0; look < 3 && len(p.gone) > 0; look++ {
-		if look > 0 && !retry.Sleep(ctx, time.Second) {
-			return context.Cause(ctx)
-		}
-		if err := p.c.Retry(ctx, "topics", func() error { return p.narrowGone(ctx) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// narrowGone takes the topics out of gone that a broker knows. It asks past the client's cache.
-func (p *Plan) narrowGone(ctx context.Context) error {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, topic := range p.gone {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
-	}
-	resp, err := req.RequestWith(ctx, p.c.Cluster.Client)
-	if err != nil {
-		return fmt.Errorf("look up the topics of the offsets: %w", err)
-	}
-	var unknown []string
-	for _, t := range resp.Topics {
-		switch err := kerr.ErrorForCode(t.ErrorCode); {
-		case t.Topic == nil || len(t.Partitions) > 0:
-		case errors.Is(err, kerr.UnknownTopicOrPartition):
-			unknown = append(unknown, *t.Topic)
-		case err != nil:
-			return fmt.Errorf("look up topic %s, which has offsets: %w", *t.Topic, err)
-		}
-	}
-	slices.Sort(unknown)
-	p.gone = unknown
-	return nil
 }
 
 // awaitEmpty evicts nobody: from outside, a static member that has stopped looks like one that

@@ -186,12 +186,6 @@ func (p *Plan) withoutMarks(f *Fill) Rows {
 	})
 }
 
-// IsOfReset reports whether a reset has set an offset, which then stands for no state. A restore
-// copies the entries of a saved offset, also in release 598abfd.
-func IsOfReset(o cluster.Offset) bool {
-	return o.Meta.Sent[meta.ResetEntry] != 0 && o.Meta.Sent[meta.RestoreEntry] == 0
-}
-
 // checkTarget refuses an application that has instances, offsets or state.
 func (p *Plan) checkTarget(ctx context.Context) error {
 	const remedy = "restore under a new name with --application, or stop all instances and run `reset` first"
@@ -208,7 +202,6 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 		missing += x.Partitions
 	}
 	p.IsRepeated = false
-	offsets = slices.DeleteFunc(offsets, IsOfReset)
 	for _, o := range offsets {
 		isLock := cluster.LockOf(&o.Meta) == lockVerb
 		isUsed := slices.ContainsFunc(p.Positions, func(x *Position) bool { return x.Topic == o.Topic })
@@ -222,7 +215,9 @@ func (p *Plan) checkTarget(ctx context.Context) error {
 	if p.IsDone = missing == 0; p.IsDone {
 		return nil
 	}
-	if len(offsets) > 0 && !p.IsRepeated {
+	if hasState, err := c.HasState(ctx, offsets); err != nil {
+		return err
+	} else if hasState && !p.IsRepeated {
 		return Refuse("the application has committed offsets; %s", remedy)
 	}
 	group, err := c.Group(ctx)

@@ -461,3 +461,55 @@ func TestDLQHoldsALetterWhoseRecordTheHeirHasReadAgain(t *testing.T) {
 		old.ok("dlq", "list").says("may count twice in shop2")
 	})
 }
+
+// withLaterLetter has the stopped application shop, and its savepoint from before the letter of in/0@1.
+func withLaterLetter(t *testing.T, body func(w *apptest.World, shop binary, dir string)) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "out": 1, "dead": 1}, func(w *apptest.World) {
+		var broken atomic.Value
+		shop := dlqBinary(w, "shop", ofStream(func(_ *topology.Builder, s textStream) {
+			s.Filter(failsIn(&broken, "check")).To(tallyTopic("out"))
+		}))
+		w.Send("in", "k=good")
+		dlqRun(w, shop)
+		dir := shop.savepoint()
+		broken.Store("check")
+		w.Send("in", "k=bad")
+		dlqRun(w, shop)
+		broken.Store("")
+		body(w, shop, dir)
+	})
+}
+
+func TestRestoreCountsNoLetterWhoseRecordItSkips(t *testing.T) {
+	withLaterLetter(t, func(_ *apptest.World, shop binary, dir string) {
+		restore := func(from string) outcome {
+			return shop.ok("savepoint", "restore", dir, "--application=shop2", "--from="+from)
+		}
+		restore("in/0@1").says("1 dead letters from after the savepoint")
+		restore("in/0@2").lacks("twice")
+		restore("in=latest").lacks("twice")
+		shop.ok("dlq", "replay", "--execute").says("sent: 1.")
+		restore("in/0@1").says("--skip in/0@1")
+		restore("in/0@2").lacks("twice")
+	})
+}
+
+func TestRestoreCountsTheLettersThatNoResetHasHeldBack(t *testing.T) {
+	withLaterLetter(t, func(w *apptest.World, shop binary, dir string) {
+		binaryOf(w, "shop", nil).ok("reset", "--execute")
+		dlqHas(shop, "waiting")
+		shop.ok("savepoint", "restore", dir).says("1 dead letters from after the savepoint")
+		shop.ok("reset", "--execute")
+		shop.ok("savepoint", "restore", dir).lacks("twice")
+	})
+}
+
+func TestDLQIgnoresAVersionThatWasResetToTheEnd(t *testing.T) {
+	withLaterLetter(t, func(_ *apptest.World, shop binary, _ string) {
+		shop.ok("dualrun", "start", "v2", "--execute")
+		shop.ok("dlq", "list").says("may count it twice")
+		shop.ok("reset", "--application="+dualrunName, "--from=in=latest", "--execute")
+		dlqHas(shop, "waiting")
+	})
+}

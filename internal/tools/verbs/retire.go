@@ -120,7 +120,8 @@ func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {
 		return savepointExit(err)
 	}
 	defer h.Close()
-	plan := map[string]any{"pauses": []any{}, "from": h.From, "to": h.To, "resends": h.Resends()}
+	plan := map[string]any{"pauses": []any{}, "from": h.From, "to": h.To, "resends": h.Resends(),
+		"notes": append([]string{}, h.Notes...)}
 	return e.Apply(plan, func() {
 		e.Out.Say("%s has neither instances nor offsets. Retire it, and give the real outputs back to %s.", h.From, h.To)
 		if h.Resends() {
@@ -128,6 +129,9 @@ func (e *Env) giveBack(ctx context.Context, t *Target, heir string) error {
 		} else {
 			e.Out.Say("%s has no offsets of its own, so it begins anew. The outputs keep their results, and get those of "+
 				"all input that it reads again.", h.To)
+		}
+		for _, note := range h.Notes {
+			e.Out.Say("%s", note)
 		}
 	}, func() error {
 		err := h.Execute(ctx)

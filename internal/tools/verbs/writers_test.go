@@ -16,7 +16,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -486,16 +488,17 @@ func TestRetirementFindsResultsFromAfterThePlanOfTheRestore(t *testing.T) {
 	}
 }
 
+func copiesDirectly() *topology.Builder {
+	b := topology.New()
+	in := b.Stream(tallyTopic("in"))
+	in.To(tallyTopic("mid"))
+	in.To(tallyTopic("out"))
+	return b
+}
+
 func TestRetirementRemembersWhatTheOldBuildReads(t *testing.T) {
 	t.Parallel()
-	direct := func() *topology.Builder {
-		b := topology.New()
-		in := b.Stream(tallyTopic("in"))
-		in.To(tallyTopic("mid"))
-		in.To(tallyTopic("out"))
-		return b
-	}
-	for code, builds := range map[int][]func() *topology.Builder{verbs.Negative: {copiesInTwoSteps, direct},
+	for code, builds := range map[int][]func() *topology.Builder{verbs.Negative: {copiesInTwoSteps, copiesDirectly},
 		0: {writersBuild, copiesInTwoSteps}} {
 		apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
 			shop, next := binaryOf(w, "shop", builds[0]), binaryOf(w, "shop2", builds[1])
@@ -607,5 +610,100 @@ func TestRestoredOffsetsAreNotThoseOfAReset(t *testing.T) {
 		restore := []string{"savepoint", "restore", shop.savepoint(), "--execute"}
 		next.ok(restore...)
 		next.ok(restore...).says("has finished before")
+	})
+}
+
+func TestDualRunStartsAgainAfterAResetToTheEnd(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		shop := w.as("shop")
+		shop.ok("dualrun", "start", "v2", "--execute")
+		w.as(dualrunName).ok("reset", "--from=in=latest", "--execute")
+		shop.exits(verbs.Negative, "dualrun", "cutover", "v2").says("were reset")
+		w.cutOver()
+		w.sent(1, 2, 3)
+	})
+}
+
+func TestStartAfterAResetToTheEndIsAFirstStart(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		w.OK(w.shop.Stop())
+		w.as("shpo").ok("reset", "--from=in=latest", "--execute")
+		w.as("shpo").ok("plan").says("former writer shop")
+		r := w.run("shpo")
+		w.Wait(30 * time.Second)
+		w.notices(r.App, "former writer shop")
+	})
+}
+
+func TestResumeChecksANameThatResumeHasRetired(t *testing.T) {
+	t.Parallel()
+	for _, build := range []func() *topology.Builder{copiesInTwoSteps, copiesDirectly} {
+		apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(world *apptest.World) {
+			w := writersWorld{World: world}
+			shop, next := binaryOf(world, "shop", build), binaryOf(world, "shop2", copiesInTwoSteps)
+			shop.whileRunning(w.step)
+			next.ok("savepoint", "restore", shop.savepoint(), "--retire", "--execute")
+			next.ok("reset", "--from=mid=latest", "--execute")
+			reset := func() { binaryOf(world, "shop", nil).ok("reset", "--execute") }
+			reset()
+			shop.ok("resume", "--execute")
+			shop.whileRunning(w.step)
+			reset()
+			binaryOf(world, "shop2", nil).exits(verbs.Negative, "resume", "--execute").says("mid/0 has grown since the reset")
+		})
+	}
+}
+
+func TestResumeNamesAnOutputThatIsReadAgainWithoutAnOffset(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(world *apptest.World) {
+		w := writersWorld{World: world}
+		shop, next := binaryOf(world, "shop", copiesInTwoSteps), binaryOf(world, "shop2", copiesInTwoSteps)
+		shop.whileRunning(func() { w.Wait(3 * time.Second) })
+		next.ok("savepoint", "restore", shop.savepoint(), "--retire", "--execute")
+		shop.ok("reset", "--execute")
+		next.ok("reset", "--execute")
+		shop.ok("resume").lacks("twice")
+		next.whileRunning(w.step)
+		next.ok("reset", "--from=mid=latest", "--execute")
+		for _, b := range []binary{shop, binaryOf(world, "shop", nil)} {
+			b.ok("resume").says("count twice", "--from mid=latest")
+		}
+		shop.ok("reset", "--from=mid=latest", "--execute")
+		shop.ok("resume", "--execute").lacks("twice")
+		shop.whileRunning(w.step)
+		w.sent(1, 1, 1) // one before, and each of the two records once more
+	})
+}
+
+func TestOffsetThatAResetCouldNotDeleteIsNoState(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		shop, next := w.as("shop"), w.cutOver()
+		w.OK(w.shop.Stop())
+		shop.ok("reset", "--from=in=latest", "--execute")
+		offsets, err := w.Admin.FetchOffsets(w.T.Context(), "shop")
+		w.OK(err)
+		type partitions = []kmsg.OffsetFetchResponseGroupTopicPartition
+		var left atomic.Value
+		left.Store("gone")
+		w.Fake.ControlKey(int16(kmsg.OffsetFetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp, in := r.ResponseKind().(*kmsg.OffsetFetchResponse), offsets["in"][0]
+			resp.Groups = []kmsg.OffsetFetchResponseGroup{{Group: "shop", Topics: []kmsg.OffsetFetchResponseGroupTopic{
+				{Topic: "in", Partitions: partitions{{Offset: in.At, Metadata: &in.Metadata}}},
+				{Topic: left.Load().(string), Partitions: partitions{{Offset: 0}}}}}}
+			return resp, nil, r.GetVersion() == 9 && r.(*kmsg.OffsetFetchRequest).Groups[0].Group == "shop"
+		})
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(int16(kmsg.OffsetFetch), 9) // later ones have ids instead of names
+		shop.Config.Kafka = append(shop.Config.Kafka, kgo.MaxVersions(versions))
+		shop.exits(verbs.Negative, "dualrun", "cutover", "v2", "--back", "--resend").says("were reset")
+		dir := w.savepoint(dualrunName)
+		shop.ok("savepoint", "restore", dir)
+		w.OK(next.Stop())
+		w.as(dualrunName).ok("reset", "--execute")
+		shop.ok("resume").says("begins anew")
+		left.Store("out2") // it exists, so a task may have committed it since
+		shop.exits(verbs.Negative, "savepoint", "restore", dir).says("has committed offsets")
 	})
 }
