@@ -178,7 +178,7 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
-		case isTimed && up.has(func(m *graph.Node) bool { return j.Input[m] != nil && j.Input[m].Linked || j.isLoop(m) }):
+		case isTimed && up.has(func(m *graph.Node) bool { return j.isReread(m, isRacy) || j.isLoop(m) }):
 			// The replay reads such a topic from the log, so it does not see the lag of its records.
 			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
 		}

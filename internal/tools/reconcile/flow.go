@@ -60,6 +60,13 @@ func (f *flow) isLoop(n *graph.Node) bool {
 	return f.Input[n] != nil && f.upstream(f.Before[n]...).has(func(m *graph.Node) bool { return f.Sub[m] == f.Sub[n] })
 }
 
+// isReread reports whether a node reads a user's topic that the topology writes, and its clock goes
+// by more than the order in that topic: by a watermark, or by other records that meet these.
+func (f *flow) isReread(n *graph.Node, meetsOthers bool) bool {
+	in := f.Input[n]
+	return in != nil && (in.Linked || meetsOthers && !in.Repartition && len(f.withLinks.Before[n]) > 0)
+}
+
 // keepsKeys reports whether the records of a node keep their keys on the way through some nodes. A
 // processor's own state is no exception: it may use the row of any key for any result.
 func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {

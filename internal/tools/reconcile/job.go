@@ -81,6 +81,7 @@ type job struct {
 	leftOut []*target
 	written map[string]bool // the users' topics that a recomputation has written or chosen
 	reset   *control.Reset  // may be nil
+	heir    string          // who has got the outputs from it
 
 	hasFile    bool // the other side is no recomputation
 	isRowByRow bool // rows are taken as the log has them: for a file, or for one key
@@ -147,6 +148,7 @@ func (j *job) readRole() error {
 	defer pauses.Close()
 	role, err := pauses.Role(j.ctx)
 	j.isTrial, j.wasDual = role.Of != "" && !role.IsLive && role.Heir == "", role.Generation > 0
+	j.heir = role.Heir
 	if err == nil {
 		j.reset, err = LastReset(j.ctx, j.c, role)
 	}

@@ -278,6 +278,7 @@ func (j *job) readOn(v *view, r *local.Replay) error {
 const (
 	expired   = "they have expired"
 	scattered = "keys are in several partitions of the topic, so their last record is not known"
+	resent    = "results are repeated, perhaps by `dualrun cutover --resend` or by `resume` of a retired name"
 )
 
 func (j *job) judge(v *view, t *tally, g *group) {
@@ -323,19 +324,19 @@ func (j *job) judge(v *view, t *tally, g *group) {
 			(!t.hasVersions() || t.history.mayLack(row)):
 			t.ignored[expired]++
 			continue
-		case row.Want == nil && g.isEarlier && t.HasEvents:
+		case row.Want == nil && g.isEarlier && t.HasEvents && !v.after.isRestored():
 			t.ignored[beforeReset]++
 			continue
 		case row.Want == nil && g.isEarlier:
 			excuse = stale
 		case row.Want == nil && t.otherRuns != "":
 			excuse = t.otherRuns
-		case row.Want == nil && j.mayBeMerged(v, t.target, row):
+		case row.Want == nil && j.mayBeMerged(v, t.target, row), j.mayChangeRanks(v, t.target):
 			t.moved++
 			continue
 		case row.Got == nil && v.incomplete[t.target] != "":
 			excuse = v.incomplete[t.target]
-		case t.otherWriters != "" && (row.Want == nil || row.Got != nil && t.isShared && !t.HasEvents):
+		case t.otherWriters != "" && (row.Want == nil || g.places[got] > 0 && t.isShared && !t.HasEvents):
 			excuse = t.otherWriters
 		case t.store == nil && !t.HasEvents && g.isScattered:
 			excuse = scattered
@@ -346,6 +347,8 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		case equal > 0 && row.Want == nil:
 			if row.Note = "another record has the same key and time"; j.Env.KeepsAborted {
 				excuse = cmp.Or(excuse, repeated)
+			} else if j.wasDual {
+				excuse = cmp.Or(excuse, resent)
 			}
 		case row.Element != nil:
 			row.Note = "element " + string(row.Element)
@@ -410,4 +413,10 @@ func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
 		earliest, _ := v.before.clocks(d, nil)
 		return d.Layout.Form == state.BySession && row.End.UnixMilli() >= earliest-n.Grace
 	})
+}
+
+// mayChangeRanks reports whether records that were on their way may have written any rank of a
+// table's ranking. Another order of them writes other ranks.
+func (j *job) mayChangeRanks(v *view, t *target) bool {
+	return !t.HasSlots && j.endsInSlots(t.upstream) && j.hasRacyUpdates(t.upstream) && j.hasMoved(v)
 }

@@ -72,6 +72,11 @@ func (t *tally) count(row diff.Row, excuse string) {
 	if excuse != "" {
 		v = diff.CannotTell
 		t.Doubt("%s", excuse)
+		for _, d := range t.doubts { // the first may not be the cause
+			if d.concerns(row) {
+				t.Doubt("%s", d.why)
+			}
+		}
 	}
 	t.Add(row, v, t.options.Show)
 }

@@ -35,7 +35,7 @@ type target struct {
 	isGap      bool   // unfit leaves results unchecked
 
 	otherWriters string // why the topic may have records of others
-	isShared     bool   // that is declared
+	isShared     bool   // they may replace the rows of a table
 	otherRuns    string // why it may have records of a run before a reset
 }
 
@@ -140,6 +140,8 @@ func (j *job) topicTarget(name string) *target {
 	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
 	if t.isShared = slices.Contains(j.SharedOutputs, name); t.isShared {
 		t.otherWriters = Shared
+	} else if j.heir != "" {
+		t.otherWriters, t.isShared = j.heir+" has taken the topic over, and may have written it", true
 	} else if !isKnown {
 		t.otherWriters = "records choose the topic, so it is not known whether others write it too"
 	}

@@ -69,7 +69,9 @@ func (j *job) newWitness(v *view) *witness {
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
 		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
 	for _, in := range j.inputs {
-		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool { return n.IsProcessor })
+		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool {
+			return n.IsProcessor || n.SetsTime
+		})
 		for _, n := range j.Sub[in.Node].Nodes {
 			if _, ok := j.graceOf(n); ok && in.Repartition && j.upstream(n)[in.Node] {
 				w.timed[in] = append(w.timed[in], timedNode{Node: n, store: j.StoreOf(n), isLate: j.lateness(n)})

@@ -1,0 +1,83 @@
+package verbs_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// These tests are about pasts of an application that a recomputation does not repeat.
+
+func TestResultsFromBeforeARestoreAreNotLeftOut(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
+		shop, dir := w.processes(judgedEvents(""), w.twoEvents()...), w.T.TempDir()+"/saved"
+		shop.ok("savepoint", "create", dir, "--execute")
+		shop.ok("reset", "--execute")
+		shop.ok("savepoint", "restore", dir, "--execute")
+		shop.ok("reconcile", "--topic=out").says("topic out equal 2")
+		migrateBinary(w.World, "shop", judgedEvents("y")).exits(verbs.CannotTell, "reconcile", "--topic=out", "-o", "json").
+			finds("topic out b unknown")
+	})
+}
+
+func TestResultsOfAnHeirAreNoDifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
+		shop := w.cutOver()
+		next := w.run(dualrunName, judgedEvents(""))
+		w.send(w.record("in", 3, "a", "z"))
+		w.Wait(5 * time.Second)
+		w.OK(next.Stop())
+		shop.exits(verbs.CannotTell, "reconcile").says(dualrunName + " has taken the topic over")
+
+		shop.ok("dualrun", "cutover", "v2", "--back", "--resend", "--execute")
+		w.processes(judgedEvents("")).exits(verbs.CannotTell, "reconcile").says("topic last equal 2", "--resend")
+		migrateBinary(w.World, "shop", judgedEvents("y")).exits(verbs.Negative, "reconcile", "--topic=out")
+	})
+}
+
+func seconds(s migrateStream) migrateStream {
+	return s.GroupByKey().Windowed(window.Tumbling(time.Second).Grace(time.Second)).Reduce("seconds", migrateJoin).
+		Final().ByKey(func(_ window.Key[string], v string) string { return v })
+}
+
+// A copy may come back after its window has closed, and the log does not say whether it did.
+func TestRecordInALoopMayBeLate(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "back": 1}, func(w heldShop) {
+		version := func(change func(string) string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				in := judgedIn(b)
+				in.To(migrateTopic("back"))
+				return seconds(in.Merge(b.Stream(migrateTopic("back"))).MapValues(change))
+			}
+		}
+		w.processes(version(strings.ToLower), w.record("in", 1, "k", "x"), w.record("in", 20, "k", "y")).ok("reconcile")
+		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.CannotTell, "reconcile").
+			says("topic back equal 2", "depends on the speed of the tasks upstream")
+	})
+}
+
+// InOrder has held the watermark back for the time that the record had there.
+func TestRecordThatIsSetBackBehindAHoldMayBeLate(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+		type record = processor.FixedKeyRecord[string, string]
+		version := func(change func(string) string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				return seconds(judgedIn(b).InOrder("order", time.Second).MapRecordValues(func(r record) record {
+					if r.Value == "old" {
+						r.Time = r.Time.Add(-10 * time.Second)
+					}
+					return r
+				}).MapValues(change).Repartition("again"))
+			}
+		}
+		w.processes(version(strings.ToLower), w.record("in", 20, "b", "old"), w.record("in", 21, "a", "x"),
+			w.record("in", 40, "a", "y"), w.record("in", 60, "a", "z"))
+		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.CannotTell, "reconcile").
+			says("records came later than the grace")
+	})
+}
