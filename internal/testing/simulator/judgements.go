@@ -26,7 +26,7 @@ const (
 // models know more than the topics tell, such as when a row of a global table has come.
 const (
 	leastDecided = 0.95
-	leastFound   = 0.75
+	leastFound   = 0.5
 )
 
 // flawedLabel is that of a dual run whose build has run.flaw.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // These moves stop the application, and start it again with state that a verb has written.
@@ -24,7 +25,7 @@ func (s *run) restore(r *rand.Rand) {
 	if r.IntN(3) == 0 {
 		<-s.risk(r, name, "savepoint catch-up").ended
 	}
-	if s.insist(r, name, "savepoint create", dir) != nil {
+	if s.insist(r, name, "savepoint create", dir) != nil || s.seemsGrown(name) {
 		return
 	}
 	retire := ""
@@ -44,6 +45,25 @@ func (s *run) restore(r *rand.Rand) {
 func (s *run) hasCommitted() bool {
 	offsets, err := s.admin.FetchOffsets(s.ctx, s.application())
 	return err == nil && len(offsets) > 0
+}
+
+// seemsGrown reports whether the last task of a sub-topology without changelogs has never
+// committed. A restore cannot tell that from a table whose topic has grown, and refuses.
+func (s *run) seemsGrown(application string) bool {
+	top, err := s.build(application)
+	if !s.check(err) {
+		return false
+	}
+	offsets, _ := s.admin.FetchOffsets(s.ctx, application)
+	return slices.ContainsFunc(graph.GraphOf(top).Subs, func(sub *graph.Sub) bool {
+		if len(sub.Stores) == 0 || slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return d.Source == "" }) {
+			return false
+		}
+		topic := sub.Stores[0].Source
+		ends, _ := s.admin.ListEndOffsets(s.ctx, topic)
+		_, hasOffset := offsets.Lookup(topic, int32(len(ends[topic])-1))
+		return !hasOffset
+	})
 }
 
 // reset lets the application read all input again. Only its new results are judged.
