@@ -61,7 +61,7 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 	b.useTopic(t, o.place)
 	n := f.addNode(b.number(opSink, o), o).node
 	n.kind, n.topic, n.dynamic = sinkNode, &graph.Topic{Name: t.name}, choose != nil
-	n.binds, n.run.Serdes = t.binds(serde.Writes), t.forTools()
+	n.binds, n.run.Serdes = t.bindsOutput(), t.forTools()
 	f.at.attach(n, func(w *wiring) any {
 		app, port := w.task.Env().App, f.at.types.newPort()
 		full := n.topic.Full(app)

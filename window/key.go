@@ -3,6 +3,8 @@ package window
 import (
 	"fmt"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
 // Key is a key within one window. Keys can be compared with ==, so a Key can be the key of a map or
@@ -15,6 +17,18 @@ type Key[K comparable] struct {
 // Of returns a Key, mainly for tests. Times are truncated to milliseconds.
 func Of[K comparable](key K, start, end time.Time) Key[K] {
 	return Key[K]{key, start.UnixMilli(), end.UnixMilli()}
+}
+
+func (k *Key[K]) setWindow(start, end int64) { k.start, k.end = start, end }
+
+func init() {
+	span.SetWindow = func(key any, start, end int64) bool {
+		k, ok := key.(interface{ setWindow(start, end int64) })
+		if ok {
+			k.setWindow(start, end)
+		}
+		return ok
+	}
 }
 
 // Start returns the start of the window, in UTC. The start belongs to the window.

@@ -34,6 +34,10 @@ type (
 	SlotTail struct{}
 )
 
+// SetWindow sets the window of a *window.Key of any type, in ms, and reports whether key is one.
+// Package window provides it.
+var SetWindow func(key any, start, end int64) bool
+
 // SlotSize is the length of the number of a slot, in bytes.
 const SlotSize = 2
 
