@@ -86,7 +86,7 @@ func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, str
 		for _, d := range sub.Stores {
 			isReached := slices.ContainsFunc(flow.Writers[d.Name], func(n *graph.Node) bool { return slices.Contains(nodes, n) })
 			if isReached && !x.changes(d) && !d.Derived {
-				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived {
+				if all = append(all, "store "+d.Name); !sub.Tables[d.Name].IsDerived && takesEvents(flow, d) {
 					streamFed = append(streamFed, "store "+d.Name)
 				}
 			}
@@ -99,6 +99,14 @@ func (x *correction) downstream(flow *graph.Flow, nodes []*graph.Node) (all, str
 	}
 	slices.Sort(all)
 	return slices.Compact(all), streamFed
+}
+
+// takesEvents reports whether the operator of a store gets anything but the updates of tables.
+func takesEvents(flow *graph.Flow, d *state.Decl) bool {
+	isOutside := func(n *graph.Node) bool { return !slices.Contains(n.Together, d.Name) }
+	return slices.ContainsFunc(flow.Upstream(isOutside, flow.Writers[d.Name]...), func(n *graph.Node) bool {
+		return isOutside(n) && n.Sends != graph.Updates
+	})
 }
 
 func (x *correction) changes(d *state.Decl) bool {
