@@ -248,7 +248,8 @@ func secondWriter(app, topics, host string, mayBeRetired bool) notice.Notice {
 	n := notice.Notice{Kind: notice.SecondWriter, Subject: "second writer " + app,
 		Problem: fmt.Sprintf("application %s runs on %s, and writes %s too; results may come twice, and the value of "+
 			"either may come last", app, host, topics),
-		Remedy: "if one of the two names is mistyped or outdated, stop its instances; " + ifMeant}
+		Remedy: "if one of the two names is mistyped or outdated, stop its instances; its results stay in the " +
+			"outputs, and `reconcile` of the right name finds them (docs/changing.md); " + ifMeant}
 	if mayBeRetired {
 		n.Problem += "; it may also be retired, which these credentials may not read in " + control.Topic(app)
 	}
