@@ -92,6 +92,41 @@ func (r *Role) Retired(app string) error {
 	return fmt.Errorf("%s %w; for the real outputs and the present state, give --application %s", app, ErrRetired, r.Heir)
 }
 
+// LastHeir follows the outputs of a retired application through later moves, as far as the roles
+// can be read. heir is empty unless r is retired. isPending is set while a cut-over from or to the
+// application has not let its heir write yet.
+func LastHeir(ctx context.Context, c *cluster.Cluster, r Role) (heir string, isPending bool) {
+	for asked := []string{c.Application}; r.Heir != "" && !slices.Contains(asked, r.Heir); {
+		heir, asked = r.Heir, append(asked, r.Heir)
+		next, err := askFor(ctx, c.Config, heir)
+		if err != nil {
+			break
+		}
+		if r.HeirGeneration == next.Generation+1 {
+			return heir, len(asked) == 2
+		}
+		r = next
+	}
+	return heir, r.Heir == c.Application
+}
+
+// askFor is RoleOf with a connection of its own, for callers that have no reader of changelogs.
+func askFor(ctx context.Context, cfg cluster.Config, app string) (Role, error) {
+	cfg.Application, cfg.IsReadOnly = app, true
+	c, err := cluster.New(cfg)
+	if err != nil {
+		return Role{}, err
+	}
+	defer c.Close()
+	return RoleIn(ctx, c)
+}
+
+// Retired is Role.Retired with the last heir.
+func Retired(ctx context.Context, c *cluster.Cluster, r Role) error {
+	r.Heir, _ = LastHeir(ctx, c, r)
+	return r.Retired(c.Application)
+}
+
 // RoleIn reads the role of an application once.
 func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
 	client := NewClient(c)

@@ -32,7 +32,7 @@ func (r *Reader) FromKafka(ctx context.Context, c *admin.Client) *Status {
 	beside.Go(func() {
 		ctx, cancel := context.WithTimeout(ctx, r.Within)
 		defer cancel()
-		f.pause, f.pauseErr = readPause(ctx, c)
+		f.readPause(ctx, c)
 	})
 	f.readGroup(ctx, c, r.Within/2, r.Within)
 	beside.Wait()

@@ -28,6 +28,7 @@ type facts struct {
 	failuresErr   error
 	pause         *Pause
 	pauseErr      error
+	heir          string // has got the real outputs; empty unless the application is retired
 }
 
 // member is a member of the group with its report. Its Description may be empty.
@@ -81,10 +82,12 @@ func (f *facts) state(s *Status) string {
 	switch {
 	case len(f.members) == 0 && f.kafkaErr != nil:
 		return "unknown"
-	case len(f.members) == 0:
+	case len(f.members) == 0 && f.heir == "":
 		return "down"
 	case len(s.Attention) > 0 && s.Attention[0].Severity == notice.Critical:
 		return "degraded"
+	case f.heir != "":
+		return "retired"
 	case s.Pause != nil:
 		return "paused"
 	case f.isRebalancing || has("joining") || has("stopping"):

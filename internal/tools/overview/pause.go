@@ -26,17 +26,28 @@ func pauseOf(all []kolk.PauseHealth) (out *Pause) {
 	return out
 }
 
-// readPause finds a pause also when no instance answers.
-func readPause(ctx context.Context, c *admin.Client) (*Pause, error) {
+// readPause finds a pause and a retirement also when no instance answers.
+func (f *facts) readPause(ctx context.Context, c *admin.Client) {
 	client := pause.NewClient(c.Cluster)
 	defer client.Close()
 	found, err := client.List(ctx)
 	if errors.Is(err, control.ErrHidden) { // ACLs by exact name, and perhaps no such topic
-		return nil, nil
+		return
 	}
 	var all []kolk.PauseHealth
 	for _, p := range found {
 		all = append(all, kolk.PauseHealth{Holder: p.Holder, Reason: p.Reason, Since: p.Since, Stage: p.Stage.String()})
 	}
-	return pauseOf(all), err
+	if f.pause, f.pauseErr = pauseOf(all), err; err == nil {
+		var role pause.Role
+		role, f.pauseErr = client.Role(ctx)
+		f.findHeir(ctx, c, role)
+	}
+}
+
+// findHeir leaves a cut-over that has not finished to its pause, which says what to do.
+func (f *facts) findHeir(ctx context.Context, c *admin.Client, role pause.Role) {
+	if heir, isPending := pause.LastHeir(ctx, c.Cluster, role); !isPending {
+		f.heir = heir
+	}
 }

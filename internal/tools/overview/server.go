@@ -157,6 +157,9 @@ func (s *server) status(ctx context.Context) *Status {
 	f, c := &facts{application: s.Application}, s.kafka()
 	if c != nil {
 		f.readGroup(ctx, c, 0, s.Within)
+		ctx, cancel := context.WithTimeout(ctx, s.Within)
+		defer cancel()
+		f.findHeir(ctx, c, s.inside.Instance().Pauses().Role)
 	}
 	if f.kafkaErr != nil || f.isRebalancing {
 		f.members = s.lastMembers(subsOf(c))

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
@@ -21,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/writers"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -58,6 +60,8 @@ type Plan struct {
 	Notices  []Notice `json:"notices"`
 	// Doubt says why a start may be refused although there are no Refusals.
 	Doubt string `json:"doubt,omitempty"`
+	// Heir has got the real outputs. It is empty unless the application is retired.
+	Heir string `json:"heir,omitempty"`
 }
 
 type planner struct {
@@ -104,11 +108,47 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 	for _, t := range inv.Shared {
 		p.notice(t.Collision())
 	}
+	p.checkRole(ctx)
+	p.warn("dead letter topics", nil, p.checkDeadLetters(ctx))
 	found, _, lookErr := writers.Find(ctx, p.c.Cluster, shared)
 	p.warn("other writers of the outputs", found, lookErr)
 	found, _, lookErr = keysample.Notices(ctx, p.c.Cluster)
 	p.warn("partitions of keys", found, lookErr)
 	return &p.Plan, cmp.Or(err, context.Cause(ctx))
+}
+
+// checkRole finds a retirement. No start depends on it, so a role that cannot be read is no error.
+func (p *planner) checkRole(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	role, _ := pause.RoleIn(ctx, p.c.Cluster)
+	heir, isPending := pause.LastHeir(ctx, p.c.Cluster, role)
+	switch app := "application " + p.c.Application; {
+	case isPending:
+		p.Notices = append(p.Notices, Notice{app, "a cut-over between it and " + heir + " has not finished",
+			"if no command is at work, run that one again; `status` names it"})
+	case heir != "":
+		p.Heir = heir
+		p.Notices = append(p.Notices, Notice{app, "it is retired, and has given the real outputs to " + heir,
+			"to plan a deploy, give --application " + heir})
+	}
+}
+
+// checkDeadLetters looks for the topics that only the settings name. A start does not need them.
+func (p *planner) checkDeadLetters(ctx context.Context) error {
+	for _, topic := range p.c.DeadLetters {
+		if slices.Contains(p.c.Graph.DeadLetters, topic) {
+			continue
+		}
+		found, err := p.c.Admin.Metadata(ctx, topic)
+		if err = cmp.Or(err, found.Topics[topic].Err); cluster.IsGone(err) {
+			p.Notices = append(p.Notices, Notice{"topic " + topic,
+				"it does not exist, so the first dead letter ends the application", "create it"})
+		} else if err != nil {
+			return fmt.Errorf("describe topic %s: %w", topic, err)
+		}
+	}
+	return nil
 }
 
 // warn notes the result of a look that no start depends on.
@@ -191,8 +231,11 @@ func (p *planner) checkStart(ctx context.Context, allowMoved bool) error {
 		p.Doubt = "the JSON types were not compared; grant READ and DESCRIBE_CONFIGS on topic " +
 			graph.ShapesTopic(c.Application) + ", and see that it has a leader"
 	}
+	binding, end := context.WithCancel(ctx) // serdes send notices until it ends
+	defer end()
+	binding = usertopic.WithNotices(usertopic.DryRun(binding), p.notice)
 	for _, bind := range c.Graph.Bind {
-		err := bind(usertopic.DryRun(ctx), c.Application)
+		err := bind(binding, c.Application)
 		if engine.IsOutage(err) {
 			return err
 		}

@@ -16,7 +16,19 @@ func (t *Target) Admin() admin.Config {
 }
 
 // withAdmin calls f with a read-only connection to the application that the settings name.
+// It warns of a retired name.
 func (e *Env) withAdmin(ctx context.Context, f func(*Target, *admin.Client) error) error {
+	return e.withQuietAdmin(ctx, func(t *Target, c *admin.Client) error {
+		if err := retired(ctx, c, 3*time.Second); err != nil && !e.hasSaidRetired {
+			e.hasSaidRetired = true
+			e.Out.Note("%s", err.Error())
+		}
+		return f(t, c)
+	})
+}
+
+// withQuietAdmin is withAdmin without the warning.
+func (e *Env) withQuietAdmin(ctx context.Context, f func(*Target, *admin.Client) error) error {
 	t, err := e.Target()
 	if err != nil {
 		return err
@@ -26,16 +38,14 @@ func (e *Env) withAdmin(ctx context.Context, f func(*Target, *admin.Client) erro
 		return err
 	}
 	defer c.Close()
-	e.noteRetired(ctx, c)
 	return f(t, c)
 }
 
-// noteRetired warns of a name that a cut-over has outdated. No verb fails for lack of the answer.
-func (e *Env) noteRetired(ctx context.Context, c *admin.Client) {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+// retired returns pause.ErrRetired for a name that a cut-over has outdated. No verb fails for lack
+// of the answer.
+func retired(ctx context.Context, c *admin.Client, within time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	role, _ := pause.RoleIn(ctx, c.Cluster)
-	if err := role.Retired(c.Application); err != nil {
-		e.Out.Note("%s", err.Error())
-	}
+	return pause.Retired(ctx, c.Cluster, role)
 }

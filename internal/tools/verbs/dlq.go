@@ -19,7 +19,7 @@ import (
 func dlqCommand(e *Env) *cobra.Command {
 	list := &cobra.Command{Use: "list [ID...]", Short: "Show dead letters, with their errors and what a replay would do"}
 	e.selectsLetters(list, new(dlq.Options), dlq.States, nil, func(_ context.Context, x *dlq.Listing) error {
-		defer e.showLetterCounts(x)
+		defer e.showLetterCounts(x, nil)
 		return e.Out.Result(x.Letters, func() { e.showLetters(x) })
 	})
 	replay := &cobra.Command{Use: "replay [ID...]", Short: "Send each dead letter once to the topic that it came from"}
@@ -116,7 +116,8 @@ var letterStates = map[string]string{
 	dlq.Foreign:     "they belong to other applications",
 }
 
-func (e *Env) showLetterCounts(x *dlq.Listing) {
+// showLetterCounts gives no advice for the states in plain.
+func (e *Env) showLetterCounts(x *dlq.Listing, plain []string) {
 	if len(x.States) == 0 {
 		e.Out.Say("There are no dead letters.")
 	}
@@ -124,7 +125,9 @@ func (e *Env) showLetterCounts(x *dlq.Listing) {
 		e.Out.Say("These are the first %d of %d letters; --show 0 prints all.", len(x.Letters), x.Selected)
 	}
 	for _, state := range dlq.States {
-		if n := x.States[state]; n > 0 {
+		if n := x.States[state]; n > 0 && slices.Contains(plain, state) {
+			e.Out.Say("%d %s", n, state)
+		} else if n > 0 {
 			e.Out.Say("%d %s: %s", n, state, letterStates[state])
 		}
 	}
@@ -138,7 +141,7 @@ func (e *Env) replayLetters(ctx context.Context, x *dlq.Listing) error {
 	}{Listing: x, OtherReaders: x.OtherReaders(ctx)}
 	show := func() {
 		e.showLetters(x)
-		e.showLetterCounts(x)
+		e.showLetterCounts(x, nil)
 		for _, topic := range slices.Sorted(maps.Keys(x.Sources)) {
 			e.Out.Say("Send %d to %s.", x.Sources[topic], topic)
 			if groups := p.OtherReaders[topic]; len(groups) > 0 {
@@ -171,7 +174,7 @@ func (e *Env) dismissLetters(ctx context.Context, x *dlq.Listing) error {
 	}{Listing: x}
 	show := func() {
 		e.showLetters(x)
-		e.showLetterCounts(x)
+		e.showLetterCounts(x, dlq.Dismissible)
 		if x.Spared > 0 {
 			e.Out.Say("%d are left out, because only the state of the deployment holds them back; to dismiss them, give "+
 				"their IDs.", x.Spared)

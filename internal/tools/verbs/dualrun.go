@@ -252,6 +252,10 @@ func cutoverCommand(e *Env) *cobra.Command {
 					e.Out.Say("Pause both versions at the same offsets. %s takes the real outputs, and %s stays paused.",
 						p.To, p.From)
 				}
+				if !p.IsDecided && !back {
+					e.Out.Say("A cut-over does not compare the results, and goes on if they differ. " +
+						"`dualrun compare` checks them.")
+				}
 				for _, c := range p.Undone {
 					e.Out.Say("%s may lack the %s in store %q of %s. Repeat it there.", p.To, c.Op, c.Store,
 						c.Time.Format(time.RFC3339))

@@ -43,6 +43,8 @@ type Env struct {
 
 	flags
 	logsJSON bool
+
+	hasSaidRetired bool // a verb may connect more than once
 }
 
 // Settings returns the Config of the service with files, variables and flags applied. It is neither

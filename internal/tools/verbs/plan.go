@@ -20,7 +20,7 @@ func planCommand(e *Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err = e.Out.Result(p, func() { e.showPlan(p) }); err == nil && len(p.Refusals) > 0 {
+			if err = e.Out.Result(p, func() { e.showPlan(p, t.Application) }); err == nil && len(p.Refusals) > 0 {
 				return exit(Negative, "this build would be refused")
 			} else if err == nil && p.Doubt != "" {
 				return exit(CannotTell, "cannot tell: %s", p.Doubt)
@@ -30,7 +30,7 @@ func planCommand(e *Env) *cobra.Command {
 	}
 }
 
-func (e *Env) showPlan(p *plan.Plan) {
+func (e *Env) showPlan(p *plan.Plan, app string) {
 	table := e.Out.Table("store", "verdict", "topic")
 	for _, s := range p.Stores {
 		table.Row(s.Name, s.Verdict, s.Topic)
@@ -44,7 +44,11 @@ func (e *Env) showPlan(p *plan.Plan) {
 	for _, why := range p.Refusals {
 		e.Out.Say("\nRefused: %s", why)
 	}
-	if len(p.Refusals) == 0 && p.Doubt == "" {
+	switch {
+	case len(p.Refusals) > 0 || p.Doubt != "":
+	case p.Heir != "":
+		e.Out.Say("\nThis build can start, but %s is retired, and writes no real output.", app)
+	default:
 		e.Out.Say("\nThis build can start.")
 	}
 }

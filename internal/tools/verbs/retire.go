@@ -74,13 +74,12 @@ func (r *retirement) close() {
 	}
 }
 
-// refuseRetired refuses an application whose state stands still since a cut-over.
-func refuseRetired(ctx context.Context, c *admin.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	role, _ := pause.RoleIn(ctx, c.Cluster) // a backup must not fail for lack of the answer
-	if err := role.Retired(c.Application); err != nil {
+// refuseRetired refuses an application whose state stands still since a cut-over, or warns of it.
+func (e *Env) refuseRetired(ctx context.Context, c *admin.Client, mayBeRetired bool) error {
+	if err := retired(ctx, c, 20*time.Second); err != nil && !mayBeRetired {
 		return exitError{fmt.Errorf("%w; to copy the old state, give --retired", err), Negative}
+	} else if err != nil {
+		e.Out.Note("%s", err.Error())
 	}
 	return nil
 }

@@ -40,8 +40,8 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 		Args: cobra.ExactArgs(1), Annotations: needsTopology,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, dir := cmd.Context(), args[0]
-			return savepointExit(e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
-				if err := refuseRetired(ctx, c); err != nil && !mayBeRetired {
+			return savepointExit(e.withQuietAdmin(ctx, func(t *Target, c *admin.Client) error {
+				if err := e.refuseRetired(ctx, c, mayBeRetired); err != nil {
 					return err
 				}
 				m, err := savepoint.Survey(ctx, c)
