@@ -210,7 +210,7 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 		if x.topic, isKnown = catalog.Topic(name); !isKnown && !slices.Contains(r.New.DeadLetters, name) {
 			x.topic = chosenTopic(r.config.Graph, catalog, x.topic)
 		}
-		isCompacted := r.isCompacted(ctx, name)
+		isCompacted, own := r.isCompacted(ctx, name), x.shape
 		switch {
 		case slices.Contains(r.New.DeadLetters, name):
 			x.shape = reconcile.Shape{HasEvents: true}
@@ -218,9 +218,10 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 			x.shape.HasEvents, x.shape.HasSlots = true, false
 		case slices.Contains(o.Tables, name):
 			x.shape = x.shape.AsTable()
-		case isCompacted && x.shape.HasEvents:
+		}
+		if isCompacted && x.shape.HasEvents && !slices.Contains(r.New.DeadLetters, name) {
 			x.memory /= 2
-			x.last = &output{names: x.names, topic: x.topic, shape: x.shape.AsTable(), dir: dir, memory: x.memory,
+			x.last = &output{names: x.names, topic: x.topic, shape: own.AsTable(), dir: dir, memory: x.memory,
 				hasStart: x.hasStart, report: x.report}
 		}
 		x.isThinned, x.report.Notes = isCompacted && x.shape.HasEvents, x.shape.Limits()

@@ -73,7 +73,7 @@ func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {
 	isBehind := func(n *graph.Node) bool { return f.upstream(n)[from] }
 	// Behind a topic, a window or a slot may be part of the key.
 	mayExtend := func(n *graph.Node) bool { return isBehind(n) && isComputed(n) }
-	return !from.IsProcessor && !through.has(func(n *graph.Node) bool {
+	return !from.IsProcessor && !f.StoreOf(from).Layout.IsByID && !through.has(func(n *graph.Node) bool {
 		return n != from && isBehind(n) &&
 			(!hasOwnKeys(n) || f.StoreOf(n).Layout.IsByID || f.Input[n] != nil && f.upstream(n).has(mayExtend))
 	})

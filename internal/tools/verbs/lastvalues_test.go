@@ -45,6 +45,8 @@ func TestCompareFindsOtherLastValuesAmongEqualEvents(t *testing.T) {
 		next := w.both(keepsAt("1"), keepsAt("2"))
 		w.send(w.record("in", 1, "k", "1"), w.record("in", 2, "k", "2"))
 		next.exits(verbs.Negative, judgedCompare...).says("rows different", "these are the last values")
+		next.exits(verbs.Negative, "dualrun", "compare", "v2", "--execute", "--stream=rows").
+			says("rows different", "these are the last values")
 	})
 }
 

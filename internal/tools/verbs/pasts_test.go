@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/topology"
@@ -79,5 +80,22 @@ func TestRecordThatIsSetBackBehindAHoldMayBeLate(t *testing.T) {
 			w.record("in", 40, "a", "y"), w.record("in", 60, "a", "z"))
 		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.CannotTell, "reconcile").
 			says("records came later than the grace")
+	})
+}
+
+// The erased id lets a record pass again, under any key.
+func TestErasedIDOfADeduplicationConcernsAllKeys(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
+		r := newStateRig(w, ofStream(func(_ *topology.Builder, s textStream) {
+			s.Deduplicate("seen", time.Hour, func(_, id string) string { return id }).GroupByKey().
+				Count("counts", migrateBound)
+		}))
+		r.run("a")
+		w.Send("in", "alice=p7")
+		w.Wait(3 * time.Second)
+		r.correct(0, "erase", "seen", "p7").says("Committed")
+		w.Send("in", "alice=p7")
+		w.Wait(3 * time.Second)
+		r.exits(verbs.CannotTell, "reconcile", "-o", "json").finds("store counts alice unknown").says("`state erase`")
 	})
 }
