@@ -151,6 +151,7 @@ func TestInstanceEndsIfItsNextRecordIsDeleted(t *testing.T) {
 func TestInstanceEndsIfItsNextRecordIsDeletedAndItMayNotReadTheOffsets(t *testing.T) {
 	inWorld(t, 1, func(w world) {
 		r := w.start(0, func(b *topology.Builder) { b.Stream(in).To(out) })
+		w.Wait(time.Second) // the group's client reads the offsets too, maybe after the task is ready
 		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.GroupAuthorizationFailed, Count: -1})
 		w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "in", Err: kerr.OffsetOutOfRange, Count: -1})
 		err := r.Failed()
