@@ -17,6 +17,8 @@ type spans struct {
 	s        span.Sessions
 	session  bool
 	isSliced bool // the store has slices: see Sliced
+	// isOuter is set behind a left or outer join, which makes a row of the delete of its partner.
+	isOuter bool
 }
 
 func (b *Builder) windows(w window.Spec) *spans { return &spans{spec: w, w: span.Of(w)} }
@@ -117,10 +119,11 @@ func (x *spans) earliest(at int64) int64 {
 	return x.w.Open(span.Sub(at, x.w.Grace()))
 }
 
-// showsDeletes declares that a node passes on the deletes of merged sessions. Such a delete has the
-// time of its session's end, which may be a gap before that of the record that causes it.
+// showsDeletes declares that the deletes of merged sessions, or rows that are made of them, leave
+// the windowed tables at a node. Such a delete has the time of its session's end, which may be a
+// gap before that of the record that causes it.
 func (x *spans) showsDeletes(n *node) {
-	if x.session {
+	if x.session && n.run.Earliest == nil { // that of a suppression is earlier
 		n.run.Earliest = func(at int64) int64 { return span.Sub(at, x.s.Gap()) }
 	}
 }

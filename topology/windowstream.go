@@ -47,9 +47,11 @@ func (t WindowTable[K, V]) Stream() WindowStream[K, V] {
 	if t.t == nil {
 		return WindowStream[K, V]{}
 	}
-	return WindowStream[K, V]{&windowStream[K, V]{
-		at: addUpdates(t.t.at), key: t.t.key, value: t.t.value, spans: t.t.spans,
-	}}
+	out := addUpdates(t.t.at)
+	if t.t.spans.isOuter {
+		t.t.spans.showsDeletes(out.node)
+	}
+	return WindowStream[K, V]{&windowStream[K, V]{at: out, key: t.t.key, value: t.t.value, spans: t.t.spans}}
 }
 
 // Changes returns every update as an event, deletes included. f turns the old and the new value
@@ -174,6 +176,7 @@ func WindowKeyedTable[K comparable, V any](t WindowTable[K, V]) Table[window.Key
 		return Table[window.Key[K], V]{}
 	}
 	from := t.t
+	from.spans.showsDeletes(from.at.node)
 	to := newTable(from.at, windowCodec(from.at.node, from.key, from.spans), from.value, tableInfo{
 		parent: from.info, onlyDelays: true, skipsDeletes: true,
 	})

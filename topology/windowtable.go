@@ -227,7 +227,9 @@ func (t WindowTable[K, V]) To(topic Topic[window.Key[K], V], opts ...SinkOption)
 		return
 	}
 	updates, spec := &flow{at: (*outlet)(t.t.at)}, specOf[window.Key[K], V](topic.spec)
-	t.t.spans.fits(updates.toTable(spec, opts), spec.key.s)
+	sink := updates.toTable(spec, opts)
+	t.t.spans.fits(sink, spec.key.s)
+	t.t.spans.showsDeletes(sink)
 }
 
 // Stored keeps the rows in a store called name, as long as the windows that they are computed from.

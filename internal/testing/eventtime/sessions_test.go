@@ -1,0 +1,63 @@
+package eventtime
+
+import (
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// The record of 9 s makes a session longer. The delete of the old one has the time 1 s, and comes
+// after a record of 8 s. What an operator makes of that delete is not late behind it.
+func TestResultOfTheDeleteOfAMergedSessionIsNotLate(t *testing.T) {
+	type (
+		key      = window.Key[string]
+		sessions = topology.WindowTable[string, int64]
+	)
+	all := func(key, int64) (string, string) { return "all", "" }
+	one := func(key, topology.Change[int64]) int64 { return 1 }
+	written := topology.NewTopic("written", window.SessionKeySerde(serde.String()), serde.Int64())
+	for name, c := range map[string]struct {
+		results func(b *topology.Builder, left, right sessions) stream
+		want    int
+	}{
+		"left join": {func(_ *topology.Builder, left, right sessions) stream {
+			return left.LeftJoin(right, func(int64, *int64) int64 { return 1 }).Stream().Map(all)
+		}, 4},
+		"outer join": {func(_ *topology.Builder, left, right sessions) stream {
+			return right.OuterJoin(left, func(_, _ *int64) int64 { return 1 }).OnCommit().Stream().Map(all)
+		}, 6},
+		"changes of a plain table": {func(_ *topology.Builder, _, right sessions) stream {
+			return topology.WindowKeyedTable(right).Changes(one).Map(all)
+		}, 4},
+		"changes of a topic": {func(b *topology.Builder, _, right sessions) stream {
+			right.To(written)
+			return b.Table("copy", written, many).Changes(one).Map(all)
+		}, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			apptest.Run(t, map[string]int32{"in": 1, "other": 1, "out": 1, "written": 1}, func(x *apptest.World) {
+				w := world{x}
+				r := w.start(0, func(b *topology.Builder) {
+					b.Default(serde.String())
+					b.Default(serde.Int64())
+					spec := window.Sessions(10 * time.Second)
+					left := b.Stream(other).GroupByKey().Sessions(spec).Count("left")
+					right := b.Stream(in).GroupByKey().Sessions(spec).Count("right")
+					show(c.results(b, left, right).GroupByKey().Windowed(window.Tumbling(time.Second)).Count("seconds").Stream())
+				})
+				for _, x := range []struct {
+					topic, key string
+					at         int
+				}{{"other", "a", 1}, {"in", "a", 1}, {"in", "b", 8}, {"other", "c", 8}, {"in", "a", 9}} {
+					w.SendAtOnce(record(x.topic, x.key, "", second(x.at)))
+					w.Wait(3 * time.Second)
+				}
+				w.wantTotal(r, time.Second, c.want)
+			})
+		})
+	}
+}
