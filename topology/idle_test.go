@@ -113,20 +113,29 @@ func TestCloseIdleOverRestart(t *testing.T) {
 }
 
 // A record comes that is newer than the last one, but behind the clock. Idle time counts from that
-// record, also if it is processed again after an abort.
-func TestCloseIdleCountsFromANewerRecordAfterAnAbort(t *testing.T) {
-	w := windows(t, countedIn(window.Hopping(millis(20), millis(10))), idleFor(5), topologytest.ManualCommit())
-	w.send("a@190")
-	w.Advance(millis(60))
-	w.Commit()
-	w.wants("finals", false, 20, "a[180,200]=1@190 a[190,210]=1@190")
-	w.send("a@200")
-	w.Abort()
-	w.Advance(millis(19))
-	w.Commit()
-	w.wants("finals", false, 20, "")
-	w.Advance(millis(1))
-	w.wants("finals", false, 20, "a[200,220]=1@200")
+// record, whatever happens to the task.
+func TestCloseIdleCountsFromANewerRecord(t *testing.T) {
+	type world = *windowWorld
+	for name, story := range map[string]func(w world){
+		"abort":              func(w world) { w.send("a@200"); w.Abort() },
+		"restart before it":  func(w world) { w.Restart(); w.send("a@200") },
+		"restart after it":   func(w world) { w.send("a@200"); w.Restart() },
+		"idle, then restart": func(w world) { w.send("a@200"); w.Commit(); w.Advance(millis(6)); w.Restart() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := windows(t, countedIn(window.Hopping(millis(20), millis(10))), idleFor(5), topologytest.ManualCommit())
+			w.send("a@190")
+			w.Advance(millis(60))
+			w.Commit()
+			w.wants("finals", false, 20, "a[180,200]=1@190 a[190,210]=1@190")
+			story(w)
+			w.Advance(millis(19))
+			w.Commit()
+			w.wants("finals", false, 20, "")
+			w.Advance(millis(1))
+			w.wants("finals", false, 20, "a[200,220]=1@200")
+		})
+	}
 }
 
 func TestCloseIdleSessions(t *testing.T) {

@@ -62,15 +62,18 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	if g.askEvery = min(2*g.askEvery, askStill); at.own != g.sources || !g.isStanding {
 		g.askEvery = askNudge
 	}
-	if g.sources = at.own; idle < t.env.CloseIdle && at.own == g.idleFrom { // it begins anew without a record
+	if g.sources = at.own; idle < t.env.CloseIdle && at.own == *g.idleFrom { // it begins anew without a record
 		g.anchor = max(g.anchor, g.time.Now())
-	} else if g.idleFrom >= 0 && at.own > g.idleFrom {
+	} else if at.own > *g.idleFrom {
 		g.anchor = -1
 	}
 	g.ceiling = t.ceilingOf(g, s)
 	if t.planIdle(g, q.at, idle, max(min(at.own, g.ceiling), g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
-		g.idleFrom, g.ceiling = at.own, span.Add(max(g.ceiling, g.anchor), idle)
+		g.ceiling = span.Add(max(g.ceiling, g.anchor), idle)
 		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
+		if at.own >= g.time.Now() { // else the clock is ahead by the idle time after an earlier record
+			*g.idleFrom = g.sources
+		}
 	}
 	if g.followsRegroup {
 		g.ceiling = min(g.ceiling, max(at.own, t.newest))

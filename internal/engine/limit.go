@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/progress"
 )
 
@@ -82,7 +83,7 @@ func (t *Task) addGate(name string, n *graph.Node, stores []string, c *progress.
 		lent: slices.Repeat([]lent{{limit: -1, nudge: -1}}, len(t.Sub.Inputs))}
 	g.followsRegroup, g.feedsProcessor = c.FollowsRegroup(), c.HasProcessorBehind()
 	g.nudging.reset()
-	g.idleFrom, g.anchor, g.goal, g.most = -1, -1, -1, Never
+	g.idleFrom, g.anchor, g.goal, g.most = t.mark(meta.IdleFrom+name), -1, -1, Never
 	t.limits.gates = append(t.limits.gates, g)
 	return g
 }

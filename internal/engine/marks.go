@@ -163,7 +163,9 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 			}
 		}
 		if g.time != nil {
-			g.anchor = g.time.Now()
+			if g.anchor = g.time.Now(); m.Marks == nil && m.IdleTime() >= 0 { // 598abfd goes on from there too
+				*g.idleFrom = g.anchor
+			}
 		}
 	}
 }

@@ -34,9 +34,10 @@ type nudging struct {
 	newest     int64 // of the lenders, with those of the clocks behind
 	sources    int64 // newest without idle time
 	askEvery   int64 // the time between two surveys, which grows while sources stays
-	idleFrom   int64 // sources, when idle time was last added to it
 	ceiling    int64 // no nudge goes further: see Task.ceilingOf and Clock.FollowsRegroup
 	idleAt     int64 // when the idle time brings newest to the next due time; Never if it does not run
+	// idleFrom is sources, when that and the idle time had last reached the clock. It is committed.
+	idleFrom *int64
 	// anchor is the time of the clock when the task was opened, or after an outage. Idle time counts
 	// from there at least, so a restart loses only the time in which the task did not run. It ends
 	// with a record that is newer than idleFrom.

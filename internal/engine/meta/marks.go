@@ -40,6 +40,7 @@ const (
 	HoldOf        = "hold:"     // the sinks of a topic, by its name without the application's
 	ClockOf       = "clock:"    // a processor or a store, unless that is at StreamTime
 	DueOf         = "due:"      // its first periodic timer or look for expired entries, if that is due
+	IdleFrom      = "idle:"     // the newest time of a clock's sources, when idle time last counted for it
 	SetBackBy     = "back:"     // the latest time that a processor has sent, if it sets times back
 	LatestOf      = "latest:"   // the latest time that it has sent, if a clock with a limit may follow
 	SentBy        = "sent:"     // the latest time that a processor has chosen, if the task has read none as late
