@@ -147,7 +147,7 @@ func (t *Task) Offsets() []InputOffset {
 		m := t.meta(i)
 		t.writeSteps(i, &m)
 		if i == remarked {
-			m.Remarks = meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar(), Chosen: t.Chosen()}
+			m.Remarks = t.Remarks()
 		}
 		out[i] = InputOffset{Input: i, Next: t.queues[i].next, Metadata: m.Encode()}
 	}
@@ -255,7 +255,7 @@ func (t *Task) Rollback() (err error) {
 		c.sent = -1
 		c.open = meta.Lost{} // its records are read again
 	}
-	t.hasUncommitted, t.commitRequested = false, false
+	t.hasUncommitted, t.commitRequested, t.openUnjoined = false, false, 0
 	if err := t.build(); err != nil {
 		return err
 	}

@@ -51,13 +51,15 @@ func TestLossesCountRecordsAndNotWindows(t *testing.T) {
 }
 
 func TestCommittedTotalsCountEachDroppedRecordOnce(t *testing.T) {
-	now := int64(5000)
+	now, join := int64(5000), new(graph.Node)
+	join.LooksUpRows = true
 	open := func() *world {
 		return newWorld(t, 1, func(w *world) {
 			w.env.Wall = func() int64 { return now }
 			w.process = func(w *world, r *engine.Rec, _, _ string) {
 				w.context().Drop(w.context().Counter(w.operator(), "late"), r)
 				w.context().Drop(w.context().Counter(w.operator(), "duplicate"), r)
+				w.context().Miss(w.context().Misses(join, "no_row", ""), r)
 			}
 		})
 	}
@@ -86,8 +88,12 @@ func TestCommittedTotalsCountEachDroppedRecordOnce(t *testing.T) {
 	w.Start(0, 2, -1, m)
 	w.add(0, 2, "k=drop@50")
 	w.run()
-	if got, want := committed(w).Lost["late"], (meta.Lost{Records: 3, Last: 6000}); got != want {
+	next := committed(w)
+	if got, want := next.Lost["late"], (meta.Lost{Records: 3, Last: 6000}); got != want {
 		t.Errorf("the next owner: got %+v, want %+v", got, want)
+	}
+	if m.Unjoined != 2 || next.Unjoined != 3 {
+		t.Errorf("records without a row: %d, and %d for the next owner; want 2 and 3", m.Unjoined, next.Unjoined)
 	}
 }
 

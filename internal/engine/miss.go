@@ -60,6 +60,8 @@ func (t *Context) Miss(m *Misses, r *Rec) {
 	}
 	if m.drop != nil {
 		t.Drop(m.drop, r)
+	} else if m.Node.LooksUpRows && !t.isRestoring {
+		t.openUnjoined++
 	}
 }
 

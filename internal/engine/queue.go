@@ -86,7 +86,7 @@ func (t *Task) Start(input int, next, end int64, m meta.Meta) {
 	t.trust.started[input], _ = m.Trusted(t.env.Wall(), t.env.MaxAhead)
 	t.applyMeta(input, next, m)
 	t.choices.inherit(&m)
-	if t.lost == nil {
+	if t.unjoined = max(t.unjoined, m.Unjoined); t.lost == nil {
 		t.lost = m.Lost
 	}
 	for name, at := range m.Clocks {

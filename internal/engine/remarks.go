@@ -22,6 +22,12 @@ func (t *Task) remarksInput() int {
 	return slices.IndexFunc(t.Sub.Inputs, func(in *graph.Input) bool { return in.Pattern != nil })
 }
 
+// Remarks returns those of the next commit.
+func (t *Task) Remarks() meta.Remarks {
+	return meta.Remarks{Writes: t.env.Writes, Lost: t.lostSoFar(), Chosen: t.Chosen(),
+		Unjoined: t.unjoined + t.openUnjoined}
+}
+
 // lostSoFar returns the committed totals, with the losses of the open transaction.
 func (t *Task) lostSoFar() map[string]meta.Lost {
 	var all map[string]meta.Lost
@@ -44,7 +50,7 @@ func (t *Task) lostSoFar() map[string]meta.Lost {
 
 // commitLost adds the losses of the transaction to the totals.
 func (t *Task) commitLost() {
-	t.lost = t.lostSoFar()
+	t.lost, t.unjoined, t.openUnjoined = t.lostSoFar(), t.unjoined+t.openUnjoined, 0
 	for _, c := range t.counters {
 		c.open = meta.Lost{}
 	}

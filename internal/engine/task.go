@@ -182,6 +182,8 @@ type counts struct {
 	lost     map[string]meta.Lost // as committed; it is replaced, never changed
 	strays   []*graph.Node
 	choices  choices
+
+	unjoined, openUnjoined int64 // meta.Remarks.Unjoined as committed, and since then
 }
 
 // activity says what a task is doing, and what the next commit must do.

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -38,6 +39,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.Lost = decodeLost(field)
 		case tag == chosenTag:
 			m.Chosen = decodeChosen(field)
+		case tag == unjoinedTag:
+			m.Unjoined, _ = binary.Varint(field)
 		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}

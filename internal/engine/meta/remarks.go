@@ -18,6 +18,8 @@ type Remarks struct {
 	Lost map[string]Lost
 	// Chosen is nil unless the task has a sink whose records choose their topics.
 	Chosen *Chosen
+	// Unjoined is how many records left joins with tables have sent on without a row, like Lost.
+	Unjoined int64
 }
 
 // Lost is a total of dropped records.
@@ -27,12 +29,14 @@ type Lost struct {
 }
 
 // The tags of the fields.
-const writesTag, lostTag, chosenTag = 3, 5, 7
+const writesTag, lostTag, chosenTag, unjoinedTag = 3, 5, 7, 9
 
-func (r Remarks) isEmpty() bool { return len(r.Writes)+len(r.Lost) == 0 && r.Chosen == nil }
+func (r Remarks) isEmpty() bool {
+	return len(r.Writes)+len(r.Lost) == 0 && r.Chosen == nil && r.Unjoined == 0
+}
 
 func (r Remarks) append(b []byte) []byte {
-	var writes, lost []byte
+	var writes, lost, unjoined []byte
 	for _, topic := range r.Writes {
 		writes = binary.BigEndian.AppendUint32(writes, topic)
 	}
@@ -40,8 +44,11 @@ func (r Remarks) append(b []byte) []byte {
 		lost = append(binary.AppendUvarint(lost, uint64(len(reason))), reason...)
 		lost = binary.AppendVarint(binary.AppendUvarint(lost, uint64(r.Lost[reason].Records)), r.Lost[reason].Last)
 	}
+	if r.Unjoined > 0 {
+		unjoined = binary.AppendVarint(nil, r.Unjoined)
+	}
 	b = appendField(appendField(b, writesTag, writes), lostTag, lost)
-	return appendField(b, chosenTag, r.Chosen.encode())
+	return appendField(appendField(b, chosenTag, r.Chosen.encode()), unjoinedTag, unjoined)
 }
 
 func appendField(b []byte, tag byte, field []byte) []byte {
