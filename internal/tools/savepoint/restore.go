@@ -262,6 +262,9 @@ func (x *restore) unlock(ctx context.Context) error {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
 			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
+			if len(in.Offsets) >= int(in.Saved.Count()) { // else the lists of some tasks would be missing
+				m.Chosen = saved.Meta.Chosen
+			}
 			offsets = append(offsets, kadm.Offset{Topic: in.Topic, Partition: int32(partition), At: next, Metadata: m.Encode()})
 		}
 	}
