@@ -145,7 +145,7 @@ func (g GroupedTable[K, V]) Count[B bounds](name string, bound B, opts ...StateO
 	if g.g == nil {
 		return Table[K, int64]{}
 	}
-	return aggregateTable(g.g, opRowAggregate, name, codec[int64]{s: serde.Int64()}, store.Bound(bound),
+	return aggregateTable(g.g, opRowCount, name, codec[int64]{s: serde.Int64()}, store.Bound(bound),
 		gather(g.g.at.b, opts), true,
 		operator.TableFold[K, V, int64]{
 			Add:    func(_ K, _ V, n int64) int64 { return operator.Increase(n, 1) },

@@ -32,6 +32,7 @@ var (
 	stateEvents = traits{Sends: graph.Events, Order: graph.RecordOrder}
 	stateRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder}
 	groupRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder, KeepsEmptyGroups: true}
+	countRows   = traits{Sends: graph.Updates, Order: graph.RecordOrder, KeepsEmptyGroups: true, EmptiesToZero: true}
 	lookUps     = traits{Sends: graph.Events, Order: graph.RecordOrder, LooksUpRows: true}
 )
 
@@ -111,6 +112,7 @@ var (
 	opRowSink        = &op{"KSTREAM-SINK-", eachRow}
 	opRowSource      = &op{"KSTREAM-SOURCE-", eachRow}
 	opRowAggregate   = &op{"KTABLE-AGGREGATE-", groupRows}
+	opRowCount       = &op{"KTABLE-AGGREGATE-", countRows}
 	opRowReduce      = &op{"KTABLE-REDUCE-", groupRows}
 	opExtreme        = &op{"KTABLE-EXTREME-", stateRows}
 	opTableDistinct  = &op{"KTABLE-DISTINCT-", stateRows}

@@ -27,7 +27,8 @@ type Traits struct {
 	// topic of the records is a table, which cannot be read from a later offset.
 	ReplacesRows, NeedsWholeTopic bool
 	// KeepsEmptyGroups is set if an aggregate stays when the last row has left its group.
-	KeepsEmptyGroups bool
+	// EmptiesToZero is set too if it is then the number 0.
+	KeepsEmptyGroups, EmptiesToZero bool
 	// IsProcessor is set if the user's code may keep state, set timers, and send what it likes.
 	IsProcessor bool
 	// Regroups is set if the node sends final results to be aggregated in the same windows again.
