@@ -35,6 +35,8 @@ type Role struct {
 	Starts Offsets `json:",omitzero"`
 	// Copied is the time of the savepoint from which a dual run was started.
 	Copied time.Time `json:",omitzero"`
+	// Resent is set if the outputs have ever come to it, or to a giver before it, without a cut.
+	Resent bool `json:",omitzero"`
 
 	key string
 }

@@ -249,7 +249,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		return err
 	}
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
-		Pause: stopped.ID, Copied: p.from.Role.Copied}
+		Pause: stopped.ID, Copied: p.from.Role.Copied, Resent: p.from.Role.Resent || c == nil}
 	if c != nil {
 		role.Unchecked = c.gaps.unchecked
 	}
@@ -282,7 +282,8 @@ func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.
 
 // finish is step 4. If the heir is live already, it takes back an interrupted cut-over from there.
 func (p *Cutover) finish(ctx context.Context) error {
-	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied}
+	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied,
+		Resent: p.to.Role.Resent || p.from.Role.Resent}
 	if left, err := p.to.pause(ctx, holder); err != nil {
 		return err
 	} else if left != nil {
