@@ -31,3 +31,22 @@ func TestVerbsThatWriteAndNeverSucceedAreFound(t *testing.T) {
 		}
 	}
 }
+
+func TestFloorOfFoundFlawsAllowsForChance(t *testing.T) {
+	const flawed = "reconcile of results that do not depend on order, with a flaw,"
+	for _, c := range []struct{ all, least int }{{8, 4}, {75, 48}, {1000, 719}} {
+		for found := c.least - 1; found <= c.least; found++ {
+			var coverage simulator.Coverage
+			for i, h := 0, simulator.Draw(1); i < c.all; i++ {
+				notes := []string{flawed}
+				if i < found {
+					notes = append(notes, flawed+" says different")
+				}
+				coverage.Add(h, simulator.Result{Commands: notes})
+			}
+			if err := coverage.Undecided(); (err == nil) != (found == c.least) {
+				t.Errorf("%d of %d flaws are found: %v", found, c.all, err)
+			}
+		}
+	}
+}

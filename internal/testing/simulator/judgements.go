@@ -2,6 +2,7 @@ package simulator
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strings"
 	"time"
@@ -26,8 +27,15 @@ const (
 // models know more than the topics tell, such as when a row of a global table has come.
 const (
 	leastDecided = 0.95
-	leastFound   = 0.5
+	leastFound   = 0.75
 )
+
+// fewestFound returns how many of some flaws must be found. Campaigns draw few, so it allows for
+// chance: at the rate leastFound, about one in a hundred finds fewer.
+func fewestFound(all int) float64 {
+	mean := leastFound * float64(all)
+	return mean - 2.33*math.Sqrt(mean*(1-leastFound))
+}
 
 // flawedLabel is that of a dual run whose build has run.flaw.
 const flawedLabel = "flawed"
@@ -130,7 +138,7 @@ func (c *Coverage) Undecided() error {
 			return fmt.Errorf("%s has found none of %d flaws", verb, missed)
 		}
 	}
-	if all := c.moves[flawed]; all >= 8 && float64(c.moves[found]) < leastFound*float64(all) {
+	if all := c.moves[flawed]; all >= 8 && float64(c.moves[found]) < fewestFound(all) {
 		return fmt.Errorf("reconcile has found only %d of %d flaws in results that do not depend on order",
 			c.moves[found], all)
 	}
