@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/kolkstreams/kolk/changelog"
@@ -210,7 +209,8 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 		if x.topic, isKnown = catalog.Topic(name); !isKnown && !slices.Contains(r.New.DeadLetters, name) {
 			x.topic = chosenTopic(r.config.Graph, catalog, x.topic)
 		}
-		isCompacted, own := r.isCompacted(ctx, name), x.shape
+		compaction, own := r.compaction(ctx, name), x.shape
+		isCompacted := compaction != ""
 		switch {
 		case slices.Contains(r.New.DeadLetters, name):
 			x.shape = reconcile.Shape{HasEvents: true}
@@ -223,10 +223,11 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 			x.memory /= 2
 			x.last = &output{names: x.names, topic: x.topic, shape: own.AsTable(), dir: dir, memory: x.memory,
 				hasStart: x.hasStart, report: x.report}
+			x.last.report.Notes = []string{reconcile.LastValues(compaction)}
 		}
 		x.isThinned, x.report.Notes = isCompacted && x.shape.HasEvents, x.shape.Limits()
 		if x.isThinned {
-			x.report.Notes = append(x.report.Notes, "the topic is compacted; what the brokers have removed is not compared")
+			x.report.Notes = append(x.report.Notes, compaction+"; what the brokers have removed is not compared")
 		}
 		for side, name := range x.names {
 			for partition, at := range r.New.Role.Starts[name] {
@@ -254,16 +255,19 @@ func (x *output) open(name string) (err error) {
 	return err
 }
 
-// isCompacted reports whether the brokers say that they compact a topic.
-func (r *Run) isCompacted(ctx context.Context, topic string) bool {
-	all, _ := r.New.Admin.DescribeTopicConfigs(ctx, topic)
-	rc, _ := all.On(topic, nil)
+// compaction says that the brokers compact a topic, or may do so. It is empty if they do not.
+func (r *Run) compaction(ctx context.Context, topic string) string {
+	all, err := r.New.Admin.DescribeTopicConfigs(ctx, topic)
+	rc, lack := all.On(topic, nil)
+	if err = cmp.Or(err, lack, rc.Err); err != nil {
+		return fmt.Sprintf("the topic may be compacted, since its settings cannot be read (%v)", err)
+	}
 	for _, c := range rc.Configs {
 		if c.Key == "cleanup.policy" {
-			return strings.Contains(c.MaybeValue(), "compact")
+			return reconcile.Compaction(c.MaybeValue())
 		}
 	}
-	return false
+	return reconcile.Compaction("")
 }
 
 // chosenTopic returns the codecs of the only sink whose records choose their topics, or else raw.

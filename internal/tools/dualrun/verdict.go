@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state/extsort"
@@ -117,7 +118,6 @@ func (x *output) compareLast(ctx context.Context, o CompareOptions, open gap,
 	err := last.compare(ctx, o, open, leeway)
 	if last.report.Verdict() > x.report.Verdict() {
 		x.report = last.report
-		x.report.Notes = append(x.report.Notes, "the topic is compacted, so these are the last values of its keys")
 	}
 	return err
 }
@@ -139,7 +139,8 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 	}
 	var earlier int
 	var distrust, hint string
-	if x.last != nil {
+	isStream := slices.Contains(o.Streams, x.names[0]) // which excludes --table
+	if x.last != nil && !isStream {
 		hint = reconcile.TableHint(x.names[0])
 	}
 	err := x.logs.Compare(ctx, &x.report, diff.Options{Show: o.Show, Row: rowOf,
@@ -177,6 +178,9 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			why, isForAll := l.Excuse(x.names[0], plain)
 			if isForAll {
 				distrust = why
+			}
+			if isStream {
+				why = strings.TrimSuffix(why, reconcile.TableHint(x.names[0]))
 			}
 			if isLoneDelete && l.MaySkipUpdates(x.names[0]) {
 				why = cmp.Or(why, "only one version has deleted a key, which the other may never have had")

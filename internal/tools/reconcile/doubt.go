@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -65,6 +66,14 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 		own = append(own, x)
 	}
 	own = append(own, j.doubtEmptyGroups(t)...)
+	for _, n := range j.Nodes {
+		// The recomputation leaves out the ranks that such records write, but only in its own order.
+		if n.Keys == graph.SlotKeys && t.upstream[n] && !t.HasSlots && !j.hasFile && j.endsInSlots(t.upstream) &&
+			j.hasMoved(v, j.upstream(n)) && j.hasRacyUpdates(j.upstream(n)) {
+			own = append(own, doubt{concerns: all, why: fmt.Sprintf("records that were on their way to %q may have "+
+				"written other ranks; pause the application, or give --end a savepoint", n.Name)})
+		}
+	}
 	if j.Env.KeepsAborted && !j.hasFile && t.upstream.has(keepsState) {
 		keepsRows := j.keepsRows(t)
 		own = append(own, doubt{why: repeated, concerns: func(r diff.Row) bool {
@@ -101,16 +110,26 @@ func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
 		for _, m := range j.Upstream(regroupsRows, n) {
 			if regroupsRows(m) {
 				up := j.upstream(m.Parents...)
-				isTimed = up.has(isOnCommit) || up.has(isComputed) && j.hasRacyUpdates(up)
+				isTimed = isTimed || up.has(isOnCommit) || up.has(isComputed) && j.hasRacyUpdates(up)
 			}
 		}
 		changesOthers := t.upstream.has(func(m *graph.Node) bool {
 			return m != n && j.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
 		})
+		showsZero := n.EmptiesToZero && !t.upstream.has(func(m *graph.Node) bool {
+			passes := m.OnlyForwards || sendsUpdates(m) || isOnCommit(m) || j.Input[m] != nil || j.Output[m] != nil
+			return m != n && j.upstream(m)[n] && !passes
+		})
+		mayBeEmpty := func(value []byte) bool {
+			count, err := strconv.ParseInt(string(value), 10, 64)
+			return !showsZero || err != nil || count == 0
+		}
 		if isTimed {
 			own = append(own, doubt{
-				why:      fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Name),
-				concerns: func(r diff.Row) bool { return changesOthers || r.Want == nil || r.Got == nil }})
+				why: fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Name),
+				concerns: func(r diff.Row) bool {
+					return changesOthers || r.Want == nil && mayBeEmpty(r.Got) || r.Got == nil && mayBeEmpty(r.Want)
+				}})
 		}
 	}
 	return own

@@ -292,7 +292,7 @@ func (f *fileJob) isBehind(v *view) (bool, error) {
 	if err == nil {
 		ranges, err = f.unread(ranges)
 	}
-	return len(ranges) > 0 || f.hasMoved(v), err
+	return len(ranges) > 0 || f.hasMoved(v, nil), err
 }
 
 // closed returns a function that tells whether all tasks have closed the window of a row, given its

@@ -33,10 +33,18 @@ type keyedInput struct {
 	source *graph.Input
 	users  []*graph.Node   // that keep state under these keys
 	newest map[int32]int64 // time so far, by partition
+	// fetched has the last fetch of each partition, whose records the source may still drop.
+	fetched map[int32][]sighting
 
 	split      []byte // of the keys in two partitions, the one that was there last
 	partitions [2]int32
 	until      int64 // no later than this time
+}
+
+// sighting is a record of an input. Its key is nil if it reaches no state under one.
+type sighting struct {
+	key            []byte
+	offset, newest int64
 }
 
 func (j *job) newHomes() (h *homes, err error) {
@@ -51,7 +59,7 @@ func (j *job) newHomes() (h *homes, err error) {
 		})
 		if len(users) > 0 {
 			h.inputs[topic] = &keyedInput{target: target{number: uint16(len(h.inputs))}, source: in, users: users,
-				newest: make(map[int32]int64), until: math.MinInt64}
+				newest: make(map[int32]int64), fetched: make(map[int32][]sighting), until: math.MinInt64}
 		}
 	}
 	h.keys, err = j.newLedger()
@@ -66,27 +74,51 @@ func (h *homes) see(p local.Partition, recs []engine.Record) {
 	if in == nil {
 		return
 	}
-	newest, value := in.newest[p.Number], make([]byte, 8)
-	for i := 0; i < len(recs) && h.err == nil; i++ {
-		key := recs[i].Key
-		if len(key) > longestKey {
-			key = fmt.Appendf(key[:longestKey:longestKey], "... %x", maphash.Bytes(hashSeed, key))
-		}
-		if newest = max(newest, recs[i].Time); key != nil {
-			binary.BigEndian.PutUint64(value, uint64(newest))
-			h.err = h.keys.put(&in.target, want, key, uint64(p.Number)<<16, value)
+	h.keep(in, p.Number)
+	newest, all := in.newest[p.Number], in.fetched[p.Number][:0]
+	for i := range recs {
+		newest = max(newest, recs[i].Time)
+		all = append(all, sighting{recs[i].Key, recs[i].Offset, newest})
+	}
+	in.newest[p.Number], in.fetched[p.Number] = newest, all
+}
+
+// forget leaves out a record that its source drops, such as one that cannot be decoded.
+func (h *homes) forget(d engine.Drop) {
+	if in := h.inputs[d.Topic]; in != nil && d.Node == in.source.Node.Name {
+		all := in.fetched[d.Partition]
+		byOffset := func(s sighting, offset int64) int { return cmp.Compare(s.offset, offset) }
+		if i, ok := slices.BinarySearchFunc(all, d.Offset, byOffset); ok {
+			all[i].key = nil
 		}
 	}
-	in.newest[p.Number] = newest
+}
+
+// keep notes the keys of a partition's last fetch.
+func (h *homes) keep(in *keyedInput, partition int32) {
+	value := make([]byte, 8)
+	for _, s := range in.fetched[partition] {
+		if len(s.key) > longestKey {
+			s.key = fmt.Appendf(s.key[:longestKey:longestKey], "... %x", maphash.Bytes(hashSeed, s.key))
+		}
+		if s.key != nil && h.err == nil {
+			binary.BigEndian.PutUint64(value, uint64(s.newest))
+			h.err = h.keys.put(&in.target, want, s.key, uint64(partition)<<16, value)
+		}
+	}
+	clear(in.fetched[partition])
 }
 
 func (h *homes) findSplits(ctx context.Context) error {
-	if h.err != nil {
-		return h.err
-	}
 	inputs := make([]*keyedInput, len(h.inputs))
 	for _, in := range h.inputs {
 		inputs[in.number] = in
+		for partition := range in.fetched {
+			h.keep(in, partition)
+		}
+	}
+	if h.err != nil {
+		return h.err
 	}
 	timeOf := func(c cell) int64 { return int64(binary.BigEndian.Uint64(c.value)) }
 	return h.keys.groups(ctx, func(g *group) error {

@@ -4,7 +4,7 @@
 // Equal rows need no excuse. A row that differs is called different only if nothing explains it:
 //
 //   - The application may have changed it meanwhile: see position.go.
-//   - The log may lack something that the application has seen or done: see doubt.go.
+//   - The log may lack something that the application has seen or done: see doubt.go and losses.go.
 //   - Another order of the partitions may give another value: see order.go.
 //
 // A comparison is equal only if no result was left out. A dual run is judged in the same way: see
@@ -88,6 +88,7 @@ type job struct {
 	hasRival   bool // it is compared with another version
 	isTrial    bool // the application is a dual run before its cut-over
 	wasDual    bool // it has taken part in a dual run
+	wasResent  bool // its outputs have changed hands without a cut
 }
 
 func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) (err error) {
@@ -148,7 +149,7 @@ func (j *job) readRole() error {
 	defer pauses.Close()
 	role, err := pauses.Role(j.ctx)
 	j.isTrial, j.wasDual = role.Of != "" && !role.IsLive && role.Heir == "", role.Generation > 0
-	j.heir = role.Heir
+	j.heir, j.wasResent = role.Heir, role.Resent
 	if err == nil {
 		j.reset, err = LastReset(j.ctx, j.c, role)
 	}

@@ -38,7 +38,13 @@ func Recompute(ctx context.Context, c *admin.Client, o Options) (out Result, err
 				out.LeftOut = append(out.LeftOut, t.name+": "+t.unfit)
 			}
 		}
-		for _, t := range tallies {
+		for i, t := range tallies {
+			if t.compaction != "" {
+				continue
+			}
+			if i+1 < len(tallies) && tallies[i+1].compaction != "" && tallies[i+1].Verdict() > t.Verdict() {
+				t = tallies[i+1]
+			}
 			if t.isEmpty() && len(j.Stores)+len(j.Topics) == 0 {
 				out.LeftOut = append(out.LeftOut, t.name+": it has no rows to compare")
 				continue
@@ -107,8 +113,8 @@ func (j *job) addHints(t *tally) {
 		}
 	}
 	if j.isRacy(t.upstream) && (t.hasTimes() || t.upstream.has(joinsTable)) {
-		t.Notes = append(t.Notes, "if a producer was slow, the application has dropped records as late, "+
-			"or for want of a row: see its dropped records")
+		t.Notes = append(t.Notes, "if a producer was slow, the application may have dropped records as late, "+
+			"or for want of a row; its totals do not always show that")
 	}
 }
 
@@ -116,10 +122,10 @@ func (j *job) addHints(t *tally) {
 // savepoint at the start.
 func (j *job) recomputed(put func(t *target, partition int32, key, value []byte, at int64) error) (
 	h local.Hooks, _ error) {
-	stores, topics := make(map[*state.Decl]*target), make(map[string]*target)
+	stores, topics := make(map[*state.Decl]*target), make(map[string][]*target)
 	for _, t := range j.targets {
 		if t.store == nil {
-			topics[t.log] = t
+			topics[t.log] = append(topics[t.log], t)
 			continue
 		}
 		stores[t.store.Decl] = t
@@ -136,10 +142,15 @@ func (j *job) recomputed(put func(t *target, partition int32, key, value []byte,
 		return nil
 	}
 	h.Output = func(topic string, r engine.Record) error {
-		if t := topics[topic]; t != nil {
-			return put(t, 0, r.Key, r.Value, r.Time)
+		all := topics[topic]
+		if all == nil {
+			j.written[topic] = true
 		}
-		j.written[topic] = true
+		for _, t := range all {
+			if err := put(t, 0, r.Key, r.Value, r.Time); err != nil {
+				return err
+			}
+		}
 		return nil
 	}
 	return h, nil
@@ -200,6 +211,7 @@ func (j *job) compare(o local.Order) (_ *comparison, err error) {
 		if err := r.Advance(j.goal(v.before)); err != nil {
 			return err
 		}
+		w.doubtLosses(r, v.before)
 		from = later
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
@@ -331,7 +343,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 			excuse = stale
 		case row.Want == nil && t.otherRuns != "":
 			excuse = t.otherRuns
-		case row.Want == nil && j.mayBeMerged(v, t.target, row), j.mayChangeRanks(v, t.target):
+		case row.Want == nil && j.mayBeMerged(v, t.target, row):
 			t.moved++
 			continue
 		case row.Got == nil && v.incomplete[t.target] != "":
@@ -347,7 +359,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		case equal > 0 && row.Want == nil:
 			if row.Note = "another record has the same key and time"; j.Env.KeepsAborted {
 				excuse = cmp.Or(excuse, repeated)
-			} else if j.wasDual {
+			} else if j.wasResent {
 				excuse = cmp.Or(excuse, resent)
 			}
 		case row.Element != nil:
@@ -395,10 +407,13 @@ func (j *job) hasExpired(v *view, t *target, row diff.Row) bool {
 	return d.Layout.Form.ExpiresBy(row.Start.UnixMilli(), row.End.UnixMilli()) <= latest-d.Retention
 }
 
-// hasMoved reports whether the application may have taken records while it was read.
-func (j *job) hasMoved(v *view) bool {
+// hasMoved reports whether some nodes may have taken records while the application was read.
+// nil stands for all nodes.
+func (j *job) hasMoved(v *view, up nodes) bool {
 	for p, c := range v.before {
-		if !j.inputs[p.Topic].IsInternal() && (c.Next != v.after[p].Next || v.ranges[p].End > max(c.Next, 0)) {
+		in := j.inputs[p.Topic]
+		if (up == nil || up[in.Node]) &&
+			!in.IsInternal() && (c.Next != v.after[p].Next || v.ranges[p].End > max(c.Next, 0)) {
 			return true
 		}
 	}
@@ -408,15 +423,9 @@ func (j *job) hasMoved(v *view) bool {
 // mayBeMerged reports whether a row may be a session that exists for a moment, and only in some
 // orders of the records that were on their way.
 func (j *job) mayBeMerged(v *view, t *target, row diff.Row) bool {
-	return !t.HasEvents && j.hasMoved(v) && t.upstream.has(func(n *graph.Node) bool {
+	return !t.HasEvents && j.hasMoved(v, nil) && t.upstream.has(func(n *graph.Node) bool {
 		d := j.StoreOf(n)
 		earliest, _ := v.before.clocks(d, nil)
 		return d.Layout.Form == state.BySession && row.End.UnixMilli() >= earliest-n.Grace
 	})
-}
-
-// mayChangeRanks reports whether records that were on their way may have written any rank of a
-// table's ranking. Another order of them writes other ranks.
-func (j *job) mayChangeRanks(v *view, t *target) bool {
-	return !t.HasSlots && j.endsInSlots(t.upstream) && j.hasRacyUpdates(t.upstream) && j.hasMoved(v)
 }

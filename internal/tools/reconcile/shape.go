@@ -5,6 +5,7 @@ import (
 	"encoding/json/v2"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -22,7 +23,7 @@ type Shape struct {
 
 	tail    int  // of a topic: the bytes of a key that are its window
 	isMixed bool // it has updates of a table under other keys, or among other records
-	isAsked bool // only last values count because --table says so
+	isAsked bool // only the last values of its events count
 }
 
 // AsTable returns the shape in which only the last record of each key counts.
@@ -42,6 +43,21 @@ func (s Shape) Limits() []string {
 // TableHint is the remedy for a doubt that may concern only records before the last of their keys.
 func TableHint(topic string) string {
 	return "; if only the last value of each key counts, give --table " + topic
+}
+
+// Compaction says that a topic with a cleanup.policy is compacted, or may be. It is empty if not.
+func Compaction(policy string) string {
+	if policy == "" {
+		return "the topic may be compacted, since the brokers do not tell its cleanup.policy"
+	} else if strings.Contains(policy, "compact") {
+		return "the topic is compacted"
+	}
+	return ""
+}
+
+// LastValues is the note of a report that has a topic of events as a table, because of Compaction.
+func LastValues(compaction string) string {
+	return compaction + ", so these are the last values of its keys"
 }
 
 // ShapeOf returns the shape of an output. A name that the graph lacks is one that records choose.

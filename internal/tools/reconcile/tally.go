@@ -98,7 +98,11 @@ func (t *tally) report() diff.Report {
 	for _, why := range slices.Sorted(maps.Keys(t.ignored)) {
 		t.Notes = append(t.Notes, fmt.Sprintf("%d rows do not count: %s", t.ignored[why], why))
 	}
-	t.Notes = append(t.Notes, t.Limits()...)
+	if t.compaction != "" {
+		t.Notes = append(t.Notes, LastValues(t.compaction))
+	} else {
+		t.Notes = append(t.Notes, t.Limits()...)
+	}
 	if t.moved > 0 {
 		t.Doubt("%d rows are left out: the application changed them meanwhile; to compare them too, pause it, "+
 			"or give --end a savepoint", t.moved)

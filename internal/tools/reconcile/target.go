@@ -33,6 +33,7 @@ type target struct {
 	isByValue  bool   // events have no times: see walk
 	unfit      string // why it cannot be compared
 	isGap      bool   // unfit leaves results unchecked
+	compaction string // why it has the last values of the target before it; else empty
 
 	otherWriters string // why the topic may have records of others
 	isShared     bool   // they may replace the rows of a table
@@ -212,6 +213,13 @@ func (j *job) add(t *target) {
 		return
 	}
 	t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
+	// Compaction explains no other last value, and equal events in another order leave other rows.
+	why := Compaction(j.setting(t.log, "cleanup.policy"))
+	if why != "" && t.HasEvents && !j.isRowByRow && (t.hasWindows() || !j.hasPeriod()) {
+		last := *t
+		last.Shape, last.isByTime, last.isByValue, last.compaction = t.AsTable(), false, false, why
+		j.add(&last)
+	}
 }
 
 // choosesTopics reports whether topics are to be compared that only a recomputation can name.

@@ -34,8 +34,9 @@ type witness struct {
 	room    int64                         // how many more keys and times are kept
 	seed    maphash.Seed
 	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
-	keepsLag map[*graph.Input]bool
-	homes    *homes // may be nil
+	keepsLag  map[*graph.Input]bool
+	homes     *homes               // may be nil
+	mayBeLate map[*graph.Sub]int64 // how many losses the doubts of sent may stand for
 
 	isOver    bool  // the recomputation has gone beyond the application
 	hasUnread bool  // and has found records there
@@ -67,7 +68,8 @@ func (j *job) newWitness(v *view) *witness {
 	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
+		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{},
+		mayBeLate: map[*graph.Sub]int64{}}
 	for _, in := range j.inputs {
 		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool {
 			return n.IsProcessor || n.SetsTime
@@ -218,7 +220,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 		if !n.isLate(r.Time, from.Due) {
 			continue
 		}
-		if n.late == nil {
+		if w.mayBeLate[w.Sub[n.Node]]++; n.late == nil {
 			n.late = w.v.doubts.add(n.Node, "records came later than the grace of %q; "+
 				"whether they count depends on the speed of other partitions", n.Name)
 		}
@@ -234,6 +236,9 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 
 // dropped sees records that fail here, and would have stopped the application.
 func (w *witness) dropped(d engine.Drop, from local.Origin) {
+	if w.homes != nil {
+		w.homes.forget(d)
+	}
 	if d.Reason != "skipped" || w.isOver || w.hasRival {
 		return
 	}
@@ -441,6 +446,7 @@ func (w *witness) finish(r *local.Replay) error {
 	err := w.doubtTasks(r)
 	if !w.hasRival { // both versions have the same past
 		w.doubtHistory(w.v)
+		w.doubtLosses(r, w.v.after)
 		err = cmp.Or(err, w.doubtCorrections(w.v), w.doubtLetters())
 	}
 	w.doubtOperators(w.v)

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -21,7 +24,8 @@ func TestCompareDoubtsEarlierEventsOfACompactedTopic(t *testing.T) {
 		w.send(w.record("in", 3, "k", "dropped"), w.record("in", 4, "k", "last"))
 		next.exits(verbs.CannotTell, judgedCompare...).says("compaction may have removed", "--table out")
 		next.ok(append(judgedCompare, "--table=out")...).says("out equal 1", "only the last value of each key counts")
-		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("compaction may have removed")
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("compaction may have removed").
+			lacks("--table")
 		w.send(w.record("in", 5, "k", "dropped"))
 		next.exits(verbs.Negative, judgedCompare...).says("out different")
 		next.exits(verbs.Negative, append(judgedCompare, "--table=out")...).says("out different")
@@ -48,6 +52,47 @@ func TestCompareFindsOtherLastValuesAmongEqualEvents(t *testing.T) {
 		next.exits(verbs.Negative, "dualrun", "compare", "v2", "--execute", "--stream=rows").
 			says("rows different", "these are the last values")
 	})
+}
+
+func TestReconcileChecksTheLastValuesOfACompactedTopic(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1}, func(w heldShop) {
+		w.Create("out", 1, "cleanup.policy", "compact")
+		shop := w.processes(judgedWithout("lost"), w.record("in", 1, "k", "first"), w.record("in", 2, "k", "second"))
+		shop.ok("reconcile").says("topic out equal 2", "equal: 2 rows").lacks("last value")
+		w.processes(judgedWithout("lost"), w.record("in", 3, "k", "lost"))
+		right := migrateBinary(w.World, "shop", judgedIn)
+		right.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out k different").
+			says("these are the last values").lacks("--table")
+		right.ok("reconcile", w.timeFlag("until", 3*time.Second))
+	})
+}
+
+func TestCompareChecksLastValuesIfThePolicyIsNotKnown(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		next := w.both(judgedIn, judgedWithout("dropped"))
+		w.send(w.record("in", 1, "k", "dropped"), w.record("in", 2, "k", "last"))
+		next.exits(verbs.Negative, judgedCompare...)
+		w.Fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			asked := req.(*kmsg.DescribeConfigsRequest).Resources
+			if len(asked) != 1 || asked[0].ResourceName != "out" {
+				return nil, nil, false
+			}
+			resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
+			resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: asked[0].ResourceType,
+				ResourceName: "out", ErrorCode: kerr.TopicAuthorizationFailed.Code}}
+			return resp, nil, true
+		})
+		next.exits(verbs.CannotTell, judgedCompare...).says("may be compacted", "TOPIC_AUTHORIZATION_FAILED")
+		w.send(w.record("in", 3, "k", "dropped"))
+		next.exits(verbs.Negative, judgedCompare...).says("these are the last values")
+	})
+}
+
+func judgedWithout(value string) declaration {
+	return func(b *topology.Builder) migrateStream {
+		return judgedIn(b).FilterValues(func(v string) bool { return v != value })
+	}
 }
 
 // The old version takes the records as they come. The new one finds a backlog, and takes them by time.

@@ -272,6 +272,18 @@ func TestReconcileSaysThatTheListOfChosenTopicsIsNotWhole(t *testing.T) {
 	})
 }
 
+func TestRecordThatCannotBeDecodedSplitsNoKey(t *testing.T) {
+	withAudited(t, func(a *audited) {
+		a.Config.OnDecodeError = topology.Skip
+		a.process()
+		stray := *a.input[len(a.input)-1]
+		stray.Partition, stray.Value = 1-stray.Partition, []byte("{")
+		a.w.SendN(1, func(int) *kgo.Record { return &stray })
+		a.process()
+		a.ok("reconcile")
+	})
+}
+
 // No key lies in two partitions of one topic, but most records do not meet their rows.
 func TestReconcileNotesAGrownInputOfAJoin(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 4, "rows": 4, "out": 1}, func(w heldShop) {

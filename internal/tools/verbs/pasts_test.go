@@ -41,6 +41,31 @@ func TestResultsOfAnHeirAreNoDifference(t *testing.T) {
 	})
 }
 
+func TestCopyAfterACutoverWithoutResendIsADifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
+		shop := w.cutOver()
+		w.run("shop", judgedEvents(""))
+		w.run(dualrunName, judgedEvents(""))
+		shop.ok("dualrun", "cutover", "v2", "--back", "--execute")
+		shop.ok("reconcile")
+		w.send(w.record("out", 1, "a", "x"))
+		shop.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out a extra")
+	})
+}
+
+func TestRestoreKeepsTheListOfChosenTopics(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1, "pay-us": 1}, func(w heldShop) {
+		shop := w.processes(judgedPayments(""), w.record("in", 1, "a", "us"))
+		dir := shop.savepoint()
+		shop.ok("reset", "--execute")
+		shop.ok("savepoint", "restore", dir, "--execute")
+		shop.ok("reconcile").says("topic pay-us equal 1")
+		w.processes(judgedPayments(""), w.record("in", 2, "b", "eu")).ok("reconcile").says("topic pay-eu equal 1")
+		migrateBinary(w.World, "shop", judgedPayments("us")).exits(verbs.CannotTell, "reconcile", "-o", "json").
+			finds("topic pay-us a unknown")
+	})
+}
+
 func seconds(s migrateStream) migrateStream {
 	return s.GroupByKey().Windowed(window.Tumbling(time.Second).Grace(time.Second)).Reduce("seconds", migrateJoin).
 		Final().ByKey(func(_ window.Key[string], v string) string { return v })
@@ -94,8 +119,8 @@ func TestErasedIDOfADeduplicationConcernsAllKeys(t *testing.T) {
 		w.Send("in", "alice=p7")
 		w.Wait(3 * time.Second)
 		r.correct(0, "erase", "seen", "p7").says("Committed")
-		w.Send("in", "alice=p7")
+		w.Send("in", "bob=p7")
 		w.Wait(3 * time.Second)
-		r.exits(verbs.CannotTell, "reconcile", "-o", "json").finds("store counts alice unknown").says("`state erase`")
+		r.exits(verbs.CannotTell, "reconcile", "-o", "json").finds("store counts bob unknown").says("`state erase`")
 	})
 }

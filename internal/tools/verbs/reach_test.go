@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -27,6 +29,49 @@ func TestEmptiedGroupIsNoDifference(t *testing.T) {
 		migrateBinary(w.World, "shop", groups(2)).exits(verbs.Negative, "reconcile", "--topic=out", "-o", "json").
 			finds("topic out new different", "topic out old unknown")
 	})
+}
+
+func TestEmptiedGroupExplainsOnlyACountOfZero(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		without := func(key string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				rows := b.Table("rows", migrateTopic("in"), migrateBound)
+				rows.Filter(func(k, _ string) bool { return k != key }).OnCommit().
+					GroupBy(func(k, v string) (string, string) { return v, k }).Count("groups", migrateBound)
+				return rows.Stream()
+			}
+		}
+		w.processes(without("l"), w.record("in", 1, "k", "old"), w.record("in", 2, "k", "new"), w.record("in", 3, "l", "lost"))
+		migrateBinary(w.World, "shop", without("")).exits(verbs.Negative, "reconcile", "-o", "json").
+			finds("store groups lost missing", "store groups old unknown")
+	})
+}
+
+func TestOnlyRecordsOnTheirWayToARankingPutItsRanksInDoubt(t *testing.T) {
+	for busy, code := range map[string]int{"in": verbs.CannotTell, "more": verbs.Negative} {
+		t.Run(busy, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 2, "more": 1, "out": 1}, func(w heldShop) {
+				marked := func(mark string) declaration {
+					return func(b *topology.Builder) migrateStream {
+						rows := b.Table("rows", migrateTopic("in"), migrateBound).
+							GroupBy(func(k, v string) (string, string) { return k, v + mark })
+						topology.TableTop(rows, "top", migrateBound, 2, judgedScore).Slots().Store()
+						return b.Stream(migrateTopic("more"))
+					}
+				}
+				w.run("shop", marked(""))
+				w.send(w.record("in", 1, "quiet", "1"))
+				w.Wait(3 * time.Second)
+				wrong := migrateBinary(w.World, "shop", marked("0"))
+				defer reconcileLoad(w.World, &wrong, func(i int) []*kgo.Record {
+					return []*kgo.Record{w.record(busy, 2+i, "busy", fmt.Sprint(i))}
+				})()
+				if o := wrong.exits(code, "reconcile", "--store=top").says("quiet"); busy == "in" {
+					o.says("may have written other ranks")
+				}
+			})
+		})
+	}
 }
 
 // The application has had the record of "more" last, although its time is earlier.

@@ -1,0 +1,88 @@
+package verbs_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// These tests are about input that has reached an application later than its timestamps say.
+
+func TestRowThatCameAfterItsTimestampIsNoDifference(t *testing.T) {
+	sameKey := func(k, _ string) (string, bool) { return k, true }
+	orNothing := func(v string, row *string) string {
+		if row == nil {
+			return v
+		}
+		return v + *row
+	}
+	rows := migrateTopic("rows")
+	for name, join := range map[string]declaration{
+		"inner": func(b *topology.Builder) migrateStream {
+			return judgedIn(b).JoinTable(b.Table("table", rows, migrateBound), migrateJoin)
+		},
+		"left": func(b *topology.Builder) migrateStream {
+			return judgedIn(b).LeftJoinTable(b.Table("table", rows, migrateBound), orNothing)
+		},
+		"global": func(b *topology.Builder) migrateStream {
+			return judgedIn(b).JoinGlobal(b.GlobalTable("table", rows, migrateBound), sameKey, migrateJoin)
+		},
+		"left global": func(b *topology.Builder) migrateStream {
+			return judgedIn(b).LeftJoinGlobal(b.GlobalTable("table", rows, migrateBound), sameKey, orNothing)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+				wrong := migrateBinary(w.World, "shop", func(b *topology.Builder) migrateStream {
+					return join(b).MapValues(strings.ToUpper)
+				})
+				w.processes(join, w.record("rows", 1, "a", "A"), w.record("in", 10, "a", "x"),
+					w.record("in", 11, "stranger", "1")).ok("reconcile")
+				wrong.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out a different")
+
+				dir := wrong.savepoint()
+				shop := w.processes(join, w.record("in", 12, "b", "y"), w.record("rows", 2, "b", "B"))
+				shop.exits(verbs.CannotTell, "reconcile", "-o", "json").finds("topic out b unknown").
+					says("a producer or a global table may have lagged")
+				shop.exits(verbs.CannotTell, "reconcile", "--start", dir).says("may have lagged")
+			})
+		})
+	}
+}
+
+func TestLateRecordOfAQuietPartitionIsNoDifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+		version := func(change func(string) string) declaration {
+			return func(b *topology.Builder) migrateStream {
+				in := judgedIn(b)
+				in.GroupBy(func(_, _ string) string { return "all" }).
+					Windowed(window.Sliding(10 * time.Second).Grace(2 * time.Second)).Count("counts")
+				return in.MapValues(change)
+			}
+		}
+		a, b := judgedApart()
+		w.processes(version(strings.ToLower), w.record("in", 17, a, "x"), w.record("in", 10, b, "y")).
+			exits(verbs.CannotTell, "reconcile", "-o", "json").finds("store counts all unknown").says("may have lagged")
+		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.Negative, "reconcile", "--topic=out")
+	})
+}
+
+// With one source and no topic in between, timing makes no record late.
+func TestMoreLateRecordsWithoutARaceAreADifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		version := func(grace time.Duration) declaration {
+			return func(b *topology.Builder) migrateStream {
+				in := judgedIn(b)
+				in.GroupByKey().Windowed(window.Tumbling(time.Second).Grace(grace)).Count("counts")
+				return in
+			}
+		}
+		w.processes(version(3*time.Second), w.record("in", 17, "a", "x"), w.record("in", 10, "b", "y"))
+		migrateBinary(w.World, "shop", version(time.Minute)).exits(verbs.Negative, "reconcile", "-o", "json").
+			finds("store counts b missing")
+	})
+}
