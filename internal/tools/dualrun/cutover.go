@@ -18,7 +18,7 @@ import (
 
 // Cutover moves the real outputs from one version to the other:
 //
-//  1. The giver's role gets a new generation, which fences earlier attempts. Their pauses end.
+//  1. Both roles get a new generation, which fences earlier attempts. Their pauses end.
 //  2. At a cut, both versions acknowledge a pause without a lease.
 //  3. The giver gives up the outputs, and names its heir. This one record decides.
 //  4. The heir becomes live, and its pause ends. The giver stays paused.
@@ -184,7 +184,7 @@ func (p *Cutover) Execute(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pause.LeaseTime)
 	defer cancel()
-	if p.from.Role.IsLive && p.begin(ctx) == nil { // fails if step 3 was written after all
+	if p.from.Role.IsLive && p.undo(ctx) == nil { // fails if step 3 was written after all
 		return fmt.Errorf("%w; %s still writes the real outputs", err, p.From)
 	}
 	return fmt.Errorf("%w; both versions may stay paused until this command is run again", err)
@@ -195,7 +195,8 @@ func (p *Cutover) attempt(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, p.r.Wait)
 		defer cancel()
 		// Unfenced, the pause could replace that in which another command has retired the giver.
-		if err := p.from.setRole(ctx, p.from.Role); err != nil {
+		renew := func(_ int, v *Version) error { return v.setRole(ctx, v.Role) }
+		if err := (pair{p.from, p.to}).each(renew); err != nil {
 			return err
 		}
 		return p.hand(ctx, nil)
@@ -218,15 +219,35 @@ func (p *Cutover) attempt(ctx context.Context) error {
 	}
 }
 
-// begin is step 1.
+// begin is step 1. The heir's role is read before the giver's is written, and written after that.
+// So no attempt changes it that has not fenced the step 3 which names its generation.
 func (p *Cutover) begin(ctx context.Context) error {
-	if err := p.from.setRole(ctx, p.from.Role); err != nil {
+	if err := p.from.fence(ctx); err != nil || p.Resends {
 		return err
 	}
-	if err := p.from.Pauses.Remove(ctx, holder); err != nil || p.Resends {
+	return p.to.fence(ctx)
+}
+
+// undo ends the pauses of a failed attempt.
+func (p *Cutover) undo(ctx context.Context) error {
+	if err := p.from.fence(ctx); err != nil || p.Resends || p.to.fence(ctx) == nil {
 		return err
 	}
-	return p.to.Pauses.Remove(ctx, holder)
+	role, err := p.to.Pauses.Role(ctx) // an attempt that is fenced may have changed it
+	if err != nil {
+		return err
+	}
+	p.to.Role = role
+	return p.begin(ctx)
+}
+
+// fence ends the pause of a cut-over. A command that has written the role earlier can then neither
+// set nor end one.
+func (v *Version) fence(ctx context.Context) error {
+	if err := v.setRole(ctx, v.Role); err != nil {
+		return err
+	}
+	return v.Pauses.Remove(ctx, holder)
 }
 
 // hand is steps 2 to 4. c is nil if the heir resends.
@@ -292,8 +313,8 @@ func (p *Cutover) finish(ctx context.Context) error {
 	if err := p.to.setRole(ctx, live); err != nil {
 		return err
 	}
-	if err := p.to.Pauses.Remove(ctx, holder); err != nil || p.from.Role.Heir != "" {
+	if err := p.to.Pauses.Remove(ctx, holder); err != nil || p.from.Role.Heir != "" || p.from.Role.Generation == 0 {
 		return err
 	}
-	return p.from.Pauses.Remove(ctx, holder)
+	return p.from.fence(ctx)
 }

@@ -240,3 +240,77 @@ func TestTwoStartsOfADualRunAtOnceGiveOne(t *testing.T) {
 		shop.ok("dualrun", "compare", "v2", "--stream=out", "--execute")
 	})
 }
+
+// overtaken holds a verb at its nth request of a kind while f runs. It reports false, and does not
+// call f, if the verb has needed fewer.
+func (b binary) overtaken(w *apptest.World, key kmsg.Key, n int32, f func(), args ...string) bool {
+	var sent atomic.Int32
+	reached, open, ended := make(chan struct{}), make(chan struct{}), make(chan outcome)
+	b = b.through(w, func(c net.Conn) net.Conn {
+		return cutAt{c, func(k kmsg.Key) bool {
+			if k == key && sent.Add(1) == n {
+				close(reached)
+				<-open
+			}
+			return false
+		}}
+	})
+	go func() { ended <- b.call(w.T.Context(), args...) }()
+	select {
+	case <-ended:
+		return false
+	case <-reached:
+	}
+	f()
+	close(open)
+	<-ended
+	return true
+}
+
+func TestCutoverThatIsOvertakenLeavesTheWriterRunning(t *testing.T) {
+	t.Parallel()
+	for _, key := range []kmsg.Key{kmsg.OffsetFetch, kmsg.Produce} {
+		t.Run(key.Name(), func(t *testing.T) {
+			inWritersWorld(t, func(w writersWorld) {
+				w.cutOver()
+				shop, want := w.as("shop"), []int{1, 2, 3}
+				for n, more := int32(1), true; more; n++ {
+					more = false
+					for _, way := range []string{"--back", "--back=false"} {
+						args := []string{"dualrun", "cutover", "v2", way, "--execute"}
+						hasWon := false
+						wins := func() { hasWon = shop.call(w.T.Context(), args...).code == 0 }
+						more = shop.overtaken(w.World, key, n, wins, args...) || more
+						w.step()
+						want = append(want, len(want)+1)
+						if w.sent(want...); t.Failed() {
+							t.Fatalf("%s was held at request %d; the other command has succeeded: %t", way, n, hasWon)
+						}
+						if !hasWon { // both may have given up
+							shop.ok(args...)
+						}
+					}
+				}
+			})
+		})
+	}
+}
+
+// The second command comes too early to find the outputs moved, and takes the first one back.
+func TestCutoverThatIsTakenBackLeavesNoPause(t *testing.T) {
+	inWritersWorld(t, func(w writersWorld) {
+		shop := w.as("shop")
+		shop.ok("dualrun", "start", "v2", "--execute")
+		w.run(dualrunName)
+		w.step()
+		trial := pausesOf(w.World, dualrunName)
+		takeBack := func() { shop.ok("dualrun", "cutover", "v2", "--back", "--execute") }
+		for n := int32(1); shop.overtaken(w.World, kmsg.OffsetFetch, n, takeBack, "dualrun", "cutover", "v2", "--execute"); n++ {
+			if all, err := trial.List(w.T.Context()); err != nil || len(all) > 0 {
+				t.Fatalf("after request %d the new version has the pauses %+v; error %v", n, all, err)
+			}
+		}
+		w.step()
+		w.sent(1, 2, 3)
+	})
+}
