@@ -191,7 +191,7 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 	}
 	const remedy = "it can begin anew after a reset, which deletes its state"
 	if len(between) > 0 {
-		return refuse("%s reads %s, which %s has written too, so it would count those records twice; %s",
+		return refuse("a build of %s writes and reads %s; if %s has written there too, those records would count twice; %s",
 			h.To, between[0], h.From, remedy)
 	}
 	if stands, err := to.standsStill(ctx); err != nil {
@@ -212,8 +212,8 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 }
 
 // checkEnds refuses the offsets of a reset in the topics that both versions write and read, if the
-// giver may have written there since. A topic without offsets gets a note: its reset may have found
-// it empty, or have been told that its records are from others.
+// giver may have written there since. A topic without offsets gets only a note. It may have been
+// empty at the reset, or the operator may have chosen to read it again.
 func (h *Handover) checkEnds(ctx context.Context, offsets cluster.GroupOffsets, between []string) error {
 	for _, topic := range between {
 		ranges, err := h.r.New.Ranges(ctx, cluster.Written, topic)

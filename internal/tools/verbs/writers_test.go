@@ -453,7 +453,7 @@ func TestRetirementGuardsAnOutputThatIsReadAgain(t *testing.T) {
 		next.ok("savepoint", "restore", dir, "--retire", "--execute")
 		_, err := w.Admin.DeleteGroups(w.T.Context(), "shop2")
 		w.OK(err)
-		binaryOf(w, "shop", nil).exits(verbs.Negative, "resume", "--execute").says("shop reads mid")
+		binaryOf(w, "shop", nil).exits(verbs.Negative, "resume", "--execute").says("shop writes and reads mid", "if shop2 has written there")
 	})
 }
 
