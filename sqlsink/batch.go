@@ -71,58 +71,117 @@ func (b *batch) run(ctx context.Context) error {
 
 // transactBare is for a table of offsets that is not known to have transactions. It commits one
 // record before it moves the offset, so a crash may repeat that, but loses none. A named lock
-// fences other writers. It is held only inside a chain of transactions: there a pooler keeps the
-// session, and the server ends that of a frozen process.
+// fences other writers, if the server has one. It is held only inside a chain of transactions:
+// there a pooler keeps the session, and the server ends that of a frozen process.
 func (b *batch) transactBare(ctx context.Context) (err error) {
 	b.records = b.records[:1]
+	if err := b.askForLock(ctx); err != nil {
+		return err
+	}
 	conn, err := b.db.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
 	defer func() {
-		if err != nil { // the transaction and the lock end with the connection
-			_ = conn.Raw(func(any) error { return driver.ErrBadConn })
+		if err != nil {
+			discard(conn)
 		}
 	}()
 	if err := send(ctx, conn, "START TRANSACTION"); err != nil {
 		return err
 	}
-	name := fmt.Sprintf("'kolk %.16x'", sha256.Sum256([]byte(strings.ToLower(b.where(b.index)))))
-	err = conn.QueryRowContext(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %.0f)", name, b.timeout.Seconds())).Scan(&b.isLocked)
-	if err == nil && !b.isLocked {
-		err = errTimeout
-	}
-	if err != nil {
-		return fmt.Errorf("wait for the lock %s of the offset: %w", name, err)
+	chain, afterCommit, last := "", []string{"START TRANSACTION"}, []string{"COMMIT"}
+	if b.lockRefusals == 0 {
+		name := fmt.Sprintf("'kolk %.16x'", sha256.Sum256([]byte(strings.ToLower(b.where(b.index)))))
+		if err := b.getLock(ctx, conn, name); err != nil {
+			return err
+		}
+		chain, afterCommit, last = " AND CHAIN", nil, []string{"DO RELEASE_LOCK(" + name + ")", "COMMIT"}
 	}
 	if err := b.expect(ctx, conn, b.at); err != nil {
-		b.isLocked = false
 		return err
 	}
-	if b.unnoted == b.after(1) {
+	if b.isLocked = true; b.unnoted == b.after(1) {
 		b.rows = b.unsure[b.unnoted]
 	} else if _, err := b.execute(ctx, conn, b.records[0]); err != nil {
 		return err
 	}
 	b.done = 1
-	if err := send(ctx, conn, "COMMIT AND CHAIN"); err != nil {
+	if err := send(ctx, conn, "COMMIT"+chain); err != nil {
 		return err
 	}
 	b.unnoted = b.after(1)
-	if err := b.moveBare(ctx, conn); err != nil {
+	if err := send(ctx, conn, afterCommit...); err != nil {
 		return err
 	}
-	return send(ctx, conn, "DO RELEASE_LOCK("+name+")", "COMMIT")
+	if err := b.moveBare(ctx, conn, "ROLLBACK"+chain); err != nil {
+		return err
+	}
+	return send(ctx, conn, last...)
+}
+
+// discard ends the transaction and the locks of a connection, by closing that.
+func discard(conn *sql.Conn) { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }
+
+func (b *batch) getLock(ctx context.Context, conn *sql.Conn, name string) error {
+	var has bool
+	err := conn.QueryRowContext(ctx, fmt.Sprintf("SELECT GET_LOCK(%s, %.0f)", name, b.timeout.Seconds())).Scan(&has)
+	if err == nil && !has {
+		err = errTimeout
+	}
+	if err != nil {
+		return fmt.Errorf("wait for the lock %s of the offset: %w", name, err)
+	}
+	return nil
+}
+
+// A server lacks the named lock if it fails maxLockRefusals times in a row. An answer holds for
+// lockAnswerLasts.
+const maxLockRefusals, lockAnswerLasts = 3, time.Minute
+
+// askForLock tries the statements of the named lock without a record: a refused commit would leave
+// open what has become of that. It returns an error while the failure may be a passing one.
+func (p *partition) askForLock(ctx context.Context) error {
+	if time.Since(p.lockAskedAt) < lockAnswerLasts {
+		return nil
+	}
+	conn, err := p.db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer discard(conn)
+	if err := send(ctx, conn, "START TRANSACTION"); err != nil {
+		return err
+	}
+	if err = conn.QueryRowContext(ctx, "SELECT GET_LOCK('kolk', 0)").Scan(new(bool)); err == nil {
+		err = send(ctx, conn, "COMMIT AND CHAIN", "ROLLBACK AND CHAIN")
+	}
+	c := concern{ofGroup, "lock"}
+	if err == nil {
+		p.lockRefusals = 0
+	} else {
+		err = fmt.Errorf("ask whether the server takes GET_LOCK and AND CHAIN: %v", err) // no error of a record
+		if p.lockRefusals++; p.lockRefusals < maxLockRefusals || ctx.Err() != nil {
+			return err
+		}
+		p.warn(c, notice.SinkRows, err.Error()+"; so the sink writes without a lock, and two writers may both write "+
+			"a record, until one shows that table "+p.table+" has transactions",
+			"check that it is a table of InnoDB, or let the sink's user run these statements")
+	}
+	if p.lockAskedAt = time.Now(); err == nil || p.isTableChecked.Load() { // perhaps by another partition, meanwhile
+		p.end(c)
+	}
+	return nil
 }
 
 // moveBare moves the offset past the committed record. If it can do so again after a rollback, the
 // table has transactions, whatever the server tells of its engine.
-func (b *batch) moveBare(ctx context.Context, conn *sql.Conn) error {
+func (b *batch) moveBare(ctx context.Context, conn *sql.Conn, rollback string) error {
 	if err := b.update(ctx, conn, b.at, b.unnoted); err != nil {
 		return err
 	}
-	if err := send(ctx, conn, "ROLLBACK AND CHAIN"); err != nil {
+	if err := send(ctx, conn, rollback); err != nil {
 		return err
 	}
 	err := b.update(ctx, conn, b.at, b.unnoted)

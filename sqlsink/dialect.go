@@ -1,6 +1,7 @@
 package sqlsink
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -33,25 +34,29 @@ func (m *member) findDialect(ctx context.Context) error {
 	if m.dialect() != unknown {
 		return nil
 	}
-	var text string
-	if m.db.QueryRowContext(ctx, "SELECT version()").Scan(&text) == nil && strings.HasPrefix(text, "PostgreSQL") {
-		m.knownDialect.Store(int32(postgres))
-		return nil
-	}
 	conn, err := m.db.Conn(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	err = conn.QueryRowContext(ctx, "SELECT @@version_comment").Scan(&text)
+	var text string
+	var failures []error
+	answers := func(question string) bool {
+		err = conn.QueryRowContext(ctx, "SELECT "+question).Scan(&text)
+		failures = append(failures, err)
+		return err == nil
+	}
 	switch {
-	case err == nil || mysqlError.MatchString(err.Error()):
+	case answers("version()") && strings.HasPrefix(text, "PostgreSQL"):
+		m.knownDialect.Store(int32(postgres))
+	case answers("@@version_comment") || mysqlError.MatchString(err.Error()):
 		m.knownDialect.Store(int32(mysql))
-	case conn.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&text) == nil:
+	case answers("sqlite_version()"):
 		m.knownDialect.Store(int32(sqlite))
 	case conn.PingContext(ctx) != nil:
-		return err
+		return cmp.Or(failures...)
 	}
+	m.unansweredAt.Store(nil)
 	return nil
 }
 
@@ -166,6 +171,9 @@ func (m *member) checkEngine(ctx context.Context) error {
 	err := m.db.QueryRowContext(ctx, "SELECT e.transactions FROM information_schema.tables t "+
 		"JOIN information_schema.engines e ON e.engine = t.engine "+
 		"WHERE t.table_schema = "+schema+" AND t.table_name = '"+name+"'").Scan(&answer)
+	if err == nil || errors.Is(err, sql.ErrNoRows) {
+		m.unansweredAt.Store(nil)
+	}
 	const alone = "the sink commits each record alone, and a crash, a timeout or a lost connection may repeat one"
 	switch c := (concern{ofGroup, "offsets"}); {
 	case err != nil:
@@ -189,6 +197,7 @@ func (m *member) checkEngine(ctx context.Context) error {
 func (m *member) trustOffsetsTable() {
 	m.isTableChecked.Store(true)
 	m.end(concern{ofGroup, "offsets"})
+	m.end(concern{ofGroup, "lock"})
 }
 
 // cannotRollBack reports whether a transaction of MySQL has changed a table without transactions.

@@ -29,6 +29,9 @@ type partition struct {
 	probes      map[string]probe
 	publishedAt time.Time
 
+	lockAskedAt  time.Time
+	lockRefusals int // in a row; see askForLock
+
 	failures  int // at this position
 	succeeded time.Time
 	setbacks  []time.Time // the first failures after successes

@@ -61,11 +61,16 @@ var mariaDB = database{
 		"a lost dialect check":             failedEngineCheck("SELECT @@version_comment", 2, hangUp),
 		"a refused engine check":           unknownInnoDB("no such statement"), "a lost engine check": unknownInnoDB(hangUp),
 		"an engine check without rows": unknownInnoDB("SELECT 1 LIMIT 0"), "an engine check that recovers": engineCheckRecovers,
-		"bare offsets frozen at the move":    bareOffsetsFrozen("UPDATE kolk_sink_offsets", "a=1 a=1 b=2"),
-		"bare offsets frozen at the release": bareOffsetsFrozen("DO RELEASE_LOCK", "a=1 b=2"),
-		"bare offsets that become InnoDB":    bareOffsetsBecomeInnoDB,
-		"a silent rollback at the probe":     rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
-		"names in other case":                namesInOtherCase, "a table that ignores case": tableIgnoresCase,
+		"bare offsets frozen at the move":               bareOffsetsFrozen("UPDATE kolk_sink_offsets", "a=1 a=1 b=2"),
+		"bare offsets frozen at the release":            bareOffsetsFrozen("DO RELEASE_LOCK", "a=1 b=2"),
+		"bare offsets that become InnoDB":               bareOffsetsBecomeInnoDB,
+		"a silent rollback at the probe":                rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
+		"no engine and no GET_LOCK":                     withoutLock("InnoDB", "SELECT GET_LOCK"),
+		"no engine and no COMMIT AND CHAIN":             withoutLock("InnoDB", "COMMIT AND CHAIN"),
+		"no engine of MyISAM and no GET_LOCK":           withoutLock("MyISAM", "SELECT GET_LOCK"),
+		"no engine of MyISAM and no ROLLBACK AND CHAIN": withoutLock("MyISAM", "ROLLBACK AND CHAIN"),
+		"no engine and an interrupted GET_LOCK":         lockRecovers,
+		"names in other case":                           namesInOtherCase, "a table that ignores case": tableIgnoresCase,
 	},
 }
 
@@ -176,13 +181,61 @@ func (w *world) replace(times int32, beginning, query string) *atomic.Int32 {
 		if !bytes.Contains(b, []byte("\x03"+beginning)) || seen.Add(1) > times {
 			return conn.Write(b)
 		}
-		if query == hangUp {
-			return len(b), conn.Close()
-		}
-		_, err := conn.Write(append([]byte{byte(len(query) + 1), 0, 0, 0, 3}, query...))
-		return len(b), err
+		return len(b), sendInstead(conn, query)
 	})
 	return &seen
+}
+
+func sendInstead(conn net.Conn, query string) error {
+	if query == hangUp {
+		return conn.Close()
+	}
+	_, err := conn.Write(append([]byte{byte(len(query) + 1), 0, 0, 0, 3}, query...))
+	return err
+}
+
+// hideEngine is replace on a server that does not tell the engine.
+func (w *world) hideEngine(times int32, beginning, query string) {
+	var seen atomic.Int32
+	w.tap(func(conn net.Conn, b []byte) (int, error) {
+		switch {
+		case bytes.Contains(b, []byte(engineCheck)):
+			return len(b), sendInstead(conn, "SELECT 1 LIMIT 0")
+		case bytes.Contains(b, []byte("\x03"+beginning)) && seen.Add(1) <= times:
+			return len(b), sendInstead(conn, query)
+		}
+		return conn.Write(b)
+	})
+}
+
+// The user's table is of MyISAM, so it shows each statement that was sent twice.
+func withoutLock(engine, refused string) func(*world) {
+	return func(w *world) {
+		w.exec(oldOffsets + " ENGINE = " + engine)
+		w.exec("ALTER TABLE copies ENGINE = MyISAM")
+		w.hideEngine(math.MaxInt32, refused, "no such statement")
+		w.send(0, "a=1", "b=2", "c=bad", "d=4")
+		app, _ := w.start(inserts())
+		w.notice(app, "offset 2 cannot be written")
+		w.selects("2", "SELECT next_offset FROM kolk_sink_offsets")
+		w.exec(w.mend)
+		w.hasRows("a=1 b=2 c=bad d=4")
+		w.selects("4", "SELECT next_offset FROM kolk_sink_offsets")
+		if engine == "InnoDB" {
+			w.isQuiet(app, "offsets")
+			w.isQuiet(app, "lock")
+		} else {
+			w.notice(app, "lock: ask whether the server takes GET_LOCK")
+		}
+	}
+}
+
+// A passing failure must not cost a record its lock.
+func lockRecovers(w *world) {
+	w.hideEngine(2, "SELECT GET_LOCK", interrupted)
+	w.send(0, "a=", "b=")
+	w.start(insertsWithLock(w))
+	w.hasRows("a=locked b=free")
 }
 
 // copiesDespite checks that three records become three rows, although a query was replaced.
