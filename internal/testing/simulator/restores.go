@@ -6,10 +6,13 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
 
 // These moves stop the application, and start it again with state that a verb has written.
@@ -25,7 +28,13 @@ func (s *run) restore(r *rand.Rand) {
 	if r.IntN(3) == 0 {
 		<-s.risk(r, name, "savepoint catch-up").ended
 	}
-	if s.insist(r, name, "savepoint create", dir) != nil || s.seemsGrown(name) {
+	if s.insist(r, name, "savepoint create", dir) != nil {
+		return
+	}
+	if s.seemsGrown(name, dir) {
+		if err := s.isRefusedAsGrown(name, dir); s.ctx.Err() == nil {
+			s.check(err)
+		}
 		return
 	}
 	retire := ""
@@ -47,23 +56,38 @@ func (s *run) hasCommitted() bool {
 	return err == nil && len(offsets) > 0
 }
 
-// seemsGrown reports whether the last task of a sub-topology without changelogs has never
-// committed. A restore cannot tell that from a table whose topic has grown, and refuses.
-func (s *run) seemsGrown(application string) bool {
+// seemsGrown reports whether a savepoint has rows of a sub-topology without changelogs whose last
+// task has never committed. A restore cannot tell that from a table whose topic has grown.
+func (s *run) seemsGrown(application, dir string) bool {
 	top, err := s.build(application)
-	if !s.check(err) {
+	saved, openErr := savepoint.Open(dir)
+	if !s.check(errors.Join(err, openErr)) {
 		return false
 	}
-	offsets, _ := s.admin.FetchOffsets(s.ctx, application)
+	hasChangelog := func(d *state.Decl) bool { return d.Source == "" }
+	lacksOffset := func(d *state.Decl) bool {
+		t := saved.Topic(d.Source)
+		return t.Records() > 0 && t.Committed(t.Count()-1).Next < 0
+	}
 	return slices.ContainsFunc(graph.GraphOf(top).Subs, func(sub *graph.Sub) bool {
-		if len(sub.Stores) == 0 || slices.ContainsFunc(sub.Stores, func(d *state.Decl) bool { return d.Source == "" }) {
-			return false
-		}
-		topic := sub.Stores[0].Source
-		ends, _ := s.admin.ListEndOffsets(s.ctx, topic)
-		_, hasOffset := offsets.Lookup(topic, int32(len(ends[topic])-1))
-		return !hasOffset
+		return !slices.ContainsFunc(sub.Stores, hasChangelog) && slices.ContainsFunc(sub.Stores, lacksOffset)
 	})
+}
+
+// isRefusedAsGrown returns an error unless the restore under a new name is refused for that cause.
+func (s *run) isRefusedAsGrown(application, dir string) error {
+	name := s.Prefix + "refused"
+	s.changes.Store(name, s.changeOf(application))
+	for tries := 1; ; tries++ {
+		c := s.execute(s.newCall(name, "savepoint restore", dir))
+		if c.code == verbs.Negative && strings.Contains(c.text, "has no offset for partition") {
+			return nil
+		}
+		if c.code != verbs.Failed || tries == 4 || !s.sleep(15*time.Second) { // else the brokers may be down
+			return fmt.Errorf("the restore of a table without an offset is not refused for that; it exits with %d: %s",
+				c.code, c.lastLine())
+		}
+	}
 }
 
 // reset lets the application read all input again. Only its new results are judged.

@@ -2,6 +2,7 @@ package savepoint
 
 import (
 	"context"
+	"fmt"
 	"hash/maphash"
 	"iter"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // Global tables and those with SourceIsChangelog have their rows in topics of the user. A restore
@@ -59,10 +62,32 @@ func (p *Plan) isBlank(ctx context.Context, f *Fill) (isBlank bool, err error) {
 	return isBlank, err
 }
 
+const tableRemedy = "restore with a build that leaves topology.SourceIsChangelog out, and the rows go to a " +
+	"changelog; or, at the cost of its unread records, replace the topic by an empty one, and the rows go there"
+
+func lacksOffset(d *state.Decl, partition int32) string {
+	return fmt.Sprintf("table %s is restored from %s, and the savepoint has no offset for partition %d. Either its task "+
+		"has not committed yet: run the application, and take another savepoint. Or the topic has grown: %s",
+		d.Name, d.Source, partition, tableRemedy)
+}
+
+// Obstacles returns why checkTable will refuse a new savepoint for the same graph and topics.
+func (m *Manifest) Obstacles(g *graph.Graph) (all []string) {
+	for _, sub := range g.Subs {
+		for _, in := range sub.Inputs {
+			t, was := m.Source(sub, in)
+			for _, d := range sub.Stores {
+				if t.Records() > 0 && d.Source == t.Name && was < t.Count() {
+					all = append(all, lacksOffset(d, was))
+				}
+			}
+		}
+	}
+	return all
+}
+
 // checkTable refuses a source topic from which tasks would not get the saved rows.
 func (p *Plan) checkTable(ctx context.Context, f *Fill) error {
-	const remedy = "restore with a build that leaves topology.SourceIsChangelog out, and the rows go to a changelog; " +
-		"or, at the cost of its unread records, replace the topic by an empty one, and the rows go there"
 	switch {
 	case f.Saved.Records() == 0:
 		return nil
@@ -70,12 +95,10 @@ func (p *Plan) checkTable(ctx context.Context, f *Fill) error {
 		p.Note("Table %s has the rows of topic %s, not those of the savepoint.", f.Decl.Name, f.Topic)
 		return nil
 	case f.Was < f.Partitions && f.Partitions == f.Saved.Count():
-		return Refuse("table %s is restored from %s, and the savepoint has no offset for partition %d. Either its task has "+
-			"not committed yet: run the application, and take another savepoint. Or the topic has grown: %s",
-			f.Decl.Name, f.Topic, f.Was, remedy)
+		return Refuse("%s", lacksOffset(f.Decl, f.Was))
 	case f.Was != f.Partitions:
 		return Refuse("table %s is restored from %s, whose records are placed for %d partitions; %s", f.Decl.Name, f.Topic,
-			f.Was, remedy)
+			f.Was, tableRemedy)
 	}
 	for _, r := range p.ranges[f.Topic] {
 		r.End = min(r.End, max(r.From, f.Saved.Committed(r.Partition).Next))
@@ -83,7 +106,7 @@ func (p *Plan) checkTable(ctx context.Context, f *Fill) error {
 			return err
 		} else if n > 0 {
 			return Refuse("table %s is restored from %s, where compaction has removed %d of the saved rows; %s", f.Decl.Name,
-				r, n, remedy)
+				r, n, tableRemedy)
 		}
 	}
 	return nil

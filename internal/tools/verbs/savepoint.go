@@ -62,6 +62,9 @@ func savepointCreateCommand(e *Env) *cobra.Command {
 					if err == nil {
 						plan = summaryOf(s)
 						e.saySavepoint(plan)
+						for _, why := range s.Obstacles(c.Resolved()) {
+							e.Out.Note("A restore with this build and these topics will be refused: %s.", why)
+						}
 					}
 					return err
 				})

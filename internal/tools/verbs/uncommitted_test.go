@@ -170,8 +170,11 @@ func TestRestoreNamesBothCausesOfATableWithoutOffsets(t *testing.T) {
 		w.Send("in", "a=x")
 		old := binaryOf(w, "old", declare)
 		old.whileRunning(func() { w.Wait(3 * time.Second) })
+		old.ok("savepoint", "create", t.TempDir(), "--execute").lacks("refused")
 		uncommit(w, "old", "in", 1)
-		binaryOf(w, "new", declare).restore(verbs.Negative, old.savepoint()).says("its task has not committed yet")
+		dir := t.TempDir()
+		old.ok("savepoint", "create", dir, "--execute").says("will be refused", "table rows", "no offset for partition 1")
+		binaryOf(w, "new", declare).restore(verbs.Negative, dir).says("its task has not committed yet")
 	})
 }
 
