@@ -13,7 +13,7 @@ export interface ViewProps {
 const states: [Tone, string[]][] = [
   ["good", ["running", "warm", "replayed"]],
   ["busy", ["joining", "restoring", "rebalancing", "stopping", "loading"]],
-  ["warning", ["warning", "paused", "unknown", "risky"]],
+  ["warning", ["warning", "paused", "retired", "unknown", "risky"]],
   ["bad", ["critical", "degraded", "down", "failed", "unreachable", "unowned", "no contact"]],
 ];
 
