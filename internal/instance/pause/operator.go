@@ -111,7 +111,7 @@ func (c *Client) mayPause(ctx context.Context, g *graph.Graph) error {
 		return err
 	}
 	role, err := c.Role(ctx)
-	return cmp.Or(err, Retired(ctx, c.cluster, role))
+	return cmp.Or(err, LastHeir(ctx, c.cluster, role).Retired(app))
 }
 
 // Ends returns the last stable offsets of some topics.

@@ -94,39 +94,47 @@ func (r *Role) Retired(app string) error {
 	return fmt.Errorf("%s %w; for the real outputs and the present state, give --application %s", app, ErrRetired, r.Heir)
 }
 
+// Heir is the application for which another one has given up the real outputs.
+type Heir struct {
+	Name string // empty unless the other one is retired
+	// IsPending is set while a cut-over from or to the other one has not let its heir write yet.
+	IsPending bool
+	// Doubt says why it is not known whether the cut-over has finished.
+	Doubt error
+}
+
+// IsFinal reports whether the cut-over is known to have finished.
+func (h Heir) IsFinal() bool { return h.Name != "" && !h.IsPending && h.Doubt == nil }
+
+// Retired is Role.Retired with this heir.
+func (h Heir) Retired(app string) error { return (&Role{Heir: h.Name}).Retired(app) }
+
+// FindHeir is LastHeir for the present role. The error is that of the application's own role.
+func FindHeir(ctx context.Context, c *cluster.Cluster, within time.Duration) (Heir, error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	role, err := RoleIn(ctx, c)
+	return LastHeir(ctx, c, role), err
+}
+
 // LastHeir follows the outputs of a retired application through later moves, as far as the roles
-// can be read. heir is empty unless r is retired. isPending is set while a cut-over from or to the
-// application has not let its heir write yet.
-func LastHeir(ctx context.Context, c *cluster.Cluster, r Role) (heir string, isPending bool) {
+// can be read.
+func LastHeir(ctx context.Context, c *cluster.Cluster, r Role) (h Heir) {
 	for asked := []string{c.Application}; r.Heir != "" && !slices.Contains(asked, r.Heir); {
-		heir, asked = r.Heir, append(asked, r.Heir)
-		next, err := askFor(ctx, c.Config, heir)
-		if err != nil {
-			break
+		isFirst := h.Name == ""
+		h.Name, asked = r.Heir, append(asked, r.Heir)
+		next, err := RoleOf(ctx, c, h.Name)
+		if err != nil && isFirst {
+			h.Doubt = fmt.Errorf("it is not known whether %s has taken the real outputs over: %w", h.Name, err)
 		}
-		if r.HeirGeneration == next.Generation+1 {
-			return heir, len(asked) == 2
+		if err != nil || r.HeirGeneration == next.Generation+1 {
+			h.IsPending = err == nil && isFirst
+			return h
 		}
 		r = next
 	}
-	return heir, r.Heir == c.Application
-}
-
-// askFor is RoleOf with a connection of its own, for callers that have no reader of changelogs.
-func askFor(ctx context.Context, cfg cluster.Config, app string) (Role, error) {
-	cfg.Application, cfg.IsReadOnly = app, true
-	c, err := cluster.New(cfg)
-	if err != nil {
-		return Role{}, err
-	}
-	defer c.Close()
-	return RoleIn(ctx, c)
-}
-
-// Retired is Role.Retired with the last heir.
-func Retired(ctx context.Context, c *cluster.Cluster, r Role) error {
-	r.Heir, _ = LastHeir(ctx, c, r)
-	return r.Retired(c.Application)
+	h.IsPending = r.Heir == c.Application
+	return h
 }
 
 // RoleIn reads the role of an application once.
@@ -136,18 +144,16 @@ func RoleIn(ctx context.Context, c *cluster.Cluster) (Role, error) {
 	return client.Role(ctx)
 }
 
-// RoleOf reads the role of another application in the cluster.
+// RoleOf reads the role of another application in the cluster, with clients of its own.
 func RoleOf(ctx context.Context, c *cluster.Cluster, app string) (Role, error) {
-	t, entries := control.Table(c), map[string]cluster.Entry(nil)
-	t.Name = control.Topic(app)
-	all, err := t.Range(ctx, cluster.Written)
-	if err == nil {
-		entries, err = t.Entries(ctx, all, rolePrefix)
-	}
+	cfg := c.Config
+	cfg.Application, cfg.IsReadOnly = app, true
+	other, err := cluster.New(cfg)
 	if err != nil {
-		return Role{}, fmt.Errorf("read the role of %s in topic %s: %w", app, t.Name, err)
+		return Role{}, err
 	}
-	return roleOf(entries, graph.IsDual(app)), nil
+	defer other.Close()
+	return RoleIn(ctx, other)
 }
 
 // RanWithoutRestore reports whether an application has state that does not go back to a restore,

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
-	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -37,21 +35,13 @@ func noReentry(ctx context.Context, c *admin.Client) string {
 	return ""
 }
 
-// heirOf returns the application that has got the outputs; empty unless this one is retired.
-func heirOf(ctx context.Context, c *admin.Client) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	role, err := pause.RoleIn(ctx, c.Cluster)
-	return role.Heir, err
-}
-
 // warnOfHeir doubts a letter of a user's topic. The heir has read the input again from its
 // savepoint on, and no role says where that was.
 func (f *forecast) warnOfHeir(r *route) {
 	heir, err := f.heir()
-	if f.warnOfUnknownMove(r, err); heir != "" {
+	if f.warnOfUnknownMove(r, err); heir.Name != "" {
 		r.warn(true, "may count twice in %s, which has read the record itself unless it has failed before the savepoint",
-			heir)
+			heir.Name)
 	}
 }
 
@@ -64,8 +54,8 @@ func (f *forecast) warnOfUnknownMove(r *route, err error) {
 // whyMoved says why the application does not run under its name again; empty if nothing shows that.
 func (f *forecast) whyMoved() (string, error) {
 	heir, err := f.heir()
-	if heir != "" {
-		return fmt.Sprintf("%s was cut over to %s", f.c.Application, heir), nil
+	if heir.Name != "" {
+		return fmt.Sprintf("%s was cut over to %s", f.c.Application, heir.Name), nil
 	}
 	for _, s := range f.c.Resolved().Subs {
 		for _, d := range s.Stores {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -33,7 +35,7 @@ type forecast struct {
 	changelogs func() (kadm.TopicDetails, error)
 	noReentry  func() string
 	moved      func() (string, error)
-	heir       func() (string, error)
+	heir       func() (pause.Heir, error)
 }
 
 // input is a topic that the application reads. Without a topology, sub and node are nil.
@@ -50,7 +52,7 @@ func newForecast(ctx context.Context, c *admin.Client, catalog *text.Catalog) (*
 	f.changelogs = sync.OnceValues(func() (kadm.TopicDetails, error) { return listChangelogs(ctx, c) })
 	f.noReentry = sync.OnceValue(func() string { return noReentry(ctx, c) })
 	f.moved = sync.OnceValues(f.whyMoved)
-	f.heir = sync.OnceValues(func() (string, error) { return heirOf(ctx, c) })
+	f.heir = sync.OnceValues(func() (pause.Heir, error) { return pause.FindHeir(ctx, c.Cluster, 10*time.Second) })
 	offsets, err := c.Committed(ctx, false)
 	for _, o := range offsets {
 		f.lock = cmp.Or(f.lock, cluster.LockOf(&o.Meta))

@@ -138,11 +138,15 @@ func (t *triage) checkGroup() {
 		t.add("", Attention{Severity: notice.Critical, Kind: "brokers", Subject: "brokers", Problem: t.kafkaErr.Error(),
 			Remedy:  "check the brokers, the network and the credentials; status --instance URL needs no broker",
 			Command: t.command("doctor")})
-	case t.heir != "":
+	case t.heir.Doubt != nil:
+		t.add("heir", Attention{Severity: notice.Warning, Kind: "retired", Subject: app,
+			Problem: "a cut-over has stopped it, and " + t.heir.Doubt.Error(),
+			Remedy:  "look at the status with --application " + t.heir.Name})
+	case t.heir.IsFinal(): // else its pause says what to do
 		t.add("", Attention{Severity: notice.Warning, Kind: "retired", Subject: app,
-			Problem: "it is retired, and has given the real outputs to " + t.heir,
-			Remedy: "for the present state, give --application " + t.heir + "; this one needs instances only for the way " +
-				"back (docs/dual-run.md)"})
+			Problem: "it is retired, and has given the real outputs to " + t.heir.Name,
+			Remedy: "for the present state, give --application " + t.heir.Name + "; this one needs instances only for " +
+				"the way back (docs/dual-run.md)"})
 	case len(t.members) == 0 && t.offsetsErr == nil && !slices.ContainsFunc(t.s.Tasks, hasCommitted):
 		t.add("", Attention{Severity: notice.Critical, Kind: "down", Subject: app,
 			Problem: "no instance runs, and the group has no committed offsets",
@@ -165,7 +169,7 @@ func (t *triage) checkGroup() {
 		t.add("unread", Attention{Severity: notice.Info, Kind: "pause", Subject: app, Command: t.command("doctor"),
 			Problem: "a pause may not show: " + t.pauseErr.Error(), Remedy: "check the topic's leader, and the ACLs"})
 	}
-	if p := t.s.Pause; p != nil && (t.heir == "" || !strings.HasPrefix(p.Reason, byVerb)) {
+	if p := t.s.Pause; p != nil && (!t.heir.IsFinal() || !strings.HasPrefix(p.Reason, byVerb)) {
 		a := Attention{Severity: notice.Warning, Kind: "pause", Subject: app, Problem: "it is paused",
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
 		if strings.HasPrefix(p.Reason, byVerb) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 )
@@ -28,7 +29,7 @@ type facts struct {
 	failuresErr   error
 	pause         *Pause
 	pauseErr      error
-	heir          string // has got the real outputs; empty unless the application is retired
+	heir          pause.Heir
 }
 
 // member is a member of the group with its report. Its Description may be empty.
@@ -82,13 +83,13 @@ func (f *facts) state(s *Status) string {
 	switch {
 	case len(f.members) == 0 && f.kafkaErr != nil:
 		return "unknown"
-	case len(f.members) == 0 && f.heir == "":
+	case len(f.members) == 0 && !f.heir.IsFinal() && f.heir.Doubt == nil:
 		return "down"
 	case len(s.Attention) > 0 && s.Attention[0].Severity == notice.Critical:
 		return "degraded"
-	case f.heir != "":
+	case f.heir.IsFinal():
 		return "retired"
-	case s.Pause != nil:
+	case s.Pause != nil || f.heir.Doubt != nil:
 		return "paused"
 	case f.isRebalancing || has("joining") || has("stopping"):
 		return "rebalancing"

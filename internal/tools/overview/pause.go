@@ -41,13 +41,6 @@ func (f *facts) readPause(ctx context.Context, c *admin.Client) {
 	if f.pause, f.pauseErr = pauseOf(all), err; err == nil {
 		var role pause.Role
 		role, f.pauseErr = client.Role(ctx)
-		f.findHeir(ctx, c, role)
-	}
-}
-
-// findHeir leaves a cut-over that has not finished to its pause, which says what to do.
-func (f *facts) findHeir(ctx context.Context, c *admin.Client, role pause.Role) {
-	if heir, isPending := pause.LastHeir(ctx, c.Cluster, role); !isPending {
-		f.heir = heir
+		f.heir = pause.LastHeir(ctx, c.Cluster, role)
 	}
 }

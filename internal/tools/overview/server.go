@@ -14,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance"
 	"github.com/kolkstreams/kolk/internal/instance/host"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/kolkstreams/kolk/topology"
@@ -28,6 +29,7 @@ type server struct {
 	topology Topology
 	meter    *meter
 	samples  map[string][]sample // by instance, also if it is gone; only history uses it
+	heir     lastHeir            // only status uses it
 
 	mu    sync.Mutex
 	peers []rebalance.Peer // of the last assignment
@@ -157,9 +159,7 @@ func (s *server) status(ctx context.Context) *Status {
 	f, c := &facts{application: s.Application}, s.kafka()
 	if c != nil {
 		f.readGroup(ctx, c, 0, s.Within)
-		ctx, cancel := context.WithTimeout(ctx, s.Within)
-		defer cancel()
-		f.findHeir(ctx, c, s.inside.Instance().Pauses().Role)
+		f.heir = s.findHeir(ctx, c)
 	}
 	if f.kafkaErr != nil || f.isRebalancing {
 		f.members = s.lastMembers(subsOf(c))
@@ -174,6 +174,28 @@ func (s *server) status(ctx context.Context) *Status {
 	out := s.finish(ctx, f, c)
 	out.ServedBy, out.Topology = f.members[i].id(), s.topology.ID
 	return out
+}
+
+// lastHeir is the heir that was found for a generation of the role.
+type lastHeir struct {
+	pause.Heir
+	generation int
+	until      time.Time
+}
+
+// findHeir keeps its answer for a while, because each heir is read with new clients.
+func (s *server) findHeir(ctx context.Context, c *admin.Client) pause.Heir {
+	role := s.inside.Instance().Pauses().Role
+	if role.Generation != s.heir.generation || time.Now().After(s.heir.until) {
+		ctx, cancel := context.WithTimeout(ctx, s.Within)
+		defer cancel()
+		heir, lasts := pause.LastHeir(ctx, c.Cluster, role), time.Minute
+		if !heir.IsFinal() {
+			lasts = 10 * time.Second
+		}
+		s.heir = lastHeir{heir, role.Generation, time.Now().Add(lasts)}
+	}
+	return s.heir.Heir
 }
 
 // lastMembers stands in for the group while the brokers do not describe it.

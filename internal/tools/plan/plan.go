@@ -119,18 +119,18 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 
 // checkRole finds a retirement. No start depends on it, so a role that cannot be read is no error.
 func (p *planner) checkRole(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	role, _ := pause.RoleIn(ctx, p.c.Cluster)
-	heir, isPending := pause.LastHeir(ctx, p.c.Cluster, role)
+	heir, _ := pause.FindHeir(ctx, p.c.Cluster, 10*time.Second)
 	switch app := "application " + p.c.Application; {
-	case isPending:
-		p.Notices = append(p.Notices, Notice{app, "a cut-over between it and " + heir + " has not finished",
+	case heir.Doubt != nil:
+		p.Notices = append(p.Notices, Notice{app, "a cut-over has stopped it, and " + heir.Doubt.Error(),
+			"look at `status --application " + heir.Name + "`"})
+	case heir.IsPending:
+		p.Notices = append(p.Notices, Notice{app, "a cut-over between it and " + heir.Name + " has not finished",
 			"if no command is at work, run that one again; `status` names it"})
-	case heir != "":
-		p.Heir = heir
-		p.Notices = append(p.Notices, Notice{app, "it is retired, and has given the real outputs to " + heir,
-			"to plan a deploy, give --application " + heir})
+	case heir.IsFinal():
+		p.Heir = heir.Name
+		p.Notices = append(p.Notices, Notice{app, "it is retired, and has given the real outputs to " + heir.Name,
+			"to plan a deploy, give --application " + heir.Name})
 	}
 }
 

@@ -44,8 +44,6 @@ func (e *Env) withQuietAdmin(ctx context.Context, f func(*Target, *admin.Client)
 // retired returns pause.ErrRetired for a name that a cut-over has outdated. No verb fails for lack
 // of the answer.
 func retired(ctx context.Context, c *admin.Client, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
-	defer cancel()
-	role, _ := pause.RoleIn(ctx, c.Cluster)
-	return pause.Retired(ctx, c.Cluster, role)
+	heir, _ := pause.FindHeir(ctx, c.Cluster, within)
+	return heir.Retired(c.Application)
 }

@@ -3,8 +3,12 @@ package verbs_test
 import (
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -34,7 +38,29 @@ func TestStatusAndPlanSayThatANameIsRetired(t *testing.T) {
 		defer stop()
 		w.Wait(10 * time.Second)
 		isRetired("shop2", "--instance", shop.Config.HTTP.URL)
+		asked := w.denyOffsets("shop2-control-topic", new(atomic.Bool))
+		w.Wait(2 * time.Second)
+		if shop.exits(verbs.Negative, "status", "--instance", shop.Config.HTTP.URL); asked.Load() > 0 {
+			t.Error("the instance reads the role of its heir at each poll")
+		}
 	})
+}
+
+// denyOffsets counts the requests for the offsets of a topic, and refuses them while isDenied is set.
+func (w writersWorld) denyOffsets(topic string, isDenied *atomic.Bool) *atomic.Int32 {
+	var asked atomic.Int32
+	w.Fake.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.Fake.KeepControl()
+		if r.(*kmsg.ListOffsetsRequest).Topics[0].Topic != topic {
+			return nil, nil, false
+		}
+		asked.Add(1)
+		resp := r.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: topic,
+			Partitions: []kmsg.ListOffsetsResponseTopicPartition{{ErrorCode: kerr.TopicAuthorizationFailed.Code}}}}
+		return resp, nil, isDenied.Load()
+	})
+	return &asked
 }
 
 func TestUnfinishedRetirementIsNotCalledFinished(t *testing.T) {
@@ -46,6 +72,13 @@ func TestUnfinishedRetirementIsNotCalledFinished(t *testing.T) {
 		}
 		shop.exits(verbs.Negative, "status").says("shop: paused", "if both stay paused")
 		shop.ok("plan").says("has not finished")
+		var isDenied atomic.Bool
+		w.denyOffsets("shop2-control-topic", &isDenied)
+		isDenied.Store(true)
+		shop.exits(verbs.Negative, "status").says("shop: paused", "if both stay paused", "not known whether shop2").
+			lacks("is retired")
+		shop.ok("plan").says("not known whether shop2").lacks("is retired")
+		isDenied.Store(false)
 		w.as("shop2").ok(args...)
 		shop.exits(verbs.Negative, "status").says("shop: retired")
 		shop.ok("plan").lacks("has not finished")
