@@ -410,8 +410,12 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 			}
 		}
 		isRacy := len(t.Sub.Inputs) > 1 || t.Sub.Inputs[0].HasUpstream()
+		reached := t.StreamTime() // a hold may keep it behind the application's clocks
+		for _, at := range t.ClocksIn(clocks[t.ID]) {
+			reached = max(reached, at)
+		}
 		for _, n := range t.Sub.Nodes {
-			if ttl := w.StoreOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, t.StreamTime()-ttl)) {
+			if ttl := w.StoreOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, reached-ttl)) {
 				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Name)
 			}
 		}

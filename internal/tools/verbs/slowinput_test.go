@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -68,6 +70,33 @@ func TestLateRecordOfAQuietPartitionIsNoDifference(t *testing.T) {
 		w.processes(version(strings.ToLower), w.record("in", 17, a, "x"), w.record("in", 10, b, "y")).
 			exits(verbs.CannotTell, "reconcile", "-o", "json").finds("store counts all unknown").says("may have lagged")
 		migrateBinary(w.World, "shop", version(strings.ToUpper)).exits(verbs.Negative, "reconcile", "--topic=out")
+	})
+}
+
+// timerSetter sets a timer for each record, and sends nothing.
+type timerSetter struct{ timers *store.Timers[string] }
+
+func (p *timerSetter) Init(ctx *processor.FixedKeyContext[string, string]) error {
+	p.timers = ctx.Timers(judgedDue, processor.StreamTime, func(string, string, time.Time) error { return nil })
+	return nil
+}
+
+func (p *timerSetter) Process(_ *processor.FixedKeyContext[string, string],
+	r processor.FixedKeyRecord[string, string]) error {
+	p.timers.Set(r.Key(), "due", r.Time.Add(time.Second))
+	return nil
+}
+
+// The recomputation has the event first, and its timer keeps the row from expiring.
+func TestRowThatExpiredBeforeASlowEventIsNoDifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		w.processes(func(b *topology.Builder) migrateStream {
+			rows := b.Stream(migrateTopic("rows").Repartitioned()).ToTable("table", store.TTL(20*time.Second))
+			return judgedIn(b).ProcessValues("timers", func() *timerSetter { return new(timerSetter) }, judgedDue).
+				JoinTable(rows, migrateJoin)
+		}, w.record("rows", 135, "a", "A"), w.record("rows", 160, "b", "B"), w.record("in", 15, "a", "x")).
+			exits(verbs.CannotTell, "reconcile", "--store=table", "-o", "json").finds("store table a unknown").
+			says("expire depends on the order")
 	})
 }
 
