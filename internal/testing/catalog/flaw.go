@@ -29,7 +29,7 @@ func (c *Case) Flaws(outputs []Record) (all []Flaw) {
 			if r.Topic != n.output() {
 				continue
 			}
-			if n.out.isTable() || n.name == "Table.Stream" || n.name == "WindowTable.Stream" { // last values count
+			if n.out.isTable() || n.has(showsRows) {
 				values[string(r.Key)] = r.Value
 			} else {
 				values[string(binary.AppendUvarint(nil, uint64(i)))] = r.Value

@@ -20,7 +20,7 @@ var tableEntries = []entry{
 	{"Table.Stored", oneTable, aTable, 0, func(s site) any {
 		return s.table(0).Stored(s.id, s.state()...)
 	}, same},
-	{"Table.Stream", oneTable, aStream, 0, func(s site) any { return s.table(0).Stream() }, same},
+	{"Table.Stream", oneTable, aStream, showsRows, func(s site) any { return s.table(0).Stream() }, same},
 	{"Table.Changes", oneTable, aStream, 0, func(s site) any { return s.table(0).Changes(changed[string]) }, changes},
 	{"Table.To", oneTable, aTable, viaTopic, func(s site) any {
 		s.table(0).To(topic(s.via()))

@@ -24,7 +24,9 @@ var windowTableEntries = []entry{
 	{"WindowTable.Final", oneWindowTable, aWindowStream, isFinal, func(s site) any {
 		return s.windowTable().Final()
 	}, final},
-	{"WindowTable.Stream", oneWindowTable, aWindowStream, 0, func(s site) any { return s.windowTable().Stream() }, same},
+	{"WindowTable.Stream", oneWindowTable, aWindowStream, showsRows, func(s site) any {
+		return s.windowTable().Stream()
+	}, same},
 	{"WindowTable.Changes", oneWindowTable, aWindowStream, 0, func(s site) any {
 		return s.windowTable().Changes(changed[inWindow])
 	}, unlessExcepted(changes)},

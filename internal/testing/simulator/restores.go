@@ -45,8 +45,10 @@ func (s *run) restore(r *rand.Rand) {
 	} else if s.insist(r, name, "reset", s.fromBetween(name, "earliest")...) != nil {
 		return // if it has changed anything, the start fails
 	}
-	if err := s.insist(r, name, "savepoint restore", dir, retire); s.ctx.Err() == nil {
-		s.check(err)
+	flags, check := s.rewrite(r, name, dir)
+	err := s.insist(r, name, "savepoint restore", append(flags, dir, retire)...)
+	if s.ctx.Err() == nil && s.check(err) && check != "" {
+		s.reached(check)
 	}
 }
 

@@ -29,6 +29,8 @@ type call struct {
 	args []string
 	dial apptest.Dialer
 	flaw catalog.Flaw // in its binary; then it must not succeed
+	// isPlan is set if the verb runs without --execute.
+	isPlan bool
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -88,11 +90,14 @@ func (s *run) execute(c *call) *call {
 			}
 			return s.build(c.version())
 		}}}
+	if c.verb == "savepoint restore" {
+		e.Migrations = s.conversions(c.application)
+	}
 	root, out := e.Root("app"), new(Output)
 	root.SetOut(out)
 	root.SetErr(out)
 	line := strings.Fields(strings.Join(slices.Concat([]string{c.verb}, c.args), " "))
-	if cmd, _, _ := root.Find(strings.Fields(c.verb)); cmd.Flag(execute) != nil {
+	if cmd, _, _ := root.Find(strings.Fields(c.verb)); cmd.Flag(execute) != nil && !c.isPlan {
 		line = append(line, "--"+execute)
 	}
 	s.watchPauses(c)
@@ -103,6 +108,7 @@ func (s *run) execute(c *call) *call {
 	}
 	s.tell("  %s: %s exits with %d: %.400s", c.name, c.verb, c.code, c.lastLine())
 	switch {
+	case c.isPlan:
 	case c.flaw != catalog.Flaw{}:
 		s.note(fmt.Sprintf("%s with a flaw gives %d", c.verb, c.code))
 	case c.version() != c.application && s.changeOf(c.version()) != s.changeOf(c.application):
