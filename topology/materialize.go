@@ -26,6 +26,8 @@ type tableInfo struct {
 	boundedBy []*tableInfo     // the tables that together have at least as many rows, if there is no parent
 	addStore  func() *storeRef // declares a store if one is needed; may be nil
 
+	lag deleteLag // of sessions and joins: see tableInfo.deleteLag
+
 	regroups  bool // it is an aggregate of a grouped table
 	subtracts bool // see graph.Table
 	sendEdit  func(*wiring, state.Edit)

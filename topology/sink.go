@@ -44,12 +44,13 @@ func (f *flow) to(t *topicSpec, choose func(k, v any) string, given bool, opts [
 }
 
 // toTable adds the nodes that write the updates of a table to a topic. It returns the sink.
-func (f *flow) toTable(t *topicSpec, opts []SinkOption) *node {
+func (f *flow) toTable(t *topicSpec, of *tableInfo, opts []SinkOption) *node {
 	b := f.at.b
 	o := b.gather(opts)
 	through := settings{place: o.place}
 	mid := f.addNode(b.number(opToStream, through), through)
 	f.at.attach(mid.node, mid.receive)
+	of.deleteLag().declare(mid.node)
 	return f.behind(mid).write(t, nil, o, operator.TableSink)
 }
 

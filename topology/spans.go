@@ -17,8 +17,6 @@ type spans struct {
 	s        span.Sessions
 	session  bool
 	isSliced bool // the store has slices: see Sliced
-	// isOuter is set behind a left or outer join, which makes a row of the delete of its partner.
-	isOuter bool
 }
 
 func (b *Builder) windows(w window.Spec) *spans { return &spans{spec: w, w: span.Of(w)} }
@@ -83,12 +81,10 @@ func (x *spans) closing() int64 {
 }
 
 // lastChange returns the stream time from which on the row of a window is neither updated nor
-// deleted. A record that is a gap after a session may still replace it.
-func (x *spans) lastChange(end int64) int64 {
-	if x.session {
-		end = span.Add(end, x.s.Gap())
-	}
-	return span.Add(end, x.closing())
+// deleted. A record that is a gap after a session may still replace it. Behind a join, the gap
+// of the other side may be longer.
+func (x *spans) lastChange(end int64, lag deleteLag) int64 {
+	return span.Add(span.Add(end, max(x.s.Gap(), lag.ms)), x.closing())
 }
 
 // isLate reports whether the first window of a record is closed.
@@ -117,13 +113,4 @@ func (x *spans) earliest(at int64) int64 {
 		return span.Sub(at, x.closing())
 	}
 	return x.w.Open(span.Sub(at, x.w.Grace()))
-}
-
-// showsDeletes declares that the deletes of merged sessions, or rows that are made of them, leave
-// the windowed tables at a node. Such a delete has the time of its session's end, which may be a
-// gap before that of the record that causes it.
-func (x *spans) showsDeletes(n *node) {
-	if x.session && n.run.Earliest == nil { // that of a suppression is earlier
-		n.run.Earliest = func(at int64) int64 { return span.Sub(at, x.s.Gap()) }
-	}
 }

@@ -225,7 +225,7 @@ func (t Table[K, V]) To(topic Topic[K, V], opts ...SinkOption) {
 		return
 	}
 	updates := &flow{at: (*outlet)(t.t.at), fromKey: (*anyCodec)(t.t.fromKey), fromValue: (*anyCodec)(t.t.fromValue)}
-	updates.toTable(specOf[K, V](topic.spec), opts)
+	updates.toTable(specOf[K, V](topic.spec), t.t.info, opts)
 }
 
 // OnCommit sends updates only at commits: for each row that changed since the last commit, the last

@@ -85,7 +85,8 @@ func (m *tableJoin[K, V, V2, R]) needRows() tableInfo {
 	left.isLookedUp, right.isLookedUp, left.isJoined, right.isJoined = true, true, true, true
 	left.needsOld = left.needsOld || m.joiner.KeepLeft
 	right.needsOld = right.needsOld || m.joiner.KeepRight
-	info := tableInfo{sides: []*tableInfo{left, right}, boundedBy: []*tableInfo{left}}
+	info := tableInfo{sides: []*tableInfo{left, right}, boundedBy: []*tableInfo{left},
+		lag: left.deleteLag().joined(right.deleteLag(), m.joiner.KeepLeft)}
 	if m.joiner.KeepRight {
 		info.boundedBy = append(info.boundedBy, right)
 	}

@@ -47,11 +47,9 @@ func (t WindowTable[K, V]) Stream() WindowStream[K, V] {
 	if t.t == nil {
 		return WindowStream[K, V]{}
 	}
-	out := addUpdates(t.t.at)
-	if t.t.spans.isOuter {
-		t.t.spans.showsDeletes(out.node)
-	}
-	return WindowStream[K, V]{&windowStream[K, V]{at: out, key: t.t.key, value: t.t.value, spans: t.t.spans}}
+	return WindowStream[K, V]{&windowStream[K, V]{
+		at: addUpdates(t.t.at), key: t.t.key, value: t.t.value, spans: t.t.spans,
+	}}
 }
 
 // Changes returns every update as an event, deletes included. f turns the old and the new value
@@ -61,7 +59,6 @@ func (t WindowTable[K, V]) Changes[R any](f func(window.Key[K], Change[V]) R) Wi
 		return WindowStream[K, R]{}
 	}
 	out := addChanges(t.t.side(), f, gather(t.t.at.b, []NodeOption(nil)))
-	t.t.spans.showsDeletes(out.node)
 	return WindowStream[K, R]{&windowStream[K, R]{
 		at: out, key: t.t.key, value: inherit[V, R](t.t.value, out.node), spans: t.t.spans,
 	}}
@@ -176,7 +173,6 @@ func WindowKeyedTable[K comparable, V any](t WindowTable[K, V]) Table[window.Key
 		return Table[window.Key[K], V]{}
 	}
 	from := t.t
-	from.spans.showsDeletes(from.at.node)
 	to := newTable(from.at, windowCodec(from.at.node, from.key, from.spans), from.value, tableInfo{
 		parent: from.info, onlyDelays: true, skipsDeletes: true,
 	})

@@ -59,6 +59,7 @@ func windowTableOf[K comparable, V any](
 ) *windowTable[K, V] {
 	t := newWindowTable(at, key, value, rows.spans, tableInfo{rows: rows.storeRef, isAlwaysStored: true})
 	t.kept.rows, at.run.Grace = rows, rows.spans.w.Grace()+rows.spans.s.Gap()+rows.spans.s.Grace()
+	t.info.lag.ms = rows.spans.s.Gap()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {
 			o := gather(at.b, []NodeOption(nil))
@@ -210,9 +211,9 @@ func (t WindowTable[K, V]) GroupBy[K2 comparable, V2 any](
 	keys := func(w *wiring) serde.Serde[window.Key[K]] {
 		return keySerde(t.t.spans, storedKeys(w, t.t.info, t.t.key))
 	}
-	closes := func(k window.Key[K]) int64 { return t.t.spans.lastChange(k.End().UnixMilli()) }
+	lag := t.t.info.deleteLag()
+	closes := func(k window.Key[K]) int64 { return t.t.spans.lastChange(k.End().UnixMilli(), lag) }
 	out, rows := addGrouping(t.t.side(), keys, closes, f, o)
-	t.t.spans.showsDeletes(out.node)
 	return GroupedTable[K2, V2]{&groupedTable[K2, V2]{
 		at: out, key: inherit[K, K2](t.t.key, out.node), value: inherit[V, V2](t.t.value, out.node), o: o, rows: rows,
 	}}
@@ -227,9 +228,7 @@ func (t WindowTable[K, V]) To(topic Topic[window.Key[K], V], opts ...SinkOption)
 		return
 	}
 	updates, spec := &flow{at: (*outlet)(t.t.at)}, specOf[window.Key[K], V](topic.spec)
-	sink := updates.toTable(spec, opts)
-	t.t.spans.fits(sink, spec.key.s)
-	t.t.spans.showsDeletes(sink)
+	t.t.spans.fits(updates.toTable(spec, t.t.info, opts), spec.key.s)
 }
 
 // Stored keeps the rows in a store called name, as long as the windows that they are computed from.

@@ -61,14 +61,13 @@ func joinWindows[K comparable, V, V2, R any](
 			"the windows of its left side are %s, those of the right one %s, so that no two are the same", x, y),
 			"join tables over the same windows")
 	}
-	longer := *left.spans // the side whose windows close later
+	longer := left.spans // the side whose windows close later
 	if right.spans.closing() > longer.closing() {
-		longer = *right.spans
+		longer = right.spans
 	}
-	longer.isOuter = joiner.KeepLeft || left.spans.isOuter || right.spans.isOuter
 	info := m.needRows()
 	info.noOldValues = joiner.KeepLeft || joiner.KeepRight
-	to := newWindowTable(out, left.key, inherit[V, R](left.value, out.node), &longer, info)
+	to := newWindowTable(out, left.key, inherit[V, R](left.value, out.node), longer, info)
 	to.kept.lookup = m.lookup
 	m.attach(to.info, to.of)
 	return WindowTable[K, R]{to}

@@ -44,9 +44,9 @@ func TestResultOfTheDeleteOfAMergedSessionIsNotLate(t *testing.T) {
 				r := w.start(0, func(b *topology.Builder) {
 					b.Default(serde.String())
 					b.Default(serde.Int64())
-					spec := window.Sessions(10 * time.Second)
-					left := b.Stream(other).GroupByKey().Sessions(spec).Count("left")
-					right := b.Stream(in).GroupByKey().Sessions(spec).Count("right")
+					left := b.Stream(other).GroupByKey().Sessions(window.Sessions(time.Second).Grace(20 * time.Second)).
+						Count("left") // closes later, but has the shorter gap
+					right := b.Stream(in).GroupByKey().Sessions(window.Sessions(10 * time.Second)).Count("right")
 					show(c.results(b, left, right).GroupByKey().Windowed(window.Tumbling(time.Second)).Count("seconds").Stream())
 				})
 				for _, x := range []struct {
@@ -60,4 +60,21 @@ func TestResultOfTheDeleteOfAMergedSessionIsNotLate(t *testing.T) {
 			})
 		})
 	}
+}
+
+// No delete passes these paths, so their results do not wait for a gap.
+func TestFinalSessionsDoNotWaitForDeletes(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			b.Default(serde.Int64())
+			s := b.Stream(in).GroupByKey().Sessions(window.Sessions(10 * time.Second)).Count("visits")
+			topology.WindowKeyedTable(s).Changes(func(window.Key[string], topology.Change[int64]) int64 { return 1 })
+			closed := s.LeftJoin(s, func(n int64, _ *int64) int64 { return n }).Suppress("closed", topology.UntilWindowCloses())
+			show(closed.Stream().Map(func(window.Key[string], int64) (string, string) { return "all", "" }).
+				GroupByKey().Windowed(window.Tumbling(time.Second)).Count("seconds").Final())
+		})
+		w.SendAtOnce(record("in", "a", "", second(1)), record("in", "b", "", second(15)))
+		w.wantTotal(r, time.Minute, 1)
+	})
 }
