@@ -48,3 +48,22 @@ func TestNewLimitsBeginWithoutFormerMembersAndStay(t *testing.T) {
 		t.Error("limits have ended when a former member joined")
 	}
 }
+
+func TestIdleTimeGoesOnFromTheClockOfAnEarlierOwner(t *testing.T) {
+	for _, isFormer := range []bool{false, true} {
+		r := newRig(t, "a > hold > !out", closeIdle(5))
+		r.add(0, 500, 520)
+		r.pass(10)
+		r.expect("before the move", "!out 500")
+		if r.commit(); isFormer {
+			m := r.metaOf(0)
+			m.Marks, m.Clocks = nil, map[string]int64{meta.IdleClock: 530}
+			r.committed[0].Metadata = m.Encode()
+		}
+		r.reopen()
+		r.pass(19)
+		r.expect("a millisecond early", "")
+		r.pass(1)
+		r.expect("20 ms after the clock", "!out 520")
+	}
+}

@@ -71,8 +71,9 @@ func (t *Task) lendForNudge(g *gate, q *Question, s *progress.Survey) borrowed {
 	if t.planIdle(g, q.at, idle, max(min(at.own, g.ceiling), g.anchor)); g.idleAt != Never && idle >= t.env.CloseIdle {
 		g.ceiling = span.Add(max(g.ceiling, g.anchor), idle)
 		at = borrowed{span.Add(max(at.own, g.anchor), idle), span.Add(max(at.remote, g.anchor), idle)}
-		if at.own >= g.time.Now() { // else the clock is ahead by the idle time after an earlier record
-			*g.idleFrom = g.sources
+		// A clock that is further ahead has the idle time after an earlier record.
+		if at.own >= g.time.Now() && *g.idleFrom != g.sources {
+			*g.idleFrom, t.hasUncommitted = g.sources, true
 		}
 	}
 	if g.followsRegroup {
