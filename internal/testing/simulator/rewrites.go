@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
@@ -72,7 +73,8 @@ func (s *run) rewrite(r *rand.Rand, application, dir string) (flags []string, ch
 // export writes the rows of a store to a file, and returns the flag that loads it.
 func (s *run) export(application, dir, store string) string {
 	c := s.execute(s.newCall(application, "savepoint inspect", dir, "--rows", store))
-	if c.code != verbs.Usage { // which refuses a store whose rows have no text
+	// Some rows have no text, and an instance may have stopped before it had created all changelogs.
+	if c.code != verbs.Usage && !strings.Contains(c.text, "the savepoint has no store") {
 		s.check(c.err())
 	}
 	file := filepath.Join(s.dir, c.name+".jsonl")
