@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
@@ -57,13 +58,13 @@ func TestIdleTimeGoesOnFromTheClockOfAnEarlierOwner(t *testing.T) {
 		r.expect("before the move", "!out 500")
 		if r.commit(); isFormer {
 			m := r.metaOf(0)
-			m.Marks, m.Clocks = nil, map[string]int64{meta.IdleClock: 530}
+			m.Marks, m.Clocks[meta.IdleClock] = nil, 530
 			r.committed[0].Metadata = m.Encode()
 		}
 		r.reopen()
 		r.pass(19)
 		r.expect("a millisecond early", "")
 		r.pass(1)
-		r.expect("20 ms after the clock", "!out 520")
+		r.expect(fmt.Sprint("20 ms after the clock; 598abfd: ", isFormer), "!out 520")
 	}
 }
