@@ -158,3 +158,19 @@ func TestPursueNudgesAtOnceAndKeepsHolds(t *testing.T) {
 	r.pass(1)
 	r.expect("up to the goals", "!out 100")
 }
+
+// Else the next owner would not know whether it may go on from the clock.
+func TestTaskCommitsOnceFromWhereIdleTimeCounts(t *testing.T) {
+	r := newRig(t, "a > hold > !out", closeIdle(5))
+	r.add(0, 500)
+	r.pass(1)
+	r.commit()
+	if r.pass(10); !r.HasUncommitted() {
+		t.Error("nothing to commit")
+	}
+	r.commit()
+	if r.pass(10); r.HasUncommitted() {
+		t.Error("the task commits again")
+	}
+	r.expect("so far", "")
+}
