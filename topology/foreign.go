@@ -117,7 +117,7 @@ func joinForeign[K comparable, V any, K2 comparable, V2, R any](
 	out.main = x.registration
 	x.declareSubscriptions(b, name, o)
 	to := newTable(out, left.key, inherit[V, R](left.value, out.node), tableInfo{boundedBy: []*tableInfo{left.info},
-		lag: left.info.deleteLag().joined(right.info.deleteLag(), joiner.KeepLeft)})
+		lag: left.info.deleteLag().joined(right.info.deleteLag(), joiner.KeepLeft, false)})
 	to.info.addStore = func() *storeRef {
 		rows := declare[K, R](b, name+"-result", store.FiniteKeys(1), settings{place: o.place})
 		rows.setOwner(out.node, to.key, to.value)

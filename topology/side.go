@@ -35,9 +35,7 @@ func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *ty
 	out := add[K, V](b, b.number(opToStream, o), o, from.node)
 	if i := slices.IndexFunc(b.tables, func(t *tableInfo) bool { return t.sends == from.node }); i >= 0 {
 		out.updatesOf = b.tables[i]
-		if lag := out.updatesOf.deleteLag(); lag.inRows {
-			lag.declare(out.node)
-		}
+		out.node.lagsBy(out.updatesOf.deleteLag().rows)
 	}
 	from.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		return operator.Updates(out.receive(w))
@@ -51,7 +49,7 @@ func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R,
 	out := add[K, R](b, b.number(opToStream, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true
-	from.info.deleteLag().declare(out.node)
+	out.node.lagsBy(from.info.deleteLag().deletes)
 	event := func(k K, old, now *V) R { return f(k, Change[V]{old, now}) }
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		return operator.ChangeEvents(w.task, out.run, event, out.receive(w))
@@ -68,7 +66,7 @@ func addGrouping[K comparable, V any, K2 comparable, V2 any](
 	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true
-	from.info.deleteLag().declare(out.node)
+	out.node.lagsBy(from.info.deleteLag().deletes)
 	from.at.attach(out.node, func(w *wiring) engine.Receive[K, operator.Change[V]] {
 		next := out.receive(w)
 		key, _ := w.built[out.node].(serde.Serde[K2]) // the repartition topic's

@@ -50,7 +50,7 @@ func (f *flow) toTable(t *topicSpec, of *tableInfo, opts []SinkOption) *node {
 	through := settings{place: o.place}
 	mid := f.addNode(b.number(opToStream, through), through)
 	f.at.attach(mid.node, mid.receive)
-	of.deleteLag().declare(mid.node)
+	mid.node.lagsBy(of.deleteLag().deletes)
 	return f.behind(mid).write(t, nil, o, operator.TableSink)
 }
 

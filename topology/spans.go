@@ -84,7 +84,7 @@ func (x *spans) closing() int64 {
 // deleted. A record that is a gap after a session may still replace it. Behind a join, the gap
 // of the other side may be longer.
 func (x *spans) lastChange(end int64, lag deleteLag) int64 {
-	return span.Add(span.Add(end, max(x.s.Gap(), lag.ms)), x.closing())
+	return span.Add(span.Add(end, max(x.s.Gap(), lag.deletes)), x.closing())
 }
 
 // isLate reports whether the first window of a record is closed.

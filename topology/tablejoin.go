@@ -86,7 +86,7 @@ func (m *tableJoin[K, V, V2, R]) needRows() tableInfo {
 	left.needsOld = left.needsOld || m.joiner.KeepLeft
 	right.needsOld = right.needsOld || m.joiner.KeepRight
 	info := tableInfo{sides: []*tableInfo{left, right}, boundedBy: []*tableInfo{left},
-		lag: left.deleteLag().joined(right.deleteLag(), m.joiner.KeepLeft)}
+		lag: left.deleteLag().joined(right.deleteLag(), m.joiner.KeepLeft, m.joiner.KeepRight)}
 	if m.joiner.KeepRight {
 		info.boundedBy = append(info.boundedBy, right)
 	}

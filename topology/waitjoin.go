@@ -104,6 +104,7 @@ func awaitTable(n *node, table *tableInfo, wait time.Duration, isLeft bool) func
 	ofStream := n.sources()
 	n.parents, n.nullKeys, n.run.GetsUpdates = append(n.parents, table.sends), isLeft, true
 	n.run.Rows, n.awaits = table.sends.run, table
+	table.sends.lagsBy(table.deleteLag().rows) // the join waits by the watermark of that node
 	n.waits(wait.Milliseconds(), 0)
 	sharesSource := slices.ContainsFunc(table.sends.sources(), func(src *node) bool {
 		return slices.Contains(ofStream, src)

@@ -59,7 +59,7 @@ func windowTableOf[K comparable, V any](
 ) *windowTable[K, V] {
 	t := newWindowTable(at, key, value, rows.spans, tableInfo{rows: rows.storeRef, isAlwaysStored: true})
 	t.kept.rows, at.run.Grace = rows, rows.spans.w.Grace()+rows.spans.s.Gap()+rows.spans.s.Grace()
-	t.info.lag.ms = rows.spans.s.Gap()
+	t.info.lag.deletes = rows.spans.s.Gap()
 	t.result = func() *typedNode[window.Key[K], V] {
 		if t.kept.final == nil {
 			o := gather(at.b, []NodeOption(nil))

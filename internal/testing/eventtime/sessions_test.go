@@ -26,13 +26,28 @@ func TestResultOfTheDeleteOfAMergedSessionIsNotLate(t *testing.T) {
 	}{
 		"left join": {func(_ *topology.Builder, left, right sessions) stream {
 			return left.LeftJoin(right, func(int64, *int64) int64 { return 1 }).Stream().Map(all)
-		}, 4},
+		}, 3},
 		"outer join": {func(_ *topology.Builder, left, right sessions) stream {
 			return right.OuterJoin(left, func(_, _ *int64) int64 { return 1 }).OnCommit().Stream().Map(all)
 		}, 6},
 		"changes of a plain table": {func(_ *topology.Builder, _, right sessions) stream {
 			return topology.WindowKeyedTable(right).Changes(one).Map(all)
 		}, 4},
+		"left join by a foreign key": {func(_ *topology.Builder, left, right sessions) stream {
+			return topology.WindowKeyedTable(left).LeftJoinForeign("partners", topology.WindowKeyedTable(right),
+				func(k key, _ int64) (key, bool) { return k, true }, func(int64, *int64) int64 { return 1 }).Stream().Map(all)
+		}, 3},
+		"a join that waits for the row": {func(_ *topology.Builder, left, right sessions) stream {
+			marks := left.LeftJoin(right, func(_ int64, partner *int64) int64 {
+				if partner == nil {
+					return 0
+				}
+				return 1
+			})
+			alone := topology.WindowKeyedTable(marks.Filter(func(_ key, n int64) bool { return n == 0 }))
+			return topology.WindowKeyed(left.Stream()).JoinTableWithin("waits", alone, time.Second,
+				func(_, _ int64) int64 { return 1 }).Map(all)
+		}, 2},
 		"changes of a topic": {func(b *topology.Builder, _, right sessions) stream {
 			right.To(written)
 			return b.Table("copy", written, many).Changes(one).Map(all)
@@ -52,7 +67,7 @@ func TestResultOfTheDeleteOfAMergedSessionIsNotLate(t *testing.T) {
 				for _, x := range []struct {
 					topic, key string
 					at         int
-				}{{"other", "a", 1}, {"in", "a", 1}, {"in", "b", 8}, {"other", "c", 8}, {"in", "a", 9}} {
+				}{{"in", "a", 1}, {"other", "a", 1}, {"in", "b", 8}, {"other", "c", 8}, {"in", "a", 9}} {
 					w.SendAtOnce(record(x.topic, x.key, "", second(x.at)))
 					w.Wait(3 * time.Second)
 				}
