@@ -5,10 +5,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
+	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -22,13 +24,11 @@ const (
 	loaded    = "savepoint restore with --rows"
 )
 
-func storesOf(top *topology.Topology) (names []string) {
+func storesOf(top *topology.Topology) (all []*state.Decl) {
 	for _, sub := range graph.GraphOf(top).Subs {
-		for _, d := range sub.Stores {
-			names = append(names, d.Name)
-		}
+		all = append(all, sub.Stores...)
 	}
-	return names
+	return all
 }
 
 // conversions returns a function for each store that keeps its values.
@@ -37,8 +37,8 @@ func (s *run) conversions(application string) (all []migrate.Func) {
 	if !s.check(err) {
 		return nil
 	}
-	for _, name := range storesOf(top) {
-		all = append(all, migrate.Func{Store: name, Old: serde.Int64(),
+	for _, d := range storesOf(top) {
+		all = append(all, migrate.Func{Store: d.Name, Old: serde.Int64(),
 			Convert: func(v int64) (int64, error) { return v, nil }})
 	}
 	return all
@@ -51,11 +51,16 @@ func (s *run) rewrite(r *rand.Rand, application, dir string) (flags []string, ch
 	if check = pick(r, "", converted, loaded); !s.check(err) || check == "" {
 		return nil, ""
 	}
-	stores := storesOf(top)
+	saved, err := savepoint.Open(dir)
+	if !s.check(err) {
+		return nil, ""
+	}
+	// An instance may have stopped before it had created all changelogs.
+	stores := slices.DeleteFunc(storesOf(top), func(d *state.Decl) bool { return saved.Log(d) == nil })
 	for _, i := range r.Perm(len(stores))[:min(len(stores), 4)] {
-		flag := "--convert " + stores[i]
+		flag := "--convert " + stores[i].Name
 		if check == loaded {
-			if flag = s.export(application, dir, stores[i]); flag == "" {
+			if flag = s.export(application, dir, stores[i].Name); flag == "" {
 				continue
 			}
 		}
@@ -73,8 +78,7 @@ func (s *run) rewrite(r *rand.Rand, application, dir string) (flags []string, ch
 // export writes the rows of a store to a file, and returns the flag that loads it.
 func (s *run) export(application, dir, store string) string {
 	c := s.execute(s.newCall(application, "savepoint inspect", dir, "--rows", store))
-	// Some rows have no text, and an instance may have stopped before it had created all changelogs.
-	if c.code != verbs.Usage && !strings.Contains(c.text, "the savepoint has no store") {
+	if c.code != verbs.Usage { // which refuses a store whose rows have no text
 		s.check(c.err())
 	}
 	file := filepath.Join(s.dir, c.name+".jsonl")

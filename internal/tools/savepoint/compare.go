@@ -101,7 +101,7 @@ func (m *Manifest) Readable(d *state.Decl) (*Topic, error) {
 	t, format := m.Log(d), meta.StoreFormat(d)
 	if t == nil {
 		return nil, Refuse("the savepoint has no store %s; perhaps the application had not created its changelog yet, "+
-			"or another build has written the state", d.Name)
+			"or another build has written the state; in that case, use that build", d.Name)
 	}
 	diff := upgrade.Losses(d, t.Shapes)
 	if was, ok := m.formatOf(d.Full()); ok && d.Cell == 0 && !meta.SameFormat(was, meta.FormatHash(format)) {
