@@ -170,8 +170,17 @@ func difference(topic string, a, b []*kgo.Record) (onlyA, onlyB int) {
 }
 
 // followHeir decides what the oracle gets after a dual run.
-func (s *run) followHeir(h *handover) {
+func (s *run) followHeir(h *handover, heir string) {
 	replaced, excused := h.judge(s.topics(isOutput), s.Case.IsBehind)
+	if top, err := s.build(heir); s.check(err) && heir != h.trial && replaced != nil {
+		// The old version has read there what the new one has written, and not its own results.
+		for _, topic := range graph.GraphOf(top).Between() {
+			differs := func(other string) bool { return h.sides[other] > 0 && s.Case.IsBehind(catalog.OutputOf(topic), other) }
+			if slices.ContainsFunc(replaced, differs) {
+				excused = append(excused, topic)
+			}
+		}
+	}
 	s.versions.excused = append(s.versions.excused, excused...)
 	if len(replaced) > 0 {
 		s.tell("  the oracle gets the heir's own results of %s", strings.Join(replaced, ", "))
