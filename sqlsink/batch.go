@@ -155,18 +155,19 @@ func (p *partition) askForLock(ctx context.Context) error {
 		return err
 	}
 	if err = conn.QueryRowContext(ctx, "SELECT GET_LOCK('kolk', 0)").Scan(new(bool)); err == nil {
-		err = send(ctx, conn, "COMMIT AND CHAIN", "ROLLBACK AND CHAIN")
+		err = send(ctx, conn, "COMMIT AND CHAIN", "ROLLBACK AND CHAIN", "DO RELEASE_LOCK('kolk')")
 	}
 	c := concern{ofGroup, "lock"}
 	if err == nil {
 		p.lockRefusals = 0
 	} else {
-		err = fmt.Errorf("ask whether the server takes GET_LOCK and AND CHAIN: %v", err) // no error of a record
+		// Not wrapped, since it is no error of a record.
+		err = fmt.Errorf("ask whether the server takes GET_LOCK, RELEASE_LOCK and AND CHAIN: %v", err)
 		if p.lockRefusals++; p.lockRefusals < maxLockRefusals || ctx.Err() != nil {
 			return err
 		}
-		p.warn(c, notice.SinkRows, err.Error()+"; so the sink writes without a lock, and two writers may both write "+
-			"a record, until one shows that table "+p.table+" has transactions",
+		p.warn(c, notice.SinkRows, err.Error()+"; so the sink writes without a lock until a record shows that table "+
+			p.table+" has transactions; a late writer may repeat a record, and so overwrite a newer row",
 			"check that it is a table of InnoDB, or let the sink's user run these statements")
 	}
 	if p.lockAskedAt = time.Now(); err == nil || p.isTableChecked.Load() { // perhaps by another partition, meanwhile

@@ -69,6 +69,8 @@ var mariaDB = database{
 		"no engine and no COMMIT AND CHAIN":             withoutLock("InnoDB", "COMMIT AND CHAIN"),
 		"no engine of MyISAM and no GET_LOCK":           withoutLock("MyISAM", "SELECT GET_LOCK"),
 		"no engine of MyISAM and no ROLLBACK AND CHAIN": withoutLock("MyISAM", "ROLLBACK AND CHAIN"),
+		"no engine and no RELEASE_LOCK":                 withoutLock("InnoDB", "DO RELEASE_LOCK"),
+		"no engine of MyISAM and no RELEASE_LOCK":       withoutLock("MyISAM", "DO RELEASE_LOCK"),
 		"no engine and an interrupted GET_LOCK":         lockRecovers,
 		"names in other case":                           namesInOtherCase, "a table that ignores case": tableIgnoresCase,
 	},
