@@ -208,6 +208,17 @@ func (c *Client) Remove(ctx context.Context, name string) error {
 	return err
 }
 
+// Keep writes a pause again, so that no command that is fenced can end it any more.
+func (c *Client) Keep(ctx context.Context, name string) error {
+	if err := c.read(ctx); err != nil {
+		return err
+	}
+	if err := c.log.Keep(ctx, c.seen(name), pausePrefix+name); err != nil {
+		return err
+	}
+	return c.log.Mend(ctx)
+}
+
 // Held is a pause that holds.
 type Held struct {
 	Offsets   cluster.GroupOffsets

@@ -53,6 +53,9 @@ func (r *Run) PlanCutover(ctx context.Context, back, resend bool) (*Cutover, err
 	}
 	p := &Cutover{From: from.Application, To: to.Application, Resends: resend, r: r, from: from, to: to,
 		IsDecided: to.Role.IsLive || from.handsTo(to), verb: "dualrun cutover"}
+	if resend {
+		p.atRest = p.keepHeirStill
+	}
 	if err := r.checkStarted(); err != nil || p.IsDecided {
 		return p, err
 	}
@@ -118,13 +121,10 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 	if !hasState {
 		return refuse("the offsets of %s have expired, or were reset; %s", p.To, remedy)
 	}
-	stands, err := p.to.standsStill(ctx)
-	if err != nil {
-		return err
-	}
-	if p.Resends && (!stands || p.to.Role.Heir != p.From) {
-		return refuse("%s has gone on without the real outputs, so --resend would lose results; "+
-			"let %s run, with --skip for a record that fails, and leave --resend out", p.To, p.From)
+	if p.Resends {
+		if err := p.checkStill(ctx); err != nil {
+			return err
+		}
 	}
 	_, written := p.r.config.Graph.UserTopics()
 	for _, topic := range p.to.Role.Between {
@@ -138,6 +138,25 @@ func (p *Cutover) checkHeir(ctx context.Context) error {
 		return !p.to.Graph.Reads(p.To, topic) // it may be a former input
 	})
 	return p.to.checkRetention(ctx, committed, remedy, topics...)
+}
+
+// checkStill refuses an heir that cannot resend all results.
+func (p *Cutover) checkStill(ctx context.Context) error {
+	stands, err := p.to.standsStill(ctx)
+	if err == nil && (!stands || p.to.Role.Heir != p.From) {
+		return refuse("%s has gone on without the real outputs, so --resend would lose results; "+
+			"let %s run, with --skip for a record that fails, and leave --resend out", p.To, p.From)
+	}
+	return err
+}
+
+// keepHeirStill checks that again. A cut-over without --resend may have ended the heir's pause since
+// the plan, or be about to.
+func (p *Cutover) keepHeirStill(ctx context.Context) error {
+	if err := p.to.Pauses.Keep(ctx, holder); err != nil {
+		return err
+	}
+	return p.checkStill(ctx)
 }
 
 // standsStill reports whether a version is still in the pause in which it gave up the outputs.

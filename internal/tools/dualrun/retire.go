@@ -191,7 +191,7 @@ func (h *Handover) checkReturn(ctx context.Context, g *graph.Graph) error {
 	}
 	const remedy = "it can begin anew after a reset, which deletes its state"
 	if len(between) > 0 {
-		return refuse("a build of %s writes and reads %s; if %s has written there too, those records would count twice; %s",
+		return refuse("a build of %s reads %s; if %s has written there, those records would count twice; %s",
 			h.To, between[0], h.From, remedy)
 	}
 	if stands, err := to.standsStill(ctx); err != nil {

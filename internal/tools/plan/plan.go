@@ -60,7 +60,7 @@ type Plan struct {
 	Notices  []Notice `json:"notices"`
 	// Doubt says why a start may be refused although there are no Refusals.
 	Doubt string `json:"doubt,omitempty"`
-	// Heir has got the real outputs. It is empty unless the application is retired.
+	// Heir is the version for which the application has given up the real outputs; empty if it has not.
 	Heir string `json:"heir,omitempty"`
 }
 
@@ -122,6 +122,7 @@ func (p *planner) checkRole(ctx context.Context) {
 	heir, _ := pause.FindHeir(ctx, p.c.Cluster, 10*time.Second)
 	switch app := "application " + p.c.Application; {
 	case heir.Doubt != nil:
+		p.Heir = heir.Name
 		p.Notices = append(p.Notices, Notice{app, "a cut-over has stopped it, and " + heir.Doubt.Error(),
 			"look at `status --application " + heir.Name + "`"})
 	case heir.IsPending:

@@ -314,3 +314,32 @@ func TestCutoverThatIsTakenBackLeavesNoPause(t *testing.T) {
 		w.sent(1, 2, 3)
 	})
 }
+
+// A plain way back has written its roles, and ends the heir's pause while another command resends.
+func TestResendLosesNothingIfAnEarlierCommandResumesTheHeir(t *testing.T) {
+	t.Parallel()
+	for n, more := int32(1), true; more; n++ {
+		runWritersWorld(t, func(w writersWorld) {
+			w.cutOver()
+			ctx, earlier := w.T.Context(), pausesOf(w.World, "shop")
+			role, err := earlier.Role(ctx)
+			w.OK(err)
+			_, err = earlier.SetRole(ctx, role.Generation, role)
+			w.OK(err)
+			resumes := func() {
+				_ = earlier.Remove(ctx, pause.Cutover) // it may be void
+				w.Wait(5 * time.Second)
+			}
+			w.step()
+			more = w.as("shop").overtaken(w.World, kmsg.Produce, n, resumes,
+				"dualrun", "cutover", "v2", "--back", "--resend", "--execute")
+			w.step()
+			if role, err = earlier.Role(ctx); role.IsLive {
+				w.sent(1, 2, 3, 4, 3, 4, 5)
+			} else {
+				w.sent(1, 2, 3, 4, 5)
+			}
+			w.OK(err)
+		})
+	}
+}

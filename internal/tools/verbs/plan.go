@@ -47,7 +47,7 @@ func (e *Env) showPlan(p *plan.Plan, app string) {
 	switch {
 	case len(p.Refusals) > 0 || p.Doubt != "":
 	case p.Heir != "":
-		e.Out.Say("\nThis build can start, but %s is retired, and writes no real output.", app)
+		e.Out.Say("\nThis build can start, but %s has given up the real outputs, and writes none.", app)
 	default:
 		e.Out.Say("\nThis build can start.")
 	}

@@ -25,7 +25,8 @@ func TestStatusAndPlanSayThatANameIsRetired(t *testing.T) {
 			for _, wrong := range []string{"CRITICAL", "start the instances", "wait for the verb", "if both stay paused"} {
 				o.lacks(wrong)
 			}
-			shop.provenReadOnly().ok("plan").says("shop is retired", "real outputs to "+heir).lacks("This build can start.")
+			shop.provenReadOnly().ok("plan").says("it is retired", "real outputs to "+heir, "writes none").
+				lacks("This build can start.")
 		}
 		w.OK(w.cutOver().Stop())
 		w.OK(w.shop.Stop())
@@ -77,7 +78,7 @@ func TestUnfinishedRetirementIsNotCalledFinished(t *testing.T) {
 		isDenied.Store(true)
 		shop.exits(verbs.Negative, "status").says("shop: paused", "if both stay paused", "not known whether shop2").
 			lacks("is retired")
-		shop.ok("plan").says("not known whether shop2").lacks("is retired")
+		shop.ok("plan").says("not known whether shop2", "writes none").lacks("is retired")
 		isDenied.Store(false)
 		w.as("shop2").ok(args...)
 		shop.exits(verbs.Negative, "status").says("shop: retired")

@@ -38,6 +38,10 @@ var writersBuild = tally{name: "a"}.declare
 
 func inWritersWorld(t *testing.T, body func(w writersWorld)) {
 	t.Parallel()
+	runWritersWorld(t, body)
+}
+
+func runWritersWorld(t *testing.T, body func(w writersWorld)) {
 	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "out2": 1}, func(world *apptest.World) {
 		w := writersWorld{World: world}
 		w.shop = w.run("shop")
@@ -453,7 +457,7 @@ func TestRetirementGuardsAnOutputThatIsReadAgain(t *testing.T) {
 		next.ok("savepoint", "restore", dir, "--retire", "--execute")
 		_, err := w.Admin.DeleteGroups(w.T.Context(), "shop2")
 		w.OK(err)
-		binaryOf(w, "shop", nil).exits(verbs.Negative, "resume", "--execute").says("shop writes and reads mid", "if shop2 has written there")
+		binaryOf(w, "shop", nil).exits(verbs.Negative, "resume", "--execute").says("shop reads mid", "if shop2 has written there")
 	})
 }
 
