@@ -81,6 +81,7 @@ const (
 	shifts                         // it makes times earlier
 	keepsOrder                     // of the records of each key
 	regroups
+	rereads   // it writes a topic of the user, and reads it again
 	showsRows // its events are the updates of a table, and their last values count
 )
 

@@ -66,9 +66,6 @@ func (n *node) via() string       { return "via-" + n.id }
 // IsOfToEach reports whether an output topic is written by Stream.ToEach.
 func IsOfToEach(topic string) bool { return strings.Contains(topic, "via-") }
 
-// OutputOf returns the output topic of the node that writes and reads a topic.
-func OutputOf(topic string) string { return strings.Replace(topic, "via-", "out-", 1) }
-
 // chance is true for one of so many nodes.
 func (n *node) chance(what string, of uint64) bool { return hash(what, n.salt)%of == 0 }
 

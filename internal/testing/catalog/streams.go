@@ -79,7 +79,7 @@ var streamEntries = []entry{
 	{"Stream.RepartitionBy", oneStream, aStream, viaTopic | keepsOrder, func(s site) any {
 		return s.stream().RepartitionBy(s.id, func(k string, _ int64, n int) int { return partitionOf(k, n) })
 	}, same},
-	{"Stream.To", oneStream, aStream, viaTopic, func(s site) any {
+	{"Stream.To", oneStream, aStream, viaTopic | rereads, func(s site) any {
 		if s.has(cuts) {
 			return s.cutTopic()
 		}

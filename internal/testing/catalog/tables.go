@@ -22,7 +22,7 @@ var tableEntries = []entry{
 	}, same},
 	{"Table.Stream", oneTable, aStream, showsRows, func(s site) any { return s.table(0).Stream() }, same},
 	{"Table.Changes", oneTable, aStream, 0, func(s site) any { return s.table(0).Changes(changed[string]) }, changes},
-	{"Table.To", oneTable, aTable, viaTopic, func(s site) any {
+	{"Table.To", oneTable, aTable, viaTopic | rereads, func(s site) any {
 		s.table(0).To(topic(s.via()))
 		return s.b.Table(s.id, topic(s.via()), few, s.tableState()...)
 	}, same},

@@ -30,7 +30,7 @@ var windowTableEntries = []entry{
 	{"WindowTable.Changes", oneWindowTable, aWindowStream, 0, func(s site) any {
 		return s.windowTable().Changes(changed[inWindow])
 	}, unlessExcepted(changes)},
-	{"WindowTable.To", oneWindowTable, aStream, viaTopic | rekeys, func(s site) any {
+	{"WindowTable.To", oneWindowTable, aStream, viaTopic | rereads | rekeys, func(s site) any {
 		s.windowTable().To(s.windowTopic(s.via()))
 		return s.b.Stream(s.windowTopic(s.via())).Map(s.unwindow)
 	}, unwindow},
@@ -79,7 +79,7 @@ var windowTableEntries = []entry{
 	{"WindowStream.Regroup", oneWindowStream, aWindowed, viaTopic | regroups, func(s site) any {
 		return s.windowStream().Regroup(func(k inWindow, v int64) (string, int64) { return s.rekey(k.Key, v), v })
 	}, each(func(n *node, r rec) (rec, bool) { r.time = r.end - 1; return n.rekeyed(r), true })},
-	{"WindowStream.To", oneWindowStream, aStream, viaTopic | rekeys, func(s site) any {
+	{"WindowStream.To", oneWindowStream, aStream, viaTopic | rereads | rekeys, func(s site) any {
 		s.windowStream().To(s.windowTopic(s.via()))
 		return s.b.Stream(s.windowTopic(s.via())).Map(s.unwindow)
 	}, unwindow},

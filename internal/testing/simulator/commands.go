@@ -91,7 +91,7 @@ func (s *run) dualRun(r *rand.Rand) {
 		writer, other = other, writer
 		s.check(s.compareVersions(&cuts, writer))
 	}
-	s.followHeir(&cuts, writer)
+	s.followHeir(&cuts)
 	s.mu.Lock()
 	s.live, s.retired = writer, append(s.retired, other)
 	s.mu.Unlock()

@@ -16,8 +16,9 @@
 //   - Faults happen in the instances' connections. Only a new leader needs the broker's help.
 //   - No mutex is held while time passes, here or in kolk: virtual time would stop.
 //   - After a cut-over between versions that differ, the oracle judges the heir's own results. If
-//     only one version had extra results at a node, the oracle skips the nodes downstream. After the
-//     way back, it skips a node that has read differing results of the other version from a topic.
+//     only one version had extra results at a node, the oracle skips the nodes downstream. After
+//     the way back, it skips a node that has read differing results of the other version from a
+//     topic. The checks after a skipped node are not made.
 //   - A killed instance loses its network, and then stops. So its disk has no torn write. A
 //     killed command likewise still cleans its files up.
 //

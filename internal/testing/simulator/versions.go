@@ -37,10 +37,11 @@ type handover struct {
 	trial string              // the new version
 	since map[partition]int64 // the ends of the outputs at its savepoint; nil if it has none
 
-	former []*kgo.Record  // the results of the old version at the first cut-over
-	own    []*kgo.Record  // those of the heir at the last one
-	seen   int            // how many records of the outputs were read by then
-	sides  map[string]int // by topic: the most versions that had a result which the other lacked
+	former    []*kgo.Record  // the results of the old version at the first cut-over
+	own       []*kgo.Record  // those of the heir at the last one
+	seen      int            // how many records of the outputs were read by then
+	sides     map[string]int // by topic: the most versions that had a result which the other lacked
+	onWayBack []string       // the topics that differed while the new version was live
 }
 
 // writer notes the producer ids of an application.
@@ -105,6 +106,9 @@ func (s *run) compareVersions(h *handover, heir string) error {
 		if onlyReal, onlyTrial := difference(topic, given, tried); onlyReal+onlyTrial > 0 {
 			s.tell("  %s has %d results that the trial topic lacks, and lacks %d", topic, onlyReal, onlyTrial)
 			h.sides[topic] = max(h.sides[topic], min(onlyReal, 1)+min(onlyTrial, 1))
+			if heir != h.trial {
+				h.onWayBack = append(h.onWayBack, topic)
+			}
 		}
 	}
 	return nil
@@ -170,17 +174,9 @@ func difference(topic string, a, b []*kgo.Record) (onlyA, onlyB int) {
 }
 
 // followHeir decides what the oracle gets after a dual run.
-func (s *run) followHeir(h *handover, heir string) {
+func (s *run) followHeir(h *handover) {
 	replaced, excused := h.judge(s.topics(isOutput), s.Case.IsBehind)
-	if top, err := s.build(heir); s.check(err) && heir != h.trial && replaced != nil {
-		// The old version has read there what the new one has written, and not its own results.
-		for _, topic := range graph.GraphOf(top).Between() {
-			differs := func(other string) bool { return h.sides[other] > 0 && s.Case.IsBehind(catalog.OutputOf(topic), other) }
-			if slices.ContainsFunc(replaced, differs) {
-				excused = append(excused, topic)
-			}
-		}
-	}
+	excused = append(excused, h.readers(replaced, s.Case.ReadersOf)...)
 	s.versions.excused = append(s.versions.excused, excused...)
 	if len(replaced) > 0 {
 		s.tell("  the oracle gets the heir's own results of %s", strings.Join(replaced, ", "))
@@ -216,6 +212,17 @@ func (h *handover) judge(topics []string, isBehind func(topic, other string) boo
 		}
 	}
 	return replaced, excused
+}
+
+// readers returns the outputs of the nodes that the old version's own results do not explain. While
+// it was retired, they have read from a topic what the new version had written.
+func (h *handover) readers(replaced []string, readersOf func(topic string) []string) (all []string) {
+	for _, topic := range h.onWayBack {
+		if slices.Contains(replaced, topic) {
+			all = append(all, readersOf(topic)...)
+		}
+	}
+	return all
 }
 
 // explains reports whether a verdict is about the results of a node that is not judged. The topics

@@ -38,3 +38,11 @@ func TestOnlyVerdictsOnResultsAreExcused(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyADifferenceOnTheWayBackExcusesAReader(t *testing.T) {
+	h := handover{sides: map[string]int{"a": 2, "b": 2, "c": 1}, onWayBack: []string{"b", "c"}}
+	got := h.readers([]string{"a", "b"}, func(topic string) []string { return []string{"behind " + topic} })
+	if len(got) != 1 || got[0] != "behind b" {
+		t.Errorf("%q are excused", got)
+	}
+}
