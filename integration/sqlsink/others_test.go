@@ -62,7 +62,7 @@ var mariaDB = database{
 		"a refused engine check":           unknownInnoDB("no such statement"), "a lost engine check": unknownInnoDB(hangUp),
 		"an engine check without rows": unknownInnoDB("SELECT 1 LIMIT 0"), "an engine check that recovers": engineCheckRecovers,
 		"bare offsets frozen at the move":               bareOffsetsFrozen("UPDATE kolk_sink_offsets", "a=1 a=1 b=2"),
-		"bare offsets frozen at the release":            bareOffsetsFrozen("DO RELEASE_LOCK", "a=1 b=2"),
+		"bare offsets frozen at the release":            bareOffsetsFrozen("DO RELEASE_LOCK('kolk ", "a=1 b=2"),
 		"bare offsets that become InnoDB":               bareOffsetsBecomeInnoDB,
 		"a silent rollback at the probe":                rollbackAtProbe("'HY000' SET MYSQL_ERRNO = 1105"),
 		"no engine and no GET_LOCK":                     withoutLock("InnoDB", "SELECT GET_LOCK"),
