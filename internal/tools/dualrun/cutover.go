@@ -150,8 +150,8 @@ func (p *Cutover) checkStill(ctx context.Context) error {
 	return err
 }
 
-// keepHeirStill checks that again. A cut-over without --resend may have ended the heir's pause since
-// the plan, or be about to.
+// keepHeirStill checks that again. A cut-over without --resend may have ended the heir's pause
+// since the plan, or be about to.
 func (p *Cutover) keepHeirStill(ctx context.Context) error {
 	if err := p.to.Pauses.Keep(ctx, holder); err != nil {
 		return err

@@ -60,7 +60,7 @@ type Plan struct {
 	Notices  []Notice `json:"notices"`
 	// Doubt says why a start may be refused although there are no Refusals.
 	Doubt string `json:"doubt,omitempty"`
-	// Heir is the version for which the application has given up the real outputs; empty if it has not.
+	// Heir is the version for which the application has given up the real outputs, if it has.
 	Heir string `json:"heir,omitempty"`
 }
 
@@ -120,16 +120,15 @@ func Make(ctx context.Context, cfg admin.Config, allowMoved bool, shared ...stri
 // checkRole finds a retirement. No start depends on it, so a role that cannot be read is no error.
 func (p *planner) checkRole(ctx context.Context) {
 	heir, _ := pause.FindHeir(ctx, p.c.Cluster, 10*time.Second)
+	p.Heir = heir.Name
 	switch app := "application " + p.c.Application; {
 	case heir.Doubt != nil:
-		p.Heir = heir.Name
 		p.Notices = append(p.Notices, Notice{app, "a cut-over has stopped it, and " + heir.Doubt.Error(),
 			"look at `status --application " + heir.Name + "`"})
 	case heir.IsPending:
 		p.Notices = append(p.Notices, Notice{app, "a cut-over between it and " + heir.Name + " has not finished",
 			"if no command is at work, run that one again; `status` names it"})
 	case heir.IsFinal():
-		p.Heir = heir.Name
 		p.Notices = append(p.Notices, Notice{app, "it is retired, and has given the real outputs to " + heir.Name,
 			"to plan a deploy, give --application " + heir.Name})
 	}

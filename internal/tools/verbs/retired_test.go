@@ -72,7 +72,7 @@ func TestUnfinishedRetirementIsNotCalledFinished(t *testing.T) {
 			w.Wait(3 * time.Second)
 		}
 		shop.exits(verbs.Negative, "status").says("shop: paused", "if both stay paused")
-		shop.ok("plan").says("has not finished")
+		shop.ok("plan").says("has not finished", "writes none")
 		var isDenied atomic.Bool
 		w.denyOffsets("shop2-control-topic", &isDenied)
 		isDenied.Store(true)
