@@ -7,7 +7,7 @@ import "github.com/kolkstreams/kolk/internal/state/span"
 // A left or outer join makes a row of the delete of its partner.
 //
 // Operators of tables do not drop an update by its time. So only the nodes that turn updates into
-// something else take the lag off their watermarks, and final results do not wait for it.
+// something else take the lag off their watermarks, and a table whose rows are waited for.
 type deleteLag struct{ deletes, rows int64 }
 
 // joined returns the lag behind a join, which may keep the rows of a side that have no partner.

@@ -93,3 +93,22 @@ func TestFinalSessionsDoNotWaitForDeletes(t *testing.T) {
 		w.wantTotal(r, time.Minute, 1)
 	})
 }
+
+func TestLeftJoinDoesNotWaitForTheDeletesOfItsLeftSide(t *testing.T) {
+	inWorld(t, 1, func(w world) {
+		r := w.start(0, func(b *topology.Builder) {
+			b.Default(serde.String())
+			b.Default(serde.Int64())
+			keys := b.Stream(in).GroupByKey()
+			long := keys.Sessions(window.Sessions(time.Minute)).Count("long")
+			short := keys.Sessions(window.Sessions(time.Second)).Count("short")
+			show(long.LeftJoin(short, func(n int64, _ *int64) int64 { return n }).Stream().
+				ByKey(func(window.Key[string], int64) string { return "" }).
+				GroupByKey().Windowed(tenSeconds).Count("updates").Final())
+		})
+		w.SendAtOnce(record("in", "a", "", second(1)), record("in", "b", "", second(15)))
+		if got := w.results(time.Minute); len(got) != 1 {
+			w.T.Errorf("final results: %v; want that of a; dropped: %v", got, dropped(r))
+		}
+	})
+}
