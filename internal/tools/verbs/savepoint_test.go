@@ -374,6 +374,9 @@ func savepointKilled(w *apptest.World, b binary, n int, args ...string) (wasKill
 		if sent.Add(1) >= int64(n) {
 			cancel()
 		}
+		if sent.Load() > int64(n)+200 { // a client that dials again at once would keep virtual time from passing
+			<-time.After(time.Second)
+		}
 		return ctx.Err() == nil
 	})
 	if o := b.call(ctx, args...); o.code != 0 && ctx.Err() == nil {
