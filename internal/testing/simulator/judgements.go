@@ -31,10 +31,10 @@ const (
 )
 
 // fewestFound returns how many of some flaws must be found. Campaigns draw few, so it allows for
-// chance: at the rate leastFound, about one in a hundred finds fewer.
+// chance: at the rate leastFound, about one in a hundred finds fewer. But half must be found.
 func fewestFound(all int) float64 {
 	mean := leastFound * float64(all)
-	return mean - 2.33*math.Sqrt(mean*(1-leastFound))
+	return max(0.5*float64(all), mean-2.33*math.Sqrt(mean*(1-leastFound)))
 }
 
 // flawedLabel is that of a dual run whose build has run.flaw.
