@@ -43,12 +43,16 @@ func (r *Reset) End(topic string, id [16]byte, partition int32) int64 {
 
 // WriteReset replaces the last reset.
 func WriteReset(ctx context.Context, c *cluster.Cluster, r Reset) error {
-	value, err := json.Marshal(r)
+	return put(ctx, c, resetKey, r)
+}
+
+func put(ctx context.Context, c *cluster.Cluster, key string, record any) error {
+	value, err := json.Marshal(record)
 	if err == nil {
 		_, err = Create(ctx, c)
 	}
 	if err == nil {
-		_, err = Table(c).Write(ctx, map[string][]byte{resetKey: value})
+		_, err = Table(c).Write(ctx, map[string][]byte{key: value})
 		err = topicError("write to", Topic(c.Application), err)
 	}
 	return err

@@ -44,6 +44,9 @@ func TestRecordsKeepTheirMeaning(t *testing.T) {
 	if r := o.Role; r.IsLive || !r.IsStarted || r.Heir != "first" || r.HeirGeneration != 3 || r.Generation != 10 {
 		t.Errorf("role %+v", r)
 	}
+	if o.Role.AlwaysCut || !orderIn("").Role.AlwaysCut || !orderIn(`role/1/a {"AlwaysCut":true}`).Role.AlwaysCut {
+		t.Error("AlwaysCut must hold without a role, and else only if the role says so")
+	}
 	if a, ok := ackOf(entriesOf(records), "0_0"); !ok || a.Epoch != 1<<64-1 || a.Process != "p" || a.Next["in"] != 7 {
 		t.Errorf("acknowledgement %+v", a)
 	}

@@ -35,8 +35,9 @@ type Role struct {
 	Starts Offsets `json:",omitzero"`
 	// Copied is the time of the savepoint from which a dual run was started.
 	Copied time.Time `json:",omitzero"`
-	// Resent is set if the outputs have ever come to it, or to a giver before it, without a cut.
-	Resent bool `json:",omitzero"`
+	// AlwaysCut is set if the outputs have never come to it, or to a giver before it, without a cut.
+	// Release 598abfd leaves it out, since it does not keep track of that.
+	AlwaysCut bool `json:",omitzero"`
 
 	key string
 }
@@ -54,7 +55,7 @@ func roleOf(entries map[string]cluster.Entry, isDual bool) Role {
 		}
 	}
 	if r.Generation == 0 {
-		r.IsLive, r.IsStarted = !isDual, !isDual
+		r.IsLive, r.IsStarted, r.AlwaysCut = !isDual, !isDual, true
 	} else if json.Unmarshal(entries[r.key].Value, &r) != nil {
 		r.IsLive, r.IsStarted = false, false
 	}

@@ -125,7 +125,8 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 func (r *Run) leeway(ctx context.Context, o CompareOptions, names, tables []string) func() (*reconcile.Leeway, error) {
 	return sync.OnceValues(func() (*reconcile.Leeway, error) {
 		return reconcile.FindLeeway(ctx, r.New.Client, r.Old.Client, reconcile.Options{Env: o.Env, Memory: o.Memory,
-			Tables: tables, Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit}, names)
+			Tables: tables, Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit,
+			HasPast: !r.New.Role.Copied.IsZero()}, names)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
@@ -280,6 +281,9 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		}
 	}
 	stopped, held, err := p.stop(ctx, p.from)
+	if err == nil {
+		err = p.passChosen(ctx, held.Acks)
+	}
 	if err == nil && c != nil {
 		err = c.check(ctx)
 	} else if err == nil && p.atRest != nil {
@@ -289,7 +293,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		return err
 	}
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
-		Pause: stopped.ID, Copied: p.from.Role.Copied, Resent: p.from.Role.Resent || c == nil}
+		Pause: stopped.ID, Copied: p.from.Role.Copied, AlwaysCut: p.from.Role.AlwaysCut && c != nil}
 	if c != nil {
 		role.Unchecked = c.gaps.unchecked
 	}
@@ -303,6 +307,24 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 		return err
 	}
 	return p.finish(context.WithoutCancel(ctx))
+}
+
+// passChosen tells `reconcile` of the heir which topics the giver has written with ToEach.
+func (p *Cutover) passChosen(ctx context.Context, acks []pause.Ack) error {
+	offsets, err := p.from.Pauses.Committed(ctx, false)
+	if err != nil {
+		return err
+	}
+	list, err := control.AllChosen(ctx, p.from.Cluster, offsets)
+	if err != nil {
+		return err
+	}
+	for _, ack := range acks { // the last commit may not show yet
+		if ack.Chosen != nil {
+			list = list.With(*ack.Chosen)
+		}
+	}
+	return control.AddChosen(ctx, p.to.Cluster, list)
 }
 
 // stop waits for acknowledgements, since an instance that has missed this pause would go on when
@@ -323,7 +345,7 @@ func (p *Cutover) stop(ctx context.Context, v *Version) (x pause.Pause, h pause.
 // finish is step 4. If the heir is live already, it takes back an interrupted cut-over from there.
 func (p *Cutover) finish(ctx context.Context) error {
 	live := pause.Role{IsLive: true, IsStarted: true, Of: p.to.Role.Of, Copied: p.to.Role.Copied,
-		Resent: p.to.Role.Resent || p.from.Role.Resent}
+		AlwaysCut: p.to.Role.AlwaysCut && p.from.Role.AlwaysCut}
 	if left, err := p.to.pause(ctx, holder); err != nil {
 		return err
 	} else if left != nil {

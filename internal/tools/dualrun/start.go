@@ -164,7 +164,7 @@ func (p *Start) restore(ctx context.Context, s *savepoint.Savepoint, o savepoint
 	r := p.r
 	ctx = usertopic.Trial(ctx, p.Application)
 	isWhole := s.ID == "" && !slices.ContainsFunc(o.From, func(f savepoint.From) bool { return f.Topic != "" })
-	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets), Copied: s.Created}
+	role := pause.Role{Of: r.Old.Application, Starts: make(pause.Offsets), Copied: s.Created, AlwaysCut: true}
 	for name, own := range p.Outputs {
 		var ranges []changelog.Range
 		err := r.New.Retry(ctx, "topics", func() (err error) {

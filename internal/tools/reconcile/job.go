@@ -51,6 +51,8 @@ type Options struct {
 	Progress       func(done, total int64)
 	// Admit is asked before FindLeeway recomputes so many records. Its error says why not.
 	Admit func(records int64) error
+	// HasPast tells FindLeeway that the versions have begun with state, whose results are not read.
+	HasPast bool
 }
 
 // MisuseError is about the options or the file.
@@ -88,7 +90,7 @@ type job struct {
 	hasRival   bool // it is compared with another version
 	isTrial    bool // the application is a dual run before its cut-over
 	wasDual    bool // it has taken part in a dual run
-	wasResent  bool // its outputs have changed hands without a cut
+	wasResent  bool // its outputs may have changed hands without a cut
 }
 
 func withJob(ctx context.Context, c *admin.Client, o Options, f func(*job) error) (err error) {
@@ -149,7 +151,7 @@ func (j *job) readRole() error {
 	defer pauses.Close()
 	role, err := pauses.Role(j.ctx)
 	j.isTrial, j.wasDual = role.Of != "" && !role.IsLive && role.Heir == "", role.Generation > 0
-	j.heir, j.wasResent = role.Heir, role.Resent
+	j.heir, j.wasResent = role.Heir, !role.AlwaysCut
 	if err == nil {
 		j.reset, err = LastReset(j.ctx, j.c, role)
 	}

@@ -88,9 +88,9 @@ func (l *ledger) idOf(t *target, partition int32, key []byte, at int64) (id []by
 }
 
 // take adds a record of a target's log, unless keeps refuses its time. Headers and indexes follow
-// from the elements.
+// from the elements, and a record without a key replaces no other in a compacted topic.
 func (l *ledger) take(t *target, s side, partition int32, key, value []byte, at int64, keeps func(int64) bool) error {
-	if t.store != nil && t.store.Decl.IsAuxiliary(key) {
+	if t.store != nil && t.store.Decl.IsAuxiliary(key) || t.compaction != "" && key == nil {
 		return nil
 	}
 	id, place := l.idOf(t, partition, key, at)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -218,6 +219,7 @@ func (j *job) add(t *target) {
 	if why != "" && t.HasEvents && !j.isRowByRow && (t.hasWindows() || !j.hasPeriod()) {
 		last := *t
 		last.Shape, last.isByTime, last.isByValue, last.compaction = t.AsTable(), false, false, why
+		last.isShared = t.otherWriters != ""
 		j.add(&last)
 	}
 }
@@ -252,7 +254,11 @@ func (j *job) noteChosen(at position) error {
 	for name := range j.written {
 		names[meta.NameHash(name)] = name
 	}
-	hashes, lack := j.chosenIn(at)
+	earlier, err := control.EarlierChosen(j.ctx, j.c.Cluster)
+	if err != nil {
+		return err
+	}
+	hashes, lack := j.chosenIn(at, earlier)
 	for _, hash := range hashes {
 		if name, exists := names[hash]; exists {
 			j.written[name] = true
@@ -270,9 +276,23 @@ func (j *job) noteChosen(at position) error {
 
 const chooseOthers = "choose the others with --store and --topic"
 
-// chosenIn returns the hashes of the chosen topics in some offsets, and why they may not be all.
-func (j *job) chosenIn(at position) (hashes []uint32, lack string) {
-	var since int64
+// chosenIn returns the hashes of the chosen topics in some offsets and before them, and why they
+// may not be all.
+func (j *job) chosenIn(at position, earlier *meta.Chosen) (hashes []uint32, lack string) {
+	var since, from int64
+	if j.reset != nil && !at.isRestored() { // the results from before it do not count
+		from = j.reset.Time.Unix()
+	}
+	if earlier != nil {
+		for hash, last := range earlier.Last {
+			if last > from {
+				hashes = append(hashes, hash)
+			}
+		}
+		if earlier.Since > from {
+			since = earlier.Since
+		}
+	}
 	hasList := make(map[string]bool) // by task; only one of its offsets has the list
 	for p, c := range at {
 		sub := j.Sub[j.inputs[p.Topic].Node]
@@ -288,6 +308,8 @@ func (j *job) chosenIn(at position) (hashes []uint32, lack string) {
 		lack = "the offsets of some tasks have no list of them"
 	} else if since > 0 {
 		lack = "their list is complete only from " + time.Unix(since, 0).UTC().Format(time.RFC3339) + " on"
+	} else if earlier == nil && at.isRestored() && !j.isTrial {
+		lack = "no reset or handover has noted those that were chosen since the savepoint"
 	}
 	slices.Sort(hashes)
 	return slices.Compact(hashes), lack

@@ -23,6 +23,29 @@ func (p *Plan) noteOutputs(ctx context.Context, atEnd []changelog.Range) {
 	}
 }
 
+// noteChosen keeps the topics of ToEach for `reconcile`, before the lock replaces their lists.
+func (p *Plan) noteChosen(ctx context.Context) {
+	if err := p.writeChosen(ctx); err != nil && ctx.Err() == nil {
+		p.c.Log.Warn("the topics of ToEach, if there are any, were not noted, so `reconcile` may not know all of them "+
+			"after a restore", "error", err)
+	}
+}
+
+func (p *Plan) writeChosen(ctx context.Context) error {
+	role, err := pause.RoleIn(ctx, p.c.Cluster)
+	if err != nil || !role.IsLive && role.Heir == "" { // a dual run has written only its copies
+		return err
+	}
+	list, err := control.AllChosen(ctx, p.c.Cluster, p.offsets)
+	if err != nil {
+		return err
+	}
+	if len(p.offsets) == 0 && len(p.Delete) > 0 { // the offsets may have expired
+		list.Since = time.Now().Unix()
+	}
+	return control.AddChosen(ctx, p.c.Cluster, list)
+}
+
 func (p *Plan) writeEnds(ctx context.Context, atEnd []changelog.Range) error {
 	pauses := pause.NewClient(p.c.Cluster)
 	defer pauses.Close()

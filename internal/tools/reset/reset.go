@@ -301,6 +301,7 @@ func (p *Plan) lock(ctx context.Context, m *solo.Member) error {
 	if p.IsEmpty() {
 		return nil
 	}
+	p.noteChosen(ctx)
 	locks, ids, err := p.locks(ctx)
 	if err != nil {
 		return fmt.Errorf("find the partitions of the inputs: %w", err)

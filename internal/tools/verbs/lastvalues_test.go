@@ -67,6 +67,39 @@ func TestReconcileChecksTheLastValuesOfACompactedTopic(t *testing.T) {
 	})
 }
 
+func TestLastValueOfAnotherWriterInAChosenTopicIsNoDifference(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.Create("pay-eu", 1, "cleanup.policy", "compact")
+		shop := w.processes(judgedPayments(""), w.record("in", 1, "k", "eu"))
+		shop.ok("reconcile")
+		w.send(w.record("pay-eu", 2, "k", "foreign"))
+		shop.exits(verbs.CannotTell, "reconcile").says("whether others write it")
+	})
+}
+
+func TestRecordsWithoutAKeyHaveNoLastValue(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "more": 1, "out": 1, "keyless": 1}, func(w heldShop) {
+		shop := w.processes(func(b *topology.Builder) migrateStream {
+			in := judgedIn(b).Merge(b.Stream(migrateTopic("more")))
+			in.SelectKey(func(_, _ string) struct{} { return struct{}{} }).
+				To(topology.NewTopic("keyless", serde.None(), serde.String()))
+			return in
+		}, w.record("in", 1, "a", "x"), w.record("more", 2, "b", "y"), w.record("in", 9, "c", "z"),
+			w.record("more", 3, "d", "late"))
+		w.Fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp, isAsked := req.ResponseKind().(*kmsg.DescribeConfigsResponse), false
+			for _, r := range req.(*kmsg.DescribeConfigsRequest).Resources { // the answer has no cleanup.policy
+				isAsked = isAsked || r.ResourceName == "keyless"
+				resp.Resources = append(resp.Resources,
+					kmsg.DescribeConfigsResponseResource{ResourceType: r.ResourceType, ResourceName: r.ResourceName})
+			}
+			return resp, nil, isAsked
+		})
+		shop.ok("reconcile").says("topic keyless equal 4")
+	})
+}
+
 func TestCompareChecksLastValuesIfThePolicyIsNotKnown(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
 		next := w.both(judgedIn, judgedWithout("dropped"))

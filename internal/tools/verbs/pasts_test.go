@@ -1,10 +1,15 @@
 package verbs_test
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
@@ -41,7 +46,7 @@ func TestResultsOfAnHeirAreNoDifference(t *testing.T) {
 	})
 }
 
-func TestCopyAfterACutoverWithoutResendIsADifference(t *testing.T) {
+func TestCopyIsADifferenceOnlyIfAllCutoversAreKnownToHaveHadACut(t *testing.T) {
 	heldWorld(t, map[string]int32{"in": 1, "out": 1, "last": 1}, func(w heldShop) {
 		shop := w.cutOver()
 		w.run("shop", judgedEvents(""))
@@ -50,6 +55,19 @@ func TestCopyAfterACutoverWithoutResendIsADifference(t *testing.T) {
 		shop.ok("reconcile")
 		w.send(w.record("out", 1, "a", "x"))
 		shop.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out a extra")
+
+		// Release 598abfd writes this role after any cut-over.
+		conn, err := cluster.New(cluster.Config{Application: "shop", Brokers: w.Fake.ListenAddrs(),
+			Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, Log: slog.New(slog.DiscardHandler)})
+		w.OK(err)
+		defer conn.Close()
+		pauses := pause.NewClient(conn)
+		defer pauses.Close()
+		role, err := pauses.Role(w.T.Context())
+		w.OK(err)
+		_, err = pauses.SetRole(w.T.Context(), role.Generation, pause.Role{IsLive: true, IsStarted: true})
+		w.OK(err)
+		shop.exits(verbs.CannotTell, "reconcile").says("--resend")
 	})
 }
 
@@ -64,6 +82,67 @@ func TestRestoreKeepsTheListOfChosenTopics(t *testing.T) {
 		migrateBinary(w.World, "shop", judgedPayments("us")).exits(verbs.CannotTell, "reconcile", "-o", "json").
 			finds("topic pay-us a unknown")
 	})
+}
+
+// misrouted is judgedPayments with all records in the topic pay-xx.
+func misrouted(b *topology.Builder) migrateStream {
+	in := judgedIn(b)
+	in.FilterValues(func(string) bool { return true }).
+		ToEach(migrateTopic("pay"), func(_, _ string) string { return "pay-xx" })
+	return in
+}
+
+func TestTopicsThatWereChosenAfterTheSavepointCount(t *testing.T) {
+	const found = "topic pay-xx b unknown"
+	for name, check := range map[string]func(w heldShop, shop binary, dir string){
+		"reset": func(w heldShop, shop binary, dir string) {
+			shop.ok("reset", "--execute")
+			shop.restore(0, dir)
+			w.processes(judgedPayments("")).exits(verbs.CannotTell, "reconcile", "-o", "json").finds(found).
+				lacks("an earlier run")
+		},
+		"two resets": func(w heldShop, shop binary, dir string) {
+			shop.ok("reset", "--execute")
+			w.processes(judgedPayments("")).exits(verbs.CannotTell, "reconcile").lacks("pay-xx") // not without a restore
+			shop.ok("reset", "--execute")
+			shop.restore(0, dir)
+			shop.exits(verbs.CannotTell, "reconcile").says("topic pay-xx cannot tell").lacks("an earlier run")
+		},
+		"retire": func(w heldShop, shop binary, dir string) {
+			shop.restore(0, dir, "--application=next", "--retire")
+			w.run("next", judgedPayments(""))
+			w.Wait(5 * time.Second)
+			shop.exits(verbs.CannotTell, "reconcile", "--application=next", "-o", "json").
+				finds("topic out b unknown", found).lacks("an earlier run")
+		},
+		"another name": func(w heldShop, shop binary, dir string) {
+			shop.restore(0, dir, "--application=next")
+			shop.exits(verbs.CannotTell, "reconcile", "--application=next").says("since the savepoint")
+		},
+		"dual run": func(w heldShop, shop binary, dir string) {
+			shop.ok("dualrun", "start", "v2", "--savepoint", dir, "--execute")
+			w.run("shop", misrouted)
+			w.run(dualrunName, judgedPayments(""))
+			shop.ok("dualrun", "cutover", "v2", "--execute")
+			shop.exits(verbs.CannotTell, "reconcile", "--application", dualrunName).
+				says("topic pay-xx cannot tell").lacks("an earlier run")
+		},
+		"run without a list": func(w heldShop, shop binary, dir string) {
+			w.processes(judgedIn, w.record("in", 3, "c", "eu"))
+			shop.ok("reset", "--execute")
+			shop.restore(0, dir)
+			shop.exits(verbs.CannotTell, "reconcile").says("complete only from")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 1, "out": 1, "pay-eu": 1, "pay-xx": 1}, func(w heldShop) {
+				shop := w.processes(judgedPayments(""), w.record("in", 1, "a", "eu"))
+				dir := shop.savepoint()
+				w.processes(misrouted, w.record("in", 2, "b", "eu"))
+				check(w, shop, dir)
+			})
+		})
+	}
 }
 
 func seconds(s migrateStream) migrateStream {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -44,6 +45,26 @@ func TestEmptiedGroupExplainsOnlyACountOfZero(t *testing.T) {
 		w.processes(without("l"), w.record("in", 1, "k", "old"), w.record("in", 2, "k", "new"), w.record("in", 3, "l", "lost"))
 		migrateBinary(w.World, "shop", without("")).exits(verbs.Negative, "reconcile", "-o", "json").
 			finds("store groups lost missing", "store groups old unknown")
+	})
+}
+
+// Only the old version commits while k is in the group g, so only it sends the count of g again.
+func TestCountFromBeforeTheStartMayBeSentAgain(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "counts": 1}, func(w heldShop) {
+		groups := func(b *topology.Builder) migrateStream {
+			rows := b.Table("rows", migrateTopic("in"), migrateBound)
+			rows.OnCommit().GroupBy(func(k, v string) (string, string) { return v, k }).Count("groups", migrateBound).
+				Stream().To(topology.NewTopic("counts", serde.String(), serde.Int64()))
+			return rows.Stream()
+		}
+		shop := w.processes(groups, w.record("in", 1, "stays", "g"), w.record("in", 2, "k", "a"))
+		dir := shop.savepoint()
+		shop.ok("dualrun", "start", "v2", "--savepoint", dir, "--execute")
+		w.processes(groups, w.record("in", 3, "k", "g"), w.record("in", 4, "k", "b"))
+		shop.exits(verbs.CannotTell, "reconcile", "--start", dir, "-o", "json").finds("topic counts g unknown")
+		w.run("shop", groups)
+		w.run(dualrunName, groups)
+		shop.exits(verbs.CannotTell, append(judgedCompare, "-o", "json")...).finds("counts g unknown")
 	})
 }
 

@@ -221,7 +221,7 @@ func TestResetClearsTheJournalAndKeepsPauses(t *testing.T) {
 		w.Send("shop-control-topic", "journal/1={}", "pause/operator={}")
 		binaryOf(w, "shop", nil).ok("reset", "--execute").says("Corrections that are undone: 1")
 		resetLeaves(w, "shop-failures-topic")
-		if all := w.Read("shop-control-topic"); len(all) != 4 || string(all[2].Key) != "journal/1" || all[2].Value != nil {
+		if all := w.Read("shop-control-topic"); len(all) != 5 || string(all[3].Key) != "journal/1" || all[3].Value != nil {
 			w.T.Errorf("the control topic: %v", all)
 		}
 	})

@@ -1,0 +1,64 @@
+package control
+
+import (
+	"context"
+	"encoding/json/v2"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
+)
+
+// The offsets list the topics that records have chosen with ToEach. A reset deletes the lists, and
+// an heir does not get them, but the topics keep the results. So both add them to one record.
+const chosenKey = "chosen/earlier"
+
+// EarlierChosen returns the topics that were chosen before the resets of an application, and by
+// those from which it has got the outputs; nil if no reset or handover has noted any list.
+func EarlierChosen(ctx context.Context, c *cluster.Cluster) (list *meta.Chosen, err error) {
+	entries, err := Read(ctx, c, chosenKey)
+	if e, ok := entries[chosenKey]; ok && err == nil {
+		err = json.Unmarshal(e.Value, &list)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the topics of ToEach from topic %s: %w", Topic(c.Application), err)
+	}
+	return list, nil
+}
+
+// AllChosen returns EarlierChosen with the lists in the application's offsets. It is complete only
+// from now on if a list may be missing. That needs no topology, since another build may have run.
+func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset) (all meta.Chosen, _ error) {
+	earlier, err := EarlierChosen(ctx, c)
+	if earlier != nil {
+		all = *earlier
+	}
+	lists := make(map[string][]int32) // the tasks that have one, by the inputs of their sub-topology
+	for _, o := range offsets {
+		if sub := fmt.Sprint(o.Meta.Inputs); o.Meta.Chosen != nil {
+			all, lists[sub] = all.With(*o.Meta.Chosen), append(lists[sub], o.Partition)
+		}
+	}
+	if earlier == nil && len(offsets) == 0 || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
+		tasks := lists[fmt.Sprint(o.Meta.Inputs)]
+		lacksList := len(lists) == 0 || tasks != nil && !slices.Contains(tasks, o.Partition)
+		hasPast := o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
+		return o.Meta.PartitionTime >= 0 && cluster.LockOf(&o.Meta) == "" && lacksList || hasPast && earlier == nil
+	}) {
+		all.Since = time.Now().Unix()
+	}
+	return all, err
+}
+
+// AddChosen adds a list to EarlierChosen.
+func AddChosen(ctx context.Context, c *cluster.Cluster, list meta.Chosen) error {
+	earlier, err := EarlierChosen(ctx, c)
+	if err != nil {
+		return err
+	} else if earlier != nil {
+		list = list.With(*earlier)
+	}
+	return put(ctx, c, chosenKey, list)
+}
