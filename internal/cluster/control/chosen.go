@@ -1,9 +1,12 @@
 package control
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json/v2"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,26 +15,35 @@ import (
 )
 
 // The offsets list the topics that records have chosen with ToEach. A reset deletes the lists, and
-// an heir does not get them, but the topics keep the results. So both add them to one record.
-const chosenKey = "chosen/earlier"
+// an heir does not get them, but the topics keep the results. So both note them. Each note has a key
+// of its own, since the write of a command that has given up may come late.
+const chosenPrefix = "chosen/"
 
 // EarlierChosen returns the topics that were chosen before the resets of an application, and by
-// those from which it has got the outputs; nil if no reset or handover has noted any list.
-func EarlierChosen(ctx context.Context, c *cluster.Cluster) (list *meta.Chosen, err error) {
-	entries, err := Read(ctx, c, chosenKey)
-	if e, ok := entries[chosenKey]; ok && err == nil {
-		err = json.Unmarshal(e.Value, &list)
-	}
+// those from which it has got the outputs; nil if no reset or handover has noted any list. It also
+// returns the time of the last note.
+func EarlierChosen(ctx context.Context, c *cluster.Cluster) (all *meta.Chosen, last time.Time, _ error) {
+	entries, err := Read(ctx, c, chosenPrefix)
 	if err != nil {
-		return nil, fmt.Errorf("read the topics of ToEach from topic %s: %w", Topic(c.Application), err)
+		return nil, last, fmt.Errorf("read the topics of ToEach from topic %s: %w", Topic(c.Application), err)
 	}
-	return list, nil
+	for _, key := range slices.Sorted(maps.Keys(entries)) {
+		var list meta.Chosen
+		e := entries[key]
+		if json.Unmarshal(e.Value, &list) != nil {
+			list = meta.Chosen{Since: e.Time.Unix()}
+		}
+		if all = new(list.With(*cmp.Or(all, &list))); e.Time.After(last) {
+			last = e.Time
+		}
+	}
+	return all, last, nil
 }
 
 // AllChosen returns EarlierChosen with the lists in the application's offsets. It is complete only
 // from now on if a list may be missing. That needs no topology, since another build may have run.
 func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset) (all meta.Chosen, _ error) {
-	earlier, err := EarlierChosen(ctx, c)
+	earlier, _, err := EarlierChosen(ctx, c)
 	if earlier != nil {
 		all = *earlier
 	}
@@ -41,7 +53,7 @@ func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset
 			all, lists[sub] = all.With(*o.Meta.Chosen), append(lists[sub], o.Partition)
 		}
 	}
-	if earlier == nil && len(offsets) == 0 || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
+	if len(offsets) == 0 || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
 		tasks := lists[fmt.Sprint(o.Meta.Inputs)]
 		lacksList := len(lists) == 0 || tasks != nil && !slices.Contains(tasks, o.Partition)
 		hasPast := o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""
@@ -52,13 +64,7 @@ func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset
 	return all, err
 }
 
-// AddChosen adds a list to EarlierChosen.
+// AddChosen adds a list to EarlierChosen. The control topic must exist.
 func AddChosen(ctx context.Context, c *cluster.Cluster, list meta.Chosen) error {
-	earlier, err := EarlierChosen(ctx, c)
-	if err != nil {
-		return err
-	} else if earlier != nil {
-		list = list.With(*earlier)
-	}
-	return put(ctx, c, chosenKey, list)
+	return put(ctx, c, chosenPrefix+rand.Text()[:10], list)
 }

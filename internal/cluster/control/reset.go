@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/kolkstreams/kolk/internal/cluster"
 )
 
@@ -43,19 +45,27 @@ func (r *Reset) End(topic string, id [16]byte, partition int32) int64 {
 
 // WriteReset replaces the last reset.
 func WriteReset(ctx context.Context, c *cluster.Cluster, r Reset) error {
+	if _, err := Create(ctx, c); err != nil {
+		return err
+	}
 	return put(ctx, c, resetKey, r)
 }
 
+// put has a client of its own, since a shared one would go on trying after the time is up.
 func put(ctx context.Context, c *cluster.Cluster, key string, record any) error {
 	value, err := json.Marshal(record)
-	if err == nil {
-		_, err = Create(ctx, c)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = Table(c).Write(ctx, map[string][]byte{key: value})
-		err = topicError("write to", Topic(c.Application), err)
+	t := Table(c)
+	if t.Writer, err = kgo.NewClient(c.Options("control")...); err != nil {
+		return err
 	}
-	return err
+	defer t.Writer.Close()
+	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+	defer cancel()
+	_, err = t.Write(ctx, map[string][]byte{key: value})
+	return topicError("write to", t.Name, err)
 }
 
 // ReadReset returns the last reset of an application in the cluster; nil if none is known.

@@ -282,7 +282,7 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	}
 	stopped, held, err := p.stop(ctx, p.from)
 	if err == nil {
-		err = p.passChosen(ctx, held.Acks)
+		err = p.passChosen(ctx, held.Offsets)
 	}
 	if err == nil && c != nil {
 		err = c.check(ctx)
@@ -310,19 +310,10 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 }
 
 // passChosen tells `reconcile` of the heir which topics the giver has written with ToEach.
-func (p *Cutover) passChosen(ctx context.Context, acks []pause.Ack) error {
-	offsets, err := p.from.Pauses.Committed(ctx, false)
-	if err != nil {
-		return err
-	}
+func (p *Cutover) passChosen(ctx context.Context, offsets cluster.GroupOffsets) error {
 	list, err := control.AllChosen(ctx, p.from.Cluster, offsets)
 	if err != nil {
 		return err
-	}
-	for _, ack := range acks { // the last commit may not show yet
-		if ack.Chosen != nil {
-			list = list.With(*ack.Chosen)
-		}
 	}
 	return control.AddChosen(ctx, p.to.Cluster, list)
 }

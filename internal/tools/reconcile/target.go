@@ -254,7 +254,7 @@ func (j *job) noteChosen(at position) error {
 	for name := range j.written {
 		names[meta.NameHash(name)] = name
 	}
-	earlier, err := control.EarlierChosen(j.ctx, j.c.Cluster)
+	earlier, _, err := control.EarlierChosen(j.ctx, j.c.Cluster)
 	if err != nil {
 		return err
 	}
@@ -308,8 +308,8 @@ func (j *job) chosenIn(at position, earlier *meta.Chosen) (hashes []uint32, lack
 		lack = "the offsets of some tasks have no list of them"
 	} else if since > 0 {
 		lack = "their list is complete only from " + time.Unix(since, 0).UTC().Format(time.RFC3339) + " on"
-	} else if earlier == nil && at.isRestored() && !j.isTrial {
-		lack = "no reset or handover has noted those that were chosen since the savepoint"
+	} else if earlier == nil && (at.isRestored() || j.wasResent) && !j.isTrial {
+		lack = "no reset or handover has noted those of the run before"
 	}
 	slices.Sort(hashes)
 	return slices.Compact(hashes), lack

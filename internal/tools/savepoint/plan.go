@@ -28,6 +28,8 @@ type RestoreOptions struct {
 	Migrate func(context.Context, *Plan) error
 	// Assumed, unless it is 0, replaces the partition counts of the inputs. Execute then refuses.
 	Assumed int32
+	// IsHeir is set if the application of the savepoint will hand its outputs over.
+	IsHeir bool
 	// Variant tells apart restores that differ only in Migrate.
 	Variant string
 	// Before is called before the first write, when no other restore can come in between.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,8 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/control"
 	"github.com/kolkstreams/kolk/internal/cluster/retention"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/tools/solo"
@@ -251,9 +254,24 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cl
 	return cmp.Or(context.Cause(ctx), err)
 }
 
+// chosenSince returns from when on the saved lists of ToEach are complete: 0 if a reset has noted
+// the topics that were chosen after the savepoint, or if a handover will.
+func (x *restore) chosenSince(ctx context.Context) int64 {
+	if x.o.IsHeir || graph.IsDual(x.Application) && x.Application != x.Savepoint.Application {
+		return 0
+	}
+	if x.Application == x.Savepoint.Application {
+		if _, last, _ := control.EarlierChosen(ctx, x.Client.Cluster); last.After(x.Savepoint.Created) {
+			return 0
+		}
+	}
+	return time.Now().Unix()
+}
+
 // unlock commits the true offsets.
 func (x *restore) unlock(ctx context.Context) error {
 	var offsets []kadm.Offset
+	since := sync.OnceValue(func() int64 { return x.chosenSince(ctx) })
 	for _, in := range x.Positions {
 		if len(x.ranges[in.Topic]) != len(in.Offsets) {
 			return fmt.Errorf("topic %s has another number of partitions than at the beginning", in.Topic)
@@ -262,8 +280,9 @@ func (x *restore) unlock(ctx context.Context) error {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
 			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
-			if len(in.Offsets) >= int(in.Saved.Count()) { // else the lists of some tasks would be missing
-				m.Chosen = saved.Meta.Chosen
+			// With fewer partitions, the lists of some tasks would be missing.
+			if list := saved.Meta.Chosen; list != nil && len(in.Offsets) >= int(in.Saved.Count()) {
+				m.Chosen = new(list.With(meta.Chosen{Since: since()}))
 			}
 			offsets = append(offsets, kadm.Offset{Topic: in.Topic, Partition: int32(partition), At: next, Metadata: m.Encode()})
 		}

@@ -117,7 +117,7 @@ func TestTopicsThatWereChosenAfterTheSavepointCount(t *testing.T) {
 		},
 		"another name": func(w heldShop, shop binary, dir string) {
 			shop.restore(0, dir, "--application=next")
-			shop.exits(verbs.CannotTell, "reconcile", "--application=next").says("since the savepoint")
+			shop.exits(verbs.CannotTell, "reconcile", "--application=next").says("complete only from")
 		},
 		"dual run": func(w heldShop, shop binary, dir string) {
 			shop.ok("dualrun", "start", "v2", "--savepoint", dir, "--execute")
@@ -126,6 +126,28 @@ func TestTopicsThatWereChosenAfterTheSavepointCount(t *testing.T) {
 			shop.ok("dualrun", "cutover", "v2", "--execute")
 			shop.exits(verbs.CannotTell, "reconcile", "--application", dualrunName).
 				says("topic pay-xx cannot tell").lacks("an earlier run")
+		},
+		"offsets that are gone": func(w heldShop, shop binary, _ string) {
+			shop.ok("reset", "--execute")
+			dir := w.processes(judgedPayments("")).savepoint()
+			w.processes(misrouted, w.record("in", 3, "c", "eu"))
+			_, err := w.Admin.DeleteGroup(w.T.Context(), "shop")
+			w.OK(err)
+			shop.restore(0, dir)
+			shop.exits(verbs.CannotTell, "reconcile").says("complete only from")
+		},
+		"a name that was reset before": func(w heldShop, shop binary, dir string) {
+			shop.restore(0, dir, "--application=next", "--retire")
+			shop.ok("reset", "--application=next", "--execute")
+			shop.restore(0, dir, "--application=next")
+			shop.exits(verbs.CannotTell, "reconcile", "--application=next").says("complete only from")
+		},
+		"heir without offsets": func(w heldShop, shop binary, dir string) {
+			shop.restore(0, dir, "--application=next", "--retire")
+			_, err := w.Admin.DeleteGroup(w.T.Context(), "next")
+			w.OK(err)
+			shop.ok("resume", "--execute")
+			shop.exits(verbs.Negative, "reconcile").says("complete only from") // shop itself has misrouted a payment
 		},
 		"run without a list": func(w heldShop, shop binary, dir string) {
 			w.processes(judgedIn, w.record("in", 3, "c", "eu"))

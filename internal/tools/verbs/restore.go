@@ -38,7 +38,7 @@ func restoreCommand(e *Env) *cobra.Command {
 			}
 			return savepointExit(e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
 				bar := e.Out.Progress("restoring")
-				o.Progress, o.Assumed = bar.Set, int32(assumed)
+				o.Progress, o.Assumed, o.IsHeir = bar.Set, int32(assumed), retire.isAsked
 				notes := readTablesWhole(c.Resolved(), s, rows, &o)
 				plan, err := savepoint.Prepare(ctx, c, s, o)
 				if err != nil {

@@ -353,7 +353,7 @@ type savepointConn struct {
 
 func (c savepointConn) Write(b []byte) (int, error) {
 	if !c.lives() {
-		return 0, errors.New("killed")
+		return 0, net.ErrClosed // the client pauses after this one, so virtual time passes
 	}
 	return c.Conn.Write(b)
 }
@@ -373,9 +373,6 @@ func savepointKilled(w *apptest.World, b binary, n int, args ...string) (wasKill
 	b.Config.Kafka = savepointDialer(w, func() bool {
 		if sent.Add(1) >= int64(n) {
 			cancel()
-		}
-		if sent.Load() > int64(n)+200 { // a client that dials again at once would keep virtual time from passing
-			<-time.After(time.Second)
 		}
 		return ctx.Err() == nil
 	})
