@@ -15,8 +15,8 @@ import (
 )
 
 // The offsets list the topics that records have chosen with ToEach. A reset deletes the lists, and
-// an heir does not get them, but the topics keep the results. So both note them. Each note has a key
-// of its own, since the write of a command that has given up may come late.
+// an heir does not get them, but the topics keep the results. So both note them. Each note has a
+// key of its own, since the write of a command that has given up may come late.
 const chosenPrefix = "chosen/"
 
 // EarlierChosen returns the topics that were chosen before the resets of an application, and by
@@ -43,9 +43,18 @@ func EarlierChosen(ctx context.Context, c *cluster.Cluster) (all *meta.Chosen, l
 // AllChosen returns EarlierChosen with the lists in the application's offsets. It is complete only
 // from now on if a list may be missing. That needs no topology, since another build may have run.
 func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset) (all meta.Chosen, _ error) {
-	earlier, _, err := EarlierChosen(ctx, c)
+	earlier, last, err := EarlierChosen(ctx, c)
+	if err != nil {
+		return all, err
+	}
+	areLost := len(offsets) == 0
 	if earlier != nil {
 		all = *earlier
+	}
+	if earlier != nil && areLost { // unless the last note is that of a reset
+		var r *Reset
+		r, err = ReadReset(ctx, c, c.Application)
+		areLost = r == nil || r.Time.Before(last)
 	}
 	lists := make(map[string][]int32) // the tasks that have one, by the inputs of their sub-topology
 	for _, o := range offsets {
@@ -53,7 +62,7 @@ func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset
 			all, lists[sub] = all.With(*o.Meta.Chosen), append(lists[sub], o.Partition)
 		}
 	}
-	if len(offsets) == 0 || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
+	if areLost || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
 		tasks := lists[fmt.Sprint(o.Meta.Inputs)]
 		lacksList := len(lists) == 0 || tasks != nil && !slices.Contains(tasks, o.Partition)
 		hasPast := o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""

@@ -308,7 +308,7 @@ func (j *job) chosenIn(at position, earlier *meta.Chosen) (hashes []uint32, lack
 		lack = "the offsets of some tasks have no list of them"
 	} else if since > 0 {
 		lack = "their list is complete only from " + time.Unix(since, 0).UTC().Format(time.RFC3339) + " on"
-	} else if earlier == nil && (at.isRestored() || j.wasResent) && !j.isTrial {
+	} else if earlier == nil && (at.isRestored() || j.wasResent && j.heir == "") && !j.isTrial {
 		lack = "no reset or handover has noted those of the run before"
 	}
 	slices.Sort(hashes)

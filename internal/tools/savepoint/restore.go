@@ -261,7 +261,9 @@ func (x *restore) chosenSince(ctx context.Context) int64 {
 		return 0
 	}
 	if x.Application == x.Savepoint.Application {
-		if _, last, _ := control.EarlierChosen(ctx, x.Client.Cluster); last.After(x.Savepoint.Created) {
+		if _, last, err := control.EarlierChosen(ctx, x.Client.Cluster); err != nil {
+			x.Client.Log.Warn("`reconcile` will not know whether it has all topics of ToEach", "error", err)
+		} else if last.After(x.Savepoint.Created) {
 			return 0
 		}
 	}
