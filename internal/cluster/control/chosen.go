@@ -43,18 +43,9 @@ func EarlierChosen(ctx context.Context, c *cluster.Cluster) (all *meta.Chosen, l
 // AllChosen returns EarlierChosen with the lists in the application's offsets. It is complete only
 // from now on if a list may be missing. That needs no topology, since another build may have run.
 func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset) (all meta.Chosen, _ error) {
-	earlier, last, err := EarlierChosen(ctx, c)
-	if err != nil {
-		return all, err
-	}
-	areLost := len(offsets) == 0
+	earlier, _, err := EarlierChosen(ctx, c)
 	if earlier != nil {
 		all = *earlier
-	}
-	if earlier != nil && areLost { // unless the last note is that of a reset
-		var r *Reset
-		r, err = ReadReset(ctx, c, c.Application)
-		areLost = r == nil || r.Time.Before(last)
 	}
 	lists := make(map[string][]int32) // the tasks that have one, by the inputs of their sub-topology
 	for _, o := range offsets {
@@ -62,7 +53,7 @@ func AllChosen(ctx context.Context, c *cluster.Cluster, offsets []cluster.Offset
 			all, lists[sub] = all.With(*o.Meta.Chosen), append(lists[sub], o.Partition)
 		}
 	}
-	if areLost || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
+	if len(offsets) == 0 || slices.ContainsFunc(offsets, func(o cluster.Offset) bool {
 		tasks := lists[fmt.Sprint(o.Meta.Inputs)]
 		lacksList := len(lists) == 0 || tasks != nil && !slices.Contains(tasks, o.Partition)
 		hasPast := o.Meta.Clocks[meta.RestoredClock] > 0 || cluster.LockOf(&o.Meta) != ""

@@ -40,9 +40,6 @@ func (p *Plan) writeChosen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(p.offsets) == 0 && len(p.Delete) > 0 { // the offsets may have expired
-		list.Since = time.Now().Unix()
-	}
 	if _, err := control.Create(ctx, p.c.Cluster); err != nil {
 		return err
 	}
