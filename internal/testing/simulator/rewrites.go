@@ -13,7 +13,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/topology"
 )
 
 // A restore can rewrite the rows of a store. Here it writes what they were, so no result may
@@ -24,20 +23,13 @@ const (
 	loaded    = "savepoint restore with --rows"
 )
 
-func storesOf(top *topology.Topology) (all []*state.Decl) {
-	for _, sub := range graph.GraphOf(top).Subs {
-		all = append(all, sub.Stores...)
-	}
-	return all
-}
-
 // conversions returns a function for each store that keeps its values.
 func (s *run) conversions(application string) (all []migrate.Func) {
 	top, err := s.build(application)
 	if !s.check(err) {
 		return nil
 	}
-	for _, d := range storesOf(top) {
+	for _, d := range graph.GraphOf(top).Stores() {
 		all = append(all, migrate.Func{Store: d.Name, Old: serde.Int64(),
 			Convert: func(v int64) (int64, error) { return v, nil }})
 	}
@@ -56,7 +48,7 @@ func (s *run) rewrite(r *rand.Rand, application, dir string) (flags []string, ch
 		return nil, ""
 	}
 	// An instance may have stopped before it had created all changelogs.
-	stores := slices.DeleteFunc(storesOf(top), func(d *state.Decl) bool { return saved.Log(d) == nil })
+	stores := slices.DeleteFunc(graph.GraphOf(top).Stores(), func(d *state.Decl) bool { return saved.Log(d) == nil })
 	for _, i := range r.Perm(len(stores))[:min(len(stores), 4)] {
 		flag := "--convert " + stores[i].Name
 		if check == loaded {

@@ -1,15 +1,10 @@
 package verbs_test
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
@@ -245,12 +240,7 @@ func TestCutoverNamesTheStoresThatItHasNotChecked(t *testing.T) {
 		if o := next.ok("dualrun", "cutover", "v2", "--execute"); strings.Contains(o.stdout, "not checked") {
 			w.T.Errorf("between two versions of this release:\n%s", o.stdout)
 		}
-		conn, err := cluster.New(cluster.Config{Application: "shop", Brokers: w.Fake.ListenAddrs(),
-			Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, Log: slog.New(slog.DiscardHandler)})
-		w.OK(err)
-		defer conn.Close()
-		pauses := pause.NewClient(conn)
-		defer pauses.Close()
+		pauses := pausesOf(w.World, "shop")
 		role, err := pauses.Role(w.T.Context())
 		w.OK(err)
 		role.Unchecked = []string{"early"}

@@ -1,14 +1,10 @@
 package verbs_test
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
@@ -57,12 +53,7 @@ func TestCopyIsADifferenceOnlyIfAllCutoversAreKnownToHaveHadACut(t *testing.T) {
 		shop.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out a extra")
 
 		// Release 598abfd writes this role after any cut-over.
-		conn, err := cluster.New(cluster.Config{Application: "shop", Brokers: w.Fake.ListenAddrs(),
-			Kafka: []kgo.Opt{kgo.Dialer(w.Net.DialContext)}, Log: slog.New(slog.DiscardHandler)})
-		w.OK(err)
-		defer conn.Close()
-		pauses := pause.NewClient(conn)
-		defer pauses.Close()
+		pauses := pausesOf(w.World, "shop")
 		role, err := pauses.Role(w.T.Context())
 		w.OK(err)
 		_, err = pauses.SetRole(w.T.Context(), role.Generation, pause.Role{IsLive: true, IsStarted: true})
