@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 )
 
@@ -65,14 +66,17 @@ func (m *Meta) IdleTime() int64 {
 	return at
 }
 
-// StoreTime returns the stream time of the operator of a store, by NameHash. It is that of the task
-// for a processor, and -1 if the input does not feed the store.
-func (m *Meta) StoreTime(name uint32) int64 {
-	p := m.Part(name)
+// StoreTime returns the stream time of the operator of a store. Without one, it is that of the
+// store's own clock. It is -1 if the input does not feed the store.
+func (m *Meta) StoreTime(d *state.Decl) int64 {
+	p := m.Part(NameHash(d.Full()))
 	if p == nil {
 		return -1
 	}
 	if at := p.Clocks[TimeClock]; at >= 0 {
+		return at
+	}
+	if at, ok := m.Marks.Time(ClockOf + d.Name); ok {
 		return at
 	}
 	return m.StreamTime()

@@ -10,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
@@ -210,6 +211,30 @@ func TestVersionsMayHaveSeenOtherRowsOfACompactedTable(t *testing.T) {
 		w.doubtInputs()
 		if got := w.doubtsOf(w.v, &target{upstream: w.upstream(w.Writers["counts"]...)}); len(got) != int(2-read) {
 			t.Errorf("%d of 2 records are left, and there are %d doubts", read, len(got))
+		}
+	}
+}
+
+// A hold elsewhere keeps the time of the task behind the clock by which the store forgets.
+func TestWindowsExpireByTheClockOfTheirStore(t *testing.T) {
+	b := topology.New()
+	b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Second)).Count("counts").
+		Filter(func(window.Key[string], int64) bool { return true }).Stored("kept")
+	w := witnessOf(t, b)
+	s, err := w.catalog.Store("kept")
+	if err != nil {
+		t.Fatal(err)
+	}
+	part := meta.Part{Name: meta.NameHash(s.Decl.Full())}
+	part.Clocks[meta.TimeClock] = -1
+	m := meta.Meta{PartitionTime: 9000, Clocks: map[string]int64{meta.StreamClock: 0}, Parts: []meta.Part{part},
+		Marks: new(meta.Marks)}
+	m.Marks.Set(meta.ClockOf+"kept", 5000)
+	v := &view{after: position{{Topic: "words"}: {Meta: m}}}
+	for start, want := range map[int64]bool{4000: true, 5000: false} {
+		row := diff.Row{Start: text.Time(start), End: text.Time(start + 1000)}
+		if got := w.hasExpired(v, &target{store: s}, row); got != want {
+			t.Errorf("the window at %d has expired: %v, want %v", start, got, want)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
@@ -380,9 +379,8 @@ func (j *job) hasOnePlace(t *target) bool {
 // have had records; -1 if none has. partition, unless it is nil, chooses one task.
 func (at position) clocks(d *state.Decl, partition *int32) (earliest, latest int64) {
 	earliest, latest = math.MaxInt64, -1
-	name := meta.NameHash(d.Full())
 	for p, c := range at {
-		if now := c.Meta.StoreTime(name); now >= 0 && (partition == nil || p.Number == *partition) {
+		if now := c.Meta.StoreTime(d); now >= 0 && (partition == nil || p.Number == *partition) {
 			earliest, latest = min(earliest, now), max(latest, now)
 		}
 	}
