@@ -14,11 +14,10 @@ import (
 // application may have dropped a record as late, or found no row for it, where no order of the
 // recomputation does. The only trace is the totals in its offsets.
 
-// tooLate and tooEarly are the reasons for a loss that timing decides.
-var (
-	tooLate  = []processor.Reason{processor.Late, processor.Expired, processor.Closed}
-	tooEarly = []processor.Reason{processor.NoRow, processor.RowNewer}
-)
+// timedLosses are the reasons for a loss that timing decides.
+var timedLosses = []processor.Reason{
+	processor.Late, processor.Expired, processor.Closed, processor.NoRow, processor.RowNewer,
+}
 
 // totalOf returns how many records a task has lost like this, by the remarks of its offsets.
 func totalOf(l engine.Loss, of ...meta.Meta) (n int64) {
@@ -33,19 +32,15 @@ func totalOf(l engine.Loss, of ...meta.Meta) (n int64) {
 }
 
 // doubtLosses finds the tasks that had lost more records at a position than those of a
-// recomputation that has come there.
+// recomputation that has come there. A total names no keys, so the doubt concerns all.
 func (w *witness) doubtLosses(r *local.Replay, at position) {
 	committed := w.goal(at).Clocks
 	for t := range r.Tasks {
 		own := meta.Meta{Remarks: t.Remarks()}
 		for _, l := range t.Losses() {
-			isLate := slices.Contains(tooLate, processor.Reason(l.Reason))
-			if !isLate && !slices.Contains(tooEarly, processor.Reason(l.Reason)) ||
+			if !slices.Contains(timedLosses, processor.Reason(l.Reason)) ||
 				totalOf(l, committed[t.ID]...) <= totalOf(l, own) || !w.mayLag(l.Node) {
 				continue
-			}
-			if isLate && !joinsTable(l.Node) && w.gained(at, t.Sub, l) <= w.mayBeLate[t.Sub] {
-				continue // witness.sent has the keys
 			}
 			how := "dropped more records as " + l.Reason
 			if l.Forwarded {
@@ -67,14 +62,4 @@ func (w *witness) mayLag(n *graph.Node) bool {
 		}
 	}
 	return w.isRacy(up) || joinsTable(n)
-}
-
-// gained returns by how much a total has grown since the start, in all tasks of a sub-topology.
-func (w *witness) gained(at position, sub *graph.Sub, l engine.Loss) (n int64) {
-	for p, c := range at {
-		if w.Sub[w.inputs[p.Topic].Node] == sub {
-			n += totalOf(l, c.Meta) - totalOf(l, w.saved(w.Start, p.Topic).Committed(p.Number).Meta)
-		}
-	}
-	return n
 }

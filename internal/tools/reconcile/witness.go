@@ -34,9 +34,8 @@ type witness struct {
 	room    int64                         // how many more keys and times are kept
 	seed    maphash.Seed
 	// keepsLag has the repartition topics whose records have no more lag than the sources have shown.
-	keepsLag  map[*graph.Input]bool
-	homes     *homes               // may be nil
-	mayBeLate map[*graph.Sub]int64 // how many losses the doubts of sent may stand for
+	keepsLag map[*graph.Input]bool
+	homes    *homes // may be nil
 
 	isOver    bool  // the recomputation has gone beyond the application
 	hasUnread bool  // and has found records there
@@ -68,8 +67,7 @@ func (j *job) newWitness(v *view) *witness {
 	w := &witness{job: j, v: v, timed: map[*graph.Input][]timedNode{}, tables: j.tableInputs(),
 		read: map[local.Partition]int64{}, first: map[string]int64{}, oldest: map[string]int64{},
 		failed: map[string]int{}, letters: map[letter]int{}, keys: map[*doubt]map[string][]int64{},
-		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{},
-		mayBeLate: map[*graph.Sub]int64{}}
+		room: j.Memory / 1024, seed: maphash.MakeSeed(), keepsLag: map[*graph.Input]bool{}, unread: nodes{}}
 	for _, in := range j.inputs {
 		w.keepsLag[in] = j.Start == nil && !j.upstream(in.Node).has(func(n *graph.Node) bool {
 			return n.IsProcessor || n.SetsTime
@@ -220,7 +218,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 		if !n.isLate(r.Time, from.Due) {
 			continue
 		}
-		if w.mayBeLate[w.Sub[n.Node]]++; n.late == nil {
+		if n.late == nil {
 			n.late = w.v.doubts.add(n.Node, "records came later than the grace of %q; "+
 				"whether they count depends on the speed of other partitions", n.Name)
 		}

@@ -115,3 +115,18 @@ func TestMoreLateRecordsWithoutARaceAreADifference(t *testing.T) {
 			finds("store counts b missing")
 	})
 }
+
+// "behind" is in doubt, since it is behind its own partition. That says nothing about "quiet".
+func TestRecordThatMayBeLateExplainsNoOtherLoss(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 2, "out": 1}, func(w heldShop) {
+		a, b := judgedApart()
+		quiet, behind := judgedApart() // two tasks, of which only the first has a clock that has moved
+		w.processes(func(b *topology.Builder) migrateStream {
+			in := judgedIn(b)
+			in.GroupBy(func(_, v string) string { return v }).
+				Windowed(window.Sliding(10 * time.Second).Grace(2 * time.Second)).Count("counts")
+			return in
+		}, w.record("in", 17, a, quiet), w.record("in", 10, a, behind), w.record("in", 10, b, quiet)).
+			exits(verbs.CannotTell, "reconcile").says("may have lagged")
+	})
+}
