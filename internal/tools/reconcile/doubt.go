@@ -113,6 +113,9 @@ func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
 				isTimed = isTimed || up.has(isOnCommit) || up.has(isComputed) && j.hasRacyUpdates(up)
 			}
 		}
+		if !isTimed {
+			continue
+		}
 		changesOthers := t.upstream.has(func(m *graph.Node) bool {
 			return m != n && j.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
 		})
@@ -126,13 +129,11 @@ func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
 			count, err := strconv.ParseInt(string(value), 10, 64)
 			return !showsZero || err != nil || count == 0
 		}
-		if isTimed {
-			own = append(own, doubt{
-				why: fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Name),
-				concerns: func(r diff.Row) bool {
-					return changesOthers || r.Want == nil && mayBeEmpty(r.Got) || r.Got == nil && mayBeEmpty(r.Want)
-				}})
-		}
+		own = append(own, doubt{
+			why: fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Name),
+			concerns: func(r diff.Row) bool {
+				return changesOthers || r.Want == nil && mayBeEmpty(r.Got) || r.Got == nil && mayBeEmpty(r.Want)
+			}})
 	}
 	return own
 }
@@ -199,6 +200,8 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
 			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
+		case (joinsTable(n) || n.IsProcessor) && j.rowsOf(n).has(isOnCommit):
+			v.doubts.add(n, "which row %q finds depends on the moments of commits", n.Name)
 		case isTimed && up.has(func(m *graph.Node) bool { return j.isReread(m, isRacy) || j.isLoop(m) }):
 			// The replay reads such a topic from the log, so it does not see the lag of its records.
 			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)

@@ -81,13 +81,19 @@ func (f *flow) keepsKeys(from *graph.Node, through nodes) bool {
 
 // tableOf returns the nodes of the table with which a node joins a stream.
 func (f *flow) tableOf(n *graph.Node) nodes {
-	var writers []*graph.Node
-	if joinsTable(n) {
-		for _, store := range n.Lookups {
-			writers = append(writers, f.Writers[store]...)
-		}
+	if !joinsTable(n) {
+		return nil
 	}
-	return f.upstream(writers...)
+	return f.rowsOf(n)
+}
+
+// rowsOf returns the other writers of the stores that a node reads, and all that is upstream.
+func (f *flow) rowsOf(n *graph.Node) nodes {
+	var writers []*graph.Node
+	for _, store := range slices.Concat(n.Lookups, n.Stores) {
+		writers = append(writers, f.Writers[store]...)
+	}
+	return f.upstream(slices.DeleteFunc(writers, func(m *graph.Node) bool { return m == n })...)
 }
 
 func (f *flow) named(name string) *graph.Node {

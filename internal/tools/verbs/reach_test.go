@@ -168,3 +168,16 @@ func TestReconcileDecidesBehindAClockThatIsBehindItsTask(t *testing.T) {
 		migrateBinary(w.World, "shop", minutes(strings.ToUpper)).exits(verbs.Negative, "reconcile", "--topic=out")
 	})
 }
+
+// The application has committed after each record, and the recomputation does so only at the end.
+func TestRowThatCommitsWriteMayBeFoundOrNot(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.processes(func(b *topology.Builder) migrateStream {
+			b.Default(serde.JSON[[]string]())
+			in := judgedIn(b)
+			lists := topology.Top(in.GroupByKey(), "top", migrateBound, 2, judgedScore).Lists()
+			return in.LeftJoinTable(lists, func(_ string, best *[]string) string { return fmt.Sprint(best) })
+		}, w.record("in", 1, "k", "1"), w.record("in", 2, "k", "2")).
+			exits(verbs.CannotTell, "reconcile", "-o", "json").finds("topic out k unknown").says("moments of commits")
+	})
+}
