@@ -242,7 +242,7 @@ func (p *Cutover) attempt(ctx context.Context) error {
 // begin is step 1. The heir's role is read before the giver's is written, and written after that.
 // So no attempt changes it that has not fenced the step 3 which names its generation.
 func (p *Cutover) begin(ctx context.Context) error {
-	if err := p.from.fence(ctx); err != nil || p.Resends {
+	if err := p.from.fence(ctx); err != nil {
 		return err
 	}
 	return p.to.fence(ctx)
