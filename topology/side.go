@@ -46,7 +46,7 @@ func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *ty
 // addChanges adds the node that sends each change of a table as an event. f returns the values.
 func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R, o settings) *typedNode[K, R] {
 	b := from.at.b
-	out := add[K, R](b, b.number(opToStream, o), o, from.at.node)
+	out := add[K, R](b, b.number(opChanges, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true
 	out.node.lagsBy(from.info.deleteLag().deletes)

@@ -17,6 +17,9 @@ type Traits struct {
 	OnlyMaps bool
 	// SendsSeveral is set if a record may fail at the node after some of its results were sent.
 	SendsSeveral bool
+	// ShowsChanges is set if the events for a table's updates may depend on the old rows too. The last
+	// event of a key then does not stand for those before it.
+	ShowsChanges bool
 	// SetsTime is set if the user's function may give a record any event time.
 	SetsTime bool
 	// Splits is set if each record goes to at most one of the node's children.

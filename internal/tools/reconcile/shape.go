@@ -22,7 +22,7 @@ type Shape struct {
 	HasSlots bool
 
 	tail    int  // of a topic: the bytes of a key that are its window
-	isMixed bool // it has updates of a table under other keys, or among other records
+	isMixed bool // it has updates of a table as changes, under other keys, or among other records
 	isAsked bool // only the last values of its events count
 }
 
@@ -61,7 +61,9 @@ func LastValues(compaction string) string {
 }
 
 // ShapeOf returns the shape of an output. A name that the graph lacks is one that records choose.
-func ShapeOf(g *graph.Graph, topic string) Shape { return newFlow(g).shapeOf(sinksOf(g, topic)) }
+func ShapeOf(g *graph.Graph, topic string) Shape {
+	return newFlow(g).shapeOf(sinksOf(g, topic), false)
+}
 
 // sinksOf returns the nodes that may write a user's topic.
 func sinksOf(g *graph.Graph, topic string) []*graph.Node {
@@ -79,11 +81,13 @@ func sinksOf(g *graph.Graph, topic string) []*graph.Node {
 	return named
 }
 
-func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
+// shapeOf returns the shape of what some sinks write. With isRowByRow, the caller has one row for
+// each key, and that is the last of its changes.
+func (f *flow) shapeOf(sinks []*graph.Node, isRowByRow bool) (s Shape) {
 	hasUpdates, hasOthers := false, len(sinks) > 1
 	for _, n := range f.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
 		if sendsUpdates(n) {
-			hasUpdates = true
+			hasUpdates, hasOthers = true, hasOthers || n.ShowsChanges && !isRowByRow
 		} else if !isFinal(n) {
 			hasOthers = hasOthers || !hasOwnKeys(n) || n.SendsSeveral || len(f.Before[n]) > 1
 		}

@@ -134,8 +134,8 @@ func (j *job) topicTarget(name string) *target {
 	if !isKnown && len(sinks) == 1 {
 		topic, _ = j.catalog.Topic(j.Output[sinks[0]].Name)
 	}
-	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
-		upstream: j.upstream(sinks...)}
+	t := &target{Shape: j.shapeOf(sinks, j.isRowByRow), name: "topic " + name, log: name, key: topic.Key,
+		value: topic.Value, upstream: j.upstream(sinks...)}
 	if slices.Contains(j.Tables, name) {
 		t.Shape = t.AsTable()
 	}
