@@ -42,7 +42,7 @@ var (
 	opSink          = &op{"KSTREAM-SINK-", eachEvent}
 	opRelay         = &op{"", eachEvent} // branches, and the nodes of a repartition
 	opOutput        = &op{"", newKeys}   // a named output of a processor
-	opFilter        = &op{"KSTREAM-FILTER-", eachEvent}
+	opFilter        = &op{"KSTREAM-FILTER-", traits{Sends: graph.Events, IsRowByRow: true, Filters: true}}
 	opPeek          = &op{"KSTREAM-PEEK-", eachEvent}
 	opMapValues     = &op{"KSTREAM-MAPVALUES-", traits{Sends: graph.Events, IsRowByRow: true, OnlyMaps: true}}
 	opBranch        = &op{"KSTREAM-BRANCH-", eachEvent}

@@ -22,6 +22,8 @@ type Traits struct {
 	ShowsChanges bool
 	// SetsTime is set if the user's function may give a record any event time.
 	SetsTime bool
+	// Filters is set if the node passes on only the events that the user's function chooses.
+	Filters bool
 	// Splits is set if each record goes to at most one of the node's children.
 	Splits bool
 	// LooksUpRows is set if the node joins events with the rows that a table has at the moment.

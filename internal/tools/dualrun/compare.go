@@ -220,11 +220,11 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 		case slices.Contains(o.Tables, name):
 			x.shape = x.shape.AsTable()
 		}
-		if isCompacted && x.shape.HasEvents && !slices.Contains(r.New.DeadLetters, name) {
+		if why := own.WhyLast(compaction); why != "" && x.shape.HasEvents && !slices.Contains(r.New.DeadLetters, name) {
 			x.memory /= 2
 			x.last = &output{names: x.names, topic: x.topic, shape: own.AsTable(), dir: dir, memory: x.memory,
 				hasStart: x.hasStart, report: x.report}
-			x.last.report.Notes = []string{reconcile.LastValues(compaction)}
+			x.last.report.Notes = []string{reconcile.LastValues(why)}
 		}
 		x.isThinned, x.report.Notes = isCompacted && x.shape.HasEvents, x.shape.Limits()
 		if x.isThinned {

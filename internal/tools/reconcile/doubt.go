@@ -188,7 +188,7 @@ func (j *job) doubtOperators(v *view) {
 		isRacy, seesCommits := j.isRacy(up), up.has(isOnCommit)
 		_, isTimed := j.graceOf(n)
 		isTimed = isTimed || v.hasTimers[n]
-		countsUpdates := slices.ContainsFunc(n.Parents, sendsUpdates) && !j.writesTable(n)
+		countsUpdates := j.countsUpdates(n)
 		switch {
 		case isRacy && n.Order == graph.ClockOrder && !n.IsProcessor: // for those, see doubtTasks
 			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
@@ -209,10 +209,10 @@ func (j *job) doubtOperators(v *view) {
 	}
 }
 
-// writesTable reports whether a node writes the updates of a table to a user's topic. In such a
-// topic, reconcile compares only the last row of each key.
-func (j *job) writesTable(n *graph.Node) bool {
-	return j.Output[n] != nil && !j.Output[n].Repartition && sendsUpdates(n.Parents[0])
+// countsUpdates reports whether a node takes the updates of a table as events. The sink of a user's
+// topic does not: the Shape says what counts there.
+func (j *job) countsUpdates(n *graph.Node) bool {
+	return slices.ContainsFunc(n.Parents, sendsUpdates) && (j.Output[n] == nil || j.Output[n].Repartition)
 }
 
 // isComputed reports whether a node makes a table that is more than the rows of one topic.

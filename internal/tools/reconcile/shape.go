@@ -22,8 +22,10 @@ type Shape struct {
 	HasSlots bool
 
 	tail    int  // of a topic: the bytes of a key that are its window
-	isMixed bool // it has updates of a table as changes, under other keys, or among other records
+	isMixed bool // it has updates of a table, and not just its rows
 	isAsked bool // only the last values of its events count
+	// followsRows is set if its events are the changes of one table, or some updates, under their keys.
+	followsRows bool
 }
 
 // AsTable returns the shape in which only the last record of each key counts.
@@ -37,7 +39,7 @@ func (s Shape) Limits() []string {
 	if !s.isAsked {
 		return nil
 	}
-	return []string{"only the last value of each key counts, as --table says"}
+	return []string{"only the last value of each key counts"}
 }
 
 // TableHint is the remedy for a doubt that may concern only records before the last of their keys.
@@ -55,15 +57,20 @@ func Compaction(policy string) string {
 	return ""
 }
 
-// LastValues is the note of a report that has a topic of events as a table, because of Compaction.
-func LastValues(compaction string) string {
-	return compaction + ", so these are the last values of its keys"
+// WhyLast says why the last value of each key counts beside the events, given Compaction. It is
+// empty if the order of events does not matter.
+func (s Shape) WhyLast(compaction string) string {
+	if compaction == "" && s.followsRows {
+		return "the topic follows the rows of a table"
+	}
+	return compaction
 }
 
+// LastValues is the note of a report that has a topic of events as a table: see WhyLast.
+func LastValues(why string) string { return why + ", so these are the last values of its keys" }
+
 // ShapeOf returns the shape of an output. A name that the graph lacks is one that records choose.
-func ShapeOf(g *graph.Graph, topic string) Shape {
-	return newFlow(g).shapeOf(sinksOf(g, topic), false)
-}
+func ShapeOf(g *graph.Graph, topic string) Shape { return newFlow(g).shapeOf(sinksOf(g, topic)) }
 
 // sinksOf returns the nodes that may write a user's topic.
 func sinksOf(g *graph.Graph, topic string) []*graph.Node {
@@ -81,19 +88,19 @@ func sinksOf(g *graph.Graph, topic string) []*graph.Node {
 	return named
 }
 
-// shapeOf returns the shape of what some sinks write. With isRowByRow, the caller has one row for
-// each key, and that is the last of its changes.
-func (f *flow) shapeOf(sinks []*graph.Node, isRowByRow bool) (s Shape) {
-	hasUpdates, hasOthers := false, len(sinks) > 1
+func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
+	hasUpdates, hasOthers, eachCounts := false, len(sinks) > 1, false
 	for _, n := range f.Upstream(func(n *graph.Node) bool { return sendsUpdates(n) || isFinal(n) }, sinks...) {
 		if sendsUpdates(n) {
-			hasUpdates, hasOthers = true, hasOthers || n.ShowsChanges && !isRowByRow
+			hasUpdates = true
 		} else if !isFinal(n) {
 			hasOthers = hasOthers || !hasOwnKeys(n) || n.SendsSeveral || len(f.Before[n]) > 1
 		}
+		eachCounts = eachCounts || n.ShowsChanges || n.Filters || n.Splits
 	}
-	s.isMixed = hasUpdates && hasOthers
-	s.HasEvents = !hasUpdates || hasOthers
+	s.isMixed = hasUpdates && (hasOthers || eachCounts)
+	s.followsRows = s.isMixed && !hasOthers
+	s.HasEvents = !hasUpdates || s.isMixed
 	s.HasSlots = !s.HasEvents && f.hasLooseSlots(sinks...)
 	if len(sinks) == 1 || len(sinks) > 1 && !f.Output[sinks[0]].Dynamic {
 		if tail := span.TailOf(reflect.ValueOf(sinks[0].Serdes.Key).Elem().Interface()); tail != span.SlotSize {

@@ -134,10 +134,11 @@ func (j *job) topicTarget(name string) *target {
 	if !isKnown && len(sinks) == 1 {
 		topic, _ = j.catalog.Topic(j.Output[sinks[0]].Name)
 	}
-	t := &target{Shape: j.shapeOf(sinks, j.isRowByRow), name: "topic " + name, log: name, key: topic.Key,
-		value: topic.Value, upstream: j.upstream(sinks...)}
-	if slices.Contains(j.Tables, name) {
+	t := &target{Shape: j.shapeOf(sinks), name: "topic " + name, log: name, key: topic.Key, value: topic.Value,
+		upstream: j.upstream(sinks...)}
+	if slices.Contains(j.Tables, name) || j.isRowByRow && t.followsRows {
 		t.Shape = t.AsTable()
+		t.isMixed = t.isMixed && !t.followsRows // the caller takes the last event for the row
 	}
 	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
 	if t.isShared = slices.Contains(j.SharedOutputs, name); t.isShared {
@@ -215,7 +216,7 @@ func (j *job) add(t *target) {
 	}
 	t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 	// Compaction explains no other last value, and equal events in another order leave other rows.
-	why := Compaction(j.setting(t.log, "cleanup.policy"))
+	why := t.WhyLast(Compaction(j.setting(t.log, "cleanup.policy")))
 	if why != "" && t.HasEvents && !j.isRowByRow && (t.hasWindows() || !j.hasPeriod()) {
 		last := *t
 		last.Shape, last.isByTime, last.isByValue, last.compaction = t.AsTable(), false, false, why

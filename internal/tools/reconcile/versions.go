@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -40,16 +39,25 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 		if v.after, err = j.position(false); err != nil {
 			return err
 		}
-		isTimed := func(n *graph.Node) bool { return n.IsProcessor || joinsTable(n) }
+		theirs, err := j.positionOf(rival)
+		if err != nil {
+			return err
+		}
+		isTimed := func(n *graph.Node) bool {
+			in := j.Input[n]
+			return n.IsProcessor || joinsTable(n) || in != nil && !j.HasPast && j.mayBeCompacted(in.Name)
+		}
 		isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
 		if v.before = v.after; slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
-			err = j.witnessAll(v)
+			err = j.witnessAll(v, theirs)
 		} else {
 			j.doubtOperators(v)
 		}
-		if err = errors.Join(err, j.doubtIdleClocks(v, c), j.doubtIdleClocks(v, rival)); err != nil {
+		if err != nil {
 			return err
 		}
+		j.doubtIdleClocks(v, v.after)
+		j.doubtIdleClocks(v, theirs)
 		j.doubtCopies(v)
 		var open []*tally
 		for _, t := range j.targets {
@@ -67,7 +75,7 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 }
 
 // witnessAll adds the doubts that the input gives rise to.
-func (j *job) witnessAll(v *view) error {
+func (j *job) witnessAll(v *view, rival position) error {
 	if err := j.findRanges(v); err != nil {
 		return err
 	}
@@ -83,28 +91,52 @@ func (j *job) witnessAll(v *view) error {
 		if err := r.Advance(j.lastGoal(v)); err != nil {
 			return err
 		}
+		w.doubtLosses(r, rival)
 		return w.finish(r)
 	})
 }
 
-// doubtIdleClocks finds the clocks of one version that have moved without a record.
-func (j *job) doubtIdleClocks(v *view, version *admin.Client) error {
-	offsets, err := version.Offsets(j.ctx, false)
+// positionOf returns the offsets of the other version, under the names of this one's inputs.
+func (j *job) positionOf(rival *admin.Client) (position, error) {
+	offsets, err := rival.Offsets(j.ctx, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for _, p := range slices.SortedFunc(maps.Keys(v.after), byName) {
-		name := p.Topic
+	at := make(position)
+	for topic := range j.inputs {
+		name := topic
 		if rest, isOwn := strings.CutPrefix(name, j.Env.App+"-"); isOwn {
-			name = version.Application + "-" + rest
+			name = rival.Application + "-" + rest
 		}
-		for _, topic := range []string{name, graph.RealTopic(j.Env.App, p.Topic)} {
-			if c := offsets.At(topic, p.Number); c.Meta.IdleTime() >= 0 {
-				j.doubtNudges(v, j.Sub[j.inputs[p.Topic].Node], &c.Meta)
+		for n := range j.c.Topics.Count(topic) {
+			c := offsets.At(name, n)
+			if !c.Known {
+				c = offsets.At(graph.RealTopic(j.Env.App, topic), n)
 			}
+			at[local.Partition{Topic: topic, Number: n}] = c
 		}
 	}
-	return nil
+	return at, nil
+}
+
+// doubtIdleClocks finds the clocks of one version that have moved without a record.
+func (j *job) doubtIdleClocks(v *view, at position) {
+	for _, p := range slices.SortedFunc(maps.Keys(at), byName) {
+		if c := at[p]; c.Meta.IdleTime() >= 0 {
+			j.doubtNudges(v, j.Sub[j.inputs[p.Topic].Node], &c.Meta)
+		}
+	}
+}
+
+// doubtThinned is for a compacted input of which only the old version may have read all. The rows
+// of its table end equal in both.
+func (j *job) doubtThinned(v *view, in *graph.Input) {
+	for _, n := range j.Downstream(nil, in.Node) {
+		isStream := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
+		if isStream || n.ShowsChanges || n.KeepsEmptyGroups || j.countsUpdates(n) {
+			v.doubts.add(n, "compaction may have removed records of %s that only one version has read", in.Name)
+		}
+	}
 }
 
 // doubtCopies is for the topics that the topology writes and reads again. Each version has its own

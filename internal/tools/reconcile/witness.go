@@ -349,6 +349,9 @@ func (w *witness) doubtInputs() {
 	for _, p := range slices.SortedFunc(maps.Keys(w.v.ranges), byName) {
 		r, in, t := w.v.ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
 		isThinned := w.read[p] < r.End-r.From && w.mayBeCompacted(p.Topic)
+		if w.hasRival && !w.HasPast && isThinned && in != nil {
+			w.doubtThinned(w.v, in)
+		}
 		switch {
 		case in == nil && t != nil:
 			for _, n := range t.joins {
@@ -448,9 +451,9 @@ func (w *witness) finish(r *local.Replay) error {
 	err := w.doubtTasks(r)
 	if !w.hasRival { // both versions have the same past
 		w.doubtHistory(w.v)
-		w.doubtLosses(r, w.v.after)
 		err = cmp.Or(err, w.doubtCorrections(w.v), w.doubtLetters())
 	}
+	w.doubtLosses(r, w.v.after)
 	w.doubtOperators(w.v)
 	for _, n := range w.read {
 		w.v.records += n

@@ -2,8 +2,6 @@ package verbs_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -199,30 +197,5 @@ func TestLastEventOfAKeyFromTwoTasksIsNoDifference(t *testing.T) {
 		}, "1", "2")
 		shop.ok("reconcile").says("topic out equal 2")
 		shop.exits(verbs.CannotTell, "reconcile", "--table=out").says("two recomputations disagree")
-	})
-}
-
-// An event of Changes may say by how much a row has changed, so the last one stands for no other.
-func TestEachEventOfChangesCounts(t *testing.T) {
-	without := func(value string) declaration {
-		return func(b *topology.Builder) migrateStream {
-			return b.Table("rows", migrateTopic("in"), migrateBound).
-				Changes(func(_ string, c topology.Change[string]) string { return *c.New }).
-				FilterValues(func(v string) bool { return v != value })
-		}
-	}
-	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
-		next := w.both(without("lost"), without(""))
-		w.send(w.record("in", 1, "k", "lost"), w.record("in", 2, "k", "last"))
-		next.exits(verbs.Negative, judgedCompare...).says("out different 1 0 1")
-		next.ok(append(judgedCompare, "--table=out")...)
-
-		migrateBinary(w.World, "shop", without("lost")).ok("reconcile")
-		right := migrateBinary(w.World, "shop", without(""))
-		right.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out k missing")
-		right.ok("reconcile", "--table=out")
-		file := filepath.Join(t.TempDir(), "rows.csv")
-		w.OK(os.WriteFile(file, []byte("key,value\nk,last\n"), 0o600))
-		right.ok("reconcile", "--topic=out", "--file", file)
 	})
 }

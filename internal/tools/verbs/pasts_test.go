@@ -140,6 +140,12 @@ func TestTopicsThatWereChosenAfterTheSavepointCount(t *testing.T) {
 			shop.ok("resume", "--execute")
 			shop.exits(verbs.Negative, "reconcile").says("complete only from") // shop itself has misrouted a payment
 		},
+		"heir that is reset": func(w heldShop, shop binary, dir string) {
+			shop.restore(0, dir, "--application=next", "--retire")
+			shop.ok("reset", "--application=next", "--execute")
+			shop.ok("resume", "--execute")
+			shop.exits(verbs.Negative, "reconcile").says("complete only from")
+		},
 		"run without a list": func(w heldShop, shop binary, dir string) {
 			w.processes(judgedIn, w.record("in", 3, "c", "eu"))
 			shop.ok("reset", "--execute")

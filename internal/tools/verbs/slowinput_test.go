@@ -130,3 +130,13 @@ func TestRecordThatMayBeLateExplainsNoOtherLoss(t *testing.T) {
 			exits(verbs.CannotTell, "reconcile").says("may have lagged")
 	})
 }
+
+func TestCompareDoubtsARowThatTheOldVersionHasGotTooLate(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		join := func(b *topology.Builder) migrateStream {
+			return judgedIn(b).JoinTable(b.Table("table", migrateTopic("rows"), migrateBound), migrateJoin)
+		}
+		w.processes(join, w.record("in", 12, "b", "y"), w.record("rows", 2, "b", "B"))
+		w.both(join, join).exits(verbs.CannotTell, judgedCompare...).says("may have lagged")
+	})
+}

@@ -1,0 +1,107 @@
+package verbs_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// These tests are about topics whose events are made of the updates of a table.
+
+func judgedRows(b *topology.Builder) topology.Table[string, string] {
+	return b.Table("rows", migrateTopic("in"), migrateBound)
+}
+
+func judgedChanges(b *topology.Builder) migrateStream {
+	return judgedRows(b).Changes(func(_ string, c topology.Change[string]) string { return *c.New })
+}
+
+func judgedUpdates(b *topology.Builder) migrateStream { return judgedRows(b).Stream() }
+
+func judgedExcept(all declaration, value string) declaration {
+	return func(b *topology.Builder) migrateStream {
+		return all(b).FilterValues(func(v string) bool { return v != value })
+	}
+}
+
+func TestEachChangeAndEachChosenUpdateCounts(t *testing.T) {
+	for name, all := range map[string]declaration{"Changes": judgedChanges, "Filter": judgedExcept(judgedUpdates, "")} {
+		t.Run(name, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+				right := w.both(judgedExcept(all, "lost"), all)
+				w.send(w.record("in", 1, "k", "lost"), w.record("in", 2, "k", "last"))
+				right.exits(verbs.Negative, judgedCompare...).says("out different 1 0 1")
+				right.ok(append(judgedCompare, "--table=out")...)
+
+				migrateBinary(w.World, "shop", judgedExcept(all, "lost")).ok("reconcile")
+				right.exits(verbs.Negative, "reconcile", "-o", "json").finds("topic out k missing")
+				right.ok("reconcile", "--table=out")
+				file := filepath.Join(t.TempDir(), "rows.csv")
+				w.OK(os.WriteFile(file, []byte("key,value\nk,last\n"), 0o600))
+				right.ok("reconcile", "--topic=out", "--file", file).says("only the last value of each key counts")
+			})
+		})
+	}
+}
+
+func TestEqualChangesInAnotherOrderDiffer(t *testing.T) {
+	isFirst := func(is bool) declaration {
+		return func(b *topology.Builder) migrateStream {
+			return judgedRows(b).Changes(func(_ string, c topology.Change[string]) string { return fmt.Sprint(c.Old == nil == is) })
+		}
+	}
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		next := w.both(isFirst(true), isFirst(false))
+		w.send(w.record("in", 1, "k", "x"), w.record("in", 1, "k", "y"))
+		next.exits(verbs.Negative, judgedCompare...).says("these are the last values")
+		next.exits(verbs.Negative, "reconcile").says("these are the last values")
+	})
+}
+
+func TestTableFlagDecidesForChangesThatDependOnTiming(t *testing.T) {
+	version := func(change func(string) string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			return judgedRows(b).OnCommit().Changes(func(_ string, c topology.Change[string]) string { return change(*c.New) })
+		}
+	}
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		right := w.processes(version(strings.ToLower), w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"))
+		right.exits(verbs.CannotTell, "reconcile").says("--table out")
+		right.ok("reconcile", "--table=out")
+		wrong := w.both(version(strings.ToLower), version(strings.ToUpper))
+		wrong.exits(verbs.Negative, "reconcile", "--table=out")
+		wrong.exits(verbs.Negative, append(judgedCompare, "--table=out")...)
+	})
+}
+
+func TestCompareDoubtsEventsOfInputThatWasCompacted(t *testing.T) {
+	upper := func(b *topology.Builder) migrateStream { return judgedUpdates(b).MapValues(strings.ToUpper) }
+	for name, c := range map[string]struct {
+		old, next declaration
+		code      int
+	}{
+		"stream":  {judgedIn, judgedIn, verbs.CannotTell},
+		"changes": {judgedChanges, judgedChanges, verbs.CannotTell},
+		"rows":    {upper, judgedUpdates, verbs.Negative},
+	} {
+		t.Run(name, func(t *testing.T) {
+			heldWorld(t, map[string]int32{"out": 1}, func(w heldShop) {
+				w.Create("in", 1, "cleanup.policy", "compact")
+				w.processes(c.old, w.record("in", 0, "j", "w"), w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"),
+					w.record("in", 3, "l", "z"))
+				w.Fake.Compact()
+				next := w.both(c.old, c.next)
+				w.Wait(time.Second)
+				if o := next.exits(c.code, judgedCompare...); c.code == verbs.CannotTell {
+					o.says("compaction may have removed records of in")
+				}
+			})
+		})
+	}
+}
