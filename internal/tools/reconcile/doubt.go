@@ -194,7 +194,7 @@ func (j *job) doubtOperators(v *view) {
 			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
 		case j.wasDual && n.Order == graph.ClockOrder && n.Sends == graph.Updates:
 			v.doubts.add(n, "a cut-over may have made %q send its rows early", n.Name)
-		case countsUpdates && seesCommits:
+		case seesCommits && (countsUpdates || n.Order == graph.ClockOrder && !n.IsProcessor):
 			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)
 		case countsUpdates && j.hasRacyUpdates(up):
 			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)

@@ -45,7 +45,8 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 		}
 		isTimed := func(n *graph.Node) bool {
 			in := j.Input[n]
-			return n.IsProcessor || joinsTable(n) || in != nil && !j.HasPast && j.mayBeCompacted(in.Name)
+			return n.IsProcessor || joinsTable(n) || j.StoreOf(n).TTL > 0 && j.upstream(n).has(isOnCommit) ||
+				in != nil && !j.HasPast && j.mayBeCompacted(in.Name)
 		}
 		isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
 		if v.before = v.after; slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {

@@ -416,8 +416,12 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 			reached = max(reached, at)
 		}
 		for _, n := range t.Sub.Nodes {
-			if ttl := w.StoreOf(n).TTL; ttl > 0 && isRacy && (w.Start != nil || w.hadRecords(n, reached-ttl)) {
+			switch ttl := w.StoreOf(n).TTL; {
+			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, reached-ttl):
+			case isRacy:
 				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Name)
+			case w.upstream(n).has(isOnCommit):
+				w.v.doubts.add(n, "when rows of %q expire depends on the moments of commits", n.Name)
 			}
 		}
 		for _, i := range t.Inputs {

@@ -181,3 +181,13 @@ func TestRowThatCommitsWriteMayBeFoundOrNot(t *testing.T) {
 			exits(verbs.CannotTell, "reconcile", "-o", "json").finds("topic out k unknown").says("moments of commits")
 	})
 }
+
+// The recomputation merges both updates, so the wait of its row begins only with the second.
+func TestCommitsDecideWhenAThrottledRowIsSent(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.processes(func(b *topology.Builder) migrateStream {
+			return judgedRows(b).OnCommit().Throttle("slow", 2*time.Second).Stream()
+		}, w.record("in", 1, "k", "x"), w.record("in", 3, "k", "y")).
+			exits(verbs.CannotTell, "reconcile", "-o", "json").finds("topic out k unknown").says("moments of commits")
+	})
+}
