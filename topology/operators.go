@@ -106,6 +106,7 @@ var (
 	opTableFilter    = &op{"KTABLE-FILTER-", eachRow}
 	opTableMapValues = &op{"KTABLE-MAPVALUES-", traits{Sends: graph.Updates, IsRowByRow: true, OnlyMaps: true}}
 	opToStream       = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.EachUpdate}}
+	opUpdates        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, DropsDeletes: true}}
 	opChanges        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, ShowsChanges: true}}
 	opOnCommit       = &op{"KTABLE-ONCOMMIT-", traits{Sends: graph.Updates, Holds: graph.UntilCommit}}
 	opSuppress       = &op{"", traits{Sends: graph.Updates, Holds: graph.UntilEventTime, Order: graph.ClockOrder}}

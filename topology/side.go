@@ -32,7 +32,7 @@ func (s side[K, V]) partner(w *wiring) operator.Lookup[K, V] {
 // addUpdates adds the node that sends the updates of a table as events, without the deletes.
 func addUpdates[K comparable, V any](from *typedNode[K, operator.Change[V]]) *typedNode[K, V] {
 	b, o := from.b, gather(from.b, []NodeOption(nil))
-	out := add[K, V](b, b.number(opToStream, o), o, from.node)
+	out := add[K, V](b, b.number(opUpdates, o), o, from.node)
 	if i := slices.IndexFunc(b.tables, func(t *tableInfo) bool { return t.sends == from.node }); i >= 0 {
 		out.updatesOf = b.tables[i]
 		out.node.lagsBy(out.updatesOf.deleteLag().rows)

@@ -20,6 +20,8 @@ type Traits struct {
 	// ShowsChanges is set if the events for a table's updates may depend on the old rows too. The last
 	// event of a key then does not stand for those before it.
 	ShowsChanges bool
+	// DropsDeletes is set if the events for a table's updates leave its deletes out.
+	DropsDeletes bool
 	// SetsTime is set if the user's function may give a record any event time.
 	SetsTime bool
 	// Filters is set if the node passes on only the events that the user's function chooses.

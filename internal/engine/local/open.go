@@ -43,6 +43,8 @@ type Config struct {
 // Order says in which order the records of different partitions meet. With the zero Order, all are
 // taken by event time, and each is processed to the end before the next.
 type Order struct {
+	// MergesNothing sends what waits for a commit after each record.
+	MergesNothing bool
 	// Stage ranks the partitions of users' topics. Each stage is read before the next.
 	Stage func(Partition) int
 	// Rank makes the records of repartition topics wait. Each batch of them is delivered by rank.

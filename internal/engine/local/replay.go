@@ -244,10 +244,12 @@ func (r *Replay) step(t *running) error {
 }
 
 func (r *Replay) stepped(t *running) error {
-	if t.hasDue = false; r.Step != nil {
+	if t.hasDue = false; r.Step != nil || r.Order.MergesNothing {
 		if err := r.prepare(t); err != nil {
 			return err
 		}
+	}
+	if r.Step != nil {
 		if t.last == (Origin{}) {
 			t.lastRec = engine.Rec{Time: max(t.StreamTime(), 0), Input: -1}
 		}

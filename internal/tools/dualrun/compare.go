@@ -85,9 +85,13 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	}
 	var open gaps
 	var acks []pause.Ack
-	if err := r.atCut(ctx, both, func(ctx context.Context, c *cut) error {
+	at := reconcile.Cut{Rival: r.Old.Application}
+	if err := r.atCut(ctx, both, func(ctx context.Context, c *cut) (err error) {
 		open, acks = c.gaps, c.leases[0].Acks
-		return errors.Join(read(ctx, cluster.Written), c.check(ctx))
+		if at.Own, err = r.New.Offsets(ctx, false); err == nil {
+			at.Theirs, err = r.Old.Offsets(ctx, false)
+		}
+		return errors.Join(err, read(ctx, cluster.Written), c.check(ctx))
 	}); err != nil {
 		return nil, err
 	}
@@ -97,7 +101,7 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 			compacted = append(compacted, x.names[0])
 		}
 	}
-	leeway, leewayOfLast := r.leeway(ctx, o, names, o.Tables), r.leeway(ctx, o, compacted, compacted)
+	leeway, leewayOfLast := r.leeway(ctx, o, at, names, false), r.leeway(ctx, o, at, compacted, true)
 	for _, x := range outputs {
 		first := r.oldestGap(open, x.names[0])
 		if err = x.compare(ctx, o, first, leeway); err == nil {
@@ -121,12 +125,16 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 	return append(reports, r.onlyOld(ctx, acks, names)...), nil
 }
 
-// leeway returns a function that recomputes some outputs at its first call.
-func (r *Run) leeway(ctx context.Context, o CompareOptions, names, tables []string) func() (*reconcile.Leeway, error) {
+// leeway returns a function that recomputes some outputs at its first call, or their last values.
+func (r *Run) leeway(ctx context.Context, o CompareOptions, at reconcile.Cut, names []string,
+	isLast bool) func() (*reconcile.Leeway, error) {
+	if isLast {
+		o.Tables = names
+	}
 	return sync.OnceValues(func() (*reconcile.Leeway, error) {
-		return reconcile.FindLeeway(ctx, r.New.Client, r.Old.Client, reconcile.Options{Env: o.Env, Memory: o.Memory,
-			Tables: tables, Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit,
-			HasPast: !r.New.Role.Copied.IsZero()}, names)
+		return reconcile.FindLeeway(ctx, r.New.Client, at, reconcile.Options{Env: o.Env, Memory: o.Memory,
+			Tables: o.Tables, Tolerance: o.Tolerance, Progress: o.Progress, Admit: o.Admit,
+			Copied: r.New.Role.Copied, IsSecondLook: isLast}, names)
 	})
 }
 

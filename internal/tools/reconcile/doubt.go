@@ -120,7 +120,7 @@ func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
 			return m != n && j.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
 		})
 		// From a savepoint on, a topic lacks the earlier counts, to which a group may go back.
-		isWhole := t.store != nil || j.Start == nil && !j.HasPast
+		isWhole := t.store != nil || j.Start == nil && j.Copied.IsZero()
 		showsZero := n.EmptiesToZero && isWhole && !t.upstream.has(func(m *graph.Node) bool {
 			passes := m.OnlyForwards || sendsUpdates(m) || isOnCommit(m) || j.Input[m] != nil || j.Output[m] != nil
 			return m != n && j.upstream(m)[n] && !passes

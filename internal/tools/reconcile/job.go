@@ -51,8 +51,11 @@ type Options struct {
 	Progress       func(done, total int64)
 	// Admit is asked before FindLeeway recomputes so many records. Its error says why not.
 	Admit func(records int64) error
-	// HasPast tells FindLeeway that the versions have begun with state, whose results are not read.
-	HasPast bool
+	// Copied tells FindLeeway when the state was saved with which the versions have begun. The
+	// results before are not read. It is zero without such state.
+	Copied time.Time
+	// IsSecondLook tells it that Tables are not the user's choice: their events count too.
+	IsSecondLook bool
 }
 
 // MisuseError is about the options or the file.

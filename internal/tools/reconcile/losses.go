@@ -34,7 +34,10 @@ func totalOf(l engine.Loss, of ...meta.Meta) (n int64) {
 // doubtLosses finds the tasks that had lost more records at a position than those of a
 // recomputation that has come there. A total names no keys, so the doubt concerns all.
 func (w *witness) doubtLosses(r *local.Replay, at position) {
-	committed := w.goal(at).Clocks
+	committed, who, remedy := w.goal(at).Clocks, "the application", "; "+useSavepoint
+	if w.hasRival {
+		who, remedy = "one version", ""
+	}
 	for t := range r.Tasks {
 		own := meta.Meta{Remarks: t.Remarks()}
 		for _, l := range t.Losses() {
@@ -46,8 +49,8 @@ func (w *witness) doubtLosses(r *local.Replay, at position) {
 			if l.Forwarded {
 				how = "sent more records on without a row"
 			}
-			w.v.doubts.add(l.Node, "in the tasks of %q, the application has %s than the recomputation; "+
-				"a producer or a global table may have lagged; %s", l.Node.Name, how, useSavepoint)
+			w.v.doubts.add(l.Node, "in the tasks of %q, %s has %s than the recomputation; "+
+				"a producer or a global table may have lagged%s", l.Node.Name, who, how, remedy)
 		}
 	}
 }

@@ -144,7 +144,7 @@ func (s *stability) note(r diff.Row, o local.Order) {
 }
 
 const unstable = "two recomputations disagree: the rows depend on the order in which partitions are read, " +
-	"or on more than the input"
+	"on the moments of commits, or on more than the input"
 
 // whyUnstable returns the excuse for a row that differs, or nothing. isForAll is set if then no
 // difference in the target counts.
@@ -174,6 +174,11 @@ func (j *job) findUnstable(v *view, tallies []*tally) error {
 	orders := []local.Order{j.live(), j.backlog()}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return j.hasOpenOrder(t.target) }) {
 		orders = append(orders, j.rotations(v)...)
+	}
+	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.upstream.has(isOnCommit) }) {
+		each := j.live()
+		each.MergesNothing = true
+		orders = append(orders, each)
 	}
 	if slices.ContainsFunc(tallies, func(t *tally) bool { return t.hasRaces }) {
 		orders[0].Disorder = 0

@@ -52,6 +52,10 @@ func (j *job) position(stable bool) (position, error) {
 		}
 		at = offsets.At
 	}
+	return j.positionAt(at)
+}
+
+func (j *job) positionAt(at func(topic string, n int32) meta.Committed) (position, error) {
 	p, hasRun := make(position), false
 	for topic, in := range j.inputs {
 		for n := range j.c.Topics.Count(topic) {

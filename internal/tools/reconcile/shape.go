@@ -26,11 +26,12 @@ type Shape struct {
 	isAsked bool // only the last values of its events count
 	// followsRows is set if its events are the changes of one table, or some updates, under their keys.
 	followsRows bool
+	endsInSlots bool // HasSlots of AsTable
 }
 
 // AsTable returns the shape in which only the last record of each key counts.
 func (s Shape) AsTable() Shape {
-	s.HasEvents, s.isAsked = false, s.HasEvents
+	s.HasEvents, s.isAsked, s.HasSlots = false, s.HasEvents, s.endsInSlots
 	return s
 }
 
@@ -101,7 +102,8 @@ func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
 	s.isMixed = hasUpdates && (hasOthers || eachCounts)
 	s.followsRows = s.isMixed && !hasOthers
 	s.HasEvents = !hasUpdates || s.isMixed
-	s.HasSlots = !s.HasEvents && f.hasLooseSlots(sinks...)
+	s.endsInSlots = hasUpdates && !hasOthers && f.hasLooseSlots(sinks...)
+	s.HasSlots = !s.HasEvents && s.endsInSlots
 	if len(sinks) == 1 || len(sinks) > 1 && !f.Output[sinks[0]].Dynamic {
 		if tail := span.TailOf(reflect.ValueOf(sinks[0].Serdes.Key).Elem().Interface()); tail != span.SlotSize {
 			s.tail = tail

@@ -138,7 +138,7 @@ func (j *job) topicTarget(name string) *target {
 		upstream: j.upstream(sinks...)}
 	if slices.Contains(j.Tables, name) || j.isRowByRow && t.followsRows {
 		t.Shape = t.AsTable()
-		t.isMixed = t.isMixed && !t.followsRows // the caller takes the last event for the row
+		t.isMixed = t.isMixed && (!t.followsRows || j.IsSecondLook) // else the user takes the last event for the row
 	}
 	t.isByTime, t.HasSlots = t.HasEvents && t.tail == 0, t.HasSlots && !j.isRowByRow
 	if t.isShared = slices.Contains(j.SharedOutputs, name); t.isShared {

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
+	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
@@ -21,9 +23,14 @@ type Leeway struct {
 	unknown string            // why nothing is known
 }
 
-// FindLeeway recomputes some outputs of the version c, if timing can have a say in them. Of
-// rival it needs only the offsets.
-func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics []string) (*Leeway, error) {
+// Cut has the offsets of two versions at the moment of their comparison.
+type Cut struct {
+	Own, Theirs *cluster.Offsets
+	Rival       string // the application of Theirs
+}
+
+// FindLeeway recomputes some outputs of the version c, if timing can have a say in them.
+func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics []string) (*Leeway, error) {
 	l := &Leeway{tallies: make(map[string]*tally), isLoose: make(map[string]bool)}
 	err := withJob(ctx, c, o, func(j *job) (err error) {
 		j.hasRival = true
@@ -36,17 +43,12 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 			t.number, j.targets = uint16(len(j.targets)), append(j.targets, t)
 		}
 		v := &view{}
-		if v.after, err = j.position(false); err != nil {
+		if v.after, err = j.positionAt(at.Own.At); err != nil {
 			return err
 		}
-		theirs, err := j.positionOf(rival)
-		if err != nil {
-			return err
-		}
+		theirs := j.positionOfRival(at)
 		isTimed := func(n *graph.Node) bool {
-			in := j.Input[n]
-			return n.IsProcessor || joinsTable(n) || j.StoreOf(n).TTL > 0 && j.upstream(n).has(isOnCommit) ||
-				in != nil && !j.HasPast && j.mayBeCompacted(in.Name)
+			return n.IsProcessor || joinsTable(n) || isOnCommit(n) || len(j.mindCompaction(j.Input[n])) > 0
 		}
 		isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
 		if v.before = v.after; slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
@@ -62,7 +64,7 @@ func FindLeeway(ctx context.Context, c, rival *admin.Client, o Options, topics [
 		j.doubtCopies(v)
 		var open []*tally
 		for _, t := range j.targets {
-			if l.tallies[t.log] = j.newTally(v, t, ""); j.hasOpenOrder(t) {
+			if l.tallies[t.log] = j.newTally(v, t, ""); j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
 				open = append(open, l.tallies[t.log])
 			}
 			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted
@@ -97,27 +99,26 @@ func (j *job) witnessAll(v *view, rival position) error {
 	})
 }
 
-// positionOf returns the offsets of the other version, under the names of this one's inputs.
-func (j *job) positionOf(rival *admin.Client) (position, error) {
-	offsets, err := rival.Offsets(j.ctx, false)
-	if err != nil {
-		return nil, err
-	}
-	at := make(position)
+// positionOfRival returns the offsets of the other version, under the names of this one's inputs.
+// They lack the totals that have not grown since the versions have parted.
+func (j *job) positionOfRival(cut Cut) position {
+	at, parted := make(position), j.Copied.UnixMilli()-meta.ClockSkew
 	for topic := range j.inputs {
 		name := topic
 		if rest, isOwn := strings.CutPrefix(name, j.Env.App+"-"); isOwn {
-			name = rival.Application + "-" + rest
+			name = cut.Rival + "-" + rest
 		}
 		for n := range j.c.Topics.Count(topic) {
-			c := offsets.At(name, n)
+			c := cut.Theirs.At(name, n)
 			if !c.Known {
-				c = offsets.At(graph.RealTopic(j.Env.App, topic), n)
+				c = cut.Theirs.At(graph.RealTopic(j.Env.App, topic), n)
 			}
+			c.Meta.Lost = maps.Clone(c.Meta.Lost)
+			maps.DeleteFunc(c.Meta.Lost, func(_ string, l meta.Lost) bool { return l.Last < parted })
 			at[local.Partition{Topic: topic, Number: n}] = c
 		}
 	}
-	return at, nil
+	return at
 }
 
 // doubtIdleClocks finds the clocks of one version that have moved without a record.
@@ -129,15 +130,16 @@ func (j *job) doubtIdleClocks(v *view, at position) {
 	}
 }
 
-// doubtThinned is for a compacted input of which only the old version may have read all. The rows
-// of its table end equal in both.
-func (j *job) doubtThinned(v *view, in *graph.Input) {
-	for _, n := range j.Downstream(nil, in.Node) {
-		isStream := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
-		if isStream || n.ShowsChanges || n.KeepsEmptyGroups || j.countsUpdates(n) {
-			v.doubts.add(n, "compaction may have removed records of %s that only one version has read", in.Name)
-		}
+// mindCompaction returns the nodes whose results differ if only the old version has read all records
+// of an input, which may be nil. The rows of its table end equal in both.
+func (j *job) mindCompaction(in *graph.Input) []*graph.Node {
+	if in == nil || !j.Copied.IsZero() || !j.mayBeCompacted(in.Name) {
+		return nil
 	}
+	return slices.DeleteFunc(j.Downstream(nil, in.Node), func(n *graph.Node) bool {
+		isStream := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
+		return !isStream && !n.ShowsChanges && !n.DropsDeletes && !n.KeepsEmptyGroups && n.Order != graph.ClockOrder
+	})
 }
 
 // doubtCopies is for the topics that the topology writes and reads again. Each version has its own

@@ -349,8 +349,10 @@ func (w *witness) doubtInputs() {
 	for _, p := range slices.SortedFunc(maps.Keys(w.v.ranges), byName) {
 		r, in, t := w.v.ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
 		isThinned := w.read[p] < r.End-r.From && w.mayBeCompacted(p.Topic)
-		if w.hasRival && !w.HasPast && isThinned && in != nil {
-			w.doubtThinned(w.v, in)
+		if w.hasRival && isThinned {
+			for _, n := range w.mindCompaction(in) {
+				w.v.doubts.add(n, "compaction may have removed records of %s that only one version has read", p.Topic)
+			}
 		}
 		switch {
 		case in == nil && t != nil:

@@ -81,17 +81,27 @@ func TestTableFlagDecidesForChangesThatDependOnTiming(t *testing.T) {
 }
 
 func TestCompareDoubtsEventsOfInputThatWasCompacted(t *testing.T) {
-	upper := func(b *topology.Builder) migrateStream { return judgedUpdates(b).MapValues(strings.ToUpper) }
+	rows := func(change func(string) string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			table := judgedRows(b)
+			table.MapValues(change).To(migrateTopic("last"))
+			return table.Stream()
+		}
+	}
+	deleted := func(b *topology.Builder) migrateStream {
+		return judgedRows(b).Filter(func(_, v string) bool { return v == "x" }).Stream()
+	}
 	for name, c := range map[string]struct {
 		old, next declaration
 		code      int
 	}{
 		"stream":  {judgedIn, judgedIn, verbs.CannotTell},
 		"changes": {judgedChanges, judgedChanges, verbs.CannotTell},
-		"rows":    {upper, judgedUpdates, verbs.Negative},
+		"rows":    {rows(strings.ToLower), rows(strings.ToUpper), verbs.Negative},
+		"deleted": {deleted, deleted, verbs.CannotTell},
 	} {
 		t.Run(name, func(t *testing.T) {
-			heldWorld(t, map[string]int32{"out": 1}, func(w heldShop) {
+			heldWorld(t, map[string]int32{"out": 1, "last": 1}, func(w heldShop) {
 				w.Create("in", 1, "cleanup.policy", "compact")
 				w.processes(c.old, w.record("in", 0, "j", "w"), w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"),
 					w.record("in", 3, "l", "z"))
@@ -104,4 +114,29 @@ func TestCompareDoubtsEventsOfInputThatWasCompacted(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLastChangeThatDependsOnCommitsIsNoDifference(t *testing.T) {
+	isFirst := func(b *topology.Builder) migrateStream {
+		return judgedRows(b).OnCommit().Changes(func(_ string, c topology.Change[string]) string { return fmt.Sprint(c.Old == nil) })
+	}
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.processes(isFirst, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y")).
+			exits(verbs.CannotTell, "reconcile", "--table=out")
+		next := w.both(isFirst, isFirst)
+		next.exits(verbs.CannotTell, judgedCompare...)
+		next.exits(verbs.CannotTell, append(judgedCompare, "--table=out")...)
+	})
+}
+
+// Stream leaves the delete out, so the topic keeps a row that a longer transaction never sends.
+func TestRowThatOnlyAShortTransactionSendsIsNoDifference(t *testing.T) {
+	short := func(b *topology.Builder) migrateStream {
+		return judgedRows(b).OnCommit().Filter(func(_, v string) bool { return v == "x" }).Stream()
+	}
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.processes(short, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y")).
+			exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
+		w.both(short, short).exits(verbs.CannotTell, judgedCompare...).says("two recomputations disagree")
+	})
 }
