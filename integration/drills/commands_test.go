@@ -113,6 +113,11 @@ func (d *drill) do(code int, documented string, values ...string) printout {
 	default:
 		p = d.spawn(admin.Writes, line)
 	}
+	// Under load, a window may close in one version just before the pause of a comparison.
+	for tries := 1; tries < 3 && strings.Contains(d.await(p), "compare again"); tries++ {
+		d.Logf("$ %s\n%s", line, p.output())
+		p = d.spawn(admin.Writes, line)
+	}
 	d.exits(p, code)
 	d.Logf("$ %s\n%s", line, p.output())
 	return printout{d, p.output()}
@@ -202,15 +207,21 @@ func (d *drill) spawn(role admin.Role, line string) *process {
 	return p
 }
 
-func (d *drill) exits(p *process, code int) printout {
+// await returns the output of a process when it has ended.
+func (d *drill) await(p *process) string {
 	d.Helper()
 	select {
 	case <-p.Done():
 	case <-time.After(patience):
 		d.ok(p.Kill())
 	}
-	if p.State().ExitCode() != code {
-		d.Fatalf("%s: %v, want exit status %d\n%s", p.line, p.State(), code, p.output())
+	return p.output()
+}
+
+func (d *drill) exits(p *process, code int) printout {
+	d.Helper()
+	if output := d.await(p); p.State().ExitCode() != code {
+		d.Fatalf("%s: %v, want exit status %d\n%s", p.line, p.State(), code, output)
 	}
 	return printout{d, p.output()}
 }

@@ -155,7 +155,7 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			case isLoneDelete && x.hasStart && !x.hasPast && x.lost == "": // neither has the row
 				return diff.Ignored, nil
 			case isInGap(want) || isInGap(got):
-				x.report.Doubt("some results are not sent yet: %s", open.why)
+				x.report.Doubt("some results are not sent yet: %s; if they were just due, compare again", open.why)
 				return diff.CannotTell, nil
 			case x.lost != "" && (want == nil || got == nil):
 				return diff.CannotTell, nil
