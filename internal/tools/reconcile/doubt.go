@@ -66,6 +66,10 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 		own = append(own, x)
 	}
 	own = append(own, j.doubtEmptyGroups(t)...)
+	if !j.isWhole(t) && !t.HasEvents && !j.hasFile && t.upstream.has(j.maySpareUpdates) {
+		own = append(own, doubt{concerns: func(r diff.Row) bool { return r.Want == nil || r.Got == nil },
+			why: "timing decides which rows change for a moment, so one may have gone back to the value from before the start"})
+	}
 	for _, n := range j.Nodes {
 		// The recomputation leaves out the ranks that such records write, but only in its own order.
 		if n.Keys == graph.SlotKeys && t.upstream[n] && !t.HasSlots && !j.hasFile && j.endsInSlots(t.upstream) &&
@@ -82,6 +86,19 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 		}})
 	}
 	return own
+}
+
+// isWhole reports whether all rows of a target are read. From a savepoint on, a topic lacks the
+// earlier values, to which a row may go back.
+func (j *job) isWhole(t *target) bool { return t.store != nil || j.Start == nil && j.Copied.IsZero() }
+
+// maySpareUpdates reports whether timing decides for which keys a node passes a table's updates on.
+func (j *job) maySpareUpdates(n *graph.Node) bool {
+	passes := n.Keys == graph.SameKeys && (n.OnlyMaps || n.OnlyForwards || sendsUpdates(n) || isOnCommit(n) || isFinal(n))
+	if passes || !slices.ContainsFunc(n.Parents, func(m *graph.Node) bool { return m.Sends == graph.Updates }) {
+		return false
+	}
+	return j.upstream(n).has(isOnCommit) || j.hasRacyUpdates(j.upstream(n))
 }
 
 // hasRacyUpdates is isRacy for the updates of tables. Those have one order on a single path through
@@ -119,9 +136,7 @@ func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
 		changesOthers := t.upstream.has(func(m *graph.Node) bool {
 			return m != n && j.upstream(m)[n] && isComputed(m) && !sendsUpdates(m) && !isOnCommit(m)
 		})
-		// From a savepoint on, a topic lacks the earlier counts, to which a group may go back.
-		isWhole := t.store != nil || j.Start == nil && j.Copied.IsZero()
-		showsZero := n.EmptiesToZero && isWhole && !t.upstream.has(func(m *graph.Node) bool {
+		showsZero := n.EmptiesToZero && j.isWhole(t) && !t.upstream.has(func(m *graph.Node) bool {
 			passes := m.OnlyForwards || sendsUpdates(m) || isOnCommit(m) || j.Input[m] != nil || j.Output[m] != nil
 			return m != n && j.upstream(m)[n] && !passes
 		})

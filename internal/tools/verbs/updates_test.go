@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -138,5 +139,25 @@ func TestRowThatOnlyAShortTransactionSendsIsNoDifference(t *testing.T) {
 		w.processes(short, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y")).
 			exits(verbs.CannotTell, "reconcile").says("two recomputations disagree")
 		w.both(short, short).exits(verbs.CannotTell, judgedCompare...).says("two recomputations disagree")
+	})
+}
+
+// Only the old version sees "l" lead for a moment. Both end with the list from before the start.
+func TestRowFromBeforeTheStartMayBeSentAgain(t *testing.T) {
+	best := func(b *topology.Builder) migrateStream {
+		b.Default(serde.JSON[[]string]())
+		rows := judgedRows(b).OnCommit().GroupBy(func(_, v string) (string, string) { return "all", v })
+		return topology.TableTop(rows, "top", migrateBound, 1, judgedScore).Lists().
+			MapValues(func(list []string) string { return fmt.Sprint(list) }).Stream()
+	}
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		next := w.processes(best, w.record("in", 1, "k", "5"))
+		dir := next.savepoint()
+		next.ok("dualrun", "start", "v2", "--execute")
+		w.processes(best, w.record("in", 2, "l", "9"), w.record("in", 3, "l", "1"))
+		w.run("shop", best)
+		w.run(dualrunName, best)
+		next.exits(verbs.CannotTell, judgedCompare...).says("the value from before the start")
+		next.exits(verbs.CannotTell, "reconcile", "--start", dir).says("the value from before the start")
 	})
 }
