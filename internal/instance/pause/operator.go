@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/control"
@@ -59,7 +60,7 @@ func (c *Client) Plan(ctx context.Context, g *graph.Graph, r Request) (Request, 
 		return r, fmt.Errorf("%w: %s has read no topic yet; pause without offsets", ErrOffsets, c.cluster.Application)
 	}
 	matches = slices.DeleteFunc(matches, func(topic string) bool { return slices.Contains(topics, topic) })
-	if r.Others, err = c.Ends(ctx, slices.Concat(topics, matches)); err != nil {
+	if r.Others, err = c.EndsAtOnce(ctx, slices.Concat(topics, matches)); err != nil {
 		return r, err
 	}
 	for topic, offsets := range r.At {
@@ -122,6 +123,30 @@ func (c *Client) Ends(ctx context.Context, topics []string) (Offsets, error) {
 		return err
 	})
 	return Offsets(ends), err
+}
+
+// EndsAtOnce is Ends for a pause. A join does not wait for an input that is at its offset, so an
+// end that a slow leader has told later than the others would part records from their partners.
+func (c *Client) EndsAtOnce(ctx context.Context, topics []string) (best Offsets, _ error) {
+	const tries, quick, slow = 5, 20 * time.Millisecond, time.Second
+	var last Offsets
+	shortest := slow
+	for range tries {
+		began := time.Now()
+		ends, err := c.Ends(ctx, topics)
+		took := time.Since(began)
+		if err != nil || took < quick || maps.EqualFunc(ends, last, maps.Equal) {
+			return ends, err
+		}
+		if last = ends; took < shortest {
+			best, shortest = ends, took
+		}
+	}
+	if best == nil {
+		return nil, fmt.Errorf("find the ends of %s at one moment: the brokers took over %v to tell them, "+
+			"%d times in a row; check that all brokers answer, and try again", strings.Join(topics, ", "), slow, tries)
+	}
+	return best, nil
 }
 
 func passed(at Offsets, committed cluster.GroupOffsets) error {

@@ -116,7 +116,7 @@ func (c *cut) align(ctx context.Context, topics []string) error {
 	if err := c.move(ctx, pause.Request{NoDrain: true}); err != nil {
 		return err
 	}
-	ends, err := c.pair[0].Pauses.Ends(ctx, topics)
+	ends, err := c.pair[0].Pauses.EndsAtOnce(ctx, topics)
 	if err != nil {
 		return err
 	}

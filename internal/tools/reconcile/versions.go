@@ -130,8 +130,8 @@ func (j *job) doubtIdleClocks(v *view, at position) {
 	}
 }
 
-// mindCompaction returns the nodes whose results differ if only the old version has read all records
-// of an input, which may be nil. The rows of its table end equal in both.
+// mindCompaction returns the nodes whose results differ if only the old version has read all
+// records of an input, which may be nil. The rows of its table end equal in both.
 func (j *job) mindCompaction(in *graph.Input) []*graph.Node {
 	if in == nil || !j.Copied.IsZero() || !j.mayBeCompacted(in.Name) {
 		return nil
