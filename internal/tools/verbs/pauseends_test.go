@@ -1,6 +1,7 @@
 package verbs_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -20,8 +21,10 @@ func TestPauseAtTheEndsPartsNoPairOfAJoin(t *testing.T) {
 			func(_ string, partner *string) string { return fmt.Sprint(partner != nil) })
 	}
 	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		_, _, err := w.Fake.AddNode(1, 9093)
+		w.OK(errors.Join(err, w.Fake.MoveTopicPartition("in", 0, 1), w.Fake.MoveTopicPartition("rows", 0, 0)))
 		shop := w.processes(join)
-		slow := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "in", Err: kerr.LeaderNotAvailable, Count: -1})
+		slow := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.ListOffsets}, Topic: "in", Err: kerr.NotLeaderForPartition, Count: -1})
 		ended := make(chan outcome)
 		go func() { ended <- shop.call(w.T.Context(), "pause", "--at", "end", "--execute") }()
 		w.Wait(time.Second)
