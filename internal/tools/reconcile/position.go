@@ -286,6 +286,9 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 			v.incomplete[t] = "retention has removed records of " + t.log + "; give a later --since or --start"
 		}
 		begin := j.reset.End(r.Topic, r.ID, r.Partition)
+		if t.HasSlots && t.store == nil && r.From < begin {
+			t.otherRuns = stale
+		}
 		take := func(rec changelog.Record) error {
 			if rec.Offset < begin && t.store == nil && !t.HasSlots { // slots that are not sent again still count
 				return visitEarlier(r.Partition, rec.Key, rec.Value, rec.Timestamp)

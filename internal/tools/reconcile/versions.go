@@ -100,7 +100,7 @@ func (j *job) witnessAll(v *view, rival position) error {
 }
 
 // positionOfRival returns the offsets of the other version, under the names of this one's inputs.
-// They lack the totals that have not grown since the versions have parted.
+// They lack the totals of drops that have not grown since the versions have parted.
 func (j *job) positionOfRival(cut Cut) position {
 	at, parted := make(position), j.Copied.UnixMilli()-meta.ClockSkew
 	for topic := range j.inputs {

@@ -161,3 +161,19 @@ func TestRowFromBeforeTheStartMayBeSentAgain(t *testing.T) {
 		next.exits(verbs.CannotTell, "reconcile", "--start", dir).says("the value from before the start")
 	})
 }
+
+func TestSlotsFromBeforeAResetAreNoDifference(t *testing.T) {
+	without := func(value string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			in := judgedExcept(judgedIn, value)(b)
+			topology.Top(in.GroupByKey(), "top", migrateBound, 2, judgedScore).Slots().
+				To(topology.NewTopic("slots", serde.JSON[topology.Slot[string]](), serde.String()))
+			return in
+		}
+	}
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "slots": 1}, func(w heldShop) {
+		w.processes(without(""), w.record("in", 1, "k", "1"), w.record("in", 2, "l", "2")).ok("reset", "--execute")
+		w.processes(without("2")).exits(verbs.CannotTell, "reconcile", "-o", "json").finds("topic slots l unknown").
+			says("from before the reset")
+	})
+}
