@@ -25,11 +25,13 @@ func (f Flaw) change(topic string, v int64) int64 {
 func (c *Case) Flaws(outputs []Record) (all []Flaw) {
 	for _, n := range c.nodes {
 		values := map[string][]byte{}
+		// Behind a map or a look-up too, the verbs take the updates of a table for its rows.
+		mayShowRows := n.has(showsRows) || slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.has(showsRows) })
 		for i, r := range outputs {
 			if r.Topic != n.output() {
 				continue
 			}
-			if n.out.isTable() || n.has(showsRows) {
+			if n.out.isTable() || mayShowRows {
 				values[string(r.Key)] = r.Value
 			} else {
 				values[string(binary.AppendUvarint(nil, uint64(i)))] = r.Value
