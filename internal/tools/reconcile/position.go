@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
@@ -312,4 +313,12 @@ func unlessDeleted(err error) error {
 		return cannotTell("records were deleted while they were read: %w; try again", err)
 	}
 	return err
+}
+
+// mayMeetEarlier reports whether a row from after the first position may have been joined with
+// records from before it: those were still in a repartition topic.
+func (w *witness) mayMeetEarlier(p local.Partition, offset int64) bool {
+	return offset >= w.v.before[p].Next && slices.ContainsFunc(w.tables[p.Topic].joins, func(n *graph.Node) bool {
+		return slices.ContainsFunc(w.Sub[n].Inputs, (*graph.Input).IsInternal)
+	})
 }

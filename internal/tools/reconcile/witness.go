@@ -170,7 +170,7 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 			for _, n := range t.joins {
 				w.v.doubts.add(n, "%s has too many rows to see which have changed; raise --memory", p.Topic)
 			}
-		} else if had && old != value || w.Start != nil && w.inputs[p.Topic] != nil {
+		} else if had && old != value || w.inputs[p.Topic] != nil && (w.Start != nil || w.mayMeetEarlier(p, r.Offset)) {
 			for _, n := range t.joins {
 				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Name)
 				w.doubtKey(d, p.Topic, r.Key, -1)

@@ -5,6 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/store"
@@ -138,5 +142,20 @@ func TestCompareDoubtsARowThatTheOldVersionHasGotTooLate(t *testing.T) {
 		}
 		w.processes(join, w.record("in", 12, "b", "y"), w.record("rows", 2, "b", "B"))
 		w.both(join, join).exits(verbs.CannotTell, judgedCompare...).says("may have lagged")
+	})
+}
+
+// When reconcile begins, the record is in the repartition topic, and its row is not read yet.
+func TestRecordOnItsWayMayFindARowThatIsReadLater(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		join := func(b *topology.Builder) migrateStream {
+			return judgedIn(b).Repartition("again").JoinTable(b.Table("table", migrateTopic("rows"), migrateBound), migrateJoin)
+		}
+		slow := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "rows", Err: kerr.LeaderNotAvailable, Count: -1})
+		w.send(w.record("rows", 1, "k", "K"), w.record("in", 2, "k", "x"))
+		w.run("shop", join)
+		w.Wait(3 * time.Second)
+		time.AfterFunc(3*time.Second, func() { slow.Remove() })
+		migrateBinary(w.World, "shop", join).ok("reconcile", "--topic=out")
 	})
 }
