@@ -8,7 +8,7 @@ import (
 
 func TestManifestsHaveWhatAServiceNeeds(t *testing.T) {
 	for _, name := range []string{"deployment.yml", "statefulset.yml"} {
-		text, err := os.ReadFile("../../../deploy/kubernetes/" + name)
+		text, err := os.ReadFile("deploy/kubernetes/" + name)
 		if err != nil {
 			t.Fatal(err)
 		}
