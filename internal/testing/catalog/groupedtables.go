@@ -56,7 +56,7 @@ func aggregateRows(f fold) func(*batch) {
 	return func(b *batch) {
 		b.anyEvents, b.isBlind = true, b.parent(0).areEventsUnknown
 		ttl, groups := b.ttl, indexByName(b.rowsOf(0))
-		if rows := b.parents[0]; ttl > 0 && !rows.isVolatile {
+		if rows := b.parents[0]; ttl > 0 && !rows.isVolatile && !rows.hidesTTL {
 			ttl = max(ttl, rows.rowTTL)
 		}
 		for _, key := range keys {

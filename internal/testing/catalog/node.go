@@ -52,6 +52,7 @@ type node struct {
 	isJoined   bool  // it is, or is behind, a join of windowed tables
 	rowTTL     int64 // after which its rows are gone, maybe before their deletes are sent
 	isVolatile bool  // its rows are joined of such rows
+	hidesTTL   bool  // its rows have gone through a user's topic, whose table declares no TTL
 	root       *node // the source, if each record comes straight from there
 
 	places
@@ -243,10 +244,11 @@ func (n *node) followLag() {
 		if n.out.isTable() && p.out.isTable() || n.out == aGroupedTable {
 			n.isVolatile = n.isVolatile || p.isVolatile || p.rowTTL > 0 && len(n.parents) > 1
 			n.rowTTL = max(n.rowTTL, p.rowTTL)
+			n.hidesTTL = n.hidesTTL || p.hidesTTL || n.has(rereads)
 		}
 	}
 	if ttl := n.holder().ttl; ttl > 0 && (n.ttl > 0 || n.out == aTable) {
-		n.rowTTL = ttl
+		n.rowTTL, n.hidesTTL = ttl, false
 	}
 }
 

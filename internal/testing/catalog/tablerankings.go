@@ -62,7 +62,7 @@ func foldNamedRows(f fold) func(*batch) {
 		b.anyEvents = true
 		b.isBlind = b.parent(0).areEventsUnknown || b.ttl == 0 && b.has(hasClock) && b.mayBeDropped(always, never)
 		ttl := b.ttl
-		if rows := b.parents[0]; ttl > 0 && !rows.isVolatile {
+		if rows := b.parents[0]; ttl > 0 && !rows.isVolatile && !rows.hidesTTL {
 			ttl = max(ttl, rows.rowTTL)
 		}
 		for _, rows := range byName(b.rowsOf(0)) {
