@@ -48,6 +48,7 @@ type Order struct {
 	// Stage ranks the partitions of users' topics. Each stage is read before the next.
 	Stage func(Partition) int
 	// Rank makes the records of repartition topics wait. Each batch of them is delivered by rank.
+	// Their tasks also take a watermark in that order.
 	Rank func(Partition) int
 	// Disorder, unless it is 0, brings the watermarks up to date before a record that is at least so
 	// many ms behind its partition. The record is then as late as in a live application.

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"math"
@@ -340,8 +341,17 @@ func (r *Replay) commit() (didWork bool, err error) {
 			r.wake(t)
 		}
 	}
+	slices.SortStableFunc(r.ready, func(a, b *running) int { return cmp.Compare(b.rank(), a.rank()) })
 	err = r.finish()
 	return didWork || r.steps > before, err
+}
+
+// rank is that of a task's first repartition topic.
+func (t *running) rank() int {
+	if len(t.internal) == 0 {
+		return 0
+	}
+	return t.internal[0].rank
 }
 
 // settle commits until no clock moves.

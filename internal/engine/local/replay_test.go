@@ -181,3 +181,37 @@ func TestNewerRowsCauseNoCommitsInAnEagerOrder(t *testing.T) {
 		t.Errorf("rows were committed at %v, want %v; %v", got, want, err)
 	}
 }
+
+// Each task holds an early record, and one watermark makes both due.
+func TestRankOrdersWhatAWatermarkMakesDue(t *testing.T) {
+	b, text := topology.New(), serde.String()
+	b.Stream(topology.NewTopic("in", text, text)).Repartition("moved").InOrder("order", time.Second).
+		To(topology.NewTopic("out", text, text))
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sent := make(map[int]string)
+	for _, sign := range []int{1, -1} {
+		c, goal := config(t)
+		for p := range c.Ranges {
+			c.Ranges[p], goal.Offsets[p] = local.Range{End: 2}, 2
+		}
+		c.Graph, c.Order.Rank = graph.GraphOf(top), func(p local.Partition) int { return sign * int(p.Number) }
+		c.Fetch = func(p local.Partition, _ local.Range) ([]engine.Record, int64, error) {
+			key := []byte{"ad"[p.Number]} // which stays in its partition
+			return []engine.Record{{Key: key, Value: key, Time: 1}, {Key: key, Value: key, Time: 9000, Offset: 1}}, 2, nil
+		}
+		c.Output = func(_ string, rec engine.Record) error { sent[sign] += string(rec.Key); return nil }
+		r, err := local.Open(c)
+		if err == nil {
+			err = errors.Join(r.Advance(goal), r.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if sent[1] != "ad" || sent[-1] != "da" {
+		t.Errorf("by rank it has sent %q, and against it %q", sent[1], sent[-1])
+	}
+}
