@@ -140,11 +140,13 @@ func (c *Client) EndsAtOnce(ctx context.Context, topics []string) (best Offsets,
 		}
 		if last = ends; took < shortest {
 			best, shortest = ends, took
+		} else if took >= slow { // the application has passed the earlier ends by now
+			best, shortest = nil, slow
 		}
 	}
 	if best == nil {
 		return nil, fmt.Errorf("find the ends of %s at one moment: the brokers took over %v to tell them, "+
-			"%d times in a row; check that all brokers answer, and try again", strings.Join(topics, ", "), slow, tries)
+			"in the last of %d tries; check that all brokers answer, and try again", strings.Join(topics, ", "), slow, tries)
 	}
 	return best, nil
 }
