@@ -114,7 +114,7 @@ func (d *drill) do(code int, documented string, values ...string) printout {
 		p = d.spawn(admin.Writes, line)
 	}
 	// Under load, a window may close in one version just before the pause of a comparison.
-	for tries := 1; tries < 3 && strings.Contains(d.await(p), "compare again"); tries++ {
+	for tries := 1; tries < 3 && strings.Contains(d.await(p), "compare again") && p.State().ExitCode() == 4; tries++ {
 		d.Logf("$ %s\n%s", line, p.output())
 		p = d.spawn(admin.Writes, line)
 	}
