@@ -19,12 +19,13 @@ var timedLosses = []processor.Reason{
 	processor.Late, processor.Expired, processor.Closed, processor.NoRow, processor.RowNewer,
 }
 
-// totalOf returns how many records a task has lost like this, by the remarks of its offsets.
-func totalOf(l engine.Loss, of ...meta.Meta) (n int64) {
+// totalOf returns how many records a task has lost like this, by the remarks of its offsets. Drops
+// count only if there was one since a time of the wall clock.
+func totalOf(l engine.Loss, since int64, of ...meta.Meta) (n int64) {
 	for _, m := range of {
-		if !l.Forwarded {
-			n = max(n, m.Lost[l.Reason].Records)
-		} else if joinsTable(l.Node) {
+		if lost := m.Lost[l.Reason]; !l.Forwarded && lost.Last >= since {
+			n = max(n, lost.Records)
+		} else if l.Forwarded && joinsTable(l.Node) {
 			n = max(n, m.Unjoined)
 		}
 	}
@@ -38,11 +39,12 @@ func (w *witness) doubtLosses(r *local.Replay, at position) {
 	if w.hasRival {
 		who, remedy = "one version", ""
 	}
+	parted := w.Copied.UnixMilli() - meta.ClockSkew // both versions have the drops before that
 	for t := range r.Tasks {
 		own := meta.Meta{Remarks: t.Remarks()}
 		for _, l := range t.Losses() {
 			if !slices.Contains(timedLosses, processor.Reason(l.Reason)) ||
-				totalOf(l, committed[t.ID]...) <= totalOf(l, own) || !w.mayLag(l.Node) {
+				totalOf(l, parted, committed[t.ID]...) <= totalOf(l, 0, own) || !w.mayLag(l.Node) {
 				continue
 			}
 			how := "dropped more records as " + l.Reason

@@ -10,7 +10,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/local"
-	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
 
@@ -100,9 +99,8 @@ func (j *job) witnessAll(v *view, rival position) error {
 }
 
 // positionOfRival returns the offsets of the other version, under the names of this one's inputs.
-// They lack the totals of drops that have not grown since the versions have parted.
 func (j *job) positionOfRival(cut Cut) position {
-	at, parted := make(position), j.Copied.UnixMilli()-meta.ClockSkew
+	at := make(position)
 	for topic := range j.inputs {
 		name := topic
 		if rest, isOwn := strings.CutPrefix(name, j.Env.App+"-"); isOwn {
@@ -113,8 +111,6 @@ func (j *job) positionOfRival(cut Cut) position {
 			if !c.Known {
 				c = cut.Theirs.At(graph.RealTopic(j.Env.App, topic), n)
 			}
-			c.Meta.Lost = maps.Clone(c.Meta.Lost)
-			maps.DeleteFunc(c.Meta.Lost, func(_ string, l meta.Lost) bool { return l.Last < parted })
 			at[local.Partition{Topic: topic, Number: n}] = c
 		}
 	}

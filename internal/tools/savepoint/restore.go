@@ -257,7 +257,7 @@ func (x *restore) produce(ctx context.Context, producer *kgo.Client, batches *cl
 // chosenSince returns from when on the saved lists of ToEach are complete: 0 if a reset has noted
 // the topics that were chosen after the savepoint, or if a handover will.
 func (x *restore) chosenSince(ctx context.Context) int64 {
-	if x.o.IsHeir || graph.IsDual(x.Application) && x.Application != x.Savepoint.Application {
+	if x.o.IsHeir || x.startsDualRun() {
 		return 0
 	}
 	if x.Application == x.Savepoint.Application {
@@ -268,6 +268,10 @@ func (x *restore) chosenSince(ctx context.Context) int64 {
 		}
 	}
 	return time.Now().Unix()
+}
+
+func (x *restore) startsDualRun() bool {
+	return graph.IsDual(x.Application) && x.Application != x.Savepoint.Application
 }
 
 // unlock commits the true offsets.
@@ -282,6 +286,9 @@ func (x *restore) unlock(ctx context.Context) error {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
 			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
+			if x.startsDualRun() { // compare holds the totals against a recomputation of all input
+				m.Lost, m.Unjoined = saved.Meta.Lost, saved.Meta.Unjoined
+			}
 			// With fewer partitions, the lists of some tasks would be missing.
 			if list := saved.Meta.Chosen; list != nil && len(in.Offsets) >= int(in.Saved.Count()) {
 				m.Chosen = new(list.With(meta.Chosen{Since: since()}))

@@ -159,3 +159,20 @@ func TestRecordOnItsWayMayFindARowThatIsReadLater(t *testing.T) {
 		migrateBinary(w.World, "shop", join).ok("reconcile", "--topic=out")
 	})
 }
+
+// The recomputation counts the stranger from before the start, so the new version must too.
+func TestCompareDoubtsARowThatTheNewVersionHasGotTooLate(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "rows": 1, "out": 1}, func(w heldShop) {
+		join := func(b *topology.Builder) migrateStream {
+			return judgedIn(b).JoinTable(b.Table("table", migrateTopic("rows"), migrateBound), migrateJoin)
+		}
+		next := w.processes(join, w.record("in", 1, "stranger", "x"))
+		next.ok("dualrun", "start", "v2", "--execute")
+		w.run(dualrunName, join)
+		w.send(w.record("in", 12, "b", "y"))
+		w.Wait(20 * time.Second)
+		w.send(w.record("rows", 2, "b", "B"))
+		w.run("shop", join)
+		next.exits(verbs.CannotTell, judgedCompare...).says("may have lagged")
+	})
+}
