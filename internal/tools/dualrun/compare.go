@@ -182,6 +182,7 @@ type output struct {
 	hasPast    bool          // it had records then
 	next       pause.Offsets // to read
 	isThinned  bool          // compaction may have removed records that count
+	hasUpdates bool          // its events are the updates of a table
 	hasRepeats bool          // the real topic may have results from before a reset
 	lost       string        // why differences prove nothing
 	mu         sync.Mutex    // for put
@@ -224,7 +225,7 @@ func (r *Run) openOutputs(ctx context.Context, dir string, o CompareOptions) (al
 		case slices.Contains(r.New.DeadLetters, name):
 			x.shape = reconcile.Shape{HasEvents: true}
 		case slices.Contains(o.Streams, name):
-			x.shape.HasEvents, x.shape.HasSlots = true, false
+			x.shape.HasEvents, x.shape.HasSlots, x.hasUpdates = true, false, !own.HasEvents
 		case slices.Contains(o.Tables, name):
 			x.shape = x.shape.AsTable()
 		}

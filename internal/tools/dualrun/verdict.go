@@ -185,6 +185,9 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			if isLoneDelete && l.MaySkipUpdates(x.names[0]) {
 				why = cmp.Or(why, "only one version has deleted a key, which the other may never have had")
 			}
+			if x.hasUpdates && l.MaySkipUpdates(x.names[0]) {
+				why = cmp.Or(why, "timing decides which updates of the table are sent; without --stream, only its rows count")
+			}
 			if why == "" {
 				return diff.Different, nil
 			}

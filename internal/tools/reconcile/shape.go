@@ -24,7 +24,7 @@ type Shape struct {
 	tail    int  // of a topic: the bytes of a key that are its window
 	isMixed bool // it has updates of a table, and not just its rows
 	isAsked bool // only the last values of its events count
-	// followsRows is set if its events are the changes of one table, or some updates, under their keys.
+	// followsRows is set if its events are one table's changes, or some updates, under their keys.
 	followsRows bool
 	endsInSlots bool // HasSlots of AsTable
 }
@@ -61,7 +61,7 @@ func Compaction(policy string) string {
 // WhyLast says why the last value of each key counts beside the events, given Compaction. It is
 // empty if the order of events does not matter.
 func (s Shape) WhyLast(compaction string) string {
-	if compaction == "" && s.followsRows {
+	if compaction == "" && (s.followsRows || !s.HasEvents) {
 		return "the topic follows the rows of a table"
 	}
 	return compaction

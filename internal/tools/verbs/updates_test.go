@@ -177,3 +177,13 @@ func TestSlotsFromBeforeAResetAreNoDifference(t *testing.T) {
 			says("from before the reset")
 	})
 }
+
+func TestUpdatesThatOneVersionHasMergedAreNoDifference(t *testing.T) {
+	merged := func(b *topology.Builder) migrateStream { return judgedRows(b).OnCommit().Stream() }
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		w.processes(merged, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"))
+		next := w.both(merged, merged)
+		next.ok(judgedCompare...)
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("timing decides which updates")
+	})
+}
