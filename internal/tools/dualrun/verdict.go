@@ -2,7 +2,6 @@ package dualrun
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json/jsontext"
@@ -122,6 +121,21 @@ func (x *output) compareLast(ctx context.Context, o CompareOptions, open gap,
 	return err
 }
 
+// excuse is Leeway.Excuse, which also allows for updates that one version may have skipped.
+func (x *output) excuse(l *reconcile.Leeway, r diff.Row, isLoneDelete bool) (why string, isForAll bool) {
+	plain := x.shape.Plain(r.Key)
+	plain.Want, plain.Got = r.Want, r.Got
+	why, isForAll = l.Excuse(x.names[0], plain)
+	switch {
+	case why != "" || !l.MaySkipUpdates(x.names[0]):
+	case isLoneDelete:
+		why = "only one version has deleted a key, which the other may never have had"
+	case x.hasUpdates:
+		why = "timing decides which updates of the table are sent; without --stream, only its rows count"
+	}
+	return why, isForAll
+}
+
 func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 	leeway func() (*reconcile.Leeway, error)) error {
 	if err := x.pairUp(ctx, o.Env.KeepsAborted); err != nil {
@@ -173,20 +187,12 @@ func (x *output) compare(ctx context.Context, o CompareOptions, open gap,
 			if err != nil {
 				return diff.CannotTell, fmt.Errorf("find out which results depend on timing: %w", err)
 			}
-			plain := x.shape.Plain(r.Key)
-			plain.Want, plain.Got = r.Want, r.Got
-			why, isForAll := l.Excuse(x.names[0], plain)
+			why, isForAll := x.excuse(l, r, isLoneDelete)
 			if isForAll {
 				distrust = why
 			}
 			if isStream {
 				why = strings.TrimSuffix(why, reconcile.TableHint(x.names[0]))
-			}
-			if isLoneDelete && l.MaySkipUpdates(x.names[0]) {
-				why = cmp.Or(why, "only one version has deleted a key, which the other may never have had")
-			}
-			if x.hasUpdates && l.MaySkipUpdates(x.names[0]) {
-				why = cmp.Or(why, "timing decides which updates of the table are sent; without --stream, only its rows count")
 			}
 			if why == "" {
 				return diff.Different, nil
