@@ -49,16 +49,21 @@ func groupRows(b *batch) {
 	}
 }
 
+// entryTTL is the TTL of a grouped table's aggregation, raised to the one that its rows declare.
+func (n *node) entryTTL() int64 {
+	if rows := n.parents[0]; n.ttl > 0 && !rows.isVolatile && !rows.hidesTTL {
+		return max(n.ttl, rows.rowTTL)
+	}
+	return n.ttl
+}
+
 // aggregateRows folds the last rows of each group. An aggregate with a TTL lives at least as long
 // as its rows with a TTL. It may have forgotten other rows, the oldest first, but it takes out only
 // what it has had.
 func aggregateRows(f fold) func(*batch) {
 	return func(b *batch) {
 		b.anyEvents, b.isBlind = true, b.parent(0).areEventsUnknown
-		ttl, groups := b.ttl, indexByName(b.rowsOf(0))
-		if rows := b.parents[0]; ttl > 0 && !rows.isVolatile && !rows.hidesTTL {
-			ttl = max(ttl, rows.rowTTL)
-		}
+		ttl, groups := b.entryTTL(), indexByName(b.rowsOf(0))
 		for _, key := range keys {
 			rows := byTime(groups[name{key: key}])
 			old := len(where(rows, func(r rec) bool { return b.mayBeGone(r.time, ttl) }))

@@ -61,10 +61,7 @@ func foldNamedRows(f fold) func(*batch) {
 	return func(b *batch) {
 		b.anyEvents = true
 		b.isBlind = b.parent(0).areEventsUnknown || b.ttl == 0 && b.has(hasClock) && b.mayBeDropped(always, never)
-		ttl := b.ttl
-		if rows := b.parents[0]; ttl > 0 && !rows.isVolatile && !rows.hidesTTL {
-			ttl = max(ttl, rows.rowTTL)
-		}
+		ttl := b.entryTTL()
 		for _, rows := range byName(b.rowsOf(0)) {
 			w := exactly(f.of(rows))
 			if young := where(rows, func(r rec) bool { return !b.mayBeGone(r.time, ttl) }); len(young) < len(rows) {
