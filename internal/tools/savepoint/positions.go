@@ -74,12 +74,17 @@ type Position struct {
 // Committed returns the saved offset whose clocks a partition gets. A new partition has its keys,
 // and so its clocks, from one old partition.
 func (x *Position) Committed(partition int32) meta.Committed {
-	if !x.lacksRows || partition >= x.Saved.Count() {
-		partition %= max(x.Was, 1)
-	}
-	c := x.Saved.Committed(partition)
+	c := x.Saved.Committed(x.origin(partition))
 	c.Meta = c.Meta.ForInput(x.Sub, x.Input)
 	return c
+}
+
+// origin returns the saved partition whose offset stands for a new one.
+func (x *Position) origin(partition int32) int32 {
+	if x.lacksRows && partition < x.Saved.Count() {
+		return partition
+	}
+	return partition % max(x.Was, 1)
 }
 
 // Feeders returns the inputs whose records change the store of a Fill.

@@ -286,7 +286,8 @@ func (x *restore) unlock(ctx context.Context) error {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
 			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
-			if x.startsDualRun() { // compare holds the totals against a recomputation of all input
+			// compare holds the totals against a recomputation of all input.
+			if x.startsDualRun() && in.origin(int32(partition)) == int32(partition) {
 				m.Lost, m.Unjoined = saved.Meta.Lost, saved.Meta.Unjoined
 			}
 			// With fewer partitions, the lists of some tasks would be missing.

@@ -176,3 +176,17 @@ func TestCompareDoubtsARowThatTheNewVersionHasGotTooLate(t *testing.T) {
 		next.exits(verbs.CannotTell, judgedCompare...).says("may have lagged")
 	})
 }
+
+func TestDualRunOntoMorePartitionsCountsEachDropOnce(t *testing.T) {
+	heldWorld(t, map[string]int32{"in": 1, "out": 1}, func(w heldShop) {
+		count := func(b *topology.Builder) migrateStream {
+			in := judgedIn(b)
+			in.GroupByKey().Windowed(window.Tumbling(time.Second)).Count("counts")
+			return in
+		}
+		next := w.processes(count, w.record("in", 100, "a", "x"), w.record("in", 1, "a", "late"))
+		savepointGrow(w.World, 3, "in")
+		next.ok("dualrun", "start", "v2", "--execute")
+		migrateBinary(w.World, dualrunName, count).exits(verbs.Negative, "status").says("reason late: 1 in all")
+	})
+}
