@@ -131,7 +131,7 @@ func (x *output) excuse(l *reconcile.Leeway, r diff.Row, isLoneDelete bool) (why
 	case isLoneDelete:
 		why = "only one version has deleted a key, which the other may never have had"
 	case x.hasUpdates:
-		why = "timing decides which updates of the table are sent; without --stream, only its rows count"
+		why = "timing or compaction decides which updates of the table are sent; without --stream, only its rows count"
 	}
 	return why, isForAll
 }

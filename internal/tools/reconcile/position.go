@@ -287,12 +287,12 @@ func (j *job) readTarget(v *view, t *target, into func(side) visitor) error {
 			v.incomplete[t] = "retention has removed records of " + t.log + "; give a later --since or --start"
 		}
 		begin := j.reset.End(r.Topic, r.ID, r.Partition)
-		if t.HasSlots && t.store == nil && r.From < begin {
-			t.otherRuns = stale
-		}
 		take := func(rec changelog.Record) error {
-			if rec.Offset < begin && t.store == nil && !t.HasSlots { // slots that are not sent again still count
-				return visitEarlier(r.Partition, rec.Key, rec.Value, rec.Timestamp)
+			if rec.Offset < begin && t.store == nil {
+				// A slot that is not sent again still counts, so it is on both sides.
+				if err := visitEarlier(r.Partition, rec.Key, rec.Value, rec.Timestamp); err != nil || !t.HasSlots {
+					return err
+				}
 			}
 			return visit(r.Partition, rec.Key, rec.Value, rec.Timestamp)
 		}
@@ -318,7 +318,8 @@ func unlessDeleted(err error) error {
 // mayMeetEarlier reports whether a row from after the first position may have been joined with
 // records from before it: those were still in a repartition topic.
 func (w *witness) mayMeetEarlier(p local.Partition, offset int64) bool {
+	isInternal := func(n *graph.Node) bool { return w.Input[n] != nil && w.Input[n].IsInternal() }
 	return offset >= w.v.before[p].Next && slices.ContainsFunc(w.tables[p.Topic].joins, func(n *graph.Node) bool {
-		return slices.ContainsFunc(w.Sub[n].Inputs, (*graph.Input).IsInternal)
+		return w.upstream(n.Parents...).has(isInternal)
 	})
 }

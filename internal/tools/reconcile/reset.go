@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -91,6 +92,12 @@ func (g *group) standIn(rest []pair, same func(want, got []byte) bool) (equal in
 		return i >= 0
 	})
 	return equal, rest
+}
+
+// hadBeforeReset reports whether the earlier run has left a value in a slot of the key. Equal
+// values are not told apart by their slots.
+func (g *group) hadBeforeReset(value []byte) bool {
+	return slices.ContainsFunc(g.cells[earlier], func(c cell) bool { return bytes.Equal(c.value, value) })
 }
 
 func (at position) isRestored() bool {

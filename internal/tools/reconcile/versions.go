@@ -66,7 +66,8 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 			if l.tallies[t.log] = j.newTally(v, t, ""); j.hasOpenOrder(t) || t.upstream.has(isOnCommit) {
 				open = append(open, l.tallies[t.log])
 			}
-			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted
+			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted ||
+				t.upstream.has(func(n *graph.Node) bool { return j.mayBeThinned(j.Input[n]) })
 		}
 		return j.findUnstable(v, open)
 	})
@@ -126,10 +127,16 @@ func (j *job) doubtIdleClocks(v *view, at position) {
 	}
 }
 
-// mindCompaction returns the nodes whose results differ if only the old version has read all
-// records of an input, which may be nil. The rows of its table end equal in both.
+// mayBeThinned reports whether only the old version may have read all records of an input, which
+// may be nil.
+func (j *job) mayBeThinned(in *graph.Input) bool {
+	return in != nil && !in.IsInternal() && j.Copied.IsZero() && j.mayBeCompacted(in.Name)
+}
+
+// mindCompaction returns the nodes whose results differ if an input is thinned. The rows of its
+// table end equal in both versions.
 func (j *job) mindCompaction(in *graph.Input) []*graph.Node {
-	if in == nil || !j.Copied.IsZero() || !j.mayBeCompacted(in.Name) {
+	if !j.mayBeThinned(in) {
 		return nil
 	}
 	return slices.DeleteFunc(j.Downstream(nil, in.Node), func(n *graph.Node) bool {

@@ -175,6 +175,8 @@ func TestSlotsFromBeforeAResetAreNoDifference(t *testing.T) {
 		w.processes(without(""), w.record("in", 1, "k", "1"), w.record("in", 2, "l", "2")).ok("reset", "--execute")
 		w.processes(without("2")).exits(verbs.CannotTell, "reconcile", "-o", "json").finds("topic slots l unknown").
 			says("from before the reset")
+		w.processes(without(""), w.record("in", 3, "k", "2"))
+		migrateBinary(w.World, "shop", without("2")).exits(verbs.Negative, "reconcile", "--topic=slots")
 	})
 }
 
@@ -184,6 +186,22 @@ func TestUpdatesThatOneVersionHasMergedAreNoDifference(t *testing.T) {
 		w.processes(merged, w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"))
 		next := w.both(merged, merged)
 		next.ok(judgedCompare...)
-		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("timing decides which updates")
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=out")...).says("decides which updates")
+	})
+}
+
+func TestUpdatesThatCompactionHasRemovedAreNoDifference(t *testing.T) {
+	rows := func(b *topology.Builder) migrateStream {
+		judgedRows(b).To(migrateTopic("last"))
+		return b.Stream(migrateTopic("other"))
+	}
+	heldWorld(t, map[string]int32{"other": 1, "out": 1, "last": 1}, func(w heldShop) {
+		w.Create("in", 1, "cleanup.policy", "compact")
+		w.processes(rows, w.record("in", 0, "j", "w"), w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"),
+			w.record("in", 3, "l", "z"), w.record("other", 3, "l", "z"))
+		w.Fake.Compact()
+		next := w.both(rows, rows)
+		next.ok(judgedCompare...)
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=last")...).says("decides which updates")
 	})
 }
