@@ -3,6 +3,7 @@ package catalog
 import (
 	"encoding/binary"
 	"slices"
+	"strings"
 )
 
 // Flaw is a fault that is planted in a build: half of the values for one output topic are changed,
@@ -21,17 +22,22 @@ func (f Flaw) change(topic string, v int64) int64 {
 	return v
 }
 
+// mayShowRows reports whether the verbs may take the records of a node for the rows of a table.
+// They do behind a map or a look-up too.
+func (n *node) mayShowRows() bool {
+	passesAll := len(n.parents) > 0 && !n.has(rekeys|rereads) && !strings.HasPrefix(n.name, "Stream.Filter")
+	return n.has(showsRows) || passesAll && n.parents[0].mayShowRows()
+}
+
 // Flaws returns those that would have changed the results of a right build.
 func (c *Case) Flaws(outputs []Record) (all []Flaw) {
 	for _, n := range c.nodes {
 		values := map[string][]byte{}
-		// Behind a map or a look-up too, the verbs take the updates of a table for its rows.
-		mayShowRows := n.has(showsRows) || slices.ContainsFunc(n.upstream(), func(m *node) bool { return m.has(showsRows) })
 		for i, r := range outputs {
 			if r.Topic != n.output() {
 				continue
 			}
-			if n.out.isTable() || mayShowRows {
+			if n.out.isTable() || n.mayShowRows() {
 				values[string(r.Key)] = r.Value
 			} else {
 				values[string(binary.AppendUvarint(nil, uint64(i)))] = r.Value
