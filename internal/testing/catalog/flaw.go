@@ -25,7 +25,7 @@ func (f Flaw) change(topic string, v int64) int64 {
 // mayShowRows reports whether the verbs may take the records of a node for the rows of a table.
 // They do behind a map or a look-up too.
 func (n *node) mayShowRows() bool {
-	passesAll := len(n.parents) > 0 && !n.has(rekeys|rereads) && !strings.HasPrefix(n.name, "Stream.Filter")
+	passesAll := len(n.parents) > 0 && !n.has(rekeys|rereads) && !strings.Contains(n.name, "Stream.Filter")
 	return n.has(showsRows) || passesAll && n.parents[0].mayShowRows()
 }
 

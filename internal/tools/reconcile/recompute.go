@@ -338,7 +338,7 @@ func (j *job) judge(v *view, t *tally, g *group) {
 		case row.Want == nil && g.isEarlier && t.HasEvents && !v.after.isRestored():
 			t.ignored[beforeReset]++
 			continue
-		case row.Want == nil && (g.isEarlier || t.HasSlots && g.hadBeforeReset(p.got.value)):
+		case row.Want == nil && (g.isEarlier || t.HasSlots && g.hadBeforeReset(p.got.value, t.same)):
 			excuse = stale
 		case row.Want == nil && t.otherRuns != "":
 			excuse = t.otherRuns

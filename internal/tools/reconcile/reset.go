@@ -96,8 +96,10 @@ func (g *group) standIn(rest []pair, same func(want, got []byte) bool) (equal in
 
 // hadBeforeReset reports whether the earlier run has left a value in a slot of the key. Equal
 // values are not told apart by their slots.
-func (g *group) hadBeforeReset(value []byte) bool {
-	return slices.ContainsFunc(g.cells[earlier], func(c cell) bool { return bytes.Equal(c.value, value) })
+func (g *group) hadBeforeReset(value []byte, same func(want, got []byte) bool) bool {
+	return slices.ContainsFunc(g.cells[earlier], func(c cell) bool {
+		return bytes.Equal(c.value, value) || same(c.value, value)
+	})
 }
 
 func (at position) isRestored() bool {

@@ -47,7 +47,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 		}
 		theirs := j.positionOfRival(at)
 		isTimed := func(n *graph.Node) bool {
-			return n.IsProcessor || joinsTable(n) || isOnCommit(n) || len(j.mindCompaction(j.Input[n])) > 0
+			return n.IsProcessor || joinsTable(n) || isOnCommit(n) || j.mayBeThinned(j.Input[n])
 		}
 		isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
 		if v.before = v.after; slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
@@ -67,7 +67,7 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 				open = append(open, l.tallies[t.log])
 			}
 			l.isLoose[t.log] = j.hasOpenOrder(t) || t.upstream.has(isOnCommit) || j.Env.KeepsAborted ||
-				t.upstream.has(func(n *graph.Node) bool { return j.mayBeThinned(j.Input[n]) })
+				slices.ContainsFunc(v.thinned, func(n *graph.Node) bool { return t.upstream[n] })
 		}
 		return j.findUnstable(v, open)
 	})
@@ -136,9 +136,6 @@ func (j *job) mayBeThinned(in *graph.Input) bool {
 // mindCompaction returns the nodes whose results differ if an input is thinned. The rows of its
 // table end equal in both versions.
 func (j *job) mindCompaction(in *graph.Input) []*graph.Node {
-	if !j.mayBeThinned(in) {
-		return nil
-	}
 	return slices.DeleteFunc(j.Downstream(nil, in.Node), func(n *graph.Node) bool {
 		isStream := slices.Contains(n.Parents, in.Node) && !n.ReplacesRows
 		return !isStream && !n.ShowsChanges && !n.DropsDeletes && !n.KeepsEmptyGroups && n.Order != graph.ClockOrder

@@ -349,7 +349,8 @@ func (w *witness) doubtInputs() {
 	for _, p := range slices.SortedFunc(maps.Keys(w.v.ranges), byName) {
 		r, in, t := w.v.ranges[p], w.inputs[p.Topic], w.tables[p.Topic]
 		isThinned := w.read[p] < r.End-r.From && w.mayBeCompacted(p.Topic)
-		if w.hasRival && isThinned {
+		if w.hasRival && isThinned && w.mayBeThinned(in) {
+			w.v.thinned = append(w.v.thinned, in.Node)
 			for _, n := range w.mindCompaction(in) {
 				w.v.doubts.add(n, "compaction may have removed records of %s that only one version has read", p.Topic)
 			}

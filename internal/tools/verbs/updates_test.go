@@ -1,6 +1,7 @@
 package verbs_test
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -203,5 +204,38 @@ func TestUpdatesThatCompactionHasRemovedAreNoDifference(t *testing.T) {
 		next := w.both(rows, rows)
 		next.ok(judgedCompare...)
 		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=last")...).says("decides which updates")
+	})
+}
+
+func TestUpdatesOfACompactedInputCountWhileItIsWhole(t *testing.T) {
+	version := func(first string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			judgedRows(b).MapValues(strings.NewReplacer("x", first).Replace).To(migrateTopic("last"))
+			return b.Stream(migrateTopic("other"))
+		}
+	}
+	heldWorld(t, map[string]int32{"other": 1, "out": 1, "last": 1}, func(w heldShop) {
+		w.Create("in", 1, "cleanup.policy", "compact")
+		w.send(w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"))
+		w.both(version("x"), version("wrong")).exits(verbs.Negative, append(judgedCompare, "--stream=last")...)
+	})
+}
+
+// The recomputation's value meets the slot from before the reset, so the present run's is left over.
+func TestSlotFromBeforeAResetMayHaveOtherBytes(t *testing.T) {
+	version := func(without, text string) declaration {
+		return func(b *topology.Builder) migrateStream {
+			in := judgedExcept(judgedIn, without)(b)
+			topology.Top(in.GroupByKey(), "top", migrateBound, 2, judgedScore).Slots().
+				MapValues(func(v string) jsontext.Value { return jsontext.Value(strings.ReplaceAll(v, "2", text)) }).
+				To(topology.NewTopic("slots", serde.JSON[topology.Slot[string]](), serde.JSON[jsontext.Value]()))
+			return in
+		}
+	}
+	const ab, ba = `{"a":1,"b":2}`, `{"b":2,"a":1}`
+	heldWorld(t, map[string]int32{"in": 1, "out": 1, "slots": 1}, func(w heldShop) {
+		w.processes(version("", ab), w.record("in", 1, "k", "1"), w.record("in", 2, "k", "2")).ok("reset", "--execute")
+		w.processes(version("1", ba))
+		migrateBinary(w.World, "shop", version("1", ab)).exits(verbs.CannotTell, "reconcile", "--topic=slots")
 	})
 }
