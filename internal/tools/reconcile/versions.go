@@ -46,16 +46,8 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 			return err
 		}
 		theirs := j.positionOfRival(at)
-		isTimed := func(n *graph.Node) bool {
-			return n.IsProcessor || joinsTable(n) || isOnCommit(n) || j.mayBeThinned(j.Input[n])
-		}
-		isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
-		if v.before = v.after; slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
-			err = j.witnessAll(v, theirs)
-		} else {
-			j.doubtOperators(v)
-		}
-		if err != nil {
+		v.before = v.after
+		if err := j.doubtTiming(v, theirs); err != nil {
 			return err
 		}
 		j.doubtIdleClocks(v, v.after)
@@ -75,6 +67,27 @@ func FindLeeway(ctx context.Context, c *admin.Client, at Cut, o Options, topics 
 		l.unknown, err = "it is not known whether results depend on timing: "+err.Error(), nil
 	}
 	return l, err
+}
+
+// doubtTiming adds the doubts of the operators, and reads the input if they depend on it.
+func (j *job) doubtTiming(v *view, rival position) error {
+	thinned := slices.DeleteFunc(slices.Clone(j.Nodes), func(n *graph.Node) bool {
+		return !j.mayBeThinned(j.Input[n]) || !slices.ContainsFunc(j.targets, func(t *target) bool { return t.upstream[n] })
+	})
+	isTimed := func(n *graph.Node) bool {
+		return n.IsProcessor || joinsTable(n) || isOnCommit(n) ||
+			slices.Contains(thinned, n) && len(j.mindCompaction(j.Input[n])) > 0
+	}
+	isOpen := func(t *target) bool { return j.hasOpenOrder(t) || t.upstream.has(isTimed) }
+	if slices.ContainsFunc(j.targets, isOpen) || j.Env.MaxAhead > 0 {
+		return j.witnessAll(v, rival)
+	}
+	// The input only says whether single updates count. The rows can be judged without it.
+	if len(thinned) == 0 || j.witnessAll(v, rival) != nil {
+		v.thinned = thinned
+		j.doubtOperators(v)
+	}
+	return context.Cause(j.ctx)
 }
 
 // witnessAll adds the doubts that the input gives rise to.

@@ -217,7 +217,11 @@ func TestUpdatesOfACompactedInputCountWhileItIsWhole(t *testing.T) {
 	heldWorld(t, map[string]int32{"other": 1, "out": 1, "last": 1}, func(w heldShop) {
 		w.Create("in", 1, "cleanup.policy", "compact")
 		w.send(w.record("in", 1, "k", "x"), w.record("in", 2, "k", "y"))
-		w.both(version("x"), version("wrong")).exits(verbs.Negative, append(judgedCompare, "--stream=last")...)
+		next := w.both(version("x"), version("wrong"))
+		next.exits(verbs.Negative, append(judgedCompare, "--stream=last")...)
+		next.exits(verbs.CannotTell, append(judgedCompare, "--stream=last", "--max-records=1")...)
+		w.send(w.record("in", 3, "k", "x"))
+		next.exits(verbs.Negative, append(judgedCompare, "--max-records=1")...)
 	})
 }
 
