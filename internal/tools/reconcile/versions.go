@@ -83,10 +83,15 @@ func (j *job) doubtTiming(v *view, rival position) error {
 		return j.witnessAll(v, rival)
 	}
 	// The input only says whether single updates count. The rows can be judged without it.
-	if len(thinned) == 0 || j.witnessAll(v, rival) != nil {
-		v.thinned = thinned
-		j.doubtOperators(v)
+	if len(thinned) > 0 {
+		err := j.witnessAll(v, rival)
+		if err == nil {
+			return nil
+		}
+		j.c.Log.Warn("it is not known whether compaction has removed input, so single updates do not count", "error", err)
 	}
+	v.thinned = thinned
+	j.doubtOperators(v)
 	return context.Cause(j.ctx)
 }
 
