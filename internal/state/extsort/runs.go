@@ -42,7 +42,7 @@ func (s *Sorter) Progress() float64 {
 	return float64(s.merge.taken.Load()) / float64(max(s.merge.all.Load(), 1))
 }
 
-// run is a sorted file. Once there are mergeRuns runs of one level, they are merged into one run of
+// run is a sorted file. Once there are mostRuns runs of one level, they are merged into one run of
 // the next level. Otherwise a merge might have too many files open.
 type run struct {
 	path  string
@@ -52,6 +52,9 @@ type run struct {
 }
 
 const mergeRuns = 64
+
+// mostRuns is mergeRuns, or more if Memory has room for their buffers. That spares a pass.
+func (s *Sorter) mostRuns() int { return int(min(max(s.Memory>>17, mergeRuns), 4*mergeRuns)) }
 
 // Add adds a row. Its key is prefix followed by key. A nil value is a delete.
 func (s *Sorter) Add(prefix, key, value []byte) error {
@@ -111,7 +114,7 @@ func (s *Sorter) writeFull() error {
 		for first > 0 && s.runs[first-1].level == level {
 			first--
 		}
-		if n-first < mergeRuns {
+		if n-first < s.mostRuns() {
 			return nil
 		}
 		if err := s.mergeInto(first, level+1); err != nil {

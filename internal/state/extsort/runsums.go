@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 )
 
 // ErrDamaged means that a run does not have the bytes that were written.
@@ -44,19 +45,31 @@ type runReader struct {
 
 func (r *runReader) Read(p []byte) (int, error) {
 	if len(r.checked) == 0 {
-		if r.left.size == 0 {
-			return 0, io.EOF
+		if len(p) >= runChunk {
+			return r.readChunks(p[:len(p)-len(p)%runChunk])
 		}
-		chunk := r.chunk[:min(runChunk, r.left.size)]
-		if _, err := io.ReadFull(r.from, chunk); err != nil {
-			return 0, fmt.Errorf("%w: %w", ErrDamaged, err)
+		n, err := r.readChunks(r.chunk[:])
+		if r.checked = r.chunk[:n]; err != nil {
+			return 0, err
 		}
-		if crc32.Checksum(chunk, castagnoli) != r.left.sums[0] {
-			return 0, fmt.Errorf("%w: the file has a wrong checksum", ErrDamaged)
-		}
-		r.checked, r.left = chunk, runSums{r.left.sums[1:], r.left.size - int64(len(chunk))}
 	}
 	n := copy(p, r.checked)
 	r.checked = r.checked[n:]
 	return n, nil
+}
+
+func (r *runReader) readChunks(p []byte) (int, error) {
+	if p = p[:min(int64(len(p)), r.left.size)]; len(p) == 0 {
+		return 0, io.EOF
+	}
+	if _, err := io.ReadFull(r.from, p); err != nil {
+		return 0, fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
+	for chunk := range slices.Chunk(p, runChunk) {
+		if crc32.Checksum(chunk, castagnoli) != r.left.sums[0] {
+			return 0, fmt.Errorf("%w: the file has a wrong checksum", ErrDamaged)
+		}
+		r.left = runSums{r.left.sums[1:], r.left.size - int64(len(chunk))}
+	}
+	return len(p), nil
 }
