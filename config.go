@@ -64,7 +64,7 @@ type Config struct {
 	// uncommitted changes, and the garbage collector's overhead for them at GOGC=100. Zero means
 	// half of GOMEMLIMIT, or 512 MiB if GOMEMLIMIT is not set.
 	//
-	// Bloom filters and the index of the read cache can use another 3/8 of Memory.
+	// Bloom filters and the indexes of files can use another 3/8 of Memory.
 	Memory int64
 
 	// Standbys is the number of other instances that keep the stores of each task up to date. If the

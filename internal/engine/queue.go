@@ -277,3 +277,21 @@ func (t *Task) NextTime(input int) (at int64, ok bool, err error) {
 	}
 	return q.time, q.known, nil
 }
+
+// presentQueue implements state.Queue.
+type presentQueue struct{ t *Task }
+
+func (p presentQueue) Place() (input int, taken int64) {
+	if input = p.t.rec.Input; input < 0 || input >= len(p.t.queues) {
+		return -1, 0
+	}
+	return input, p.t.queues[input].taken()
+}
+
+func (p presentQueue) Key(n int) ([]byte, bool) {
+	q := &p.t.queues[p.t.rec.Input]
+	if n >= q.len() {
+		return nil, false
+	}
+	return q.recs[q.head+n].Key, true
+}

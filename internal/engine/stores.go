@@ -24,8 +24,8 @@ func (t *Task) openStore(slot int, d *state.Decl) error {
 	live, err := d.OpenAt(t.env.Context, graph.Changelog(t.env.App, d), state.Env{
 		Slot: 2 * at.Slot, Segment: at.Segment, Keep: keep, Backend: backend, Budget: t.env.Budget,
 		Now: t.now, StreamTime: func() int64 { return t.timeOfStore(slot) },
-		KeepsAborted: t.env.KeepsAborted,
-		Drop:         func(reason string) { t.context().Drop(t.context().Counter(t.node, reason), &t.rec) },
+		KeepsAborted: t.env.KeepsAborted, Queue: presentQueue{t},
+		Drop: func(reason string) { t.context().Drop(t.context().Counter(t.node, reason), &t.rec) },
 		Deleted: func(key []byte) {
 			if f := t.expired[slot]; f != nil {
 				f(key)

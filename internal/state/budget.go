@@ -19,10 +19,10 @@ type account struct {
 // NewBudget returns a budget. A limit of 0 or less means no limit.
 func NewBudget(limit int64) *Budget { return &Budget{account: &account{limit: limit}} }
 
-// ForCache returns the same budget for the read cache of one backend, which can be denied it.
+// ForCache returns the same budget for the indexes of one backend, which can be denied it.
 func (b *Budget) ForCache() *Budget { return &Budget{account: b.account} }
 
-// Deny makes the read cache give its memory back at its next write, or lets it grow again.
+// Deny makes the indexes give their memory back at the next checkpoint, or lets them grow again.
 func (b *Budget) Deny(isDenied bool) { b.isDenied.Store(isDenied) }
 
 // IsDenied returns what Deny has set.
@@ -48,6 +48,13 @@ func (b *Budget) Reserve(delta int64) bool {
 		return false
 	}
 	return true
+}
+
+// Charge is Reserve for memory that is needed beyond the limit too. Others then get less.
+func (b *Budget) Charge(delta int64) {
+	if b != nil {
+		b.reserved.Add(delta)
+	}
 }
 
 // Borrow takes memory for what an operator keeps decoded beside its store. It counts as used, so

@@ -22,6 +22,7 @@
 //	collection  maps, lists and timers by key
 //	span        windows, sessions and joins as numbers
 //	extsort     the external sort of bulk loads
+//	sst         reads and writes the table files of Badger
 //	scratch     a backend for state that ends with its process
 //	diskfree    the free space of a file system
 //	stale       the bound and the age of a stale read

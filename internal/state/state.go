@@ -203,6 +203,8 @@ type Env struct {
 	// StreamTime returns the largest time that the task has processed, in ms; -1 before the first
 	// record.
 	StreamTime func() int64
+	// Queue, if set, lets the store read ahead.
+	Queue Queue
 	// Drop counts a record that the store refused.
 	Drop func(reason string)
 	// Deleted, if set, is called for every entry that expires, with the encoded key, so that a

@@ -9,6 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
 // atomicRows is the maximum number of rows of a checkpoint that is a single Badger transaction. For
@@ -32,6 +33,7 @@ func (s *Store) ApplySegments(
 		err = s.apply(batches, segments, drop, data)
 	}
 	if err == nil {
+		s.shedIndexes()
 		err = s.collect()
 	}
 	if err = s.cfg.verdict.note(err); err != nil {
@@ -62,21 +64,15 @@ type plan struct {
 }
 
 func (s *Store) apply(batches []state.Batch, segments []state.SegmentBatch, drop []state.Segment, data []byte) error {
-	var size, longest int64
+	var all amount
 	for _, b := range batches {
-		size, longest = measure(b.Rows, size, longest)
+		all = all.plus(amountOf(b.Rows...))
 	}
 	for _, b := range segments {
-		size, longest = measure(b.Rows, size, longest)
+		all = all.plus(amountOf(b.Rows...))
 	}
-	// Each row is written four times: to its copy, to the log, to a table, and to a table of the next
-	// level.
-	err := s.room(4 * size)
-	if err != nil {
-		s.copies.forget() // perhaps only the copies fill the disk
-		err = s.room(4 * size)
-	}
-	if err != nil {
+	// Each row may be written three times: to the log, to a table, and to the next level.
+	if err := s.room(3 * all.size); err != nil {
 		return err
 	}
 	if err := s.cfg.fault("plan"); err != nil {
@@ -87,13 +83,11 @@ func (s *Store) apply(batches []state.Batch, segments []state.SegmentBatch, drop
 	if err := s.plan(&p, batches, segments, drop); err != nil {
 		return err
 	}
-	if err := s.cfg.fault("copies"); err != nil {
-		return err
-	}
-	s.copies.add(batches, p.rec.slots)
 	record := p.rec.encode()
-	s.values = s.values || max(longest, int64(len(record))) >= s.db.Opts().ValueThreshold
-	atOnce := p.small(size+int64(len(record)), longest, s.db.Opts().MemTableSize)
+	o, ofRecord := s.db.Opts(), amountOf(state.Row{Value: record})
+	s.values = s.values ||
+		o.MemTableSize >= roomyMemtable && (ofRecord.size >= o.ValueThreshold || p.hasValueOf(o.ValueThreshold))
+	atOnce := p.small(all.size+ofRecord.size, all.longest, o.MemTableSize)
 	if atOnce {
 		err := s.writeAtomically(p, record)
 		if err != nil && !errors.Is(err, badger.ErrTxnTooBig) {
@@ -118,20 +112,30 @@ func (s *Store) finished(rec *record, gone []segmentID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rec = rec
-	s.copies.finish()
 	for _, id := range gone {
 		s.views.dropped = append(s.views.dropped, dropped{id, rec.number})
 	}
 }
 
-// measure adds the size of the rows to size, Badger's overhead included. It returns the sum, and
-// the length of the longest value so far.
-func measure(rows []state.Row, size, longest int64) (int64, int64) {
-	for _, r := range rows {
-		size += int64(len(r.Key)+len(r.Value)) + 40
-		longest = max(longest, int64(len(r.Value)))
+// hasValueOf reports whether the task's database gets a value of at least this length.
+func (p plan) hasValueOf(length int64) bool {
+	isLong := func(r state.Row) bool { return int64(len(r.Value)) >= length }
+	return slices.ContainsFunc(p.parts, func(pt part) bool {
+		return pt.own.born == 0 && slices.ContainsFunc(pt.rows, isLong)
+	})
+}
+
+// inTask returns what the checkpoint writes to the task's database.
+func (p plan) inTask() (a amount) {
+	for _, pt := range p.parts {
+		if pt.own.born == 0 {
+			a = a.plus(amountOf(pt.rows...))
+		}
+		if pt.purge {
+			a = a.plus(amount{size: pt.purged * rowOverhead}).plus(unknownRows)
+		}
 	}
-	return size, longest
+	return a
 }
 
 // plan looks up the rows that the checkpoint replaces, updates the counts, and decides which
@@ -292,7 +296,7 @@ func (s *Store) writeInParts(p plan, record []byte) error {
 	if err := s.cfg.fault("rows"); err != nil {
 		return err
 	}
-	err := load(s.db, p.rec.number, s.cfg.fault, s.lingers, func(task sink) error {
+	err := s.write(s.db, p.rec.number, p.inTask(), s.lingers, func(task sink) error {
 		for _, pt := range p.parts {
 			if pt.own.born == 0 {
 				if err := s.emit(pt, task, nil); err != nil {
@@ -309,7 +313,7 @@ func (s *Store) writeInParts(p plan, record []byte) error {
 			if err != nil {
 				return err
 			}
-			err = load(d.db, p.rec.number, s.cfg.fault, nil, func(own sink) error { return s.emit(pt, own, task) })
+			err = s.write(d.db, p.rec.number, amountOf(pt.rows...), nil, func(own sink) error { return s.emit(pt, own, task) })
 			s.segs.release(d)
 			if err != nil {
 				return err
@@ -323,18 +327,7 @@ func (s *Store) writeInParts(p plan, record []byte) error {
 	if err := s.cfg.fault("record"); err != nil {
 		return err
 	}
-	return writeRecord(s.db, p.rec.number, record)
-}
-
-// writeRecord writes the record of a checkpoint in a transaction of its own. Call it after load has
-// returned: load does not write its rows atomically, so the record cannot be one of them.
-func writeRecord(db *badger.DB, number uint64, record []byte) error {
-	txn := db.NewTransactionAt(number, true)
-	defer txn.Discard()
-	if err := txn.Set(recordKey, record); err != nil {
-		return err
-	}
-	return writeTo(db, func() error { return txn.CommitAt(number, nil) })
+	return s.writeRecord(p.rec.number, record)
 }
 
 // emit writes the part's rows. to is the sink of the database that they belong to. If this is a
@@ -376,7 +369,7 @@ func (s *Store) purge(pt part, full func([]byte) []byte, to, task sink) error {
 	next := 0
 	var failed error
 	before := readAt(s.db, s.rec.number)
-	err := scanItems(before, pt.prefix, nil, nil, false, func(key []byte, item *badger.Item) bool {
+	err := scanRows(before, pt.prefix, nil, nil, false, func(key []byte, r *sst.Row) bool {
 		for next < len(pt.rows) && bytes.Compare(pt.rows[next].Key, key) < 0 {
 			next++
 		}
@@ -387,8 +380,8 @@ func (s *Store) purge(pt part, full func([]byte) []byte, to, task sink) error {
 		k := full(key)
 		if pt.move && !mine {
 			var value []byte
-			if value, failed = appendValue(item, []byte{}); failed == nil {
-				failed = to(k, value)
+			if value, failed = before.valueOf(r); failed == nil {
+				failed = to(k, append([]byte{}, value...))
 			} else {
 				failed = damage(s.dir, "read a row of a segment", failed)
 			}
@@ -423,18 +416,24 @@ func lookUp(txn *readTxn, prefix []byte, rows []state.Row, stored int64) ([]int6
 	if int64(unknown) > stored/10 {
 		return was, mergeRows(txn, prefix, rows, was)
 	}
-	key := bytes.Clone(prefix)
+	key, buffer := bytes.Clone(prefix), []byte(nil)
+	const ahead = 64 // rows whose reads overlap, after a wait for the disk
+	begun, waits := 0, txn.waits()
 	for i, r := range rows {
 		if r.Known {
 			continue
 		}
+		if now := txn.waits(); i >= begun && now != waits {
+			waits, begun = now, min(i+ahead, len(rows))
+			adviseRows(txn, prefix, rows[i:begun])
+		}
 		key = append(key[:len(prefix)], r.Key...)
-		n, ok, err := valueLength(txn, key)
+		value, ok, err := get(txn, key, buffer[:0])
 		if err != nil {
 			return nil, err
 		}
-		if ok {
-			was[i] = int64(len(r.Key)) + n
+		if buffer = value; ok {
+			was[i] = int64(len(r.Key) + len(value))
 		}
 	}
 	return was, nil
@@ -444,10 +443,10 @@ func lookUp(txn *readTxn, prefix []byte, rows []state.Row, stored int64) ([]int6
 // This is cheaper than a lookup of each row if the given rows are more than a tenth of the stored
 // ones.
 func mergeRows(txn *readTxn, prefix []byte, rows []state.Row, was []int64) error {
-	end := append(bytes.Clone(rows[len(rows)-1].Key), 0)
+	end := successor(rows[len(rows)-1].Key)
 	next := 0
 	var failed error
-	err := scanItems(txn, prefix, rows[0].Key, end, false, func(key []byte, item *badger.Item) bool {
+	err := scanRows(txn, prefix, rows[0].Key, end, false, func(key []byte, r *sst.Row) bool {
 		order := -1
 		for next < len(rows) {
 			if order = bytes.Compare(rows[next].Key, key); order >= 0 {
@@ -458,38 +457,10 @@ func mergeRows(txn *readTxn, prefix []byte, rows []state.Row, was []int64) error
 		if order != 0 || rows[next].Known {
 			return next < len(rows)
 		}
-		var n int64
-		if n, failed = itemLength(item); errors.Is(failed, errLost) {
-			n, _, failed = valueLength(txn, item.KeyCopy(nil))
-		}
-		was[next] = int64(len(key)) + n
+		var value []byte
+		value, failed = txn.valueOf(r)
+		was[next] = int64(len(key) + len(value))
 		return failed == nil
 	})
 	return errors.Join(err, failed)
-}
-
-// itemLength returns the exact length of an item's value. See inlineAtMost.
-func itemLength(item *badger.Item) (int64, error) {
-	n := item.ValueSize()
-	if n <= inlineAtMost {
-		return n, nil
-	}
-	v, err := appendValue(item, nil)
-	return int64(len(v)), err
-}
-
-func valueLength(txn *readTxn, key []byte) (n int64, ok bool, err error) {
-	item, err := txn.Get(key)
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return 0, false, nil
-	}
-	if err != nil || isGone(item) {
-		return 0, false, err
-	}
-	if n, err = itemLength(item); errors.Is(err, errLost) {
-		var v []byte
-		v, ok, err = get(txn, key, nil)
-		return int64(len(v)), ok, err
-	}
-	return n, err == nil, err
 }

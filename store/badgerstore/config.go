@@ -1,20 +1,22 @@
 package badgerstore
 
 import (
+	"cmp"
 	"log/slog"
+	"math"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/diskfree"
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
 // Config configures a Store. The zero value is ready to use.
 type Config struct {
 	// Memory is the memory for the memtables of the task's database, in bytes. 0 means 56 MiB. A
-	// memtable takes between 0.5 and 64 MiB, and up to three and a half of them exist at a time. Each
-	// large segment that is being written takes another 8 to 16 MiB.
+	// memtable takes between 128 KiB and 64 MiB, and up to three and a half of them exist at a time.
 	Memory int64
 	// MinFree is the number of bytes that must stay free on the file system. Badger writes through
 	// memory maps, and a full disk would kill the process with SIGBUS. So every write checks the
@@ -25,15 +27,15 @@ type Config struct {
 	// memory at a time.
 	LoadMemory int64
 	// OpenSegments is the maximum number of segment databases that are open at a time, unless more
-	// are in use. Each takes up to 12 MB of memory. 0 means 16.
+	// are in use. Each takes about 2 MB of memory. 0 means 16.
 	OpenSegments int
 	// Verify makes Open read all tables and verify their checksums. This reads the whole store
 	// once. Without Verify, each part is checked when it is read.
 	Verify bool
 	// Logger gets Badger's warnings and errors. nil means slog.Default().
 	Logger *slog.Logger
-	// Budget is the memory that the stores of the process share. If it is set, the store keeps copies
-	// of rows that are found faster than in Badger, and reserves memory for finding them.
+	// Budget is the memory that the stores of the process share. The indexes and filters of tables
+	// reserve theirs in it. Without it, they take up to one and a half times Memory.
 	Budget *state.Budget
 	// BootID returns an id that changes whenever the machine restarts. If it returns "", only a
 	// store that was closed cleanly is trusted. nil means the operating system's id.
@@ -45,6 +47,7 @@ type Config struct {
 	SizeHint int64
 
 	verdict *verdict // Open sets it
+	tables  *sst.Shared
 
 	fault           func(step string) error // tests: called before each step that changes the disk
 	memtable        int64                   // tests: replaces the size computed from Memory
@@ -52,14 +55,16 @@ type Config struct {
 	segmentRows     int64                   // tests: replaces the constant segmentRows
 	segmentBytes    int64                   // tests: replaces the constant segmentBytes
 	valueLog        int64                   // tests: size of a value log file
-	copyFile        int64                   // tests: replaces smallFile
-	tableNaps       int64                   // tests: replaces the constant tableNaps
+	baseLevel       int64                   // tests: replaces the constant baseLevel
+	compacting      func(step string) error // tests: like fault, for compactions
 	otherBadger     any                     // tests: replaces the database in the search for its private fields
 	free            func(dir string) (int64, error)
 }
 
 const (
-	minMemtable     = 512 << 10
+	minMemtable     = 128 << 10
+	roomyMemtable   = 512 << 10 // takes the longest key; a smaller one has no value log
+	longValue       = 1 << 20   // is in the value log, however large the memtable is
 	maxMemtable     = 64 << 20
 	defaultMemory   = 56 << 20
 	defaultMinFree  = 128 << 20
@@ -70,36 +75,20 @@ const (
 	// costs less than deleting so many rows.
 	segmentRows  = 100_000
 	segmentBytes = 8 << 20
-	// Size of a segment's memtable. It must not become smaller in a later release, because Badger
-	// cannot replay the log of a larger memtable.
-	defaultSegmentMemtable = 8 << 20
-	// Badger collects segmentRuns tables in the first level of a segment before it merges them into
-	// the next one. That level may grow to segmentLevel, so most segments need no further level.
-	// Each row is then written three or four times instead of ten, which halves the processor time
-	// for writing a large segment. Reads have more tables to look at, but the filters of most
-	// tables exclude the key at once.
-	//
-	// With a smaller segmentLevel, Badger would move that level on to a third one, table by table.
-	// In the meantime it cannot merge the first level into it. It would merge the tables of the
-	// first level with one another instead, which takes hundreds of megabytes of memory.
-	segmentRuns  = 30
-	segmentLevel = 512 << 20
-	// Size of a segment's tables at every level. A merge builds about twelve tables at a time, and
-	// needs six times the size of each in memory.
-	segmentTable = 1 << 20
-	// Size of a segment's cache of decompressed blocks.
+	// Size of a segment's memtable, and the largest one that a release has had.
+	defaultSegmentMemtable = 1 << 20
+	largestSegmentMemtable = 8 << 20
+	// The first level of a segment collects segmentRuns tables before they are merged. Most segments
+	// end before that. Reads have more tables to look at, but most filters exclude the key at once.
+	segmentRuns = 30
+	// Badger demands a cache for a compressed database. It uses it only without a guard.
 	segmentCache = 1 << 20
 
-	// Badger collects taskRuns tables in the first level of the task's database before it merges them
-	// into the next one. With 5 instead, a store of 5 million rows takes 40 % more processor time for
-	// its writes. With 30, scans take twice as long.
+	// The first level of the task's database collects taskRuns tables. With 5 instead, a store of 5
+	// million rows takes 40 % more processor time for its writes. With 30, scans take twice as long.
 	taskRuns = 10
 
-	// Size of the first level that rows are merged into, and of its tables. A store of ten times the
-	// size has a further level, with tables of twice the size: 2 MiB in a store of 200 MiB, and 16
-	// MiB in one of 100 GiB. A merge builds up to a dozen tables at a time, and takes twice the size
-	// of each in memory. But if all tables were small, a large store would have more files than a
-	// process can map.
+	// A last level of up to baseLevel has no other before it but the first.
 	baseLevel = 32 << 20
 	baseTable = 1 << 20
 )
@@ -118,8 +107,7 @@ func (c Config) withDefaults() Config {
 	def(&c.segmentRows, segmentRows)
 	def(&c.segmentBytes, segmentBytes)
 	def(&c.valueLog, 64<<20)
-	def(&c.copyFile, smallFile)
-	def(&c.tableNaps, tableNaps)
+	c.tables = &sst.Shared{Budget: cmp.Or(c.Budget, state.NewBudget(c.Memory))}
 	if c.BeforeWipe == nil {
 		c.BeforeWipe = func(string) error { return nil }
 	}
@@ -138,16 +126,15 @@ func (c Config) withDefaults() Config {
 	if c.fault == nil {
 		c.fault = func(string) error { return nil }
 	}
+	if c.compacting == nil {
+		c.compacting = func(string) error { return nil }
+	}
 	return c
 }
 
 // badgerOptions returns the options for the database in dir.
 func (c Config) badgerOptions(dir string, memtable int64) badger.Options {
-	// A value up to the threshold must fit into a write request together with the longest key. A
-	// request may take 15 % of the memtable.
-	threshold := min(1<<20, memtable*15/100-(66<<10))
-	return badger.DefaultOptions(dir).
-		WithMemTableSize(memtable).
+	return withMemtable(badger.DefaultOptions(dir), memtable).
 		WithNumMemtables(2).
 		WithNumCompactors(2).
 		WithNumLevelZeroTables(taskRuns).
@@ -155,9 +142,8 @@ func (c Config) badgerOptions(dir string, memtable int64) badger.Options {
 		WithCompression(options.None).
 		WithBlockCacheSize(0).
 		WithIndexCacheSize(0).
-		WithValueThreshold(threshold).
 		WithValueLogFileSize(c.valueLog).
-		WithBaseLevelSize(baseLevel).
+		WithBaseLevelSize(cmp.Or(c.baseLevel, min(baseLevel, 32*memtable))).
 		WithBaseTableSize(baseTable).
 		WithSyncWrites(false).
 		WithDetectConflicts(false).
@@ -168,24 +154,31 @@ func (c Config) badgerOptions(dir string, memtable int64) badger.Options {
 		WithLogger(&logger{to: c.Logger, dir: dir, verdict: c.verdict, cfg: c, ends: endsFile{dir: dir}})
 }
 
-// loadedTable returns the size of the tables of a bulk load of the given size, in bytes. All of
-// them are in the last level.
-func loadedTable(size int64) int64 { return min(max(size/2048, 2<<20), 32<<20) }
+// withMemtable sets the size of the memtables. A write request may take 15 % of one. A value up to
+// the threshold must fit into that together with the longest key, unless such keys skip it.
+func withMemtable(o badger.Options, size int64) badger.Options {
+	if o.MemTableSize, o.ValueThreshold = size, size/8; size >= roomyMemtable {
+		o.ValueThreshold = min(longValue, size*15/100-(66<<10))
+	}
+	return o
+}
+
+// guardedOptions leaves compactions to the guard. Each flush allocates twice the size of a table.
+func guardedOptions(o badger.Options) badger.Options {
+	return o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32).
+		WithBaseTableSize(min(baseTable, o.MemTableSize/2))
+}
 
 // segmentOptions returns the options for a segment's own database. A segment has many small rows.
 // More than half of each row is overhead of Badger and of the store: times, versions and lengths,
 // which are almost the same in all rows. Compression removes most of this overhead. It costs
 // little, because a segment is often written and seldom read.
 func (c Config) segmentOptions(dir string) badger.Options {
-	o := c.badgerOptions(dir, c.segmentMemtable).
+	return c.badgerOptions(dir, memtableFor(dir, c.segmentMemtable, largestSegmentMemtable)).
 		WithNumMemtables(1).
 		WithNumLevelZeroTables(segmentRuns).
 		WithNumLevelZeroTablesStall(2 * segmentRuns).
-		WithBaseLevelSize(segmentLevel).
-		WithBaseTableSize(segmentTable).
 		WithValueLogFileSize(1 << 20).
 		WithCompression(options.Snappy).
 		WithBlockCacheSize(segmentCache)
-	o.TableSizeMultiplier = 1
-	return o
 }

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -67,6 +66,12 @@ func oldest(t *testing.T, dir, ext string) string {
 func killed(t *testing.T, s *Store) string {
 	t.Helper()
 	dir := t.TempDir()
+	if g := guardOf(s.db); g != nil { // the copy is not made at one moment
+		g.stopCompactions()
+		for _, d := range s.segs.open {
+			guardOf(d.db).stopCompactions()
+		}
+	}
 	must(t, os.CopyFS(dir, os.DirFS(s.dir)))
 	_ = s.Close(false)
 	return dir
@@ -74,7 +79,7 @@ func killed(t *testing.T, s *Store) string {
 
 func smallFiles() Config {
 	cfg := testConfig()
-	cfg.valueLog, cfg.segmentMemtable = 1<<20, minMemtable
+	cfg.valueLog, cfg.segmentMemtable = 1<<20, roomyMemtable
 	return cfg
 }
 
@@ -85,8 +90,9 @@ var modelSegment = state.Segment{Slot: 4, Number: 1}
 
 func (m model) write(s *Store, r *rand.Rand) error {
 	var rows []state.Row
-	isKnown := r.IntN(4) > 0 // then Apply reads nothing, and a compaction is the first to meet the damage
-	for i := r.IntN(3); i < 1000; i += 1 + r.IntN(3) {
+	isKnown := r.IntN(4) > 0  // then Apply reads nothing, and a compaction is the first to meet the damage
+	gap := 3 + r.IntN(4)/3*30 // few rows go through the memtable
+	for i := r.IntN(3); i < 1000; i += 1 + r.IntN(gap) {
 		row := state.Row{Key: fmt.Appendf(nil, "key%04d", i), Known: isKnown, Was: -1}
 		if old, ok := m[string(row.Key)]; ok {
 			row.Was = int64(len(row.Key) + len(old))
@@ -186,10 +192,10 @@ func TestRandomDamageGivesNoWrongRow(t *testing.T) {
 func damageAndGoOn(t *testing.T, when string, r *rand.Rand) {
 	dir, cfg, m := t.TempDir(), smallFiles(), model{}
 	if r.IntN(3) == 0 {
-		cfg.Budget = copyingConfig().Budget
+		cfg.Budget = state.NewBudget(1) // no index stays in memory
 	}
 	s := open(t, dir, cfg)
-	for range 9 {
+	for range 11 {
 		must(t, m.write(s, r))
 	}
 	synctest.Wait()
@@ -218,7 +224,7 @@ func damageAndGoOn(t *testing.T, when string, r *rand.Rand) {
 			err = m.read(t, s, step)
 		} else if step < 8 && len(m) > 0 {
 			err = errors.Join(m.write(s, r), m.write(s, r), m.write(s, r))
-			<-time.After(1100 * time.Millisecond) // Badger compacts
+			synctest.Wait() // for the compactions
 		}
 		if err != nil && (!errors.Is(err, ErrCorrupt) || s.Damage() == nil) {
 			t.Errorf("the error is %v, and the damage %v", err, s.Damage())
@@ -245,6 +251,7 @@ func TestNoByteOfATableIsTrusted(t *testing.T) {
 	}
 	s := open(t, dir, smallFiles())
 	defer s.Close(false)
+	guardOf(s.db).stopCompactions() // the scans would begin one
 	wantValues(t, s, map[string]int{value: 12})
 	path := filepath.Join(s.rowsDir(), "000002.sst")
 	b := content(t, path)
@@ -278,35 +285,22 @@ func TestNoByteOfATableIsTrusted(t *testing.T) {
 
 // Only a compaction reads the damaged table.
 func TestCompactionFindsDamage(t *testing.T) {
-	for _, when := range []string{"before it is due", "while it is due"} {
-		t.Run(when, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := open(t, t.TempDir(), smallFiles())
-				fill := func(tables int) {
-					for s.Damage() == nil && s.db.Levels()[0].NumTables < tables {
-						rows := numbered(0, 70, strings.Repeat("x", 8000))
-						for i := range rows {
-							rows[i].Known = true
-						}
-						_ = s.Apply([]state.Batch{{Slot: 1, Rows: rows}}, nil)
-						synctest.Wait()
-					}
-				}
-				if fill(2); when == "before it is due" {
-					cut(t, oldest(t, s.rowsDir(), ".sst"), 10_000)
-				}
-				if fill(taskRuns); when == "while it is due" {
-					overwrite(t, oldest(t, s.rowsDir(), ".sst"), 10_000, 'y')
-				}
-				<-time.After(2 * time.Second)
-				if err := s.Damage(); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "compaction") {
-					t.Errorf("damage: %v", err)
-				}
-				if s = open(t, killed(t, s), smallFiles()); !s.Opened().Wiped {
-					t.Error("the damaged store is used again")
-				}
-				closeStore(t, s, true)
-			})
+	for _, harm := range []func(string){
+		func(p string) { cut(t, p, 10_000) }, func(p string) { overwrite(t, p, 10_000, 'y') },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, t.TempDir(), smallFiles())
+			fill(t, s, 0, 2)
+			harm(oldest(t, s.rowsDir(), ".sst"))
+			for i := 2; i < 2*taskRuns && applyTable(s, i*tableRows) == nil; i++ {
+			}
+			if err := s.Damage(); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "compaction") {
+				t.Errorf("damage: %v", err)
+			}
+			if s = open(t, killed(t, s), smallFiles()); !s.Opened().Wiped {
+				t.Error("the damaged store is used again")
+			}
+			closeStore(t, s, true)
 		})
 	}
 }

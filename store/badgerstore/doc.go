@@ -11,7 +11,6 @@
 //	rows/        the task's database: the rows of all its stores, and the checkpoint record
 //	segments/    one database for each large segment, named slot_number_checkpoint
 //	runs/        sorted temporary files of a bulk load
-//	copies/      copies of rows that are read fast; Open removes those of an earlier process
 //
 // The key of every row begins with the slot number of its store. A small segment has its rows in
 // the task's database. A segment that reaches 100,000 rows or 8 MiB moves to a database of its own.
@@ -21,16 +20,23 @@
 // # Checkpoints
 //
 // Every checkpoint has a new number, which is also Badger's version of the rows that the checkpoint
-// writes. Apply writes the rows first, sorted by key. Then it writes the checkpoint record, in a
-// transaction of its own. The record holds the number of rows in each store, the list of segments,
+// writes. Apply writes the rows first, sorted by key. Then it writes the checkpoint record
+// by itself. The record holds the number of rows in each store, the list of segments,
 // and the caller's data. The checkpoint is valid once its record is written. A checkpoint of up to
-// 1000 rows is a single transaction, record included.
+// 1000 rows is a single transaction, record included. One that would fill half a memtable is
+// written as a table at once, unless the store has a value log.
 //
-// Until Switch is called, reads see the previous checkpoint. Only after Switch may Badger's
-// compactions drop the rows that were replaced.
+// Until Switch is called, reads see the previous checkpoint. Only after Switch may compactions drop
+// the rows that were replaced.
 //
 // The counts of rows are exact. If the caller does not know whether a row replaces another one,
 // Apply looks it up.
+//
+// # Reads and compactions
+//
+// Badger keeps the memtables, their logs and the value log, and all files have its format. This
+// package reads and compacts the tables, with pread and a few blocks in memory. So a cold row costs
+// one small read, and an idle store has no compactor. Tables grow with their database, up to 64 MiB.
 //
 // # Crashes
 //
@@ -52,27 +58,26 @@
 //
 // # Damage
 //
-// Each read checks the blocks, index entries and Bloom filter bits that its result depends on. The
-// tables of a compaction are checked before and after it. Each database has a file ENDS, by which
-// Open finds logs that have lost their end. A damaged copy is passed over. Any other damage is
+// Each read and each compaction checks the blocks, index entries and Bloom filters that it uses.
+// Each database has a file ENDS, by which Open finds logs that have lost their end. Damage is
 // ErrCorrupt: Store.Damage reports it from then on, and the next Open empties the store.
 //
-// Badger ends a compaction even if it could not create one of its tables. So a compaction waits
-// until its tables are in their files. A table that is still missing after about 30 s is damage.
+// A compaction that fails for another reason changes nothing, and is tried again. Apply returns its
+// error once too many tables wait.
 //
 // A file that is damaged between the check and its use by a goroutine of Badger can still kill the
 // process. The next process finds the damage.
 //
-// These checks read private fields of Badger and follow its debug messages. So the first Open of a
+// All this needs private fields of Badger, and one of its debug messages. So the first Open of a
 // process logs a warning if the program has a version that this package is not tested with.
 //
 // # Limits
 //
 //   - Rows have no time to live. The stores delete expired rows, by stream time.
 //   - Only segments with a database of their own are compressed.
-//   - Values over 1 MiB are in Badger's value log; with little memory, smaller ones are too. Their
+//   - Values over 1 MiB may be in Badger's value log; with little memory, smaller ones too. Their
 //     space is freed some checkpoints after they were replaced. If such a value is deleted, its key
-//     takes up a row until Badger has merged the value away.
+//     takes up a row until a compaction has dropped the value.
 //   - On systems other than Linux and macOS, only a store that was closed cleanly is trusted.
 //   - On systems other than these and Windows, the only lock is Badger's own, and the free space is
 //     not checked.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 )
@@ -161,21 +163,31 @@ func (w *endsFile) check() (err error) {
 	})
 }
 
-// checkLog checks the entries of a write-ahead log up to end. An entry has two bytes of flags,
-// three varints (the lengths of key and value, and an expiry), key, value and checksum.
+func checksum(b []byte) uint32 { return crc32.Checksum(b, y.CastagnoliCrcTable) }
+
+// cutEntry cuts off the first entry of a log: two bytes of flags, three varints (the lengths of key
+// and value, and an expiry), key, value and checksum. ok is false if it is damaged.
+func cutEntry(b []byte) (key, value, rest []byte, ok bool) {
+	d := wire.Reader{Rest: b[min(2, len(b)):]}
+	keyLength, valueLength, _ := d.Count(), d.Count(), d.Uvarint()
+	n := int64(len(b)-len(d.Rest)) + keyLength + valueLength
+	if d.IsBad || n+4 > int64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
+		return nil, nil, b, false
+	}
+	return d.Rest[:keyLength], d.Rest[keyLength:][:valueLength], b[n+4:], true
+}
+
+// checkLog checks the entries of a write-ahead log up to end.
 func checkLog(path string, end uint32) error {
 	return readMapped(path, func(b []byte) error {
 		if len(b) < int(end) {
 			return fmt.Errorf("log %s has %d of its %d bytes", path, len(b), end)
 		}
 		for b = b[valueLogHeader:end]; len(b) > 0; {
-			d := wire.Reader{Rest: b[min(2, len(b)):]}
-			n, _ := d.Count()+d.Count(), d.Uvarint()
-			n += int64(len(b) - len(d.Rest))
-			if d.IsBad || n+4 > int64(len(b)) || checksum(b[:n]) != binary.BigEndian.Uint32(b[n:]) {
+			var ok bool
+			if _, _, b, ok = cutEntry(b); !ok {
 				return fmt.Errorf("log %s has a wrong checksum at byte %d", path, int(end)-len(b))
 			}
-			b = b[n+4:]
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package badgerstore
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,8 +13,11 @@ import (
 	"strings"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/ristretto/v2/z"
+
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
 const (
@@ -98,15 +102,7 @@ func checkTables(o badger.Options, whole bool) error {
 		return err
 	}
 	for id, m := range manifest.Tables {
-		path := table.NewFilename(id, o.Dir)
-		err := readMapped(path, func(data []byte) error {
-			t := newTableSums(path, data, m.Compression)
-			if t.checkBlock(t.head.blocks - 1); whole {
-				t.checkAll()
-			}
-			return nil
-		})
-		if err != nil {
+		if err := checkTable(table.NewFilename(id, o.Dir), m.Compression != options.None, whole); err != nil {
 			return err
 		}
 	}
@@ -124,6 +120,44 @@ func checkTables(o badger.Options, whole bool) error {
 		}
 		return nil
 	})
+}
+
+func checkTable(path string, isCompressed, whole bool) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	t, err := sst.Open(f, info.Size(), isCompressed, new(sst.Shared))
+	if err != nil {
+		return err
+	} else if whole {
+		return t.Check()
+	}
+	return t.CheckEnd()
+}
+
+// memtableFor returns the size of memtables with which to open a database. Badger terminates the
+// process if it replays the log of a larger memtable, which has had at most the size most.
+func memtableFor(dir string, wanted, most int64) int64 {
+	logs, err := filesOf(dir, ".mem")
+	for _, path := range logs {
+		err = errors.Join(err, readMapped(path, func(b []byte) error {
+			// A log has twice the size of its memtable, until a replay cuts off its zeros.
+			if int64(len(b)) > 2*wanted || len(b) < minMemtable || [16]byte(b[len(b)-16:]) != [16]byte{} {
+				wanted = max(wanted, most)
+			}
+			return nil
+		}))
+	}
+	if err != nil {
+		return max(wanted, most)
+	}
+	return wanted
 }
 
 // checkHeaders checks that no log names an encryption key. It also deals with empty logs, which
@@ -178,9 +212,9 @@ func sweepDiscards(dir string) error {
 func (g *guard) checkWritable() (err error) {
 	dir, values := g.options.Dir, g.valueLog()
 	for path, size := range map[string]int64{
-		logPath(dir, g.logs()[0].File):                       2 * g.options.MemTableSize,
-		filepath.Join(dir, fmt.Sprintf("%06d.vlog", values)): 2 * g.options.ValueLogFileSize,
-		filepath.Join(dir, discardsName):                     discardsSize,
+		logPath(dir, g.logs()[0].File):   2 * g.options.MemTableSize,
+		valueLogPath(dir, values):        2 * g.options.ValueLogFileSize,
+		filepath.Join(dir, discardsName): discardsSize,
 	} {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -208,7 +242,10 @@ func writeTo(db *badger.DB, write func() error) error {
 	if g == nil {
 		return write()
 	}
-	if err := errors.Join(guarded(g.checkWritable), g.checkOutputs()); err != nil {
+	if err := cmp.Or(g.awaitRoom(), g.awaitFlushes(g.options.NumMemtables)); err != nil {
+		return err
+	}
+	if err := guarded(g.checkWritable); err != nil {
 		return damage(g.options.Dir, "check the files for a write", err)
 	}
 	if err := g.verdict.note(write()); err != nil {

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,80 +18,16 @@ import (
 
 var wideValue = strings.Repeat("x", 8000)
 
-// fillFirstLevel adds rows until a compaction is due, and returns their number.
-func fillFirstLevel(t *testing.T, s *Store, rows int) int {
-	for ; s.db.Levels()[0].NumTables < taskRuns; rows += 70 {
-		apply(t, s, "1", numbered(rows, 70, wideValue))
-		synctest.Wait()
-	}
-	return rows
-}
-
-// Badger would allocate 256 MiB to merge the tables with one another.
-func TestFirstLevelWaitsWhileTheNextIsBusy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		<-time.After(99 * 365 * 24 * time.Hour) // the clock begins in 2000, and files must look old
-		s := open(t, t.TempDir(), smallFiles())
-		defer closeStore(t, s, true)
-		g := guardOf(s.db)
-		busy := field(field(g.internals.db, "lc", "cstatus", "levels").Index(len(g.levels)-1), "ranges")
-		setBusy := func(ranges int) { // an empty range overlaps all others
-			g.picking.Lock()
-			defer g.picking.Unlock()
-			busy.Set(reflect.MakeSlice(busy.Type(), ranges, ranges))
-		}
-		setBusy(1)
-		rows := fillFirstLevel(t, s, 0)
-		<-time.After(20 * time.Second)
-		waiting := s.db.Levels()[0].NumTables
-		setBusy(0)
-		<-time.After(2 * time.Second)
-		if left := s.db.Levels()[0].NumTables; waiting < taskRuns || left >= taskRuns {
-			t.Errorf("the first level has %d tables while the next is busy, and then %d", waiting, left)
-		}
-		wantValues(t, s, map[string]int{wideValue: rows})
-	})
-}
-
 // blockNextTable makes the creation of the next table fail, as a lack of file descriptors would.
 func blockNextTable(t *testing.T, s *Store) {
 	must(t, os.WriteFile(table.NewFilename(guardOf(s.db).nextTable.Load(), s.rowsDir()), nil, 0o666))
 }
 
-func TestCompactionThatLosesATableIsDamage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cfg := smallFiles()
-		cfg.tableNaps = 20
-		s := open(t, t.TempDir(), cfg)
-		want, got := fillFirstLevel(t, s, 0), 0
-		blockNextTable(t, s)
-		<-time.After(2 * time.Second)
-		err := s.Scan(1, nil, nil, false, func(_, _ []byte) bool { got++; return true })
-		if !errors.Is(err, ErrCorrupt) {
-			t.Errorf("a scan finds %d of %d rows, and its error is %v", got, want, err)
-		}
-		if s = open(t, killed(t, s), cfg); !s.Opened().Wiped {
-			t.Error("the damaged store is used again")
-		}
-		closeStore(t, s, true)
-	})
-}
-
-// The file is complete, as after a failed sync, but Badger does not use it.
-func TestCompactionThatDropsAWrittenTableIsDamage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := open(t, t.TempDir(), smallFiles())
-		fillFirstLevel(t, s, 0)
-		must(t, os.WriteFile(table.NewFilename(guardOf(s.db).nextTable.Load(), s.rowsDir()), []byte("complete"), 0o666))
-		<-time.After(2 * time.Second)
-		if err := s.Apply(nil, []byte("next")); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("the next checkpoint returns %v", err)
-		}
-		if s = open(t, killed(t, s), smallFiles()); !s.Opened().Wiped {
-			t.Error("the damaged store is used again")
-		}
-		closeStore(t, s, true)
-	})
+// overfillMemtable adds 100 rows, in checkpoints that are too small to skip it.
+func overfillMemtable(t *testing.T, s *Store) {
+	for first := 0; first < 100; first += 25 {
+		apply(t, s, "1", numbered(first, 25, wideValue))
+	}
 }
 
 func TestFlushThatIsRepeatedIsNoDamage(t *testing.T) {
@@ -100,10 +35,9 @@ func TestFlushThatIsRepeatedIsNoDamage(t *testing.T) {
 		s := open(t, t.TempDir(), smallFiles())
 		defer closeStore(t, s, true)
 		blockNextTable(t, s)
-		apply(t, s, "1", numbered(0, 100, wideValue))
+		overfillMemtable(t, s)
 		<-time.After(2 * time.Second)
-		rows := fillFirstLevel(t, s, 100)
-		<-time.After(2 * time.Second)
+		rows := fill(t, s, 100, taskRuns)
 		if n := s.db.Levels()[0].NumTables; n >= taskRuns {
 			t.Errorf("%d tables are not compacted", n)
 		}
@@ -118,7 +52,7 @@ func TestManifestWithoutItsLastFlushIsDamage(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := open(t, t.TempDir(), smallFiles())
 				blockNextTable(t, s)
-				apply(t, s, "1", numbered(0, 100, wideValue))
+				overfillMemtable(t, s)
 				synctest.Wait()
 				manifest := filepath.Join(rowsName, badger.ManifestFilename)
 				size := len(content(t, filepath.Join(s.dir, manifest)))

@@ -9,6 +9,7 @@ import (
 // The keys in Badger:
 //
 //	00                                        the record of the last checkpoint
+//	00 00                                     never has a row; its delete makes Badger begin a flush
 //	00 00 00 key                              lists a key whose delete is stored as a row, see gone
 //	slot (2) 01 key                           a row of a store
 //	slot (2) 02 segment (8) 01 key            a row of a small segment
@@ -24,6 +25,7 @@ const (
 
 var (
 	recordKey  = []byte{0}
+	unusedKey  = []byte{0, 0}
 	gonePrefix = []byte{0, 0, 0}
 )
 

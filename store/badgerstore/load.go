@@ -32,7 +32,6 @@ func (s *Store) Load() (state.Loader, error) {
 		return nil, fmt.Errorf("load rows into %s: it has %d rows already", s.dir, n)
 	}
 	s.views.current.Store(&view{rec: &record{}})
-	s.copies.forget()
 	return &loader{store: s, sorter: extsort.Sorter{
 		Dir: filepath.Join(s.dir, runsName), Memory: s.cfg.LoadMemory,
 		BeforeRun: func(bytes int64) error {
@@ -132,7 +131,7 @@ func (l *loader) finish(data []byte) error {
 	if err := s.cfg.fault("record"); err != nil {
 		return err
 	}
-	if err := writeRecord(s.db, rec.number, rec.encode()); err != nil {
+	if err := s.writeRecord(rec.number, rec.encode()); err != nil {
 		return err
 	}
 	s.finished(rec, nil)
@@ -157,8 +156,8 @@ func (l *loader) write(rec *record, size int64) error {
 	if err != nil {
 		return err
 	}
-	w := &loadWriter{s: s, rec: rec, task: newTableWriter(s, s.cfg.badgerOptions(s.rowsDir(), s.cfg.memtable),
-		loadedTable(size), rec.number)}
+	w := &loadWriter{s: s, rec: rec, tableSize: s.cfg.tableSize(size)}
+	w.task = w.newDatabase(s.cfg.badgerOptions(s.rowsDir(), s.cfg.memtable))
 	if err := errors.Join(w.write(&rows), rows.Close()); err != nil {
 		w.cancel()
 		return err
@@ -175,16 +174,17 @@ func (l *loader) write(rec *record, size int64) error {
 
 // loadWriter writes sorted rows to the task's database and to the databases of large segments.
 type loadWriter struct {
-	s    *Store
-	rec  *record
-	task *tableWriter
+	s         *Store
+	rec       *record
+	task      *newDatabase
+	tableSize int64
 
 	slot  uint16 // slot of the last row outside of segments
 	plain count  // rows of slot outside of segments, so far
 
 	segment segmentInfo  // segment of the current row; without rows if the row is in no segment
 	held    []byte       // rows of segment, while it is small
-	own     *tableWriter // writes the segment's own database; nil if it has none
+	own     *newDatabase // writes the segment's own database; nil if it has none
 }
 
 func (w *loadWriter) write(rows *extsort.Merged) error {
@@ -254,12 +254,12 @@ func (w *loadWriter) segmentRow(seg state.Segment, key, value []byte, size int64
 	}
 	w.segment.born = w.rec.number
 	path := w.s.segs.path(w.segment.id())
-	w.own = newTableWriter(w.s, w.s.cfg.segmentOptions(path), segmentTable, w.rec.number)
+	w.own = w.newDatabase(w.s.cfg.segmentOptions(path))
 	return w.release(w.own)
 }
 
 // release writes the rows that were held back.
-func (w *loadWriter) release(to *tableWriter) error {
+func (w *loadWriter) release(to *newDatabase) error {
 	for rest := extsort.Row(w.held); len(rest) > 0; rest = rest[rest.Size():] {
 		row := rest[:rest.Size()]
 		if err := to.put(row.Key(), row.Value()); err != nil {

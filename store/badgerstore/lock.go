@@ -91,3 +91,7 @@ func holder(f *os.File) string {
 	}
 	return fmt.Sprintf(" is held by process %d", pid)
 }
+
+// napMillis is the length of a nap. A nap does not use the clock of testing/synctest, which stands
+// still while a goroutine waits for a mutex.
+const napMillis = 2

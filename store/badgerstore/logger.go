@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"runtime"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
@@ -25,10 +24,6 @@ type logger struct {
 	cfg     Config
 	ends    endsFile
 	guard   atomic.Pointer[guard]
-	// Without a guard, checkAll checks all tables before the first compaction ends. No compaction may
-	// remove a table meanwhile.
-	unguarded sync.Once
-	checkAll  func()
 }
 
 // Errorf logs an error of Badger. While the database is being closed, a failed write of a memtable
@@ -40,10 +35,11 @@ func (l *logger) Errorf(format string, args ...any) {
 		return // keys stay out of the log, and the read returns errLost
 	}
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
-	if g := l.guard.Load(); g != nil && strings.Contains(text, "error while creating table") {
-		g.outputs.failedFlushes.Add(1)
+	isOfFlush := strings.HasPrefix(format, "error flushing memtable")
+	if g := l.guard.Load(); g != nil && isOfFlush {
+		g.flushFailure.Store(&text)
 	}
-	if l.isClosing.Load() && strings.HasPrefix(format, "error flushing memtable") {
+	if l.isClosing.Load() && isOfFlush {
 		l.flushErr.Store(&text)
 		runtime.Goexit()
 	}
@@ -54,57 +50,53 @@ func (l *logger) Errorf(format string, args ...any) {
 func openDB(o badger.Options) (db *badger.DB, err error) {
 	l := o.Logger.(*logger)
 	versionCheck.Do(func() { warnIfUntested(l.to) })
-	l.checkAll = func() {
-		if err := checkTables(o, true); err != nil {
-			_ = l.verdict.note(damage(o.Dir, "check the tables", err))
-		}
+	open := func(o badger.Options, checksAll bool) error {
+		return guarded(func() (err error) {
+			if err = checkFiles(o, &l.ends, checksAll); err == nil {
+				db, err = openManaged(o, l.to)
+			}
+			return err
+		})
 	}
-	err = guarded(func() (err error) {
-		if err = checkFiles(o, &l.ends, l.cfg.Verify); err == nil {
-			db, err = openManaged(o, l.to)
-		}
-		return err
-	})
-	if err != nil {
+	if err := open(guardedOptions(o), l.cfg.Verify); err != nil {
 		return nil, err
 	}
 	in, err := internalsOf(cmp.Or[any](l.cfg.otherBadger, db))
 	if err != nil {
 		l.to.Warn("with this version of Badger, tables are checked only when a store is opened; "+
 			"use the version in kolk's go.mod", "dir", o.Dir, "error", err)
-		l.unguarded.Do(l.checkAll)
-		if err := l.verdict.get(); err != nil {
-			return nil, errors.Join(err, closeDB(db))
+		if err = closeDB(db); err == nil {
+			l.isClosing.Store(false)
+			err = open(withMemtable(o, max(o.MemTableSize, roomyMemtable)), true) // Badger does all
+		}
+		if err != nil {
+			return nil, err
 		}
 		return db, nil
 	}
-	g := &guard{db: db, internals: in, verdict: l.verdict, options: o, ends: &l.ends}
-	g.round.Store(1)
-	g.outputs.next, g.outputs.naps = in.nextTable.Load(), l.cfg.tableNaps
-	g.outputs.unused = make(map[uint64]bool)
+	g := newGuard(in, o, l)
 	l.guard.Store(g)
-	l.unguarded.Do(func() {})
 	g.afterReplay(g.flushed)
-	g.beginCheck(len(g.logs()) - 1)()
 	return db, nil
 }
 
 // closeDB closes a database. It returns an error if a memtable could not be written. The rows are
 // then still in the memtable's log, and the next open replays the log if the disk is available
 // again.
-func closeDB(db *badger.DB) error {
+func closeDB(db *badger.DB) (err error) {
 	l, ours := db.Opts().Logger.(*logger)
 	if !ours {
 		return db.Close()
 	}
 	l.isClosing.Store(true)
 	if g := l.guard.Load(); g != nil {
-		g.checks.Wait()
-		if l.verdict.get() != nil {
-			g.checkHeads() // hides the tables from the last compactions
+		defer g.forgetOthers(nil)
+		g.stopCompactions()
+		if !db.IsClosed() {
+			err = g.manifest.sync()
 		}
 	}
-	err := db.Close()
+	err = errors.Join(err, db.Close())
 	if text := l.flushErr.Load(); text != nil {
 		err = errors.Join(errors.New(*text), err)
 	}
@@ -129,10 +121,7 @@ func (l *logger) Warningf(format string, args ...any) {
 func (l *logger) Infof(string, ...any) {}
 
 func (l *logger) Debugf(format string, _ ...any) {
-	if strings.HasPrefix(format, hasReadInput) {
-		l.unguarded.Do(l.checkAll)
-	}
-	if g := l.guard.Load(); g != nil {
-		g.heard(format)
+	if g := l.guard.Load(); g != nil && strings.HasPrefix(format, flushes) {
+		g.afterFlush(g.flushed)
 	}
 }

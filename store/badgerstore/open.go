@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
@@ -15,8 +14,9 @@ import (
 )
 
 const (
-	rowsName = "rows" // directory of the task's database
-	runsName = "runs" // directory of a bulk load's temporary files
+	rowsName   = "rows"   // directory of the task's database
+	runsName   = "runs"   // directory of a bulk load's temporary files
+	copiesName = "copies" // directory of the read cache of release 598abfd
 )
 
 // Opened is what Open found in the directory.
@@ -34,6 +34,7 @@ type Opened struct {
 // Store stores the rows of one task on disk. It implements state.SegmentedBackend. Its methods may
 // be called from the goroutines that state.Backend allows.
 type Store struct {
+	prefetchHook
 	dir    string
 	cfg    Config
 	opened Opened
@@ -49,7 +50,6 @@ type Store struct {
 	db  *badger.DB
 	rec *record // record of the last finished checkpoint; changed only by the goroutine that calls Apply
 
-	copies     *copies // nil without Config.Budget
 	views      views
 	background sync.WaitGroup
 }
@@ -74,8 +74,7 @@ func Open(dir string, cfg Config) (*Store, error) {
 	}
 	cfg.verdict = &verdict{dir: dir}
 	s := &Store{dir: dir, cfg: cfg, lock: lock, segs: newSegments(dir, cfg)}
-	s.views.pins = make(map[uint64]int)
-	s.copies = newCopies(dir, cfg)
+	s.views.pins, s.prefetchHook = make(map[uint64]int), state.PrefetchWith(&prefetcher{s: s})
 	if err := cfg.verdict.note(s.open()); err != nil {
 		if s.db != nil {
 			err = errors.Join(err, s.segs.close(), closeDB(s.db))
@@ -197,8 +196,10 @@ func (s *Store) open() error {
 	if err := s.segs.sweep(s.rec.segments); err != nil {
 		return fmt.Errorf("%s: %w", s.dir, err)
 	}
+	discard(s.db, s.rec.number)
+	s.segs.setDiscard(s.rec.number)
 	if err := s.undoTorn(m == nil || m.State == running); err != nil {
-		return err
+		return writeError(err)
 	}
 	discard(s.db, s.rec.number)
 	s.segs.setDiscard(s.rec.number)
@@ -208,11 +209,16 @@ func (s *Store) open() error {
 
 // start marks the directory as in use and opens the task's database. m is the mark that was found
 // in the directory, or nil.
-func (s *Store) start(m *mark) error {
+func (s *Store) start(m *mark) (err error) {
+	if s.values, err = hasValues(s.rowsDir()); err != nil {
+		return err
+	}
 	memtable := s.cfg.memtable
+	if s.values {
+		memtable = max(memtable, roomyMemtable)
+	}
 	if m != nil && m.State == running {
-		// Badger terminates the process if it has to replay the log of a larger memtable.
-		memtable = max(memtable, m.Memtable)
+		memtable = memtableFor(s.rowsDir(), memtable, m.Memtable)
 	}
 	if err := s.room(0); err != nil {
 		return err
@@ -220,7 +226,7 @@ func (s *Store) start(m *mark) error {
 	if err := s.cfg.fault("mark"); err != nil {
 		return err
 	}
-	inUse := mark{Format: markFormat, State: running, Boot: s.cfg.BootID(), Memtable: memtable}
+	inUse := mark{Format: markFormat, State: running, Boot: s.cfg.BootID(), Memtable: max(memtable, roomyMemtable)}
 	if err := inUse.write(s.dir); err != nil {
 		return err
 	}
@@ -233,8 +239,7 @@ func (s *Store) start(m *mark) error {
 	if s.goneRows.listed, err = lists(db); err != nil {
 		return damage(s.rowsDir(), "look for deletes", err)
 	}
-	s.values, err = hasValues(s.rowsDir())
-	return err
+	return nil
 }
 
 func (s *Store) rowsDir() string { return filepath.Join(s.dir, rowsName) }
@@ -332,7 +337,6 @@ func (s *Store) Close(clean bool) error {
 	}
 	s.background.Wait()
 	s.views.current.Store(&view{rec: &record{}, err: ErrClosed})
-	s.copies.close()
 	err := s.segs.close()
 	if s.db != nil {
 		err = errors.Join(err, closeDB(s.db))
@@ -352,35 +356,34 @@ func (s *Store) Close(clean bool) error {
 }
 
 // room returns ErrDiskFull if the write of so many bytes would leave less than Config.MinFree.
-func (s *Store) room(bytes int64) error {
-	if s.cfg.MinFree < 0 {
+func (s *Store) room(bytes int64) error { return s.cfg.room(s.dir, bytes) }
+
+func (c *Config) room(dir string, bytes int64) error {
+	if c.MinFree < 0 {
 		return nil
 	}
-	free, err := s.cfg.free(s.dir)
+	free, err := c.free(dir)
 	if err != nil {
-		return fmt.Errorf("find the free space of %s: %w", s.dir, err)
+		return fmt.Errorf("find the free space of %s: %w", dir, err)
 	}
-	if need := bytes + s.cfg.MinFree; free < need {
+	if need := bytes + c.MinFree; free < need {
 		return fmt.Errorf("%w: %s needs %d bytes, %d are free; make room, or set MinFree lower than %d",
-			ErrDiskFull, s.dir, need, free, s.cfg.MinFree)
+			ErrDiskFull, dir, need, free, c.MinFree)
 	}
 	return nil
 }
 
 func readRecord(db *badger.DB) (*record, error) {
 	txn := readAt(db, ^uint64(0))
-	item, err := txn.Get(recordKey)
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return nil, nil
+	v, err := txn.newest(recordKey, nil)
+	if err != nil || !isRow(v) {
+		return nil, err
 	}
+	b, _, err := get(txn, recordKey, nil)
 	if err != nil {
 		return nil, err
 	}
-	b, err := appendValue(item, nil)
-	if err != nil {
-		return nil, err
-	}
-	return decodeRecord(b, item.Version())
+	return decodeRecord(b, v.Version)
 }
 
 func exists(path string) (bool, error) {
@@ -391,16 +394,16 @@ func exists(path string) (bool, error) {
 	return err == nil, err
 }
 
-// discard allows Badger's compactions to drop the rows that are invisible to reads of the given
-// version. It does so only once the database has tables below the first level.
+// discard allows compactions to drop the rows that are invisible to reads of the given version.
 //
-// Before that, a deleted row could reappear. Badger may merge some tables of the first level into
-// the next level, and at the same time merge others with one another. The second merge would drop a
-// delete marker, while the first one is still moving the deleted row down.
+// Badger's own may do so only once the database has tables below the first level. It may merge
+// some tables of the first level into the next level, and at the same time merge others with one
+// another. The second merge would drop a delete marker, while the first one is still moving the
+// deleted row down.
 func discard(db *badger.DB, at uint64) {
-	if g := guardOf(db); g != nil { // Levels would wait for the guard's check of a compaction
-		if slices.ContainsFunc(g.levels[1:], level.hasTables) {
-			db.SetDiscardTs(at)
+	if g := guardOf(db); g != nil {
+		if g.oldestRead.Swap(at) == 0 && at > 0 {
+			g.wake()
 		}
 		return
 	}

@@ -133,7 +133,7 @@ func TestDamage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := errors.Join(writeRecord(db, db.MaxVersion()+1, []byte("nonsense")), db.Close()); err != nil {
+			if err := errors.Join((&Store{db: db}).writeRecord(db.MaxVersion()+1, []byte("nonsense")), db.Close()); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -230,7 +230,7 @@ func TestValueLogIsCleaned(t *testing.T) {
 			rows = append(rows, state.Row{Key: fmt.Appendf(nil, "large%d", k), Value: value(k, turn)})
 		}
 		apply(t, s, "1", rows)
-		if err := s.db.Flatten(2); err != nil {
+		if err := flatten(s.db); err != nil {
 			t.Fatal(err)
 		}
 		for k := range 8 {

@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
 // view is the state that reads see. It is immutable.
@@ -19,8 +20,6 @@ type view struct {
 	counts map[uint16]count // by slot. Stores ask for them often, and there can be thousands of segments
 	txn    *readTxn         // reads at version rec.number; nil if there is nothing to read
 	err    error            // returned by every read
-	// copies has rows of this view; nil if there are none. Only Store.Get may use it.
-	copies *copies
 }
 
 // views has the view that reads see now, and what older views still need.
@@ -32,59 +31,28 @@ type views struct {
 	closing atomic.Bool    // Close was called
 }
 
-// newView returns a view of the checkpoint that rec describes. Its transaction is never discarded:
-// in Badger's managed mode, a read-only transaction holds no resources.
+// newView returns a view of the checkpoint that rec describes.
 func newView(db *badger.DB, rec *record) *view {
 	return &view{rec: rec, counts: rec.counts(), txn: readAt(db, rec.number)}
 }
 
-// errLost means that a value is not where its row says. Badger itself only logs this, and returns
-// an empty value.
-var errLost = errors.New("a value in the value log is missing or has a wrong checksum")
-
-// appendValue appends an item's value to dst. It returns errLost if the value is missing.
-func appendValue(item *badger.Item, dst []byte) ([]byte, error) {
-	n := len(dst)
-	isRead := false
-	err := guarded(func() error {
-		return item.Value(func(v []byte) error {
-			isRead = true
-			dst = append(dst, v...)
-			return nil
-		})
-	})
-	if fault, ok := errors.AsType[memoryFault](err); ok && !isRead {
-		_ = guarded(func() error { unlockValueLog(item, fault.Addr()); return nil })
-	}
-	if err == nil && len(dst) == n && item.ValueSize() > 0 {
-		err = errLost
-	}
-	return dst, err
-}
-
 // get appends the value of a key to dst. ok is false if there is no row with this key.
 func get(txn *readTxn, key, dst []byte) (_ []byte, ok bool, err error) {
-	n := len(dst)
 	// Badger may move a value in the value log between the two steps. The next try then finds it at
 	// its new place.
-	for range 3 {
-		var item *badger.Item
-		item, err = txn.Get(key)
-		if errors.Is(err, badger.ErrKeyNotFound) {
-			return dst[:n], false, nil
+	for tries := 1; ; tries++ {
+		v, err := txn.newest(key, dst)
+		if err != nil || !isRow(v) || isGone(v) {
+			return dst, false, err
 		}
-		if err != nil {
-			break
+		if v.Meta&inValueLog == 0 {
+			return v.Value, true, nil
 		}
-		if isGone(item) {
-			return dst[:n], false, nil
-		}
-		dst, err = appendValue(item, dst[:n])
-		if !errors.Is(err, errLost) {
-			break
+		value, err := txn.appendLogged(dst, key, v.Value[len(dst):])
+		if tries == 3 || !errors.Is(err, errLost) {
+			return value, err == nil, err
 		}
 	}
-	return dst, err == nil, err
 }
 
 // reader reads the rows of a view.
@@ -97,11 +65,7 @@ func (s *Store) reader() reader { return reader{s.views.current.Load(), s} }
 
 // Get appends the value of a row to dst. It returns false if there is no such row.
 func (s *Store) Get(slot uint16, key, dst []byte) ([]byte, bool, error) {
-	v := s.reader()
-	if value, ok := v.copies.get(slot, key, dst); ok {
-		return value, true, nil
-	}
-	value, ok, err := v.Get(slot, key, dst)
+	value, ok, err := s.reader().Get(slot, key, dst)
 	return value, ok, s.cfg.verdict.note(err)
 }
 
@@ -199,43 +163,26 @@ func (v reader) scanned(err error) error {
 
 // scan calls visit for the rows whose keys have the prefix. It passes the keys without the prefix.
 func scan(txn *readTxn, prefix, from, to []byte, reverse bool, visit func(key, value []byte) bool) error {
-	var value []byte
 	var failed error
-	err := scanItems(txn, prefix, from, to, reverse, func(key []byte, item *badger.Item) bool {
-		value, failed = appendValue(item, value[:0])
-		if errors.Is(failed, errLost) {
-			var ok bool
-			value, ok, failed = get(txn, item.KeyCopy(nil), value[:0])
-			if failed == nil && !ok {
-				failed = errLost
-			}
-		}
+	err := scanRows(txn, prefix, from, to, reverse, func(key []byte, r *sst.Row) bool {
+		var value []byte
+		value, failed = txn.valueOf(r)
 		return failed == nil && visit(key, value)
 	})
 	return errors.Join(err, failed)
 }
 
-// scanItems is like scan, but passes the items instead of their values. It skips gone rows.
-func scanItems(txn *readTxn, prefix, from, to []byte, reverse bool, visit func([]byte, *badger.Item) bool) error {
-	low := append(bytes.Clone(prefix), from...)
-	high := prefixEnd(prefix)
-	o := badger.IteratorOptions{Prefix: prefix, Reverse: reverse}
-	if to != nil {
-		high = append(bytes.Clone(prefix), to...)
-		// All keys between low and high begin with what low and high have in common. Badger skips
-		// the tables that have no such keys.
-		o.Prefix = commonPrefix(low, high)
+// scanRows is like scan, but does not read the value log.
+func scanRows(txn *readTxn, prefix, from, to []byte, reverse bool, visit func([]byte, *sst.Row) bool) error {
+	r := keyRange{low: slices.Concat(prefix, from), high: slices.Concat(prefix, to), isReverse: reverse}
+	if to == nil {
+		r.high = prefixEnd(prefix)
 	}
-	if bytes.Compare(low, high) >= 0 {
+	if bytes.Compare(r.low, r.high) >= 0 {
 		return nil
 	}
-	r := keyRange{IteratorOptions: o, from: low, to: high}
-	if reverse {
-		r.from, r.to = high, low
-	}
-	return txn.each(r, func(item *badger.Item) bool {
-		key := item.Key()
-		return bytes.Equal(key, high) || isGone(item) || visit(key[len(prefix):], item)
+	return txn.each(r, func(r *sst.Row) bool {
+		return !isRow(r.ValueStruct) || isGone(r.ValueStruct) || visit(r.Key[len(prefix):], r)
 	})
 }
 
@@ -267,10 +214,7 @@ func (s *Store) Switch() {
 	if v.err != nil || v.txn == nil || v.rec == s.rec {
 		return
 	}
-	s.copies.publish()
-	now := newView(s.db, s.rec)
-	now.copies = s.copies
-	s.views.current.Store(now)
+	s.views.current.Store(newView(s.db, s.rec))
 	oldest := s.oldest()
 	discard(s.db, oldest)
 	s.segs.setDiscard(oldest)

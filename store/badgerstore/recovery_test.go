@@ -84,7 +84,7 @@ func tear(t *testing.T, dir, step string, rows []state.Row) {
 	if err := s.Apply([]state.Batch{{Slot: 1, Rows: rows}}, []byte("torn")); !errors.Is(err, errDied) {
 		t.Fatalf("apply: %v", err)
 	}
-	if err := s.db.Flatten(2); err != nil {
+	if err := flatten(s.db); err != nil {
 		t.Fatal(err)
 	}
 	closeStore(t, s, true) // the store must not be marked as clean
@@ -148,7 +148,7 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 	tear(t, dir, "record", torn)
 	s = open(t, dir, testConfig())
 	wantValues(t, s, map[string]int{"one": 60000})
-	if err := s.db.Flatten(2); err != nil {
+	if err := flatten(s.db); err != nil {
 		t.Fatal(err)
 	}
 	wantValues(t, s, map[string]int{"one": 60000})
@@ -157,7 +157,7 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 	if err := s.Apply([]state.Batch{{Slot: 1, Rows: torn}}, []byte("2")); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.db.Flatten(2); err != nil {
+	if err := flatten(s.db); err != nil {
 		t.Fatal(err)
 	}
 	wantValues(t, s, map[string]int{"one": 60000})
@@ -172,7 +172,7 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 	apply(t, s, "1", numbered(0, 60000, "one"))
 	s.cfg.fault = func(at string) error {
 		if at == "record" {
-			s.db.SetDiscardTs(s.last)
+			discard(s.db, s.last)
 			return errDied
 		}
 		return nil
@@ -180,13 +180,13 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 	if err := s.Apply([]state.Batch{{Slot: 1, Rows: torn}}, nil); !errors.Is(err, errDied) {
 		t.Fatal(err)
 	}
-	s.db.Close()
+	closeDB(s.db)
 	db, err := openDB(s.cfg.badgerOptions(s.rowsDir(), s.cfg.memtable))
 	if err != nil {
 		t.Fatal(err)
 	}
-	db.SetDiscardTs(s.last)
-	if err := db.Flatten(2); err != nil {
+	discard(db, s.last)
+	if err := flatten(db); err != nil {
 		t.Fatal(err)
 	}
 	left := 0
@@ -196,7 +196,7 @@ func TestCompactionKeepsTheLastCheckpoint(t *testing.T) {
 	if left == 60000 {
 		t.Error("a discard mark ahead of the record lost nothing: the test proves nothing")
 	}
-	db.Close()
+	closeDB(db)
 	unlockDir(s.lock)
 }
 
@@ -207,14 +207,14 @@ func TestDeletedStaysDeleted(t *testing.T) {
 	apply(t, s, "1", numbered(0, 30000, "one"))
 	for i := range 6 {
 		apply(t, s, "2", numbered(i*4000, 4000, ""))
-		if err := s.db.Flatten(2); err != nil {
+		if err := flatten(s.db); err != nil {
 			t.Fatal(err)
 		}
 	}
 	wantValues(t, s, map[string]int{"one": 6000})
 	closeStore(t, s, true)
 	s = open(t, dir, testConfig())
-	if err := s.db.Flatten(2); err != nil {
+	if err := flatten(s.db); err != nil {
 		t.Fatal(err)
 	}
 	wantValues(t, s, map[string]int{"one": 6000})
@@ -324,5 +324,55 @@ func TestStoreOfTheFormatBeforeIsKept(t *testing.T) {
 	}
 	s = open(t, dir, testConfig())
 	wantValues(t, s, map[string]int{"one": 100})
+	closeStore(t, s, true)
+}
+
+// Switch may be called while the next checkpoint is written, and after its write has failed.
+func TestSwitchShowsOnlyFinishedCheckpoints(t *testing.T) {
+	cfg := testConfig()
+	var s *Store
+	check := func(want string) {
+		t.Helper()
+		if v, _, err := s.Get(2, []byte("key000000"), nil); err != nil || string(v) != want {
+			t.Errorf("get: %q, %v, want %q", v, err, want)
+		}
+	}
+	isLast := false
+	cfg.fault = func(step string) error {
+		if step != "transaction" || !isLast {
+			return nil
+		}
+		s.Switch()
+		check("one")
+		return errDied
+	}
+	s = open(t, t.TempDir(), cfg)
+	write := func(value string) error { return s.Apply([]state.Batch{{Slot: 2, Rows: numbered(0, 1, value)}}, nil) }
+	if err := write("one"); err != nil {
+		t.Fatal(err)
+	}
+	isLast = true
+	if err := write("two"); !errors.Is(err, errDied) {
+		t.Fatal(err)
+	}
+	s.Switch()
+	check("one")
+	closeStore(t, s, true)
+}
+
+// A process of 598abfd that was killed leaves copies. They must not be taken for rows, nor fill the disk.
+func TestOpenRemovesCopies(t *testing.T) {
+	dir := t.TempDir()
+	old := filepath.Join(dir, copiesName, "0")
+	if err := os.MkdirAll(filepath.Dir(old), 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(old, []byte("row"), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	s := open(t, dir, testConfig())
+	if _, err := os.Stat(old); !os.IsNotExist(err) {
+		t.Errorf("%s is still there: %v", old, err)
+	}
 	closeStore(t, s, true)
 }

@@ -1,113 +1,82 @@
 package badgerstore
 
 import (
-	"encoding/binary"
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
-	"google.golang.org/protobuf/proto"
+
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
-// tableWriter writes rows as the tables of a new database. The rows must come in ascending order of
-// key, each key once. The database can be opened once finish has returned.
-//
-// Badger's own StreamWriter does the same in an open database. But it encodes and decodes each row
-// on the way, so a load takes more than twice the processor time.
-//
-// All tables are in the last level. All values are in the tables, even those that a checkpoint
-// would write to the value log. A row that is longer than a table has a table of its own.
+// tableWriter writes sorted rows as tables of one level.
 type tableWriter struct {
-	s       *Store
-	dir     string
-	options table.Options
-	level   int
-	version uint64
+	options     badger.Options
+	size        int64 // of a table
+	nextID      *atomic.Uint64
+	beforeTable func(size int64) error
+	limitFrom   func(first []byte) []byte // see compaction.limitFrom; may be nil
 
-	builder *table.Builder // has the rows of the current table; nil if there are none
-	key     []byte         // key of the current row, with the version
-	tables  pb.ManifestChangeSet
-	done    chan error // gets the result of the last write; nil if there is none
+	rows  sst.Writer
+	file  *os.File // of the current table; nil if it has no rows
+	limit []byte
+	ids   []uint64
+	done  chan error // gets the result of the last sync; nil if there is none
 }
 
-// newTableWriter returns a tableWriter for a database with the options o. Each table has about
-// tableSize bytes.
-func newTableWriter(s *Store, o badger.Options, tableSize int64, version uint64) *tableWriter {
-	return &tableWriter{s: s, dir: o.Dir, level: o.MaxLevels - 1, version: version, options: table.Options{
-		TableSize: uint64(tableSize), BlockSize: o.BlockSize, BloomFalsePositive: o.BloomFalsePositive,
-		Compression: o.Compression,
-	}}
+func newTableWriter(o badger.Options, size int64, nextID *atomic.Uint64, before func(size int64) error) *tableWriter {
+	return &tableWriter{options: o, size: size, nextID: nextID, beforeTable: before, rows: sst.Writer{
+		IsCompressed: o.Compression != options.None, BlockSize: o.BlockSize, FalsePositive: o.BloomFalsePositive}}
 }
 
-func (t *tableWriter) put(key, value []byte) error {
-	isLong := uint64(len(key)+len(value)) > t.options.TableSize
-	if t.builder != nil && (isLong || t.builder.ReachedCapacity()) {
-		if err := t.endTable(); err != nil {
-			return err
-		}
+// add adds a row. All rows of a key must be in one table, so only its first one begins another.
+func (t *tableWriter) add(r *sst.Row, isFirst bool) (err error) {
+	size := int64(len(r.Key) + len(r.Value))
+	if t.file != nil && isFirst && (t.rows.Size()+size > t.size || t.limit != nil && bytes.Compare(r.Key, t.limit) >= 0) {
+		err = t.endTable()
 	}
-	// This is y.KeyWithTs without its allocation.
-	t.key = binary.BigEndian.AppendUint64(append(t.key[:0], key...), math.MaxUint64-t.version)
-	if isLong {
-		return t.putLong(value)
+	if err == nil && t.file == nil {
+		err = t.beginTable(r.Key, max(size, t.size))
 	}
-	if t.builder == nil {
-		t.builder = table.NewTableBuilder(t.options)
+	if err != nil {
+		return fmt.Errorf("write sorted rows: %w", err)
 	}
-	t.builder.Add(t.key, y.ValueStruct{Value: value}, 0)
+	t.rows.Add(r)
 	return nil
 }
 
-// putLong writes a table with one row. Only one such table is in memory at a time.
-//
-// A builder would copy the row to larger and larger buffers, and keep all of them. So the first
-// buffer gets room for the row, and for the compressed row if there is one. The builder makes that
-// buffer twice as large as a table.
-func (t *tableWriter) putLong(value []byte) error {
-	if err := t.wait(); err != nil {
+func (t *tableWriter) beginTable(first []byte, size int64) (err error) {
+	if err := t.beforeTable(size); err != nil {
 		return err
 	}
-	o := t.options
-	o.BlockSize = len(t.key) + len(value)
-	o.TableSize = uint64(o.BlockSize/2 + 1<<10)
-	if o.Compression != options.None {
-		o.TableSize = uint64(o.BlockSize + o.BlockSize/16 + 1<<10)
-	}
-	t.builder = table.NewTableBuilder(o)
-	t.builder.Add(t.key, y.ValueStruct{Value: value}, 0)
-	if err := t.endTable(); err != nil {
+	id := t.nextID.Add(1) - 1
+	t.file, err = os.OpenFile(table.NewFilename(id, t.options.Dir), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if err != nil {
 		return err
 	}
-	return t.wait()
+	if t.ids = append(t.ids, id); t.limitFrom != nil {
+		t.limit = t.limitFrom(first)
+	}
+	t.rows.Begin(t.file)
+	return nil
 }
 
-// endTable writes the current table in the background.
+// endTable ends the current table, and syncs it in the background.
 func (t *tableWriter) endTable() error {
-	if err := t.wait(); err != nil {
+	if err := errors.Join(t.rows.End(), t.wait()); err != nil {
 		return err
 	}
-	if err := t.s.cfg.fault("table"); err != nil {
-		return err
-	}
-	id := uint64(len(t.tables.Changes) + 1)
-	t.tables.Changes = append(t.tables.Changes, &pb.ManifestChange{
-		Id: id, Op: pb.ManifestChange_CREATE, Level: uint32(t.level), Compression: uint32(t.options.Compression),
-	})
-	b, done := t.builder, make(chan error, 1)
-	t.builder, t.done = nil, done
-	go func() {
-		err := t.write(table.NewFilename(id, t.dir), b.Finish())
-		b.Close()
-		done <- err
-	}()
+	f, done := t.file, make(chan error, 1)
+	t.file, t.done = nil, done
+	go func() { done <- errors.Join(f.Sync(), f.Close()) }()
 	return nil
 }
 
@@ -121,59 +90,77 @@ func (t *tableWriter) wait() error {
 	return err
 }
 
-func (t *tableWriter) write(path string, content []byte) error {
-	err := t.s.room(int64(len(content)))
-	if err == nil {
-		err = os.MkdirAll(t.dir, 0o777)
+// finish writes the last table. It leaves the sync of the directory to the caller, or to Close.
+func (t *tableWriter) finish() error {
+	if t.file == nil {
+		return nil
 	}
-	if err == nil {
-		err = writeFile(path, content)
-	}
-	if err != nil {
+	if err := errors.Join(t.endTable(), t.wait()); err != nil {
 		return fmt.Errorf("write sorted rows: %w", err)
 	}
 	return nil
+}
+
+// creations returns the changes of a manifest that put the tables into a level.
+func (t *tableWriter) creations(level int) (all []*pb.ManifestChange) {
+	for _, id := range t.ids {
+		all = append(all, &pb.ManifestChange{Id: id, Op: pb.ManifestChange_CREATE, Level: uint32(level),
+			Compression: uint32(t.options.Compression)})
+	}
+	return all
+}
+
+// cancel removes the tables after an error. The next open removes a file that is left.
+func (t *tableWriter) cancel() {
+	if _ = t.wait(); t.file != nil {
+		_ = t.file.Close()
+	}
+	for _, id := range t.ids {
+		_ = os.Remove(table.NewFilename(id, t.options.Dir))
+	}
+}
+
+// newDatabase writes rows as the last level of a database that is not open. The rows must come in
+// ascending order of key, each key once. All values are in the tables, even those that a checkpoint
+// would write to the value log.
+//
+// Badger's own StreamWriter does the same in an open database. But it encodes and decodes each row
+// on the way, so a load takes more than twice the processor time.
+type newDatabase struct {
+	*tableWriter
+	s   *Store
+	row sst.Row
+}
+
+func (w *loadWriter) newDatabase(o badger.Options) *newDatabase {
+	d := &newDatabase{s: w.s, tableWriter: newTableWriter(o, w.tableSize, new(atomic.Uint64), func(size int64) error {
+		return cmp.Or(w.s.cfg.fault("table"), w.s.room(size), os.MkdirAll(o.Dir, 0o777))
+	})}
+	d.nextID.Store(1)
+	d.row.Version = w.rec.number
+	return d
+}
+
+func (d *newDatabase) put(key, value []byte) error {
+	d.row.Key, d.row.Value = key, value
+	return d.add(&d.row, true)
 }
 
 // finish writes the last table and the manifest. Without rows, it writes nothing.
 //
 // Everything is on disk when finish returns. Badger syncs only what it has opened, and a segment
 // may stay closed until the store is closed.
-func (t *tableWriter) finish() error {
-	if t.builder != nil {
-		if err := t.endTable(); err != nil {
-			return err
-		}
-	}
-	if len(t.tables.Changes) == 0 {
-		return nil
-	}
-	if err := t.wait(); err != nil {
+func (d *newDatabase) finish() error {
+	if err := d.tableWriter.finish(); err != nil || len(d.ids) == 0 {
 		return err
 	}
-	if err := t.s.cfg.fault("manifest"); err != nil {
+	manifest, err := appendChanges([]byte(manifestHead), d.creations(d.options.MaxLevels-1))
+	if err := cmp.Or(err, d.s.cfg.fault("manifest")); err != nil {
 		return err
 	}
-	// The manifest is the list of tables. Badger writes it as a magic number, the version of the
-	// format, and sets of changes. Each set has its length and a checksum.
-	changes, err := proto.Marshal(&t.tables)
-	if err != nil {
-		return fmt.Errorf("write sorted rows: %w", err)
-	}
-	manifest := append([]byte("Bdgr"), 0, 0, 0, 8)
-	manifest = binary.BigEndian.AppendUint32(manifest, uint32(len(changes)))
-	manifest = binary.BigEndian.AppendUint32(manifest, crc32.Checksum(changes, y.CastagnoliCrcTable))
-	if err := t.write(filepath.Join(t.dir, badger.ManifestFilename), append(manifest, changes...)); err != nil {
+	dir := d.options.Dir
+	if err := writeFile(filepath.Join(dir, badger.ManifestFilename), manifest); err != nil {
 		return err
 	}
-	return errors.Join(syncDir(t.dir), syncDir(filepath.Dir(t.dir)))
-}
-
-// cancel frees the resources after an error.
-func (t *tableWriter) cancel() {
-	_ = t.wait() // the rows are not needed any more
-	if t.builder != nil {
-		t.builder.Done() // ends the builder's goroutines
-		t.builder.Close()
-	}
+	return errors.Join(syncDir(dir), syncDir(filepath.Dir(dir)))
 }

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/dgraph-io/ristretto/v2/z"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -56,7 +54,7 @@ func TestLoadOfLongValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Switch()
-		if err := s.db.Flatten(1); err != nil {
+		if err := flatten(s.db); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,31 +78,15 @@ func TestLoadOfLongValues(t *testing.T) {
 	}
 }
 
-// buildersMemory returns how many bytes the builders of tables have allocated.
-func buildersMemory(t *testing.T) int64 {
-	t.Helper()
-	_, text, ok := strings.Cut(z.Allocators(), "Tag: Builder ")
-	if !ok {
-		return 0
-	}
-	var builders int
-	var size float64
-	var unit string
-	if _, err := fmt.Sscanf(text, "Num: %d Size: %g %s", &builders, &size, &unit); err != nil {
-		t.Errorf("read %q: %v", text, err)
-	}
-	power := strings.Index("BKMG", unit[:1])
-	return int64(size * float64(int64(1)<<(10*power)))
-}
-
-// A builder copies a long value several times, and another builder takes rows while one is written.
 func TestLoadBuildsOneLongValueAtATime(t *testing.T) {
-	const rows, length = 6, 5 << 20
+	const rows, length = 12, 5 << 20
 	var most int64
-	cfg := testConfig()
-	cfg.free = func(string) (int64, error) { // each table asks for space before it is written
-		most = max(most, buildersMemory(t))
-		return math.MaxInt64, nil
+	cfg, before := testConfig(), liveHeap()
+	cfg.fault = func(step string) error {
+		if step == "table" {
+			most = max(most, liveHeap()-before)
+		}
+		return nil
 	}
 	s := open(t, t.TempDir(), cfg)
 	defer closeStore(t, s, true)
@@ -112,8 +94,9 @@ func TestLoadBuildsOneLongValueAtATime(t *testing.T) {
 	if err := loadNumbered(t, s, rows, value); err != nil {
 		t.Fatal(err)
 	}
-	if most < length || most > 4*length {
-		t.Errorf("the builders had up to %d bytes, want room for a value of %d and its compressed copy", most, length)
+	// The test has one copy, the sorter two, the held rows one, and the two writers three.
+	if most < length || most > 8*length {
+		t.Errorf("the load of values of %d bytes had up to %d in memory", length, most)
 	}
 	wantLoaded(t, s, rows, value)
 }
@@ -209,7 +192,7 @@ func TestLoadIsThereAsAWholeOrNotAtAll(t *testing.T) {
 		steps = append(steps, step)
 		return os.CopyFS(filepath.Join(copies, fmt.Sprint(len(steps))), os.DirFS(dir))
 	}
-	const rows = 4000
+	const rows = 4500
 	value := bytes.Repeat([]byte("v"), 1000)
 	loading := cfg
 	loading.fault = copyAt

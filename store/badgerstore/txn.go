@@ -4,31 +4,35 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
-	"runtime/debug"
-	"sort"
+	"sync"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
-// readTxn reads a database as of a version. It checks each byte of a table that a result depends
-// on. See guard for why Badger cannot do this.
+// readTxn reads a database as of a version. It takes the memtables and tables from Badger, and reads
+// them itself: see package sst for why. Rows move only from memtables to the first level, and on to
+// later ones. So a read that looks at them in this order misses none.
+//
+// If a key has two rows of one version, the first one counts: its value was moved in the value log.
 type readTxn struct {
-	badger *badger.Txn
-	g      *guard // may be nil
+	db      *badger.DB
+	g       *guard // if it is nil, Badger reads
+	version uint64
 }
 
-func readAt(db *badger.DB, version uint64) *readTxn {
-	return &readTxn{badger: db.NewTransactionAt(version, false), g: guardOf(db)}
-}
+func readAt(db *badger.DB, version uint64) *readTxn { return &readTxn{db, guardOf(db), version} }
 
 // versioned is y.KeyWithTs with a buffer.
 func versioned(dst, key []byte, version uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, key...), math.MaxUint64-version)
 }
 
-// damage is looked at after a read, because the tables of a damaged store look empty.
+// damage is looked at after a read, so that a damaged store gives no more rows.
 func (x *readTxn) damage() error {
 	if x.g == nil {
 		return nil
@@ -36,216 +40,146 @@ func (x *readTxn) damage() error {
 	return x.g.verdict.get()
 }
 
-// Get returns the row of a key, or badger.ErrKeyNotFound.
-func (x *readTxn) Get(key []byte) (item *badger.Item, err error) {
-	err = guarded(func() (err error) {
-		if x.g != nil {
-			seek, hash := versioned(make([]byte, 0, 80), key, x.badger.ReadTs()), y.Hash(key)
-			for i := range x.g.levels {
-				x.g.checkGet(i, seek, hash)
-			}
-		}
-		item, err = x.badger.Get(key)
-		return err
-	})
-	if first := x.damage(); first != nil {
-		return nil, first
-	}
-	return item, err
+// isRow reports whether a result of newest is a row, and no delete. No checkpoint has the number 0.
+func isRow(v y.ValueStruct) bool { return v.Version > 0 && v.Meta&deleted[0] == 0 }
+
+// search is the memory for the look-up of one key.
+type search struct {
+	*sst.Cursor
+	key, end []byte // end is the next possible key
+	seek     []byte
+	hash     uint32
+	lists    []*skl.Skiplist
+	tables   []*table.Table
 }
 
-// checkGet checks what a Get reads in one level.
-func (g *guard) checkGet(level int, seek []byte, hash uint32) {
-	l := g.levels[level]
-	l.RLock()
-	defer l.RUnlock()
-	tables := *l.tables
-	if level > 0 {
-		i := firstReaching(tables, seek)
-		tables = tables[i:min(i+1, len(tables))]
-	}
-	for _, t := range tables {
-		if sums := g.of(t); sums.mayHave(hash) {
-			sums.checkGet(seek)
-		}
-	}
+var searches = sync.Pool{New: func() any { return new(search) }}
+
+func newSearch(key []byte) *search {
+	s := searches.Get().(*search)
+	s.end = append(append(s.end[:0], key...), 0)
+	s.key, s.hash, s.Cursor = s.end[:len(key)], y.Hash(key), sst.NewCursor()
+	return s
 }
 
-func firstReaching(tables []*table.Table, seek []byte) int {
-	return sort.Search(len(tables), func(i int) bool { return y.CompareKeys(tables[i].Biggest(), seek) >= 0 })
+func (s *search) close() {
+	s.Close()
+	s.Cursor = nil
+	searches.Put(s)
 }
 
-// keyRange says which rows each visits. It begins at from, and ends after the last row that is not
-// beyond to. A nil to means no end.
-type keyRange struct {
-	badger.IteratorOptions
-	from, to []byte
-	isKey    bool // all versions of from, and nothing else
-}
-
-// each calls visit for the rows of a range, until visit returns false. A panic of visit goes on.
-func (x *readTxn) each(r keyRange, visit func(*badger.Item) bool) (err error) {
-	isVisiting := false
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if !isVisiting {
-			if p := recover(); p != nil {
-				err = panicError(p)
-			}
-		}
-	}()
-	checks := cursors{step: 1}
-	if r.Reverse {
-		checks.step = -1
+// newest returns the newest row of a key, whose value it has appended to dst. That may be a delete,
+// or a place in the value log.
+func (x *readTxn) newest(key, dst []byte) (found y.ValueStruct, err error) {
+	s := newSearch(key)
+	defer s.close()
+	if found.Value = dst; x.g == nil {
+		return x.scanKey(s, dst)
 	}
-	if x.g != nil {
-		prefix := r.Prefix
-		if r.isKey {
-			prefix = r.from
+	take := func(v *y.ValueStruct) {
+		if v.Version > found.Version {
+			found = *v
+			found.Value = append(dst, v.Value...)
 		}
-		tables := x.g.pin(prefix, r.SinceTs)
-		defer tables.release()
-		checks.seek(x, tables, &r)
 	}
-	var it *badger.Iterator
-	if r.isKey {
-		it = x.badger.NewKeyIterator(r.from, r.IteratorOptions)
-	} else {
-		it = x.badger.NewIterator(r.IteratorOptions)
+	s.seek, s.lists = versioned(s.seek[:0], key, x.version), x.g.memtables(s.lists[:0])
+	for _, list := range s.lists {
+		v := list.Get(s.seek)
+		take(&v)
+		list.DecrRef()
 	}
-	defer it.Close()
-	for it.Seek(r.from); it.Valid(); it.Next() {
-		item := it.Item()
-		if isBeyond(item.Key(), r.to, checks.step) {
-			break
-		}
-		checks.checkUpTo(item.Key())
-		if err := x.damage(); err != nil {
+	err = x.g.eachCandidate(s, &found.Version, func(t *sst.Table, need sst.Need) error {
+		if err := s.Seek(t, s.key, s.end, false); err != nil {
 			return err
 		}
-		isVisiting = true
-		more := visit(item)
-		if isVisiting = false; !more {
-			return nil
-		}
-	}
-	checks.checkUpTo(r.to) // damage may be why the rows have ended
-	return x.damage()
-}
-
-// isBeyond reports whether a key comes after end, in the direction of step. A nil end is last.
-func isBeyond(key, end []byte, step int) bool { return end != nil && bytes.Compare(key, end) == step }
-
-// cursors follow an iterator through all levels.
-type cursors struct {
-	all  []cursor
-	step int
-	edge []byte // all blocks with keys before it are checked
-}
-
-func (cs *cursors) seek(x *readTxn, tables pinned, r *keyRange) {
-	version := x.badger.ReadTs()
-	if r.Reverse {
-		version = 0
-	}
-	seek := versioned(make([]byte, 0, 80), r.from, version)
-	cs.all = make([]cursor, 0, len(tables[0])+2)
-	for level, rest := range tables {
-		for len(rest) > 0 {
-			c := cursor{g: x.g, tables: rest, step: cs.step}
-			if level == 0 { // its tables overlap
-				c.tables = rest[:1]
-			}
-			rest = rest[len(c.tables):]
-			if r.isKey && len(c.tables) == 1 && !x.g.of(c.tables[0]).mayHave(y.Hash(r.from)) {
-				continue
-			}
-			c.seek(seek)
-			cs.all = append(cs.all, c)
-		}
-	}
-}
-
-func (cs *cursors) checkUpTo(key []byte) {
-	if cs.edge != nil && isBeyond(cs.edge, key, cs.step) {
-		return
-	}
-	var nearest []byte
-	left := cs.all[:0]
-	for _, c := range cs.all {
-		if edge := c.checkUpTo(key); edge != nil {
-			left = append(left, c)
-			if !isBeyond(edge, nearest, cs.step) {
-				nearest = edge
+		for {
+			if ok, err := s.Next(); err != nil {
+				return err
+			} else if !ok {
+				return t.KeepFilter(need) // a table that has all keys needs none
+			} else if s.Version <= x.version {
+				take(&s.ValueStruct)
+				return nil
 			}
 		}
+	})
+	if first := x.damage(); first != nil {
+		err = first
 	}
-	cs.all, cs.edge = left, append(cs.edge[:0], nearest...)
+	return found, err
 }
 
-// cursor checks the blocks of tables that do not overlap, in the order of their keys.
-type cursor struct {
-	g            *guard
-	tables       []*table.Table
-	step         int        // 1, or -1 in reverse
-	sums         *tableSums // of tables[table]; nil after the last table
-	table, block int        // the next block to check
+// scanKey is newest without a guard.
+func (x *readTxn) scanKey(s *search, dst []byte) (found y.ValueStruct, err error) {
+	found.Value = dst
+	err = x.each(keyRange{low: s.key, high: s.end}, func(r *sst.Row) bool {
+		found = r.ValueStruct
+		found.Value = append(dst, r.Value...)
+		return false
+	})
+	return found, err
 }
 
-// enter goes to the first block of a table. Badger reads ahead, perhaps into the table after it.
-func (c *cursor) enter(i int) {
-	c.table, c.block, c.sums = i, 0, nil
-	if i < 0 || i >= len(c.tables) {
-		return
-	}
-	c.sums = c.g.of(c.tables[i])
-	c.sums.checkHead()
-	if c.step < 0 {
-		c.block = c.sums.head.blocks - 1
-	}
-	if next := i + c.step; next >= 0 && next < len(c.tables) {
-		c.g.of(c.tables[next]).checkHead()
-	}
-}
-
-// seek goes to the block where Badger begins to look for a key with a version.
-func (c *cursor) seek(key []byte) {
-	if c.step > 0 {
-		c.enter(firstReaching(c.tables, key))
-	} else {
-		c.enter(sort.Search(len(c.tables), func(i int) bool { return y.CompareKeys(c.tables[i].Smallest(), key) > 0 }) - 1)
-	}
-	if c.sums == nil {
-		return
-	}
-	n, _ := c.sums.search(key)
-	c.block = max(n-1, 0)
-	c.sums.entry(c.block)
-	if c.step < 0 && n < c.sums.head.blocks {
-		c.sums.checkBlock(n) // Badger seeks forward, and then steps back
-	}
-}
-
-// checkUpTo checks the blocks that may have rows up to a key. It returns the nearest key that the
-// other blocks may have, or nil if there are none.
-func (c *cursor) checkUpTo(key []byte) (edge []byte) {
-	for c.sums != nil {
-		switch {
-		case c.step > 0:
-			edge, _ = c.sums.entry(c.block)
-		case c.block+1 < c.sums.head.blocks:
-			c.sums.entry(c.block)
-			edge, _ = c.sums.entry(c.block + 1)
-		default:
-			edge = c.tables[c.table].Biggest()
+// eachCandidate visits the tables that may have a row of a key that is newer than *version.
+func (g *guard) eachCandidate(s *search, version *uint64, visit func(*sst.Table, sst.Need) error) (err error) {
+	mayHave := func(t *table.Table) bool { return t.MaxVersion() > *version && g.mayHave(t, s.hash) }
+	for i := 0; i < len(g.levels) && err == nil; i++ {
+		need := sst.Common
+		if i == 0 {
+			need = sst.Always
+		} else if i == len(g.levels)-1 {
+			need = sst.Rare
 		}
-		if edge = y.ParseKey(edge); isBeyond(edge, key, c.step) {
-			return edge
-		}
-		c.sums.checkBlock(c.block)
-		if c.block += c.step; c.block < 0 || c.block == c.sums.head.blocks {
-			c.enter(c.table + c.step)
+		s.tables = g.pinLevel(s.tables[:0], i, s.key, s.end, mayHave)
+		for _, t := range s.tables {
+			if err == nil && t.MaxVersion() > *version {
+				var file *sst.Table
+				if file, err = g.of(t); err == nil {
+					err = visit(file, need)
+				}
+			}
+			unpin(t)
 		}
 	}
-	return nil
+	return err
 }
+
+// waits returns how many reads of the store have waited for the disk.
+func (x *readTxn) waits() int64 {
+	if x.g == nil {
+		return 0
+	}
+	return x.g.shared.Waits.Load()
+}
+
+// advise begins the reads of the disk that newest will probably need for a key, or a scan up to
+// high if that is not nil. It leaves errors to these. See sst.Cursor.Advise for the rest.
+func (x *readTxn) advise(key, high []byte, mayWait bool) (isBegun bool) {
+	if isBegun = true; x.g == nil {
+		return true
+	}
+	s := newSearch(key)
+	defer s.close()
+	if high != nil {
+		all := x.g.pin(s.key, high, nil)
+		defer all.release()
+		for _, t := range all.flat() {
+			if file, err := x.g.of(t); err == nil {
+				isBegun = s.Advise(file, s.key, high, mayWait) && isBegun
+			}
+		}
+		return isBegun
+	}
+	var version uint64
+	_ = x.g.eachCandidate(s, &version, func(t *sst.Table, _ sst.Need) error {
+		if t.HasFilter() {
+			version = math.MaxUint64
+		}
+		isBegun = s.Advise(t, s.key, s.end, mayWait) && isBegun
+		return nil
+	})
+	return isBegun
+}
+
+// successor returns the smallest key that is greater than key.
+func successor(key []byte) []byte { return append(bytes.Clone(key), 0) }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
 // undo reverts the rows of an unfinished checkpoint to the last finished one. torn are the segments
@@ -15,7 +17,7 @@ import (
 func (s *Store) undo(torn []segmentInfo) error {
 	upto := s.last
 	s.last++
-	n, err := undoRows(s.db, s.rec.number, upto, s.last, s.cfg.fault, s.lingers)
+	n, err := s.undoRows(s.db, s.rec.number, upto, s.last, s.lingers)
 	if err != nil {
 		return fmt.Errorf("undo an unfinished checkpoint in %s: %w", s.dir, err)
 	}
@@ -25,7 +27,7 @@ func (s *Store) undo(torn []segmentInfo) error {
 		if err != nil {
 			return err
 		}
-		n, err = undoRows(d.db, s.rec.number, upto, s.last, s.cfg.fault, nil)
+		n, err = s.undoRows(d.db, s.rec.number, upto, s.last, nil)
 		s.segs.release(d)
 		if err != nil {
 			return fmt.Errorf("undo an unfinished checkpoint in %s: %w", s.segs.path(info.id()), err)
@@ -36,32 +38,26 @@ func (s *Store) undo(torn []segmentInfo) error {
 		return err
 	}
 	rec := s.rec.next(s.last, s.rec.data)
-	if err := writeRecord(s.db, rec.number, rec.encode()); err != nil {
+	if err := s.writeRecord(rec.number, rec.encode()); err != nil {
 		return fmt.Errorf("undo an unfinished checkpoint in %s: %w", s.dir, err)
 	}
 	s.rec = rec
-	return nil
+	s.values, err = hasValues(s.rowsDir()) // a long value of a table may be there now
+	return err
 }
 
 // undoRows finds the keys that have a row with a version in (at, upto]. For each of these keys, it
 // writes the value that the key had at version at, under the version to. It returns how many keys
 // there were.
-func undoRows(
-	db *badger.DB, at, upto, to uint64, fault func(string) error, lingers func(key []byte) bool,
-) (n int64, err error) {
+func (s *Store) undoRows(db *badger.DB, at, upto, to uint64, lingers func(key []byte) bool) (n int64, err error) {
 	then := readAt(db, at)
-	torn := keyRange{IteratorOptions: badger.IteratorOptions{AllVersions: true, SinceTs: at}, from: recordKey}
-	err = load(db, to, fault, lingers, func(write sink) error {
-		if err := fault("undo"); err != nil {
+	torn := keyRange{low: recordKey, after: at}
+	err = s.write(db, to, unknownRows, lingers, func(write sink) error {
+		if err := s.cfg.fault("undo"); err != nil {
 			return err
 		}
-		var last []byte
 		revert := func(key []byte) error {
-			if n > 0 && bytes.Equal(key, last) {
-				return nil
-			}
-			last = append(last[:0], key...)
-			value, ok, err := get(then, last, []byte{})
+			value, ok, err := get(then, key, []byte{})
 			if err != nil {
 				return damage(db.Opts().Dir, "read a row to put it back", err)
 			}
@@ -77,8 +73,8 @@ func undoRows(
 			return write(bytes.Clone(key), value)
 		}
 		var failed error
-		err := readAt(db, upto).each(torn, func(item *badger.Item) bool {
-			failed = revert(item.Key())
+		err := readAt(db, upto).each(torn, func(r *sst.Row) bool {
+			failed = revert(r.Key)
 			return failed == nil
 		})
 		if err != nil {

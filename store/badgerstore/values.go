@@ -7,14 +7,14 @@ import (
 	"io"
 	"math"
 	"os"
-	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
-// No value of inlineAtMost bytes or fewer is ever in the value log, whatever the memtable size. For
-// longer ones Badger only estimates the length.
+// No value of inlineAtMost bytes or fewer is ever in the value log, whatever the memtable size.
 const inlineAtMost = 8 << 10
 
 // gone is the user metadata of a row that stands for a delete. To Badger such a row is like any
@@ -42,7 +42,7 @@ type goneRows struct {
 	next   []byte // key at which the next exhume begins
 }
 
-func isGone(item *badger.Item) bool { return item.UserMeta() == gone[0] }
+func isGone(v y.ValueStruct) bool { return v.UserMeta == gone[0] }
 
 func goneKey(key []byte) []byte { return append(bytes.Clone(gonePrefix), key...) }
 
@@ -54,8 +54,9 @@ func (s *Store) lingers(key []byte) bool {
 		return false
 	}
 	found := false
-	err := readAt(s.db, math.MaxUint64).each(keyRange{from: key, to: key, isKey: true}, func(item *badger.Item) bool {
-		found = item.ValueSize() > inlineAtMost
+	versions := keyRange{low: key, high: successor(key), isKey: true}
+	err := readAt(s.db, math.MaxUint64).each(versions, func(r *sst.Row) bool {
+		found = r.Meta&inValueLog != 0 || len(r.Value) > inlineAtMost
 		return !found
 	})
 	if err != nil {
@@ -76,7 +77,7 @@ const mostPasses = 2
 func (s *Store) collect() error {
 	for pass := 0; s.values && pass < mostPasses && s.room(2*s.cfg.valueLog) == nil; pass++ {
 		err := s.cleanValueLog()
-		if errors.Is(err, ErrCorrupt) {
+		if g := guardOf(s.db); errors.Is(err, ErrCorrupt) || err != nil && g != nil && g.memtable.IsNil() {
 			return err
 		}
 		if errors.Is(err, badger.ErrNoRewrite) || errors.Is(err, badger.ErrRejected) {
@@ -98,7 +99,9 @@ func (s *Store) collect() error {
 // point to a file that is gone, which a read reports.
 func (s *Store) cleanValueLog() (err error) {
 	if g := guardOf(s.db); g != nil {
-		g.checkHeads()
+		if err := g.checkHeads(); err != nil {
+			return damage(s.dir, "check the tables", err)
+		}
 	}
 	if err := s.Damage(); err != nil {
 		return err
@@ -136,14 +139,13 @@ func (s *Store) exhume() error {
 		listed := y.ParseKey(entry)
 		key := listed[len(gonePrefix):]
 		s.goneRows.next = append(append(s.goneRows.next[:0], key...), 0)
-		item, err := txn.Get(key)
+		item, err := txn.newest(key, nil)
 		switch {
 		case y.ParseTs(entry) == now:
 			continue // written by this checkpoint: a key has only one row of a version
-		case errors.Is(err, badger.ErrKeyNotFound):
 		case err != nil:
 			return damage(s.dir, "look at a delete", err)
-		case isGone(item) && (item.Version() == now || s.lingers(key)):
+		case isGone(item) && (item.Version == now || s.lingers(key)):
 			continue
 		case isGone(item):
 			writes = append(writes, key)
@@ -161,7 +163,7 @@ func (s *Store) exhume() error {
 	if err := s.cfg.fault("forget deletes"); err != nil {
 		return err
 	}
-	err = load(s.db, now, s.cfg.fault, nil, func(write sink) error {
+	err = s.write(s.db, now, unknownRows, nil, func(write sink) error {
 		for _, key := range writes {
 			if err := write(key, nil); err != nil {
 				return err
@@ -183,9 +185,9 @@ func lists(db *badger.DB) (bool, error) {
 
 // listGone returns keys of the list of gone rows, with their versions, and whether more follow.
 func listGone(txn *readTxn, from []byte, most int) (list [][]byte, more bool, err error) {
-	err = scanItems(txn, gonePrefix, from, nil, false, func(_ []byte, item *badger.Item) bool {
+	err = scanRows(txn, gonePrefix, from, nil, false, func(_ []byte, r *sst.Row) bool {
 		if more = len(list) == most; !more {
-			list = append(list, y.KeyWithTs(item.Key(), item.Version()))
+			list = append(list, y.KeyWithTs(r.Key, r.Version))
 		}
 		return !more
 	})
@@ -198,15 +200,11 @@ const valueLogHeader = 20
 // hasValues reports whether the value log in dir has any values. A value log file without values
 // ends after its header, or has only zeros there.
 func hasValues(dir string) (bool, error) {
-	files, err := os.ReadDir(dir)
+	files, err := filesOf(dir, ".vlog")
 	if err != nil {
 		return false, fmt.Errorf("look for values: %w", err)
 	}
-	for _, file := range files {
-		if filepath.Ext(file.Name()) != ".vlog" {
-			continue
-		}
-		name := filepath.Join(dir, file.Name())
+	for _, name := range files {
 		f, err := os.Open(name)
 		if err != nil {
 			return false, fmt.Errorf("look for values: %w", err)

@@ -141,7 +141,7 @@ func TestDeletesLinger(t *testing.T) {
 			closeStore(t, s, true)
 			s = open(t, dir, testConfig())
 		}
-		if err := s.db.Flatten(1); err != nil {
+		if err := flatten(s.db); err != nil {
 			t.Fatal(err)
 		}
 		one("other", []byte("zz"))
@@ -197,7 +197,7 @@ func deletesLinger(t *testing.T, n, length int) {
 		apply(t, s, "x", numbered(0, 1, fmt.Sprint(round)))
 		closeStore(t, s, true)
 		s = open(t, dir, testConfig())
-		if err := s.db.Flatten(1); err != nil {
+		if err := flatten(s.db); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -5,18 +5,13 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"reflect"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/fb"
-	"github.com/dgraph-io/badger/v4/table"
 )
 
 func TestTestedBadgerIsThatOfGoMod(t *testing.T) {
@@ -62,23 +57,6 @@ func TestUntestedBadgerGivesOneWarning(t *testing.T) {
 	}
 }
 
-func TestFieldsForDamageAreChecked(t *testing.T) {
-	item, sst := reflect.TypeFor[badger.Item](), reflect.TypeFor[table.Table]()
-	otherLength := reflect.TypeOf(struct {
-		_cheap *struct{ OffsetsLength int32 }
-		_index *fb.TableIndex
-	}{nil, nil})
-	noIndex := reflect.TypeOf(struct{ _cheap *struct{ OffsetsLength int } }{nil})
-	for missing, types := range map[string][2]reflect.Type{
-		"": {item, sst}, "filesLock": {sst, sst}, "OffsetsLength": {item, otherLength}, "_index": {item, noIndex},
-	} {
-		err := guarded(func() error { checkDamageFields(types[0], types[1]); return nil })
-		if (err == nil) != (missing == "") || !strings.Contains(fmt.Sprint(err), missing) {
-			t.Errorf("without %q, the error is %v", missing, err)
-		}
-	}
-}
-
 // formats keeps the formats of Badger's debug messages.
 type formats struct {
 	*logger
@@ -87,7 +65,7 @@ type formats struct {
 
 func (f *formats) Debugf(format string, _ ...any) { f.heard.Store(format, true) }
 
-// The guard would silently miss a flush or a compaction whose message is reworded.
+// The guard would silently miss a flush whose message is reworded.
 func TestBadgerLogsWhatTheGuardListensFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := smallFiles().withDefaults()
@@ -100,26 +78,22 @@ func TestBadgerLogsWhatTheGuardListensFor(t *testing.T) {
 			must(t, txn.Set(fmt.Appendf(nil, "%06d", i), []byte(wideValue)))
 			must(t, txn.CommitAt(1, nil))
 		}
-		// want fails unless each message has come since the last call.
-		want := func(when string, prefixes ...string) {
+		want := func(when string) {
+			defer log.heard.Clear()
 			for format := range log.heard.Range {
-				if format := format.(string); when != "Close" || !strings.HasPrefix(format, flushesFull) {
-					prefixes = slices.DeleteFunc(prefixes, func(p string) bool { return strings.HasPrefix(format, p) })
+				if strings.HasPrefix(format.(string), flushes) {
+					return
 				}
 			}
-			if log.heard.Clear(); len(prefixes) > 0 {
-				t.Errorf("during %s, no message of Badger begins with %q", when, prefixes)
-			}
+			t.Errorf("during %s, no message of Badger begins with %q", when, flushes)
 		}
-		for i := 0; db.Levels()[0].NumTables < o.NumLevelZeroTables; i++ {
+		for i := 0; db.Levels()[0].NumTables == 0; i++ {
 			put(i)
 			synctest.Wait()
 		}
-		want("writes", flushesFull)
-		<-time.After(2 * time.Second)
-		want("a compaction", hasReadInput, hasCompacted)
+		want("writes")
 		put(0)
 		must(t, db.Close())
-		want("Close", flushesLast)
+		want("Close")
 	})
 }

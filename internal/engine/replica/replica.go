@@ -21,7 +21,7 @@ type Config struct {
 	Cluster   string // its id
 	Topics    Topics
 	Disk      Disk
-	Cache     *state.Budget // of the read cache on disk
+	Cache     *state.Budget // of the indexes of tables on disk
 	Pending   int64         // how many bytes of restored rows may wait for a checkpoint
 	// RemovedLife is how long the rows of a store stay that the topology no longer has.
 	RemovedLife time.Duration

@@ -30,7 +30,7 @@
 //
 // # Tasks come first
 //
-// All standbys share 1/32 of Config.Memory for cached rows, and have no read cache on disk. One
+// All standbys share 1/32 of Config.Memory for cached rows, and leave indexes on disk. One
 // standby at a time loads in bulk, and begins only while no task does. Standbys also give up their
 // disk space: see disk.go.
 package standby

@@ -23,7 +23,7 @@ type Disk struct {
 	Owner Owner
 	// Memtables returns the memory that the backend writes into.
 	Memtables func() int64
-	// Budget is for the index of the read cache. Without it there is no such cache.
+	// Budget is for the indexes and filters of tables. It may be nil.
 	Budget *state.Budget
 }
 

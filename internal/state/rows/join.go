@@ -285,6 +285,12 @@ func (s *Join) findStored(found []Partner, parts []*part, key []byte, from, to i
 		if err != nil {
 			s.Fail("read segment %d: %w", n, err)
 		}
+		s.readAhead(s.clock.Segment(n), first, end, func(key, _ []byte) bool {
+			hash := packed.Hash(key)
+			return slices.ContainsFunc(parts, func(p *part) bool {
+				return s.clock.Number(p.number) == n && !p.rest.Lacks(hash)
+			})
+		})
 	}
 	slices.SortStableFunc(found, comparePartners)
 	// A record may be in memory and in the backend. The one in memory comes first, and is newer if

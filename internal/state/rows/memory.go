@@ -28,6 +28,7 @@ type Memory struct {
 	keepsAll bool           // rows stay in memory, whatever the budget
 	mostKey  int            // length of the longest key
 	ages     ages
+	ahead    ahead
 	size     sizes
 	frozen   []frozenRows // of the running checkpoint
 	moves    uint64       // changes when a row may have another place, or may have left memory
@@ -64,6 +65,7 @@ func timeOf(row []byte) int64 { return int64(binary.BigEndian.Uint64(row)) }
 func (m *Memory) init(name string, env state.Env, ttl int64) {
 	m.name, m.env, m.stamp = name, env, timeSize
 	m.ages.init(ttl)
+	m.ahead.backend = state.PrefetcherOf(env.Backend)
 	m.mostKey = state.MaxKey - m.lead() // the index of a TTL has longer keys
 	m.size.usual = m.lead() + timeSize
 }
@@ -178,6 +180,10 @@ func (m *Memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
 		return nil, false
 	}
 	row, ok := m.stored(p, name)
+	m.readAhead(m.segment(p), name, nil, func(_, name []byte) bool {
+		hash := packed.Hash(name)
+		return p.Find(hash, name) == 0 && !p.rest.Lacks(hash)
+	})
 	if !ok && p.rest.IsDue(bloom.FillEvery) {
 		err := p.rest.Fill(bloom.FillRows, func(from []byte, visit func([]byte, uint64) bool) error {
 			return m.scanStored(p, from, nil, false, func(name, _ []byte) bool {

@@ -79,7 +79,7 @@ func (w *World) startBalances(c kolk.Config) (*Instance, store.KeyValueHandle[st
 
 func TestFlippedBitChangesNoResult(t *testing.T) {
 	t.Parallel()
-	for _, files := range []string{".sst", ".vlog", "copies"} {
+	for _, files := range []string{".sst", ".vlog"} {
 		t.Run(files, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 				c := w.Config("app")
@@ -93,14 +93,11 @@ func TestFlippedBitChangesNoResult(t *testing.T) {
 					w.flipBalance(c.StateDir, files)
 					r, _ = w.startBalances(c)
 				} else {
-					w.flipBalance(c.StateDir, "copies")
-				}
-				if files == ".sst" {
 					w.flipBalance(c.StateDir, files)
 				}
 				w.Send("words", "alice=;")
 				w.wantBalances("balance=1000", "balance=1000;")
-				if want := files != "copies"; r.reportsDamage() != want {
+				if !r.reportsDamage() {
 					w.T.Errorf("notices: %v", r.App.Health().Notices)
 				}
 				w.OK(r.Stop())

@@ -421,7 +421,7 @@ func TestStandbyLeavesMemoryToTasks(t *testing.T) {
 			return nil
 		}))
 		f.warm()
-		f.env.Budget.Add(f.env.Budget.Limit()) // tasks are short of memory, which turns read caches on
+		f.env.Budget.Add(f.env.Budget.Limit()) // tasks are short of memory
 		w.SendN(5000, func(i int) *kgo.Record {
 			return &kgo.Record{Topic: "words", Key: fmt.Append(nil, i), Value: []byte("1")}
 		})

@@ -1,0 +1,75 @@
+package badgerstore
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/pb"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+	"google.golang.org/protobuf/proto"
+)
+
+// manifest is Badger's list of tables. Its file has manifestHead, and sets of changes.
+type manifest struct {
+	*sync.Mutex
+	file    **os.File
+	content *badger.Manifest // from which a flush writes the file anew, once that is long
+}
+
+// manifestHead is a magic number, and the version of the format.
+const manifestHead = "Bdgr\x00\x00\x00\x08"
+
+// appendChanges appends a set of changes, after its length and checksum.
+func appendChanges(dst []byte, changes []*pb.ManifestChange) ([]byte, error) {
+	set, err := proto.Marshal(&pb.ManifestChangeSet{Changes: changes})
+	dst = binary.BigEndian.AppendUint32(dst, uint32(len(set)))
+	return append(binary.BigEndian.AppendUint32(dst, crc32.Checksum(set, y.CastagnoliCrcTable)), set...), err
+}
+
+// change adds and removes tables at once. After an error that is no ErrCorrupt, nothing has changed.
+// It does not sync: after a crash of the machine, only a store that was closed is trusted.
+func (m manifest) change(creations []*pb.ManifestChange, removed []*table.Table) error {
+	changes := slices.Clone(creations)
+	for _, t := range removed {
+		changes = append(changes, &pb.ManifestChange{Id: t.ID(), Op: pb.ManifestChange_DELETE})
+	}
+	b, err := appendChanges(nil, changes)
+	if err != nil {
+		return err
+	}
+	m.Lock()
+	defer m.Unlock()
+	if n, err := (*m.file).Write(b); err != nil {
+		if end, e := (*m.file).Seek(-int64(n), io.SeekCurrent); e != nil || (*m.file).Truncate(end) != nil {
+			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+		}
+		return fmt.Errorf("note new tables in the manifest: %w", err)
+	}
+	for _, c := range creations {
+		m.content.Tables[c.Id] = badger.TableManifest{Level: uint8(c.Level),
+			Compression: options.CompressionType(c.Compression)}
+	}
+	for _, t := range removed {
+		delete(m.content.Tables, t.ID())
+		for _, l := range m.content.Levels {
+			delete(l.Tables, t.ID()) // flushes add to these sets, and nothing reads them
+		}
+	}
+	m.content.Creations += len(creations)
+	m.content.Deletions += len(removed)
+	return nil
+}
+
+func (m manifest) sync() error {
+	m.Lock()
+	defer m.Unlock()
+	return (*m.file).Sync()
+}
