@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
 	"github.com/kolkstreams/kolk/internal/instance/host"
@@ -33,6 +34,7 @@ type App struct {
 	// declared is graph without the changes for a dual run.
 	declared *graph.Graph
 	config   Config
+	fit      container.Fit
 	status   *report.Status
 	ran      atomic.Bool
 	// instance is what answers queries; nil unless the App runs.
@@ -43,19 +45,19 @@ type App struct {
 
 type hosted = host.Field
 
-// New returns an App. It checks the configuration, and does no I/O. The error joins everything that
-// is wrong.
+// New returns an App. It checks the configuration, and does no I/O except to read the limits of its
+// container. The error joins everything that is wrong.
 func New(t *topology.Topology, c Config) (*App, error) {
 	if t == nil {
 		return nil, errors.New("kolk: the topology is nil; check the error of Build")
 	}
 	g := graph.GraphOf(t).For(c.Application)
-	c.fill()
+	fit := c.fill()
 	if err := c.validate(g); err != nil {
 		return nil, err
 	}
 	c.Logger = c.Logger.With("application", c.Application)
-	a := &App{graph: g, declared: graph.GraphOf(t), config: c,
+	a := &App{graph: g, declared: graph.GraphOf(t), config: c, fit: fit,
 		status: report.NewStatus(c.Hooks.forStatus(), c.Logger)}
 	a.queries = query.New(query.Config{
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
@@ -183,7 +185,7 @@ func (a *App) settings() instance.Config {
 			CommitEvery: c.CommitEvery, CheckpointEvery: c.CheckpointEvery,
 			SessionTimeout: c.SessionTimeout, TransactionTimeout: c.TransactionTimeout,
 			MaxIdle: c.MaxIdle, MaxAhead: c.MaxAhead, CloseIdle: c.CloseIdle,
-			Memory: c.Memory, MinFreeDisk: c.MinFreeDisk, AllowMovedOffsets: c.AllowMovedOffsets,
+			Memory: c.Memory, Fit: a.fit, MinFreeDisk: c.MinFreeDisk, AllowMovedOffsets: c.AllowMovedOffsets,
 			OnDecode:  graph.PolicyOf(c.OnDecodeError),
 			OnProcess: graph.PolicyOf(c.OnProcessError),
 			OnProduce: graph.PolicyOf(c.OnProduceError),

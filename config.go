@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net/http"
-	"runtime"
-	"runtime/debug"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +14,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -57,12 +55,14 @@ type Config struct {
 	CheckpointEvery time.Duration
 
 	// Workers is the number of goroutines that run tasks. Each has its own Kafka client. Zero means
-	// GOMAXPROCS.
+	// GOMAXPROCS, or fewer in a small container.
+	//
+	// See docs/containers.md.
 	Workers int
 
 	// Memory limits, in bytes, what all stores together add to the process: caches, memtables,
 	// uncommitted changes, and the garbage collector's overhead for them at GOGC=100. Zero means
-	// half of GOMEMLIMIT, or 512 MiB if GOMEMLIMIT is not set.
+	// half of GOMEMLIMIT, or without it up to a quarter of the container's limit and 512 MiB at most.
 	//
 	// Bloom filters and the indexes of files can use another 3/8 of Memory.
 	Memory int64
@@ -269,8 +269,8 @@ type HTTP struct {
 	WriteToken string
 }
 
-// fill sets the defaults.
-func (c *Config) fill() {
+// fill sets the defaults, and returns how they fit the container.
+func (c *Config) fill() container.Fit {
 	def := func(d *time.Duration, to time.Duration) {
 		if *d == 0 {
 			*d = to
@@ -289,15 +289,8 @@ func (c *Config) fill() {
 	}
 	def(&c.TransactionTimeout, 10*time.Second)
 	def(&c.CloseTimeout, 30*time.Second)
-	if c.Workers == 0 {
-		c.Workers = runtime.GOMAXPROCS(0)
-	}
-	if c.Memory == 0 {
-		c.Memory = 512 << 20
-		if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
-			c.Memory = limit / 2
-		}
-	}
+	fit := container.New(c.Memory, c.Workers)
+	c.Memory, c.Workers = fit.Stores(), fit.Workers()
 	if c.MinFreeDisk == 0 {
 		c.MinFreeDisk = 256 << 20
 	}
@@ -308,6 +301,7 @@ func (c *Config) fill() {
 	if c.Hooks == nil {
 		c.Hooks = new(Hooks)
 	}
+	return fit
 }
 
 // faults collects what is wrong with a Config.

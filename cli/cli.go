@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
@@ -47,7 +48,11 @@ type Service struct {
 //
 // Main also parses the flags that the program has declared with package flag. Do not call
 // flag.Parse.
+//
+// In a container with a memory limit, Main sets Go's memory limit to four fifths of it, unless
+// GOMEMLIMIT or the program has set one.
 func Main(s Service) {
+	container.LimitGo()
 	e := s.env()
 	root := e.Root(verbs.ProgramName())
 	verbs.AddGoFlags(root, flag.CommandLine)

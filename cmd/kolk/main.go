@@ -5,10 +5,12 @@ import (
 	"context"
 	"os"
 
+	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
 
 func main() {
+	container.LimitGo()
 	e := &verbs.Env{Signals: true}
 	os.Exit(e.Execute(context.Background(), e.Root("kolk"), os.Args[1:]))
 }

@@ -53,6 +53,7 @@ func (cfg *Config) Cluster(process string) cluster.Config {
 		Application: cfg.Application, Process: process, Graph: cfg.Graph, Brokers: cfg.Brokers, Rack: cfg.Rack,
 		Kafka: cfg.Kafka, Internal: cfg.Internal, CommitEvery: cfg.CommitEvery,
 		TransactionTimeout: cfg.TransactionTimeout, Notice: cfg.Observer.Notice, Log: cfg.Log, KafkaLog: cfg.KafkaLog,
+		RestoreBytes: cfg.Fit.Restores(),
 	}
 }
 
@@ -117,6 +118,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	env.Pauses = in.newAgent(isDual)
 	env.Surveyor.Pauses = env.Pauses
+	in.logLimits()
 	in.shareMemory()
 	steps.begin(step{})
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {

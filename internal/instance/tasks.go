@@ -200,6 +200,7 @@ func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause)
 	in.env.Observer.Rebalanced(string(cause))
 	in.env.Patterns.Follow(in.assignment().Matches)
 	in.reportPlan()
+	in.checkMemory(slices.Concat(assigned, in.assignment().Replicas))
 	in.tasks.mu.Lock()
 	current := make(map[rebalance.TaskID]int)
 	for key, t := range in.tasks.open {

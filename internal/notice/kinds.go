@@ -221,6 +221,10 @@ var (
 	// Subject: `standby of task 0_3`
 	// See: scaling.md
 	Standby = define("standby", Warning)
+	// The memory limit of the container is too small for the tasks, or for `Config.Memory`.
+	// Subject: `memory of the container`
+	// See: containers.md#a-limit-that-is-too-small
+	MemoryLimit = define("memory-limit", Warning)
 	// Queries fail, because the group does not know the address of an instance.
 	// Subject: `instance 5d0c7a`
 	// See: queries.md#several-instances

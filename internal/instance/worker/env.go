@@ -15,6 +15,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
@@ -33,6 +34,7 @@ type Config struct {
 	MaxIdle, MaxAhead, CloseIdle       time.Duration
 
 	Memory, MinFreeDisk int64
+	Fit                 container.Fit
 	AllowMovedOffsets   bool
 	// CommitAfter ends each transaction after so many records and items of due work, unless it is 0.
 	// Only the simulator sets it.

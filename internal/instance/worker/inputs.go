@@ -256,8 +256,12 @@ func (w *Worker) shareQueues() {
 	}
 	// A record that waits keeps the whole answer in memory with which it came. But the broker waits
 	// until it has FetchMinBytes, and one partition must be enough for them.
-	each := min(in.fetchEach, max(int32(in.most), client.OptValue(kgo.FetchMinBytes).(int32)))
-	client.UpdateFetchMaxBytes(min(in.fetchAll, max(int32(8*in.most), each)), each)
+	all, each := int32(8*in.most), int32(in.most)
+	if most := int32(w.env.Fit.Fetch()); most > 0 {
+		all, each = min(all, most), min(each, most/2)
+	}
+	each = min(in.fetchEach, max(each, client.OptValue(kgo.FetchMinBytes).(int32)))
+	client.UpdateFetchMaxBytes(min(in.fetchAll, max(all, each)), each)
 }
 
 // consume fetches the inputs of a task from the task's position.

@@ -29,11 +29,15 @@ type sink struct {
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
 	from, to int64
+	// mostUnsent is how many bytes may wait for the brokers; 0 leaves it to the client.
+	mostUnsent int64
 }
 
 const (
 	chunkSize = 64 << 10
 	slabSize  = 256
+	// recordCost is about what a record takes in the client, beside its bytes.
+	recordCost = 256
 )
 
 // Emit implements engine.Sink.
@@ -80,6 +84,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 
 func (s *sink) record(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) *kgo.Record {
 	if len(s.slab) == 0 {
+		s.makeRoom()
 		s.slab = make([]kgo.Record, slabSize)
 		s.turn = (s.turn + 1) & 0x7fffffff
 	}
@@ -98,12 +103,24 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 	return r
 }
 
+// makeRoom waits for the brokers if too much is unsent. A lower limit of the client would also
+// refuse large records.
+func (s *sink) makeRoom() {
+	if s.mostUnsent == 0 {
+		return
+	}
+	if c := s.driver.Client(); c.BufferedProduceBytes()+c.BufferedProduceRecords()*recordCost > s.mostUnsent {
+		s.flush()
+	}
+}
+
 // keep copies b. A null value, nil, stays nil, and an empty one stays empty.
 func (s *sink) keep(b []byte) []byte {
 	if b == nil {
 		return nil
 	}
 	if s.chunk == nil || cap(s.chunk)-len(s.chunk) < len(b) {
+		s.makeRoom()
 		s.chunk = make([]byte, 0, max(chunkSize, len(b)))
 	}
 	at := len(s.chunk)

@@ -147,7 +147,7 @@ func New(env *Env, index int) (*Worker, error) {
 		w.commitDueAt.Store(w.clock.uptime())
 		w.interrupt.Store(true)
 	})
-	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(),
+	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
 		sizes: sizes{batches: env.Cluster.Batches()}}
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,

@@ -119,6 +119,7 @@ var foreign = map[string]rule{
 	"github.com/jhump/protoreflect":    {production: "serde/protobuf"},   // prints them
 	"github.com/prometheus": {production: "metrics/promcollector internal/tools/verbs",
 		tests: "internal/testing/apptest"},
+	"github.com/prometheus/procfs":      {production: "internal/instance/container"},
 	"go.opentelemetry.io/otel":          {production: "metrics/otelproducer tracing", tests: "internal/testing/apptest"},
 	"github.com/twmb/franz-go/plugin":   {production: "tracing"},
 	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},
