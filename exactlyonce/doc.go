@@ -23,7 +23,7 @@
 // # The cycle
 //
 //  1. The first record after a commit begins a transaction. If the cluster has transaction.version
-//     2 or above, the driver adds all partitions that will be written to the transaction at once.
+//     2 or above, the driver adds Participant.Partitions at once; others join with their records.
 //     The broker refuses this request while it still writes the markers of the previous
 //     transaction, so the driver repeats it every 5 ms. Without the request, the broker would
 //     refuse the first batch instead, and the client would only retry the batch after its next

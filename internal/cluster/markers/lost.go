@@ -125,16 +125,7 @@ func (b Brokers) repair(stop context.Context, l *lost, begun func(epoch int16)) 
 		return err
 	}
 	begun(epoch)
-	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: l.partition.Topic, Partitions: []int32{l.partition.Index}}}}
-	err = patiently.Do(ctx, func() error {
-		resp, err := add.RequestWith(ctx, b.Client)
-		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-			return cmp.Or(err, errNoAnswer)
-		}
-		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-	})
-	if err != nil {
+	if err := add(ctx, b.Client, id, pid, epoch, []partition{l.partition}); err != nil {
 		return err
 	}
 	end := &kmsg.EndTxnRequest{TransactionalID: id, ProducerID: pid, ProducerEpoch: epoch, Commit: l.outcome == committed}
@@ -144,5 +135,20 @@ func (b Brokers) repair(stop context.Context, l *lost, begun func(epoch int16)) 
 			return err
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+}
+
+// add adds partitions to a transaction, so that they get its marker.
+func add(ctx context.Context, client *kgo.Client, id string, producer int64, epoch int16, parts []partition) error {
+	req := &kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: producer, ProducerEpoch: epoch}
+	for topic, indexes := range byTopic(parts) {
+		req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: topic, Partitions: indexes})
+	}
+	return patiently.Do(ctx, func() error {
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+			return cmp.Or(err, errNoAnswer)
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode) // all are added, or none
 	})
 }

@@ -27,8 +27,9 @@ type sketch struct {
 	hashes [slots]uint64
 	counts [slots]int64
 	names  [slots]name
-	floor  int64 // no count is less
-	next   int   // the counts before it are above floor
+	floor  int64   // no count is less
+	next   int     // the counts before it are above floor
+	order  []uint8 // the slots, most frequent first; empty after a change
 }
 
 // name is the key of a slot.
@@ -44,6 +45,7 @@ func (s *sketch) add(key []byte, n int64) {
 	if key == nil {
 		return
 	}
+	s.order = s.order[:0]
 	hash := maphash.Bytes(seed, key)
 	for i, h := range s.hashes[:s.used] {
 		if h == hash {
@@ -77,6 +79,7 @@ func (s *sketch) least() int {
 
 // halve halves all counts, so that new records count more than old ones.
 func (s *sketch) halve() {
+	s.order = s.order[:0]
 	used := 0
 	for i := range s.used {
 		if s.counts[i] < 2 {
@@ -98,14 +101,15 @@ type Count struct {
 
 // top returns the n most frequent keys, the first one first. text returns a key in readable form.
 func (s *sketch) top(n int, text func([]byte) string) []Count {
-	order := make([]int, s.used)
-	for i := range order {
-		order[i] = i
+	sure := func(i uint8) int64 { return s.counts[i] - s.names[i].unsure }
+	if len(s.order) == 0 {
+		for i := range s.used {
+			s.order = append(s.order, uint8(i))
+		}
+		slices.SortFunc(s.order, func(a, b uint8) int { return cmp.Compare(sure(b), sure(a)) })
 	}
-	sure := func(i int) int64 { return s.counts[i] - s.names[i].unsure }
-	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(sure(b), sure(a)) })
 	out := make([]Count, 0, n)
-	for _, i := range order[:min(n, len(order))] {
+	for _, i := range s.order[:min(n, s.used)] {
 		if s.names[i].text == "" {
 			s.names[i].text = text(s.names[i].key)
 		}

@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +26,9 @@ type commits struct {
 	// that were due. maxRecords is the most that one transaction may
 	// have; 0 means any number.
 	records, maxRecords int
+	dirty               int64 // the sum of Task.dirty
+	// addsPartitions is set if the transaction has begun under transaction.version 2.
+	addsPartitions bool
 
 	failures       int   // commits in a row that failed
 	encodeFailures int   // of these: because a store could not encode a value
@@ -62,7 +64,7 @@ func (w *Worker) commitDue() bool {
 	if w.state != processing {
 		return false
 	}
-	return w.commitNow || w.untilCommit() <= 0 || w.isFull() ||
+	return w.commitNow || w.untilCommit() <= 0 || w.isFull(w.tasks...) ||
 		slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.WantsCommit() || t.isOwedCommit && t.HasUncommitted() })
 }
 
@@ -74,15 +76,16 @@ func (w *Worker) untilCommit() time.Duration {
 }
 
 // isFull reports whether the worker has used its share of memory for changes that are not
-// committed.
-func (w *Worker) isFull() bool {
-	var dirty int64
-	for _, t := range w.tasks {
+// committed. It asks only the tasks that may have changed, so that those at rest slow no turn.
+func (w *Worker) isFull(changed ...*Task) bool {
+	for _, t := range changed {
 		n, _, _ := t.UnwrittenBytes()
-		dirty += n
+		w.dirty, t.dirty = w.dirty+n-t.dirty, n
 	}
-	return dirty > w.env.Limits.Dirty
+	return w.dirty > w.env.Limits.Dirty
 }
+
+func (w *Worker) forgetDirty(t *Task) { w.dirty, t.dirty = w.dirty-t.dirty, 0 }
 
 // commit ends the transaction: see package exactlyonce. It reports whether the tasks may go on.
 func (w *Worker) commit() bool { return w.commitWithin(w.ctx) }
@@ -150,25 +153,15 @@ func (w *Worker) protectChangelogs() (*Task, error) {
 	return nil, nil
 }
 
-// Partitions implements exactlyonce.Participant: the changelog partitions of the tasks. Other
-// partitions join the transaction when records are written to them.
-func (w *Worker) Partitions() []exactlyonce.TopicPartitions {
-	byTopic := make(map[string][]int32)
-	for _, t := range w.tasks {
-		for _, tp := range t.changelogs() {
-			byTopic[tp.Topic] = append(byTopic[tp.Topic], tp.Partition)
-		}
-	}
-	out := make([]exactlyonce.TopicPartitions, 0, len(byTopic))
-	for topic, ps := range byTopic {
-		out = append(out, exactlyonce.TopicPartitions{Topic: topic, Partitions: ps})
-	}
-	slices.SortFunc(out, func(a, b exactlyonce.TopicPartitions) int { return cmp.Compare(a.Topic, b.Topic) })
-	return out
-}
-
 // Stage implements exactlyonce.Participant.
 func (w *Worker) Stage(round int, produce func(*kgo.Record)) (more bool, err error) {
+	if more, err = w.stage(round, produce); !more && err == nil {
+		w.repeatMarkers()
+	}
+	return more, err
+}
+
+func (w *Worker) stage(round int, produce func(*kgo.Record)) (more bool, err error) {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
 		hasMore, err := t.stage(round, produce)
@@ -199,6 +192,7 @@ func (w *Worker) Committed() {
 			t.retryAfter = 0
 		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
+		w.forgetDirty(t)
 	}
 }
 
@@ -207,6 +201,7 @@ func (w *Worker) Rollback() {
 	defer w.gate.use()()
 	for _, t := range w.tasks {
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(w.rollBack(t)))
+		w.forgetDirty(t)
 	}
 }
 

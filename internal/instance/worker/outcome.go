@@ -34,7 +34,7 @@ func (w *Worker) handleOutcome(out exactlyonce.Outcome, isCommit bool) bool {
 		w.limitNext(out)
 	}
 	defer func() { w.sink.oversized = "" }()
-	w.records, w.sink.flushed = 0, 0
+	w.records, w.sink.flushed, w.addsPartitions = 0, 0, false
 	if !w.checkMarkers(out.Kind) {
 		return false
 	}

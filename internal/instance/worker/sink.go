@@ -23,6 +23,7 @@ type sink struct {
 	markers *markers.Guard // nil without transactions
 	chunk   []byte
 	slab    []kgo.Record
+	last    *kgo.Record     // the newest record
 	turn    int32           // spreads records without a key
 	trace   context.Context // of the record that is being processed; nil if it is not traced
 	sizes
@@ -89,7 +90,7 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 		s.turn = (s.turn + 1) & 0x7fffffff
 	}
 	r := &s.slab[0]
-	s.slab = s.slab[1:]
+	s.slab, s.last = s.slab[1:], r
 	r.Topic, r.Partition, r.Key, r.Value = topic, partition, s.keep(key), s.keep(value)
 	if at != state.NoTime { // else the client sets the time of sending
 		r.Timestamp = time.UnixMilli(at)

@@ -24,7 +24,7 @@ const (
 
 // yield implements engine.Env.Yield.
 func (w *Worker) yield(items int, isResumed bool) bool {
-	if w.countRecord() || items%fullEvery == 0 && w.isFull() {
+	if w.countRecord() || items%fullEvery == 0 && w.isFull(w.tasks...) {
 		w.commitNow = true
 		return true
 	}

@@ -37,6 +37,8 @@ type Task struct {
 	disk       state.Backend // that of the replica; nil if no store is on disk
 	globals    replicas      // as they were when the task was opened
 	staged     []*kgo.Record // by store: the last record of the running transaction
+	streaks    []uint8       // by store: how many commits in a row have written it, up to busyAfter
+	dirty      int64         // bytes, as Worker.isFull last saw them
 	keys       keys
 	answers    answers
 	held       map[*graph.Node]heldClock
@@ -90,6 +92,7 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 		keys:         keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
+		streaks: make([]uint8, len(sub.Stores)),
 	}
 	for i, in := range sub.Inputs {
 		if id.Partition < w.env.Cluster.Topics.Count(in.Full(w.env.Application)) {
@@ -198,7 +201,9 @@ func (t *Task) committed() error {
 				t.worker.env.Cluster.LostChanges(t.sub.Stores[slot], r.Topic, r.Partition, r.Offset)
 			}
 			t.replica.Advance(slot, r.Offset+1)
-			t.staged[slot] = nil
+			t.staged[slot], t.streaks[slot] = nil, min(t.streaks[slot]+1, busyAfter)
+		} else {
+			t.streaks[slot] = 0
 		}
 	}
 	for slot, d := range t.sub.Stores {

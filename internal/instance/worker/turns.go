@@ -72,7 +72,7 @@ func (w *Worker) takeTurn(t *Task) bool {
 		}
 		end := w.clock.uptime()
 		w.turns.longest, now = max(w.turns.longest, end-now), end
-		if ok && (w.driver.Err() != nil || w.isFull()) {
+		if ok && (w.driver.Err() != nil || w.isFull(t)) {
 			w.commitNow, ok = true, false
 		}
 		if !ok || n < runLength || now-began >= w.turns.share/2 {

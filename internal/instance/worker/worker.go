@@ -272,13 +272,14 @@ func (w *Worker) start(t *Task) {
 	w.inputs.add(t)
 	w.shareQueues()
 	w.consume(t)
-	w.report(true)
+	w.env.Observer.Task(t.report())
 }
 
 // remove undoes start.
 func (w *Worker) remove(t *Task) {
 	if i := slices.Index(w.tasks, t); i >= 0 {
 		w.tasks = append(w.tasks[:i:i], w.tasks[i+1:]...)
+		w.forgetDirty(t)
 		w.stopFetching(t)
 		w.inputs.remove(t)
 		w.shareQueues()

@@ -1,0 +1,62 @@
+package worker
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/kolkstreams/kolk/exactlyonce"
+)
+
+// busyAfter is how many commits in a row must write a changelog before the next one is expected to.
+const busyAfter = 4
+
+// Partitions implements exactlyonce.Participant. Each partition costs the brokers a marker, so it
+// returns only the changelogs that have changes or are busy. Others join with their first record.
+//
+// Fencing needs no more: the group refuses the offsets of a former owner, the coordinator lets no
+// partition join under an old epoch, and a new owner finds a transaction by its records or offsets.
+func (w *Worker) Partitions() (out []exactlyonce.TopicPartitions) {
+	w.addsPartitions = true
+	byTopic, hasChangelogs := make(map[string][]int32), false
+	for _, t := range w.tasks {
+		for slot, d := range t.sub.Stores {
+			hasChangelogs = hasChangelogs || d.Source == ""
+			if d.Source == "" && (t.streaks[slot] >= busyAfter || t.Stores()[slot].Stats().Dirty > 0) {
+				byTopic[t.logTopic(d)] = append(byTopic[t.logTopic(d)], t.taskID.Partition)
+			}
+		}
+	}
+	// Without a partition, the driver would not wait for the end of the last transaction.
+	if r := w.sink.last; len(byTopic) == 0 && hasChangelogs { // r begins the transaction
+		byTopic[r.Topic] = []int32{r.Partition}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
+		out = append(out, exactlyonce.TopicPartitions{Topic: topic, Partitions: byTopic[topic]})
+	}
+	return out
+}
+
+// repeatMarkers makes the commit reach each changelog that may lack the marker of an earlier one.
+func (w *Worker) repeatMarkers() {
+	if !w.addsPartitions {
+		return
+	}
+	err := w.sink.markers.Repeat(w.sink.ctx, w.env.TransactionTimeout/2, w.driver.Client(), w.changelogs, func() bool {
+		w.sink.flush()
+		return w.driver.Err() == nil
+	})
+	if err != nil { // an abort would do harm if the request has arrived
+		w.env.Log.Debug("cannot repeat markers; the next commit tries again", "worker", w.index, "error", err)
+	}
+}
+
+// changelogs yields the changelog partitions of the tasks.
+func (w *Worker) changelogs(yield func(topic string, partition int32) bool) {
+	for _, t := range w.tasks {
+		for _, d := range t.sub.Stores {
+			if d.Source == "" && !yield(t.logTopic(d), t.taskID.Partition) {
+				return
+			}
+		}
+	}
+}
