@@ -45,7 +45,6 @@ spec:
             - name: KOLK_HTTP_TOKEN # for queries, the page and the command line
               valueFrom: {secretKeyRef: {name: shop, key: token}}
             - {name: KAFKA, value: "kafka:9092"}
-            - {name: GOMEMLIMIT, value: 1536MiB} # three quarters of the limit
           ports:
             - {name: http, containerPort: 8080}
           startupProbe:
@@ -61,7 +60,7 @@ spec:
             periodSeconds: 5
           resources:
             requests: {cpu: "2", memory: 2Gi}
-            limits: {cpu: "2", memory: 2Gi} # without a limit, each core of the node gets a worker
+            limits: {cpu: "2", memory: 2Gi} # workers and memory follow them: see docs/containers.md
           volumeMounts:
             - {name: state, mountPath: /state}
       volumes:

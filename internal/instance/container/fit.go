@@ -92,7 +92,7 @@ func (f Fit) Unsent() int64 { return f.share(16*f.Workers(), 1<<20, 1<<30) }
 func (f Fit) Fetch() int64 { return f.share(128*f.Workers(), 128<<10, 1<<30) }
 
 // Restores returns changelog.Config.FetchBytes.
-func (f Fit) Restores() int { return int(f.share(64, 1<<20, 8<<20)) }
+func (f Fit) Restores() int { return int(f.share(128, 1<<20, 8<<20)) }
 
 func (f Fit) share(parts int, least, most int64) int64 {
 	if f.Memory == 0 {

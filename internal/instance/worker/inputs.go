@@ -258,7 +258,9 @@ func (w *Worker) shareQueues() {
 	// until it has FetchMinBytes, and one partition must be enough for them.
 	all, each := int32(8*in.most), int32(in.most)
 	if most := int32(w.env.Fit.Fetch()); most > 0 {
-		all, each = min(all, most), min(each, most/2)
+		// The client keeps an answer of each broker.
+		brokers := int32(max(1, min(n, len(w.env.Cluster.Client.DiscoveredBrokers()))))
+		all, each = min(all, most/brokers), min(each, most/max(2, brokers))
 	}
 	each = min(in.fetchEach, max(each, client.OptValue(kgo.FetchMinBytes).(int32)))
 	client.UpdateFetchMaxBytes(min(in.fetchAll, max(all, each)), each)
