@@ -21,7 +21,7 @@ const (
 	diskNeed    = 32 << 20 // compactions and restores
 	workerNeed  = 8 << 20  // buffers of its client
 	taskNeed    = 64 << 10
-	backendNeed = 1200 << 10 // a database with the smallest memtable
+	backendNeed = 600 << 10 // a database with the smallest memtable
 )
 
 // ownLimit is what LimitGo has set. Unlike a limit of the program, it must not raise the budget.

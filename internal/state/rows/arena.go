@@ -8,7 +8,8 @@ type arena struct {
 	held   int64
 }
 
-const arenaChunk = 64 << 10
+// The first chunk is small, because a store at rest keeps it.
+const arenaChunk, firstChunk = 64 << 10, 2 << 10
 
 // alloc returns n bytes, which may hold old data. A slice that is longer than a chunk has memory of
 // its own, which is freed with it.
@@ -24,9 +25,13 @@ func (a *arena) alloc(n int) []byte {
 			return c[len(c) : len(c)+n : len(c)+n]
 		}
 	}
-	c := make([]byte, n, arenaChunk)
+	size := arenaChunk
+	if len(a.chunks) == 0 && n <= firstChunk {
+		size = firstChunk
+	}
+	c := make([]byte, n, size)
 	a.chunks = append(a.chunks, c)
-	a.held += arenaChunk
+	a.held += int64(size)
 	return c[:n:n]
 }
 
@@ -35,8 +40,8 @@ func (a *arena) reset() {
 	used := min(a.at+1, len(a.chunks))
 	clear(a.chunks[used:])
 	a.chunks = a.chunks[:used]
+	a.at, a.held = 0, 0
 	for i, c := range a.chunks {
-		a.chunks[i] = c[:0]
+		a.chunks[i], a.held = c[:0], a.held+int64(cap(c))
 	}
-	a.at, a.held = 0, int64(used)*arenaChunk
 }

@@ -28,7 +28,7 @@ func TestArena(t *testing.T) {
 	}
 	chunks := len(a.chunks)
 	a.reset()
-	if len(a.chunks) != chunks || a.held != int64(chunks)*arenaChunk {
+	if len(a.chunks) != chunks || a.held != firstChunk+int64(chunks-1)*arenaChunk {
 		t.Errorf("%d of %d chunks are left, %d bytes, though all were in use", len(a.chunks), chunks, a.held)
 	}
 	a.alloc(1)
@@ -46,7 +46,7 @@ func TestArenaWithLongSlicesDoesNotGrow(t *testing.T) {
 		a.alloc(1)
 		a.reset()
 	}
-	if len(a.chunks) != 1 || a.held != arenaChunk {
+	if len(a.chunks) != 1 || a.held != firstChunk {
 		t.Errorf("%d chunks are left, %d bytes, after rounds that used one", len(a.chunks), a.held)
 	}
 }
