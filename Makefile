@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench buildtime benchpage nexmark growth contender cdc sink simulate chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
 ##@ Daily work
 
@@ -77,6 +77,10 @@ parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir:
 bench: ## kolk, Kafka Streams and a raw loop on one real broker: SCENARIO=count,window,join,ssjoin,dedup,avro N=2000000 records RUNS=3 (BASE=commit: kolk against that commit; steady: updates of 5 million keys; dedup alone: N=50000000 RUNS=1; ARGS=-h: more)
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/bench $(if $(SCENARIO),-scenarios '$(SCENARIO)') $(if $(N),-records $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(ARGS)
+
+scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka Streams: TRIALS=restore,updates,zipf,latency,window,join,dedup,sizes,limits,nexmark,tasks PRODUCTS=kolk,streams KEYS=12000000 RUNS=3 (BASE=commit: also kolk at that commit; PROFILES=dir; ARGS=-h: more)
+	@.ci/tools java javac mvn
+	@cd integration && go run ./cmd/scale $(if $(TRIALS),-trials '$(TRIALS)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(KEYS),-keys $(KEYS)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
 
 buildtime: ## CPU seconds to rebuild examples/shop of 96d1b14 after an edit, against a program without a topology: RUNS=3
 	@.ci/buildtime $(RUNS)

@@ -30,14 +30,14 @@ func TestBuildBase(t *testing.T) {
 	}
 	write("cmd/contender/main.go", `package main; func main() { print("now") }`)
 
-	c, err := buildBase(t.Context(), from, "HEAD", t.TempDir())
+	c, err := BuildBase(t.Context(), from, "HEAD", t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command(c.command[0]).CombinedOutput(); err != nil || string(out) != "before" {
 		t.Errorf("the program says %q, %v", out, err)
 	}
-	if _, err := buildBase(t.Context(), from, "nothing", t.TempDir()); err == nil ||
+	if _, err := BuildBase(t.Context(), from, "nothing", t.TempDir()); err == nil ||
 		!strings.Contains(err.Error(), `commit "nothing": git archive`) {
 		t.Errorf("an unknown commit: %v", err)
 	}

@@ -141,7 +141,7 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 		return nil, err
 	}
 	if o.Base != "" {
-		base, err := buildBase(ctx, ".", o.Base, programs)
+		base, err := BuildBase(ctx, ".", o.Base, programs)
 		if err != nil {
 			return nil, err
 		}

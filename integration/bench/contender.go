@@ -34,6 +34,24 @@ type Contender struct {
 	Name      string
 	command   []string
 	scenarios []string // nil: all
+	env       []string
+}
+
+// With returns the contender with further environment variables and arguments.
+func (c Contender) With(env []string, args ...string) Contender {
+	c.env, c.command = slices.Concat(c.env, env), slices.Concat(c.command, args)
+	return c
+}
+
+// WithHeap returns a contender in Java with another limit for its heap.
+func (c Contender) WithHeap(mib int) Contender {
+	c.command = slices.Clone(c.command)
+	for i, arg := range c.command {
+		if strings.HasPrefix(arg, "-Xmx") {
+			c.command[i] = fmt.Sprintf("-Xmx%dm", mib)
+		}
+	}
+	return c
 }
 
 func (c Contender) runs(scenario string) bool {
@@ -127,6 +145,7 @@ func (t *tail) String() string {
 func (c Contender) Start(f contract.Flags) (*Process, error) {
 	r := &Process{events: make(chan contract.Event, 16), stderr: &tail{}}
 	cmd := exec.Command(c.command[0], append(slices.Clone(c.command[1:]), f.Args()...)...)
+	cmd.Env = append(cmd.Environ(), c.env...)
 	out, in := io.Pipe()
 	cmd.Stdout, cmd.Stderr = in, r.stderr
 	r.started = time.Now()

@@ -122,7 +122,7 @@ func (g *generator) joined(left, right string) (pairs int64, sum uint64) {
 		for _, l := range seen[key] {
 			if l.at.Sub(at).Abs() <= joinWithin {
 				pairs++
-				sum += hashOutput([]byte(g.keys[key]), numbers(l.n, n))
+				sum += HashOutput([]byte(g.keys[key]), numbers(l.n, n))
 			}
 		}
 	})
@@ -140,7 +140,7 @@ func (g *generator) identified(topic string) (kept int64, sum uint64) {
 		return n
 	}
 	for number := range g.in.Records {
-		sum += hashOutput(id(number), binary.BigEndian.AppendUint64(nil, add(number)))
+		sum += HashOutput(id(number), binary.BigEndian.AppendUint64(nil, add(number)))
 		if number%repeatAfter == repeatAfter-1 {
 			add(max(0, number-g.rnd.IntN(repeatFrom)))
 		}

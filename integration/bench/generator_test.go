@@ -114,7 +114,7 @@ func TestIdentified(t *testing.T) {
 			continue
 		}
 		first[key] = p.n
-		want += hashOutput([]byte(key), numbers(p.n, 0)[:8])
+		want += HashOutput([]byte(key), numbers(p.n, 0)[:8])
 	}
 	if len(first) != testInput.Records || kept != int64(testInput.Records) || repeats != testInput.Records/repeatAfter ||
 		sum != want {

@@ -103,7 +103,7 @@ func generate(scenario, prefix string, in Input) (*generator, *dataset, error) {
 			g.add(right, key, uint64(key), in.Base.Add(-time.Hour))
 		}
 		g.stream(left, in.Records, 0, false, func(key int, n uint64, _ time.Time) {
-			d.want.sum += hashOutput([]byte(g.keys[key]), numbers(n, uint64(key)))
+			d.want.sum += HashOutput([]byte(g.keys[key]), numbers(n, uint64(key)))
 		})
 		d.want.records = d.records
 		d.records += int64(in.Keys)
@@ -173,8 +173,8 @@ func numbers(left, right uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, left), right)
 }
 
-// hashOutput is one summand of an order-independent checksum.
-func hashOutput(key, value []byte) uint64 {
+// HashOutput is one summand of an order-independent checksum.
+func HashOutput(key, value []byte) uint64 {
 	h := fnv.New64a()
 	h.Write(key)
 	h.Write(value)

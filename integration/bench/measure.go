@@ -116,7 +116,7 @@ func (s *session) measure(ctx context.Context, c Contender, j job, d *dataset, r
 		return err
 	}
 	r.CloseS, r.TotalCPU = took.Seconds(), cpu
-	r.StateMB = diskMB(j.flags.StateDir)
+	r.StateMB = DiskMB(j.flags.StateDir)
 
 	left, err := s.uncommitted(ctx, j, ends)
 	if err != nil {
@@ -173,7 +173,7 @@ func (s *session) toRunning(ctx context.Context, c Contender, j job, r *Result) 
 	r.spent(before, s.read(p.Pid()))
 	r.StartCPU = r.CPU
 	r.memory(p.Pid())
-	r.StateMB = diskMB(j.flags.StateDir)
+	r.StateMB = DiskMB(j.flags.StateDir)
 	took, cpu, err := p.End()
 	r.CloseS, r.TotalCPU = took.Seconds(), cpu
 	return err

@@ -82,9 +82,9 @@ func memoryMB(pid int, field string) float64 {
 	return 0
 }
 
-// diskMB is the disk space that the files below dir take, in MiB. Sparse files take less than their
+// DiskMB is the disk space that the files below dir take, in MiB. Sparse files take less than their
 // size.
-func diskMB(dir string) float64 {
+func DiskMB(dir string) float64 {
 	var size int64
 	filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {

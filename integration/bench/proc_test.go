@@ -32,7 +32,7 @@ func TestDiskMB(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "a"), make([]byte, 1<<20), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if got := diskMB(dir); got != 1 {
+	if got := DiskMB(dir); got != 1 {
 		t.Errorf("%f MB, want 1", got)
 	}
 }

@@ -3,6 +3,8 @@ package bench
 import (
 	"fmt"
 	"os"
+	"sync"
+	"time"
 )
 
 // CPUSeconds returns the user and system time of a process so far, without that of the living
@@ -24,4 +26,21 @@ func ResetPeak(pid int) error {
 		return fmt.Errorf("reset the peak memory of a process, which needs Linux: %w", err)
 	}
 	return nil
+}
+
+// WatchAnon samples the resident memory of a process without mapped files, for which the kernel
+// keeps no peak. The function ends that, and returns the largest sample in MiB.
+func WatchAnon(pid int) (peak func() float64) {
+	result := make(chan float64)
+	go func() {
+		for most, tick := 0.0, time.Tick(10*time.Millisecond); ; {
+			most = max(most, memoryMB(pid, anonymousResident))
+			select {
+			case result <- most:
+				return
+			case <-tick:
+			}
+		}
+	}()
+	return sync.OnceValue(func() float64 { return <-result })
 }

@@ -20,9 +20,9 @@ func (s *session) verify(ctx context.Context, j job, d *dataset, r *Result) erro
 	err := s.readAll(ctx, j.flags.Out, func(rec *kgo.Record) {
 		got.records++
 		if r.Scenario == Dedup && len(rec.Value) == valueSize {
-			got.sum += hashOutput(rec.Key, rec.Value[:8])
+			got.sum += HashOutput(rec.Key, rec.Value[:8])
 		} else if d.want.last == nil {
-			got.sum += hashOutput(rec.Key, rec.Value)
+			got.sum += HashOutput(rec.Key, rec.Value)
 		} else if len(rec.Value) == 8 {
 			got.last[string(rec.Key)] = binary.BigEndian.Uint64(rec.Value)
 		}

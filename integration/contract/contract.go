@@ -56,6 +56,15 @@
 //
 //	tally         the store "rows" has the last value of a   key -> count, one record per input record
 //	              key, with the count in its first 8 bytes
+//
+// Package scale has longer keys and values, and writes the state into the changelogs beforehand. So
+// these must have the names and formats of Kafka Streams. The last flag is then --seeded. It uses
+// tally, dedup with the window store "ids", and these:
+//
+//	tally-hour    tally in tumbling windows of an hour       key + window start (8 bytes, ms) -> count
+//	ssjoin-hour   ssjoin within an hour, named "join"        key -> left number, right number
+//	regroup       count per key; then the key's first byte   new key -> sum of its counts, every update
+//	              moves to its end, and counts are summed
 package contract
 
 import (
@@ -103,6 +112,7 @@ type Flags struct {
 	Partitions int           // of every topic
 	Session    time.Duration // zero for a single instance
 	Standbys   int
+	IsSeeded   bool // the driver has written the changelogs, and the group has no offsets
 }
 
 // Args returns the flags as a command line.
@@ -121,6 +131,9 @@ func (f Flags) Args() []string {
 	if f.Session > 0 {
 		args = append(args, "--session-ms", fmt.Sprint(f.Session.Milliseconds()), "--standbys", fmt.Sprint(f.Standbys))
 	}
+	if f.IsSeeded {
+		args = append(args, "--seeded")
+	}
 	return args
 }
 
@@ -137,6 +150,7 @@ func Parse(set *flag.FlagSet, args []string) (Flags, error) {
 	set.StringVar(&f.Out, "out", "", "output topic")
 	set.IntVar(&f.Partitions, "partitions", 0, "partitions of every topic")
 	set.IntVar(&f.Standbys, "standbys", 0, "standbys of each task")
+	set.BoolVar(&f.IsSeeded, "seeded", false, "accept changelogs without committed offsets")
 	session := set.Int("session-ms", 0, "session timeout")
 	if err := set.Parse(args); err != nil {
 		return f, err

@@ -17,12 +17,25 @@ import (
 	"github.com/kolkstreams/kolk/integration/contract"
 )
 
-// memoryLimit is what GOMEMLIMIT says in a small container. It leads to kolk's memory budget too.
-const memoryLimit = 512 << 20
+// fitContainer does to Go's memory limit what cli.Main does. It is a variable because package scale
+// also builds this file with commits of kolk that know no containers.
+var fitContainer = func() {}
 
 func main() {
-	debug.SetMemoryLimit(memoryLimit)
-	contract.Main(flag.NewFlagSet("contender", flag.ExitOnError), run)
+	set := flag.NewFlagSet("contender", flag.ExitOnError)
+	limit := set.Int64("memory-mib", 512, "Go's memory limit, which leads to kolk's budget too; 0: as with cli.Main")
+	profiles := set.String("profiles", "", "directory that gets the profiles cpu and heap at each SIGUSR1")
+	contract.Main(set, func(ctx context.Context, f contract.Flags, report contract.Reporter) error {
+		if *limit > 0 {
+			debug.SetMemoryLimit(*limit << 20)
+		} else {
+			fitContainer()
+		}
+		if *profiles != "" {
+			profile(*profiles)
+		}
+		return run(ctx, f, report)
+	})
 }
 
 // config is kolk's configuration for a run.
@@ -38,6 +51,7 @@ func config(f contract.Flags) kolk.Config {
 		Logger:         slog.New(slog.DiscardHandler),
 		Kafka:          []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())},
 	}
+	c.AllowMovedOffsets = f.IsSeeded
 	if f.Guarantee == contract.AtLeastOnce {
 		c.Guarantee, c.CommitEvery = kolk.AtLeastOnce, contract.AtLeastOnceCommit
 	}

@@ -40,23 +40,36 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 	case "window":
 		out := topology.NewTopic(f.Out, window.KeySerde(serde.String(), minutes), serde.Int64())
 		b.Stream(in).GroupByKey().Windowed(minutes).Count("counts").To(out)
-	case "join", "ssjoin":
+	case "join", "ssjoin", "ssjoin-hour":
 		if len(f.In) != 2 {
 			return nil, fmt.Errorf("scenario %s takes 2 input topics, not %q", f.Scenario, f.In)
 		}
 		right := topology.NewTopic(f.In[1], serde.String(), serde.Bytes())
 		out := topology.NewTopic(f.Out, serde.String(), serde.Bytes())
-		if f.Scenario == "join" {
+		switch f.Scenario {
+		case "join":
 			b.Stream(in).JoinTable(b.Table("table", right, store.FiniteKeys(keys)), numbers).To(out)
-		} else {
+		case "ssjoin-hour":
+			b.Stream(in).Join("join", b.Stream(right), window.Within(time.Hour).Grace(30*time.Second), numbers).To(out)
+		default:
 			b.Stream(in).Join("join", b.Stream(right), near, numbers).To(out)
 		}
 	case "dedup":
 		b.Stream(in).Deduplicate("ids", time.Hour, func(id string, _ []byte) string { return id }).
 			To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
 	case "tally":
-		b.Stream(in).GroupByKey().Aggregate("rows", serde.Bytes(), store.FiniteKeys(10*keys), tally).Stream().
+		b.Stream(in).GroupByKey().Aggregate("rows", serde.Bytes(), store.FiniteKeys(1000*keys), tally).Stream().
 			MapValues(func(row []byte) []byte { return row[:8] }).To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
+	case "tally-hour":
+		hours := window.Tumbling(time.Hour).Grace(10 * time.Second)
+		b.Stream(in).GroupByKey().Windowed(hours).Aggregate("rows", serde.Bytes(), tally).Stream().
+			MapValues(func(row []byte) []byte { return row[:8] }).
+			To(topology.NewTopic(f.Out, window.KeySerde(serde.String(), hours), serde.Bytes()))
+	case "regroup":
+		b.Stream(in).GroupByKey().Count("counts", store.FiniteKeys(keys)).Stream().
+			GroupBy(func(key string, _ int64) string { return key[1:] + key[:1] }).
+			Aggregate("sums", serde.Int64(), store.FiniteKeys(keys), func(_ string, n, sum int64) int64 { return sum + n }).
+			To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	case "revenue":
 		revenue(b.Stream(in), window.Tumbling(5*time.Minute).Grace(time.Minute), f.Out)
 	case "revenue-live":
@@ -72,7 +85,7 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
 		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, window, join, ssjoin, "+
-			"dedup, avro, tally, revenue and revenue-live", f.Scenario)
+			"ssjoin-hour, dedup, avro, tally, tally-hour, regroup, revenue and revenue-live", f.Scenario)
 	}
 	return b.Build()
 }

@@ -51,18 +51,39 @@ final class Topologies {
                 KTable<String, byte[]> table = b.table(in[1], Consumed.with(KEY, VALUE), Materialized.as("table"));
                 input.join(table, Topologies::ids, Joined.with(KEY, VALUE, VALUE)).to(out, Produced.with(KEY, VALUE));
             }
-            case "ssjoin" -> {
+            case "ssjoin", "ssjoin-hour" -> {
                 KStream<String, byte[]> right = b.stream(in[1], Consumed.with(KEY, VALUE));
-                JoinWindows within = JoinWindows.ofTimeDifferenceAndGrace(Duration.ofSeconds(10), Duration.ofSeconds(30));
+                Duration apart = scenario.equals("ssjoin") ? Duration.ofSeconds(10) : Duration.ofHours(1);
+                JoinWindows within = JoinWindows.ofTimeDifferenceAndGrace(apart, Duration.ofSeconds(30));
                 input.join(right, Topologies::ids, within, StreamJoined.with(KEY, VALUE, VALUE).withStoreName("join").withName("join"))
                     .to(out, Produced.with(KEY, VALUE));
             }
             case "tally" ->
                 grouped(input)
-                    .aggregate(() -> new byte[8], (key, value, row) -> ByteBuffer.wrap(value.clone()).putLong(ByteBuffer.wrap(row).getLong() + 1).array(),
+                    .aggregate(() -> new byte[8], Topologies::tally,
                         Materialized.<String, byte[], KeyValueStore<Bytes, byte[]>>as("rows").withKeySerde(KEY).withValueSerde(VALUE))
                     .toStream()
                     .mapValues(row -> ByteBuffer.wrap(row).getLong())
+                    .to(out, Produced.with(KEY, COUNT));
+            case "tally-hour" -> {
+                Duration size = Duration.ofHours(1);
+                grouped(input)
+                    .windowedBy(TimeWindows.ofSizeAndGrace(size, Duration.ofSeconds(10)))
+                    .aggregate(() -> new byte[8], Topologies::tally,
+                        Materialized.<String, byte[], WindowStore<Bytes, byte[]>>as("rows").withKeySerde(KEY).withValueSerde(VALUE))
+                    .toStream()
+                    .mapValues(row -> ByteBuffer.wrap(row).getLong())
+                    .to(out, Produced.with(WindowedSerdes.timeWindowedSerdeFrom(String.class, size.toMillis()), COUNT));
+            }
+            case "dedup" -> {
+                b.addStateStore(Dedup.store());
+                input.processValues(Dedup::new, Dedup.STORE).to(out, Produced.with(KEY, VALUE));
+            }
+            case "regroup" ->
+                grouped(input).count(Materialized.as("counts")).toStream()
+                    .groupBy((key, count) -> key.substring(1) + key.charAt(0), Grouped.with(KEY, COUNT))
+                    .reduce(Long::sum, Materialized.as("sums"))
+                    .toStream()
                     .to(out, Produced.with(KEY, COUNT));
             case "revenue" -> {
                 Duration size = Duration.ofMinutes(5);
@@ -89,6 +110,11 @@ final class Topologies {
 
     private static KGroupedStream<String, byte[]> grouped(KStream<String, byte[]> input) {
         return input.groupByKey(Grouped.with(KEY, VALUE));
+    }
+
+    /** Returns the value, with the count of its key in the first 8 bytes. */
+    private static byte[] tally(String key, byte[] value, byte[] row) {
+        return ByteBuffer.wrap(value.clone()).putLong(ByteBuffer.wrap(row).getLong() + 1).array();
     }
 
     /** Takings are the number of orders and the sum of their amounts. */

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package scale
+
+import "errors"
+
+func dropPages(int, string) error { return errors.New("the imitation of a page cache needs Linux") }
