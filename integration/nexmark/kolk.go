@@ -26,12 +26,14 @@ const (
 type kolk struct {
 	name, binary string
 	s            *session
+	env          []string // overrides the usual variables
 }
 
-// buildKolk builds the program in a checkout, with the packages that the queries need.
-func (s *session) buildKolk(ctx context.Context, name, root string, queries []Query) (*kolk, error) {
-	k := &kolk{name, filepath.Join(s.dir, name), s}
-	args := []string{"build", "-buildvcs=false", "-o", k.binary, "main.go"}
+// buildKolk builds the program in a checkout, with the packages that the queries need, and
+// further files.
+func (s *session) buildKolk(ctx context.Context, name, root string, queries []Query, files ...string) (*kolk, error) {
+	k := &kolk{name: name, binary: filepath.Join(s.dir, name), s: s}
+	args := append([]string{"build", "-buildvcs=false", "-o", k.binary, "main.go"}, files...)
 	for _, q := range queries {
 		if !slices.Contains(args, q.pkg+".go") {
 			args = append(args, q.pkg+".go")
@@ -50,11 +52,13 @@ func (k *kolk) run(ctx context.Context, j job) (u usage, err error) {
 	defer os.RemoveAll(state)
 	cmd := exec.Command(k.binary, "-query", j.Name, "-brokers", k.s.brokers, "-events", j.events, "-side", k.s.side,
 		"-results", j.results, "-state", state, "-commit", k.s.Commit.String(), "-profile", j.profile)
-	cmd.Env = append(os.Environ(), "GOMEMLIMIT="+memoryLimit, "GOGC=100")
+	cmd.Env = slices.Concat(os.Environ(), []string{"GOMEMLIMIT=" + memoryLimit, "GOGC=100"}, k.env)
 	p, err := start(k.name, filepath.Join(k.s.dir, "kolk.log"), cmd)
 	if err != nil {
 		return u, err
 	}
+	anon := bench.WatchAnon(p.Pid())
+	defer anon()
 	var internal []string
 	defer func() { err = errors.Join(err, p.close(), k.s.delete(ctx, internal...)) }()
 	line, err := p.answer(ctx)
@@ -62,13 +66,15 @@ func (k *kolk) run(ctx context.Context, j job) (u usage, err error) {
 		return u, err
 	}
 	internal = strings.Fields(line)
+	began := time.Now()
 	if err := k.wait(ctx, p, j, internal); err != nil {
 		return u, err
 	}
+	took := time.Since(began)
 	if err := p.expect(ctx, "", "closed"); err != nil {
 		return u, err
 	}
-	return usage{cpu: bench.CPUSeconds(p.Pid()), peak: bench.PeakMB(p.Pid())}, nil
+	return usage{cpu: bench.CPUSeconds(p.Pid()), peak: bench.PeakMB(p.Pid()), seconds: took.Seconds(), anon: anon()}, nil
 }
 
 // wait returns when all records are committed, also those of repartition topics, and nothing has

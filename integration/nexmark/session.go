@@ -60,7 +60,10 @@ type job struct {
 }
 
 // usage is what a job took: CPU seconds, and peak memory in MiB.
-type usage struct{ cpu, peak float64 }
+type usage struct {
+	cpu, peak     float64
+	seconds, anon float64 // only of kolk: see Contained
+}
 
 // session has what all jobs share.
 type session struct {

@@ -92,6 +92,9 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if len(o.plans()) > 0 {
 		err = s.takeTurns(ctx, report)
 	}
+	if err == nil && o.has("nexmark") && slices.Contains(o.Products, bench.Kolk) {
+		err = s.nexmark(ctx, report)
+	}
 	return report, err
 }
 

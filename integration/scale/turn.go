@@ -103,7 +103,12 @@ func (t *turn) configure(c bench.Contender) bench.Contender {
 	if c.Name == bench.Streams {
 		return c.WithHeap(t.Heap)
 	}
-	c = c.With([]string{"GOMEMLIMIT="}, "--memory-mib", fmt.Sprint(t.goLimit))
+	if t.container > 0 {
+		t.job.Threads = 0 // a small container may get fewer
+	}
+	env, err := t.containerEnv(t.container)
+	t.check(err)
+	c = c.With(env, "--memory-mib", fmt.Sprint(t.goLimit))
 	if t.Profiles != "" {
 		c = c.With(nil, "--profiles", t.scratch)
 	}
@@ -162,7 +167,7 @@ func (t *turn) start(f Figures) {
 }
 
 // measure notes what work costs. work may add figures, such as its number of records.
-func (t *turn) measure(name string, work func(Figures)) {
+func (t *turn) measure(name string, work func(Figures)) Figures {
 	if len(t.samples) > 0 {
 		t.cutProfile("")
 	}
@@ -173,7 +178,7 @@ func (t *turn) measure(name string, work func(Figures)) {
 	took, spent := time.Since(began).Seconds(), meter()
 	read, written, err := diskBytes(pid)
 	t.check(cmp.Or(err0, err))
-	f[seconds], f[peakMiB], f[otherShare] = took, peak(), 100*spent.OtherCPU/took
+	f[seconds], f[peakMiB], f[otherShare] = took, max(f[peakMiB], peak()), 100*spent.OtherCPU/took
 	f[share], f[stateMiB], f[files] = 100*spent.CPU/took, bench.DiskMB(t.job.StateDir), float64(len(descriptors(pid)))
 	if len(t.cluster.Nodes()) > 0 {
 		f[brokerShare] = 100 * spent.BrokerCPU / took
@@ -186,6 +191,7 @@ func (t *turn) measure(name string, work func(Figures)) {
 	}
 	t.cutProfile(name)
 	t.note(name, f)
+	return f
 }
 
 func (t *turn) note(name string, f Figures) {
@@ -246,8 +252,10 @@ func (t *turn) settle() {
 
 // backlog warms the product up with growing backlogs. Then it measures one that should take Time.
 func (t *turn) backlog(name string) {
+	peak := bench.WatchAnon(t.process.Pid()) // a limit also holds for compactions and the warm-up
+	defer peak()
 	t.settle()
-	var speed float64
+	var speed, most float64
 	for n, spent := 1000, time.Duration(0); t.ctx.Err() == nil; {
 		t.stage(n)
 		began := time.Now()
@@ -258,13 +266,22 @@ func (t *turn) backlog(name string) {
 		}
 		n = min(1000+int(speed*t.WarmUp.Seconds()/3), maxBacklog)
 	}
-	n := cmp.Or(t.Records, min(1000+int(speed*t.Time.Seconds()), maxBacklog))
-	t.stage(n)
-	t.flushBroker()
-	t.measure(name, func(f Figures) {
-		f[records] = float64(n)
-		t.release()
-	})
+	for {
+		n := cmp.Or(t.Records, min(1000+int(speed*t.Time.Seconds()), maxBacklog))
+		t.stage(n)
+		t.flushBroker()
+		f := t.measure(name, func(f Figures) {
+			f[records] = float64(n)
+			t.release()
+			most = max(most, peak())
+			f[peakMiB] = most
+		})
+		if t.ctx.Err() != nil || t.Records > 0 || n == maxBacklog || f[seconds] >= t.Time.Seconds()/2 {
+			return
+		}
+		fmt.Fprintln(t.Progress, "that was too short, and counts as warm-up")
+		speed, most, t.samples = f[rate], f[peakMiB], t.samples[:len(t.samples)-1]
+	}
 }
 
 // latency measures a trickle of records.

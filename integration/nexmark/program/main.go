@@ -1,5 +1,5 @@
 // Command program runs one Nexmark query with kolk, for package nexmark. Each other file adds one
-// package of queries, so that a build can leave out the others.
+// package of queries, or the defaults of a container, so that a build can leave out the others.
 //
 // It prints its internal topics once it runs. After a line of input it closes the application and
 // prints "closed". It ends with its input, so that its CPU time and memory can be read before.
@@ -23,6 +23,8 @@ import (
 
 var queries = map[string]func(nexmark.Job){}
 
+var workers = 2
+
 func register(more map[string]func(nexmark.Job)) { maps.Copy(queries, more) }
 
 func build(query string, j nexmark.Job) (*topology.Topology, error) {
@@ -42,7 +44,7 @@ func main() {
 
 func run() error {
 	var j nexmark.Job
-	config := kolk.Config{Workers: 2}
+	config := kolk.Config{Workers: workers}
 	query, brokers := flag.String("query", "", "its name"), flag.String("brokers", "", "with commas")
 	profile := flag.String("profile", "", "file for a CPU profile")
 	flag.StringVar(&j.Events, "events", "", "topic")
