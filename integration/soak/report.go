@@ -18,15 +18,16 @@ type Sample struct {
 
 // Report has the measurements of a run.
 type Report struct {
-	Columns  []string // names of Sample.Values
-	Retained int      // steps until the end of the retention, which are not compared
-	Samples  []Sample
+	Columns []string // names of Sample.Values
+	WarmUp  int      // the first steps, which are not compared
+	Samples []Sample
 }
 
 // Growth compares the two halves of a run for one column.
 type Growth struct {
 	Column       string
-	First, Later int64 // the largest values in the two halves after the retention
+	First, Later int64 // the lower quartiles of the two halves after the warm-up
+	Peak         int64 // the largest value of both
 }
 
 // Ratio returns the second value divided by the first.
@@ -34,22 +35,22 @@ func (g Growth) Ratio() float64 { return float64(g.Later) / max(float64(g.First)
 
 // Growth returns the growth of all columns; nil if the run was too short.
 func (r *Report) Growth() (all []Growth) {
-	if len(r.Samples) < r.Retained+2 {
+	if len(r.Samples) < r.WarmUp+2 {
 		return nil
 	}
-	rest := r.Samples[r.Retained:]
-	largest := func(samples []Sample, column int) int64 {
-		return slices.MaxFunc(samples, func(a, b Sample) int {
-			return int(a.Values[column] - b.Values[column])
-		}).Values[column]
-	}
+	rest := r.Samples[r.WarmUp:]
+	level := func(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/4] }
 	for i, name := range r.Columns {
-		all = append(all, Growth{name, largest(rest[:len(rest)/2], i), largest(rest[len(rest)/2:], i)})
+		var values []int64
+		for _, s := range rest {
+			values = append(values, s.Values[i])
+		}
+		all = append(all, Growth{name, level(values[:len(rest)/2]), level(values[len(rest)/2:]), slices.Max(values)})
 	}
 	return all
 }
 
-// Grown lists the columns that have grown by more than Limit, or were always zero.
+// Grown lists the columns that have grown by more than Limit, or were often zero.
 func (r *Report) Grown() (faults []string) {
 	for i, g := range r.Growth() {
 		switch {
@@ -61,7 +62,7 @@ func (r *Report) Grown() (faults []string) {
 		case g.First == 0:
 			faults = append(faults, fmt.Sprintf("%s: nothing was kept, so nothing was shown", g.Column))
 		case g.Ratio() > Limit:
-			faults = append(faults, fmt.Sprintf("%s: %d in the first half after the retention, %d in the second, "+
+			faults = append(faults, fmt.Sprintf("%s: %d in the first half after the warm-up, %d in the second, "+
 				"%.2f times as much", g.Column, g.First, g.Later, g.Ratio()))
 		}
 	}

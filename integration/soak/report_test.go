@@ -9,7 +9,7 @@ import (
 // reported returns a report with two steps of retention. Each row has the values of the first three
 // columns. The buffers in the fourth column grow by one MiB a step.
 func reported(rows ...[3]int64) *Report {
-	r := &Report{Columns: []string{"seen", "disk", "heap", "buffers"}, Retained: 2}
+	r := &Report{Columns: []string{"seen", "disk", "heap", "buffers"}, WarmUp: 2}
 	for i, row := range rows {
 		r.Samples = append(r.Samples, Sample{Event: time.Duration(i+1) * time.Hour, Records: int64(i),
 			Values: append(row[:], int64(i)<<20)})
@@ -25,9 +25,9 @@ func TestGrown(t *testing.T) {
 		t.Errorf("a run that stays within the limit: %v", grown)
 	}
 	growing := reported([3]int64{1, 1, 1}, [3]int64{99, 99, 99}, [3]int64{10, 20, 30}, [3]int64{8, 25, 30},
-		[3]int64{13, 20, 36}, [3]int64{9, 30, 30})
-	if grown := growing.Grown(); len(grown) != 1 || !strings.HasPrefix(grown[0], "seen: 10 ") {
-		t.Errorf("a store that grew from 10 to 13: %v", grown)
+		[3]int64{13, 20, 36}, [3]int64{11, 30, 30})
+	if grown := growing.Grown(); len(grown) != 1 || !strings.HasPrefix(grown[0], "seen: 8 ") {
+		t.Errorf("a store that grew from 8 to 11: %v", grown)
 	}
 	empty := reported([3]int64{1, 1, 1}, [3]int64{1, 1, 1}, [3]int64{0, 1, 1}, [3]int64{0, 1, 1})
 	if grown := empty.Grown(); len(grown) != 1 || !strings.Contains(grown[0], "nothing was kept") {
@@ -40,6 +40,25 @@ func TestGrown(t *testing.T) {
 	}
 	if g := reported([3]int64{1, 1, 1}).Growth(); g != nil {
 		t.Errorf("a run that ended early shows %v", g)
+	}
+}
+
+// The shape is that of a real run: a compaction every 15 steps, and memtables that come and go.
+func TestPeaksPassAndLeaksFail(t *testing.T) {
+	for phase := range int64(15) {
+		for leak, want := range map[int64]int{0: 0, 1: 2} {
+			var rows [][3]int64
+			for i := range int64(82) {
+				disk, heap := 90+(i+phase)%15*4, 26+i%3*8
+				if i > 42 && (i+phase)%15 == 14 {
+					disk, heap = 2*disk, 130
+				}
+				rows = append(rows, [3]int64{10, disk + leak*i, heap + leak*i/4})
+			}
+			if grown := reported(rows...).Grown(); len(grown) != want {
+				t.Errorf("phase %d, leak %d: %v", phase, leak, grown)
+			}
+		}
 	}
 }
 

@@ -5,17 +5,16 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"io/fs"
 	"math/rand/v2"
-	"path/filepath"
 	"runtime"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state/diskfree"
 )
 
 // Limit is how much anything may grow from the first half to the second one: 1.2 allows 20 %. The
-// time until the end of the retention does not count.
+// warm-up does not count.
 const Limit = 1.2
 
 // Buffers limits the heap of Badger's buffers for tables, in bytes. Badger keeps eight buffers, and
@@ -32,14 +31,15 @@ type Options struct {
 	Commits int           // commits in a step; the last one begins a checkpoint
 	Memory  int64         // bytes, for stores and Badger together
 	Seed    uint64
+	Leak    int // bytes for each record that stay in the heap and on disk, to test the judgement
 	// Progress gets a line after each step. It may be nil.
 	Progress io.Writer
 }
 
-// Defaults returns the options for a minute, at 30 minutes of event time per second.
+// Defaults returns the options for a minute, at an hour of event time per second.
 func Defaults() Options {
-	return Options{Steps: 60, Event: 30 * time.Minute, Pace: time.Second, Records: 30_000, Commits: 10, Memory: 128 << 20,
-		Seed: 1}
+	return Options{Steps: 120, Event: 30 * time.Minute, Pace: time.Second / 2, Records: 30_000, Commits: 10,
+		Memory: 128 << 20, Seed: 1}
 }
 
 func (o Options) validate() error {
@@ -73,17 +73,22 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Retained: o.retained()}
+	r := &Report{WarmUp: max(o.retained(), o.Steps/3)}
 	for _, d := range t.Sub.Stores {
 		r.Columns = append(r.Columns, d.Name)
 	}
 	r.Columns = append(r.Columns, "disk", "heap", "buffers")
 	fmt.Fprintln(o.Progress, r.head())
 	in := feed{Options: o, rnd: newRandom(o.Seed)}
+	var planted leak
+	defer runtime.KeepAlive(&planted)
 	for n := range o.Steps {
 		began := time.Now()
 		if err := in.step(t); err != nil {
 			return r, fmt.Errorf("step %d: %w", n+1, err)
+		}
+		if err := planted.grow(o.Dir, o.Leak*o.Records); err != nil {
+			return r, fmt.Errorf("plant the leak: %w", err)
 		}
 		s, err := t.look(time.Duration(n+1)*o.Event, o.Dir)
 		if err != nil {
@@ -169,10 +174,7 @@ func (t *task) look(event time.Duration, dir string) (s Sample, err error) {
 	for _, live := range t.Stores() {
 		s.Values = append(s.Values, live.Stats().Entries)
 	}
-	disk, err := allocated(dir)
-	if err != nil {
-		return s, err
-	}
+	disk, _ := diskfree.Used(dir)
 	runtime.GC() // twice, because the profile of allocations shows the state at the collection before
 	runtime.GC()
 	var m runtime.MemStats
@@ -180,19 +182,4 @@ func (t *task) look(event time.Duration, dir string) (s Sample, err error) {
 	b := buffers()
 	s.Values = append(s.Values, disk, int64(m.HeapAlloc)-b, b)
 	return s, nil
-}
-
-// allocated returns how many bytes the files below dir take on disk. Badger creates large files
-// with holes.
-func allocated(dir string) (sum int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return nil // the file was deleted meanwhile
-		}
-		if info, err := d.Info(); err == nil {
-			sum += blocks(info)
-		}
-		return nil
-	})
-	return sum, err
 }

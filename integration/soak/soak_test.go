@@ -33,12 +33,12 @@ func TestNothingGrows(t *testing.T) {
 	for _, g := range r.Growth() {
 		switch {
 		case g.Column == "buffers":
-			if most := max(g.First, g.Later); most > Buffers {
-				t.Errorf("%d bytes of buffers", most)
+			if g.Peak > Buffers {
+				t.Errorf("%d bytes of buffers", g.Peak)
 			}
 		case g.Column == "disk" || g.Column == "heap":
-			if g.Later == 0 || g.Later > fixed {
-				t.Errorf("%s: %d bytes, at most %d are Badger's own", g.Column, g.Later, fixed)
+			if g.Later == 0 || g.Peak > fixed {
+				t.Errorf("%s: %d bytes, at most %d are Badger's own", g.Column, g.Peak, fixed)
 			}
 		case g.First == 0 || g.Ratio() > Limit:
 			t.Errorf("%s: %d in the first half, %d in the second", g.Column, g.First, g.Later)

@@ -1,4 +1,4 @@
-// Command soak runs a task on disk for 30 minutes of event time every second, prints what it keeps,
+// Command soak runs a task on disk for an hour of event time every second, prints what it keeps,
 // and fails if that grows: see package soak.
 package main
 
@@ -32,6 +32,7 @@ func run(ctx context.Context) (err error) {
 	flag.DurationVar(&o.Pace, "pace", o.Pace, "least wall `time` of a step")
 	flag.IntVar(&o.Records, "records", o.Records, "records of a step")
 	flag.Int64Var(&o.Memory, "memory", o.Memory, "`bytes` for stores and Badger together")
+	flag.IntVar(&o.Leak, "leak", 0, "plant a leak of so many `bytes` for each record, in the heap and on disk")
 	flag.Uint64Var(&o.Seed, "seed", o.Seed, "of the records")
 	flag.StringVar(&o.Dir, "dir", "", "`folder` of the stores; default a temporary one")
 	flag.Parse()

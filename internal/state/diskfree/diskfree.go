@@ -1,4 +1,4 @@
-// Package diskfree measures the free space of a file system.
+// Package diskfree measures the free space of a file system, and what a directory takes of it.
 package diskfree
 
 import (
