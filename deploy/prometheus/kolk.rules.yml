@@ -100,6 +100,24 @@ groups:
           summary: "{{ $labels.application }} on {{ $labels.instance }} cannot commit"
           runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkcommitsfail
 
+      - alert: KolkCheckpointsSlower
+        # The same hour a week ago has about the same load. The upper bound catches growth that is slower still.
+        expr: >-
+          sum by (application) (rate(kolk_checkpoint_duration_seconds_sum{result="ok"}[1h]))
+          / sum by (application) (rate(kolk_checkpoint_duration_seconds_count{result="ok"}[1h]))
+          > clamp(1.25 * (
+            sum by (application) (rate(kolk_checkpoint_duration_seconds_sum{result="ok"}[1h] offset 7d))
+            / sum by (application) (rate(kolk_checkpoint_duration_seconds_count{result="ok"}[1h] offset 7d)) > 0
+            or sum by (application) (rate(kolk_checkpoint_duration_seconds_sum{result="ok"}[1h] offset 1d))
+            / sum by (application) (rate(kolk_checkpoint_duration_seconds_count{result="ok"}[1h] offset 1d)) > 0
+          ), 1, 10)
+        for: 3h
+        labels:
+          severity: warning
+        annotations:
+          summary: "checkpoints of {{ $labels.application }} take ever longer, now {{ $value | humanizeDuration }}"
+          runbook_url: https://github.com/kolkstreams/kolk/blob/main/docs/alerts.md#kolkcheckpointsslower
+
       - alert: KolkRestoreStuck
         # The duration is 0 while a restore waits for others.
         expr: >-
