@@ -108,6 +108,17 @@ type TaskHealth struct {
 	// LargeEntries are the largest entries that were written in the last ten minutes: at most ten for
 	// each store, of more than a kilobyte.
 	LargeEntries []LargeEntry
+	// LargeKeys are the keys with the most bytes in all their rows: at most ten for each store of
+	// maps, lists, windows or joins. Only rows that were written since the task opened count.
+	LargeKeys []LargeKey
+	// DiskBytes is the space that the stores take on disk. It is up to five minutes old.
+	DiskBytes int64
+	// RestoreForecast estimates how long the task would take to restore into an empty directory. It
+	// is zero if the task does not run, or has nothing to restore.
+	RestoreForecast time.Duration
+	// RestoreSpeedMeasured says that the forecast goes by restores of this instance. Otherwise their
+	// speed is a guess.
+	RestoreSpeedMeasured bool
 }
 
 // HotKey is a key that at least one in a hundred records of a task has. The shares come from a
@@ -123,6 +134,14 @@ type LargeEntry struct {
 	Store string
 	Key   string // as text, without the window
 	Bytes int64  // of key and value, as in the changelog
+}
+
+// LargeKey is a key with many rows in a store. The numbers are estimated from a sample.
+type LargeKey struct {
+	Store string
+	Key   string // as text
+	Rows  int64
+	Bytes int64 // of keys and values, as in the changelog
 }
 
 // SlowPartition describes the partition that holds back the stream time of a task.

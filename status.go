@@ -70,7 +70,8 @@ func healthOf(s report.Snapshot) Health {
 func taskHealthOf(r report.TaskStatus) TaskHealth {
 	h := TaskHealth{Task: r.ID, State: TaskState(r.State), Worker: r.Worker, Lag: r.Lag, StreamTime: r.StreamTime,
 		ClosedIdle: r.ClosedIdle, Dropped: r.Dropped, Waiting: r.Waiting, Skew: r.Skew,
-		Restores: progressOf(r.ID, r.Restores)}
+		Restores: progressOf(r.ID, r.Restores), DiskBytes: r.DiskBytes,
+		RestoreForecast: r.Forecast, RestoreSpeedMeasured: r.IsSpeedMeasured}
 	if p := r.Slowest; p != nil {
 		h.Slowest = &SlowPartition{p.Topic, p.Partition, p.Since, p.Behind}
 	}
@@ -88,6 +89,9 @@ func taskHealthOf(r report.TaskStatus) TaskHealth {
 	}
 	for _, e := range r.LargeEntries {
 		h.LargeEntries = append(h.LargeEntries, LargeEntry(e))
+	}
+	for _, k := range r.LargeKeys {
+		h.LargeKeys = append(h.LargeKeys, LargeKey(k))
 	}
 	for _, p := range r.PartitionChecks {
 		if e := p.Example; p.Misplaced > 0 {

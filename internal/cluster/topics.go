@@ -46,6 +46,8 @@ type Topics struct {
 	stated     map[string]sizeLimit  // what the brokers say; largest may have been lowered since
 	times      map[string]timeLimits // of topics that do not accept every time
 	compacted  map[string]bool       // topics that accept no record without a key
+	segments   map[string]int64      // segment.bytes
+	dirty      map[string]float64    // min.cleanable.dirty.ratio
 }
 
 // sizeLimit is the max.message.bytes of a topic; zero if it is not known.
@@ -81,7 +83,7 @@ func newTopics(admin *kadm.Client, app string) *Topics {
 		counts: make(map[string]int32), written: make(map[string]bool), ids: make(map[string][16]byte),
 		unknown: make(map[string]time.Time), tombstones: make(map[string]time.Duration),
 		largest: make(map[string]int32), times: make(map[string]timeLimits), compacted: make(map[string]bool),
-		stated: make(map[string]sizeLimit),
+		stated: make(map[string]sizeLimit), segments: make(map[string]int64), dirty: make(map[string]float64),
 	}
 }
 
@@ -130,6 +132,13 @@ func (t *Topics) TombstoneLife(topic string) time.Duration {
 		return d
 	}
 	return 24 * time.Hour
+}
+
+// Compaction returns the settings that say when a topic is compacted; zero if they are not known.
+func (t *Topics) Compaction(topic string) (segmentBytes int64, dirtyRatio float64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.segments[topic], t.dirty[topic]
 }
 
 // BatchLimit returns the largest batch that a topic accepts, in bytes before compression.
@@ -333,7 +342,11 @@ func (t *Topics) readLimits(ctx context.Context, names ...string) error {
 				hasRecordTime = kv.MaybeValue() != "LogAppendTime" // else the broker sets the time
 			case kv.Key == "cleanup.policy":
 				t.compacted[c.Name] = strings.Contains(kv.MaybeValue(), "compact")
+			case kv.Key == "min.cleanable.dirty.ratio":
+				t.dirty[c.Name], _ = strconv.ParseFloat(kv.MaybeValue(), 64)
 			case err != nil:
+			case kv.Key == "segment.bytes":
+				t.segments[c.Name] = n
 			case kv.Key == maxMessageBytes && n > 0:
 				t.largest[c.Name] = int32(min(n, math.MaxInt32))
 				isOwn := kv.Source == kmsg.ConfigSourceDynamicTopicConfig

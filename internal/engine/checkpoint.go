@@ -101,6 +101,22 @@ func (c *Checkpoint) Empty() bool { return c.disk.empty() && c.memory.empty() }
 // Rows returns the number of rows.
 func (c *Checkpoint) Rows() int { return c.disk.count() + c.memory.count() }
 
+// Bytes returns the size of the keys and values that go to disk.
+func (c *Checkpoint) Bytes() (n int64) {
+	add := func(rows []state.Row) {
+		for i := range rows {
+			n += int64(len(rows[i].Key) + len(rows[i].Value))
+		}
+	}
+	for _, b := range c.disk.batches {
+		add(b.Rows)
+	}
+	for _, b := range c.disk.segments {
+		add(b.Rows)
+	}
+	return n
+}
+
 // Apply writes the checkpoint to the backends. It may run on any goroutine while the task goes on.
 func (c *Checkpoint) Apply() error {
 	e := &c.task.env

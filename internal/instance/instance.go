@@ -161,6 +161,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 func (in *Instance) watch() {
 	env := in.env
 	go in.maintain()
+	go in.watchGrowth()
 	go env.Patterns.Run(env.Context, in.Rejoin)
 	go in.watchWorkers()
 	in.agent.Go(in.watchWriters)

@@ -225,6 +225,10 @@ var (
 	// Subject: `memory of the container`
 	// See: containers.md#a-limit-that-is-too-small
 	MemoryLimit = define("memory-limit", Warning)
+	// The process has 80 % of the open files or memory mappings that Linux allows it.
+	// Subject: `open files`, `memory mappings`
+	// See: growth.md#limits-of-the-system
+	SystemLimit = define("system-limit", Warning)
 	// Queries fail, because the group does not know the address of an instance.
 	// Subject: `instance 5d0c7a`
 	// See: queries.md#several-instances

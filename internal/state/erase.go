@@ -66,10 +66,7 @@ func (d *Decl) RowsOf(live Live, s Selection, streamTime int64, visit func(Found
 	}()
 	goesOn := true
 	filter := func(f Found) bool {
-		key, err := d.KeyOf(d.Join(f.Key, f.Lo, f.Hi))
-		if err == nil {
-			key, err = Cut(key, 0, d.Layout.Erasure.Tail)
-		}
+		key, err := d.Owner(d.Join(f.Key, f.Lo, f.Hi))
 		if goesOn && err == nil && bytes.Equal(key, s.Key) && (s.Start < 0 || f.Lo == s.Start) {
 			goesOn = visit(f)
 		}

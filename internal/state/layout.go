@@ -133,6 +133,29 @@ func (d *Decl) KeyOf(name []byte) ([]byte, error) {
 	return nil, errLayout
 }
 
+// HasManyRows reports whether the key of a record can have several rows.
+func (d *Decl) HasManyRows() bool {
+	l := &d.Layout
+	return !l.IsByID && (l.Form != ByKey || d.Elements != nil || l.Margins != nil || l.Erasure.Tail > 0)
+}
+
+// Owner is KeyOf without the slot of a ranking. So all rows of a record's key have one owner.
+func (d *Decl) Owner(name []byte) ([]byte, error) {
+	key, err := d.KeyOf(name)
+	if err != nil {
+		return nil, err
+	}
+	return Cut(key, 0, d.Layout.Erasure.Tail)
+}
+
+// OwnerSerde returns the serde of what Owner returns.
+func (d *Decl) OwnerSerde() any {
+	if key := d.Layout.Erasure.Key; key != nil {
+		return key
+	}
+	return d.Layout.Key
+}
+
 var errLayout = errors.New("it does not have the layout of its store")
 
 // Cut returns b without its first head and its last tail bytes.

@@ -149,11 +149,13 @@ func (k *Keeper) Committed(topic string, partition int32, d *state.Decl, at stat
 }
 
 // Written is called when everything before the offset durable of a changelog is in the local store.
-// Expired records past durable are kept: they are read again after a crash.
-func (k *Keeper) Written(topic string, partition int32, durable int64) {
-	if upTo := k.deletable(topic, partition, durable); upTo > 0 {
+// Expired records past durable are kept: they are read again after a crash. It returns the offset
+// before which records will be deleted, or 0.
+func (k *Keeper) Written(topic string, partition int32, durable int64) (upTo int64) {
+	if upTo = k.deletable(topic, partition, durable); upTo > 0 {
 		k.expired.add(topic, partition, upTo)
 	}
+	return upTo
 }
 
 // deletable returns the offset before which all records of a changelog have expired.

@@ -76,7 +76,7 @@ func (host) TombstoneLife(string) time.Duration                      { return ma
 func (host) Load(_ []int, _ func() float64, load func() error) error { return load() }
 func (host) Retry(f func() error) error                              { return f() }
 func (host) Lost(int, replica.Bounds, bool)                          {}
-func (host) Checkpointed(int, time.Duration, error)                  {}
+func (host) Checkpointed(int, int64, time.Duration, error)           {}
 func (host) IsDamaged(state.Backend) bool                            { return false }
 func (host) Explain(err error) error                                 { return err }
 func (host) SetLabel([]byte, int64)                                  {}

@@ -89,7 +89,7 @@ func (r *Replica) BeginCheckpoint(written func()) error {
 	go func() {
 		began := time.Now()
 		err := c.Apply()
-		r.log.Checkpointed(c.Rows(), time.Since(began), err)
+		r.log.Checkpointed(c.Rows(), c.Bytes(), time.Since(began), err)
 		result <- err
 		written()
 	}()

@@ -32,11 +32,11 @@ func (u *unreadable) Scan(slot uint16, from, to []byte, reverse bool, visit func
 // quiet is topics and changelogs that no checkpoint depends on.
 type quiet struct{ Log }
 
-func (quiet) Count(string) int32                     { return 1 }
-func (quiet) HexID(topic string) string              { return topic }
-func (quiet) TombstoneLife(string) time.Duration     { return time.Hour }
-func (quiet) Retry(f func() error) error             { return f() }
-func (quiet) Checkpointed(int, time.Duration, error) {}
+func (quiet) Count(string) int32                            { return 1 }
+func (quiet) HexID(topic string) string                     { return topic }
+func (quiet) TombstoneLife(string) time.Duration            { return time.Hour }
+func (quiet) Retry(f func() error) error                    { return f() }
+func (quiet) Checkpointed(int, int64, time.Duration, error) {}
 
 // A checkpoint cannot clear the rows of a store that is gone. The rows that it has frozen must not
 // be missing from the next checkpoint, which goes further.

@@ -26,7 +26,7 @@ type Log interface {
 	// Lost is called if a changelog has lost its last records, or else its first ones.
 	Lost(slot int, b Bounds, isEnd bool)
 	// Checkpointed is called after each checkpoint, from any goroutine.
-	Checkpointed(rows int, took time.Duration, err error)
+	Checkpointed(rows int, bytes int64, took time.Duration, err error)
 }
 
 // Range is what is to be read of a changelog. From is -1 for a store that is new here.

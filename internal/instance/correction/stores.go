@@ -103,10 +103,7 @@ func (x *correction) targetOf(ctx context.Context, s *text.Store) *target {
 	l := s.Decl.Layout
 	at := serde.Target{Topic: graph.Changelog(x.in.Cluster().Application, cmp.Or(l.Erasure.Like, s.Decl)), Key: true,
 		Use: serde.Owns}
-	if l.Erasure.Key != nil {
-		l.Key = l.Erasure.Key
-	}
-	return &target{Store: s, slot: slices.Index(x.sub.Stores, s.Decl), keys: text.NewCodec(ctx, l.Key, at)}
+	return &target{Store: s, slot: slices.Index(x.sub.Stores, s.Decl), keys: text.NewCodec(ctx, s.Decl.OwnerSerde(), at)}
 }
 
 // refusal returns why the stores cannot be corrected as requested, or nil.

@@ -22,7 +22,7 @@ type view struct {
 // viewOf leaves out the tasks and tables of an application that has ended.
 func viewOf(s report.Snapshot) *view {
 	if s.State >= report.Stopped {
-		s.Tasks, s.Globals = nil, nil
+		s.Tasks, s.Globals, s.Disk = nil, nil, report.Disk{}
 	}
 	return &view{Snapshot: s, now: time.Now()}
 }

@@ -46,12 +46,26 @@ func (v *view) allTasks(visit func(report.TaskStatus)) {
 var table = []metric{
 	histogram("kolk_checkpoint_duration_seconds", "Time to write the committed changes of a task to its local stores.",
 		func(v *view) { v.distributions(v.CheckpointTimes) }, "result"),
+	histogram("kolk_checkpoint_size_bytes", "Size of the keys and values that a checkpoint of a task has written to disk.",
+		func(v *view) { v.add(metrics.Series{Distribution: v.CheckpointSizes.Distribution()}) }),
 	histogram("kolk_commit_duration_seconds", "Time to commit offsets, state and output together.",
 		func(v *view) { v.distributions(v.CommitTimes) }, "result"),
 	counter("kolk_dead_letters_total", "Records that an operator has sent to a topic for dead letters.",
 		func(v *view) {
 			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.DeadLetters), w.Node.Name, p) })
 		}, "operator", "partition"),
+	gauge("kolk_disk_bytes", "Space that a directory of stores takes on disk.",
+		func(v *view) {
+			for directory, bytes := range v.Disk.Used {
+				v.set(float64(bytes), directory)
+			}
+		}, "directory"),
+	gauge("kolk_disk_free_bytes", "Free space of the file system that has the state directory.",
+		func(v *view) {
+			if v.Disk.HasFree {
+				v.set(float64(v.Disk.Free))
+			}
+		}),
 	counter("kolk_dropped_records_total", "Records that an operator has dropped.",
 		(*view).dropped, "operator", "partition", "reason"),
 	gauge("kolk_input_hottest_key_ratio",
@@ -108,6 +122,14 @@ var table = []metric{
 		func(v *view) {
 			v.eachRestore(func(s changelog.State, store, p string) { v.set(s.Took.Seconds(), store, p) })
 		}, "store", "partition"),
+	gauge("kolk_restore_forecast_seconds", "Estimated time to restore the slowest task here into an empty directory.",
+		func(v *view) {
+			var longest time.Duration
+			for _, t := range v.Tasks {
+				longest = max(longest, t.Forecast)
+			}
+			v.set(longest.Seconds())
+		}),
 	gauge("kolk_restore_left_seconds",
 		"Estimated time until all tasks of the instance are restored, or 0 if they are or if there is no estimate.",
 		func(v *view) { v.set(v.RestoreLeft.Seconds()) }),

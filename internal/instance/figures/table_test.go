@@ -115,8 +115,10 @@ func TestDurationsAreCountedByBucket(t *testing.T) {
 	r.Commit(0, 2*time.Minute, errors.New("no broker answers"))
 	check(t, r, "kolk_commit_duration_seconds",
 		"failed 1 in 120 s [0 0 0 0 0 0 0 0 0 0 0 0 0 1]\nok 3 in 0.029 s [2 0 1 0 0 0 0 0 0 0 0 0 0 0]")
-	r.Checkpoint("0_0", 10, 3*time.Second, nil)
+	r.Checkpoint("0_0", 10, 5000, 3*time.Second, nil)
 	check(t, r, "kolk_checkpoint_duration_seconds", "failed 0\nok 1 in 3 s [0 0 0 0 0 0 0 0 0 1 0 0 0 0]")
+	r.Checkpoint("0_0", 10, 7000, time.Second, errors.New("the disk is full"))
+	check(t, r, "kolk_checkpoint_size_bytes", "1 in 5000 s [0 1 0 0 0 0 0 0 0 0 0]")
 }
 
 func TestOperatorsAndGlobalTables(t *testing.T) {

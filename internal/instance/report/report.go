@@ -54,6 +54,11 @@ type Task struct {
 	Nodes              []engine.NodeStats
 	Waiting            string          // why the task takes no records; empty if nothing keeps it from that
 	Notices            []notice.Notice // they hold until the next report of the task
+
+	LargeKeys       []LargeKey
+	Folder          string        // in Disk.Used
+	Forecast        time.Duration // of a restore into an empty directory
+	IsSpeedMeasured bool          // for Forecast
 }
 
 // HotKey is a frequent key of an input.
@@ -68,6 +73,13 @@ type LargeEntry struct {
 	Store string
 	Key   string // in readable form
 	Bytes int64  // of key and value
+}
+
+// LargeKey is the estimated size of all rows of a key.
+type LargeKey struct {
+	Store       string
+	Key         string // in readable form
+	Rows, Bytes int64
 }
 
 // Input is how far a task has come in one of its inputs.

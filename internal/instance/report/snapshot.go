@@ -29,9 +29,11 @@ type Snapshot struct {
 	Globals  []GlobalState
 	Sinks    []SinkState
 	Workers  map[int]Busy
+	Disk     Disk
 
 	Commits, Records             int64
 	CommitTimes, CheckpointTimes Outcomes
+	CheckpointSizes              Sizes
 	Rebalances                   map[string]int64 // by cause
 
 	// Nobody reports the rest. Package kolk asks the instance for it.
@@ -48,6 +50,7 @@ type TaskStatus struct {
 	State     TaskState
 	Started   time.Time // when the task came to this instance
 	Skew      float64
+	DiskBytes int64
 	Restores  []RestoreState
 
 	restores   []Restore
@@ -92,7 +95,7 @@ func (s *Status) Snapshot() Snapshot {
 	}
 	skew := hotkeys.Skew(records)
 	for id, t := range out.Tasks {
-		t.Skew, t.Restores = skew[id], States(t.restores)
+		t.Skew, t.Restores, t.DiskBytes = skew[id], States(t.restores), out.Disk.Used[t.Folder]
 		out.Tasks[id] = t
 	}
 	for _, g := range s.globals {

@@ -143,9 +143,12 @@ func (s *Status) Commit(worker int, took time.Duration, err error) {
 }
 
 // Checkpoint is called after each checkpoint of a task.
-func (s *Status) Checkpoint(task string, rows int, took time.Duration, err error) {
+func (s *Status) Checkpoint(task string, rows int, bytes int64, took time.Duration, err error) {
 	s.mu.Lock()
 	s.now.CheckpointTimes.add(took, err)
+	if err == nil {
+		s.now.CheckpointSizes.add(bytes)
+	}
 	s.mu.Unlock()
 	s.hooks.Checkpoint(task, rows, took, err)
 }

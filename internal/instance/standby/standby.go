@@ -64,7 +64,7 @@ func (b *standby) logs(ctx context.Context) *worker.Changelogs {
 type unreported struct{ replica.Log }
 
 // Checkpointed implements replica.Log.
-func (unreported) Checkpointed(int, time.Duration, error) {}
+func (unreported) Checkpointed(int, int64, time.Duration, error) {}
 
 // run follows the changelogs. After an error it closes the stores and begins anew, so that all
 // checks of an opening run again.

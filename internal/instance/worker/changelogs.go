@@ -155,12 +155,17 @@ func (c *Changelogs) Load(slots []int, written func() float64, load func() error
 		return err
 	}
 	defer done()
+	began := time.Now()
 	if err := load(); err != nil {
 		return err
 	}
+	var read, bytes int64
 	for _, p := range all {
 		p.Finish()
+		s := p.State()
+		read, bytes = read+s.Records, bytes+s.Bytes
 	}
+	c.Env.Loads.speed.Restored(read, bytes, time.Since(began))
 	return nil
 }
 
@@ -177,6 +182,6 @@ func (c *Changelogs) Lost(slot int, b replica.Bounds, isEnd bool) {
 }
 
 // Checkpointed implements replica.Log.
-func (c *Changelogs) Checkpointed(rows int, took time.Duration, err error) {
-	c.Env.Observer.Checkpoint(c.taskName(), rows, took, err)
+func (c *Changelogs) Checkpointed(rows int, bytes int64, took time.Duration, err error) {
+	c.Env.Observer.Checkpoint(c.taskName(), rows, bytes, took, err)
 }

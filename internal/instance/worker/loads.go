@@ -3,6 +3,8 @@ package worker
 import (
 	"context"
 	"runtime"
+
+	"github.com/kolkstreams/kolk/internal/instance/forecast"
 )
 
 // Loads limits how many tasks fill their stores from the changelogs at a time. Each of them needs
@@ -16,6 +18,7 @@ type Loads struct {
 	Memory int64
 	places chan struct{} // has an element for each task that loads
 	small  chan struct{} // the same for the further place
+	speed  forecast.Speed
 }
 
 const (

@@ -133,6 +133,7 @@ func (o *opener) restore() error {
 	if err != nil {
 		return err
 	}
+	o.openGrowth(ranges)
 	if o.Task.Task, err = o.replica.Start(o.engineEnv(former)); err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ type Task struct {
 	streaks    []uint8       // by store: how many commits in a row have written it, up to busyAfter
 	dirty      int64         // bytes, as Worker.isFull last saw them
 	keys       keys
+	growth     growth
 	answers    answers
 	held       map[*graph.Node]heldClock
 	wait       wait
@@ -162,6 +163,9 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		if t.keys.stores[slot].Wrote(key, value) && d.Source == "" {
 			t.warnOfLarge(slot, topic, int64(len(key)+len(value)))
 		}
+		if rows := t.growth.stores[slot].rows; rows != nil {
+			rows.Wrote(key, value)
+		}
 		if d.Source != "" {
 			return nil // the source topic has the records already
 		}
@@ -260,6 +264,9 @@ func (t *Task) reportTimes() error {
 		}
 		if ok {
 			t.worker.env.Retention.Committed(t.logTopic(d), t.taskID.Partition, d, at, t.replica.Position(slot))
+			if rows := t.growth.stores[slot].rows; rows != nil {
+				rows.Expire(t.Horizon(slot, at.Latest))
+			}
 		}
 	}
 	t.reportWritten()
@@ -269,7 +276,8 @@ func (t *Task) reportTimes() error {
 // reportWritten says how much of the changelogs is on disk, so that expired records are deleted.
 func (t *Task) reportWritten() {
 	for slot, d := range t.sub.Stores {
-		t.worker.env.Retention.Written(t.logTopic(d), t.taskID.Partition, t.replica.Written(slot))
+		start := t.worker.env.Retention.Written(t.logTopic(d), t.taskID.Partition, t.replica.Written(slot))
+		t.growth.stores[slot].start = max(t.growth.stores[slot].start, start)
 	}
 }
 
@@ -331,6 +339,7 @@ func (t *Task) report() report.Task {
 	}
 	t.expired = r.Expired
 	t.reportKeys(&r, time.Now())
+	t.reportGrowth(&r, time.Now())
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
 	for _, n := range t.Strays() {

@@ -128,10 +128,11 @@ type Hot struct {
 	Share     float64 `json:"share"` // of the task's records
 }
 
-// Top has the hottest keys and the largest entries.
+// Top has the hottest keys, and the largest entries and keys.
 type Top struct {
 	Hot     []Hot    `json:"hot"`
 	Large   []Large  `json:"large"`
+	Keys    []Large  `json:"large_keys"`       // by all their rows
 	Missing []string `json:"missing,omitzero"` // the errors of instances that do not answer
 }
 
@@ -148,6 +149,7 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 				Stores       []named
 				HotKeys      []Hot
 				LargeEntries []Large
+				LargeKeys    []Large
 			}
 		}
 		if err := (Instance{c, url}).get(ctx, "/health", &health); err != nil {
@@ -164,12 +166,8 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 				h.Partition, h.Key = partition, unquoted(h.Key)
 				t.Hot = append(t.Hot, h)
 			}
-			for _, l := range task.LargeEntries {
-				l.Key, _ = jsontext.AppendQuote(nil, unquoted(text.Plain(l.Key))) // invalid UTF-8 is replaced
-				if l.Partition = partition; store == "" || l.Store == store {
-					t.Large = append(t.Large, l)
-				}
-			}
+			t.Large = appendLarge(t.Large, task.LargeEntries, store, partition)
+			t.Keys = appendLarge(t.Keys, task.LargeKeys, store, partition)
 		}
 	}
 	if tasks == 0 {
@@ -177,6 +175,16 @@ func (t *Top) Ask(ctx context.Context, c *serve.Client, urls []string, store str
 	}
 	t.Missing = missing
 	return nil
+}
+
+func appendLarge(to, reported []Large, store string, partition int32) []Large {
+	for _, l := range reported {
+		l.Key, _ = jsontext.AppendQuote(nil, unquoted(text.Plain(l.Key))) // invalid UTF-8 is replaced
+		if l.Partition = partition; store == "" || l.Store == store {
+			to = append(to, l)
+		}
+	}
+	return to
 }
 
 // unquoted returns a key of Health as `state get` takes it.
@@ -187,9 +195,11 @@ func unquoted(key string) string {
 	return key
 }
 
-// Keep sorts both lists, and keeps the first n of each.
+// Keep sorts the lists, and keeps the first n of each.
 func (t *Top) Keep(n int) {
 	slices.SortStableFunc(t.Hot, func(a, b Hot) int { return cmp.Compare(b.Share, a.Share) })
 	slices.SortStableFunc(t.Large, func(a, b Large) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	slices.SortStableFunc(t.Keys, func(a, b Large) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	t.Keys = t.Keys[:min(n, len(t.Keys))]
 	t.Hot, t.Large = t.Hot[:min(n, len(t.Hot))], t.Large[:min(n, len(t.Large))]
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json/jsontext"
 	"fmt"
 	"maps"
 	"net/url"
@@ -26,6 +25,7 @@ type Row struct {
 type selection struct {
 	key, prefix, first, last []byte // nil if not given
 	from, to, at             int64
+	hasHistory               bool // all versions that are kept, whatever else is selected
 }
 
 // parameters returns what a form of store takes. isTime says that all but "key" are times.
@@ -98,7 +98,11 @@ func (x *selection) has(r *reader, e entry) bool {
 // Scan visits the entries that an instance would return for the parameters q of the HTTP API. What
 // the serdes cannot decode is raw.
 func (c *Changelogs) Scan(ctx context.Context, s *text.Store, q url.Values, visit func(Row, error) error) error {
-	return c.scan(ctx, s, q, func(_ int32, e entry) error {
+	x, err := selectionOf(s, q)
+	if err != nil {
+		return err
+	}
+	return c.scan(ctx, s, x, func(_ int32, e entry) error {
 		decoded, err := s.Row(e.name, e.value, e.at)
 		row := Row{Row: decoded}
 		if s.Decl.Layout.Form == state.ByVersion {
@@ -118,8 +122,7 @@ func (c *Changelogs) tasksOf(s *text.Store) int32 {
 	return 1
 }
 
-func (c *Changelogs) scan(ctx context.Context, s *text.Store, q url.Values, visit func(int32, entry) error) error {
-	x, err := selectionOf(s, q)
+func (c *Changelogs) scan(ctx context.Context, s *text.Store, x selection, visit func(int32, entry) error) (err error) {
 	for p := int32(0); err == nil && p < c.tasksOf(s); p++ {
 		var r *reader
 		if r, err = c.open(ctx, s, p); err == nil {
@@ -142,6 +145,8 @@ func (r *reader) scan(ctx context.Context, x *selection, visit func(entry) error
 		}
 		err := r.read(ctx, span, func(e entry) error {
 			switch {
+			case x.hasHistory && e.until != forever && e.until > r.horizon() && e.value != nil:
+				return visit(e)
 			case !x.has(r, e):
 				return nil
 			case e.value == nil:
@@ -160,26 +165,4 @@ func (r *reader) scan(ctx context.Context, x *selection, visit func(entry) error
 		}
 		return cmp.Or(ctx.Err(), visit(entry{name, row[16:], timeIn(row), timeIn(row[8:])}))
 	})
-}
-
-// Large is one of the largest entries of a store.
-type Large struct {
-	Store     string         `json:"store"`
-	Partition int32          `json:"partition"`
-	Key       jsontext.Value `json:"key"`
-	Bytes     int64          `json:"bytes"` // of key and value
-}
-
-// Largest returns the n largest entries of a store, the largest first.
-func (c *Changelogs) Largest(ctx context.Context, s *text.Store, n int) (top []Large, err error) {
-	err = c.scan(ctx, s, nil, func(partition int32, e entry) error {
-		size := int64(len(e.name) + len(e.value))
-		at, _ := slices.BinarySearchFunc(top, size-1, func(l Large, size int64) int { return cmp.Compare(size, l.Bytes) })
-		if at < n {
-			row, _ := s.Row(e.name, nil, e.at) // the key is raw then
-			top = slices.Insert(top[:min(len(top), n-1)], at, Large{s.Decl.Name, partition, row.Key, size})
-		}
-		return nil
-	})
-	return top, err
 }

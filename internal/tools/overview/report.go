@@ -61,7 +61,8 @@ func reportOf(h kolk.Health) instanceReport {
 
 func taskOf(h kolk.TaskHealth) Task {
 	t := Task{ID: h.Task, State: h.State.String(), Lag: h.Lag, StreamTime: printable(h.StreamTime), Waiting: h.Waiting,
-		Restores: restoresOf(h.Restores), Dropped: h.Dropped}
+		Restores: restoresOf(h.Restores), Dropped: h.Dropped, DiskBytes: h.DiskBytes,
+		RestoreForecastSeconds: h.RestoreForecast.Seconds(), RestoreSpeedMeasured: h.RestoreSpeedMeasured}
 	for _, c := range h.Held {
 		t.Held = append(t.Held, HeldClock{c.Node, printable(c.Time), c.Behind.Seconds(), c.By})
 	}
@@ -73,6 +74,9 @@ func taskOf(h kolk.TaskHealth) Task {
 	}
 	for _, e := range h.LargeEntries {
 		t.LargeEntries = append(t.LargeEntries, LargeEntry(e))
+	}
+	for _, k := range h.LargeKeys {
+		t.LargeKeys = append(t.LargeKeys, LargeKey(k))
 	}
 	return t
 }

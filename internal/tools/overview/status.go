@@ -89,6 +89,12 @@ type Task struct {
 	LargeEntries []LargeEntry     `json:"large_entries"`
 	Dropped      map[string]int64 `json:"dropped"`
 	Lost         map[string]Lost  `json:"lost,omitempty"` // by reason; committed, so also of former owners
+
+	// These are as in Health. Earlier releases do not report them.
+	LargeKeys              []LargeKey `json:"large_keys,omitzero"`
+	DiskBytes              int64      `json:"disk_bytes,omitzero"`
+	RestoreForecastSeconds float64    `json:"restore_forecast_seconds,omitzero"`
+	RestoreSpeedMeasured   bool       `json:"restore_speed_measured,omitzero"`
 }
 
 // Lost is a total of dropped records.
@@ -153,6 +159,14 @@ type HotKey struct {
 type LargeEntry struct {
 	Store string `json:"store"`
 	Key   string `json:"key"`
+	Bytes int64  `json:"bytes"`
+}
+
+// LargeKey is as in Health.
+type LargeKey struct {
+	Store string `json:"store"`
+	Key   string `json:"key"`
+	Rows  int64  `json:"rows"`
 	Bytes int64  `json:"bytes"`
 }
 

@@ -227,7 +227,7 @@ func (r *stateReader) list(cmd *cobra.Command, store string, q url.Values) error
 }
 
 func stateTopCommand(e *Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "top [STORE]", Short: "Print the hottest keys and the largest entries",
+	cmd := &cobra.Command{Use: "top [STORE]", Short: "Print the hottest keys, and the largest entries and keys",
 		Args: cobra.MaximumNArgs(1)}
 	r := newStateReader(e, cmd, 10)
 	cmd.Flags().Lookup("limit").Usage = "print at most `n` of each, up to 10000"
@@ -235,14 +235,15 @@ func stateTopCommand(e *Env) *cobra.Command {
 		if r.limit < 1 || r.limit > 10_000 {
 			return exit(Usage, "--limit is %d; give 1 to 10000", r.limit)
 		}
-		top, scope := inspect.Top{Hot: []inspect.Hot{}, Large: []inspect.Large{}}, ""
+		top, scope := inspect.Top{Hot: []inspect.Hot{}, Large: []inspect.Large{}, Keys: []inspect.Large{}}, ""
 		err := r.read(cmd, args, func(c *serve.Client, urls []string) error {
-			scope = "Keys are of the last two minutes. Entries are of the last ten, and above 1 KB; --changelog ranks all."
+			scope = "Hot keys are of the last two minutes. Entries are of the last ten, and above 1 KB.\n" +
+				"Totals of keys are estimates, of the rows written since their task opened; --changelog ranks all."
 			return top.Ask(cmd.Context(), c, urls, cmp.Or(args...))
 		}, func(c *inspect.Changelogs, s *text.Store) error {
 			scope = "Only running instances know the hottest keys."
-			large, err := c.Largest(cmd.Context(), s, r.limit)
-			top.Large = append(top.Large, large...)
+			large, keys, err := c.Largest(cmd.Context(), s, r.limit)
+			top.Large, top.Keys = append(top.Large, large...), append(top.Keys, keys...)
 			return err
 		})
 		if err != nil {
@@ -250,12 +251,15 @@ func stateTopCommand(e *Env) *cobra.Command {
 		}
 		top.Keep(r.limit)
 		return e.Out.Result(top, func() {
-			t := e.Out.Table("kind", "topic or store", "partition", "key", "share of task", "bytes")
+			t := e.Out.Table("kind", "topic or store", "partition", "key", "share of task", "bytes", "rows")
 			for _, h := range top.Hot {
-				t.Row("hot", h.Topic, h.Partition, h.Key, fmt.Sprintf("%.0f%%", 100*h.Share), nil)
+				t.Row("hot", h.Topic, h.Partition, h.Key, fmt.Sprintf("%.0f%%", 100*h.Share), nil, nil)
 			}
 			for _, l := range top.Large {
-				t.Row("large", l.Store, l.Partition, l.Key, nil, l.Bytes)
+				t.Row("large", l.Store, l.Partition, l.Key, nil, l.Bytes, nil)
+			}
+			for _, k := range top.Keys {
+				t.Row("total", k.Store, k.Partition, k.Key, nil, k.Bytes, k.Rows)
 			}
 			t.End()
 			for _, why := range top.Missing {

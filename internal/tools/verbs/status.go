@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -182,6 +183,25 @@ func statusRate(in overview.Instance, rate float64) string {
 	return fmt.Sprintf("%.1f", rate)
 }
 
+// nonZero leaves a cell empty for a number that is not known.
+func nonZero(n int64) any {
+	if n == 0 {
+		return nil
+	}
+	return n
+}
+
+func statusForecast(t overview.Task) string {
+	text := (time.Duration(math.Ceil(t.RestoreForecastSeconds)) * time.Second).String()
+	switch {
+	case t.RestoreForecastSeconds == 0:
+		return ""
+	case !t.RestoreSpeedMeasured:
+		return text + " (guess)"
+	}
+	return text
+}
+
 func (v *statusVerb) showTasks(s *overview.Status) {
 	tasks, instances := slices.Clone(s.Tasks), make(map[string]overview.Instance)
 	for _, in := range s.Instances {
@@ -190,12 +210,14 @@ func (v *statusVerb) showTasks(s *overview.Status) {
 	if len(tasks) > statusTasks && !v.all && v.Out.Format == output.Text {
 		last := map[string]int{"running": 1}
 		slices.SortStableFunc(tasks, func(a, b overview.Task) int {
-			return cmp.Or(last[a.State]-last[b.State], cmp.Compare(b.Lag, a.Lag))
+			return cmp.Or(last[a.State]-last[b.State], cmp.Compare(b.Lag, a.Lag),
+				cmp.Compare(b.RestoreForecastSeconds, a.RestoreForecastSeconds))
 		})
 		tasks = tasks[:statusTasks]
 		defer v.Out.Say("%d of %d tasks; --all lists the others.", len(tasks), len(s.Tasks))
 	}
-	table := v.Out.Table("task", "instance", "state", "records/s", "lag", "behind", "committed", "waiting")
+	table := v.Out.Table("task", "instance", "state", "records/s", "lag", "behind", "committed", "waiting",
+		"disk bytes", "restore forecast")
 	for _, t := range tasks {
 		var committed []string
 		for _, in := range t.Inputs {
@@ -205,7 +227,8 @@ func (v *statusVerb) showTasks(s *overview.Status) {
 		}
 		owner := instances[t.Instance]
 		table.Row(t.ID, owner.Name, t.State+overview.Progress(t), statusRate(owner, t.Rate), t.Lag,
-			time.Duration(t.LagSeconds)*time.Second, strings.Join(committed, " "), t.Waiting)
+			time.Duration(t.LagSeconds)*time.Second, strings.Join(committed, " "), t.Waiting, nonZero(t.DiskBytes),
+			statusForecast(t))
 	}
 	table.End()
 }

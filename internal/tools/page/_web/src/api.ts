@@ -98,6 +98,10 @@ export interface Task {
   large_entries: Array<LargeEntry>;
   dropped: Record<string, number>;
   lost?: Record<string, Lost>;
+  large_keys?: Array<LargeKey>;
+  disk_bytes?: number;
+  restore_forecast_seconds?: number;
+  restore_speed_measured?: boolean;
 }
 
 export interface Store {
@@ -210,4 +214,11 @@ export interface LargeEntry {
 export interface Lost {
   records: number;
   last: string;
+}
+
+export interface LargeKey {
+  store: string;
+  key: string;
+  rows: number;
+  bytes: number;
 }

@@ -55,6 +55,10 @@ const task = (i: number): Task => ({
   standbys: [{ instance: `i${(i + 1) % 25}`, state: "warm", lag: 0 }],
   hot_keys: times(10, (k) => ({ topic: "orders", key: `${"long".repeat(20)}${k}`, share: 0.02 })),
   large_entries: [],
+large_keys: [{ store: "carts", key: `bot-${i}`, rows: i * 100, bytes: i * 10_000 }],
+disk_bytes: i * 1e6,
+restore_forecast_seconds: i / 10,
+restore_speed_measured: i === 499,
   dropped: {},
 });
 
@@ -123,15 +127,20 @@ test("among 500 tasks, the broken, the slowest and a named one are each a step a
   await says(rows.first(), "17_19 shop-19 unknown – 444,000");
   await press(tasks, "Lag");
   await page.reload();
-  await says(rows.first(), "19_24", "499,000");
+  await says(rows.first(), "19_24", "499,000", "50 s orders");
   await audit(page, "Large tasks");
   await press(tasks, "Show all");
   await says(tasks, "500 of 500 tasks");
   await page.getByRole("searchbox").pressSequentially("12_17");
   await says(tasks.locator("tbody"), /^12_17 shop-17 [^_]*$/);
   await rows.getByText("12_17").click();
-  await says(card(page, "Task 12_17"), "Lag 317,000");
+  await says(card(page, "Task 12_17"), "Lag 317,000", "On disk", "Restore forecast 32 s (guess)");
   await audit(page, "Task");
+});
+
+test("the largest key of all tasks comes first", async () => {
+await show(page, "Hot keys");
+await says(card(page, "Large keys").locator("tbody tr").first(), "bot-499", "49,900 carts");
 });
 
 test("a clock that is held back leads to its node, and its cause stays text", async () => {

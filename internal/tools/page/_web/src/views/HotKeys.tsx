@@ -16,6 +16,7 @@ export const HotKeys = ({ status }: ViewProps) => (
     <FrequentKeys status={status} />
     <Skew status={status} />
     <LargeEntries status={status} />
+<LargeKeys status={status} />
   </>
 );
 
@@ -83,6 +84,29 @@ function LargeEntries({ status }: { status: Status }) {
         columns={[
           key,
           { title: "Size", value: (r) => r.bytes, format: bytes },
+          { title: "Store", value: (r) => r.store },
+          ...taskColumns(status),
+        ]}
+      />
+    </Card>
+  );
+}
+
+function LargeKeys({ status }: { status: Status }) {
+  const rows = status.tasks
+    .flatMap((task) => (task.large_keys ?? []).map((large) => ({ ...large, task })))
+    .sort((a, b) => b.bytes - a.bytes);
+  return (
+    <Card title="Large keys" note="estimated from a sample of the rows written since their task opened">
+      <Table
+        name="large keys"
+        rows={rows}
+        limit={10}
+        empty="No key stands out in a store of maps, lists, windows or joins."
+        columns={[
+          key,
+          { title: "Size of all rows", value: (r) => r.bytes, format: bytes },
+          { title: "Rows", value: (r) => r.rows, format: count },
           { title: "Store", value: (r) => r.store },
           ...taskColumns(status),
         ]}

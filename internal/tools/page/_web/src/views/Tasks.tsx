@@ -1,5 +1,5 @@
 import type { Status, Task } from "../api";
-import { byReason, bytes, count, duration, eventTime, rate, sum, visible } from "../format";
+import { byReason, bytes, count, duration, eventTime, rate, sum, unknown, visible } from "../format";
 import { route, setParam } from "../route";
 import { Card, Facts, matcher, Search } from "../ui/parts";
 import { Table } from "../ui/Table";
@@ -10,6 +10,9 @@ import { Restores } from "./Restores";
 type Props = { status: Status; tasks: Task[] };
 
 const timeLag = (task: Task) => task.lag_seconds || (runs(task) ? 0 : null);
+
+const forecast = ({ restore_forecast_seconds: seconds, restore_speed_measured: isMeasured }: Task) =>
+  seconds ? duration(Math.ceil(seconds)) + (isMeasured ? "" : " (guess)") : "";
 
 const inputs = (task: Task) => task.inputs.map(({ topic, partition }) => `${topic}/${partition}`).join(", ");
 
@@ -66,6 +69,7 @@ const TaskTable = ({ status, tasks }: Props) => (
         value: ({ task }) => (runs(task) ? sum(task.stores, (store) => store.bytes) : null),
         format: bytes,
       },
+{ title: "Restore forecast", value: ({ task }) => task.restore_forecast_seconds, cell: ({ task }) => forecast(task) || unknown, format: duration },
       {
         title: "Inputs",
         wrap: true,
@@ -142,6 +146,8 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
             Lag: count(task.lag) + (task.lag_growth ? `, grows by ${rate(task.lag_growth)}` : ""),
             "Event-time lag": duration(timeLag(task)),
             "Stream time": task.stream_time,
+"On disk": task.disk_bytes && bytes(task.disk_bytes),
+"Restore forecast": forecast(task),
             Waiting: visible(task.waiting ?? ""),
             Dropped: byReason(task.dropped),
           }}

@@ -1,0 +1,77 @@
+// Package forecast estimates how long a task would take to restore into an empty directory. It asks
+// no broker: the size of a log needs a permission on the whole cluster, and is after compression.
+package forecast
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// What a restore takes for a record and for a byte, rounded from docs/benchmarks.md.
+	perRecord, perByte = time.Microsecond, 10 * time.Nanosecond
+	// framing is about what a record takes in a log beside its key and value, in bytes.
+	framing = 10
+	// Kafka's defaults.
+	segmentBytes, dirtyRatio = 1 << 30, 0.5
+	// leastWork is the work from which on a restore shows a speed, and not the delay of its start.
+	leastWork = time.Second
+	// remembered is the number of restores whose median counts. One may have waited for a broker.
+	remembered = 9
+)
+
+// Log describes the changelog partition of a store.
+type Log struct {
+	Offsets        int64 // from its start to its end
+	Entries, Bytes int64 // of the store
+	// IsCompacted is set if brokers soon remove the records that later ones replace.
+	IsCompacted bool
+	// SegmentBytes and DirtyRatio are settings of the topic; zero if they are not known.
+	SegmentBytes int64
+	DirtyRatio   float64
+}
+
+// Work returns the time to restore the log just before a compaction, at the built-in speed. Brokers
+// leave the newest segment alone, and the others until DirtyRatio of them is new.
+func (l Log) Work() time.Duration {
+	records, size := float64(max(0, l.Offsets)), float64(l.Bytes)/float64(max(1, l.Entries))
+	if l.IsCompacted && l.DirtyRatio < 1 {
+		newest := float64(cmp.Or(l.SegmentBytes, segmentBytes)) / (size + framing)
+		records = min(records, newest+float64(l.Entries)/(1-cmp.Or(l.DirtyRatio, dirtyRatio)))
+	}
+	return work(records, records*size)
+}
+
+func work(records, bytes float64) time.Duration {
+	return time.Duration(records*float64(perRecord) + bytes*float64(perByte))
+}
+
+// Speed learns from the restores of an instance. The zero value is ready for several goroutines.
+type Speed struct {
+	mu      sync.Mutex
+	factors []float64 // time by work, the oldest first
+	median  atomic.Pointer[float64]
+}
+
+// Restored takes a restore into an empty directory.
+func (s *Speed) Restored(records, bytes int64, took time.Duration) {
+	w := work(float64(records), float64(bytes))
+	if w < leastWork || took <= 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.factors = append(s.factors[max(0, len(s.factors)+1-remembered):], float64(took)/float64(w))
+	s.median.Store(&slices.Sorted(slices.Values(s.factors))[(len(s.factors)-1)/2])
+}
+
+// Time returns how long work takes here, and whether a restore has shown that.
+func (s *Speed) Time(work time.Duration) (_ time.Duration, isMeasured bool) {
+	if factor := s.median.Load(); factor != nil {
+		return time.Duration(float64(work) * *factor), true
+	}
+	return work, false
+}
