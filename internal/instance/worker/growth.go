@@ -81,7 +81,7 @@ func (t *Task) largeKeys() (out []report.LargeKey) {
 func ownerDecoder(d *state.Decl) func([]byte) (any, error) {
 	return func(key []byte) (any, error) {
 		switch {
-		case d.DecodeKey == nil || d.Layout.Margins != nil || d.Layout.Erasure.Tail > 0:
+		case d.DecodeKey == nil || d.Layout.IsInternal && d.Elements == nil || d.Layout.Erasure.Tail > 0:
 			out := reflect.ValueOf(d.OwnerSerde()).MethodByName("Decode").Call([]reflect.Value{reflect.ValueOf(key)})
 			err, _ := out[1].Interface().(error)
 			return out[0].Interface(), err

@@ -55,10 +55,10 @@ const task = (i: number): Task => ({
   standbys: [{ instance: `i${(i + 1) % 25}`, state: "warm", lag: 0 }],
   hot_keys: times(10, (k) => ({ topic: "orders", key: `${"long".repeat(20)}${k}`, share: 0.02 })),
   large_entries: [],
-large_keys: [{ store: "carts", key: `bot-${i}`, rows: i * 100, bytes: i * 10_000 }],
-disk_bytes: i * 1e6,
-restore_forecast_seconds: i / 10,
-restore_speed_measured: i === 499,
+  large_keys: [{ store: "carts", key: `bot-${i}`, rows: i * 100, bytes: i * 10_000 }],
+  disk_bytes: i * 1e6,
+  restore_forecast_seconds: i / 10,
+  restore_speed_measured: i === 499,
   dropped: {},
 });
 
@@ -139,8 +139,8 @@ test("among 500 tasks, the broken, the slowest and a named one are each a step a
 });
 
 test("the largest key of all tasks comes first", async () => {
-await show(page, "Hot keys");
-await says(card(page, "Large keys").locator("tbody tr").first(), "bot-499", "49,900 carts");
+  await show(page, "Hot keys");
+  await says(card(page, "Large keys").locator("tbody tr").first(), "bot-499", "49,900 carts");
 });
 
 test("a clock that is held back leads to its node, and its cause stays text", async () => {

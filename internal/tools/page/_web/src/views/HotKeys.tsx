@@ -16,7 +16,7 @@ export const HotKeys = ({ status }: ViewProps) => (
     <FrequentKeys status={status} />
     <Skew status={status} />
     <LargeEntries status={status} />
-<LargeKeys status={status} />
+    <LargeKeys status={status} />
   </>
 );
 

@@ -69,7 +69,12 @@ const TaskTable = ({ status, tasks }: Props) => (
         value: ({ task }) => (runs(task) ? sum(task.stores, (store) => store.bytes) : null),
         format: bytes,
       },
-{ title: "Restore forecast", value: ({ task }) => task.restore_forecast_seconds, cell: ({ task }) => forecast(task) || unknown, format: duration },
+      {
+        title: "Restore forecast",
+        value: ({ task }) => task.restore_forecast_seconds,
+        cell: ({ task }) => forecast(task) || unknown,
+        format: duration,
+      },
       {
         title: "Inputs",
         wrap: true,
@@ -146,8 +151,8 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
             Lag: count(task.lag) + (task.lag_growth ? `, grows by ${rate(task.lag_growth)}` : ""),
             "Event-time lag": duration(timeLag(task)),
             "Stream time": task.stream_time,
-"On disk": task.disk_bytes && bytes(task.disk_bytes),
-"Restore forecast": forecast(task),
+            "On disk": task.disk_bytes && bytes(task.disk_bytes),
+            "Restore forecast": forecast(task),
             Waiting: visible(task.waiting ?? ""),
             Dropped: byReason(task.dropped),
           }}
