@@ -142,7 +142,9 @@ func (r *Rows) Top(text func(key []byte) string) []Key {
 			shown = append(shown, k)
 		}
 	}
-	slices.SortFunc(shown, func(a, b sum) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), slices.Compare(a.key, b.key)) })
+	slices.SortFunc(shown, func(a, b sum) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), slices.Compare(a.key, b.key))
+	})
 	r.top, r.isStale = nil, false
 	for _, k := range shown[:min(len(shown), largest)] {
 		r.top = append(r.top, Key{text(k.key), int64(math.Round(k.rows)), int64(k.bytes)})
