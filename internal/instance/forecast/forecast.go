@@ -15,6 +15,8 @@ const (
 	perRecord, perByte = time.Microsecond, 10 * time.Nanosecond
 	// framing is about what a record takes in a log beside its key and value, in bytes.
 	framing = 10
+	// leastVersion is the size of a small version with its key and time, in bytes.
+	leastVersion = 32
 	// Kafka's defaults.
 	segmentBytes, dirtyRatio = 1 << 30, 0.5
 	// leastWork is the work from which on a restore shows a speed, and not the delay of its start.
@@ -27,6 +29,8 @@ const (
 type Log struct {
 	Offsets        int64 // from its start to its end
 	Entries, Bytes int64 // of the store
+	// HasVersions is set if Bytes includes older versions, which Entries does not count.
+	HasVersions bool
 	// IsCompacted is set if brokers soon remove the records that later ones replace.
 	IsCompacted bool
 	// SegmentBytes and DirtyRatio are settings of the topic; zero if they are not known.
@@ -37,6 +41,9 @@ type Log struct {
 // Work returns the time to restore the log just before a compaction, at the built-in speed. Brokers
 // leave the newest segment alone, and the others until DirtyRatio of them is new.
 func (l Log) Work() time.Duration {
+	if l.HasVersions { // each offset may be a version, as far as the bytes allow
+		l.Entries = max(l.Entries, min(l.Offsets, l.Bytes/leastVersion))
+	}
 	records, size := float64(max(0, l.Offsets)), float64(l.Bytes)/float64(max(1, l.Entries))
 	if l.IsCompacted && l.DirtyRatio < 1 {
 		newest := float64(cmp.Or(l.SegmentBytes, segmentBytes)) / (size + framing)

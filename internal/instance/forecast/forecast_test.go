@@ -23,6 +23,9 @@ func TestWorkFollowsTheChangelog(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
+	if got := (Log{Offsets: 1e6, Entries: 10, Bytes: 1e8, HasVersions: true}).Work(); got != work(1e6, 1e8) {
+		t.Errorf("ten keys with a million versions take %v", got)
+	}
 	if got := (Log{Offsets: 1000, IsCompacted: true}).Work(); got != 1000*perRecord {
 		t.Errorf("an emptied store takes %v", got)
 	}

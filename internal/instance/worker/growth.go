@@ -38,7 +38,8 @@ func (t *Task) openGrowth(ranges []replica.Range) {
 		s, kind := &t.growth.stores[slot], cluster.KindOf(d)
 		s.start, s.log.IsCompacted = ranges[slot].Start, kind != changelog.JoinBuffer
 		s.log.SegmentBytes, s.log.DirtyRatio = env.Cluster.Topics.Compaction(t.logTopic(d))
-		if d.HasManyRows() && kind != changelog.Versioned { // all versions have one name
+		s.log.HasVersions = kind == changelog.Versioned
+		if d.HasManyRows() && !s.log.HasVersions { // all versions have one name
 			s.rows = hotkeys.NewRows(d)
 		}
 	}

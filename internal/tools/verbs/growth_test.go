@@ -116,3 +116,25 @@ func checkGrowthMetrics(w *apptest.World, in *apptest.Instance) {
 		w.T.Errorf("the directories are %v", directories)
 	}
 }
+
+func TestForecastGrowsWithTheChangelogUpToItsCompaction(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1}, func(w *apptest.World) {
+		w.Create("shop-rows-changelog", 1,
+			"cleanup.policy", "compact", "segment.bytes", "2000000", "min.cleanable.dirty.ratio", "0.8")
+		in := newStateRig(w, ofStream(func(_ *topology.Builder, s textStream) {
+			s.GroupByKey().Reduce("rows", store.FiniteKeys(1), func(_, v string) string { return v })
+		})).run("a")
+		after := func(updates int) time.Duration {
+			for i := range updates {
+				w.Send("in", fmt.Sprintf("a=%100000d", i)) // 1 ms to restore
+				w.Wait(time.Second)
+			}
+			return in.App.Health().Tasks[0].RestoreForecast.Round(time.Millisecond) / time.Millisecond
+		}
+		// A segment has 20 records, and 5 may lie before it. Markers take offsets too.
+		if none, few, many := after(0), after(4), after(26); none != 0 || few < 4 || few > 10 || many != 25 {
+			w.T.Errorf("the forecasts are %d, %d and %d ms, of %+v", none, few, many, in.App.Health().Tasks)
+		}
+	})
+}
