@@ -124,8 +124,9 @@ func (r *Rows) Top(text func(key []byte) string) []Key {
 	if !r.isStale {
 		return r.top
 	}
-	if r.sweep(); len(r.samples) < mostSamples/4 { // the store has shrunk
-		r.stride = max(leastStride, r.stride/2)
+	r.sweep()
+	for n := len(r.samples); n < mostSamples/4 && r.stride > leastStride; n *= 2 { // the store has shrunk
+		r.stride /= 2
 	}
 	type sum struct {
 		key                  []byte

@@ -41,6 +41,22 @@ func TestKeyOfManySmallRowsIsFoundUntilTheyAreDeleted(t *testing.T) {
 	}
 }
 
+func TestSmallerKeyIsFoundAfterAHugeOneIsDeleted(t *testing.T) {
+	r := NewRows(mapStore)
+	for _, value := range [][]byte{make([]byte, 100_000), nil} {
+		for i := range 20_000 {
+			r.Wrote(elementName("bot", i), value)
+		}
+		topOf(r)
+	}
+	for i := range 12 {
+		r.Wrote(elementName("next", i), make([]byte, leastStride))
+	}
+	if top := topOf(r); len(top) != 1 || top[0].Key != "next" || top[0].Rows != 12 {
+		t.Errorf("got %v at a stride of %v", top, r.stride)
+	}
+}
+
 func TestExpiredWindowsDoNotCount(t *testing.T) {
 	d := &state.Decl{Layout: state.Layout{Form: state.ByWindow}, Segmented: true}
 	r := NewRows(d)
