@@ -55,8 +55,8 @@ func (r *Report) Grown() (faults []string) {
 	for i, g := range r.Growth() {
 		switch {
 		case i == len(r.Columns)-1:
-			if most := max(g.First, g.Later); most > Buffers {
-				faults = append(faults, fmt.Sprintf("%s: %d bytes, at most %d are for building tables", g.Column, most,
+			if g.Peak > Buffers {
+				faults = append(faults, fmt.Sprintf("%s: %d bytes, at most %d are for building tables", g.Column, g.Peak,
 					int64(Buffers)))
 			}
 		case g.First == 0:

@@ -33,7 +33,8 @@ func TestGrown(t *testing.T) {
 	if grown := empty.Grown(); len(grown) != 1 || !strings.Contains(grown[0], "nothing was kept") {
 		t.Errorf("a store without entries: %v", grown)
 	}
-	many := reported([3]int64{1, 1, 1}, [3]int64{1, 1, 1}, [3]int64{1, 1, 1}, [3]int64{1, 1, 1})
+	one := [3]int64{1, 1, 1}
+	many := reported(one, one, one, one, one, one)
 	many.Samples[3].Values[3] = Buffers + 1
 	if grown := many.Grown(); len(grown) != 1 || !strings.HasPrefix(grown[0], "buffers: ") {
 		t.Errorf("too many buffers: %v", grown)
