@@ -181,5 +181,5 @@ takeover: ## seconds from kill -9 to the first record processed elsewhere, commi
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/takeover
 
-soak: ## a minute of 30 minutes of event time a second, with ever new keys: prints what is kept, and fails if that grows (ARGS=-h: more)
+soak: ## a minute at an hour of event time a second, with ever new keys: prints what is kept, and fails if that grows (ARGS=-h: more)
 	@cd integration && go run ./cmd/soak $(ARGS)
