@@ -23,6 +23,7 @@ func NewBudget(limit int64) *Budget { return &Budget{account: &account{limit: li
 func (b *Budget) ForCache() *Budget { return &Budget{account: b.account} }
 
 // Deny makes the indexes give their memory back at the next checkpoint, or lets them grow again.
+// Filters stay, since checkpoints need them.
 func (b *Budget) Deny(isDenied bool) { b.isDenied.Store(isDenied) }
 
 // IsDenied returns what Deny has set.

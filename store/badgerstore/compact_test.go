@@ -265,3 +265,19 @@ func TestFailedCompactionWaitsForAWriteOrAnOpen(t *testing.T) {
 		}
 	})
 }
+
+func TestRowsThatOnlyASnapshotKeptLeaveTheLastLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, t.TempDir(), smallFiles())
+		defer closeStore(t, s, true)
+		rows := fill(t, s, 0, 6)
+		snapshot := s.Snapshot()
+		apply(t, s, "1", append(numbered(0, rows, ""), numbered(rows, tableRows, wideValue)...))
+		must(t, flatten(s.db))
+		snapshot.Release()
+		fill(t, s, rows+tableRows, 2)
+		if _, live := s.Count(1); bytesOfTables(s) > live*3/2 {
+			t.Errorf("%d bytes take %d", live, bytesOfTables(s))
+		}
+	})
+}

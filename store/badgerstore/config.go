@@ -166,6 +166,7 @@ func withMemtable(o badger.Options, size int64) badger.Options {
 // guardedOptions leaves compactions to the guard. Each flush allocates twice the size of a table.
 func guardedOptions(o badger.Options) badger.Options {
 	return o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32).
+		WithNumMemtables(o.NumMemtables + 1). // for Close, also while flushes fail
 		WithBaseTableSize(min(baseTable, o.MemTableSize/2))
 }
 

@@ -23,7 +23,13 @@ type guard struct {
 	shared  *sst.Shared
 	files   sync.Map // *sst.Table by *table.Table
 
-	flushFailure atomic.Pointer[string] // while Badger tries a flush again and again
+	failedFlush atomic.Pointer[failedFlush]
+}
+
+// failedFlush is the last error of a flush, which counts while its memtable is the oldest.
+type failedFlush struct {
+	log  uint32
+	text string
 }
 
 // flushes begins Badger's debug message before it flushes the current memtable. Badger calls no
@@ -41,7 +47,6 @@ func guardOf(db *badger.DB) *guard { return db.Opts().Logger.(*logger).guard.Loa
 
 // flushed records a flush in ENDS. After an error that is no damage, the next write does so.
 func (g *guard) flushed(log uint32) {
-	g.flushFailure.Store(nil)
 	if err := g.ends.flushed(log); err != nil {
 		_ = g.verdict.note(damage(g.options.Dir, "record the ends of the logs", err))
 	}
@@ -54,13 +59,12 @@ func (g *guard) flushed(log uint32) {
 // which Badger would try for ever while writes wait.
 func (g *guard) awaitFlushes(most int) error {
 	for ; ; nap() {
-		g.lock.RLock()
-		n := g.unflushed()
-		g.lock.RUnlock()
-		if text := g.flushFailure.Load(); n <= most {
+		n, oldest := g.fullMemtables()
+		if n <= most {
 			return nil
-		} else if text != nil {
-			return errors.New(*text)
+		}
+		if f := g.failedFlush.Load(); f != nil && f.log == oldest {
+			return errors.New(f.text)
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 var wideValue = strings.Repeat("x", 8000)
@@ -102,5 +104,23 @@ func TestBadgerWithOtherFieldsIsCheckedWhenOpened(t *testing.T) {
 		if _, err := Open(dir, other); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("the error is %v", err)
 		}
+	})
+}
+
+func TestFlushThatKeepsFailingBlocksNeitherWritesNorClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, rows := open(t, t.TempDir(), smallFiles()), 0
+		for id := range uint64(20) {
+			must(t, os.WriteFile(table.NewFilename(id+1, s.rowsDir()), nil, 0o666))
+		}
+		for s.Apply([]state.Batch{{Slot: 1, Rows: numbered(rows, 25, wideValue)}}, nil) == nil {
+			rows += 25
+		}
+		if err := s.Close(true); err == nil || s.Damage() != nil {
+			t.Errorf("the error is %v, and the damage %v", err, s.Damage())
+		}
+		s = open(t, s.dir, smallFiles())
+		defer closeStore(t, s, true)
+		wantValues(t, s, map[string]int{wideValue: rows})
 	})
 }

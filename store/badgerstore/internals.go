@@ -103,8 +103,15 @@ func (in *internals) memtableSize() *int64 { return fieldOf[int64](in.db, "mt", 
 // endMemtable makes the next write find the current memtable full. No write may be under way.
 func (in *internals) endMemtable() { *in.memtableSize() = 0 }
 
-// unflushed returns the number of full memtables. The caller holds in.lock.
-func (in *internals) unflushed() int { return field(in.db, "imm").Len() }
+// fullMemtables returns how many wait for their flush, and the log of the oldest.
+func (in *internals) fullMemtables() (n int, log uint32) {
+	in.lock.RLock()
+	defer in.lock.RUnlock()
+	if n = in.full.Len(); n > 0 {
+		log = *fieldOf[uint32](in.full.Index(0), "wal", "fid")
+	}
+	return n, log
+}
 
 // logs returns the ends of the write-ahead logs, the newest first. No write may be under way.
 func (in *internals) logs() []logEnd {
@@ -114,7 +121,7 @@ func (in *internals) logs() []logEnd {
 		return logEnd{File: *fieldOf[uint32](m, "wal", "fid"), End: *fieldOf[uint32](m, "wal", "writeAt")}
 	}
 	all := []logEnd{end(field(in.db, "mt"))}
-	for i := in.unflushed() - 1; i >= 0; i-- {
+	for i := field(in.db, "imm").Len() - 1; i >= 0; i-- {
 		all = append(all, end(field(in.db, "imm").Index(i)))
 	}
 	return all

@@ -8,6 +8,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
 const (
@@ -15,6 +17,7 @@ const (
 	mostRuns   = 64 // tables of the first level in one compaction; each needs a buffer
 	// detourBytes can be compacted in the time that a scan needs to look into one more table.
 	detourBytes  = 2 << 10
+	leastCost    = 500 << 10 // of a compaction, however small its tables are
 	largestTable = 64 << 20
 )
 
@@ -48,7 +51,8 @@ func (g *guard) weigh(all pinned) (map[*table.Table]int64, error) {
 			return nil, err
 		}
 		weights[t] = t.Size()
-		if below := within(all[last], firstKey(t), lastKey(t)); file.Deletes > 0 && len(below) > 0 {
+		below := within(all[last], firstKey(t), lastKey(t))
+		if file.Deletes > 0 && len(below) > 0 && t.MaxVersion() <= g.oldestRead.Load() {
 			sample := below[len(below)/2]
 			other, err := g.of(sample)
 			if err != nil {
@@ -64,13 +68,14 @@ func (g *guard) weigh(all pinned) (map[*table.Table]int64, error) {
 // number of tables, or once scans have spent as much on detours through it as its compaction costs.
 func nextCompaction(all pinned, weights map[*table.Table]int64, o *badger.Options, detours int64) *compaction {
 	last, runs := len(all)-1, o.NumLevelZeroTables
-	base, fullest, most := last, 0, 0.0
+	base, fullest, most, mostBySize := last, 0, 0.0, 0.0
 	for i, limit := last-1, sizeOf(all[last]); i > 0; i-- {
 		// The first level passes no table, and a level of up to four times its size is cheap enough.
 		if len(all[i]) > 0 || limit > max(o.BaseLevelSize, 4*sizeOf(all[0])) {
 			base = i
 		}
 		limit /= levelRatio
+		mostBySize = max(mostBySize, float64(sizeOf(all[i]))/float64(limit+1))
 		var weight int64
 		for _, t := range all[i] {
 			weight += weights[t]
@@ -79,14 +84,29 @@ func nextCompaction(all pinned, weights map[*table.Table]int64, o *badger.Option
 			fullest, most = i, share
 		}
 	}
-	if len(all[0]) >= runs && float64(len(all[0])) >= most*float64(runs) ||
-		most < 1 && len(all[0]) > 0 && detours*detourBytes > sizeOf(all[0])+sizeOf(all[base]) {
+	if len(all[0]) >= runs && float64(len(all[0])) >= mostBySize*float64(runs) ||
+		most < 1 && len(all[0]) > 0 && detours*detourBytes > max(leastCost, sizeOf(all[0])+sizeOf(all[base])) {
 		return newCompaction(all, 0, base, all[0][max(0, len(all[0])-mostRuns):]...)
 	}
 	if most < 1 {
 		return nil
 	}
 	return newCompaction(all, fullest, fullest+1, cheapest(all[fullest], all[fullest+1], weights))
+}
+
+// nextCleaning returns the compaction of one table of the last level, or nil. Deletes get there
+// with their rows while a read needs these, and no later table may ever overlap them.
+func (g *guard) nextCleaning(all pinned) *compaction {
+	last := len(all) - 1
+	for _, t := range all[last] {
+		file, isOpen := g.files.Load(t)
+		if isOpen && t.MaxVersion() <= g.oldestRead.Load() && file.(*sst.Table).Deletes > file.(*sst.Table).Rows/4 {
+			c := &compaction{all: all, from: last - 1, to: last, inputs: make(pinned, len(all))}
+			c.inputs[last] = []*table.Table{t}
+			return c
+		}
+	}
+	return nil
 }
 
 // cheapest returns the table that overlaps the fewest bytes below for its weight.

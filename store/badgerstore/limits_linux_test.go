@@ -1,6 +1,9 @@
 package badgerstore
 
 import (
+	"flag"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -12,8 +15,14 @@ import (
 )
 
 // The limit of a file's size cuts a write short, as a full disk does. The limits are those of the
-// process, so this test is not parallel.
+// process, so this test has its own.
 func TestLimitOfTheSystemGivesAnErrorAndLosesNothing(t *testing.T) {
+	if flag.Arg(0) != "alone" {
+		if out, err := exec.Command(os.Args[0], "-test.run", t.Name(), "alone").CombinedOutput(); err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		return
+	}
 	for _, c := range []struct {
 		step           string
 		resource, rows int

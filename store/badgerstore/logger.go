@@ -37,7 +37,8 @@ func (l *logger) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	isOfFlush := strings.HasPrefix(format, "error flushing memtable")
 	if g := l.guard.Load(); g != nil && isOfFlush {
-		g.flushFailure.Store(&text)
+		_, oldest := g.fullMemtables()
+		g.failedFlush.Store(&failedFlush{oldest, text})
 	}
 	if l.isClosing.Load() && isOfFlush {
 		l.flushErr.Store(&text)

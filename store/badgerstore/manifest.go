@@ -48,7 +48,7 @@ func (m manifest) change(creations []*pb.ManifestChange, removed []*table.Table)
 	m.Lock()
 	defer m.Unlock()
 	if n, err := (*m.file).Write(b); err != nil {
-		if end, e := (*m.file).Seek(-int64(n), io.SeekCurrent); e != nil || (*m.file).Truncate(end) != nil {
+		if end, e := (*m.file).Seek(-int64(n), io.SeekCurrent); n > 0 && (e != nil || (*m.file).Truncate(end) != nil) {
 			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 		return fmt.Errorf("note new tables in the manifest: %w", err)

@@ -41,10 +41,11 @@ type segments struct {
 	dir string
 	cfg Config
 
-	mu      sync.Mutex
-	open    map[segmentID]*segmentDB
-	clock   int64
-	discard uint64
+	mu       sync.Mutex
+	open     map[segmentID]*segmentDB
+	clock    int64
+	discard  uint64
+	unsynced error // of a database that makeRoom could not close
 }
 
 func newSegments(dir string, cfg Config) *segments {
@@ -139,7 +140,8 @@ func (s *segments) makeRoom() error {
 		}
 		delete(s.open, oldest.id)
 		if err := closeDB(oldest.db); err != nil {
-			return damage(s.path(oldest.id), "close a segment", err)
+			s.unsynced = damage(s.path(oldest.id), "close a segment", err)
+			return s.unsynced
 		}
 	}
 	return nil
@@ -188,7 +190,7 @@ func (s *segments) destroy(id segmentID, db *badger.DB) {
 func (s *segments) close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var err error
+	err := s.unsynced
 	for id, d := range s.open {
 		delete(s.open, id)
 		if e := closeDB(d.db); e != nil {

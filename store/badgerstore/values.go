@@ -99,6 +99,9 @@ func (s *Store) collect() error {
 // point to a file that is gone, which a read reports.
 func (s *Store) cleanValueLog() (err error) {
 	if g := guardOf(s.db); g != nil {
+		if err := g.awaitFlushes(0); err != nil {
+			return err
+		}
 		if err := g.checkHeads(); err != nil {
 			return damage(s.dir, "check the tables", err)
 		}
