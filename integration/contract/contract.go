@@ -59,10 +59,13 @@
 //
 // Package scale has longer keys and values, and writes the state into the changelogs beforehand. So
 // these must have the names and formats of Kafka Streams. The last flag is then --seeded. It uses
-// tally, dedup with the window store "ids", and these:
+// dedup with the window store "ids", and the following. The ends of a value are the sum of its
+// first and its last 8 bytes.
 //
-//	tally-hour    tally in tumbling windows of an hour       key + window start (8 bytes, ms) -> count
-//	ssjoin-hour   ssjoin within an hour, named "join"        key -> left number, right number
+//	tally-ends    tally, with the ends of the old row in     key -> ends
+//	              place of the count
+//	tally-hour    tally-ends in tumbling windows of an hour  key + window start (8 bytes, ms) -> ends
+//	ssjoin-hour   ssjoin within an hour, named "join"        key -> left ends, right ends
 //	regroup       count per key; then the key's first byte   new key -> sum of its counts, every update
 //	              moves to its end, and counts are summed
 package contract

@@ -25,6 +25,7 @@ type Contained struct {
 
 // RunContained runs Options.Queries in the containers by turns, and reports each job.
 func RunContained(ctx context.Context, o Options, containers []Container, report func(Contained)) error {
+	o.hasOwnBroker = true
 	return withSession(ctx, o, func(s *session) error {
 		k, err := s.buildKolk(ctx, "kolk", o.Root, o.Queries, "container.go")
 		if err != nil {

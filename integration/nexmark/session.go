@@ -29,6 +29,8 @@ type Options struct {
 	Cold     bool      // no warm-up, and the start-up counts: for verdicts and profiles
 	Profiles string    // a directory for CPU profiles of kolk; empty for none
 	Progress io.Writer // gets a line for each job
+
+	hasOwnBroker bool // even if KAFKA names one
 }
 
 // shortJob is how many times fewer events the job has whose cost counts as start-up.
@@ -100,7 +102,11 @@ func withSession(ctx context.Context, o Options, f func(*session) error) (err er
 		return err
 	}
 	defer func() { err = errors.Join(err, s.judge.Close()) }()
-	if s.cluster, err = kafka.LaunchOrConnect(ctx, kafka.Config{}); err != nil {
+	launch := kafka.LaunchOrConnect
+	if o.hasOwnBroker {
+		launch = kafka.Launch
+	}
+	if s.cluster, err = launch(ctx, kafka.Config{}); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.cluster.Close()) }()

@@ -42,3 +42,16 @@ func dropPages(pid int, dir string) error {
 	}
 	return eachFile(pid, dir, func(f *os.File) error { return unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) })
 }
+
+// checkDroppable refuses a directory whose files are only in memory.
+func checkDroppable(dir string) error {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return fmt.Errorf("file system of TMPDIR %s: %w", dir, err)
+	}
+	if kind := uint32(fs.Type); kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC {
+		return fmt.Errorf("TMPDIR %s is on tmpfs or ramfs, so the state would never leave the page cache: "+
+			"set TMPDIR to a directory on a disk, or pass -cache 0", dir)
+	}
+	return nil
+}

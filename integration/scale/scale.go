@@ -79,6 +79,11 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if err := o.validate(); err != nil {
 		return report, err
 	}
+	if slices.ContainsFunc(o.plans(), func(p plan) bool { return p.cache > 0 }) {
+		if err := checkDroppable(os.TempDir()); err != nil {
+			return report, err
+		}
+	}
 	if o.Profiles != "" {
 		if err := os.MkdirAll(o.Profiles, 0o755); err != nil {
 			return report, err
@@ -111,7 +116,7 @@ func (s *session) takeTurns(ctx context.Context, report *Report) (err error) {
 		}
 		products = append(products, base)
 	}
-	if s.cluster, err = kafka.LaunchOrConnect(ctx, kafka.Config{DataDir: filepath.Join(s.dir, brokerDir),
+	if s.cluster, err = kafka.Launch(ctx, kafka.Config{DataDir: filepath.Join(s.dir, brokerDir),
 		Properties: map[string]string{
 			"log.cleaner.backoff.ms":      "86400000", // a compaction would take disk and CPU from the product
 			"log.segment.delete.delay.ms": "1000",     // the next turn needs the space
@@ -132,6 +137,7 @@ func (s *session) takeTurns(ctx context.Context, report *Report) (err error) {
 				report.add(fmt.Sprintf("%s %s #%d", p.name, c.Name, run), err, samples...)
 			}
 		}
+		slices.Reverse(products) // so that none always meets what another has left behind
 	}
 	return nil
 }

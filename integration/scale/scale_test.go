@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"encoding/binary"
 	"errors"
 	"io"
 	"os"
@@ -36,6 +37,65 @@ func TestTurns(t *testing.T) {
 				t.Errorf("%v, %v", samples, err)
 			}
 		})
+	}
+}
+
+// A model has the results that a load expects, unless it loses its input or the end of a value.
+func TestLoadFindsLosses(t *testing.T) {
+	for _, scenario := range []string{tally, joinHour, dedup} {
+		for _, loss := range []string{"nothing", "input", "end"} {
+			l := newLoad(scenario, 1000, time.Now())
+			l.isPacked = true
+			inputs, _, _ := l.topics()
+			state := map[string][]*kgo.Record{}
+			for i := range uint64(l.rows) {
+				r, key := l.row(i, inputs)
+				if state[string(key)] = []*kgo.Record{r}; loss == "end" {
+					r.Value[len(r.Value)-1]++
+				}
+			}
+			var got, want results
+			send := func(r *kgo.Record, due results) {
+				want.add(due)
+				if got.add(model(scenario, r, state[string(r.Key)])); loss != "input" {
+					state[string(r.Key)] = append(state[string(r.Key)], r)
+				}
+			}
+			for range 3000 {
+				send(l.next(inputs))
+			}
+			l.probes(inputs, send)
+			if isRight := loss == "nothing" || loss == "end" && scenario == dedup; (got == want) != isRight {
+				t.Errorf("%s that loses %s: results %v, and the load expects %v", scenario, loss, got, want)
+			}
+		}
+	}
+}
+
+// model returns the results of r after the old records of its key. It makes r what a store keeps.
+func model(scenario string, r *kgo.Record, old []*kgo.Record) (all results) {
+	sum := func(r *kgo.Record) []byte {
+		return number(nil, binary.BigEndian.Uint64(r.Value)+binary.BigEndian.Uint64(r.Value[len(r.Value)-8:]))
+	}
+	switch {
+	case scenario == tally:
+		copy(r.Value, sum(old[len(old)-1]))
+		return result(r.Key, r.Value[:8])
+	case scenario == dedup && len(old) == 0:
+		return result(r.Key, r.Value)
+	}
+	for _, o := range old {
+		if o.Topic != r.Topic {
+			sides := map[string][]byte{o.Topic: sum(o), r.Topic: sum(r)}
+			all.add(result(r.Key, slices.Concat(sides["left"], sides["right"])))
+		}
+	}
+	return all
+}
+
+func TestTmpfsIsRefused(t *testing.T) {
+	if err := checkDroppable("/dev/shm"); err == nil || !strings.Contains(err.Error(), "tmpfs") {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }
 

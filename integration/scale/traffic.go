@@ -3,6 +3,7 @@ package scale
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -132,6 +133,7 @@ func (t *turn) seed() error {
 	for _, a := range altered {
 		t.check(a.Err)
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // gigabytes pass through a small heap
 	for i := 0; i < t.load.rows && t.ctx.Err() == nil; i++ {
 		r, key := t.load.row(uint64(i), topics)
 		t.produce(cl, r, key)
@@ -159,6 +161,20 @@ func (t *turn) stage(n int) {
 func (t *turn) release() {
 	t.check(t.bulk.EndTransaction(t.ctx, kgo.TryCommit))
 	t.await()
+}
+
+// probe checks that the product has stored its input.
+func (t *turn) probe() {
+	if t.scenario != joinHour && t.scenario != dedup {
+		return
+	}
+	t.check(t.bulk.BeginTransaction())
+	t.load.probes(t.job.In, func(r *kgo.Record, want results) {
+		t.ledger.expect(want, time.Time{})
+		t.produce(t.bulk, r, r.Key)
+	})
+	t.check(t.bulk.Flush(t.ctx))
+	t.release()
 }
 
 // trickle sends records at a fixed rate. Latencies count from when a record should have been sent.

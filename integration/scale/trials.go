@@ -14,7 +14,7 @@ var Trials = []string{"restore", "updates", "zipf", "latency", "window", "join",
 const (
 	workers    = 2
 	partitions = 4
-	taskKeys   = 200 // for each task of the trial tasks
+	taskKeys   = 400 // possible keys of each task in the trial tasks
 )
 
 func (o Options) has(trial string) bool { return slices.Contains(o.Trials, trial) }
@@ -46,7 +46,7 @@ func (o Options) plans() (all []plan) {
 		p.isKolkOnly, p.goLimit, p.container = true, 0, mib
 		add("limits", p)
 	}
-	add("tasks", plan{name: "tasks", scenario: regroup, rows: taskKeys * o.Tasks, partitions: o.Tasks / 2,
+	add("tasks", plan{name: "tasks", scenario: regroup, rows: taskKeys * o.Tasks / 2, partitions: o.Tasks / 2,
 		first: "tasks/start", then: (*turn).tasks})
 	return all
 }

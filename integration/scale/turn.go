@@ -133,6 +133,7 @@ func (t *turn) play() error {
 	}()
 	t.measure(t.first, t.start)
 	t.then(t)
+	t.probe()
 	stop()
 	<-watched
 	if t.ctx.Err() != nil {

@@ -50,19 +50,23 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 		case "join":
 			b.Stream(in).JoinTable(b.Table("table", right, store.FiniteKeys(keys)), numbers).To(out)
 		case "ssjoin-hour":
-			b.Stream(in).Join("join", b.Stream(right), window.Within(time.Hour).Grace(30*time.Second), numbers).To(out)
+			b.Stream(in).Join("join", b.Stream(right), window.Within(time.Hour).Grace(30*time.Second), bothEnds).To(out)
 		default:
 			b.Stream(in).Join("join", b.Stream(right), near, numbers).To(out)
 		}
 	case "dedup":
 		b.Stream(in).Deduplicate("ids", time.Hour, func(id string, _ []byte) string { return id }).
 			To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
-	case "tally":
-		b.Stream(in).GroupByKey().Aggregate("rows", serde.Bytes(), store.FiniteKeys(1000*keys), tally).Stream().
+	case "tally", "tally-ends":
+		step := tally
+		if f.Scenario == "tally-ends" {
+			step = tallyEnds
+		}
+		b.Stream(in).GroupByKey().Aggregate("rows", serde.Bytes(), store.FiniteKeys(1000*keys), step).Stream().
 			MapValues(func(row []byte) []byte { return row[:8] }).To(topology.NewTopic(f.Out, serde.String(), serde.Bytes()))
 	case "tally-hour":
 		hours := window.Tumbling(time.Hour).Grace(10 * time.Second)
-		b.Stream(in).GroupByKey().Windowed(hours).Aggregate("rows", serde.Bytes(), tally).Stream().
+		b.Stream(in).GroupByKey().Windowed(hours).Aggregate("rows", serde.Bytes(), tallyEnds).Stream().
 			MapValues(func(row []byte) []byte { return row[:8] }).
 			To(topology.NewTopic(f.Out, window.KeySerde(serde.String(), hours), serde.Bytes()))
 	case "regroup":
@@ -85,7 +89,7 @@ func scenario(f contract.Flags) (*topology.Topology, error) {
 			MapValues(func(t total) int64 { return t.Cents }).To(topology.NewTopic(f.Out, serde.String(), serde.Int64()))
 	default:
 		return nil, fmt.Errorf("kolk's contender has no scenario %q, only count, count-cached, window, join, ssjoin, "+
-			"ssjoin-hour, dedup, avro, tally, tally-hour, regroup, revenue and revenue-live", f.Scenario)
+			"ssjoin-hour, dedup, avro, tally, tally-ends, tally-hour, regroup, revenue and revenue-live", f.Scenario)
 	}
 	return b.Build()
 }
@@ -97,6 +101,23 @@ func tally(_ string, value, row []byte) []byte {
 		count += binary.BigEndian.Uint64(row)
 	}
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, len(value)), count), value[8:]...)
+}
+
+// ends returns the sum of the first and the last 8 bytes, or zero for no value.
+func ends(value []byte) uint64 {
+	if len(value) == 0 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(value) + binary.BigEndian.Uint64(value[len(value)-8:])
+}
+
+// tallyEnds returns the value, with the ends of the old row in the first 8 bytes.
+func tallyEnds(_ string, value, row []byte) []byte {
+	return append(binary.BigEndian.AppendUint64(make([]byte, 0, len(value)), ends(row)), value[8:]...)
+}
+
+func bothEnds(left, right []byte) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), ends(left)), ends(right))
 }
 
 // takings are the orders of a region in a window.

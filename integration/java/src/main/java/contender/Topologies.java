@@ -10,6 +10,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.Topology;
+import org.apache.kafka.streams.kstream.Aggregator;
 import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.JoinWindows;
@@ -23,6 +24,7 @@ import org.apache.kafka.streams.kstream.StreamJoined;
 import org.apache.kafka.streams.kstream.Suppressed;
 import org.apache.kafka.streams.kstream.Suppressed.BufferConfig;
 import org.apache.kafka.streams.kstream.TimeWindows;
+import org.apache.kafka.streams.kstream.ValueJoiner;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.WindowStore;
@@ -55,21 +57,24 @@ final class Topologies {
                 KStream<String, byte[]> right = b.stream(in[1], Consumed.with(KEY, VALUE));
                 Duration apart = scenario.equals("ssjoin") ? Duration.ofSeconds(10) : Duration.ofHours(1);
                 JoinWindows within = JoinWindows.ofTimeDifferenceAndGrace(apart, Duration.ofSeconds(30));
-                input.join(right, Topologies::ids, within, StreamJoined.with(KEY, VALUE, VALUE).withStoreName("join").withName("join"))
+                ValueJoiner<byte[], byte[], byte[]> joiner = scenario.equals("ssjoin") ? Topologies::ids : Topologies::bothEnds;
+                input.join(right, joiner, within, StreamJoined.with(KEY, VALUE, VALUE).withStoreName("join").withName("join"))
                     .to(out, Produced.with(KEY, VALUE));
             }
-            case "tally" ->
+            case "tally", "tally-ends" -> {
+                Aggregator<String, byte[], byte[]> step = scenario.equals("tally") ? Topologies::tally : Topologies::tallyEnds;
                 grouped(input)
-                    .aggregate(() -> new byte[8], Topologies::tally,
+                    .aggregate(() -> new byte[8], step,
                         Materialized.<String, byte[], KeyValueStore<Bytes, byte[]>>as("rows").withKeySerde(KEY).withValueSerde(VALUE))
                     .toStream()
                     .mapValues(row -> ByteBuffer.wrap(row).getLong())
                     .to(out, Produced.with(KEY, COUNT));
+            }
             case "tally-hour" -> {
                 Duration size = Duration.ofHours(1);
                 grouped(input)
                     .windowedBy(TimeWindows.ofSizeAndGrace(size, Duration.ofSeconds(10)))
-                    .aggregate(() -> new byte[8], Topologies::tally,
+                    .aggregate(() -> new byte[8], Topologies::tallyEnds,
                         Materialized.<String, byte[], WindowStore<Bytes, byte[]>>as("rows").withKeySerde(KEY).withValueSerde(VALUE))
                     .toStream()
                     .mapValues(row -> ByteBuffer.wrap(row).getLong())
@@ -115,6 +120,21 @@ final class Topologies {
     /** Returns the value, with the count of its key in the first 8 bytes. */
     private static byte[] tally(String key, byte[] value, byte[] row) {
         return ByteBuffer.wrap(value.clone()).putLong(ByteBuffer.wrap(row).getLong() + 1).array();
+    }
+
+    /** Returns the sum of the first and the last 8 bytes. */
+    private static long ends(byte[] value) {
+        ByteBuffer v = ByteBuffer.wrap(value);
+        return v.getLong(0) + v.getLong(value.length - 8);
+    }
+
+    /** Returns the value, with the ends of the old row in the first 8 bytes. */
+    private static byte[] tallyEnds(String key, byte[] value, byte[] row) {
+        return ByteBuffer.wrap(value.clone()).putLong(ends(row)).array();
+    }
+
+    private static byte[] bothEnds(byte[] left, byte[] right) {
+        return ByteBuffer.allocate(16).putLong(ends(left)).putLong(ends(right)).array();
     }
 
     /** Takings are the number of orders and the sum of their amounts. */
