@@ -33,8 +33,8 @@ type Guard struct {
 	checked    time.Time
 	isUrgent   bool // the producer must not write before the next Check
 
-	// For Repeat: the producer id of the last commit in each partition, and when to ask leaders again.
-	unconfirmed map[partition]int64
+	// For Repeat: a record of the last commit in each partition, and when to ask leaders again.
+	unconfirmed map[partition]record
 	confirmAt   time.Time
 
 	// The first record of the open transaction in each partition, by topic.
@@ -48,7 +48,7 @@ type Guard struct {
 // keeps what it knows in a file while a partition has no leader; the name may be empty.
 func Open(ctx context.Context, b Brokers, id, file string) (*Guard, error) {
 	g := &Guard{brokers: b, id: id, file: file, ledger: ledger{}, firsts: make(map[string][]*kgo.Record),
-		unconfirmed: make(map[partition]int64), checked: time.Now()}
+		unconfirmed: make(map[partition]record), checked: time.Now()}
 	var txn transaction
 	err := patiently.Do(ctx, func() (err error) {
 		if g.isAffected, err = b.areAffected(ctx); g.isAffected {
@@ -90,7 +90,7 @@ func (g *Guard) Ended(isCommitted bool) {
 			}
 			if e := g.ledger.entry(partition{topic, int32(i)}); isCommitted {
 				*e = entry{Partition: e.Partition, Commit: new(recordOf(r)), committedAt: now}
-				g.unconfirmed[e.Partition] = r.ProducerID
+				g.unconfirmed[e.Partition] = *e.Commit
 			} else {
 				e.Aborted, e.isUrgent, g.isUrgent = true, true, true
 			}

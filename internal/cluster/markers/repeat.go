@@ -8,10 +8,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // confirmWithin is how long a commit waits for leaders. After that it pays for markers instead.
 const confirmWithin = 250 * time.Millisecond
+
+// confirmPause is how long no commit asks after a question has failed.
+const confirmPause = 10 * confirmWithin
 
 // Repeat adds partitions to the open transaction, unless their leaders have the marker of their
 // last commit. So the next commit brings a lost marker. Check would repair it too, but if the
@@ -19,8 +23,8 @@ const confirmWithin = 250 * time.Millisecond
 //
 // Call Repeat before a commit under transaction.version 2. It does not go by the version of the
 // brokers, which may differ during an upgrade. client is the producer's. flush reports whether all
-// its records are acknowledged.
-func (g *Guard) Repeat(ctx context.Context, within time.Duration, client *kgo.Client, of iter.Seq2[string, int32],
+// its records are acknowledged. expiry is when the transaction times out.
+func (g *Guard) Repeat(ctx context.Context, expiry time.Time, client *kgo.Client, of iter.Seq2[string, int32],
 	flush func() bool) error {
 	var parts []partition
 	for topic, i := range of {
@@ -37,7 +41,7 @@ func (g *Guard) Repeat(ctx context.Context, within time.Duration, client *kgo.Cl
 	}
 	open := recordOf(g.last[i])
 	if !time.Now().Before(g.confirmAt) {
-		g.confirm(ctx, client, parts)
+		g.confirm(ctx, min(confirmWithin, time.Until(expiry)/4), client, parts)
 	}
 	parts = slices.DeleteFunc(parts, func(p partition) bool {
 		_, ok := g.unconfirmed[p]
@@ -46,7 +50,8 @@ func (g *Guard) Repeat(ctx context.Context, within time.Duration, client *kgo.Cl
 	if len(parts) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, within)
+	// Half of the rest is for the commit. A late one may still succeed, so it must try too.
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(expiry)/2, confirmWithin))
 	defer cancel()
 	// Not with the other client, whose connection may still wait for the answer of a leader.
 	return add(ctx, client, g.id, open.Producer, open.Epoch, parts)
@@ -54,25 +59,62 @@ func (g *Guard) Repeat(ctx context.Context, within time.Duration, client *kgo.Cl
 
 // confirm forgets the commits whose markers have arrived. It asks the leaders that the producer
 // knows: another client may still know a former one, which has never seen the records.
-func (g *Guard) confirm(ctx context.Context, client *kgo.Client, parts []partition) {
-	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
+func (g *Guard) confirm(ctx context.Context, within time.Duration, client *kgo.Client, parts []partition) {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	views, led := make(map[partition]*view), make(map[int32][]partition)
+	var others []partition // a new client knows only the topics that it has written to
 	for _, p := range parts {
 		if leader, _, err := client.PartitionLeader(p.Topic, p.Index); err == nil && leader >= 0 {
 			views[p], led[leader] = &view{err: errNoAnswer}, append(led[leader], p)
+		} else {
+			others = append(others, p)
 		}
 	}
 	var all sync.WaitGroup
 	for leader, parts := range led {
 		all.Go(func() { g.brokers.describeProducers(ctx, leader, parts, views) })
 	}
-	if all.Wait(); ctx.Err() != nil {
-		g.confirmAt = time.Now().Add(10 * confirmWithin)
-	}
-	for p, v := range views {
-		if v.err == nil && !slices.ContainsFunc(v.open, func(by producer) bool { return by.ProducerID == g.unconfirmed[p] }) {
+	stable := g.brokers.stableOffsets(ctx, others)
+	all.Wait()
+	for _, p := range parts {
+		switch v, last := views[p], g.unconfirmed[p]; {
+		case v == nil && last.Offset >= 0 && stable[p] > last.Offset: // a former leader cannot be so far
+			delete(g.unconfirmed, p)
+		case v == nil || v.err != nil:
+			g.confirmAt = time.Now().Add(confirmPause)
+		case !slices.ContainsFunc(v.open, func(by producer) bool { return by.ProducerID == last.Producer }):
 			delete(g.unconfirmed, p)
 		}
 	}
+}
+
+// stableOffsets returns the offsets below which all transactions have their markers. It leaves out
+// the partitions that have an error.
+func (b Brokers) stableOffsets(ctx context.Context, parts []partition) map[partition]int64 {
+	if len(parts) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = readCommitted
+	for topic, indexes := range byTopic(parts) {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, i := range indexes {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = i, -1 // the end
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	stable := make(map[partition]int64)
+	if resp, _ := req.RequestWith(ctx, b.Client); resp != nil {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					stable[partition{t.Topic, p.Partition}] = p.Offset
+				}
+			}
+		}
+	}
+	return stable
 }

@@ -41,7 +41,8 @@ func (w *Worker) repeatMarkers() {
 	if !w.addsPartitions {
 		return
 	}
-	err := w.sink.markers.Repeat(w.sink.ctx, w.env.TransactionTimeout/2, w.driver.Client(), w.changelogs, func() bool {
+	expiry := w.driver.OpenSince().Add(w.env.TransactionTimeout)
+	err := w.sink.markers.Repeat(w.sink.ctx, expiry, w.driver.Client(), w.changelogs, func() bool {
 		w.sink.flush()
 		return w.driver.Err() == nil
 	})
