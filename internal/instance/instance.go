@@ -133,6 +133,8 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		}
 		in.workers = append(in.workers, w)
 	}
+	steps.begin(step{doing: "ending the transactions of former workers"})
+	in.endSurplus()
 	steps.begin(withGroup("comparing state and offsets with the topology"))
 	if err := env.Cluster.Retry(env.Context, "offsets", func() error { return in.checkState(env.Context) }); err != nil {
 		return nil, err
