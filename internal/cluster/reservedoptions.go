@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -69,6 +70,11 @@ func CheckOptions(opts []kgo.Opt) (faults []error) {
 		}
 	}
 	return faults
+}
+
+// HasFetchLimit reports whether the program has set kgo.FetchMaxBytes.
+func (c *Cluster) HasFetchLimit() bool {
+	return slices.ContainsFunc(c.Kafka, func(o kgo.Opt) bool { return optionName(o) == "FetchMaxBytes" })
 }
 
 // optionName returns the name of the kgo function that returned an option. An option of franz-go is

@@ -57,3 +57,11 @@ func TestOtherOptionsAreAccepted(t *testing.T) {
 		t.Errorf("refused: %v", faults)
 	}
 }
+
+func TestFetchLimitOfTheProgramIsFound(t *testing.T) {
+	for want, o := range map[bool]kgo.Opt{true: kgo.FetchMaxBytes(8 << 20), false: kgo.FetchMaxPartitionBytes(1)} {
+		if c := (&Cluster{Config: Config{Kafka: []kgo.Opt{o}}}); c.HasFetchLimit() != want {
+			t.Errorf("%s: want %v", optionName(o), want)
+		}
+	}
+}

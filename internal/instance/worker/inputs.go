@@ -257,7 +257,7 @@ func (w *Worker) shareQueues() {
 	// A record that waits keeps the whole answer in memory with which it came. But the broker waits
 	// until it has FetchMinBytes, and one partition must be enough for them.
 	all, each := int32(8*in.most), int32(in.most)
-	if most := int32(w.env.Fit.Fetch()); most > 0 {
+	if most := int32(w.env.Fit.Fetch()); most > 0 && !w.env.Cluster.HasFetchLimit() {
 		// The client keeps an answer of each broker.
 		brokers := int32(max(1, min(n, len(w.env.Cluster.Client.DiscoveredBrokers()))))
 		all, each = min(all, most/brokers), min(each, most/max(2, brokers))
