@@ -134,11 +134,14 @@ func (t *Topics) TombstoneLife(topic string) time.Duration {
 	return 24 * time.Hour
 }
 
-// Compaction returns the settings that say when a topic is compacted; zero if they are not known.
+// Compaction returns the settings that say when a topic is compacted; 0 and -1 if unknown.
 func (t *Topics) Compaction(topic string) (segmentBytes int64, dirtyRatio float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.segments[topic], t.dirty[topic]
+	if ratio, ok := t.dirty[topic]; ok {
+		return t.segments[topic], ratio
+	}
+	return t.segments[topic], -1
 }
 
 // BatchLimit returns the largest batch that a topic accepts, in bytes before compression.

@@ -31,9 +31,10 @@ type Log struct {
 	Entries, Bytes int64 // of the store
 	// HasVersions is set if Bytes includes older versions, which Entries does not count.
 	HasVersions bool
+	IsInMemory  bool
 	// IsCompacted is set if brokers soon remove the records that later ones replace.
 	IsCompacted bool
-	// SegmentBytes and DirtyRatio are settings of the topic; zero if they are not known.
+	// SegmentBytes and DirtyRatio are settings of the topic; 0 and -1 if they are not known.
 	SegmentBytes int64
 	DirtyRatio   float64
 }
@@ -45,12 +46,29 @@ func (l Log) Work() time.Duration {
 		l.Entries = max(l.Entries, min(l.Offsets, l.Bytes/leastVersion))
 	}
 	records, size := float64(max(0, l.Offsets)), float64(l.Bytes)/float64(max(1, l.Entries))
+	if l.DirtyRatio < 0 {
+		l.DirtyRatio = dirtyRatio
+	}
 	if l.IsCompacted && l.DirtyRatio < 1 {
 		newest := float64(cmp.Or(l.SegmentBytes, segmentBytes)) / (size + framing)
-		records = min(records, newest+float64(l.Entries)/(1-cmp.Or(l.DirtyRatio, dirtyRatio)))
+		records = min(records, newest+float64(l.Entries)/(1-l.DirtyRatio))
 	}
 	return work(records, records*size)
 }
+
+// Task sums the logs of a task.
+type Task struct{ Work, guessed time.Duration }
+
+// Add adds a log. Only bulk loads are measured, and an empty store shows no size of its records.
+func (t *Task) Add(l Log) {
+	w := l.Work()
+	if t.Work += w; l.HasVersions || l.IsInMemory || l.Entries <= 0 {
+		t.guessed += w
+	}
+}
+
+// IsGuess reports whether over a tenth of the work is unlike all that a Speed has measured.
+func (t *Task) IsGuess() bool { return t.guessed > t.Work/10 }
 
 func work(records, bytes float64) time.Duration {
 	return time.Duration(records*float64(perRecord) + bytes*float64(perByte))

@@ -12,7 +12,8 @@ func TestWorkFollowsTheChangelog(t *testing.T) {
 	}{
 		"each key once":  {Log{Offsets: 1e6, IsCompacted: true}, 1e6},
 		"in one segment": {Log{Offsets: 5e6, IsCompacted: true}, 5e6},
-		"compacted":      {Log{Offsets: 1e9, IsCompacted: true}, 2e6 + 1<<30/100.0},
+		"compacted":      {Log{Offsets: 1e9, IsCompacted: true, DirtyRatio: -1}, 2e6 + 1<<30/100.0},
+		"always dirty":   {Log{Offsets: 1e9, IsCompacted: true}, 1e6 + 1<<30/100.0},
 		"own settings":   {Log{Offsets: 1e9, IsCompacted: true, SegmentBytes: 1e8, DirtyRatio: 0.2}, 1.25e6 + 1e6},
 		"never dirty":    {Log{Offsets: 1e9, IsCompacted: true, DirtyRatio: 1}, 1e9},
 		"not compacted":  {Log{Offsets: 1e9}, 1e9},
@@ -28,6 +29,22 @@ func TestWorkFollowsTheChangelog(t *testing.T) {
 	}
 	if got := (Log{Offsets: 1000, IsCompacted: true}).Work(); got != 1000*perRecord {
 		t.Errorf("an emptied store takes %v", got)
+	}
+}
+
+func TestUnmeasuredStoresStayAGuess(t *testing.T) {
+	for l, want := range map[Log]bool{
+		{Offsets: 1e6, Entries: 1}:                    false,
+		{Offsets: 1e6, Entries: 1, HasVersions: true}: true,
+		{Offsets: 1e6, Entries: 1, IsInMemory: true}:  true,
+		{Offsets: 1e6}: true,
+		{Offsets: 10}:  false,
+	} {
+		var task Task
+		task.Add(Log{Offsets: 1e6, Entries: 1e6, Bytes: 1e8})
+		if task.Add(l); task.IsGuess() != want {
+			t.Errorf("%+v: want %v", l, want)
+		}
 	}
 }
 

@@ -38,7 +38,7 @@ func (t *Task) openGrowth(ranges []replica.Range) {
 		s, kind := &t.growth.stores[slot], cluster.KindOf(d)
 		s.start, s.log.IsCompacted = ranges[slot].Start, kind != changelog.JoinBuffer
 		s.log.SegmentBytes, s.log.DirtyRatio = env.Cluster.Topics.Compaction(t.logTopic(d))
-		s.log.HasVersions = kind == changelog.Versioned
+		s.log.HasVersions, s.log.IsInMemory = kind == changelog.Versioned, d.InMemory
 		if d.HasManyRows() && !s.log.HasVersions { // all versions have one name
 			s.rows = hotkeys.NewRows(d)
 		}
@@ -48,14 +48,15 @@ func (t *Task) openGrowth(ranges []replica.Range) {
 // reportGrowth completes a report that has the stores.
 func (t *Task) reportGrowth(r *report.Task, now time.Time) {
 	g := &t.growth
-	var work time.Duration
+	var all forecast.Task
 	for slot, s := range g.stores {
 		s.log.Offsets = t.replica.Position(slot) - s.start
 		s.log.Entries, s.log.Bytes = r.Stores[slot].Entries, r.Stores[slot].Bytes
-		work += s.log.Work()
+		all.Add(s.log)
 	}
-	if work > 0 {
-		r.Forecast, r.IsSpeedMeasured = t.worker.env.Loads.speed.Time(work)
+	if all.Work > 0 {
+		r.Forecast, r.IsSpeedMeasured = t.worker.env.Loads.speed.Time(all.Work)
+		r.IsSpeedMeasured = r.IsSpeedMeasured && !all.IsGuess()
 		r.Forecast = max(r.Forecast, time.Millisecond) // the unit of /health
 	}
 	if now.Sub(g.rankedAt) >= rankEvery {
