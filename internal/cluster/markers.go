@@ -9,7 +9,10 @@ import (
 
 // Markers returns the cluster as package markers needs it.
 func (c *Cluster) Markers() markers.Brokers {
-	return markers.Brokers{Client: c.Client, Log: c.Log, Written: c.writtenTopics, Notice: c.Notice}
+	return markers.Brokers{Client: c.Client, Log: c.Log, Written: c.writtenTopics, Notice: c.Notice,
+		Stable: func(ctx context.Context, topics []string) func(string, int32) (int64, error) {
+			return List(ctx, c.Client, Stable, topics...).At
+		}}
 }
 
 // WatchMarkers sets notices for transactions of the application whose markers are lost, until ctx

@@ -124,17 +124,9 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if in.globals, err = globals.Open(env, cfg.Graph.Globals); err != nil {
 		return nil, err
 	}
-	for i := range cfg.Workers { // they end what a former process with this state directory left open
-		steps.begin(step{doing: fmt.Sprint("opening the producer of worker ", i), cluster: env.Cluster,
-			needs: cluster.OfTransactions, key: env.TransactionalID(i)})
-		w, err := worker.New(env, i)
-		if err != nil {
-			return nil, err
-		}
-		in.workers = append(in.workers, w)
+	if err := in.openWorkers(steps); err != nil {
+		return nil, err
 	}
-	steps.begin(step{doing: "ending the transactions of former workers"})
-	in.endSurplus()
 	steps.begin(withGroup("comparing state and offsets with the topology"))
 	if err := env.Cluster.Retry(env.Context, "offsets", func() error { return in.checkState(env.Context) }); err != nil {
 		return nil, err
@@ -157,6 +149,23 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	}
 	in.watch()
 	return in, nil
+}
+
+// openWorkers also ends what a former process with this state directory left open.
+func (in *Instance) openWorkers(steps *startup) error {
+	env := in.env
+	for i := range in.cfg.Workers {
+		steps.begin(step{doing: fmt.Sprint("opening the producer of worker ", i), cluster: env.Cluster,
+			needs: cluster.OfTransactions, key: env.TransactionalID(i)})
+		w, err := worker.New(env, i)
+		if err != nil {
+			return err
+		}
+		in.workers = append(in.workers, w)
+	}
+	steps.begin(step{doing: "ending the transactions of former workers"})
+	in.endSurplus()
+	return nil
 }
 
 // watch starts the goroutines that run beside the tasks.

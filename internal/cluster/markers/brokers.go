@@ -31,6 +31,8 @@ type Brokers struct {
 	Client *kgo.Client
 	// Written returns the number of partitions of each topic that the application writes to.
 	Written func() map[string]int32
+	// Stable asks for the last stable offsets of topics.
+	Stable func(ctx context.Context, topics []string) (at func(topic string, partition int32) (int64, error))
 	// Notice sets a notice, or ends it if the problem is empty.
 	Notice func(notice.Notice)
 	Log    *slog.Logger

@@ -3,12 +3,12 @@ package markers
 import (
 	"context"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // confirmWithin is how long a commit waits for leaders. After that it pays for markers instead.
@@ -95,25 +95,10 @@ func (b Brokers) stableOffsets(ctx context.Context, parts []partition) map[parti
 	if len(parts) == 0 {
 		return nil
 	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.IsolationLevel = readCommitted
-	for topic, indexes := range byTopic(parts) {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for _, i := range indexes {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = i, -1 // the end
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	stable := make(map[partition]int64)
-	if resp, _ := req.RequestWith(ctx, b.Client); resp != nil {
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 {
-					stable[partition{t.Topic, p.Partition}] = p.Offset
-				}
-			}
+	at, stable := b.Stable(ctx, slices.Collect(maps.Keys(byTopic(parts)))), make(map[partition]int64)
+	for _, p := range parts {
+		if offset, err := at(p.Topic, p.Index); err == nil {
+			stable[p] = offset
 		}
 	}
 	return stable

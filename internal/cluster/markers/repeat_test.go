@@ -1,8 +1,10 @@
 package markers
 
 import (
+	"context"
 	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,6 +37,9 @@ func TestRepeat(t *testing.T) {
 		}
 	}
 	run(t, "a new client goes by the stable offset", func(b *bed) {
+		b.guard.brokers.Stable = func(context.Context, []string) func(string, int32) (int64, error) {
+			return func(topic string, i int32) (int64, error) { return b.fake.PartitionInfo(topic, i).LastStableOffset, nil }
+		}
 		holder := b.client(kgo.TransactionalID("holder"))
 		b.ok(holder.BeginTransaction())
 		b.ok(holder.ProduceSync(b.Context(), &kgo.Record{Topic: "out"}).FirstErr())
@@ -43,7 +48,7 @@ func TestRepeat(t *testing.T) {
 		b.reopen()
 		wantMarkers(b, 3)
 		b.ok(holder.EndTransaction(b.Context(), kgo.TryCommit))
-		time.Sleep(confirmPause)
+		synctest.Sleep(confirmPause)
 		wantMarkers(b, 0)
 	}, other)
 	run(t, "an error pauses the questions", func(b *bed) {
