@@ -38,7 +38,9 @@ func TestRepeat(t *testing.T) {
 	}
 	run(t, "a new client goes by the stable offset", func(b *bed) {
 		b.guard.brokers.Stable = func(context.Context, []string) func(string, int32) (int64, error) {
-			return func(topic string, i int32) (int64, error) { return b.fake.PartitionInfo(topic, i).LastStableOffset, nil }
+			return func(topic string, i int32) (int64, error) {
+				return b.fake.PartitionInfo(topic, i).LastStableOffset, nil
+			}
 		}
 		holder := b.client(kgo.TransactionalID("holder"))
 		b.ok(holder.BeginTransaction())
