@@ -12,7 +12,7 @@ import (
 func (in *Instance) logLimits() {
 	fit := in.cfg.Fit
 	if fit.Err != nil {
-		in.cfg.Log.Warn("cannot read all limits of the container; set GOMEMLIMIT to three quarters of its memory",
+		in.cfg.Log.Warn("cannot read all limits of the container; set GOMEMLIMIT to four fifths of its memory",
 			"error", fit.Err)
 	}
 	if fit.Limits != (container.Limits{}) {

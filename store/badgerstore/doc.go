@@ -36,7 +36,7 @@
 //
 // Badger keeps the memtables, their logs and the value log, and all files have its format. This
 // package reads and compacts the tables, with pread and a few blocks in memory. So a cold row costs
-// one small read, and an idle store has no compactor. Tables grow with their database, up to 64 MiB.
+// one small read, and an idle store has no compactor. Tables grow with the store, up to 64 MiB.
 //
 // # Crashes
 //

@@ -34,7 +34,7 @@ func appendChanges(dst []byte, changes []*pb.ManifestChange) ([]byte, error) {
 	return append(binary.BigEndian.AppendUint32(dst, crc32.Checksum(set, y.CastagnoliCrcTable)), set...), err
 }
 
-// change adds and removes tables at once. After an error that is no ErrCorrupt, nothing has changed.
+// change adds and removes tables at once. An error other than ErrCorrupt changes nothing.
 // It does not sync: after a crash of the machine, only a store that was closed is trusted.
 func (m manifest) change(creations []*pb.ManifestChange, removed []*table.Table) error {
 	changes := slices.Clone(creations)

@@ -38,7 +38,7 @@ func (r *keyRange) start() []byte {
 // the next call.
 type source interface {
 	next() (*sst.Row, error)
-	close()
+	release()
 }
 
 // sources returns all that has rows of a range, from the newest to the oldest.
@@ -76,8 +76,8 @@ func (g *guard) appendSources(all []source, levels pinned, r *keyRange) []source
 	return all
 }
 
-// merger has the rows of sources in the order of their keys. Unless isReverse, the newest version of
-// a key comes first. Of two rows with one version, that of the earlier source does.
+// merger has the rows of sources in the order of their keys. Unless isReverse, the newest version
+// of a key comes first. Of two rows with one version, that of the earlier source does.
 type merger struct {
 	sources   []source
 	isReverse bool
@@ -135,7 +135,7 @@ func (m *merger) fetch(source int) error {
 
 func (m *merger) close() {
 	for _, s := range m.sources {
-		s.close()
+		s.release()
 	}
 }
 
@@ -185,7 +185,7 @@ func (s *listSource) next() (*sst.Row, error) {
 	return &s.row, nil
 }
 
-func (s *listSource) close() { _ = s.it.Close() }
+func (s *listSource) release() { _ = s.it.Close() }
 
 // tableSource reads pinned tables that do not overlap.
 type tableSource struct {
@@ -220,7 +220,7 @@ func (s *tableSource) next() (*sst.Row, error) {
 	return nil, nil
 }
 
-func (s *tableSource) close() {
+func (s *tableSource) release() {
 	s.cursor.Close()
 	pinned{s.tables}.release()
 }
@@ -258,4 +258,4 @@ func (s *badgerSource) next() (_ *sst.Row, err error) {
 	return s.row, err
 }
 
-func (s *badgerSource) close() { s.it.Close() }
+func (s *badgerSource) release() { s.it.Close() }

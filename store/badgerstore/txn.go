@@ -14,9 +14,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state/sst"
 )
 
-// readTxn reads a database as of a version. It takes the memtables and tables from Badger, and reads
-// them itself: see package sst for why. Rows move only from memtables to the first level, and on to
-// later ones. So a read that looks at them in this order misses none.
+// readTxn reads a database as of a version. It takes the memtables and tables from Badger, and
+// reads them itself: see package sst for why. Rows move only from memtables to the first level, and
+// on to later ones. So a read that looks at them in this order misses none.
 //
 // If a key has two rows of one version, the first one counts: its value was moved in the value log.
 type readTxn struct {

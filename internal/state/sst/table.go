@@ -9,7 +9,8 @@
 //	row      shared(2) own(2) key value
 //
 // A key ends with its version, and shares its beginning with the first key of the block. The index
-// is a flatbuffer with a Bloom filter, and with the place and the first key of each block.
+// is a flatbuffer with a Bloom filter, and with the place and the first key of each block. Readers
+// only choose a block by that key, so Writer shortens it as far as the block before allows.
 //
 // Memory always has a key and 24 bytes for each 64 blocks of an open table. The rest of the index,
 // and the filter, stay there once they were needed, as far as the budget allows.
@@ -154,8 +155,12 @@ func (t *Table) readExtent(buffer []byte, e extent) ([]byte, error) {
 // reserve takes memory from the budget, or gives it back. Its last part is left for the filters of
 // the stores.
 func (t *Table) reserve(size int64, need Need) bool {
-	if b, most := t.Budget, t.Budget.Limit(); most > 0 &&
-		(need == Rare && (b.IsDenied() || b.Reserved()+size > most) || need == Common && b.Reserved()+size > most+most/4) {
+	b := t.Budget
+	most := b.Limit() + b.Limit()/4
+	if need == Common {
+		most += b.Limit() / 8
+	}
+	if need != Always && most > 0 && (b.Reserved()+size > most || need == Rare && b.IsDenied()) {
 		return false
 	}
 	t.mu.Lock()
@@ -171,7 +176,7 @@ func (t *Table) reserve(size int64, need Need) bool {
 // key since the last call.
 func (t *Table) Shed() {
 	b, wasUsed := t.Budget, t.isUsed.Swap(false)
-	if b.Limit() == 0 || !b.IsDenied() && (wasUsed || b.Reserved() < b.Limit()/8*7) {
+	if b.Limit() == 0 || !b.IsDenied() && (wasUsed || b.Reserved() < b.Limit()) {
 		return
 	}
 	for i := range t.groups {

@@ -138,12 +138,15 @@ func TestBadgerReadsWhatWriterWrites(t *testing.T) {
 		theirs, err := table.OpenInMemoryTable(builders["Writer"](rows, isCompressed), 1, new(optionsOf(isCompressed)))
 		must(t, err)
 		must(t, theirs.VerifyChecksum())
-		it := theirs.NewIterator(0)
+		it, back := theirs.NewIterator(0), theirs.NewIterator(table.REVERSED)
 		for _, r := range rows {
 			it.Seek(y.KeyWithTs(r.Key, r.Version))
 			got := Row{y.ParseKey(it.Key()), it.Value()}
 			if got.Version = y.ParseTs(it.Key()); fmt.Sprint(got) != fmt.Sprint(r) || theirs.DoesNotHave(y.Hash(r.Key)) {
 				t.Fatalf("Badger finds %v, want %v", got, r)
+			}
+			if back.Seek(it.Key()); !bytes.Equal(back.Key(), it.Key()) {
+				t.Fatalf("in reverse, Badger finds %q, want %q", back.Key(), it.Key())
 			}
 		}
 		if theirs.MaxVersion() != 9 || int(theirs.KeyCount()) != len(rows) {

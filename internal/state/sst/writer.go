@@ -2,7 +2,6 @@ package sst
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/binary"
 	"io"
 	"math"
@@ -25,7 +24,7 @@ type Writer struct {
 	size, plainSize        int // of the finished blocks
 	maxVersion             uint64
 	deletes                uint32
-	beginsKey              bool // no earlier block has a row of the first key
+	border                 int // how much of the first key parts it from the block before; 0 for all
 	key, first             []byte
 	block, offsets, packed []byte
 	index                  *flatbuffers.Builder
@@ -51,16 +50,18 @@ func (w *Writer) Size() int64 { return int64(w.size + len(w.block) + int(w.index
 func (w *Writer) Add(r *Row) {
 	key, value := r.Key, r.Value
 	w.maxVersion, w.deletes = max(w.maxVersion, r.Version), w.deletes+uint32(r.Meta&Deleted)
-	beginsKey := len(w.hashes) > 0 && !bytes.Equal(key, y.ParseKey(w.key))
 	const overhead = 32 // of a row, and of the end of a block
-	w.key = binary.BigEndian.AppendUint64(append(w.key[:0], key...), math.MaxUint64-r.Version)
-	if len(w.block) > 0 && len(w.block)+len(w.offsets)+len(w.key)+len(value)+overhead > w.BlockSize {
+	size := len(key) + versionSize + len(value) + overhead
+	if len(w.block) > 0 && len(w.block)+len(w.offsets)+size > w.BlockSize {
 		w.endBlock()
+		if n := commonLength(y.ParseKey(w.key), key); n < len(key) {
+			w.border = n + 1
+		}
 	}
+	w.key = binary.BigEndian.AppendUint64(append(w.key[:0], key...), math.MaxUint64-r.Version)
 	shared := 0
 	if len(w.block) == 0 {
-		w.beginsKey = beginsKey
-		w.first, w.block = append(w.first[:0], w.key...), slices.Grow(w.block, len(w.key)+len(value)+overhead)
+		w.first, w.block = append(w.first[:0], w.key...), slices.Grow(w.block, size)
 	} else {
 		shared = commonLength(w.first, w.key)
 	}
@@ -84,8 +85,8 @@ func (w *Writer) endBlock() {
 		b = w.packed
 	}
 	_, _ = w.out.Write(b) // Flush returns the error
-	if w.beginsKey {      // the highest version tells a reader so; to Badger the key only parts two blocks
-		clear(w.first[len(w.first)-versionSize:])
+	if w.border > 0 {     // the highest version says that no earlier block has rows of the key
+		w.first, w.border = binary.BigEndian.AppendUint64(w.first[:w.border], 0), 0
 	}
 	key := w.index.CreateByteVector(w.first)
 	fb.BlockOffsetStart(w.index)
