@@ -16,7 +16,7 @@ import (
 // Config configures a Store. The zero value is ready to use.
 type Config struct {
 	// Memory is the memory for the memtables of the task's database, in bytes. 0 means 56 MiB. A
-	// memtable takes between 128 KiB and 64 MiB, and up to three and a half of them exist at a time.
+	// memtable takes between 64 KiB and 64 MiB, and up to three and a half of them exist at a time.
 	Memory int64
 	// MinFree is the number of bytes that must stay free on the file system. Badger writes through
 	// memory maps, and a full disk would kill the process with SIGBUS. So every write checks the
@@ -62,7 +62,7 @@ type Config struct {
 }
 
 const (
-	minMemtable     = 128 << 10
+	minMemtable     = 64 << 10
 	roomyMemtable   = 512 << 10 // takes the longest key; a smaller one has no value log
 	longValue       = 1 << 20   // is in the value log, however large the memtable is
 	maxMemtable     = 64 << 20

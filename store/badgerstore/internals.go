@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/skl"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/ristretto/v2/z"
 )
 
 // internals are the private fields of a database that its guard needs. Badger's API gives no way to
@@ -23,6 +24,7 @@ type internals struct {
 	levels   []level
 	manifest manifest
 	discards discardStats
+	buffers  **z.AllocatorPool // of flushes
 
 	memtable, full reflect.Value
 	listAt         uintptr // offset of the rows in a memtable
@@ -64,6 +66,7 @@ func internalsOf(db any) (found *internals, err error) {
 			manifest: manifest{fieldOf[sync.Mutex](v, "manifest", "appendLock"),
 				fieldOf[*os.File](v, "manifest", "fp"), fieldOf[badger.Manifest](v, "manifest", "manifest")},
 			discards:   field(v, "vlog", "discardStats").Interface().(discardStats),
+			buffers:    fieldOf[*z.AllocatorPool](v, "allocPool"),
 			nextTable:  fieldOf[atomic.Uint64](v, "lc", "nextFileID"),
 			valuesLock: fieldOf[sync.RWMutex](v, "vlog", "filesLock"),
 			valuesFile: fieldOf[uint32](v, "vlog", "maxFid"),

@@ -78,6 +78,10 @@ func openDB(o badger.Options) (db *badger.DB, err error) {
 	g := newGuard(in, o, l)
 	l.guard.Store(g)
 	g.afterReplay(g.flushed)
+	if n, _ := g.fullMemtables(); n == 0 { // so nothing uses the pool, which wakes up every 2 s
+		(*g.buffers).Release()
+		*g.buffers = nil
+	}
 	return db, nil
 }
 

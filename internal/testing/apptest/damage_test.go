@@ -69,8 +69,8 @@ func (r *Instance) reportsDamage() bool {
 	return slices.ContainsFunc(r.App.Health().Notices, func(n kolk.Notice) bool { return strings.Contains(n.Problem, "found damaged") })
 }
 
-func (w *World) startBalances(c kolk.Config) (*Instance, store.KeyValueHandle[string, string]) {
-	c.Memory, c.OnProcessError = 1<<20, topology.Skip
+func (w *World) startBalances(c kolk.Config, memory int64) (*Instance, store.KeyValueHandle[string, string]) {
+	c.Memory, c.OnProcessError = memory, topology.Skip
 	b := topology.New()
 	table := b.Stream(words).GroupByKey().Reduce("notes", store.FiniteKeys(1000), func(all, v string) string { return all + v })
 	table.To(texts)
@@ -79,11 +79,11 @@ func (w *World) startBalances(c kolk.Config) (*Instance, store.KeyValueHandle[st
 
 func TestFlippedBitChangesNoResult(t *testing.T) {
 	t.Parallel()
-	for _, files := range []string{".sst", ".vlog"} {
+	for files, memory := range map[string]int64{".sst": 1 << 20, ".vlog": 8 << 20} { // less has no value log
 		t.Run(files, func(t *testing.T) {
 			Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 				c := w.Config("app")
-				r, _ := w.startBalances(c)
+				r, _ := w.startBalances(c, memory)
 				w.sendFillers("words", "b")
 				w.Send("words", "alice=balance=1000"+strings.Repeat(" ", map[string]int{".vlog": 30_000}[files]))
 				w.sendFillers("words", "c")
@@ -91,7 +91,7 @@ func TestFlippedBitChangesNoResult(t *testing.T) {
 				if files == ".vlog" {
 					w.OK(r.Stop())
 					w.flipBalance(c.StateDir, files)
-					r, _ = w.startBalances(c)
+					r, _ = w.startBalances(c, memory)
 				} else {
 					w.flipBalance(c.StateDir, files)
 				}
@@ -111,12 +111,12 @@ func TestQueriesFindDamageUntilTheDiskIsGivenUp(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {
 		c := w.Config("app")
-		r, _ := w.startBalances(c)
+		r, _ := w.startBalances(c, 1<<20)
 		w.Send("words", "alice=balance=1000")
 		w.Settled("app", "words")
 		w.OK(r.Stop())
 		w.flipBalance(c.StateDir, ".sst") // the start finds this one
-		r, notes := w.startBalances(c)
+		r, notes := w.startBalances(c, 1<<20)
 		for range 4 {
 			r.Ready()
 			if v, _, err := r.App.Store(notes).Get(w.T.Context(), "alice"); v != "balance=1000" || !r.reportsDamage() {
