@@ -11,6 +11,7 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -196,6 +197,21 @@ func (o *Offsets) Log(d *state.Decl) uint16 {
 // HasRecord implements upgrade.Past.
 func (o *Offsets) HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error) {
 	return o.hasRecord(ctx, graph.LogTopic(o.c.Application, d), []int32{partition})
+}
+
+// OfTask returns the past for the comparison of one task. At a first start, it spares each task a
+// list of the ends of all others.
+func (o *Offsets) OfTask() upgrade.Past { return taskPast{o} }
+
+type taskPast struct{ *Offsets }
+
+func (p taskPast) HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error) {
+	at := progress.TopicPartition{Topic: graph.LogTopic(p.c.Application, d), Partition: partition}
+	ends, _ := p.c.SurveyEnds(ctx, []progress.TopicPartition{at}) // the list has the error
+	if end, ok := ends.End(at); ok && end == 0 {
+		return false, nil
+	}
+	return p.Offsets.HasRecord(ctx, d, partition)
 }
 
 // Used implements upgrade.Past.

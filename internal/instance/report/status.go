@@ -102,7 +102,7 @@ func (s *Status) TaskState(id string, worker int, to TaskState) {
 	s.change(s.stateOfTasks)
 }
 
-// Task is called several times a second for each task that runs.
+// Task is called up to four times a second for each task that runs.
 func (s *Status) Task(r Task) {
 	s.locked(func() []func() {
 		t, isKnown := s.now.Tasks[r.ID]

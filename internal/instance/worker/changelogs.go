@@ -58,7 +58,7 @@ func (c *Changelogs) reportWait(err error) {
 func (c *Changelogs) Compare(offsets *cluster.Offsets) (former meta.Meta, err error) {
 	env, r := c.Env, c.Replica
 	err = c.wait("comparison of state and topology", func() error {
-		err := upgrade.Task(c.Context, env.Graph, r.App, r.Resolved, r.Partition, offsets, r.Formats(),
+		err := upgrade.Task(c.Context, env.Graph, r.App, r.Resolved, r.Partition, offsets.OfTask(), r.Formats(),
 			env.AllowMovedOffsets)
 		if err == nil {
 			former, err = upgrade.Former(c.Context, r.App, r.Resolved, r.Partition, offsets)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/changelog"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -23,6 +24,7 @@ type inputs struct {
 	most   int // bytes of records in the queue of an input, before fetching pauses
 	// The client's settings: how many bytes a fetch may take in all, and from a partition.
 	fetchAll, fetchEach int32
+	gatherUntil         time.Time // see Worker.gather
 }
 
 // route is the task, and its input, that take the records of a partition.
@@ -73,8 +75,12 @@ func (w *Worker) fetch() {
 		}()
 	}
 	w.gate.open()
+	if rest := time.Until(w.inputs.gatherUntil); wait > 0 && rest > 0 {
+		retry.Sleep(ctx, rest)
+	}
 	fetches := w.driver.Client().PollRecords(ctx, pollRecords)
 	w.gate.close()
+	w.gather(fetches)
 	w.takeFetched(fetches)
 	w.clock.read()
 }
@@ -127,7 +133,7 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 				Headers: headersOf(k.Headers)})
 		}
 		last := p.Records[len(p.Records)-1]
-		r.task.epochs[r.input] = last.LeaderEpoch
+		r.task.epochs[r.input], r.task.fetchedAt = last.LeaderEpoch, w.clock.uptime()
 		r.task.keys.inputs[r.input].Read(recs)
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)

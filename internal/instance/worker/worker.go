@@ -303,8 +303,12 @@ func (w *Worker) report(now bool) {
 	if !now && time.Since(w.reports.last) < reportEvery {
 		return
 	}
+	at := time.Now()
 	for _, t := range w.tasks {
-		w.env.Observer.Task(t.report())
+		if now || !w.skipsReport(t, at) {
+			w.env.Observer.Task(t.report())
+			t.reportedAt = at
+		}
 	}
 	w.env.Observer.Count(0, w.reports.records)
 	w.reports = reports{last: time.Now()}

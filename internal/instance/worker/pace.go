@@ -1,0 +1,38 @@
+package worker
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// A fetch costs the worker and the broker time for each partition, however few records it has, and
+// a report costs time for each task. So a worker with many tasks does both less often.
+const (
+	manyTasks      = 64
+	gatherEach     = 100 * time.Microsecond // for each task
+	restingReports = 5 * time.Second        // after this time without input, and then this far apart
+)
+
+// gather lets records gather before the next poll if this one had few, and has reached the ends.
+// Their results wait for a commit anyway.
+func (w *Worker) gather(fs kgo.Fetches) {
+	if len(w.tasks) < manyTasks {
+		return
+	}
+	records, isBehind := 0, false
+	fs.EachPartition(func(p kgo.FetchTopicPartition) {
+		if n := len(p.Records); n > 0 {
+			records, isBehind = records+n, isBehind || p.Records[n-1].Offset+1 < p.LastStableOffset
+		}
+	})
+	if records > 0 && records < min(2*len(w.tasks), pollRecords) && !isBehind {
+		w.inputs.gatherUntil = time.Now().Add(min(time.Duration(len(w.tasks))*gatherEach, w.env.CommitEvery/4))
+	}
+}
+
+// skipsReport reports whether a task is at rest, and its last report is recent enough.
+func (w *Worker) skipsReport(t *Task, now time.Time) bool {
+	return len(w.tasks) >= manyTasks && now.Sub(t.reportedAt) < restingReports &&
+		now.Sub(t.created) > restingReports && w.clock.uptime()-t.fetchedAt > restingReports.Milliseconds()
+}
