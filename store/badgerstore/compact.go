@@ -31,14 +31,14 @@ func (g *guard) compact(c *compaction) error {
 	_ = g.cfg.compacting("between the levels")
 	g.levels[c.from].replace(c.inputs[c.from], nil)
 	c.inputs.release()
-	for _, t := range outputs { // while the page cache has their indexes; also for nextCleaning
-		if _, err := g.of(t); err != nil {
-			return damage(g.options.Dir, "read the index of a new table", err)
-		}
-	}
 	for file, size := range garbage {
 		if err := guarded(func() error { g.discards.Update(file, size); return nil }); err != nil {
 			return damage(g.options.Dir, "count the garbage of a compaction", err)
+		}
+	}
+	for _, t := range outputs { // while the page cache has their indexes; also for nextCleaning
+		if _, err := g.of(t); err != nil {
+			return damage(g.options.Dir, "read the index of a new table", err)
 		}
 	}
 	return nil

@@ -275,7 +275,8 @@ func TestRowsThatOnlyASnapshotKeptLeaveTheLastLevel(t *testing.T) {
 		apply(t, s, "1", append(numbered(0, rows, ""), numbered(rows, tableRows, wideValue)...))
 		must(t, flatten(s.db))
 		snapshot.Release()
-		fill(t, s, rows+tableRows, 2)
+		apply(t, s, "2", nil)
+		synctest.Wait()
 		if _, live := s.Count(1); bytesOfTables(s) > live*3/2 {
 			t.Errorf("%d bytes take %d", live, bytesOfTables(s))
 		}

@@ -43,11 +43,14 @@ func (g *guard) wake() {
 
 func (g *guard) noteDetours(n int) {
 	const every = 256
-	if n == 0 || g.detours.Add(int64(n))%every >= int64(n) {
-		return
+	if n > 0 && g.detours.Add(int64(n))%every < int64(n) {
+		g.wakeUnlessFailed()
 	}
+}
+
+func (g *guard) wakeUnlessFailed() {
 	g.progress.L.Lock()
-	hasFailed := g.failure != nil // then only a write is worth another try
+	hasFailed := g.failure != nil // then only a new table is worth another try
 	if g.progress.L.Unlock(); !hasFailed {
 		g.wake()
 	}

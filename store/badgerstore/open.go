@@ -402,8 +402,8 @@ func exists(path string) (bool, error) {
 // deleted row down.
 func discard(db *badger.DB, at uint64) {
 	if g := guardOf(db); g != nil {
-		if g.oldestRead.Swap(at) == 0 && at > 0 {
-			g.wake()
+		if g.oldestRead.Swap(at) < at {
+			g.wakeUnlessFailed()
 		}
 		return
 	}
