@@ -12,8 +12,8 @@ import (
 func (in *Instance) logLimits() {
 	fit := in.cfg.Fit
 	if fit.Err != nil {
-		in.cfg.Log.Warn("cannot read all limits of the container; set GOMEMLIMIT to four fifths of its memory",
-			"error", fit.Err)
+		in.cfg.Log.Warn("cannot read all limits of the container; set GOMEMLIMIT to four fifths of its memory, "+
+			"and Config.Memory to a quarter", "error", fit.Err)
 	}
 	if fit.Limits != (container.Limits{}) {
 		in.cfg.Log.Info("the container has limits", "memory_limit", fit.Memory, "cpu_limit", fit.CPUs,

@@ -191,6 +191,9 @@ func (w *Worker) Committed() {
 		if t.HasUncommitted() && t.retryAt.IsZero() {
 			t.retryAfter = 0
 		}
+		if t.HasUncommitted() {
+			t.activeAt = w.clock.uptime()
+		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 		w.forgetDirty(t)
 	}

@@ -75,8 +75,8 @@ func (w *Worker) fetch() {
 		}()
 	}
 	w.gate.open()
-	if rest := time.Until(w.inputs.gatherUntil); wait > 0 && rest > 0 {
-		retry.Sleep(ctx, rest)
+	if rest := time.Until(w.inputs.gatherUntil); wait > 0 && rest > 0 && !retry.Sleep(ctx, rest) {
+		ctx = nil // with one that has ended, the client would keep its records
 	}
 	fetches := w.driver.Client().PollRecords(ctx, pollRecords)
 	w.gate.close()
@@ -133,7 +133,7 @@ func (w *Worker) takeFetched(fs kgo.Fetches) {
 				Headers: headersOf(k.Headers)})
 		}
 		last := p.Records[len(p.Records)-1]
-		r.task.epochs[r.input], r.task.fetchedAt = last.LeaderEpoch, w.clock.uptime()
+		r.task.epochs[r.input], r.task.activeAt = last.LeaderEpoch, w.clock.uptime()
 		r.task.keys.inputs[r.input].Read(recs)
 		r.task.Add(r.input, recs, last.Offset+1, p.LastStableOffset)
 		clear(recs)

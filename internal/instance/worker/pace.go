@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,11 +12,11 @@ import (
 const (
 	manyTasks      = 64
 	gatherEach     = 100 * time.Microsecond // for each task
-	restingReports = 5 * time.Second        // after this time without input, and then this far apart
+	restingReports = 5 * time.Second        // after this time at rest, and then this far apart
 )
 
 // gather lets records gather before the next poll if this one had few, and has reached the ends.
-// Their results wait for a commit anyway.
+// Call it before the tasks get them: a task with a queue waits for something.
 func (w *Worker) gather(fs kgo.Fetches) {
 	if len(w.tasks) < manyTasks {
 		return
@@ -26,13 +27,18 @@ func (w *Worker) gather(fs kgo.Fetches) {
 			records, isBehind = records+n, isBehind || p.Records[n-1].Offset+1 < p.LastStableOffset
 		}
 	})
-	if records > 0 && records < min(2*len(w.tasks), pollRecords) && !isBehind {
+	if records > 0 && records < min(2*len(w.tasks), pollRecords) && !isBehind &&
+		!slices.ContainsFunc(w.tasks, (*Task).hasQueued) {
 		w.inputs.gatherUntil = time.Now().Add(min(time.Duration(len(w.tasks))*gatherEach, w.env.CommitEvery/4))
 	}
 }
 
 // skipsReport reports whether a task is at rest, and its last report is recent enough.
 func (w *Worker) skipsReport(t *Task, now time.Time) bool {
-	return len(w.tasks) >= manyTasks && now.Sub(t.reportedAt) < restingReports &&
-		now.Sub(t.created) > restingReports && w.clock.uptime()-t.fetchedAt > restingReports.Milliseconds()
+	return len(w.tasks) >= manyTasks && now.Sub(t.reportedAt) < restingReports && now.Sub(t.created) > restingReports &&
+		w.clock.uptime()-t.activeAt > restingReports.Milliseconds() && !t.HasUncommitted() && !t.hasQueued()
+}
+
+func (t *Task) hasQueued() bool {
+	return slices.ContainsFunc(t.inputs, func(i int) bool { return t.Buffered(i) > 0 })
 }

@@ -39,7 +39,7 @@ type Task struct {
 	staged     []*kgo.Record // by store: the last record of the running transaction
 	streaks    []uint8       // by store: how many commits in a row have written it, up to busyAfter
 	dirty      int64         // bytes, as Worker.isFull last saw them
-	fetchedAt  int64         // the worker's uptime at its last records
+	activeAt   int64         // the worker's uptime at its last fetch or commit
 	reportedAt time.Time
 	keys       keys
 	growth     growth

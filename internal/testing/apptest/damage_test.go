@@ -132,7 +132,7 @@ func TestQueriesFindDamageUntilTheDiskIsGivenUp(t *testing.T) {
 		if err := r.Failed(); !errors.Is(err, kolk.ErrStateDir) || !strings.Contains(err.Error(), "another disk") {
 			w.T.Errorf("Run returned %v", err)
 		}
-		w.startBalances(w.Config("app"))
+		w.startBalances(w.Config("app"), 1<<20)
 		w.Send("words", "alice=;")
 		w.wantBalances("balance=1000", "balance=1000;")
 	})

@@ -44,7 +44,7 @@ func TestWorkerWithManyTasksAsksTheBrokerLittle(t *testing.T) {
 			t.Errorf("%d records took %d fetches", records, n)
 		}
 		var entries int64
-		for _, task := range app.Health().Tasks {
+		for _, task := range app.App.Health().Tasks {
 			entries += task.Stores[0].Entries
 		}
 		if entries != 1 {
