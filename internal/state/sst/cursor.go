@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sort"
 	"sync"
-	"time"
 
 	"github.com/dgraph-io/badger/v4/y"
 	"github.com/klauspost/compress/snappy"
@@ -46,8 +45,8 @@ type Cursor struct {
 // largeRead is the size to which the reads of a cursor grow.
 const largeRead = 256 << 10
 
-// A read of up to smallRead bytes from the page cache takes a few microseconds.
-const smallRead, slowRead = 16 << 10, 25 * time.Microsecond
+// smallRead is the most that Advise asks for, unless a block is larger.
+const smallRead = 16 << 10
 
 var cursors = sync.Pool{New: func() any { return new(Cursor) }}
 
@@ -75,16 +74,11 @@ func (c *Cursor) Seek(t *Table, low, high []byte, isReverse bool) error {
 		key = high
 	}
 	block, err := c.find(key)
+	if c.ahead = 0; err == nil {
+		err = c.enter(block)
+	}
 	if err != nil {
 		return err
-	}
-	began := time.Now()
-	c.ahead = 0
-	if err := c.enter(block); err != nil {
-		return err
-	}
-	if canAdvise && time.Since(began) > slowRead*time.Duration(1+len(c.raw)/smallRead) {
-		t.Waits.Add(1)
 	}
 	c.next = sort.Search(len(c.offsets)/4, func(i int) bool {
 		shared, own, _ := c.split(i)
@@ -187,7 +181,11 @@ func (c *Cursor) enter(block int) (err error) {
 	at, end := c.page.at[i], c.page.at[i+1]
 	if at < c.rawAt || end > c.rawAt+uint32(len(c.raw)) {
 		from, to := c.span(i)
-		if c.raw, err = t.read(c.raw, int64(from), int(to-from)); err != nil {
+		read := (*Table).read
+		if c.ahead == 0 {
+			read = (*Table).readAndCount
+		}
+		if c.raw, err = read(t, c.raw, int64(from), int(to-from)); err != nil {
 			return err
 		}
 		if c.ahead == largeRead && c.isReverse {

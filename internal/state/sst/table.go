@@ -37,7 +37,9 @@ import (
 // Shared is what the tables of a store have in common.
 type Shared struct {
 	Budget *state.Budget // for indexes and filters; may be nil
-	Waits  atomic.Int64  // counts the seeks that have probably waited for the disk
+	Waits  atomic.Int64  // counts the seeks that have waited for the disk
+	// IsTimed is set once the system has not told whether a read would wait.
+	IsTimed atomic.Bool
 }
 
 // Table is an open table. Many goroutines may read it.
