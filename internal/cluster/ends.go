@@ -64,8 +64,10 @@ func (c *Cluster) EndsOf(ctx context.Context, b Bound, topics []string) (Ends, e
 // EndOf returns where the committed records of an input's partition end. A partition without a
 // leader gives an error: without its end, a task would take the partition for read, and go on
 // without its records.
-func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (int64, error) {
-	end, err := List(ctx, c.Client, Stable, topic).At(topic, p)
+func (c *Cluster) EndOf(ctx context.Context, topic string, p int32) (end int64, err error) {
+	if end = c.stableEnd(ctx, topic, p); end < 0 { // only the whole list tells the causes apart
+		end, err = List(ctx, c.Client, Stable, topic).At(topic, p)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("look up the end of %s/%d: %w", topic, p, err)
 	}

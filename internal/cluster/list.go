@@ -137,3 +137,11 @@ func (c *Cluster) SurveyEnds(ctx context.Context, partitions []progress.TopicPar
 
 // endsWithin is how long the answers of some leaders wait for those of others.
 const endsWithin = 5 * time.Second
+
+// stableEnd asks for the last stable offset of one partition. It returns -1 after any error.
+func (c *Cluster) stableEnd(ctx context.Context, topic string, p int32) int64 {
+	at := progress.TopicPartition{Topic: topic, Partition: p}
+	ends, _ := c.SurveyEnds(ctx, []progress.TopicPartition{at})
+	end, _ := ends.End(at)
+	return end
+}

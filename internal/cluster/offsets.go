@@ -11,7 +11,6 @@ import (
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
-	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/engine/upgrade"
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -206,9 +205,7 @@ func (o *Offsets) OfTask() upgrade.Past { return taskPast{o} }
 type taskPast struct{ *Offsets }
 
 func (p taskPast) HasRecord(ctx context.Context, d *state.Decl, partition int32) (bool, error) {
-	at := progress.TopicPartition{Topic: graph.LogTopic(p.c.Application, d), Partition: partition}
-	ends, _ := p.c.SurveyEnds(ctx, []progress.TopicPartition{at}) // the list has the error
-	if end, ok := ends.End(at); ok && end == 0 {
+	if p.c.stableEnd(ctx, graph.LogTopic(p.c.Application, d), partition) == 0 {
 		return false, nil
 	}
 	return p.Offsets.HasRecord(ctx, d, partition)
