@@ -24,7 +24,7 @@ func (g *guard) ingest(db *badger.DB, version uint64, fill func(sink) error) err
 			}
 		}
 		if row.Key, row.Value, row.Meta = key, value, 0; value == nil {
-			row.Meta = deleted[0]
+			row.Meta = sst.Deleted
 		}
 		return w.add(&row, true)
 	})

@@ -3,7 +3,6 @@ package badgerstore
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -31,7 +29,7 @@ const manifestHead = "Bdgr\x00\x00\x00\x08"
 func appendChanges(dst []byte, changes []*pb.ManifestChange) ([]byte, error) {
 	set, err := proto.Marshal(&pb.ManifestChangeSet{Changes: changes})
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(set)))
-	return append(binary.BigEndian.AppendUint32(dst, crc32.Checksum(set, y.CastagnoliCrcTable)), set...), err
+	return append(binary.BigEndian.AppendUint32(dst, checksum(set)), set...), err
 }
 
 // change adds and removes tables at once. An error other than ErrCorrupt changes nothing.

@@ -248,7 +248,7 @@ func (s *badgerSource) next() (_ *sst.Row, err error) {
 		item := s.it.Item()
 		v := y.ValueStruct{UserMeta: item.UserMeta(), Version: item.Version()}
 		if item.IsDeletedOrExpired() {
-			v.Meta = deleted[0]
+			v.Meta = sst.Deleted
 		} else if v.Value, err = item.ValueCopy(nil); len(v.Value) == 0 && item.ValueSize() > 0 {
 			v.Meta = inValueLog // but it is lost: Badger only logs that
 		}

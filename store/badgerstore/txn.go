@@ -41,7 +41,7 @@ func (x *readTxn) damage() error {
 }
 
 // isRow reports whether a result of newest is a row, and no delete. No checkpoint has the number 0.
-func isRow(v y.ValueStruct) bool { return v.Version > 0 && v.Meta&deleted[0] == 0 }
+func isRow(v y.ValueStruct) bool { return v.Version > 0 && v.Meta&sst.Deleted == 0 }
 
 // search is the memory for the look-up of one key.
 type search struct {

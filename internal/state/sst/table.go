@@ -48,7 +48,6 @@ type Table struct {
 	Rows, Deletes int64 // the second is a guess if Badger has written the table
 
 	file         *os.File
-	size         int64
 	isCompressed bool
 	blocks       int
 	groups       []group
@@ -95,7 +94,7 @@ func (t *Table) damaged(part string) error {
 
 // Open reads and checks the index of a table. The file stays the caller's.
 func Open(f *os.File, size int64, isCompressed bool, shared *Shared) (*Table, error) {
-	t, c := &Table{Shared: shared, file: f, size: size, isCompressed: isCompressed}, NewCursor()
+	t, c := &Table{Shared: shared, file: f, isCompressed: isCompressed}, NewCursor()
 	defer c.Close()
 	adviseRandom(f)
 	tail := make([]byte, min(size, 16))
@@ -118,7 +117,7 @@ func Open(f *os.File, size int64, isCompressed bool, shared *Shared) (*Table, er
 	if !hasSum(c.raw, sum) {
 		return nil, t.damaged("the index")
 	}
-	t.index = extent{uint32(at), uint32(n), checksum(c.raw)}
+	t.index = extent{at: uint32(at), size: uint32(n)} // only its parts are read again
 	index := fb.GetRootAsTableIndex(c.raw, 0)
 	if filter := index.BloomFilterBytes(); len(filter) > 0 {
 		t.bloom = t.extentOf(c.raw, filter)
