@@ -42,7 +42,7 @@ type view struct {
 	doubts        doubts
 	incomplete    map[*target]string // why rows may be absent from its log
 	overtaken     []*target          // stores whose expired windows were deleted during the read
-	thinned       []*graph.Node      // sources of which only the old version may have read all
+	thinned       []*graph.Node      // sources that may have lost records to compaction
 }
 
 func (j *job) position(stable bool) (position, error) {
