@@ -56,8 +56,8 @@ func run(ctx context.Context, args []string) error {
 		"`path` of this command, built from another version; every second instance that starts runs it")
 	side := flags.Int("side", 1, "runs at a time; they share the brokers and their faults")
 	fake := flags.Bool("fake", false, "run on an in-process broker, in a process of its own")
-	keep := flags.String("keep", "", "`folder` in which logs and state stay; empty: they stay, in a temporary folder, "+
-		"only if results differ")
+	keep := flags.String("keep", "", "`folder` in which logs, state and brokers' data stay; empty: they stay, "+
+		"in a temporary folder, only if results differ")
 	flags.DurationVar(&o.Session, "session", 0, "session timeout; zero: 3 s on brokers of our own, else 6 s")
 	flags.DurationVar(&o.Commit, "commit", 100*time.Millisecond,
 		"time between two commits; at-least-once, five times as long. Many runs side by side need more")

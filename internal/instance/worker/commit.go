@@ -193,7 +193,6 @@ func (w *Worker) Committed() {
 		}
 		if t.HasUncommitted() {
 			t.activeAt = w.clock.uptime()
-			t.confirmOffsets()
 		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
 		w.forgetDirty(t)

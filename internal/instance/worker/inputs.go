@@ -211,7 +211,8 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 					"it was deleted before it was read, or the topic was made anew, or the brokers have lost commits (%w); "+
 					"in the first two cases, at the cost of the deleted records, "+
 					"set the group's offset of this partition to the earliest one (docs/recovery.md), "+
-					"and start once with Config.AllowMovedOffsets", t.id(), topic, partition, position, cause))
+					"and start once with Config.AllowMovedOffsets; %s", t.id(), topic, partition, position, cause,
+					lostCommitsRemedy))
 			}
 		})
 	})

@@ -19,7 +19,7 @@ type inputKey struct {
 
 // lastCommit is the next offset of an input, as this process has committed it.
 type lastCommit struct {
-	offered   int64         // in the commit that is under way
+	offered   int64         // in the commit that is under way; -1 if none
 	confirmed *atomic.Int64 // outlives the task
 }
 
@@ -29,7 +29,7 @@ func (o *opener) noteRewinds() {
 	for n, i := range o.inputs {
 		key := inputKey{o.topic(i), o.env.Cluster.Topics.ID(o.topic(i)), o.taskID.Partition}
 		last, _ := o.env.lastCommits.LoadOrStore(key, new(atomic.Int64))
-		o.lastCommits[n].confirmed = last.(*atomic.Int64)
+		o.lastCommits[n] = lastCommit{-1, last.(*atomic.Int64)}
 		was, now := o.lastCommits[n].confirmed.Load(), o.committed[i].Next
 		if max(now, 0) >= was {
 			continue
@@ -40,15 +40,20 @@ func (o *opener) noteRewinds() {
 		}
 		o.env.Observer.Notice(notice.Notice{Kind: notice.DataLoss, Task: o.id(),
 			Subject: fmt.Sprintf("commit of %s/%d, offset %d", key.topic, key.partition, was),
-			Problem: fmt.Sprintf("this instance has committed offset %d, but the group has %s: unless the application "+
-				"was reset, the brokers have probably lost commits, and records that are read again count twice", was, found),
-			Remedy: "read the log of the group's coordinator; if the results matter, restore a savepoint, or " + upgrade.Reset})
+			Problem: fmt.Sprintf("this instance had committed offset %d, but found %s when the task opened again: "+
+				"unless the offsets were moved, deleted or expired, or the input has lost records, "+
+				"the brokers have lost commits; records that are read again count twice", was, found),
+			Remedy: "find the cause in the brokers' logs; " + lostCommitsRemedy})
 	}
 }
 
-// confirmOffsets is called when the offsets that the task has offered are committed.
-func (t *Task) confirmOffsets() {
-	for _, c := range t.lastCommits {
-		c.confirmed.Store(c.offered)
+const lostCommitsRemedy = "after lost commits, restore a savepoint from before the loss, or " + upgrade.Reset
+
+// endOffer is called after each commit and rollback.
+func (t *Task) endOffer(isCommitted bool) {
+	for n, c := range t.lastCommits {
+		if t.lastCommits[n].offered = -1; isCommitted && c.offered >= 0 {
+			c.confirmed.Store(c.offered)
+		}
 	}
 }

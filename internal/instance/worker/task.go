@@ -204,6 +204,7 @@ func (t *Task) offsets() []exactlyonce.Offset {
 
 // committed is called when the transaction was committed.
 func (t *Task) committed() error {
+	t.endOffer(true)
 	for slot, r := range t.staged {
 		if r != nil {
 			if r.Offset < t.replica.Position(slot) {
@@ -235,6 +236,7 @@ func (t *Task) committed() error {
 
 // rollback goes back to the last commit.
 func (t *Task) rollback() error {
+	t.endOffer(false)
 	clear(t.staged)
 	return t.Rollback()
 }

@@ -425,7 +425,7 @@ func TestStandbyLeavesMemoryToTasks(t *testing.T) {
 		w.SendN(5000, func(i int) *kgo.Record {
 			return &kgo.Record{Topic: "words", Key: fmt.Append(nil, i), Value: []byte("1")}
 		})
-		const openTable = 1 << 10 // the search for deletes opens a table
+		const openTable = 1 << 10 // the compactor opens a table to count its deletes
 		if f.warm(); f.env.Budget.Over() != 0 || f.env.Budget.Reserved() > openTable {
 			w.T.Errorf("it uses %d and reserves %d bytes of the tasks", f.env.Budget.Over(), f.env.Budget.Reserved())
 		}

@@ -138,7 +138,7 @@ func (s *run) start(application, dir string) {
 	}
 	in := &process{name: fmt.Sprint("host", len(s.processes())), application: application}
 	c := s.config(application, in.name)
-	c.Memory = cmp.Or(s.Settings.Memory, c.Memory) // a command with tiny memory gives no verdict
+	c.Memory = cmp.Or(s.Settings.Memory, c.Memory) // instances only: commands need more
 	if dir != "" && !s.isInUse(dir) {
 		c.StateDir = dir
 	}
