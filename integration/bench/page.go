@@ -30,8 +30,8 @@ var pageRows = []struct {
 	{Window, "counts in windows of a minute", 100_000, Uniform, false},
 	{Join, "join of a stream with a table of 100,000 rows", 100_000, Uniform, false},
 	{StreamJoin, "join of two streams, 10 s apart at most", 100_000, Uniform, false},
-	{Steady, "count of 3 million keys, larger than memory", 3_000_000, Uniform, true},
-	{Restore, "restore of 1 million keys", 1_000_000, Each, true},
+	{Steady, "count of 3 million keys, larger than memory", 3_000_000, Uniform, false},
+	{Restore, "restore of 1 million keys", 1_000_000, Each, false},
 }
 
 // PageOptions returns the session that the documentation shows.

@@ -50,8 +50,6 @@ func TestPagesShowMediansAndTheirOrigin(t *testing.T) {
 	want := "head\n" + beginMark + `| CPU seconds per million records | kolk | Kafka Streams | Ratio |
 |---|---|---|---|
 | count of 100,000 keys, in memory | 6.0 | 20.0 | 0.30 |
-| count of 3 million keys, larger than memory | 14.0 | 20.0 | 0.70 |
-| restore of 1 million keys | 4.0 | 20.0 | 0.20 |
 ` + endMark + "tail\n"
 	if got := pageText(t, p.root, "README.md"); got != want {
 		t.Errorf("README.md is\n%s\nwant\n%s", got, want)

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// What a restore takes for a record and for a byte, rounded from docs/benchmarks.md.
+	// What a restore takes for a record and for a byte, rounded from make bench and make scale.
 	perRecord, perByte = time.Microsecond, 10 * time.Nanosecond
 	// framing is about what a record takes in a log beside its key and value, in bytes.
 	framing = 10
