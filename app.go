@@ -270,7 +270,7 @@ func (a *App) Handler() http.Handler {
 func (a *App) running() (query.Instance, error) {
 	if in := a.instance.Load(); in != nil {
 		if err := in.Pauses().Role.Retired(a.config.Application); err != nil { // its state stands still
-			return nil, fmt.Errorf("%w: %w", store.ErrMoved, err)
+			return nil, state.Lasting{Err: fmt.Errorf("%w: %w", store.ErrMoved, err)}
 		}
 		return in, nil
 	}

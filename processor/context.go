@@ -115,10 +115,10 @@ func (c *base) connected(name string) *engine.Context {
 	if name == "" {
 		t.Fatal(fmt.Errorf("processor %q opens a store that was never declared: use a handle made by package store", n.Name))
 	}
-	if !slices.Contains(n.Stores, name) {
+	if !slices.Contains(n.Stores, name) && !slices.Contains(n.Globals, name) {
 		has := "none"
-		if len(n.Stores) > 0 {
-			has = strings.Join(n.Stores, ", ")
+		if all := slices.Concat(n.Stores, n.Globals); len(all) > 0 {
+			has = strings.Join(all, ", ")
 		}
 		t.Fatal(fmt.Errorf("processor %q (%s) opens store %q, which is not connected to it (it has %s): hand the store to "+
 			"Process", n.Name, n.Place, name, has))

@@ -142,6 +142,7 @@ func (r *reader) ask(ctx context.Context, key any, q state.Question,
 	if q.Key == nil || len(q.Key) > state.MaxKey {
 		return nil // no store has such a key
 	}
+	q.IsReverse = isReverse(ctx, &q)
 	first := int32(-1)
 	if c.partitionOf != nil {
 		if first, err = c.partitionOf(key); err != nil {
@@ -181,7 +182,11 @@ func (r *reader) askAll(
 	if err != nil {
 		return err
 	}
+	q.IsReverse = isReverse(ctx, &q)
 	for p := range n {
+		if q.IsReverse {
+			p = n - 1 - p
+		}
 		if _, err := r.askOne(ctx, c, p, &q, visit); err != nil {
 			return err
 		}
@@ -233,10 +238,15 @@ func (r *reader) decode(c *bound, f state.Found, hasKey bool, visit func(result)
 
 // one returns the entry of a key for a question with OpGet.
 func (r *reader) one(ctx context.Context, key any, lo, hi int64) (e result, ok bool, err error) {
-	err = r.ask(ctx, key, state.Question{Op: state.OpGet, Lo: lo, Hi: hi}, func(found result) error {
+	q, visit := state.Question{Op: state.OpGet, Lo: lo, Hi: hi}, func(found result) error {
 		e, ok = found, true
 		return nil
-	})
+	}
+	if w, isWatch := ctx.Value(watcherKey{}).(*watcher); isWatch {
+		err = w.ask(ctx, r, key, q, visit)
+	} else {
+		err = r.ask(ctx, key, q, visit)
+	}
 	if err != nil {
 		return result{}, false, err
 	}
@@ -256,12 +266,16 @@ func (r *reader) prefix(ctx context.Context, prefix []byte) results {
 
 // between returns the entries between two keys, both included. A nil key is the end of the store.
 func (r *reader) between(ctx context.Context, from, to any) results {
+	return r.keysBetween(ctx, state.Question{Op: state.OpRange}, from, to)
+}
+
+func (r *reader) keysBetween(ctx context.Context, of state.Question, from, to any) results {
 	return func(visit func(result) error) error {
 		c, err := r.bind(ctx)
 		if err != nil {
 			return err
 		}
-		q := state.Question{Op: state.OpRange}
+		q := of
 		if from != nil {
 			if q.From, err = c.key.encode(from); err != nil {
 				return r.failed(fmt.Errorf("%w: encode key %v: %w", state.ErrQuestion, from, err))

@@ -34,7 +34,6 @@ func (b *Builder) Build() (*Topology, error) {
 		check()
 	}
 	b.checkStores()
-	b.checkGlobals()
 	b.checkInternalTopics()
 	if len(b.faults) > 0 {
 		return nil, b.faults.sorted()

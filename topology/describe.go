@@ -78,6 +78,9 @@ func (n *node) storeNames() (names []string) {
 	for _, d := range n.stores {
 		names = append(names, d.Name)
 	}
+	if n.run.IsProcessor {
+		names = append(names, n.run.Globals...)
+	}
 	return names
 }
 

@@ -21,7 +21,6 @@ type GlobalTable[K comparable, V any] struct{ g *globalTable[K, V] }
 
 type globalTable[K comparable, V any] struct {
 	b      *Builder
-	topic  *topicSpec
 	handle store.KeyValueHandle[K, V]
 }
 
@@ -73,7 +72,7 @@ func (b *Builder) GlobalTable[K comparable, V any](
 		return checkRows[K, V](ctx, spec)
 	}
 	b.globals = append(b.globals, &global{source: in.node, decl: d, check: check})
-	return GlobalTable[K, V]{&globalTable[K, V]{b, spec, h}}
+	return GlobalTable[K, V]{&globalTable[K, V]{b, h}}
 }
 
 // checkRows implements graph.GlobalTable.Check.
@@ -123,7 +122,8 @@ func checkRows[K comparable, V any](
 	}, nil
 }
 
-// Store returns the handle to query the rows. Processors cannot open it.
+// Store returns the handle to query the rows, or to pass to Stream.Process. A processor can only
+// read them: a write fails its record.
 func (t GlobalTable[K, V]) Store() store.KeyValueHandle[K, V] {
 	if t.g == nil {
 		return store.KeyValueHandle[K, V]{}
@@ -168,18 +168,12 @@ func joinGlobal[K comparable, V any, K2 comparable, V2, R any](
 	if !sameBuilder(out.node, t.g != nil, func() *Builder { return t.g.b }, "global table") {
 		return Stream[K, R]{}
 	}
+	name := t.g.handle.Name()
+	out.run.Globals = []string{name}
 	s.at.attach(out.node, func(w *wiring) engine.Receive[K, V] {
-		return operator.JoinGlobal(w.task, out.run, t.g.lookup(w), key, joiner, out.receive(w))
+		return operator.JoinGlobal(w.task, out.run, operator.Global[K2, V2](w.task, name), key, joiner, out.receive(w))
 	})
 	return Stream[K, R]{withNewValues(s, out)}
-}
-
-func (g *globalTable[K, V]) lookup(w *wiring) operator.Lookup[K, V] {
-	key := bindAt(w, typed[K](g.topic.key.s), g.topic.name, true, serde.Copies)
-	value := bindAt(w, typed[V](g.topic.value.s), g.topic.name, false, serde.Copies)
-	l, err := operator.Global(w.task, state.Of(g.handle).Name, key, value)
-	w.fail(err)
-	return l
 }
 
 // globalOf returns the global table that makes up a part of the graph, or nil.
@@ -190,18 +184,6 @@ func (b *Builder) globalOf(p subTopology) *global {
 		}
 	}
 	return nil
-}
-
-// checkGlobals reports processors that would open the store of a global table.
-func (b *Builder) checkGlobals() {
-	for _, n := range b.nodes {
-		for _, g := range b.globals {
-			if slices.Contains(n.stores, g.decl) && !slices.Contains(n.parents, g.source) {
-				n.fault("it opens the store of the global table "+g.decl.Name+", which belongs to no task",
-					"look rows up with JoinGlobal")
-			}
-		}
-	}
 }
 
 // run returns the global table for the engine.

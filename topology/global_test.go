@@ -173,9 +173,6 @@ func TestGlobalFaults(t *testing.T) {
 		"the function is nil": func(b *topology.Builder) {
 			b.Stream(routes).JoinGlobal[string, string, string](b.GlobalTable("places", places, few), nil, func(a, b string) string { return a })
 		},
-		"which belongs to no task": func(b *topology.Builder) {
-			b.Stream(routes).Process("p", func() *idler { return &idler{} }, b.GlobalTable("places", places, few).Store())
-		},
 		"the topic is used with another serde of the value": func(b *topology.Builder) {
 			b.Stream(topology.NewTopic("places", serde.String(), serde.Int64()))
 			b.GlobalTable("places", places, few)
@@ -189,9 +186,48 @@ func TestGlobalFaults(t *testing.T) {
 	}
 }
 
-// idler is a processor that does nothing.
-type idler struct{}
+type onRecord func(*processor.Context[string, string], processor.Record[string, string])
 
-func (*idler) Process(*processor.Context[string, string], processor.Record[string, string]) error {
+func (f onRecord) Process(ctx *processor.Context[string, string], r processor.Record[string, string]) error {
+	f(ctx, r)
 	return nil
+}
+
+func TestProcessorsReadGlobalTables(t *testing.T) {
+	asks := topology.NewTopic("asks", serde.String(), serde.String())
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		table := b.GlobalTable("places", places, few).Store()
+		b.Stream(asks).Process("p", func() onRecord {
+			return func(ctx *processor.Context[string, string], r processor.Record[string, string]) {
+				s := ctx.Store(table)
+				switch r.Value {
+				case "put":
+					s.Put(r.Key, "x")
+				case "delete":
+					s.Delete(r.Key)
+				case "update":
+					s.Update(r.Key, func(string, bool) (string, bool) { return "x", true })
+				}
+				v, _ := s.Get(r.Key)
+				r.Value = fmt.Sprint(v, " ", s.Len(), maps.Collect(s.All()))
+				ctx.Forward(r)
+			}
+		}, table, topology.OnError(topology.Skip)).To(routes)
+	}), topologytest.Partitions(3))
+	d.Input(places).Send("A", "here")
+	for _, v := range []string{"put", "delete", "update", "get"} {
+		d.Input(asks).Send("A", v)
+	}
+	d.Input(places).Send("B", "there")
+	d.Input(asks).Send("B", "get")
+	var got []string
+	for _, r := range d.Records("routes") {
+		got = append(got, string(r.Value))
+	}
+	if want := []string{"here 1 map[A:here]", "there 2 map[A:here B:there]"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if n := len(d.Drops()); n != 3 {
+		t.Errorf("%d writes have failed, want 3", n)
+	}
 }

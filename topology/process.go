@@ -67,6 +67,10 @@ func stage[K comparable, V any](from *node, l label, given bool, o settings) *ty
 				"use a handle made by package store, or a table's Store")
 			continue
 		}
+		if b.globalStore(d) {
+			out.run.Globals = append(out.run.Globals, d.Name)
+			continue
+		}
 		out.node.uses(d)
 		out.run.Stores = append(out.run.Stores, d.Name)
 		if !b.owns(d) && !b.checked[d] {

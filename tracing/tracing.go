@@ -92,10 +92,12 @@ func (t *Tracer) Process(r *kgo.Record, hasState bool) (ctx context.Context, don
 	}
 }
 
-func isTraced(r *kgo.Record) bool { return r.Context != nil && r.Context.Value(mark{}) != nil }
+func isTraced(r *kgo.Record) bool {
+	return r.Context != nil && (r.Context.Value(mark{}) != nil || group.IsSending(r.Context))
+}
 
 // OnProduceRecordBuffered implements kgo.HookProduceRecordBuffered. It begins the span of a record
-// that is sent, if the record follows from one with a span.
+// that is sent, if the record follows from one with a span, or comes from App.Send.
 func (t *Tracer) OnProduceRecordBuffered(r *kgo.Record) {
 	if isTraced(r) {
 		t.child.OnProduceRecordBuffered(r)

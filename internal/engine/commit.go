@@ -192,7 +192,7 @@ func (t *Task) CommittedTime() int64 { return t.lastCommit.stream }
 func (t *Task) markCommitted() committedTimes {
 	s := committedTimes{stream: t.streamTime, newest: t.newest, taken: t.ahead.taken,
 		steps: t.steps.stepMark}
-	s.trust = t.trust.clone()
+	s.trust, t.oldestTaken = t.trust.clone(), Never
 	for i := range t.queues {
 		s.partitions = append(s.partitions, t.queues[i].partitionTime)
 		s.next, s.watermarks = append(s.next, t.queues[i].next), append(s.watermarks, t.committableWatermark(i))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -22,11 +23,65 @@ type Global struct {
 	check   graph.RowCheck
 	drain   EndDrain
 	version atomic.Int64 // number of the last complete batch
+	applied atomic.Int64 // number of the last batch that queries see
+
+	switches atomic.Int64 // counts the changes of disk
 
 	mu      sync.Mutex
-	live    state.Live
+	live    state.Shared
+	backend state.Backend
+	disk    state.Snapshot      // of the backend; nil while there are no readers
 	pending map[string][]change // not in the store yet: by key, in order of version
-	readers map[*GlobalReader]bool
+	readers []*globalReader
+}
+
+// lock is for changes of the table. Each reader has a lock of its own, so lookups wait neither for
+// each other nor for queries, which take only mu.
+func (g *Global) lock() {
+	g.mu.Lock()
+	g.lockReaders()
+}
+
+func (g *Global) lockReaders() {
+	for _, r := range g.readers {
+		r.mu.Lock()
+	}
+}
+
+func (g *Global) unlock() {
+	for _, r := range g.readers {
+		r.mu.Unlock()
+	}
+	g.mu.Unlock()
+}
+
+func (g *Global) addReader(r *globalReader) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.readers = append(g.readers, r)
+	g.takeSnapshot()
+}
+
+func (g *Global) removeReader(r *globalReader) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.readers = slices.DeleteFunc(g.readers, func(x *globalReader) bool { return x == r }); len(g.readers) == 0 {
+		g.releaseSnapshot()
+	}
+}
+
+func (g *Global) takeSnapshot() {
+	if g.disk == nil && len(g.readers) > 0 {
+		g.disk = g.backend.Snapshot()
+	}
+}
+
+// releaseSnapshot does not wait for reads of the snapshot. They are repeated.
+func (g *Global) releaseSnapshot() {
+	if g.switches.Add(1); g.disk != nil {
+		g.disk.Release()
+		g.disk = nil
+	}
 }
 
 type change struct {
@@ -50,7 +105,7 @@ func OpenGlobal(ctx context.Context, table *graph.GlobalTable, env state.Env) (*
 		return nil, err
 	}
 	return &Global{
-		Table: table, check: check, live: live, pending: make(map[string][]change), readers: make(map[*GlobalReader]bool),
+		Table: table, check: check, live: live.(state.Shared), backend: env.Backend, pending: make(map[string][]change),
 		drain: DrainOf(ctx),
 	}, nil
 }
@@ -97,8 +152,8 @@ func (g *Global) HasOtherKeys() (has bool, err error) {
 // Load applies a record before any task reads the table. If the backend is empty, the record goes
 // through its bulk loader. Otherwise the loader is nil.
 func (g *Global) Load(to state.Loader, r *Record) (err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.lock()
+	defer g.unlock()
 	defer recoverBroken(&err)
 	if to != nil {
 		return g.live.Load(to, r.Key, r.Value, r.Time)
@@ -109,8 +164,8 @@ func (g *Global) Load(to state.Loader, r *Record) (err error) {
 // Apply applies a batch of records and keeps their bytes. Records whose processing begins from now
 // on see the whole batch.
 func (g *Global) Apply(recs []Record) (err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.lock()
+	defer g.unlock()
 	defer recoverBroken(&err)
 	v := g.version.Load() + 1
 	for i := range recs {
@@ -123,8 +178,8 @@ func (g *Global) Apply(recs []Record) (err error) {
 
 // ApplyPending moves changes into the store once every record that is being processed sees them.
 func (g *Global) ApplyPending() (err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.lock()
+	defer g.unlock()
 	defer recoverBroken(&err)
 	return g.applyPending()
 }
@@ -134,7 +189,7 @@ func (g *Global) applyPending() error {
 		return nil
 	}
 	seen := int64(math.MaxInt64)
-	for r := range g.readers {
+	for _, r := range g.readers {
 		seen = min(seen, r.pin.Load())
 	}
 	for key, list := range g.pending {
@@ -155,8 +210,12 @@ func (g *Global) applyPending() error {
 			g.pending[key] = list[n:]
 		}
 	}
+	g.applied.Store(min(seen, g.version.Load()))
 	return nil
 }
+
+// Versions returns the numbers of the last batch, and of the last one that queries see.
+func (g *Global) Versions() (last, applied int64) { return g.version.Load(), g.applied.Load() }
 
 // Pending returns how many rows have changes that are not in the store yet.
 func (g *Global) Pending() int {
@@ -167,8 +226,8 @@ func (g *Global) Pending() int {
 
 // Freeze begins a checkpoint of the store.
 func (g *Global) Freeze() (batches []state.Batch, err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.lock()
+	defer g.unlock()
 	defer recoverBroken(&err)
 	return g.live.Freeze(), nil
 }
@@ -176,10 +235,12 @@ func (g *Global) Freeze() (batches []state.Batch, err error) {
 // Applied ends a checkpoint. It calls switched, which must make the backend show the checkpoint's
 // rows.
 func (g *Global) Applied(switched func()) (err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.lock()
+	defer g.unlock()
 	defer recoverBroken(&err)
+	g.releaseSnapshot() // first, so that the backend can drop the replaced rows
 	switched()
+	g.takeSnapshot()
 	g.live.Applied()
 	return nil
 }
@@ -200,13 +261,10 @@ func (g *Global) Ask(q *state.Question) (state.Answer, error) {
 	return a, err
 }
 
-// Live returns the store. The caller must make sure that nobody else uses the table meanwhile.
-func (g *Global) Live() state.Live { return g.live }
-
 // Close gives the table's memory back to the budget.
 func (g *Global) Close() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	g.lock()
+	defer g.unlock()
 	g.live.Close()
 }
 
@@ -219,83 +277,4 @@ func recoverBroken(err *error) {
 	default:
 		panic(p)
 	}
-}
-
-// GlobalReader reads a global table for one task.
-type GlobalReader struct {
-	g *Global
-	// pin is the version that the record being processed sees; unpinned if there is no such record.
-	pin atomic.Int64
-}
-
-const unpinned = math.MaxInt64
-
-// Read reads one row for the record that is being processed. If this record sees a change of the
-// row that is not in the store yet, Read calls useChange with the change. Otherwise it calls
-// useStore with the store. key returns the encoded key, and is called only if necessary.
-func (r *GlobalReader) Read(
-	key func() ([]byte, error), useChange func(value []byte, at int64), useStore func(state.Live),
-) error {
-	g := r.g
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if len(g.pending) > 0 {
-		k, err := key()
-		if err != nil {
-			return err
-		}
-		list, pin := g.pending[string(k)], r.pin.Load()
-		for i := len(list) - 1; i >= 0; i-- {
-			if list[i].version <= pin {
-				useChange(list[i].value, list[i].at)
-				return nil
-			}
-		}
-	}
-	useStore(g.live)
-	return nil
-}
-
-// Global returns the task's reader of a global table; nil if the process does not have the table.
-// Operators call it once, when they are built.
-func (t *Context) Global(store string) *GlobalReader {
-	g := t.env.Globals[store]
-	if g == nil {
-		return nil
-	}
-	for _, r := range t.globals {
-		if r.g == g {
-			return r
-		}
-	}
-	r := &GlobalReader{g: g}
-	r.pin.Store(unpinned)
-	g.mu.Lock()
-	g.readers[r] = true
-	g.mu.Unlock()
-	t.globals = append(t.globals, r)
-	return r
-}
-
-// pin makes the task see the present version of all global tables until unpin.
-func (t *Task) pin() {
-	for _, r := range t.globals {
-		r.pin.Store(r.g.version.Load())
-	}
-}
-
-func (t *Task) unpin() {
-	for _, r := range t.globals {
-		r.pin.Store(unpinned)
-	}
-}
-
-// closeGlobals closes the task's readers of global tables.
-func (t *Task) closeGlobals() {
-	for _, r := range t.globals {
-		r.g.mu.Lock()
-		delete(r.g.readers, r)
-		r.g.mu.Unlock()
-	}
-	t.globals = nil
 }

@@ -4,36 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/store/badgerstore"
+	"github.com/kolkstreams/kolk/store/memstore"
 )
 
-// copied is a store with text as keys and values.
-type copied struct {
-	state.Live
-	rows map[string]string
-	fail error
-}
+var palette = store.NewKeyValue("palette", serde.String(), serde.String(), store.FiniteKeys(1000))
 
-func (c *copied) Restore(key, value []byte, _ int64) error {
-	if c.fail != nil {
-		panic(state.Broken{Store: "palette", Err: c.fail})
-	}
-	if value == nil {
-		delete(c.rows, string(key))
-	} else {
-		c.rows[string(key)] = string(value)
-	}
-	return nil
-}
-
-func newGlobal(t *testing.T) (*Global, *copied) {
+func newGlobal(t *testing.T, env state.Env) *Global {
 	t.Helper()
-	live := &copied{rows: map[string]string{}}
-	table := &graph.GlobalTable{Topic: "colors", Node: &graph.Node{Name: "palette"},
-		Store: &state.Decl{Name: "palette", Open: func(state.Env) state.Live { return live }},
+	table := &graph.GlobalTable{Topic: "colors", Node: &graph.Node{Name: "palette"}, Store: state.Of(palette),
 		Check: func(context.Context) (graph.RowCheck, error) {
 			return func(key, value []byte) ([]byte, []byte, error) {
 				if string(value) == "bad" {
@@ -42,23 +33,28 @@ func newGlobal(t *testing.T) (*Global, *copied) {
 				return key, value, nil
 			}, nil
 		}}
-	g, err := OpenGlobal(t.Context(), table, state.Env{})
+	g, err := OpenGlobal(t.Context(), table, env)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return g, live
+	return g
 }
 
-// look returns the value that a task reads.
-func look(t *testing.T, task *Task, key string) (value string) {
-	t.Helper()
-	err := task.context().Global("palette").Read(func() ([]byte, error) { return []byte(key), nil },
-		func(v []byte, _ int64) { value = string(v) },
-		func(l state.Live) { value = l.(*copied).rows[key] })
-	if err != nil {
+func readerOf(t *testing.T, g *Global) (*Task, store.KeyValue[string, string]) {
+	task := &Task{env: Env{Globals: map[string]*Global{"palette": g}}}
+	task.Sub = &graph.Sub{Nodes: []*graph.Node{{Globals: []string{"palette"}}}}
+	if err := task.openGlobals(); err != nil {
 		t.Fatal(err)
 	}
-	return value
+	t.Cleanup(task.closeGlobals)
+	return task, task.context().Opened(palette).(store.KeyValue[string, string])
+}
+
+func saveGlobal(t *testing.T, g *Global) {
+	batches, err := g.Freeze()
+	if err = errors.Join(err, g.backend.Apply(batches, []byte("{}")), g.Applied(g.backend.Switch)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func put(t *testing.T, g *Global, pairs ...string) {
@@ -79,47 +75,128 @@ func put(t *testing.T, g *Global, pairs ...string) {
 // While a record is processed, it sees the global table as it was at the beginning. It sees a batch
 // of changes as a whole or not at all.
 func TestGlobalSnapshot(t *testing.T) {
-	g, live := newGlobal(t)
-	env := Env{Globals: map[string]*Global{"palette": g}}
-	one, two := &Task{env: env}, &Task{env: env}
-	put(t, g, "a", "1", "b", "1")
-	if len(live.rows) != 2 || g.Pending() != 0 {
-		t.Fatalf("with nobody reading, %v is in the store and %d rows above it", live.rows, g.Pending())
+	r := rand.New(rand.NewPCG(1, 2))
+	g, now := newGlobal(t, state.Env{Backend: memstore.New(), Budget: state.NewBudget(1)}), map[string]string{}
+	var (
+		tasks  [3]*Task
+		stores [3]store.KeyValue[string, string]
+		wants  [3]map[string]string
+	)
+	for i := range tasks {
+		tasks[i], stores[i] = readerOf(t, g)
+		tasks[i].pin()
 	}
-	see := func(task *Task, a, b, c string) {
-		t.Helper()
-		if got, want := fmt.Sprintln(look(t, task, "a"), look(t, task, "b"), look(t, task, "c")), fmt.Sprintln(a, b, c); got != want {
-			t.Errorf("a record sees %q, want %q", got, want)
+	key := func() string { return strconv.Itoa(r.IntN(300))[1:] } // some are empty
+	for step := range 5000 {
+		i := r.IntN(len(tasks))
+		switch k, n := key(), r.IntN(20); {
+		case n < 10:
+			now[k] = strconv.Itoa(step)
+			put(t, g, k, "replaced", k, now[k])
+		case n < 16:
+			delete(now, k)
+			put(t, g, k, "")
+		case n < 19:
+			tasks[i].pin()
+			wants[i] = maps.Clone(now)
+		default:
+			saveGlobal(t, g)
+		}
+		s, from, to := stores[i], key(), key()
+		var want, forward, backward []string
+		for _, k := range slices.Sorted(maps.Keys(wants[i])) {
+			if k >= from && k <= to {
+				want = append(want, k+"="+wants[i][k])
+			}
+		}
+		for k, v := range s.Range(from, to) {
+			forward = append(forward, k+"="+v)
+		}
+		for k, v := range s.RangeBackward(from, to) {
+			backward = slices.Insert(backward, 0, k+"="+v)
+		}
+		v, _ := s.Get(from)
+		if got, want := fmt.Sprintln(v, s.Len(), forward, backward), fmt.Sprintln(wants[i][from], len(wants[i]), want, want); got != want {
+			t.Fatalf("step %d: got %swant %s", step, got, want)
 		}
 	}
-	one.context().Global("palette")
-	two.context().Global("palette")
-	one.pin()
-	see(one, "1", "1", "")
-	put(t, g, "a", "2", "c", "2")
-	two.pin()
-	put(t, g, "a", "3", "b", "", "a", "4")
-	see(one, "1", "1", "")
-	see(two, "2", "1", "2")
-	one.unpin()
-	if err := g.ApplyPending(); err != nil {
+	tasks[0].unpin()
+	tasks[1].unpin()
+	tasks[2].closeGlobals()
+	if err := g.ApplyPending(); err != nil || g.Pending() != 0 {
+		t.Errorf("with nobody reading, %d rows are above the store: %v", g.Pending(), err)
+	}
+}
+
+// Most rows are on disk only, and the table changes between their reads and their way into memory.
+func TestGlobalLookupsBesideCheckpoints(t *testing.T) {
+	disk, err := badgerstore.Open(t.TempDir(), badgerstore.Config{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if live.rows["a"] != "2" || live.rows["b"] != "1" || g.Pending() != 2 {
-		t.Errorf("%v is in the store, %d rows above it", live.rows, g.Pending())
+	t.Cleanup(func() { disk.Close(false) })
+	g := newGlobal(t, state.Env{Backend: disk, Budget: state.NewBudget(1)})
+	write := func(version int) {
+		var pairs []string
+		for k := range 2000 {
+			pairs = append(pairs, strconv.Itoa(k), fmt.Sprintf("%100d", version))
+		}
+		put(t, g, pairs...)
+		saveGlobal(t, g)
 	}
-	see(two, "2", "1", "2")
-	one.pin()
-	see(one, "4", "", "2")
-	one.unpin()
-	two.closeGlobals()
-	if err := g.ApplyPending(); err != nil || g.Pending() != 0 || live.rows["a"] != "4" || len(live.rows) != 2 {
-		t.Errorf("%v is in the store, %d rows above it, %v", live.rows, g.Pending(), err)
+	write(1)
+	var all sync.WaitGroup
+	var isDone atomic.Bool
+	for seed := range uint64(3) {
+		task, s := readerOf(t, g)
+		all.Go(func() {
+			for r := rand.New(rand.NewPCG(seed, 0)); !isDone.Load(); task.unpin() {
+				task.pin()
+				a, _ := s.Get(strconv.Itoa(r.IntN(2000)))
+				b, _ := s.Get(strconv.Itoa(r.IntN(2000)))
+				if least := fmt.Sprintf("%100d", task.globals[0].pin.Load()); a != b || a < least {
+					t.Errorf("a record of version %s sees %s and %s", least, a, b)
+					return
+				}
+			}
+		})
+	}
+	for version := 2; version < 15; version++ {
+		write(version)
+	}
+	isDone.Store(true)
+	all.Wait()
+}
+
+func TestGlobalLookupsWaitForNoOtherReader(t *testing.T) {
+	env := state.Env{Backend: memstore.New()}
+	g := newGlobal(t, env)
+	put(t, g, "a", "1")
+	saveGlobal(t, g)
+	g = newGlobal(t, env)
+	other, _ := readerOf(t, g)
+	_, s := readerOf(t, g)
+	read := func() (isCached bool) {
+		for range mostColdRows {
+			if v, _ := s.Get("a"); v != "1" {
+				t.Fatalf("got %q", v)
+			}
+		}
+		_, isCached = g.live.Peek([]byte("a"))
+		return isCached
+	}
+	g.mu.Lock()
+	other.globals[0].mu.Lock()
+	wasCached := read()
+	other.globals[0].mu.Unlock()
+	g.mu.Unlock()
+	if wasCached || !read() {
+		t.Error("the row must enter memory when nobody has the lock, and only then")
 	}
 }
 
 func TestGlobalCheck(t *testing.T) {
-	g, live := newGlobal(t)
+	g := newGlobal(t, state.Env{Backend: memstore.New()})
 	if why, err := g.Check(&Record{Value: []byte("x")}); why != "null_key" || err != nil {
 		t.Errorf("without a key: %q, %v", why, err)
 	}
@@ -134,8 +211,31 @@ func TestGlobalCheck(t *testing.T) {
 	if why, err := g.Check(bad); why != "skipped" || err != nil {
 		t.Errorf("what cannot be read, to be skipped: %q, %v", why, err)
 	}
-	live.fail = errors.New("disk")
-	if err := g.Apply([]Record{{Key: []byte("k")}}); !errors.Is(err, live.fail) {
+	g.Close()
+	if err := g.Apply([]Record{{Key: []byte("k")}}); !errors.As(err, new(state.Broken)) {
 		t.Errorf("a store that fails: %v", err)
+	}
+}
+
+func TestTaskHasOneReaderOfAGlobalTable(t *testing.T) {
+	var failure error
+	g := newGlobal(t, state.Env{Backend: memstore.New()})
+	sub := &graph.Sub{Nodes: []*graph.Node{{Globals: []string{"palette", "palette"}}},
+		Build: func(*Context) error { return failure }}
+	if _, err := Open(sub, 0, Env{}); err == nil {
+		t.Error("a global table that is not open is read")
+	}
+	env := Env{Globals: map[string]*Global{"palette": g}}
+	task, err := Open(sub, 0, env)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := task.Rollback(); err != nil || len(g.readers) != 1 {
+		t.Errorf("%d readers after a rollback: %v", len(g.readers), err)
+	}
+	task.Release()
+	failure = errors.New("no")
+	if _, err := Open(sub, 0, env); err == nil || len(g.readers) != 0 {
+		t.Errorf("%d readers without a task: %v", len(g.readers), err)
 	}
 }

@@ -84,15 +84,10 @@ func (t *Task) writeMarks(input int, m *meta.Meta) {
 	owed := int64(Never)
 	if x.HasCalls {
 		owed = max(t.streamTime, 0)
-		first := int64(Never)
 		for _, c := range t.agenda.of(CallResults) {
 			owed = min(owed, c.calls.Hold()) // on all inputs: 598abfd takes the latest for the stored calls
-			first = min(first, c.calls.FirstOffset(input))
-			if c.calls.FirstOffset(-1) != Never { // it may follow from any record
-				first = min(first, 0)
-			}
 		}
-		if first != Never {
+		if first := t.firstCall(input); first != Never {
 			x.Share(meta.CallsMark, first)
 		}
 	}

@@ -144,7 +144,7 @@ func (t *Task) take(i int) {
 		Time: q.time, NullKey: r.Key == nil, Headers: r.Headers, Input: i, Offset: r.Offset, RawKey: r.Key, RawValue: r.Value,
 	}
 	t.doing.set(&t.rec)
-	q.partitionTime = max(q.partitionTime, q.time)
+	q.partitionTime, t.oldestTaken = max(q.partitionTime, q.time), min(t.oldestTaken, q.time)
 	t.noteTaken(i, q.time)
 	if q.time > t.newest {
 		t.newest = q.time

@@ -76,6 +76,9 @@ func (t *taskStores) Stores() []state.Live { return t.stores }
 // Opened returns a store as processors see it; nil if the sub-topology does not have it.
 func (t *Context) Opened(d state.Declared) any {
 	s := t.Store(d)
+	if s == nil {
+		s = t.Global(state.Of(d).Name)
+	}
 	if o, ok := s.(state.Opener); ok {
 		return o.Opened()
 	}

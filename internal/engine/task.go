@@ -134,6 +134,7 @@ type taskEnv struct {
 // taskStores are the stores of a task, by slot.
 type taskStores struct {
 	stores      []state.Live
+	globals     []*globalReader
 	keeps       []*state.Keep
 	byName      map[string]int
 	parts       []part
@@ -167,7 +168,6 @@ type operators struct {
 	begins       []func() error
 	beforeCommit []func()
 	closers      []func() error
-	globals      []*GlobalReader
 	edited       func(store string, e state.Edit)
 	erasers      map[string]func(name []byte) // by store
 	erased       []func()
@@ -199,6 +199,7 @@ type activity struct {
 	commitRequested bool  // a processor requested a commit
 	processed       int64 // see Processed
 	lastTaken       int   // 1 + the input of the last record; 0 before the first
+	oldestTaken     int64 // see OldestTaken
 	// retentionShortened is set if the retention of a store is shorter than before. Prepare then
 	// sends the results that only waited for the old retention to end.
 	retentionShortened bool
@@ -255,6 +256,7 @@ func Open(sub *graph.Sub, partition int32, env Env) (*Task, error) {
 	t.openTimes()
 	t.lastCommit = t.markCommitted()
 	if err := t.build(); err != nil {
+		t.closeGlobals()
 		return nil, err
 	}
 	t.expireByCommittedTime()
@@ -273,7 +275,6 @@ func (t *Task) now() int64 {
 // build builds the operators. Each Rollback builds new ones.
 func (t *Task) build() (err error) {
 	defer t.recoverError("open", &err)
-	t.closeGlobals()
 	t.operators = operators{}
 	t.addPeriodicTimers()
 	t.addExpiry()
@@ -281,7 +282,10 @@ func (t *Task) build() (err error) {
 	t.rec, t.node, t.inTimer, t.isSending = Rec{Input: -1}, nil, 0, false
 	t.isInitializing = true
 	defer func() { t.isInitializing = false }()
-	if err := t.Sub.Build.(func(*Context) error)(t.context()); err != nil {
+	if err = t.openGlobals(); err == nil {
+		err = t.Sub.Build.(func(*Context) error)(t.context())
+	}
+	if err != nil {
 		t.failed = fmt.Errorf("task %s: %w", t.ID, t.excuse(err))
 		return t.failed
 	}
@@ -314,6 +318,7 @@ func (t *Task) bindAgenda() {
 // stores are restored and all inputs are started. After an error, Rollback tries again.
 func (t *Task) Begin() (err error) {
 	defer t.recoverError("open", &err)
+	t.pinForProcessors()
 	t.hasBegun, t.isInitializing = true, true
 	defer func() { t.isInitializing = false }()
 	for _, f := range t.begins {
@@ -453,6 +458,7 @@ func (t *Task) closeOperators() (first error) {
 
 func (t *Task) closeOne(f func() error) (err error) {
 	defer t.recoverError("close", &err)
+	t.pinForProcessors()
 	if err := f(); err != nil {
 		return fmt.Errorf("task %s: close: %w", t.ID, err)
 	}

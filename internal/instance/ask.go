@@ -47,8 +47,9 @@ func (in *Instance) AskStandby(ctx context.Context, sub *graph.Sub, partition in
 }
 
 // AskGlobal asks a global table.
-func (in *Instance) AskGlobal(store string, q *state.Question, visit func(state.Found) bool) error {
-	return in.env.Globals.Ask(store, q, visit)
+func (in *Instance) AskGlobal(ctx context.Context, store string, q *state.Question,
+	visit func(state.Found) bool) error {
+	return in.globals.Ask(ctx, store, q, visit)
 }
 
 // Owner returns the instance to which the group has assigned a task. ok is false while the task is

@@ -22,6 +22,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/globals"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/instance/sender"
 	"github.com/kolkstreams/kolk/internal/instance/statedir"
 	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -63,6 +64,7 @@ type Instance struct {
 	cancel  context.CancelFunc // ends env.Context
 	fatal   chan error         // the first error that ends the instance
 	globals *globals.Tables
+	sender  *sender.Sender
 	workers []*worker.Worker
 	group   atomic.Pointer[rebalance.Membership] // nil while the instance is out of the group
 	member  rebalance.MembershipConfig
@@ -100,6 +102,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if env.Cluster, err = cluster.Open(env.Context, cfg.Cluster(env.Dir.Process())); err != nil {
 		return nil, err
 	}
+	in.sender = sender.New(env.Cluster, func(topic string) int32 { return in.globals.Partitions(topic) })
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)
 	withGroup := func(doing string) step {
@@ -332,6 +335,7 @@ func (in *Instance) close() {
 	}
 	in.globals.Close()
 	if in.env.Cluster != nil {
+		in.sender.Close()
 		in.env.Cluster.Close()
 	}
 	in.agent.Wait()

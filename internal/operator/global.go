@@ -1,58 +1,20 @@
 package operator
 
 import (
-	"fmt"
-
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
-	"github.com/kolkstreams/kolk/serde"
 )
 
 // Global returns the Lookup of a global table. While a record is processed, the Lookup shows the
 // table as it was when the record's processing began.
-func Global[K comparable, V any](
-	t *engine.Context, store string, key serde.Serde[K], value serde.Serde[V],
-) (Lookup[K, V], error) {
-	reader := t.Global(store)
-	if reader == nil {
-		return nil, fmt.Errorf("global table %q is not open", store)
-	}
-	var (
-		k   K
-		v   V
-		at  int64
-		ok  bool
-		err error
-		buf []byte
-	)
-	encode := func() ([]byte, error) {
-		b, err := key.Encode(buf[:0], k)
-		if err != nil {
-			return nil, fmt.Errorf("look up key %v in global table %q: encode the key: %w", k, store, err)
-		}
-		buf = b
-		return b, nil
-	}
-	useChange := func(b []byte, when int64) {
-		at, ok = when, b != nil
-		if ok {
-			v, err = value.Decode(b)
-		}
-	}
-	useStore := func(live state.Live) { v, at, ok = state.Typed(live).(state.Table[K, V]).Lookup(k) }
+func Global[K comparable, V any](t *engine.Context, store string) Lookup[K, V] {
+	table := state.Typed(t.Global(store)).(state.Table[K, V])
 	return func(_ *engine.Rec, key K) (V, int64, bool, bool) {
-		var none V
-		k, v, ok, err = key, none, false, nil
-		if e := reader.Read(encode, useChange, useStore); e != nil {
-			t.Throw(e)
-		}
-		if err != nil {
-			t.Throw(fmt.Errorf("look up key %v in global table %q: decode the value: %w", k, store, err))
-		}
+		v, at, ok := table.Lookup(key)
 		return v, at, ok, true
-	}, nil
+	}
 }
 
 // callKey is call2 for a function that may return a key.

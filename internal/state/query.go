@@ -15,6 +15,16 @@ type Question struct {
 	Key      []byte // the encoded key, for OpGet and OpFetch
 	From, To []byte // for OpRange; a nil To is the end of the store
 	Lo, Hi   int64  // times in ms: see the operations
+	// IsReverse asks for the opposite order.
+	IsReverse bool
+
+	After   []Mark   // the answer must have the effects of these records of the task's inputs
+	Unblock []Mark   // for OpAwait: transactions that are open in these partitions are to commit
+	Next    []string // for OpAwait: topics
+	Others  []int32  // for OpChange: more partitions of the same owner, which lack the entry too
+	Seen    *Seen    // nil unless a watcher asks
+	// HasWaited is set if Seen has the effects of the context's token already.
+	HasWaited bool
 }
 
 // Op is what a Question asks for.
@@ -36,6 +46,14 @@ const (
 	// OpAll asks for the windows of all keys that start in [Lo, Hi], or for the sessions that end
 	// there, in no fixed order.
 	OpAll
+	// OpPeriod is OpFetch for the keys with From <= key < To. In a versioned store, it asks for the
+	// versions of Key that were valid at some time in [Lo, Hi].
+	OpPeriod
+	// OpChange waits until OpGet would differ from Seen, or for PollFor. It has no entries.
+	OpChange
+	// OpAwait waits until the tasks of an instance have committed After. It asks how far they have
+	// written Next.
+	OpAwait
 )
 
 // Found is an entry that answers a Question. Its bytes are valid only during the visit.

@@ -192,6 +192,8 @@ type Env struct {
 	Keep *Keep
 	// Backend holds the applied rows.
 	Backend Backend
+	// Global, if set, has the rows of a key-value store instead, which then refuses writes.
+	Global Rows
 	// KeepsAborted is set if the changelog keeps what was flushed before a Rollback: without
 	// transactions.
 	KeepsAborted bool

@@ -25,6 +25,7 @@ func (d *Driver) settle() {
 // there is nothing left to commit.
 func (d *Driver) Commit() {
 	d.t.Helper()
+	defer d.change()()
 	d.commit(true)
 }
 
@@ -55,7 +56,7 @@ func (d *Driver) commit(acknowledged bool) {
 		}
 	}
 	d.pending, d.kept, d.settled = nil, len(d.drops), d.sends
-	if acknowledged && d.speeds == nil && d.survey() {
+	if d.feedGlobals() && acknowledged && d.speeds == nil && d.survey() {
 		d.commit(true)
 	}
 }
@@ -119,6 +120,7 @@ func (d *Driver) checkpoint(t *task) {
 // needs ManualCommit. Without it there is nothing to lose, and the test fails.
 func (d *Driver) Abort() {
 	d.t.Helper()
+	defer d.change()()
 	if !d.requireManualCommit("Abort") {
 		return
 	}
@@ -171,6 +173,7 @@ func (d *Driver) stage() bool {
 // ManualCommit. Without it there is nothing to lose, and the test fails.
 func (d *Driver) Crash() {
 	d.t.Helper()
+	defer d.change()()
 	if !d.requireManualCommit("Crash") {
 		return
 	}
@@ -192,6 +195,7 @@ func (d *Driver) requireManualCommit(what string) bool {
 // changelogs are compacted as much as a broker may compact them.
 func (d *Driver) Restart() {
 	d.t.Helper()
+	defer d.change()()
 	d.commit(true)
 	if d.failed {
 		return
@@ -212,7 +216,8 @@ func (d *Driver) shut(t *task) {
 
 // close closes the tasks at the end of the test.
 func (d *Driver) close() {
-	if d.failed {
+	defer d.change()()
+	if d.isClosed = true; d.failed {
 		return // the tasks may be in any state
 	}
 	for _, t := range d.tasks {

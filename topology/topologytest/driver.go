@@ -26,7 +26,9 @@ type TB interface {
 	Cleanup(func())
 }
 
-// Driver runs one topology in a test. It may be used only by the goroutine of the test.
+// Driver runs one topology in a test. It may be used by one goroutine at a time. Only loops over
+// store.Watch may run beside that one: with a reader that was opened before, and if they have a
+// token, after their first value.
 type Driver struct {
 	t     TB
 	graph *graph.Graph
@@ -35,6 +37,7 @@ type Driver struct {
 	wall  int64 // wall clock, ms
 	topics
 	transaction
+	turns
 	fresh   bool // there are new records for a task
 	tasks   []*task
 	globals []*global
@@ -240,7 +243,7 @@ func (d *Driver) Store[R any](h store.Queryable[R]) R {
 	decl := state.Of(h)
 	if decl == nil {
 		d.fail("topologytest: the store was never declared: use a handle of package store, or a table's Store method")
-	} else if v := (view{d, decl}); v.Tasks() == 0 {
+	} else if v := (view{d: d, decl: decl}); v.Tasks() == 0 {
 		d.fail("topologytest: the topology has no store %q", decl.Name)
 	} else {
 		return decl.Read(v).(R)
@@ -258,6 +261,7 @@ func (d *Driver) At(after time.Duration) time.Time { return d.start.Add(after) }
 // Then everything that waits for stream time happens in the right order.
 func (d *Driver) Advance(by time.Duration) {
 	d.t.Helper()
+	defer d.change()()
 	if d.failed {
 		return
 	}

@@ -124,6 +124,7 @@ func (in *Input[K, V]) SendBytes(key, value []byte) {
 // key.
 func (d *Driver) send(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) {
 	d.t.Helper()
+	defer d.change()()
 	l := d.log(topic)
 	if partition < 0 && key != nil {
 		partition = graph.Partition(key, int32(len(l.parts)))

@@ -34,6 +34,7 @@ func (d *Driver) resolve() {
 // opened again.
 func (d *Driver) takeUp(topic string) bool {
 	d.t.Helper()
+	defer d.change()()
 	anchors := d.graph.Matching(Application, topic)
 	if len(anchors) == 0 {
 		return false

@@ -42,8 +42,11 @@ func newSpeeds(d *Driver) *speeds {
 // useful only with RandomSpeeds: without it they are already read.
 func (d *Driver) CatchUp() {
 	d.t.Helper()
-	d.catchUp(func() int { return 1 << d.speeds.IntN(11) })
+	defer d.change()()
+	d.catchUp(d.anySpeed)
 }
+
+func (d *Driver) anySpeed() int { return 1 << d.speeds.IntN(11) }
 
 // catchUp is CatchUp. speed returns the speed of one task: see speeds.
 func (d *Driver) catchUp(speed func() int) {

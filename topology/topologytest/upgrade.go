@@ -25,6 +25,7 @@ import (
 // AllowMovedOffsets has an effect.
 func (d *Driver) Upgrade(top *topology.Topology, opts ...Option) error {
 	d.t.Helper()
+	defer d.change()()
 	all := d.opts
 	for _, o := range opts {
 		o.set(&all)

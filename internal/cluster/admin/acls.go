@@ -47,6 +47,7 @@ func ACLs(g *graph.Graph, app string, deadLetters []string, role Role) (all []AC
 	add("input", false, inputs, []string{"READ", configs}, both)
 	add("output", false, slices.Concat(outputs, deadLetters), []string{"WRITE", configs}, both)
 	if role == Runs {
+		add("App.Send", true, inputs, []string{"WRITE"}, nil)
 		add("lost markers of Kafka 4.3 and 4.4", true, slices.Concat(outputs, deadLetters), []string{"READ"}, nil)
 	}
 	add("internal", false, InternalTopics(g, app), owner, owner)

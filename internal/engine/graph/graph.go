@@ -153,6 +153,8 @@ type Node struct {
 	OnDrop []DropRule
 	// Stores are the names of the stores that a user's processor may open.
 	Stores []string
+	// Globals are the names of the global tables that the node reads.
+	Globals []string
 	// Lookups are the names of the stores that the node only reads.
 	Lookups []string
 	// GetsUpdates is set if the node learns of the changes of Lookups, and sees to their order itself.
@@ -291,6 +293,12 @@ func (g *Graph) Sub(id int) *Sub {
 // Reads reports whether a task of an application reads a topic.
 func (g *Graph) Reads(app, topic string) bool {
 	return len(g.Matching(app, topic)) > 0 || slices.Contains(g.InputTopics(app), topic)
+}
+
+// Takes reports whether a task or a global table reads a topic of the user.
+func (g *Graph) Takes(app, topic string) bool {
+	inputs, _ := g.UserTopics()
+	return slices.Contains(inputs, topic) || len(g.Matching(app, topic)) > 0
 }
 
 // Start says where an input begins at the first start on its topic: at its first record, or as the

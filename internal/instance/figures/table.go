@@ -50,6 +50,8 @@ var table = []metric{
 		func(v *view) { v.add(metrics.Series{Distribution: v.CheckpointSizes.Distribution()}) }),
 	histogram("kolk_commit_duration_seconds", "Time to commit offsets, state and output together.",
 		func(v *view) { v.distributions(v.CommitTimes) }, "result"),
+	histogram("kolk_commit_latency_seconds", "Time from the event time of the oldest record in a commit to its end.",
+		func(v *view) { v.add(metrics.Series{Distribution: v.Latencies.Distribution()}) }),
 	counter("kolk_dead_letters_total", "Records that an operator has sent to a topic for dead letters.",
 		func(v *view) {
 			v.eachOperator(func(w engine.NodeStats, p string) { v.set(float64(w.DeadLetters), w.Node.Name, p) })

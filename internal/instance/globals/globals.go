@@ -27,12 +27,14 @@ import (
 
 // Tables are the global tables of an instance.
 type Tables struct {
-	env    *worker.Env
-	tables []*table
-	client *kgo.Client
-	ctx    context.Context // ends when the tables are closed
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	env     *worker.Env
+	tables  []*table
+	client  *kgo.Client
+	ctx     context.Context // ends when the tables are closed
+	cancel  context.CancelFunc
+	done    sync.WaitGroup
+	queried map[string]*queried // by store
+	pause   time.Duration       // of the last poll, while updates are held back
 }
 
 const (
@@ -48,7 +50,7 @@ func Open(env *worker.Env, decls []*graph.GlobalTable) (*Tables, error) {
 	if len(decls) == 0 {
 		return nil, nil
 	}
-	g := &Tables{env: env}
+	g := &Tables{env: env, queried: make(map[string]*queried)}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	err := env.Cluster.Retry(env.Context, "topics of global tables", func() error {
 		return env.Cluster.CheckGlobals(env.Context)
@@ -57,7 +59,8 @@ func Open(env *worker.Env, decls []*graph.GlobalTable) (*Tables, error) {
 		return g, err
 	}
 	for _, decl := range decls {
-		t := &table{g: g, saved: time.Now(), observer: env.Observer.Global(decl)}
+		t := &table{g: g, saved: time.Now(), observer: env.Observer.Global(decl), queried: new(queried)}
+		g.queried[decl.Store.Name] = t.queried
 		g.tables = append(g.tables, t)
 		env.Observer.Joining(fmt.Sprintf("copying global table %q", decl.Store.Name))
 		if err := t.open(decl); err != nil {
@@ -102,7 +105,7 @@ func (g *Tables) connect() (err error) {
 		}
 	}
 	g.client, err = kgo.NewClient(append(g.env.Cluster.Options("globals"), kgo.ConsumePartitions(from),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), // a query may wait for the end of a topic
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(500*time.Millisecond), kgo.FetchMaxBytes(8<<20))...)
 	if err != nil {
 		return fmt.Errorf("kolk: make a Kafka client for global tables: %w", err)
@@ -132,7 +135,14 @@ func (g *Tables) follow() {
 // turn applies the records that have come, and writes to disk what is due.
 func (g *Tables) turn() error {
 	g.addPartitions()
-	ctx, cancel := context.WithTimeout(g.ctx, pollAtMost)
+	wait := pollAtMost
+	if slices.ContainsFunc(g.tables, func(t *table) bool { return t.Pending() > 0 }) { // queries do not see those yet
+		g.pause = min(2*g.pause+time.Millisecond, pollAtMost/10)
+		wait = g.pause
+	} else {
+		g.pause = 0
+	}
+	ctx, cancel := context.WithTimeout(g.ctx, wait)
 	defer cancel()
 	if slices.ContainsFunc(g.tables, func(t *table) bool { return t.Pending() > mostAbove }) {
 		// A task has been processing one record for long, and must not see later updates. They wait in

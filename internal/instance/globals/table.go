@@ -42,6 +42,7 @@ type table struct {
 	// hasLostRows is set when the topic has lost records whose rows are in the table.
 	hasLostRows bool
 	visible     atomic.Pointer[[]int64] // next, as far as tasks see the records; nil before the first fetch
+	queried     *queried
 }
 
 // open opens the table and fills it. A store on disk that does not fit the topic is removed.
@@ -63,6 +64,7 @@ func (t *table) open(decl *graph.GlobalTable) error {
 		}
 		if err == nil {
 			env.Globals.Set(t.Global, t.disk)
+			t.publish()
 		}
 		stale, ok := errors.AsType[*replica.StaleError](err)
 		if !ok || t.dir == nil {
@@ -313,7 +315,9 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 			if err != nil || rec.Offset < t.next[rec.Partition] {
 				continue
 			}
-			t.next[rec.Partition] = rec.Offset + 1
+			if t.next[rec.Partition] = rec.Offset + 1; rec.Attrs.IsControl() {
+				continue
+			}
 			r := engine.Record{Key: rec.Key, Value: rec.Value, Time: rec.Timestamp.UnixMilli(), Offset: rec.Offset}
 			var ok bool
 			if ok, err = t.check(rec.Partition, &r, true); ok {
@@ -333,6 +337,7 @@ func (t *table) take(fetches kgo.Fetches) (err error) {
 		return err
 	}
 	t.visible.Store(new(slices.Clone(t.next)))
+	t.publish()
 	if t.Pending() == 0 {
 		t.settled = slices.Clone(t.next)
 	}

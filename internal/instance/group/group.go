@@ -1,5 +1,5 @@
 // Package group carries the name of the application's group in the context of a record, from a
-// worker to package tracing.
+// worker to package tracing. It also marks the records of App.Send.
 package group
 
 import "context"
@@ -18,3 +18,11 @@ func Of(ctx context.Context) (name string) {
 	}
 	return name
 }
+
+type sendingKey struct{}
+
+// Sending returns the context for the records of App.Send.
+func Sending(ctx context.Context) context.Context { return context.WithValue(ctx, sendingKey{}, true) }
+
+// IsSending reports whether a context is a result of Sending.
+func IsSending(ctx context.Context) bool { return ctx.Value(sendingKey{}) != nil }

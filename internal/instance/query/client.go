@@ -20,13 +20,11 @@ const (
 	hopHeader      = "Kolk-Hop"      // id of the instance that asks: who gets it must answer itself
 	instanceHeader = "Kolk-Instance" // id of the instance that answers
 	reasonHeader   = "Kolk-Reason"   // reason of an error, for programs
+	positionHeader = "Kolk-Position" // state.Seen.Position
 )
 
 // getWithin is how long another instance may take to answer about one entry.
 const getWithin = 10 * time.Second
-
-// errBusy means that an instance answers as many large questions as it can.
-var errBusy = errors.New("the instance answers too many large questions at once")
 
 // reasons are the errors that instances tell one another, with the status for people.
 var reasons = []struct {
@@ -36,8 +34,9 @@ var reasons = []struct {
 }{
 	{"restoring", state.ErrRestoring, http.StatusServiceUnavailable},
 	{"moved", state.ErrMoved, http.StatusServiceUnavailable},
-	{"busy", errBusy, http.StatusServiceUnavailable},
+	{"busy", state.ErrBusy, http.StatusServiceUnavailable},
 	{"unreachable", state.ErrUnreachable, http.StatusBadGateway},
+	{"token", state.ErrToken, http.StatusBadRequest},
 	{"question", state.ErrQuestion, http.StatusBadRequest},
 	{"timeout", context.DeadlineExceeded, http.StatusGatewayTimeout},
 }
@@ -76,10 +75,11 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 	q *state.Question, visit func(state.Found) bool) error {
 	if to.URL == "" {
 		s.noAddress.Store(&failure{process: to.Process, at: time.Now()})
-		return fmt.Errorf("%w: instance %s has no address: set Config.HTTP.URL there", state.ErrUnreachable, to.Process)
+		return state.Lasting{Err: fmt.Errorf("%w: instance %s has no address: set Config.HTTP.URL there",
+			state.ErrUnreachable, to.Process)}
 	}
 	within, late := longestRange, context.DeadlineExceeded
-	if q.Op == state.OpGet { // often the machine of the instance is dead
+	if q.Op == state.OpGet || isPoll(q) { // often the machine of the instance is dead
 		within, late = getWithin, fmt.Errorf("%w within %v", state.ErrUnreachable, getWithin)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, within, late)
@@ -123,8 +123,16 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 	if age, err := time.ParseDuration(resp.Header.Get(staleHeader)); err == nil {
 		stale.Note(ctx, age)
 	}
+	if q.Seen != nil && q.Op == state.OpGet {
+		if q.Seen.Position, err = strconv.ParseInt(resp.Header.Get(positionHeader), 10, 64); err != nil {
+			return failed(fmt.Errorf("the answer lacks the header %s; let proxies pass it", positionHeader))
+		}
+	}
 	if err := readEntries(resp.Body, visit); err != nil {
 		return failed(err)
 	}
 	return nil
 }
+
+// isPoll reports whether a question waits for a commit.
+func isPoll(q *state.Question) bool { return q.Op == state.OpAwait || q.Op == state.OpChange }

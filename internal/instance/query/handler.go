@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/url"
@@ -73,6 +74,8 @@ type reply struct {
 	entries int
 	bytes   int64
 	status  int // 0 before the first byte
+	level   slog.Level
+	seen    *state.Seen // of a watcher
 }
 
 // piece is where the buffer of a reply goes.
@@ -88,7 +91,9 @@ func (p piece) Write(b []byte) (int, error) {
 
 func (a *reply) begin(status int) {
 	if a.status == 0 {
-		a.status = status
+		if a.status = status; a.seen != nil {
+			a.w.Header().Set(positionHeader, strconv.FormatInt(a.seen.Position, 10))
+		}
 		a.w.WriteHeader(status)
 	}
 }
@@ -133,7 +138,7 @@ func (s *Service) answer(w http.ResponseWriter, r *http.Request, answer answerer
 	if err != nil && a.status != http.StatusNotFound {
 		attrs = append(attrs, "error", s.loggable(err))
 	}
-	s.cfg.Log.Info("query", attrs...)
+	s.cfg.Log.Log(r.Context(), a.level, "query", attrs...)
 }
 
 // absent is the reason of an error about a store or an entry that does not exist.
@@ -190,16 +195,6 @@ func (s *Service) refuse(a *reply, err error) {
 // anyText lets keys and values have any bytes. Those that are no text are replaced.
 var anyText = jsontext.AllowInvalidUTF8(true)
 
-// begins reserves a place among the answers with more than one entry.
-func (s *Service) begins() (end func(), err error) {
-	select {
-	case s.ranges <- struct{}{}:
-		return func() { <-s.ranges }, nil
-	default:
-		return nil, errBusy
-	}
-}
-
 const bytesType, linesType = "application/vnd.kolk.entries", "application/x-ndjson"
 
 // bytes answers another instance, from the tasks and standbys of this one only.
@@ -232,12 +227,16 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 		return err
 	}
 	if q.Op != state.OpGet {
-		end, err := s.begins()
+		end, err := s.limitOf(ctx, q.Op).take()
 		if err != nil {
 			return err
 		}
 		defer end()
 	}
+	if q.Op == state.OpAwait || q.Seen != nil && q.Seen.Position >= 0 { // the query itself has its line
+		a.level = slog.LevelDebug
+	}
+	a.seen = q.Seen
 	a.w.Header().Set("Content-Type", bytesType)
 	var head []byte
 	var failed error
@@ -254,7 +253,7 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 		isHere, err = true, in.AskStandby(ctx, at.sub, int32(partition), at.slot, &q, visit)
 	}
 	switch {
-	case !isHere:
+	case !isHere || err != nil && ctx.Err() != nil && (isPoll(&q) || q.Seen != nil): // the server may be stopping
 		return state.ErrMoved
 	case err != nil:
 		return err
@@ -289,6 +288,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	if ctx, err = a.allowStale(ctx, q.Get(maxStaleParameter)); err != nil {
 		return err
 	}
+	ctx = takeToken(ctx, q)
 	q.Del(maxStaleParameter)
 	ignored, err := checkParameters(q, at.decl.Layout.Form)
 	if err != nil {
@@ -313,7 +313,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	if single {
 		a.w.Header().Set("Content-Type", "application/json")
 	} else {
-		end, err := s.begins()
+		end, err := s.limitOf(ctx, state.OpRange).take()
 		if err != nil {
 			return err
 		}

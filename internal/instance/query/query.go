@@ -12,13 +12,16 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/engine/progress"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
+	"github.com/kolkstreams/kolk/internal/state/token"
 )
 
 // Instance is the part of the application that runs in this process.
@@ -31,10 +34,16 @@ type Instance interface {
 	Ask(ctx context.Context, sub *graph.Sub, partition int32, slot int,
 		q *state.Question, visit func(state.Found) bool) (isHere bool, err error)
 	// AskGlobal asks a global table.
-	AskGlobal(store string, q *state.Question, visit func(state.Found) bool) error
+	AskGlobal(ctx context.Context, store string, q *state.Question, visit func(state.Found) bool) error
 	// Owner returns the instance to which the group has assigned a task. ok is false while the task is
 	// on its way.
 	Owner(sub *graph.Sub, partition int32) (o state.Owner, ok bool)
+	// Graph returns the graph that the tasks run.
+	Graph() *graph.Graph
+	// CheckMark returns an error unless the record of a mark exists, or has existed.
+	CheckMark(ctx context.Context, m state.Mark) error
+	// Await answers state.OpAwait.
+	Await(ctx context.Context, q *state.Question) (sent []state.Mark, err error)
 	// Standbys returns the instances with a standby or a warm-up of a task.
 	Standbys(sub *graph.Sub, partition int32) []state.Owner
 	// AskStandby asks a store of a standby in this process, if it is as recent as ctx demands.
@@ -58,7 +67,8 @@ type Service struct {
 	cfg    Config
 	stores map[string]*place
 	client http.Client
-	ranges chan struct{} // has an element for each request of more than one entry that is being answered
+
+	ranges, lateRanges, waiters, watchers, awaits, polls limit
 
 	noAddress atomic.Pointer[failure] // the last question for an instance without an address
 }
@@ -87,11 +97,20 @@ type place struct {
 	sub    *graph.Sub // nil for a global table
 	slot   int        // index of the store in the sub-topology
 	format string     // of the rows: instances with another format cannot answer each other
+
+	routing sync.Once
+	route   *progress.Route
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, stores: make(map[string]*place), ranges: make(chan struct{}, mostRanges)}
+	s := &Service{cfg: cfg, stores: make(map[string]*place),
+		ranges:     limit{most: mostRanges, what: "queries of ranges"},
+		lateRanges: limit{most: mostRanges, what: "queries of ranges with a token"},
+		waiters:    limit{most: mostWaiters, what: "queries with a token"},
+		watchers:   limit{most: mostWatchers, what: "watchers"},
+		polls:      limit{most: mostPolls, what: "watchers of other instances"},
+		awaits:     limit{most: mostPolls, what: "tokens of other instances"}}
 	s.client.Transport = cfg.Transport
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	for _, sub := range cfg.Graph.Subs {
@@ -158,11 +177,13 @@ func (v view) Partitions(topic string) int32 {
 	return in.Partitions(topic)
 }
 
-func (v view) Tasks() (n int32) {
-	if v.at.sub == nil {
+func (v view) Tasks() int32 { return v.tasksOf(v.at.sub) }
+
+func (v view) tasksOf(sub *graph.Sub) (n int32) {
+	if sub == nil {
 		return 1
 	}
-	for _, input := range v.at.sub.Inputs {
+	for _, input := range sub.Inputs {
 		n = max(n, v.Partitions(input.Full(v.s.cfg.Application)))
 	}
 	return n
@@ -172,6 +193,13 @@ func (v view) Ask(ctx context.Context, partition int32, q *state.Question, visit
 	in, err := v.s.cfg.Instance()
 	if err != nil {
 		return err
+	}
+	w := token.Of(ctx)
+	if w != nil || q.Seen != nil { // a standby knows neither its records nor the next commit
+		ctx = stale.Allow(ctx, 0, func(time.Duration) {})
+	}
+	if w != nil && !q.HasWaited {
+		return v.askAfter(ctx, in, w, partition, *q, visit)
 	}
 	if _, ok := stale.MaxAge(ctx); ok && v.at.sub != nil {
 		return staleQuery{v, in, partition, q, visit}.ask(ctx)
@@ -210,8 +238,22 @@ func (v view) Owner(partition int32) (state.Owner, error) {
 // askHere asks the task in this process, if there is one.
 func (s *Service) askHere(ctx context.Context, in Instance, at *place, partition int32,
 	q *state.Question, visit func(state.Found) bool) (isHere bool, err error) {
+	if q.Op == state.OpAwait {
+		return true, answerAwait(ctx, in, q, visit)
+	}
 	if at.sub == nil {
-		return true, in.AskGlobal(at.decl.Name, q, visit)
+		return true, in.AskGlobal(ctx, at.decl.Name, q, visit)
+	}
+	if len(q.Others) > 0 {
+		if o, _ := in.Owner(at.sub, partition); !o.IsHere {
+			return false, nil
+		}
+		return true, state.AwaitInAll(ctx, partition, *q, func(ctx context.Context, p int32, q *state.Question) error {
+			if isHere, err := in.Ask(ctx, at.sub, p, at.slot, q, visit); isHere {
+				return err
+			}
+			return state.ErrMoved
+		})
 	}
 	return in.Ask(ctx, at.sub, partition, at.slot, q, visit)
 }

@@ -43,15 +43,16 @@ func counting(t *testing.T) (*graph.Graph, store.KeyValueHandle[string, int64]) 
 
 // fake is an instance with the stores of some partitions.
 type fake struct {
-	id     string
-	stores map[int32]state.Live
-	owners map[int32]state.Owner
-	err    error // of its tasks
+	Instance // for tokens, which these tests do not use
+	id       string
+	stores   map[int32]state.Live
+	owners   map[int32]state.Owner
+	err      error // of its tasks
 }
 
 func (f *fake) Process() string         { return f.id }
 func (f *fake) Partitions(string) int32 { return partitions }
-func (f *fake) AskGlobal(string, *state.Question, func(state.Found) bool) error {
+func (f *fake) AskGlobal(context.Context, string, *state.Question, func(state.Found) bool) error {
 	return errors.New("there is no global table")
 }
 
@@ -159,7 +160,7 @@ func TestReasonsAreToldApart(t *testing.T) {
 			t.Errorf("%s: %v, error %v, want %v", name, ok, err, want)
 		}
 	}
-	for _, err := range []error{store.ErrRestoring, store.ErrMoved, errBusy} {
+	for _, err := range []error{store.ErrRestoring, store.ErrMoved, store.ErrBusy} {
 		w.a.err, w.b.err = err, err
 		check("here", w.here, err)
 		check("there", w.there, err)
@@ -400,7 +401,7 @@ func TestQuestionsOfInstancesAreChecked(t *testing.T) {
 		t.Errorf("DELETE: %d", status)
 	}
 	for range mostRanges {
-		w.askA.ranges <- struct{}{}
+		w.askA.ranges.now.Add(1)
 	}
 	if status, reason, _ := do(t, http.MethodGet, w.urlA+"/stores/counts", nil); status != 503 || reason != "busy" {
 		t.Errorf("one range too many: %d %s", status, reason)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/kolkstreams/kolk/internal/codec/wire"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -16,6 +17,10 @@ import (
 //
 //	version (1), format of the store, operation, key, from, whether there is a to, to, lo, hi
 //
+// Version 2 goes on with flags; the position, digest and other partitions of a watcher; two lists
+// of marks; and topics. Only questions that need it have it. Releases that would answer them
+// wrongly refuse it.
+//
 // The body of the answer has the entries, each as
 //
 //	1, key, value, time, lo, hi
@@ -23,7 +28,13 @@ import (
 // and ends with 0, or with 2 and two texts: the reason and the message of an error. So an answer
 // that was cut off is noticed. Texts and bytes are preceded by their length. Numbers are varints.
 
-const wireVersion = 1
+const wireVersion = 2
+
+// The flags of version 2.
+const (
+	wireReverse = 1 << iota
+	wireSeen
+)
 
 const (
 	wireEnd   = 0
@@ -39,22 +50,71 @@ func appendBytes[T string | []byte](b []byte, v T) []byte {
 
 // appendQuestion appends a question to a store with the given format.
 func appendQuestion(b []byte, format string, q *state.Question) []byte {
-	b = appendBytes(append(b, wireVersion), format)
+	version := byte(1)
+	if q.Op > state.OpAll || q.IsReverse || q.Seen != nil || len(q.After) > 0 {
+		version = 2
+	}
+	b = appendBytes(append(b, version), format)
 	b = appendBytes(appendBytes(append(b, byte(q.Op)), q.Key), q.From)
 	if q.To == nil {
 		b = append(b, 0)
 	} else {
 		b = appendBytes(append(b, 1), q.To)
 	}
-	return binary.AppendVarint(binary.AppendVarint(b, q.Lo), q.Hi)
+	if b = binary.AppendVarint(binary.AppendVarint(b, q.Lo), q.Hi); version == 1 {
+		return b
+	}
+	var flags byte
+	if q.IsReverse {
+		flags = wireReverse
+	}
+	if q.Seen == nil {
+		b = append(b, flags)
+	} else {
+		b = binary.AppendUvarint(binary.AppendVarint(append(b, flags|wireSeen), q.Seen.Position), q.Seen.Digest)
+		b = binary.AppendUvarint(b, uint64(len(q.Others)))
+		for _, p := range q.Others {
+			b = binary.AppendVarint(b, int64(p))
+		}
+	}
+	return appendBytes(appendMarks(appendMarks(b, q.After), q.Unblock), strings.Join(q.Next, " "))
+}
+
+// appendMarks writes an empty topic for a mark of the same topic as the one before.
+func appendMarks(b []byte, marks []state.Mark) []byte {
+	b = binary.AppendUvarint(b, uint64(len(marks)))
+	for i, m := range marks {
+		if i > 0 && m.Topic == marks[i-1].Topic && m.ID == marks[i-1].ID {
+			b = append(b, 0)
+		} else {
+			b = append(appendBytes(b, m.Topic), m.ID[:]...)
+		}
+		b = binary.AppendVarint(binary.AppendVarint(b, int64(m.Partition)), m.Next)
+	}
+	return b
+}
+
+func readMarks(r *wire.Reader) (marks []state.Mark) {
+	var m state.Mark
+	for n := r.Count(); n > 0 && !r.IsBad; n-- {
+		if topic := r.Counted(); len(topic) > 0 {
+			m.Topic = string(topic)
+			copy(m.ID[:], r.Bytes(16))
+		}
+		m.Partition, m.Next = int32(r.Varint()), r.Varint()
+		r.Require(m.Topic != "" && m.Partition >= 0)
+		marks = append(marks, m)
+	}
+	return marks
 }
 
 // readQuestion reads what appendQuestion has written.
 func readQuestion(b []byte) (format string, q state.Question, err error) {
 	r := wire.Reader{Rest: b}
-	if v := r.Byte(); v > wireVersion {
+	v := r.Byte()
+	if v > wireVersion {
 		return "", q, fmt.Errorf("%w: the query was written by a newer kolk, in version %d", state.ErrMoved, v)
-	} else if v != wireVersion && !r.IsBad {
+	} else if v == 0 && !r.IsBad {
 		return "", q, fmt.Errorf("%w: the instance reads questions of version %d, and not %d", state.ErrMoved, wireVersion, v)
 	}
 	format = string(r.Counted())
@@ -64,7 +124,18 @@ func readQuestion(b []byte) (format string, q state.Question, err error) {
 		q.To = append([]byte{}, r.Counted()...)
 	}
 	q.Lo, q.Hi = r.Varint(), r.Varint()
-	if r.IsBad || len(r.Rest) > 0 {
+	if v > 1 {
+		flags := r.Byte()
+		if q.IsReverse = flags&wireReverse != 0; flags&wireSeen != 0 {
+			q.Seen = &state.Seen{Position: r.Varint(), Digest: r.Uvarint()}
+			for range r.Count() {
+				q.Others = append(q.Others, int32(r.Varint()))
+			}
+			r.Require(len(q.Others) == 0 || q.Op == state.OpChange && len(q.Others) < mostPolls)
+		}
+		q.After, q.Unblock, q.Next = readMarks(&r), readMarks(&r), strings.Fields(string(r.Counted()))
+	}
+	if r.Require(q.Op != state.OpChange || q.Seen != nil); r.IsBad || len(r.Rest) > 0 {
 		return "", q, fmt.Errorf("%w: %w", state.ErrQuestion, errWire)
 	}
 	return format, q, nil
@@ -146,7 +217,7 @@ func readBytes(r *bufio.Reader, dst []byte, most uint64) ([]byte, error) {
 
 func cut(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errWire
+		err = errWire
 	}
-	return err
+	return fmt.Errorf("%w: %w", state.ErrUnreachable, err)
 }

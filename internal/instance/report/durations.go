@@ -16,25 +16,36 @@ type Outcomes struct{ Succeeded, Failed Durations }
 
 // Durations counts events by duration.
 type Durations struct {
-	sum    time.Duration
+	sum    float64    // ns; the latencies of old records would overflow a Duration
 	counts [14]uint64 // one more than bounds
 }
 
 func (o *Outcomes) add(took time.Duration, err error) {
-	d := &o.Succeeded
 	if err != nil {
-		d = &o.Failed
+		o.Failed.add(took)
+	} else {
+		o.Succeeded.add(took)
 	}
+}
+
+func (d *Durations) add(took time.Duration) {
 	bucket, _ := slices.BinarySearch(bounds, took.Seconds())
 	d.counts[bucket]++
-	d.sum += took
+	d.sum += float64(took)
 }
 
 // Distribution returns the counts as a metric has them.
 func (d Durations) Distribution() metrics.Distribution {
-	out := metrics.Distribution{Sum: d.sum.Seconds(), Bounds: bounds, Counts: d.counts[:]}
+	out := metrics.Distribution{Sum: d.sum / 1e9, Bounds: bounds, Counts: d.counts[:]}
 	for _, n := range d.counts {
 		out.Count += n
 	}
 	return out
+}
+
+// Latency is called after a commit, with the age of its oldest record.
+func (s *Status) Latency(age time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.now.Latencies.add(age)
 }

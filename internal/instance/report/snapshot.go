@@ -33,6 +33,7 @@ type Snapshot struct {
 
 	Commits, Records             int64
 	CommitTimes, CheckpointTimes Outcomes
+	Latencies                    Durations
 	CheckpointSizes              Sizes
 	Rebalances                   map[string]int64 // by cause
 

@@ -51,7 +51,13 @@ func (t *Task) Ask(ctx context.Context, slot int, q *state.Question, visit func(
 	default:
 		return state.ErrRestoring
 	}
+	if q.Op == state.OpChange {
+		return t.awaitChange(ctx, slot, q)
+	}
 	a, err := t.ask(ctx, slot, q)
+	if q.Seen != nil || q.After != nil {
+		err = passing(err)
+	}
 	isBegun := err == nil
 	if isBegun {
 		err = Visit(a, q, visit)
@@ -92,10 +98,10 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 		looked := t.worker.gate.look(ctx, func() {
 			progress = state.Complete
 			if !t.answers.isOpen {
-				err = state.ErrMoved
-				if !t.isReleased && !t.closing.Load() {
-					err = state.ErrRestoring
-				}
+				err = t.whyClosed()
+				return
+			}
+			if err = t.checkRecent(slot, q); err != nil {
 				return
 			}
 			live, now := t.Stores()[slot], t.CommittedTime()
@@ -132,6 +138,13 @@ func (t *Task) ask(ctx context.Context, slot int, q *state.Question) (a state.An
 		return nil, state.ErrMoved
 	}
 	return a, nil
+}
+
+func (t *Task) whyClosed() error {
+	if t.isReleased || t.closing.Load() {
+		return state.ErrMoved
+	}
+	return state.ErrRestoring
 }
 
 // wantsCheckpoint reports whether answers wait for a checkpoint that can begin now.
@@ -177,6 +190,8 @@ func (t *Task) endAnswers() {
 // refuseAnswers tells all who wait that the task is gone, and lets nobody ask any more.
 func (t *Task) refuseAnswers() {
 	t.answers.isOpen = false
+	t.watchers.wakeAll()
+	t.worker.answerCallers()
 	for _, x := range append(t.answers.waiting, t.answers.begun...) {
 		x.result <- nil
 	}

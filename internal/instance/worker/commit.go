@@ -10,6 +10,7 @@ import (
 
 	"github.com/kolkstreams/kolk/exactlyonce"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,7 +65,7 @@ func (w *Worker) commitDue() bool {
 	if w.state != processing {
 		return false
 	}
-	return w.commitNow || w.untilCommit() <= 0 || w.isFull(w.tasks...) ||
+	return w.commitNow || w.untilCommit() <= 0 || w.isFull(w.tasks...) || w.untilAwaited() == 0 ||
 		slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.WantsCommit() || t.isOwedCommit && t.HasUncommitted() })
 }
 
@@ -94,6 +95,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	defer func() {
 		w.intervalStart, w.commitNow = time.Now(), false
 		w.commitDueAt.Store(0)
+		w.sink.trail.isInTheWay.Store(false)
 		w.timer.Reset(w.env.CommitEvery)
 	}()
 	if w.dropDamaged() { // user code may have recovered the panic of a store
@@ -106,6 +108,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 		w.checkpoints()
 		return w.checkMarkers(exactlyonce.Nothing)
 	}
+	began := time.Now()
 	for _, t := range w.tasks {
 		w.calls.task.Store(t)
 		err := t.Prepare()
@@ -129,6 +132,7 @@ func (w *Worker) commitWithin(ctx context.Context) bool {
 	out := w.driver.Commit(ctx)
 	w.sink.ctx = w.ctx
 	w.gate.close()
+	w.callers.lastCommit = time.Since(began) + 2*out.Begin // the next interval has such a wait too
 	return w.handleOutcome(out, true)
 }
 
@@ -187,21 +191,31 @@ func (w *Worker) Offsets() (out []exactlyonce.Offset) {
 // Committed implements exactlyonce.Participant.
 func (w *Worker) Committed() {
 	defer w.gate.use()()
+	w.env.sent.commit(&w.sink.trail) // first, since callers ask for it as soon as their task has finished
+	oldest := int64(engine.Never)
 	for _, t := range w.tasks {
-		if t.HasUncommitted() && t.retryAt.IsZero() {
+		isPart := t.HasUncommitted()
+		if isPart && t.retryAt.IsZero() {
 			t.retryAfter = 0
 		}
-		if t.HasUncommitted() {
-			t.activeAt = w.clock.uptime()
+		if isPart {
+			t.activeAt, oldest = w.clock.uptime(), min(oldest, t.OldestTaken())
 		}
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(t.committed()))
-		w.forgetDirty(t)
+		if w.forgetDirty(t); isPart {
+			t.noteFinished()
+			t.watchers.committed()
+		}
+	}
+	if w.answerCallers(); oldest != engine.Never {
+		w.env.Observer.Latency(max(0, time.Since(time.UnixMilli(oldest))))
 	}
 }
 
 // Rollback implements exactlyonce.Participant.
 func (w *Worker) Rollback() {
 	defer w.gate.use()()
+	w.sink.trail.clear()
 	for _, t := range w.tasks {
 		w.rollbackErr = errors.Join(w.rollbackErr, t.unlessDamaged(w.rollBack(t)))
 		w.forgetDirty(t)

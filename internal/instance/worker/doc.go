@@ -17,7 +17,7 @@
 //   - Only the worker's goroutine uses a running task. Other goroutines post a function to the
 //     mailbox, or read the stores through the gate.
 //   - No record crosses goroutines, except for asynchronous calls. No record takes a lock, except
-//     for a lookup in a global table.
+//     its task's own for a lookup in a global table.
 //   - The tasks of a worker share one transaction, so an abort rolls back all of them.
 //   - Under exactly-once, the worker confirms the markers of an aborted transaction before it
 //     writes again. Otherwise its next commit could commit the aborted records: see package

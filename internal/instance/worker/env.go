@@ -80,6 +80,7 @@ type Env struct {
 	// HasFormerMembers is that of engine.Env.
 	HasFormerMembers func() bool
 
+	sent        sent
 	lastCommits sync.Map // *atomic.Int64 by inputKey
 }
 

@@ -68,6 +68,18 @@ func (g *gate) look(ctx context.Context, f func()) error {
 	return nil
 }
 
+// soon is look without the wait.
+func (g *gate) soon(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.isOpen {
+		f()
+		return
+	}
+	g.looks = append(g.looks, &look{run: f, done: make(chan struct{})})
+	g.asked.Store(true)
+}
+
 // serve runs the looks that wait. Only the worker's goroutine calls serve, open and close.
 func (g *gate) serve() {
 	g.mu.Lock()

@@ -75,8 +75,9 @@ func (w *Worker) fetch() {
 			cancel()
 		}()
 	}
+	gathers := wait > 0 && len(w.callers.waiting) == 0
 	w.gate.open()
-	if rest := time.Until(w.inputs.gatherUntil); wait > 0 && rest > 0 && !retry.Sleep(ctx, rest) {
+	if rest := time.Until(w.inputs.gatherUntil); gathers && rest > 0 && !retry.Sleep(ctx, rest) {
 		ctx = nil // with one that has ended, the client would keep its records
 	}
 	fetches := w.driver.Client().PollRecords(ctx, pollRecords)
@@ -93,7 +94,7 @@ func (w *Worker) pollWait() time.Duration {
 	}
 	wait := longestSleep
 	if w.hasWork() {
-		wait = min(wait, w.untilCommit())
+		wait = min(wait, w.untilCommit(), w.untilAwaited())
 	}
 	if w.reports.hasCommit {
 		wait = min(wait, reportEvery-time.Since(w.reports.last))
@@ -222,6 +223,8 @@ func (w *Worker) outOfRange(t *Task, input int, cause error) {
 func (w *Worker) lostInput(t *Task, input int, loss *kgo.ErrDataLoss) {
 	processed := t.Next(input)
 	t.Truncate(input, loss.ResetTo)
+	t.finished[input].Store(min(t.finished[input].Load(), loss.ResetTo))
+	w.env.sent.noteGap()
 	problem := fmt.Sprintf("the broker lost the records from offset %d on, and other records take their offsets",
 		loss.ResetTo)
 	if processed > loss.ResetTo {

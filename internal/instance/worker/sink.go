@@ -26,6 +26,7 @@ type sink struct {
 	last    *kgo.Record     // the newest record
 	turn    int32           // spreads records without a key
 	trace   context.Context // of the record that is being processed; nil if it is not traced
+	trail   trail
 	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
 	// outside of them, because the limits of topics move with the clock.
@@ -79,6 +80,7 @@ func (s *sink) Emit(topic string, partition int32, key, value []byte, at int64, 
 	if s.markers != nil {
 		s.markers.Add(r)
 	}
+	s.trail.add(r)
 	s.driver.Produce(s.ctx, r)
 	return nil
 }

@@ -44,6 +44,8 @@ type Task struct {
 	keys       keys
 	growth     growth
 	answers    answers
+	watchers   watchers
+	finished   []atomic.Int64 // by input: engine.Task.Finished, as far as it is committed
 	held       map[*graph.Node]heldClock
 	wait       wait
 	role       atomic.Pointer[pause.Role] // with which it opens; nil before
@@ -97,7 +99,7 @@ func (w *Worker) NewTask(id rebalance.TaskID, r *replica.Replica) *Task {
 		keys:         keys{inputs: make([]hotkeys.Input, len(sub.Inputs)), stores: make([]hotkeys.Store, len(sub.Stores))},
 		lifetime:     lifetime{ctx: ctx, cancel: cancel, created: time.Now(), opened: make(chan struct{})},
 		isOwedCommit: r.IsLeased(), replica: r.Lease(), staged: make([]*kgo.Record, len(sub.Stores)),
-		streaks: make([]uint8, len(sub.Stores)),
+		streaks: make([]uint8, len(sub.Stores)), finished: make([]atomic.Int64, len(sub.Inputs)),
 	}
 	for i, in := range sub.Inputs {
 		if id.Partition < w.env.Cluster.Topics.Count(in.Full(w.env.Application)) {
@@ -169,6 +171,9 @@ func (t *Task) stage(round int, produce func(*kgo.Record)) (more bool, err error
 		}
 		if rows := t.growth.stores[slot].rows; rows != nil {
 			rows.Wrote(key, value)
+		}
+		if len(t.watchers.keys) > 0 {
+			t.watchers.wrote(slot, d, key)
 		}
 		if d.Source != "" {
 			return nil // the source topic has the records already

@@ -72,7 +72,7 @@ func (w *Worker) takeTurn(t *Task) bool {
 		}
 		end := w.clock.uptime()
 		w.turns.longest, now = max(w.turns.longest, end-now), end
-		if ok && (w.driver.Err() != nil || w.isFull(t)) {
+		if ok && (w.driver.Err() != nil || w.isFull(t) || n == runLength && w.untilAwaited() == 0) {
 			w.commitNow, ok = true, false
 		}
 		if !ok || n < runLength || now-began >= w.turns.share/2 {

@@ -34,6 +34,7 @@ type Worker struct {
 	calls  calls
 	inputs inputs
 	commits
+	callers callers
 	lanes   [lanes]lane
 	reports reports
 	pausing pausing
@@ -150,6 +151,7 @@ func New(env *Env, index int) (*Worker, error) {
 	})
 	w.sink = &sink{ctx: w.ctx, topics: env.Cluster.Topics, turn: rand.Int32(), mostUnsent: env.Fit.Unsent(),
 		sizes: sizes{batches: env.Cluster.Batches()}}
+	w.sink.trail.init(env)
 	driver, err := w.openDriver(exactlyonce.Config{
 		Group: env.Application, InstanceID: env.InstanceID, TransactionalID: w.transactionalID(), Guarantee: env.Guarantee,
 		Timeout: env.TransactionTimeout, Client: w.clientOptions(), Identity: w.identity, TopicID: env.Cluster.Topics.ID,
@@ -270,6 +272,8 @@ func (w *Worker) start(t *Task) {
 	t.followOrder()
 	w.tasks = append(w.tasks, t)
 	t.answers.isOpen, t.nudgedTo = true, t.NudgedTo()
+	w.env.sent.noteGap()
+	t.noteFinished()
 	w.inputs.add(t)
 	w.shareQueues()
 	w.consume(t)

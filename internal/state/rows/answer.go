@@ -12,13 +12,14 @@ import (
 // answer reads the state of a store at a commit, beside the store's task. It consists of a snapshot
 // of the backend, and of the committed rows that the snapshot lacks.
 type answer struct {
-	backend state.Backend
-	slot    uint16
-	rows    state.Snapshot // nil before Pin
-	recent  [2][]recentRow // for both slots of the store
-	parts   []collection   // parts whose recent rows are not all copied
-	room    int            // bytes that recent may still grow by
-	buf     []byte         // holds the bytes of recent
+	backend   state.Backend
+	slot      uint16
+	rows      state.Snapshot // nil before Pin
+	recent    [2][]recentRow // for both slots of the store
+	parts     []collection   // parts whose recent rows are not all copied
+	room      int            // bytes that recent may still grow by
+	buf       []byte         // holds the bytes of recent
+	isReverse bool
 	// visit passes the entries to a function until the function returns false.
 	visit func(func(state.Found) bool) error
 }
@@ -29,8 +30,8 @@ type recentRow struct {
 	value []byte // the row, with its time; nil is a delete
 }
 
-func (m *Memory) answer(room int) *answer {
-	return &answer{backend: m.env.Backend, slot: m.env.Slot, room: room}
+func (m *Memory) answer(q *state.Question, room int) *answer {
+	return &answer{backend: m.env.Backend, slot: m.env.Slot, room: room, isReverse: q.IsReverse}
 }
 
 // take copies the recent row of a name, if there is one.
@@ -181,21 +182,26 @@ func checkedRow(name, row []byte, ok bool, err error) ([]byte, error) {
 	return row, nil
 }
 
-// scan reads a part of the snapshot, ascending by name, until visit returns false.
+// scan reads a part of the snapshot, in the order of the answer, until visit returns false.
 type scan func(from, to []byte, visit func(name, row []byte) bool) error
 
 func (a *answer) scanSlot(slot int) scan {
 	return func(from, to []byte, visit func(name, row []byte) bool) error {
-		return a.rows.Scan(a.slot+uint16(slot), from, to, false, visit)
+		return a.rows.Scan(a.slot+uint16(slot), from, to, a.isReverse, visit)
 	}
 }
 
-// merge passes the rows with from <= name < to to visit, ascending by name, until visit returns
+// merge passes the rows with from <= name < to to visit, ordered by name, until visit returns
 // false. recent has the recent rows of this range. Of the snapshot's rows, merge passes those for
 // which wants returns true. goes reports that visit has always returned true.
-func merge(recent []recentRow, scan scan, from, to []byte, wants func(name []byte) bool,
+func (a *answer) merge(recent []recentRow, scan scan, from, to []byte, wants func(name []byte) bool,
 	visit func(name, row []byte) bool) (goes bool, err error) {
-	p := pager{scan: scan, from: from, to: to, wants: wants}
+	p := pager{scan: scan, from: from, to: to, wants: wants, isReverse: a.isReverse}
+	sign := 1
+	if a.isReverse {
+		sign, recent = -1, slices.Clone(recent)
+		slices.Reverse(recent)
+	}
 	for !p.done {
 		if err := p.fill(); err != nil {
 			return false, err
@@ -204,7 +210,7 @@ func merge(recent []recentRow, scan scan, from, to []byte, wants func(name []byt
 			name, row := p.buf[s.start:s.key:s.key], p.buf[s.key:s.end]
 			order := 1
 			for ; len(recent) > 0; recent = recent[1:] {
-				if order = bytes.Compare(name, recent[0].name); order <= 0 {
+				if order = sign * bytes.Compare(name, recent[0].name); order <= 0 {
 					break
 				}
 				if recent[0].value != nil && !visit(recent[0].name, recent[0].value) {
@@ -240,6 +246,8 @@ type pager struct {
 	page     []span
 	size     int
 	done     bool
+
+	isReverse bool
 }
 
 const (
@@ -266,7 +274,12 @@ func (p *pager) fill() error {
 		last = append(bytes.Clone(name), 0)
 		return false
 	})
-	p.from, p.done = last, last == nil
+	if p.done = last == nil; !p.isReverse {
+		p.from = last
+	} else if !p.done {
+		p.to = last[:len(last)-1]
+		p.done = len(p.to) == 0
+	}
 	return err
 }
 

@@ -5,15 +5,17 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/element"
 	"github.com/kolkstreams/kolk/internal/state/segment"
 )
 
 // Ask begins to answer a question about the last commit.
 func (s *Table) Ask(q *state.Question, streamTime int64, room int) state.Answer {
 	s.Check()
-	a := s.Memory.answer(room)
+	a := s.Memory.answer(q, room)
 	expired := func(row []byte) bool { return s.hasExpired(timeOf(row), streamTime) }
 	switch q.Op {
 	case state.OpGet:
@@ -28,7 +30,7 @@ func (s *Table) Ask(q *state.Question, streamTime int64, room int) state.Answer 
 	case state.OpRange:
 		a.takeAll(0, &s.Memory, s.all, q.From, q.To, nil)
 		a.visit = func(visit func(state.Found) bool) error {
-			_, err := merge(a.recent[0], a.scanSlot(0), q.From, q.To, nil, func(name, row []byte) bool {
+			_, err := a.merge(a.recent[0], a.scanSlot(0), q.From, q.To, nil, func(name, row []byte) bool {
 				return expired(row) || visit(state.Found{Key: name, Value: row[timeSize:], At: timeOf(row)})
 			})
 			return err
@@ -45,7 +47,7 @@ func notAnswered(func(state.Found) bool) error { return state.ErrQuestion }
 func (s *Timed) Ask(q *state.Question, _ int64, room int) state.Answer {
 	s.Check()
 	s.readClock()
-	a := timedAnswer{answer: s.Memory.answer(room), tail: s.tail, clock: s.clock}
+	a := timedAnswer{answer: s.Memory.answer(q, room), tail: s.tail, clock: s.clock}
 	first := max(s.clock.CommittedHorizon(), 0)
 	switch q.Op {
 	case state.OpGet:
@@ -62,13 +64,17 @@ func (s *Timed) Ask(q *state.Question, _ int64, room int) state.Answer {
 			a.take(0, &s.Memory, s.parts[i], name)
 		}
 		a.visit = func(visit func(state.Found) bool) error { return a.one(name, visit) }
-	case state.OpFetch:
+	case state.OpFetch, state.OpPeriod:
 		a.lo, a.hi, a.until = max(q.Lo, first), q.Hi, math.MaxInt64
 		if s.tail == state.SessionTail {
 			a.hi, a.until = math.MaxInt64, q.Hi
 		}
-		a.from = appendPlace(bytes.Clone(q.Key), Place{At: a.lo}, s.tail)
-		a.to = append(appendPlace(bytes.Clone(q.Key), Place{At: max(a.hi, 0), From: math.MaxInt64}, s.tail), 0)
+		last := appendPlace(nil, Place{At: max(a.hi, 0), From: math.MaxInt64}, s.tail)
+		if q.Op == state.OpPeriod {
+			a.keys, a.from, a.to = q, q.From, endOfNames(q.From, q.To, last)
+		} else {
+			a.from, a.to = appendPlace(bytes.Clone(q.Key), Place{At: a.lo}, s.tail), slices.Concat(q.Key, last, []byte{0})
+		}
 		s.takeParts(&a)
 		a.visit = a.every
 	case state.OpAll:
@@ -79,6 +85,17 @@ func (s *Timed) Ask(q *state.Question, _ int64, room int) state.Answer {
 		a.visit = notAnswered
 	}
 	return a.answer
+}
+
+// endOfNames returns a bound above the names of the keys in [from, to), whose places are no later
+// than last. A key that is a prefix of to can have names above to.
+func endOfNames(from, to, last []byte) []byte {
+	for n := sort.Search(len(to), func(n int) bool { return bytes.Compare(to[:n], from) >= 0 }); n < len(to); n++ {
+		if bytes.Compare(last, to[n:]) >= 0 {
+			return element.After(to[:n])
+		}
+	}
+	return to
 }
 
 // takeParts copies the recent rows of the segments that the answer needs.
@@ -94,16 +111,21 @@ func (s *Timed) takeParts(a *timedAnswer) {
 type timedAnswer struct {
 	*answer
 	tail     int
-	clock    segment.Clock // of the last commit
-	from, to []byte        // bounds of the names; both are nil for the entries of all keys
-	lo, hi   int64         // bounds of Place.At, inclusive
-	until    int64         // upper bound of Place.From, inclusive
+	clock    segment.Clock   // of the last commit
+	from, to []byte          // bounds of the names; both are nil for the entries of all keys
+	keys     *state.Question // has the bounds of the keys; nil unless it is OpPeriod
+	lo, hi   int64           // bounds of Place.At, inclusive
+	until    int64           // upper bound of Place.From, inclusive
 }
 
 // wants reports whether a name belongs to the answer. Between the bounds there are also names of
 // longer keys that begin with the same bytes.
 func (a *timedAnswer) wants(name []byte) bool {
-	if len(name) < a.tail || a.from != nil && len(name) != len(a.from) {
+	if len(name) < a.tail || a.keys == nil && a.from != nil && len(name) != len(a.from) {
+		return false
+	}
+	if key := name[:len(name)-a.tail]; a.keys != nil &&
+		(bytes.Compare(key, a.keys.From) < 0 || a.keys.To != nil && bytes.Compare(key, a.keys.To) >= 0) {
 		return false
 	}
 	p := placeOf(name, a.tail)
@@ -145,12 +167,16 @@ func (a *timedAnswer) every(visit func(state.Found) bool) error {
 	}
 	number := func(r recentRow) int64 { return a.clock.Number(placeOf(r.name, a.tail).At) }
 	recent := a.recent[0]
-	slices.SortStableFunc(recent, func(x, y recentRow) int { return cmp.Compare(number(x), number(y)) })
+	order := cmp.Compare[int64]
+	if a.isReverse {
+		order = func(x, y int64) int { return cmp.Compare(y, x) }
+	}
+	slices.SortStableFunc(recent, func(x, y recentRow) int { return order(number(x), number(y)) })
 	numbers := a.rows.Segments(a.slot)
 	for _, r := range recent {
 		numbers = append(numbers, number(r))
 	}
-	slices.Sort(numbers)
+	slices.SortFunc(numbers, order)
 	for _, n := range slices.Compact(numbers) {
 		if n < a.clock.Number(a.lo) || n > a.clock.Number(a.hi) {
 			continue
@@ -160,9 +186,9 @@ func (a *timedAnswer) every(visit func(state.Found) bool) error {
 			mine++
 		}
 		scan := func(from, to []byte, visit func(name, row []byte) bool) error {
-			return a.rows.ScanSegment(a.segment(n), from, to, false, visit)
+			return a.rows.ScanSegment(a.segment(n), from, to, a.isReverse, visit)
 		}
-		goes, err := merge(recent[:mine], scan, a.from, a.to, a.wants, func(name, row []byte) bool {
+		goes, err := a.merge(recent[:mine], scan, a.from, a.to, a.wants, func(name, row []byte) bool {
 			return visit(a.found(name, row))
 		})
 		if !goes {
@@ -176,7 +202,7 @@ func (a *timedAnswer) every(visit func(state.Found) bool) error {
 // Ask begins to answer a question about the last commit.
 func (s *Versioned) Ask(q *state.Question, _ int64, room int) state.Answer {
 	s.Check()
-	a := s.latest.answer(room)
+	a := s.latest.answer(q, room)
 	if q.Op != state.OpGet {
 		s.askMany(a, q)
 		return a
@@ -185,14 +211,8 @@ func (s *Versioned) Ask(q *state.Question, _ int64, room int) state.Answer {
 	from, to := endedName(nil, q.Key, 0), append(endedName(nil, q.Key, max(q.Lo, 0)), 0)
 	a.take(0, &s.latest.Memory, s.latest.all, q.Key)
 	a.take(1, &s.past.Memory, s.past.all, grave)
-	a.take(1, &s.past.Memory, s.past.all, []byte{clock})
+	horizon := s.takeHorizon(a)
 	a.takeAll(1, &s.past.Memory, s.past.all, from, to, nil)
-	keep := s.latest.env.Keep
-	if keep != nil {
-		now := *keep // the engine changes it
-		keep = &now
-	}
-	retention := s.keep
 	a.visit = func(visit func(state.Found) bool) error {
 		latest, err := a.get(0, q.Key)
 		if err != nil {
@@ -205,8 +225,7 @@ func (s *Versioned) Ask(q *state.Question, _ int64, room int) state.Answer {
 		if row, err := a.get(1, grave); err != nil || row != nil && timeOf(row) <= q.Lo {
 			return err
 		}
-		observed, err := a.get(1, []byte{clock})
-		if err != nil || observed == nil || q.Lo < keep.CommittedHorizon(timeOf(observed), retention) {
+		if oldest, err := horizon(); err != nil || q.Lo < oldest {
 			return err
 		}
 		name, row, err := a.last(1, from, to)

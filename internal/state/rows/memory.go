@@ -132,6 +132,9 @@ func (m *Memory) find(p *part, name []byte, isBlind bool) packed.Ref {
 		}
 		return ref
 	}
+	if m.env.Global != nil {
+		m.Refuse("a processor cannot write to a global table: send the row to the table's topic")
+	}
 	if isBlind {
 		if p.rest.Lacks(hash) {
 			return m.enter(p, hash, name, nil, 0)
@@ -184,7 +187,15 @@ func (m *Memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
 		hash := packed.Hash(name)
 		return p.Find(hash, name) == 0 && !p.rest.Lacks(hash)
 	})
-	if !ok && p.rest.IsDue(bloom.FillEvery) {
+	if !ok {
+		m.noteMiss(p)
+	}
+	return row, ok
+}
+
+// noteMiss fills the filter bit by bit, as reads of the backend find nothing.
+func (m *Memory) noteMiss(p *part) {
+	if p.rest.IsDue(bloom.FillEvery) {
 		err := p.rest.Fill(bloom.FillRows, func(from []byte, visit func([]byte, uint64) bool) error {
 			return m.scanStored(p, from, nil, false, func(name, _ []byte) bool {
 				return visit(name, packed.Hash(name))
@@ -194,7 +205,6 @@ func (m *Memory) fetch(p *part, hash uint64, name []byte) ([]byte, bool) {
 			m.Fail("read keys: %w", err)
 		}
 	}
-	return row, ok
 }
 
 // stored returns the backend's row of a name, whatever memory has. The next read overwrites the
@@ -231,6 +241,10 @@ func (m *Memory) segment(p *part) state.Segment {
 func (m *Memory) scanStored(p *part, from, to []byte, reverse bool, visit func(name, row []byte) bool) error {
 	if m.segments != nil {
 		return m.segments.ScanSegment(m.segment(p), from, to, reverse, visit)
+	}
+	if m.env.Global != nil {
+		m.env.Global.Scan(from, to, reverse, visit)
+		return nil
 	}
 	return m.env.Backend.Scan(m.env.Slot, from, to, reverse, visit)
 }
@@ -336,6 +350,9 @@ func (m *Memory) Stats() state.Stats {
 // Len returns the exact number of entries.
 func (m *Memory) Len() int64 {
 	m.Check()
+	if m.env.Global != nil {
+		return m.env.Global.Len()
+	}
 	for _, p := range m.parts {
 		p.Each(true, func(_ packed.Ref, row packed.Row) { m.learn(p, row) })
 	}

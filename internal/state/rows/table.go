@@ -22,6 +22,10 @@ func NewTable(d *state.Decl, env state.Env) *Table {
 
 func (t *Table) setUp(name string, env state.Env, ttl int64) {
 	t.init(name, env, ttl)
+	if env.Global != nil {
+		t.all = t.addPart(0, true)
+		return
+	}
 	n, _ := env.Backend.Count(env.Slot)
 	t.all = t.addPart(0, n > 0)
 }
@@ -29,6 +33,9 @@ func (t *Table) setUp(name string, env state.Env, ttl int64) {
 // Last is like Read for a name. It also returns an entry that has expired, until it is deleted.
 func (t *Table) Last(name []byte) (value []byte, cell int32, at int64, ok bool) {
 	t.Check()
+	if t.env.Global != nil {
+		return t.lastOfGlobal(name)
+	}
 	return t.read(t.look(t.all, name))
 }
 

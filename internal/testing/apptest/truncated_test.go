@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -253,4 +255,33 @@ func TestLostCommitsHaveANotice(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTokenOnALostOffsetWaitsForTheNewRecord(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1}, func(w *World) {
+		b, c := topology.New(), w.Config("app")
+		counts := b.Stream(words).Repartition("one").GroupByKey().Count("counts", few).Store()
+		c.CommitEvery, c.Workers = 3*time.Second, 2
+		r := w.Start(b, c).Ready()
+		w.Send("words", "a=", "a=", "a=")
+		w.reads(store.After(w.T.Context(), "words::0:2"), r.App.Store(counts), "a", 3)
+		w.Wait(10 * time.Second)
+		stop := w.truncated("words", 1)
+		_, _, err := w.Fake.AddNode(1, 9093)
+		w.OK(err)
+		w.OK(w.Fake.MoveTopicPartition("words", 0, 1))
+		if !w.Until(10*time.Minute, func() bool { return len(r.notices("input words/0")) > 0 }) {
+			w.T.Fatal("the loss was not seen")
+		}
+		stop()
+		w.Wait(time.Second) // the client may have been told of the loss more than once
+		w.reads(w.T.Context(), r.App.Store(counts), "a", 3)
+		got, _, err := r.App.Store(counts).Get(store.After(w.T.Context(), "words::0:2"), "a")
+		if w.OK(err); got < 5 {
+			w.T.Errorf("the count is %d, without the records on the lost offsets", got)
+		}
+		w.Wait(time.Minute)
+		w.reads(w.T.Context(), r.App.Store(counts), "a", int(got))
+	})
 }

@@ -96,8 +96,7 @@ func (j *job) tableInputs() map[string]*tableInput {
 	for _, topic := range j.userInputs() {
 		t := &tableInput{values: make(map[uint64]uint64)}
 		for _, n := range j.Nodes {
-			// The graph does not say which global table a join reads.
-			if in := j.inputs[topic]; in == nil && joinsTable(n) && len(n.Lookups) == 0 ||
+			if in := j.inputs[topic]; in == nil && j.readsGlobal(n, topic) ||
 				in != nil && j.tableOf(n)[in.Node] && !j.upstream(n.Parents...)[in.Node] {
 				t.joins, all[topic] = append(t.joins, n), t
 			}
@@ -355,18 +354,20 @@ func (w *witness) doubtInputs() {
 				w.v.doubts.add(n, "compaction may have removed records of %s that only one version has read", p.Topic)
 			}
 		}
-		switch {
-		case in == nil && t != nil:
-			for _, n := range t.joins {
-				if isThinned || r.From > 0 || w.hadRecords(n, t.newest) {
-					w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Name, p.Topic)
-				}
+		for _, n := range w.Nodes {
+			// A processor counts no missing rows, and a task that reads the topic too races with the table.
+			if w.readsGlobal(n, p.Topic) &&
+				(n.IsProcessor || in != nil || isThinned || r.From > 0 || w.hadRecords(n, t.newest)) {
+				w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Name, p.Topic)
 			}
+		}
+		switch {
+		case in == nil:
 		case w.hasRival && t != nil && isThinned:
 			for _, n := range t.joins {
 				w.v.doubts.add(n, "compaction may have removed rows of %s that only one version has seen at %q", p.Topic, n.Name)
 			}
-		case in == nil || w.hasRival:
+		case w.hasRival:
 		case isThinned:
 			w.v.doubts.add(in.Node, "compaction may have removed records of %s; %s", p.Topic, useSavepoint)
 		case r.From > w.startOf(p):

@@ -12,6 +12,8 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -114,4 +116,33 @@ func TestReconcileWithAFileOfTexts(t *testing.T) {
 			})
 		})
 	}
+}
+
+type namer struct {
+	names store.KeyValueHandle[string, string]
+}
+
+func (p namer) Process(ctx *processor.FixedKeyContext[string, string], r processor.FixedKeyRecord[string, string]) error {
+	r.Value, _ = ctx.Store(p.names).Get(r.Key())
+	ctx.Forward(r)
+	return nil
+}
+
+func TestReconcileDoubtsWhenAProcessorSawAGlobalRow(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "names": 1, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "app", func(b *topology.Builder) migrateStream {
+			names := b.GlobalTable("names", migrateTopic("names"), store.FiniteKeys(9)).Store()
+			return migrateConcat(b.Stream(migrateTopic("in")).ProcessValues("p", func() namer { return namer{names} }, names).Stream)
+		})
+		name := func(key string) {
+			produce(w, []*kgo.Record{{Topic: "names", Key: []byte(key), Value: []byte("x"), Timestamp: time.Now().Add(-time.Hour)}})
+		}
+		name("a")
+		w.Send("in", "a=1", "b=1")
+		b.whileRunning(func() { w.Wait(2 * time.Second) })
+		b.ok("reconcile")
+		name("b")
+		b.exits(4, "reconcile").says("saw the rows of the global table names")
+	})
 }

@@ -56,7 +56,7 @@ func TestTopicsListsTheACLsOfEachRole(t *testing.T) {
 	b.Config.OnDecodeError = topology.DeadLetter("dead")
 	b.ok("topics", "--application", "eu", "--security-protocol", "SASL_SSL").says("dead dead letters",
 		"eu-totals-changelog changelog as upstream cleanup.policy=compact", "message.timestamp.type=CreateTime",
-		"topic dead literal WRITE", "topic totals literal READ", "transactional-id eu- prefixed WRITE")
+		"topic events literal WRITE", "App.Send", "topic dead literal WRITE", "topic totals literal READ", "transactional-id eu- prefixed WRITE")
 	b.ok("topics", "--acls", "read", "-o", "csv").says("group,shop,literal,DESCRIBE,")
 	b.exits(verbs.Usage, "topics", "--acls", "all").says("give run, read or write")
 }

@@ -1,0 +1,51 @@
+package query
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/token"
+)
+
+// How many may wait in an instance at a time.
+const (
+	mostWaiters  = 4096
+	mostWatchers = 4096
+	mostPolls    = 16384 // of other instances, for each of the two
+)
+
+// limit refuses at once what exceeds it.
+type limit struct {
+	most int32
+	what string
+	now  atomic.Int32
+}
+
+func (l *limit) take() (end func(), err error) {
+	if end = func() { l.now.Add(-1) }; l.now.Add(1) > l.most {
+		end()
+		return nil, fmt.Errorf("%w: it has %d %s already; try again later, or add instances", state.ErrBusy, l.most, l.what)
+	}
+	return end, nil
+}
+
+// limitOf returns the limit of an HTTP request. Those that wait must not lock others out.
+func (s *Service) limitOf(ctx context.Context, op state.Op) *limit {
+	switch {
+	case op == state.OpAwait:
+		return &s.awaits
+	case op == state.OpChange:
+		return &s.polls
+	case token.Of(ctx) != nil:
+		return &s.lateRanges
+	}
+	return &s.ranges
+}
+
+// BeginWatch implements state.Watchable.
+func (v view) BeginWatch() (state.View, func(), error) {
+	end, err := v.s.watchers.take()
+	return v, end, err
+}

@@ -1,0 +1,143 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/state"
+)
+
+// callers are the queries that wait for a commit of the worker. The gate guards them.
+type callers struct {
+	waiting    []*caller
+	lastCommit time.Duration // how long it took
+}
+
+type caller struct {
+	ctx    context.Context
+	task   *Task
+	input  int
+	next   int64
+	result chan error
+}
+
+func (c *caller) isTaken() bool { return c.task.HasUncommitted() && c.task.Next(c.input) >= c.next }
+
+// anyReady reports whether a commit would have the records of a caller.
+func (all *callers) anyReady() bool {
+	finished := make(map[route]int64) // each answer looks at all calls under way
+	for _, c := range all.waiting {
+		if !c.isTaken() || c.ctx.Err() != nil {
+			continue
+		}
+		at := route{c.task, c.input}
+		if _, ok := finished[at]; !ok {
+			finished[at] = c.task.Finished(c.input)
+		}
+		if finished[at] >= c.next {
+			return true
+		}
+	}
+	return false
+}
+
+// inputOf returns -1 if the task does not read the topic of a mark: a pattern has yet to match it.
+func (t *Task) inputOf(m state.Mark) int {
+	for _, i := range t.inputs {
+		if in := t.sub.Inputs[i]; t.topic(i) == m.Topic && (!in.IsMatch() || m.ID == [16]byte{} || m.ID == in.Match.ID) {
+			return i
+		}
+	}
+	return -1
+}
+
+// lacks reports whether the last commit may lack what follows from the records before a mark.
+func (t *Task) lacks(m state.Mark) bool {
+	i := t.inputOf(m)
+	return i < 0 || t.finished[i].Load() < m.Next
+}
+
+// Await makes the task commit as soon as it has finished the records before a mark, unless ctx has
+// ended by then. The channel gets the result. It is nil if there is nothing to wait for.
+func (t *Task) Await(ctx context.Context, m state.Mark) (result chan error, err error) {
+	if !t.lacks(m) {
+		return nil, nil
+	}
+	w, c := t.worker, &caller{ctx, t, t.inputOf(m), m.Next, make(chan error, 1)}
+	return c.result, passing(w.gate.look(ctx, func() {
+		switch {
+		case !t.answers.isOpen:
+			c.result <- t.whyClosed()
+		case c.input < 0:
+			c.result <- fmt.Errorf("%w: task %s does not read topic %s yet", state.ErrMoved, t.id(), m.Topic)
+		case !t.lacks(m):
+			c.result <- nil
+		default:
+			if len(w.callers.waiting) == cap(w.callers.waiting) { // in an outage nothing else drops those who gave up
+				w.answerCallers()
+			}
+			if w.callers.waiting = append(w.callers.waiting, c); c.isTaken() || time.Now().Before(w.inputs.gatherUntil) {
+				w.wake()
+			}
+		}
+	}))
+}
+
+// passing makes a busy worker a reason to ask again.
+func passing(err error) error {
+	if errors.Is(err, errStuck) {
+		return fmt.Errorf("%w: %w", state.ErrUnreachable, err)
+	}
+	return err
+}
+
+// Unblock makes the worker commit if its transaction has written the partition of a mark. Readers
+// of committed records cannot pass it.
+func (w *Worker) Unblock(marks []state.Mark) {
+	if slices.ContainsFunc(marks, w.sink.trail.mayHide) && !w.sink.trail.isInTheWay.Swap(true) {
+		w.wake()
+	}
+}
+
+// untilAwaited returns the time until a commit for a caller is due. With a backlog, such commits
+// take at most half of the worker's time.
+func (w *Worker) untilAwaited() time.Duration {
+	if !w.sink.trail.isInTheWay.Load() && !w.callers.anyReady() {
+		return longestSleep
+	}
+	now, rest := w.clock.uptime(), w.callers.lastCommit-time.Since(w.intervalStart)
+	hasBacklog := func(t *Task) bool {
+		wait := t.waitsFor(now)
+		return wait.Until <= now || wait.Reason == engine.Unfetched
+	}
+	if rest > 0 && slices.ContainsFunc(w.tasks, hasBacklog) {
+		return rest
+	}
+	return 0
+}
+
+// noteFinished is called while the task is as its last commit has left it.
+func (t *Task) noteFinished() {
+	for _, i := range t.inputs {
+		t.finished[i].Store(min(t.Next(i), max(t.Finished(i), t.finished[i].Load())))
+	}
+}
+
+// answerCallers is called after a commit, and when a task has gone.
+func (w *Worker) answerCallers() {
+	w.callers.waiting = slices.DeleteFunc(w.callers.waiting, func(c *caller) bool {
+		switch {
+		case c.task.finished[c.input].Load() >= c.next:
+			c.result <- nil
+		case !c.task.answers.isOpen:
+			c.result <- state.ErrMoved
+		default:
+			return c.ctx.Err() != nil
+		}
+		return true
+	})
+}

@@ -1,0 +1,46 @@
+package rows
+
+import (
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/packed"
+)
+
+// Peek implements state.Shared.
+func (t *Table) Peek(name []byte) (row []byte, isKnown bool) {
+	t.Check()
+	if row, isKnown = t.recent(t.all, name); isKnown {
+		return row, true
+	}
+	return nil, t.all.rest.Lacks(packed.Hash(name))
+}
+
+// PeekRange implements state.Shared.
+func (t *Table) PeekRange(from, to []byte, reverse bool, visit func(state.Found) bool) {
+	t.Check()
+	m := t.Memory // a failure breaks only the copy, which Peek does not read
+	m.scan(t.all, 0, from, to, reverse, func(f Found) bool {
+		return visit(state.Found{Key: f.Name, Value: f.Value, At: f.At})
+	})
+}
+
+// Cache implements state.Shared.
+func (t *Table) Cache(name, row []byte) {
+	t.Check()
+	if hash := packed.Hash(name); row == nil {
+		t.noteMiss(t.all)
+	} else if t.all.Find(hash, name) == 0 {
+		t.enter(t.all, hash, name, t.checked(name, row), 0)
+	}
+}
+
+// lastOfGlobal is Last for a store that has no rows of its own.
+func (t *Table) lastOfGlobal(name []byte) (value []byte, cell int32, at int64, ok bool) {
+	row, err := t.env.Global.Get(name)
+	if err != nil {
+		t.Fail("read key %x: %w", name, err)
+	}
+	if row == nil {
+		return nil, NoCell, 0, false
+	}
+	return t.checked(name, row)[timeSize:], NoCell, timeOf(row), true
+}
