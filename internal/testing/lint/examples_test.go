@@ -18,6 +18,8 @@ var shared = map[string]map[string]string{
 		"KeySerde":   "SessionKeySerde Of Key_Start Key_End",
 	},
 	"store": {
+		"After":        "Token_And",
+		"Versions":     "Reverse",
 		"NewKeyValue":  "Bound_Expect InMemory Changelog",
 		"NewVersioned": "FiniteKeys",
 		"NewMap":       "Map_Get Map_Put Map_Delete Map_Len Map_All Map_Clear",
@@ -92,6 +94,7 @@ var shared = map[string]map[string]string{
 		"WindowKeyed":        "WindowKeyedTable",
 	},
 	"topology/topologytest": {
+		"Driver_Send": "Driver_SendRecords",
 		"": "New Must Driver_Input Driver_Output Driver_Commit Driver_Abort Driver_Crash Driver_Restart " +
 			"Partitions Topic ManualCommit Input_Send Output_Take Output_Map " +
 			"Output_Next Output_NextDeleted Output_None Driver_Store",
