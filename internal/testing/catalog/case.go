@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/topology"
 )
 
 // Case is a topology with its settings and its input. Each operator writes its results to a topic
@@ -63,6 +64,8 @@ type Hooks struct {
 	Flaw Flaw
 	// Change, unless it is 0, makes the build another one with the same outputs.
 	Change Change
+	// More, if set, declares operators that the oracle does not know.
+	More func(*topology.Builder)
 }
 
 // Change is a store that a new version adds, which counts the events of an input.

@@ -180,6 +180,9 @@ func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 		s.made[i].(stream).Filter(func(key string, _ int64) bool { return key != "" && hooks.Change == CountsAll }).
 			GroupByKey().Count("added", few)
 	}
+	if hooks.More != nil {
+		hooks.More(s.b)
+	}
 	return s.b.Build()
 }
 

@@ -3,6 +3,8 @@ package catalog
 import (
 	"slices"
 
+	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
@@ -48,8 +50,34 @@ var joinEntries = []entry{
 		return s.stream().JoinGlobal(s.arg[global](1), s.foreignKey, innerEnrich)
 	}, lookUp(inner, globalVersion)},
 	{"Stream.LeftJoinGlobal", withGlobal, aStream, looksUp, func(s site) any {
+		if table := s.arg[global](1).Store(); s.uses("by a processor") {
+			return s.stream().ProcessValues(s.id, func() enricher { return enricher{s.node, table} }, table).Stream
+		}
 		return s.stream().LeftJoinGlobal(s.arg[global](1), s.foreignKey, enrich)
 	}, lookUp(left, globalVersion)},
+}
+
+// An enricher does what LeftJoinGlobal does, by lookups and by ranges.
+type enricher struct {
+	*node
+	table store.KeyValueHandle[string, int64]
+}
+
+// Process implements processor.FixedKeyProcessor.
+func (p enricher) Process(ctx *processor.FixedKeyContext[string, int64], r keyed) error {
+	switch key, ok := p.foreignKey(r.Key(), r.Value); {
+	case !ok:
+	case score(r.Value)%2 == 0:
+		for _, row := range ctx.Store(p.table).Range(key, key) {
+			r.Value = innerEnrich(r.Value, row)
+		}
+	default:
+		if row, ok := ctx.Store(p.table).Get(key); ok {
+			r.Value = innerEnrich(r.Value, row)
+		}
+	}
+	ctx.Forward(r)
+	return nil
 }
 
 // A joinKind is the number of sides whose unmatched records are sent.

@@ -169,6 +169,8 @@ func (n *node) chooseOptions() {
 		offer("MaxRecords", n.chance("MaxRecords", 5), 0)
 	case "Stream.ProcessValues":
 		offer("timers", !n.chance("timers", 3) && !n.parents[0].isRekeyed, holds|byTask)
+	case "Stream.LeftJoinGlobal":
+		offer("by a processor", n.chance("by a processor", 2), hasClock)
 	case "Stream.JoinAsOf", "Stream.LeftJoinAsOf":
 		offer("WaitFor", !n.chance("WaitFor", 3), hasClock|holds|sorts)
 	case "WindowTable.LeftJoin", "WindowTable.OuterJoin":

@@ -93,6 +93,9 @@ func chosen() []string {
 
 func hasMove(name string) bool {
 	h, err := simulator.Named(name)
+	if err == nil && h.Settings.Callers {
+		h.Moves = append(h.Moves, simulator.Move{Kind: "callers"})
+	}
 	return err != nil || slices.ContainsFunc(h.Moves, func(m simulator.Move) bool {
 		return slices.Contains(strings.Split(*withMove, ","), m.Kind)
 	})

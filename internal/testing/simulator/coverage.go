@@ -84,7 +84,7 @@ func (s *run) reached(check string) { s.note(check + " exits with 0") }
 // Unused returns the verbs that write and have succeeded in no history, and the checks that have
 // run in none.
 func (c *Coverage) Unused() []string {
-	all := append(writingVerbs(), erasedRows, erasedBeside, inRestore, converted, loaded,
+	all := append(writingVerbs(), erasedRows, erasedBeside, inRestore, converted, loaded, readWrites, watchedChange,
 		"dualrun cutover"+changedBuild)
 	return slices.DeleteFunc(all, func(verb string) bool { return c.worked[verb] > 0 })
 }

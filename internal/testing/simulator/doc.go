@@ -32,6 +32,7 @@
 //	sink.go, database.go     a SQL sink, and what it writes to
 //	letters.go               records that fail, and their replay
 //	corrections.go           verbs that change a key, after the verdict
+//	callers.go, watchers.go  Send, reads with tokens and Watch, after the verdict
 //	judgements.go            what reconcile and dualrun compare may say; planted flaws
 //	versions.go              what can be judged after a cut-over
 //	network.go, refusals.go  connections that break, and responses that are late, lost or changed

@@ -57,7 +57,7 @@ func (s *run) config(application, name string) kolk.Config {
 	if s.has(lettersMove) {
 		c.OnDecodeError = topology.DeadLetter(lettersTopic)
 	}
-	if s.has(correctionMove) {
+	if s.has(correctionMove) || set.Callers {
 		c.HTTP = kolk.HTTP{URL: "http://" + name, Token: "read", WriteToken: "write", Transport: transport{s, name}}
 	}
 	if os.Getenv("KOLK_LOG") != "" {
@@ -73,6 +73,7 @@ func (s *run) build(application string) (*topology.Topology, error) {
 		nextCall = &s.nextTrialCall
 	}
 	top, err := s.Case.Build(catalog.Hooks{Flaw: s.flawOf(application), Change: s.changeOf(application),
+		More: s.declareAttempts,
 		Work: func(string) { sleep(nil, s.cost(s.Settings.Work, &s.nextWork)) },
 		Call: func(ctx context.Context, _ string) error {
 			sleep(ctx.Done(), s.cost(s.Settings.Call, nextCall))

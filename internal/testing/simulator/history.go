@@ -40,6 +40,7 @@ type Settings struct {
 
 	Memory    int64 // so little that the few rows of a case do not fit
 	MoreTasks int   // for the pace of the workers
+	Callers   bool  // and watchers, after the verdict
 }
 
 // Move is a fault or a command. It begins some time after a burst, and may overlap with others.
@@ -90,6 +91,7 @@ func Draw(seed uint64) *History {
 	if s.MoreTasks = pick(r, 0, 0, 0, 250); s.OnDisk {
 		s.Memory = pick[int64](r, 0, 1<<10, 32<<10)
 	}
+	s.Callers = r.IntN(5) == 0
 	return h
 }
 

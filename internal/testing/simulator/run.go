@@ -61,6 +61,7 @@ type run struct {
 	isUnjudged bool // see versions
 	wasCutOver atomic.Bool
 	wasReset   atomic.Bool
+	attempts   atomic.Int64  // 0 before the callers: see declareAttempts
 	flaw       catalog.Flaw  // see flawOf
 	changes    sync.Map      // see changeOf
 	took       time.Duration // until the last burst was written
@@ -139,6 +140,11 @@ func (s *run) run() (err error) {
 	if r != nil && s.ctx.Err() == nil {
 		s.correct(r)
 	}
+	if s.Settings.Callers && s.ctx.Err() == nil {
+		s.stop("")
+		s.check(s.judgeStopped())
+		s.call(rand.New(rand.NewPCG(s.Seed, 1<<32)))
+	}
 	if s.ctx.Err() != nil {
 		s.tellHealth()
 	}
@@ -146,7 +152,14 @@ func (s *run) run() (err error) {
 	s.net.heal()
 	s.stop("")
 	s.background.Wait()
-	if _, err := s.read(s.outputs); err != nil || r != nil {
+	if s.Settings.Callers {
+		return nil
+	}
+	return s.judgeStopped()
+}
+
+func (s *run) judgeStopped() error {
+	if _, err := s.read(s.outputs); err != nil || s.correction.Load() != nil {
 		return err
 	}
 	if err := s.judge(); !errors.Is(err, catalog.ErrMissing) { // nobody reads what the last commits send

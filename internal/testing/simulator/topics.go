@@ -37,11 +37,18 @@ func (s *run) createTopics() error {
 		}
 	}
 	names := s.topics(func(catalog.Topic) bool { return true })
-	if s.has(lettersMove) {
-		names = append(names, lettersTopic)
+	for _, t := range []struct {
+		name       string
+		partitions int32
+		isUsed     bool
+	}{{lettersTopic, 1, s.has(lettersMove)}, {callsTopic, 2, s.Settings.Callers}} {
+		if !t.isUsed {
+			continue
+		}
+		names = append(names, t.name)
 		configs := map[string]*string{"retention.ms": new("-1")}
-		if _, err := s.admin.CreateTopic(s.ctx, 1, -1, configs, lettersTopic); err != nil {
-			return fmt.Errorf("create topic %s: %w", lettersTopic, err)
+		if _, err := s.admin.CreateTopic(s.ctx, t.partitions, -1, configs, t.name); err != nil {
+			return fmt.Errorf("create topic %s: %w", t.name, err)
 		}
 	}
 	for end := time.Now().Add(time.Minute); ; s.sleep(100 * ms) {
