@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills examples reconcile statebench damage verify plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
 ##@ Daily work
 
@@ -157,6 +157,14 @@ damage: ## 500 random bit flips, zeroed pages and cuts in stores that run, were 
 verify: ## time and memory of "state verify" for 5 million rows, beside an instance and after its kill (Linux)
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 30m -v ./verify -rows 5000000
+
+bank: ## examples/bank with 50 clients that retry, through 50 kills and moves (ARGS=-epochs: past the last epoch of a producer id)
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./requests -kills 50 $(ARGS)
+
+calls: ## time from Send to the answer, beside Kafka Streams (ARGS='-bench Calls/brokers=1': a part)
+	@.ci/tools java javac mvn
+	@cd integration && go test -vet=off -timeout 1h -run '^$$' -benchtime 1x -bench Calls ./requests $(ARGS)
 
 plans: ## 3,000 random histories of a group; time and size of a plan for 200 instances and 5,000 tasks
 	go test -count=1 -timeout 60m -run TestHistories -bench Plan ./rebalance -histories 3000

@@ -29,6 +29,8 @@
 //
 //	count         count per key                              key -> count, one record per input record
 //	count-cached  the same with the contender's usual cache  key -> count, the last per commit or eviction
+//	hops          count, and again behind each of three      key + "+++" -> count; Kafka Streams only
+//	              repartition topics
 //	window        tumbling windows of 1 minute, grace 10 s;  key + window start (8 bytes, ms) -> count, every update
 //	              one record in 1,000 comes 2 minutes late
 //	join          inner join with a table of all keys, the   key -> the numbers of both records

@@ -91,7 +91,7 @@ func Start(t testing.TB, nodes int) *Cluster {
 func (c *Cluster) Name(t testing.TB) string {
 	t.Helper()
 	name := strings.Map(func(r rune) rune {
-		if r == '/' || r == '#' || r == ' ' {
+		if r == '/' || r == '#' || r == '=' || r == ' ' {
 			return '-'
 		}
 		return r

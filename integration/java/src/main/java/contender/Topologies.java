@@ -90,6 +90,13 @@ final class Topologies {
                     .reduce(Long::sum, Materialized.as("sums"))
                     .toStream()
                     .to(out, Produced.with(KEY, COUNT));
+            case "hops" -> {
+                KTable<String, Long> counts = grouped(input).count(Materialized.as("counts"));
+                for (int i = 0; i < 3; i++) {
+                    counts = counts.toStream().groupBy((key, count) -> key + "+", Grouped.with(KEY, COUNT)).count(Materialized.as("hop" + i));
+                }
+                counts.toStream().to(out, Produced.with(KEY, COUNT));
+            }
             case "revenue" -> {
                 Duration size = Duration.ofMinutes(5);
                 input.groupBy((customer, order) -> new String(order, 8, order.length - 8, UTF_8), Grouped.with(KEY, VALUE))

@@ -1,0 +1,3 @@
+// Package requests runs callers on a real broker: examples/bank through kills and moves, and a
+// benchmark of the time from Send to the answer.
+package requests
