@@ -135,7 +135,9 @@ func (b *batch) checkWaits(seen []rec) error {
 				break // either may be the one that was sent
 			}
 			next, lag := updates[i+1], b.lagIn
-			if next.isDelete && b.windows.shape == session {
+			// An outer join sends the delete of one side as an update, before that of the other side.
+			deletes := func(r rec) bool { return r.isDelete && r.time == next.time }
+			if slices.ContainsFunc(updates[i+1:], deletes) && b.windows.shape == session {
 				lag += b.windows.size // it has the session's end, and its record is up to a gap later
 			}
 			if next.time+lag < since+b.span {
