@@ -272,3 +272,15 @@ func TestWrongResultsAreFound(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnOuterJoinExcusesAnEarlyUpdateOfASession(t *testing.T) {
+	updates := []rec{{value: 2, time: 2499}, {value: 1, time: 2499}, {isDelete: true, time: 2499}}
+	for parent, isRight := range map[string]bool{"WindowTable.OuterJoin": true, "Sessions.Count": false} {
+		n := &node{entry: entryNamed("WindowTable.Throttle"), parents: []*node{{entry: entryNamed(parent)}}}
+		n.span, n.windows.shape, n.windows.size = 3000, session, 5000
+		b := &batch{node: n, judge: &judge{facts: []facts{{seen: updates}}}}
+		if err := b.checkWaits(updates[:1]); (err == nil) != isRight {
+			t.Errorf("behind %s: %v", parent, err)
+		}
+	}
+}

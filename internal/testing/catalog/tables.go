@@ -125,6 +125,10 @@ func fewerUpdates(b *batch) {
 // checkWaits finds a row that was sent while an update within its wait was yet to come.
 func (b *batch) checkWaits(seen []rec) error {
 	sentOf := indexByName(seen)
+	// Such a join may send the delete of one side as an update, before that of the other side.
+	hidesDeletes := slices.ContainsFunc(b.upstream(), func(n *node) bool {
+		return n.name == "WindowTable.LeftJoin" || n.name == "WindowTable.OuterJoin"
+	})
 	for _, updates := range byName(b.parent(0).seen) {
 		since, sent := int64(never), sentOf[updates[0].name]
 		for i, u := range updates[:len(updates)-1] {
@@ -135,9 +139,8 @@ func (b *batch) checkWaits(seen []rec) error {
 				break // either may be the one that was sent
 			}
 			next, lag := updates[i+1], b.lagIn
-			// An outer join sends the delete of one side as an update, before that of the other side.
 			deletes := func(r rec) bool { return r.isDelete && r.time == next.time }
-			if slices.ContainsFunc(updates[i+1:], deletes) && b.windows.shape == session {
+			if (next.isDelete || hidesDeletes && slices.ContainsFunc(updates[i+1:], deletes)) && b.windows.shape == session {
 				lag += b.windows.size // it has the session's end, and its record is up to a gap later
 			}
 			if next.time+lag < since+b.span {
