@@ -181,7 +181,7 @@ func (c *conn) Write(b []byte) (int, error) {
 func (n *network) attend(q request, frame []byte) {
 	group, member := memberOf(frame)
 	n.lastAsked.Store(member, q)
-	for sleep(q.answered, 2*time.Second) {
+	for pause := ms; sleep(q.answered, pause); pause = 2 * time.Second { // its session may be about to end
 		if last, _ := n.lastAsked.Load(member); last != q {
 			return
 		}

@@ -94,8 +94,8 @@ func TestMemberIsKeptAliveOnlyUntilItsLastRequestIsAnswered(t *testing.T) {
 		go n.attend(second, frame)
 		<-time.After(3 * time.Second)
 		close(second.answered)
-		if <-time.After(time.Minute); beats.Load() != 2 {
-			t.Errorf("%d heartbeats, want one for each request", beats.Load())
+		if <-time.After(time.Minute); beats.Load() != 4 {
+			t.Errorf("%d heartbeats, want two for each request", beats.Load())
 		}
 	})
 }
