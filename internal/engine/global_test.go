@@ -128,6 +128,33 @@ func TestGlobalSnapshot(t *testing.T) {
 	}
 }
 
+func TestGlobalStoreFollowsTheSlowestReader(t *testing.T) {
+	g := newGlobal(t, state.Env{Backend: memstore.New()})
+	one, _ := readerOf(t, g)
+	two, _ := readerOf(t, g)
+	stored := func(want string) {
+		t.Helper()
+		err := g.ApplyPending()
+		a, _, _ := g.live.Get([]byte("a"))
+		b, _, _ := g.live.Get([]byte("b"))
+		if got := fmt.Sprintf("a=%s b=%s, %d rows, %d pending", a, b, g.live.Len(), g.Pending()); got != want || err != nil {
+			t.Errorf("%s, %v; want %s", got, err, want)
+		}
+	}
+	if put(t, g, "a", "1", "b", "1"); g.Pending() != 0 {
+		t.Errorf("with nobody reading, %d rows are above the store", g.Pending())
+	}
+	stored("a=1 b=1, 2 rows, 0 pending")
+	one.pin()
+	put(t, g, "a", "2", "c", "2")
+	two.pin()
+	put(t, g, "a", "3", "b", "", "a", "4")
+	one.unpin()
+	stored("a=2 b=1, 3 rows, 2 pending")
+	two.closeGlobals()
+	stored("a=4 b=, 2 rows, 0 pending")
+}
+
 // Most rows are on disk only, and the table changes between their reads and their way into memory.
 func TestGlobalLookupsBesideCheckpoints(t *testing.T) {
 	disk, err := badgerstore.Open(t.TempDir(), badgerstore.Config{})
