@@ -45,11 +45,7 @@ func Versions[K comparable, V any](
 		q := state.Question{Op: state.OpPeriod, Lo: from.UnixMilli(), Hi: to.UnixMilli()}
 		found = func(visit func(result) error) error { return (*reader)(own).ask(ctx, key, q, visit) }
 	}
-	return iterate(found, func(e result) (v VersionedValue[V]) {
-		v.Value, _ = e.value.(V)
-		v.From, v.To = e.validity()
-		return v
-	})
+	return iterate(found, versionOf[V])
 }
 
 func foreign(function string) results {

@@ -36,10 +36,15 @@ func (r *versionedReader[K, V]) AsOf(ctx context.Context, key K, t time.Time) (V
 	var v VersionedValue[V]
 	e, ok, err := (*reader)(r).one(ctx, key, t.UnixMilli(), 0)
 	if ok {
-		v.Value, _ = e.value.(V)
-		v.From, v.To = e.validity()
+		v = versionOf[V](e)
 	}
 	return v, ok, err
+}
+
+func versionOf[V any](e result) (v VersionedValue[V]) {
+	v.Value, _ = e.value.(V)
+	v.From, v.To = e.validity()
+	return v
 }
 
 // validity returns the times of a version, as VersionedValue has them.

@@ -18,7 +18,7 @@ import (
 )
 
 // Send is kolk.App.Send for the test of a handler. The record gets its time as with Input.Send. A
-// read with the token calls CatchUp and Commit if the record is not committed yet. It fails
+// read with the token calls CatchUp and Commit if the record is not committed yet. That read fails
 // while MaxIdle holds back that record, or any that the topology has sent towards the store.
 func (d *Driver) Send[K comparable, V any](
 	ctx context.Context, topic topology.Topic[K, V], key K, value V,

@@ -169,11 +169,14 @@ func (f *follower) await(ctx context.Context, h *progress.Hop, marks []state.Mar
 // unblock tells the other writers of a hop's topic that somebody waits. If that fails, they commit
 // at their usual time.
 func (f *follower) unblock(h *progress.Hop, marks []state.Mark, asked map[state.Owner][]state.Mark) {
+	if len(marks) == 0 {
+		return
+	}
 	var told []state.Owner
 	for _, sub := range h.Writers {
 		for p := range f.tasksOf(sub) {
 			o, ok := f.in.Owner(sub, p)
-			if !ok || len(marks) == 0 || asked[o] != nil || slices.Contains(told, o) || !o.IsHere && o.URL == "" {
+			if !ok || asked[o] != nil || slices.Contains(told, o) || !o.IsHere && o.URL == "" {
 				continue
 			}
 			told = append(told, o)

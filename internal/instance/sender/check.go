@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/cluster"
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/token"
 )
@@ -26,9 +25,7 @@ func (s *Sender) reach(m state.Mark, next int64) int64 {
 // Check returns an error unless the record of a mark exists, or has existed.
 func (s *Sender) Check(ctx context.Context, m state.Mark) error {
 	id := s.c.Topics.ID(m.Topic)
-	isRead := slices.ContainsFunc(s.c.Resolved().Inputs(), func(in *graph.Input) bool {
-		return in.Full(s.c.Application) == m.Topic
-	})
+	isRead := slices.Contains(s.c.Resolved().InputTopics(s.c.Application), m.Topic)
 	if token.Check(m, id, s.count(m.Topic)) != nil || !isRead && s.grown(m.Topic) == 0 {
 		return s.whyUnknown(ctx, m)
 	}

@@ -152,7 +152,7 @@ func (s *Sender) Send(ctx context.Context, records []*kgo.Record) ([]state.Mark,
 	if cluster.IsDenied(err) {
 		return nil, fmt.Errorf("%w; grant WRITE on the topic", err)
 	} else if err != nil {
-		return nil, fmt.Errorf("%w; the records may be written all the same", err)
+		return nil, fmt.Errorf("%w; the records may still be written", err)
 	}
 	return marks, nil
 }
