@@ -100,7 +100,7 @@ func (k *keys[K]) encode(key K) []byte {
 func (k *keys[K]) decode(b []byte) K {
 	key, err := k.serde.Decode(b)
 	if err != nil {
-		k.m.Fail("decode key %x: %w", b, err)
+		k.m.FailDecoding("key", b, err)
 	}
 	return key
 }

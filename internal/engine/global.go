@@ -25,7 +25,9 @@ type Global struct {
 	version atomic.Int64 // number of the last complete batch
 	applied atomic.Int64 // number of the last batch that queries see
 
-	switches atomic.Int64 // counts the changes of disk
+	switches atomic.Int64           // counts the changes of disk
+	length   atomic.Pointer[length] // as it was last counted
+	ordering sync.Once
 
 	mu      sync.Mutex
 	live    state.Shared
@@ -35,11 +37,32 @@ type Global struct {
 	readers []*globalReader
 }
 
-// lock is for changes of the table. Each reader has a lock of its own, so lookups wait neither for
+// lock is for changes of the table. Each reader has locks of its own, so readers wait neither for
 // each other nor for queries, which take only mu.
 func (g *Global) lock() {
 	g.mu.Lock()
+	for _, r := range g.readers {
+		r.ranging.Lock()
+	}
 	g.lockReaders()
+}
+
+// tryLock waits only for lookups in memory.
+func (g *Global) tryLock() bool {
+	if !g.mu.TryLock() {
+		return false
+	}
+	for i, r := range g.readers {
+		if !r.ranging.TryLock() {
+			for _, locked := range g.readers[:i] {
+				locked.ranging.Unlock()
+			}
+			g.mu.Unlock()
+			return false
+		}
+	}
+	g.lockReaders()
+	return true
 }
 
 func (g *Global) lockReaders() {
@@ -51,6 +74,7 @@ func (g *Global) lockReaders() {
 func (g *Global) unlock() {
 	for _, r := range g.readers {
 		r.mu.Unlock()
+		r.ranging.Unlock()
 	}
 	g.mu.Unlock()
 }

@@ -180,7 +180,11 @@ func TestGlobalLookupsBesideCheckpoints(t *testing.T) {
 			for r := rand.New(rand.NewPCG(seed, 0)); !isDone.Load(); task.unpin() {
 				task.pin()
 				a, _ := s.Get(strconv.Itoa(r.IntN(2000)))
-				b, _ := s.Get(strconv.Itoa(r.IntN(2000)))
+				k := strconv.Itoa(r.IntN(2000))
+				b, _ := s.Get(k)
+				if r.IntN(8) == 0 {
+					b = maps.Collect(s.Range(k, k+"1"))[k]
+				}
 				if least := fmt.Sprintf("%100d", task.globals[0].pin.Load()); a != b || a < least {
 					t.Errorf("a record of version %s sees %s and %s", least, a, b)
 					return
@@ -201,13 +205,19 @@ func TestGlobalLookupsWaitForNoOtherReader(t *testing.T) {
 	put(t, g, "a", "1")
 	saveGlobal(t, g)
 	g = newGlobal(t, env)
-	other, _ := readerOf(t, g)
+	other, first := readerOf(t, g)
+	if first.Len() != int64(len(maps.Collect(first.Range("a", "b")))) { // counts, and builds the index
+		t.Fatal("Len differs from the range")
+	}
 	_, s := readerOf(t, g)
 	read := func() (isCached bool) {
 		for range mostColdRows {
 			if v, _ := s.Get("a"); v != "1" {
 				t.Fatalf("got %q", v)
 			}
+		}
+		if got := fmt.Sprint(s.Len(), maps.Collect(s.Range("a", "b"))); got != "1 map[a:1]" {
+			t.Fatalf("got %s", got)
 		}
 		_, isCached = g.live.Peek([]byte("a"))
 		return isCached

@@ -20,7 +20,9 @@ type globalReader struct {
 	// pin is the version that the record being processed sees; unpinned if there is no such record.
 	pin atomic.Int64
 	mu  sync.Mutex // see Global.lock
-	buf []byte
+	// ranging is held during a range, which may read the disk. Who waits for it stops no lookup.
+	ranging sync.Mutex
+	buf     []byte
 
 	// What was read from the snapshot of coldSwitch, and is not in memory yet.
 	cold       []coldRow
@@ -111,10 +113,9 @@ func (r *globalReader) remember(key, row []byte, switches int64) {
 		return
 	}
 	defer r.forget()
-	if !r.g.mu.TryLock() { // a cache is not worth a wait
+	if !r.g.tryLock() { // a cache is not worth a wait
 		return
 	}
-	r.g.lockReaders()
 	defer r.g.unlock()
 	if r.g.switches.Load() == switches {
 		for _, c := range r.cold {
@@ -132,8 +133,13 @@ func (r *globalReader) forget() {
 
 // Scan merges the pending changes with the store. Changes of the table wait for it.
 func (r *globalReader) Scan(from, to []byte, reverse bool, visit func(key, row []byte) bool) {
-	r.g.mu.Lock()
-	defer r.g.mu.Unlock()
+	r.g.ordering.Do(func() {
+		r.g.mu.Lock()
+		defer r.g.mu.Unlock()
+		r.g.live.Order()
+	})
+	r.ranging.Lock()
+	defer r.ranging.Unlock()
 	var changes []state.Found
 	for key, list := range r.g.pending {
 		if c := r.seen(list); c != nil && key >= string(from) && (to == nil || key < string(to)) {
@@ -152,7 +158,7 @@ func (r *globalReader) Scan(from, to []byte, reverse bool, visit func(key, row [
 			goesOn = visit(f.Key, r.buf)
 		}
 	}
-	r.g.live.PeekRange(from, to, reverse, func(f state.Found) bool {
+	r.g.live.PeekRange(r.g.disk, from, to, reverse, func(f state.Found) bool {
 		for ; len(changes) > 0 && order(changes[0], f) < 0; changes = changes[1:] {
 			pass(changes[0])
 		}
@@ -166,8 +172,11 @@ func (r *globalReader) Scan(from, to []byte, reverse bool, visit func(key, row [
 	}
 }
 
-// Len stops all readers.
+// Len stops all readers once for each version, as the change itself has.
 func (r *globalReader) Len() int64 {
+	if known := r.g.length.Load(); known != nil && known.version == min(r.pin.Load(), r.g.version.Load()) {
+		return known.rows
+	}
 	r.g.lock()
 	defer r.g.unlock()
 	n := r.g.live.Len()
@@ -181,8 +190,11 @@ func (r *globalReader) Len() int64 {
 			}
 		}
 	}
+	r.g.length.Store(&length{min(r.pin.Load(), r.g.version.Load()), n})
 	return n
 }
+
+type length struct{ version, rows int64 }
 
 // Global returns a global table that a node of the task reads, as a read-only store; else nil.
 func (t *Context) Global(store string) state.Live {
@@ -220,7 +232,10 @@ func (t *Task) openGlobals() (err error) {
 // pin makes the task see the present version of all global tables until unpin.
 func (t *Task) pin() {
 	for _, r := range t.globals {
-		r.pin.Store(r.g.version.Load())
+		for v := int64(-1); v != r.g.version.Load(); { // a batch in between has not seen the pin
+			v = r.g.version.Load()
+			r.pin.Store(v)
+		}
 	}
 }
 

@@ -16,8 +16,10 @@ type Shared interface {
 	Live
 	// Peek returns a row as Rows.Get does, if memory tells. It may run beside Peek, Ask and Stats.
 	Peek(key []byte) (row []byte, isKnown bool)
-	// PeekRange visits the entries with from <= key < to. It may run beside Peek.
-	PeekRange(from, to []byte, reverse bool, visit func(Found) bool)
+	// Order builds the index that PeekRange needs.
+	Order()
+	// PeekRange visits the entries with from <= key < to. It may run beside itself, and like Peek.
+	PeekRange(disk Snapshot, from, to []byte, reverse bool, visit func(Found) bool)
 	// Cache takes the row that the backend shows for a key; nil if it shows none.
 	Cache(key, row []byte)
 	// Get returns a value and its time.

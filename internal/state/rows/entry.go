@@ -171,10 +171,13 @@ func (m *Memory) refuseValue(name []byte, size, most int) {
 }
 
 // FailValue panics because a serde cannot decode the value of an entry.
-func (m *Memory) FailValue(name []byte, err error) {
+func (m *Memory) FailValue(name []byte, err error) { m.FailDecoding("the value of key", name, err) }
+
+// FailDecoding panics because a serde cannot decode a part of an entry.
+func (m *Memory) FailDecoding(what string, name []byte, err error) {
 	if _, ok := errors.AsType[*serde.Outage](err); ok {
 		// The store is intact, so the record can be processed again later.
-		m.Refuse("decode the value of key %x: %w", name, err)
+		m.Refuse("decode %s %x: %w", what, name, err)
 	}
-	m.Fail("decode the value of key %x: %w", name, err)
+	m.Fail("decode %s %x: %w", what, name, err)
 }

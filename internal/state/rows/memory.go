@@ -36,6 +36,7 @@ type Memory struct {
 	// encodes makes each write encode its value at once, and panic if the serde fails. It is set
 	// when a flush could not encode a value: the flush does not know which record wrote the value.
 	encodes bool
+	peeked  state.Snapshot // replaces the backend in a range that runs beside others
 	broken  *state.Broken
 	kb, vb  []byte // scratch space for a key and a value
 }
@@ -245,6 +246,9 @@ func (m *Memory) scanStored(p *part, from, to []byte, reverse bool, visit func(n
 	if m.env.Global != nil {
 		m.env.Global.Scan(from, to, reverse, visit)
 		return nil
+	}
+	if m.peeked != nil {
+		return m.peeked.Scan(m.env.Slot, from, to, reverse, visit)
 	}
 	return m.env.Backend.Scan(m.env.Slot, from, to, reverse, visit)
 }

@@ -181,11 +181,13 @@ func (o *overlay) fill() bool {
 	}
 	tree := o.p.inKeyOrder()
 	switch {
+	case o.reverse && o.to == nil:
+		tree.Reverse(take)
+	case o.m.peeked != nil:
+		o.peek(tree, take)
 	case !o.reverse:
 		o.p.pivot = o.from
 		tree.Ascend(0, take)
-	case o.to == nil:
-		tree.Reverse(take)
 	default:
 		o.p.pivot = o.to
 		tree.Descend(0, take)

@@ -1,6 +1,9 @@
 package rows
 
 import (
+	"bytes"
+	"sort"
+
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/packed"
 )
@@ -14,13 +17,30 @@ func (t *Table) Peek(name []byte) (row []byte, isKnown bool) {
 	return nil, t.all.rest.Lacks(packed.Hash(name))
 }
 
+// Order implements state.Shared.
+func (t *Table) Order() { t.all.inKeyOrder() }
+
 // PeekRange implements state.Shared.
-func (t *Table) PeekRange(from, to []byte, reverse bool, visit func(state.Found) bool) {
+func (t *Table) PeekRange(disk state.Snapshot, from, to []byte, reverse bool, visit func(state.Found) bool) {
 	t.Check()
-	m := t.Memory // a failure breaks only the copy, which Peek does not read
+	m := Memory{name: t.name, stamp: t.stamp, peeked: disk} // a failure breaks only this one
 	m.scan(t.all, 0, from, to, reverse, func(f Found) bool {
 		return visit(state.Found{Key: f.Name, Value: f.Value, At: f.At})
 	})
+}
+
+// peek walks a tree without the part's pivot, which only one goroutine can use.
+func (o *overlay) peek(tree *refTree, take func(packed.Ref) bool) {
+	before := func(name []byte) int {
+		return sort.Search(tree.Len(), func(i int) bool { return bytes.Compare(o.p.name(tree.At(i)), name) >= 0 })
+	}
+	if o.reverse {
+		if n := before(o.to); n > 0 {
+			tree.Descend(tree.At(n-1), take)
+		}
+	} else if n := before(o.from); n < tree.Len() {
+		tree.Ascend(tree.At(n), take)
+	}
 }
 
 // Cache implements state.Shared.

@@ -26,5 +26,10 @@ func (t *refTree) Ascend(pivot packed.Ref, f func(packed.Ref) bool)  { refs(t).A
 func (t *refTree) Descend(pivot packed.Ref, f func(packed.Ref) bool) { refs(t).Descend(pivot, f) }
 func (t *refTree) Reverse(f func(packed.Ref) bool)                   { refs(t).Reverse(f) }
 
+func (t *refTree) At(index int) packed.Ref {
+	ref, _ := refs(t).GetAt(index)
+	return ref
+}
+
 // queueOf returns the entries that expire next.
 func queueOf(a *ages) *btree.BTreeG[aging] { return a.queue.(*btree.BTreeG[aging]) }
