@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/sender"
+	"github.com/kolkstreams/kolk/internal/instance/worker"
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
@@ -29,16 +31,55 @@ func (in *Instance) CheckMark(ctx context.Context, m state.Mark) error {
 }
 
 // Await implements query.Instance.
-func (in *Instance) Await(ctx context.Context, q *state.Question) (sent []state.Mark, err error) {
+func (in *Instance) Await(ctx context.Context, q *state.Question) (found []state.Found, err error) {
 	if in.env.Guarantee == exactlyonce.ExactlyOnce {
 		for _, w := range in.workers {
 			w.Unblock(q.Unblock)
 		}
 	}
-	var results []chan error
-	for _, m := range q.After {
-		result, err := in.awaitTask(ctx, m)
+	tasks, err := in.awaitTasks(ctx, q.After)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Op == state.OpChosen:
+		return in.chosenEnds(ctx, tasks, q.Next)
+	case q.Op == state.OpSettle:
+		for i, m := range q.After {
+			e, err := tasks[i].Settle(ctx, m, state.NextOf(q.Since, m.Partition))
+			if found = append(found, e); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, topic := range q.Next {
+		if in.globals.Partitions(topic) > 0 && in.env.IsTrial() {
+			return nil, errOnlyLive(topic)
+		}
+		marks, err := in.env.Sent(ctx, topic, q.After)
 		if err != nil {
+			return nil, fmt.Errorf("%w: %w", state.ErrUnreachable, err)
+		}
+		for _, m := range marks {
+			found = append(found, m.Entry())
+		}
+	}
+	return found, nil
+}
+
+func errOnlyLive(topic string) error {
+	return fmt.Errorf("%w: in a dual run only the live version writes %s; ask that version", state.ErrQuestion, topic)
+}
+
+// awaitTasks returns the task of each mark, when all have committed.
+func (in *Instance) awaitTasks(ctx context.Context, marks []state.Mark) (tasks []*worker.Task, err error) {
+	var results []chan error
+	for _, m := range marks {
+		t := in.readerOf(m)
+		if t == nil {
+			return nil, fmt.Errorf("%w: no task of instance %s reads %s/%d", state.ErrMoved, in.Process(), m.Topic, m.Partition)
+		}
+		result, err := t.Await(ctx, m)
+		if tasks = append(tasks, t); err != nil {
 			return nil, err
 		} else if result != nil {
 			results = append(results, result)
@@ -54,28 +95,39 @@ func (in *Instance) Await(ctx context.Context, q *state.Question) (sent []state.
 			return nil, err
 		}
 	}
-	for _, topic := range q.Next {
-		if in.globals.Partitions(topic) > 0 && in.env.IsTrial() {
-			return nil, fmt.Errorf("%w: in a dual run only the live version writes %s, the topic of the global table; "+
-				"ask that version", state.ErrQuestion, topic)
-		}
-		marks, err := in.env.Sent(ctx, topic, q.After)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", state.ErrUnreachable, err)
-		}
-		sent = append(sent, marks...)
-	}
-	return sent, nil
+	return tasks, nil
 }
 
-func (in *Instance) awaitTask(ctx context.Context, m state.Mark) (chan error, error) {
+func (in *Instance) readerOf(m state.Mark) *worker.Task {
 	for _, sub := range in.env.Cluster.Resolved().Subs {
-		if !slices.ContainsFunc(sub.Inputs, func(i *graph.Input) bool { return i.Full(in.env.Application) == m.Topic }) {
-			continue
-		}
-		if t := in.TaskAt(sub, m.Partition); t != nil {
-			return t.Await(ctx, m)
+		if slices.ContainsFunc(sub.Inputs, func(i *graph.Input) bool { return i.Full(in.env.Application) == m.Topic }) {
+			return in.TaskAt(sub, m.Partition)
 		}
 	}
-	return nil, fmt.Errorf("%w: no task of instance %s reads %s/%d", state.ErrMoved, in.Process(), m.Topic, m.Partition)
+	return nil
+}
+
+// chosenEnds answers state.OpChosen.
+func (in *Instance) chosenEnds(ctx context.Context, tasks []*worker.Task, among []string) (
+	found []state.Found, err error) {
+	topics := slices.DeleteFunc(slices.Clone(among), func(topic string) bool {
+		return !slices.ContainsFunc(tasks, func(t *worker.Task) bool { return t.MayHaveChosen(topic) })
+	})
+	if len(topics) == 0 {
+		return nil, nil
+	} else if in.env.IsTrial() {
+		return nil, errOnlyLive(topics[0])
+	}
+	ends, err := in.env.Cluster.EndsOf(ctx, cluster.Written, slices.Compact(slices.Sorted(slices.Values(topics))))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", state.ErrUnreachable, err)
+	}
+	for topic := range ends {
+		for p, end := range ends[topic] {
+			if end > 0 {
+				found = append(found, state.Mark{Topic: topic, Partition: p, Next: end}.Entry())
+			}
+		}
+	}
+	return found, nil
 }

@@ -305,6 +305,7 @@ func Resolve[K comparable, V, V2, R any](
 	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),
 		t.Counter(n, string(processor.Stale))
 	call, isNull, continues, recordsIn := call2(t, n, joiner.New()), IsNull[R](), t.Guarded(n), t.OwnRecordsIn(n)
+	overtaken := t.Overtaken(n.Foreign.Responses)
 	return func(r *engine.Rec, k K, response Response[V2], null bool) {
 		*recordsIn++
 		switch {
@@ -325,7 +326,11 @@ func Resolve[K comparable, V, V2, R any](
 				return
 			}
 		}
-		if ok != response.hasHash || currentHash != response.hash {
+		isStale := ok != response.hasHash || currentHash != response.hash
+		if overtaken.Wants(isStale) {
+			overtaken.Note(murmur3(r.RawKey), r.Offset, isStale)
+		}
+		if isStale {
 			t.Drop(stale, r)
 			if resubscribe == nil || response.row.Exists {
 				return

@@ -17,6 +17,27 @@ type Mark struct {
 	Next      int64
 }
 
+// Entry returns the mark as the entry of an answer.
+func (m Mark) Entry() Found { return Found{Key: []byte(m.Topic), Lo: int64(m.Partition), Hi: m.Next} }
+
+// MarksOf is the inverse of Entry.
+func MarksOf(entries []Found) (marks []Mark) {
+	for _, e := range entries {
+		marks = append(marks, Mark{Topic: string(e.Key), Partition: int32(e.Lo), Next: e.Hi})
+	}
+	return marks
+}
+
+// NextOf returns Next of the mark of a partition, among marks of one topic; -1 if there is none.
+func NextOf(marks []Mark, partition int32) int64 {
+	for _, m := range marks {
+		if m.Partition == partition {
+			return m.Next
+		}
+	}
+	return -1
+}
+
 // Errors of those who wait.
 var (
 	ErrToken = fmt.Errorf("%w: bad token", ErrQuestion)

@@ -21,6 +21,7 @@ type Question struct {
 	After   []Mark   // the answer must have the effects of these records of the task's inputs
 	Unblock []Mark   // for OpAwait: transactions that are open in these partitions are to commit
 	Next    []string // for OpAwait: topics
+	Since   []Mark   // for OpSettle: the results of the last one, if a round trip has followed
 	Others  []int32  // for OpChange: more partitions of the same owner, which lack the entry too
 	Seen    *Seen    // nil unless a watcher asks
 	// HasWaited is set if Seen has the effects of the context's token already.
@@ -54,7 +55,16 @@ const (
 	// OpAwait waits until the tasks of an instance have committed After. It asks how far they have
 	// written Next.
 	OpAwait
+	// OpSettle is OpAwait for the answers of a foreign-key join. It asks for a mark that has those
+	// which replace stale ones. If At is less than a record's mark, they may be further on.
+	OpSettle
+	// OpChosen is OpAwait for the topics among Next that records may have chosen.
+	OpChosen
 )
+
+// Awaits reports whether the operation asks about tasks, and not about a store. Its entries are
+// marks.
+func (o Op) Awaits() bool { return o >= OpAwait && o <= OpChosen }
 
 // Found is an entry that answers a Question. Its bytes are valid only during the visit.
 type Found struct {

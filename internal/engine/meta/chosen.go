@@ -36,6 +36,12 @@ func (c Chosen) With(other Chosen) Chosen {
 	return all
 }
 
+// MayHave reports whether a record may have chosen a topic.
+func (c Chosen) MayHave(topic string) bool {
+	_, has := c.Last[NameHash(topic)]
+	return has || c.Since > 0
+}
+
 func (c *Chosen) byTime() []uint32 {
 	return slices.SortedFunc(maps.Keys(c.Last), func(a, b uint32) int {
 		return cmp.Or(cmp.Compare(c.Last[a], c.Last[b]), cmp.Compare(a, b))

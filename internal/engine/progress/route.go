@@ -11,8 +11,10 @@ import (
 
 // Route is the way that the effects of records take to a store.
 type Route struct {
-	// Hops has each hop after those that write its topic. One may occur twice.
+	// Hops has each hop after those that write its topic.
 	Hops []*Hop
+	// Choosers counts the sinks whose records may choose the topic of a hop, and enter again there.
+	Choosers int
 
 	graph *graph.Graph
 	app   string
@@ -24,6 +26,8 @@ type Hop struct {
 	Sub     *graph.Sub   // nil for the global table that has the store
 	Writers []*graph.Sub // of the topic
 	Next    []string     // the topics of the route that its records reach
+	Choices []string     // those that they may choose
+	Asks    *Hop         // for the answers of a foreign-key join: its subscriptions
 	IsLast  bool         // its records also reach the store without another topic
 
 	refusal error
@@ -38,7 +42,7 @@ func NewRoute(g *graph.Graph, app, store string) *Route {
 	}
 	f := graph.NewFlow(graph.Parents|graph.Repartitions|graph.Rereads|graph.Choices, subs...)
 	for _, n := range f.Nodes {
-		if back := n.Returns; back != nil { // see roundTrips
+		if back := n.Returns; back != nil { // see Hop.Asks
 			f.Before[n] = slices.DeleteFunc(f.Before[n], func(m *graph.Node) bool { return m == back })
 			f.After[back] = slices.DeleteFunc(f.After[back], func(m *graph.Node) bool { return m == n })
 		}
@@ -67,7 +71,9 @@ func NewRoute(g *graph.Graph, app, store string) *Route {
 
 // addHops adds the inputs before some nodes, which write the store or the topic of global.
 func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
-	way := f.Upstream(nil, ends...)
+	direct := f.Upstream(nil, ends...)
+	choices, way := r.choices(f, direct, global)
+	r.Choosers = len(choices)
 	onWay := func(all []*graph.Node) []*graph.Node {
 		return slices.DeleteFunc(all, func(n *graph.Node) bool { return !slices.Contains(way, n) })
 	}
@@ -80,13 +86,19 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 		for _, sink := range f.Before[source] {
 			h.Writers = append(h.Writers, f.Sub[sink])
 		}
+		if x := source.Foreign; x != nil && x.Responses == source {
+			h.Asks = hops[x.Subscriptions]
+		}
 		for _, n := range onWay(f.Downstream(nil, source)) {
-			h.refusal = cmp.Or(h.refusal, r.refusalAt(f, n))
+			err := r.refusalAt(f, n)
+			if err != nil && !slices.Contains(direct, n) {
+				err = fmt.Errorf("a ToEach may choose an input of the store, and before it %w", err)
+			}
+			h.refusal = cmp.Or(h.refusal, err)
 		}
 		isNext := func(n *graph.Node) bool { return n != source && f.Input[n] != nil }
-		reached := onWay(f.Downstream(isNext, source))
-		for _, n := range reached {
-			switch {
+		for _, n := range onWay(f.Downstream(isNext, source)) {
+			switch h.Choices = append(h.Choices, choices[n]...); {
 			case isNext(n):
 				h.Next = append(h.Next, f.Input[n].Full(r.app))
 			case !slices.Contains(ends, n):
@@ -96,24 +108,37 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 				h.IsLast = true
 			}
 		}
-		r.roundTrips(f, h, reached, hops)
 	}
 	if global != nil {
 		r.Hops = append(r.Hops, global)
 	}
 }
 
-// roundTrips goes round once more for each node of a hop that may send a record back. If it sends
-// the answer back too, a later record has replaced the row.
-func (r *Route) roundTrips(f *graph.Flow, h *Hop, reached []*graph.Node, hops map[*graph.Node]*Hop) {
-	for _, sink := range h.Sub.Nodes {
-		for _, source := range f.After[sink] {
-			if back := hops[source]; back != nil && slices.Contains(reached, sink.Returns) {
-				again := *h
-				h.Next, r.Hops = append(slices.Clip(h.Next), back.Topic), append(r.Hops, back, &again)
+// choices returns, by sink, the topics on a way that its records may choose, and the way with these
+// sinks. A record that goes back upstream is a new one, since that need have no end.
+func (r *Route) choices(f *graph.Flow, way []*graph.Node, global *Hop) (map[*graph.Node][]string, []*graph.Node) {
+	all, longer := make(map[*graph.Node][]string), way
+	for _, sink := range f.Nodes {
+		if out := f.Output[sink]; out == nil || !out.Dynamic {
+			continue
+		}
+		before := f.Upstream(nil, sink)
+		for _, n := range way {
+			if in := f.Input[n]; in != nil && !in.IsInternal() && !slices.Contains(before, n) {
+				all[sink] = append(all[sink], in.Full(r.app))
 			}
 		}
+		if global != nil {
+			all[sink] = append(all[sink], global.Topic)
+		}
+		if len(all[sink]) > 0 {
+			longer = f.Upstream(nil, slices.Concat(longer, before)...)
+		}
 	}
+	if len(longer) > len(way) {
+		return r.choices(f, longer, global)
+	}
+	return all, way
 }
 
 func (r *Route) refusalAt(f *graph.Flow, n *graph.Node) error {

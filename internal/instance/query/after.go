@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,11 +65,11 @@ func (v view) askAfter(ctx context.Context, in Instance, w *token.Wait, partitio
 		}
 		w.Followed.Store(v.at, found)
 	}
+	if q.After, err = f.arrive(waiting, found.([]arrival), partition); err != nil {
+		return err
+	}
 	var result error
-	err = f.retry(waiting, "the owner of the store", func(attempt context.Context) error {
-		if q.After, err = f.arrive(attempt, found.([]arrival), partition); err != nil {
-			return err
-		}
+	err = f.retry(waiting, "the owner of the store", func(context.Context) error {
 		hasBegun := false
 		result = v.askOwner(ctx, in, partition, &q, func(e state.Found) bool { hasBegun = true; return visit(e) })
 		if hasBegun || !state.Passes(result) {
@@ -85,37 +86,86 @@ func (v view) askAfter(ctx context.Context, in Instance, w *token.Wait, partitio
 // follow waits until the effects of some records have reached the inputs of the store's tasks.
 func (f *follower) follow(ctx context.Context, from []state.Mark) (all []arrival, err error) {
 	f.at.routing.Do(func() { f.at.route = progress.NewRoute(f.in.Graph(), f.App(), f.at.decl.Name) })
-	marks := make(map[string][]state.Mark) // by Hop.Topic
 	for _, m := range from {
-		entry, err := f.at.route.Entry(m.Topic)
+		_, err := f.at.route.Entry(m.Topic)
 		if err == nil {
 			err = f.retry(ctx, "the end of "+m.Topic, func(ctx context.Context) error { return f.in.CheckMark(ctx, m) })
 		}
 		if err != nil {
 			return nil, err
 		}
-		marks[entry] = append(marks[entry], m)
 	}
-	for _, h := range f.at.route.Hops {
-		own := token.Merge(marks[h.Topic])
-		if h.IsLast {
-			all = append(all, arrival{h, own})
+	for round := 0; len(from) > 0 && round <= f.at.route.Choosers; round++ {
+		marks := make(map[string][]state.Mark) // by Hop.Topic
+		for _, m := range from {
+			entry, err := f.at.route.Entry(m.Topic)
+			if err != nil {
+				return nil, err
+			}
+			marks[entry] = append(marks[entry], m)
 		}
-		if len(h.Next) == 0 {
-			continue
-		}
-		err := f.retry(ctx, "the tasks that read "+h.Topic, func(ctx context.Context) error {
-			sent, err := f.await(ctx, h, own, h.Next)
+		from = nil
+		for _, h := range f.at.route.Hops {
+			own := token.Merge(marks[h.Topic])
+			if h.IsLast && len(own) > 0 {
+				all = append(all, arrival{h, own})
+			}
+			sent, chosen, err := f.pass(ctx, h, own)
+			if err != nil {
+				return nil, err
+			}
 			for _, m := range sent {
 				marks[m.Topic] = append(marks[m.Topic], m)
 			}
-			return err
-		})
-		if err != nil {
-			return nil, err
+			from = append(from, chosen...)
 		}
 	}
 	return all, nil
+}
+
+// pass waits for some records of a hop, and returns how far its tasks have written the next topics.
+func (f *follower) pass(ctx context.Context, h *progress.Hop, marks []state.Mark) (sent, chosen []state.Mark,
+	err error) {
+	if len(marks) == 0 || len(h.Next)+len(h.Choices) == 0 {
+		return nil, nil, nil
+	}
+	if marks, err = f.settle(ctx, h, marks); err != nil {
+		return nil, nil, err
+	}
+	if sent, err = f.await(ctx, h, marks, h.Next...); err != nil || len(h.Choices) == 0 {
+		return sent, nil, err
+	}
+	found, err := f.askOwners(ctx, h, state.Question{Op: state.OpChosen, After: marks, Next: h.Choices})
+	return sent, state.MarksOf(found), err
+}
+
+// settle moves the marks of a foreign-key join's answers past those that replace stale ones. It
+// goes round the join until none is owed: see engine.Overtaken.
+func (f *follower) settle(ctx context.Context, h *progress.Hop, marks []state.Mark) (_ []state.Mark, err error) {
+	if h.Asks == nil {
+		return marks, nil
+	}
+	isOwed := func(e state.Found) bool { return e.At < state.NextOf(marks, int32(e.Lo)) }
+	isOther := func(m state.Mark) bool { return state.NextOf(marks, m.Partition) < 0 }
+	q, rounds := state.Question{Op: state.OpSettle, After: marks}, 0
+	for ; err == nil; rounds++ {
+		var found []state.Found
+		if found, err = f.askOwners(ctx, h, q); err != nil {
+			break
+		}
+		if q.Since = state.MarksOf(found); !slices.ContainsFunc(found, isOwed) {
+			return q.Since, nil
+		}
+		var sent []state.Mark
+		if sent, err = f.await(ctx, h, q.Since, h.Asks.Topic); err == nil {
+			sent, err = f.await(ctx, h.Asks, token.Merge(sent), h.Topic)
+		}
+		q.After, err = token.Merge(q.Since, slices.DeleteFunc(sent, isOther)), cmp.Or(err, ctx.Err())
+	}
+	if rounds > 2 && ctx.Err() != nil {
+		err = fmt.Errorf("rows of a foreign-key join change faster than their answers come back: %w", err)
+	}
+	return nil, err
 }
 
 // arrive waits for the last hops, in one partition of the store, and returns their marks.
@@ -123,10 +173,18 @@ func (f *follower) arrive(ctx context.Context, all []arrival, partition int32) (
 	for _, a := range all {
 		if a.hop.Sub == nil {
 			f.unblock(a.hop, a.marks, nil)
-			return nil, f.in.AskGlobal(ctx, f.at.decl.Name, &state.Question{Op: state.OpAwait, After: a.marks}, nil)
+			if err := f.retry(ctx, "the global table", func(ctx context.Context) error {
+				return f.in.AskGlobal(ctx, f.at.decl.Name, &state.Question{Op: state.OpAwait, After: a.marks}, nil)
+			}); err != nil {
+				return nil, err
+			}
+			continue
 		}
 		own := slices.DeleteFunc(slices.Clone(a.marks), func(m state.Mark) bool { return m.Partition != partition })
-		if _, err := f.await(ctx, a.hop, own, nil); err != nil {
+		if own, err = f.settle(ctx, a.hop, own); err != nil {
+			return nil, err
+		}
+		if _, err := f.await(ctx, a.hop, own); err != nil {
 			return nil, err
 		}
 		passed = append(passed, own...)
@@ -134,36 +192,52 @@ func (f *follower) arrive(ctx context.Context, all []arrival, partition int32) (
 	return passed, nil
 }
 
-// await asks the owners of some marks at once, and returns how far they have written next.
-func (f *follower) await(ctx context.Context, h *progress.Hop, marks []state.Mark, next []string) (
-	sent []state.Mark, err error) {
+// await waits for the owners of some marks, and returns how far they have written next.
+func (f *follower) await(ctx context.Context, h *progress.Hop, marks []state.Mark, next ...string) (
+	[]state.Mark, error) {
+	found, err := f.askOwners(ctx, h, state.Question{Op: state.OpAwait, After: marks, Next: next})
+	return state.MarksOf(found), err
+}
+
+// askOwners asks the owners of q.After at once, each about its own marks.
+func (f *follower) askOwners(ctx context.Context, h *progress.Hop, q state.Question) (all []state.Found, err error) {
+	err = f.retry(ctx, "the tasks that read "+h.Topic, func(ctx context.Context) (err error) {
+		all, err = f.tryOwners(ctx, h, q)
+		return err
+	})
+	return all, err
+}
+
+func (f *follower) tryOwners(ctx context.Context, h *progress.Hop, q state.Question) (all []state.Found, err error) {
 	byOwner := make(map[state.Owner][]state.Mark)
-	for _, m := range marks {
+	for _, m := range q.After {
 		o, ok := f.in.Owner(h.Sub, m.Partition)
 		if !ok {
 			return nil, fmt.Errorf("task %s: %w", h.Sub.TaskID(m.Partition), state.ErrMoved)
 		}
 		byOwner[o] = append(byOwner[o], m)
 	}
-	f.unblock(h, marks, byOwner)
+	f.unblock(h, q.After, byOwner)
 	type answer struct {
-		sent []state.Mark
-		err  error
+		found []state.Found
+		err   error
 	}
 	answers := make(chan answer, len(byOwner))
-	for o, own := range byOwner {
+	for o, marks := range byOwner {
+		own := q
+		own.After, own.Unblock = marks, q.After
 		go func() {
-			sent, err := f.awaitAt(ctx, o, &state.Question{Op: state.OpAwait, After: own, Unblock: marks, Next: next})
-			answers <- answer{sent, err}
+			found, err := f.awaitAt(ctx, o, &own)
+			answers <- answer{found, err}
 		}()
 	}
 	for range byOwner {
 		a := <-answers
-		if sent = append(sent, a.sent...); a.err != nil {
+		if all = append(all, a.found...); a.err != nil {
 			return nil, a.err
 		}
 	}
-	return sent, nil
+	return all, nil
 }
 
 // unblock tells the other writers of a hop's topic that somebody waits. If that fails, they commit
@@ -189,24 +263,25 @@ func (f *follower) unblock(h *progress.Hop, marks []state.Mark, asked map[state.
 	}
 }
 
-func (f *follower) awaitAt(ctx context.Context, o state.Owner, q *state.Question) (sent []state.Mark, err error) {
+func (f *follower) awaitAt(ctx context.Context, o state.Owner, q *state.Question) (found []state.Found, err error) {
 	if o.IsHere {
 		return f.in.Await(ctx, q)
 	}
 	err = f.s.askThere(ctx, f.in.Process(), o, f.at, 0, q, func(e state.Found) bool {
-		sent = append(sent, state.Mark{Topic: string(e.Key), Partition: int32(e.Lo), Next: e.Hi})
+		e.Key = slices.Clone(e.Key)
+		found = append(found, e)
 		return true
 	})
-	return sent, err
+	return found, err
 }
 
 // answerAwait is the other side of awaitAt.
 func answerAwait(ctx context.Context, in Instance, q *state.Question, visit func(state.Found) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, getWithin)
 	defer cancel()
-	sent, err := in.Await(ctx, q)
-	for _, m := range sent {
-		if !visit(state.Found{Key: []byte(m.Topic), Lo: int64(m.Partition), Hi: m.Next}) {
+	found, err := in.Await(ctx, q)
+	for _, e := range found {
+		if !visit(e) {
 			break
 		}
 	}

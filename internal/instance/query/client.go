@@ -135,4 +135,4 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 }
 
 // isPoll reports whether a question waits for a commit.
-func isPoll(q *state.Question) bool { return q.Op == state.OpAwait || q.Op == state.OpChange }
+func isPoll(q *state.Question) bool { return q.Op.Awaits() || q.Op == state.OpChange }

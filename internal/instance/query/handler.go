@@ -233,7 +233,7 @@ func (s *Service) bytes(ctx context.Context, a *reply, r *http.Request, in Insta
 		}
 		defer end()
 	}
-	if q.Op == state.OpAwait || q.Seen != nil && q.Seen.Position >= 0 { // the query itself has its line
+	if q.Op.Awaits() || q.Seen != nil && q.Seen.Position >= 0 { // the query itself has its line
 		a.level = slog.LevelDebug
 	}
 	a.seen = q.Seen

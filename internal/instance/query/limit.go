@@ -34,7 +34,7 @@ func (l *limit) take() (end func(), err error) {
 // limitOf returns the limit of an HTTP request. Those that wait must not lock others out.
 func (s *Service) limitOf(ctx context.Context, op state.Op) *limit {
 	switch {
-	case op == state.OpAwait:
+	case op.Awaits():
 		return &s.awaits
 	case op == state.OpChange:
 		return &s.polls

@@ -42,8 +42,8 @@ type Instance interface {
 	Graph() *graph.Graph
 	// CheckMark returns an error unless the record of a mark exists, or has existed.
 	CheckMark(ctx context.Context, m state.Mark) error
-	// Await answers state.OpAwait.
-	Await(ctx context.Context, q *state.Question) (sent []state.Mark, err error)
+	// Await answers a question whose operation Awaits.
+	Await(ctx context.Context, q *state.Question) ([]state.Found, error)
 	// Standbys returns the instances with a standby or a warm-up of a task.
 	Standbys(sub *graph.Sub, partition int32) []state.Owner
 	// AskStandby asks a store of a standby in this process, if it is as recent as ctx demands.
@@ -238,7 +238,7 @@ func (v view) Owner(partition int32) (state.Owner, error) {
 // askHere asks the task in this process, if there is one.
 func (s *Service) askHere(ctx context.Context, in Instance, at *place, partition int32,
 	q *state.Question, visit func(state.Found) bool) (isHere bool, err error) {
-	if q.Op == state.OpAwait {
+	if q.Op.Awaits() {
 		return true, answerAwait(ctx, in, q, visit)
 	}
 	if at.sub == nil {

@@ -17,7 +17,7 @@ import (
 //
 //	version (1), format of the store, operation, key, from, whether there is a to, to, lo, hi
 //
-// Version 2 goes on with flags; the position, digest and other partitions of a watcher; two lists
+// Version 2 goes on with flags; the position, digest and other partitions of a watcher; three lists
 // of marks; and topics. Only questions that need it have it. Releases that would answer them
 // wrongly refuse it.
 //
@@ -77,7 +77,7 @@ func appendQuestion(b []byte, format string, q *state.Question) []byte {
 			b = binary.AppendVarint(b, int64(p))
 		}
 	}
-	return appendBytes(appendMarks(appendMarks(b, q.After), q.Unblock), strings.Join(q.Next, " "))
+	return appendBytes(appendMarks(appendMarks(appendMarks(b, q.After), q.Unblock), q.Since), strings.Join(q.Next, " "))
 }
 
 // appendMarks writes an empty topic for a mark of the same topic as the one before.
@@ -133,7 +133,8 @@ func readQuestion(b []byte) (format string, q state.Question, err error) {
 			}
 			r.Require(len(q.Others) == 0 || q.Op == state.OpChange && len(q.Others) < mostPolls)
 		}
-		q.After, q.Unblock, q.Next = readMarks(&r), readMarks(&r), strings.Fields(string(r.Counted()))
+		q.After, q.Unblock, q.Since = readMarks(&r), readMarks(&r), readMarks(&r)
+		q.Next = strings.Fields(string(r.Counted()))
 	}
 	if r.Require(q.Op != state.OpChange || q.Seen != nil); r.IsBad || len(r.Rest) > 0 {
 		return "", q, fmt.Errorf("%w: %w", state.ErrQuestion, errWire)

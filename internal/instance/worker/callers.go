@@ -87,6 +87,32 @@ func (t *Task) Await(ctx context.Context, m state.Mark) (result chan error, err 
 	}))
 }
 
+// Settle answers state.OpSettle for a mark that the task has committed.
+func (t *Task) Settle(ctx context.Context, m state.Mark, since int64) (e state.Found, err error) {
+	stuck := t.worker.gate.look(ctx, func() {
+		if !t.answers.isOpen {
+			err = t.whyClosed()
+			return
+		}
+		i := t.inputOf(m)
+		m.Next = t.finished[i].Load()
+		e = m.Entry()
+		if e.At = t.Settled(i, m.Next, since); e.At < m.Next {
+			e.Hi = max(e.Hi, t.Next(i)) // the next round begins after all that was noted
+		}
+	})
+	if stuck != nil {
+		return state.Found{}, passing(stuck)
+	}
+	return e, err
+}
+
+// MayHaveChosen reports whether a committed record may have chosen a topic.
+func (t *Task) MayHaveChosen(topic string) bool {
+	c := t.chosen.Load()
+	return c != nil && c.MayHave(topic)
+}
+
 // passing makes a busy worker a reason to ask again.
 func passing(err error) error {
 	if errors.Is(err, errStuck) {
@@ -122,6 +148,7 @@ func (w *Worker) untilAwaited() time.Duration {
 
 // noteFinished is called while the task is as its last commit has left it.
 func (t *Task) noteFinished() {
+	t.chosen.Store(t.Chosen())
 	for _, i := range t.inputs {
 		t.finished[i].Store(min(t.Next(i), max(t.Finished(i), t.finished[i].Load())))
 	}

@@ -46,6 +46,7 @@ type Task struct {
 	answers    answers
 	watchers   watchers
 	finished   []atomic.Int64 // by input: engine.Task.Finished, as far as it is committed
+	chosen     atomic.Pointer[meta.Chosen]
 	held       map[*graph.Node]heldClock
 	wait       wait
 	role       atomic.Pointer[pause.Role] // with which it opens; nil before
