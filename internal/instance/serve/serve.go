@@ -4,6 +4,7 @@ package serve
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -273,11 +274,15 @@ func (c Config) reach(a net.Addr) string {
 // URL returns where other instances reach the handlers of this one; empty if they cannot.
 func (s *Server) URL() string { return s.url }
 
-// Close ends the server at once, with all its requests.
+// Close ends the server. Handlers get a second to tell their clients that the App has stopped.
 func (s *Server) Close() {
 	if s.done == nil {
 		return
 	}
-	_ = s.http.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if s.http.Shutdown(ctx) != nil {
+		_ = s.http.Close()
+	}
 	<-s.done
 }

@@ -301,3 +301,21 @@ func TestRequestsAreLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestsUnderWayAreAnsweredAtClose(t *testing.T) {
+	arrived, closing := make(chan struct{}), make(chan struct{})
+	s, err := Listen(Config{Listen: "127.0.0.1:0"}, slog.New(slog.DiscardHandler),
+		Route{Pattern: "/", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			close(arrived)
+			<-closing
+			io.WriteString(w, "stopped")
+		})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.http.RegisterOnShutdown(func() { close(closing) })
+	go func() { <-arrived; s.Close() }()
+	if _, body := get(t, s.URL(), "localhost", ""); body != "stopped" {
+		t.Errorf("got %q", body)
+	}
+}
