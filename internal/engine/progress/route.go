@@ -92,7 +92,7 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 		for _, n := range onWay(f.Downstream(nil, source)) {
 			err := r.refusalAt(f, n)
 			if err != nil && !slices.Contains(direct, n) {
-				err = fmt.Errorf("a ToEach may choose an input of the store, and before it %w", err)
+				err = ThroughChoice(err)
 			}
 			h.refusal = cmp.Or(h.refusal, err)
 		}
@@ -111,6 +111,13 @@ func (r *Route) addHops(f *graph.Flow, ends []*graph.Node, global *Hop) {
 	}
 	if global != nil {
 		r.Hops = append(r.Hops, global)
+	}
+	for _, h := range r.Hops {
+		for _, chooser := range r.Hops {
+			if slices.Contains(chooser.Choices, h.Topic) {
+				h.Writers = append(h.Writers, chooser.Sub)
+			}
+		}
 	}
 }
 
@@ -141,9 +148,15 @@ func (r *Route) choices(f *graph.Flow, way []*graph.Node, global *Hop) (map[*gra
 	return all, way
 }
 
+// ThroughChoice adds to a refusal that it holds only for records that choose certain topics.
+func ThroughChoice(refusal error) error {
+	return fmt.Errorf("%w; it counts as a ToEach may choose an input of the store, which Split and To would rule out",
+		refusal)
+}
+
 func (r *Route) refusalAt(f *graph.Flow, n *graph.Node) error {
 	if n.Holds == graph.UntilEventTime {
-		return fmt.Errorf("operator %q (%s) holds its records until event time moves on; "+
+		return fmt.Errorf("operator %q (%s) holds its records until event time moves on, as Final and InOrder do; "+
 			"read a store before that operator, or read without the token", n.Name, n.Place)
 	}
 	if in := f.Input[n]; in != nil && !in.Repartition && slices.Contains(f.Downstream(nil, f.After[n]...), n) {
@@ -157,7 +170,7 @@ func (r *Route) refusalAt(f *graph.Flow, n *graph.Node) error {
 // them. Records that cannot change the store have no hop.
 func (r *Route) Entry(topic string) (entry string, err error) {
 	if !r.graph.Takes(r.app, topic) {
-		return "", fmt.Errorf("%w: topic %s is no input of application %s; use a token of that application",
+		return "", fmt.Errorf("%w: topic %s is no input of application %s; use a token from its Send",
 			state.ErrToken, topic, r.app)
 	}
 	entry = topic

@@ -99,8 +99,8 @@ func (f *follower) follow(ctx context.Context, from []state.Mark) (all []arrival
 		marks := make(map[string][]state.Mark) // by Hop.Topic
 		for _, m := range from {
 			entry, err := f.at.route.Entry(m.Topic)
-			if err != nil {
-				return nil, err
+			if err != nil { // the token's own topics have passed
+				return nil, progress.ThroughChoice(err)
 			}
 			marks[entry] = append(marks[entry], m)
 		}

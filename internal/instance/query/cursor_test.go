@@ -59,6 +59,7 @@ func TestMistakesInAQueryAreNamed(t *testing.T) {
 		{"counts?keys=c1", `no parameter \"keys\"; this store takes key, from`, "", 400},
 		{"counts?Form=a", `no parameter \"Form\"`, "", 400},
 		{"counts?key=a&at=5", `no parameter \"at\"`, "", 400},
+		{"counts?key=a&afterToken=t::0:0", "max_stale, after_token", "", 400},
 		{"counts?token=1&_=2", w.there, "_, token", 200},
 		{"counts?limit=x", "invalid query: limit: write a number", "", 400},
 		{"counts?cursor=-1.", "cursor: copy it", "", 400},

@@ -30,7 +30,8 @@ func parametersOf(form state.Form) []string {
 // ones, and those of other kinds of stores. It returns the names of all other unknown parameters.
 // They pass, because they may be for a proxy or for Authorize.
 func checkParameters(q url.Values, form state.Form) (ignored []string, err error) {
-	known, selectors := parametersOf(form), []string{"key", "from", "to", "prefix", "at", "cursor"}
+	known := append(parametersOf(form), maxStaleParameter, tokenParameter)
+	selectors := []string{"key", "from", "to", "prefix", "at", "cursor", tokenParameter, "after-token", "aftertoken"}
 	if slices.Contains(known, "element") {
 		selectors = append(selectors, "element")
 	}

@@ -37,9 +37,14 @@ type trailEnd struct {
 
 func (t *trail) init(env *Env) {
 	for _, out := range env.Graph.Outputs() {
-		name := out.Full(env.Application)
-		if t.of(name) == nil && (out.Repartition || env.Graph.Takes(env.Application, name)) {
-			t.topics = append(t.topics, trailTopic{name, make([]trailEnd, env.Cluster.Topics.Count(name))})
+		names := []string{out.Full(env.Application)}
+		if out.Dynamic {
+			names, _ = env.Graph.UserTopics()
+		}
+		for _, name := range names {
+			if t.of(name) == nil && (out.Repartition || env.Graph.Takes(env.Application, name)) {
+				t.topics = append(t.topics, trailTopic{name, make([]trailEnd, env.Cluster.Topics.Count(name))})
+			}
 		}
 	}
 }

@@ -69,7 +69,7 @@ func parsePart(part string) (m state.Mark, ok bool) {
 	if len(f) != 4 || f[0] == "" || state.BadName(f[0], 249) != "" {
 		return m, false
 	}
-	id, badID := base64.RawURLEncoding.DecodeString(f[1])
+	id, badID := base64.RawURLEncoding.DecodeString(strings.TrimRight(f[1], "="))
 	partition, badPartition := strconv.ParseUint(f[2], 10, 31)
 	offset, badOffset := strconv.ParseUint(f[3], 10, 62)
 	m = state.Mark{Topic: f[0], Partition: int32(partition), Next: int64(offset) + 1}

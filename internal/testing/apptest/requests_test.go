@@ -109,13 +109,14 @@ func TestBadTokensAreRefusedAtOnce(t *testing.T) {
 		a.sent("k", "x")
 		w.reads(store.After(w.T.Context(), " words::0:0\r\n"), counts, "x", 1)
 		for token, want := range map[store.Token]string{
-			"words":                            "does not have the form",
-			"words::0:-1":                      "does not have the form",
-			"words::0:9223372036854775807":     "does not have the form",
-			"words:BAAAAAAAAAAAAAAAAAAAAA:0:0": "has another id",
-			"words::1:0":                       "no partition 1",
-			"words::0:1":                       "beyond the end",
-			"app-one-repartition::0:0":         "is no input",
+			"words":                              "does not have the form",
+			"words::0:-1":                        "does not have the form",
+			"words::0:9223372036854775807":       "does not have the form",
+			"words:BAAAAAAAAAAAAAAAAAAAAA:0:0":   "has another id",
+			"words:BAAAAAAAAAAAAAAAAAAAAA==:0:0": "has another id",
+			"words::1:0":                         "no partition 1",
+			"words::0:1":                         "beyond the end",
+			"app-one-repartition::0:0":           "is no input",
 		} {
 			began := time.Now()
 			_, _, err := counts.Get(store.After(w.T.Context(), token.And("words::0:0")), "x")

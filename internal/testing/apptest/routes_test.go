@@ -71,6 +71,27 @@ func TestTokensFollowTopicsThatRecordsChoose(t *testing.T) {
 	})
 }
 
+func TestOtherWritersOfAChosenTopicCommitForACaller(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 2, "values": 1}, func(w *World) {
+		b, c := topology.New(), w.Config("app")
+		b.Stream(words).ToEach(topology.NewTopic("chosen", serde.String(), serde.String()), func(_, _ string) string { return "values" })
+		all := b.GlobalTable("all", values, store.FiniteKeys(99)).Store()
+		c.Workers, c.CommitEvery = 2, 3*time.Second
+		a := w.Start(b, c).Ready()
+		for i := range 5 {
+			for k := range 8 {
+				a.sent(fmt.Sprint(k), "unawaited")
+			}
+			w.Wait(200 * time.Millisecond)
+			began, want := time.Now(), fmt.Sprint(i)
+			if got, _, err := a.App.Store(all).Get(a.sent("k", want), "k"); got != want || time.Since(began) > time.Second {
+				t.Errorf("%q, %v after %v; want %s", got, err, time.Since(began), want)
+			}
+		}
+	})
+}
+
 type unsteadyKeys struct {
 	serde.Serde[string]
 	failures *atomic.Int64

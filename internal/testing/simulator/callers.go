@@ -167,6 +167,9 @@ func (s *run) readStores(r *rand.Rand, names []string, after store.Token) map[st
 				out, q := httptest.NewRecorder(), httptest.NewRequestWithContext(s.ctx, http.MethodGet, url, nil)
 				q.Header.Set("Authorization", "Bearer read")
 				if in.App.Handler().ServeHTTP(out, q); out.Code == http.StatusBadRequest {
+					if strings.Contains(out.Body.String(), "a ToEach may choose") { // so it is not timeless after all
+						return nil
+					}
 					s.check(fmt.Errorf("%s is refused: %s", url, out.Body))
 				}
 				if out.Code != http.StatusOK || strings.Contains(out.Body.String(), `{"error"`) {
