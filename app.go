@@ -135,6 +135,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		return fmt.Errorf("kolk: start the HTTP server: %w", err)
 	}
 	defer server.Close()
+	defer a.queries.Stop()
 	defer host.Of(a).StartBeside(ctx)()
 	if server.URL() == "" && a.config.HTTP.Listen != "" && slices.ContainsFunc(a.graph.Subs, (*graph.Sub).Stateful) {
 		a.config.Logger.Info("other instances cannot ask this one about its state: HTTP.Listen names no host; "+

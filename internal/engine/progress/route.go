@@ -2,6 +2,7 @@ package progress
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -150,9 +151,13 @@ func (r *Route) choices(f *graph.Flow, way []*graph.Node, global *Hop) (map[*gra
 
 // ThroughChoice adds to a refusal that it holds only for records that choose certain topics.
 func ThroughChoice(refusal error) error {
-	return fmt.Errorf("%w; it counts as a ToEach may choose an input of the store, which Split and To would rule out",
-		refusal)
+	if errors.Is(refusal, errChoice) {
+		return refusal
+	}
+	return fmt.Errorf("%w; %w", refusal, errChoice)
 }
+
+var errChoice = errors.New("this applies because a ToEach may choose an input of the store; Split and To would not")
 
 func (r *Route) refusalAt(f *graph.Flow, n *graph.Node) error {
 	if n.Holds == graph.UntilEventTime {

@@ -84,6 +84,11 @@ func (s *Service) askThere(ctx context.Context, from string, to state.Owner, at 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, within, late)
 	defer cancel()
+	if isPoll(q) {
+		var end context.CancelCauseFunc
+		ctx, end = context.WithCancelCause(ctx)
+		defer context.AfterFunc(s.stopped, func() { end(state.ErrMoved) })()
+	}
 	url := strings.TrimSuffix(to.URL, "/") + "/stores/" + at.decl.Name + "/" + strconv.Itoa(int(partition))
 	failed := func(err error) error {
 		if cause := context.Cause(ctx); cause != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/token"
 )
 
 // ignoredHeader names the parameters of a request that had no effect.
@@ -31,7 +32,7 @@ func parametersOf(form state.Form) []string {
 // They pass, because they may be for a proxy or for Authorize.
 func checkParameters(q url.Values, form state.Form) (ignored []string, err error) {
 	known := append(parametersOf(form), maxStaleParameter, tokenParameter)
-	selectors := []string{"key", "from", "to", "prefix", "at", "cursor", tokenParameter, "after-token", "aftertoken"}
+	selectors := []string{"key", "from", "to", "prefix", "at", "cursor"}
 	if slices.Contains(known, "element") {
 		selectors = append(selectors, "element")
 	}
@@ -39,15 +40,20 @@ func checkParameters(q url.Values, form state.Form) (ignored []string, err error
 		if slices.Contains(known, name) {
 			continue
 		}
-		for _, meant := range selectors {
-			if letters(name) == letters(meant) {
-				return nil, fmt.Errorf("%w: there is no parameter %q; this store takes %s", state.ErrQuestion, name,
-					strings.Join(known, ", "))
-			}
+		isMeant := func(selector string) bool { return letters(name) == letters(selector) }
+		if slices.ContainsFunc(selectors, isMeant) || isMisnamedToken(strings.ToLower(name), q.Get(name)) {
+			return nil, fmt.Errorf("%w: there is no parameter %q; this store takes %s", state.ErrQuestion, name,
+				strings.Join(known, ", "))
 		}
 		ignored = append(ignored, url.QueryEscape(name))
 	}
 	return ignored, nil
+}
+
+// isMisnamedToken goes by the value too, since such a name may be for Authorize.
+func isMisnamedToken(name, value string) bool {
+	marks, _ := token.Parse(value)
+	return len(marks) > 0 && (strings.Contains(name, "token") || strings.Contains(name, "after"))
 }
 
 // letters returns the same text for a word in any case, in the plural, or with swapped letters.

@@ -67,6 +67,9 @@ type Service struct {
 	cfg    Config
 	stores map[string]*place
 	client http.Client
+	// Stop ends the polls of other instances, so that those who wait learn that the App has stopped.
+	Stop    context.CancelFunc
+	stopped context.Context
 
 	ranges, lateRanges, waiters, watchers, awaits, polls limit
 
@@ -111,6 +114,7 @@ func New(cfg Config) *Service {
 		watchers:   limit{most: mostWatchers, what: "watchers"},
 		polls:      limit{most: mostPolls, what: "watchers of other instances"},
 		awaits:     limit{most: mostPolls, what: "tokens of other instances"}}
+	s.stopped, s.Stop = context.WithCancel(context.Background())
 	s.client.Transport = cfg.Transport
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	for _, sub := range cfg.Graph.Subs {

@@ -218,6 +218,30 @@ func TestWatchFollowsAKeyOverMoves(t *testing.T) {
 	})
 }
 
+func TestWatchersOfOtherInstancesEndWithTheirApp(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 2}, func(w *World) {
+		a, counts := w.serving(8001)
+		w.serving(8002)
+		w.Wait(time.Minute)
+		var ended atomic.Int64
+		for i := range 10 {
+			go func() {
+				for _, err := range store.Watch(w.T.Context(), counts, fmt.Sprint(i)) {
+					if errors.Is(err, kolk.ErrClosed) {
+						ended.Add(1)
+					}
+				}
+			}()
+			w.Wait(500 * time.Millisecond)
+		}
+		w.OK(a.Stop())
+		if w.Wait(time.Second); ended.Load() != 10 {
+			t.Errorf("%d of 10 have ended", ended.Load())
+		}
+	})
+}
+
 // changes checks that a watcher gets one value, and then another as soon as send is committed.
 func changes[V any](w *World, watch iter.Seq2[store.Watched[V], error], send func()) {
 	w.T.Helper()
