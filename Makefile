@@ -15,7 +15,7 @@ PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
 
 ##@ Daily work
 
@@ -116,6 +116,10 @@ chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=
 drills: ## an operator's tasks with the commands of docs/, compared with a batch: DRILLS=a,b selects; KILLS=20 SEED=1 kills the verbs that write (ARGS=-v: transcripts)
 	@.ci/tools java javac mvn cc
 	@cd integration/drills && go test -tags drills -vet=off -timeout 3h -run TestDrills -drills '$(DRILLS)' -kills $(or $(KILLS),0) -seed $(SEED) $(ARGS)
+
+tutorial: ## every block of docs/tutorial.md from an empty directory, with Python and a real broker; compares the output
+	@.ci/tools java javac mvn python3 pip
+	@cd integration && go test -tags drills -vet=off -count 1 -timeout 30m -v ./tutorial $(ARGS)
 
 examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, on a real broker
 	@.ci/tools java javac mvn cc
