@@ -3,6 +3,7 @@ package kolk_test
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,5 +32,28 @@ func TestChangelogBeginsWithTheVersion(t *testing.T) {
 	}
 	if want := changelogTitle(kolk.Version); string(title[1]) != want {
 		t.Errorf("the newest section of CHANGELOG.md is %q, want %q for version %s", title[1], want, kolk.Version)
+	}
+}
+
+func TestEachReleaseHasItsCommit(t *testing.T) {
+	find := func(path, pattern string) (numbers []string) {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(text), -1) {
+			if m[1] != kolk.Version { // the commit of a release cannot name itself
+				numbers = append(numbers, m[1])
+			}
+		}
+		return numbers
+	}
+	want := find("CHANGELOG.md", `(?m)^## (\d+\.\d+\.\d+)`)
+	got := find("docs/upgrading.md", `(?m)^\| (\d+\.\d+\.\d+)[^|]*\| [0-9a-f]{7,} \|`)
+	if len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("docs/upgrading.md has commits for %v, and CHANGELOG.md has the releases %v", got, want)
+	}
+	if next := strings.TrimSuffix(kolk.Version, "-dev"); slices.Contains(want, next) {
+		t.Errorf("Version is %s, but %s is released", kolk.Version, next)
 	}
 }
