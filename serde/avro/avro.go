@@ -154,7 +154,7 @@ func (f typed[T]) losesTimes(s *avro.Schema) bool {
 	if !f.at.Owned || f.at.Key || reflect.TypeFor[T]() != timeType || s.Root().Type != "record" {
 		return false
 	}
-	f.at.State.Notice("times", "the schema that kolk 96d1b14 registered has no fields, so every time is read as zero",
+	f.at.State.Notice("times", "the schema that kolk 0.2.0 registered has no fields, so every time is read as zero",
 		"start with an empty store by store.Version, or give the repartition topic another name")
 	return true
 }

@@ -81,7 +81,7 @@ func viewOf(at usertopic.Binding, t reflect.Type, own, registered *avro.Schema, 
 	if writes && read.misreadTime {
 		return nil, read.misread // such keys could never be written
 	}
-	at.Topic.Notice("misread", "a field of the keys is misread as by kolk 96d1b14, so that stored rows are still found",
+	at.Topic.Notice("misread", "a field of the keys is misread as by kolk 0.2.0, so that stored rows are still found",
 		read.misread.Error()+"; then empty the stores that have these keys, by store.Version")
 	return &view{own: own, registered: registered}, nil
 }

@@ -16,7 +16,7 @@ const (
 
 // ChooseEncoding is the remedy where Either is not enough.
 const ChooseEncoding = "give the serde registry.ConfluentEncoding if the topic is shared with Confluent's Java " +
-	"serdes, or registry.LegacyEncoding if it has records of kolk 96d1b14 (docs/formats.md)"
+	"serdes, or registry.LegacyEncoding if it has records of kolk 0.2.0 (docs/formats.md)"
 
 // Binding is what a format of a schema registry knows of its topic.
 type Binding struct {

@@ -19,7 +19,7 @@ import (
 
 var (
 	// ErrOldMember means that a member of the group would ignore a pause.
-	ErrOldMember = errors.New("release 96d1b14 or older, which knows no pause")
+	ErrOldMember = errors.New("release 0.2.0 or older, which knows no pause")
 	// ErrEnded means that a pause was resumed or replaced, or that its lease has expired.
 	ErrEnded = errors.New("the pause has ended")
 )

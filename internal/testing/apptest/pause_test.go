@@ -477,7 +477,7 @@ func TestPauseKnowsMembersOfAnEarlierRelease(t *testing.T) {
 		l, err := w.pauseClient(new(Cable)).Take(w.T.Context(), pause.Request{Holder: "test"})
 		w.OK(err)
 		isOld.Store(true)
-		if w.Wait(11 * time.Second); !r.pauseNotice("96d1b14") || !errors.Is(l.Check(w.T.Context()), pause.ErrOldMember) {
+		if w.Wait(11 * time.Second); !r.pauseNotice("0.2.0") || !errors.Is(l.Check(w.T.Context()), pause.ErrOldMember) {
 			t.Errorf("after an old member has joined: %v", r.App.Health().Notices)
 		}
 	})

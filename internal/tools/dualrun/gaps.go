@@ -370,7 +370,7 @@ func (s side) lookAtUpdates(h *engine.Holder, add report) {
 		// Release 598abfd ignores Halt.Flushes, so the heir must send the rows that it holds.
 		if !s.isGiver && isFormer(other) && other.Due != engine.Never && (h.HasLimit || other.Due != h.Due) {
 			add(noCure, "first upgrade kolk in the other version",
-				"may have sent updates that the other version holds back, and release 598abfd cannot send them early")
+				"may have sent updates that the other version holds back, and release 0.3.0 cannot send them early")
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 	}
 	if !p.c.HasTopology() && len(p.AtEnd) > 0 {
 		p.Notes = append(p.Notes, "Not checked without the topology: whether --from TOPIC=latest names a table. This "+
-			"release would refuse the start, but 598abfd would run without the table's rows.")
+			"release would refuse the start, but 0.3.0 would run without the table's rows.")
 	}
 	if len(p.Groups)+len(p.Delete) == 0 {
 		return nil

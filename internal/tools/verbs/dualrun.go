@@ -283,7 +283,7 @@ func sayUnchecked(e *Env, p *dualrun.Cutover, back bool) {
 	if len(p.Unchecked) == 0 {
 		return
 	}
-	e.Out.Say("These stores were not checked: %s. Release 598abfd does not report which records or timers wait there. "+
+	e.Out.Say("These stores were not checked: %s. Release 0.3.0 does not report which records or timers wait there. "+
 		"The result of one that waited in only one version is lost or repeated.", strings.Join(p.Unchecked, ", "))
 	e.Out.Say("`state scan STORE --application %s` shows what waited. Look for its results in the outputs.", p.From)
 	if !back {

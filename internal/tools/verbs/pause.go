@@ -132,7 +132,7 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 			e.Out.Say("No instance ran. Brokers delete the offsets of an empty group, by default after 7 days.")
 		}
 		if r.At != nil && h.IsMixed() {
-			e.Out.Say("Some tasks run release 598abfd, and may not have sent the results that are due. " +
+			e.Out.Say("Some tasks run release 0.3.0, and may not have sent the results that are due. " +
 				"To get those, finish the deploy, and run this command again.")
 		}
 		e.Out.Say("%s is paused, also after restarts. To go on: %s", t.Application, e.Command("resume", "--execute"))
