@@ -36,7 +36,7 @@ func pages(t *testing.T) []string {
 func unindented(text string) string { return regexp.MustCompile("(?m)^\t+").ReplaceAllString(text, "") }
 
 // What the pages show must be what compiles and is tested: the program of the first page as it is,
-// everything else as a part of an example.
+// everything else as a part of an example. `make tutorial` compiles the tutorial from its page.
 func TestPagesShowExamples(t *testing.T) {
 	blocks := code.FindAllStringSubmatch(read(t, "README.md"), -1)
 	if len(blocks) == 0 || blocks[0][1] != read(t, "examples/wordcount/main.go") {
@@ -55,7 +55,7 @@ func TestPagesShowExamples(t *testing.T) {
 	all := unindented(sources.String())
 	for _, page := range pages(t) {
 		for _, b := range code.FindAllStringSubmatch(read(t, page), -1) {
-			if !strings.Contains(all, unindented(b[1])) {
+			if page != "docs/tutorial.md" && !strings.Contains(all, unindented(b[1])) {
 				t.Errorf("%s shows what is in no example:\n%s", page, b[1])
 			}
 		}
@@ -91,11 +91,12 @@ func hasSection(page, anchor string) bool {
 	return false
 }
 
-func TestFirstPageListsEachPageOnce(t *testing.T) {
-	first := read(t, "README.md")
+func TestIndexListsEachPageOnce(t *testing.T) {
+	index := read(t, "docs/README.md")
 	for _, page := range pages(t) {
-		if name, ok := strings.CutPrefix(page, "docs/"); ok && strings.Count(first, "(docs/"+name) != 1 {
-			t.Errorf("README.md has %d links to docs/%s, want 1", strings.Count(first, "(docs/"+name), name)
+		name, ok := strings.CutPrefix(page, "docs/")
+		if n := strings.Count(index, "("+name); ok && name != "README.md" && n != 1 {
+			t.Errorf("docs/README.md has %d links to %s, want 1", n, name)
 		}
 	}
 }
