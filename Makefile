@@ -85,17 +85,17 @@ scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka
 buildtime: ## CPU seconds to rebuild examples/shop of 96d1b14 after an edit, against a program without a topology: RUNS=3
 	@.ci/buildtime $(RUNS)
 
-benchpage: ## compare with Kafka Streams, and rewrite the tables of docs/benchmarks.md and README.md: RUNS=3
-	@.ci/tools java javac mvn
-	@cd integration && go run ./cmd/bench -pages .. $(if $(RUNS),-runs $(RUNS))
+benchpage: ## measure a clean commit for two hours, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=bench,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)
+	@$(if $(RENDER),,.ci/tools java javac mvn python3 pip)
+	@cd integration && go run ./cmd/benchpage $(if $(PARTS),-parts '$(PARTS)') $(if $(RENDER),-render) $(if $(TINY),-tiny) $(if $(RESULTS),-results '$(abspath $(RESULTS))')
 
-nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=250000 events RUNS=3; PAGES=1 rewrites the tables (BASE=commit: kolk against that commit; ARGS=-kolk: without Flink; ARGS=-h: more)
+nexmark: ## Nexmark with kolk and Flink, judged by DuckDB: QUERIES=q1,q9 N=250000 events RUNS=3 (BASE=commit: kolk against that commit; ARGS=-kolk: without Flink; ARGS=-h: more)
 	@.ci/tools java javac mvn python3 pip
-	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(BASE),-against '$(BASE)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
+	@cd integration && go run ./cmd/nexmark $(if $(QUERIES),-queries '$(QUERIES)') $(if $(BASE),-against '$(BASE)') $(if $(N),-events $(N)) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
 
-growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3; PAGES=1 rewrites the table
+growth: ## how the CPU time of an event grows with longer lists, more windows and more events: N=100000 RUNS=3
 	@.ci/tools java javac mvn python3 pip
-	@cd integration && go run ./cmd/nexmark -growth -events $(or $(N),100000) $(if $(RUNS),-runs $(RUNS)) $(if $(PAGES),-pages) $(ARGS)
+	@cd integration && go run ./cmd/nexmark -growth -events $(or $(N),100000) $(if $(RUNS),-runs $(RUNS)) $(ARGS)
 
 contender: ## build kolk's program for the benchmark at OUT=path
 	@cd integration && go build -o '$(abspath $(OUT))' ./cmd/contender

@@ -51,7 +51,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,9 +95,6 @@ type Options struct {
 	Nodes      int       // brokers, unless KAFKA names a cluster
 	Input      Input     // for all scenarios
 	Progress   io.Writer // receives a line per run; may be nil
-
-	inputs     map[string]Input // by scenario, in place of Input
-	noRestarts bool             // Restore measures no restarts, in which Kafka Streams waits for 45 s
 }
 
 // validate returns an error that joins everything that is wrong.
@@ -205,7 +201,7 @@ func (s *session) close() error {
 
 // scenario loads an input, runs all contenders that support the scenario, and deletes the input.
 func (s *session) scenario(ctx context.Context, name string, contenders []Contender) (err error) {
-	topology, in := name, cmp.Or(s.o.inputs[name], s.o.Input)
+	topology, in := name, s.o.Input
 	switch name {
 	case Restore, Steady:
 		topology = Count
@@ -289,9 +285,6 @@ func (s *session) restore(ctx context.Context, c Contender, guarantee string, d 
 		return err
 	}
 	for _, scenario := range []string{Restore, restart} {
-		if scenario == restart && s.o.noRestarts {
-			break
-		}
 		for n := range s.o.Runs {
 			r := Result{Contender: c.Name, Scenario: scenario, Guarantee: guarantee, Threads: s.o.Threads, Run: n}
 			if err := s.finish(ctx, &r, s.again(ctx, c, j, &r)); err != nil {

@@ -1,11 +1,8 @@
 package nexmark
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 )
 
 func TestStartUpIsLeftOut(t *testing.T) {
@@ -26,39 +23,6 @@ func TestSummaryHasMeanAndWorst(t *testing.T) {
 		if !strings.Contains(r.String(), want) {
 			t.Errorf("the report lacks %q:\n%v", want, r)
 		}
-	}
-}
-
-func TestPagesShowOnlyWholeAndRightRuns(t *testing.T) {
-	const stale = "head\n<!-- begin: make nexmark -->\nstale\n<!-- end: make nexmark -->\ntail\n"
-	p, file := Pages{t.TempDir(), "at commit abc"}, &fstest.MapFile{Data: []byte(stale)}
-	if err := os.CopyFS(p.root, fstest.MapFS{"README.md": file, "docs/benchmarks.md": file}); err != nil {
-		t.Fatal(err)
-	}
-	write := func(change func(*Report)) (page string, err error) {
-		r := &Report{}
-		for _, q := range Queries {
-			r.Rows = append(r.Rows, Row{q, Figure{CPU: 1, Peak: 1}, &Figure{CPU: 4, Peak: 4}})
-		}
-		change(r)
-		err = p.Write(r)
-		text, _ := os.ReadFile(filepath.Join(p.root, "README.md"))
-		return string(text), err
-	}
-	for name, change := range map[string]func(*Report){
-		"kolk is wrong":      func(r *Report) { r.Rows[3].Kolk.Wrong = ErrWrong },
-		"Flink is wrong":     func(r *Report) { r.Rows[3].Flink.Wrong = ErrWrong },
-		"a query is missing": func(r *Report) { r.Rows = r.Rows[1:] },
-		"nothing was warm":   func(r *Report) { r.Cold = true },
-	} {
-		if page, err := write(change); err == nil || page != stale {
-			t.Errorf("%s: %v, and the page is\n%s", name, err, page)
-		}
-	}
-	page, err := write(func(*Report) {})
-	if err != nil || strings.Contains(page, "stale") || !strings.Contains(page, "| CPU time | 0.25 |") ||
-		!strings.HasSuffix(page, "tail\n") {
-		t.Errorf("%v, and the page is\n%s", err, page)
 	}
 }
 

@@ -2,6 +2,7 @@ package requests
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -19,10 +20,9 @@ import (
 	"github.com/kolkstreams/kolk/topology"
 )
 
-const (
-	partitions       = 4
-	warmUp, measured = 20, 10 // seconds
-)
+const partitions = 4
+
+var seconds = flag.Int("seconds", 10, "of a measurement of calls; its warm-up takes twice as long")
 
 // call sends a new key, and returns when its committed count is known.
 type call func(ctx context.Context, key string) error
@@ -59,7 +59,7 @@ func bounded(b *testing.B) context.Context {
 
 // measure takes each time from when the call was due, and returns the median.
 func measure(b *testing.B, c *kafka.Cluster, rate int, f call) float64 {
-	ctx := bounded(b)
+	ctx, warmUp, measured := bounded(b), *seconds*2, *seconds
 	ok(b, f(ctx, "first"))
 	brokersCPU := func() (sum float64) {
 		for _, n := range c.Nodes() {
@@ -81,7 +81,7 @@ func measure(b *testing.B, c *kafka.Cluster, rate int, f call) float64 {
 			}
 		})
 	}
-	b.ReportMetric(100*(brokersCPU()-cpu)/measured, "broker-CPU-%")
+	b.ReportMetric(100*(brokersCPU()-cpu)/float64(measured), "broker-CPU-%")
 	all.Wait()
 	took = slices.Sorted(slices.Values(took[warmUp*rate:]))
 	b.ReportMetric(1000*took[len(took)/2].Seconds(), "p50-ms")

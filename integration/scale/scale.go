@@ -1,5 +1,3 @@
-// Package scale measures kolk beside Kafka Streams with state beyond the page cache, under a memory
-// limit, and with many tasks. docs/benchmarks.md has the method.
 package scale
 
 import (

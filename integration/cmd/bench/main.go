@@ -70,8 +70,6 @@ func run(ctx context.Context) error {
 			return err
 		})
 	out := flag.String("out", "", "`file` for all results, as JSON")
-	root := flag.String("pages", "", "run the fixed set of docs/benchmarks.md, and rewrite the tables in this "+
-		"`checkout`; of the other flags only -runs and -out apply")
 	flag.Parse()
 	hasContenders := false
 	flag.Visit(func(f *flag.Flag) { hasContenders = hasContenders || f.Name == "contenders" })
@@ -79,15 +77,6 @@ func run(ctx context.Context) error {
 		o.Contenders = []string{bench.Kolk}
 	}
 	defaults(&o)
-	var pages bench.Pages
-	if *root != "" {
-		var err error
-		if pages, err = bench.OpenPages(ctx, *root); err != nil {
-			return err
-		}
-		o = bench.PageOptions(o.Runs)
-		o.Progress = os.Stderr
-	}
 
 	report, err := bench.Run(ctx, o)
 	if report == nil {
@@ -99,9 +88,6 @@ func run(ctx context.Context) error {
 	err = errors.Join(err, report.Print(os.Stdout))
 	if wrong := report.Wrong(); err == nil && len(wrong) > 0 {
 		err = fmt.Errorf("%d runs were wrong", len(wrong))
-	}
-	if err == nil && *root != "" {
-		err = pages.Write(report)
 	}
 	return err
 }

@@ -1,5 +1,5 @@
 // Command nexmark runs the Nexmark queries with kolk and with Flink on one real Kafka broker.
-// docs/benchmarks.md says what is measured; -h lists the flags.
+// Package nexmark says what is measured; -h lists the flags.
 //
 //	go run ./cmd/nexmark
 //	go run ./cmd/nexmark -kolk -queries q9 -runs 1 -profiles /tmp/profiles
@@ -33,7 +33,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context) (err error) {
+func run(ctx context.Context) error {
 	o := nexmark.Options{Queries: nexmark.Queries, Progress: os.Stderr}
 	flag.Func("queries", "`names` with commas; default all", func(names string) error {
 		o.Queries = nil
@@ -57,7 +57,6 @@ func run(ctx context.Context) (err error) {
 	growth := flag.Bool("growth", false,
 		"compare kolk with itself: larger lists, more windows, more events, the last release")
 	base := flag.String("against", "", "compare with kolk at a `commit`, in place of Flink")
-	write := flag.Bool("pages", false, "rewrite the tables of docs/benchmarks.md and README.md")
 	file := flag.String("write", "", "only write the events to a `file`, one on each line")
 	flag.Parse()
 	if *file != "" {
@@ -72,26 +71,14 @@ func run(ctx context.Context) (err error) {
 	if *base != "" {
 		return against(ctx, o, *base)
 	}
-	var pages nexmark.Pages
-	if *write {
-		if pages, err = nexmark.OpenPages(ctx, o.Root); err != nil {
-			return err
-		}
-	}
 	if *growth {
 		costs, err := nexmark.RunCosts(ctx, o)
 		fmt.Print(costs)
-		if err = errors.Join(err, costs.Wrong()); err != nil || !*write {
-			return err
-		}
-		return pages.WriteCosts(costs)
+		return errors.Join(err, costs.Wrong())
 	}
 	report, err := nexmark.Run(ctx, o)
 	fmt.Print(report)
-	if err = errors.Join(err, report.Wrong()); err != nil || !*write {
-		return err
-	}
-	return pages.Write(report)
+	return errors.Join(err, report.Wrong())
 }
 
 func against(ctx context.Context, o nexmark.Options, commit string) error {

@@ -1,5 +1,5 @@
 // Command scale measures kolk beside Kafka Streams with large state, little memory and many tasks.
-// docs/benchmarks.md has the method; -h lists the flags. The status is 1 if a result was wrong.
+// Package scale has the method; -h lists the flags. The status is 1 if a result was wrong.
 package main
 
 import (

@@ -1,0 +1,208 @@
+package benchpage
+
+import (
+	"cmp"
+	_ "embed"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/nexmark"
+	"github.com/kolkstreams/kolk/integration/takeover"
+)
+
+const (
+	pageFile   = "docs/benchmarks.md"
+	chartFile  = "docs/ratios.svg"
+	readmeFile = "README.md"
+	beginMark  = "<!-- begin: make benchpage -->\n"
+	endMark    = "<!-- end: make benchpage -->"
+
+	rate = "records/s" // the only measure of which more is better
+)
+
+//go:embed page.tmpl
+var pageText string
+
+var templates = template.Must(template.New("page").Funcs(template.FuncMap{
+	"list":    func(all ...any) []any { return all },
+	"number":  func(n int) string { return number(float64(n)) },
+	"queries": func() []nexmark.Query { return nexmark.Queries },
+	"pauses":  func() []string { return takeover.Figures },
+	"runs": func(n int) string {
+		if n == 1 {
+			return "One run"
+		}
+		return fmt.Sprintf("Medians of %d runs", n)
+	},
+}).Parse(pageText))
+
+// Render writes the pages from the kept results. If a figure is missing, it writes nothing.
+func Render(o Options) error {
+	kept, missing, err := o.load(o.parts())
+	if err != nil {
+		return err
+	}
+	out, readme := o.Dir, []byte(beginMark+endMark+"\n")
+	if !o.IsTiny {
+		if len(missing) > 0 {
+			return fmt.Errorf("%s lacks the parts %v; run make benchpage to measure them", o.Dir, missing)
+		}
+		out = o.Root
+		if readme, err = os.ReadFile(filepath.Join(out, readmeFile)); err != nil {
+			return err
+		}
+	}
+	files, err := (&page{result: kept, mayHaveGaps: o.IsTiny}).render(string(readme))
+	if err != nil {
+		return fmt.Errorf("write the pages from %s: %w", o.Dir, err)
+	}
+	for _, name := range []string{pageFile, chartFile, readmeFile} {
+		path := filepath.Join(out, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, []byte(files[name]), 0o644); err != nil {
+			return err
+		}
+		fmt.Fprintln(o.Progress, "wrote", path)
+	}
+	return nil
+}
+
+// page is the data of the templates. Only Compare prints a ratio, and it notes each for the chart.
+// So no ratio of the tables can be left out there.
+type page struct {
+	result
+	mayHaveGaps bool
+	gaps        []error
+	ratios      []ratio
+}
+
+// ratio is kolk's cost over a peer's. A group is a row of the chart.
+type ratio struct {
+	Peer, Group, Label string
+	Value              float64
+}
+
+func (r ratio) String() string {
+	if r.Value < 0.01 {
+		return fmt.Sprintf("%.1g", r.Value)
+	}
+	return fmt.Sprintf("%.2f", r.Value)
+}
+
+func byValue(a, b ratio) int { return cmp.Compare(a.Value, b.Value) }
+
+func (p *page) render(readme string) (map[string]string, error) {
+	before, rest, _ := strings.Cut(readme, beginMark)
+	_, after, ok := strings.Cut(rest, endMark)
+	if !ok {
+		return nil, fmt.Errorf("%s has no generated section; add these lines, and pass RENDER=1:\n%s", readmeFile,
+			beginMark+endMark)
+	}
+	var tables, head, section strings.Builder
+	if err := templates.ExecuteTemplate(&tables, "tables", p); err != nil {
+		return nil, err
+	}
+	if len(p.gaps) > 0 && !p.mayHaveGaps {
+		return nil, errors.Join(p.gaps...)
+	}
+	if len(p.ratios) == 0 {
+		return nil, errors.New("no figure has a peer yet; measure more parts")
+	}
+	err := errors.Join(templates.ExecuteTemplate(&head, "head", p), templates.ExecuteTemplate(&section, "readme", p))
+	return map[string]string{pageFile: head.String() + tables.String(), chartFile: chart(p.ratios),
+		readmeFile: before + beginMark + section.String() + endMark + after}, err
+}
+
+// cell returns the median of a figure, and its text with the range of the runs.
+func (p *page) cell(name, measure, product string) (float64, string) {
+	k := key(name, measure, product)
+	v := slices.Sorted(slices.Values(p.Figures[k]))
+	if len(v) == 0 {
+		p.gaps = append(p.gaps, fmt.Errorf("%q was not measured; delete the file of its part, and run again", k))
+		return math.NaN(), "-"
+	}
+	median := (v[(len(v)-1)/2] + v[len(v)/2]) / 2
+	if low, high := number(v[0]), number(v[len(v)-1]); low != high {
+		return median, fmt.Sprintf("%s (%s to %s)", number(median), low, high)
+	}
+	return median, number(median)
+}
+
+// Value returns the cell of one product.
+func (p *page) Value(name, measure, product string) string {
+	_, text := p.cell(name, measure, product)
+	return text
+}
+
+// Compare returns three cells: kolk, its peer, and their ratio.
+func (p *page) Compare(group, label, name, measure string) string {
+	r, peer := ratio{Peer: "Kafka Streams", Group: group, Label: label}, bench.Streams
+	if strings.HasPrefix(name, "nexmark/") {
+		r.Peer, peer = "Flink", flink
+	}
+	ours, ourText := p.cell(name, measure, bench.Kolk)
+	theirs, theirText := p.cell(name, measure, peer)
+	cells := ourText + " | " + theirText + " | "
+	if ours == 0 || theirs == 0 {
+		p.gaps = append(p.gaps, fmt.Errorf("%s of %s is 0, and has no ratio; measure its part again", measure, name))
+	}
+	if !(ours > 0 && theirs > 0) {
+		return cells + "-"
+	}
+	if r.Value = ours / theirs; measure == rate {
+		r.Value = theirs / ours
+	}
+	if p.ratios = append(p.ratios, r); r.Value > 1 {
+		return cells + "**" + r.String() + "**"
+	}
+	return cells + r.String()
+}
+
+// Mean returns the geometric mean of a group's ratios so far.
+func (p *page) Mean(group string) string {
+	var sum, n float64
+	for _, r := range p.ratios {
+		if r.Group == group {
+			sum, n = sum+math.Log(r.Value), n+1
+		}
+	}
+	return ratio{Value: math.Exp(sum / n)}.String()
+}
+
+// Worst returns the highest ratio.
+func (p *page) Worst() ratio { return slices.MaxFunc(p.ratios, byValue) }
+
+// Most returns the highest value of a measure in the cases with a prefix.
+func (p *page) Most(prefix, measure string) string {
+	var most float64
+	for k, v := range p.Figures {
+		if strings.HasPrefix(k, prefix) && strings.Contains(k, key("", measure, "")) {
+			most = max(most, slices.Max(v))
+		}
+	}
+	return number(math.Ceil(most))
+}
+
+// number has fewer decimals for larger values, and commas between thousands.
+func number(v float64) string {
+	switch {
+	case v >= 100 || v == math.Trunc(v):
+		s := fmt.Sprintf("%.0f", v)
+		for i := len(s) - 3; i > 0; i -= 3 {
+			s = s[:i] + "," + s[i:]
+		}
+		return s
+	case v >= 10:
+		return fmt.Sprintf("%.1f", v)
+	}
+	return fmt.Sprintf("%.2f", v)
+}

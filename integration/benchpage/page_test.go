@@ -1,0 +1,145 @@
+package benchpage
+
+import (
+	"encoding/xml"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/history"
+	"github.com/kolkstreams/kolk/integration/nexmark"
+	"github.com/kolkstreams/kolk/integration/scale"
+	"github.com/kolkstreams/kolk/integration/takeover"
+)
+
+const staleReadme = "head\n" + beginMark + "stale\n" + endMark + "\ntail\n"
+
+// whole returns all figures of a page, from what the drivers report. kolk costs half as much.
+func whole(t *testing.T) figures {
+	f := figures{}
+	for product, v := range map[string]float64{bench.Kolk: 2, bench.Streams: 4} {
+		for _, s := range strings.Fields("count count-cached window join ssjoin") {
+			ok(t, f.addBench(&bench.Report{Results: []bench.Result{
+				{Contender: product, Scenario: s, Records: 500_000, CPU: v, WallS: v, PeakRSS: v, OtherCPU: 0.25}}}))
+		}
+		for _, s := range strings.Fields("restore updates latency zipf window join dedup tasks tasks/rest tasks/trickle") {
+			ok(t, f.addScale(&scale.Report{Samples: []scale.Sample{{Trial: s, Product: product, Figures: scale.Figures{
+				rate: 4000 / v, "CPU µs/record": v, "peak anon MiB": v, "read kB/record": v, "p50 ms": v, "p99 ms": v,
+				"s": v, "CPU s": v, "CPU %": v, "broker CPU %": v}}}}))
+		}
+		for i := range 8 {
+			ok(t, f.addCalls(fmt.Sprintf("goos: linux\nBenchmarkCalls/brokers=%d/rate=%d/hops=%d/%s-2  \t   1\t"+
+				"  %.2f broker-CPU-%%\t %v p50-ms\t %v p99-ms\nPASS", 1+i/4*2, 100+i/2%2*900, i%2*3, product, v, 2*v, 3*v)))
+		}
+		for _, event := range takeover.Figures {
+			f.add("pause/standbys=1", event, product, v)
+			f.add("pause/standbys=0", event, product, 7)
+		}
+	}
+	for _, q := range nexmark.Queries {
+		ok(t, f.addNexmark(&nexmark.Report{Rows: []nexmark.Row{
+			{Query: q, Kolk: nexmark.Figure{CPU: 3, Peak: 100}, Flink: &nexmark.Figure{CPU: 6, Peak: 200}}}}))
+	}
+	ok(t, f.addHistory([]history.Result{{Contender: bench.Kolk, Orders: 9, Counted: 9, Windows: 3},
+		{Contender: bench.Streams, Orders: 9, Counted: 5, Late: 4, Windows: 3, Different: 2}}))
+	ok(t, f.addBuilds("program functions CPU seconds  runs\nshop  4057  10.60  10.60\nnotopology  1029  4.60  4.60\nratio 2.30"))
+	return f
+}
+
+// measured returns a checkout with the results of all parts.
+func measured(t *testing.T, f figures) Options {
+	o := Options{Root: t.TempDir(), Dir: t.TempDir(), Progress: io.Discard}
+	ok(t, os.WriteFile(filepath.Join(o.Root, readmeFile), []byte(staleReadme), 0o644))
+	for _, p := range o.parts() {
+		ok(t, result{somewhere, 10, f}.save(o.file(p)))
+	}
+	return o
+}
+
+func read(t *testing.T, dir, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, name))
+	ok(t, err)
+	return string(text)
+}
+
+func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
+	f := whole(t)
+	f[key("scale/join", rate, bench.Kolk)] = []float64{900, 50, 100}
+	f[key("nexmark/q7", "CPU s/M", flink)] = []float64{600}
+	o := measured(t, f)
+	ok(t, Render(o))
+	const worst = "The worst is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
+	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"![", "commit abc1234, on 2 CPUs.", worst+endMark+"\ntail\n")
+	page := read(t, o.Root, pageFile)
+	has(t, page, worst, "in 110 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
+		"One run. Other processes took at most 13 %",
+		"|\n| count | 4 | 8 | 0.50 | 250,000 | 125,000 | 0.50 | 2 | 4 | 0.50 |\n|",
+		"| stream-stream join | 100 (50 to 900) | 1,000 | **10.00** |",
+		"|\n| q6 | 3 | | | 100 | | |\n| q7 | 3 | 600 | 0.005 |", "|\n| geometric mean | | | 0.40 | | | 0.50 |",
+		"|\n| 3 | 1,000 | 0 | 4 | 8 | 0.50 | 6 | 12 | 0.50 | 2 | 4 | 0.50 |\n|",
+		"| kill -9 | 2 | 4 | 0.50 | 7 |", "| Kafka Streams | 5 | 4 | 2 of 3 |", "| 4,057 | 10.6 |")
+	for _, m := range regexp.MustCompile(`\]\((.+?)\)`).FindAllStringSubmatch(page, -1) {
+		if _, err := os.Stat(filepath.Join("../../docs", m[1])); err != nil && m[1] != "ratios.svg" {
+			t.Error(err)
+		}
+	}
+	svg := read(t, o.Root, chartFile)
+	has(t, svg, "worse'>10.00<", "worse'>stream-stream join<", "Beside Flink")
+	// One 0.50 is a mean, and two ratios have other values.
+	if got, want := strings.Count(svg, "<circle"), strings.Count(page, " 0.50 |")-1+2; got != want {
+		t.Errorf("%d dots for %d ratios", got, want)
+	}
+}
+
+func TestPagesStayIfSomethingIsMissing(t *testing.T) {
+	gap, zero := whole(t), whole(t)
+	delete(gap, key("nexmark/q9", "CPU s/M", flink))
+	zero[key("scale/restore", "s", bench.Streams)] = []float64{0}
+	part, mixed, unmarked := measured(t, whole(t)), measured(t, whole(t)), measured(t, whole(t))
+	ok(t, os.Remove(filepath.Join(part.Dir, "tasks.json")))
+	ok(t, result{Origin: origin{Commit: "def"}}.save(filepath.Join(mixed.Dir, "tasks.json")))
+	ok(t, os.WriteFile(filepath.Join(unmarked.Root, readmeFile), []byte(beginMark+"stale"), 0o644))
+	for want, o := range map[string]Options{
+		`flink" was not measured`: measured(t, gap), "s of scale/restore is 0": measured(t, zero),
+		"lacks the parts [tasks]": part, "cannot mix commits": mixed, "no generated section": unmarked,
+	} {
+		has(t, fmt.Sprint(Render(o)), want)
+		untouched(t, o)
+	}
+}
+
+func untouched(t *testing.T, o Options) {
+	t.Helper()
+	has(t, read(t, o.Root, readmeFile), "stale")
+	if files, _ := os.ReadDir(o.Root); len(files) != 1 {
+		t.Errorf("the checkout has %v", files)
+	}
+}
+
+func TestTinyPagesGoBesideTheResults(t *testing.T) {
+	o := measured(t, figures{key("bench/count", "CPU s/M", bench.Kolk): {1}, key("bench/count", "CPU s/M", bench.Streams): {4}})
+	o.IsTiny = true
+	ok(t, Render(o))
+	has(t, read(t, o.Dir, pageFile), "| count | 1 | 4 | 0.25 | - | - | - |")
+	untouched(t, o)
+}
+
+func TestChartHasALogScaleThatHoldsAllRatios(t *testing.T) {
+	var svg struct {
+		Dots []struct {
+			X float64 `xml:"cx,attr"`
+		} `xml:"circle"`
+	}
+	ok(t, xml.Unmarshal([]byte(chart([]ratio{{Value: 0.002}, {Value: 1}, {Value: 500, Label: "<a&b"}})), &svg))
+	d := svg.Dots
+	if len(d) != 3 || d[0].X < plotLeft || d[2].X > plotRight || d[0].X >= d[1].X || math.Abs(d[0].X+d[2].X-2*d[1].X) > 0.2 {
+		t.Errorf("dots at %v, want three at equal distances within the plot", d)
+	}
+}
