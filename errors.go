@@ -51,21 +51,22 @@ type RecordError struct {
 	// that closed the window.
 	Skip string
 
-	remedy string
+	alias, remedy string
 }
 
 // Error returns the stage, the place, the reason, and how to go on.
 func (e *RecordError) Error() string {
+	node := cmp.Or(e.alias, e.Node)
 	if e.Topic == "" {
-		return fmt.Sprintf("kolk: %s at %q, task %s: %v%s", e.Stage, e.Node, e.Task, e.Err, e.remedy)
+		return fmt.Sprintf("kolk: %s at %q, task %s: %v%s", e.Stage, node, e.Task, e.Err, e.remedy)
 	}
 	return fmt.Sprintf("kolk: %s at %q, task %s: record %s: %v%s",
-		e.Stage, e.Node, e.Task, engine.RecordName(e.Topic, e.Partition, e.Offset), e.Err, e.remedy)
+		e.Stage, node, e.Task, engine.RecordName(e.Topic, e.Partition, e.Offset), e.Err, e.remedy)
 }
 
 func recordError(e *engine.RecordError) *RecordError {
 	out := &RecordError{Stage: e.Stage, Task: e.Task, Node: e.Node, Topic: e.Topic, Partition: e.Partition,
-		Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err)}
+		Offset: e.Offset, Err: e.Err, Stack: engine.StackOf(e.Err), alias: e.Alias}
 	setting := cmp.Or(map[string]string{"decode": "OnDecodeError", "produce": "OnProduceError"}[e.Stage], "OnProcessError")
 	byPolicy := "correct the cause, or set Config." + setting +
 		" to topology.DeadLetter (or topology.OnError, if the operator has that option), as `run --on-" +

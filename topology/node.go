@@ -199,6 +199,7 @@ func (b *Builder) nameByContent() {
 			}
 		}
 	}
+	b.setAliases()
 }
 
 // numberPart is number for one of several nodes of an operator: a given name gets an ending.

@@ -42,6 +42,7 @@ var (
 	opSink          = &op{"KSTREAM-SINK-", eachEvent}
 	opRelay         = &op{"", eachEvent} // branches, and the nodes of a repartition
 	opOutput        = &op{"", newKeys}   // a named output of a processor
+	opKeyFilter     = &op{"", traits{Sends: graph.Events, IsRowByRow: true, IsPlumbing: true}}
 	opFilter        = &op{"KSTREAM-FILTER-", traits{Sends: graph.Events, IsRowByRow: true, Filters: true}}
 	opPeek          = &op{"KSTREAM-PEEK-", eachEvent}
 	opMapValues     = &op{"KSTREAM-MAPVALUES-", traits{Sends: graph.Events, IsRowByRow: true, OnlyMaps: true}}
@@ -88,14 +89,15 @@ var (
 	opCogroup      = &op{"COGROUPKSTREAM-AGGREGATE-", stateRows}
 	opCogroupMerge = &op{"COGROUPKSTREAM-MERGE-", traits{Sends: graph.Updates, OnlyForwards: true}}
 	opPartials     = &op{"", traits{Sends: graph.Events, Holds: graph.UntilCommit, Order: graph.RecordOrder}}
-	opFinal        = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.Finals, Holds: graph.UntilEventTime}}
+	opFinal        = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.Finals, Holds: graph.UntilEventTime, IsPlumbing: true}}
 	opMembers      = &op{"KSTREAM-MEMBERS-", stateEvents}
 	opDistinct     = &op{"KSTREAM-DISTINCT-", stateRows}
 	opContenders   = &op{"KSTREAM-CONTENDERS-", stateEvents}
 	opTop          = &op{"KSTREAM-TOP-", traits{Sends: graph.Updates, Keys: graph.SlotKeys, Order: graph.RecordOrder}}
 	opLists        = &op{"KTABLE-ONCOMMIT-",
 		traits{Sends: graph.Updates, Holds: graph.UntilCommit, Keys: graph.ListKeys, Order: graph.RecordOrder}}
-	opFinalLists = &op{"KSTREAM-MAPVALUES-", traits{Sends: graph.Events, Keys: graph.ListKeys, IsRowByRow: true}}
+	opFinalLists = &op{"KSTREAM-MAPVALUES-",
+		traits{Sends: graph.Events, Keys: graph.ListKeys, IsRowByRow: true, IsPlumbing: true}}
 )
 
 // Tables.
@@ -105,8 +107,8 @@ var (
 	opToTable        = &op{"KSTREAM-TOTABLE-", traits{Sends: graph.Updates, Order: graph.RecordOrder, ReplacesRows: true}}
 	opTableFilter    = &op{"KTABLE-FILTER-", eachRow}
 	opTableMapValues = &op{"KTABLE-MAPVALUES-", traits{Sends: graph.Updates, IsRowByRow: true, OnlyMaps: true}}
-	opToStream       = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.EachUpdate}}
-	opUpdates        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, DropsDeletes: true}}
+	opToStream       = &op{"KTABLE-TOSTREAM-", traits{Sends: graph.EachUpdate, IsPlumbing: true}}
+	opUpdates        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, DropsDeletes: true, IsPlumbing: true}}
 	opChanges        = &op{opToStream.prefix, traits{Sends: graph.EachUpdate, ShowsChanges: true}}
 	opOnCommit       = &op{"KTABLE-ONCOMMIT-", traits{Sends: graph.Updates, Holds: graph.UntilCommit}}
 	opSuppress       = &op{"", traits{Sends: graph.Updates, Holds: graph.UntilEventTime, Order: graph.ClockOrder}}

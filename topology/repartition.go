@@ -60,7 +60,7 @@ func (f *flow) repartition(
 	b.count += 3
 	topic := &graph.Topic{Name: name, Repartition: true}
 	o.derived = true
-	filter := f.addNode(opRelay.named(name+"-repartition-filter"), o).node
+	filter := f.addNode(opKeyFilter.named(name+"-repartition-filter"), o).node
 	sink := b.addOutlet(types, opRelay.named(name+"-repartition-sink"), o, filter)
 	x := &repartitionSerdes{declared: serdes{f.key, f.value}, isUnchanged: f.fromValue != nil && combine == nil}
 	sink.kind, sink.topic, sink.binds, sink.run.Serdes = sinkNode, topic, x.binds(serde.Owns), &x.forTools

@@ -69,9 +69,9 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 		add("kolk.key.format", l.KeyFormat)
 		add("kolk.value.format", l.ValueFormat)
 	}
-	name := ""
+	name, label := "", ""
 	if n != nil {
-		name = n.Name
+		name, label = n.Name, n.Label()
 	}
 	add("kolk.application", t.env.App)
 	add("kolk.node", name)
@@ -86,7 +86,8 @@ func (t *Context) sendLetter(topic string, n *graph.Node, reason string, cause e
 		err = t.env.Output.Emit(topic, partition, l.Key, l.Value, state.NoTime, h)
 	}
 	if err != nil && !IsOutage(err) && !r.IsInput() { // Env.SkipRecords could not get the task past it
-		t.env.Log.Warn("dead letter refused; the record is dropped", "task", t.ID, "node", name, "topic", topic, "error", err)
+		t.env.Log.Warn("dead letter refused; the record is dropped", "task", t.ID, "node", label, "topic", topic,
+			"error", err)
 		return
 	}
 	if err != nil {

@@ -18,6 +18,8 @@ type NodeStats struct {
 	Dropped map[string]int64
 	// DeadLetters is how many records it has sent to a dead letter topic.
 	DeadLetters int64
+	// Clock is the event time that the operator has reached; zero without a clock or a record.
+	Clock time.Time
 }
 
 // nodeCounters has the counters of one node.
@@ -103,10 +105,28 @@ func (t *Task) NodeStats() []NodeStats {
 		if isSource := len(n.Parents) == 0; isSource || w.hasRecords || w.busy > 0 || dropped[n] != nil {
 			out = append(out, NodeStats{
 				Node: n, Records: t.totalRecordsIn(n), Busy: w.busy, Dropped: dropped[n], DeadLetters: w.deadLetters,
+				Clock: t.reachedBy(n),
 			})
 		}
 	}
 	return out
+}
+
+// reachedBy returns NodeStats.Clock. Clocks by which stores only forget do not count.
+func (t *Task) reachedBy(n *graph.Node) time.Time {
+	at := int64(-1)
+	if c := t.processors[n]; c != nil {
+		at = c.Now()
+	}
+	for _, g := range t.limits.gates {
+		if g.node == n && g.time != nil && !g.time.ofTask {
+			at = max(at, g.time.Now())
+		}
+	}
+	if at < 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(at)
 }
 
 // timing measures how long operators work. Reading the clock for each record would cost more than

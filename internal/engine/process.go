@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -14,6 +15,7 @@ type RecordError struct {
 	Stage     string // "decode", "process" or "produce"; "open" in the Init of a processor, and "close" in its Close
 	Task      string
 	Node      string
+	Alias     string // see graph.Node
 	Topic     string // empty in a timer
 	Partition int32
 	Offset    int64
@@ -24,13 +26,14 @@ type RecordError struct {
 
 // Error says which record failed, where, and why.
 func (e *RecordError) Error() string {
+	node := cmp.Or(e.Alias, e.Node)
 	switch {
 	case e.Topic == "" && (e.Stage == "process" || e.Stage == "produce"):
-		return fmt.Sprintf("%s at %q, task %s, in a timer: %v", e.Stage, e.Node, e.Task, e.Err)
+		return fmt.Sprintf("%s at %q, task %s, in a timer: %v", e.Stage, node, e.Task, e.Err)
 	case e.Topic == "":
-		return fmt.Sprintf("%s at %q, task %s: %v", e.Stage, e.Node, e.Task, e.Err)
+		return fmt.Sprintf("%s at %q, task %s: %v", e.Stage, node, e.Task, e.Err)
 	}
-	return fmt.Sprintf("%s at %q, task %s, record %s/%d@%d: %v", e.Stage, e.Node, e.Task, e.Topic, e.Partition, e.Offset,
+	return fmt.Sprintf("%s at %q, task %s, record %s/%d@%d: %v", e.Stage, node, e.Task, e.Topic, e.Partition, e.Offset,
 		e.Err)
 }
 
@@ -253,7 +256,7 @@ func (t *Task) recordError(stage string, n *graph.Node, err error) error {
 	}
 	e := &RecordError{Stage: stage, Task: t.ID, Partition: t.Partition, Offset: t.rec.Offset, Kept: t.rec.Kept, Err: err}
 	if n != nil {
-		e.Node = n.Name
+		e.Node, e.Alias = n.Name, n.Alias
 	}
 	if e.Topic = t.Topic(&t.rec); e.Topic != "" {
 		e.TopicID = t.topicID(e.Topic)

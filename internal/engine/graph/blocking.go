@@ -17,7 +17,7 @@ type Blocking struct {
 // String says why the calls block.
 func (b Blocking) String() string {
 	return fmt.Sprintf("each call blocks, because records of one input reach the state of %s both through it and "+
-		"beside it", b.At.Name)
+		"beside it", b.At.Label())
 }
 
 // Blocks returns why the calls of a node block. ok is false if they do not, or if it makes none.

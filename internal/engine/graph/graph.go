@@ -140,6 +140,7 @@ type Output struct {
 // Node is a source, an operator or a sink of the graph.
 type Node struct {
 	Name  string
+	Alias string // for people, if Name is only a number: see Label
 	Place string // file:line of the declaration
 	Traits
 	// Grace is how long after its end a window or session of the node's store closes, in ms. For a

@@ -158,7 +158,7 @@ func (l *partitionCounter) match() {
 				}
 				where := ""
 				if c.Node != nil {
-					where = fmt.Sprintf(" at %q (%s)", c.Node.Name, c.Node.Place)
+					where = fmt.Sprintf(" at %q (%s)", c.Node.Label(), c.Node.Place)
 				}
 				remedy := "give both the same number, or put Repartition before the join on one side"
 				if !l.user[name] {

@@ -40,6 +40,8 @@ type Traits struct {
 	IsProcessor bool
 	// Regroups is set if the node sends final results to be aggregated in the same windows again.
 	Regroups bool
+	// IsPlumbing is set if the node only connects two others, so that a picture may leave it out.
+	IsPlumbing bool
 }
 
 // Sending says what the results of a node are.

@@ -162,7 +162,7 @@ var errChoice = errors.New("this applies because a ToEach may choose an input of
 func (r *Route) refusalAt(f *graph.Flow, n *graph.Node) error {
 	if n.Holds == graph.UntilEventTime {
 		return fmt.Errorf("operator %q (%s) holds its records until event time moves on, as Final and InOrder do; "+
-			"read a store before that operator, or read without the token", n.Name, n.Place)
+			"read a store before that operator, or read without the token", n.Label(), n.Place)
 	}
 	if in := f.Input[n]; in != nil && !in.Repartition && slices.Contains(f.Downstream(nil, f.After[n]...), n) {
 		return fmt.Errorf("its records can go round through topic %s without end; "+

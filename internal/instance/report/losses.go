@@ -111,6 +111,12 @@ var lossReasons = map[processor.Reason]struct{ cause, remedy string }{
 		"the log has an error of each task and operator, on lines with \"records skipped\""},
 }
 
+// IsLoss reports whether results lack the records that are dropped for a reason.
+func IsLoss(reason string) bool {
+	_, ok := lossReasons[processor.Reason(reason)]
+	return ok
+}
+
 // lossNotice returns the notice for an operator. It has no problem if the loss does not matter.
 func lossNotice(k lossKey, c lossCount, hasNotice bool) notice.Notice {
 	reason := processor.Reason(k.reason)
@@ -143,7 +149,7 @@ func OperatorName(n *graph.Node) string {
 	if n.WrittenStore != "" && n.WrittenStore != n.Name {
 		at = fmt.Sprintf("store %s, %s", n.WrittenStore, at)
 	}
-	return fmt.Sprintf("operator %s (%s)", n.Name, at)
+	return fmt.Sprintf("operator %s (%s)", n.Label(), at)
 }
 
 // percent formats a share. It never rounds a part to 0 % or 100 %.

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -149,6 +150,9 @@ const (
 // outage sets the notice of an outage that serdes meet, or ends the notice if err is nil.
 func (env *Env) outage(who Owner, err error) {
 	n := notice.Notice{Kind: notice.Outage, Subject: "serdes of " + who.Name, Task: who.Task, Store: who.Store}
+	if e, ok := errors.AsType[*engine.RecordError](err); ok {
+		n.Node = e.Node
+	}
 	if err != nil {
 		n.Problem = err.Error()
 		n.Remedy = "check whether the server of this error answers, and accepts the application: a schema registry, " +

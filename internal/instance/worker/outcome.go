@@ -279,7 +279,7 @@ func (w *Worker) leavesToTask(e *exactlyonce.ProduceError) bool {
 	}
 	if dropsAt != nil {
 		w.env.Log.Warn("a record is too large for its topic; such records will be dropped", "topic", e.Topic,
-			"bytes", e.RecordSize, "node", dropsAt.Name)
+			"bytes", e.RecordSize, "node", dropsAt.Label())
 	}
 	return true
 }

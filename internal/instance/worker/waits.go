@@ -39,7 +39,7 @@ func (t *Task) reportWaits(r *report.Task, now time.Time) {
 	}
 	t.CallTroubles(func(n *graph.Node, problem, remedy string) {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Calls, Task: t.id(), Node: n.Name,
-			Subject: fmt.Sprintf("calls of %s, task %s", n.Name, t.id()), Problem: problem, Remedy: remedy})
+			Subject: fmt.Sprintf("calls of %s, task %s", n.Label(), t.id()), Problem: problem, Remedy: remedy})
 	})
 	for n, i := range t.inputs {
 		if t.IsMisled(i) {
