@@ -35,38 +35,33 @@ func nodesOf[N ast.Node](t *testing.T, dir string) (all []N) {
 	return all
 }
 
-var (
-	sentenceEnd = regexp.MustCompile(`\.( |$)`)
-	// defaultIn finds the default in a sentence of a field's comment.
-	defaultIn = regexp.MustCompile(
-		`^(?:Zero|Nil|Empty)(?:, the default,)? (?:means (?:that )?)?(.*)|^It is (required.*)|(\w+), the default`)
-)
+// pageIn finds the path of a page in a comment.
+var pageIn = regexp.MustCompile(`docs/([a-z-]+\.md)`)
 
-// settingRows returns a row for each field of a struct, and of the structs in it.
-func settingRows(structs map[string]*ast.StructType, name, prefix string) (rows string) {
+// fieldSections returns a section for each field of a struct, and of the structs in it.
+func fieldSections(t *testing.T, structs map[string]*ast.StructType, name, prefix string) (text string) {
+	t.Helper()
 	for _, f := range structs[name].Fields.List {
-		kind := types.ExprString(f.Type)
 		var names []string
 		for _, n := range f.Names {
-			switch {
-			case !n.IsExported():
-			case structs[kind] != nil:
-				rows += settingRows(structs, kind, prefix+n.Name+".")
-			default:
+			if n.IsExported() {
 				names = append(names, prefix+n.Name)
 			}
 		}
 		if len(names) == 0 {
 			continue
 		}
-		sentences := sentenceEnd.Split(strings.Join(strings.Fields(f.Doc.Text()), " "), -1)
-		zero := "not set"
-		if i := slices.IndexFunc(sentences, defaultIn.MatchString); i >= 0 {
-			zero = strings.Join(defaultIn.FindStringSubmatch(sentences[i])[1:], "")
+		if f.Doc == nil {
+			t.Errorf("Config.%s needs a comment above it", names[0])
 		}
-		rows += fmt.Sprintf("| `%s` | `%s` | %s | %s. |\n", strings.Join(names, "`, `"), kind, zero, sentences[0])
+		kind, comment := types.ExprString(f.Type), strings.ReplaceAll(f.Doc.Text(), "<", `\<`)
+		text += fmt.Sprintf("\n##%s %s\n\n`%s`. %s", strings.Repeat("#", strings.Count(prefix, ".")),
+			strings.Join(names, ", "), kind, pageIn.ReplaceAllString(comment, "[$1]($1)"))
+		if structs[kind] != nil {
+			text += fieldSections(t, structs, kind, names[0]+".")
+		}
 	}
-	return rows
+	return text
 }
 
 func TestConfigurationPageFitsConfig(t *testing.T) {
@@ -75,7 +70,7 @@ func TestConfigurationPageFitsConfig(t *testing.T) {
 	for _, spec := range nodesOf[*ast.TypeSpec](t, ".") {
 		structs[spec.Name.Name], _ = spec.Type.(*ast.StructType)
 	}
-	want := "\n| Field | Type | Default | Meaning |\n|---|---|---|---|\n" + settingRows(structs, "Config", "")
+	want := fieldSections(t, structs, "Config", "")
 	head, got, ok := strings.Cut(read(t, page), mark)
 	switch {
 	case !ok:

@@ -1,0 +1,81 @@
+package cli_test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/kolkstreams/kolk/internal/tools/verbs"
+	"github.com/kolkstreams/kolk/serde/registry"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+var update = flag.Bool("update", false, "rewrite docs/flags.md")
+
+// flagTable returns the flags that the help shows, as Markdown.
+func flagTable(set *pflag.FlagSet) string {
+	rows, cell := "", strings.NewReplacer("|", `\|`, "<", `\<`, "\n", " ")
+	set.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		value, meaning := pflag.UnquoteUsage(f)
+		name, usual := "`"+strings.TrimSpace("--"+f.Name+" "+value)+"`", ""
+		if f.Shorthand != "" {
+			name += ", `-" + f.Shorthand + "`"
+		}
+		if !slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue) {
+			usual = "`" + f.DefValue + "`"
+		}
+		rows += fmt.Sprintf("| %s | %s | %s |\n", cell.Replace(name), usual, cell.Replace(meaning))
+	})
+	if rows == "" {
+		return ""
+	}
+	return "\n| Flag | Default | Meaning |\n|---|---|---|\n" + rows
+}
+
+// commandSections returns a section for each command below parent. plain is the root of cmd/kolk.
+func commandSections(parent, plain *cobra.Command) (text string) {
+	for _, cmd := range parent.Commands() {
+		if cmd.HasSubCommands() {
+			text += commandSections(cmd, plain)
+			continue
+		}
+		path, also := strings.Fields(cmd.CommandPath())[1:], ""
+		if same, _, err := plain.Find(path); err == nil && !same.Hidden {
+			also = " Also in `kolk`."
+		}
+		text += fmt.Sprintf("\n## %s\n\n    %s %s\n\n%s.%s\n%s",
+			strings.Join(path, " "), parent.CommandPath(), cmd.Use, cmd.Short, also, flagTable(cmd.LocalFlags()))
+	}
+	return text
+}
+
+func TestFlagsPageFitsTheCommands(t *testing.T) {
+	const page, mark = "../docs/flags.md", "-update -->\n"
+	service := verbs.Service{Topology: func(*registry.Registry) (*topology.Topology, error) { return nil, nil }}
+	root := (&verbs.Env{Service: service}).Root("shop")
+	want := "\n## All commands\n" + flagTable(root.PersistentFlags()) + commandSections(root, new(verbs.Env).Root("kolk"))
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, got, ok := strings.Cut(string(text), mark)
+	switch {
+	case !ok:
+		t.Errorf("docs/flags.md has no comment that ends in %q", mark)
+	case *update:
+		if err := os.WriteFile(page, []byte(head+mark+want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case got != want:
+		t.Error("docs/flags.md does not fit the commands; run: go test ./cli -run Flags -update")
+	}
+}
