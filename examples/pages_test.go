@@ -1,21 +1,16 @@
 package examples
 
 import (
-	"context"
-	"log"
 	"net/http"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/examples/registry/crm"
 	"github.com/kolkstreams/kolk/metrics/otelproducer"
 	"github.com/kolkstreams/kolk/metrics/promcollector"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
-	"github.com/kolkstreams/kolk/serde/jsonschema"
-	"github.com/kolkstreams/kolk/serde/protobuf"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -25,7 +20,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
-	"github.com/twmb/franz-go/pkg/sr"
 	"go.opentelemetry.io/otel/sdk/metric"
 )
 
@@ -64,48 +58,24 @@ var _ = func(payments topology.Stream[string, Payment]) {
 		ToTable("last-payment", store.FiniteKeys(100_000))
 }
 
-var _ = func(password string) {
-	type Order struct {
-		ID    string    `avro:"id"`
-		Cents int64     `avro:"cents"`
-		At    time.Time `avro:"at,timestamp-millis"`
-		Note  *string   `avro:"note"`
-	}
-
-	reg, err := registry.New("https://registry.example.com", sr.BasicAuth("app", password))
-	if err != nil {
-		log.Fatal(err)
-	}
-	orders := topology.NewTopic("orders", serde.String(), avro.For[Order](reg))
-	_ = orders
-}
-
-var _ = func(ctx context.Context, reg *registry.Registry, client *kgo.Client) error {
+var _ = func(reg *registry.Registry) {
 	type Order struct {
 		ID       string `avro:"id"`
 		Amount   int64  `avro:"amount,alias=cents"`
 		Currency string `avro:"currency,default=EUR"`
 	}
 	_ = avro.For[Order](reg)
-	return nil
 }
 
-var _ = func(reg *registry.Registry) {
-	customers := topology.NewTopic("customers", serde.String(), protobuf.For[*crm.Customer](reg))
-	_ = customers
+var _ = func() {
+	type Order struct{ At time.Time }
+	type Customer = string
+	orders := topology.JSONTopic[Order]("orders").TimedBy(func(_ string, o Order) time.Time { return o.At })
+	customers := topology.JSONTopic[Customer]("customers").Repartitioned()
+	_, _ = orders, customers
 }
 
-type Order struct {
-	ID    string
-	Cents int64
-}
-
-var _ = func(reg *registry.Registry) {
-	orders := topology.NewTopic("orders", serde.String(), jsonschema.For[Order](reg))
-	_ = orders
-}
-
-var _ = func(ctx context.Context, app *kolk.App, words topology.Table[string, int64]) (int64, bool, error) {
+var _ = func() {
 	_ = kolk.Config{
 		// ...
 		HTTP: kolk.HTTP{
@@ -113,23 +83,6 @@ var _ = func(ctx context.Context, app *kolk.App, words topology.Table[string, in
 			Token:  os.Getenv("TOKEN"), // a secret that all instances share
 		},
 	}
-	counts := app.Store(words.Store())
-	n, ok, err := counts.Get(ctx, "kolk")
-	return n, ok, err
-}
-
-var _ = func(ctx context.Context, orders topology.Topic[string, Order], client *kgo.Client) error {
-	record, err := orders.Record("order-17", Order{ID: "17", Cents: 995})
-	if err != nil {
-		return err
-	}
-	err = client.ProduceSync(ctx, record).FirstErr()
-	return err
-}
-
-var _ = func(orders topology.Topic[string, Order], record *kgo.Record) (string, Order, error) {
-	key, order, err := orders.Decode(record)
-	return key, order, err
 }
 
 var _ = func(app *kolk.App) {

@@ -56,17 +56,6 @@ type seller struct {
 	Sold    int64
 }
 
-var _ = func(b *topology.Builder, soldProducts topology.Topic[string, string], products store.Bound,
-	best topology.Topic[string, []seller], lotBids topology.Topic[string, lotBid], leaders topology.Topic[string, int64]) {
-	sellers := b.Stream(soldProducts).GroupByKey().Count("sold", products).
-		GroupBy(func(product string, n int64) (string, seller) { return "all", seller{product, n} })
-	topology.TableTop(sellers, "best", products, 3, func(s seller) int64 { return s.Sold }).Lists().To(best)
-
-	b.Table("leading", lotBids, store.FiniteKeys(1000)).
-		GroupBy(func(_ string, b lotBid) (string, string) { return "all", b.Bidder }).
-		CountDistinct("leaders", store.FiniteKeys(1000), func(bidder string) string { return bidder }).To(leaders)
-}
-
 var _ = func(b *topology.Builder, soldProducts topology.Topic[string, string], hours window.Spec,
 	best topology.Topic[window.Key[string], []seller]) {
 	sellers := b.Stream(soldProducts).GroupByKey().Windowed(hours).Count("sold").
