@@ -19,7 +19,7 @@ type waitOption struct {
 	place string
 }
 
-func (waitOption) asOf() {}
+func (waitOption) use_WaitFor_OnDrop_or_Named_here() {}
 
 // WaitFor delays the records of JoinAsOf by d of event time, so that table updates that arrive late
 // still count. Once stream time is d past a record, the record is joined. Records are joined in the

@@ -11,34 +11,35 @@ import (
 )
 
 // Each operator accepts its own kind of option. So an option of another kind does not compile.
+// The compiler then prints the name of the missing method, which says what to use instead.
 type (
 	// SourceOption is an option of Builder.Stream.
-	SourceOption interface{ source() }
+	SourceOption interface{ use_From_FillTime_OnError_OnDrop_or_Named_here() }
 	// TableOption is an option of Builder.Table. Every store.Option is a TableOption.
 	TableOption interface{ seal.Table }
 	// NodeOption is an option of operators without state.
-	NodeOption interface{ node() }
+	NodeOption interface{ use_only_Named_here__for_OnError_use_TryMapValues() }
 	// TryOption is an option of operators whose function can return an error.
-	TryOption interface{ try() }
+	TryOption interface{ use_OnError_or_Named_here() }
 	// StateOption is an option of operators with state. Every store.Option is a StateOption.
 	StateOption interface{ seal.State }
 	// LookupOption is an option of joins that look up rows of a table.
-	LookupOption interface{ lookup() }
+	LookupOption interface{ use_OnDrop_or_Named_here() }
 	// ProcessOption is an option of Process, or the handle of a store that the processor opens:
 	// Process("watch", newWatch, lastSeen, OnError(Skip)).
 	ProcessOption interface{ seal.Process }
 	// GroupOption is an option for the repartition topic of a grouping.
-	GroupOption interface{ group() }
+	GroupOption interface{ use_Partitions_Shared_or_HotKeys_here() }
 	// SinkOption is an option of methods that write a topic.
-	SinkOption interface{ sink() }
+	SinkOption interface{ use_OnError_or_Named_on_a_sink() }
 	// BufferOption is an option of Throttle and Suppress.
-	BufferOption interface{ buffer() }
+	BufferOption interface{ use_MaxRecords_or_MaxBytes_here() }
 	// SuppressOption is an option of Suppress. It includes every BufferOption.
-	SuppressOption interface{ suppress() }
+	SuppressOption interface{ use_MaxRecords_MaxBytes_or_StopWhenFull_here() }
 	// AsOfOption is an option of joins with a versioned table.
-	AsOfOption interface{ asOf() }
+	AsOfOption interface{ use_WaitFor_OnDrop_or_Named_here() }
 	// ForeignOption is an option of foreign-key joins.
-	ForeignOption interface{ foreign() }
+	ForeignOption interface{ use_OnDrop_or_Named_on_a_foreign_key_join() }
 )
 
 type (
@@ -53,13 +54,13 @@ type nameOption struct {
 	name string
 }
 
-func (nameOption) source()  {}
-func (nameOption) node()    {}
-func (nameOption) try()     {}
-func (nameOption) sink()    {}
-func (nameOption) lookup()  {}
-func (nameOption) asOf()    {}
-func (nameOption) foreign() {}
+func (nameOption) use_From_FillTime_OnError_OnDrop_or_Named_here()    {}
+func (nameOption) use_only_Named_here__for_OnError_use_TryMapValues() {}
+func (nameOption) use_OnError_or_Named_here()                         {}
+func (nameOption) use_OnError_or_Named_on_a_sink()                    {}
+func (nameOption) use_OnDrop_or_Named_here()                          {}
+func (nameOption) use_WaitFor_OnDrop_or_Named_here()                  {}
+func (nameOption) use_OnDrop_or_Named_on_a_foreign_key_join()         {}
 
 // Named sets the name of a node in descriptions, metrics and errors. It does not change the names
 // of topics or stores.
@@ -96,7 +97,7 @@ func SourceIsChangelog() TableOption { return changelogOption{} }
 
 type startOption struct{ start Offset }
 
-func (startOption) source() {}
+func (startOption) use_From_FillTime_OnError_OnDrop_or_Named_here() {}
 
 // From says where to begin at the application's first start on a topic. The default is Earliest.
 // The start is committed as soon as the task runs. So records that arrive while the application is
@@ -137,7 +138,7 @@ func At(t time.Time) Offset {
 
 type fillOption struct{ tableMark }
 
-func (fillOption) source() {}
+func (fillOption) use_From_FillTime_OnError_OnDrop_or_Named_here() {}
 
 // FillTime keeps records whose event time is before 1970. Such a record gets the largest event time
 // that was read from its partition so far. This time survives restarts and moves. If there is none
@@ -160,9 +161,9 @@ type errorOption struct {
 	policy Policy
 }
 
-func (errorOption) source() {}
-func (errorOption) try()    {}
-func (errorOption) sink()   {}
+func (errorOption) use_From_FillTime_OnError_OnDrop_or_Named_here() {}
+func (errorOption) use_OnError_or_Named_here()                      {}
+func (errorOption) use_OnError_or_Named_on_a_sink()                 {}
 
 // OnError sets what happens to records that this operator cannot decode, process or write. The
 // default is the policy of the application.
@@ -219,10 +220,10 @@ type dropOption struct {
 	rule graph.DropRule
 }
 
-func (dropOption) source()  {}
-func (dropOption) lookup()  {}
-func (dropOption) asOf()    {}
-func (dropOption) foreign() {}
+func (dropOption) use_From_FillTime_OnError_OnDrop_or_Named_here() {}
+func (dropOption) use_OnDrop_or_Named_here()                       {}
+func (dropOption) use_WaitFor_OnDrop_or_Named_here()               {}
+func (dropOption) use_OnDrop_or_Named_on_a_foreign_key_join()      {}
 
 // OnDrop sets what happens to records that this operator drops for one of the reasons:
 //
@@ -259,7 +260,7 @@ type groupOption struct {
 	named      bool // the option was made by Shared
 }
 
-func (groupOption) group() {}
+func (groupOption) use_Partitions_Shared_or_HotKeys_here() {}
 
 // Partitions sets the number of partitions of a repartition topic. By default it follows the
 // sources. The option has no effect if no repartition topic is needed.
@@ -271,7 +272,7 @@ func Shared(name string) GroupOption { return groupOption{shared: name, named: t
 
 type hotOption struct{}
 
-func (hotOption) group() {}
+func (hotOption) use_Partitions_Shared_or_HotKeys_here() {}
 
 // HotKeys spreads the work for keys that most of the records have. It is for Count, Reduce and
 // AggregateWithMerge, also in windows, but not in sliding windows and sessions. Top says what it

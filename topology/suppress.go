@@ -38,8 +38,8 @@ type bufferOption struct {
 	most          int64
 }
 
-func (bufferOption) buffer()   {}
-func (bufferOption) suppress() {}
+func (bufferOption) use_MaxRecords_or_MaxBytes_here()              {}
+func (bufferOption) use_MaxRecords_MaxBytes_or_StopWhenFull_here() {}
 
 func (o bufferOption) settle(s *settings, wrong func(node, problem, remedy string)) {
 	switch {
