@@ -33,6 +33,7 @@ func (b *Builder) Build() (*Topology, error) {
 	for _, check := range b.later {
 		check()
 	}
+	b.checkJSONWindows()
 	b.checkStores()
 	b.checkInternalTopics()
 	if len(b.faults) > 0 {

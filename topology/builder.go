@@ -29,6 +29,8 @@ type Builder struct {
 	later    []func()             // checks that need the whole graph
 	faults   faults
 	built    *Topology // set by the first Build without faults
+
+	defaultsToJSON bool
 }
 
 type registered struct {

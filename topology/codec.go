@@ -60,6 +60,9 @@ func (c anyCodec) find(b *Builder) any {
 	if d, ok := b.defaults[c.typ.Of]; ok {
 		return d.serde
 	}
+	if c.typ.Builtin == nil && b.defaultsToJSON && lostInJSON(c.typ.Of) == "" {
+		return c.typ.JSON()
+	}
 	return c.typ.Builtin
 }
 
@@ -80,7 +83,7 @@ func (c anyCodec) require(n *node, what string) any {
 	s := c.find(n.b)
 	if s == nil {
 		n.fault(fmt.Sprintf("no serde is known for its %s, the type %v that %s makes", what, c.typ.Of, c.from.run.Name),
-			fmt.Sprintf("register one with Builder.Default, or give one with %s", with(what)))
+			n.b.serdeRemedy(c.typ.Of)+", or give one with "+with(what))
 	}
 	return s
 }

@@ -77,7 +77,7 @@ func (s Stream[K, V]) Deduplicate[ID comparable](
 		ids, ok := new(idCodec[K, V, ID](in)).find(b)
 		if !ok {
 			out.node.fault(fmt.Sprintf("no serde is known for its ids, of type %v", reflect.TypeFor[ID]()),
-				"register one with Builder.Default")
+				b.serdeRemedy(reflect.TypeFor[ID]()))
 			return
 		}
 		fresh := operator.DedupStore(name, ms, ids, o.store...)

@@ -177,7 +177,7 @@ func membersLayout[M comparable](name string, member codec[M], first *storeRef) 
 			first.node.fault("its members: "+problem, remedy)
 		} else if !ok {
 			first.node.fault(fmt.Sprintf("no serde is known for its members, of type %v", reflect.TypeFor[M]()),
-				"register one with Builder.Default")
+				first.node.b.serdeRemedy(reflect.TypeFor[M]()))
 		} else {
 			return name + "(" + serde.Name(ms) + ")", ms
 		}

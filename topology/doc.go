@@ -1,7 +1,7 @@
 // Package topology is where an application declares what it computes: streams, tables and joins,
 // with typed keys and values.
 //
-//	orders := topology.NewTopic("orders", serde.String(), serde.JSON[Order]())
+//	orders := topology.JSONTopic[Order]("orders")
 //	perCustomer := topology.NewTopic("orders-per-customer", serde.String(), serde.Int64())
 //
 //	b := topology.New()
@@ -45,6 +45,8 @@
 // A Topic has the serdes of its keys and values. A stream keeps its serdes as long as the types
 // stay the same. If a function changes the type, the serde registered with Builder.Default is used.
 // Without one, string, []byte, integers, floats, bool and similar types have a built-in serde.
+// After Builder.DefaultJSON, the remaining types are written as JSON.
+//
 // WithKey and WithValue set a serde explicitly. Build reports every serde that is missing, so none
 // is missing at run time.
 //

@@ -198,3 +198,36 @@ func ExampleOnDrop() {
 	// map[b1:Lisbon]
 	// late: b2 Porto
 }
+
+// No serde is named. The type measurement goes through a repartition topic and into a store.
+func ExampleBuilder_DefaultJSON() {
+	type measurement struct {
+		Room    string
+		Degrees float64
+	}
+	degrees := topology.JSONTopic[float64]("degrees")
+	warmest := topology.JSONTopic[measurement]("warmest")
+
+	b := topology.New()
+	b.DefaultJSON()
+	b.Stream(degrees).
+		Map(func(room string, d float64) (string, measurement) { return "house", measurement{room, d} }).
+		GroupByKey().
+		Reduce("warmest", store.FiniteKeys(1), func(most, m measurement) measurement {
+			if m.Degrees > most.Degrees {
+				return m
+			}
+			return most
+		}).
+		To(warmest)
+
+	d := topologytest.Must(b.Build())
+	d.Input(degrees).Send("kitchen", 21.5)
+	d.Input(degrees).Send("attic", 30)
+	for _, r := range d.Records("warmest") {
+		fmt.Printf("%s %s\n", r.Key, r.Value)
+	}
+	// Output:
+	// house {"Room":"kitchen","Degrees":21.5}
+	// house {"Room":"attic","Degrees":30}
+}

@@ -22,8 +22,8 @@ func (x *serdes) bindsOutput() func(context.Context, string) error {
 			usertopic.New(ctx, topic, true).Notice("windows",
 				fmt.Sprintf("the serde %s writes the same key for different windows, so readers cannot tell their "+
 					"results apart, and compaction keeps only one of them", serde.Name(x.key.s)),
-				"use window.KeySerde, or window.SessionKeySerde for sessions, which changes the keys for the topic's "+
-					"readers; if keys without windows are meant, use WindowStream.ByKey")
+				"use window.KeySerde, or window.SessionKeySerde for sessions, or window.JSONKeySerde, which changes the "+
+					"keys for the topic's readers; if keys without windows are meant, use WindowStream.ByKey")
 		}
 		return err
 	}

@@ -52,6 +52,7 @@ func (x *spans) fits(n *node, key any) {
 	w, ok := span.WindowsOf(key)
 	switch {
 	case key == nil: // already reported
+	case hasJSONWindows(key): // it writes the ends, so it fits all windows
 	case x.session && ok, !x.session && !ok && span.TailOf(key) > 0:
 		n.fault(fmt.Sprintf("the keys of its topic are written with %s, but the windows are %s", serde.Name(key), x),
 			"use window.SessionKeySerde for sessions and window.KeySerde for other windows")

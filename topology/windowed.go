@@ -16,13 +16,15 @@ import (
 //
 // Records with a null key are dropped and counted. A null value is added like any other value,
 // except that sliding windows drop it.
+//
+// Rankings are functions, not methods: see [WindowTop] and [WindowLast].
 type Windowed[K comparable, V any] struct {
 	g     *grouped[K, V]
 	spans *spans
 }
 
 // Windowed groups the records of each key by window. Count, Reduce and Aggregate then keep one
-// aggregate per key and window.
+// aggregate per key and window. For a top-N, pass the result to the function [WindowTop].
 func (g Grouped[K, V]) Windowed[S windows](w S) Windowed[K, V] {
 	if g.g == nil {
 		return Windowed[K, V]{}

@@ -161,3 +161,16 @@ func ExampleKeySerde() {
 	fmt.Println(key.Key, "on", key.Start().In(berlin).Format(time.DateOnly), "for", key.End().Sub(key.Start()))
 	// Output: EDDF on 2024-10-27 for 25h0m0s
 }
+
+func ExampleJSONKeySerde() {
+	perHour := topology.NewTopic("cars-per-hour", window.JSONKeySerde[string](), serde.JSON[int64]())
+
+	b := topology.New()
+	b.Stream(cars).GroupByKey().Windowed(window.Tumbling(time.Hour)).Count("counts").To(perHour)
+
+	d := topologytest.Must(b.Build())
+	d.Input(cars).SendAt(time.Date(2001, time.February, 3, 4, 5, 0, 0, time.UTC), "bridge", "red")
+	r := d.Records("cars-per-hour")[0]
+	fmt.Printf("%s %s\n", r.Key, r.Value)
+	// Output: {"key":"bridge","start":"2001-02-03T04:00:00.000Z","end":"2001-02-03T05:00:00.000Z"} 1
+}

@@ -21,6 +21,7 @@ type Type struct {
 	Builtin any // the result of serde.Builtin, or nil
 
 	serde, binder reflect.Type // pointers to these interfaces
+	json          any          // a nil *defaultJSON[T]
 	bind          func(ctx context.Context, s any, at serde.Target) (any, error)
 	codec         func(s any) Codec
 }
@@ -54,7 +55,7 @@ type (
 //go:noinline
 func TypeOf[T any]() *Type {
 	t := &Type{Of: reflect.TypeOf((*T)(nil)).Elem(), serde: reflect.TypeOf((*serde.Serde[T])(nil)),
-		binder: reflect.TypeOf((*binder[T])(nil))}
+		binder: reflect.TypeOf((*binder[T])(nil)), json: (*defaultJSON[T])(nil)}
 	t.Builtin, _ = serde.Builtin[T]()
 	t.bind = func(ctx context.Context, s any, at serde.Target) (any, error) {
 		return serde.Bind(ctx, s.(serde.Serde[T]), at)

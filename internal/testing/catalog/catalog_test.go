@@ -58,7 +58,8 @@ func parse(t *testing.T, path string) *ast.File {
 }
 
 // noOperators are the generic types, methods and functions of package topology that add no node.
-var noOperators = strings.Fields("Topic Pattern Match Sets Store SessionStore WithKey WithValue Default NewTopic First")
+var noOperators = strings.Fields("Topic Pattern Match Sets Store SessionStore WithKey WithValue Default NewTopic First " +
+	"JSONTopic")
 
 // exportedOperators returns all other exported functions that are generic, or methods of a generic
 // type.

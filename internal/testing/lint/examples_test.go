@@ -38,6 +38,7 @@ var shared = map[string]map[string]string{
 		"Builder_Build": "Builder_Version Topology_Fingerprint",
 		"Builder_Default": "Stream_WithKey Stream_WithValue Table_WithValue WindowStream_WithValue " +
 			"WindowTable_WithValue",
+		"Builder_DefaultJSON":    "JSONTopic",
 		"Topic_PartitionedByKey": "Topic_PartitionedBy Stream_RepartitionBy",
 		"Builder_StreamMatching": "At",
 		"Topic_Record":           "Topic_Decode",
