@@ -240,7 +240,13 @@ func (b *batch) execute(ctx context.Context, tx session, r *kgo.Record) (isLast 
 			err = badData{fmt.Errorf("panic: %v", v)}
 		}
 	}()
-	query, args, err := b.statement(r)
+	d := b.dialect()
+	if b.upsert != nil && b.rows == 0 { // once in each transaction, since a table may be altered
+		if err := b.upsert.check(ctx, d, tx); err != nil {
+			return false, err
+		}
+	}
+	query, args, err := b.statement(d, r)
 	switch _, isUnready := errors.AsType[unready](err); {
 	case engine.IsOutage(err):
 		return false, problem{err, "check the schema registry; the sink keeps trying"}

@@ -211,6 +211,7 @@ func (p *partition) expect(ctx context.Context, tx session, want position) error
 // session is a transaction or a connection.
 type session interface {
 	ExecContext(context.Context, string, ...any) (sql.Result, error)
+	QueryContext(context.Context, string, ...any) (*sql.Rows, error)
 	QueryRowContext(context.Context, string, ...any) *sql.Row
 }
 

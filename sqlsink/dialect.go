@@ -137,6 +137,10 @@ func (m *member) databaseRemedy(err error) string {
 		return "probably a pooler such as pgbouncer shares connections that have prepared statements; " +
 			"with pgx, add default_query_exec_mode=exec to the URL; the sink keeps trying"
 	}
+	if m.upsert != nil {
+		return "check the database, its locks, " + m.upsert.needs() + ", and the grants on it and on " + m.table +
+			"; the sink keeps trying"
+	}
 	return "check the database, its locks, the sink's statements, and the grants on their tables and on " + m.table +
 		"; the sink keeps trying"
 }

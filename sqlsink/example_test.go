@@ -35,3 +35,22 @@ func Example() {
 	}
 	_ = setup // for cli.Service.Setup
 }
+
+// The table has the columns customer, orders and cents. The record's key fills the first.
+func ExampleUpsert() {
+	type total struct{ Orders, Cents int64 }
+	totals := topology.JSONTopic[total]("totals")
+
+	setup := func(_ context.Context, app *kolk.App) error {
+		db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
+		if err != nil {
+			return err
+		}
+		sink, err := sqlsink.Upsert(db, totals, "totals", "customer")
+		if err == nil {
+			sink.Attach(app)
+		}
+		return err
+	}
+	_ = setup // for cli.Service.Setup
+}

@@ -1,4 +1,5 @@
-// Package sqlsink writes a topic to a database of database/sql, exactly once.
+// Package sqlsink writes a topic to a database of database/sql, exactly once. Upsert derives the
+// statements from the topic's types, and New takes your own.
 //
 // Rows and offsets are written in one transaction of the database. It moves the offset only from
 // the value that its writer has read, which fences zombies. Records of aborted Kafka transactions
@@ -58,17 +59,31 @@ type Sink struct {
 	name, topic, table string
 	timeout            time.Duration
 	takesTombstones    bool
-	statement          func(*kgo.Record) (query string, args []any, err error)
+	statement          func(dialect, *kgo.Record) (query string, args []any, err error)
+	upsert             *upsert // nil if the statements are the user's
 }
 
 var tableName = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*){0,2}$`)
 
 // New checks the configuration, and does no I/O.
 func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]) (*Sink, error) {
-	s := &Sink{db: db, name: c.Name, topic: t.Name(), table: cmp.Or(c.OffsetsTable, "kolk_sink_offsets"),
-		timeout: cmp.Or(c.Timeout, 15*time.Second)}
-	s.statement = func(r *kgo.Record) (string, []any, error) { return c.statement(t, r) }
+	s := &Sink{db: db, name: c.Name, topic: t.Name(), table: c.OffsetsTable, timeout: c.Timeout}
+	s.statement = func(_ dialect, r *kgo.Record) (string, []any, error) { return c.statement(t, r) }
+	_, _, err := t.Decode(new(kgo.Record))
+	s.takesTombstones = c.Delete != "" || err == nil
 	var faults []error
+	if c.Statement == "" || c.Args == nil {
+		faults = append(faults, errors.New("sqlsink: Config.Statement or Config.Args is missing; give both"))
+	}
+	if (c.Delete == "") != (c.DeleteArgs == nil) {
+		faults = append(faults, errors.New("sqlsink: Config.Delete and Config.DeleteArgs go together; give both"))
+	}
+	return s.complete(faults...)
+}
+
+// complete sets the defaults, and checks what all sinks have.
+func (s *Sink) complete(faults ...error) (*Sink, error) {
+	s.table, s.timeout = cmp.Or(s.table, "kolk_sink_offsets"), cmp.Or(s.timeout, 15*time.Second)
 	refuse := func(isWrong bool, problem string) {
 		if isWrong {
 			faults = append(faults, errors.New("sqlsink: "+problem))
@@ -76,18 +91,14 @@ func New[K comparable, V any](db *sql.DB, t topology.Topic[K, V], c Config[K, V]
 	}
 	const letters = "; use letters, digits, '.', '_' and '-'"
 	badName, badTopic := state.BadName(s.name, 100), state.BadName(s.topic, 249)
-	refuse(db == nil, "the database is nil; give one from sql.Open")
+	refuse(s.db == nil, "the database is nil; give one from sql.Open")
 	refuse(badName != "", "Config.Name: "+badName+letters+", at most 100")
 	refuse(badTopic != "", "the topic: "+badTopic+letters)
-	refuse(c.Statement == "" || c.Args == nil, "Config.Statement or Config.Args is missing; give both")
-	refuse((c.Delete == "") != (c.DeleteArgs == nil), "Config.Delete and Config.DeleteArgs go together; give both")
 	refuse(!tableName.MatchString(s.table), "Config.OffsetsTable is no plain name; give one such as shop.offsets")
 	refuse(s.timeout < time.Second || s.timeout > time.Hour, "Config.Timeout is out of range; give 1s to 1h")
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
 	}
-	_, _, err := t.Decode(new(kgo.Record))
-	s.takesTombstones = c.Delete != "" || err == nil
 	return s, nil
 }
 

@@ -30,6 +30,9 @@ func TestSink(t *testing.T) {
 			"a locked table": lockedTable, "a missing table": missingTable, "deadlocks": deadlocks, "a crawl": crawl,
 			"a rival": rival, "a rival of another cluster": rivalOfAnotherCluster, "two databases": twoDatabases,
 			"metrics and page": figures, "a serde without its registry": noRegistry, "only the log": onlyTheLog,
+			"upsert of every kind": upsertOfEveryKind, "upsert of windows": upsertOfWindows,
+			"upsert of keys alone": upsertOfKeysAlone, "upsert without a unique key": upsertWithoutUniqueKey,
+			"upsert with a second key": upsertWithSecondKey,
 		}
 		maps.Copy(all, s.cases)
 		var cases sync.WaitGroup // they mostly wait, so all run at once

@@ -1,0 +1,156 @@
+package sqlsink
+
+import (
+	"cmp"
+	"database/sql/driver"
+	"encoding"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"fmt"
+	"math/big"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
+	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
+)
+
+// column is a part of a record's key or value.
+type column struct {
+	name    string // empty for a key or value without fields
+	isOfKey bool
+	path    []int                    // of fields
+	bound   func(windowed) time.Time // set for the start and the end of a window
+}
+
+type windowed interface {
+	Start() time.Time
+	End() time.Time
+}
+
+// columnsOf returns the parts of a type. It is at path, inside the types outer.
+func columnsOf(t reflect.Type, path []int, outer ...reflect.Type) (all []column) {
+	t = pointee(t)
+	at := func(field int) []int { return append(slices.Clone(path), field) }
+	switch {
+	case slices.Contains(outer, t): // it embeds itself
+		return nil
+	case isSameGeneric(t, reflect.TypeFor[window.Key[int]]()):
+		return append(columnsOf(t.Field(0).Type, at(0), outer...),
+			column{name: "window_start", path: path, bound: windowed.Start},
+			column{name: "window_end", path: path, bound: windowed.End})
+	case isSameGeneric(t, reflect.TypeFor[topology.Slot[int]]()):
+		return append(columnsOf(t.Field(0).Type, at(0), outer...), column{name: "slot", path: at(1)})
+	case !hasColumns(t):
+		return []column{{path: path}}
+	}
+	for i := range t.NumField() {
+		f := t.Field(i)
+		name, _, _ := strings.Cut(cmp.Or(f.Tag.Get("db"), f.Tag.Get("json")), ",")
+		switch {
+		case name == "-":
+		case f.Anonymous && (name == "" || !f.IsExported()) && hasColumns(pointee(f.Type)):
+			all = append(all, columnsOf(f.Type, at(i), append(outer, t)...)...)
+		case f.IsExported():
+			all = append(all, column{name: cmp.Or(name, snakeCase(f.Name)), path: at(i)})
+		}
+	}
+	return all
+}
+
+func pointee(t reflect.Type) reflect.Type {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t
+}
+
+func isSameGeneric(t, instance reflect.Type) bool {
+	name, _, _ := strings.Cut(instance.Name(), "[")
+	return t.PkgPath() == instance.PkgPath() && strings.HasPrefix(t.Name(), name+"[")
+}
+
+// hasColumns is false for a struct that is one value, such as a time or a decimal.
+func hasColumns(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return t.Kind() == reflect.Struct && !p.Implements(reflect.TypeFor[driver.Valuer]()) &&
+		!p.Implements(reflect.TypeFor[encoding.TextMarshaler]())
+}
+
+var (
+	afterWord    = regexp.MustCompile(`([\p{Ll}\d])(\p{Lu})`)
+	afterAcronym = regexp.MustCompile(`(\p{Lu})(\p{Lu}(?:\p{Ll}{2}|[^\P{Ll}s]))`) // IDs is one word
+)
+
+func snakeCase(name string) string {
+	return strings.ToLower(afterWord.ReplaceAllString(afterAcronym.ReplaceAllString(name, "${1}_$2"), "${1}_$2"))
+}
+
+// argument returns the column's content, given pointers to a record's key and value.
+func (c column) argument(key, value any) (any, error) {
+	if c.isOfKey {
+		value = key
+	}
+	v := reflect.ValueOf(value)
+	for path := c.path; v.IsValid(); {
+		switch {
+		case v.Kind() == reflect.Pointer:
+			v = v.Elem()
+		case len(path) > 0:
+			v, path = v.Field(path[0]), path[1:]
+		case c.bound != nil:
+			return c.bound(v.Interface().(windowed)), nil
+		default:
+			return plain(v)
+		}
+	}
+	return nil, nil
+}
+
+// plain converts an addressable value to a type that all drivers treat alike.
+func plain(v reflect.Value) (any, error) {
+	switch p := v.Addr().Interface().(type) {
+	case driver.Valuer:
+		return p.Value()
+	case *time.Time:
+		return p.UTC(), nil // SQLite compares times as text
+	case *big.Rat: // the decimals of Avro and Debezium, whose own text is a fraction
+		digits, isExact := p.FloatPrec()
+		if !isExact {
+			return nil, fmt.Errorf("%v is no decimal number", p)
+		}
+		return p.FloatString(digits), nil
+	case *[16]byte: // of serde.UUID
+		return fmt.Sprintf("%x-%x-%x-%x-%x", p[:4], p[4:6], p[6:8], p[8:10], p[10:]), nil
+	case *jsontext.Value:
+		if len(*p) == 0 {
+			return nil, nil
+		}
+		return string(*p), nil
+	case encoding.TextMarshaler:
+		text, err := p.MarshalText()
+		return string(text), err
+	}
+	switch kind := v.Kind(); {
+	case kind == reflect.String:
+		return v.String(), nil
+	case kind == reflect.Bool:
+		return v.Bool(), nil
+	case v.CanInt():
+		return v.Int(), nil
+	case v.CanUint():
+		return v.Uint(), nil
+	case v.CanFloat():
+		return v.Float(), nil
+	case kind == reflect.Interface && v.IsNil():
+		return nil, nil
+	case (kind == reflect.Slice || kind == reflect.Array) && v.Type().Elem() == reflect.TypeFor[byte]():
+		return append([]byte{}, v.Bytes()...), nil // nil would be NULL
+	}
+	text, err := json.Marshal(v.Addr().Interface(), lenient.Defaults)
+	return string(text), err
+}

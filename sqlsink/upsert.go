@@ -1,0 +1,181 @@
+package sqlsink
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"database/sql"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+// Upsert returns a sink that inserts or updates a row for each record, in PostgreSQL, MariaDB or
+// SQLite. It checks names and types, and does no I/O. The table must exist, with a primary or
+// unique key of exactly keyColumns. It may be given as schema.table. All names are quoted.
+//
+// Each exported field of V is a column, also those of embedded structs. Its name is that of its
+// db tag, or of its json tag, or else its own in snake case. The name "-" leaves it out. A V that
+// is no struct is the column "value". Nil pointers are NULL. Nested structs, slices and maps are
+// JSON.
+//
+// A key column takes the first of these:
+//
+//   - the part of K with its name: a field, "window_start" or "window_end" of a window.Key, or
+//     "slot" of a topology.Slot
+//   - the field of V with its name
+//   - the record's key without window and slot, if that is no struct
+//
+// If all key columns come from K, they must cover it, and a tombstone deletes its row. Otherwise a
+// tombstone is a failed record.
+//
+// The sink is named after the table, and has the defaults of Config.
+func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table string,
+	keyColumns ...string) (*Sink, error) {
+	u, err := newUpsert(reflect.TypeFor[K](), reflect.TypeFor[V](), table, keyColumns)
+	if err != nil {
+		return nil, fmt.Errorf("sqlsink: upsert of topic %s into table %q: %w", t.Name(), table, err)
+	}
+	s := &Sink{db: db, name: nameFor(table), topic: t.Name(), upsert: u, takesTombstones: u.keyOfValue == ""}
+	s.statement = func(d dialect, r *kgo.Record) (string, []any, error) {
+		key, value, err := t.Decode(r)
+		if err != nil && !errors.Is(err, topology.ErrNullValue) {
+			return "", nil, err
+		}
+		return u.statement(d, r, &key, &value)
+	}
+	return s.complete()
+}
+
+// nameFor returns the name of a table's sink. Offsets are stored under it, so it must never change.
+func nameFor(table string) string {
+	if state.BadName(table, 100) == "" {
+		return table
+	}
+	return fmt.Sprintf("%.80s-%.4x", regexp.MustCompile(`\W`).ReplaceAllString(table, "_"), sha256.Sum256([]byte(table)))
+}
+
+// upsert says how the records of a topic become rows of a table.
+type upsert struct {
+	table            string
+	columns          []column // the key columns come first
+	keys             []string
+	keyOfValue       string // a key column that a tombstone lacks, if there is one
+	inserts, deletes [sqlite + 1]string
+}
+
+func newUpsert(key, value reflect.Type, table string, keys []string) (*upsert, error) {
+	ofValue := columnsOf(value, nil)
+	for i := range ofValue {
+		ofValue[i].name = cmp.Or(ofValue[i].name, "value")
+	}
+	switch {
+	case len(keys) == 0:
+		return nil, errors.New("there are no key columns; name those of the table's primary key")
+	case len(ofValue) == 0 && pointee(value).NumField() > 0 &&
+		!slices.ContainsFunc(reflect.VisibleFields(pointee(value)), reflect.StructField.IsExported):
+		return nil, fmt.Errorf("%v has no exported fields; export those that are columns", value)
+	}
+	for _, name := range slices.Concat(strings.Split(table, "."), keys, namesOf(ofValue)) {
+		if name == "" || strings.Contains(name, "\x00") {
+			return nil, fmt.Errorf("the name %q is empty or has a zero byte; give the name that the database has", name)
+		}
+	}
+	u, ofKey := &upsert{table: table, keys: slices.Clone(keys)}, columnsOf(key, nil)
+	if err := cmp.Or(distinct(keys), distinct(namesOf(ofKey)), distinct(namesOf(ofValue)),
+		u.choose(ofKey, ofValue), distinct(namesOf(u.columns))); err != nil {
+		return nil, err
+	}
+	for _, d := range []dialect{postgres, mysql, sqlite} {
+		u.inserts[d], u.deletes[d] = u.render(d)
+	}
+	return u, nil
+}
+
+func namesOf(all []column) (names []string) {
+	for _, c := range all {
+		names = append(names, c.name)
+	}
+	return names
+}
+
+// distinct ignores case, as MySQL and SQLite do. SQLite would drop one of two values in silence.
+func distinct(names []string) error {
+	for i, name := range names {
+		if hasName(names[:i], name) {
+			return fmt.Errorf("column %q occurs twice, perhaps in another letter case; "+
+				"correct the key columns, or rename a field with a db tag", name)
+		}
+	}
+	return nil
+}
+
+func hasName(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) })
+}
+
+// choose finds the source of each key column. The rest of the value are the other columns.
+func (u *upsert) choose(ofKey, ofValue []column) error {
+	known := slices.DeleteFunc(namesOf(slices.Concat(ofKey, ofValue)), func(n string) bool { return n == "" })
+	take := func(from *[]column, name string) (c column, ok bool) {
+		i := slices.Index(namesOf(*from), name)
+		if i >= 0 {
+			c, *from = (*from)[i], slices.Concat((*from)[:i], (*from)[i+1:])
+		}
+		return c, i >= 0
+	}
+	hasWindow := false
+	for _, name := range u.keys {
+		c, isOfKey := take(&ofKey, name)
+		switch field, isField := take(&ofValue, name); {
+		case isOfKey:
+		case isField:
+			c, u.keyOfValue = field, name
+		default:
+			if c, isOfKey = take(&ofKey, ""); !isOfKey {
+				return fmt.Errorf("no part of the record is left for key column %q; choose from %q, "+
+					"and one name of your own for a key that is no struct", name, known)
+			}
+		}
+		c.name, c.isOfKey, hasWindow = name, isOfKey, hasWindow || c.bound != nil
+		u.columns = append(u.columns, c)
+	}
+	for _, c := range ofKey {
+		if u.keyOfValue == "" && (c.bound == nil || !hasWindow) {
+			return fmt.Errorf("different keys would overwrite and delete each other's rows; add %s to the key columns",
+				cmp.Or(c.name, "a name for the record's key"))
+		}
+	}
+	u.columns = append(u.columns, ofValue...)
+	return nil
+}
+
+// statement takes pointers to the record's key and value.
+func (u *upsert) statement(d dialect, r *kgo.Record, key, value any) (string, []any, error) {
+	query, used := u.inserts[d], u.columns
+	if r.Value == nil {
+		if u.keyOfValue != "" {
+			return "", nil, fmt.Errorf("it is a tombstone, but key column %q comes from the value; "+
+				`if the record's key has the same content, tag that field with db:"-"`, u.keyOfValue)
+		}
+		query, used = u.deletes[d], used[:len(u.keys)]
+	}
+	args := make([]any, len(used))
+	for i, c := range used {
+		var err error
+		if args[i], err = c.argument(key, value); err != nil {
+			return "", nil, fmt.Errorf("column %q: %w", c.name, err)
+		}
+		if i < len(u.keys) && (args[i] == nil || c.isOfKey && r.Key == nil) {
+			return "", nil, fmt.Errorf("key column %q is null, which identifies no row", c.name)
+		}
+	}
+	return query, args, nil
+}
