@@ -4,7 +4,7 @@
 // after a timeout without paying twice. The handler sends the transfer under an idempotency key,
 // and reads the receipt of this key with the token of Send. docs/requests.md explains the pattern.
 //
-//	go run ./bank dev --serve
+//	go run ./bank dev --serve --listen 127.0.0.1:8080
 //	curl -N localhost:8080/accounts/anna/events
 //	curl localhost:8080/transfers -H 'Idempotency-Key: 1' -d '{"to":"anna","cents":500}'
 //	curl localhost:8080/transfers -H 'Idempotency-Key: 2' -d '{"from":"anna","to":"bo","cents":70}'

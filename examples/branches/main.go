@@ -9,13 +9,8 @@
 package main
 
 import (
-	"context"
-	"log"
-	"os"
-	"os/signal"
-	"syscall"
-
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -53,17 +48,8 @@ func branches() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := branches()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{Application: "branches", Brokers: []string{"localhost:9092"}})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
+	cli.Main(cli.Service{
+		Topology: branches,
+		Config:   kolk.Config{Application: "branches", Brokers: []string{"localhost:9092"}},
+	})
 }

@@ -9,20 +9,20 @@
 // If a customer moves, their orders move to the other country. Read the result at
 // http://127.0.0.1:8080/stores/revenue.
 //
+// It writes no topic, so keep it running to try it:
+//
+//	go run ./cdc dev cdc/input.jsonl --serve --listen 127.0.0.1:8080
+//
 // "make cdc" runs the program with PostgreSQL and Debezium.
 package main
 
 import (
-	"context"
 	"flag"
-	"log"
 	"math/big"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/debezium"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -88,34 +88,23 @@ func add(n int64) func(group, int64, *total) *total {
 }
 
 func main() {
-	broker := flag.String("broker", "localhost:9092", "address of a Kafka broker")
-	prefix := flag.String("prefix", "shop", "topic.prefix of the connector")
+	prefix := flag.String("topic-prefix", "shop", "topic.prefix of the connector")
 	url := flag.String("registry", "", "URL of the schema registry, if the connector writes Avro")
-	listen := flag.String("listen", "127.0.0.1:8080", "address for queries")
-	flag.Parse()
-
-	var reg *registry.Registry
-	if *url != "" {
-		var err error
-		if reg, err = registry.New(*url); err != nil {
-			log.Fatal(err)
-		}
-	}
-	b := topology.New()
-	revenue(b, *prefix, reg)
-	top, err := b.Build()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "revenue-" + *prefix, Brokers: []string{*broker}, StateDir: "state", HTTP: kolk.HTTP{Listen: *listen},
+	cli.Main(cli.Service{
+		Topology: func() (*topology.Topology, error) {
+			var reg *registry.Registry
+			if *url != "" {
+				var err error
+				if reg, err = registry.New(*url); err != nil {
+					return nil, err
+				}
+			}
+			b := topology.New()
+			revenue(b, *prefix, reg)
+			return b.Build()
+		},
+		Config: kolk.Config{Application: "revenue-shop", Brokers: []string{"localhost:9092"}, StateDir: "state",
+			HTTP: kolk.HTTP{Listen: "127.0.0.1:8080"},
+		},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }

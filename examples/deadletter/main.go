@@ -17,14 +17,11 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -68,23 +65,12 @@ func deadLetter() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := deadLetter()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "deadletter",
-		Brokers:     []string{"localhost:9092"},
-		Hooks: &kolk.Hooks{
-			OnDeadLetter: func(node string, err error) { log.Printf("rejected at %s: %v", node, err) },
+	cli.Main(cli.Service{
+		Topology: deadLetter,
+		Config: kolk.Config{Application: "deadletter", Brokers: []string{"localhost:9092"},
+			Hooks: &kolk.Hooks{
+				OnDeadLetter: func(node string, err error) { log.Printf("rejected at %s: %v", node, err) },
+			},
 		},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }

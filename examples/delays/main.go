@@ -24,15 +24,13 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"log"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 	_ "time/tzdata" // time zones, for systems that have none
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/examples/flights/data"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -94,21 +92,10 @@ func delays() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := delays()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "delays",
-		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
-		StateDir:    "state",
+	cli.Main(cli.Service{
+		Topology: delays,
+		Config: kolk.Config{Application: "delays", StateDir: "state",
+			Brokers: []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")}, // as in flights/load
+		},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }

@@ -13,13 +13,8 @@
 package main
 
 import (
-	"context"
-	"log"
-	"os"
-	"os/signal"
-	"syscall"
-
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -54,17 +49,8 @@ func enrich() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := enrich()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{Application: "enrich", Brokers: []string{"localhost:9092"}, StateDir: "state"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
+	cli.Main(cli.Service{
+		Topology: enrich,
+		Config:   kolk.Config{Application: "enrich", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+	})
 }

@@ -22,14 +22,11 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"log"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/examples/flights/data"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -70,21 +67,10 @@ func charging() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := charging()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "fees",
-		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
-		StateDir:    "state",
+	cli.Main(cli.Service{
+		Topology: charging,
+		Config: kolk.Config{Application: "fees", StateDir: "state",
+			Brokers: []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")}, // as in flights/load
+		},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }

@@ -17,15 +17,10 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"log"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -81,21 +76,8 @@ func fraud() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := fraud()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "fraud",
-		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
-		StateDir:    "state",
+	cli.Main(cli.Service{
+		Topology: fraud,
+		Config:   kolk.Config{Application: "fraud", Brokers: []string{"localhost:9092"}, StateDir: "state"},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }

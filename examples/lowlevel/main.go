@@ -11,14 +11,10 @@
 package main
 
 import (
-	"context"
-	"log"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -83,17 +79,8 @@ func lowlevel() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := lowlevel()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{Application: "lowlevel", Brokers: []string{"localhost:9092"}, StateDir: "state"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
+	cli.Main(cli.Service{
+		Topology: lowlevel,
+		Config:   kolk.Config{Application: "lowlevel", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+	})
 }

@@ -13,14 +13,10 @@
 package main
 
 import (
-	"context"
-	"log"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -53,17 +49,8 @@ func withCustomers() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := withCustomers()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{Application: "orders", Brokers: []string{"localhost:9092"}, StateDir: "state"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
+	cli.Main(cli.Service{
+		Topology: withCustomers,
+		Config:   kolk.Config{Application: "orders", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+	})
 }

@@ -15,14 +15,11 @@ package main
 //go:generate protoc --go_out=. --go_opt=paths=source_relative crm/customer.proto
 
 import (
-	"context"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/examples/registry/crm"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
@@ -77,17 +74,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	top, err := invoices(newTopics(reg))
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{Application: "invoices", Brokers: []string{"localhost:9092"}, StateDir: "state"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
+	cli.Main(cli.Service{
+		Topology: func() (*topology.Topology, error) { return invoices(newTopics(reg)) },
+		Config:   kolk.Config{Application: "invoices", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+	})
 }

@@ -8,23 +8,22 @@
 //
 // While the service is down, the claims wait. A claim that it refuses goes to a dead letter topic.
 //
-// The example needs the topics claims, scored-claims and unscored-claims, and a service at
-// localhost:8082.
+// The example needs the topics claims, scored-claims and unscored-claims. It asks the service at
+// the URL of --service, or else a stand-in.
 package main
 
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
-	"log"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
-	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -77,18 +76,18 @@ func ask(ctx context.Context, question string) (risk float64, err error) {
 	return risk, err
 }
 
+// standIn gives all claims the same risk.
+func standIn(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, 0.25) }
+
 func main() {
-	top, err := scores("http://localhost:8082")
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{Application: "scores", Brokers: []string{"localhost:9092"}, StateDir: "state"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
+	service := flag.String("service", "", "URL of the service; without it, a stand-in answers")
+	cli.Main(cli.Service{
+		Topology: func() (*topology.Topology, error) {
+			if *service == "" {
+				*service = httptest.NewServer(http.HandlerFunc(standIn)).URL
+			}
+			return scores(*service)
+		},
+		Config: kolk.Config{Application: "scores", Brokers: []string{"localhost:9092"}, StateDir: "state"},
+	})
 }

@@ -16,14 +16,8 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"log"
-	"os"
-	"os/signal"
-	"syscall"
-
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -54,21 +48,8 @@ func shipping() (*topology.Topology, error) {
 }
 
 func main() {
-	top, err := shipping()
-	if err != nil {
-		log.Fatal(err)
-	}
-	app, err := kolk.New(top, kolk.Config{
-		Application: "shipping",
-		Brokers:     []string{cmp.Or(os.Getenv("KAFKA"), "localhost:9092")},
-		StateDir:    "state",
+	cli.Main(cli.Service{
+		Topology: shipping,
+		Config:   kolk.Config{Application: "shipping", Brokers: []string{"localhost:9092"}, StateDir: "state"},
 	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := app.Run(ctx); err != nil {
-		log.Fatal(err)
-	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
-// The tests beside the examples run only their topologies. This one runs the programs of a count, a
+// The tests beside the examples use no real broker. This one runs the programs of a count, a
 // window, a join, a deduplication and a sequence.
 func TestExamplesRunOnKafka(t *testing.T) {
 	c := kafka.Start(t, 1)
@@ -56,7 +56,7 @@ func TestExamplesRunOnKafka(t *testing.T) {
 					Timestamp: at(0).Add(time.Duration(i) * time.Second)}).FirstErr())
 			}
 			cmd := exec.Command(filepath.Join(dir, name))
-			cmd.Dir, cmd.Stderr, cmd.Env = dir, t.Output(), []string{"KAFKA=" + c.Seeds()[0], "KOLK_BROKERS=" + c.Seeds()[0]}
+			cmd.Dir, cmd.Stderr, cmd.Env = dir, t.Output(), []string{"KOLK_BROKERS=" + c.Seeds()[0]}
 			p, err := child.Start(cmd)
 			d.ok(err)
 			defer p.Kill()

@@ -1,0 +1,10 @@
+package main
+
+import "os"
+
+// The results are in stores, so nothing is printed. A failed record would end the process.
+func Example_dev() {
+	os.Args = []string{"cdc", "dev", "input.jsonl"}
+	main()
+	// Output:
+}
