@@ -112,7 +112,7 @@ func (t *triage) notice(m *member, n notice.Notice) {
 		a.Tasks = []string{n.Task}
 	}
 	// Two builds may rank the same words differently, and the milder one must not hide the other.
-	key := a.Severity + position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
+	key := a.Severity + n.Node + position.ReplaceAllString(n.Subject, "$1") + amount.ReplaceAllString(n.Problem, "")
 	switch n.Kind {
 	case notice.OverBound:
 		return // checkStores has the sum of all tasks
@@ -154,6 +154,9 @@ func (t *triage) checkGroup() {
 	case len(t.members) == 0:
 		a := Attention{Severity: notice.Critical, Kind: "down", Subject: app, Remedy: "deal with the failure, and start them",
 			Problem: fmt.Sprintf("no instance runs; the lag is %d", t.s.Lag)}
+		if t.s.LagUnknown {
+			a.Problem = "no instance runs; the lag is not known"
+		}
 		if len(t.items) == 0 || t.items[0].Severity != notice.Critical {
 			a.Remedy, a.Command = "start the instances; if they end again, the last line of their log says why, "+
 				"and plan says whether a start is refused", t.command("plan")
@@ -283,13 +286,18 @@ func Progress(t Task) string {
 	return text
 }
 
+// label returns the name of a node for people.
+func (t *triage) label(node string) string {
+	return cmp.Or(t.s.Nodes[node].Alias, t.aliases[node], node)
+}
+
 func (t *triage) checkRecords() {
 	for _, name := range slices.Sorted(maps.Keys(t.s.Nodes)) {
 		n := t.s.Nodes[name]
 		if n.RecentFailures == 0 {
 			continue
 		}
-		a := Attention{Severity: notice.Warning, Kind: "records", Subject: "operator " + name, Node: name,
+		a := Attention{Severity: notice.Warning, Kind: "records", Subject: "operator " + t.label(name), Node: name,
 			Problem: fmt.Sprintf("records have failed or were skipped: %d in the last ten minutes", n.RecentFailures),
 			Remedy:  `the log has the errors, on lines with "records skipped"; a dead letter topic would keep the records`}
 		if n.DeadLetters > 0 {

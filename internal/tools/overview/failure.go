@@ -129,8 +129,9 @@ func (t *triage) checkFailures() {
 	}
 	for _, f := range open {
 		a := Attention{Severity: notice.Critical, Kind: "failure", Subject: "task " + f.Task, Tasks: []string{f.Task},
-			Node:    f.Node,
-			Problem: fmt.Sprintf("ended an instance at %s: %s at %q: %s", f.At.Format(time.RFC3339), f.Stage, f.Node, f.Error)}
+			Node: f.Node,
+			Problem: fmt.Sprintf("ended an instance at %s: %s at %q: %s", f.At.Format(time.RFC3339), f.Stage,
+				t.label(f.Node), f.Error)}
 		if f.Skip == "" {
 			a.Problem = "an error " + a.Problem
 			a.Remedy = "no input record can be skipped for it; correct the cause, or set an error policy"

@@ -81,7 +81,9 @@ func (f *facts) readGroup(ctx context.Context, c *admin.Client, patience, within
 func (r *Reader) finish(ctx context.Context, f *facts, c *admin.Client) *Status {
 	ctx, cancel := context.WithTimeout(ctx, r.Within)
 	defer cancel()
-	f.chooseSubs(c)
+	if f.chooseSubs(c); c != nil {
+		f.aliases = c.Graph.Aliases()
+	}
 	var all sync.WaitGroup
 	for i := range f.members {
 		if m := &f.members[i]; m.report.Instance.State == "" {
@@ -167,24 +169,25 @@ func (f *facts) readOffsets(ctx context.Context, c *admin.Client) error {
 	}
 	ends := cluster.List(ctx, c.Client, cluster.Written, topics...)
 	starts := cluster.List(ctx, c.Client, cluster.First, topics...)
-	lag := func(topic string, p int32, next int64) int64 { // 0 if it is not known
+	from := func(topic string, p int32, next int64) span {
 		start, _ := starts.At(topic, p)
-		end, _ := ends.At(topic, p)
-		if next = max(next, start); next < 0 {
-			return 0
+		end, err := ends.At(topic, p)
+		if next = max(next, start); next < 0 || err != nil {
+			return span{isUnknown: true}
 		}
-		return max(0, end-next)
+		return span{lag: max(0, end-next)}
 	}
 	f.partitions = make(map[string]map[int32]span)
 	for _, topic := range topics {
 		f.partitions[topic] = make(map[int32]span)
 		for _, p := range ends.Partitions(topic) {
-			f.partitions[topic][p] = span{lag: lag(topic, p, -1)}
+			f.partitions[topic][p] = from(topic, p, -1)
 		}
 	}
 	for _, o := range committed {
 		if of := f.partitions[o.Topic]; of != nil {
-			left := span{committed: &o.Next, lag: lag(o.Topic, o.Partition, o.Next), lost: o.Meta.Lost}
+			left := from(o.Topic, o.Partition, o.Next)
+			left.committed, left.lost = &o.Next, o.Meta.Lost
 			if o.Meta.PartitionTime >= 0 {
 				left.at = time.UnixMilli(o.Meta.PartitionTime)
 			}

@@ -41,8 +41,8 @@ func TestLagIsNotMadeOfAFirstOffsetThatIsNotKnown(t *testing.T) {
 		f := facts{subs: []rebalance.SubTopology{{Topics: []string{"in"}}}}
 		err = f.readOffsets(t.Context(), c)
 		if got := f.partitions["in"]; !errors.Is(err, kerr.KafkaStorageError) || len(got) != 2 || got[0].lag != 1 ||
-			got[1].lag != 0 {
-			t.Errorf("got %+v, %v; want the lags 1 and 0, and the error", got, err)
+			got[1].lag != 0 || got[0].isUnknown || !got[1].isUnknown {
+			t.Errorf("got %+v, %v; want the lags 1 and unknown, and the error", got, err)
 		}
 	})
 }

@@ -11,6 +11,7 @@ type sample struct {
 	Rate       float64          `json:"rate,omitzero"`
 	DropRate   float64          `json:"drop_rate,omitzero"`
 	Lag        float64          `json:"lag,omitzero"`
+	LagUnknown bool             `json:"lag_unknown,omitzero"`
 	LagSeconds float64          `json:"lag_seconds,omitzero"`
 	Checkpoint *float64         `json:"checkpoint_seconds,omitzero"`
 	Commit     *float64         `json:"commit_seconds,omitzero"`
@@ -54,8 +55,10 @@ func historyOf(instances map[string][]sample, now time.Time) History {
 			row := (s.Time - first) / step
 			fold(&h.Rate[row], &s.Rate, sum)
 			fold(&h.DropRate[row], &s.DropRate, sum)
-			fold(&h.Lag[row], &s.Lag, sum)
-			fold(&h.LagSeconds[row], &s.LagSeconds, math.Max)
+			if !s.LagUnknown {
+				fold(&h.Lag[row], &s.Lag, sum)
+				fold(&h.LagSeconds[row], &s.LagSeconds, math.Max)
+			}
 			fold(&h.CheckpointSeconds[row], s.Checkpoint, math.Max)
 			fold(&h.CommitSeconds[row], s.Commit, math.Max)
 			entries(row, s.Entries, sum)

@@ -30,6 +30,7 @@ type facts struct {
 	pause         *Pause
 	pauseErr      error
 	heir          pause.Heir
+	aliases       map[string]string // of the nodes of this build
 }
 
 // member is a member of the group with its report. Its Description may be empty.
@@ -43,6 +44,7 @@ type span struct {
 	committed *int64
 	at        time.Time // event time at the committed offset
 	lag       int64
+	isUnknown bool // the brokers have not told the lag
 	lost      map[string]meta.Lost
 }
 
@@ -50,6 +52,7 @@ type span struct {
 func (f *facts) status(command func(...string) string) *Status {
 	s := &Status{Application: f.application, At: time.Now().UTC(), Pause: f.pause, Tasks: f.tasks(),
 		Nodes: make(map[string]NodeStats)}
+	s.LagUnknown = len(s.Tasks) == 0 || slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.LagUnknown })
 	for _, t := range s.Tasks {
 		s.Rate, s.Lag, s.LagSeconds = s.Rate+t.Rate, s.Lag+t.Lag, max(s.LagSeconds, t.LagSeconds)
 	}
@@ -113,6 +116,7 @@ func (m *member) instance(tasks []Task) Instance {
 	for _, t := range tasks {
 		if t.Instance == in.ID {
 			in.Tasks, in.Rate, in.Lag = in.Tasks+1, in.Rate+t.Rate, in.Lag+t.Lag
+			in.LagUnknown = in.LagUnknown || t.LagUnknown
 		}
 	}
 	return in
@@ -221,7 +225,11 @@ func (f *facts) place(all map[rebalance.TaskID]Task) map[rebalance.TaskID][]Stan
 func (f *facts) withOffsets(t Task, topics ...string) Task {
 	isMeasured := len(t.Inputs) > 0
 	keepsUp := float64(t.Lag) < 5*t.Rate
+	t.LagUnknown = f.kafkaErr != nil
 	for _, topic := range topics {
+		if of := f.partitions[topic]; !keepsUp && (of[t.Partition].isUnknown || len(of) == 0 && f.offsetsErr != nil) {
+			t.LagUnknown = true
+		}
 		if _, ok := f.partitions[topic][t.Partition]; ok && !isMeasured {
 			t.Inputs = append(t.Inputs, Input{Topic: topic})
 		}

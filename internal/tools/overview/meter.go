@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/report"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/processor"
 )
 
@@ -118,6 +120,7 @@ func (m *meter) sample(snapshot func() report.Snapshot) {
 	p := m.since(w)
 	s := sample{Time: now.Round(sampleEvery).Unix(), Entries: map[string]int64{}, Globals: map[string]int64{},
 		Commit: mean(m.last.CommitTimes, w.CommitTimes), Checkpoint: mean(m.last.CheckpointTimes, w.CheckpointTimes)}
+	s.LagUnknown = slices.ContainsFunc(w.Notices, func(n notice.Notice) bool { return n.Kind == notice.Brokers })
 	maps.DeleteFunc(m.trends, func(id string, _ []level) bool { return !w.Tasks[id].HasReport })
 	for id, t := range w.Tasks {
 		if !t.HasReport {
@@ -179,7 +182,8 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 			t.Inputs = append(t.Inputs, Input{Topic: in.Topic, Lag: in.Lag})
 		}
 		for _, n := range w.Tasks[t.ID].Nodes {
-			addNode(r.Nodes, n.Node.Name, NodeStats{Records: n.Records, Dropped: n.Dropped, DeadLetters: n.DeadLetters})
+			addNode(r.Nodes, n.Node.Name, NodeStats{Records: n.Records, Dropped: n.Dropped, DeadLetters: n.DeadLetters,
+				Alias: n.Node.Alias, Watermark: printable(n.Clock)})
 		}
 		trend := m.trends[t.ID]
 		for slot := 0; len(trend) > 0 && slot < len(t.Stores); slot++ {
@@ -237,11 +241,17 @@ func addNode(nodes map[string]NodeStats, name string, n NodeStats) {
 	sum.RecentFailures += n.RecentFailures
 	sum.Lag += n.Lag
 	sum.Retries += n.Retries
+	sum.Alias = cmp.Or(sum.Alias, n.Alias)
+	if sum.Watermark.IsZero() || !n.Watermark.IsZero() && n.Watermark.Before(sum.Watermark) {
+		sum.Watermark = n.Watermark
+	}
 	if sum.Dropped == nil {
 		sum.Dropped = make(map[string]int64)
 	}
 	for reason, count := range n.Dropped {
-		sum.Dropped[reason] += count
+		if sum.Dropped[reason] += count; report.IsLoss(reason) {
+			sum.Lost += count
+		}
 	}
 	nodes[name] = sum
 }

@@ -320,3 +320,24 @@ func BenchmarkLargeApplication(b *testing.B) {
 		}
 	})
 }
+
+func TestLagThatNobodyKnowsIsMarked(t *testing.T) {
+	for want, spoil := range map[[3]bool]func(*facts){
+		{}:                 func(f *facts) { f.partitions, f.offsetsErr = nil, io.EOF }, // the owners keep up
+		{true, true, true}: func(f *facts) { f.partitions, f.kafkaErr = nil, io.EOF },
+		{true, false, true}: func(f *facts) {
+			f.partitions["in"][1], f.members[1].report.Tasks[0].Rate = span{isUnknown: true}, 0
+		},
+	} {
+		f := healthy(2)
+		spoil(f)
+		s := f.status(joined)
+		same(t, "all, task 0_0, instance b", [3]bool{s.LagUnknown, s.Tasks[0].LagUnknown, s.Instances[1].LagUnknown}, want)
+	}
+	same(t, "without tasks", (&Reader{Command: joined}).WithoutKafka(io.EOF).LagUnknown, true)
+
+	m := newMeter()
+	m.sample(func() report.Snapshot { return report.Snapshot{Notices: []notice.Notice{{Kind: notice.Brokers}}} })
+	h := historyOf(map[string][]sample{"a": m.history()}, time.Now().Add(time.Minute))
+	same(t, "rate and lag in the history", []*float64{h.Rate[0], h.Lag[0]}, []*float64{new(0.0), nil})
+}

@@ -19,6 +19,7 @@ type Status struct {
 	Attention   []Attention          `json:"attention"` // the worst first
 	Rate        float64              `json:"rate"`
 	Lag         int64                `json:"lag"`
+	LagUnknown  bool                 `json:"lag_unknown,omitzero"` // the lag may be higher
 	LagSeconds  float64              `json:"lag_seconds"`
 	Pause       *Pause               `json:"pause,omitzero"`
 	Instances   []Instance           `json:"instances"`
@@ -63,6 +64,7 @@ type Instance struct {
 	Standbys           int       `json:"standbys"`
 	Rate               float64   `json:"rate"`
 	Lag                int64     `json:"lag"`
+	LagUnknown         bool      `json:"lag_unknown,omitzero"`
 	RestoreLeftSeconds float64   `json:"restore_left_seconds,omitzero"`
 }
 
@@ -75,6 +77,7 @@ type Task struct {
 	State        string           `json:"state"` // running, restoring, unowned or unknown
 	Rate         float64          `json:"rate"`
 	Lag          int64            `json:"lag"`
+	LagUnknown   bool             `json:"lag_unknown,omitzero"`
 	LagSeconds   float64          `json:"lag_seconds"`
 	LagGrowth    float64          `json:"lag_growth,omitzero"` // if lag has grown throughout the last minute
 	StreamTime   time.Time        `json:"stream_time,omitzero"`
@@ -192,6 +195,10 @@ type NodeStats struct {
 	RecentFailures int64            `json:"recent_failures"`  // in the last ten minutes
 	Lag            int64            `json:"lag,omitzero"`     // of a SQL sink
 	Retries        int64            `json:"retries,omitzero"` // of a SQL sink
+
+	Alias     string    `json:"alias,omitzero"`     // as in Node
+	Lost      int64     `json:"lost,omitzero"`      // the part of Dropped that results lack
+	Watermark time.Time `json:"watermark,omitzero"` // the node's clock in its slowest task
 }
 
 // History has the last ten minutes, in columns of equal length. Nil is no value.
@@ -224,6 +231,11 @@ type Node struct {
 	StoreKind        string  `json:"store_kind,omitzero"`
 	Queryable        bool    `json:"queryable,omitzero"`
 	RetentionSeconds float64 `json:"retention_seconds,omitzero"`
+
+	Alias    string `json:"alias,omitzero"`    // the name in notices and logs, if that is not Name
+	Short    string `json:"short,omitzero"`    // the declared name of a repartition topic
+	Plumbing bool   `json:"plumbing,omitzero"` // it only connects two other nodes
+	Pattern  bool   `json:"pattern,omitzero"`  // Name is an expression that matches topics
 }
 
 // Edge connects two nodes, by Node.ID.

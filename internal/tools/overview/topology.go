@@ -80,13 +80,16 @@ func (d *drawing) edge(from, to string) {
 
 func (d *drawing) node(n *graph.Node, kind string, s *graph.Sub) string {
 	_, place := filepath.Split(n.Place)
-	return d.add("node:", Node{Name: n.Name, Kind: kind, Sub: &s.ID, Place: place})
+	return d.add("node:", Node{Name: n.Name, Kind: kind, Sub: &s.ID, Place: place, Alias: n.Alias,
+		Plumbing: n.IsPlumbing})
 }
 
 func (d *drawing) topic(t graph.Topic) string {
 	n := Node{Name: t.Full(d.app), Kind: "topic", Internal: t.Repartition}
 	if t.Pattern != nil {
-		n.Name = t.Pattern.Expr
+		n.Name, n.Pattern = t.Pattern.Expr, true
+	} else if t.Repartition {
+		n.Short = t.Name
 	}
 	return d.add("topic:", n)
 }

@@ -61,7 +61,7 @@ func TestTypeScriptHasTheTypesOfGo(t *testing.T) {
 	const file, command = "_web/src/api.ts", "go test ./internal/tools/page -update"
 	todo := structs{
 		reflect.TypeFor[overview.Status](), reflect.TypeFor[overview.History](),
-		reflect.TypeFor[overview.Topology](), reflect.TypeFor[overview.DeadLetters](),
+		reflect.TypeFor[overview.Topology](), reflect.TypeFor[overview.DeadLetters](), reflect.TypeFor[overview.Records](),
 	}
 	want := fmt.Appendf(nil, "// Generated from internal/tools/overview, which explains the fields: %s\n", command)
 	for i := 0; i < len(todo); i++ {

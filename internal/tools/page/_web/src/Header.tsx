@@ -3,9 +3,10 @@ import type { Status } from "./api";
 import { clock, duration, plural } from "./format";
 import { link } from "./route";
 import { Frozen, signedIn, type Polled } from "./server";
+import { Badge } from "./ui/parts";
 import { Theme } from "./ui/theme";
 import { views } from "./views";
-import { answers, pageOf, State } from "./views/common";
+import { answers, pageOf, toneOf } from "./views/common";
 
 export type Actions = Record<"toggleTheme" | "toggleFrozen" | "signOut", () => void>;
 
@@ -19,11 +20,12 @@ export function Header({ status, polled, view, actions }: Props & { view: { titl
   const theme = useContext(Theme);
   const state = polled.failure ? "no contact" : status.state;
   const problems = status.attention.filter(({ severity }) => severity !== "info").length;
+  const tone = polled.failure ? "bad" : problems ? toneOf(status.attention[0]!.severity) : undefined;
   const mark = problems ? `(${problems}) ` : "";
   const title = `${mark}${status.application}: ${frozen ? "frozen" : state} · ${view.title}`;
   useEffect(() => void (document.title = title), [title]);
   return (
-    <header class="top">
+    <header class={`top ${tone ?? ""}`}>
       <button class="skip" onClick={() => document.querySelector("main")?.focus()}>
         Skip to content
       </button>
@@ -31,7 +33,7 @@ export function Header({ status, polled, view, actions }: Props & { view: { titl
         <img src="icon.svg" alt="kolk" width="24" height="24" />
         <h1>{status.application}</h1>
         <span role="status">
-          <State state={state} />
+          <Badge tone={tone ?? toneOf(state)}>{state}</Badge>
         </span>
         {problems > 0 && <a href={link("")}>{plural(problems, "problem")}</a>}
         <div class="tools">

@@ -9,6 +9,7 @@ export interface Status {
   attention: Array<Attention>;
   rate: number;
   lag: number;
+  lag_unknown?: boolean;
   lag_seconds: number;
   pause?: Pause;
   instances: Array<Instance>;
@@ -38,6 +39,11 @@ export interface DeadLetters {
   topics: Array<string>;
   command: string;
   letters: Array<Letter>;
+}
+
+export interface Records {
+  topic: string;
+  records: Array<TopicRecord>;
 }
 
 export interface Attention {
@@ -73,6 +79,7 @@ export interface Instance {
   standbys: number;
   rate: number;
   lag: number;
+  lag_unknown?: boolean;
   restore_left_seconds?: number;
 }
 
@@ -84,6 +91,7 @@ export interface Task {
   state: string;
   rate: number;
   lag: number;
+  lag_unknown?: boolean;
   lag_seconds: number;
   lag_growth?: number;
   stream_time?: string;
@@ -124,6 +132,9 @@ export interface NodeStats {
   recent_failures: number;
   lag?: number;
   retries?: number;
+  alias?: string;
+  lost?: number;
+  watermark?: string;
 }
 
 export interface Node {
@@ -136,6 +147,10 @@ export interface Node {
   store_kind?: string;
   queryable?: boolean;
   retention_seconds?: number;
+  alias?: string;
+  short?: string;
+  plumbing?: boolean;
+  pattern?: boolean;
 }
 
 export interface Edge {
@@ -157,6 +172,15 @@ export interface Letter {
   replay_of?: string;
   state: string;
   warnings: Array<string>;
+}
+
+export interface TopicRecord {
+  partition: number;
+  offset: number;
+  time?: string;
+  key: unknown;
+  value: unknown;
+  error?: string;
 }
 
 export interface HeldClock {

@@ -12,6 +12,10 @@ export const percent = known((share) => `${Math.floor(share * 100 + 1e-9)}%`);
 export const rate = known((n) => `${n > 0 && n < 0.1 ? "<0.1" : compact(Math.round(n * 10) / 10)}/s`);
 export const plural = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 
+/** A value that is not known may still have a lower bound. */
+export const atLeast = (n: number | null, isUnknown?: boolean, format = count) =>
+  !isUnknown ? format(n) : n ? `≥ ${format(n)}` : unknown;
+
 function scaled(n: number, units: [size: number, name: string][]) {
   const [size, name] = units.findLast(([size]) => Math.abs(n) >= size) ?? units[0]!;
   return `${Number((n / size).toFixed(Math.abs(n) < 100 * size ? 1 : 0))} ${name}`;
@@ -51,6 +55,9 @@ export const visible = (text: string) =>
       .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)
       .join(""),
   );
+
+/** A message on one line. The errors of databases have line breaks and tabs. */
+export const prose = (text: string) => visible(text.replace(/[\r\n\t]+/g, " "));
 
 export const sum = <T>(items: T[], value: (item: T) => number | null | undefined) =>
   items.reduce((total, item) => total + (value(item) ?? 0), 0);

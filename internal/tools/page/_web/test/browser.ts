@@ -4,7 +4,17 @@ import { setTimeout } from "node:timers/promises";
 import { chromium, type Locator, type Page } from "playwright-core";
 
 export const short = process.env.FORM === "short";
-export const views = ["Overview", "Topology", "Tasks", "Stores", "Hot keys", "Plots", "Dead letters", "Query"];
+export const views = [
+  "Overview",
+  "Topology",
+  "Tasks",
+  "Stores",
+  "Hot keys",
+  "Plots",
+  "Dead letters",
+  "Query",
+  "Records",
+];
 export const desktop = { width: 1360, height: 860 };
 const patience = 60_000;
 

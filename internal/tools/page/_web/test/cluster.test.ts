@@ -105,7 +105,7 @@ test("a record that fails shows with its remedy and its dead letter", async () =
   await show(page, "Overview");
   await says(attention, "price", "What to do:", /shop dlq list/);
   assert.match(await shop.paste(await words(attention.getByText("shop dlq list"))), /refunds have no price/);
-  await attention.getByText("Show records").click();
+  await attention.getByText("Show dropped records").click();
   await says(card(page, "Dead letters"), "refunds have no price", markup, "shop dlq replay");
   assert.equal(await main.locator("img").count(), 0);
 });
@@ -124,8 +124,8 @@ long("topology, stores and plots have live numbers", async () => {
   await show(page, "Topology");
   await says(
     card(page, "Topology"),
-    /price [1-9][\d.K]*\/s · 1 failed/,
-    "plans store · 152 entries",
+    /price [1-9][\d.K]*\/s · \S+ total 1 failed/,
+    /plans \S+ · \d+ total 152 entries/,
     "to sub-topology",
   );
   await show(page, "Stores");

@@ -152,7 +152,7 @@ test("a clock that is held back leads to its node, and its cause stays text", as
   await audit(page, "Held clocks");
   await clocks.getByText("step-2").click();
   await says(card(page, "step-2"), `Clock behind 1.5 h Held back by ${cause}`);
-  assert.deepEqual(await page.locator(".node.held .caption").allTextContents(), ["25K/s · held back"]);
+  assert.deepEqual(await page.locator(".node.held .flag").allTextContents(), ["held back"]);
   await audit(page, "Held node");
 });
 
@@ -214,6 +214,7 @@ test("every view says why it is empty", async () => {
     "No values yet",
     "no dead-letter topic",
     "no store that can be queried",
+    "has no topic",
   ];
   for (const [i, view] of views.entries()) {
     await show(page, view);

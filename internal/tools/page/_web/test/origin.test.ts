@@ -41,7 +41,7 @@ test("another origin can neither read nor frame the page", async () => {
   for (const path of [
     row,
     "/health",
-    ...["status", "history", "topology", "dead-letters"].map((name) => `/kolk/api/v1/${name}`),
+    ...["status", "history", "topology", "dead-letters", "records?topic=events"].map((name) => `/kolk/api/v1/${name}`),
   ]) {
     await eventually(async () => assert.match(await ask(own, path), /^200 \{/));
     assert.equal(await ask(other, path), "refused", path);

@@ -1,7 +1,7 @@
 // The service of internal/testing/shoptest as processes, with a broker and steady input.
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, openSync, rmSync } from "node:fs";
+import { mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -20,14 +20,18 @@ export async function listen(handler?: RequestListener) {
 export interface Instance {
   name: string;
   url: string;
+  log: string;
   process: ChildProcess;
 }
+
+const topics = ["events", "plans", "totals", "hourly", "dead", "reminders", "risks", "spending", "leaders"];
 
 export class Shop {
   /** While set, this customer has most of the events. */
   hot?: string;
+  private program: string;
   private dir = mkdtempSync(`${tmpdir()}/kolk-page-`);
-  private broker = spawn("build/testbroker", ["events", "plans", "totals", "hourly", "dead"], {
+  private broker = spawn("build/testbroker", topics, {
     stdio: ["pipe", "pipe", "inherit"],
   });
   private address = once(createInterface(this.broker.stdout), "line");
@@ -38,7 +42,8 @@ export class Shop {
     for (let i = 0; this.hot && i < 300; i++) this.buy(this.hot, 1);
   }, 200);
 
-  constructor() {
+  constructor(program = "shop") {
+    this.program = program;
     for (let i = 0; i < 150; i++) this.enrol(`c${i}`);
     process.on("exit", () => this.close());
   }
@@ -59,12 +64,14 @@ export class Shop {
       KOLK_COMMIT_EVERY: "300ms",
       KOLK_CHECKPOINT_EVERY: "3s",
       KOLK_ON_PROCESS_ERROR: "dead-letter:dead",
+      MALL_OUTAGE: `${this.dir}/outage`,
       ...settings,
     };
-    const log = openSync(`build/instance-${this.processes.length}.log`, "w");
-    const child = spawn("build/shop", { env, stdio: ["ignore", log, log] });
+    const log = `build/${this.program}-${this.processes.length}.log`;
+    const file = openSync(log, "w");
+    const child = spawn(`build/${this.program}`, { env, stdio: ["ignore", file, file] });
     this.processes.push(child);
-    return { name: host, url: `http://${host}`, process: child };
+    return { name: host, url: `http://${host}`, log, process: child };
   }
 
   /** Runs a command as an operator would paste it into a shell, and returns its output. */
@@ -87,6 +94,16 @@ export class Shop {
 
   holdRestores(hold: boolean) {
     this.order({ Hold: hold });
+  }
+
+  setOutage(on: boolean) {
+    if (on) writeFileSync(`${this.dir}/outage`, "");
+    else rmSync(`${this.dir}/outage`);
+  }
+
+  freezeBroker() {
+    clearInterval(this.traffic);
+    this.broker.kill("SIGSTOP");
   }
 
   close() {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { members, parts, readResult } from "../src/entries";
-import { bytes, duration, percent, rate, visible } from "../src/format";
+import { atLeast, bytes, duration, percent, rate, visible } from "../src/format";
+import { fold } from "../src/graph/fold";
 
 test("the members of random JSON objects keep their text", () => {
   let seed = 1;
@@ -35,4 +36,26 @@ test("rounding hides neither a trickle nor unfinished work", () => {
   assert.deepEqual([rate(0.01), rate(0), rate(null), rate(12_345)], ["<0.1/s", "0/s", "–", "12.3K/s"]);
   assert.deepEqual([percent(0.999), percent(0.29), bytes(1536), duration(90)], ["99%", "29%", "1.5 KiB", "1.5 min"]);
   assert.equal(visible("a\u202e\n😀"), "a\\u202e\\u000a😀");
+});
+
+test("a lag that is not known is a dash, or a lower bound", () => {
+  assert.deepEqual([atLeast(0, false), atLeast(0, true), atLeast(1200, true)], ["0", "–", "≥ 1,200"]);
+});
+
+test("folding keeps the paths, and the nodes that no neighbour can stand for", () => {
+  function folded(text: string, ...kept: string[]) {
+    const paths = text.split(", ").map((path) => path.split(" "));
+    const nodes = [...new Set(paths.flat())].map((id) => {
+      const kind = /^(topic|source|sink|store)/.exec(id)?.[0] ?? "operator";
+      return { id, name: id, kind, plumbing: id === "pipe", sub: kind === "topic" ? undefined : 0 };
+    });
+    const edges = paths.flatMap((path) => path.slice(1).map((to, i) => ({ from: path[i]!, to })));
+    const left = fold({ id: "", nodes, edges }, new Set(kept)).edges;
+    return left.map(({ from, to, store }) => from.id + (store ? "~" : ">") + to.id).join(" ");
+  }
+  assert.equal(folded("topic1 source a pipe sink topic2, a store b"), "topic1>a a>topic2 a~b");
+  assert.equal(folded("topic1 source pipe sink topic2", "source"), "topic1>source source>topic2");
+  assert.equal(folded("a store, b store, b sink"), "a~store b~store b>sink");
+  assert.equal(folded("topic source sink topic"), "topic>sink sink>topic");
+  assert.equal(folded("topic source"), "topic>source");
 });

@@ -1,8 +1,9 @@
 import type { Node, Status, Topology } from "../api";
-import { byReason, bytes, count, duration, sum, rate, visible } from "../format";
+import { atLeast, byReason, bytes, compact, count, duration, eventTime, prose, sum, rate, visible } from "../format";
 import { link, route, setParam } from "../route";
 import { Card, Facts, matcher } from "../ui/parts";
 import { Table } from "../ui/Table";
+import { State } from "../views/common";
 import { label } from "./layout";
 
 type Props = { status: Status; topology: Topology };
@@ -18,6 +19,22 @@ export const heldOf = (status: Status, node: Node) =>
     .filter((task) => task.held && task.sub === node.sub)
     .flatMap((task) => task.held!.filter((clock) => `node:${clock.node}` === node.id))
     .sort((a, b) => (b.behind_seconds ?? Number.MAX_VALUE) - (a.behind_seconds ?? Number.MAX_VALUE))[0];
+
+/** The worst comes first. */
+const problemsOf = (status: Status, { id }: Node) =>
+  status.attention.filter(
+    ({ severity, node, store }) => severity !== "info" && id === (node ? `node:${node}` : `store:${store ?? ""}`),
+  );
+
+/** A loss has no tone if it is too small or too old for a notice. */
+export function troubleOf(status: Status, node: Node): { tone?: "bad" | "warning"; text: string } | undefined {
+  const [worst] = problemsOf(status, node);
+  const { recent_failures: failed = 0, lost = 0 } = statsOf(status, node) ?? {};
+  if (worst?.severity === "critical") return { tone: "bad", text: "blocked" };
+  if (lost > failed) return { tone: worst && "warning", text: `${compact(lost)} dropped` };
+  if (failed) return { tone: "warning", text: `${compact(failed)} failed` };
+  return worst && { tone: "warning", text: "warning" };
+}
 
 export const matches = (node: Node) => matcher()(node.name, label(node), node.kind);
 
@@ -39,7 +56,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
         <ul>
           {nodes.map((each) => (
             <li>
-              <a href={nodeLink(each)}>{label(each)}</a>
+              <a href={nodeLink(each)}>{label(each)}</a> {each.kind === "store" && <span class="muted">store</span>}
             </li>
           ))}
         </ul>
@@ -47,27 +64,49 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
     );
   }
   return (
-    <Card title={node.name} tools={<button onClick={() => setParam("node", "")}>Close</button>}>
+    <Card title={node.alias ?? node.name} tools={<button onClick={() => setParam("node", "")}>Close</button>}>
       <div class="body">
+        {problemsOf(status, node).map((item) => (
+          <div>
+            <State state={item.severity} /> {prose(item.problem)}
+            {item.remedy && (
+              <details>
+                <summary>What to do</summary>
+                {visible(item.remedy)}
+              </details>
+            )}
+          </div>
+        ))}
         <Facts
           facts={{
             Kind: `${node.internal ? "internal" : (node.store_kind ?? "")} ${node.kind}`,
             "Declared at": node.place && <code>{node.place}</code>,
+            "In metrics": node.alias && <code>{node.name}</code>,
             Rate: stats && rate(stats.rate),
             Records: stats && count(stats.records),
             Busy: !isSink && busyShare(stats?.busy),
             Retries: stats?.retries && count(stats.retries),
+            Watermark: stats?.watermark && eventTime(stats.watermark),
             "Clock behind": held?.behind_seconds && duration(held.behind_seconds),
             "Held back by": held && visible(held.by),
             Dropped: stats && byReason(stats.dropped),
             "Dead letters": stats?.dead_letters && <a href={link("dead-letters")}>{count(stats.dead_letters)}</a>,
-            Lag: isSink ? stats && count(stats.lag ?? 0) : inputs.length && count(sum(inputs, (input) => input.lag)),
+            Lag: isSink
+              ? stats && atLeast(stats.lag ?? 0, status.lag_unknown)
+              : inputs.length &&
+                atLeast(
+                  sum(inputs, (input) => input.lag),
+                  status.lag_unknown,
+                ),
             Entries: store && count(store.entries),
             Size: store && bytes(store.bytes),
             Retention: node.retention_seconds && duration(node.retention_seconds),
           }}
         />
         <Facts facts={{ Upstream: neighbours("to", "from"), Downstream: neighbours("from", "to") }} />
+        {node.kind === "topic" && (
+          <a href={link("records", node.pattern ? {} : { topic: node.name })}>Latest records</a>
+        )}
         {node.queryable && <a href={link("query", { store: node.name })}>Query this store</a>}
       </div>
     </Card>

@@ -1,7 +1,7 @@
 import type { Status } from "../api";
-import { compact, plural, rate, sum } from "../format";
+import { atLeast, compact, plural, rate, sum } from "../format";
 import { route } from "../route";
-import { heldOf, matches, nodeLink, statsOf, storeOf } from "./Details";
+import { heldOf, matches, nodeLink, statsOf, storeOf, troubleOf } from "./Details";
 import { label, nodeHeight, type Layout, type Placed } from "./layout";
 
 export function Picture({ status, layout, zoom }: { status: Status; layout: Layout; zoom: number }) {
@@ -16,7 +16,12 @@ export function Picture({ status, layout, zoom }: { status: Status; layout: Layo
         <b>{title}</b>{" "}
         {tasks.length > 0 && (
           <span class="muted">
-            · {plural(tasks.length, "task")}, lag {compact(sum(tasks, (task) => task.lag))}
+            {plural(tasks.length, "task")}, lag{" "}
+            {atLeast(
+              sum(tasks, (task) => task.lag),
+              tasks.some((task) => task.lag_unknown),
+              compact,
+            )}
           </span>
         )}
       </figcaption>
@@ -38,37 +43,63 @@ export function Picture({ status, layout, zoom }: { status: Status; layout: Layo
 }
 
 function Box({ status, placed }: { status: Status; placed: Placed }) {
-  const { node, x, y, width } = placed;
-  const stats = statsOf(status, node);
+  const { node, parts, x, y, width } = placed;
   const middle = width / 2 + (node.kind === "store" ? 6 : 0);
-  const hasNotice = node.kind === "database" && status.attention.some((item) => item.node === node.name);
-  const mark = stats?.recent_failures || hasNotice ? "failing" : heldOf(status, node) ? "held" : "";
-  const found = matches(node);
+  const trouble = troubleOf(status, node);
+  const held = [node, ...parts].some((each) => heldOf(status, each));
+  const flag = trouble?.text ?? (held && "held back");
+  const classes = [
+    node.kind,
+    trouble?.tone ?? (held && "held"),
+    parts.some(({ kind }) => kind === "store") && "stateful",
+    ![node, ...parts].some(matches) && "faded",
+  ];
+  const lines = [flow(status, placed), caption(status, placed)].filter(Boolean);
+  const top = 32 - 7 * lines.length;
+  const arc = (down: number) => `a7 ${nodeHeight / 2} 0 0 1 0 ${down * nodeHeight}`;
   return (
     <a
-      class={`node ${node.kind} ${mark} ${found ? "" : "faded"}`}
+      class={`node ${classes.filter(Boolean).join(" ")}`}
       href={nodeLink(node)}
       aria-current={node.id === route().params.node ? "true" : undefined}
     >
       <g transform={`translate(${x - width / 2} ${y - nodeHeight / 2})`}>
-        <title>{node.name}</title>
+        <title>{node.alias ?? node.name}</title>
         {node.kind === "store" ? (
-          <path class="shape" d={`M7 0H${width - 7}a7 21 0 0 1 0 42H7a7 21 0 0 1 0-42a7 21 0 0 1 0 42`} />
+          <path class="shape" d={`M7 0H${width - 7}${arc(1)}H7${arc(-1)}${arc(1)}`} />
         ) : (
-          <rect class="shape" width={width} height={nodeHeight} rx={node.kind === "topic" ? nodeHeight / 2 : 5} />
+          <rect class="shape" width={width} height={nodeHeight} rx={node.kind === "topic" ? 22 : 5} />
         )}
-        <text x={middle} y="18">
+        <text x={middle} y={top} class="name">
           {label(node)}
-        </text>{" "}
-        <text x={middle} y="33" class="caption">
-          {caption(status, placed)}
         </text>
+        {lines.map((line, i) => (
+          <>
+            {" "}
+            <text x={middle} y={top + 15 + 14 * i} class="caption">
+              {line}
+            </text>
+          </>
+        ))}{" "}
+        {flag && (
+          <g class="flag" transform={`translate(${width / 2} ${nodeHeight - 5})`}>
+            <rect x={-8 - 3.7 * flag.length} width={16 + 7.4 * flag.length} height="17" rx="8.5" />
+            <text y="12.5">{flag}</text>
+          </g>
+        )}
       </g>
     </a>
   );
 }
 
-function caption(status: Status, { node, writers, readers }: Placed) {
+/** A topic has the numbers of its sources or sinks. */
+function flow(status: Status, { node, parts }: Placed) {
+  const counted = node.kind === "topic" ? parts.filter(({ kind }) => kind === "source" || kind === "sink") : [node];
+  const all = counted.flatMap((each) => statsOf(status, each) ?? []);
+  return all.length > 0 && `${rate(sum(all, (s) => s.rate))} · ${compact(sum(all, (s) => s.records))} total`;
+}
+
+function caption(status: Status, { node, parts, writers, readers }: Placed) {
   if (node.kind === "store") return `store · ${compact(storeOf(status, node)?.entries)} entries`;
   if (node.kind === "topic") {
     const [way, subs] = writers.length ? ["from", writers] : ["to", readers];
@@ -77,8 +108,11 @@ function caption(status: Status, { node, writers, readers }: Placed) {
   }
   const stats = statsOf(status, node);
   if (!stats) return node.kind;
-  if (node.kind === "database") return `${rate(stats.rate)} · lag ${compact(stats.lag ?? 0)}`;
-  if (stats.recent_failures) return `${rate(stats.rate)} · ${compact(stats.recent_failures)} failed`;
-  if (!stats.drop_rate && heldOf(status, node)) return `${rate(stats.rate)} · held back`;
-  return rate(stats.rate) + (stats.drop_rate ? ` · drops ${rate(stats.drop_rate)}` : "");
+  if (node.kind === "database") return `lag ${atLeast(stats.lag ?? 0, status.lag_unknown, compact)}`;
+  if (stats.watermark) {
+    const day = stats.watermark.slice(0, 10);
+    return `watermark ${status.at.startsWith(day) ? `${stats.watermark.slice(11, 19)}Z` : day}`;
+  }
+  const stores = parts.flatMap((part) => storeOf(status, part) ?? []);
+  return stores.length > 0 && `${compact(sum(stores, (store) => store.entries))} entries`;
 }

@@ -2,21 +2,25 @@
 // pictures wrap to any width.
 import { graphlib, layout as dagre } from "@dagrejs/dagre";
 import type { Node, Topology } from "../api";
+import { fold, type Folded } from "./fold";
 
-export const nodeHeight = 42;
+export const nodeHeight = 58;
 
-/** Shortens generated names such as KSTREAM-MAP-0000000004, and long ones, which often differ at their ends. */
-export function label({ name }: Node) {
-  const [, operator, number] = /^K(?:STREAM|TABLE)-([A-Z-]+)-(\d{10})$/.exec(name) ?? [];
-  if (operator) return `${operator.toLowerCase()} ${Number(number)}`;
+/** Shortens long names, which often differ at their ends. */
+export function label(node: Node) {
+  const name = node.alias ?? node.short ?? node.name;
   return name.length > 44 ? `${name.slice(0, 20)}…${name.slice(-22)}` : name;
 }
 
 const ruler = document.createElement("canvas").getContext("2d")!;
 
 function size(node: Node) {
-  ruler.font = `12.5px ${getComputedStyle(document.body).fontFamily}`;
-  return { width: Math.max(140, 32 + ruler.measureText(label(node)).width), height: nodeHeight };
+  function widthOf(font: string, text: string) {
+    ruler.font = `${font} ${getComputedStyle(document.body).fontFamily}`;
+    return ruler.measureText(text).width;
+  }
+  const least = 14 + widthOf("11.5px", "watermark 2000-00-00");
+  return { width: Math.max(least, 28 + widthOf("600 12.5px", label(node))), height: nodeHeight };
 }
 
 interface Point {
@@ -26,6 +30,8 @@ interface Point {
 
 export interface Placed extends Point {
   node: Node;
+  /** The nodes that are folded into it. */
+  parts: Node[];
   width: number;
   /** The other sub-topologies that write and read a topic. */
   writers: number[];
@@ -41,19 +47,16 @@ export interface Layout {
   edges: { path: string; store: boolean }[];
 }
 
-type Edge = { from: Node; to: Node; sub?: number };
-
 let last: { id: string; layouts: Layout[] } | undefined;
 
-export function layOut(topology: Topology): Layout[] {
-  if (last?.id === topology.id) return last.layouts;
+/** The nodes in `kept` are not folded. */
+export function layOut(topology: Topology, kept: Node[]): Layout[] {
+  const folded = fold(topology, new Set(kept.map(({ id }) => id)));
+  const id = [topology.id, ...[...folded.hosts.keys()].map(({ id }) => id)].join(" ");
+  if (last?.id === id) return last.layouts;
   const byID = new Map(topology.nodes.map((node) => [node.id, node]));
-  const edges = topology.edges.map((edge) => {
-    const [from, to] = [byID.get(edge.from)!, byID.get(edge.to)!];
-    return { from, to, sub: from.sub ?? to.sub ?? undefined };
-  });
-  const subs = [...new Set(edges.map(({ sub }) => sub))].sort((a, b) => a! - b!); // sort puts undefined last
-  last = { id: topology.id, layouts: upstreamFirst(subs.map((sub) => layOutSub(sub, edges, byID))) };
+  const subs = [...new Set(folded.edges.map(({ sub }) => sub))].sort((a, b) => a! - b!); // sort puts undefined last
+  last = { id, layouts: upstreamFirst(subs.map((sub) => layOutSub(sub, folded, byID))) };
   return last.layouts;
 }
 
@@ -67,13 +70,12 @@ function upstreamFirst(layouts: Layout[]) {
   return layouts.flatMap(({ sub }) => take(sub));
 }
 
-function layOutSub(sub: number | undefined, all: Edge[], byID: Map<string, Node>): Layout {
+function layOutSub(sub: number | undefined, { edges: all, hosts }: Folded, byID: Map<string, Node>): Layout {
   const edges = all.filter((edge) => edge.sub === sub);
-  const ofStore = ({ from, to }: Edge) => from.kind === "store" || to.kind === "store";
-  const g = new graphlib.Graph().setGraph({ nodesep: 14, ranksep: 28, edgesep: 10, marginx: 12, marginy: 10 });
+  const g = new graphlib.Graph().setGraph({ nodesep: 10, ranksep: 36, edgesep: 10, marginx: 8, marginy: 14 });
   for (const edge of edges) {
     g.setNode(edge.from.id, size(edge.from)).setNode(edge.to.id, size(edge.to));
-    g.setEdge(edge.from.id, edge.to.id, { weight: ofStore(edge) ? 1 : 3 });
+    g.setEdge(edge.from.id, edge.to.id, { weight: edge.store ? 1 : 3 });
   }
   dagre(g);
 
@@ -82,7 +84,8 @@ function layOutSub(sub: number | undefined, all: Edge[], byID: Map<string, Node>
   ];
   const nodes = g.nodes().map((id) => {
     const { x, y, width } = g.node(id);
-    return { node: byID.get(id)!, x, y, width, writers: others("to", id), readers: others("from", id) };
+    const parts = [...hosts].filter(([part, host]) => host.id === id && part.sub === sub).map(([part]) => part);
+    return { node: byID.get(id)!, parts, x, y, width, writers: others("to", id), readers: others("from", id) };
   });
   return {
     sub,
@@ -91,7 +94,7 @@ function layOutSub(sub: number | undefined, all: Edge[], byID: Map<string, Node>
     nodes: nodes.sort((a, b) => a.y - b.y || a.x - b.x), // the order of the Tab key
     edges: edges.map((edge) => ({
       path: curve(g.node(edge.from.id), g.node(edge.to.id), g.edge(edge.from.id, edge.to.id).points),
-      store: ofStore(edge),
+      store: edge.store,
     })),
   };
 }

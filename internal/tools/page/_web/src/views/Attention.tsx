@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Attention as Item, Status } from "../api";
-import { plural, visible } from "../format";
+import { plural, prose, visible } from "../format";
 import { link } from "../route";
 import { Command } from "../ui/Command";
 import { Badge, Card } from "../ui/parts";
@@ -38,7 +38,7 @@ function Problem({ item }: { item: Item }) {
       <State state={item.severity} />
       <div>
         <div>
-          <h3>{visible(item.subject)}:</h3> {visible(item.problem.replaceAll("\n", " "))}
+          <h3>{visible(item.subject)}:</h3> {prose(item.problem)}
         </div>
         <p class="muted">
           {item.remedy && (
@@ -56,7 +56,7 @@ function Problem({ item }: { item: Item }) {
 
 function details({ kind, store, node, tasks, instances }: Item) {
   if (kind === "hot-key") return ["hot keys", link("hot-keys")];
-  if (kind === "records") return ["records", link("dead-letters")];
+  if (kind === "records") return ["dropped records", link("dead-letters")];
   if (node) return ["node", link("topology", { node: `node:${node}` })];
   if (tasks.length === 1) return ["task", link("tasks", { task: tasks[0]! })];
   if (store) return ["store", link("stores", { find: store })];

@@ -9,12 +9,12 @@ import { incomplete, NodeLink, Pending, State, type ViewProps } from "./common";
 
 export const DeadLetters = ({ status }: ViewProps) => (
   <>
-    <Letters />
+    <Letters status={status} />
     <Dropped status={status} />
   </>
 );
 
-function Letters() {
+function Letters({ status }: { status: Status }) {
   const polled = usePoll<List>("dead-letters", 10);
   if (!polled.data) return <Pending title="Dead letters" polled={polled} />;
   const { topics, command } = polled.data;
@@ -73,7 +73,7 @@ function Letters() {
             value: (l) => l.node,
             cell: (l) => (
               <>
-                <NodeLink name={l.node} />
+                <NodeLink status={status} name={l.node} />
                 <p class="muted">{visible(l.source ?? l.sender ?? "")}</p>
               </>
             ),
@@ -98,7 +98,7 @@ function Dropped({ status }: { status: Status }) {
         rows={rows}
         empty="No record was dropped."
         columns={[
-          { title: "Node", value: (r) => r.node, cell: (r) => <NodeLink name={r.node} /> },
+          { title: "Node", value: (r) => r.node, cell: (r) => <NodeLink status={status} name={r.node} /> },
           { title: "Reason", value: (r) => r.reason },
           { title: "Records", value: (r) => r.records, format: count },
         ]}

@@ -1,5 +1,5 @@
 import type { Instance, Status } from "../api";
-import { count, duration, rate, visible } from "../format";
+import { atLeast, count, duration, rate, visible } from "../format";
 import { link } from "../route";
 import { Card } from "../ui/parts";
 import { Table } from "../ui/Table";
@@ -28,7 +28,12 @@ export const Instances = ({ status }: { status: Status }) => (
         { title: "Tasks", value: (i) => i.tasks, format: count },
         { title: "Standbys", value: (i) => (answers(i) ? i.standbys : null), format: count },
         { title: "Rate", value: (i) => (i.detail === "full" ? i.rate : null), format: rate },
-        { title: "Lag", value: (i) => (i.state === "gone" ? null : i.lag), format: count },
+        {
+          title: "Lag",
+          value: (i) => (i.state === "gone" ? null : i.lag),
+          cell: (i) => atLeast(i.lag, i.lag_unknown || i.state === "gone"),
+          format: count,
+        },
         { title: "Version", value: (i) => i.version },
         { title: "Reason", cell: (i) => <span class="muted">{visible(i.reason ?? "")}</span>, wrap: true },
       ]}

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { Status } from "../api";
-import { bytes, compact, count, duration, rate, sum } from "../format";
+import { atLeast, bytes, compact, count, duration, rate, sum } from "../format";
 import { link } from "../route";
 import { Attention } from "./Attention";
 import { incomplete, runs, type ViewProps } from "./common";
@@ -41,12 +41,16 @@ function Tiles({ status }: { status: Status }) {
       <Tile title="Throughput" value={rate(status.rate)} href={link("topology")}>
         {gap ?? "records, in all tasks"}
       </Tile>
-      <Tile title="Lag" value={compact(status.lag)} href={link("tasks", { tasks: "-Lag" })}>
-        records, in all tasks
+      <Tile
+        title="Lag"
+        value={atLeast(status.lag, status.lag_unknown, compact)}
+        href={link("tasks", { tasks: "-Lag" })}
+      >
+        {status.lag_unknown ? "not known for all tasks" : "records, in all tasks"}
       </Tile>
       <Tile
         title="Event-time lag"
-        value={duration(status.lag_seconds)}
+        value={atLeast(status.lag_seconds, status.lag_unknown, duration)}
         href={link("tasks", { tasks: "-Event-time lag" })}
       >
         of the slowest task
@@ -58,11 +62,11 @@ function Tiles({ status }: { status: Status }) {
         {gap ?? `${compact(sum(stores, (store) => store.entries))} entries`}
       </Tile>
       <Tile
-        title="Failed records"
-        value={compact(sum(nodes, (node) => node.recent_failures))}
+        title="Failed or dropped"
+        value={compact(sum(nodes, (node) => Math.max(node.lost ?? 0, node.recent_failures)))}
         href={link("dead-letters")}
       >
-        {gap ?? "in ten minutes, on live instances"}
+        {gap ?? `${compact(sum(nodes, (node) => node.recent_failures))} failed in ten minutes`}
       </Tile>
     </div>
   );

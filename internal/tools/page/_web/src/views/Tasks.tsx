@@ -1,5 +1,5 @@
 import type { Status, Task } from "../api";
-import { byReason, bytes, count, duration, eventTime, rate, sum, unknown, visible } from "../format";
+import { atLeast, byReason, bytes, count, duration, eventTime, rate, sum, unknown, visible } from "../format";
 import { route, setParam } from "../route";
 import { Card, Facts, matcher, Search } from "../ui/parts";
 import { Table } from "../ui/Table";
@@ -9,7 +9,7 @@ import { Restores } from "./Restores";
 
 type Props = { status: Status; tasks: Task[] };
 
-const timeLag = (task: Task) => task.lag_seconds || (runs(task) ? 0 : null);
+const timeLag = (task: Task) => task.lag_seconds || (runs(task) && !task.lag_unknown ? 0 : null);
 
 const forecast = ({ restore_forecast_seconds: seconds, restore_speed_measured: isMeasured }: Task) =>
   seconds ? duration(Math.ceil(seconds)) + (isMeasured ? "" : " (guess)") : "";
@@ -41,7 +41,7 @@ export function Tasks({ status }: ViewProps) {
       >
         <TaskTable status={status} tasks={owned} />
       </Card>
-      <HeldClocks tasks={owned} />
+      <HeldClocks status={status} tasks={owned} />
       <Standbys status={status} tasks={found} instance={instance} />
     </>
   );
@@ -57,7 +57,12 @@ const TaskTable = ({ status, tasks }: Props) => (
       ...taskColumns(status),
       { title: "State", value: ({ task }) => task.state, cell: ({ task }) => <State state={task.state} /> },
       { title: "Rate", value: ({ task }) => (runs(task) ? task.rate : null), format: rate },
-      { title: "Lag", value: ({ task }) => task.lag, format: count },
+      {
+        title: "Lag",
+        value: ({ task }) => task.lag,
+        cell: ({ task }) => atLeast(task.lag, task.lag_unknown),
+        format: count,
+      },
       {
         title: "Event-time lag",
         value: ({ task }) => timeLag(task),
@@ -89,7 +94,7 @@ const TaskTable = ({ status, tasks }: Props) => (
   />
 );
 
-function HeldClocks({ tasks }: { tasks: Task[] }) {
+function HeldClocks({ status, tasks }: Props) {
   const rows = tasks.flatMap((task) => (task.held ?? []).map((clock) => ({ ...clock, task: task.id })));
   if (!rows.length) return null;
   return (
@@ -101,7 +106,7 @@ function HeldClocks({ tasks }: { tasks: Task[] }) {
         empty="None."
         columns={[
           { title: "Task", value: (c) => c.task, cell: (c) => <TaskLink id={c.task} /> },
-          { title: "Node", value: (c) => c.node, cell: (c) => <NodeLink name={c.node} /> },
+          { title: "Node", value: (c) => c.node, cell: (c) => <NodeLink status={status} name={c.node} /> },
           { title: "Stream time", value: (c) => c.time && eventTime(c.time) },
           { title: "Behind", value: (c) => c.behind_seconds, format: duration },
           { title: "Held back by", wrap: true, cell: (c) => visible(c.by) },
@@ -148,7 +153,7 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
             State: <State state={task.state} />,
             Instance: instanceName(status, task.instance),
             Rate: runs(task) && rate(task.rate),
-            Lag: count(task.lag) + (task.lag_growth ? `, grows by ${rate(task.lag_growth)}` : ""),
+            Lag: atLeast(task.lag, task.lag_unknown) + (task.lag_growth ? `, grows by ${rate(task.lag_growth)}` : ""),
             "Event-time lag": duration(timeLag(task)),
             "Stream time": task.stream_time,
             "On disk": task.disk_bytes && bytes(task.disk_bytes),
@@ -160,7 +165,7 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
       </div>
     </Card>
     <Restores status={status} tasks={[task]} />
-    <HeldClocks tasks={[task]} />
+    <HeldClocks status={status} tasks={[task]} />
     <div class="pair">
       <Card title="Inputs">
         <Table
@@ -170,7 +175,12 @@ const TaskDetails = ({ status, task }: { status: Status; task: Task }) => (
           columns={[
             { title: "Partition", value: (input) => `${input.topic}/${input.partition}` },
             { title: "Committed offset", value: (input) => input.committed, format: count },
-            { title: "Lag", value: (input) => input.lag, format: count },
+            {
+              title: "Lag",
+              value: (input) => input.lag,
+              cell: (input) => atLeast(input.lag, task.lag_unknown),
+              format: count,
+            },
           ]}
         />
       </Card>

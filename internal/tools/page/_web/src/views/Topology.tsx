@@ -1,9 +1,9 @@
 import { useEffect, useState } from "preact/hooks";
-import { Details, NodeList } from "../graph/Details";
+import { Details, NodeList, troubleOf } from "../graph/Details";
 import { layOut } from "../graph/layout";
 import { Picture } from "../graph/Picture";
 import { percent } from "../format";
-import { route } from "../route";
+import { route, setParam } from "../route";
 import { Card, Search } from "../ui/parts";
 import { incomplete, Pending, type ViewProps } from "./common";
 
@@ -17,31 +17,41 @@ export function Topology({ status, topology: polled }: ViewProps) {
   }, [chosen?.id]);
   if (!topology) return <Pending title="Topology" polled={polled} />;
 
+  const { find, all } = route().params;
+  const kept = topology.nodes.filter((node) => all || node === chosen || troubleOf(status, node));
+  const list = <NodeList status={status} topology={topology} />;
   const tools = (
-    <select aria-label="Zoom" value={zoom} onInput={(e) => setZoom(Number(e.currentTarget.value))}>
-      {[1, 0.75, 0.5, 0.25].map((factor) => (
-        <option value={factor}>{percent(factor)}</option>
-      ))}
-    </select>
+    <>
+      <Search label="Find node, topic or store" />
+      <button onClick={() => setParam("all", all ? "" : "1")}>{all ? "Fold" : "Show all nodes"}</button>
+      <select aria-label="Zoom" value={zoom} onInput={(e) => setZoom(Number(e.currentTarget.value))}>
+        {[1, 0.75, 0.5, 0.25].map((factor) => (
+          <option value={factor}>{percent(factor)}</option>
+        ))}
+      </select>
+    </>
   );
   return (
     <div class="topology">
-      <div class="side">
-        <Search label="Find node, topic or store" />
-        {chosen && <Details status={status} topology={topology} node={chosen} />}
-        <NodeList status={status} topology={topology} />
-      </div>
       <Card
         title="Topology"
         note={incomplete(status) ?? "records that each node takes in, on all instances"}
         tools={tools}
       >
         <div class="pictures">
-          {layOut(topology).map((layout) => (
+          {layOut(topology, kept).map((layout) => (
             <Picture status={status} layout={layout} zoom={zoom} />
           ))}
         </div>
       </Card>
+      {chosen || find ? (
+        <div class="side">
+          {chosen && <Details status={status} topology={topology} node={chosen} />}
+          {list}
+        </div>
+      ) : (
+        list
+      )}
     </div>
   );
 }

@@ -35,7 +35,9 @@ export const pageOf = ({ url = "", detail }: Instance) =>
 
 export const TaskLink = ({ id }: { id: string }) => <a href={link("tasks", { task: id })}>{id}</a>;
 
-export const NodeLink = ({ name }: { name: string }) => <a href={link("topology", { node: `node:${name}` })}>{name}</a>;
+export const NodeLink = ({ status, name }: { status: Status; name: string }) => (
+  <a href={link("topology", { node: `node:${name}` })}>{status.nodes[name]?.alias ?? name}</a>
+);
 
 export const taskColumns = (status: Status): Column<{ task: Task }>[] => [
   { title: "Task", value: ({ task }) => task.id, cell: ({ task }) => <TaskLink id={task.id} /> },

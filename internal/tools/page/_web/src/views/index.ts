@@ -3,6 +3,7 @@ import { HotKeys } from "./HotKeys";
 import { Overview } from "./Overview";
 import { Plots } from "./Plots";
 import { Query } from "./Query";
+import { Records } from "./Records";
 import { Stores } from "./Stores";
 import { Tasks } from "./Tasks";
 import { Topology } from "./Topology";
@@ -16,4 +17,5 @@ export const views = [
   { path: "plots", title: "Plots", View: Plots },
   { path: "dead-letters", title: "Dead letters", View: DeadLetters },
   { path: "query", title: "Query", View: Query },
+  { path: "records", title: "Records", View: Records },
 ];

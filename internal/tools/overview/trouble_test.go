@@ -1,0 +1,176 @@
+package overview_test
+
+import (
+	"encoding/json/v2"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/tools/overview"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
+)
+
+func texts(name string) topology.Topic[string, string] {
+	return topology.NewTopic(name, serde.String(), serde.String())
+}
+
+func left(a, _ string) string { return a }
+
+// served is an instance with the routes of the page.
+type served struct {
+	*apptest.Instance
+	w *apptest.World
+}
+
+func start(w *apptest.World, b *topology.Builder) served {
+	top, err := b.Build()
+	w.OK(err)
+	c := w.Config("app")
+	c.HTTP.Token, c.OnDecodeError = "secret", topology.Skip
+	in := w.Start(b, c).Ready()
+	overview.Mount(in.App, top, c.HTTP, func(words ...string) string { return strings.Join(words, " ") })
+	return served{in, w}
+}
+
+func (s served) request(path, token string) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "http://localhost/kolk/api/v1/"+path, nil)
+	r.Header.Set("Authorization", "Bearer "+token)
+	s.App.Handler().ServeHTTP(w, r)
+	return w
+}
+
+func (s served) get(path string, into any) {
+	if w := s.request(path, "secret"); json.Unmarshal(w.Body.Bytes(), into) != nil {
+		s.w.T.Fatalf("%s: status %d, %s", path, w.Code, w.Body)
+	}
+}
+
+func TestNumberedNodesHaveAliasesThatDiffer(t *testing.T) {
+	b := topology.New()
+	plans := b.Table("plans", texts("plans"), store.FiniteKeys(10))
+	b.Stream(texts("in")).SelectKey(left).Repartition("r").JoinTable(plans, left).JoinTable(plans, left).
+		MapValues(strings.ToUpper).MapValues(strings.ToUpper, topology.Named("select-key-3")).
+		MapValues(strings.ToUpper, topology.Named("STEP-1")).To(texts("out"))
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, n := range overview.TopologyOf(top, "app").Nodes {
+		if n.Alias != "" || n.Plumbing {
+			got = append(got, n.Name+" "+n.Alias)
+		}
+	}
+	want := []string{"KSTREAM-JOIN-0000000007 join-plans", "KSTREAM-JOIN-0000000008 join-plans-2",
+		"KSTREAM-MAPVALUES-0000000009 map-values-9", "KSTREAM-KEY-SELECT-0000000003 select-key-3-2", "r-repartition-filter "}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q\nwant %q", got, want)
+	}
+}
+
+func TestTextsHaveTheAliasOfANodeAndFieldsItsName(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1, "plans": 1, "out": 1}, func(w *apptest.World) {
+		const name = "KSTREAM-JOIN-0000000003"
+		b := topology.New()
+		plans := b.Table("plans", texts("plans"), store.FiniteKeys(10))
+		b.Stream(texts("in")).JoinTable(plans, func(_, _ string) string { panic("no price") }).To(texts("out"))
+		app := start(w, b)
+		w.Send("plans", "known=gold")
+		w.Send("in", slices.Repeat([]string{"a=1"}, 20)...)
+		w.Wait(10 * time.Second)
+		var s overview.Status
+		app.get("status", &s)
+		if a, n := s.Attention[0], s.Nodes[name]; a.Node != name || !strings.HasPrefix(a.Subject, "operator join-plans (") ||
+			n.Alias != "join-plans" || n.Lost != 20 {
+			w.T.Errorf("%+v, %+v", a, n)
+		}
+		w.Send("in", "known=1")
+		e, ok := errors.AsType[*kolk.RecordError](app.Failed())
+		if !ok || e.Node != name || !strings.Contains(e.Error(), `process at "join-plans"`) {
+			w.T.Errorf("%#v", e)
+		}
+	})
+}
+
+// unanswered is a serde whose registry is down.
+type unanswered struct{ serde.Serde[string] }
+
+func (unanswered) Decode([]byte) (string, error) {
+	return "", &serde.Outage{Err: errors.New("refused")}
+}
+
+func TestOutageOfASerdeNamesItsNode(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		b.Stream(topology.NewTopic[string, string]("in", serde.String(), unanswered{serde.String()})).To(texts("out"))
+		app := start(w, b)
+		w.Send("in", "a=1")
+		w.Wait(10 * time.Second)
+		var s overview.Status
+		if app.get("status", &s); s.Attention[0].Severity != "critical" || s.Attention[0].Node != "in-source" {
+			w.T.Errorf("%+v", s.Attention)
+		}
+	})
+}
+
+func TestWatermarkIsThatOfTheSlowestTaskAndDuplicatesAreNoLoss(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 3, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		b.Stream(texts("in")).Deduplicate("seen", time.Hour, left).To(texts("out"))
+		app, now := start(w, b), time.Now().Truncate(time.Second)
+		w.SendN(3, func(i int) *kgo.Record { // partition 0 stays empty
+			return &kgo.Record{Topic: "in", Key: []byte{"aab"[i]}, Value: []byte("1"), Partition: int32(1 + i/2),
+				Timestamp: now.Add(-time.Duration(i/2) * time.Minute)}
+		})
+		w.Wait(3 * time.Second)
+		var s overview.Status
+		app.get("status", &s)
+		if n := s.Nodes["seen"]; !n.Watermark.Equal(now.Add(-time.Minute)) || n.Dropped["duplicate"] != 1 || n.Lost != 0 ||
+			!s.Nodes["out-sink"].Watermark.IsZero() {
+			w.T.Errorf("at %v: %+v", now, s.Nodes)
+		}
+	})
+}
+
+func TestLatestRecordsAreDecodedForThoseWhoMayQuery(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1, "other": 1}, func(w *apptest.World) {
+		b := topology.New()
+		b.Stream(topology.NewTopic("in", serde.String(), serde.JSON[int64]())).
+			To(topology.NewTopic("out", serde.String(), serde.Int64()))
+		app := start(w, b)
+		if got := app.request("records?topic=in", "secret").Body.String(); got != `{"topic":"in","records":[]}` {
+			w.T.Errorf("an empty topic: %s", got)
+		}
+		w.Send("in", append(slices.Repeat([]string{"a=1"}, 200), "b=9007199254740993", "c=oops")...)
+		w.Settled("app", "in")
+		for topic, want := range map[string]string{
+			"in":  `50: "c" "oops" true, "b" 9007199254740993 false,`,
+			"out": `50: "b" 9007199254740993 false, "a" 1 false,`,
+		} {
+			var all overview.Records
+			app.get("records?topic="+topic, &all)
+			got := fmt.Sprint(len(all.Records), ":")
+			for _, r := range all.Records[:2] {
+				got += fmt.Sprintf(" %s %s %v,", r.Key, r.Value, r.Error != "")
+			}
+			if got != want {
+				w.T.Errorf("%s: got %s, want %s", topic, got, want)
+			}
+		}
+		for c, want := range map[[2]string]int{{"in", ""}: 401, {"other", "secret"}: 404, {"", "secret"}: 404} {
+			if got := app.request("records?topic="+c[0], c[1]); got.Code != want {
+				w.T.Errorf("%q: status %d, %s", c, got.Code, got.Body)
+			}
+		}
+	})
+}
