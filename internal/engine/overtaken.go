@@ -7,7 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 )
 
-// Overtaken has the keys for which a foreign-key join owes a result. It has dropped their answers as
+// Overtaken has the keys for which a foreign-key join owes a result. It dropped their answers as
 // stale, and those to their newer subscriptions are still to come. A read with a token waits for
 // these too.
 //

@@ -60,6 +60,7 @@ func TestMistakesInAQueryAreNamed(t *testing.T) {
 		{"counts?Form=a", `no parameter \"Form\"`, "", 400},
 		{"counts?key=a&at=5", `no parameter \"at\"`, "", 400},
 		{"counts?key=a&afterToken=t::0:0", "max_stale, after_token", "", 400},
+		{"counts?after-token=1", w.there, "after-token", 200},
 		{"counts?token=1&_=2", w.there, "_, token", 200},
 		{"counts?limit=x", "invalid query: limit: write a number", "", 400},
 		{"counts?cursor=-1.", "cursor: copy it", "", 400},
