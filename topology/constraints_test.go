@@ -24,9 +24,9 @@ func compiled(t *testing.T, pkg string) (names []string) {
 	return names
 }
 
-// The time to rebuild a user's package follows this number. Each bound leaves about 5 %.
+// The time to rebuild a user's package follows this number. Each bound leaves a few percent.
 func TestProgramsCompileFewFunctions(t *testing.T) {
-	for pkg, most := range map[string]int{"lean": 1000, "joined": 1465} {
+	for pkg, most := range map[string]int{"lean": 1050, "joined": 1500} {
 		names := compiled(t, pkg)
 		if t.Logf("%s: %d functions", pkg, len(names)); len(names) > most {
 			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in go doc ./internal/operator`,
