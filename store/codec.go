@@ -26,6 +26,7 @@ func (c *codec) Encode(v any) ([]byte, error) { return c.encode(v) }
 // Decode implements rows.Codec.
 func (c *codec) Decode(src []byte) (any, error) { return c.decode(src) }
 
+//go:noinline
 func codecOf[T any](s serde.Serde[T]) *codec {
 	_, binds := s.(interface { // a serde.Binder, which would cost a wrapper for each method of Serde
 		Bind(context.Context, serde.Target) (serde.Serde[T], error)

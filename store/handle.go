@@ -51,6 +51,8 @@ type base struct {
 
 // Name returns the store's name as declared, without its version. The name is empty if the handle
 // is the zero value.
+//
+//go:noinline
 func (b base) Name() string {
 	if d := state.Of(b); d != nil {
 		return d.Name

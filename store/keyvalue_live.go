@@ -121,6 +121,7 @@ func (s *keyValue[K, V]) Range(from, to K) iter.Seq2[K, V] { return s.between(fr
 // RangeBackward visits keys in descending order.
 func (s *keyValue[K, V]) RangeBackward(from, to K) iter.Seq2[K, V] { return s.between(from, to, true) }
 
+//go:noinline
 func (s *keyValue[K, V]) between(from, to K, reverse bool) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		first := bytes.Clone(s.keys.encode(from))
@@ -129,6 +130,8 @@ func (s *keyValue[K, V]) between(from, to K, reverse bool) iter.Seq2[K, V] {
 }
 
 // Prefix visits the keys whose encoded form starts with prefix.
+//
+//go:noinline
 func (s *keyValue[K, V]) Prefix(prefix []byte) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) { s.each(prefix, element.After(prefix), false, yield) }
 }

@@ -86,6 +86,8 @@ func init() {
 }
 
 // unnamed returns the reader of a handle that names no store.
+//
+//go:noinline
 func unnamed(v state.View) *reader { return &reader{decl: new(state.Decl), view: v} }
 
 // bind returns the serdes. It may ask a server about them at its first call.
@@ -316,6 +318,8 @@ func (rs results) each(yield func(result) bool) error {
 }
 
 // iterate returns the iterator over results.
+//
+//go:noinline
 func iterate[E any](rs results, typed func(result) E) iter.Seq2[E, error] {
 	return func(yield func(E, error) bool) {
 		if err := rs.each(func(e result) bool { return yield(typed(e), nil) }); err != nil {

@@ -81,6 +81,8 @@ func (s *sessions[K, V]) Remove(key K, start, end int64) {
 func (s *sessions[K, V]) First(from int64) (end int64, ok bool) { return s.rows.First(from) }
 
 // Cursor returns a cursor without entries.
+//
+//go:noinline
 func (s *sessions[K, V]) Cursor() state.Cursor[K, V] {
 	return &cursor[K, V]{(*timed[K, V])(s), s.rows.Cursor()}
 }

@@ -70,6 +70,8 @@ func during(from, to time.Time, backward bool) rows.Query {
 }
 
 // find visits the entries of all keys, those of the key first, or those from first to last.
+//
+//go:noinline
 func (s *timed[K, V]) find(q rows.Query, first, last *K) iter.Seq2[window.Key[K], V] {
 	return func(yield func(window.Key[K], V) bool) {
 		var from, to []byte

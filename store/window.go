@@ -80,6 +80,8 @@ func (s *windows[K, V]) Fetch(key K, from, to int64, backward bool, visit func(s
 func (s *windows[K, V]) First(from int64) (start int64, ok bool) { return s.rows.First(from) }
 
 // Cursor returns a cursor without entries.
+//
+//go:noinline
 func (s *windows[K, V]) Cursor() state.Cursor[K, V] {
 	return &cursor[K, V]{(*timed[K, V])(s), s.rows.Cursor()}
 }

@@ -53,6 +53,8 @@ func inherit[T, T2 any](c codec[T], n *node) codec[T2] {
 }
 
 // find returns the serde, or nil if there is none.
+//
+//go:noinline
 func (c anyCodec) find(b *Builder) any {
 	if c.s != nil {
 		return c.s

@@ -38,6 +38,7 @@ type declaredFault struct {
 
 type faults []declaredFault
 
+//go:noinline
 func (f *faults) add(at int, node, problem, remedy, source string) {
 	if node == "" {
 		node = "(no name)"

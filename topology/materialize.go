@@ -281,6 +281,8 @@ func (t *tableInfo) mayForgetRows(w *wiring) bool {
 }
 
 // sendsAllDeletes reports whether t sends the delete of a row that it does not know to have sent.
+//
+//go:noinline
 func (t *tableInfo) sendsAllDeletes(w *wiring) bool { return t.needsDeletes || t.mayForgetRows(w) }
 
 // isAheadOfUpdates reports whether a lookup can find a row of t that t never sends.

@@ -44,6 +44,8 @@ func (t *tableInfo) watchUpdates(watcher func(*wiring) any) {
 func (t *tableInfo) keepsSentRows() bool { return t.computesOld() && t.readsAhead() }
 
 // passingOf returns the update that a table is sending in a task; nil if no join needs to know it.
+//
+//go:noinline
 func passingOf[K comparable, V any](w *wiring, of *tableInfo) *operator.Passing[K, V] {
 	if !of.isWatched {
 		return nil

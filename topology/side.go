@@ -23,6 +23,8 @@ type side[K comparable, V any] struct {
 // Example: left row L and right row R are joined. R expires, and L is deleted before the delete of
 // R is sent. If the delete of L did not find R, it would not delete the joined row. The delete of R
 // comes next and does not find L. So the joined row would stay forever.
+//
+//go:noinline
 func (s side[K, V]) partner(w *wiring) operator.Lookup[K, V] {
 	w.asSent = true
 	defer func() { w.asSent = false }()

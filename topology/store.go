@@ -99,6 +99,8 @@ func completeTable(r *storeRef, fresh *state.Decl, keyPartitioner any, o setting
 func isKeyFault(f state.Fault) bool { return strings.HasPrefix(f.Problem, "keys of type") }
 
 // set replaces the declaration by a complete one. It reports the faults of d at n.
+//
+//go:noinline
 func (r *storeRef) set(n *node, d *state.Decl, o settings) {
 	for _, f := range d.Faults {
 		n.b.faults.add(n.id, r.decl.Name, f.Problem, f.Remedy, o.place)

@@ -138,6 +138,7 @@ func (t *windowTable[K, V]) rowKeys(w *wiring) serde.Serde[window.Key[K]] {
 	return keySerde(t.spans, rowKeys(w, t.info, t.key))
 }
 
+//go:noinline
 func (t *windowTable[K, V]) side() side[window.Key[K], V] {
 	if t == nil {
 		return side[window.Key[K], V]{}

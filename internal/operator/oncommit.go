@@ -76,6 +76,8 @@ func (h *CommitBuffer[K, V]) find(k K) (i int, held bool, name string, err error
 // If both sides of the join come from one table, a new row can reach the other side first. The join
 // then looks the row up here before the row is held, and finds it. So skipsAbsent must not be set:
 // Flush then sends the delete of such a row, although the row itself was never sent.
+//
+//go:noinline
 func (h *CommitBuffer[K, V]) LookupSent(from Lookup[K, V]) Lookup[K, V] {
 	return func(r *engine.Rec, k K) (v V, at int64, ok, done bool) {
 		i, held, _, err := h.find(k)

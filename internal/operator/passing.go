@@ -52,6 +52,8 @@ func (p *Passing[K, V]) while(k K, c Change[V], send func()) {
 
 // Lookup corrects a Lookup of the table. It does not find a row whose delete is being sent, as for
 // any other delete. In Watcher.begin, it finds the old row. values returns the store's serde.
+//
+//go:noinline
 func (p *Passing[K, V]) Lookup(t *engine.Context, rows Lookup[K, V], values func() serde.Serde[V]) Lookup[K, V] {
 	own, _ := copier(t, values) // functions may change the old row, and they get it again with the update
 	return func(r *engine.Rec, k K) (V, int64, bool, bool) {
