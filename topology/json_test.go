@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -104,6 +105,19 @@ func TestJSONKeysOfPythonAreJoined(t *testing.T) {
 		got := d.Records("out")[2*i:]
 		if len(got) != 2 || string(got[0].Key) != want || string(got[1].Key) != want || string(got[1].Value) != "sum+row" {
 			t.Fatalf("key %s: %v", key, got)
+		}
+	}
+}
+
+func TestJSONWindowsOfAKeyShareAPartition(t *testing.T) {
+	d := topologytest.New(t, build(t, func(b *topology.Builder) {
+		b.Stream(jsonIn).GroupByKey().Windowed(window.Tumbling(time.Millisecond)).
+			Reduce("last", func(_, v string) string { return v }).To(jsonWindows)
+	}), topologytest.Partitions(97))
+	for i := range 20 {
+		d.Input(jsonIn).SendAt(d.At(time.Duration(i)*125*time.Millisecond), "k", "a")
+		if got, want := d.Records("windows")[i].Partition, graph.Partition([]byte(`{"key":"k"`), 97); got != want {
+			t.Errorf("window %d is in partition %d, want %d", i, got, want)
 		}
 	}
 }

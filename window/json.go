@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/serde"
 )
 
@@ -18,8 +19,9 @@ import (
 // always have milliseconds; a year after 9999 is an error. Keys of other producers may have spaces,
 // another order of members, and other time zones. Join their topic as Repartitioned.
 //
-// A key does not get the partition that KeySerde gives it. Build reports joins that would miss
-// records for that reason.
+// Records are partitioned by the bytes before `,"start"`. So all windows of a key share a
+// partition, but not the one that KeySerde gives them. Build reports joins that would miss records
+// for that reason.
 func JSONKeySerde[K comparable]() serde.Serde[Key[K]] {
 	return jsonKeys[K]{head: jsonHead[K]{serde.JSON[K]()}, object: serde.JSON[jsonKey[K]]()}
 }
@@ -32,6 +34,7 @@ type jsonKey[K any] struct {
 }
 
 type jsonKeys[K comparable] struct {
+	span.JSONTail
 	head   jsonHead[K]
 	object serde.Serde[jsonKey[K]]
 	// isBound makes Bind return another serde. So no sink copies a key in its producer's spelling.

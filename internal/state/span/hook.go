@@ -32,6 +32,8 @@ type (
 	SessionTail struct{}
 	// SlotTail marks a serde that writes a key and then the number of a ranking's slot.
 	SlotTail struct{}
+	// JSONTail marks a serde that writes a key and then the members start and end of a JSON object.
+	JSONTail struct{}
 )
 
 // SetWindow sets the window of a *window.Key of any type, in ms, and reports whether key is one.
@@ -51,6 +53,12 @@ func (SlotTail) tail() int                { return SlotSize }
 func (t TimeTail) faults() []state.Fault  { return t.Windows.Faults() }
 func (SessionTail) faults() []state.Fault { return nil }
 func (SlotTail) faults() []state.Fault    { return nil }
+
+func (JSONTail) faults() []state.Fault { return nil }
+
+func (JSONTail) tail() int {
+	return len(`,"start":"2006-01-02T15:04:05.000Z","end":"2006-01-02T15:04:05.000Z"}`)
+}
 
 // Hook returns the hook to embed in a public type.
 func (w Windows) Hook() WindowsHook { return WindowsHook{w} }

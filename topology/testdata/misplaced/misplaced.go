@@ -11,4 +11,5 @@ func declare(s topology.Stream[string, string], t topology.Table[string, string]
 	s.MapValues(strings.ToUpper, topology.OnError(topology.Skip))
 	s.JoinTable(t, strings.Trim, topology.OnError(topology.Skip))
 	s.GroupByKey(topology.Named("groups"))
+	t.Stored("rows", topology.OnError(topology.Skip))
 }
