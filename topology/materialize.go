@@ -108,8 +108,23 @@ func (b *Builder) decideTables() {
 			for _, base := range t.bases() {
 				n.reads(base.rows.decl)
 			}
+			n.run.Buffers = append(n.run.Buffers, t.buffers()...)
 		}
 	}
+}
+
+// buffers returns the nodes of Suppress and Throttle between t and the stores that have its rows.
+func (t *tableInfo) buffers() (all []*graph.Node) {
+	if t == nil || t.stored() {
+		return nil
+	}
+	if t.onlyDelays && t.sends.run.Holds == graph.UntilEventTime {
+		all = append(all, t.sends.run)
+	}
+	for _, side := range t.sides {
+		all = append(all, side.buffers()...)
+	}
+	return append(all, t.parent.buffers()...)
 }
 
 func (t *tableInfo) stored() bool { return t.rows != nil && t.isAlwaysStored }

@@ -158,6 +158,8 @@ type Node struct {
 	Globals []string
 	// Lookups are the names of the stores that the node only reads.
 	Lookups []string
+	// Buffers hold back updates of Lookups. The node finds each row as they have last sent it.
+	Buffers []*Node
 	// GetsUpdates is set if the node learns of the changes of Lookups, and sees to their order itself.
 	GetsUpdates bool
 	// WrittenStore is the name of the first store that the node writes; empty if there is none.

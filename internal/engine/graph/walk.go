@@ -91,6 +91,7 @@ func NewFlow(edges Edges, subs ...*Sub) *Flow {
 			}
 		}
 		if edges&SharedStores != 0 {
+			f.connect(n, n.Buffers...)
 			for _, store := range slices.Concat(n.Lookups, n.Stores, []string{n.WrittenStore}) {
 				f.connect(n, f.Writers[store]...)
 			}

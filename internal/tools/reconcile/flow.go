@@ -89,7 +89,7 @@ func (f *flow) tableOf(n *graph.Node) nodes {
 
 // rowsOf returns the other writers of the stores that a node reads, and all that is upstream.
 func (f *flow) rowsOf(n *graph.Node) nodes {
-	var writers []*graph.Node
+	writers := slices.Clone(n.Buffers)
 	for _, store := range slices.Concat(n.Lookups, n.Stores) {
 		writers = append(writers, f.Writers[store]...)
 	}
