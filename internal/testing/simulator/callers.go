@@ -102,7 +102,8 @@ func (s *run) timeless(g *graph.Graph) (names []string) {
 	isTimed := func(n *graph.Node) bool {
 		d, inputs := f.StoreOf(n), f.Sub[n].Inputs
 		mayBeNudged := slices.ContainsFunc(f.Downstream(nil, n), func(m *graph.Node) bool { return f.Sub[m] != f.Sub[n] })
-		movesLater := s.Case.CloseIdle > 0 || mayBeNudged || len(inputs) > 1 || inputs[0].HasUpstream()
+		hasWatermark := len(inputs) > 1 || inputs[0].HasUpstream() || inputs[0].Pattern != nil
+		movesLater := s.Case.CloseIdle > 0 || mayBeNudged || hasWatermark
 		return n.IsProcessor || n.Holds == graph.UntilEventTime || movesLater && max(d.TTL, d.Retention) > 0
 	}
 	for _, d := range g.Stores() {
