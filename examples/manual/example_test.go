@@ -212,7 +212,7 @@ func Example_formats() {
 		Cents int64   `avro:"cents"`
 		Note  *string `avro:"note"`
 	}
-	reg, _ := registrytest.New() // in a service: registry.New(url)
+	reg, _ := registrytest.New() // in a service: reg, err := registry.New(url)
 	orders := topology.NewTopic("orders", serde.String(), avro.For[Order](reg, registry.AutoRegister()))
 
 	record, err := orders.Record("o1", Order{Cents: 995})
