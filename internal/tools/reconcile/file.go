@@ -395,7 +395,7 @@ func (f *fileJob) excuse(v *view, g *group, row diff.Row) string {
 	switch {
 	case len(g.cells[want]) > 1 && (!f.t.HasEvents || f.t.hasWindows()):
 		return "the file has several rows for one key and window; keep one of each"
-	case f.t.store == nil && !f.t.HasEvents && g.places[got] > 1 && f.t.tail <= 8: // sessions share their starts
+	case f.t.store == nil && !f.t.HasEvents && g.places[got] > 1 && !f.t.hasSessions: // sessions share their starts
 		return scattered
 	case row.Want == nil && g.isEarlier:
 		return stale

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 )
@@ -27,6 +28,7 @@ type Shape struct {
 	// followsRows is set if its events are one table's changes, or some updates, under their keys.
 	followsRows bool
 	endsInSlots bool // HasSlots of AsTable
+	hasSessions bool // of a topic: the windows in its keys are sessions
 }
 
 // AsTable returns the shape in which only the last record of each key counts.
@@ -106,10 +108,22 @@ func (f *flow) shapeOf(sinks []*graph.Node) (s Shape) {
 	s.HasSlots = !s.HasEvents && s.endsInSlots
 	if len(sinks) == 1 || len(sinks) > 1 && !f.Output[sinks[0]].Dynamic {
 		if tail := span.TailOf(reflect.ValueOf(sinks[0].Serdes.Key).Elem().Interface()); tail != span.SlotSize {
-			s.tail = tail
+			s.tail, s.hasSessions = tail, f.writesSessions(sinks, tail)
 		}
 	}
 	return s
+}
+
+// writesSessions reports whether the keys of sinks end in sessions. JSON has one form for all
+// windows, so there the nearest stores with windows decide.
+func (f *flow) writesSessions(sinks []*graph.Node, tail int) bool {
+	if tail != span.TailOf(span.JSONTail{}) {
+		return tail == span.TailOf(span.SessionTail{})
+	}
+	hasWindows := func(n *graph.Node) bool { return f.StoreOf(n).Layout.Form.Tail() > 0 }
+	return slices.ContainsFunc(f.Upstream(hasWindows, sinks...), func(n *graph.Node) bool {
+		return f.StoreOf(n).Layout.Form == state.BySession
+	})
 }
 
 // Split takes the window off the JSON of a topic's key.
