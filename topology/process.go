@@ -129,6 +129,9 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 		if src.hasPartitioner || src.root().leader != nil || src.root().hash != graph.Java {
 			return nil
 		}
+		if hasJSONWindows(key) != hasJSONWindows(src.root().keys()) {
+			return nil // other bytes have chosen the partition
+		}
 		if !src.root().topic.Repartition {
 			guessed = n
 		}
