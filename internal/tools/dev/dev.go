@@ -86,6 +86,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	defer s.broker.Close()
 	s.App.Brokers, s.App.Workers = s.broker.ListenAddrs(), 1
 	s.App.InternalTopics = kolk.InternalTopics{Config: map[string]string{"retention.ms": "-1"}} // samples are old
+	s.lineage.aliases = s.graph.Aliases()
 	s.lineage.watch(&s.App)
 	s.client, err = kgo.NewClient(kgo.SeedBrokers(s.App.Brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond), kgo.WithHooks(&s.lineage),

@@ -43,12 +43,15 @@ func causeOf(r *kgo.Record) cause {
 // Drop is a dropped record.
 type Drop struct {
 	kolk.Drop
+	Label  string // of the node
 	Prefix string // such as "line 7: "; empty if the record follows from no single line
 }
 
 // lineage finds the line of a record, also downstream of repartition topics. It uses the hooks for
 // tracing, so the records need no header.
 type lineage struct {
+	aliases map[string]string
+
 	mu     sync.Mutex
 	causes map[position]cause
 	drops  []kolk.Drop
@@ -96,6 +99,9 @@ func (l *lineage) prefix(p position) string {
 	return ""
 }
 
+// label returns the name of a node for people.
+func (l *lineage) label(node string) string { return cmp.Or(l.aliases[node], node) }
+
 // forget is called when all records are processed and shown.
 func (l *lineage) forget() {
 	l.mu.Lock()
@@ -109,7 +115,8 @@ func (l *lineage) takeDrops() (out []Drop) {
 	l.drops = nil
 	l.mu.Unlock()
 	for _, d := range drops {
-		out = append(out, Drop{d, l.prefix(position{partition{d.Source.Topic, d.Source.Partition}, d.Source.Offset})})
+		at := position{partition{d.Source.Topic, d.Source.Partition}, d.Source.Offset}
+		out = append(out, Drop{d, l.label(d.Node), l.prefix(at)})
 	}
 	return out
 }
@@ -125,5 +132,5 @@ func (l *lineage) explain(err error) error {
 	_, frames, _ = strings.Cut(frames, "\n")
 	frames, _, _ = strings.Cut(frames, "\ngithub.com/kolkstreams/kolk/internal/operator.")
 	return fmt.Errorf("%snode %s failed to %s: %w; correct it, or try a policy such as --on-%s-error skip\n%s",
-		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), e.Node, e.Stage, e.Err, e.Stage, frames)
+		l.prefix(position{partition{e.Topic, e.Partition}, e.Offset}), l.label(e.Node), e.Stage, e.Err, e.Stage, frames)
 }

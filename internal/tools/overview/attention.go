@@ -126,7 +126,9 @@ func (t *triage) notice(m *member, n notice.Notice) {
 		if n.Kind == notice.Skipped && t.s.Nodes[n.Node].RecentFailures > 0 {
 			return // checkRecords has it
 		}
-		a.Kind, key = "records", n.Subject
+		// Builds up to 598abfd have no aliases, and must not make a second item.
+		a.Subject = strings.Replace(n.Subject, "operator "+n.Node+" ", "operator "+t.label(n.Node)+" ", 1)
+		a.Kind, key = "records", a.Subject
 	}
 	t.add(key, a)
 }

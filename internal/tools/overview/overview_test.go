@@ -341,3 +341,14 @@ func TestLagThatNobodyKnowsIsMarked(t *testing.T) {
 	h := historyOf(map[string][]sample{"a": m.history()}, time.Now().Add(time.Minute))
 	same(t, "rate and lag in the history", []*float64{h.Rate[0], h.Lag[0]}, []*float64{new(0.0), nil})
 }
+
+func TestDropsWithAndWithoutAnAliasAreOneItem(t *testing.T) {
+	const name, rest = "KSTREAM-JOIN-0000000003", " (main.go:7), reason no_row"
+	f := healthy(500)
+	f.aliases = map[string]string{name: "join-plans"}
+	f.members[0].report.Notices = []notice.Notice{{Subject: "operator " + name + rest, Problem: "drops"}}
+	f.members[1].report.Notices = []notice.Notice{
+		{Kind: notice.Dropped, Node: name, Subject: "operator join-plans" + rest, Problem: "drops"}}
+	all := f.status(joined).Attention
+	same(t, "items, instances", [2]int{len(all), len(all[0].Instances)}, [2]int{1, 2})
+}

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json/jsontext"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -44,14 +46,17 @@ type TopicRecord struct {
 func (s *server) records() http.Handler {
 	turn := make(chan struct{}, 1)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), recordsTimeout) // the wait for the turn counts
+		defer cancel()
 		select {
 		case turn <- struct{}{}:
-		case <-r.Context().Done():
+		case <-ctx.Done():
+			http.Error(w, "other requests for records take too long; try again", http.StatusServiceUnavailable)
 			return
 		}
 		body, status, err := func() ([]byte, int, error) {
 			defer func() { <-turn }() // before the write, which a slow client holds up
-			return s.recordsOf(r.Context(), r.URL.Query().Get("topic"))
+			return s.recordsOf(ctx, r.URL.Query().Get("topic"))
 		}()
 		if err != nil {
 			http.Error(w, err.Error(), status)
@@ -64,8 +69,6 @@ func (s *server) records() http.Handler {
 
 // recordsOf returns the JSON of Records, or an error with its HTTP status.
 func (s *server) recordsOf(ctx context.Context, name string) ([]byte, int, error) {
-	ctx, cancel := context.WithTimeout(ctx, recordsTimeout)
-	defer cancel()
 	c := s.kafka()
 	if c == nil {
 		return nil, http.StatusServiceUnavailable, errors.New("the instance has not joined the group yet; try again")
@@ -116,7 +119,7 @@ func (t tail) last(ctx context.Context, r changelog.Range, n int) (out []TopicRe
 	r.From = max(r.From, r.End-int64(n)-spareOffsets)
 	var kept []changelog.Record
 	err = t.cluster.Read(ctx, r, func(x changelog.Record) error {
-		kept = append(kept[max(0, len(kept)+1-n):], x)
+		kept = append(kept[max(0, len(kept)+1-n):], detached(x))
 		return nil
 	})
 	if err != nil && !errors.Is(err, changelog.ErrTruncated) { // repartition topics are purged all the time
@@ -126,6 +129,15 @@ func (t tail) last(ctx context.Context, r changelog.Range, n int) (out []TopicRe
 		out = append(out, t.decode(r.Partition, x))
 	}
 	return out, nil
+}
+
+// detached copies a record, which would otherwise keep its whole batch in memory.
+func detached(x changelog.Record) changelog.Record {
+	x.Key, x.Value, x.Headers = bytes.Clone(x.Key), bytes.Clone(x.Value), slices.Clone(x.Headers)
+	for i, h := range x.Headers {
+		x.Headers[i].Key, x.Headers[i].Value = strings.Clone(h.Key), bytes.Clone(h.Value)
+	}
+	return x
 }
 
 func (t tail) decode(partition int32, x changelog.Record) TopicRecord {

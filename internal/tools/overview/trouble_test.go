@@ -7,10 +7,12 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -172,5 +174,27 @@ func TestLatestRecordsAreDecodedForThoseWhoMayQuery(t *testing.T) {
 				w.T.Errorf("%q: status %d, %s", c, got.Code, got.Body)
 			}
 		}
+	})
+}
+
+func TestRequestsForRecordsEndInTimeAlsoIfTheyQueue(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		b.Stream(texts("in")).To(texts("out"))
+		app := start(w, b)
+		began := time.Now()
+		w.Fake.ControlKey(int16(kmsg.ListOffsets), func(kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			return nil, nil, true // no answer
+		})
+		var all sync.WaitGroup
+		for range 3 {
+			all.Go(func() {
+				if got := app.request("records?topic=in", "secret"); got.Code != 503 || time.Since(began) > 21*time.Second {
+					w.T.Errorf("status %d after %v: %s", got.Code, time.Since(began), got.Body)
+				}
+			})
+		}
+		all.Wait()
 	})
 }

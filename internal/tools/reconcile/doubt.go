@@ -75,7 +75,7 @@ func (j *job) doubtsOf(v *view, t *target) (own []doubt) {
 		if n.Keys == graph.SlotKeys && t.upstream[n] && !t.HasSlots && !j.hasFile && j.endsInSlots(t.upstream) &&
 			j.hasMoved(v, j.upstream(n)) && j.hasRacyUpdates(j.upstream(n)) {
 			own = append(own, doubt{concerns: all, why: fmt.Sprintf("records that were on their way to %q may have "+
-				"written other ranks; pause the application, or give --end a savepoint", n.Name)})
+				"written other ranks; pause the application, or give --end a savepoint", n.Label())})
 		}
 	}
 	if j.Env.KeepsAborted && !j.hasFile && t.upstream.has(keepsState) {
@@ -145,7 +145,7 @@ func (j *job) doubtEmptyGroups(t *target) (own []doubt) {
 			return !showsZero || err != nil || count == 0
 		}
 		own = append(own, doubt{
-			why: fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Name),
+			why: fmt.Sprintf("%q keeps the groups that have become empty, and timing decides which there are", n.Label()),
 			concerns: func(r diff.Row) bool {
 				return changesOthers || r.Want == nil && mayBeEmpty(r.Got) || r.Got == nil && mayBeEmpty(r.Want)
 			}})
@@ -206,20 +206,20 @@ func (j *job) doubtOperators(v *view) {
 		countsUpdates := j.countsUpdates(n)
 		switch {
 		case isRacy && n.Order == graph.ClockOrder && !n.IsProcessor: // for those, see doubtTasks
-			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Name)
+			v.doubts.add(n, "%q depends on the order in which partitions are read", n.Label())
 		case j.wasDual && n.Order == graph.ClockOrder && n.Sends == graph.Updates:
-			v.doubts.add(n, "a cut-over may have made %q send its rows early", n.Name)
+			v.doubts.add(n, "a cut-over may have made %q send its rows early", n.Label())
 		case seesCommits && (countsUpdates || n.Order == graph.ClockOrder && !n.IsProcessor):
-			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Name)
+			v.doubts.add(n, "the updates that reach %q depend on the moments of commits", n.Label())
 		case countsUpdates && j.hasRacyUpdates(up):
-			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Name)
+			v.doubts.add(n, "the updates that reach %q depend on the order in which partitions are read", n.Label())
 		case joinsTable(n) && isRacy && (j.Env.MaxIdle < 0 || j.tableOf(n).has(isComputed)):
-			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Name)
+			v.doubts.add(n, "which row %q finds depends on the order in which partitions are read", n.Label())
 		case (joinsTable(n) || n.IsProcessor) && j.rowsOf(n).has(isOnCommit):
-			v.doubts.add(n, "which row %q finds depends on the moments of commits", n.Name)
+			v.doubts.add(n, "which row %q finds depends on the moments of commits", n.Label())
 		case isTimed && up.has(func(m *graph.Node) bool { return j.isReread(m, isRacy) || j.isLoop(m) }):
 			// The replay reads such a topic from the log, so it does not see the lag of its records.
-			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Name)
+			v.doubts.add(n, "whether results are late at %q depends on the speed of the tasks upstream", n.Label())
 		}
 	}
 }
@@ -325,7 +325,7 @@ func (j *job) hasClock(n *graph.Node) bool {
 func (j *job) doubtClocks(v *view, nodes []*graph.Node, format string) {
 	for _, n := range nodes {
 		if j.hasClock(n) {
-			v.doubts.add(n, format, n.Name)
+			v.doubts.add(n, format, n.Label())
 		}
 	}
 }

@@ -43,6 +43,7 @@ type Step struct {
 	New        jsontext.Value `json:"new,omitzero"`
 	Dropped    string         `json:"dropped,omitzero"` // the reason
 	Node       string         `json:"node,omitzero"`    // that has dropped it
+	Label      string         `json:"-"`                // of Node
 }
 
 // place names a row of the key.
@@ -245,7 +246,8 @@ func (x *explainer) dropped(d engine.Drop, from local.Origin) {
 	}
 	if x.hasKey(d.Topic, d.Key, d.Headers) || !x.isKeyed[d.Topic] && x.mentionsKey(d) {
 		x.Drops++
-		x.add(Step{Time: text.Time(max(d.Time, 0)), Dropped: d.Reason, Node: d.Node}, from, d.Topic, d.Value, d.Headers)
+		x.add(Step{Time: text.Time(max(d.Time, 0)), Dropped: d.Reason, Node: d.Node, Label: x.named(d.Node).Label()},
+			from, d.Topic, d.Value, d.Headers)
 	}
 }
 

@@ -52,7 +52,7 @@ func (w *witness) doubtLosses(r *local.Replay, at position) {
 				how = "sent more records on without a row"
 			}
 			w.v.doubts.add(l.Node, "in the tasks of %q, %s has %s than the recomputation; "+
-				"a producer or a global table may have lagged%s", l.Node.Name, who, how, remedy)
+				"a producer or a global table may have lagged%s", l.Node.Label(), who, how, remedy)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func (j *job) addHints(t *tally) {
 	for _, n := range j.Nodes {
 		if t.upstream[n] && callsOut(n) {
 			t.Notes = append(t.Notes, fmt.Sprintf("%q has asked its service again; if the answers have changed, "+
-				"the application may have been right", n.Name))
+				"the application may have been right", n.Label()))
 		}
 	}
 	if j.isRacy(t.upstream) && (t.hasTimes() || t.upstream.has(joinsTable)) {

@@ -182,7 +182,7 @@ func (j *job) doubtCopies(v *view) {
 		})
 		for _, m := range j.withStores.Downstream(nil, n) {
 			if hasWriters && m.Order != graph.AnyOrder {
-				v.doubts.add(m, "each version reads its own copy of %s, whose order may matter to %q", name, m.Name)
+				v.doubts.add(m, "each version reads its own copy of %s, whose order may matter to %q", name, m.Label())
 			}
 		}
 	}

@@ -171,7 +171,7 @@ func (w *witness) fetched(p local.Partition, recs []engine.Record) {
 			}
 		} else if had && old != value || w.inputs[p.Topic] != nil && (w.Start != nil || w.mayMeetEarlier(p, r.Offset)) {
 			for _, n := range t.joins {
-				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Name)
+				d := w.v.doubts.add(n, "rows of %s have changed, and the log does not say when %q saw that", p.Topic, n.Label())
 				w.doubtKey(d, p.Topic, r.Key, -1)
 			}
 		}
@@ -219,7 +219,7 @@ func (w *witness) sent(to *graph.Input, r engine.Record, from local.Origin) {
 		}
 		if n.late == nil {
 			n.late = w.v.doubts.add(n.Node, "records came later than the grace of %q; "+
-				"whether they count depends on the speed of other partitions", n.Name)
+				"whether they count depends on the speed of other partitions", n.Label())
 		}
 		key, at := r.Key, int64(-1)
 		if n.store.Layout.IsByID {
@@ -262,7 +262,7 @@ func (w *witness) dropped(d engine.Drop, from local.Origin) {
 		name = engine.RecordName(from.Topic, from.Number, from.Offset)
 	}
 	w.doubtKey(w.v.doubts.add(n, "%s fails at %q: the application has skipped it, or was another build then",
-		name, d.Node), d.Topic, d.Key, -1)
+		name, w.named(d.Node).Label()), d.Topic, d.Key, -1)
 }
 
 // letterOf returns what the headers of a dead letter say. ok is false for other records.
@@ -358,14 +358,14 @@ func (w *witness) doubtInputs() {
 			// A processor counts no missing rows, and a task that reads the topic too races with the table.
 			if w.readsGlobal(n, p.Topic) &&
 				(n.IsProcessor || in != nil || isThinned || r.From > 0 || w.hadRecords(n, t.newest)) {
-				w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Name, p.Topic)
+				w.v.doubts.add(n, "the log does not say when %q saw the rows of the global table %s", n.Label(), p.Topic)
 			}
 		}
 		switch {
 		case in == nil:
 		case w.hasRival && t != nil && isThinned:
 			for _, n := range t.joins {
-				w.v.doubts.add(n, "compaction may have removed rows of %s that only one version has seen at %q", p.Topic, n.Name)
+				w.v.doubts.add(n, "compaction may have removed rows of %s that only one version has seen at %q", p.Topic, n.Label())
 			}
 		case w.hasRival:
 		case isThinned:
@@ -406,9 +406,9 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 		for _, p := range agenda {
 			switch {
 			case p.Kind.IsOnWall():
-				w.v.doubts.add(p.Node, "%q may have a timer of the wall clock", p.Node.Name)
+				w.v.doubts.add(p.Node, "%q may have a timer of the wall clock", p.Node.Label())
 			case p.Kind == engine.PeriodicTimers && w.followsOthers(p.Node):
-				w.v.doubts.add(p.Node, "%q depends on the order in which partitions are read", p.Node.Name)
+				w.v.doubts.add(p.Node, "%q depends on the order in which partitions are read", p.Node.Label())
 				fallthrough
 			case p.Kind == engine.PeriodicTimers || p.Kind == engine.KeyedTimers:
 				w.v.hasTimers[p.Node] = true
@@ -423,9 +423,9 @@ func (w *witness) doubtTasks(r *local.Replay) (err error) {
 			switch ttl := w.StoreOf(n).TTL; {
 			case ttl <= 0 || w.Start == nil && !w.hadRecords(n, reached-ttl):
 			case isRacy:
-				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Name)
+				w.v.doubts.add(n, "when rows of %q expire depends on the order in which partitions are read", n.Label())
 			case w.upstream(n).has(isOnCommit):
-				w.v.doubts.add(n, "when rows of %q expire depends on the moments of commits", n.Name)
+				w.v.doubts.add(n, "when rows of %q expire depends on the moments of commits", n.Label())
 			}
 		}
 		for _, i := range t.Inputs {

@@ -146,7 +146,7 @@ func (d *devRun) results(records []dev.Record, drops []dev.Drop) error {
 	}
 	d.csv.End()
 	for _, drop := range drops {
-		kind := fmt.Sprintf("node %s as %s", drop.Node, drop.Reason)
+		kind := fmt.Sprintf("node %s as %s", drop.Label, drop.Reason)
 		if d.drops[kind]++; d.drops[kind] <= devDrops {
 			out.Note("%sdropped by %s", drop.Prefix, kind)
 		}
@@ -161,7 +161,7 @@ func (d *devRun) ended(s dev.Summary) {
 		out.Note("Dropped by %s: %d.", kind, d.drops[kind])
 	}
 	for _, p := range s.Waiting() {
-		out.Note("Node %s %s", p.Node.Name, waitsFor(p))
+		out.Note("Node %s %s", p.Node.Label(), waitsFor(p))
 	}
 	if d.Serve {
 		out.Note("The service runs until Ctrl-C.")

@@ -214,3 +214,17 @@ func TestDevIsLeftOutByItsTag(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 }
+
+func TestDevCallsNodesByTheirAliases(t *testing.T) {
+	b := offlineBinary(t, func() *topology.Builder {
+		b, text := topology.New(), serde.String()
+		b.Stream(topology.NewTopic("in", text, text)).MapValues(func(string) string { panic("no price") }).
+			To(topology.NewTopic("out", text, text))
+		return b
+	})
+	b.stdin = `{"value":"a"}`
+	b.exits(verbs.Failed, "dev").says("node map-values-1 failed")
+	b.ok("dev", "--on-process-error", "skip").says("dropped by node map-values-1")
+	b.Config.OnProcessError = topology.DeadLetter("dead")
+	b.ok("dev", "-o", "json").says("dead letter from node map-values-1", `"kolk.node":"KSTREAM-MAPVALUES-0000000001"`)
+}

@@ -62,7 +62,7 @@ func showExplanation(e *Env, x reconcile.Explanation) {
 			record = "after " + record
 		}
 		if dropped != "" {
-			dropped += " at " + s.Node
+			dropped += " at " + s.Label
 		}
 		t.Row(slices.Delete([]any{record, s.Time, s.Start, s.Old, s.New, dropped, s.Input}, from, to)...)
 	}

@@ -149,8 +149,8 @@ func (v *statusVerb) show(s *overview.Status) error {
 		v.Out.Raw("\x1b[H\x1b[2J") // clears the screen
 	}
 	return v.Out.Result(json.RawMessage(raw), func() {
-		v.Out.Say("%s: %s at %s, %.0f records/s, lag %d\n", shell.Line(cmp.Or(s.Application, "application")), s.State,
-			s.At.Format(time.RFC3339), s.Rate, s.Lag)
+		v.Out.Say("%s: %s at %s, %.0f records/s, lag %v\n", shell.Line(cmp.Or(s.Application, "application")), s.State,
+			s.At.Format(time.RFC3339), s.Rate, v.lag(s.Lag, s.LagUnknown))
 		for _, a := range s.Attention {
 			text := fmt.Sprintf("%-8s  %s\n          To do: %s\n", strings.ToUpper(a.Severity),
 				shell.Line(a.Subject+": "+a.Problem), shell.Line(a.Remedy))
@@ -165,7 +165,8 @@ func (v *statusVerb) show(s *overview.Status) error {
 		if v.Out.Format == output.Text && len(s.Instances) > 0 { // CSV has room for one table
 			table := v.Out.Table("instance", "state", "tasks", "standbys", "records/s", "lag", "version")
 			for _, in := range s.Instances {
-				table.Row(in.Name, in.State, in.Tasks, in.Standbys, statusRate(in, in.Rate), in.Lag, in.Version)
+				table.Row(in.Name, in.State, in.Tasks, in.Standbys, statusRate(in, in.Rate), v.lag(in.Lag, in.LagUnknown),
+					in.Version)
 			}
 			table.End()
 			v.Out.Say("")
@@ -173,6 +174,17 @@ func (v *statusVerb) show(s *overview.Status) error {
 		v.showTasks(s)
 		v.showHeld(s)
 	})
+}
+
+// lag marks a lag that the brokers have not told. CSV keeps its number, which scripts parse.
+func (v *statusVerb) lag(n int64, isUnknown bool) any {
+	switch {
+	case !isUnknown || v.Out.Format != output.Text:
+		return n
+	case n == 0:
+		return "unknown"
+	}
+	return fmt.Sprintf(">=%d", n)
 }
 
 // statusRate leaves out a rate that the instance has not told.
@@ -225,10 +237,13 @@ func (v *statusVerb) showTasks(s *overview.Status) {
 				committed = append(committed, fmt.Sprintf("%s/%d@%d", in.Topic, in.Partition, *in.Committed))
 			}
 		}
+		var behind any = time.Duration(t.LagSeconds) * time.Second
+		if t.LagUnknown && t.LagSeconds == 0 && v.Out.Format == output.Text {
+			behind = nil
+		}
 		owner := instances[t.Instance]
-		table.Row(t.ID, owner.Name, t.State+overview.Progress(t), statusRate(owner, t.Rate), t.Lag,
-			time.Duration(t.LagSeconds)*time.Second, strings.Join(committed, " "), t.Waiting, nonZero(t.DiskBytes),
-			statusForecast(t))
+		table.Row(t.ID, owner.Name, t.State+overview.Progress(t), statusRate(owner, t.Rate), v.lag(t.Lag, t.LagUnknown),
+			behind, strings.Join(committed, " "), t.Waiting, nonZero(t.DiskBytes), statusForecast(t))
 	}
 	table.End()
 }
@@ -260,7 +275,7 @@ func (v *statusVerb) showHeld(s *overview.Status) {
 		if !r.Time.IsZero() {
 			behind = time.Duration(r.BehindSeconds) * time.Second
 		}
-		table.Row(r.task, r.Node, r.Time, behind, r.By)
+		table.Row(r.task, cmp.Or(s.Nodes[r.Node].Alias, r.Node), r.Time, behind, r.By)
 	}
 	table.End()
 }

@@ -33,3 +33,24 @@ func TestStatusListsHeldClocks(t *testing.T) {
 		t.Errorf("CSV has a second table: %q", text)
 	}
 }
+
+func TestStatusMarksUnknownLag(t *testing.T) {
+	s := &overview.Status{Lag: 7, LagUnknown: true,
+		Instances: []overview.Instance{{ID: "a", Name: "a", LagUnknown: true}},
+		Tasks:     []overview.Task{{ID: "0_0", LagUnknown: true}, {ID: "0_1", Lag: 7}}}
+	for format, wants := range map[output.Format][]string{
+		output.Text: {"lag >=7", "a 0 0 unknown", "0_0 unknown 0_1 7 0s"},
+		output.CSV:  {"0_0,,,,0,"},
+	} {
+		var text strings.Builder
+		v := &statusVerb{Env: &Env{Out: output.Printer{Format: format, Stdout: &text, Stderr: &text}}}
+		if err := v.show(s); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range wants {
+			if got := strings.Join(strings.Fields(text.String()), " "); !strings.Contains(got, want) {
+				t.Errorf("%q lacks %q", got, want)
+			}
+		}
+	}
+}
