@@ -62,6 +62,29 @@ func columnsOf(t reflect.Type, path []int, outer ...reflect.Type) (all []column)
 	return all
 }
 
+// omittedField names a field of the type at path that is in none of the columns, if there is one.
+func omittedField(t reflect.Type, path []int, all []column) string {
+	t = pointee(t)
+	if slices.ContainsFunc(all, func(c column) bool { return c.bound == nil && slices.Equal(c.path, path) }) {
+		return ""
+	}
+	if isSameGeneric(t, reflect.TypeFor[window.Key[int]]()) {
+		return omittedField(t.Field(0).Type, append(path, 0), all)
+	}
+	for i := range t.NumField() {
+		f, at := t.Field(i), append(path, i)
+		isInside := func(c column) bool { return len(c.path) >= len(at) && slices.Equal(c.path[:len(at)], at) }
+		if slices.ContainsFunc(all, isInside) {
+			if name := omittedField(f.Type, at, all); name != "" {
+				return name
+			}
+		} else if f.Type.Size() > 0 {
+			return f.Name
+		}
+	}
+	return ""
+}
+
 func pointee(t reflect.Type) reflect.Type {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -115,7 +138,11 @@ func (c column) argument(key, value any) (any, error) {
 func plain(v reflect.Value) (any, error) {
 	switch p := v.Addr().Interface().(type) {
 	case driver.Valuer:
-		return p.Value()
+		value, err := p.Value()
+		if at, ok := value.(time.Time); ok { // as of sql.NullTime
+			value = at.UTC()
+		}
+		return value, err
 	case *time.Time:
 		return p.UTC(), nil // SQLite compares times as text
 	case *big.Rat: // the decimals of Avro and Debezium, whose own text is a fraction

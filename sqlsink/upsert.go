@@ -34,7 +34,7 @@ import (
 //   - the record's key without window and slot, if that is no struct
 //
 // If all key columns come from K, they must cover it, and a tombstone deletes its row. Otherwise a
-// tombstone is a failed record.
+// tombstone is a failed record. A V that is a nil pointer counts as a tombstone.
 //
 // The sink is named after the table, and has the defaults of Config.
 func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table string,
@@ -92,6 +92,10 @@ func newUpsert(key, value reflect.Type, table string, keys []string) (*upsert, e
 	if err := cmp.Or(distinct(keys), distinct(namesOf(ofKey)), distinct(namesOf(ofValue)),
 		u.choose(ofKey, ofValue), distinct(namesOf(u.columns))); err != nil {
 		return nil, err
+	}
+	if name := omittedField(key, nil, ofKey); name != "" && u.keyOfValue == "" {
+		return nil, fmt.Errorf("field %s of the key is no column, so different keys would share a row; "+
+			"export it and name it in a db tag, or use sqlsink.New", name)
 	}
 	for _, d := range []dialect{postgres, mysql, sqlite} {
 		u.inserts[d], u.deletes[d] = u.render(d)
@@ -160,7 +164,8 @@ func (u *upsert) choose(ofKey, ofValue []column) error {
 // statement takes pointers to the record's key and value.
 func (u *upsert) statement(d dialect, r *kgo.Record, key, value any) (string, []any, error) {
 	query, used := u.inserts[d], u.columns
-	if r.Value == nil {
+	// A tombstone in Kafka Connect's wrapper has bytes, and is decoded as nil.
+	if v := reflect.ValueOf(value).Elem(); r.Value == nil || v.Kind() == reflect.Pointer && v.IsNil() {
 		if u.keyOfValue != "" {
 			return "", nil, fmt.Errorf("it is a tombstone, but key column %q comes from the value; "+
 				`if the record's key has the same content, tag that field with db:"-"`, u.keyOfValue)

@@ -77,6 +77,9 @@ func TestUpsertFindsColumnsInKeyAndValue(t *testing.T) {
 		{rowOf(full, &struct{ ID, Day int }{1, 2}, &sale{ID: "a"}, "day", "id"), "day=2 id=1 cents=<nil>"},
 		{rowOf(full, &hour, new(3), "window_end", "shop"), "window_end=01:00Z shop=k value=3"},
 		{rowOf(tombstone, &slot, new(3), "shop", "window_start", "slot"), "shop=k window_start=00:00Z slot=2"},
+		{rowOf(full, new("k"), new(*sale), "shop"), "shop=k"}, // a delete
+		{rowOf(full, new(1), &sql.NullTime{Time: kinds.PaidAt, Valid: true}, "n"), "n=1 value=00:00Z"},
+		{rowOf(full, new(window.Key[struct{}]), new(3), "window_start"), "window_start=00:00Z value=3"},
 		{rowOf(full, new(1), &kinds, "n"),
 			`n=1 item_ids=[] http_code=7 paid_at=00:00Z p99_wait=5 Net=1.25 ip=::1 note=<nil> raw={} any="a"`},
 	} {
@@ -100,6 +103,8 @@ func TestUpsertRefusesWhatWouldGiveWrongRows(t *testing.T) {
 		{rowOf(full, &hour, new(1), "shop", "hour"), `"hour"; choose from ["window_start" "window_end" "value"]`},
 		{rowOf(full, &hour, new(1), "shop"), "add window_start"},
 		{rowOf(full, &hour, new(1), "window_start"), "add a name for the record's key"},
+		{rowOf(full, &struct{ ID, day int }{1, 2}, new(1), "id"), "field day of the key"},
+		{rowOf(full, new(window.Key[chain]), new(1), "id", "cents", "window_end"), "field chain of the key"},
 		{rowOf(full, new(1), new(sale), "cents"), `"cents" is null`},
 		{rowOf(full, new(1), big.NewRat(1, 3), "id"), "1/3 is no decimal"},
 		{rowOf(new(kgo.Record), new(""), new(sale), "shop"), `"shop" is null`},
