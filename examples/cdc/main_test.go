@@ -5,7 +5,6 @@ import (
 
 	"github.com/kolkstreams/kolk/debezium"
 	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/topology/topologytest"
 )
@@ -34,13 +33,4 @@ func TestRevenue(t *testing.T) {
 	orders.Send(1, debezium.Change[order]{Op: debezium.Delete})
 	out.NextDeleted(group{"2023-11-14", "BE"})
 	out.None()
-}
-
-// docs/cdc.md shows these lines.
-var _ = func(b *topology.Builder) (any, any) {
-	orders := debezium.JSON[int64, order]("shop.public.orders") // or debezium.Avro[int64, order](name, reg)
-
-	table := debezium.Rows(b, orders).ToTable("orders", store.FiniteKeys(10_000_000))
-	changes := debezium.Changes(b, orders)
-	return table, changes
 }

@@ -52,9 +52,10 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 	for _, format := range formats {
 		check(t, s.kafka.CreateTopics(t.Context(), 3, format+".public.orders"))
 		check(t, s.kafka.CreateTopics(t.Context(), 2, format+".public.customers"))
-		a := &app{format: format, dir: t.TempDir(), args: []string{"-broker", s.kafka.Seeds()[0], "-prefix", format}}
+		a := &app{format: format, dir: t.TempDir(), args: []string{"--brokers", s.kafka.Seeds()[0],
+			"--application", "revenue-" + format, "--topic-prefix", format}}
 		if format == "avro" {
-			a.args = append(a.args, "-registry", s.registry.URL)
+			a.args = append(a.args, "--registry", s.registry.URL)
 		}
 		connectors, apps = append(connectors, connector{name: format, format: format}), append(apps, a)
 	}
@@ -62,7 +63,7 @@ func TestExampleEqualsSQLAfterAKill(t *testing.T) {
 	startAndCompare := func(when string) {
 		for _, a := range apps {
 			a.address = "127.0.0.1:" + freePort(t)
-			cmd := exec.Command(program, append(a.args, "-listen", a.address)...)
+			cmd := exec.Command(program, append(a.args, "--listen", a.address)...)
 			cmd.Dir = a.dir
 			a.process = start(t, cmd, os.Kill)
 		}
