@@ -74,7 +74,8 @@ func omittedField(t reflect.Type, path []int, all []column) string {
 	for i := range t.NumField() {
 		f, at := t.Field(i), append(path, i)
 		isInside := func(c column) bool { return len(c.path) >= len(at) && slices.Equal(c.path[:len(at)], at) }
-		if slices.ContainsFunc(all, isInside) {
+		isJSON := func(c column) bool { return c.bound == nil && slices.Equal(c.path, at) && hasColumns(pointee(f.Type)) }
+		if slices.ContainsFunc(all, isInside) && !slices.ContainsFunc(all, isJSON) { // JSON may leave fields out
 			if name := omittedField(f.Type, at, all); name != "" {
 				return name
 			}

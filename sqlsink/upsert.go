@@ -94,8 +94,8 @@ func newUpsert(key, value reflect.Type, table string, keys []string) (*upsert, e
 		return nil, err
 	}
 	if name := omittedField(key, nil, ofKey); name != "" && u.keyOfValue == "" {
-		return nil, fmt.Errorf("field %s of the key is no column, so different keys would share a row; "+
-			"export it and name it in a db tag, or use sqlsink.New", name)
+		return nil, fmt.Errorf("field %s of the key is no plain column, so different keys could share a row; "+
+			"export it and name it in a db tag, embed it if it is a struct, or use sqlsink.New", name)
 	}
 	for _, d := range []dialect{postgres, mysql, sqlite} {
 		u.inserts[d], u.deletes[d] = u.render(d)
