@@ -74,7 +74,7 @@ func omittedField(t reflect.Type, path []int, all []column) string {
 	for i := range t.NumField() {
 		f, at := t.Field(i), append(path, i)
 		isInside := func(c column) bool { return len(c.path) >= len(at) && slices.Equal(c.path[:len(at)], at) }
-		isJSON := func(c column) bool { return c.bound == nil && slices.Equal(c.path, at) && hasColumns(pointee(f.Type)) }
+		isJSON := func(c column) bool { return c.bound == nil && slices.Equal(c.path, at) && mayHaveFields(f.Type) }
 		if slices.ContainsFunc(all, isInside) && !slices.ContainsFunc(all, isJSON) { // JSON may leave fields out
 			if name := omittedField(f.Type, at, all); name != "" {
 				return name
@@ -84,6 +84,11 @@ func omittedField(t reflect.Type, path []int, all []column) string {
 		}
 	}
 	return ""
+}
+
+func mayHaveFields(t reflect.Type) bool {
+	t = pointee(t)
+	return hasColumns(t) || t.Kind() == reflect.Interface || t.Kind() == reflect.Array && mayHaveFields(t.Elem())
 }
 
 func pointee(t reflect.Type) reflect.Type {

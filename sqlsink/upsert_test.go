@@ -105,6 +105,7 @@ func TestUpsertRefusesWhatWouldGiveWrongRows(t *testing.T) {
 		{rowOf(full, &hour, new(1), "window_start"), "add a name for the record's key"},
 		{rowOf(full, &struct{ ID, day int }{1, 2}, new(1), "id"), "field day of the key"},
 		{rowOf(full, &struct{ Hour window.Key[string] }{}, new(1), "hour"), "field Hour of the key"},
+		{rowOf(full, &struct{ Pair [2]any }{}, new(1), "pair"), "field Pair of the key"},
 		{rowOf(full, new(window.Key[chain]), new(1), "id", "cents", "window_end"), "field chain of the key"},
 		{rowOf(full, new(1), new(sale), "cents"), `"cents" is null`},
 		{rowOf(full, new(1), big.NewRat(1, 3), "id"), "1/3 is no decimal"},
