@@ -118,7 +118,7 @@ drills: ## an operator's tasks with the commands of docs/, compared with a batch
 	@cd integration/drills && go test -tags drills -vet=off -timeout 3h -run TestDrills -drills '$(DRILLS)' -kills $(or $(KILLS),0) -seed $(SEED) $(ARGS)
 
 tutorial: ## every block of docs/tutorial.md from an empty directory, with Python and a real broker; compares the output
-	@.ci/tools java javac mvn python3 pip
+	@.ci/tools java javac mvn python3 venv curl
 	@cd integration && go test -tags drills -vet=off -count 1 -timeout 30m -v ./tutorial $(ARGS)
 
 examples: ## the example programs of a count, a window, a join, a deduplication and a sequence, on a real broker

@@ -73,10 +73,10 @@ func (o Options) parts() []part {
 		calls = "Calls/brokers=1/rate=100$/hops=0"
 	}
 	return []part{
+		{"state", o.scale(s.StateRuns, trials...)}, // first, since it asks most of the machine
 		{"bench", o.bench(scenarios)},
 		{"nexmark-1", o.nexmark(first)},
 		{"nexmark-2", o.nexmark(second)},
-		{"state", o.scale(s.StateRuns, trials...)},
 		{"tasks", o.scale(s.TaskRuns, "tasks")},
 		{"calls", o.calls(calls)},
 		{"pause-kolk", o.pause(bench.Kolk, 1)},
