@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
@@ -26,12 +24,6 @@ const (
 	tokenParameter = "after_token"
 	longestWait    = 30 * time.Second
 )
-
-// takeToken moves the tokens of a request from its parameters to its context.
-func takeToken(ctx context.Context, q url.Values) context.Context {
-	defer q.Del(tokenParameter)
-	return token.With(ctx, strings.Join(q[tokenParameter], ","))
-}
 
 // follower is a query with a token.
 type follower struct {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/stale"
+	"github.com/kolkstreams/kolk/internal/state/token"
 )
 
 // Limits of requests.
@@ -288,8 +289,7 @@ func (s *Service) text(ctx context.Context, a *reply, r *http.Request, _ Instanc
 	if ctx, err = a.allowStale(ctx, q.Get(maxStaleParameter)); err != nil {
 		return err
 	}
-	ctx = takeToken(ctx, q)
-	q.Del(maxStaleParameter)
+	ctx = token.With(ctx, strings.Join(q[tokenParameter], ","))
 	ignored, err := checkParameters(q, at.decl.Layout.Form)
 	if err != nil {
 		return err
