@@ -96,7 +96,7 @@ func (u *upsert) check(ctx context.Context, d dialect, tx session) error {
 	return err
 }
 
-// uniqueKey has the columns of a key, and those of which it compares more than a prefix.
+// uniqueKey lists the columns of a key. whole omits columns that are indexed by a prefix.
 type uniqueKey struct{ columns, whole []string }
 
 // uniqueKeys returns the keys of a table of MySQL by their names.

@@ -24,7 +24,7 @@ const (
 	beginMark  = "<!-- begin: make benchpage -->\n"
 	endMark    = "<!-- end: make benchpage -->"
 
-	rate = "records/s" // the only measure of which more is better
+	rate = "records/s" // the only measure where higher is better
 )
 
 //go:embed page.tmpl

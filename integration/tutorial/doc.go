@@ -5,7 +5,7 @@
 //   - console: it types each line that begins with "$ " into one bash. The command must succeed, and
 //     print the lines that follow it. The width of blanks does not count. "..." stands for any text
 //     in a line, and on a line of its own for any number of lines.
-//   - diff: it edits a file. A line "@@" parts the hunks, each of which must fit exactly one place.
+//   - diff: it edits a file. A line "@@" separates hunks. Each hunk must match exactly once.
 //   - any other: it writes a file.
 //
 // The sentence before a block names its file, in backquotes. At the end, the files must equal those

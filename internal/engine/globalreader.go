@@ -20,7 +20,7 @@ type globalReader struct {
 	// pin is the version that the record being processed sees; unpinned if there is no such record.
 	pin atomic.Int64
 	mu  sync.Mutex // see Global.lock
-	// ranging is held during a range, which may read the disk. Who waits for it stops no lookup.
+	// ranging is held during a range, which may read the disk. Waiting for it blocks no lookup.
 	ranging sync.Mutex
 	buf     []byte
 

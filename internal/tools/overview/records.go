@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	recordsShown   = 50  // shared among the partitions, of which each has at least one
+	recordsShown   = 50  // divided among the partitions; each gets at least one
 	spareOffsets   = 100 // markers and aborted records take offsets too
 	readsAtOnce    = 4
 	recordsTimeout = 20 * time.Second
