@@ -10,6 +10,8 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"regexp"
@@ -24,6 +26,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
+	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -104,13 +107,14 @@ func (s *Sink) complete(faults ...error) (*Sink, error) {
 
 func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string, []any, error) {
 	key, value, err := t.Decode(r)
+	isTombstone := r.Value == nil || serde.IsNil(value) && hasNullPayload(r.Value)
 	isNull := errors.Is(err, topology.ErrNullValue)
 	switch {
 	case err != nil && !isNull:
 		return "", nil, err
-	case r.Value == nil && c.Delete != "" && r.Key == nil:
+	case isTombstone && c.Delete != "" && r.Key == nil:
 		return "", nil, errors.New("it is a tombstone without a key")
-	case r.Value == nil && c.Delete != "":
+	case isTombstone && c.Delete != "":
 		return c.Delete, c.DeleteArgs(key), nil
 	case isNull:
 		return "", nil, errors.New("it is a tombstone, and the sink has no Config.Delete")
@@ -122,6 +126,15 @@ func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string,
 	}
 	engine.SetHeaders(&record.Headers, headers)
 	return c.Statement, c.Args(record), nil
+}
+
+// hasNullPayload reports whether a value is a tombstone in Kafka Connect's wrapper. A serde may
+// have other reasons to return nil, which must delete nothing.
+func hasNullPayload(value []byte) bool {
+	var wrapper struct {
+		Payload jsontext.Value `json:"payload"`
+	}
+	return json.Unmarshal(value, &wrapper) == nil && wrapper.Payload.Kind() == 'n'
 }
 
 // Attach makes the sink run as long as app.Run does, with the brokers and the log of app. Call it

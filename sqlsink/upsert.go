@@ -34,7 +34,8 @@ import (
 //   - the record's key without window and slot, if that is no struct
 //
 // If all key columns come from K, they must cover it, and a tombstone deletes its row. Otherwise a
-// tombstone is a failed record. A V that is a nil pointer counts as a tombstone.
+// tombstone is a failed record. So is that of a window.Key without a column for each bound, since
+// two sessions may share one. A V that is a nil pointer counts as a tombstone.
 //
 // The sink is named after the table, and has the defaults of Config.
 func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table string,
@@ -68,6 +69,7 @@ type upsert struct {
 	columns          []column // the key columns come first
 	keys             []string
 	keyOfValue       string // a key column that a tombstone lacks, if there is one
+	missingBound     string // of a key that may be a session
 	inserts, deletes [sqlite + 1]string
 }
 
@@ -156,6 +158,9 @@ func (u *upsert) choose(ofKey, ofValue []column) error {
 			return fmt.Errorf("different keys would overwrite and delete each other's rows; add %s to the key columns",
 				cmp.Or(c.name, "a name for the record's key"))
 		}
+		if c.bound != nil && len(c.path) == 0 { // the window in a ranking's slot is no session
+			u.missingBound = c.name
+		}
 	}
 	u.columns = append(u.columns, ofValue...)
 	return nil
@@ -169,6 +174,10 @@ func (u *upsert) statement(d dialect, r *kgo.Record, key, value any) (string, []
 		if u.keyOfValue != "" {
 			return "", nil, fmt.Errorf("it is a tombstone, but key column %q comes from the value; "+
 				`if the record's key has the same content, tag that field with db:"-"`, u.keyOfValue)
+		}
+		if u.missingBound != "" {
+			return "", nil, fmt.Errorf("it is the tombstone of a window, and that of a session could delete the row of "+
+				"its successor; add %s to the table's key and to the key columns", u.missingBound)
 		}
 		query, used = u.deletes[d], used[:len(u.keys)]
 	}
