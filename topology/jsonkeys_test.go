@@ -62,3 +62,29 @@ func TestAProcessorOwnsTheJSONWindowsThatItGets(t *testing.T) {
 		t.Errorf("%d records, want 6", got)
 	}
 }
+
+type remakesWords struct{}
+
+func (remakesWords) Process(
+	ctx *processor.FixedKeyContext[string, string], r processor.FixedKeyRecord[string, string],
+) error {
+	ctx.Forward(ctx.Record(r.Key(), r.Value, ctx.StreamTime()))
+	return nil
+}
+
+func TestAProcessorOwnsItsKeysUnderAnotherSerde(t *testing.T) {
+	b := topology.New()
+	b.Stream(words).Repartition("again").WithKey(serde.JSON[string]()).
+		ProcessValues("remake", func() remakesWords { return remakesWords{} }).To(more)
+	top, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := topologytest.New(t, top, topologytest.Partitions(7))
+	for key := range strings.FieldsSeq("a b c d e f") {
+		d.Input(words).Send(key, "x")
+	}
+	if got := len(d.Records("more")); got != 6 {
+		t.Errorf("%d records, want 6", got)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
@@ -129,7 +130,7 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 		if src.hasPartitioner || src.root().leader != nil || src.root().hash != graph.Java {
 			return nil
 		}
-		if hasJSONWindows(key) != hasJSONWindows(src.root().keys()) {
+		if !serde.Same(hashedPart(key), hashedPart(src.root().keys())) {
 			return nil // other bytes have chosen the partition
 		}
 		if !src.root().topic.Repartition {
@@ -145,6 +146,14 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 		return nil // the records may come from producers that encode keys differently
 	}
 	return belongs(w.task, guessed, bound, topic)
+}
+
+// hashedPart returns the serde of what chooses a key's partition: the key without window and slot.
+func hashedPart(key any) any {
+	if w, ok := key.(shape.Wrapper); ok && span.TailOf(key) > 0 {
+		return hashedPart(w.WrappedSerde())
+	}
+	return key
 }
 
 // belongs gets the processor's node if murmur2 is only a guess, because a user's topic feeds it.
