@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/state"
 )
@@ -70,7 +71,7 @@ func FormatDiff(oldFormat string, oldHash uint64, newFormat string, others ...st
 			continue
 		}
 		value := field(oldFormat, name)
-		for _, x := range slices.Concat(others, common) {
+		for _, x := range slices.Concat(others, common, otherSizes(newFormat)) {
 			if v := field(x, name); value == "" && v != "" && uint16(FormatHash(name+"="+v)>>shift) == old {
 				value = v
 			}
@@ -91,6 +92,20 @@ var common = func() (out []string) {
 	}
 	return out
 }()
+
+// otherSizes returns the key of a window store's format with the usual sizes of windows.
+func otherSizes(format string) (out []string) {
+	key := field(format, "key")
+	at := strings.LastIndexByte(key, ',')
+	if field(format, "kind") != "window" || at < 0 {
+		return nil
+	}
+	for text := range strings.FieldsSeq("1s 5s 10s 30s 1m 2m 5m 10m 15m 30m 1h 2h 6h 12h 24h 168h") {
+		size, _ := time.ParseDuration(text)
+		out = append(out, fmt.Sprintf("key=%s,%v)", key[:at], size))
+	}
+	return out
+}
 
 // shortFormat shortens a FormatHash to 16 bits. The last bit is set, so that only a topic has the
 // format 0.

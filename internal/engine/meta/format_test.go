@@ -2,9 +2,12 @@ package meta_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
 )
 
 func TestPrintsThatDiffer(t *testing.T) {
@@ -35,5 +38,15 @@ func TestPrintsThatDiffer(t *testing.T) {
 		if got := meta.FormatDiff("", meta.FormatHash(other), is, known...); got != want {
 			t.Errorf("with %q known: %q, not %q", known, got, want)
 		}
+	}
+}
+
+func TestFormatDiffNamesTheOldWindowSize(t *testing.T) {
+	format := func(size time.Duration) string {
+		return meta.StoreFormat(state.Of(store.NewWindow("a", serde.String(), serde.Int64(), size, size)))
+	}
+	got := meta.FormatDiff("", meta.FormatHash(format(time.Hour)), format(30*time.Minute))
+	if want := "key was windowed(string,1h0m0s) and is windowed(string,30m0s)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
