@@ -165,10 +165,18 @@ func (s site) windowTopic(name string) topology.Topic[inWindow, int64] {
 	return topology.NewTopic(name, window.KeySerde(str, s.windows.spec()), number)
 }
 
+// windowVia returns a topic of windows that the topology reads again.
+func (s site) windowVia() topology.Topic[inWindow, int64] {
+	if s.chance("json", 3) {
+		return topology.NewTopic(s.via(), window.JSONKeySerde[string](), number)
+	}
+	return s.windowTopic(s.via())
+}
+
 // Build declares the topology.
 func (c *Case) Build(hooks Hooks) (*topology.Topology, error) {
 	s := site{b: topology.New(), partitions: c.partitions, hooks: hooks, made: make([]any, len(c.nodes))}
-	s.b.Default(serde.JSON[[]int64]())
+	s.b.DefaultJSON()
 	for i, n := range c.nodes {
 		s.node = n
 		if s.made[i] = n.declare(s); n.isTapped {

@@ -31,8 +31,8 @@ var windowTableEntries = []entry{
 		return s.windowTable().Changes(changed[inWindow])
 	}, unlessExcepted(changes)},
 	{"WindowTable.To", oneWindowTable, aStream, viaTopic | rereads | rekeys, func(s site) any {
-		s.windowTable().To(s.windowTopic(s.via()))
-		return s.b.Stream(s.windowTopic(s.via())).Map(s.unwindow)
+		s.windowTable().To(s.windowVia())
+		return s.b.Stream(s.windowVia()).Map(s.unwindow)
 	}, unwindow},
 	{"WindowTable.OnCommit", oneWindowTable, aWindowTable, delays, func(s site) any {
 		return s.windowTable().OnCommit()
@@ -80,8 +80,8 @@ var windowTableEntries = []entry{
 		return s.windowStream().Regroup(func(k inWindow, v int64) (string, int64) { return s.rekey(k.Key, v), v })
 	}, each(func(n *node, r rec) (rec, bool) { r.time = r.end - 1; return n.rekeyed(r), true })},
 	{"WindowStream.To", oneWindowStream, aStream, viaTopic | rereads | rekeys, func(s site) any {
-		s.windowStream().To(s.windowTopic(s.via()))
-		return s.b.Stream(s.windowTopic(s.via())).Map(s.unwindow)
+		s.windowStream().To(s.windowVia())
+		return s.b.Stream(s.windowVia()).Map(s.unwindow)
 	}, unwindow},
 	{"WindowKeyed", oneWindowStream, aStream, rekeys, func(s site) any {
 		return topology.WindowKeyed(s.windowStream()).Map(s.unwindow)
