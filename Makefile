@@ -82,7 +82,7 @@ scale: ## state beyond the page cache, memory limits and 512 tasks, beside Kafka
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/scale $(if $(TRIALS),-trials '$(TRIALS)') $(if $(PRODUCTS),-products '$(PRODUCTS)') $(if $(KEYS),-keys $(KEYS)) $(if $(RUNS),-runs $(RUNS)) $(if $(BASE),-against '$(BASE)') $(if $(PROFILES),-profiles '$(abspath $(PROFILES))') $(ARGS)
 
-buildtime: ## CPU seconds to rebuild examples/shop of 96d1b14 after an edit, against a program without a topology: RUNS=3
+buildtime: ## CPU seconds to rebuild examples/shop of 0.2.0 after an edit, against a program without a topology: RUNS=3
 	@.ci/buildtime $(RUNS)
 
 benchpage: ## measure a clean commit for two hours, and write docs/benchmarks.md, its chart and README's figures; resumes (PARTS=bench,tasks: only measure these; RENDER=1: only write; TINY=1: try it; RESULTS=dir)

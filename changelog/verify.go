@@ -108,7 +108,7 @@ func (e *ensurer) partitionRemedy(w wanted, partitions int32) string {
 		"to keep the state of a stream whose topic has grown, give topology.Partitions(%d) to its GroupBy, or to a "+
 		"Repartition after its source (docs/recovery.md); or, at the cost of all state that the inputs no longer retain, "+
 		"and of wrong results for keys whose records lie in two partitions since a growth, "+
-		"stop all instances and reset the application with the verb `reset`, which also deletes this topic; "+
+		"stop all instances and reset the application with the command `reset`, which also deletes this topic; "+
 		"to delete only the topic, run kafka-topics.sh --bootstrap-server %s --delete --topic %s "+
 		"(safe if it is empty, for instance because the broker created it by itself)", partitions, e.broker,
 		strings.ReplaceAll(w.Name, ".", "'[.]'")) // --topic takes a regular expression

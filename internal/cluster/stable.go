@@ -40,7 +40,7 @@ func (c *Cluster) StableOffsets(ctx context.Context, task string, inputs,
 				// gone on.
 				c.Notice(notice.Notice{Kind: notice.HeldOffsets, Task: task, Subject: subject,
 					Problem: "a transaction that does not end holds their offsets",
-					Remedy: "look for a hanging transaction on __consumer_offsets with the verb `doctor`, " +
+					Remedy: "look for a hanging transaction on __consumer_offsets with the command `doctor`, " +
 						"which can end it by its true outcome, or with kafka-transactions.sh find-hanging; " +
 						"if the brokers lost its commit marker (KAFKA-20734), an abort makes its records count twice " +
 						"until the application is reset; the task starts after kafka-transactions.sh abort"})

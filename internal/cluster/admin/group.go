@@ -31,7 +31,7 @@ type Member struct {
 
 // Release says, for people, which release of kolk the member has.
 func (m *Member) Release() string {
-	return [...]string{"unknown", "96d1b14 or older", "newer than 96d1b14"}[min(m.Version, 2)]
+	return [...]string{"unknown", "0.2.0 or older", "newer than 0.2.0"}[min(m.Version, 2)]
 }
 
 // rebalanceWithin is how long Group waits for the end of a rebalance.

@@ -87,7 +87,7 @@ func (l *lost) remedy() string {
 	if l.outcome == aborted {
 		cost = "an abort loses nothing"
 	}
-	return fmt.Sprintf("the verb `doctor` shows the repair; %s; "+
+	return fmt.Sprintf("the command `doctor` shows the repair; %s; "+
 		"to abort, run kafka-transactions.sh --bootstrap-server BROKER:9092 abort --topic %s "+
 		"--partition %d --start-offset %d", cost, l.partition.Topic, l.partition.Index, l.open.CurrentTxnStartOffset)
 }

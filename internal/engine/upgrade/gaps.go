@@ -10,7 +10,7 @@ import (
 
 // Reset is the advice to reset an application. Its cost comes first.
 const Reset = "at the cost of all state that the inputs no longer retain, and of results that are sent again, " +
-	"reset the application with the verb `reset` (docs/reset.md)"
+	"reset the application with the command `reset` (docs/reset.md)"
 
 // Gap is something that Task accepts only if gaps are allowed.
 type Gap struct {

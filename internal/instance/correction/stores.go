@@ -114,7 +114,7 @@ func (x *correction) refusal() error {
 	case x.Op == Erase && d.Derived && isTable && len(x.targets) == 1:
 		return fmt.Errorf("store %q follows the table upstream; erase the key there", d.Name)
 	case x.Op == Erase && !(x.IsPart && x.Partition != nil) && (isOwn || d.IsIndexed):
-		return fmt.Errorf("an erase in store %q needs the verb of the instance's release; use that", d.Name)
+		return fmt.Errorf("an erase in store %q needs the command of the instance's release; use that", d.Name)
 	case x.Op == Erase && !x.Window.IsZero() && d.Layout.IsByID:
 		return invalid{fmt.Errorf("store %q has no windows; leave --window out", d.Name)}
 	case x.Op == Erase && d.Layout.Erasure.Tail > 0 && x.hasTail():
@@ -287,7 +287,7 @@ func (s *size) check(main *target) error {
 	if s.fits() {
 		return nil
 	}
-	remedy := "no verb can erase it while it is that large"
+	remedy := "no command can erase it while it is that large"
 	if d := main.Decl; main.IsWindowed() && !d.Layout.IsByID && !d.Layout.IsInternal {
 		remedy = "let them expire, or erase single windows with --window"
 	} else if d.TTL > 0 || d.Retention > 0 {

@@ -56,7 +56,7 @@ func (t *Task) correct(ctx context.Context, decide func(map[string]int64) (Corre
 		return ctx.Err() == nil && w.state == processing && slices.Contains(w.tasks, t) && !t.Unfinished() && !t.Failed()
 	}
 	if w.isResting() {
-		return errors.New("the application is paused, and commits nothing; give the verb `resume` first")
+		return errors.New("the application is paused, and commits nothing; give the command `resume` first")
 	}
 	// With a transaction of its own, a correction that fails takes no records with it.
 	if !isReady() || !w.commit() || !isReady() || t.HasUncommitted() {

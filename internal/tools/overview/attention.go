@@ -178,7 +178,7 @@ func (t *triage) checkGroup() {
 		a := Attention{Severity: notice.Warning, Kind: "pause", Subject: app, Problem: "it is paused",
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
 		if strings.HasPrefix(p.Reason, byVerb) {
-			a.Remedy, a.Command = "wait for the verb; after a cut-over, give the other version as --application", ""
+			a.Remedy, a.Command = "wait for the command; after a cut-over, give the other version as --application", ""
 		}
 		if !p.Holds && len(t.members) > 0 {
 			a.Problem = "a pause was requested, and does not hold yet"

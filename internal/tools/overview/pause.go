@@ -12,7 +12,7 @@ import (
 )
 
 // byVerb begins the reason of a pause that resume does not end.
-const byVerb = "by the verb "
+const byVerb = "by the command "
 
 // pauseOf returns the operator's pause, which lasts longest, or else that of a verb.
 func pauseOf(all []kolk.PauseHealth) (out *Pause) {

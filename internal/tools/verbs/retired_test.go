@@ -22,7 +22,8 @@ func TestStatusAndPlanSayThatANameIsRetired(t *testing.T) {
 			t.Helper()
 			o := shop.exits(verbs.Negative, append([]string{"status"}, args...)...).
 				says("shop: retired", "it is retired, and has given the real outputs to "+heir, "--application "+heir)
-			for _, wrong := range []string{"CRITICAL", "start the instances", "wait for the verb", "if both stay paused"} {
+			for _, wrong := range []string{"CRITICAL", "start the instances", "wait for the command",
+				"if both stay paused"} {
 				o.lacks(wrong)
 			}
 			shop.provenReadOnly().ok("plan").says("it is retired", "real outputs to "+heir, "writes none").

@@ -45,11 +45,11 @@ func (e *Env) Commands() (commands []*cobra.Command) {
 
 // Root returns the command line of a program. Without a verb it runs the service, if there is one.
 func (e *Env) Root(name string) *cobra.Command {
-	root := &cobra.Command{Long: "Inspects and repairs kolk applications. Their own binaries have more verbs."}
+	root := &cobra.Command{Long: "Inspects and repairs kolk applications. Their own binaries have more commands."}
 	if e.Topology != nil {
 		root = runCommand(e)
 		root.Args, root.Example = nil, ""
-		root.Long = "Without a verb, " + name + " runs an instance of its application."
+		root.Long = "Without a command, " + name + " runs an instance of its application."
 	}
 	root.Use, root.Version, root.SilenceErrors = name, kolk.Version, true
 	root.Long += "\n\n" + aboutSettings
@@ -94,7 +94,7 @@ func (e *Env) prepare(top, cmd *cobra.Command) {
 		cmd.ResetFlags()
 		cmd.Hidden, cmd.DisableFlagParsing, cmd.Args = true, true, cobra.ArbitraryArgs
 		cmd.RunE = func(*cobra.Command, []string) error {
-			return exit(Usage, "%s needs the topology; give this verb to the application's own binary", cmd.Name())
+			return exit(Usage, "%s needs the topology; give this command to the application's own binary", cmd.Name())
 		}
 	}
 	for _, sub := range cmd.Commands() {
@@ -163,9 +163,9 @@ func noArguments(cmd *cobra.Command, args []string) error {
 	}
 	cmd.SuggestionsMinimumDistance = 2
 	if like := cmd.SuggestionsFor(args[0]); len(like) > 0 {
-		return fmt.Errorf("there is no verb %q, but there is %q", args[0], like[0])
+		return fmt.Errorf("there is no command %q, but there is %q", args[0], like[0])
 	}
-	return fmt.Errorf("there is no verb %q", args[0])
+	return fmt.Errorf("there is no command %q", args[0])
 }
 
 // wrongFlag allows for keys and negative numbers, which look like shorthand flags.

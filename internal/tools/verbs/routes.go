@@ -36,7 +36,7 @@ func (e *Env) mount(app *kolk.App, top *topology.Topology, access kolk.HTTP) {
 func (e *Env) recorded(ctx context.Context, t *Target, err error) error {
 	if failure, ok := errors.AsType[*kolk.RecordError](err); ok {
 		if err := overview.RecordFailure(ctx, t.Admin(), failure); err != nil {
-			e.Log.Warn("the verb status will not show this failure", "error", err)
+			e.Log.Warn("the command status will not show this failure", "error", err)
 		}
 	}
 	return err

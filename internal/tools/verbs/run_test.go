@@ -49,7 +49,7 @@ func TestWrongUsageSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	apptest.Run(t, nil, func(w *apptest.World) {
 		shop := binaryOf(w, "shop", shoptest.Shop{}.Builder)
-		shop.exits(verbs.Usage, "rnu").says(`there is no verb "rnu", but there is "run"; see shop --help`)
+		shop.exits(verbs.Usage, "rnu").says(`there is no command "rnu", but there is "run"; see shop --help`)
 		shop.exits(verbs.Usage, "run", "--sasl-password", "x").says("unknown flag", "see shop run --help")
 		shop.exits(verbs.Usage, "run", "--workers", "many").says("--workers")
 		shop.exits(verbs.Usage, "-o", "xml").says("give table, json or csv")

@@ -48,7 +48,7 @@ func (e *Env) completeStateStore(_ *cobra.Command, args []string, _ string) ([]s
 func (e *Env) withChangelogs(ctx context.Context, names []string,
 	f func(*Target, *inspect.Changelogs, []*text.Store) error) error {
 	if e.Topology == nil {
-		return exit(Usage, "a changelog needs the serdes; give this verb to the application's own binary")
+		return exit(Usage, "a changelog needs the serdes; give this command to the application's own binary")
 	}
 	return e.withAdmin(ctx, func(t *Target, c *admin.Client) error {
 		catalog := text.New(ctx, t.Graph, t.Application)

@@ -39,7 +39,7 @@ func topicsCommand(e *Env) *cobra.Command {
 			}
 			return e.Out.Result(l, func() {
 				if l.showTopics(&e.Out); e.Out.Format == output.Text {
-					e.Out.Say("\nInstances need these ACLs. For those of the verbs, add --acls read or --acls write.\n")
+					e.Out.Say("\nInstances need these ACLs. For those of commands, add --acls read or --acls write.\n")
 					l.showACLs(&e.Out, l.ACLs[admin.Runs])
 				}
 			})
