@@ -236,3 +236,15 @@ func (t *Task) Agenda() (all []Pending, err error) {
 	}
 	return all, nil
 }
+
+// AwaitingTime returns the part of Agenda that waits for a later event time. It is empty between
+// two steps: only then may an operator have to search its store again for each answer.
+func (t *Task) AwaitingTime() ([]Pending, error) {
+	if t.failed != nil || !t.hasBegun || t.steps.isUnfinished {
+		return nil, nil
+	}
+	all, err := t.Agenda()
+	return slices.DeleteFunc(all, func(p Pending) bool {
+		return p.Due == Never || p.Kind == CallResults || p.Kind.IsOnWall()
+	}), err
+}

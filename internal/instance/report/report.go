@@ -55,6 +55,8 @@ type Task struct {
 	Waiting            string          // why the task takes no records; empty if nothing keeps it from that
 	Notices            []notice.Notice // they hold until the next report of the task
 
+	Pending []engine.Pending // what waits for event time; empty while the task has lag
+
 	LargeKeys       []LargeKey
 	Folder          string        // in Disk.Used
 	Forecast        time.Duration // of a restore into an empty directory

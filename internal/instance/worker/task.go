@@ -355,6 +355,9 @@ func (t *Task) report() report.Task {
 	t.reportGrowth(&r, time.Now())
 	t.reportWaits(&r, time.Now())
 	t.reportHeld(&r, time.Now())
+	if r.Lag == 0 {
+		r.Pending, _ = t.AwaitingTime() // the next record finds the task failed
+	}
 	for _, n := range t.Strays() {
 		r.Notices = append(r.Notices, notice.Notice{Kind: notice.Keys, Task: t.id(), Node: n.Name,
 			Subject: fmt.Sprintf("keys of %s, task %s", report.OperatorName(n), t.id()),

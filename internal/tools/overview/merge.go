@@ -72,7 +72,7 @@ func (f *facts) status(command func(...string) string) *Status {
 			}
 		}
 	}
-	s.Stores = f.stores(s.Tasks)
+	s.Stores, s.Pending = f.stores(s.Tasks), pendingIn(s.Tasks)
 	s.Attention = attention(f, s, command)
 	s.State = f.state(s)
 	return s

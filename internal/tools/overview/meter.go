@@ -185,6 +185,7 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 			addNode(r.Nodes, n.Node.Name, NodeStats{Records: n.Records, Dropped: n.Dropped, DeadLetters: n.DeadLetters,
 				Alias: n.Node.Alias, Watermark: printable(n.Clock)})
 		}
+		t.Pending = PendingOf(w.Tasks[t.ID].Pending)
 		trend := m.trends[t.ID]
 		for slot := 0; len(trend) > 0 && slot < len(t.Stores); slot++ {
 			t.Stores[slot].Growth = perSecond(t.Stores[slot].Entries-trend[0].entries[slot], time.Since(trend[0].at).Seconds())

@@ -26,6 +26,8 @@ type Status struct {
 	Tasks       []Task               `json:"tasks"`
 	Stores      []Store              `json:"stores"`
 	Nodes       map[string]NodeStats `json:"nodes"` // by Node.Name
+
+	Pending []Pending `json:"pending,omitzero"` // of the tasks without lag
 }
 
 // Pause is the pause of an application.
@@ -98,6 +100,8 @@ type Task struct {
 	DiskBytes              int64      `json:"disk_bytes,omitzero"`
 	RestoreForecastSeconds float64    `json:"restore_forecast_seconds,omitzero"`
 	RestoreSpeedMeasured   bool       `json:"restore_speed_measured,omitzero"`
+
+	Pending []Pending `json:"pending,omitzero"` // if its owner sees no lag; earlier releases lack it
 }
 
 // Lost is a total of dropped records.

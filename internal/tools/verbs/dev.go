@@ -13,15 +13,14 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk"
-	"github.com/kolkstreams/kolk/internal/engine"
-	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/tools/dev"
 	"github.com/kolkstreams/kolk/internal/tools/output"
+	"github.com/kolkstreams/kolk/internal/tools/overview"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -160,26 +159,13 @@ func (d *devRun) ended(s dev.Summary) {
 	for _, kind := range slices.Sorted(maps.Keys(d.drops)) {
 		out.Note("Dropped by %s: %d.", kind, d.drops[kind])
 	}
-	for _, p := range s.Waiting() {
-		out.Note("Node %s %s", p.Node.Label(), waitsFor(p))
+	aliases := graph.GraphOf(d.Topology).Aliases()
+	for _, p := range overview.PendingOf(s.Pending) {
+		out.Note("Node %s %s", cmp.Or(aliases[p.Node], p.Node), p.WaitsFor())
 	}
 	if d.Serve {
 		out.Note("The service runs until Ctrl-C.")
 	} else {
 		out.Note("With --serve, the service and its page would keep running.")
 	}
-}
-
-// waitsFor says what a node has left at the end of the input, and what would make it go on.
-func waitsFor(p engine.Pending) string {
-	at := text.Time(p.Due).Format(time.RFC3339Nano)
-	switch {
-	case p.Kind.IsOnWall():
-		return "has timers of the wall clock. The next is due at " + at + "."
-	case p.Kind == engine.KeyedTimers || p.Kind == engine.PeriodicTimers:
-		return "has timers. The next fires when a record of " + at + " or later reaches its task."
-	case p.Kind == engine.Expiry:
-		return "has rows with a TTL. It sends their deletes when later records reach its task."
-	}
-	return "has open windows or waiting records. It goes on when a record of " + at + " or later reaches it."
 }

@@ -285,3 +285,32 @@ func TestDevEndsAlthoughTimersKeepStartingCalls(t *testing.T) {
 	b.stdin = `{"key":"k","value":"x"}`
 	devPrints(b.ok("dev").says("End of input"), `out  "k"  "x"`)
 }
+
+func TestStatusSaysWhatWaitsForEventTime(t *testing.T) {
+	for name, kind := range pendingKinds {
+		t.Run(name, func(t *testing.T) {
+			apptest.Run(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
+				shop, server := binaryOf(w, "shop", kind.builder(0)).servingAt(w, 8001)
+				defer server.Close()
+				_, stop := shop.start("run")
+				defer stop()
+				if got := shop.status(0).Pending; len(got) > 0 {
+					w.T.Errorf("before the first record: %v", got)
+				}
+				produce(w, kind.input()[:pendingKeys])
+				w.Wait(10 * time.Second)
+				got := shop.status(0).Pending
+				if kind.left == "" || strings.Contains(kind.left, "wall clock") {
+					if len(got) > 0 {
+						w.T.Errorf("pending: %v, want nothing", got)
+					}
+					return
+				}
+				if len(got) != 1 || got[0].Tasks != 2 {
+					w.T.Errorf("pending: %v, want one node with two tasks", got)
+				}
+				shop.ok("status").says("Nothing needs attention", "(2 tasks) "+strings.TrimPrefix(kind.left, "Node remind "))
+			})
+		})
+	}
+}

@@ -173,6 +173,7 @@ func (v *statusVerb) show(s *overview.Status) error {
 		}
 		v.showTasks(s)
 		v.showHeld(s)
+		v.showPending(s)
 	})
 }
 
@@ -278,4 +279,19 @@ func (v *statusVerb) showHeld(s *overview.Status) {
 		table.Row(r.task, cmp.Or(s.Nodes[r.Node].Alias, r.Node), r.Time, behind, r.By)
 	}
 	table.End()
+}
+
+// showPending says why results may be missing although there is no lag.
+func (v *statusVerb) showPending(s *overview.Status) {
+	if len(s.Pending) == 0 || v.Out.Format != output.Text {
+		return
+	}
+	v.Out.Say("\nWaiting for event time, in tasks without lag:")
+	for _, p := range s.Pending {
+		tasks := "1 task"
+		if p.Tasks > 1 {
+			tasks = fmt.Sprint(p.Tasks, " tasks")
+		}
+		v.Out.Say("Node %s (%s) %s", shell.Line(cmp.Or(s.Nodes[p.Node].Alias, p.Node)), tasks, p.WaitsFor())
+	}
 }

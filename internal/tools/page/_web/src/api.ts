@@ -16,6 +16,7 @@ export interface Status {
   tasks: Array<Task>;
   stores: Array<Store>;
   nodes: Record<string, NodeStats>;
+  pending?: Array<Pending>;
 }
 
 export interface History {
@@ -110,6 +111,7 @@ export interface Task {
   disk_bytes?: number;
   restore_forecast_seconds?: number;
   restore_speed_measured?: boolean;
+  pending?: Array<Pending>;
 }
 
 export interface Store {
@@ -135,6 +137,13 @@ export interface NodeStats {
   alias?: string;
   lost?: number;
   watermark?: string;
+}
+
+export interface Pending {
+  node: string;
+  kind: string;
+  due: string;
+  tasks?: number;
 }
 
 export interface Node {

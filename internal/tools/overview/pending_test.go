@@ -1,0 +1,29 @@
+package overview
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+)
+
+func TestPendingWorkCountsEachTaskWithoutLagOnce(t *testing.T) {
+	a, b := &graph.Node{Name: "a"}, &graph.Node{Name: "b"}
+	task := func(lag int64, agenda ...engine.Pending) Task { return Task{Lag: lag, Pending: PendingOf(agenda)} }
+	got := pendingIn([]Task{
+		task(0, engine.Pending{Node: b, Kind: engine.KeyedTimers, Due: 9},
+			engine.Pending{Node: b, Kind: engine.PeriodicTimers, Due: 8}, engine.Pending{Node: a, Due: engine.Never}),
+		task(0, engine.Pending{Node: b, Kind: engine.KeyedTimers, Due: 7}, engine.Pending{Node: a, Due: engine.Never - 1}),
+		task(1, engine.Pending{Node: a, Due: 1}),
+		{}, // of an earlier release
+	})
+	want := []Pending{
+		{"a", "results", time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC), 1},
+		{"b", "stream-timers", time.UnixMilli(7).UTC(), 2},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
