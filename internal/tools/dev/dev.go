@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -44,15 +43,6 @@ type Summary struct {
 	Pending []engine.Pending // of all tasks
 }
 
-// Waiting returns the first pending work of each node and kind, by name of the node.
-func (s Summary) Waiting() []engine.Pending {
-	all := slices.DeleteFunc(slices.Clone(s.Pending), func(p engine.Pending) bool { return p.Due == engine.Never })
-	slices.SortFunc(all, func(a, b engine.Pending) int {
-		return cmp.Or(cmp.Compare(a.Node.Name, b.Node.Name), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Due, b.Due))
-	})
-	return slices.CompactFunc(all, func(a, b engine.Pending) bool { return a.Node == b.Node && a.Kind == b.Kind })
-}
-
 // session is one call of Run.
 type session struct {
 	Config
@@ -75,7 +65,7 @@ const showEvery = 100 * time.Millisecond
 // Run returns when the input is processed, or when ctx ends. Call Isolate first.
 func Run(ctx context.Context, c Config) (err error) {
 	s := &session{Config: c, graph: graph.GraphOf(c.Topology), read: make(map[partition]int64)}
-	s.catalog = text.NewRegistering(ctx, s.graph, c.App.Application)
+	s.catalog = text.NewRegistering(context.WithoutCancel(ctx), s.graph, c.App.Application) // see showRest
 	if s.App.StateDir, err = os.MkdirTemp("", "kolk-dev-"); err != nil {
 		return fmt.Errorf("make a state directory: %w; set TMPDIR to a writable directory", err)
 	}
@@ -117,7 +107,7 @@ func (s *session) run(outer context.Context) error {
 		err = nil
 	}
 	stop()
-	return cmp.Or(s.lineage.explain(<-ended), err, s.show(outer))
+	return cmp.Or(s.lineage.explain(<-ended), err, s.showRest(outer))
 }
 
 // feed sends the input to the application, and shows the results.

@@ -6,6 +6,7 @@ import (
 	"encoding/json/jsontext"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -50,6 +51,16 @@ func (s *session) show(ctx context.Context) error {
 	return s.Results(decoded, s.lineage.takeDrops())
 }
 
+// showRest is show after the application's last commit, when a signal may have ended ctx.
+func (s *session) showRest(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	if err := s.show(ctx); err != nil || ctx.Err() == nil {
+		return err
+	}
+	return fmt.Errorf("read the last results from the embedded broker: %w; some may be missing", ctx.Err())
+}
+
 func (s *session) decode(r *kgo.Record) Record {
 	out := Record{Topic: r.Topic, Time: text.Time(r.Timestamp.UnixMilli()), Headers: map[string]jsontext.Value{}}
 	if s.Partitions > 1 {
@@ -69,7 +80,13 @@ func (s *session) decode(r *kgo.Record) Record {
 			s.lineage.label(header("kolk.node")), cmp.Or(header("__streams.errors.message"), header("kolk.reason")))
 	}
 	// Bytes that cannot be decoded are shown raw.
-	out.Key, _ = t.Key.JSON(r.Key, headers...)
+	var err error
+	if out.Key, err = t.Key.JSON(r.Key, headers...); err == nil && out.Key.Kind() == '{' {
+		// A key that is a JSON object keeps the spelling that consumers see, such as that of its times.
+		if key := jsontext.Value(r.Key).Clone(); key.Compact() == nil && key.IsValid() && key.Kind() == '{' {
+			out.Key = key
+		}
+	}
 	out.Value, _ = t.Value.JSON(r.Value, headers...)
 	return out
 }

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,6 +31,7 @@ import (
 	"github.com/kolkstreams/kolk/sqlsink"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // dev isolates its whole process, so these tests are not parallel.
@@ -227,4 +229,32 @@ func TestDevCallsNodesByTheirAliases(t *testing.T) {
 	b.ok("dev", "--on-process-error", "skip").says("dropped by node map-values-1")
 	b.Config.OnProcessError = topology.DeadLetter("dead")
 	b.ok("dev", "-o", "json").says("dead letter from node map-values-1", `"kolk.node":"KSTREAM-MAPVALUES-0000000001"`)
+}
+
+func TestDevPrintsWhatIsCommittedWhenItIsStopped(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	b := offlineBinary(t, func() *topology.Builder {
+		b, text := topology.New(), serde.String()
+		b.Stream(topology.NewTopic("in", text, text)).Peek(func(_, _ string) { stop() }).
+			To(topology.NewTopic("out", text, avro.For[string](nil))) // decoding needs the registry
+		return b
+	})
+	b.stdin = `{"key":"k","value":"last"}`
+	o := b.call(ctx, "dev", "--serve")
+	if devPrints(o, `out  "k"  "last"`); o.code != 0 {
+		t.Errorf("exit code %d: %s", o.code, o.stderr)
+	}
+}
+
+func TestDevPrintsJSONWindowKeysAsTheTopicHasThem(t *testing.T) {
+	b := offlineBinary(t, func() *topology.Builder {
+		b := topology.New()
+		b.Stream(migrateTopic("in")).GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("hours", migrateJoin).
+			Final().To(topology.NewTopic("out", window.JSONKeySerde[string](), serde.String()))
+		return b
+	})
+	b.stdin = `{"key":"k\u009b","value":"v","time":5}` + "\n" + `{"key":"k","value":"v","time":3600000}`
+	devPrints(b.ok("dev"),
+		`out  {"key":"k\u009b","start":"1970-01-01T00:00:00.000Z","end":"1970-01-01T01:00:00.000Z"}  "v"`)
 }
