@@ -128,8 +128,8 @@ func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string,
 	return c.Statement, c.Args(record), nil
 }
 
-// hasNullPayload reports whether a value is a tombstone in Kafka Connect's wrapper. A serde may
-// have other reasons to return nil, which must delete nothing.
+// hasNullPayload reports whether a value is a tombstone in Kafka Connect's wrapper. What any other
+// nil means is for Config.Args to say.
 func hasNullPayload(value []byte) bool {
 	var wrapper struct {
 		Payload jsontext.Value `json:"payload"`

@@ -1,14 +1,17 @@
 package sqlsink
 
 import (
+	"database/sql"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 func TestATombstoneInConnectsWrapperDeletes(t *testing.T) {
@@ -29,14 +32,32 @@ func TestATombstoneInConnectsWrapperDeletes(t *testing.T) {
 }
 
 // The tombstone of a session may come after its successor, which has the same start or end.
-func TestTheTombstoneOfAWindowNeedsBothBounds(t *testing.T) {
-	for has, lacks := range map[string]string{"window_start": "window_end", "window_end": "window_start"} {
-		if got := rowOf(tombstone, &hour, new(1), "shop", has); !strings.Contains(got, "add "+lacks) {
-			t.Errorf("with only %s: %s", has, got)
+func TestTheTombstoneOfASessionNeedsBothBounds(t *testing.T) {
+	sessions, anyWindows := window.SessionKeySerde(serde.String()), window.JSONKeySerde[string]()
+	slot := window.Of(topology.Slot[string]{Key: "k"}, hour.Start(), hour.End())
+	for _, c := range [][2]string{
+		{deleteOf(t, sessions, hour, "window_start"), "add window_end"},
+		{deleteOf(t, anyWindows, hour, "window_end"), "add window_start"},
+		{deleteOf(t, sessions, hour, "window_start", "window_end"), "DELETE"},
+		{deleteOf(t, window.KeySerde(serde.String(), window.Tumbling(time.Hour)), hour, "window_start"), "DELETE"},
+		{deleteOf(t, window.JSONKeySerde[topology.Slot[string]](), slot, "window_start", "slot"), "DELETE"},
+	} {
+		if !strings.Contains(c[0], c[1]) {
+			t.Errorf("got %s, want %s", c[0], c[1])
 		}
 	}
-	got := rowOf(tombstone, &hour, new(1), "shop", "window_start", "window_end")
-	if want := "shop=k window_start=00:00Z window_end=01:00Z"; got != want {
-		t.Errorf("got %s, want %s", got, want)
+}
+
+// deleteOf returns the statement for a key's tombstone, or its error.
+func deleteOf[K comparable](t *testing.T, keys serde.Serde[K], key K, columns ...string) string {
+	sink, err := Upsert(new(sql.DB), topology.NewTopic("t", keys, serde.Int64()), "t", append(columns, "shop")...)
+	encoded, encodeErr := keys.Encode(nil, key)
+	if err != nil || encodeErr != nil {
+		t.Fatal(err, encodeErr)
 	}
+	query, _, err := sink.statement(postgres, &kgo.Record{Key: encoded})
+	if err != nil {
+		return err.Error()
+	}
+	return query
 }

@@ -13,8 +13,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/state/span"
 	"github.com/kolkstreams/kolk/topology"
+	"github.com/kolkstreams/kolk/window"
 )
 
 // Upsert returns a sink that inserts or updates a row for each record, in PostgreSQL, MariaDB or
@@ -34,8 +37,8 @@ import (
 //   - the record's key without window and slot, if that is no struct
 //
 // If all key columns come from K, they must cover it, and a tombstone deletes its row. Otherwise a
-// tombstone is a failed record. So is that of a window.Key without a column for each bound, since
-// two sessions may share one. A V that is a nil pointer counts as a tombstone.
+// tombstone is a failed record. With window.SessionKeySerde or JSONKeySerde it needs both bounds,
+// since two sessions may share one. A V that is a nil pointer counts as a tombstone.
 //
 // The sink is named after the table, and has the defaults of Config.
 func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table string,
@@ -43,6 +46,11 @@ func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table strin
 	u, err := newUpsert(reflect.TypeFor[K](), reflect.TypeFor[V](), table, keyColumns)
 	if err != nil {
 		return nil, fmt.Errorf("sqlsink: upsert of topic %s into table %q: %w", t.Name(), table, err)
+	}
+	for _, bound := range []string{"window_start", "window_end"} {
+		if mayBeSession(reflect.TypeFor[K](), engine.TopicCodecsOf(t).Tail) && !slices.Contains(keyColumns, bound) {
+			u.missingBound = bound
+		}
 	}
 	s := &Sink{db: db, name: nameFor(table), topic: t.Name(), upsert: u, takesTombstones: u.keyOfValue == ""}
 	s.statement = func(d dialect, r *kgo.Record) (string, []any, error) {
@@ -53,6 +61,13 @@ func Upsert[K comparable, V any](db *sql.DB, t topology.Topic[K, V], table strin
 		return u.statement(d, r, &key, &value)
 	}
 	return s.complete()
+}
+
+// mayBeSession takes the type of a key, and the bytes that its serde needs for the window.
+// window.KeySerde and rankings have no sessions.
+func mayBeSession(key reflect.Type, tail int) bool {
+	return isSameGeneric(key, reflect.TypeFor[window.Key[int]]()) && tail != span.TailOf(span.TimeTail{}) &&
+		!isSameGeneric(key.Field(0).Type, reflect.TypeFor[topology.Slot[int]]())
 }
 
 // nameFor returns the name of a table's sink. Offsets are stored under it, so it must never change.
@@ -157,9 +172,6 @@ func (u *upsert) choose(ofKey, ofValue []column) error {
 		if u.keyOfValue == "" && (c.bound == nil || !hasWindow) {
 			return fmt.Errorf("different keys would overwrite and delete each other's rows; add %s to the key columns",
 				cmp.Or(c.name, "a name for the record's key"))
-		}
-		if c.bound != nil && len(c.path) == 0 { // the window in a ranking's slot is no session
-			u.missingBound = c.name
 		}
 	}
 	u.columns = append(u.columns, ofValue...)

@@ -77,8 +77,7 @@ func upsertOfEveryKind(w *world) {
 }
 
 func upsertOfWindows(w *world) {
-	w.table("excluded (shop varchar(20), window_start timestamptz, window_end timestamptz, value int, " +
-		"PRIMARY KEY (window_start, window_end, shop))")
+	w.table("excluded (shop varchar(20), window_start timestamptz, value int, PRIMARY KEY (window_start, shop))")
 	counts := topology.NewTopic(w.out, window.KeySerde(serde.String(), window.Tumbling(time.Hour)), serde.Int64())
 	for i, hour := range []int{10, 11, 12, 11, 12} {
 		start := time.Date(2026, 3, 1, hour, 0, 0, 0, time.UTC)
@@ -88,7 +87,7 @@ func upsertOfWindows(w *world) {
 		}
 		w.ok(w.client.ProduceSync(w.Context(), r).FirstErr())
 	}
-	w.attach(sqlsink.Upsert(w.db, counts, "excluded", "shop", "window_start", "window_end"))
+	w.attach(sqlsink.Upsert(w.db, counts, "excluded", "shop", "window_start"))
 	w.selects("a 0 a 3", "SELECT shop, value FROM excluded ORDER BY window_start")
 	w.selects("3", "SELECT value FROM excluded WHERE window_start = "+w.utc("11:00:00"))
 }
