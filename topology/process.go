@@ -126,11 +126,12 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 		return nil
 	}
 	var guessed *graph.Node
+	tail := unhashedBytes(key, sources[0].root().keys())
 	for _, src := range sources {
 		if src.hasPartitioner || src.root().leader != nil || src.root().hash != graph.Java {
 			return nil
 		}
-		if !serde.Same(hashedPart(key), hashedPart(src.root().keys())) {
+		if tail < 0 || tail != unhashedBytes(key, src.root().keys()) {
 			return nil // other bytes have chosen the partition
 		}
 		if !src.root().topic.Repartition {
@@ -145,22 +146,32 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 	if use == serde.Reads && !encodesAlike(key, bound) {
 		return nil // the records may come from producers that encode keys differently
 	}
-	return belongs(w.task, guessed, bound, topic)
+	return belongs(w.task, guessed, bound, tail, topic)
 }
 
-// hashedPart returns the serde of what chooses a key's partition: the key without window and slot.
-func hashedPart(key any) any {
-	if w, ok := key.(shape.Wrapper); ok && span.TailOf(key) > 0 {
-		return hashedPart(w.WrappedSerde())
+// unhashedBytes takes the serdes of a key and of its source. It returns how many bytes of windows
+// and slots follow those that have chosen the partition, or -1 if the key begins with other bytes.
+func unhashedBytes(key, source any) (tail int) {
+	if w, ok := source.(shape.Wrapper); ok && span.TailOf(source) > 0 {
+		source = w.WrappedSerde()
 	}
-	return key
+	isComparable := serde.Same(source, source)
+	for !serde.Same(key, source) && (isComparable || serde.Name(key) != serde.Name(source)) {
+		w, ok := key.(shape.Wrapper)
+		if !ok || span.TailOf(key) == 0 {
+			return -1
+		}
+		key, tail = w.WrappedSerde(), tail+span.TailOf(key)
+	}
+	return tail
 }
 
 // belongs gets the processor's node if murmur2 is only a guess, because a user's topic feeds it.
-func belongs[K comparable](t *engine.Context, guessed *graph.Node, key serde.Serde[K], topic string) func(K) error {
+func belongs[K comparable](
+	t *engine.Context, guessed *graph.Node, key serde.Serde[K], tail int, topic string,
+) func(K) error {
 	count := t.Env().Partitions(topic)
 	var buf []byte
-	tail := span.TailOf(key) // the window of a key does not affect the partition
 	return func(k K) error {
 		b, err := key.Encode(buf[:0], k)
 		if err != nil {
