@@ -8,8 +8,11 @@ type SinkState struct {
 	Partitions  []SinkPartition // those of this instance
 }
 
+// SinkPrefix begins the names of SQL sinks among those of nodes, which have no spaces.
+const SinkPrefix = "sink "
+
 // Node returns the name of the sink on the page, and in notice.Notice.Node.
-func (s SinkState) Node() string { return "sink " + s.Name }
+func (s SinkState) Node() string { return SinkPrefix + s.Name }
 
 // SinkPartition is how far a SQL sink has come in a partition.
 type SinkPartition struct {

@@ -39,7 +39,7 @@ func PendingOf(agendas []engine.Pending) (all []Pending) {
 func pendingIn(tasks []Task) (all []Pending) {
 	for _, t := range tasks {
 		for _, p := range t.Pending {
-			if p.Tasks = 1; t.Lag == 0 {
+			if p.Tasks = 1; t.Lag == 0 && !t.LagUnknown {
 				all = addPending(all, p)
 			}
 		}

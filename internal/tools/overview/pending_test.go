@@ -17,6 +17,7 @@ func TestPendingWorkCountsEachTaskWithoutLagOnce(t *testing.T) {
 			engine.Pending{Node: b, Kind: engine.PeriodicTimers, Due: 8}, engine.Pending{Node: a, Due: engine.Never}),
 		task(0, engine.Pending{Node: b, Kind: engine.KeyedTimers, Due: 7}, engine.Pending{Node: a, Due: engine.Never - 1}),
 		task(1, engine.Pending{Node: a, Due: 1}),
+		{LagUnknown: true, Pending: PendingOf([]engine.Pending{{Node: a, Due: 1}})},
 		{}, // of an earlier release
 	})
 	want := []Pending{

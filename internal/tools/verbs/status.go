@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
+	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/tools/output"
@@ -172,6 +174,7 @@ func (v *statusVerb) show(s *overview.Status) error {
 			v.Out.Say("")
 		}
 		v.showTasks(s)
+		v.showSinks(s)
 		v.showHeld(s)
 		v.showPending(s)
 	})
@@ -249,6 +252,24 @@ func (v *statusVerb) showTasks(s *overview.Status) {
 	table.End()
 }
 
+// showSinks lists the SQL sinks. Only the instances know their lag, each for its own partitions.
+func (v *statusVerb) showSinks(s *overview.Status) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(name string) bool {
+		return !strings.HasPrefix(name, report.SinkPrefix)
+	})
+	if len(names) == 0 || v.Out.Format != output.Text {
+		return
+	}
+	isUnknown := s.LagUnknown ||
+		slices.ContainsFunc(s.Instances, func(in overview.Instance) bool { return in.Detail != "full" })
+	v.Out.Say("")
+	table := v.Out.Table("SQL sink", "lag")
+	for _, name := range names {
+		table.Row(strings.TrimPrefix(name, report.SinkPrefix), v.lag(s.Nodes[name].Lag, isUnknown))
+	}
+	table.End()
+}
+
 // showHeld lists the clocks that are held back, the furthest behind first.
 func (v *statusVerb) showHeld(s *overview.Status) {
 	type row struct {
@@ -293,5 +314,8 @@ func (v *statusVerb) showPending(s *overview.Status) {
 			tasks = fmt.Sprint(p.Tasks, " tasks")
 		}
 		v.Out.Say("Node %s (%s) %s", shell.Line(cmp.Or(s.Nodes[p.Node].Alias, p.Node)), tasks, p.WaitsFor())
+	}
+	if slices.ContainsFunc(s.Tasks, func(t overview.Task) bool { return len(t.Held) > 0 }) {
+		v.Out.Say("A clock that is held back also waits for what holds it, even if such a record has come.")
 	}
 }
