@@ -51,14 +51,13 @@ func (e *Env) Root(name string) *cobra.Command {
 		root.Args, root.Example = nil, ""
 		root.Long = "Without a command, " + name + " runs an instance of its application."
 	}
-	root.Use, root.Version, root.SilenceErrors = name, kolk.Version, true
+	root.Use, root.SilenceErrors = name, true
 	root.Long += "\n\n" + aboutSettings
-	root.SetVersionTemplate("kolk {{.Version}}\n")
-	root.InitDefaultVersionFlag()
 	root.PersistentFlags().AddFlagSet(e.sharedFlags("o"))
 	_ = root.RegisterFlagCompletionFunc("output", // the flag exists
 		cobra.FixedCompletions([]string{"table", "json", "csv"}, cobra.ShellCompDirectiveNoFileComp))
 	e.prepare(root, root)
+	addVersionFlag(root)
 	for _, v := range all() {
 		cmd := v.command(e)
 		e.prepare(cmd, cmd)
@@ -70,6 +69,28 @@ func (e *Env) Root(name string) *cobra.Command {
 		root.AddCommand(cmd)
 	}
 	return root
+}
+
+// addVersionFlag does without cobra's SetVersionTemplate. That calls text/template, and then the
+// linker keeps every exported method of the program.
+func addVersionFlag(root *cobra.Command) {
+	isAsked := root.Flags().BoolP("version", "v", false, "version for "+root.Name())
+	// With this, the shell completes nothing after the flag.
+	root.Flags().Lookup("version").Annotations = map[string][]string{cobra.FlagSetByCobraAnnotation: {"true"}}
+	check, run := root.Args, root.RunE
+	root.Args = func(cmd *cobra.Command, args []string) error {
+		if *isAsked {
+			return nil
+		}
+		return check(cmd, args)
+	}
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*isAsked {
+			return run(cmd, args)
+		}
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), "kolk", kolk.Version)
+		return err
+	}
 }
 
 // Execute runs a result of Root, prints its error, and returns the exit code.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 )
@@ -62,4 +63,15 @@ func TestNamesInJSONAndCSVAreSnakeCase(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestVersionFlagPrintsTheVersionAndRunsNothing(t *testing.T) {
+	t.Parallel()
+	for _, b := range []binary{{t: t}, offlineBinary(t, shoptest.Shop{}.Builder)} {
+		for _, args := range [][]string{{"--version"}, {"-v"}, {"--version", "--log-level=loud", "more"}} {
+			if got, want := b.ok(args...).stdout, "kolk "+kolk.Version+"\n"; got != want {
+				t.Errorf("%q prints %q, want %q", args, got, want)
+			}
+		}
+	}
 }
