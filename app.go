@@ -37,13 +37,19 @@ type App struct {
 	fit      container.Fit
 	status   *report.Status
 	ran      atomic.Bool
-	// instance is what answers queries; nil unless the App runs.
-	instance atomic.Pointer[instance.Instance]
+	instance atomic.Value // see instanceOf
 	queries  *query.Service
 	routes   []serve.Route // what Handle has added
 }
 
 type hosted = host.Field
+
+// instanceOf returns what answers queries; nil unless the App runs. No field or method of App names
+// this type, or each user's package would compile the generic types that it reaches.
+func instanceOf(a *App) *instance.Instance {
+	in, _ := a.instance.Load().(*instance.Instance)
+	return in
+}
 
 // New returns an App. It checks the configuration, and does no I/O except to read the limits of its
 // container. The error joins everything that is wrong.
@@ -63,13 +69,14 @@ func New(t *topology.Topology, c Config) (*App, error) {
 		Application: c.Application, Graph: g, Instance: a.running, Transport: serve.Config(c.HTTP).Client(),
 		Log: c.Logger, LogKeys: c.HTTP.LogKeys,
 	})
+	current := func() *instance.Instance { return instanceOf(a) }
 	if c.HTTP.WriteToken != "" {
-		a.routes = append(a.routes, correction.Server{Instance: a.instance.Load, View: a.queries.View,
+		a.routes = append(a.routes, correction.Server{Instance: current, View: a.queries.View,
 			IsAtLeastOnce: c.Guarantee == AtLeastOnce, Log: c.Logger}.Route())
 	}
 	host.Set(&a.hosted, &host.Inside{
 		Settings: a.settings,
-		Instance: a.instance.Load,
+		Instance: current,
 		Snapshot: a.snapshot,
 		Mount:    func(r ...serve.Route) { a.routes = append(a.routes, r...) },
 	})
@@ -159,7 +166,7 @@ func (a *App) run(ctx context.Context) (err error) {
 		return err
 	}
 	a.instance.Store(in)
-	defer a.instance.Store(nil)
+	defer a.instance.Store((*instance.Instance)(nil))
 	select {
 	case <-ctx.Done():
 		err = drain()
@@ -269,7 +276,7 @@ func (a *App) Handler() http.Handler {
 
 // running returns the instance that answers queries.
 func (a *App) running() (query.Instance, error) {
-	if in := a.instance.Load(); in != nil {
+	if in := instanceOf(a); in != nil {
 		if err := in.Pauses().Role.Retired(a.config.Application); err != nil { // its state stands still
 			return nil, state.Lasting{Err: fmt.Errorf("%w: %w", store.ErrMoved, err)}
 		}

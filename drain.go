@@ -12,7 +12,7 @@ import (
 // once this context has ended. A failure ends the drain, even if it comes before that call.
 func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() error) {
 	drains := sync.OnceValue(func() bool {
-		in := a.instance.Load()
+		in := instanceOf(a)
 		return in != nil && in.CanDrain()
 	})
 	draining, cancel := context.WithCancelCause(context.Background())
@@ -32,6 +32,6 @@ func (a *App) withDrain(ctx context.Context) (_ context.Context, drain func() er
 			return nil
 		}
 		a.status.Set(report.Stopping, "draining: tasks run here until other instances can take them")
-		return a.instance.Load().Drain(draining)
+		return instanceOf(a).Drain(draining)
 	}
 }

@@ -40,11 +40,11 @@ func (a *App) PauseAt(ctx context.Context, reason string, offsets map[string]map
 
 // Resume ends the pause of Pause, PauseAt or the verb pause, if there is one.
 func (a *App) Resume(ctx context.Context) error {
-	return a.withPauses("resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
+	return withPauses(a, "resume", func(c *pause.Client) error { return c.Remove(ctx, pause.Operator) })
 }
 
 func (a *App) pause(ctx context.Context, r pause.Request) error {
-	return a.withPauses("pause", func(c *pause.Client) error {
+	return withPauses(a, "pause", func(c *pause.Client) error {
 		r, err := c.Plan(ctx, a.graph, r)
 		if err != nil {
 			return err
@@ -57,7 +57,8 @@ func (a *App) pause(ctx context.Context, r pause.Request) error {
 	})
 }
 
-func (a *App) withPauses(doing string, f func(*pause.Client) error) error {
+// withPauses is no method for the same reason as instanceOf.
+func withPauses(a *App, doing string, f func(*pause.Client) error) error {
 	settings := a.settings()
 	c, err := cluster.New(settings.Cluster(doing))
 	if err == nil {

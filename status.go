@@ -18,7 +18,7 @@ func (a *App) snapshot() report.Snapshot {
 			Problem: "queries of its state fail, because the group does not know its address",
 			Remedy:  "set HTTP.URL of each instance, or name a host in HTTP.Listen"})
 	}
-	in := a.instance.Load()
+	in := instanceOf(a)
 	if in == nil {
 		return s
 	}

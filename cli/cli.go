@@ -53,7 +53,7 @@ type Service struct {
 // GOMEMLIMIT or the program has set one.
 func Main(s Service) {
 	container.LimitGo()
-	e := s.env()
+	e := envOf(s)
 	root := e.Root(verbs.ProgramName())
 	verbs.AddGoFlags(root, flag.CommandLine)
 	if code := e.Execute(context.Background(), root, os.Args[1:]); code != 0 {
@@ -62,12 +62,13 @@ func Main(s Service) {
 }
 
 // Commands returns the verbs, to be added to a cobra command of yours.
-func Commands(s Service) []*cobra.Command { return s.env().Commands() }
+func Commands(s Service) []*cobra.Command { return envOf(s).Commands() }
 
 // ExitCode returns the documented exit code for the error of one of Commands. It is 0 for nil.
 func ExitCode(err error) int { return verbs.ExitCode(err) }
 
-func (s Service) env() *verbs.Env {
+// envOf is no method, or each user's package would compile the generic types that an Env reaches.
+func envOf(s Service) *verbs.Env {
 	return &verbs.Env{Signals: true, Service: verbs.Service{
 		Config:        s.Config,
 		Topology:      s.build,

@@ -23,8 +23,9 @@ type Inside struct {
 	Beside []func(context.Context)
 }
 
-// Field is embedded in kolk.App, under an unexported alias. The pointer is set by Set.
-type Field struct{ inside *Inside }
+// Field is embedded in kolk.App, under an unexported alias. It holds the *Inside as any, or each
+// user's package would compile the generic types that an Inside reaches.
+type Field struct{ inside any }
 
 func (f *Field) field() *Field { return f }
 
@@ -35,4 +36,4 @@ type App interface{ field() *Field }
 func Set(a App, in *Inside) { a.field().inside = in }
 
 // Of returns the inside of an App.
-func Of(a App) *Inside { return a.field().inside }
+func Of(a App) *Inside { return a.field().inside.(*Inside) }
