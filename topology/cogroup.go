@@ -81,7 +81,12 @@ func (c Cogrouped[K, A]) And[V any](g Grouped[K, V], add func(K, V, A) A) Cogrou
 				})
 			},
 			attachWindows: func(n *node, t *windowTable[K, A], merge func(k K, earlier, later A) A) {
-				s.at.attach(n, func(w *wiring) engine.Receive[K, V] { return t.feed(w, n, fold, merge) })
+				s.at.attach(n, func(w *wiring) engine.Receive[K, V] {
+					if t.spans.session {
+						return feedSessions[V](merge)(t, w, n, fold)
+					}
+					return feedWindows(t, w, n, fold)
+				})
 			}}
 	}})
 	return Cogrouped[K, A]{out}

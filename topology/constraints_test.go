@@ -26,7 +26,7 @@ func compiled(t *testing.T, pkg string) (names []string) {
 
 // The time to rebuild a user's package follows this number. Each bound leaves a few percent.
 func TestProgramsCompileFewFunctions(t *testing.T) {
-	for pkg, most := range map[string]int{"lean": 1050, "joined": 1500} {
+	for pkg, most := range map[string]int{"bare": 240, "lean": 1050, "joined": 1470} {
 		names := compiled(t, pkg)
 		if t.Logf("%s: %d functions", pkg, len(names)); len(names) > most {
 			t.Errorf(`testdata/%s compiles %d functions, more than %d; see "Generic code" in go doc ./internal/operator`,
@@ -53,6 +53,21 @@ func TestProgramsCompileWhatTheyUse(t *testing.T) {
 	for _, part := range []string{"topology.WindowTable", "internal/operator.(*suppressor", "store.(*windows", "store.(*sessions", "store.(*timed", "store.timedView", "store.windowView", "store.sessionView"} {
 		if n := functions[part]; n > 0 {
 			t.Errorf("%d functions of %s are compiled, which it does not use", n, part)
+		}
+	}
+}
+
+// One call of text/template, or of reflect's Method with a variable, makes the linker keep every
+// exported method. Programs are then a quarter larger, and link more slowly.
+func TestLinkerDropsUnusedMethods(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", t.TempDir(), "-ldflags=-w -dumpdep",
+		"./testdata/bare").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "-> main.main") {
+		t.Fatalf("go build lists no dependencies: %v\n%.2000s", err, out)
+	}
+	for line := range strings.Lines(string(out)) {
+		if strings.Contains(line, "<ReflectMethod>") {
+			t.Fatalf("a function finds methods by reflection: %s", line)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func (w Windowed[K, V]) CountDistinct[M comparable](
 	t.at.forRows = distinctWindowRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
-		windows, _ := t.running(w)
+		windows := runningWindows(t, w)
 		if w.err != nil {
 			return nil
 		}
@@ -134,7 +134,7 @@ func (w Windowed[K, V]) AggregateDistinct[M comparable, A any](
 	t.at.forRows = distinctWindowRows
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		d := x.open(w)
-		windows, _ := t.running(w)
+		windows := runningWindows(t, w)
 		if w.err != nil {
 			return nil
 		}

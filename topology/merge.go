@@ -45,11 +45,11 @@ func (w Windowed[K, V]) AggregateWithMerge[A any](
 	given := add != nil && merge != nil
 	if !hasPartials(w.g, w.spans) {
 		return aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts, given, w.g,
-			fixed(operator.Fold[K, V, A]{Add: add}), nil, nil)
+			fixed(operator.Fold[K, V, A]{Add: add}), feedWindows, nil)
 	}
 	parts, to := w.g.partials(name, state, add, w.spans.w)
 	t := aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts, given, parts,
-		fixed(merges(merge)), nil, nil)
+		fixed(merges(merge)), feedWindows, nil)
 	to(t.t.info)
 	return t
 }

@@ -310,7 +310,7 @@ func rankByWindow[K comparable, V any](from Windowed[K, V], name string, r ranks
 	}
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
 		top := x.open(w)
-		windows, _ := t.running(w)
+		windows := runningWindows(t, w)
 		if w.err != nil {
 			return nil
 		}

@@ -57,7 +57,7 @@ func (g GroupedWindowTable[K, V]) CountDistinct[M comparable](
 	t.info.regroups = true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.NamedRow[V]] {
 		d := x.open(w)
-		windows, _ := t.running(w)
+		windows := runningWindows(t, w)
 		if w.err != nil {
 			return nil
 		}

@@ -66,7 +66,7 @@ func WindowTableTop[K comparable, V any, S cmp.Ordered](
 	t.info.regroups = true
 	x.at.attach(t.at.node, func(w *wiring) engine.Receive[K, operator.NamedRow[V]] {
 		top := x.open(w)
-		windows, _ := t.running(w)
+		windows := runningWindows(t, w)
 		if w.err != nil {
 			return nil
 		}

@@ -35,13 +35,13 @@ func (g Grouped[K, V]) Windowed[S windows](w S) Windowed[K, V] {
 // Count counts the records of each key and window.
 func (w Windowed[K, V]) Count(name string, opts ...StateOption) WindowTable[K, int64] {
 	return aggregateWindows(w.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true, w.g,
-		counting[K, V], nil, &merging[V]{})
+		counting[K, V], feedWindows, &merging[V]{})
 }
 
 // Reduce combines the values of each key and window. The first value is taken as it is.
 func (w Windowed[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) WindowTable[K, V] {
 	return aggregateWindows(w.spans, opReduce, name, valueCodec(w.g), opts, f != nil, w.g,
-		reducing[K](f), nil, &merging[V]{f})
+		reducing[K](f), feedWindows, &merging[V]{f})
 }
 
 // Aggregate folds the values of each key and window into an A. It starts with the zero A. See
@@ -50,7 +50,7 @@ func (w Windowed[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], add func(K, V, A) A, opts ...StateOption,
 ) WindowTable[K, A] {
 	return aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts, add != nil, w.g,
-		fixed(operator.Fold[K, V, A]{Add: add}), nil, nil)
+		fixed(operator.Fold[K, V, A]{Add: add}), feedWindows, nil)
 }
 
 // AggregateFrom is Aggregate, but starts with the result of start.
@@ -58,7 +58,7 @@ func (w Windowed[K, V]) AggregateFrom[A any](
 	name string, state serde.Serde[A], start func() A, add func(K, V, A) A, opts ...StateOption,
 ) WindowTable[K, A] {
 	return aggregateWindows(w.spans, opAggregate, name, codec[A]{s: state}, opts,
-		start != nil && add != nil, w.g, fixed(operator.Fold[K, V, A]{Start: start, Add: add}), nil, nil)
+		start != nil && add != nil, w.g, fixed(operator.Fold[K, V, A]{Start: start, Add: add}), feedWindows, nil)
 }
 
 // folds returns the functions of an aggregation for a task. records is that of wiring.records.
@@ -101,14 +101,14 @@ func (g Grouped[K, V]) Sessions[S sessions](w S) Sessions[K, V] {
 // Count counts the records of each session.
 func (s Sessions[K, V]) Count(name string, opts ...StateOption) WindowTable[K, int64] {
 	return aggregateWindows(s.spans, opAggregate, name, codec[int64]{s: serde.Int64()}, opts, true, s.g,
-		counting[K, V], func(_ K, earlier, later int64) int64 { return earlier + later }, nil)
+		counting[K, V], feedSessions[V](func(_ K, earlier, later int64) int64 { return earlier + later }), nil)
 }
 
 // Reduce combines the values of each session. The first value is taken as it is. When a record
 // merges sessions, f combines their results too.
 func (s Sessions[K, V]) Reduce(name string, f func(sum, v V) V, opts ...StateOption) WindowTable[K, V] {
 	return aggregateWindows(s.spans, opReduce, name, valueCodec(s.g), opts, f != nil, s.g,
-		reducing[K](f), func(_ K, earlier, later V) V { return f(earlier, later) }, nil)
+		reducing[K](f), feedSessions[V](func(_ K, earlier, later V) V { return f(earlier, later) }), nil)
 }
 
 // Aggregate folds the values of each session into an A. When a record merges two sessions, merge
@@ -126,21 +126,21 @@ func (s Sessions[K, V]) Aggregate[A any](
 	name string, state serde.Serde[A], add func(K, V, A) A, merge func(k K, earlier, later A) A, opts ...StateOption,
 ) WindowTable[K, A] {
 	return aggregateWindows(s.spans, opAggregate, name, codec[A]{s: state}, opts,
-		add != nil && merge != nil, s.g, fixed(operator.Fold[K, V, A]{Add: add}), merge, nil)
+		add != nil && merge != nil, s.g, fixed(operator.Fold[K, V, A]{Add: add}), feedSessions[V](merge), nil)
 }
 
-// aggregateWindows adds the node and the table of an aggregation in windows or sessions. merge is
-// for sessions, and m for HotKeys.
+// aggregateWindows adds the node and the table of an aggregation in windows or sessions. m is for
+// HotKeys.
 func aggregateWindows[K comparable, V, A any](
 	x *spans, what *op, name string, value codec[A], opts []StateOption, given bool, g *grouped[K, V],
-	fold folds[K, V, A], merge func(k K, earlier, later A) A, m *merging[V],
+	fold folds[K, V, A], feed feeder[K, V, A], m *merging[V],
 ) WindowTable[K, A] {
 	if g == nil {
 		return WindowTable[K, A]{}
 	}
 	t, s := addWindowTable(x, what, name, value, opts, given, g, m)
 	s.at.attach(t.at.node, func(w *wiring) engine.Receive[K, V] {
-		return t.feed(w, t.at.node, fold(w.records(s.at.node)), merge)
+		return feed(t, w, t.at.node, fold(w.records(s.at.node)))
 	})
 	return WindowTable[K, A]{t}
 }
@@ -169,54 +169,69 @@ func addWindowTable[K comparable, V, A any](
 	return windowTableOf(out, s.key, value, rows), s
 }
 
-// feed returns the operator of one stream that feeds the aggregation. Errors of the stream's
-// functions are reported at n.
-func (t *windowTable[K, A]) feed[V any](
-	w *wiring, n *node, fold operator.Fold[K, V, A], merge func(k K, earlier, later A) A,
+// feeder returns the operator of one stream that feeds an aggregation. Errors of the stream's
+// functions are reported at n. Callers choose it, so that windows do not compile sessions.
+type feeder[K comparable, V, A any] = func(
+	t *windowTable[K, A], w *wiring, n *node, fold operator.Fold[K, V, A],
+) engine.Receive[K, V]
+
+func feedWindows[K comparable, V, A any](
+	t *windowTable[K, A], w *wiring, n *node, fold operator.Fold[K, V, A],
 ) engine.Receive[K, V] {
-	windows, sessions := t.running(w)
-	switch {
-	case windows != nil:
+	if windows := runningWindows(t, w); windows != nil {
 		return operator.AggregateWindows(windows, n.run, fold)
-	case sessions != nil:
-		return operator.AggregateSessions(sessions, n.run, operator.SessionFold[K, V, A]{Fold: fold, Merge: merge})
 	}
 	return nil
 }
 
-// running returns the aggregation of a task, which all streams that feed it share. One of the two
-// results is nil. Both are nil after an error, which running keeps in w.
-func (t *windowTable[K, A]) running(w *wiring) (*operator.WindowAggregate[K, A], *operator.SessionAggregate[K, A]) {
-	if previous, ok := w.built[t]; ok {
-		windows, _ := previous.(*operator.WindowAggregate[K, A])
-		sessions, _ := previous.(*operator.SessionAggregate[K, A])
-		return windows, sessions
+//go:noinline
+func feedSessions[V any, K comparable, A any](merge func(k K, earlier, later A) A) feeder[K, V, A] {
+	return func(t *windowTable[K, A], w *wiring, n *node, fold operator.Fold[K, V, A]) engine.Receive[K, V] {
+		if sessions := runningSessions(t, w); sessions != nil {
+			return operator.AggregateSessions(sessions, n.run, operator.SessionFold[K, V, A]{Fold: fold, Merge: merge})
+		}
+		return nil
 	}
+}
+
+// runningWindows returns the aggregation of a task, which all streams that feed it share. It
+// returns nil after an error, which it keeps in w.
+func runningWindows[K comparable, A any](t *windowTable[K, A], w *wiring) *operator.WindowAggregate[K, A] {
+	if previous, ok := w.built[t].(*operator.WindowAggregate[K, A]); ok {
+		return previous
+	}
+	output := windowOutput(t, w)
+	rows, err := operator.Store[state.Windows[K, A]](w.task, output.Store)
+	if w.fail(err); err != nil {
+		return nil
+	}
+	x := operator.NewWindowAggregate(w.task, t.at.run,
+		operator.WindowAggregate[K, A]{WindowOutput: output, Rows: rows, Spec: t.spans.w})
+	w.built[t] = x
+	return x
+}
+
+// runningSessions is runningWindows for sessions.
+func runningSessions[K comparable, A any](t *windowTable[K, A], w *wiring) *operator.SessionAggregate[K, A] {
+	if previous, ok := w.built[t].(*operator.SessionAggregate[K, A]); ok {
+		return previous
+	}
+	output := windowOutput(t, w)
+	rows, err := operator.Store[state.Sessions[K, A]](w.task, output.Store)
+	if w.fail(err); err != nil {
+		return nil
+	}
+	s := operator.NewSessionAggregate(w.task, t.at.run, operator.SessionAggregate[K, A]{
+		WindowOutput: output, Rows: rows, Spec: t.spans.s, Passing: passingOf[window.Key[K], A](w, t.info)})
+	w.built[t] = s
+	return s
+}
+
+func windowOutput[K comparable, A any](t *windowTable[K, A], w *wiring) operator.WindowOutput[K, A] {
 	next := t.at.receive(w)
 	var final engine.Receive[window.Key[K], A]
 	if t.kept.final != nil {
 		final = t.kept.final.receive(w)
 	}
-	name := t.kept.rows.decl.Name
-	output := operator.WindowOutput[K, A]{Store: name, Old: t.info.sendsOld, Next: next, Final: final}
-	if t.spans.session {
-		rows, err := operator.Store[state.Sessions[K, A]](w.task, name)
-		w.fail(err)
-		if err != nil {
-			return nil, nil
-		}
-		s := operator.NewSessionAggregate(w.task, t.at.run, operator.SessionAggregate[K, A]{
-			WindowOutput: output, Rows: rows, Spec: t.spans.s, Passing: passingOf[window.Key[K], A](w, t.info)})
-		w.built[t] = s
-		return nil, s
-	}
-	rows, err := operator.Store[state.Windows[K, A]](w.task, name)
-	w.fail(err)
-	if err != nil {
-		return nil, nil
-	}
-	x := operator.NewWindowAggregate(w.task, t.at.run,
-		operator.WindowAggregate[K, A]{WindowOutput: output, Rows: rows, Spec: t.spans.w})
-	w.built[t] = x
-	return x, nil
+	return operator.WindowOutput[K, A]{Store: t.kept.rows.decl.Name, Old: t.info.sendsOld, Next: next, Final: final}
 }

@@ -52,9 +52,11 @@
 //     (internal/state/rows/tree.go).
 //   - A small generic function with a closure gets the directive go:noinline. Otherwise each caller
 //     and each wrapper compiles the closure again.
+//   - No field or method signature of kolk.App or cli.Service, even an unexported one, leads to
+//     instance.Instance or verbs.Env. Their atomic pointers and caches are generic types too.
 //
-// TestProgramsCompileFewFunctions in package topology bounds the number of functions for two small
-// topologies, and "make buildtime" measures the time. To see what has grown, run:
+// TestProgramsCompileFewFunctions in package topology bounds the number of functions for three
+// small programs, and "make buildtime" measures the time. To see what has grown, run:
 //
 //	go tool nm -size $(go list -export -f '{{.Export}}' ./topology/testdata/lean)
 package operator
