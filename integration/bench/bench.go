@@ -57,6 +57,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -222,6 +223,9 @@ func (s *session) scenario(ctx context.Context, name string, contenders []Conten
 	}()
 	if err := g.produce(ctx, s.cl); err != nil {
 		return fmt.Errorf("input of %s: %w", name, err)
+	}
+	if d.records >= 1_000_000 {
+		syscall.Sync() // or writing the input to the disk would slow the first contender
 	}
 	fmt.Fprintf(s.o.Progress, "%s: %d records on the broker after %.1f s\n", name, d.records,
 		time.Since(loading).Seconds())
