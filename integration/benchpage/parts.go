@@ -37,19 +37,19 @@ type sizes struct {
 	Builds                   int
 }
 
-// sizes spends the time on long runs and not on repetitions. The minutes are estimates for two cores.
+// sizes spends the time on long runs and not on repetitions.
 func (o Options) sizes() sizes {
 	if o.IsTiny {
 		return sizes{Records: 20_000, Keys: 1000, BenchRuns: 1, Events: 20_000, NexmarkRuns: 1, Rows: 2000, Seconds: 1,
 			StateRuns: 1, Tasks: 4, TaskRuns: 1, CallSeconds: 1, PauseKeys: 1000, Rounds: 1, Orders: 20_000, Builds: 1}
 	}
 	return sizes{
-		Records: 10_000_000, Keys: 100_000, BenchRuns: 1, // 15 minutes
-		Events: 2_000_000, NexmarkRuns: 1, // 32
-		Rows: 12_000_000, Seconds: 20, StateRuns: 1, // 18
-		Tasks: 512, TaskRuns: 2, // 10
-		PauseKeys: 3_000_000, Rounds: 3, // 20
-		CallSeconds: 10, Orders: 1_000_000, Builds: 3, // 11, 3 and 2
+		Records: 10_000_000, Keys: 100_000, BenchRuns: 1,
+		Events: 2_000_000, NexmarkRuns: 1,
+		Rows: 12_000_000, Seconds: 20, StateRuns: 1,
+		Tasks: 512, TaskRuns: 2,
+		PauseKeys: 3_000_000, Rounds: 3,
+		CallSeconds: 10, Orders: 1_000_000, Builds: 3,
 	}
 }
 
