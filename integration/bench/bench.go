@@ -3,7 +3,7 @@
 // at most. The contenders are processes that follow the contract in package contract.
 //
 // Only one contender runs at a time. The contenders take turns: run 1 of each, then run 2 of each.
-// So a disturbance of the machine affects all of them. The first run of each contender does not
+// So a disturbance of the machine affects all of them. By default, the first run of each does not
 // count, because a broker is slow in its first minute. Ratios and CPU seconds are more reliable
 // than wall times.
 //

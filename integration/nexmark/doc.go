@@ -15,7 +15,8 @@
 //
 // The generator has Nexmark's proportions and skew. Events have 277 bytes on average, and 10,000
 // come in a second of event time. The last three thousands each come a minute later, to close
-// windows. Both engines read and write JSON, exactly once, with lz4 and two workers.
+// windows. Both engines read and write JSON, exactly once, with lz4 and two workers. kolk sends the
+// last update of a row at each commit, and Flink after each mini-batch or 100 ms.
 //
 // Every measured run of both engines is compared with DuckDB's result, by EXCEPT ALL both ways. Of
 // updates, the last of each key counts. The windows of the last three thousands are left out.
