@@ -10,8 +10,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"encoding/json/jsontext"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"regexp"
@@ -20,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/codec/lenient"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance/host"
@@ -107,7 +106,7 @@ func (s *Sink) complete(faults ...error) (*Sink, error) {
 
 func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string, []any, error) {
 	key, value, err := t.Decode(r)
-	isTombstone := r.Value == nil || serde.IsNil(value) && hasNullPayload(r.Value)
+	isTombstone := r.Value == nil || serde.IsNil(value) && lenient.WrapsNull(r.Value) // Args gets any other nil
 	isNull := errors.Is(err, topology.ErrNullValue)
 	switch {
 	case err != nil && !isNull:
@@ -126,15 +125,6 @@ func (c *Config[K, V]) statement(t topology.Topic[K, V], r *kgo.Record) (string,
 	}
 	engine.SetHeaders(&record.Headers, headers)
 	return c.Statement, c.Args(record), nil
-}
-
-// hasNullPayload reports whether a value is a tombstone in Kafka Connect's wrapper. What any other
-// nil means is for Config.Args to say.
-func hasNullPayload(value []byte) bool {
-	var wrapper struct {
-		Payload jsontext.Value `json:"payload"`
-	}
-	return json.Unmarshal(value, &wrapper) == nil && wrapper.Payload.Kind() == 'n'
 }
 
 // Attach makes the sink run as long as app.Run does, with the brokers and the log of app. Call it

@@ -31,6 +31,21 @@ func TestATombstoneInConnectsWrapperDeletes(t *testing.T) {
 	}
 }
 
+type skipsAll struct{ serde.Serde[*sale] }
+
+func (skipsAll) Decode([]byte) (*sale, error) { return nil, nil }
+
+func TestANilOutsideConnectsWrapperDeletesNothing(t *testing.T) {
+	c := Config[string, *sale]{Statement: "INSERT", Delete: "DELETE",
+		Args:       func(processor.Record[string, *sale]) []any { return nil },
+		DeleteArgs: func(key string) []any { return []any{key} }}
+	got, args, err := c.statement(topology.NewTopic[string, *sale]("sales", serde.String(), skipsAll{}),
+		&kgo.Record{Key: []byte("a"), Value: []byte(`{"kind":"ping","payload":null}`)})
+	if err != nil || got != "INSERT" || args != nil {
+		t.Errorf("%s %v, %v; want the record left out", got, args, err)
+	}
+}
+
 // The tombstone of a session may come after its successor, which has the same start or end.
 func TestTheTombstoneOfASessionNeedsBothBounds(t *testing.T) {
 	sessions, anyWindows := window.SessionKeySerde(serde.String()), window.JSONKeySerde[string]()

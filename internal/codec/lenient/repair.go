@@ -118,6 +118,12 @@ func unwrap(text []byte) (schema, payload []byte) {
 	return w.Schema, w.Payload
 }
 
+// WrapsNull reports whether a text is a tombstone in the wrapper of Connect's JSON converter.
+func WrapsNull(text []byte) bool {
+	_, payload := unwrap(text)
+	return string(payload) == "null"
+}
+
 // cursor reads a text from an offset on.
 type cursor struct {
 	jsontext.Decoder
