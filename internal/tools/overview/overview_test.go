@@ -114,6 +114,15 @@ func TestAttentionIsRankedAndNamesEachProblemOnce(t *testing.T) {
 	}
 }
 
+func TestThePauseOfACommandIsToldAsAReleaseTellsIt(t *testing.T) {
+	const released = "by the verb dualrun; cut-over"
+	same(t, "reason", pauseOf([]kolk.PauseHealth{{Holder: "dualrun", Reason: "cut-over"}}).Reason, released)
+	f := healthy(2)
+	f.members[0].report.Pause = &Pause{Holds: true, Reason: released}
+	a := f.status(joined).Attention[0]
+	same(t, "kind and command", []string{a.Kind, a.Command}, []string{"pause", ""})
+}
+
 // The texts are those of 598abfd, which sends no kinds.
 func TestNoticesOfAReleasedBuildAreRankedByTheirWords(t *testing.T) {
 	for _, c := range [][3]string{

@@ -11,8 +11,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
-// byVerb begins the reason of a pause that resume does not end.
-const byVerb = "by the command "
+// byVerb begins the reason of a pause that resume does not end. Instances of other releases send
+// and read these words.
+const byVerb = "by the verb "
 
 // pauseOf returns the operator's pause, which lasts longest, or else that of a verb.
 func pauseOf(all []kolk.PauseHealth) (out *Pause) {
