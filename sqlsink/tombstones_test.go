@@ -20,9 +20,10 @@ func TestATombstoneInConnectsWrapperDeletes(t *testing.T) {
 		Args:       func(r processor.Record[string, *sale]) []any { return []any{r.Key} },
 		DeleteArgs: func(key string) []any { return []any{key} }}
 	for value, want := range map[string]string{
-		`{"schema":null,"payload":null}`:       "DELETE",
-		`{"schema":null,"payload":{"ID":"a"}}`: "INSERT",
-		`{"ID":"a","payload":null}`:            "INSERT",
+		`{"schema":null,"payload":null}`:            "DELETE",
+		`{"schema":null,"payload":{"ID":"a"}}`:      "INSERT",
+		"\uFEFF" + `{"schema":null,"payload":null}`: "DELETE",
+		`{"ID":"a","payload":null}`:                 "INSERT",
 	} {
 		got, args, err := c.statement(topic, &kgo.Record{Key: []byte("a"), Value: []byte(value)})
 		if err != nil || got != want || args[0] != "a" {

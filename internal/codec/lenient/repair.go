@@ -120,7 +120,7 @@ func unwrap(text []byte) (schema, payload []byte) {
 
 // WrapsNull reports whether a text is a tombstone in the wrapper of Connect's JSON converter.
 func WrapsNull(text []byte) bool {
-	_, payload := unwrap(text)
+	_, payload := unwrap(bytes.TrimPrefix(text, []byte(ByteOrderMark)))
 	return string(payload) == "null"
 }
 
