@@ -1,6 +1,7 @@
 package topology_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -53,5 +54,36 @@ func TestAProcessorOwnsTheKeysThatItGets(t *testing.T) {
 				t.Errorf("%d records, want 6", got)
 			}
 		})
+	}
+}
+
+// forger makes each record for the key in its value.
+type forger struct{}
+
+func (forger) Process(
+	ctx *processor.FixedKeyContext[string, string], r processor.FixedKeyRecord[string, string],
+) error {
+	ctx.Forward(ctx.Record(r.Value, r.Value, ctx.StreamTime()))
+	return nil
+}
+
+func TestAKeyOfAnotherTaskIsRefusedUnderAnotherSerde(t *testing.T) {
+	for _, repartitions := range []bool{false, true} {
+		b := topology.New()
+		s := b.Stream(words)
+		if repartitions {
+			s = s.Repartition("again")
+		}
+		s.WithKey(serde.JSON[string]()).ProcessValues("forge", func() forger { return forger{} }).To(more)
+		top, err := b.Build()
+		d := topologytest.Must(top, err, topologytest.Partitions(2))
+		func() {
+			defer func() {
+				if got := fmt.Sprint(recover()); !strings.Contains(got, "for a key of partition 1") {
+					t.Errorf("repartitions: %v: got %s, want the key refused", repartitions, got)
+				}
+			}()
+			d.Input(words).Send(aheadKey(0), aheadKey(1))
+		}()
 	}
 }

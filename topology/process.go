@@ -126,7 +126,12 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 		return nil
 	}
 	var guessed *graph.Node
-	tail := unhashedBytes(key, sources[0].root().keys())
+	root := sources[0].root()
+	// WithKey moves no record. But a user's serde for an input may not be made for encoding.
+	if placed, ok := root.keys().(serde.Serde[K]); ok && (root.topic.Repartition || hasOneSpelling(root.keyName())) {
+		key = placed
+	}
+	tail := unhashedBytes(key, root.keys())
 	for _, src := range sources {
 		if src.hasPartitioner || src.root().leader != nil || src.root().hash != graph.Java {
 			return nil
