@@ -8,15 +8,14 @@ import (
 	"io"
 	"maps"
 	"regexp"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// database knows only the statements of a SQL sink that has found no dialect, and appendRow. It
-// stands in for a server because those have no virtual time. Of two transactions that move one
-// offset, the second fails at its commit.
+// database knows only the statements below. It keeps all that a key has had, so that a repeated
+// upsert shows too. It stands in for a server because those have no virtual time. Of two
+// transactions that move one offset, the second fails at its commit.
 type database struct {
 	mu          sync.Mutex
 	offsets     map[string]offsetRow // by partition
@@ -27,8 +26,15 @@ type database struct {
 
 type offsetRow struct{ topicID, next string }
 
-// appendRow takes a key and a text.
-const appendRow = "APPEND"
+const (
+	appendRow = "APPEND" // takes a key and a text
+	upsertRow = "INSERT INTO `copy` AS t (`k`, `value`) VALUES (?, ?) " +
+		"ON CONFLICT (`k`) DO UPDATE SET `value` = excluded.`value`"
+	deleteRow = "DELETE FROM `copy` WHERE `k` = ?"
+	deleted   = "deleted" // is noted for deleteRow
+)
+
+var sqliteAnswers = map[string]string{"SELECT sqlite_version()": "3", "PRAGMA journal_mode": "wal"}
 
 var (
 	selectOffset = regexp.MustCompile(`^SELECT topic_id, next_offset .* topic_partition = (\d+)$`)
@@ -53,6 +59,7 @@ func (d *database) allRows() map[string][]string {
 type connection struct {
 	*database
 	isKilled *atomic.Bool
+	isSQLite bool // else the sink finds no dialect
 
 	// These are the changes of the open transaction.
 	partition string
@@ -61,7 +68,7 @@ type connection struct {
 }
 
 func (c *connection) Connect(context.Context) (driver.Conn, error) {
-	return &connection{database: c.database, isKilled: c.isKilled}, nil
+	return &connection{database: c.database, isKilled: c.isKilled, isSQLite: c.isSQLite}, nil
 }
 
 func (c *connection) Driver() driver.Driver               { return nil }
@@ -106,8 +113,8 @@ func (c *connection) Commit() error {
 func (c *connection) ExecContext(_ context.Context, text string, args []driver.NamedValue) (driver.Result, error) {
 	var changed driver.RowsAffected
 	err := c.use(func() error {
-		if text == appendRow {
-			c.added, changed = append(c.added, [2]string{args[0].Value.(string), args[1].Value.(string)}), 1
+		if row, ok := rowOf(text, args); ok {
+			c.added, changed = append(c.added, [2]string{args[0].Value.(string), row}), 1
 		} else if m := insertOffset.FindStringSubmatch(text); m != nil && c.offsets[m[1]] == (offsetRow{}) {
 			c.offsets[m[1]], changed = offsetRow{m[2], m[3]}, 1
 		} else if m = updateOffset.FindStringSubmatch(text); m == nil {
@@ -120,29 +127,43 @@ func (c *connection) ExecContext(_ context.Context, text string, args []driver.N
 	return changed, err
 }
 
+// rowOf returns what a statement for a record notes under its key.
+func rowOf(text string, args []driver.NamedValue) (row string, ok bool) {
+	switch text {
+	case appendRow:
+		return args[1].Value.(string), true
+	case upsertRow:
+		return fmt.Sprintf("%x", args[1].Value), true
+	}
+	return deleted, text == deleteRow
+}
+
 func (c *connection) QueryContext(_ context.Context, text string, _ []driver.NamedValue) (driver.Rows, error) {
-	var found offsetRow
+	var found oneRow
 	err := c.use(func() error {
-		m := selectOffset.FindStringSubmatch(text)
-		if m == nil {
+		if answer, ok := sqliteAnswers[text]; ok && c.isSQLite {
+			found = oneRow{answer}
+		} else if m := selectOffset.FindStringSubmatch(text); m == nil {
 			return fmt.Errorf("cannot execute %s", text)
+		} else if row := c.offsets[m[1]]; row != (offsetRow{}) {
+			found = oneRow{row.topicID, row.next}
 		}
-		found = c.offsets[m[1]]
 		return nil
 	})
 	return &found, err
 }
 
-func (r *offsetRow) Columns() []string { return []string{"topic_id", "next_offset"} }
-func (r *offsetRow) Close() error      { return nil }
+// oneRow is the result of a query. It is nil if there is no row.
+type oneRow []driver.Value
 
-// Next gives the row once, unless it is empty.
-func (r *offsetRow) Next(to []driver.Value) (err error) {
-	if *r == (offsetRow{}) {
+func (r *oneRow) Columns() []string { return make([]string, len(*r)) }
+func (r *oneRow) Close() error      { return nil }
+
+func (r *oneRow) Next(to []driver.Value) error {
+	if *r == nil {
 		return io.EOF
 	}
-	to[0] = r.topicID
-	to[1], err = strconv.ParseInt(r.next, 10, 64)
-	*r = offsetRow{}
-	return err
+	copy(to, *r)
+	*r = nil
+	return nil
 }

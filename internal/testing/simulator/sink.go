@@ -33,25 +33,43 @@ func (s *run) hitDatabase(r *rand.Rand) {
 
 func (s *run) sunkTopic() string { return s.topics(isOutput)[0] }
 
+// usesUpsert chooses between a sink of sqlsink.Upsert and one with a statement of its own.
+func (h *History) usesUpsert() bool { return h.Seed%2 == 0 }
+
 // attachSink returns the connections of an instance, which the caller must close.
 func (s *run) attachSink(a *kolk.App, in *process) *sql.DB {
-	db := sql.OpenDB(&connection{database: &s.database, isKilled: &in.isKilled})
-	sink, err := sqlsink.New(db, topology.NewTopic(s.sunkTopic(), serde.String(), serde.Optional(serde.Bytes())),
-		sqlsink.Config[string, *[]byte]{Name: "copy", Statement: appendRow,
-			Args: func(r processor.Record[string, *[]byte]) []any {
-				row := &kgo.Record{Timestamp: r.Time}
-				if r.Value != nil {
-					row.Value = *r.Value
-				}
-				return []any{r.Key, rowText(row)}
-			}})
-	if s.check(err) {
+	db := sql.OpenDB(&connection{database: &s.database, isKilled: &in.isKilled, isSQLite: s.usesUpsert()})
+	if sink, err := s.newSink(db); s.check(err) {
 		sink.Attach(a)
 	}
 	return db
 }
 
-func rowText(r *kgo.Record) string { return fmt.Sprintf("%x@%d", r.Value, r.Timestamp.UnixMilli()) }
+func (s *run) newSink(db *sql.DB) (*sqlsink.Sink, error) {
+	topic := topology.NewTopic(s.sunkTopic(), serde.String(), serde.Optional(serde.Bytes()))
+	if s.usesUpsert() {
+		return sqlsink.Upsert(db, topic, "copy", "k")
+	}
+	return sqlsink.New(db, topic, sqlsink.Config[string, *[]byte]{Name: "copy", Statement: appendRow,
+		Args: func(r processor.Record[string, *[]byte]) []any {
+			row := &kgo.Record{Timestamp: r.Time}
+			if r.Value != nil {
+				row.Value = *r.Value
+			}
+			return []any{r.Key, s.rowText(row)}
+		}})
+}
+
+// rowText is what the database must note for a record.
+func (s *run) rowText(r *kgo.Record) string {
+	switch {
+	case !s.usesUpsert():
+		return fmt.Sprintf("%x@%d", r.Value, r.Timestamp.UnixMilli())
+	case r.Value == nil:
+		return deleted
+	}
+	return fmt.Sprintf("%x", r.Value)
+}
 
 // checkSink waits until the database has the records of each key, in their order.
 func (s *run) checkSink() error {
@@ -63,7 +81,7 @@ func (s *run) checkSink() error {
 		}
 		want := make(map[string][]string)
 		for _, r := range records {
-			want[string(r.Key)] = append(want[string(r.Key)], rowText(r))
+			want[string(r.Key)] = append(want[string(r.Key)], s.rowText(r))
 		}
 		for key, rows := range got {
 			if len(rows) > len(want[key]) {
