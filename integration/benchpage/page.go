@@ -31,10 +31,11 @@ const (
 var pageText string
 
 var templates = template.Must(template.New("page").Funcs(template.FuncMap{
-	"list":    func(all ...any) []any { return all },
-	"number":  func(n int) string { return number(float64(n)) },
-	"queries": func() []nexmark.Query { return nexmark.Queries },
-	"pauses":  func() []string { return takeover.Figures },
+	"list":       func(all ...any) []any { return all },
+	"number":     func(n int) string { return number(float64(n)) },
+	"queries":    func() []nexmark.Query { return nexmark.Queries },
+	"pauses":     func() []string { return takeover.Figures },
+	"pauseGroup": takeover.GroupOf,
 	"runs": func(n int) string {
 		if n == 1 {
 			return "One run"

@@ -34,6 +34,17 @@ const (
 	p99        = "latency at rest, 99th percentile"
 )
 
+// GroupOf returns the title under which a chart shows one of Figures.
+func GroupOf(figure string) string {
+	switch figure {
+	case balanced:
+		return "Scaling: time until balanced"
+	case atRest, median, p99:
+		return "Latency at rest"
+	}
+	return "Scaling, stops, crashes: pause"
+}
+
 // Trial is a contender whose instances join, stop and die under load. It measures the longest time
 // without a result in a partition, for a reader of committed records.
 type Trial struct {
