@@ -44,6 +44,7 @@ type member struct {
 	unansweredAt   atomic.Pointer[time.Time] // when a question first failed while the database worked
 	conflicts      conflicts
 	owned          owned
+	total          atomic.Int32 // partitions of the topic
 
 	mu       sync.Mutex
 	subjects map[concern]string // of the notices
@@ -122,6 +123,7 @@ func (m *member) serve(ctx context.Context) error {
 		}
 		if err == nil {
 			first, err = id, groupErr
+			m.total.Store(int32(len(topic.Partitions)))
 		}
 		m.report(ofGroup, m.ofKafka(err))
 		poll, cancel := context.WithTimeout(ctx, 2*checkEvery)

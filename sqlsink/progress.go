@@ -26,6 +26,7 @@ type progress struct {
 	mu            sync.Mutex
 	next, end     int64
 	isKnown       bool // next is from the database
+	isMeasured    bool // end is from the last request
 	rows, retries int64
 	caughtUp      time.Time // all that the partition had at this time is written; zero if unknown
 	marks         []mark    // ends that are not reached yet, in order
@@ -43,7 +44,7 @@ const maxMarks = 1000
 func (p *progress) sawEnd(end int64, at time.Time, published int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.end = end; !p.isKnown {
+	if p.end, p.isMeasured = end, true; !p.isKnown {
 		p.next = max(published, 0)
 	}
 	if n := len(p.marks); n > 0 && p.marks[n-1].end >= end {
@@ -56,6 +57,12 @@ func (p *progress) sawEnd(end int64, at time.Time, published int64) {
 	}
 	p.marks = append(p.marks, mark{end, at})
 	p.passMarks()
+}
+
+func (p *progress) missEnd() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isMeasured = false
 }
 
 func (p *progress) move(next, rows int64) {
@@ -101,7 +108,7 @@ func (p *progress) state(index int32) report.SinkPartition {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := report.SinkPartition{Partition: index, Started: p.started, Lag: max(0, p.end-p.next), Rows: p.rows,
-		Retries: p.retries}
+		Retries: p.retries, IsMeasured: p.isMeasured}
 	if s.Lag > 0 {
 		s.Behind = max(0, time.Since(cmp.Or(p.caughtUp, p.started)))
 	}
@@ -130,7 +137,7 @@ func (o *owned) now() map[int32]*progress {
 }
 
 func (m *member) state() report.SinkState {
-	s, all := report.SinkState{Name: m.name, Topic: m.topic}, m.owned.now()
+	s, all := report.SinkState{Name: m.name, Topic: m.topic, Total: int(m.total.Load())}, m.owned.now()
 	for _, index := range slices.Sorted(maps.Keys(all)) {
 		s.Partitions = append(s.Partitions, all[index].state(index))
 	}
@@ -146,6 +153,8 @@ func (m *member) measure(ctx context.Context, cl *kgo.Client) {
 	for index, p := range m.owned.now() {
 		if end, err := ends.At(m.topic, index); err == nil {
 			p.sawEnd(end, at, published.At(m.topic, index).Next)
+		} else {
+			p.missEnd()
 		}
 	}
 }

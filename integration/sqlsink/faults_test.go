@@ -448,7 +448,7 @@ func figures(w *world) {
 
 	var picture overview.Topology
 	var status struct {
-		Nodes     map[string]struct{ Records, Lag int }
+		Nodes     map[string]overview.NodeStats
 		Attention []overview.Attention
 	}
 	get("topology", &picture)
@@ -458,7 +458,7 @@ func figures(w *world) {
 		!slices.Contains(picture.Edges, overview.Edge{From: "topic:" + w.out, To: node.ID}) {
 		w.Errorf("the page has the topology %+v", picture)
 	}
-	if n := status.Nodes[node.Name]; n.Records != 2 || n.Lag != 3 ||
+	if n := status.Nodes[node.Name]; n.Records != 2 || n.Lag != 3 || n.LagUnknown ||
 		!slices.ContainsFunc(status.Attention, func(a overview.Attention) bool { return a.Node == node.Name }) {
 		w.Errorf("the page has the status %+v", status)
 	}

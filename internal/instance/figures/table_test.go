@@ -176,3 +176,14 @@ func TestDropsBeginAtZero(t *testing.T) {
 		Losses: []engine.Loss{{Node: join, Reason: "late"}, {Node: join, Reason: "no_row", Forwarded: true, Lost: 4}}})
 	check(t, r, "kolk_dropped_records_total", "join 0 late 0\njoin 0 skipped 0\nsource 0 ahead 0\nsource 0 skipped 0")
 }
+
+func TestTheUnknownLagOfASinkHasNoSeries(t *testing.T) {
+	r := reporttest.New()
+	r.Sink(func() report.SinkState {
+		return report.SinkState{Name: "copy", Topic: "out", Partitions: []report.SinkPartition{
+			{Partition: 0}, {Partition: 1, IsMeasured: true}, {Partition: 2, Lag: 3, Behind: time.Minute}}}
+	})
+	check(t, r, "kolk_sink_lag_records", "copy out 1 0\ncopy out 2 3")
+	check(t, r, "kolk_sink_lag_seconds", "copy out 1 0\ncopy out 2 60")
+	check(t, r, "kolk_sink_rows_total", "copy out 0 0\ncopy out 1 0\ncopy out 2 0")
+}

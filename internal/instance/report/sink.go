@@ -6,6 +6,7 @@ import "time"
 type SinkState struct {
 	Name, Topic string
 	Partitions  []SinkPartition // those of this instance
+	Total       int             // partitions of the topic; 0 if unknown
 }
 
 // SinkPrefix begins the names of SQL sinks among those of nodes, which have no spaces.
@@ -19,6 +20,7 @@ type SinkPartition struct {
 	Partition     int32
 	Started       time.Time     // when the partition came to this instance; the counts begin there
 	Lag           int64         // offsets up to the last stable offset
+	IsMeasured    bool          // the last request for that offset has worked; else Lag may be higher
 	Behind        time.Duration // since the partition ended where the sink is now; 0 without lag
 	Rows, Retries int64
 }

@@ -242,6 +242,8 @@ func addNode(nodes map[string]NodeStats, name string, n NodeStats) {
 	sum.RecentFailures += n.RecentFailures
 	sum.Lag += n.Lag
 	sum.Retries += n.Retries
+	sum.Partitions, sum.Measured = max(sum.Partitions, n.Partitions), sum.Measured+n.Measured
+	sum.LagUnknown = sum.Measured != sum.Partitions
 	sum.Alias = cmp.Or(sum.Alias, n.Alias)
 	if sum.Watermark.IsZero() || !n.Watermark.IsZero() && n.Watermark.Before(sum.Watermark) {
 		sum.Watermark = n.Watermark

@@ -45,8 +45,14 @@ func addSinkWork(nodes map[string]nodeWork, from, to []report.SinkState) {
 
 func addSinks(nodes map[string]NodeStats, sinks []report.SinkState) {
 	for _, s := range sinks {
+		// Sinks of different topics may share a name. A topic that is unknown has some partition.
+		n := NodeStats{Partitions: nodes[s.Node()].Partitions + max(1, s.Total)}
 		for _, p := range s.Partitions {
-			addNode(nodes, s.Node(), NodeStats{Records: p.Rows, Lag: p.Lag, Retries: p.Retries})
+			n.Records, n.Lag, n.Retries = n.Records+p.Rows, n.Lag+p.Lag, n.Retries+p.Retries
+			if p.IsMeasured && s.Total > 0 {
+				n.Measured++
+			}
 		}
+		addNode(nodes, s.Node(), n)
 	}
 }

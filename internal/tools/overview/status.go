@@ -200,6 +200,11 @@ type NodeStats struct {
 	Lag            int64            `json:"lag,omitzero"`     // of a SQL sink
 	Retries        int64            `json:"retries,omitzero"` // of a SQL sink
 
+	// A SQL sink's lag may be higher unless each partition has an owner that has measured it.
+	Partitions int  `json:"partitions,omitzero"`
+	Measured   int  `json:"measured,omitzero"`
+	LagUnknown bool `json:"lag_unknown,omitzero"`
+
 	Alias     string    `json:"alias,omitzero"`     // as in Node
 	Lost      int64     `json:"lost,omitzero"`      // the part of Dropped that results lack
 	Watermark time.Time `json:"watermark,omitzero"` // the node's clock in its slowest task

@@ -19,14 +19,19 @@ func TestStatusListsTheLagOfSQLSinks(t *testing.T) {
 		serve := shop.Setup
 		shop.Setup = func(ctx context.Context, app *kolk.App) error {
 			host.Of(app).Settings().Observer.Sink(func() report.SinkState {
-				return report.SinkState{Name: "totals", Partitions: []report.SinkPartition{{Lag: 3}, {Partition: 1, Lag: 4}}}
+				return report.SinkState{Name: "totals", Total: 2,
+					Partitions: []report.SinkPartition{{Lag: 3, IsMeasured: true}, {Partition: 1, Lag: 4, IsMeasured: true}}}
+			})
+			host.Of(app).Settings().Observer.Sink(func() report.SinkState {
+				return report.SinkState{Name: "new", Total: 1, Partitions: make([]report.SinkPartition, 1)}
 			})
 			return serve(ctx, app)
 		}
 		_, stop := shop.start("run")
 		defer stop()
 		w.Wait(10 * time.Second)
-		if got := shop.ok("status").stdout; !regexp.MustCompile(`SQL SINK +LAG\ntotals +7\n`).MatchString(got) {
+		got := shop.ok("status").stdout
+		if !regexp.MustCompile(`SQL SINK +LAG\nnew +unknown\ntotals +7\n`).MatchString(got) {
 			w.T.Errorf("status says\n%s", got)
 		}
 	})

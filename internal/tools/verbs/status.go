@@ -260,12 +260,11 @@ func (v *statusVerb) showSinks(s *overview.Status) {
 	if len(names) == 0 || v.Out.Format != output.Text {
 		return
 	}
-	isUnknown := s.LagUnknown ||
-		slices.ContainsFunc(s.Instances, func(in overview.Instance) bool { return in.Detail != "full" })
 	v.Out.Say("")
 	table := v.Out.Table("SQL sink", "lag")
 	for _, name := range names {
-		table.Row(strings.TrimPrefix(name, report.SinkPrefix), v.lag(s.Nodes[name].Lag, isUnknown))
+		n := s.Nodes[name]
+		table.Row(strings.TrimPrefix(name, report.SinkPrefix), v.lag(n.Lag, n.LagUnknown || s.LagUnknown))
 	}
 	table.End()
 }

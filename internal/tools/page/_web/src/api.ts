@@ -134,6 +134,9 @@ export interface NodeStats {
   recent_failures: number;
   lag?: number;
   retries?: number;
+  partitions?: number;
+  measured?: number;
+  lag_unknown?: boolean;
   alias?: string;
   lost?: number;
   watermark?: string;

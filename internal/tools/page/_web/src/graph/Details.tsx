@@ -92,7 +92,7 @@ export function Details({ status, topology, node }: Props & { node: Node }) {
             Dropped: stats && byReason(stats.dropped),
             "Dead letters": stats?.dead_letters && <a href={link("dead-letters")}>{count(stats.dead_letters)}</a>,
             Lag: isSink
-              ? stats && atLeast(stats.lag ?? 0, status.lag_unknown)
+              ? stats && atLeast(stats.lag ?? 0, stats.lag_unknown || status.lag_unknown)
               : inputs.length &&
                 atLeast(
                   sum(inputs, (input) => input.lag),

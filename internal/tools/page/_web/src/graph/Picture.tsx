@@ -108,7 +108,8 @@ function caption(status: Status, { node, parts, writers, readers }: Placed) {
   }
   const stats = statsOf(status, node);
   if (!stats) return node.kind;
-  if (node.kind === "database") return `lag ${atLeast(stats.lag ?? 0, status.lag_unknown, compact)}`;
+  if (node.kind === "database")
+    return `lag ${atLeast(stats.lag ?? 0, stats.lag_unknown || status.lag_unknown, compact)}`;
   if (stats.watermark) {
     const day = stats.watermark.slice(0, 10);
     return `watermark ${status.at.startsWith(day) ? `${stats.watermark.slice(11, 19)}Z` : day}`;
