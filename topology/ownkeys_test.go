@@ -87,3 +87,16 @@ func TestAKeyOfAnotherTaskIsRefusedUnderAnotherSerde(t *testing.T) {
 		}()
 	}
 }
+
+func TestAProcessorOwnsKeysInTheSpellingOfAnotherProducer(t *testing.T) {
+	type id struct{ ID int }
+	for partition := range int32(2) { // kolk's spelling belongs to only one of them
+		w := run(t, func(b *topology.Builder) {
+			remake(b.Stream(topology.NewTopic("words", serde.JSON[id](), serde.String())).Repartition("again"))
+		}, func(w *world) {
+			w.partition, w.counts["app-again-repartition"], w.env.HasOtherProducers = partition, 2, true
+		})
+		w.send("words", `{"ID": 1}=x@1`)
+		w.wants("more", "k=x@1")
+	}
+}

@@ -127,8 +127,8 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 	}
 	var guessed *graph.Node
 	root := sources[0].root()
-	// WithKey moves no record. But a user's serde for an input may not be made for encoding.
-	if placed, ok := root.keys().(serde.Serde[K]); ok && (root.topic.Repartition || hasOneSpelling(root.keyName())) {
+	// WithKey moves no record. It may know a producer's spelling, though.
+	if placed, ok := root.keys().(serde.Serde[K]); ok && hasOneSpelling(root.keyName()) {
 		key = placed
 	}
 	tail := unhashedBytes(key, root.keys())
@@ -139,7 +139,10 @@ func check[K comparable, V any](w *wiring, n *graph.Node, s *stream[K, V]) func(
 		if tail < 0 || tail != unhashedBytes(key, src.root().keys()) {
 			return nil // other bytes have chosen the partition
 		}
-		if !src.root().topic.Repartition {
+		if hasSchema(src.root().keyName()) && src.root().joinedWith() != nil {
+			return nil // the keys have the schema id of a user's topic
+		}
+		if !src.root().topic.Repartition || src.root().copiesKeys() {
 			guessed = n
 		}
 	}
