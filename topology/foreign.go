@@ -21,8 +21,7 @@ import (
 // An update of t goes through two internal topics before the result changes. An update of the other
 // table goes through one topic, once for each row that refers to it. Until then the result has the
 // old row. If a row of t changes again in the meantime, outdated answers are dropped and counted as
-// "stale". They are recognized by a hash of the row's bytes, so the serde of V must encode equal
-// values to equal bytes.
+// "stale". Updates that race may give the same result twice.
 //
 // key must depend only on the row. If key fails for a row, the error policy decides. If the
 // application goes on, the result keeps its old row until the row of t changes again.
@@ -271,7 +270,7 @@ func (x *foreignJoin[K, V, K2, V2, R]) wireLeft(w *wiring) engine.Receive[K, ope
 func (x *foreignJoin[K, V, K2, V2, R]) rightSide(w *wiring) (operator.SubscriptionRows, *operator.Responder[V2]) {
 	full := x.responseTopic.Full(w.task.Env().App)
 	value := bindAt(w, x.rightSerde, full, false, serde.Owns)
-	to := &operator.Responder[V2]{Topic: full, Sink: x.responseSink.run, Value: value}
+	to := &operator.Responder[V2]{Topic: full, Sink: x.responseSink.run, Value: value, AnswersEnds: !x.joiner.KeepLeft}
 	w.fail(to.Open(w.task))
 	rows, err := operator.Store[operator.SubscriptionRows](w.task, x.subscriptions.Name)
 	w.fail(err)
@@ -308,6 +307,6 @@ func (x *foreignJoin[K, V, K2, V2, R]) readResponses(
 	if !x.joiner.KeepLeft {
 		resubscribe, subscriber.Hold = subscriber.Resubscribe, w.task.Returns(x.resolver.run)
 	}
-	take := operator.Resolve(w.task, x.resolver.run, x.joiner, left, digest, resubscribe, next)
+	take := operator.Resolve(w.task, x.resolver.run, x.joiner, left, digest, subscriber.Tag, resubscribe, next)
 	w.read(operator.SourceFor(w.task, from.run, key, operator.Responses(value), take))
 }

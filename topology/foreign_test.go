@@ -94,9 +94,13 @@ func TestForeignBytes(t *testing.T) {
 	if got := strings.Join(asked, ", "); got != want {
 		t.Errorf("asked %s, want %s", got, want)
 	}
-	want = fmt.Sprintf("0 k=00%s58@5, 0 k=00%s@2, 0 k=80@3", a, b)
+	want = fmt.Sprintf("0 k=00%s58@5, 0 k=00%x%s58@5, 0 k=00%s@2, 0 k=80@3", a, "kolk.end", a[:16], b)
 	if got := strings.Join(hexed(answers), ", "); got != want {
 		t.Errorf("answered %s, want %s", got, want)
+	}
+	// The row is its own foreign key, so the two hashes cancel out.
+	if h := w.sent[answers][0].headers; len(h) != 1 || hex.EncodeToString(h[0].Value) != fmt.Sprintf("%032x", 1) {
+		t.Errorf("the first answer has the headers %q", h)
 	}
 	w.commit()
 	w.logged("fk-subscription-store", "\x00\x00\x00\x01Ak=∅@2 \x00\x00\x00\x01Bk=∅@3")

@@ -126,6 +126,9 @@ func start(t *testing.T, top *topology.Topology, change ...func(*world)) *world 
 // Emit receives the records that all tasks send.
 func (w *world) Emit(topic string, partition int32, key, value []byte, at int64, headers []engine.Header) error {
 	e := emitted{topic, bytes.Clone(key), bytes.Clone(value), at, slices.Clone(headers), partition}
+	for i, h := range headers {
+		e.headers[i].Value = bytes.Clone(h.Value)
+	}
 	w.sent[topic] = append(w.sent[topic], e)
 	if topic == w.held {
 		w.late = append(w.late, e)

@@ -192,7 +192,7 @@ func (c *Case) compare(g *graph, d *topologytest.Driver) error {
 			if err := same(got, want); err != nil {
 				return fmt.Errorf("changelog of %s: %w", storeName, err)
 			}
-		} else if err := sameRecords(d.Records(name), want); err != nil {
+		} else if err := sameRecords(withoutOrigins(name, d.Records(name)), want); err != nil {
 			return fmt.Errorf("internal topic %s: %w", name, err)
 		}
 	}
@@ -224,6 +224,21 @@ func (c *Case) compare(g *graph, d *topologytest.Driver) error {
 		return fmt.Errorf("%d records dropped, not %d", got, want)
 	}
 	return nil
+}
+
+// withoutOrigins leaves out what kolk adds to the responses of a foreign-key join: a header, and
+// responses to the ends of subscriptions. docs/differences.md says why.
+func withoutOrigins(topic string, records []topologytest.Raw) (out []topologytest.Raw) {
+	if !strings.HasSuffix(topic, "-subscription-response-topic") {
+		return records
+	}
+	for _, r := range records {
+		if len(r.Value) == 0 || !bytes.HasPrefix(r.Value[1:], []byte("kolk.end")) {
+			r.Headers = r.Headers.Without("kolk.foreign")
+			out = append(out, r)
+		}
+	}
+	return out
 }
 
 // countedByKafkaStreams returns the number of dropped records that Kafka Streams counts too. Kafka

@@ -31,6 +31,8 @@ import (
 //
 // So after a stale null the left side subscribes again, with an instruction that is always
 // answered. The answer has the time of the row, so the left side holds that time until then.
+//
+// foreign_stale.go has the cases in which the hash does not decide.
 
 // SubscriptionOptions describes how the left table of a foreign-key join subscribes.
 type SubscriptionOptions[K comparable, V any, K2 comparable] struct {
@@ -214,9 +216,9 @@ func (s *Subscriber[K, V, K2]) oldForeignKey(r *engine.Rec, k K, v V) (f foreign
 	continues := s.task.Guarded(s.node)
 	err := recoverIf(continues, func() (err error) {
 		if key, ok := s.ForeignKey(k, v); ok {
-			f, err = s.encode(key, &s.oldKeyBuf)
+			return recoverIf(s.continues, func() error { f, err = s.encode(key, &s.oldKeyBuf); return err })
 		}
-		return err
+		return nil
 	})
 	if err != nil && !continues && !s.continues {
 		s.task.Fail("produce", s.Sink, r, err)
@@ -300,7 +302,8 @@ func (s *Subscriber[K, V, K2]) send(r *engine.Rec, at foreignKey, sub Subscripti
 // once more. resubscribe is nil in a left join, where every subscription is answered.
 func Resolve[K comparable, V, V2, R any](
 	t *engine.Context, n *graph.Node, joiner Joiner[V, V2, R], left Lookup[K, V], hash Digest[K, V],
-	resubscribe func(*engine.Rec, K, Row[V]) (gone bool), next engine.Receive[K, Change[R]],
+	tagOf func(*engine.Rec, K, V) (uint64, bool), resubscribe func(*engine.Rec, K, Row[V]) (gone bool),
+	next engine.Receive[K, Change[R]],
 ) SourceReceive[K, Response[V2]] {
 	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),
 		t.Counter(n, string(processor.Stale))
@@ -318,6 +321,14 @@ func Resolve[K comparable, V, V2, R any](
 		}
 		t.SetNode(n)
 		v, at, ok, _ := left(nil, k)
+		if isEnd(response.hash) {
+			if !ok {
+				return
+			}
+			if tag, isKnown := tagOf(r, k, v); !isKnown || endHash(tag) != response.hash {
+				return
+			}
+		}
 		var currentHash hash128
 		if ok {
 			err := recoverIf(continues, func() (err error) { currentHash, err = hash.sum(k, v); return err })
@@ -327,12 +338,17 @@ func Resolve[K comparable, V, V2, R any](
 			}
 		}
 		isStale := ok != response.hasHash || currentHash != response.hash
+		// A row that is newer than the subscription has sent another one.
+		if from, has := takeOrigin(r, response.hash); has && isStale && ok && response.hasHash && at <= from.subscribedAt {
+			tag, isKnown := tagOf(r, k, v)
+			isStale = !isKnown || tag != from.tag
+		}
 		if overtaken.Wants(isStale) {
 			overtaken.Note(murmur3(r.RawKey), r.Offset, isStale)
 		}
 		if isStale {
 			t.Drop(stale, r)
-			if resubscribe == nil || response.row.Exists {
+			if resubscribe == nil || response.row.Exists && !isEnd(response.hash) {
 				return
 			}
 			ts := r.Time

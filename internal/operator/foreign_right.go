@@ -17,6 +17,9 @@ type Responder[V any] struct {
 	Sink  *graph.Node // the node that writes Topic
 	Value serde.Serde[V]
 
+	AnswersEnds bool // for an inner join: see endHash
+
+	headers   originHeaders
 	task      *engine.Context
 	count     int32
 	continues bool
@@ -49,7 +52,7 @@ func (x *Responder[V]) encode(r *engine.Rec, v V) (b []byte, done bool) {
 }
 
 // send answers a subscription with a row. A nil row means that there is none.
-func (x *Responder[V]) send(r *engine.Rec, s Subscription, row []byte, at int64) {
+func (x *Responder[V]) send(r *engine.Rec, s Subscription, from origin, row []byte, at int64) {
 	partition := s.partition
 	if partition == -1 {
 		partition = graph.Partition(s.key, x.count)
@@ -60,7 +63,11 @@ func (x *Responder[V]) send(r *engine.Rec, s Subscription, row []byte, at int64)
 		return
 	}
 	x.buf = appendResponse(x.buf[:0], s, row)
-	x.task.Emit(x.Topic, partition, s.key, x.buf, at, headersFor(r.Headers, true, true, Same{}))
+	headers := headersFor(r.Headers, true, true, Same{})
+	if s.do == respond || s.do == respondIfExists {
+		headers = x.headers.add(headers, from, s.hash)
+	}
+	x.task.Emit(x.Topic, partition, s.key, x.buf, at, headers)
 }
 
 // SubscriptionRows is the subscription store of a task.
@@ -101,14 +108,21 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 				return
 			}
 		}
+		from := origin{foreignKey{bytes: r.RawKey, has: !r.NullKey}.tag(), r.Time}
 		if s.do == unsubscribe {
-			return
+			if !to.AnswersEnds {
+				return
+			}
+			s.hasHash, s.hash = true, endHash(from.tag)
 		}
 		var row []byte
 		ts := r.Time
 		if !r.NullKey {
 			t.SetNode(joinNode)
 			v, rowAt, ok, done := right(nil, k)
+			if !ok && s.do == unsubscribe { // if there was a row, its null has been sent
+				return
+			}
 			if !ok && s.do != unsubscribeAndRespond {
 				t.Miss(noRow, r)
 			}
@@ -124,7 +138,7 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 				}
 			}
 		}
-		to.send(r, s, row, ts)
+		to.send(r, s, from, row, ts)
 	}
 }
 
@@ -144,7 +158,7 @@ func Republish[K2 comparable, V2 any](
 		}
 		prefix = appendPrefix(prefix[:0], keyBuf)
 		var row []byte
-		encoded := !c.HasNew
+		encoded, from := !c.HasNew, origin{foreignKey{bytes: keyBuf, has: true}.tag(), anyTime}
 		for _, s := range rows.Prefix(prefix) {
 			if !encoded {
 				var done bool
@@ -153,7 +167,7 @@ func Republish[K2 comparable, V2 any](
 				}
 				encoded = true
 			}
-			to.send(r, s, row, r.Time)
+			to.send(r, s, from, row, r.Time)
 		}
 	})
 }

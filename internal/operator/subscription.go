@@ -11,13 +11,13 @@ import (
 )
 
 // This file has the formats of the records that a foreign-key join sends between its two sides.
-// They are those of Kafka Streams.
+// They are those of Kafka Streams. foreign_stale.go adds to them.
 
 // instruction tells the right side what to do with a subscription.
 type instruction byte
 
 const (
-	unsubscribe           instruction = iota // delete it, send no answer
+	unsubscribe           instruction = iota // delete it; only an inner join answers, with endHash
 	unsubscribeAndRespond                    // delete it, answer with a null
 	respond                                  // store it, answer with the row, or with a null if there is none
 	respondIfExists                          // store it, answer only if the row exists

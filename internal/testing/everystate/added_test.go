@@ -24,6 +24,9 @@ func (w *releaseWorld) takeOutAdditions(got *everystate.Recording) {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(got.Topics)) {
 		for i := range got.Topics[name].Partitions {
+			if strings.HasSuffix(name, "-subscription-response-topic") {
+				w.takeOutOrigins(&got.Topics[name].Partitions[i])
+			}
 			if was.Topics[name] == nil || !strings.HasPrefix(name, w.driver.App+".") {
 				continue
 			}
@@ -36,6 +39,19 @@ func (w *releaseWorld) takeOutAdditions(got *everystate.Recording) {
 	want := slices.Collect(strings.Lines(string(w.file("testdata", "added-"+w.driver.App+".txt"))))
 	if diff := cmp.Diff(want, lines); diff != "" {
 		w.T.Errorf("holds and marks (-want +now):\n%s\nall:\n%s", diff, strings.Join(lines, ""))
+	}
+}
+
+// takeOutOrigins removes what tells from which foreign key a response comes.
+func (w *releaseWorld) takeOutOrigins(p *everystate.Partition) {
+	p.Records = slices.DeleteFunc(p.Records, func(r everystate.Record) bool {
+		return strings.HasPrefix(string(r.Value), "\x00kolk.end")
+	})
+	for i, r := range p.Records {
+		if len(r.Headers) != 1 || r.Headers[0].Key != "kolk.foreign" {
+			w.T.Errorf("the response for %q has the headers %q", r.Key, r.Headers)
+		}
+		p.Records[i].Headers = nil
 	}
 }
 

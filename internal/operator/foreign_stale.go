@@ -1,0 +1,88 @@
+package operator
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+)
+
+// The hash of the left row alone misjudges an answer in two cases. For these, an answer also says
+// which foreign key it comes from. The answers from one foreign key arrive in order.
+//
+// A deploy may change the bytes of left rows without an update, as of a mapped table with a new
+// field. No stored subscription would fit again. So answers have foreignHeader.
+//
+// A row of an inner join may leave a foreign key, be deleted, and return. A late answer from its
+// first stay then fits, and the new subscription gets none if the right row has gone meanwhile. So
+// the end of a subscription is answered too, with endHash. A row that has returned then subscribes
+// again, and others ignore it. It has the right row, because a null would make earlier releases
+// subscribe again for every row.
+
+const (
+	// foreignHeader has two big-endian numbers: that of headerTag, and the time of the subscription.
+	foreignHeader = "kolk.foreign"
+	// anyTime stands for that time in the answers to an update of the right table.
+	anyTime = math.MaxInt64
+
+	endPrefix = "kolk.end"
+)
+
+// tag is a short hash of a foreign key, or 0 if there is none.
+func (f foreignKey) tag() uint64 {
+	if !f.has {
+		return 0
+	}
+	sum := murmur3(f.bytes)
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// Tag returns the tag of a row's foreign key. ok is false if the user's code has failed.
+func (s *Subscriber[K, V, K2]) Tag(r *engine.Rec, k K, v V) (tag uint64, ok bool) {
+	key, ok := s.oldForeignKey(r, k, v)
+	return key.tag(), ok
+}
+
+// endHash takes the place of the row's hash in the answer to the end of a subscription.
+func endHash(tag uint64) (h hash128) {
+	binary.BigEndian.PutUint64(h[copy(h[:], endPrefix):], tag)
+	return h
+}
+
+func isEnd(h hash128) bool { return string(h[:len(endPrefix)]) == endPrefix }
+
+// headerTag ties a header to its answer, because earlier releases pass headers on to other joins.
+func headerTag(tag uint64, row hash128) uint64 { return tag ^ binary.BigEndian.Uint64(row[:]) }
+
+// origin says where an answer comes from.
+type origin struct {
+	tag          uint64
+	subscribedAt int64
+}
+
+// originHeaders has the buffers for the headers of answers.
+type originHeaders struct {
+	value [16]byte
+	all   []engine.Header
+}
+
+func (b *originHeaders) add(headers []engine.Header, o origin, row hash128) []engine.Header {
+	binary.BigEndian.PutUint64(b.value[:], headerTag(o.tag, row))
+	binary.BigEndian.PutUint64(b.value[8:], uint64(o.subscribedAt))
+	b.all = append(append(b.all[:0], headers...), engine.Header{Key: foreignHeader, Value: b.value[:]})
+	return b.all
+}
+
+// takeOrigin removes foreignHeader from an answer. ok is false unless that was the last header. In
+// a replayed dead letter it is not, and that is out of order.
+func takeOrigin(r *engine.Rec, row hash128) (o origin, ok bool) {
+	for i, h := range slices.Backward(r.Headers) {
+		if h.Key == foreignHeader && len(h.Value) == len(originHeaders{}.value) {
+			ok = i == len(r.Headers)-1
+			r.Headers = append(r.Headers[:i:i], r.Headers[i+1:]...)
+			return origin{headerTag(binary.BigEndian.Uint64(h.Value), row), int64(binary.BigEndian.Uint64(h.Value[8:]))}, ok
+		}
+	}
+	return o, false
+}
