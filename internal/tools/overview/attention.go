@@ -177,13 +177,15 @@ func (t *triage) checkGroup() {
 	if p := t.s.Pause; p != nil && (!t.heir.IsFinal() || !strings.HasPrefix(p.Reason, byVerb)) {
 		a := Attention{Severity: notice.Warning, Kind: "pause", Subject: app, Problem: "it is paused",
 			Remedy: "resume it when the reason has passed", Command: t.command("resume")}
-		if strings.HasPrefix(p.Reason, byVerb) {
+		reason := p.Reason
+		if rest, ok := strings.CutPrefix(reason, byVerb); ok {
 			a.Remedy, a.Command = "wait for the command; after a cut-over, give the other version as --application", ""
+			reason = "by the command " + rest
 		}
 		if !p.Holds && len(t.members) > 0 {
 			a.Problem = "a pause was requested, and does not hold yet"
 		}
-		a.Problem = strings.TrimSuffix(a.Problem+": "+p.Reason, ": ")
+		a.Problem = strings.TrimSuffix(a.Problem+": "+reason, ": ")
 		t.add("", a)
 	}
 }

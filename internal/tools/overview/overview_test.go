@@ -120,7 +120,8 @@ func TestThePauseOfACommandIsToldAsAReleaseTellsIt(t *testing.T) {
 	f := healthy(2)
 	f.members[0].report.Pause = &Pause{Holds: true, Reason: released}
 	a := f.status(joined).Attention[0]
-	same(t, "kind and command", []string{a.Kind, a.Command}, []string{"pause", ""})
+	same(t, "problem and command", []string{a.Problem, a.Command},
+		[]string{"it is paused: by the command dualrun; cut-over", ""})
 }
 
 // The texts are those of 598abfd, which sends no kinds.
