@@ -136,6 +136,13 @@ func (s *keyValue[K, V]) Prefix(prefix []byte) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) { s.each(prefix, element.After(prefix), false, yield) }
 }
 
+// EachWithTime visits the values of Prefix with the times of their last writes.
+func (s *keyValue[K, V]) EachWithTime(prefix []byte, yield func(V, int64) bool) {
+	s.rows.Scan(prefix, element.After(prefix), false, func(f rows.Found) bool {
+		return yield(s.values.get(f.Name, f.Value, f.Cell, true), f.At)
+	})
+}
+
 // All visits all entries.
 func (s *keyValue[K, V]) All() iter.Seq2[K, V] { return s.Prefix(nil) }
 

@@ -94,7 +94,7 @@ func TestForeignBytes(t *testing.T) {
 	if got := strings.Join(asked, ", "); got != want {
 		t.Errorf("asked %s, want %s", got, want)
 	}
-	want = fmt.Sprintf("0 k=00%s58@5, 0 k=00%x%s58@5, 0 k=00%s@2, 0 k=80@3", a, "kolk.end", a[:16], b)
+	want = fmt.Sprintf("0 k=00%s58@5, 0 k=00%x%s58@2, 0 k=00%s@2, 0 k=80@3", a, "kolk.end", a[:16], b)
 	if got := strings.Join(hexed(answers), ", "); got != want {
 		t.Errorf("answered %s, want %s", got, want)
 	}

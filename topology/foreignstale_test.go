@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -67,14 +68,28 @@ func TestForeignJoinFollowsTheRightTableAfterANewEncoding(t *testing.T) {
 	})
 }
 
+func TestTheOriginOfAnAnswerCountsUnlessItIsReplayed(t *testing.T) {
+	for header, want := range map[string]string{"traceparent": "k=a1@2", engine.ReplayHeader: ""} {
+		w := run(t, foreign("inner"))
+		w.held = answers
+		w.say("more a=1@1", "words k=a:x@2", "words k=a@2")
+		first := w.late[0]
+		first.headers = append(first.headers, engine.Header{Key: header})
+		if err := w.give(first); err != nil {
+			t.Fatal(err)
+		}
+		w.wants("joined", want)
+	}
+}
+
 func TestForeignJoinSendsOneResultForQuickUpdates(t *testing.T) {
 	eachForeignJoin(t, func(_ *testing.T, _ string, begin func() *world, _ *int) {
 		w := begin()
 		w.held = answers
-		w.say("more a=1@1", "words k=a:x@2", "words k=a:y@3")
+		w.say("more a=1@1", "words k=a:x@2", "more a=2@2", "words k=a:y@3")
 		w.held, w.queue = "", w.late
 		w.send("more", "b=1@4")
-		w.wants("joined", "k=a:y1@3")
+		w.wants("joined", "k=a:y2@3")
 	})
 }
 

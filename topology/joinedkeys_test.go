@@ -52,3 +52,36 @@ func TestKeysOfARepartitionTopicMeetThoseOfAnotherTopic(t *testing.T) {
 		t.Errorf("joined with %v, want %v", notes.with, want)
 	}
 }
+
+// schemaKeys is like a registry's serde: a repartition topic gets other bytes than a user's topic,
+// unless it is bound as joined with one.
+type schemaKeys struct{ serde.Serde[string] }
+
+func (*schemaKeys) String() string { return "avro" }
+
+func (s *schemaKeys) Bind(_ context.Context, at serde.Target) (serde.Serde[string], error) {
+	if strings.HasSuffix(at.Topic, "-repartition") && at.JoinedWith == "" {
+		return serde.JSON[string](), nil
+	}
+	return s.Serde, nil
+}
+
+func TestAProcessorOwnsKeysWithTheSchemaOfAJoinedTopic(t *testing.T) {
+	keys := &schemaKeys{serde.String()}
+	customers := topology.NewTopic[string, string]("customers", keys, serde.String())
+	top := build(t, func(b *topology.Builder) {
+		s := b.Stream(words).SelectKey(func(_, v string) string { return v }).WithKey(keys).Repartition("again")
+		s.JoinTable(b.Table("customers", customers, few), shownBoth).WithKey(serde.String()).To(joinedTopic)
+		remake(s)
+	})
+	d := topologytest.New(t, top, topologytest.Partitions(7))
+	for key := range strings.FieldsSeq("a b c d e f") {
+		d.Input(customers).Send(key, "x")
+		d.Input(words).Send("order", key)
+	}
+	for _, topic := range []string{"joined", "more"} {
+		if got := len(d.Records(topic)); got != 6 {
+			t.Errorf("%s has %d records, want 6", topic, got)
+		}
+	}
+}

@@ -9,6 +9,9 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
+// ReplayHeader has the ID of the letter in a replayed record.
+const ReplayHeader = "kolk.replay"
+
 // ReentryHeader is the last header of a replayed dead letter that is meant for one node.
 //
 // Its value names that node, and the changelog of a deduplication that has seen the record. Whoever

@@ -8,7 +8,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
-	"github.com/kolkstreams/kolk/store"
 )
 
 // Responder writes the answers of the right table.
@@ -73,7 +72,7 @@ func (x *Responder[V]) send(r *engine.Rec, s Subscription, from origin, row []by
 // SubscriptionRows is the subscription store of a task.
 type SubscriptionRows interface {
 	state.Table[string, Subscription]
-	store.KeyValue[string, Subscription]
+	EachWithTime(prefix []byte, yield func(Subscription, int64) bool)
 }
 
 // ReceiveSubscriptions returns the function that handles subscriptions. It stores or deletes the
@@ -110,19 +109,19 @@ func ReceiveSubscriptions[K2 comparable, V2 any](
 		}
 		from := origin{foreignKey{bytes: r.RawKey, has: !r.NullKey}.tag(), r.Time}
 		if s.do == unsubscribe {
-			if !to.AnswersEnds {
-				return
+			if to.AnswersEnds {
+				t.SetNode(joinNode)
+				if v, _, ok, _ := right(nil, k); ok { // else the last answer was a null, or there was none
+					to.sendEnd(r, s, from, v)
+				}
 			}
-			s.hasHash, s.hash = true, endHash(from.tag)
+			return
 		}
 		var row []byte
 		ts := r.Time
 		if !r.NullKey {
 			t.SetNode(joinNode)
 			v, rowAt, ok, done := right(nil, k)
-			if !ok && s.do == unsubscribe { // if there was a row, its null has been sent
-				return
-			}
 			if !ok && s.do != unsubscribeAndRespond {
 				t.Miss(noRow, r)
 			}
@@ -158,16 +157,15 @@ func Republish[K2 comparable, V2 any](
 		}
 		prefix = appendPrefix(prefix[:0], keyBuf)
 		var row []byte
-		encoded, from := !c.HasNew, origin{foreignKey{bytes: keyBuf, has: true}.tag(), anyTime}
-		for _, s := range rows.Prefix(prefix) {
+		encoded, tag := !c.HasNew, foreignKey{bytes: keyBuf, has: true}.tag()
+		rows.EachWithTime(prefix, func(s Subscription, at int64) bool {
 			if !encoded {
-				var done bool
-				if row, done = to.encode(r, c.New); !done {
-					return
-				}
-				encoded = true
+				row, encoded = to.encode(r, c.New)
 			}
-			to.send(r, s, from, row, r.Time)
-		}
+			if encoded {
+				to.send(r, s, origin{tag, at}, row, r.Time)
+			}
+			return encoded
+		})
 	})
 }

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
@@ -17,16 +16,14 @@ import (
 // A row of an inner join may leave a foreign key, be deleted, and return. A late answer from its
 // first stay then fits, and the new subscription gets none if the right row has gone meanwhile. So
 // the end of a subscription is answered too, with endHash. A row that has returned then subscribes
-// again, and others ignore it. It has the right row, because a null would make earlier releases
-// subscribe again for every row.
+// again, and others ignore it.
 
 const (
 	// foreignHeader has two big-endian numbers: that of headerTag, and the time of the subscription.
 	foreignHeader = "kolk.foreign"
-	// anyTime stands for that time in the answers to an update of the right table.
-	anyTime = math.MaxInt64
 
 	endPrefix = "kolk.end"
+	maxEndRow = 4 << 10 // bytes
 )
 
 // tag is a short hash of a foreign key, or 0 if there is none.
@@ -52,6 +49,18 @@ func endHash(tag uint64) (h hash128) {
 
 func isEnd(h hash128) bool { return string(h[:len(endPrefix)]) == endPrefix }
 
+// sendEnd answers the end of a subscription. The right row only keeps earlier releases from
+// subscribing again, as after a stale null. So it is left out if the record could fail for it.
+func (x *Responder[V]) sendEnd(r *engine.Rec, s Subscription, from origin, v V) {
+	var row []byte
+	err := recoverIf(true, func() (err error) { row, err = x.Value.Encode(x.row[:0], v); return err })
+	if err != nil || len(row) > maxEndRow {
+		row = nil
+	}
+	s.hasHash, s.hash = true, endHash(from.tag)
+	x.send(r, s, from, row, r.Time)
+}
+
 // headerTag ties a header to its answer, because earlier releases pass headers on to other joins.
 func headerTag(tag uint64, row hash128) uint64 { return tag ^ binary.BigEndian.Uint64(row[:]) }
 
@@ -74,12 +83,12 @@ func (b *originHeaders) add(headers []engine.Header, o origin, row hash128) []en
 	return b.all
 }
 
-// takeOrigin removes foreignHeader from an answer. ok is false unless that was the last header. In
-// a replayed dead letter it is not, and that is out of order.
+// takeOrigin removes foreignHeader from an answer. ok is false if it has none, or is a replayed
+// dead letter, which is out of order. Tracing may have appended other headers.
 func takeOrigin(r *engine.Rec, row hash128) (o origin, ok bool) {
 	for i, h := range slices.Backward(r.Headers) {
 		if h.Key == foreignHeader && len(h.Value) == len(originHeaders{}.value) {
-			ok = i == len(r.Headers)-1
+			ok = !slices.ContainsFunc(r.Headers[i:], func(h engine.Header) bool { return h.Key == engine.ReplayHeader })
 			r.Headers = append(r.Headers[:i:i], r.Headers[i+1:]...)
 			return origin{headerTag(binary.BigEndian.Uint64(h.Value), row), int64(binary.BigEndian.Uint64(h.Value[8:]))}, ok
 		}

@@ -41,7 +41,7 @@ var (
 )
 
 // ReplayHeader has the ID of the letter in a replayed record.
-const ReplayHeader = "kolk.replay"
+const ReplayHeader = engine.ReplayHeader
 
 const sourceHeaders = "__streams.errors."
 
