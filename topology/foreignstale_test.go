@@ -68,6 +68,24 @@ func TestForeignJoinFollowsTheRightTableAfterANewEncoding(t *testing.T) {
 	})
 }
 
+// A subscription that is held for ever stands for a restore or a deploy, which send none.
+func TestForeignJoinFollowsARowThatIsNewerWithoutAnUpdate(t *testing.T) {
+	for _, left := range []func(*topology.Builder) textTable{
+		func(b *topology.Builder) textTable { return b.Table("l", words, few, topology.SourceIsChangelog()) },
+		func(b *topology.Builder) textTable {
+			notes := b.Table("notes", topology.NewTopic("notes", serde.String(), serde.String()), few)
+			return b.Table("l", words, few).LeftJoin(notes, func(v string, _ *string) string { return v })
+		},
+	} {
+		w := run(t, func(b *topology.Builder) { foreignJoins["inner"](left(b), b.Table("r", more, few)).To(joinedTopic) })
+		w.say("more a=1@1", "words k=a@2")
+		w.held = requests
+		if got := w.say("words k=a:x@9", "more a=2@3"); got != "|k=a:x2@9" {
+			t.Error(got)
+		}
+	}
+}
+
 func TestTheOriginOfAnAnswerCountsUnlessItIsReplayed(t *testing.T) {
 	for header, want := range map[string]string{"traceparent": "k=a1@2", engine.ReplayHeader: ""} {
 		w := run(t, foreign("inner"))

@@ -308,7 +308,7 @@ func Resolve[K comparable, V, V2, R any](
 	noKeys, nulls, stale := t.Counter(n, string(processor.NullKey)), t.Counter(n, string(processor.NullValue)),
 		t.Counter(n, string(processor.Stale))
 	call, isNull, continues, recordsIn := call2(t, n, joiner.New()), IsNull[R](), t.Guarded(n), t.OwnRecordsIn(n)
-	overtaken := t.Overtaken(n.Foreign.Responses)
+	overtaken, trustsTime := t.Overtaken(n.Foreign.Responses), hasStableTimes(t.Sub, n)
 	return func(r *engine.Rec, k K, response Response[V2], null bool) {
 		*recordsIn++
 		switch {
@@ -338,10 +338,13 @@ func Resolve[K comparable, V, V2, R any](
 			}
 		}
 		isStale := ok != response.hasHash || currentHash != response.hash
-		// A row that is newer than the subscription has sent another one.
-		if from, has := takeOrigin(r, response.hash); has && isStale && ok && response.hasHash && at <= from.subscribedAt {
+		from, hasOrigin := takeOrigin(r, response.hash)
+		isNewer := at > from.subscribedAt
+		if isStale && hasOrigin && ok && response.hasHash && !(isNewer && trustsTime) {
 			tag, isKnown := tagOf(r, k, v)
-			isStale = !isKnown || tag != from.tag
+			if isStale = !isKnown || tag != from.tag; !isStale && isNewer {
+				r.Time = max(r.Time, at) // no result shows a value before its time
+			}
 		}
 		if overtaken.Wants(isStale) {
 			overtaken.Note(murmur3(r.RawKey), r.Offset, isStale)

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/state"
 )
 
 // The hash of the left row alone misjudges an answer in two cases. For these, an answer also says
@@ -68,6 +70,14 @@ func headerTag(tag uint64, row hash128) uint64 { return tag ^ binary.BigEndian.U
 type origin struct {
 	tag          uint64
 	subscribedAt int64
+}
+
+// hasStableTimes reports whether a left row that is newer than its subscription must have sent
+// another one. A restore from a source computes times anew, and a deploy may add a join.
+func hasStableTimes(s *graph.Sub, resolver *graph.Node) bool {
+	return len(resolver.Lookups) == 1 && slices.ContainsFunc(s.Stores, func(d *state.Decl) bool {
+		return d.Name == resolver.Lookups[0] && d.Source == ""
+	})
 }
 
 // originHeaders has the buffers for the headers of answers.
