@@ -1,14 +1,16 @@
 # Sourced by .ci/lint and .ci/test, in the root of the repository.
 
 # Most of the time goes into compiling topologies, and half of that into inlining and debug
-# information. The library itself keeps inlining, because its tests count allocations. Lint and tests
-# have the same flags, so that each package is compiled once.
+# information. The core of the library keeps inlining, because its tests count allocations. Lint and
+# tests have the same flags, so that each package is compiled once.
 kolk=github.com/kolkstreams/kolk
-GOFLAGS="$(go env GOFLAGS) -gcflags=$kolk/...=-dwarf=false"
-for packages in examples/... integration/... internal/testing/apptest store/storetest topology/topologytest; do
+GOFLAGS="$(go env GOFLAGS) -gcflags=all=-dwarf=false -ldflags=-w"
+for packages in debezium examples/... integration/... internal/testing/... internal/tools/... serde/avro \
+	store/storetest topology/topologytest; do
 	GOFLAGS+=" '-gcflags=$kolk/$packages=-l -dwarf=false'"
 done
 export GOFLAGS
+export CGO_CFLAGS="$(go env CGO_CFLAGS) -O0 -g0" # SQLite takes longer to optimise than its tests run
 
 status=0
 times=

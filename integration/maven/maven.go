@@ -83,6 +83,8 @@ func Run(ctx context.Context, cacheDir, name string, project fs.FS, args ...stri
 	}
 	cmd := exec.CommandContext(ctx, "mvn", append([]string{"-q", "-B"}, args...)...)
 	cmd.Dir = aside
+	// Maven ends before the JVM's optimising compiler pays off.
+	cmd.Env = append(os.Environ(), "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("MAVEN_OPTS"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mvn in %s: %w\n%s", aside, err, out)
 	}
