@@ -1,4 +1,4 @@
-# Sourced by .ci/lint and .ci/test, in the root of the repository.
+# Sourced by .ci/lint, .ci/test and .ci/total, in the root of the repository.
 
 # Most of the time goes into compiling topologies, and half of that into inlining and debug
 # information. The core of the library keeps inlining, because its tests count allocations. Lint and

@@ -343,7 +343,7 @@ func Resolve[K comparable, V, V2, R any](
 		if isStale && hasOrigin && ok && response.hasHash && !(isNewer && trustsTime) {
 			tag, isKnown := tagOf(r, k, v)
 			if isStale = !isKnown || tag != from.tag; !isStale && isNewer {
-				r.Time = max(r.Time, at) // no result shows a value before its time
+				r.Time = max(r.Time, at) // as in the answer to the row's own subscription
 			}
 		}
 		if overtaken.Wants(isStale) {
