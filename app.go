@@ -167,6 +167,7 @@ func (a *App) run(ctx context.Context) (err error) {
 	}
 	a.instance.Store(in)
 	defer a.instance.Store((*instance.Instance)(nil))
+	in.Join() // after the Store, or WaitReady could return while queries still fail
 	select {
 	case <-ctx.Done():
 		err = drain()

@@ -76,7 +76,7 @@ type Instance struct {
 	isFirst   bool          // the application had no offsets at the start
 }
 
-// Start connects to the brokers, compares state and offsets with the topology, and joins the group.
+// Start connects to the brokers, and compares state and offsets with the topology. Join follows.
 func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	steps := watchStart(ctx, cfg.Observer)
 	isDual, err := pause.IsDual(ctx, cfg.Cluster("role"))
@@ -146,11 +146,17 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 		return nil, err
 	}
 	steps.begin(withGroup("waiting for the group to assign tasks"))
-	if err := in.join(); err != nil {
-		return nil, err
+	in.prepareMember()
+	return in, nil
+}
+
+// Join joins the group. Tasks may run before it returns. A failure goes to Err.
+func (in *Instance) Join() {
+	if err := in.joinGroup(); err != nil {
+		in.Fail(err)
+		return
 	}
 	in.watch()
-	return in, nil
 }
 
 // openWorkers also ends what a former process with this state directory left open.

@@ -68,8 +68,8 @@ func (t *tasks) giveUp(keep []rebalance.TaskID) (all []*worker.Task) {
 // member that takes longer than rebalance's timeout of a minute.
 const revokeWithin = 30 * time.Second
 
-// join joins the group.
-func (in *Instance) join() error {
+// prepareMember sets up what joinGroup needs.
+func (in *Instance) prepareMember() {
 	env := in.env
 	in.tasks.standbys = standby.NewSet(env, in.reportGrades)
 	cfg := rebalance.Config{
@@ -92,7 +92,6 @@ func (in *Instance) join() error {
 		Client: env.Cluster.Options("group"), Partitions: env.Cluster.Topics.Count, Listener: in,
 	}
 	env.Cluster.Members = in.members
-	return in.joinGroup()
 }
 
 // joinGroup joins the group as a new member.
