@@ -186,7 +186,11 @@ type lastHeir struct {
 
 // findHeir keeps its answer for a while, because each heir is read with new clients.
 func (s *server) findHeir(ctx context.Context, c *admin.Client) pause.Heir {
-	role := s.inside.Instance().Pauses().Role
+	in := s.inside.Instance()
+	if in == nil { // it has stopped during the request
+		return s.heir.Heir
+	}
+	role := in.Pauses().Role
 	if role.Generation != s.heir.generation || time.Now().After(s.heir.until) {
 		ctx, cancel := context.WithTimeout(ctx, s.Within)
 		defer cancel()

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/host"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
 	"github.com/kolkstreams/kolk/serde"
@@ -196,5 +198,23 @@ func TestRequestsForRecordsEndInTimeAlsoIfTheyQueue(t *testing.T) {
 			})
 		}
 		all.Wait()
+	})
+}
+
+func TestStatusIsAnsweredIfTheInstanceStopsDuringTheRequest(t *testing.T) {
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		b := topology.New()
+		b.Stream(texts("in")).To(texts("out"))
+		app := start(w, b)
+		inside := host.Of(app.App)
+		running := inside.Instance
+		inside.Instance = func() *instance.Instance {
+			defer func() { w.OK(app.Stop()) }()
+			return running()
+		}
+		var s overview.Status
+		if app.get("status", &s); len(s.Instances) != 1 || s.Instances[0].State != "stopped" {
+			w.T.Errorf("the instances are %+v", s.Instances)
+		}
 	})
 }
