@@ -23,9 +23,10 @@ type sink struct {
 	markers *markers.Guard // nil without transactions
 	chunk   []byte
 	slab    []kgo.Record
-	last    *kgo.Record     // the newest record
-	turn    int32           // spreads records without a key
-	trace   context.Context // of the record that is being processed; nil if it is not traced
+	headers []kgo.RecordHeader // for the records of slab
+	last    *kgo.Record        // the newest record
+	turn    int32              // spreads records without a key
+	trace   context.Context    // of the record that is being processed; nil if it is not traced
 	trail   trail
 	sizes
 	// All topics accept records with times between from and to. Both are computed anew for a record
@@ -89,6 +90,7 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 	if len(s.slab) == 0 {
 		s.makeRoom()
 		s.slab = make([]kgo.Record, slabSize)
+		s.headers = nil // rare headers would keep old chunks alive
 		s.turn = (s.turn + 1) & 0x7fffffff
 	}
 	r := &s.slab[0]
@@ -97,8 +99,11 @@ func (s *sink) record(topic string, partition int32, key, value []byte, at int64
 	if at != state.NoTime { // else the client sets the time of sending
 		r.Timestamp = time.UnixMilli(at)
 	}
-	if len(headers) > 0 {
-		r.Headers = make([]kgo.RecordHeader, len(headers))
+	if n := len(headers); n > 0 {
+		if len(s.headers) < n {
+			s.headers = make([]kgo.RecordHeader, max(n, slabSize))
+		}
+		r.Headers, s.headers = s.headers[:n:n], s.headers[n:]
 		for i, h := range headers {
 			r.Headers[i] = kgo.RecordHeader{Key: h.Key, Value: s.keep(h.Value)}
 		}

@@ -1,0 +1,25 @@
+package worker
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestHeadersCostNoAllocationPerRecordAndStayApart(t *testing.T) {
+	s, headers := new(sink), []engine.Header{{Key: "h", Value: []byte("1")}}
+	record := func() *kgo.Record { return s.record("out", 0, nil, nil, eventTime, headers) }
+	if n := testing.AllocsPerRun(1000, func() { record() }); n != 0 {
+		t.Errorf("%v allocations per record", n)
+	}
+	first, second := record(), record()
+	first.Headers = append(first.Headers, kgo.RecordHeader{Key: "trace"}) // as a hook of the client may
+	if got := fmt.Sprintf("%s %s", first.Headers, second.Headers); got != "[{h 1} {trace }] [{h 1}]" {
+		t.Errorf("the headers are %s", got)
+	}
+	if headers = make([]engine.Header, slabSize+1); len(record().Headers) != len(headers) {
+		t.Error("a record with more headers than a slab has lost some")
+	}
+}
