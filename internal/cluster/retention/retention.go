@@ -20,7 +20,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -198,7 +201,7 @@ func (k *Keeper) isShort(topic string, at int64, now time.Time) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	spare, limited := k.spare[topic]
-	return limited && now.UnixMilli()-at > spare/2
+	return limited && now.UnixMilli()-at > min(spare, spare/2) // a lowered limit can leave less than 0
 }
 
 // lift takes the broker's limit off the changelog of a store that has reached the time at.
@@ -281,18 +284,44 @@ func (k *Keeper) Clean(ctx context.Context) {
 	k.purge(ctx, k.processed, "processed records of repartition topics", changelog.Purge)
 	k.purge(ctx, k.expired, "expired records of changelogs", changelog.Expire)
 	now := time.Now()
-	isDue := now.Sub(k.checked) >= checkEvery
-	if isDue {
+	stores := k.furthest()
+	if len(stores) > 0 && now.Sub(k.checked) >= checkEvery && k.readLimits(ctx, stores) {
 		k.checked = now
 	}
-	for topic, s := range k.furthest() {
+	for topic, s := range stores {
 		at := s.at.Stream
 		isBehind := now.UnixMilli()-at > changelog.Slack.Milliseconds()/2
 		switch {
-		case k.isShort(topic, at, now) || isBehind && isDue:
+		case k.isShort(topic, at, now):
 			k.tryLift(ctx, topic, s.store, at)
 		case !isBehind:
 			k.notice(notice.End(subject(topic))) // of an earlier failure
 		}
 	}
+}
+
+// readLimits takes over the limits that have been lowered. It reports whether a broker answered.
+func (k *Keeper) readLimits(ctx context.Context, stores map[string]storeTime) bool {
+	ctx, cancel := context.WithTimeout(ctx, Interval)
+	defer cancel()
+	topics, err := k.admin.DescribeTopicConfigs(ctx, slices.Collect(maps.Keys(stores))...)
+	if err != nil {
+		k.log.Info("the changelogs' limits of age were not read", "error", err)
+		return false
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, t := range topics {
+		d, key := stores[t.Name].store, "retention.ms"
+		if !Expires(d) {
+			key = "min.compaction.lag.ms"
+		}
+		for _, c := range t.Configs {
+			ms, err := strconv.ParseInt(c.MaybeValue(), 10, 64)
+			if c.Key == key && err == nil && ms >= 0 && ms < unlimited.Milliseconds() {
+				k.spare[t.Name] = min(k.spare[t.Name], ms-d.Retention)
+			}
+		}
+	}
+	return true
 }
