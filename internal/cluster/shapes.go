@@ -153,12 +153,12 @@ func (l shapeLog) Written(ctx context.Context, from int64) (bool, error) {
 	return false, err
 }
 
-func (l shapeLog) Newest(ctx context.Context, visit func(key, value []byte)) error {
+func (l shapeLog) Newest(ctx context.Context, offsets int64, visit func(key, value []byte)) error {
 	start, end, err := l.readable(ctx)
 	if err != nil || start >= end {
 		return err
 	}
-	last := changelog.Range{Topic: l.topic, Partition: l.partition, From: max(start, end-sampleSize), End: end}
+	last := changelog.Range{Topic: l.topic, Partition: l.partition, From: max(start, end-offsets), End: end}
 	_, err = l.c.scan(ctx, last, func(r changelog.Record) error {
 		visit(r.Key, r.Value)
 		return nil

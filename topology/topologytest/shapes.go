@@ -61,7 +61,7 @@ func (l shapeLog) Forget(_ context.Context, s upgrade.Shape) error {
 
 func (l shapeLog) End(context.Context) (int64, error) { return l.changelog.end(l.partition), nil }
 
-func (l shapeLog) Newest(_ context.Context, visit func(key, value []byte)) error {
+func (l shapeLog) Newest(_ context.Context, _ int64, visit func(key, value []byte)) error {
 	for _, e := range l.changelog.parts[l.partition] {
 		if !e.aborted {
 			visit(e.Key, e.Value)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -35,17 +36,16 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 	if isUnknown := was == "" && graph.HasShape(d); d.Source != "" || !isUnknown && !isHidden(was, d) {
 		return nil, nil
 	}
-	rows := make(map[string][]byte)
-	err := log.Newest(ctx, func(key, value []byte) {
-		if rows[string(key)] = bytes.Clone(value); value == nil {
-			delete(rows, string(key))
-		}
-	})
+	cause := misreading(was, d)
+	rows, err := newestRows(ctx, log, sampleSize)
+	if err == nil && cause != nil && len(rows) == 0 { // one older row is enough for a wrong result
+		rows, err = newestRows(ctx, log, math.MaxInt64)
+	}
 	if err != nil {
 		return nil, err
 	}
-	misfits, cause := len(rows), errors.New("its windows differ")
-	if !hasOtherWindows(was, d) {
+	misfits := len(rows)
+	if cause == nil {
 		if misfits, cause, err = countMisfits(ctx, app, d, rows); err != nil {
 			return nil, fmt.Errorf("store %q: decode its newest rows: %w", d.Name, err)
 		}
@@ -67,6 +67,29 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 		Problem: problem,
 		Remedy: "nothing, if the serdes still read the old values and write the same keys; else go back at once; or, " +
 			Reset}, nil
+}
+
+const sampleSize = 500 // offsets
+
+// newestRows returns the rows that were written within the last offsets of a log, and not deleted.
+func newestRows(ctx context.Context, log ShapeLog, offsets int64) (map[string][]byte, error) {
+	rows := make(map[string][]byte)
+	return rows, log.Newest(ctx, offsets, func(key, value []byte) {
+		if rows[string(key)] = bytes.Clone(value); value == nil {
+			delete(rows, string(key))
+		}
+	})
+}
+
+// misreading says why no row of a format fits a store, even if it decodes; else it returns nil.
+func misreading(was string, d *state.Decl) error {
+	switch {
+	case hasOtherWindows(was, d):
+		return errors.New("its windows differ")
+	case isHidden(was, d) && d.Misreads != nil:
+		return d.Misreads(was)
+	}
+	return nil
 }
 
 // recordedFormat returns the format in some shapes, or nothing. If they disagree, a task has ended

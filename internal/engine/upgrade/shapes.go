@@ -51,8 +51,8 @@ type ShapeLog interface {
 	End(ctx context.Context) (int64, error)
 	// Written reports whether the partition ever had a committed record at an offset or later.
 	Written(ctx context.Context, from int64) (bool, error)
-	// Newest visits the last committed records of the partition, in their order.
-	Newest(ctx context.Context, visit func(key, value []byte)) error
+	// Newest visits the committed records of at least the last offsets of the partition, in order.
+	Newest(ctx context.Context, offsets int64, visit func(key, value []byte)) error
 }
 
 // CompareShapes returns an error that wraps ErrIncompatible if the serdes of a topology would
