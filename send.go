@@ -20,8 +20,8 @@ import (
 // read its effects, pass the token to store.After.
 //
 // Send waits up to 30 seconds for the brokers. After a timeout the record may still be written, so
-// a retry can write it twice: see docs/requests.md. The error is store.ErrRestoring before the App
-// has joined its group, ErrClosed after it has stopped, and store.ErrBusy if too much is unsent.
+// a retry can write it twice: see docs/requests.md. The error is store.ErrRestoring while the App
+// starts, ErrClosed after it has stopped, and store.ErrBusy if too much is unsent.
 // The first use of a serde may wait as long for a schema registry, even if ctx ends.
 //
 // The record is part of no transaction. So call Send in handlers, and not in a topology.

@@ -31,6 +31,9 @@ func (n *node) partitionOfKeys(
 	return func(k any) (int32, error) {
 		count := v.Partitions(topic)
 		if count == 0 {
+			if err := v.Err(); err != nil { // the application has just stopped
+				return 0, err
+			}
 			return 0, fmt.Errorf("the number of partitions of topic %s is not known yet: %w", topic, state.ErrRestoring)
 		}
 		own := placer // queries run concurrently

@@ -1,9 +1,14 @@
 package apptest
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/serde"
+	"github.com/kolkstreams/kolk/store"
+	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -26,8 +31,43 @@ func TestAppTakesRequestsBeforeItCanBeReady(t *testing.T) {
 		r, err := Launch(jsonBuild(t, appending(jsonText)), c, w.dial, func(a *kolk.App) { app = a })
 		w.OK(err)
 		defer func() { w.OK(r.Stop()) }()
-		w.OK(<-sent)
+		select {
+		case err := <-sent:
+			w.OK(err)
+		case <-r.Ended():
+			w.T.Fatal("Run has ended before it joined the group")
+		}
 		w.Settled("app", "words")
 		w.wantAppended("k:a")
+	})
+}
+
+// hookedSerde calls a function whenever it is bound.
+type hookedSerde struct {
+	serde.Serde[string]
+	onBind func(context.Context)
+}
+
+func (s *hookedSerde) Bind(ctx context.Context, _ serde.Target) (serde.Serde[string], error) {
+	s.onBind(ctx)
+	return s.Serde, nil
+}
+
+func TestQueryDuringWhichTheAppStopsSaysSo(t *testing.T) {
+	t.Parallel()
+	Run(t, map[string]int32{"words": 1}, func(w *World) {
+		type stops struct{}
+		key := &hookedSerde{serde.String(), func(ctx context.Context) {
+			if r, ok := ctx.Value(stops{}).(*Instance); ok {
+				w.OK(r.Stop())
+			}
+		}}
+		b := topology.New()
+		counts := b.Stream(words).WithKey(key).Repartition("r").GroupByKey().Count("n", store.FiniteKeys(10))
+		r := w.Start(b, w.Config("app")).Ready()
+		_, _, err := r.App.Store(counts.Store()).Get(context.WithValue(w.T.Context(), stops{}, r), "k")
+		if !errors.Is(err, kolk.ErrClosed) {
+			w.T.Errorf("got %v, want ErrClosed", err)
+		}
 	})
 }

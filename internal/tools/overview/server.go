@@ -34,6 +34,7 @@ type server struct {
 	mu    sync.Mutex
 	peers []rebalance.Peer // of the last assignment
 	gone  []Instance
+	own   string // see id
 }
 
 // Mount adds the JSON routes to an App that does not run yet.
@@ -110,6 +111,7 @@ func (s *server) group() ([]rebalance.Peer, []Instance) {
 	defer s.mu.Unlock()
 	before := s.peers
 	if in := s.inside.Instance(); in != nil {
+		s.own = in.Process()
 		if peers := in.Peers(); len(peers) > 0 {
 			s.peers = peers
 		}
@@ -258,10 +260,12 @@ type ownHistory struct {
 
 func (s *server) ownHistory() ownHistory { return ownHistory{s.id(), s.meter.history()} }
 
-// id is empty until the instance has started.
+// id is empty until the instance has started. It stays for requests that outlast the instance.
 func (s *server) id() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if in := s.inside.Instance(); in != nil {
-		return in.Process()
+		s.own = in.Process()
 	}
-	return ""
+	return s.own
 }

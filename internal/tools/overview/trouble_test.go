@@ -206,6 +206,7 @@ func TestStatusIsAnsweredIfTheInstanceStopsDuringTheRequest(t *testing.T) {
 		b := topology.New()
 		b.Stream(texts("in")).To(texts("out"))
 		app := start(w, b)
+		app.get("instance", new(any)) // so that it knows its group
 		inside := host.Of(app.App)
 		running := inside.Instance
 		inside.Instance = func() *instance.Instance {
