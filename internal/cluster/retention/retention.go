@@ -17,13 +17,13 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"math"
-	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -284,15 +284,18 @@ func (k *Keeper) Clean(ctx context.Context) {
 	k.purge(ctx, k.processed, "processed records of repartition topics", changelog.Purge)
 	k.purge(ctx, k.expired, "expired records of changelogs", changelog.Expire)
 	now := time.Now()
-	stores := k.furthest()
-	if len(stores) > 0 && now.Sub(k.checked) >= checkEvery && k.readLimits(ctx, stores) {
+	stores, isDue := k.furthest(), now.Sub(k.checked) >= checkEvery
+	if isDue {
 		k.checked = now
+		for topic, s := range stores {
+			k.readLimit(ctx, topic, s.store)
+		}
 	}
 	for topic, s := range stores {
 		at := s.at.Stream
 		isBehind := now.UnixMilli()-at > changelog.Slack.Milliseconds()/2
 		switch {
-		case k.isShort(topic, at, now):
+		case k.isShort(topic, at, now) || isBehind && isDue:
 			k.tryLift(ctx, topic, s.store, at)
 		case !isBehind:
 			k.notice(notice.End(subject(topic))) // of an earlier failure
@@ -300,28 +303,33 @@ func (k *Keeper) Clean(ctx context.Context) {
 	}
 }
 
-// readLimits takes over the limits that have been lowered. It reports whether a broker answered.
-func (k *Keeper) readLimits(ctx context.Context, stores map[string]storeTime) bool {
+// readLimit takes over the present limit of a changelog.
+func (k *Keeper) readLimit(ctx context.Context, topic string, d *state.Decl) {
 	ctx, cancel := context.WithTimeout(ctx, Interval)
 	defer cancel()
-	topics, err := k.admin.DescribeTopicConfigs(ctx, slices.Collect(maps.Keys(stores))...)
-	if err != nil {
-		k.log.Info("the changelogs' limits of age were not read", "error", err)
-		return false
+	found, err := k.admin.DescribeTopicConfigs(ctx, topic)
+	described, missing := found.On(topic, nil)
+	if err = cmp.Or(err, missing, described.Err); err != nil {
+		k.log.Info("a changelog's limit of age was not read", "topic", topic, "error", err)
+		if cluster.IsTemporary(err) {
+			k.checked = time.Time{}
+		}
+		return
+	}
+	config := make(map[string]string)
+	for _, c := range described.Configs {
+		config[c.Key] = c.MaybeValue()
+	}
+	var limit string
+	if !Expires(d) {
+		limit = config["min.compaction.lag.ms"]
+	} else if strings.Contains(config["cleanup.policy"], "delete") {
+		limit = config["retention.ms"]
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, t := range topics {
-		d, key := stores[t.Name].store, "retention.ms"
-		if !Expires(d) {
-			key = "min.compaction.lag.ms"
-		}
-		for _, c := range t.Configs {
-			ms, err := strconv.ParseInt(c.MaybeValue(), 10, 64)
-			if c.Key == key && err == nil && ms >= 0 && ms < unlimited.Milliseconds() {
-				k.spare[t.Name] = min(k.spare[t.Name], ms-d.Retention)
-			}
-		}
+	k.spare[topic] = noLimit
+	if ms, err := strconv.ParseInt(limit, 10, 64); err == nil && ms >= 0 && ms < unlimited.Milliseconds() {
+		k.spare[topic] = ms - d.Retention
 	}
-	return true
 }
