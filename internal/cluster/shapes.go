@@ -34,16 +34,26 @@ func (c *Cluster) CompareShapes(ctx context.Context) error {
 // OpenShapes compares and records the JSON types of a task's stores. The offsets of the task's
 // inputs must be stable. onDisk has the formats of the local stores, by full name.
 func (c *Cluster) OpenShapes(ctx context.Context, s *graph.Sub, partition int32, onDisk map[string]string) error {
-	ctx, cancel := context.WithTimeout(ctx, connectWithin) // so that the caller can say what it waits for
-	defer cancel()
 	hasShapes := c.Topics.shapes != nil && slices.ContainsFunc(s.Stores, graph.HasShape)
 	if hasShapes {
+		ctx, cancel := context.WithTimeout(ctx, connectWithin) // so that the caller can say what it waits for
+		defer cancel()
 		if err := c.Topics.shapes.refresh(ctx); err != nil {
 			return err
 		}
 	}
+	logOf := func(d *state.Decl) shapeLog {
+		return shapeLog{c: c, topic: graph.LogTopic(c.Application, d), partition: partition, isOwner: true}
+	}
+	for _, d := range s.Stores { // without a timeout, because it can take as long as a restore
+		if err := upgrade.CompareMeaning(ctx, d, logOf(d), onDisk[d.Full()]); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	defer cancel()
 	for _, d := range s.Stores {
-		log := shapeLog{c: c, topic: graph.LogTopic(c.Application, d), partition: partition, isOwner: true}
+		log := logOf(d)
 		if err := log.compareFormat(ctx, d, onDisk[d.Full()]); err != nil {
 			return err
 		}
@@ -163,8 +173,8 @@ func (l shapeLog) Newest(ctx context.Context, offsets int64, visit func(key, val
 		visit(r.Key, r.Value)
 		return nil
 	})
-	if errors.Is(err, changelog.ErrTruncated) { // the rows have expired meanwhile
-		return nil
+	if errors.Is(err, changelog.ErrTruncated) { // some rows have expired meanwhile
+		return l.Newest(ctx, offsets, visit)
 	}
 	return err
 }

@@ -97,7 +97,7 @@ func SequenceStore[K comparable, V any](
 		store.FiniteKeys(1), opts...)
 	d := state.Of(h)
 	d.KeySerdes, d.ValueSerdes = []any{key}, []any{value}
-	d.Misreads = p.misreads
+	d.Misreads = misreads(p.text())
 	d.Expected = 0 // the number of keys with partial matches is unknown
 	return d
 }

@@ -22,9 +22,9 @@ type Decl struct {
 	Expected int64  // number of entries, from FiniteKeys or Expect; 0 if unknown
 	// KeySerdes and ValueSerdes are the serdes whose bytes are in the rows, for their JSON types.
 	KeySerdes, ValueSerdes []any
-	// Misreads says why the operator would misread rows of another meta.StoreFormat with the same
-	// hash, although they decode. It may be nil.
-	Misreads func(format string) error
+	// Misreads takes another meta.StoreFormat with the same hash. Its result says why the operator
+	// would misread a value of that format, and is nil if it reads all. Misreads may be nil.
+	Misreads func(format string) func(value []byte) error
 	// Layout describes the rows to tools.
 	Layout Layout
 	// Elements is set if the store has many rows for each key.

@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,54 @@ import (
 // Releases compare that hash, so it must stay. Shapes and checkpoints have the whole text. Another
 // text alone is no reason to refuse, because a serde may only have another name: the rows decide.
 
+const sampleSize = 500 // offsets
+
+// CompareMeaning is CompareFormat for rows that decode, but mean something else now. One such row
+// gives a wrong result, so after a change of windows or steps it may read the whole partition.
+func CompareMeaning(ctx context.Context, d *state.Decl, log ShapeLog, onDisk string) error {
+	recorded := recordedFormat(d, log.Shapes())
+	was := cmp.Or(recorded, onDisk)
+	var check func(value []byte) error
+	if hasOtherWindows(was, d) {
+		check = func([]byte) error { return errors.New("its windows differ") }
+	} else if isHidden(was, d) && d.Misreads != nil {
+		check = d.Misreads(was)
+	}
+	if check == nil || d.Source != "" {
+		return nil
+	}
+	cause, err := findMisread(ctx, log, sampleSize, check)
+	if cause == nil && err == nil {
+		cause, err = findMisread(ctx, log, math.MaxInt64, check)
+	}
+	if cause == nil {
+		return err
+	}
+	remedy := "go back to the build that wrote the rows"
+	if recorded == "" {
+		remedy += ", or delete this state directory if it is older than they are"
+	}
+	return fmt.Errorf("%w: store %q: its format was %q and is %q: %v; %s; %s", ErrIncompatible, d.Name, was,
+		meta.StoreFormat(d), cause, remedy, startEmpty(d))
+}
+
+// findMisread returns what check says against a present row within the last offsets of a log.
+func findMisread(ctx context.Context, log ShapeLog, offsets int64, check func([]byte) error) (cause, err error) {
+	causes := make(map[string]error)
+	err = log.Newest(ctx, offsets, func(key, value []byte) {
+		if delete(causes, string(key)); value == nil {
+			return
+		}
+		if cause := check(value); cause != nil {
+			causes[string(key)] = cause
+		}
+	})
+	if err != nil || len(causes) == 0 {
+		return nil, err
+	}
+	return causes[slices.Min(slices.Collect(maps.Keys(causes)))], nil
+}
+
 // CompareFormat checks a partition of a store for a change of format that the hash does not show.
 // onDisk is the format in the local checkpoint, or empty. Call it before OpenShapes.
 func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
@@ -36,19 +85,18 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 	if isUnknown := was == "" && graph.HasShape(d); d.Source != "" || !isUnknown && !isHidden(was, d) {
 		return nil, nil
 	}
-	cause := misreading(was, d)
-	rows, err := newestRows(ctx, log, sampleSize)
-	if err == nil && cause != nil && len(rows) == 0 { // one older row is enough for a wrong result
-		rows, err = newestRows(ctx, log, math.MaxInt64)
-	}
+	rows := make(map[string][]byte)
+	err := log.Newest(ctx, sampleSize, func(key, value []byte) {
+		if rows[string(key)] = bytes.Clone(value); value == nil {
+			delete(rows, string(key))
+		}
+	})
 	if err != nil {
 		return nil, err
 	}
-	misfits := len(rows)
-	if cause == nil {
-		if misfits, cause, err = countMisfits(ctx, app, d, rows); err != nil {
-			return nil, fmt.Errorf("store %q: decode its newest rows: %w", d.Name, err)
-		}
+	misfits, cause, err := countMisfits(ctx, app, d, rows)
+	if err != nil {
+		return nil, fmt.Errorf("store %q: decode its newest rows: %w", d.Name, err)
 	}
 	problem := fmt.Sprintf("its format was %q and is %q", was, now)
 	if was == "" {
@@ -67,29 +115,6 @@ func CompareFormat(ctx context.Context, app string, d *state.Decl, log ShapeLog,
 		Problem: problem,
 		Remedy: "nothing, if the serdes still read the old values and write the same keys; else go back at once; or, " +
 			Reset}, nil
-}
-
-const sampleSize = 500 // offsets
-
-// newestRows returns the rows that were written within the last offsets of a log, and not deleted.
-func newestRows(ctx context.Context, log ShapeLog, offsets int64) (map[string][]byte, error) {
-	rows := make(map[string][]byte)
-	return rows, log.Newest(ctx, offsets, func(key, value []byte) {
-		if rows[string(key)] = bytes.Clone(value); value == nil {
-			delete(rows, string(key))
-		}
-	})
-}
-
-// misreading says why no row of a format fits a store, even if it decodes; else it returns nil.
-func misreading(was string, d *state.Decl) error {
-	switch {
-	case hasOtherWindows(was, d):
-		return errors.New("its windows differ")
-	case isHidden(was, d) && d.Misreads != nil:
-		return d.Misreads(was)
-	}
-	return nil
 }
 
 // recordedFormat returns the format in some shapes, or nothing. If they disagree, a task has ended

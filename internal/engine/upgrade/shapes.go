@@ -71,7 +71,11 @@ func CompareShapes(ctx context.Context, g *graph.Graph, app string, counts map[s
 			for partition := range sub.Tasks(app, counts) {
 				log := logOf(d, partition)
 				if misfit == nil && isHidden(recordedFormat(d, log.Shapes()), d) {
-					if _, err := CompareFormat(ctx, app, d, log, ""); errors.Is(err, ErrIncompatible) {
+					err := CompareMeaning(ctx, d, log, "")
+					if err == nil {
+						_, err = CompareFormat(ctx, app, d, log, "")
+					}
+					if errors.Is(err, ErrIncompatible) {
 						misfit = err
 					} else if err != nil && !engine.IsOutage(err) { // the task waits for the registry, and compares
 						return err

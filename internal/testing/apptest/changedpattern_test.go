@@ -48,6 +48,10 @@ func TestPatternThatWouldMisreadPartialMatchesIsRefused(t *testing.T) {
 		{"a b", "a b", time.Minute, "a", "b", false},
 		{"a b", "a2 b2", time.Hour, "a", "b", false},
 		{"a b", "a b c", time.Hour, "a", "bc", false},
+		{"a b c", "a b", time.Hour, "a", "b", false},
+		{"a b", "a b*", time.Hour, "a", "bb", false},
+		{"a* b", "a* c b", time.Hour, "a", "acb", false},
+		{"a b", "a b !c", time.Minute, "a", "b", false},
 		{"a b", "b a", time.Hour, "ab", "ba", false}, // no partial match is left
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
@@ -72,6 +76,14 @@ func TestPatternThatWouldMisreadPartialMatchesIsRefused(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWithinCannotBecomeShorterThanAPartialMatch(t *testing.T) {
+	t.Parallel()
+	d := topologytest.New(t, jsonBuild(t, findingSteps("a b c", time.Hour)))
+	d.Input(words).SendAt(d.At(0), "k", "a")
+	d.Input(words).SendAt(d.At(90*time.Second), "k", "b")
+	wantTypeRefused(t, d.Upgrade(jsonBuild(t, findingSteps("a b c", time.Minute))), "longer Within")
 }
 
 func TestOldPartialMatchCountsAfterManyEndedOnes(t *testing.T) {
