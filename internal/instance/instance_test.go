@@ -38,6 +38,7 @@ func start(t *testing.T, b *topology.Builder, o *report.Status, dir string, vn *
 	if err != nil {
 		t.Fatal(err)
 	}
+	in.Join()
 	return in
 }
 
