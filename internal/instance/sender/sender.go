@@ -37,11 +37,14 @@ type Sender struct {
 	hasBegun atomic.Bool   // see awaitStart
 	asking   chan struct{} // is full while a caller finds that out
 
-	mu       sync.Mutex
-	client   *kgo.Client
-	shapes   map[string]shape // of the topics that client has written
-	isClosed bool
-	ends     map[state.Mark]int64 // offsets that partitions have reached; the keys have no Next
+	open     context.Context // ends with Close
+	end      context.CancelFunc
+	retiring sync.WaitGroup
+
+	mu     sync.Mutex
+	client *kgo.Client
+	shapes map[string]shape     // of the topics that client has written
+	ends   map[state.Mark]int64 // offsets that partitions have reached; the keys have no Next
 }
 
 type shape struct {
@@ -52,32 +55,34 @@ type shape struct {
 // New returns a Sender without a connection. grown returns how many partitions of a topic global
 // tables read, which follow its growth.
 func New(c *cluster.Cluster, grown func(topic string) int32) *Sender {
+	open, end := context.WithCancel(context.Background())
 	return &Sender{c: c, grown: grown, shapes: make(map[string]shape), ends: make(map[state.Mark]int64),
-		asking: make(chan struct{}, 1)}
+		asking: make(chan struct{}, 1), open: open, end: end}
 }
 
 func (s *Sender) count(topic string) int32 { return max(s.c.Topics.Count(topic), s.grown(topic)) }
 
-// Close fails the records that are under way.
+// Close fails the records that are under way, and returns when all clients are closed.
 func (s *Sender) Close() {
 	s.mu.Lock()
 	client := s.client
-	s.isClosed = true
+	s.end()
 	s.mu.Unlock()
 	if client != nil {
 		client.Close()
 	}
+	s.retiring.Wait()
 }
 
 func (s *Sender) producer(topic string) (_ *kgo.Client, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isClosed {
+	if s.open.Err() != nil {
 		return nil, kgo.ErrClientClosed
 	}
 	now := shape{s.c.Topics.ID(topic), s.count(topic)}
 	if was, ok := s.shapes[topic]; ok && was != now && s.client != nil { // a client never adopts a new topic id
-		go s.retire(s.client)
+		s.retire(s.client)
 		s.client = nil
 		clear(s.shapes)
 	}
@@ -91,8 +96,10 @@ func (s *Sender) producer(topic string) (_ *kgo.Client, err error) {
 
 // retire closes a client when its callers have gone.
 func (s *Sender) retire(client *kgo.Client) {
-	retry.Sleep(s.c.Client.Context(), longestSend)
-	client.Close()
+	s.retiring.Go(func() {
+		retry.Sleep(s.open, longestSend)
+		client.Close()
+	})
 }
 
 // Partitions returns the number of partitions of an input.

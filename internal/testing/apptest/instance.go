@@ -17,8 +17,9 @@ type Instance struct {
 	Stop  func() error // ends the App, and returns the error of Run
 	Cable *Cable
 
-	w     *World
-	ended chan struct{} // closed when Run has returned
+	w        *World
+	ended    chan struct{} // closed when Run has returned
+	leftOpen []string      // ids of the clients that were open then
 }
 
 // Config returns the settings of an instance with an empty disk. It logs if the environment
@@ -49,7 +50,8 @@ func (w *World) Start(b *topology.Builder, c kolk.Config) *Instance {
 // called before Run, and may be nil.
 func Launch(top *topology.Topology, c kolk.Config, dial Dialer, setUp func(*kolk.App)) (_ *Instance, err error) {
 	r := &Instance{Cable: new(Cable), ended: make(chan struct{})}
-	c.Kafka = append(c.Kafka, kgo.Dialer(r.Cable.through(dial)))
+	open := new(clients)
+	c.Kafka = append(c.Kafka, kgo.Dialer(r.Cable.through(dial)), kgo.WithHooks(open))
 	if r.App, err = kolk.New(top, c); err != nil {
 		return nil, err
 	}
@@ -61,6 +63,7 @@ func Launch(top *topology.Topology, c kolk.Config, dial Dialer, setUp func(*kolk
 	go func() {
 		defer close(r.ended)
 		result = r.App.Run(ctx)
+		r.leftOpen = open.ids()
 	}()
 	r.Stop = func() error {
 		cancel()

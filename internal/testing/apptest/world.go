@@ -4,8 +4,10 @@
 package apptest
 
 import (
+	"fmt"
 	"maps"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -70,7 +72,10 @@ func RunAt(t *testing.T, start time.Time, topics map[string]int32, body func(w *
 		w.Admin = kadm.NewClient(w.Client)
 		defer func() {
 			for _, r := range w.apps {
-				r.Stop()
+				// Past the time-out, a worker keeps its client until the function that hangs returns.
+				if err := r.Stop(); len(r.leftOpen) > 0 && !strings.Contains(fmt.Sprint(err), "Config.CloseTimeout") {
+					t.Errorf("Run returned %v before it had closed the clients %q", err, r.leftOpen)
+				}
 			}
 		}()
 		body(w)
