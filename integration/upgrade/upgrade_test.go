@@ -56,10 +56,13 @@ func TestUpgrade(t *testing.T) {
 	}
 	try("main_uninterrupted", everystate.Both, false, false, func(r *run) { r.steps(main, r.t.TempDir(), 0, end) })
 	for i, release := range everystate.Releases {
-		old, scope := buildRelease(t, release), everystate.ScopeOf(release)
-		try(release+"_uninterrupted", scope, false, false, func(r *run) { r.steps(old, r.t.TempDir(), 0, end) })
 		isFirst := i == 0 // no later release uses its local stores
 		isLatest := i == len(everystate.Releases)-1
+		if !*all && !isFirst && !isLatest {
+			continue // the short form has no case for it, and a build takes a minute
+		}
+		old, scope := buildRelease(t, release), everystate.ScopeOf(release)
+		try(release+"_uninterrupted", scope, false, false, func(r *run) { r.steps(old, r.t.TempDir(), 0, end) })
 		if isLatest && *all {
 			t.Run(release+"_large-stores", func(t *testing.T) { largeStores(t, old, main) })
 		}
