@@ -78,7 +78,7 @@ func internalsOf(db any) (found *internals, err error) {
 		in.logs() // a missing field must show now, and not in a checkpoint
 		in.memtable, in.full = field(v, "mt"), field(v, "imm")
 		in.listAt = uintptr(unsafe.Pointer(fieldOf[*skl.Skiplist](v, "mt", "sl"))) - in.memtable.Pointer()
-		_ = in.full.Convert(reflect.SliceOf(in.memtable.Type()))
+		_ = reflect.Zero(in.full.Type()).Convert(reflect.SliceOf(in.memtable.Type())) // a flush may change in.full
 		found = in
 		return nil
 	})
