@@ -16,7 +16,8 @@ func compiled(t *testing.T, pkg string) (names []string) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	for line := range strings.Lines(run("tool", "nm", run("list", "-export", "-f", "{{.Export}}", "./testdata/"+pkg))) {
+	// "go tool nm" ignores GOFLAGS, and would compile the standard library once more.
+	for line := range strings.Lines(run("run", "cmd/nm", run("list", "-export", "-f", "{{.Export}}", "./testdata/"+pkg))) {
 		if f := strings.SplitN(strings.TrimSpace(line), " ", 3); len(f) == 3 && (f[1] == "T" || f[1] == "t") {
 			names = append(names, f[2])
 		}

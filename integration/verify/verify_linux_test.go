@@ -63,6 +63,7 @@ func TestVerifyStaysWithinMemory(t *testing.T) {
 	start := func(args ...string) (*child.Process, *bytes.Buffer) {
 		cmd := exec.Command(shop, append(args, "--application", app, "--shop-prefix", app+".", "--state-dir", dir,
 			"--brokers", strings.Join(cluster.Seeds(), ","), "--memory", fmt.Sprint(memory>>20, "MiB"))...)
+		cmd.Env = append(os.Environ(), "GOGC=100") // as --memory assumes
 		out := new(bytes.Buffer)
 		cmd.Stdout, cmd.Stderr = out, t.Output()
 		p, err := child.Start(cmd)

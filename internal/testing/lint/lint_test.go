@@ -67,9 +67,14 @@ func parsed(t *testing.T, path, text string) source {
 	return s
 }
 
-// sources parses all files of the repository.
+var allSources []source
+
+// sources parses all files of the repository, once. No test may change them.
 func sources(t *testing.T) (all []source) {
 	t.Helper()
+	if allSources != nil {
+		return allSources
+	}
 	err := filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -90,6 +95,7 @@ func sources(t *testing.T) (all []source) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	allSources = all
 	return all
 }
 

@@ -31,7 +31,8 @@ type binary struct {
 // binaryOf returns the program of an application in w. declare may be nil.
 func binaryOf(w *apptest.World, app string, declare func() *topology.Builder) binary {
 	b := binary{t: w.T, Service: verbs.Service{Config: w.Config(app), NoSideEffects: true}}
-	b.Config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext)}
+	// The fake broker asks for metrics, and each of the many clients would make a compressor for them.
+	b.Config.Kafka = []kgo.Opt{kgo.Dialer(w.Net.DialContext), kgo.DisableClientMetrics()}
 	if declare != nil {
 		b.Topology = func(*registry.Registry) (*topology.Topology, error) { return declare().Build() }
 	}
