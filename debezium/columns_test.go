@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/kolkstreams/kolk/internal/codec/cdc"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 var equal = cmp.Options{cmpopts.EquateComparable(netip.Addr{}), cmp.Comparer(func(a, b *big.Rat) bool {
@@ -125,7 +126,7 @@ func TestEveryTypeHasItsValue(t *testing.T) {
 			{"days", "days", []time.Time{time.Unix(-86400, 0)}}, {"stamps", six, []time.Time{time.UnixMilli(-500)}},
 		} {
 			c.expect("kinds", 0, col) // from the snapshot
-			if !testing.Short() {
+			if tier.IsLong() {
 				c.expect("kinds", 1, col) // from the log
 				col.want = reflect.Zero(reflect.PointerTo(reflect.TypeOf(col.want))).Interface()
 				c.expect("kinds", 2, col)

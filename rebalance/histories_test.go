@@ -9,9 +9,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
-var histories = flag.Int("histories", 200, "number of random histories; every 1,000th has 200 members and 5,000 tasks")
+var histories = flag.Int("histories", tier.Pick(20, 200),
+	"number of random histories; every 1,000th has 200 members and 5,000 tasks")
 
 // fourSubs returns a build of three stateful sub-topologies and a stateless one.
 func fourSubs(fingerprint uint64) (build []SubTopology) {
@@ -24,15 +27,13 @@ func fourSubs(fingerprint uint64) (build []SubTopology) {
 
 // The sim checks in each rebalance that no partition has two owners.
 func TestHistoriesSettleBalanced(t *testing.T) {
-	n := *histories
-	if testing.Short() {
-		n /= 10
+	seeds := []int{243, 444, 455, 918, 1459, 1924, 2640} // a surplus replica, and plans that are equally good
+	for seed := range tier.Seeds(*histories) {
+		seeds = append(seeds, seed+1)
 	}
-	hard := []int{243, 444, 455, 918, 1459, 1924, 2640} // a surplus replica, and plans that are equally good
-	for seed := 1; seed <= max(n, slices.Max(hard)); seed++ {
-		if seed <= n || slices.Contains(hard, seed) {
-			t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, seed) })
-		}
+	slices.Sort(seeds)
+	for _, seed := range slices.Compact(seeds) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, seed) })
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/store/storetest"
 )
@@ -24,8 +25,8 @@ func onDisk(t *testing.T, runs string, suite func(*testing.T, storetest.OpenBack
 	})
 }
 
-func TestKeyValueOnDisk(t *testing.T) { onDisk(t, "1", storetest.KeyValue) }
+func TestKeyValueOnDisk(t *testing.T) { onDisk(t, tier.Pick("0", "1"), storetest.KeyValue) }
 
-func TestWindowOnDisk(t *testing.T) { onDisk(t, "10", storetest.Window) }
+func TestWindowOnDisk(t *testing.T) { onDisk(t, tier.Pick("2", "10"), storetest.Window) }
 
-func TestSessionOnDisk(t *testing.T) { onDisk(t, "10", storetest.Session) }
+func TestSessionOnDisk(t *testing.T) { onDisk(t, tier.Pick("2", "10"), storetest.Session) }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/state/rows"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/badgerstore"
@@ -174,7 +175,7 @@ func TestVersionedDeclaration(t *testing.T) {
 // Opening a database takes long, so there are fewer random runs than in memory.
 func TestVersionedOnDisk(t *testing.T) {
 	checks := flag.Lookup("rapid.checks").Value.String()
-	if err := flag.Set("rapid.checks", "5"); err != nil {
+	if err := flag.Set("rapid.checks", tier.Pick("1", "5")); err != nil {
 		t.Fatal(err)
 	}
 	defer flag.Set("rapid.checks", checks)

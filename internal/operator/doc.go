@@ -55,7 +55,7 @@
 //   - No field or method signature of kolk.App or cli.Service, even an unexported one, leads to
 //     instance.Instance or verbs.Env. Their atomic pointers and caches are generic types too.
 //
-// TestProgramsCompileFewFunctions in package topology bounds the number of functions for three
+// TestProgramsCompileFewFunctions in package lint bounds the number of functions for three
 // small programs, and "make buildtime" measures the time. To see what has grown, run:
 //
 //	go tool nm -size $(go list -export -f '{{.Export}}' ./topology/testdata/lean)

@@ -17,9 +17,10 @@ import (
 	"testing/synctest"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
-var damageCases = flag.Int("damage", 9, "number of cases of TestRandomDamageGivesNoWrongRow")
+var damageCases = flag.Int("damage", tier.Pick(3, 9), "number of cases of TestRandomDamageGivesNoWrongRow")
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -177,11 +178,7 @@ func damageAtRandom(t *testing.T, dir string, r *rand.Rand) {
 }
 
 func TestRandomDamageGivesNoWrongRow(t *testing.T) {
-	n := *damageCases
-	if testing.Short() {
-		n = 3
-	}
-	for seed := range n {
+	for seed := range tier.Seeds(*damageCases) {
 		when := []string{"running", "stopped", "killed"}[seed%3]
 		t.Run(fmt.Sprint(seed, " ", when), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { damageAndGoOn(t, when, rand.New(rand.NewPCG(uint64(seed), 1))) })

@@ -15,9 +15,10 @@ import (
 	"testing"
 
 	"github.com/kolkstreams/kolk/internal/state"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
-var kills = flag.Int("kills", 20, "how many times TestKill kills the process that writes")
+var kills = flag.Int("kills", tier.Pick(4, 20), "how many times TestKill kills the process that writes")
 
 const childDir = "KOLK_BADGERSTORE_CHILD"
 
@@ -28,10 +29,6 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 		return
-	}
-	flag.Parse()
-	if testing.Short() {
-		*kills /= 5
 	}
 	os.Exit(m.Run())
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -17,7 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-var stepSeeds = flag.Int("steps", 60, "how many topologies the test of steps tries")
+var stepSeeds = flag.Int("steps", tier.Pick(2*dueKinds, 60), "how many topologies the test of steps tries")
 
 type textStream = topology.Stream[string, string]
 
@@ -82,11 +83,7 @@ func withDue(kind int, name string, s, other textStream) textStream {
 // come between them. The first topologies have one operator each, the others combine three.
 func TestStepsChangeNoResult(t *testing.T) {
 	t.Parallel()
-	seeds := *stepSeeds
-	if testing.Short() {
-		seeds = 2 * dueKinds
-	}
-	for seed := range seeds {
+	for seed := range *stepSeeds {
 		steps := 0
 		r := rand.New(rand.NewPCG(uint64(seed), 1))
 		want := runSteps(t, seed, nil)

@@ -17,12 +17,13 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
 
-var accountedSeeds = flag.Int("accounted.seeds", 12, "topologies of TestEveryRecordIsAccountedFor")
+var accountedSeeds = flag.Int("accounted.seeds", tier.Pick(3, 12), "topologies of TestEveryRecordIsAccountedFor")
 
 // ledger builds a random topology in which no record can hide. A value lists the numbers of the
 // input records that it stands for.
@@ -91,11 +92,7 @@ func (l *ledger) failing(s textStream, name, kind string) textStream {
 // Skip. The counters agree, and no task waits for the backlog of another.
 func TestEveryRecordIsAccountedFor(t *testing.T) {
 	t.Parallel()
-	seeds := *accountedSeeds
-	if testing.Short() {
-		seeds = 3
-	}
-	for seed := range uint64(seeds) {
+	for seed := range uint64(*accountedSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			Run(t, map[string]int32{"words": 3, "others": 3, "texts": 1, "dead": 1}, func(w *World) { accountFor(w, seed) })
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/jsonschema"
@@ -179,7 +180,7 @@ func TestEqualKeysMeetAtOnceOrAfterTheRemedy(t *testing.T) {
 	} {
 		for kinds, meets := range map[string]bool{c.meet: true, c.noticed: false} {
 			for i, kind := range strings.Fields(kinds) {
-				if i > 0 && testing.Short() {
+				if i > 0 && !tier.IsLong() {
 					break
 				}
 				t.Run(name+"/"+kind, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -162,7 +163,7 @@ func (h *readings) disturb(slot int, random *rand.Rand) {
 func TestReadsAreLinearizable(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
-		if testing.Short() && seed%2 == 1 {
+		if !tier.IsLong() && seed%2 == 1 {
 			continue
 		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 func TestUnreadableStoreIsSetAsideIfItIsTheLastCopy(t *testing.T) {
@@ -35,7 +37,7 @@ func TestUnreadableStoreIsSetAsideIfItIsTheLastCopy(t *testing.T) {
 			x.OK(r.Stop())
 		}, true},
 	} {
-		if testing.Short() && name != "crash, new changelog" {
+		if !tier.IsLong() && name != "crash, new changelog" {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/avro"
 	"github.com/kolkstreams/kolk/serde/registry"
@@ -68,7 +69,7 @@ func TestTopicsComeAndGoUnderThreeInstances(t *testing.T) {
 		guarantee   kolk.Guarantee
 		repartition int
 	}{"state": {}, "repartition": {repartition: 2}, "at least once": {guarantee: kolk.AtLeastOnce}} {
-		if testing.Short() && name != "state" {
+		if !tier.IsLong() && name != "state" {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

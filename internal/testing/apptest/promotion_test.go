@@ -13,6 +13,7 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/state/diskfree"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -44,11 +45,11 @@ func TestMovesWithStandbysRestoreNothingAndChangeNoResult(t *testing.T) {
 		d.Process(2, 4)
 		w.Wait(2 * time.Second)
 		w.OK(second.Stop())
-		if d.Process(4, 5); !testing.Short() {
+		if d.Process(4, 5); tier.IsLong() {
 			start()
 		}
 		d.Process(5, 6)
-		if w.Wait(2 * time.Second); !testing.Short() {
+		if w.Wait(2 * time.Second); tier.IsLong() {
 			first.Cable.Unplug()
 		}
 		d.Process(6, everystate.Steps)
@@ -65,7 +66,7 @@ func TestStandbysGiveWayOnAFullDisk(t *testing.T) {
 	const minFree = 10
 	// With three times the minimum, only the checkpoint of the task finds the disk full.
 	for _, left := range []int64{minFree, 3 * minFree} {
-		if left == minFree && testing.Short() {
+		if left == minFree && !tier.IsLong() {
 			continue
 		}
 		Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {
@@ -122,7 +123,7 @@ func TestStandbysGiveWayOnAFullDisk(t *testing.T) {
 func TestPromotedTaskWaitsForNoTimer(t *testing.T) {
 	t.Parallel()
 	for delay := range 2 {
-		if delay > 0 && testing.Short() {
+		if delay > 0 && !tier.IsLong() {
 			break
 		}
 		Run(t, map[string]int32{"words": 2, "totals": 1}, func(w *World) {

@@ -34,6 +34,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/logtest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/rebalance"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/store/memstore"
@@ -573,7 +574,7 @@ func TestPromotedStandbyEqualsAFreshRestore(t *testing.T) {
 		f := w.follower(build(), w.Config("app")).follow()
 		kinds := make(map[string]bool)
 		steps := everystate.Steps - 1
-		if testing.Short() {
+		if !tier.IsLong() {
 			steps = everystate.Half
 		}
 		for step := range steps {

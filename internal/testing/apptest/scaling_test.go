@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,7 +55,7 @@ func TestScaling(t *testing.T) {
 		{"static members with standbys restart without a pause", 1, (*rollout).staticMembersWithStandbysRestartWithoutAPause},
 		{"static member without standbys keeps its tasks", 0, (*rollout).staticMemberWithoutStandbysKeepsItsTasks},
 	}
-	if testing.Short() {
+	if !tier.IsLong() {
 		cases = cases[:2]
 	}
 	for _, c := range cases {

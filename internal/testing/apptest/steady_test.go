@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -33,7 +34,7 @@ func TestSteadyTrafficStaysWithinMemory(t *testing.T) {
 			s.GroupByKey().Windowed(window.Tumbling(time.Hour)).Reduce("kept", keepLater)
 		},
 	} {
-		if testing.Short() && name == "window" {
+		if !tier.IsLong() && name == "window" {
 			continue
 		}
 		Run(t, map[string]int32{"words": 1, "texts": 1}, func(w *World) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -204,7 +205,7 @@ func TestTimerThatTimesOutIsNamed(t *testing.T) {
 func TestDueWorkStaysWithinMemory(t *testing.T) {
 	const keys = 10_000
 	for name, due := range map[string]func(string, dueStream) dueStream{"final": hourlyFinals, "expiry": expiredRows} {
-		if testing.Short() && name == "final" {
+		if !tier.IsLong() && name == "final" {
 			continue
 		}
 		Run(t, map[string]int32{"words": 1}, func(w *World) {

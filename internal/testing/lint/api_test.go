@@ -1,3 +1,5 @@
+//go:build compiler
+
 package lint
 
 import (
@@ -37,8 +39,8 @@ func TestAPIOfEveryReleaseHolds(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob(apiDir + "/*.txt")
-	if err != nil || len(files) < 3 {
-		t.Fatalf("%s has %d releases, want at least 3: %v", apiDir, len(files), err)
+	if err != nil || len(files) < 4 {
+		t.Fatalf("%s has %d releases, want at least 4: %v", apiDir, len(files), err)
 	}
 	now := apiOf(publicPackages(t, "."))
 	var released []string

@@ -1,3 +1,5 @@
+//go:build compiler
+
 package lint
 
 import (

@@ -125,7 +125,7 @@ var foreign = map[string]rule{
 	"github.com/google/go-cmp":          {production: "store/storetest", tests: "*"},
 	"github.com/anishathalye/porcupine": {tests: "internal/testing/apptest"},
 	// checks whether a history of reads and writes is linearizable
-	"pgregory.net/rapid": {production: "store/storetest internal/testing/statetest", tests: "*"},
+	"pgregory.net/rapid": {production: "store/storetest internal/testing/statetest internal/testing/tier", tests: "*"},
 }
 
 // listed is what go list tells of a package.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/testing/simulator"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 // The fixed set is the seeds from 1 on.
@@ -85,10 +86,8 @@ func chosen() []string {
 		names := simulator.Seeds(*firstSeed, *histories)
 		fmt.Printf("seeds %s to %s\n", names[0], names[len(names)-1])
 		return slices.DeleteFunc(names, func(name string) bool { return *withMove != "" && !hasMove(name) })
-	case testing.Short():
-		return simulator.Seeds(1, shortSet)
 	}
-	return simulator.Seeds(1, fixedSet)
+	return simulator.Seeds(1, tier.Pick(shortSet, fixedSet))
 }
 
 func hasMove(name string) bool {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde/registry"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -102,10 +103,7 @@ func TestFilesAsPeopleSaveThemGiveTheSameConfig(t *testing.T) {
 }
 
 func TestMangledFileShowsNoSecretAndIsNeverPlaintext(t *testing.T) {
-	step := 1
-	if testing.Short() {
-		step = 23
-	}
+	step := tier.Pick(23, 1)
 	for _, file := range []string{javaFile, cFile} {
 		for i := 0; i < len(file); i += step {
 			for _, rest := range []string{file[i+1:], "\n" + file[i:], `\` + file[i:], " " + file[i+1:]} {

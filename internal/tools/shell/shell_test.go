@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 func TestBashReadsEachWordAsItWas(t *testing.T) {
@@ -13,6 +15,9 @@ func TestBashReadsEachWordAsItWas(t *testing.T) {
 	line := Command(append([]string{"printf", `%s\0`}, words...)...)
 	if strings.ContainsFunc(line, Acts) {
 		t.Errorf("%q has a control character", line)
+	}
+	if !tier.IsLong() { // the short form needs only Go
+		return
 	}
 	out, err := exec.Command("bash", "-c", line).Output()
 	if got := strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00"); err != nil || !slices.Equal(got, words) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 var cutoverSeeds = flag.Int("dualrun.seeds", 1, "how often instances are disturbed in a cut-over and on the way back")
@@ -58,7 +59,7 @@ func (s *disturbedShop) disturb(rng *rand.Rand) {
 
 func TestCutoverSurvivesFaultsOfInstances(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*cutoverSeeds) {
+	for seed := range tier.Seeds(uint64(*cutoverSeeds)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			dualrunWorld(t, 2, func(shop *dualrunShop) {
 				s, rng := &disturbedShop{dualrunShop: shop}, rand.New(rand.NewPCG(seed, 0))

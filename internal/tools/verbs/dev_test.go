@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -205,15 +204,6 @@ func TestDevServesAfterTheInput(t *testing.T) {
 	}
 	if o := stop(); o.code != 0 {
 		t.Errorf("exit code %d: %s", o.code, o.stderr)
-	}
-}
-
-func TestDevIsLeftOutByItsTag(t *testing.T) {
-	// -export compiles the packages.
-	out, err := exec.Command("go", "list", "-tags", "kolk_nodev", "-deps", "-export", "../../../cli").CombinedOutput()
-	if deps := string(out); err != nil || !strings.Contains(deps, "internal/tools/verbs") ||
-		strings.Contains(deps, "fake") {
-		t.Errorf("%v: %s", err, out)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/jsonschema"
@@ -30,7 +31,7 @@ import (
 	"github.com/kolkstreams/kolk/window"
 )
 
-var dualrunStride = flag.Int("dualrun.stride", 47, "kill pause, resume and dualrun at every nth request")
+var dualrunStride = flag.Int("dualrun.stride", tier.Pick(141, 47), "kill pause, resume and dualrun at every nth request")
 
 const dualrunName = "shop-dualrun-v2"
 
@@ -308,9 +309,6 @@ func TestDualRunRedirectsEveryKindOfOutput(t *testing.T) {
 // dualrunKills calls f with the numbers of requests, until a verb has needed fewer.
 func dualrunKills(t *testing.T, f func(n int) (wasKilled bool)) {
 	stride, n := *dualrunStride, 0
-	if testing.Short() {
-		stride *= 3
-	}
 	for n = (stride + 1) / 2; f(n); n += stride {
 	}
 	t.Logf("fewer than %d requests", n)

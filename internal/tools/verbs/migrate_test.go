@@ -14,6 +14,7 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/migrate"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/processor"
@@ -113,7 +114,7 @@ func TestMigrateFollowsEachWayToPlaceKeys(t *testing.T) {
 		{"by key", of(in.PartitionedByKey(modulo)), byModulo, nil},
 		{"by value", of(in.PartitionedBy(byRecord)), byModulo, &migrate.Func{Store: "rows", Partition: byRecord}},
 	}
-	if testing.Short() {
+	if !tier.IsLong() {
 		cases = cases[:1]
 	}
 	for _, c := range cases {

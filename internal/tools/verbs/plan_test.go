@@ -16,13 +16,14 @@ import (
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/internal/cluster/admin/admintest"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/plan"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 )
 
-var planHistories = flag.Int("plan-histories", 4, "how many random histories of builds compare plan with Run")
+var planHistories = flag.Int("plan-histories", tier.Pick(2, 4), "how many random histories of builds compare plan with Run")
 
 // tally is a build that adds a stroke for each record of the topic "in" to a store.
 type tally struct {
@@ -134,9 +135,6 @@ func TestPlanNamesWhatBecomesOfEachStore(t *testing.T) {
 func TestPlanRefusesExactlyWhenRunDoes(t *testing.T) {
 	t.Parallel()
 	histories, seen := *planHistories, make(map[bool]int)
-	if testing.Short() {
-		histories = 2
-	}
 	for seed := range uint64(histories) {
 		apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
 			r, x := rand.New(rand.NewPCG(seed, 1)), tally{name: "a", values: planOld}

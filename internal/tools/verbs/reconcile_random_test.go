@@ -14,13 +14,14 @@ import (
 
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
 
-var reconcileSeeds = flag.Int("topologies", 4, "how many topologies TestReconcileRandomTopologies runs")
+var reconcileSeeds = flag.Int("topologies", tier.Pick(1, 4), "how many topologies TestReconcileRandomTopologies runs")
 
 // lottery draws a topology over numbers as texts. Unless isRacy, no result depends on an order.
 type lottery struct {
@@ -172,10 +173,7 @@ func drawTopology(seed uint64) *lottery {
 // Each application first reads a backlog, and is then compared under load and at rest.
 func TestReconcileRandomTopologies(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*reconcileSeeds) {
-		if testing.Short() && seed > 0 {
-			break
-		}
+	for seed := range tier.Seeds(uint64(*reconcileSeeds)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			topics := map[string]int32{"events": 2, "updates": 2, "finals": 2}

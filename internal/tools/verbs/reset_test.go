@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/plan"
 	"github.com/kolkstreams/kolk/internal/tools/reset"
 	"github.com/kolkstreams/kolk/store"
@@ -64,10 +65,7 @@ func (b binary) diesAfter(w *apptest.World, n int, args ...string) bool {
 
 // killStride says at every how many requests a verb is killed.
 func killStride() int {
-	if testing.Short() {
-		return 4
-	}
-	return 1
+	return tier.Pick(4, 1)
 }
 
 func resetLeaves(w *apptest.World, want ...string) {

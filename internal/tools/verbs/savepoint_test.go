@@ -36,6 +36,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/savepoint"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/topology"
@@ -129,7 +130,7 @@ func TestSavepointOfFormat1GoesOnWithMorePartitions(t *testing.T) {
 func TestSavepointOfWhatReleasesStoredGoesOn(t *testing.T) {
 	t.Parallel()
 	for i, release := range everystate.Releases {
-		if testing.Short() || i > 0 && *savepointStride == 0 {
+		if !tier.IsLong() || i > 0 && *savepointStride == 0 {
 			break
 		}
 		savepointWorld(t, nil, func(w *apptest.World) {
@@ -447,7 +448,7 @@ func savepointInterrupt(w *apptest.World, app string, declare func() *topology.B
 
 func TestSavepointVerbsSurviveAKillAtEachRequest(t *testing.T) {
 	t.Parallel()
-	stride := map[bool]int{false: 13, true: 25}[testing.Short()]
+	stride := tier.Pick(25, 13)
 	if *savepointStride > 0 {
 		stride = *savepointStride
 		t.Run("every state", func(t *testing.T) {

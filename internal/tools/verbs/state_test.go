@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -28,6 +29,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/internal/tools/diff"
 	"github.com/kolkstreams/kolk/store/badgerstore"
 	"github.com/kolkstreams/kolk/topology"
@@ -92,14 +94,25 @@ func (r *stateRig) verify(code int, args ...string) []diff.Report {
 func stateCommands(o outcome) (all [][]string) {
 	for line := range strings.Lines(o.stdout + o.stderr) {
 		if strings.HasPrefix(line, "    shop ") || strings.HasPrefix(line, "    mv ") {
-			words, err := exec.Command("bash", "-c", `printf '%s\0'`+line).Output()
-			if err != nil {
-				o.t.Fatal(line, err)
-			}
-			all = append(all, strings.Split(string(words[:len(words)-1]), "\x00"))
+			all = append(all, wordsOf(o.t, line))
 		}
 	}
 	return all
+}
+
+// wordsOf has bash split a line. The short form needs only Go, and knows only single quotes.
+func wordsOf(t testing.TB, line string) (words []string) {
+	if !tier.IsLong() {
+		for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1) {
+			words = append(words, strings.Trim(word, "'"))
+		}
+		return words
+	}
+	out, err := exec.Command("bash", "-c", `printf '%s\0'`+line).Output()
+	if err != nil {
+		t.Fatal(line, err)
+	}
+	return strings.Split(string(out[:len(out)-1]), "\x00")
 }
 
 func stateOfEveryKind(t *testing.T, body func(*stateRig, *everystate.Driver, *apptest.Instance)) {
@@ -184,7 +197,7 @@ func TestStateOfEveryKindIsReadAndVerified(t *testing.T) {
 			}
 		}
 		r.verify(0) // while the instance runs
-		if testing.Short() {
+		if !tier.IsLong() {
 			return
 		}
 		killed := t.TempDir()

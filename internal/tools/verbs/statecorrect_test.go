@@ -19,6 +19,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/testing/everystate"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -158,7 +159,7 @@ func TestStateOfEveryKindIsCorrected(t *testing.T) {
 			r.ok("state", "get", "rates", "B").says("corrected")
 			r.ok("state", "get", "rates", "new").says("corrected")
 		}
-		if check(); testing.Short() {
+		if check(); !tier.IsLong() {
 			return
 		}
 		r.w.OK(in.Stop())

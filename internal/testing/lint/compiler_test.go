@@ -1,4 +1,6 @@
-package topology_test
+//go:build compiler
+
+package lint
 
 import (
 	"os/exec"
@@ -6,7 +8,7 @@ import (
 	"testing"
 )
 
-// compiled returns the names of the functions in the archive of a package in testdata.
+// compiled returns the names of the functions in the archive of a package in topology/testdata.
 func compiled(t *testing.T, pkg string) (names []string) {
 	t.Helper()
 	run := func(args ...string) string {
@@ -16,8 +18,9 @@ func compiled(t *testing.T, pkg string) (names []string) {
 		}
 		return strings.TrimSpace(string(out))
 	}
+	archive := run("list", "-export", "-f", "{{.Export}}", "./topology/testdata/"+pkg)
 	// "go tool nm" ignores GOFLAGS, and would compile the standard library once more.
-	for line := range strings.Lines(run("run", "cmd/nm", run("list", "-export", "-f", "{{.Export}}", "./testdata/"+pkg))) {
+	for line := range strings.Lines(run("run", "cmd/nm", archive)) {
 		if f := strings.SplitN(strings.TrimSpace(line), " ", 3); len(f) == 3 && (f[1] == "T" || f[1] == "t") {
 			names = append(names, f[2])
 		}
@@ -62,7 +65,7 @@ func TestProgramsCompileWhatTheyUse(t *testing.T) {
 // exported method. Programs are then a quarter larger, and link more slowly.
 func TestLinkerDropsUnusedMethods(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", t.TempDir(), "-ldflags=-w -dumpdep",
-		"./testdata/bare").CombinedOutput()
+		"./topology/testdata/bare").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "-> main.main") {
 		t.Fatalf("go build lists no dependencies: %v\n%.2000s", err, out)
 	}
@@ -70,5 +73,28 @@ func TestLinkerDropsUnusedMethods(t *testing.T) {
 		if strings.Contains(line, "<ReflectMethod>") {
 			t.Fatalf("a function finds methods by reflection: %s", line)
 		}
+	}
+}
+
+func TestTheCompilerSaysWhichOptionsFit(t *testing.T) {
+	out, _ := exec.CommandContext(t.Context(), "go", "build", "./topology/testdata/misplaced").CombinedOutput()
+	for _, advice := range []string{
+		"use_only_Named_here__for_OnError_use_TryMapValues",
+		"use_OnDrop_or_Named_here",
+		"use_Partitions_Shared_or_HotKeys_here",
+		"use_OnDrop_Named_or_a_store_option_here",
+	} {
+		if !strings.Contains(string(out), advice) {
+			t.Errorf("the errors lack %s:\n%s", advice, out)
+		}
+	}
+}
+
+func TestDevIsLeftOutByItsTag(t *testing.T) {
+	// -export compiles the packages.
+	out, err := exec.Command("go", "list", "-tags", "kolk_nodev", "-deps", "-export", "./cli").CombinedOutput()
+	if deps := string(out); err != nil || !strings.Contains(deps, "internal/tools/verbs") ||
+		strings.Contains(deps, "fake") {
+		t.Errorf("%v: %s", err, out)
 	}
 }

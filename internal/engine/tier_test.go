@@ -1,0 +1,3 @@
+package engine_test
+
+import _ "github.com/kolkstreams/kolk/internal/testing/tier" // fixes the seed of property tests

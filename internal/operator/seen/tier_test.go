@@ -1,0 +1,3 @@
+package seen
+
+import _ "github.com/kolkstreams/kolk/internal/testing/tier" // fixes the seed of property tests

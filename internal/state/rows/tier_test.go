@@ -1,0 +1,3 @@
+package rows
+
+import _ "github.com/kolkstreams/kolk/internal/testing/tier" // fixes the seed of property tests
