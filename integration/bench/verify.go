@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/integration/contract"
+	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 // verify compares the committed output with the batch result; a difference goes to r.Wrong.
@@ -130,40 +131,8 @@ func (s *session) topicsMB(ctx context.Context) (map[string]float64, error) {
 func (s *session) readAll(ctx context.Context, topic string, each func(*kgo.Record)) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Minute)
 	defer cancel()
-	ends, err := s.endOffsets(ctx, []string{topic})
-	if err != nil {
-		return err
-	}
-	left := map[int32]int64{}
-	ends.Each(func(o kadm.ListedOffset) {
-		if o.Offset > 0 {
-			left[o.Partition] = o.Offset
-		}
+	return kafka.ReadAll(ctx, s.cluster.Seeds(), topic, func(r *kgo.Record) error {
+		each(r)
+		return nil
 	})
-	cl, err := kgo.NewClient(
-		kgo.SeedBrokers(s.cluster.Seeds()...),
-		kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords(), // the last offset may be a transaction's marker
-	)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	for len(left) > 0 {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("read %s: %w", topic, err)
-		}
-		fetches.EachRecord(func(rec *kgo.Record) {
-			if rec.Offset+1 >= left[rec.Partition] {
-				delete(left, rec.Partition)
-			}
-			if !rec.Attrs.IsControl() {
-				each(rec)
-			}
-		})
-	}
-	return nil
 }

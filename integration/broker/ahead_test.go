@@ -2,7 +2,6 @@ package broker_test
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -64,17 +63,14 @@ func TestOrderAheadOfClock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer reader.Close()
-	for left := 6; left > 0; {
-		fetches := reader.PollFetches(ctx)
-		if err := fetches.Err0(); err != nil {
-			t.Fatalf("%v are missing: %v", want, errors.Join(err, context.Cause(ctx)))
+	records, err := kafka.ReadAtLeast(ctx, reader, 6)
+	for _, r := range records {
+		want[r.Topic]--
+		if want[r.Topic] < 0 {
+			t.Errorf("a record too many in %s: %s", r.Topic, r.Key)
 		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			want[r.Topic]--
-			left--
-			if want[r.Topic] < 0 {
-				t.Errorf("a record too many in %s: %s", r.Topic, r.Key)
-			}
-		})
+	}
+	if err != nil {
+		t.Fatalf("%v are missing: %v", want, err)
 	}
 }

@@ -46,12 +46,9 @@ func TestDeletedTopic(t *testing.T) {
 				}
 			}
 			send()
-			for read := 0; read < 100; { // it has read and written every topic
-				fs := cl.PollFetches(ctx)
-				if err := fs.Err(); err != nil {
-					t.Fatal(err)
-				}
-				read += fs.NumRecords()
+			// After 100 results, it has read and written every topic.
+			if _, err := kafka.ReadAtLeast(ctx, cl, 100); err != nil {
+				t.Fatal(err)
 			}
 			if _, err := kadm.NewClient(cl).DeleteTopic(ctx, topic); err != nil {
 				t.Fatal(err)

@@ -3,6 +3,7 @@ package broker_test
 import (
 	"context"
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -50,12 +52,11 @@ func TestUncleanElection(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for got := uint64(0); got != want; {
-			fetches := results.PollFetches(ctx)
-			if ctx.Err() != nil {
-				t.Fatalf("counted %d, want %d; notices %+v", got, want, a.Health().Notices)
-			}
-			fetches.EachRecord(func(r *kgo.Record) { got = binary.BigEndian.Uint64(r.Value) })
+		var got uint64
+		err := kafka.PollThroughErrors(ctx, results, func() bool { return got == want },
+			func(r *kgo.Record) { got = binary.BigEndian.Uint64(r.Value) })
+		if err != nil {
+			t.Fatalf("counted %d, want %d: %v; notices %+v", got, want, err, a.Health().Notices)
 		}
 	}
 
@@ -63,14 +64,15 @@ func TestUncleanElection(t *testing.T) {
 	if err := follower.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	for {
+	err := wait.For{What: follower.Addr + " to fall out of sync"}.Until(ctx, func() error {
 		found, err := adm.ListTopics(ctx, in)
-		if ctx.Err() != nil {
-			t.Fatalf("%s stays in sync: %v", follower.Addr, err)
+		if inSync := found[in].Partitions[0].ISR; err == nil && len(inSync) != 1 {
+			return fmt.Errorf("nodes %v are in sync", inSync)
 		}
-		if err == nil && len(found[in].Partitions[0].ISR) == 1 {
-			break
-		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 	count(2, 5) // only the leader has them
 	if err := leader.Kill(); err != nil {

@@ -45,16 +45,14 @@ func TestMatchesComeAndGoUnderThreeInstances(t *testing.T) {
 			}
 		}
 		want++
-		for read := 0; read < keys; {
-			fs := results.PollFetches(ctx)
-			if err := fs.Err(); err != nil {
-				t.Fatalf("round %d: %v", want, err)
+		records, err := kafka.ReadAtLeast(ctx, results, keys)
+		for _, r := range records {
+			if binary.BigEndian.Uint64(r.Value) != want {
+				t.Fatalf("key %s has the count %x, want %d", r.Key, r.Value, want)
 			}
-			for _, r := range fs.Records() {
-				if read++; binary.BigEndian.Uint64(r.Value) != want {
-					t.Fatalf("key %s has the count %x, want %d", r.Key, r.Value, want)
-				}
-			}
+		}
+		if err != nil {
+			t.Fatalf("round %d: %v", want, err)
 		}
 	}
 	remove := func(topic string) {

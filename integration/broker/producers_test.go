@@ -12,6 +12,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
 	"github.com/kolkstreams/kolk/topology"
@@ -149,13 +150,18 @@ func runUntil(t *testing.T, b *topology.Builder, check func(*kolk.App) error) {
 	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer stop()
 	app, done := start(ctx, t, kafka.Shared(t), kafka.Shared(t).Name(t), t.TempDir(), b)
-	for err := check(app); err != nil; err = check(app) {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case ended := <-done:
-			t.Fatalf("%v; Run has returned %v", err, ended)
+	wait.For{What: "the application"}.Require(t, func() error {
+		err := check(app)
+		if err == nil {
+			return nil
 		}
-	}
+		select {
+		case ended := <-done: // at the latest when ctx ends
+			return wait.Abort(fmt.Errorf("%w; Run has returned %v", err, ended))
+		default:
+			return err
+		}
+	})
 	stop()
 	if err := <-done; err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
@@ -43,25 +44,20 @@ func TestTwoHundredWindowedStoresOnOneStream(t *testing.T) {
 		if err := cl.Flush(ctx); err != nil {
 			t.Fatal(err)
 		}
-		for got := 0; got < want; {
-			fs := cl.PollFetches(ctx)
-			if err := ctx.Err(); err != nil {
-				t.Fatalf("%d results of %d: %v", got, want, err)
+		got := 0
+		err := kafka.PollThroughErrors(ctx, cl, func() bool { return got >= want }, func(r *kgo.Record) {
+			if n, err := serde.Int64().Decode(r.Value); err != nil || n != 3 {
+				t.Errorf("result %d is %d, %v", got, n, err)
 			}
-			fs.EachRecord(func(r *kgo.Record) {
-				if n, err := serde.Int64().Decode(r.Value); err != nil || n != 3 {
-					t.Errorf("result %d is %d, %v", got, n, err)
-				}
-				got++
-			})
+			got++
+		})
+		if err != nil {
+			t.Fatalf("%d results of %d: %v", got, want, err)
 		}
 		if want == 0 { // the next run needs the records in the stores
-			for h := a.Health(); h.Records < 3; h = a.Health() {
-				select {
-				case <-ctx.Done():
-					t.Fatal("the records are not processed")
-				case <-time.After(50 * time.Millisecond):
-				}
+			processed := wait.For{What: "the records to be processed"}
+			if err := processed.UntilTrue(ctx, func() bool { return a.Health().Records >= 3 }); err != nil {
+				t.Fatal(err)
 			}
 		}
 		cancel()

@@ -24,6 +24,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/maven"
 	"github.com/kolkstreams/kolk/integration/postgres"
 	"github.com/kolkstreams/kolk/integration/registry"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 //go:embed pom.xml
@@ -126,10 +127,8 @@ type process struct {
 
 // failure returns an error if the process has ended, or one of Connect's tasks in it.
 func (p process) failure() error {
-	select {
-	case <-p.Done():
-		return fmt.Errorf("a process has ended: %v", p.Err())
-	default:
+	if err := p.CheckAlive(); err != nil {
+		return err
 	}
 	text, err := os.ReadFile(p.log)
 	if _, cause, ok := strings.Cut(string(text), "unrecoverable exception"); ok {
@@ -158,19 +157,19 @@ func start(t *testing.T, cmd *exec.Cmd, stop os.Signal) process {
 // await calls try until it succeeds. It fails at once if a process that it needs has failed.
 func await(t *testing.T, what string, try func() error, needed ...process) {
 	t.Helper()
-	tick, limit := time.Tick(500*time.Millisecond), time.After(5*time.Minute)
-	for err := try(); err != nil; err = try() {
+	wait.For{What: what, Limit: 5 * time.Minute, Every: 500 * time.Millisecond}.Require(t, func() error {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		// Watch is not enough: Connect keeps running after a connector has failed.
 		for _, p := range needed {
 			if err := p.failure(); err != nil {
-				t.Fatalf("wait for %s: %v", what, err)
+				return wait.Abort(fmt.Errorf("wait for %s: %w", what, err))
 			}
 		}
-		select {
-		case <-tick:
-		case <-limit:
-			t.Fatalf("wait for %s: %v", what, err)
-		}
-	}
+		return err
+	})
 }
 
 func check(t *testing.T, err error) {

@@ -7,6 +7,7 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json/v2"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -20,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/integration/postgres"
 )
 
@@ -69,12 +71,13 @@ func (s servers) record(t *testing.T, connect process, name string, topics []str
 	await(t, "all records", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		for r := range client.PollFetches(ctx).RecordsAll() {
+		fetched, err := kafka.ReadAtLeast(ctx, client, 1)
+		for _, r := range fetched {
 			all.Topics[r.Topic] = append(all.Topics[r.Topic], [2]string{latin1(r.Key), latin1(r.Value)})
 		}
 		for _, topic := range topics {
 			if records := all.Topics[topic]; !isComplete(topic, records) {
-				return fmt.Errorf("%s has only %d records", topic, len(records))
+				return errors.Join(fmt.Errorf("%s has only %d records", topic, len(records)), err)
 			}
 		}
 		return nil

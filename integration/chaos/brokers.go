@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // KafkaVersion is the newest version that keeps the transaction markers of a partition without a
@@ -77,29 +78,22 @@ func (r *run) outage(k Kind, n *kafka.Node, down time.Duration) (string, error) 
 func (r *run) caughtUp(reassigned kadm.AlterPartitionAssignmentsReq) error {
 	ctx, cancel := context.WithTimeout(r.ctx, patience)
 	defer cancel()
-	for {
-		behind := "no answer"
+	return wait.For{What: "the brokers to catch up", Every: 200 * time.Millisecond}.Until(ctx, func() error {
 		all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.client)
-		if err == nil {
-			behind = ""
-			for _, t := range all.Topics {
-				for _, p := range t.Partitions {
-					want := reassigned[*t.Topic][p.Partition]
-					if p.Leader < 0 || len(p.ISR) < len(p.Replicas) || want != nil && len(want) != len(p.Replicas) {
-						behind = fmt.Sprintf("%s/%d has replicas %v, in sync %v", *t.Topic, p.Partition, p.Replicas, p.ISR)
-					}
+		if err != nil {
+			return err
+		}
+		for _, t := range all.Topics {
+			for _, p := range t.Partitions {
+				want := reassigned[*t.Topic][p.Partition]
+				isMoving := want != nil && len(want) != len(p.Replicas)
+				if p.Leader < 0 || len(p.ISR) < len(p.Replicas) || isMoving {
+					return fmt.Errorf("%s/%d has replicas %v, in sync %v", *t.Topic, p.Partition, p.Replicas, p.ISR)
 				}
 			}
 		}
-		if behind == "" {
-			return nil
-		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("a broker did not catch up within %v: %s: %w", patience, behind, ctx.Err())
-		}
-	}
+		return nil
+	})
 }
 
 // leaderless makes a broker the only replica of one partition of about half of the topics, and stops

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 // history has what a topic says about a row.
@@ -52,7 +54,7 @@ func (h *history) take(r *kgo.Record, v Value, rule Rule, exact, changelog bool)
 func histories(ctx context.Context, seeds []string, j Job, output, topic string, exact bool) (map[Row]*history, error) {
 	all := make(map[Row]*history)
 	rule := j.Outputs()[output].Rule
-	err := ReadAll(ctx, seeds, topic, func(r *kgo.Record) error {
+	err := kafka.ReadAll(ctx, seeds, topic, func(r *kgo.Record) error {
 		row, v, err := j.Row(output, r.Key, r.Value)
 		if err != nil {
 			return err
@@ -110,7 +112,8 @@ func compare(ctx context.Context, seeds []string, j Job, guarantee string, seen 
 	// The batch uses the records of the input topics. If brokers are killed, some of these records
 	// are there twice, because their producer has no transactions.
 	for _, topic := range j.Inputs() {
-		if err := ReadAll(ctx, seeds, topic, func(r *kgo.Record) error { c.Input++; return j.Add(r) }); err != nil {
+		err := kafka.ReadAll(ctx, seeds, topic, func(r *kgo.Record) error { c.Input++; return j.Add(r) })
+		if err != nil {
 			return c, err
 		}
 	}

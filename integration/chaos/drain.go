@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kolkstreams/kolk/exactlyonce"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
@@ -48,7 +49,8 @@ func Lag(ctx context.Context, adm *kadm.Client, application string, topics []str
 func Drained(ctx context.Context, adm *kadm.Client, application string, topics []string, patience time.Duration,
 	look func() error) error {
 	last, since := int64(-1), time.Now()
-	for quiet := 0; ; {
+	quiet := 0
+	return wait.For{What: application + " to commit its input"}.Until(ctx, func() error {
 		n, err := Lag(ctx, adm, application, topics)
 		if err == nil && n == 0 {
 			// The lag must be zero twice, because one sub-topology may be done before the next one
@@ -63,16 +65,12 @@ func Drained(ctx context.Context, adm *kadm.Client, application string, topics [
 			last, since = n, time.Now()
 		}
 		if err := look(); err != nil {
-			return err
+			return wait.Abort(err)
 		}
 		if time.Since(since) > patience {
-			return fmt.Errorf("%s stands still with %d offsets to go, for %v (last answer: %v)", application, last, patience,
-				err)
+			return wait.Abort(fmt.Errorf("%s stands still with %d offsets to go, for %v (last answer: %v)",
+				application, last, patience, err))
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s has %d offsets to go: %w", application, last, ctx.Err())
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+		return fmt.Errorf("%d offsets to go", last)
+	})
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // fleet has the instances of a run.
@@ -159,18 +161,20 @@ func (f *fleet) joined() bool {
 // settled waits until every task runs in one member, and every member has joined.
 func (f *fleet) settled(limit time.Duration) error {
 	want := f.run.program.Tasks(f.run.Partitions)
-	for until := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
+	running := wait.For{What: "all members to join and run their tasks", Limit: limit, Every: 20 * time.Millisecond}
+	err := running.Until(f.run.ctx, func() error {
 		if err := errors.Join(f.unasked(), f.run.ctx.Err()); err != nil {
-			return err
+			return wait.Abort(err)
 		}
-		n := f.tasks()
-		if n == want && f.joined() {
-			return nil
+		if n := f.tasks(); n != want || !f.joined() {
+			return fmt.Errorf("%d of %d tasks run", n, want)
 		}
-		if time.Now().After(until) {
-			return fmt.Errorf("%w after %v: %d of %d", errUnsettled, limit, n, want)
-		}
+		return nil
+	})
+	if errors.Is(err, wait.ErrLimit) {
+		return fmt.Errorf("%w: %w", errUnsettled, err)
 	}
+	return err
 }
 
 // quit ends all members in good order.

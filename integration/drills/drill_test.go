@@ -18,6 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 const patience = 3 * time.Minute
@@ -129,19 +131,11 @@ func unless(holds bool, format string, args ...any) error {
 // until waits for a check to pass, while all instances run.
 func (d *drill) until(check func() error) {
 	d.Helper()
-	tick, began := time.Tick(400*time.Millisecond), time.Now()
-	for err := check(); err != nil; err = check() {
-		for _, p := range d.instances {
-			select {
-			case <-p.Done():
-				d.Fatalf("%q has ended: %v", p.line, p.State())
-			default:
-			}
-		}
-		if (<-tick).Sub(began) > patience {
-			d.Fatal(err)
-		}
+	passed := wait.For{What: "a check of the drill", Limit: patience, Every: 400 * time.Millisecond}
+	for _, p := range d.instances {
+		passed.Watch = append(passed.Watch, p.Process)
 	}
+	passed.Require(d, check)
 }
 
 // running sets up an application that has closed two windows.

@@ -4,6 +4,7 @@ package drills
 
 import (
 	"context"
+	"errors"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -65,10 +66,9 @@ func TestExamplesRunOnKafka(t *testing.T) {
 				cancel()
 			}()
 			var got []string
-			for len(got) < len(e.want) && ctx.Err() == nil {
-				client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
-			}
-			d.ok(unless(slices.Equal(got, e.want), "%s has %q, want %q", topics[0], got, e.want))
+			err = kafka.PollThroughErrors(ctx, client, func() bool { return len(got) >= len(e.want) },
+				func(r *kgo.Record) { got = append(got, string(r.Value)) })
+			d.ok(errors.Join(unless(slices.Equal(got, e.want), "%s has %q, want %q", topics[0], got, e.want), err))
 		})
 	}
 }

@@ -13,6 +13,8 @@ import (
 	_ "github.com/mattn/go-sqlite3"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 // schema has the shop's table. The triggers show a record that an upsert has written twice.
@@ -33,16 +35,14 @@ func (d *drill) read() int {
 	ends, err := d.adm.ListEndOffsets(ctx, d.outputs()...)
 	d.ok(errors.Join(err, ends.Error()))
 	ends.Each(func(end kadm.ListedOffset) {
-		for d.positions[fmt.Sprint(end.Topic, end.Partition)] < end.Offset {
-			fetches := d.client.PollFetches(ctx)
-			d.ok(fetches.Err())
-			for r := range fetches.RecordsAll() {
-				if d.positions[fmt.Sprint(r.Topic, r.Partition)] = r.Offset + 1; !r.Attrs.IsControl() {
-					d.output = append(d.output, r)
-					d.counts[r.Topic]++
-				}
+		isRead := func() bool { return d.positions[fmt.Sprint(end.Topic, end.Partition)] >= end.Offset }
+		d.ok(kafka.Poll(ctx, d.client, isRead, func(r *kgo.Record) {
+			d.positions[fmt.Sprint(r.Topic, r.Partition)] = r.Offset + 1
+			if !r.Attrs.IsControl() {
+				d.output = append(d.output, r)
+				d.counts[r.Topic]++
 			}
-		}
+		}))
 	})
 	return len(d.output)
 }

@@ -92,14 +92,13 @@ func version[In, State, Out any](t *testing.T, s shop, an In, add func(string, I
 	if err := s.client.ProduceSync(ctx, r).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	fetched := s.client.PollRecords(ctx, 1)
-	if err := fetched.Err(); err != nil {
-		t.Fatal(err)
+	records, err := kafka.ReadAtLeast(ctx, s.client, 1)
+	if err != nil || len(records) != 1 {
+		t.Fatalf("%d totals for one order: %v", len(records), err)
 	}
-	for r := range fetched.RecordsAll() {
-		if _, result, err = totals.Decode(r); err != nil {
-			t.Fatal(err)
-		}
+	_, result, err = totals.Decode(records[0])
+	if err != nil {
+		t.Fatal(err)
 	}
 	cancel()
 	return result, <-ended

@@ -16,6 +16,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/chaos"
 	"github.com/kolkstreams/kolk/integration/contract"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // patience is how long an application may make no progress. Kafka Streams stops for up to two
@@ -109,21 +110,24 @@ func (a *app) launch(ctx context.Context, orders int64, kill bool) error {
 
 // committed waits until a number of orders is committed.
 func (a *app) committed(ctx context.Context, least, orders int64) error {
-	for since := time.Now(); least > 0; {
+	if least <= 0 {
+		return nil
+	}
+	what := fmt.Sprintf("%s to commit %d of %d orders", a.contender.Name, least, orders)
+	return wait.For{What: what, Limit: patience, Every: 20 * time.Millisecond}.Until(ctx, func() error {
 		left, err := chaos.Lag(ctx, a.adm, a.flags.AppID, a.flags.In)
 		if err == nil && left <= orders-least {
 			a.bed.Progress("%s has committed %d of %d orders", a.contender.Name, orders-left, orders)
 			return nil
 		}
-		if time.Since(since) > patience {
-			return fmt.Errorf("%s has not committed %d of %d orders after %v (last answer: %v)", a.contender.Name, least, orders,
-				patience, err)
+		if err := a.ended(); err != nil {
+			return wait.Abort(err)
 		}
-		if err := errors.Join(a.ended(), pause(ctx, 20*time.Millisecond)); err != nil {
+		if err != nil {
 			return err
 		}
-	}
-	return nil
+		return fmt.Errorf("%d are left", left)
+	})
 }
 
 // drained waits until the application has committed its input and its repartition topic.
@@ -160,16 +164,6 @@ func (a *app) kill() (err error) {
 		err = errors.Join(err, p.Kill())
 	}
 	return err
-}
-
-// pause waits.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // sideBySide calls a function for all applications at the same time.

@@ -3,11 +3,14 @@ package history
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // length is the event time of a history.
@@ -143,14 +146,23 @@ func (a *app) results(ctx context.Context, batch revenue) (revenue, error) {
 		return nil, err
 	}
 	var last revenue
-	for since := time.Now(); time.Since(since) < quiet && !maps.Equal(last, batch); {
+	since := time.Now()
+	err := wait.For{What: "the final results", Every: time.Second}.Until(ctx, func() error {
+		// This judges the previous read, so that a surplus result has a second to appear.
+		if maps.Equal(last, batch) || time.Since(since) >= quiet+time.Second {
+			return nil
+		}
 		final, err := read(ctx, a.flags.Brokers, a.flags.Out)
-		if err = errors.Join(err, a.ended(), pause(ctx, time.Second)); err != nil {
-			return nil, err
+		if err := errors.Join(err, a.ended()); err != nil {
+			return wait.Abort(err)
 		}
 		if !maps.Equal(final, last) {
 			last, since = final, time.Now()
 		}
+		return fmt.Errorf("%d of %d windows have a result", len(last), len(batch))
+	})
+	if err != nil {
+		return nil, err
 	}
 	if err := a.stop(); err != nil {
 		return nil, err

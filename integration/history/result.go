@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kolkstreams/kolk/integration/chaos"
+	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 // window is the size of the windows of the scenario revenue.
@@ -50,7 +50,7 @@ func (r revenue) orders() (sum int64) {
 // the batch.
 func read(ctx context.Context, seeds []string, topic string) (revenue, error) {
 	r := revenue{}
-	err := chaos.ReadAll(ctx, seeds, topic, func(o *kgo.Record) error {
+	err := kafka.ReadAll(ctx, seeds, topic, func(o *kgo.Record) error {
 		if len(o.Value) != 16 {
 			return fmt.Errorf("takings of %d bytes, want 16", len(o.Value))
 		}

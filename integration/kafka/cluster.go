@@ -36,6 +36,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/integration/maven"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 //go:embed pom.xml
@@ -197,7 +198,7 @@ func (c *Cluster) Recovered(ctx context.Context, topic string) error {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	for {
+	return wait.For{What: "the replicas of " + topic + " to catch up", Every: poll}.Until(ctx, func() error {
 		topics, err := adm.ListTopics(ctx, topic)
 		if err == nil {
 			err = topics.Error()
@@ -205,16 +206,11 @@ func (c *Cluster) Recovered(ctx context.Context, topic string) error {
 		if err == nil && inSync(topics[topic]) {
 			return nil
 		}
-		select {
-		case <-time.After(poll):
-			// Metadata is cached for seconds, and the replicas come back before that.
-			cl.ForceMetadataRefresh()
-			cl.PurgeTopicsFromClient(topic)
-		case <-ctx.Done():
-			return fmt.Errorf("replicas of topic %s did not catch up: %w (last answer: %v, %+v)", topic, ctx.Err(), err,
-				topics[topic].Partitions)
-		}
-	}
+		// Metadata is cached for seconds, and the replicas come back before that.
+		cl.ForceMetadataRefresh()
+		cl.PurgeTopicsFromClient(topic)
+		return errors.Join(err, fmt.Errorf("the partitions are %+v", topics[topic].Partitions))
+	})
 }
 
 // inSync reports whether all partitions are led and fully replicated.

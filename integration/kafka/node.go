@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/integration/child"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // Node is one broker. It keeps its port and its data over restarts. Its methods may be called from
@@ -179,22 +181,20 @@ func (n *Node) ready(ctx context.Context) error {
 	defer cl.Close()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{} // none; nil would be all
-	for {
+	started := wait.For{What: fmt.Sprintf("node %d of Kafka at %s", n.ID, n.Addr), Every: poll, Watch: []*child.Process{p}}
+	err = started.Until(ctx, func() error {
 		// Asked of the node itself: the client would answer from its cache, which may hold fewer
 		// nodes for minutes.
 		resp, err := cl.SeedBrokers()[0].Request(ctx, req)
-		if err == nil && n.cluster.knows(resp.(*kmsg.MetadataResponse)) {
-			return nil
+		if err == nil && !n.cluster.knows(resp.(*kmsg.MetadataResponse)) {
+			return errors.New("it does not see all nodes that run")
 		}
-		select {
-		case <-p.Done():
-			return fmt.Errorf("node %d of Kafka ended while starting (%v):\n%s", n.ID, p.Err(), n.logTail())
-		case <-ctx.Done():
-			return fmt.Errorf("node %d of Kafka at %s is not ready: %w (last answer: %v)\n%s", n.ID, n.Addr, ctx.Err(), err,
-				n.logTail())
-		case <-time.After(poll):
-		}
+		return err
+	})
+	if err != nil && p.CheckAlive() == nil { // otherwise err has the log
+		return fmt.Errorf("%w\n%s", err, n.logTail())
 	}
+	return err
 }
 
 // logTail returns the end of the broker's log, for error messages.

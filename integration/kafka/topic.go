@@ -2,12 +2,14 @@ package kafka
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // CreateTopics creates topics that keep their records whatever their age, replicated as widely as
@@ -34,17 +36,17 @@ func (c *Cluster) CreateTopics(ctx context.Context, partitions int32, topics ...
 		t.Topic = kmsg.StringPtr(name)
 		req.Topics = append(req.Topics, t)
 	}
+	known := wait.For{What: fmt.Sprint("all nodes to know the new topics ", topics), Every: poll}
 	for _, node := range cl.SeedBrokers() {
-		for {
+		err := known.Until(ctx, func() error {
 			answer, err := node.Request(ctx, req)
-			if err == nil && led(answer.(*kmsg.MetadataResponse), int(partitions)) {
-				break
+			if err == nil && !led(answer.(*kmsg.MetadataResponse), int(partitions)) {
+				return errors.New("a partition is missing or has no leader")
 			}
-			select {
-			case <-time.After(poll):
-			case <-ctx.Done():
-				return fmt.Errorf("topics %v are created, and not known to all nodes: %w (last answer: %v)", topics, ctx.Err(), err)
-			}
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

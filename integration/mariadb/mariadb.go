@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/child"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // User has all privileges. Database is empty at the start.
@@ -74,15 +75,8 @@ func (m *Server) Restart() {
 	cmd.Stderr = &log
 	m.process, err = child.Start(cmd)
 	check(m.t, err)
-	for limit := time.After(5 * time.Minute); m.client("SELECT 1").Run() != nil; {
-		select {
-		case <-m.process.Done():
-			m.t.Fatalf("MariaDB has ended: %v\n%s", m.process.Err(), &log)
-		case <-limit:
-			m.t.Fatal("MariaDB accepts no connections")
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	ready := wait.For{What: "a connection to MariaDB", Limit: 5 * time.Minute, Watch: []*child.Process{m.process}}
+	ready.Require(m.t, func() error { return m.client("SELECT 1").Run() })
 }
 
 // DSN returns the address for github.com/go-sql-driver/mysql.

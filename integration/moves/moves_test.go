@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/integration/chaos"
 	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
@@ -150,7 +149,7 @@ func (x *application) compare(t *testing.T, topic string, one []topologytest.Raw
 	for _, r := range one {
 		want.add(topic, r.Key, r.Value, r.Time, same)
 	}
-	err := chaos.ReadAll(t.Context(), x.seeds, topic, func(r *kgo.Record) error {
+	err := kafka.ReadAll(t.Context(), x.seeds, topic, func(r *kgo.Record) error {
 		got.add(topic, r.Key, r.Value, r.Timestamp, same)
 		return nil
 	})

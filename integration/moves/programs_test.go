@@ -64,14 +64,7 @@ func (x *application) kafkaStreams(ctx context.Context, guarantee string) error 
 	if err != nil {
 		return err
 	}
-	err = x.drained(ctx, func() error {
-		select {
-		case <-p.Done():
-			return errors.New("the program has ended")
-		default:
-			return nil
-		}
-	})
+	err = x.drained(ctx, p.CheckAlive)
 	input.Close() // ends the program
 	if err = errors.Join(err, p.Err()); err != nil {
 		return fmt.Errorf("Kafka Streams: %w\n%s", err, &out)

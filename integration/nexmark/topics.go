@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/kolkstreams/kolk/integration/kafka"
 )
 
 const partitions = 4
@@ -75,40 +77,13 @@ func (s *session) ends(ctx context.Context, topics ...string) (kadm.ListedOffset
 
 // read adds the committed records of a topic to a result.
 func (s *session) read(ctx context.Context, topic string, result *Result) error {
-	ends, err := s.ends(ctx, topic)
-	if err != nil {
-		return err
-	}
-	open := map[int32]int64{}
-	ends.Each(func(end kadm.ListedOffset) {
-		if end.Offset > 0 {
-			open[end.Partition] = end.Offset
+	return kafka.ReadAll(ctx, strings.Split(s.brokers, ","), topic, func(r *kgo.Record) error {
+		if !r.Attrs.IsTransactional() {
+			return errors.New("the record was written without a transaction")
 		}
+		result.Add(r.Key, r.Value)
+		return nil
 	})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(s.brokers, ",")...), kgo.ConsumeTopics(topic),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(look))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	for len(open) > 0 {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("read %s: %w", topic, err)
-		}
-		for r := range fetches.RecordsAll() {
-			if !r.Attrs.IsTransactional() {
-				return fmt.Errorf("%s has a record that was written without a transaction", topic)
-			}
-			if !r.Attrs.IsControl() {
-				result.Add(r.Key, r.Value)
-			}
-			if r.Offset+1 >= open[r.Partition] {
-				delete(open, r.Partition)
-			}
-		}
-	}
-	return nil
 }
 
 // delete deletes topics, also after ctx has ended.

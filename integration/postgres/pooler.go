@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/child"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // Pooler starts pgbouncer in transaction mode before all databases of the server, and returns its
@@ -40,14 +41,7 @@ func (p *Server) Pooler() (port string) {
 	process, err := child.Start(cmd)
 	check(p.t, err)
 	p.t.Cleanup(func() { check(p.t, process.Kill()) })
-	for limit := time.After(time.Minute); p.command("pg_isready", "-p", port).Run() != nil; {
-		select {
-		case <-process.Done():
-			p.t.Fatalf("pgbouncer has ended: %v\n%s", process.Err(), &log)
-		case <-limit:
-			p.t.Fatal("pgbouncer accepts no connections")
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	ready := wait.For{What: "a connection to pgbouncer", Limit: time.Minute, Watch: []*child.Process{process}}
+	ready.Require(p.t, func() error { return p.command("pg_isready", "-p", port).Run() })
 	return port
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/child"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // Server is a database server on 127.0.0.1 that ends with its test. Its user is postgres.
@@ -81,15 +82,8 @@ func (p *Server) Restart() {
 	cmd.Stderr = &log // a pipe, whose end tells that the server's children have ended too
 	p.process, err = child.Start(cmd)
 	check(p.t, err)
-	for limit := time.After(5 * time.Minute); p.command("pg_isready").Run() != nil; {
-		select {
-		case <-p.process.Done():
-			p.t.Fatalf("PostgreSQL has ended: %v\n%s", p.process.Err(), &log)
-		case <-limit:
-			p.t.Fatal("PostgreSQL accepts no connections")
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
+	ready := wait.For{What: "a connection to PostgreSQL", Limit: 5 * time.Minute, Watch: []*child.Process{p.process}}
+	ready.Require(p.t, func() error { return p.command("pg_isready").Run() })
 }
 
 // URL returns the address for a driver.

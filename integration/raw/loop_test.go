@@ -1,3 +1,5 @@
+//go:build measuring
+
 package main
 
 import (
@@ -76,18 +78,15 @@ func TestCountsGoOnAfterARestart(t *testing.T) {
 			last, seen := map[string]uint64{}, 0
 			read := func(want int) {
 				t.Helper()
-				for seen < want {
-					fetches := output.PollFetches(ctx)
-					if err := fetches.Err(); err != nil {
-						t.Fatalf("after %d of %d: %v", seen, want, err)
+				err := kafka.Poll(ctx, output, func() bool { return seen >= want }, func(r *kgo.Record) {
+					seen++
+					if n := binary.BigEndian.Uint64(r.Value); n != last[string(r.Key)]+1 {
+						t.Errorf("key %s: count %d after %d", r.Key, n, last[string(r.Key)])
 					}
-					fetches.EachRecord(func(r *kgo.Record) {
-						seen++
-						if n := binary.BigEndian.Uint64(r.Value); n != last[string(r.Key)]+1 {
-							t.Errorf("key %s: count %d after %d", r.Key, n, last[string(r.Key)])
-						}
-						last[string(r.Key)]++
-					})
+					last[string(r.Key)]++
+				})
+				if err != nil {
+					t.Fatalf("after %d of %d: %v", seen, want, err)
 				}
 			}
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
@@ -53,7 +55,9 @@ func newShop(t *testing.T) *shop {
 	s.send(s.client, *records, func(i int) *kgo.Record { return s.Record(s.event(i)) })
 	reader := s.cluster.Client(t, kgo.ConsumeTopics(s.Prefix+"hourly"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	s.app = s.process(func() bool {
-		s.finals = append(s.finals, reader.PollFetches(t.Context()).Records()...)
+		finals, err := kafka.ReadAtLeast(t.Context(), reader, 1)
+		s.ok(err)
+		s.finals = append(s.finals, finals...)
 		return len(s.finals) >= closedHours*s.customers
 	}, s.Prefix+"events", s.name+"-by-customer-repartition")
 	return s
@@ -101,7 +105,9 @@ func TestPlantedFaultsAreNamed(t *testing.T) {
 	}
 	_, err := s.admin.DeleteTopic(t.Context(), s.Prefix+"hourly")
 	s.ok(err)
-	until(func() bool { return s.cluster.CreateTopics(t.Context(), partitions, s.Prefix+"hourly") == nil })
+	wait.For{What: "the deleted topic to be created again"}.Require(t, func() error {
+		return s.cluster.CreateTopics(t.Context(), partitions, s.Prefix+"hourly")
+	})
 	lost := s.finals[0].Key
 	planted := append(s.finals[1:], row("c1", 0, s.total(1, 0)), row("c2", 0, s.total(2, 2)),
 		row("c3", 0, nil), row("c3", 1, s.total(3, 1)), row("c4", 0, s.total(4, 1))) // c4 is right

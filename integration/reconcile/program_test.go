@@ -20,6 +20,7 @@ import (
 	"github.com/kolkstreams/kolk/cli"
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/internal/testing/shoptest"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -59,9 +60,8 @@ func TestMain(m *testing.M) {
 }
 
 func until(holds func() bool) {
-	for !holds() {
-		<-time.After(20 * time.Millisecond)
-	}
+	// Without a limit, a deadline or a watched process, the wait cannot fail.
+	_ = wait.For{Every: 20 * time.Millisecond}.UntilTrue(context.Background(), holds)
 }
 
 // program is an application with its topics.

@@ -33,6 +33,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/maven"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 //go:embed pom.xml src
@@ -96,28 +97,22 @@ func Launch(ctx context.Context) (*Registry, error) {
 func (r *Registry) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	select {
-	case address := <-r.log.address:
-		r.URL = address + "/apis/ccompat/v6"
-	case <-r.process.Done():
-		return fmt.Errorf("the schema registry ended while starting (%v):\n%s", r.process.Err(), r.log.tail())
-	case <-ctx.Done():
-		return fmt.Errorf("the schema registry does not listen: %w\n%s", ctx.Err(), r.log.tail())
-	}
-	for {
-		err := ping(ctx, r.URL+"/subjects")
-		if err == nil {
-			return nil
-		}
+	started := wait.For{What: "the schema registry", Every: 50 * time.Millisecond, Watch: []*child.Process{r.process}}
+	err := started.Until(ctx, func() error {
 		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-r.process.Done():
-			return fmt.Errorf("the schema registry ended while starting (%v):\n%s", r.process.Err(), r.log.tail())
-		case <-ctx.Done():
-			return fmt.Errorf("the schema registry at %s is not ready: %w (last answer: %v)\n%s", r.URL, ctx.Err(), err,
-				r.log.tail())
+		case address := <-r.log.address:
+			r.URL = address + "/apis/ccompat/v6"
+		default:
 		}
+		if r.URL == "" {
+			return errors.New("it does not listen")
+		}
+		return ping(ctx, r.URL+"/subjects")
+	})
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, r.log.tail())
 	}
+	return nil
 }
 
 func ping(ctx context.Context, url string) error {

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 var (
@@ -65,27 +67,19 @@ func (b *bank) start(i int) {
 
 func (b *bank) until(what string, holds func() bool) {
 	b.Helper()
-	for giveUp, tick := time.After(2*time.Minute), time.Tick(10*time.Millisecond); !holds(); {
-		select {
-		case <-tick:
-		case <-giveUp:
-			b.Fatal("still waiting for ", what)
-		}
-	}
+	wait.For{What: what, Limit: 2 * time.Minute, Every: 10 * time.Millisecond, Watch: b.started()}.RequireTrue(b, holds)
+}
+
+// started returns the instances that the test has not stopped.
+func (b *bank) started() []*child.Process {
+	return slices.DeleteFunc(slices.Clone(b.instances), func(p *child.Process) bool { return p == nil })
 }
 
 func (b *bank) serve(n int64) {
 	n += b.answers.Load()
 	b.until("answers", func() bool { return b.answers.Load() >= n })
-	for _, p := range b.instances {
-		if p == nil {
-			continue
-		}
-		select {
-		case <-p.Done():
-			b.Fatal("an instance has ended by itself: ", p.Err())
-		default:
-		}
+	for _, p := range b.started() {
+		ok(b, p.CheckAlive())
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/store"
@@ -138,15 +139,7 @@ func (b *bed) must(err error) {
 // until asks again until it is so.
 func (b *bed) until(what string, so func() bool) {
 	b.t.Helper()
-	tick, late := time.NewTicker(100*time.Millisecond), time.After(90*time.Second)
-	defer tick.Stop()
-	for !so() {
-		select {
-		case <-tick.C:
-		case <-late:
-			b.t.Fatalf("waited too long for: %s", what)
-		}
-	}
+	wait.For{What: what, Limit: 90 * time.Second}.RequireTrue(b.t, so)
 }
 
 // start runs the job until the result is called.
@@ -195,35 +188,12 @@ func (b *bed) settled(topics ...string) {
 // read returns every committed record that a topic has now, by partition in order.
 func (b *bed) read(topic string) (out []*kgo.Record) {
 	b.t.Helper()
-	starts, err := b.adm.ListStartOffsets(b.t.Context(), topic)
-	b.must(err)
-	ends, err := b.adm.ListCommittedOffsets(b.t.Context(), topic)
-	b.must(err)
-	from, left := make(map[int32]kgo.Offset), make(map[int32]int64)
-	ends.Each(func(o kadm.ListedOffset) {
-		if s, _ := starts.Lookup(topic, o.Partition); s.Offset < o.Offset {
-			from[o.Partition], left[o.Partition] = kgo.NewOffset().At(s.Offset), o.Offset
-		}
-	})
-	if len(left) == 0 {
-		return nil
-	}
-	cl := b.cluster.Client(b.t, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
-	defer cl.Close()
 	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
 	defer cancel()
-	for len(left) > 0 {
-		b.must(ctx.Err())
-		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			if !r.Attrs.IsControl() {
-				out = append(out, r)
-			}
-			if r.Offset+1 >= left[r.Partition] {
-				delete(left, r.Partition)
-			}
-		})
-	}
+	b.must(kafka.ReadAll(ctx, b.cluster.Seeds(), topic, func(r *kgo.Record) error {
+		out = append(out, r)
+		return nil
+	}))
 	slices.SortStableFunc(out, func(x, y *kgo.Record) int { return int(x.Partition) - int(y.Partition) })
 	return out
 }

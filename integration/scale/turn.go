@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk/integration/bench"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // maxBacklog bounds the disk space of a backlog and its changelog records.
@@ -209,11 +210,10 @@ func (t *turn) cutProfile(name string) {
 		return
 	}
 	t.check(syscall.Kill(t.process.Pid(), syscall.SIGUSR1))
-	for sleep(t.ctx, 10*time.Millisecond) == nil {
-		if _, err := os.Stat(filepath.Join(t.scratch, "cpu")); err == nil {
-			break
-		}
-	}
+	t.check(wait.For{What: "the profile", Every: 10 * time.Millisecond}.Until(t.ctx, func() error {
+		_, err := os.Stat(filepath.Join(t.scratch, "cpu"))
+		return err
+	}))
 	for _, kind := range []string{"cpu", "heap"} {
 		from := filepath.Join(t.scratch, kind)
 		data, err := os.ReadFile(from)

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/integration/kafka"
 	"github.com/kolkstreams/kolk/internal/tools/overview"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/serde/jsonschema"
@@ -351,9 +352,9 @@ func (w *world) nextRecord(partition int32, from int64) int64 {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(w.Context(), time.Minute)
 	defer cancel()
-	fetches := cl.PollRecords(ctx, 1)
-	w.ok(fetches.Err())
-	return fetches.Records()[0].Offset
+	records, err := kafka.ReadAtLeast(ctx, cl, 1)
+	w.ok(err)
+	return records[0].Offset
 }
 
 // hasPassedTail waits until both partitions have no lag, after their ends were measured.

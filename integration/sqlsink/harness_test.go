@@ -20,6 +20,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/processor"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/sqlsink"
@@ -188,14 +189,13 @@ func (w *world) newClient(opts ...kgo.Opt) *kgo.Client {
 
 func (w *world) await(want string, got func() string) {
 	w.Helper()
-	tick, limit := time.Tick(50*time.Millisecond), time.After(2*time.Minute)
-	for last := got(); last != want; last = got() {
-		select {
-		case <-tick:
-		case <-limit:
-			w.Fatalf("got %q, want %q", last, want)
+	equal := wait.For{What: fmt.Sprintf("%q", want), Limit: 2 * time.Minute, Every: 50 * time.Millisecond}
+	equal.Require(w, func() error {
+		if last := got(); last != want {
+			return fmt.Errorf("got %q", last)
 		}
-	}
+		return nil
+	})
 }
 
 // query returns the rows with spaces between them, or the error.

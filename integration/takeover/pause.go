@@ -18,6 +18,7 @@ import (
 	"github.com/kolkstreams/kolk/integration/bench"
 	"github.com/kolkstreams/kolk/integration/contract"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // Figures has the names of what a round measures, in the order of the table.
@@ -214,15 +215,10 @@ func (t *trial) isBalanced() bool {
 }
 
 func (t *trial) until(what string, holds func() bool) {
-	const patience = 15 * time.Minute
-	limit, tick := time.After(patience), time.Tick(100*time.Millisecond)
-	for t.ctx.Err() == nil && !holds() {
-		select {
-		case <-tick:
-		case <-limit:
-			t.fail(fmt.Errorf("waited %v in vain until %s", patience, what))
-		}
+	if t.ctx.Err() != nil {
+		return // the trial has failed, so what holds looks at may be missing
 	}
+	t.check(wait.For{What: "the moment when " + what, Limit: 15 * time.Minute}.UntilTrue(t.ctx, holds))
 }
 
 func (t *trial) check(err error) bool {

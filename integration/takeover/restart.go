@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/kolkstreams/kolk/integration/chaos"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 // Restarts has the numbers of changelog records that an instance read after each kind of restart.
@@ -117,13 +118,10 @@ func (b *Bed) again(change func(*chaos.Spec)) (p *chaos.Process, restored, rows 
 
 // quiet returns when an instance has reported nothing for a while.
 func quiet(ctx context.Context, p *chaos.Process, d time.Duration) error {
-	for events := -1; events != len(p.Events()); {
+	events := -1
+	return wait.For{What: "the instance to be idle", Every: d}.UntilTrue(ctx, func() bool {
+		before := events
 		events = len(p.Events())
-		select {
-		case <-time.After(d):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
+		return events == before
+	})
 }

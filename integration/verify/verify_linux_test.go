@@ -16,6 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk/integration/child"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 )
 
 var rows = flag.Int("rows", 20_000, "rows of the store, all in one partition")
@@ -88,15 +89,9 @@ func TestVerifyStaysWithinMemory(t *testing.T) {
 		return equal
 	}
 	instance, _ := start("run", "--checkpoint-every", "1s", "--log-level", "error")
-	for giveUp := time.After(15 * time.Minute); verify("beside the instance") < *rows; {
-		select {
-		case <-instance.Done():
-			t.Fatal("the instance has ended:", instance.Err())
-		case <-giveUp:
-			t.Fatal("the store does not get all rows")
-		case <-time.After(time.Second + time.Duration(*rows)*5*time.Microsecond):
-		}
-	}
+	filled := wait.For{What: "the store to get all rows", Limit: 15 * time.Minute,
+		Every: time.Second + time.Duration(*rows)*5*time.Microsecond, Watch: []*child.Process{instance}}
+	filled.RequireTrue(t, func() bool { return verify("beside the instance") >= *rows })
 	ok(instance.Kill())
 	if equal := verify("after kill -9"); equal != *rows {
 		t.Errorf("%d rows are equal, want %d", equal, *rows)

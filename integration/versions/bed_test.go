@@ -17,6 +17,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -85,36 +86,23 @@ func (b *bed) expect(topic string, end int) {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(b.Context(), patience)
 	defer cancel()
-	for n := 0; n < end; {
-		for _, r := range cl.PollFetches(ctx).Records() {
-			if string(r.Value) != strconv.Itoa(n) {
-				b.Fatalf("record %d of %s is %s", n, topic, r.Value)
-			}
-			n++
+	n := 0
+	err := kafka.PollThroughErrors(ctx, cl, func() bool { return n >= end }, func(r *kgo.Record) {
+		if string(r.Value) != strconv.Itoa(n) {
+			b.Fatalf("record %d of %s is %s", n, topic, r.Value)
 		}
-		if ctx.Err() != nil {
-			b.Fatalf("%s has %d of %d records", topic, n, end)
-		}
+		n++
+	})
+	if err != nil {
+		b.Fatalf("%s has %d of %d records: %v", topic, n, end, err)
 	}
 }
 
 const patience = 3 * time.Minute
 
-// within reports whether a condition comes true in time.
-func within(d time.Duration, holds func() bool) bool {
-	for end := time.Now().Add(d); !holds(); <-time.After(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
-
 func (b *bed) until(what string, holds func() bool) {
 	b.Helper()
-	if !within(patience, holds) {
-		b.Fatal(b.name, " waited in vain for ", what)
-	}
+	wait.For{What: what + " in " + b.name, Limit: patience, Every: 200 * time.Millisecond}.RequireTrue(b, holds)
 }
 
 // Write takes a line of the application's log.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/kolkstreams/kolk"
 	"github.com/kolkstreams/kolk/integration/kafka"
+	"github.com/kolkstreams/kolk/integration/wait"
 	"github.com/kolkstreams/kolk/topology"
 )
 
@@ -82,7 +83,7 @@ func loseLeader(t *testing.T, cluster *kafka.Cluster) (repairs int32) {
 		}
 	}
 	// Brokers without the fault end no transaction, so the time runs out.
-	within(90*time.Second, func() bool {
+	_ = wait.For{Limit: 90 * time.Second, Every: 200 * time.Millisecond}.UntilTrue(t.Context(), func() bool {
 		return !slices.ContainsFunc(all, func(c *copier) bool {
 			return !c.idles && !strings.Contains(fmt.Sprint(c.app.Health().Notices), kerr.LeaderNotAvailable.Message)
 		})

@@ -1,3 +1,5 @@
+//go:build measuring
+
 package main
 
 import (
@@ -60,18 +62,15 @@ func TestCount(t *testing.T) {
 			output := c.Client(t, kgo.ConsumeTopics(f.Out), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 				kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 			last := map[string]uint64{}
-			for seen := 0; seen < keys*rounds; {
-				fetches := output.PollFetches(ctx)
-				if err := fetches.Err(); err != nil {
-					t.Fatalf("after %d records: %v", seen, err)
+			counts, err := kafka.ReadAtLeast(ctx, output, keys*rounds)
+			for _, r := range counts {
+				if n := binary.BigEndian.Uint64(r.Value); n != last[string(r.Key)]+1 {
+					t.Errorf("key %s: count %d after %d", r.Key, n, last[string(r.Key)])
 				}
-				fetches.EachRecord(func(r *kgo.Record) {
-					seen++
-					if n := binary.BigEndian.Uint64(r.Value); n != last[string(r.Key)]+1 {
-						t.Errorf("key %s: count %d after %d", r.Key, n, last[string(r.Key)])
-					}
-					last[string(r.Key)]++
-				})
+				last[string(r.Key)]++
+			}
+			if err != nil {
+				t.Fatal(err)
 			}
 			stop()
 			if err := <-ended; err != nil {
