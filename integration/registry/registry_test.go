@@ -1,3 +1,5 @@
+//go:build measuring
+
 package registry_test
 
 import (

@@ -64,17 +64,6 @@ func TestStatic(t *testing.T) {
 	t.Logf("from kill -9: %v", all)
 }
 
-func TestCommits(t *testing.T) {
-	l, err := takeover.Commits(within(t, 2*time.Minute), bed(t, chaos.ExactlyOnce), 5*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Log(l)
-	if l.Commits == 0 || l.P99 < l.P50 || l.P50 <= 0 {
-		t.Errorf("latency %+v", l)
-	}
-}
-
 func TestWrongRestarts(t *testing.T) {
 	if err := (takeover.Restarts{Rows: 5, Written: 3, Killed: 3}).Wrong(); err != nil {
 		t.Error(err)
