@@ -12,6 +12,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/instance"
+	"github.com/kolkstreams/kolk/internal/instance/buildinfo"
 	"github.com/kolkstreams/kolk/internal/instance/container"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
 	"github.com/kolkstreams/kolk/internal/instance/figures"
@@ -130,7 +131,7 @@ func (a *App) Run(ctx context.Context) error {
 }
 
 func (a *App) run(ctx context.Context) (err error) {
-	a.config.Logger.Info("starting", "version", Version)
+	a.config.Logger.Info("starting", "version", Version, "build", buildinfo.Describe())
 	server, err := serve.Listen(serve.Config(a.config.HTTP), a.config.Logger, append(a.routes,
 		serve.Route{Pattern: "/health", Handler: a.healthHandler()},
 		serve.Route{Pattern: "/stores", Handler: a.queries.Handler()},

@@ -30,6 +30,7 @@
 //	serve       the built-in HTTP server
 //	group       the group's name, for spans
 //	host        the inside of a kolk.App, for the tools
+//	buildinfo   the version and commit from which the program was built
 //
 // The public packages metrics and tracing belong to this layer too.
 package instance

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/instance/buildinfo"
 	"github.com/kolkstreams/kolk/internal/tools/output"
 	"github.com/kolkstreams/kolk/internal/tools/shell"
 )
@@ -89,6 +90,8 @@ func addVersionFlag(root *cobra.Command) {
 			return run(cmd, args)
 		}
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), "kolk", kolk.Version)
+		// Scripts compare the standard output, so it has the version alone.
+		fmt.Fprintln(cmd.ErrOrStderr(), "build:", buildinfo.Describe())
 		return err
 	}
 }

@@ -1,0 +1,59 @@
+// Package buildinfo says from which source a program was built. kolk.Version alone does not: it is
+// the same for all commits between two releases.
+package buildinfo
+
+import (
+	"cmp"
+	"runtime/debug"
+	"sync"
+)
+
+const module = "github.com/kolkstreams/kolk"
+
+// Describe returns the version of kolk's module, which is a tag or ends with a commit, and the
+// program's own commit, as far as Go has stamped them into the binary.
+func Describe() string { return description() }
+
+var description = sync.OnceValue(func() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		info = new(debug.BuildInfo)
+	}
+	return describe(info)
+})
+
+func describe(info *debug.BuildInfo) string {
+	text := "module " + cmp.Or(moduleVersion(info), "unknown")
+	if commit := setting(info, "vcs.revision"); commit != "" {
+		text += ", program at commit " + commit
+	}
+	if setting(info, "vcs.modified") == "true" {
+		text += " with local changes"
+	}
+	return text
+}
+
+func moduleVersion(info *debug.BuildInfo) string {
+	if info.Main.Path == module {
+		return info.Main.Version
+	}
+	for _, m := range info.Deps {
+		if m.Path != module {
+			continue
+		}
+		if m.Replace != nil { // the required version says nothing about the code that was built
+			return "replaced by " + m.Replace.Path + " " + cmp.Or(m.Replace.Version, "(devel)")
+		}
+		return m.Version
+	}
+	return ""
+}
+
+func setting(info *debug.BuildInfo, key string) string {
+	for _, s := range info.Settings {
+		if s.Key == key {
+			return s.Value
+		}
+	}
+	return ""
+}
