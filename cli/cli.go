@@ -1,5 +1,5 @@
 // Package cli is the main function of a service. It reads the settings, handles signals, logs with
-// zerolog, and serves probes, metrics and the web page. It also gives the binary the verbs that
+// zerolog, and serves probes, metrics and the web page. It also gives the binary the commands that
 // operators need, such as status, plan and reset. docs/cli.md lists them.
 package cli
 
@@ -24,26 +24,26 @@ type Service struct {
 	// replaces the log of this package.
 	Config kolk.Config
 
-	// Topology builds the topology. Most verbs call it, after the flags have been parsed.
+	// Topology builds the topology. Most commands call it, after the flags have been parsed.
 	Topology func() (*topology.Topology, error)
 	// TopologyWithRegistry takes the place of Topology if serdes need the schema registry of the
 	// settings.
 	TopologyWithRegistry func(*registry.Registry) (*topology.Topology, error)
 
-	// Setup is called before an instance runs, as to add handlers. Only the verbs run, dev and
+	// Setup is called before an instance runs, as to add handlers. Only the commands run, dev and
 	// savepoint catch-up call it. ctx ends when the instance is told to stop. Setup may be nil.
 	Setup func(ctx context.Context, app *kolk.App) error
 
 	// NoSideEffects declares that the functions of the topology change nothing outside kolk: they send
-	// no mail, for example. The verbs reconcile, explain and dualrun need it, because they call the
-	// functions again for the same records.
+	// no mail, for example. The commands reconcile, explain and dualrun need it, because they call
+	// the functions again for the same records.
 	NoSideEffects bool
 
 	// Migrations are the functions that `savepoint restore` may need.
 	Migrations []Migration
 }
 
-// Main runs the verb that the arguments name, or else an instance. If that fails, Main ends the
+// Main runs the command that the arguments name, or else an instance. If that fails, Main ends the
 // process with an exit code. Otherwise it returns.
 //
 // Main also parses the flags that the program has declared with package flag. Do not call
@@ -61,7 +61,7 @@ func Main(s Service) {
 	}
 }
 
-// Commands returns the verbs, to be added to a cobra command of yours.
+// Commands returns the commands, to be added to a cobra command of yours.
 func Commands(s Service) []*cobra.Command { return envOf(s).Commands() }
 
 // ExitCode returns the documented exit code for the error of one of Commands. It is 0 for nil.

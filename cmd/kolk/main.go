@@ -1,4 +1,4 @@
-// Command kolk has the verbs of package cli that need only Kafka, or the address of an instance.
+// Command kolk has the commands of package cli that need only Kafka, or the address of an instance.
 package main
 
 import (

@@ -179,6 +179,15 @@ func (p *page) Mean(group string) string {
 	return ratio{Value: math.Exp(sum / n)}.String()
 }
 
+// Range returns the lowest and the highest ratio of a group.
+func (p *page) Range(group string) string {
+	ratios := slices.DeleteFunc(slices.Clone(p.ratios), func(r ratio) bool { return r.Group != group })
+	if len(ratios) == 0 { // a trial run may lack a part
+		return "-"
+	}
+	return fmt.Sprint(slices.MinFunc(ratios, byValue), " to ", slices.MaxFunc(ratios, byValue))
+}
+
 // Worst returns the highest ratio.
 func (p *page) Worst() ratio { return slices.MaxFunc(p.ratios, byValue) }
 

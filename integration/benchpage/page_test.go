@@ -1,3 +1,5 @@
+//go:build measuring
+
 package benchpage
 
 import (
@@ -75,7 +77,7 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	f[key("nexmark/q7", "CPU s/M", flink)] = []float64{600}
 	o := measured(t, f)
 	ok(t, Render(o))
-	const worst = "The worst is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
+	const worst = "The worst ratio is 10.00, beside Kafka Streams (Large state: time for a backlog; stream-stream join).\n"
 	has(t, read(t, o.Root, readmeFile), "head\n"+beginMark+"![", "commit abc1234, on 2 CPUs.", worst+endMark+"\ntail\n")
 	page := read(t, o.Root, pageFile)
 	has(t, page, worst, "in 110 minutes", "10,000,000 records", "2,000,000 JSON events", "Medians of 3 runs",
@@ -96,6 +98,15 @@ func TestPagesShowTheFiguresAndTheWorstRatio(t *testing.T) {
 	if got, want := strings.Count(svg, "<circle"), strings.Count(page, " 0.50 |")-1+2; got != want {
 		t.Errorf("%d dots for %d ratios", got, want)
 	}
+}
+
+func TestReadmeHasTheHeadlineRatiosInWords(t *testing.T) {
+	f := whole(t)
+	f[key("bench/count", "CPU s/M", bench.Kolk)] = []float64{2}
+	o := measured(t, f)
+	ok(t, Render(o))
+	has(t, read(t, o.Root, readmeFile), "0.25 to 0.50 of the CPU time of Kafka Streams with small state",
+		"0.50 to 0.50 with large state", "0.50 of the CPU time of Flink")
 }
 
 func TestPagesStayIfSomethingIsMissing(t *testing.T) {

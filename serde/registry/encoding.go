@@ -10,13 +10,13 @@ import (
 )
 
 // ConfluentEncoding reads and writes a topic only as Confluent's Java serdes do. It matters where
-// kolk 96d1b14 differs from them: for the Avro schema "bytes", for a Protobuf message that is
-// nested after a map, and for Avro keys that 96d1b14 misread. It can change the bytes of such keys,
+// kolk 0.2.0 differs from them: for the Avro schema "bytes", for a Protobuf message that is
+// nested after a map, and for Avro keys that 0.2.0 misread. It can change the bytes of such keys,
 // and so their partitions. Without this option or LegacyEncoding, both encodings are read, and
 // ambiguous records cause a notice or an error. See docs/formats.md.
 func ConfluentEncoding() Option { return func(s *settings) { s.encoding = usertopic.Confluent } }
 
-// LegacyEncoding reads and writes the cases of ConfluentEncoding only as kolk 96d1b14 does.
+// LegacyEncoding reads and writes the cases of ConfluentEncoding only as kolk 0.2.0 does.
 func LegacyEncoding() Option { return func(s *settings) { s.encoding = usertopic.Legacy } }
 
 // adaptingFormat is a Format that accepts more schemas than it did in 96d1b14.

@@ -1,4 +1,5 @@
-// Package badgerstore stores the rows of one task on disk, in Badger. It is the default backend.
+// Package badgerstore stores the rows of one task on disk, in Badger. Applications do not call
+// it: kolk opens it for every task, and Config takes no other backend.
 //
 // The changelog holds the same rows, and the changelog is authoritative. So this package never
 // guesses how to repair a damaged directory. It empties a directory that it cannot trust, and the
