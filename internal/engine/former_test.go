@@ -7,7 +7,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-// These tests are about groups that also have members of release 598abfd.
+// These tests are about offsets that an earlier release has committed, or reads after a rollback.
 
 // That release takes the latest of these clocks for the calls that it finds in the store.
 func TestEachInputOwesTheCallsUnderWay(t *testing.T) {
@@ -32,21 +32,12 @@ func TestNewOwnerCommitsTheHoldOfAPartitionWithoutRecords(t *testing.T) {
 	}
 }
 
-func TestNewLimitsBeginWithoutFormerMembersAndStay(t *testing.T) {
-	hasFormer := true
-	r := newRig(t, "a > hold > window", func(r *rig) {
-		r.env.HasFormerMembers = func() bool { return hasFormer }
-	})
-	hasLimits := func() bool { r.needs(); r.commit(); m := r.metaOf(0).Marks; return m != nil && m.HasLimits }
-	if hasLimits() {
-		t.Error("limits have begun beside a former member")
-	}
-	if hasFormer = false; !hasLimits() {
-		t.Error("limits have not begun when the last former member had left")
-	}
-	hasFormer = true
-	if r.reopen(); !hasLimits() {
-		t.Error("limits have ended when a former member joined")
+// Without the flag, 0.4.0 would drop the limits while it does not know the releases in its group.
+func TestCommitSaysThatTheTaskHasLimits(t *testing.T) {
+	r := newRig(t, "a > hold > window")
+	r.commit()
+	if m := r.metaOf(0).Marks; m == nil || !m.HasLimits {
+		t.Errorf("marks %+v, want HasLimits", m)
 	}
 }
 

@@ -29,8 +29,6 @@ type limits struct {
 	least  int64
 	// behindCalls are the gates that only calls limit.
 	behindCalls []*gate
-	// hasBegun is set once operators have limits where 598abfd has no watermark.
-	hasBegun bool
 	// isStale is set if a limit may have moved, or something may be due, without a record.
 	isStale bool
 	// hasOldHolds is set if a record may have moved a hold since. That can wait while records follow.
@@ -144,8 +142,9 @@ func (t *Task) bindLimits() {
 		if len(g.callers) > 0 {
 			m.behindCalls, m.followsRecords = append(m.behindCalls, g), true
 		}
-		// While 598abfd may take the task over, its operators do without limits as they do there.
-		if !g.HasLimit || g.time != nil && !g.time.ofTask && (!m.hasBegun || !m.exist) {
+		isOfOperator := g.time != nil && !g.time.ofTask
+		mayHaveLimit := m.exist || !isOfOperator
+		if !g.HasLimit || !mayHaveLimit {
 			g.limit = Never
 			continue
 		}
@@ -179,14 +178,6 @@ func (t *Task) resetLimits() {
 	}
 	for _, c := range t.taskClocks {
 		c.nudged = -1
-	}
-}
-
-// beginLimits starts the limits that 598abfd does not have, once no member of that release is left.
-func (t *Task) beginLimits() {
-	if m := &t.limits; !m.hasBegun && (t.env.HasFormerMembers == nil || !t.env.HasFormerMembers()) {
-		m.hasBegun = true
-		t.bindLimits()
 	}
 }
 

@@ -109,27 +109,23 @@ func TestLimitFollowsAHoldWithoutAnotherRecord(t *testing.T) {
 	}
 }
 
-// While release 598abfd may take the task over, it must not find windows that were held back.
-func TestLimitsBeginWhenNoFormerMemberIsLeft(t *testing.T) {
-	hasFormer := true
-	r := newRig(t, "a > odd > hold1 > hold2 > !out, a > hold2", func(r *rig) {
-		r.env.HasFormerMembers = func() bool { return hasFormer }
-	})
-	r.take(101, 200, 301)
-	r.expect("beside that release", "!out 101, late 101, !out 200")
-	if r.commit(); r.metaOf(0).Marks != nil {
-		t.Errorf("marks %+v", r.metaOf(0).Marks)
-	}
-	hasFormer = false
-	r.needs()
+// 0.3.0 has committed no marks here, and neither has 0.4.0 while it ran beside that release.
+func TestLimitsApplyAtOnceAfterAnOffsetWithoutMarks(t *testing.T) {
+	r := newRig(t, "a > odd > hold1 > hold2 > !out, a > hold2")
+	r.take(301)
+	r.commit()
+	m := r.metaOf(0)
+	m.Marks = nil
+	r.committed[0].Metadata = m.Encode()
+	r.reopen()
 	r.take(400)
-	if r.commit(); !r.metaOf(0).Marks.HoldsDue {
-		t.Error("that release would take the offset")
+	r.commit()
+	if !r.metaOf(0).Marks.HoldsDue {
+		t.Error("0.3.0 would take the offset after a rollback")
 	}
-	hasFormer = true
 	r.reopen()
 	r.take(500, 601)
-	r.expect("when it has joined again", "!out 301, !out 301, !out 400, !out 500")
+	r.expect("no record is late", "!out 301, !out 301, !out 400, !out 500")
 }
 
 // The store has a record of time 50, but a watermark held the task at 20. The windows in between

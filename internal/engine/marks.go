@@ -39,7 +39,7 @@ func (t *Task) noteHolds() (hasChanged bool) {
 			*c.owed = c.due
 		}
 	}
-	t.holdsDue = t.limits.hasBegun && !t.env.Plan.HadWatermark(t.Sub) &&
+	t.holdsDue = !t.env.Plan.HadWatermark(t.Sub) &&
 		slices.ContainsFunc(t.agenda.of(HeldResults), func(x *Item) bool {
 			return x.Time.Now() < x.Time.Received() && x.Due() <= x.Time.Received()
 		})
@@ -64,7 +64,7 @@ func (t *Task) PresentOffsets() (all []InputOffset, err error) {
 func (t *Task) writeMarks(input int, m *meta.Meta) {
 	in := t.Sub.Inputs[input]
 	x := &meta.Marks{HasCalls: t.hasCalls(), HasTimers: t.hasTimers(nil), HoldsDue: t.holdsDue,
-		HasLimits: t.limits.exist && t.limits.hasBegun && !t.env.Plan.HadWatermark(t.Sub)}
+		HasLimits: t.limits.exist && !t.env.Plan.HadWatermark(t.Sub)}
 	for _, c := range t.clocks {
 		isClock := slices.ContainsFunc(t.taskClocks, func(o *taskClock) bool { return o.now == c.at })
 		if c.mark != "" && (isClock && *c.at != t.streamTime || !isClock && *c.at != -1) {
@@ -140,8 +140,6 @@ func (t *Task) readMarks(input int, m *meta.Meta) {
 	}
 	if m.Marks == nil {
 		t.newest, t.formerHold = max(t.newest, t.streamTime), min(t.formerHold, m.FormerHold())
-	} else if m.Marks.HasLimits {
-		t.limits.hasBegun = true // also if a member of 598abfd has joined since
 	}
 	in := t.Sub.Inputs[input]
 	for i := range t.sinks {

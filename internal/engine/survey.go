@@ -78,7 +78,6 @@ func (t *Task) Needs(now int64) (n Needs, err error) {
 	}
 	defer t.recoverError("process", &err)
 	t.pin()
-	t.beginLimits()
 	t.endEmptyHolds()
 	t.noteMoves(now)
 	t.noteQuiet(now)

@@ -50,8 +50,6 @@ type Env struct {
 	Plan *progress.Plan
 	// HasOldEnds is set if the ends that come with fetches may be out of date: see ends.go.
 	HasOldEnds bool
-	// HasFormerMembers reports whether release 598abfd may take the task over; may be nil.
-	HasFormerMembers func() bool
 	// AheadRecords is how many records of users' topics the task may take past the limit of
 	// SetAheadLimit before it waits for other tasks. 0 means that it never waits.
 	AheadRecords    int64
@@ -328,7 +326,6 @@ func (t *Task) Begin() (err error) {
 		}
 	}
 	t.bindAgenda()
-	t.beginLimits()
 	// The last commit may have no holds, or those of another partition, as after a restore.
 	if dirty, _, _ := t.UnwrittenBytes(); t.noteHolds() || dirty > 0 {
 		t.hasUncommitted = true

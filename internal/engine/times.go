@@ -57,7 +57,7 @@ type clock struct {
 // openTimes makes the clocks and watermarks that outlive the operators.
 func (t *Task) openTimes() {
 	plan := t.env.Plan
-	t.limits.exist, t.limits.hasBegun = plan.HasLimits(t.Sub), plan.HadWatermark(t.Sub)
+	t.limits.exist = plan.HasLimits(t.Sub)
 	t.noteFormerLimits()
 	t.surveys.pending, t.nudged = make([][]pending, len(t.queues)), t.mark(meta.NudgedMark)
 	for i, in := range t.Sub.Inputs {

@@ -13,7 +13,7 @@
 //
 // A stopping instance joins as leaving, and works on until others have its tasks (drain.go). If a
 // function hangs for five minutes, the instance leaves the group, provided that the group has other
-// members (hang.go).
+// members (hang.go). It also stays out of a group that has a member which is too old (compat.go).
 //
 // # The packages of this layer
 //

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/instance/report"
 	"github.com/kolkstreams/kolk/internal/notice"
 )
@@ -28,9 +27,20 @@ func (in *Instance) hang() (longest time.Duration, err error) {
 	return longest, err
 }
 
-// watchWorkers gives the tasks to other instances while a function hangs.
+// watchWorkers gives the tasks to other instances while a function hangs, or while a member is too
+// old. One goroutine does both, so that neither joins the group while the other has left it.
 func (in *Instance) watchWorkers() {
-	for limit := report.HangsAfter; retry.Sleep(in.env.Context, hangLook); {
+	limit := report.HangsAfter
+	for {
+		select {
+		case <-in.env.Context.Done():
+		case <-in.mustLeave:
+			in.waitOutsideGroup()
+		case <-time.After(hangLook):
+		}
+		if in.env.Context.Err() != nil {
+			return
+		}
 		since, err := in.hang()
 		n := notice.Notice{Kind: notice.Hang, Subject: "functions of the topology"}
 		if since >= time.Minute {
@@ -46,9 +56,7 @@ func (in *Instance) watchWorkers() {
 		case since >= limit && len(group.Assignment().Peers) > 1:
 			limit = 2 * since
 			in.cfg.Log.Error("leaving the group, so that other instances take the tasks", "error", err)
-			group.Close() // the other workers commit
-			in.group.Store(nil)
-			in.Lost(false)
+			in.leaveGroup()
 			in.env.Observer.Joining("left the group: " + err.Error())
 		}
 	}

@@ -72,6 +72,7 @@ type Instance struct {
 	tasks tasks
 	agent sync.WaitGroup // of env.Pauses, and of watchWriters
 
+	mustLeave chan struct{} // asks for waitOutsideGroup
 	drainTook time.Duration // of CloseTimeout
 	isFirst   bool          // the application had no offsets at the start
 }
@@ -85,9 +86,9 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	} else if !isDual && graph.IsDual(cfg.Application) {
 		cfg.Graph = cfg.Declared
 	}
-	in := &Instance{cfg: cfg, fatal: make(chan error, 1), tasks: newTasks()}
+	in := &Instance{cfg: cfg, fatal: make(chan error, 1), mustLeave: make(chan struct{}, 1), tasks: newTasks()}
 	env := &worker.Env{Config: cfg.Config, Graph: cfg.Graph, Host: in, Observer: cfg.Observer, Log: cfg.Log}
-	in.env, env.HasFormerMembers = env, in.hasFormerMembers
+	in.env = env
 	env.Context, in.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, in.cancel)() // ctx only ends the start, because a drain outlives it
 	env.Context = env.ForSerdes(env.Context)
@@ -102,6 +103,7 @@ func Start(ctx context.Context, cfg Config) (_ *Instance, err error) {
 	if env.Cluster, err = cluster.Open(env.Context, cfg.Cluster(env.Dir.Process())); err != nil {
 		return nil, err
 	}
+	env.Graph = env.Cluster.Graph // without the stores that have no changelog
 	in.sender = sender.New(env.Cluster, func(topic string) int32 { return in.globals.Partitions(topic) })
 	go env.Cluster.WatchBrokers(env.Context)
 	env.Patterns = patterns.New(env.Cluster, cfg.OnDecode.Topic, cfg.OnProcess.Topic, cfg.OnProduce.Topic)

@@ -15,12 +15,6 @@ func (in *Instance) assignment() (a rebalance.Assignment) {
 	return a
 }
 
-// limitsVersion is the first version of the group's user data whose members know meta.Marks.
-const limitsVersion = 3
-
-// hasFormerMembers reports whether the group may have a member of release 598abfd.
-func (in *Instance) hasFormerMembers() bool { return in.assignment().MinVersion < limitsVersion }
-
 // keepReplicas opens and closes standbys and warm-ups as the group has planned. The new tasks must
 // have their leases, so that the stores of a promoted standby stay open.
 func (in *Instance) keepReplicas(assigned []rebalance.TaskID) {

@@ -110,6 +110,15 @@ func (in *Instance) joinGroup() error {
 	return group.Join()
 }
 
+// leaveGroup ends the membership, if there is one. Workers that do not hang commit first.
+func (in *Instance) leaveGroup() {
+	if group := in.group.Load(); group != nil {
+		group.Close()
+	}
+	in.group.Store(nil)
+	in.Lost(false)
+}
+
 // members returns the ids of the processes in the group's last assignment.
 func (in *Instance) members() (processes []string) {
 	for _, p := range in.Peers() {
@@ -197,6 +206,10 @@ func (in *Instance) Rejoin() {
 // Assigned implements rebalance.Listener. It opens the tasks that are new in the background.
 func (in *Instance) Assigned(assigned []rebalance.TaskID, cause rebalance.Cause) {
 	in.env.Observer.Rebalanced(string(cause))
+	isAccepted := in.acceptAssignment()
+	if !isAccepted {
+		return
+	}
 	in.env.Patterns.Follow(in.assignment().Matches)
 	in.reportPlan()
 	in.checkMemory(slices.Concat(assigned, in.assignment().Replicas))

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/retry"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
@@ -40,7 +40,6 @@ type Request struct {
 	Reason      string
 	Execute     bool
 
-	// Release 598abfd refuses a request with one of these members. It erases from one store alone.
 	IsPart    bool `json:",omitzero"` // of an Erasure
 	WasEmpty  bool `json:",omitzero"` // the plan has found nothing in the partition
 	IsWide    bool `json:",omitzero"` // the other stores of a processor lose the key too
@@ -106,7 +105,8 @@ func Send(ctx context.Context, c *serve.Client, instances func() ([]string, erro
 				}
 			}
 			status, ok := errors.AsType[*serve.StatusError](err)
-			if err == nil || errors.Is(err, ErrUnsupported) || ok && status.Status < http.StatusBadGateway {
+			isRefused := ok && status.Status < http.StatusBadGateway
+			if err == nil || isRefused || errors.Is(err, ErrUnsupported) || errors.Is(err, cluster.ErrOldMember) {
 				if err != nil && temporary != nil {
 					err = fmt.Errorf("%w: %w", ErrUnconfirmed, err)
 				}
@@ -136,12 +136,10 @@ func post(ctx context.Context, c *serve.Client, url string, body []byte) (p Plan
 			return p, err
 		}
 	}
-	s, ok := errors.AsType[*serve.StatusError](err)
-	isOld := ok && s.Status == http.StatusBadRequest && strings.Contains(s.Text, "IsPart")
-	if isOld {
-		return p, fmt.Errorf("the instance at %s has an earlier release, which erases from one store alone; for an erase, "+
-			"it %w", url, ErrUnsupported)
+	if isFromOldMember(err) {
+		return p, fmt.Errorf("the instance at %s runs %w", url, cluster.ErrOldMember)
 	}
+	s, ok := errors.AsType[*serve.StatusError](err)
 	if err == nil || ok && (s.Status == http.StatusNotFound || s.Status == http.StatusMethodNotAllowed) {
 		return p, fmt.Errorf("the instance at %s %w", url, ErrUnsupported)
 	}

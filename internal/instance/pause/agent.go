@@ -237,18 +237,14 @@ func (a *Agent) write(ctx context.Context) {
 	}
 }
 
-// watch looks for what a pause would hide: growing lag, and members that ignore it.
+// watch looks for the growing lag that a pause would hide.
 func (a *Agent) watch(ctx context.Context) {
-	n := notice.Notice{Kind: notice.Pause, Subject: "pause"}
-	if a.Order().Stage > None {
-		if ends, err := a.c.Ends(ctx, a.c.Resolved().Inputs()); err == nil {
-			a.ends.Store(&ends)
-		}
-		if _, err := members(ctx, a.c); errors.Is(err, ErrOldMember) {
-			n.Problem, n.Remedy = "it does not hold: "+err.Error(), "what that member has processed stays processed"
-		}
+	if a.Order().Stage == None {
+		return
 	}
-	a.c.Notice(n)
+	if ends, err := a.c.Ends(ctx, a.c.Resolved().Inputs()); err == nil {
+		a.ends.Store(&ends)
+	}
 }
 
 // usesControlTopic reports whether one of the user's topics has the name of the control topic.

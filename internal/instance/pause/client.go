@@ -17,12 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-var (
-	// ErrOldMember means that a member of the group would ignore a pause.
-	ErrOldMember = errors.New("release 0.2.0 or older, which knows no pause")
-	// ErrEnded means that a pause was resumed or replaced, or that its lease has expired.
-	ErrEnded = errors.New("the pause has ended")
-)
+// ErrEnded means that a pause was resumed or replaced, or that its lease has expired.
+var ErrEnded = errors.New("the pause has ended")
 
 // Client pauses and resumes an application. It is safe for concurrent use.
 type Client struct {
@@ -73,47 +69,17 @@ func (c *Client) List(ctx context.Context) ([]Pause, error) {
 	}), err
 }
 
-// Members returns the size of the group, or ErrOldMember.
+// Members returns the size of the group, or cluster.ErrOldMember.
 func (c *Client) Members(ctx context.Context) (n int, err error) {
-	g, err := c.group(ctx)
-	return g.size, err
-}
-
-// group is what the members of an application tell.
-type group struct {
-	size       int
-	hasFormer  bool // one runs release 598abfd
-	hasUnknown bool // one does not tell its release, or may be joining
-}
-
-func (c *Client) group(ctx context.Context) (g group, err error) {
+	var found cluster.GroupCheck
 	err = patiently.Do(ctx, func() error {
-		g, err = members(ctx, c.cluster)
+		found, err = c.cluster.CheckGroup(ctx)
 		return err
 	})
-	return g, err
-}
-
-// members sees no old member during a rebalance, in which brokers hide the subscriptions.
-func members(ctx context.Context, c *cluster.Cluster) (g group, err error) {
-	app := c.Application
-	groups, err := c.Admin.DescribeGroups(ctx, app)
-	if err = cmp.Or(err, groups[app].Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return g, fmt.Errorf("describe group %s: %w", app, err)
+	if found.OldMember != "" {
+		return 0, fmt.Errorf("%s runs %w", found.OldMember, cluster.ErrOldMember)
 	}
-	g.size, g.hasUnknown = len(groups[app].Members), strings.HasSuffix(groups[app].State, "Rebalance")
-	for _, m := range groups[app].Members {
-		join, ok := m.Join.AsConsumer()
-		if !ok || len(join.UserData) == 0 {
-			g.hasUnknown = true
-			continue
-		}
-		if g.hasFormer = g.hasFormer || join.UserData[0] == 2; join.UserData[0] < 2 {
-			return group{}, fmt.Errorf("member %q of group %s, on host %s, runs %w; upgrade or stop it", m.ClientID, app,
-				strings.TrimPrefix(m.ClientHost, "/"), ErrOldMember)
-		}
-	}
-	return g, nil
+	return found.Size, err
 }
 
 // subscribed returns the topics that the members read, or have found for a pattern, unless they are
@@ -225,13 +191,6 @@ type Held struct {
 	Unread    int64 // offsets that are left in the topics between sub-topologies; 0 if IsStopped
 	IsStopped bool  // no instance ran
 	Acks      []Ack
-}
-
-// IsMixed reports whether tasks of release 598abfd have stopped beside later ones. Only a
-// coordinator of that release gives them a last watermark.
-func (h Held) IsMixed() bool {
-	return slices.ContainsFunc(h.Acks, Ack.IsFormer) &&
-		slices.ContainsFunc(h.Acks, func(a Ack) bool { return !a.IsFormer() })
 }
 
 // latest returns a pause as the log has it now.

@@ -176,7 +176,7 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 				p.At = r.At // for Confirm
 				return p, c.log.Keep(ctx, c.seen(Operator), pausePrefix+Operator)
 			}
-			// Release 598abfd has followed the void record, so all tasks must acknowledge a new request.
+			// 0.3.0 may have followed the void record before the upgrade, so a new request is needed.
 			c.began.Store(nil) // which does not yield to that record
 		}
 		r.Reason = cmp.Or(r.Reason, p.Reason)
@@ -195,8 +195,8 @@ func (c *Client) Store(ctx context.Context, r Request) (Pause, error) {
 // Confirm is Wait for a result of Store. It fails if an input passed its offset before it stopped.
 func (c *Client) Confirm(ctx context.Context, p Pause) (Held, error) {
 	h, err := c.Wait(ctx, p)
-	if errors.Is(err, ErrOldMember) {
-		return h, fmt.Errorf("%w; the other members stay paused until resume", err)
+	if errors.Is(err, cluster.ErrOldMember) {
+		return h, fmt.Errorf("%w; the pause stays stored until resume", err)
 	}
 	if late := passed(p.At, h.Offsets); late != nil {
 		return h, fmt.Errorf("%w; the application is paused there until resume", late)

@@ -62,9 +62,9 @@ type Request struct {
 	// Clocks has, by store, times to which tasks are nudged once they are at the offsets: see
 	// engine.Task.Pursue.
 	Clocks  Offsets `json:",omitzero"`
-	Flushes bool    `json:",omitzero"` // see engine.Halt; release 598abfd ignores it
+	Flushes bool    `json:",omitzero"` // see engine.Halt
 	NoDrain bool    `json:",omitzero"` // goes to Stopping at once
-	// StopsNone lets the sources run that At lacks. Release 598abfd would stop them.
+	// StopsNone lets the sources run that At lacks.
 	StopsNone bool `json:",omitzero"`
 	// Within, unless it is 0, is how long a lease without offsets may take to hold.
 	Within time.Duration `json:"-"`
@@ -85,8 +85,8 @@ type note struct {
 	Unread int64    `json:",omitzero"` // paused
 	Tasks  []string `json:",omitzero"` // paused: all that have acknowledged
 	Waits  string   `json:",omitzero"`
-	// Watermarks are written by a coordinator of release 598abfd while it drains. They only count for
-	// the epoch, which must be the same in both releases.
+	// Watermarks are in a pause that 0.3.0 has left. They only count for the epoch, which must be the
+	// same as in 0.4.0.
 	Watermarks map[string]int64 `json:",omitzero"`
 }
 
@@ -260,9 +260,6 @@ type Ack struct {
 	// Chosen is set if such a task has a sink whose records choose their topics.
 	Chosen *meta.Chosen `json:",omitzero"`
 }
-
-// IsFormer reports whether a task that has stopped runs release 598abfd.
-func (a Ack) IsFormer() bool { return a.Outputs == nil }
 
 func ackOf(entries map[string]cluster.Entry, task string) (a Ack, ok bool) {
 	ok = json.Unmarshal(entries[ackPrefix+task].Value, &a) == nil

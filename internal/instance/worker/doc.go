@@ -40,13 +40,21 @@
 //
 // # Where to look
 //
-//	worker.go, turns.go      the loop, and the turns of the tasks
-//	inputs.go, sink.go       fetching and producing
-//	commit.go, outcome.go    the commit, and what follows from its outcome
-//	open.go, changelogs.go   the restore; loads.go limits the bulk loads
-//	disk.go, damage.go       Badger for replicas; a damaged store
-//	watermark.go, idle.go    requests to the brokers that let event time move
-//	steps.go                 when a step of due work ends
-//	gate.go, answer.go       queries
-//	pause.go, trial.go       pauses, and the sinks of a dual run
+//	worker.go, turns.go, steps.go        the loop, the turns of the tasks, the end of a step
+//	env.go, task.go, serdes.go           what workers share; a task; the context of serdes
+//	mailbox.go, correct.go               requests of other goroutines; corrections of state
+//	inputs.go, refetch.go, pace.go       fetching
+//	sources.go, gaps.go, rewind.go       where an input resumes; deleted records; lost commits
+//	sink.go, sizes.go, newpartitions.go  producing; oversized records; outputs that grow
+//	commit.go, partitions.go, drain.go   the commit, and the partitions of its transaction
+//	outcome.go, markers.go, suspend.go   what follows a commit or an abort
+//	open.go, changelogs.go, loads.go     the restore, and the limit on bulk loads
+//	disk.go, damage.go                   Badger for replicas; a damaged store
+//	survey.go, surveyor.go               requests to the brokers that let event time move
+//	gate.go, answer.go, watchers.go      queries, and watches of keys
+//	callers.go, trail.go, catchup.go     waiting until records are processed and committed
+//	pause.go, trial.go                   pauses, and the sinks of a dual run
+//	waits.go, held.go, hang.go           reports of what a task, clock or worker waits for
+//	growth.go, hotkeys.go, large.go      reports of sizes and keys
+//	trace.go                             tracing of records
 package worker

@@ -78,8 +78,6 @@ type Env struct {
 	Host     Host
 	Observer *report.Status
 	Log      *slog.Logger
-	// HasFormerMembers is that of engine.Env.
-	HasFormerMembers func() bool
 
 	sent        sent
 	lastCommits sync.Map // *atomic.Int64 by inputKey

@@ -424,8 +424,7 @@ func (env *Env) Engine(ctx context.Context, sub *graph.Sub, former meta.Meta) en
 		KeepsAborted: env.Guarantee == exactlyonce.AtLeastOnce,
 		TopicID:      env.Cluster.Topics.ID, Former: former,
 		Globals: env.Globals.load().tables, Plan: env.Surveyor.Plan, HasOldEnds: true,
-		HasFormerMembers: env.HasFormerMembers,
-		AheadRecords:     env.Surveyor.aheadOf(sub, env.CommitEvery),
-		Dropped:          env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
+		AheadRecords: env.Surveyor.aheadOf(sub, env.CommitEvery),
+		Dropped:      env.Dropped, Missed: env.Missed, DeadLettered: env.DeadLettered,
 	}
 }

@@ -79,7 +79,7 @@ func TestWaitForTasksStopsNoNewMatchOfAPattern(t *testing.T) {
 	})
 }
 
-func TestNothingIsAwaitedBesideTheLastRelease(t *testing.T) {
+func TestNothingIsAwaitedBesideAMemberThatIsTooOld(t *testing.T) {
 	t.Parallel()
 	Run(t, map[string]int32{"words": 1}, func(w *World) {
 		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -91,8 +91,10 @@ func TestNothingIsAwaitedBesideTheLastRelease(t *testing.T) {
 			return resp, nil, true
 		})
 		c := w.pauseClient(new(Cable))
-		w.OK(c.Prepare(w.T.Context()))
-		w.OK(c.AwaitTasks(w.pauseContext(), "test", func(string) {}))
+		w.Create("app-control-topic", 1)
+		if err := c.AwaitTasks(w.pauseContext(), "test", func(string) {}); !errors.Is(err, cluster.ErrOldMember) {
+			t.Errorf("got %v, want ErrOldMember", err)
+		}
 		if n := len(w.Read("app-control-topic")); n > 0 {
 			t.Errorf("%d records were written, whose request that release would take for a pause", n)
 		}
@@ -470,15 +472,15 @@ func TestPauseKnowsMembersOfAnEarlierRelease(t *testing.T) {
 		})
 		r := w.Start(counting(), w.Config("app")).Ready()
 		isOld.Store(true)
-		if err := r.App.Pause(w.pauseContext(), ""); !errors.Is(err, pause.ErrOldMember) || r.App.Health().Pauses != nil {
+		if err := r.App.Pause(w.pauseContext(), ""); !errors.Is(err, cluster.ErrOldMember) || r.App.Health().Pauses != nil {
 			t.Fatalf("with an old member: %v", err)
 		}
 		isOld.Store(false)
 		l, err := w.pauseClient(new(Cable)).Take(w.T.Context(), pause.Request{Holder: "test"})
 		w.OK(err)
 		isOld.Store(true)
-		if w.Wait(11 * time.Second); !r.pauseNotice("0.2.0") || !errors.Is(l.Check(w.T.Context()), pause.ErrOldMember) {
-			t.Errorf("after an old member has joined: %v", r.App.Health().Notices)
+		if err := l.Check(w.T.Context()); !errors.Is(err, cluster.ErrOldMember) {
+			t.Errorf("after an old member has joined: %v", err)
 		}
 	})
 }

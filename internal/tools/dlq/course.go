@@ -17,10 +17,6 @@ import (
 	"github.com/kolkstreams/kolk/internal/state"
 )
 
-// reentryVersion is the version of the group's user data from which on instances know
-// engine.ReentryHeader.
-const reentryVersion = 3
-
 // noReentry says why the instances may not let a record enter at a node; empty if they do.
 func noReentry(ctx context.Context, c *admin.Client) string {
 	g, err := c.Group(ctx)
@@ -29,8 +25,10 @@ func noReentry(ctx context.Context, c *admin.Client) string {
 		return fmt.Sprintf("the releases of the instances are not known: %v", err)
 	case len(g.Members) == 0:
 		return "no instance runs, so its release is not known; start the application"
-	case slices.ContainsFunc(g.Members, func(m admin.Member) bool { return m.Version < reentryVersion }):
-		return "an instance has an earlier release, or is joining; finish the deploy"
+	case slices.ContainsFunc(g.Members, func(m admin.Member) bool { return cluster.IsTooOld(m.Version) }):
+		return "an instance runs " + cluster.ErrOldMember.Error()
+	case slices.ContainsFunc(g.Members, func(m admin.Member) bool { return m.Version == 0 }):
+		return "an instance is joining, so its release is not known; finish the deploy"
 	}
 	return ""
 }

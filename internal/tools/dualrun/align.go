@@ -135,6 +135,11 @@ func (c *cut) rest(ctx context.Context) error {
 	if err := c.move(ctx, c.at); err != nil {
 		return err
 	}
+	for i, v := range c.pair {
+		if err := checkReleases(v.Application, c.leases[i].Acks); err != nil {
+			return err
+		}
+	}
 	c.gaps = findGaps([2]string{c.pair[0].Application, c.pair[1].Application},
 		[2][]pause.Ack{c.leases[0].Acks, c.leases[1].Acks})
 	return c.compareOffsets()

@@ -118,10 +118,6 @@ func (r *Run) Compare(ctx context.Context, o CompareOptions) (reports []diff.Rep
 			reports[i].Doubt("neither version has written a result since the start; wait for input")
 		}
 	}
-	if slices.ContainsFunc(acks, pause.Ack.IsFormer) {
-		reports[0].Notes = append(reports[0].Notes,
-			"the old version's release does not report its outputs, so one that only it writes is not noticed")
-	}
 	return append(reports, r.onlyOld(ctx, acks, names)...), nil
 }
 

@@ -34,8 +34,8 @@ type Cutover struct {
 	PausedSeconds float64 `json:"paused_seconds"`
 	// Undone has the corrections of the giver's state that the heir lacks.
 	Undone []correction.Entry `json:"undone,omitempty"`
-	// Unchecked lists the stores that Execute could not compare. Release 598abfd does not report their
-	// waiting records and timers.
+	// Unchecked lists the stores of 0.3.0 that 0.4.0 could not compare, if that release has decided
+	// the cut-over.
 	Unchecked []string `json:"unchecked,omitempty"`
 
 	r        *Run
@@ -294,9 +294,6 @@ func (p *Cutover) hand(ctx context.Context, c *cut) error {
 	}
 	role := pause.Role{IsStarted: true, Of: p.from.Role.Of, Heir: p.To, HeirGeneration: p.to.Role.Generation + 1,
 		Pause: stopped.ID, Copied: p.from.Role.Copied, AlwaysCut: p.from.Role.AlwaysCut && c != nil}
-	if c != nil {
-		role.Unchecked = c.gaps.unchecked
-	}
 	if !graph.IsDual(p.From) {
 		role.Between = p.between
 		for _, ack := range held.Acks {

@@ -35,15 +35,12 @@ const (
 	noCure     cure = iota // only later records, if anything
 	laterClock             // see gaps.goals
 	flush                  // both versions send the updates that they hold
-	noNeed                 // while a task runs 598abfd, the heir may repeat some updates
 )
 
 // gaps are all gaps of a cut.
 type gaps struct {
 	all   []gap
 	goals pause.Offsets // by store: the clocks of the other version, where one owes results
-	// unchecked lists the stores that cannot be compared, because a task runs release 598abfd.
-	unchecked []string
 }
 
 // clocks are those of a store's partitions in one version.
@@ -51,30 +48,23 @@ type clocks map[int32]engine.StoreClock
 
 // holdings is what the acknowledgements say of both versions. The giver comes first.
 type holdings struct {
-	stores    map[string]*[2]clocks
-	outputs   [2][]string
-	hasFormer bool // some task runs release 598abfd
+	stores  map[string]*[2]clocks
+	outputs [2][]string
 }
 
 func holdingsOf(acks [2][]pause.Ack) holdings {
 	h := holdings{stores: make(map[string]*[2]clocks)}
 	for i := range acks {
 		for _, ack := range acks[i] {
-			if h.outputs[i] = append(h.outputs[i], ack.Outputs...); ack.IsFormer() {
-				h.outputs[i], h.hasFormer = append(h.outputs[i], graph.AnyTopic), true
-			}
+			h.outputs[i] = append(h.outputs[i], ack.Outputs...)
 			for store, clock := range ack.Clocks {
 				if h.stores[store] == nil {
 					h.stores[store] = &[2]clocks{{}, {}}
-				}
-				if ack.IsFormer() {
-					clock.Outputs = []string{graph.AnyTopic}
 				}
 				h.stores[store][i][ack.Partition] = clock
 			}
 		}
 	}
-	addStandIns(h.stores)
 	return h
 }
 
@@ -96,9 +86,9 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 					g.all = append(g.all, gap{store, oldest, fmt.Sprintf("in %s, partition %d, %s %s", place, p,
 						names[i], fmt.Sprintf(format, args...)), c, remedy})
 				}
-				s := side{store: store, partition: p, own: own[p], isGiver: i == 0, hasFormer: h.hasFormer}
+				s := side{store: store, partition: p, own: own[p], isGiver: i == 0}
 				for _, s.others = range partners {
-					if len(own) == len(s.others) || isProcessor && h.hasFormer {
+					if len(own) == len(s.others) {
 						s.others = s.others.only(p)
 					}
 					s.look(g.goals, add)
@@ -108,9 +98,9 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 				}
 			}
 		}
-		a, b := both[0].sample(), both[1].sample()
+		a, isInBoth := both[0].sample(), len(both[0]) > 0 && len(both[1]) > 0
 		differ := both[0].digest() != both[1].digest()
-		if !isFormer(a) && !isFormer(b) && (differ || overdueDiffer(both)) {
+		if isInBoth && (differ || overdueDiffer(both)) {
 			if differ && (a.Holder == nil || a.Holder.Waits >= 0) {
 				oldest = -1 // the results of these may be older than their holds
 			}
@@ -121,9 +111,6 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 			g.all = append(g.all, gap{store, oldest, "in " + place + ", the versions do not have the same records or " +
 				"timers waiting", c, "try again when those have ended"})
 		}
-		if !isProcessor && (both[0].hasFormer() && mayWait(b) || both[1].hasFormer() && mayWait(a)) {
-			g.unchecked = append(g.unchecked, store)
-		}
 	}
 	return g
 }
@@ -132,9 +119,8 @@ func findGaps(names [2]string, acks [2][]pause.Ack) gaps {
 // the other version has no such store.
 func (h holdings) isAlone(store string, i int) bool {
 	own, others := h.stores[store][i].sample(), h.stores[store][1-i]
-	other := others.sample()
-	return (len(others) == 0 || own.SendsWindows && !other.SendsWindows && !isFormer(other)) &&
-		overlap(own.Outputs, h.outputs[1-i])
+	onlyOwnSendsWindows := own.SendsWindows && !others.sample().SendsWindows
+	return (len(others) == 0 || onlyOwnSendsWindows) && overlap(own.Outputs, h.outputs[1-i])
 }
 
 // partners returns what a store of version i is compared with: first the store of the same name.
@@ -148,7 +134,7 @@ func (h holdings) partners(store string, i int) []clocks {
 	for _, name := range slices.Sorted(maps.Keys(h.stores)) {
 		other := h.stores[name][1-i].sample()
 		if h.isAlone(name, 1-i) && overlap(own.Outputs, other.Outputs) && !holdsRecords(other) &&
-			(own.SendsWindows == other.SendsWindows || isFormer(other)) {
+			own.SendsWindows == other.SendsWindows {
 			all = append(all, h.stores[name][1-i])
 		}
 	}
@@ -161,7 +147,7 @@ func (h holdings) mayBeRenamed(store string) bool {
 	count := func(i int, output []string) (n int) {
 		for name, both := range h.stores {
 			c := both[i].sample()
-			if h.isAlone(name, i) && (c.SendsWindows || isFormer(c)) && !holdsRecords(c) && overlap(output, c.Outputs) {
+			if h.isAlone(name, i) && c.SendsWindows && !holdsRecords(c) && overlap(output, c.Outputs) {
 				n++
 			}
 		}
@@ -178,9 +164,6 @@ func overlap(a, b []string) bool {
 		return topic == graph.AnyTopic || slices.Contains(b, topic) || slices.Contains(b, graph.AnyTopic)
 	})
 }
-
-// isFormer reports whether a clock is of release 598abfd, or is missing.
-func isFormer(c engine.StoreClock) bool { return c.Oldest == 0 }
 
 func holdsRecords(c engine.StoreClock) bool { return c.Holder != nil && !c.Holder.ClosesWindows }
 
@@ -199,26 +182,6 @@ func overdueDiffer(both *[2]clocks) bool {
 	}
 	differ := func(side int) bool { return sends[side] == [2]bool{true, true} && sums[side][0] != sums[side][1] }
 	return differ(0) || differ(1)
-}
-
-// mayWait reports whether a store may have records or timers that its clocks alone do not tell of.
-func mayWait(c engine.StoreClock) bool {
-	return isFormer(c) || c.HasDigest || holdsRecords(c) && !c.Holder.CanFlush
-}
-
-// addStandIns gives processors of release 598abfd their stream time, which it reports for stores.
-func addStandIns(stores map[string]*[2]clocks) {
-	for _, both := range stores {
-		for i, own := range both {
-			for p, c := range own {
-				if beside := stores[c.StandIn]; beside != nil {
-					if other, ok := beside[1-i][p]; ok && isFormer(other) {
-						both[1-i][p] = engine.StoreClock{Now: other.Now, Due: engine.Never}
-					}
-				}
-			}
-		}
-	}
 }
 
 // first returns the first gap with one of some cures, or nil.
@@ -247,10 +210,6 @@ func (all clocks) oldest() int64 {
 	return at
 }
 
-func (all clocks) hasFormer() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(all)), isFormer)
-}
-
 func (all clocks) only(partition int32) clocks {
 	if c, ok := all[partition]; ok {
 		return clocks{partition: c}
@@ -258,14 +217,12 @@ func (all clocks) only(partition int32) clocks {
 	return nil
 }
 
-// sample returns a partition for what all have in common, of the present release if there is one.
-func (all clocks) sample() (c engine.StoreClock) {
-	for _, c = range all {
-		if !isFormer(c) {
-			break
-		}
+// sample returns any partition, for what all have in common.
+func (all clocks) sample() engine.StoreClock {
+	for _, c := range all {
+		return c
 	}
-	return c
+	return engine.StoreClock{}
 }
 
 // digest does not depend on the number of partitions.
@@ -283,7 +240,6 @@ type side struct {
 	own       engine.StoreClock
 	others    clocks // that may share keys with it: all, if the partition counts differ
 	isGiver   bool
-	hasFormer bool // see holdings
 }
 
 type report func(c cure, remedy, format string, args ...any)
@@ -296,20 +252,21 @@ func (s side) look(goals pause.Offsets, add report) {
 		return
 	}
 	if h := own.Holder; h != nil && h.CanFlush {
-		s.lookAtUpdates(h, add)
+		// When the rows of a table are sent depends on all timing before, so clocks prove nothing.
+		if h.Due != engine.Never {
+			add(flush, "try again", "holds updates back")
+		}
 		return
 	}
 	owes := func(own, other engine.StoreClock) (does bool) {
 		if does = own.Owes(other); does {
-			c, remedy := noCure, "try again after that time"
+			c := noCure
 			if max(own.Due, own.Now+1) <= other.Now {
 				c = laterClock
 				goals.Raise(s.store, s.partition, other.Now)
-				if isFormer(s.own) { // its clock may stay behind for ever
-					remedy = "first upgrade kolk in that version"
-				}
 			}
-			add(c, remedy, "sends results at event time %s, and the other version has passed them", timeOf(own.Due))
+			add(c, "try again after that time",
+				"sends results at event time %s, and the other version has passed them", timeOf(own.Due))
 		}
 		return does
 	}
@@ -332,8 +289,6 @@ func (s side) look(goals pause.Offsets, add report) {
 // at once. The heir's windows come on top of the giver's updates, which does no harm.
 func (s side) lookAlone(mayBeRenamed bool, add report) {
 	switch own := s.own; {
-	case isFormer(own) && own.Due != engine.Never:
-		add(noCure, "first upgrade kolk in that version", "may hold results, and the other version has no such store")
 	case own.Digest != 0, holdsRecords(own) && !own.Holder.CanFlush && own.Holder.Due != engine.Never:
 		add(noCure, "try again when it holds none, or give both versions that operator",
 			"holds records or timers, and the other version has no such store")
@@ -362,25 +317,6 @@ func waitsOf(h, o *engine.Holder) (own, other int64) {
 
 func clockOf(h *engine.Holder, wait int64) engine.StoreClock {
 	return engine.StoreClock{Now: h.Now, Due: h.Due, Delay: wait}
-}
-
-// lookAtUpdates is look for the rows of a table. When each is sent depends on all timing before.
-func (s side) lookAtUpdates(h *engine.Holder, add report) {
-	for _, other := range s.others {
-		// Release 598abfd ignores Halt.Flushes, so the heir must send the rows that it holds.
-		if !s.isGiver && isFormer(other) && other.Due != engine.Never && (h.HasLimit || other.Due != h.Due) {
-			add(noCure, "first upgrade kolk in the other version",
-				"may have sent updates that the other version holds back, and release 0.3.0 cannot send them early")
-			return
-		}
-	}
-	switch {
-	case h.Due == engine.Never:
-	case s.isGiver || !s.hasFormer:
-		add(flush, "check that all its instances run this release, and try again", "holds updates back")
-	default:
-		add(noNeed, "", "holds updates back")
-	}
 }
 
 func timeOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }

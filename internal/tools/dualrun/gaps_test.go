@@ -2,30 +2,23 @@ package dualrun
 
 import (
 	"encoding/json/v2"
-	"slices"
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/instance/pause"
 )
 
-// ackOf returns the acknowledgement of a task that writes "out". One without clocks is of 598abfd.
+// ackOf returns the acknowledgement of a task that writes "out".
 func ackOf(partition int, clocks map[string]engine.StoreClock) pause.Ack {
-	ack := pause.Ack{Partition: int32(partition), Clocks: clocks}
-	for _, c := range clocks {
-		if c.Oldest != 0 {
-			ack.Outputs = []string{"out"}
-		}
-	}
-	return ack
+	return pause.Ack{Partition: int32(partition), Clocks: clocks, Outputs: []string{"out"}}
 }
 
 func TestGapsOfEachKindOfStore(t *testing.T) {
 	const none, rest = `"Due":9223372036854775807`, `"Now":100,"Due":9223372036854775807,"Oldest":50`
 	holder := func(fields string) string { return `{` + rest + `,"Holder":{` + fields + `}}` }
-	former := `{"Now":100,` + none + `,"Delay":0}`
-	formerRow := `{"Now":100,"Due":110}`
 	join := func(sum, sides string) string {
 		return holder(`"Now":100,"Due":105,"Waits":` + sum + `,"SideWaits":` + sides)
 	}
@@ -56,18 +49,6 @@ func TestGapsOfEachKindOfStore(t *testing.T) {
 		"updates of the giver": {holder(`"Due":110,"CanFlush":true`), "", "giver holds updates", flush, 0},
 		"updates of the heir": {holder(`"CanFlush":true,` + none), holder(`"Due":110,"CanFlush":true`),
 			"heir holds updates", flush, 0},
-		"records of 598abfd": {giver: former, heir: holder(`"Now":80,"Due":90,"Waits":60`)},
-		"updates of 598abfd": {giver: former, heir: holder(`"Due":110,"CanFlush":true`)},
-
-		"no row of 598abfd behind a topic": {giver: former, heir: holder(`"CanFlush":true,"HasLimit":true,` + none)},
-		"updates of 598abfd behind a topic": {formerRow, holder(`"CanFlush":true,"HasLimit":true,"Due":110`),
-			"first upgrade kolk", noCure, 0},
-		"a row that only 598abfd holds": {formerRow, holder(`"CanFlush":true,` + none), "first upgrade kolk", noCure, 0},
-		"another row than 598abfd": {formerRow, holder(`"CanFlush":true,"Due":120`),
-			"first upgrade kolk", noCure, 0},
-		"the same row as 598abfd": {giver: formerRow, heir: holder(`"CanFlush":true,"Due":110`)},
-		"598abfd is behind": {formerRow, `{"Now":130,"Due":180,"Oldest":120}`,
-			"first upgrade kolk in that version", laterClock, 130},
 		"a join with before and after swapped": {join("11", "[1,0]"), join("11", "[11,0]"),
 			"giver holds records for 1ms, and the other version for 11ms", noCure, 0},
 		"an outer join with another before": {join("21", "[11,11]"), join("31", "[11,21]"),
@@ -117,8 +98,8 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 		return []task{{a: windows(a, 100, 120, "out")[a], b: windows(b, 100, 120, outputOfB)[b]}}
 	}
 	plain := task{"rows": {Now: 100, Due: engine.Never, Oldest: engine.Never}}
-	periodic := func(now int64, standIn string) task {
-		return task{"/tick": {Now: now, Due: now + 10, Oldest: now + 10, StandIn: standIn},
+	periodic := func(now int64) task {
+		return task{"/tick": {Now: now, Due: now + 10, Oldest: now + 10},
 			"s": {Now: now, Due: engine.Never, Oldest: engine.Never}}
 	}
 	for name, c := range map[string]struct {
@@ -137,19 +118,12 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 		"windows of the giver": {[]task{windows("a", 100, 120, "out")}, []task{plain}, "giver has open windows", 0},
 		"windows of ToEach":    {[]task{windows("a", 100, 120, "*")}, []task{plain}, "giver has open windows", 0},
 		"a former output":      {giver: []task{windows("a", 100, 120, "former")}, heir: []task{plain}},
-		"a store of 598abfd":   {[]task{{"a": {Now: 100, Due: 120}}}, []task{plain}, "first upgrade kolk", 0},
-		"an empty one":         {giver: []task{{"a": {Now: 100, Due: engine.Never}}}, heir: []task{plain}},
 		"one of two windows is renamed": {two("a", "c", "out"), []task{windows("b", 100, 120, "out")},
 			"giver has open windows", 0},
 		"both are renamed":  {giver: two("a", "c", "out"), heir: two("b", "d", "out")},
 		"one has no output": {giver: two("a", "c", "former"), heir: []task{windows("b", 100, 120, "out")}},
-		"a periodic timer has fired in one version": {[]task{periodic(120, "")}, []task{periodic(100, "")},
+		"a periodic timer has fired in one version": {[]task{periodic(120)}, []task{periodic(100)},
 			"processor tick, partition 0, heir sends results", 120},
-		"it has fired in 598abfd": {[]task{{"s": {Now: 120, Due: 130}}}, []task{periodic(100, "s")},
-			"processor tick, partition 0, heir sends results", 120},
-		"598abfd is as far": {giver: []task{{"s": {Now: 100, Due: 110}}}, heir: []task{periodic(100, "s")}},
-		"one task of 598abfd reports nothing": {giver: []task{nil, periodic(200, "")},
-			heir: []task{periodic(100, ""), periodic(200, "")}},
 	} {
 		var acks [2][]pause.Ack
 		for i, tasks := range [][]task{c.giver, c.heir} {
@@ -168,36 +142,17 @@ func TestGapsOfSeveralPartitionsAndStores(t *testing.T) {
 	}
 }
 
-func TestGapsNameTheStoresThatTheFormerReleaseDoesNotReport(t *testing.T) {
-	type task = map[string]engine.StoreClock
-	const never = engine.Never
-	present := task{
-		"rows":      {Due: never, Oldest: never},
-		"throttled": {Due: never, Oldest: never, Holder: &engine.Holder{Due: never, CanFlush: true}},
-		"ordered":   {Due: never, Oldest: never, Holder: &engine.Holder{Due: never, Waits: 60}},
-		"timers":    {Due: never, Oldest: never, HasDigest: true},
-		"/tick":     {Due: never, Oldest: never, StandIn: "rows"},
-	}
-	idle := engine.StoreClock{Due: never}
-	former := task{"rows": idle, "throttled": idle, "ordered": idle, "timers": idle}
-	for name, c := range map[string]struct {
-		giver, heir []task
-		want        []string
-	}{
-		"from 598abfd":    {[]task{former}, []task{present}, []string{"ordered", "timers"}},
-		"back to it":      {[]task{present}, []task{former}, []string{"ordered", "timers"}},
-		"during a deploy": {[]task{present, former}, []task{present, present}, []string{"ordered", "timers"}},
-		"a removed store": {[]task{{"gone": idle}}, []task{present}, []string{"gone"}},
-		"this release":    {[]task{present}, []task{present}, nil},
+func TestAcknowledgementOfAnOldReleaseIsRefused(t *testing.T) {
+	for text, want := range map[string]error{
+		`[{"Outputs":["out"]},{"Outputs":[]}]`:                         nil,
+		`[{"Outputs":["out"]},{"Clocks":{"s":{"Now":100,"Due":110}}}]`: cluster.ErrOldMember,
 	} {
-		var acks [2][]pause.Ack
-		for i, tasks := range [][]task{c.giver, c.heir} {
-			for p, clocks := range tasks {
-				acks[i] = append(acks[i], ackOf(p, clocks))
-			}
+		var acks []pause.Ack
+		if err := json.Unmarshal([]byte(text), &acks); err != nil {
+			t.Fatal(err)
 		}
-		if g := findGaps([2]string{"giver", "heir"}, acks); g.err() != nil || !slices.Equal(g.unchecked, c.want) {
-			t.Errorf("%s: %v, and %q are unchecked; want no refusal, and %q", name, g.err(), g.unchecked, c.want)
+		if err := checkReleases("shop", acks); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", text, err, want)
 		}
 	}
 }

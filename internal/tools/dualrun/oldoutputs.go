@@ -24,16 +24,12 @@ func (r *Run) onlyOld(ctx context.Context, acks []pause.Ack, compared []string) 
 		}
 	}
 	const unknown = "topics that only the old version has chosen with ToEach are not known, and are left out: "
-	choosesTopics := slices.ContainsFunc(r.config.Graph.Outputs(), func(out *graph.Output) bool { return out.Dynamic })
 	since, chosen := r.startInSeconds(), make(map[uint32]bool)
 	for _, ack := range acks {
 		for _, topic := range ack.Outputs {
 			if topic != graph.AnyTopic {
 				leaveOut(topic, "it is left out: only the old version writes it")
 			}
-		}
-		if ack.IsFormer() && choosesTopics {
-			leaveOut(graph.AnyTopic, unknown+"its release does not report them")
 		}
 		if ack.Chosen == nil {
 			continue

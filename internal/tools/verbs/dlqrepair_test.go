@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
@@ -111,15 +110,11 @@ func TestDLQHoldsALetterBehindDeduplicateWhileAnEarlierReleaseRuns(t *testing.T)
 		b := dlqBinary(w, "shop", branchedBehindDeduplicate(&broken))
 		w.Send("in", "k=bad")
 		dlqRun(w, b)
-		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
-			w.Fake.KeepControl()
-			resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
-			joined := kmsg.ConsumerMemberMetadata{UserData: []byte{2, 1}}
-			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "shop", State: "Stable", ProtocolType: "consumer",
-				Members: []kmsg.DescribeGroupsResponseGroupMember{{MemberID: "old", ProtocolMetadata: joined.AppendTo(nil)}}}}
-			return resp, nil, true
-		})
+		var version atomic.Int32
+		describeAs(w, &version)
 		b.ok("dlq", "list").says("1 dropped", "finish the deploy")
+		version.Store(2)
+		b.ok("dlq", "list").says("1 dropped", "too old for this release")
 		b.ok("dlq", "replay", "--execute").says("sent: 0.")
 	})
 }

@@ -29,7 +29,7 @@ func (e *Env) withPauses(f func(*Target, *pause.Client) error) error {
 	client := pause.NewClient(c)
 	defer client.Close()
 	err = f(t, client)
-	if errors.Is(err, pause.ErrRetired) || errors.Is(err, pause.ErrOldMember) || errors.Is(err, pause.ErrOffsets) {
+	if errors.Is(err, pause.ErrRetired) || errors.Is(err, cluster.ErrOldMember) || errors.Is(err, pause.ErrOffsets) {
 		return exitError{err, Negative}
 	}
 	return err
@@ -130,10 +130,6 @@ func (e *Env) pause(ctx context.Context, t *Target, c *pause.Client, r pause.Req
 				"the pause is stored for its first start, and ends with: %s", t.Application, e.Command("resume", "--execute"))
 		} else if h.IsStopped {
 			e.Out.Say("No instance ran. Brokers delete the offsets of an empty group, by default after 7 days.")
-		}
-		if r.At != nil && h.IsMixed() {
-			e.Out.Say("Some tasks run release 0.3.0, and may not have sent the results that are due. " +
-				"To get those, finish the deploy, and run this command again.")
 		}
 		e.Out.Say("%s is paused, also after restarts. To go on: %s", t.Application, e.Command("resume", "--execute"))
 		return nil

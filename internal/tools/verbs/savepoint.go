@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/kolkstreams/kolk"
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/engine/text"
@@ -26,7 +27,8 @@ func savepointCommand(e *Env) *cobra.Command {
 
 // savepointExit gives refusals their exit code.
 func savepointExit(err error) error {
-	if errors.Is(err, savepoint.ErrRefused) || errors.Is(err, savepoint.ErrDamaged) || errors.Is(err, pause.ErrOldMember) {
+	if errors.Is(err, savepoint.ErrRefused) || errors.Is(err, savepoint.ErrDamaged) ||
+		errors.Is(err, cluster.ErrOldMember) {
 		return exitError{err, Negative}
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/cluster/admin"
 	"github.com/kolkstreams/kolk/internal/engine/text"
 	"github.com/kolkstreams/kolk/internal/instance/correction"
@@ -90,7 +91,7 @@ func correctionError(err error, execute bool) error {
 		return exit(Usage, "%s", s.Text)
 	case ok && s.Status == http.StatusConflict:
 		return exit(Negative, "%s", s.Text)
-	case errors.Is(err, correction.ErrUnsupported):
+	case errors.Is(err, correction.ErrUnsupported), errors.Is(err, cluster.ErrOldMember):
 		return exitError{err, Negative}
 	}
 	return err

@@ -331,7 +331,7 @@ func TestCorrectionsFindKeysOfAnotherPartitioner(t *testing.T) {
 			serve()
 			return err
 		}
-		r.correct(verbs.Negative, "erase", "letters", "twice").says("committed only in task 0_1", "earlier release")
+		r.correct(verbs.Negative, "erase", "letters", "twice").says("committed only in task 0_1", "too old")
 		r.tamper = nil
 		if r.correct(0, "erase", "letters", "twice").says("task 0_3", "Committed"); rowsWith(w, "letters", "twice") > 0 {
 			t.Error("the key is still there")
