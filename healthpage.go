@@ -34,7 +34,11 @@ func (a *App) healthHandler() http.Handler {
 // showHealth answers with Health as JSON.
 func (a *App) showHealth(w http.ResponseWriter, _ *http.Request) {
 	s := a.snapshot()
-	text, err := json.Marshal(healthOf(s), healthFormat(s.Notices))
+	page := struct {
+		Health
+		Infos []notice.Notice
+	}{healthOf(s), s.Infos}
+	text, err := json.Marshal(page, healthFormat(s.Notices))
 	if err != nil {
 		http.Error(w, "write Health as JSON: "+err.Error(), http.StatusInternalServerError)
 		return

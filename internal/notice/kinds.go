@@ -34,8 +34,9 @@ var (
 	// Subject: `start`
 	// See: requirements.md#a-single-broker
 	SlowStart = define("slow-start", Warning, "doctor")
-	// The instance waits for its group, which has members of another program or lacks topics.
-	// Subject: `group shop`
+	// The instance waits for its group, which lacks topics, or has members of another program or of
+	// a release that is too old.
+	// Subject: `group shop`, `members of group shop`
 	Group = define("group", Warning)
 	// The brokers do not give what the task needs to open.
 	// Subject: `task 0_3`, `standby of task 0_3`
@@ -160,6 +161,15 @@ var (
 	// Subject: `state from orders: <gap>`
 	// See: recovery.md
 	AcceptedGap = define("accepted-gap", Warning)
+	// An aggregation of a grouped table uses the TTL of the rows, which is longer than its own.
+	// Subject: `TTL of store totals`
+	// See: rankings.md#a-grouped-table-with-a-ttl
+	RaisedTTL = define("raised-ttl", Info)
+	// An aggregation of a grouped table runs without its store of tracked rows, because the changelog
+	// cannot be created or used. The notice stays until the next start.
+	// Subject: `changelog <topic>`
+	// See: rankings.md#a-grouped-table-with-a-ttl
+	UntrackedRows = define("untracked-rows", Info)
 )
 
 // Changed topologies.
@@ -192,15 +202,19 @@ var (
 	// that.
 	// Subject: `topic <name>`
 	SharedName = define("shared-name", Warning)
-	// Another kolk application runs, and writes the same output.
+	// Another kolk application runs, reads one of the inputs, and writes the same output.
 	// Subject: `second writer shop2`
 	// See: changing.md#a-second-writer
 	SecondWriter = define("second-writer", Critical)
-	// At a first start: another kolk application has written the same output, and still has offsets.
-	// The notice stays for an hour. At any time: one with the same output is paused.
+	// At a first start: such an application has stopped, and still has offsets. The notice stays for
+	// an hour. At any time: such an application is paused.
 	// Subject: `former writer shop2`, `paused writer shop2`
 	// See: changing.md#a-second-writer
 	FormerWriter = define("former-writer", Warning)
+	// Another kolk application has the same output, probably on purpose.
+	// Subject: `other writer billing`, `former writer billing`
+	// See: changing.md#a-second-writer
+	SharedOutput = define("shared-output", Info)
 	// kolk cannot raise a changelog's limit of age, or may not delete records that it no longer
 	// needs.
 	// Subject: `changelog <topic>`, `expired records of changelogs`, `processed records of
@@ -237,8 +251,8 @@ var (
 	// Subject: `HTTP.URL`
 	// See: queries.md#several-instances
 	Unguarded = define("unguarded", Warning)
-	// The instance cannot look for a pause or acknowledge one, or a member of the group ignores it.
-	// Subject: `topic shop-control-topic`, `acknowledgement of the pause`, `pause`
+	// The instance cannot look for a pause or acknowledge one.
+	// Subject: `topic shop-control-topic`, `acknowledgement of the pause`
 	// See: pause.md
 	Pause = define("pause", Warning)
 	// A SQL sink waits for its group, its database or a record.

@@ -24,7 +24,7 @@ func End(subject string) Notice { return Notice{Subject: subject} }
 const (
 	Critical = "critical" // records are not processed, or may not be
 	Warning  = "warning"
-	Info     = "info"
+	Info     = "info" // a right program can get it, so it changes no exit code and fires no alert
 )
 
 // Kind is the name of a row in the table of kinds. Other builds read it, so it never changes.

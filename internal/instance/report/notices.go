@@ -26,7 +26,11 @@ func (s *Status) setNotices(lists ...[]notice.Notice) (logs []func()) {
 		case n.Problem == "" && had:
 			logs = append(logs, func() { s.log.Info("notice cleared", "subject", n.Subject, "was", old.Problem) })
 		case n.Problem != "" && !had:
-			logs = append(logs, func() { s.log.Warn("notice", "subject", n.Subject, "problem", n.Problem, "remedy", n.Remedy) })
+			log := s.log.Warn
+			if n.Kind.Severity() == notice.Info {
+				log = s.log.Info
+			}
+			logs = append(logs, func() { log("notice", "subject", n.Subject, "problem", n.Problem, "remedy", n.Remedy) })
 		}
 	}
 	return logs

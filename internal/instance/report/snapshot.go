@@ -22,7 +22,10 @@ type Snapshot struct {
 	IsReady        bool
 	WasAssigned    bool // the group has assigned tasks at least once
 	RestoreLeft    time.Duration
-	Notices        []notice.Notice
+	Notices        []notice.Notice // without Infos
+	// Infos are the notices of severity info. They are kept apart because alerts and Health.Degraded
+	// count Notices, and because 0.4.0 takes a kind that it does not know for a warning.
+	Infos []notice.Notice
 
 	Tasks    map[string]TaskStatus // by id; also while they are restored
 	Replicas map[string]Replica    // by task
@@ -105,6 +108,12 @@ func (s *Status) Snapshot() Snapshot {
 	for _, state := range s.sinks {
 		out.Sinks = append(out.Sinks, state())
 	}
-	out.Notices = append(out.findNotices(), set...)
+	for _, n := range append(out.findNotices(), set...) {
+		if n.Kind.Severity() == notice.Info {
+			out.Infos = append(out.Infos, n)
+		} else {
+			out.Notices = append(out.Notices, n)
+		}
+	}
 	return out
 }

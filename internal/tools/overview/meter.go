@@ -174,7 +174,8 @@ func (m *meter) complete(r *instanceReport, snapshot func() report.Snapshot) {
 	w := snapshot()
 	previous, current := m.periods[len(m.periods)-1], m.since(w)
 	seconds := previous.seconds + current.seconds
-	r.Instance.Detail, r.Notices, r.Nodes = "full", w.Notices, make(map[string]NodeStats)
+	r.Instance.Detail, r.Nodes = "full", make(map[string]NodeStats)
+	r.Notices, r.Infos = w.Notices, w.Infos
 	for i := range r.Tasks {
 		t := &r.Tasks[i]
 		t.Rate, t.LagSeconds = perSecond(previous.records[t.ID]+current.records[t.ID], seconds), lagSeconds(w.Tasks[t.ID])

@@ -27,6 +27,7 @@ type instanceReport struct {
 	Globals         []Store              `json:"globals"`
 	Nodes           map[string]NodeStats `json:"nodes"`
 	Notices         []notice.Notice      `json:"notices"`
+	Infos           []notice.Notice      `json:"infos"` // see report.Snapshot
 	Pause           *Pause               `json:"pause"`
 	Slipping        []string             `json:"slipping"`     // tasks whose lag grows, in records or in time
 	DeadLetters     []string             `json:"dead_letters"` // topics
@@ -110,13 +111,13 @@ func fetchReport(ctx context.Context, c *serve.Client, base string, isOld bool) 
 	}
 	var h struct {
 		kolk.Health
-		Notices []notice.Notice
+		Notices, Infos []notice.Notice
 	}
 	if err = c.JSON(ctx, base, "/health", &h, healthFormat); err == nil && h.Since.IsZero() {
 		err = fmt.Errorf("%s is no instance of kolk", base)
 	}
 	r = reportOf(h.Health)
-	r.Notices = h.Notices
+	r.Notices, r.Infos = h.Notices, h.Infos
 	return r, err
 }
 
