@@ -172,7 +172,7 @@ type Config struct {
 	SkipRecords []string
 
 	// SharedOutputs names the outputs that other kolk applications are meant to write too. For any
-	// other output, a second application gets a critical notice, and so does this one.
+	// other output, both applications get a notice, which is critical if they also share an input.
 	//
 	// It is enough if one of the two names the topic. Dead letter topics are always shared. See
 	// docs/changing.md.
@@ -267,6 +267,10 @@ type HTTP struct {
 	// WriteToken allows requests that change state. They need it in the header "Kolk-Write-Token",
 	// beside the credentials of a query, and are logged. Empty means that they are refused.
 	WriteToken string
+	// ShowRecords says who may read the latest records of the topology's topics, on the page of
+	// package cli. Empty or "auto" means callers whom Authorize would also let read every store.
+	// "always" means all who have the credentials of a query, and "never" turns the view off.
+	ShowRecords string
 }
 
 // fill sets the defaults, and returns how they fit the container.

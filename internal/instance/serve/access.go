@@ -93,7 +93,11 @@ func (c Config) guard(route Route, log *slog.Logger) http.Handler {
 				return
 			}
 		}
-		if err := c.authorize(route, r); err != nil {
+		err := c.authorize(route, r)
+		if err == nil && route.Check != nil {
+			err = route.Check(r)
+		}
+		if err != nil {
 			status := http.StatusForbidden // as the routes of all releases answer
 			if route.Added && err == errNoToken {
 				w.Header().Set("WWW-Authenticate", "Bearer")

@@ -30,6 +30,7 @@ type Config struct {
 	LogKeys   bool
 
 	MetricsToken, WriteToken string
+	ShowRecords              string
 }
 
 // Validate returns what is wrong with the configuration. The error begins with the name of the
@@ -41,6 +42,9 @@ func (c Config) Validate() error {
 	}
 	if err := c.validateTokens(); err != nil {
 		return err
+	}
+	if !slices.Contains([]string{"", showAuto, showAlways, showNever}, c.ShowRecords) {
+		return fmt.Errorf("ShowRecords is %q; give auto, always or never", c.ShowRecords)
 	}
 	if u, err := url.Parse(c.URL); c.URL != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" ||
 		u.Host == "") {
@@ -156,6 +160,8 @@ type Route struct {
 	Added bool
 	// Writes marks a route that needs Config.WriteToken too.
 	Writes bool
+	// Check may refuse a request that has all credentials. It may be nil.
+	Check func(*http.Request) error
 }
 
 // Server is a running server, or none.

@@ -55,7 +55,8 @@ func Mount(app *kolk.App, top *topology.Topology, access kolk.HTTP, command func
 	}
 	s.inside.Mount(serve.Route{Pattern: "GET " + api + "dead-letters", Handler: cached(4*time.Second, s.letters),
 		Added: true})
-	s.inside.Mount(serve.Route{Pattern: "GET " + api + "records", Handler: s.records(), Added: true})
+	s.inside.Mount(serve.Route{Pattern: "GET " + api + "records", Handler: s.records(), Added: true,
+		Check: s.recordsCheck(serve.Config(access))})
 }
 
 // picture is made for each request, because sinks are attached after Mount.
