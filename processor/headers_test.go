@@ -37,8 +37,15 @@ func TestApicuriosIDsStayWithTheirTypeAndFormat(t *testing.T) {
 		"optional": {func(s stream) {
 			s.MapValues(func(v string) *string { return &v }).To(topology.NewTopic("out", text, serde.Optional(inJSON)))
 		}, key + value},
-		"another type": {func(s stream) {
+		"another type with the same JSON": {func(s stream) {
 			s.MapValues(func(v string) other { return other(v) }).To(topology.NewTopic("out", text, serde.JSON[other]()))
+		}, key + value},
+		"an optional type with the same JSON": {func(s stream) {
+			s.MapValues(func(v string) *other { return new(other(v)) }).
+				To(topology.NewTopic("out", text, serde.Optional(serde.JSON[other]())))
+		}, key + value},
+		"another type with other JSON": {func(s stream) {
+			s.MapValues(func(string) int64 { return 1 }).To(topology.NewTopic("out", text, serde.JSON[int64]()))
 		}, key},
 		"another format":         {func(s stream) { s.To(plain) }, key},
 		"another format before":  {func(s stream) { s.WithValue(text).Repartition("r").To(plain) }, key},

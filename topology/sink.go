@@ -2,8 +2,10 @@ package topology
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 
+	"github.com/kolkstreams/kolk/internal/codec/shape"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/operator"
@@ -81,8 +83,8 @@ func (f *flow) write(t *topicSpec, choose func(k, v any) string, o settings,
 func (n *node) sameAsSources(sub *graph.Sub, written *serdes) []operator.Same {
 	all, of := operator.Same{Key: true, Value: true}, make(map[*graph.Node]operator.Same)
 	for _, s := range n.sources() {
-		same := operator.Same{Key: s.format != nil && formOf(s.format.key) == formOf(written.key),
-			Value: s.format != nil && formOf(s.format.value) == formOf(written.value)}
+		same := operator.Same{Key: s.format != nil && writeAlike(s.format.key, written.key),
+			Value: s.format != nil && writeAlike(s.format.value, written.value)}
 		of[s.run], all = same, operator.Same{Key: all.Key && same.Key, Value: all.Value && same.Value}
 	}
 	byInput := []operator.Same{all}
@@ -90,6 +92,20 @@ func (n *node) sameAsSources(sub *graph.Sub, written *serdes) []operator.Same {
 		byInput = append(byInput, of[in.Node])
 	}
 	return byInput
+}
+
+// writeAlike reports whether one schema describes the bytes of two codecs: they have one format,
+// and either one Go type or two with the same JSON.
+func writeAlike(a, b anyCodec) bool {
+	x, y := formOf(a), formOf(b)
+	if x.format != y.format {
+		return false
+	}
+	if x.typ == y.typ {
+		return true
+	}
+	shapes := shape.In(a.s)
+	return len(shapes) > 0 && slices.EqualFunc(shapes, shape.In(b.s), shape.Same)
 }
 
 // form is the type and the format of the keys or values that are not null.
