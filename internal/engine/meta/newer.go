@@ -41,6 +41,8 @@ func (m *Meta) decodeExtensions(d *wire.Reader) error {
 			m.Chosen = decodeChosen(field)
 		case tag == unjoinedTag:
 			m.Unjoined, _ = binary.Varint(field)
+		case tag == predatesTag:
+			m.Predates = true
 		case tag%2 == 0:
 			return Newer("metadata field", uint64(tag))
 		}

@@ -20,6 +20,24 @@ type Remarks struct {
 	Chosen *Chosen
 	// Unjoined is how many records left joins with tables have sent on without a row, like Lost.
 	Unjoined int64
+	// Predates keeps the result of PredatesWrites once the task has committed Writes.
+	Predates bool
+}
+
+// PredatesWrites reports whether the tasks behind some offsets ran before they first named their
+// outputs, as with 0.3.0. An application that has begun under a mistyped name since then has not.
+func PredatesWrites(offsets []Committed) bool {
+	hasRun, hasNamed := false, false
+	for i := range offsets {
+		m := &offsets[i].Meta
+		if m.Predates {
+			return true
+		}
+		isOfTask := len(m.Inputs) > 0 && m.Sent[RestoreEntry] == 0
+		hasRun = hasRun || isOfTask
+		hasNamed = hasNamed || len(m.Writes) > 0
+	}
+	return hasRun && !hasNamed
 }
 
 // Lost is a total of dropped records.
@@ -29,10 +47,10 @@ type Lost struct {
 }
 
 // The tags of the fields.
-const writesTag, lostTag, chosenTag, unjoinedTag = 3, 5, 7, 9
+const writesTag, lostTag, chosenTag, unjoinedTag, predatesTag = 3, 5, 7, 9, 11
 
 func (r Remarks) isEmpty() bool {
-	return len(r.Writes)+len(r.Lost) == 0 && r.Chosen == nil && r.Unjoined == 0
+	return len(r.Writes)+len(r.Lost) == 0 && r.Chosen == nil && r.Unjoined == 0 && !r.Predates
 }
 
 func (r Remarks) append(b []byte) []byte {
@@ -48,7 +66,11 @@ func (r Remarks) append(b []byte) []byte {
 		unjoined = binary.AppendVarint(nil, r.Unjoined)
 	}
 	b = appendField(appendField(b, writesTag, writes), lostTag, lost)
-	return appendField(appendField(b, chosenTag, r.Chosen.encode()), unjoinedTag, unjoined)
+	b = appendField(appendField(b, chosenTag, r.Chosen.encode()), unjoinedTag, unjoined)
+	if r.Predates {
+		b = appendField(b, predatesTag, []byte{1})
+	}
+	return b
 }
 
 func appendField(b []byte, tag byte, field []byte) []byte {

@@ -9,7 +9,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/engine/meta"
 )
 
-var someRemarks = meta.Remarks{Writes: []uint32{7, 1 << 31}, Unjoined: 300,
+var someRemarks = meta.Remarks{Writes: []uint32{7, 1 << 31}, Unjoined: 300, Predates: true,
 	Lost:   map[string]meta.Lost{"late": {Records: 1938, Last: 1_700_000_000_000}, "no_row": {Records: 1, Last: 5}},
 	Chosen: &meta.Chosen{Since: 1_700_000_000, Last: map[uint32]int64{1 << 31: 1_699_999_999, 3: 1_700_000_060}}}
 

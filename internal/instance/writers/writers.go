@@ -195,7 +195,10 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 	members := described[group].Members
 	if inputs := described.JoinTopics(); len(inputs) > 0 {
 		// The offset of a former input has the outputs of a former build.
-		offsets = slices.DeleteFunc(offsets, func(o cluster.Offset) bool { return !slices.Contains(inputs, o.Topic) })
+		offsets = slices.DeleteFunc(offsets, func(o cluster.Offset) bool {
+			_, isMatch := o.Meta.Sent[meta.TopicEntry] // of a pattern, for which members name only the anchor
+			return !isMatch && !slices.Contains(inputs, o.Topic)
+		})
 	} else if len(members) > 0 {
 		return fmt.Errorf("group %s does not tell its inputs, probably because it rebalances", group)
 	}
@@ -204,6 +207,10 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 		delete(l.found, group)
 		return nil
 	}
+	seemsMeant, err := l.seemsMeant(ctx, offsets)
+	if err != nil {
+		return err
+	}
 	isRetired, isPaused, err := l.standing(ctx, group)
 	isHidden := cluster.IsDenied(err)
 	switch {
@@ -211,6 +218,8 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 		delete(l.found, group) // of the versions of a dual run, only one writes
 	case err != nil && !isHidden:
 		return err
+	case seemsMeant:
+		l.found[group] = otherWriter(group, topics, len(members) == 0)
 	case len(members) == 0:
 		l.found[group] = formerWriter(group, topics)
 	case isPaused:
@@ -219,6 +228,28 @@ func (l *lookout) ask(ctx context.Context, group string, offsets cluster.GroupOf
 		l.found[group] = secondWriter(group, topics, strings.TrimPrefix(members[0].ClientHost, "/"), isHidden)
 	}
 	return nil
+}
+
+// seemsMeant reports whether another writer with these offsets is unlikely to be this application
+// under a second name: it reads none of the inputs, or both ran before kolk looked for writers.
+func (l *lookout) seemsMeant(ctx context.Context, other cluster.GroupOffsets) (bool, error) {
+	isInput := func(topic string) bool { return l.c.Graph.Reads(l.c.Application, topic) }
+	if !slices.ContainsFunc(other.Topics(), isInput) {
+		return true, nil
+	}
+	if !predatesWrites(other) {
+		return false, nil
+	}
+	own, err := l.c.FetchCommitted(ctx, l.c.Application, false)
+	return predatesWrites(own), cmp.Or(err, own.Err())
+}
+
+func predatesWrites(offsets cluster.GroupOffsets) bool {
+	var all []meta.Committed
+	for _, o := range offsets {
+		all = append(all, o.Committed)
+	}
+	return meta.PredatesWrites(all)
 }
 
 // standing reads the role and the pauses of another application. One that is retired or paused
@@ -252,6 +283,15 @@ func secondWriter(app, topics, host string, mayBeRetired bool) notice.Notice {
 			"outputs, and `reconcile` of the right name finds them (docs/changing.md); " + ifMeant}
 	if mayBeRetired {
 		n.Problem += "; it may also be retired, which these credentials may not read in " + control.Topic(app)
+	}
+	return n
+}
+
+func otherWriter(app, topics string, isStopped bool) notice.Notice {
+	n := notice.Notice{Kind: notice.SharedOutput, Subject: "other writer " + app,
+		Problem: fmt.Sprintf("application %s has %s among its outputs too", app, topics), Remedy: ifMeant}
+	if isStopped {
+		n.Subject = formerSubject + app
 	}
 	return n
 }
