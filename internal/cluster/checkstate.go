@@ -105,6 +105,9 @@ func LockOf(m *meta.Meta) string {
 }
 
 func lockError(m meta.Meta) error {
+	if IsUndecided(&m) {
+		return fmt.Errorf("%w: %s; %s", upgrade.ErrIncompatible, UndecidedProblem, UndecidedRemedy)
+	}
 	if verb := LockOf(&m); verb != "" {
 		return fmt.Errorf("%w: `%s` has not finished, so the state is incomplete; if it was interrupted, run it again",
 			upgrade.ErrIncompatible, verb)

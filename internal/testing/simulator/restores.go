@@ -42,7 +42,7 @@ func (s *run) restore(r *rand.Rand) {
 		change := s.changeOf(name)
 		name, retire = fmt.Sprint(s.Prefix, "app", r.Uint32()), pick(r, "", "--retire")
 		s.changes.Store(name, change)
-	} else if s.insist(r, name, "reset", s.fromBetween(name, "earliest")...) != nil {
+	} else if s.resetForRestore(r, name) != nil {
 		return // if it has changed anything, the start fails
 	}
 	flags, check := s.rewrite(r, name, dir)
@@ -50,6 +50,15 @@ func (s *run) restore(r *rand.Rand) {
 	if s.ctx.Err() == nil && s.check(err) && check != "" {
 		s.reached(check)
 	}
+}
+
+// resetForRestore resets with or without --from. The restore sets all offsets, so both must do.
+func (s *run) resetForRestore(r *rand.Rand, application string) error {
+	flags := s.fromBetween(application, "earliest")
+	if len(flags) > 0 && r.IntN(3) > 0 {
+		flags = nil
+	}
+	return s.insist(r, application, "reset", flags...)
 }
 
 // hasCommitted reports whether the application has an offset.

@@ -58,7 +58,10 @@ func (x *examiner) findTopics(ctx context.Context, inv admin.Inventory) error {
 	names := slices.Concat(slices.Concat(c.Graph.UserTopics()), c.DeadLetters,
 		[]string{cluster.OfGroups.Topic, cluster.OfTransactions.Topic})
 	for _, o := range offsets {
-		if names = append(names, o.Topic); cluster.LockOf(&o.Meta) != "" {
+		names = append(names, o.Topic)
+		if cluster.IsUndecided(&o.Meta) {
+			x.add(Problem, o.Topic, cluster.UndecidedProblem, cluster.UndecidedRemedy)
+		} else if cluster.LockOf(&o.Meta) != "" {
 			x.add(Problem, "", fmt.Sprintf("`%s` has not finished", cluster.LockOf(&o.Meta)), "run it again")
 		}
 	}

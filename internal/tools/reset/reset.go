@@ -3,6 +3,8 @@
 // That takes several requests, and a start in between would go on with a part of the state. So the
 // first step commits a lock, which lists the topics to delete. The last step deletes the offsets,
 // and with them the lock. Meanwhile the reset is the only member of the group: see package solo.
+//
+// An input for which the operator has yet to choose a position keeps a lock: see cluster.Undecided.
 package reset
 
 import (
@@ -51,10 +53,12 @@ type Plan struct {
 	Corrections int `json:"corrections"`
 	// AtEnd are the inputs that go on at their ends.
 	AtEnd []string `json:"at_end"`
-	Notes []string `json:"notes"`
+	// Undecided are the inputs that need --from or a restore. No instance starts until then.
+	Undecided []string `json:"undecided"`
+	Notes     []string `json:"notes"`
 
 	c          *admin.Client
-	offsets    []cluster.Offset
+	offsets    cluster.GroupOffsets
 	inputs     []string
 	gone       []string // topics whose offsets have outlived them
 	isBlind    bool     // the group may have offsets that are not seen, of topics without DESCRIBE
@@ -75,7 +79,7 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{c: c, offsets: offsets, Groups: []string{}, Delete: []admin.Topic{}, Keep: []admin.Topic{},
-		Truncated: []string{}, AtEnd: []string{}, Notes: []string{}}
+		Truncated: []string{}, AtEnd: []string{}, Undecided: []string{}, Notes: []string{}}
 	p.isBlind = !c.HasTopology() || len(c.Graph.Anchors()) > 0 || slices.ContainsFunc(c.Graph.Inputs(),
 		func(in *graph.Input) bool { return !in.IsInternal() && c.Topics.IsMissing(in.Name) })
 	if p.gone, err = c.GoneTopics(ctx, offsets); err != nil {
@@ -103,11 +107,10 @@ func Prepare(ctx context.Context, c *admin.Client, o Options) (*Plan, error) {
 	if err := p.chooseStarts(ctx, o); err != nil {
 		return nil, err
 	}
-	if len(p.AtEnd) > 0 && p.isBlind {
-		p.Notes = append(p.Notes, "Not checked: whether there are offsets of topics that you may not describe. With "+
-			"--from TOPIC=latest, they stay.")
+	if p.leavesOffsets() && p.isBlind {
+		p.Notes = append(p.Notes, "Not checked: whether there are offsets of topics that you may not describe. They stay.")
 	}
-	if len(p.AtEnd) > 0 && len(p.gone) > 0 {
+	if p.leavesOffsets() && len(p.gone) > 0 {
 		p.Notes = append(p.Notes, "The offsets of these deleted topics stay: "+strings.Join(p.gone, ", ")+".")
 	}
 	for _, topic := range p.inputs {
@@ -197,6 +200,9 @@ func (p *Plan) choose(ctx context.Context, inv admin.Inventory, o Options) error
 // IsEmpty reports whether the application has neither offsets nor state, and is to get no offsets.
 func (p *Plan) IsEmpty() bool { return len(p.Groups)+len(p.Delete)+len(p.AtEnd) == 0 }
 
+// leavesOffsets reports whether the reset commits offsets that stay, so that the group must stay.
+func (p *Plan) leavesOffsets() bool { return len(p.AtEnd)+len(p.Undecided) > 0 }
+
 // Execute resets the application.
 func (p *Plan) Execute(ctx context.Context) error {
 	c := p.c
@@ -232,9 +238,9 @@ func (p *Plan) Execute(ctx context.Context) error {
 	if err := p.deleteAll(ctx, m); err != nil {
 		return fmt.Errorf("reset: %w; %s", cmp.Or(context.Cause(ctx), err), unfinished)
 	}
-	if len(p.AtEnd) == 0 && (p.isBlind || len(p.gone) > 0) { // such offsets cannot be deleted by name
+	if !p.leavesOffsets() && (p.isBlind || len(p.gone) > 0) { // such offsets cannot be deleted by name
 		err = m.DeleteGroup(ctx)
-	} else if err = m.DeleteOffsets(ctx, slices.Concat(p.AtEnd, p.gone)); err != nil {
+	} else if err = m.DeleteOffsets(ctx, slices.Concat(p.AtEnd, p.Undecided, p.gone)); err != nil {
 		err = cmp.Or(context.Cause(ctx), err)
 	}
 	if err != nil {
@@ -327,5 +333,8 @@ func (p *Plan) deleteAll(ctx context.Context, m *solo.Member) error {
 	if err := m.DeleteTopics(ctx, topics); err != nil {
 		return err
 	}
-	return p.commitEnds(ctx, m)
+	if err := p.commitEnds(ctx, m); err != nil {
+		return err
+	}
+	return p.commitUndecided(ctx, m)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -43,7 +42,12 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 		p.Notes = append(p.Notes, "Not checked without the topology: whether the application writes one of its inputs. "+
 			"Its records there would count twice, unless you give --from TOPIC=latest. That is not possible for a table.")
 	}
-	var open []string
+	for _, topic := range p.offsets.Undecided() {
+		// Without the topology, only the offsets tell that the question is still open.
+		if _, isChosen := o.IsAtEnd[topic]; !isChosen && !p.c.HasTopology() && slices.Contains(p.inputs, topic) {
+			p.leaveUndecided(topic, streamChoice)
+		}
+	}
 	for _, topic := range g.Between() {
 		in := inputOf(g, topic)
 		if _, isChosen := o.IsAtEnd[topic]; isChosen || in == nil || in.Start.Latest || !slices.Contains(p.inputs, topic) {
@@ -55,23 +59,30 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 			return err
 		case !slices.ContainsFunc(ranges, func(r changelog.Range) bool { return r.From < r.End }):
 		case p.c.IsTable(topic) && countsUpdates(g, in):
-			open = append(open, fmt.Sprintf("the topology writes the table %s and keeps state of its updates, so what it has "+
-				"written there would count twice; a table is always read whole: if no other producer writes it, empty the "+
-				"topic first; if its records are all from others, give --from %[1]s=earliest", topic))
+			p.leaveUndecided(topic, tableChoice)
 		case p.c.IsTable(topic):
 			p.Notes = append(p.Notes, "The table of "+topic+" begins with the rows that the application has written there. "+
 				"A row that is not sent again stays.")
 		default:
-			open = append(open, fmt.Sprintf("the topology writes and reads %s, and what it has written there would count "+
-				"twice; if no other producer writes it, give --from %[1]s=latest; if its records are all from others, "+
-				"give --from %[1]s=earliest", topic))
+			p.leaveUndecided(topic, streamChoice)
 		}
 	}
-	if len(open) > 0 {
-		return fmt.Errorf("%w: %s; before a `savepoint restore`, which sets all offsets, earliest will do", ErrRefused,
-			strings.Join(open, "; "))
-	}
 	return nil
+}
+
+// The choices for an undecided topic.
+const (
+	streamChoice = "The topology writes and reads %s, and what it has written there would count twice. If no other " +
+		"producer writes it, give --from %[1]s=latest. If its records are all from others, give --from %[1]s=earliest."
+	tableChoice = "The topology writes the table %s and keeps state of its updates, so what it has written there " +
+		"would count twice. A table is always read whole: if no other producer writes it, empty the topic, and then " +
+		"reset. If its records are all from others, give --from %[1]s=earliest."
+)
+
+// leaveUndecided does not refuse the reset, because a restore may follow, which sets all offsets.
+func (p *Plan) leaveUndecided(topic, choice string) {
+	p.Undecided = append(p.Undecided, topic)
+	p.Notes = append(p.Notes, fmt.Sprintf(choice, topic))
 }
 
 func inputOf(g *graph.Graph, topic string) *graph.Input {
@@ -108,6 +119,24 @@ func (p *Plan) commitEnds(ctx context.Context, m *solo.Member) error {
 	for _, r := range ranges {
 		mark := meta.Meta{PartitionTime: -1, Sent: map[string]int64{meta.OffsetEntry: r.End, meta.ResetEntry: 1}}
 		offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.End, Metadata: mark.Encode()})
+		ids[r.Topic] = r.ID
+	}
+	return m.Commit(ctx, offsets, func(topic string) [16]byte { return ids[topic] })
+}
+
+// commitUndecided replaces the locks of the undecided inputs with those that a restore accepts.
+func (p *Plan) commitUndecided(ctx context.Context, m *solo.Member) error {
+	if len(p.Undecided) == 0 {
+		return nil
+	}
+	ranges, err := p.c.Ranges(ctx, cluster.Written, p.Undecided...)
+	if err != nil {
+		return err
+	}
+	var offsets []kadm.Offset
+	ids := make(map[string][16]byte)
+	for _, r := range ranges {
+		offsets = append(offsets, kadm.Offset{Topic: r.Topic, Partition: r.Partition, Metadata: cluster.Undecided()})
 		ids[r.Topic] = r.ID
 	}
 	return m.Commit(ctx, offsets, func(topic string) [16]byte { return ids[topic] })

@@ -34,6 +34,8 @@ type restore struct {
 	*Plan
 	*solo.Member
 	to *cluster.Cluster // may write
+	// leftOut has the stores that the application does without, by meta.NameHash.
+	leftOut []uint32
 }
 
 // Execute restores the savepoint. Its first write is a commit that every start refuses, and its
@@ -69,7 +71,10 @@ func (p *Plan) Execute(ctx context.Context) (err error) {
 			x.to.Close()
 		}
 	}()
-	for _, step := range []func(context.Context) error{x.lock, x.deleteTopics, x.createTopics, x.lock, x.fill, x.unlock} {
+	steps := []func(context.Context) error{
+		x.lock, x.deleteTopics, x.createTopics, x.lock, x.deleteUndecided, x.fill, x.unlock,
+	}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return fmt.Errorf("restore %s: %w; no instance starts until the restore has been run again, or `reset`",
 				p.Application, cmp.Or(context.Cause(ctx), err))
@@ -94,6 +99,21 @@ func (x *restore) lock(ctx context.Context) error {
 	return x.Commit(ctx, offsets, x.topicID)
 }
 
+// deleteUndecided deletes the locks that a reset has left on topics which this build does not read.
+// No offset of the restore replaces them, so they would refuse every start.
+func (x *restore) deleteUndecided(ctx context.Context) error {
+	offsets, err := x.Client.Committed(ctx, false)
+	if err != nil {
+		return err
+	}
+	undecided := offsets.Undecided()
+	if len(undecided) == 0 {
+		return nil
+	}
+	kept := slices.DeleteFunc(offsets.Topics(), func(topic string) bool { return slices.Contains(undecided, topic) })
+	return x.DeleteOffsets(ctx, kept)
+}
+
 func (p *Plan) topicID(topic string) [16]byte { return p.ranges[topic][0].ID }
 
 // deleteTopics deletes what an earlier attempt has left. Repartition topics stay if they can, since
@@ -115,6 +135,9 @@ func (x *restore) createTopics(ctx context.Context) (err error) {
 	if x.to, err = cluster.Open(ctx, config); err != nil {
 		return err
 	}
+	if err := x.leaveOutStores(); err != nil {
+		return err
+	}
 	return x.Client.Retry(ctx, "new topics", func() error { // a broker may not know them yet
 		if err := x.findRanges(ctx); err != nil {
 			return err
@@ -128,6 +151,24 @@ func (x *restore) createTopics(ctx context.Context) (err error) {
 		}
 		return nil
 	})
+}
+
+// leaveOutStores drops the stores that cluster.Open does without, for lack of their changelogs.
+func (x *restore) leaveOutStores() error {
+	var kept []*Fill
+	for _, f := range x.Fills {
+		switch {
+		case f.Decl == nil || !f.Decl.MayLag || slices.Contains(x.to.Graph.Stores(), f.Decl):
+			kept = append(kept, f)
+		case f.Records > 0:
+			return fmt.Errorf("topic %s cannot be created, and the savepoint has rows for it; create it as `topics` says",
+				f.Topic)
+		default:
+			x.leftOut = append(x.leftOut, meta.NameHash(f.Decl.Full()))
+		}
+	}
+	x.Fills = kept
+	return nil
 }
 
 // fill writes all records, and checks by the ends of the topics that they have no others.
@@ -285,6 +326,7 @@ func (x *restore) unlock(ctx context.Context) error {
 		for partition, next := range in.Offsets {
 			saved := in.Committed(int32(partition))
 			m := saved.Rebased(x.Application, in.Sub, in.Input, next, x.to.Topics.ID)
+			m.Parts = slices.DeleteFunc(m.Parts, func(p meta.Part) bool { return slices.Contains(x.leftOut, p.Name) })
 			m.Sent[meta.RestoreEntry], m.Clocks[meta.RestoredClock] = x.stamp, time.Now().UnixMilli()
 			// compare holds the totals against a recomputation of all input.
 			if x.startsDualRun() && in.origin(int32(partition)) == int32(partition) {

@@ -89,6 +89,10 @@ func (e *Env) showReset(t *Target, c *admin.Client, p *reset.Plan) {
 	for _, note := range p.Notes {
 		e.Out.Say("%s", note)
 	}
+	if len(p.Undecided) > 0 {
+		e.Out.Say("After this reset, no instance starts until `savepoint restore`, or a reset with --from for %s. "+
+			"Run one of them within the brokers' offsets.retention.minutes.", strings.Join(p.Undecided, ", "))
+	}
 	if len(p.Truncated) > 0 {
 		e.Out.Say("The new state will lack what these inputs no longer retain: %s.", strings.Join(p.Truncated, ", "))
 	}

@@ -60,7 +60,7 @@ func TestResetDoesNotReadItsOwnResultsTwice(t *testing.T) {
 		migrateSend(w, "in", "a", 2, graph.Partition)
 		migrateGives(w, b, "a")
 		dir := b.savepoint()
-		b.exits(verbs.Negative, "reset", "--execute").says("writes and reads mid", "--from mid=latest", "--from mid=earliest")
+		b.ok("reset").says("writes and reads mid", "--from mid=latest", "--from mid=earliest")
 		b.exits(verbs.Negative, "reset", "--from=out=latest").says("no input")
 		b.exits(verbs.Usage, "reset", "--from=mid=saved")
 		for _, program := range []binary{b, binaryOf(w, "shop", nil)} {
@@ -80,12 +80,67 @@ func TestResetDoesNotReadItsOwnResultsTwice(t *testing.T) {
 	})
 }
 
+func TestResetBeforeARestoreNeedsNoFrom(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 2, "mid": 2, "out": 1}, func(w *apptest.World) {
+		b := migrateBinary(w, "shop", concatInTwoSteps)
+		migrateSend(w, "in", "a", 2, graph.Partition)
+		migrateGives(w, b, "a")
+		dir := b.savepoint()
+		b.ok("reset", "--execute").says("shop is reset", "no instance starts until `savepoint restore`")
+		b.restore(0, dir)
+		migrateSend(w, "in", "b", 2, graph.Partition)
+		migrateGives(w, b, "ab")
+	})
+}
+
+func TestRestoreSettlesAResetForATopicThatItDoesNotRead(t *testing.T) {
+	t.Parallel()
+	savepointWorld(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+		old, next := migrateBinary(w, "shop", concatOfInput), migrateBinary(w, "shop", concatInTwoSteps)
+		migrateSend(w, "in", "a", 1, graph.Partition)
+		migrateGives(w, old, "a")
+		dir := old.savepoint()
+		w.Send("mid", "k=v")
+		next.ok("reset", "--execute").says("--from for mid")
+		old.restore(0, dir)
+		migrateSend(w, "in", "b", 1, graph.Partition)
+		migrateGives(w, old, "ab")
+	})
+}
+
+func TestNothingStartsUntilAResetIsToldWhereToResume(t *testing.T) {
+	t.Parallel()
+	for from, want := range map[string]string{"latest": "a", "earliest": "aa"} {
+		savepointWorld(t, map[string]int32{"in": 1, "mid": 1, "out": 1}, func(w *apptest.World) {
+			const cause = "`reset` has left open where to resume"
+			b := migrateBinary(w, "shop", concatInTwoSteps)
+			migrateSend(w, "in", "a", 1, graph.Partition)
+			migrateGives(w, b, "a")
+			for _, program := range []binary{b, b, binaryOf(w, "shop", nil)} {
+				program.ok("reset", "--execute").says("--from mid=latest")
+				ctx, stop := context.WithTimeout(w.T.Context(), time.Minute)
+				b.call(ctx, "run").says(cause)
+				stop()
+			}
+			b.exits(verbs.Negative, "plan").says(cause)
+			b.exits(verbs.Negative, "doctor").says(cause)
+			b.ok("reset", "--execute", "--from=mid="+from)
+			b.whileRunning(func() { w.Wait(2 * time.Second) })
+			tallyIs(w, "out", want)
+			if got := len(w.Read("out")); got != migrateKeys*(1+len(want)) {
+				w.T.Errorf("from %s: %d results", from, got)
+			}
+		})
+	}
+}
+
 func TestResetAsksAboutATableWhoseUpdatesAreCounted(t *testing.T) {
 	t.Parallel()
 	type table = topology.Table[string, string]
-	for code, behind := range map[int]func(table) migrateStream{
-		verbs.Negative: func(rows table) migrateStream { return migrateConcat(rows.Stream()) },
-		0: func(rows table) migrateStream {
+	for note, behind := range map[string]func(table) migrateStream{
+		"no instance starts until": func(rows table) migrateStream { return migrateConcat(rows.Stream()) },
+		"not sent again stays": func(rows table) migrateStream {
 			return rows.GroupBy(func(k, v string) (string, string) { return v, k }).Count("n", migrateBound).
 				MapValues(func(n int64) string { return fmt.Sprint(n) }).Stream()
 		},
@@ -97,8 +152,8 @@ func TestResetAsksAboutATableWhoseUpdatesAreCounted(t *testing.T) {
 			})
 			migrateSend(w, "in", "a", 1, graph.Partition)
 			b.whileRunning(func() { w.Wait(2 * time.Second) })
-			b.exits(code, "reset").says(map[int]string{0: "not sent again stays", verbs.Negative: "count twice"}[code])
-			b.ok("reset", "--from=mid=earliest")
+			b.ok("reset").says(note)
+			b.ok("reset", "--from=mid=earliest").lacks("no instance starts")
 		})
 	}
 }
