@@ -55,7 +55,7 @@ func (b *Builder) Build() (*Topology, error) {
 	b.groupStores()
 	g.LinkTopics()
 	b.awaitRows(g)
-	g.Bind, g.Notices = b.binds(), b.rankedUpdates()
+	g.Bind, g.Notices = b.binds(), slices.Concat(b.notices, b.rankedUpdates())
 	graph.SetGraph(&t.built, g)
 	b.built = t
 	return t, nil

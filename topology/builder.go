@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/serde"
@@ -27,6 +28,7 @@ type Builder struct {
 	globals  []*global
 	checked  map[*state.Decl]bool // stores declared by the user that Build will check
 	later    []func()             // checks that need the whole graph
+	notices  []notice.Notice      // for graph.Graph.Notices
 	faults   faults
 	built    *Topology // set by the first Build without faults
 

@@ -46,7 +46,7 @@ func extreme[K comparable, V any, S cmp.Ordered](
 	if isMax {
 		layout = "max"
 	}
-	x := declareSecond(g.at.b, rows.storeRef, "-scores", g.rows.limits(bound, 1), func() (string, any) {
+	x := declareSecond(g.at.b, rows.storeRef, "-scores", g.rows.limits(name, bound, 1), func() (string, any) {
 		return layout + "(" + reflect.TypeFor[S]().Kind().String() + ")", nil
 	})
 	rows.bounds = []*storeRef{x.storeRef}

@@ -1,11 +1,13 @@
 package topology
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/graph"
+	"github.com/kolkstreams/kolk/internal/notice"
 	"github.com/kolkstreams/kolk/internal/operator"
 	"github.com/kolkstreams/kolk/internal/state"
 	"github.com/kolkstreams/kolk/store"
@@ -13,6 +15,7 @@ import (
 
 // groupedRows describes the rows of a grouped table, without their types.
 type groupedRows struct {
+	b       *Builder
 	table   *tableInfo     // before GroupBy
 	tracked []*graph.Topic // the repartition topics whose records need the header of their row
 }
@@ -26,11 +29,15 @@ func (x *groupedRows) key(w *wiring) *operator.RowKey {
 }
 
 // bound returns the bound of an aggregation. A TTL is at least that of the rows.
-func (x *groupedRows) bound(given store.Bound) store.Bound {
+func (x *groupedRows) bound(name string, given store.Bound) store.Bound {
 	limits, rows := limitsOf(given), longestTTL(x.table.boundingStores())
 	if limits.TTL == 0 || limits.TTL >= rows || len(limits.Faults) > 0 {
 		return given
 	}
+	x.b.notices = append(x.b.notices, notice.Notice{Kind: notice.RaisedTTL, Subject: "TTL of store " + name, Store: name,
+		Problem: fmt.Sprintf("it is declared as %v, but entries stay for %v, as long as the rows of the grouped table",
+			millis(limits.TTL), millis(rows)),
+		Remedy: "declare the same TTL for the table and the aggregation"})
 	if limits.Expected > 0 {
 		return store.TTL(millis(rows)).Expect(limits.Expected)
 	}
@@ -54,8 +61,8 @@ func longestTTL(stores []*storeRef) int64 {
 }
 
 // limits returns the limits of a second store that has up to perRow entries for each row.
-func (x *groupedRows) limits(given store.Bound, perRow int64) state.Decl {
-	limits := limitsOf(x.bound(given))
+func (x *groupedRows) limits(name string, given store.Bound, perRow int64) state.Decl {
+	limits := limitsOf(x.bound(name, given))
 	limits.Expected = min(limits.Expected, math.MaxInt64/4/perRow) * perRow
 	return limits
 }
@@ -99,8 +106,9 @@ func (x *tracker) belongsTo(main *node) {
 	}
 }
 
+// open returns nil if the task has no such store: see graph.Graph.Without.
 func (x *tracker) open(w *wiring) *operator.Tracker {
-	if x == nil {
+	if x == nil || w.task.StoreNamed(x.second.decl.Name) == nil {
 		return nil
 	}
 	return operator.NewTracker(w.task, x.second.decl.Name, x.entries, x.topic)

@@ -109,7 +109,7 @@ func aggregateTable[K comparable, V, A any](
 	fold operator.TableFold[K, V, A],
 ) Table[K, A] {
 	b := g.at.b
-	rows := declare[K, A](b, name, g.rows.bound(bound), o)
+	rows := declare[K, A](b, name, g.rows.bound(name, bound), o)
 	in, x := addTracker(g, rows.storeRef, rows.decl, o)
 	out := add[K, operator.Change[A]](b, b.number(what, o), o, in.node)
 	out.node.needs(given)
@@ -131,10 +131,11 @@ func aggregateTable[K comparable, V, A any](
 			operator.Expiry(w.task, out.run, name, table, t.info.sendsOld, next)
 			return operator.AggregateTable(w.task, out.run, table, fold, t.info.sendsOld, next)
 		}
-		if x == nil {
+		tracker := x.open(w)
+		if tracker == nil {
 			return operator.WithoutRowHeader(nil, build(fold, next))
 		}
-		tracker, key := x.open(w), keysOf(w, g.key, x.second)
+		key := keysOf(w, g.key, x.second)
 		return operator.WithoutRowHeader(tracker, operator.TrackAggregates(tracker, out.run, name, key, fold, next, build))
 	})
 	return Table[K, A]{t}

@@ -64,7 +64,7 @@ func addChanges[K comparable, V, R any](from side[K, V], f func(K, Change[V]) R,
 func addGrouping[K comparable, V any, K2 comparable, V2 any](
 	from side[K, V], keys func(*wiring) serde.Serde[K], closes func(K) int64, f func(K, V) (K2, V2), o settings,
 ) (*typedNode[K2, operator.Change[V2]], *groupedRows) {
-	b, rows := from.at.b, &groupedRows{table: from.info}
+	b, rows := from.at.b, &groupedRows{b: from.at.b, table: from.info}
 	out := add[K2, operator.Change[V2]](b, b.number(opGroupRows, o), o, from.at.node)
 	out.node.needs(f != nil)
 	from.info.needsOld = true

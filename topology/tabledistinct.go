@@ -27,7 +27,7 @@ func (g GroupedTable[K, V]) CountDistinct[M comparable](
 	}
 	o := gather(g.g.at.b, opts)
 	rows := declare[K, int64](g.g.at.b, name, store.FiniteKeys(1), o)
-	x := addTally[K, M](g.g, rows.storeRef, g.g.rows.limits(bound, 3), o)
+	x := addTally[K, M](g.g, rows.storeRef, g.g.rows.limits(name, bound, 3), o)
 	rows.bounds = []*storeRef{x.second.storeRef}
 	t := tableBehind(x.second, opTableDistinct, g.g.key, codec[int64]{s: serde.Int64()}, rows, member != nil)
 	t.info.regroups = true

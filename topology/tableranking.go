@@ -37,7 +37,7 @@ func TableTop[K comparable, V any, S cmp.Ordered](
 	}
 	o := gather(g.g.at.b, opts)
 	rows := declare[Slot[K], V](g.g.at.b, name, store.FiniteKeys(1), o)
-	x := addBoard(g.g, rows.storeRef, g.g.rows.limits(bound, 2), n, score, o)
+	x := addBoard(g.g, rows.storeRef, g.g.rows.limits(name, bound, 2), n, score, o)
 	rows.bounds = []*storeRef{x.second.storeRef}
 	t := tableBehind(x.second, opTableTop, x.slot, g.g.value, rows, score != nil)
 	t.info.regroups = true

@@ -38,7 +38,7 @@ func (c *Cluster) findTopics(ctx context.Context) (*Topics, error) {
 	}
 	t.counts = counts
 	specs, stores := c.internalTopics(counts)
-	found, err := c.ensure(ctx, specs)
+	found, err := c.ensureInternal(ctx, specs, stores)
 	if err = errors.Join(err, t.checkSources(ctx, c.Graph)); err != nil {
 		return nil, err
 	}

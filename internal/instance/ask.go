@@ -3,6 +3,7 @@ package instance
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/state"
@@ -36,14 +37,21 @@ func (in *Instance) Ask(ctx context.Context, sub *graph.Sub, partition int32, sl
 			return true, fmt.Errorf("%w: instance %s has lost contact with its group", state.ErrMoved, in.Process())
 		}
 	}
-	return true, t.Ask(ctx, slot, q, visit)
+	return true, t.Ask(ctx, in.runningSlot(sub, slot), q, visit)
+}
+
+// runningSlot translates the slot of a store that can be queried. Queries use the declared graph,
+// and the tasks may lack one of its internal stores: see graph.Graph.Without.
+func (in *Instance) runningSlot(sub *graph.Sub, slot int) int {
+	return slices.Index(in.env.Graph.Sub(sub.ID).Stores, sub.Stores[slot])
 }
 
 // AskStandby asks a store of a standby or a warm-up, if it is as recent as ctx demands.
 func (in *Instance) AskStandby(ctx context.Context, sub *graph.Sub, partition int32, slot int, q *state.Question,
 	visit func(state.Found) bool) error {
 	maxAge, _ := stale.MaxAge(ctx)
-	return in.tasks.standbys.Ask(ctx, rebalance.TaskID{Sub: sub.ID, Partition: partition}, slot, q, maxAge, visit)
+	id := rebalance.TaskID{Sub: sub.ID, Partition: partition}
+	return in.tasks.standbys.Ask(ctx, id, in.runningSlot(sub, slot), q, maxAge, visit)
 }
 
 // AskGlobal asks a global table.

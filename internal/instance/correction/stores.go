@@ -52,7 +52,10 @@ func (x *correction) together(store string) (names []string, isProcessor bool) {
 			}
 		}
 	}
-	return names, isProcessor
+	isLeftOut := func(name string) bool { // see graph.Graph.Without
+		return !slices.ContainsFunc(x.sub.Stores, func(d *state.Decl) bool { return d.Name == name })
+	}
+	return slices.DeleteFunc(names, isLeftOut), isProcessor
 }
 
 // choose finds the stores that the request changes, and refuses it if that cannot be right.
