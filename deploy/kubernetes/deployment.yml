@@ -35,7 +35,7 @@ spec:
           labelSelector: {matchLabels: {app: shop}}
       containers:
         - name: shop
-          image: example.com/shop:1
+          image: example.com/shop:1 # built by ../Dockerfile
           args: ["-listen=:8080", "-url=http://$(POD_IP):8080", "-state=/state", "-standbys=1"]
           env:
             - name: POD_IP # kolk puts an IPv6 address into brackets if the URL has the port of -listen

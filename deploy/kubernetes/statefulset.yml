@@ -37,7 +37,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
       containers:
         - name: shop
-          image: example.com/shop:1
+          image: example.com/shop:1 # built by ../Dockerfile
           args: ["-listen=:8080", "-url=http://$(POD_NAME).shop:8080", "-state=/state", "-standbys=1"]
           env:
             - name: POD_NAME
