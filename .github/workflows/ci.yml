@@ -1,6 +1,7 @@
 name: ci
 on:
   push:
+    branches: [main] # other branches run through their pull requests
   pull_request:
   schedule:
     - cron: "0 6 * * 1" # vulnerabilities become known without a change here
@@ -21,6 +22,11 @@ jobs:
         with:
           distribution: temurin
           java-version: 17
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
+          key: kolk-${{ github.job }}-${{ hashFiles('integration/**/pom.xml', 'integration/kafka/*.go') }}
+          restore-keys: kolk-
       - run: bash .ci/run
   race:
     if: github.event_name == 'schedule'
@@ -37,7 +43,40 @@ jobs:
         with:
           distribution: temurin
           java-version: 17
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
+          key: kolk-${{ github.job }}-${{ hashFiles('integration/**/pom.xml', 'integration/kafka/*.go') }}
+          restore-keys: kolk-
       - run: make race
+  campaign:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade test builds the releases
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 17
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
+          key: kolk-${{ github.job }}-${{ hashFiles('integration/**/pom.xml', 'integration/kafka/*.go') }}
+          restore-keys: kolk-
+      - run: make campaign
+        timeout-minutes: 345 # leaves time for the logs
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: campaign
+          path: .campaign
+          include-hidden-files: true
   short:
     strategy:
       fail-fast: false
@@ -67,7 +106,8 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version: stable
-      - run: go get github.com/dgraph-io/badger/v4@latest github.com/twmb/franz-go@latest && .ci/each go mod tidy
+      - run: go get github.com/dgraph-io/{badger/v4,ristretto/v2}@latest github.com/twmb/franz-go{,/pkg/kadm,/pkg/kfake}@latest
+      - run: .ci/each go mod tidy
       - run: make short
   vulncheck:
     runs-on: ubuntu-latest
