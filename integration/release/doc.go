@@ -1,0 +1,2 @@
+// Package release tests the script of "make release" in a small repository.
+package release
