@@ -2,6 +2,11 @@
 export GOTOOLCHAIN := go1.27.3
 # A running cluster (host:port) to use in place of an embedded or downloaded one.
 export KAFKA
+# Targets run tests in their long form, and with other seeds if SEED is given (internal/testing/tier).
+export KOLK_LONG = 1
+ifdef SEED
+export KOLK_SEED := $(SEED)
+endif
 
 FAULTS ?= 20
 SEED ?= 1
@@ -12,10 +17,11 @@ LEADERLESS ?= 4.2.2,4.3.1,4.4.0
 ROUNDS ?= 10
 FUZZTIME ?= 10s
 PAUSES ?= streams:1:3000000,kolk:1:3000000,kolk:0:3000000,kolk:1:300000,kolk:1:9000000
+CHECKS ?= vulncheck lint test race campaign
 OUT ?= bin/contender
 
 .DEFAULT_GOAL := help
-.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean
+.PHONY: help build fmt lint short test race apidiff vulncheck cover fuzz demo live bundle page parity bench scale buildtime benchpage nexmark growth contender cdc sink simulate chaos drills tutorial examples reconcile statebench damage verify bank calls plans cutovers brokers upgrade savepoints smoke history pause takeover soak clean campaign release installs measuring properties mixed
 
 ##@ Daily work
 
@@ -29,26 +35,26 @@ build: ## compile everything, in all modules
 fmt: ## format everything with the toolchain's gofmt
 	@"$$(go env GOROOT)/bin/gofmt" -w .
 
-lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases; promtool for the alerts
+lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases, and other tests that start the compiler; promtool for the alerts
 	@.ci/lint
 
-short: ## the tests of library and examples, with fewer random cases; needs only Go
-	@.ci/test short
+short: ## the quick tests: "go test ./...", also with a Go older than 1.27; installs nothing
+	@KOLK_LONG=0 go test ./...
 
-test: ## all tests, also on a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
+test: ## the full tests: the long forms, the examples, Chromium, PostgreSQL and a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
 	@.ci/test test
 
-race: ## all tests with the race detector
+race: ## the full tests with the race detector
 	@.ci/test race
 
 apidiff: ## lists exports that no release has, and fails if one of a release has changed
-	@go test -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/testing/lint
+	@go test -tags compiler -vet=off -count 1 -v -run TestAPIOfEveryReleaseHolds ./internal/testing/lint $(if $(RECORD),-release '$(RECORD)')
 
 vulncheck: ## known vulnerabilities that the library reaches; needs network access to vuln.go.dev
 	@.ci/vulncheck
 
 cover: ## test coverage of the library, by package
-	@go test -cover ./...
+	@go test -count 1 -timeout 1h -cover ./...
 
 fuzz: ## every fuzz target for FUZZTIME=10s
 	@.ci/fuzz $(FUZZTIME)
@@ -69,7 +75,31 @@ clean: ## remove what builds and tests left here and in Go's test cache; jars st
 	@rm -rf bin integration/bin integration/results*.json cover*.html
 	@go clean -testcache
 
+##@ Releases
+
+campaign: ## all long checks with new seeds, for hours; resumes (ONLY=simulate,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
+	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium)
+	@cd integration && go build -o ../bin/campaign ./cmd/campaign
+	@bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
+
+release: ## check, commit and tag the version in version.go; pushes nothing (CHECKS='vulncheck lint test race campaign')
+	@CHECKS='$(CHECKS)' .ci/release
+
+installs: ## go get, README's program and go install, from a local module proxy with the last commit (REVISION=tag: that one)
+	@.ci/installs $(REVISION)
+
 ##@ Long runs and measurements
+
+properties: ## the library's property tests with other cases: SEED=1
+	@KOLK_SEED=$(SEED) go test -vet=off -count 1 -timeout 1h \
+		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(rapid|storetest|statetest)/ { print $$1 }')
+
+measuring: ## the tests of the measuring tools
+	@.ci/tools java javac mvn python3 pip
+	@cd integration && files=$$(grep -rl --include '*_test.go' '^//go:build measuring' .) && \
+		tests=$$(sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $$files | paste -s -d '|' -) && \
+		go run ./cmd/withkafka go test -tags measuring -vet=off -count 1 -timeout 1h -run "^($$tests)\$$" \
+		$$(echo "$$files" | sed 's,/[^/]*$$,,' | sort -u) $(ARGS)
 
 parity: ## Kafka Streams' test vectors, passed/total by family (KOLK_PARITY=dir: other vectors)
 	@cd integration && go run ./cmd/parity
@@ -113,7 +143,12 @@ chaos: ## kill instances and brokers at random and compare with a batch: FAULTS=
 	@.ci/tools java javac mvn
 	@cd integration && go run ./cmd/chaos -faults $(FAULTS) -seed $(SEED) -nodes $(NODES) $(if $(JOB),-job $(JOB)) $(ARGS)
 
-drills: ## an operator's tasks with the commands of docs/, compared with a batch: DRILLS=a,b selects; KILLS=20 SEED=1 kills the verbs that write (ARGS=-v: transcripts)
+mixed: ## chaos with instances of the latest release in the same group: FAULTS=20 SEED=1 JOB=count,flights,waits
+	@.ci/tools java javac mvn
+	@.ci/mixed -faults $(FAULTS) -seed $(SEED) -job $(or $(JOB),$(MIXED)) $(ARGS)
+mixed: MIXED = count,flights,waits
+
+drills: ## an operator's tasks with the commands of docs/, compared with a batch: DRILLS=a,b selects; KILLS=20 SEED=1 kills the commands that write (ARGS=-v: transcripts)
 	@.ci/tools java javac mvn cc
 	@cd integration/drills && go test -tags drills -vet=off -timeout 3h -run TestDrills -drills '$(DRILLS)' -kills $(or $(KILLS),0) -seed $(SEED) $(ARGS)
 
@@ -133,10 +168,10 @@ upgrade: ## upgrades from each release, a rolling deploy and a rollback on a rea
 	@.ci/tools java javac mvn
 	@cd integration && go test -vet=off -count 1 -timeout 1h -parallel 3 -v ./upgrade -all
 
-savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each verb
+savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each command
 	@.ci/tools java javac mvn
 	@go test -vet=off -count 1 -timeout 1h -run Savepoint ./internal/tools/verbs -savepoints 1
-	@cd integration && go test -tags savepoints -vet=off -count 1 -timeout 3h -v -run Savepoints ./upgrade
+	@cd integration && go test -tags savepoints -vet=off -count 1 -timeout 3h -v -run Savepoints ./upgrade -seed $(SEED)
 
 cdc: ## examples/cdc on PostgreSQL and Debezium, killed and compared with SQL: SEED=1; then every column type in every mode; MariaDB and flat rows
 	@.ci/tools java javac mvn initdb mariadbd
@@ -164,7 +199,7 @@ verify: ## time and memory of "state verify" for 5 million rows, beside an insta
 
 bank: ## examples/bank with 50 clients that retry, through 50 kills and moves (ARGS=-epochs: past the last epoch of a producer id)
 	@.ci/tools java javac mvn
-	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./requests -kills 50 $(ARGS)
+	@cd integration && go test -vet=off -count 1 -timeout 1h -v ./requests -kills 50 -seed $(SEED) $(ARGS)
 
 calls: ## time from Send to the answer, beside Kafka Streams (ARGS='-bench Calls/brokers=1': a part)
 	@.ci/tools java javac mvn
@@ -194,4 +229,4 @@ takeover: ## seconds from kill -9 to the first record processed elsewhere, commi
 	@cd integration && go run ./cmd/takeover
 
 soak: ## a minute at an hour of event time a second, with ever new keys: prints what is kept, and fails if that grows (ARGS=-h: more)
-	@cd integration && go run ./cmd/soak $(ARGS)
+	@cd integration && go run ./cmd/soak -seed $(SEED) $(ARGS)

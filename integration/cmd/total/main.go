@@ -1,5 +1,6 @@
 // Command total adds up test results and prints one line, "N passed, N failed". It reads the files
-// *.json of a folder, each with the output of go test -json.
+// *.json of a folder, each with the output of go test -json. The slowest packages and tests are
+// listed first.
 //
 // What is not a plain pass is named above the total. A skipped test counts as failed, since a test
 // that does not run proves nothing, and so does a package that did not compile or ended in the
@@ -39,6 +40,7 @@ func report(w io.Writer, dir string) (ok bool, err error) {
 			return false, err
 		}
 	}
+	sum.times.print(w)
 	passed, problems := sum.total()
 	for _, p := range problems {
 		fmt.Fprintln(w, p)

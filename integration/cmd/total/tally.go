@@ -14,15 +14,19 @@ import (
 // event is one line of go test -json.
 type event struct {
 	Action, Package, Test string
+	Elapsed               float64 // seconds
 }
 
 // test names a test, or a package if its name is empty.
 type test struct{ pkg, name string }
 
 // tally holds the last thing heard of every test and package.
-type tally struct{ last map[test]string }
+type tally struct {
+	last  map[test]string
+	times times
+}
 
-func newTally() *tally { return &tally{last: map[test]string{}} }
+func newTally() *tally { return &tally{last: map[test]string{}, times: times{}} }
 
 // addFile adds the results in a file.
 func (t *tally) addFile(name string) error {
@@ -50,6 +54,7 @@ func (t *tally) add(r io.Reader) error {
 		if err != nil {
 			return err
 		}
+		t.times.add(e)
 		switch e.Action {
 		case "start", "run", "pass", "fail", "skip":
 			if k := (test{e.Package, e.Test}); k.pkg != "" && (earlier[k] == "" || earlier[k] == "pass") {

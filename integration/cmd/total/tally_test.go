@@ -25,6 +25,11 @@ func TestReport(t *testing.T) {
 		ok    bool
 	}{
 		{"passing", []string{passing}, "2 passed, 0 failed\n", true},
+		{"slowest first", []string{`{"Action":"pass","Package":"p","Elapsed":4}{"Action":"pass","Package":"q","Elapsed":3}
+			{"Action":"pass","Package":"q","Test":"TestB/sub","Elapsed":1}
+			{"Action":"pass","Package":"q","Test":"TestB","Elapsed":2}`, `{"Action":"pass","Package":"q","Elapsed":3}`},
+			"Slowest packages, without compilation:\n    6 s  q\n    4 s  p\n\n" +
+				"Slowest tests:\n    2 s  q TestB\n\n2 passed, 0 failed\n", true},
 		{"nothing ran", nil, "0 passed, 0 failed\n", false},
 		{"two modules", []string{passing, `{"Action":"pass","Package":"q","Test":"TestB"}`}, "3 passed, 0 failed\n", true},
 		{"failed", []string{passing, `{"Action":"fail","Package":"q","Test":"TestB"}{"Action":"fail","Package":"q"}`},
