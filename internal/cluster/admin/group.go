@@ -29,11 +29,6 @@ type Member struct {
 	rebalance.Description
 }
 
-// Release says, for people, which release of kolk the member has.
-func (m *Member) Release() string {
-	return [...]string{"unknown", "0.2.0 or older", "newer than 0.2.0"}[min(m.Version, 2)]
-}
-
 // rebalanceWithin is how long Group waits for the end of a rebalance.
 const rebalanceWithin = 5 * time.Second
 

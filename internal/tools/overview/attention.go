@@ -37,7 +37,7 @@ type item struct {
 func attention(f *facts, s *Status, command func(...string) string) (out []Attention) {
 	t := &triage{facts: f, s: s, command: command, byKey: make(map[string]*item)}
 	for _, m := range f.members {
-		for _, n := range m.report.Notices {
+		for _, n := range slices.Concat(m.report.Notices, m.report.Infos) {
 			t.notice(&m, n)
 		}
 	}
@@ -49,6 +49,7 @@ func attention(f *facts, s *Status, command func(...string) string) (out []Atten
 	t.checkLost()
 	t.checkStores()
 	t.checkVersions()
+	t.checkOldMembers()
 	for _, it := range t.items {
 		if n := len(it.subjects) - 1; n > 0 {
 			it.Subject += fmt.Sprintf(" (and %d more)", n)
@@ -96,9 +97,6 @@ var (
 
 // notice adds a notice of a member. Some kinds join the problems that the other checks find.
 func (t *triage) notice(m *member, n notice.Notice) {
-	if n.Kind == "" {
-		n = ofRelease(n)
-	}
 	a := Attention{Severity: n.Kind.Severity(), Kind: "notice", Subject: n.Subject, Problem: n.Problem, Remedy: n.Remedy,
 		Instances: []string{m.id()}, Node: n.Node}
 	if words := n.Kind.Command(); words != nil {
@@ -126,8 +124,6 @@ func (t *triage) notice(m *member, n notice.Notice) {
 		if n.Kind == notice.Skipped && t.s.Nodes[n.Node].RecentFailures > 0 {
 			return // checkRecords has it
 		}
-		// Builds up to 598abfd have no aliases, and must not make a second item.
-		a.Subject = strings.Replace(n.Subject, "operator "+n.Node+" ", "operator "+t.label(n.Node)+" ", 1)
 		a.Kind, key = "records", a.Subject
 	}
 	t.add(key, a)
@@ -365,10 +361,6 @@ func (t *triage) checkVersions() {
 	var builds []string
 	for _, in := range t.s.Instances {
 		builds = union(builds, strings.TrimSuffix(in.Version+" with topology "+in.Topology, " with topology "))
-	}
-	if i := slices.IndexFunc(t.members, func(m member) bool { return m.Version > 1 }); i >= 0 && len(builds) == 1 &&
-		slices.ContainsFunc(t.members, func(m member) bool { return m.Version == 1 }) {
-		builds = append(builds, t.members[i].Release()) // it has not said more
 	}
 	if len(builds) > 1 {
 		t.add("", Attention{Severity: notice.Warning, Kind: "versions", Subject: "application " + t.application,

@@ -111,7 +111,7 @@ func (m *member) instance(tasks []Task) Instance {
 	in.ID, in.URL, in.Standbys = m.id(), m.Host, max(len(m.report.Standbys), len(m.Replicas))
 	in.Name = cmp.Or(m.InstanceID, in.Name, nameOf(m.Host, m.Process), strings.TrimPrefix(m.ClientHost, "/"), m.ID)
 	if m.Version == 1 {
-		in.Version = m.Release()
+		in.Version = "0.2.0 or older" // these report none
 	}
 	for _, t := range tasks {
 		if t.Instance == in.ID {

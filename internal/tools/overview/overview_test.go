@@ -41,7 +41,7 @@ func healthy(tasks int32) *facts {
 		partitions: map[string]map[int32]span{"in": {}}}
 	for p := range tasks {
 		m, id := &f.members[p%2], rebalance.TaskID{Partition: p}
-		m.Process, m.Version, m.Tasks = string('a'+p%2), 2, append(m.Tasks, id)
+		m.Process, m.Version, m.Tasks = string('a'+p%2), 3, append(m.Tasks, id)
 		m.SubTopologies, m.report.Instance.State = f.subs, "running"
 		m.report.Tasks = append(m.report.Tasks, Task{ID: id.String(), State: "running", Rate: 10,
 			Inputs: []Input{{Topic: "in"}}, Stores: []TaskStore{{Name: "sums", Entries: 1, Bound: 1000}}})
@@ -124,36 +124,20 @@ func TestThePauseOfACommandIsToldAsAReleaseTellsIt(t *testing.T) {
 		[]string{"it is paused: by the command dualrun; cut-over", ""})
 }
 
-// The texts are those of 598abfd, which sends no kinds.
-func TestNoticesOfAReleasedBuildAreRankedByTheirWords(t *testing.T) {
-	for _, c := range [][3]string{
-		{"brokers", "no broker answers: refused", "critical brokers [] ,,"},
-		{"serdes of task 0_1", "the transaction has failed", "critical notice [0_1] ,,"},
-		{"functions of the topology", "task 0_1 hangs", "critical notice [] ,,"},
-		{"task 0_1", "the restore of store sums stands still", "critical restore [0_1] ,,doctor"},
-		{"global table sums", "the copy of partition 1 of topic in stands still", "critical restore [] sums,,doctor"},
-		{"task 0_1", "75 % of its records have the key a of topic in", "warning hot-key [0_1] ,,state top"},
-		{"operator n (store sums, main.go:1), reason late", "2.0 % of the last", "warning records [] sums,n,"},
-		{"operator price (main.go:1), reason skipped", "2.0 % of the last", "warning records [] ,price,"},
-		{"operator failing (main.go:1), reason skipped", "2.0 % of the last", ""},
-		{"store sums of task 0_1", "it has more than twice the 1000 entries", ""},
-		{"store sums of task 0_1", "the entry of key a has 600000 bytes", "warning notice [0_1] sums,,"},
-		{"input in/1", "a transaction of producer 7 has been open", "warning notice [] ,,doctor"},
-		{"inputs of task 0_1", "a transaction that does not end holds their offsets", "warning notice [0_1] ,,doctor"},
-		{"transaction in out/1, offset 9", "it is open", "warning notice [] ,,doctor"},
-		{"transactions of shop-1", "the worker waits", "warning notice [] ,,doctor"},
-		{"calls of score, task 0_1", "1 records wait for the end of an outage: transaction", "warning notice [0_1] ,,"},
-	} {
-		f, got := healthy(2), ""
-		f.members[0].report.Notices = []notice.Notice{{Subject: c[0], Problem: c[1]}}
-		f.members[0].report.Nodes = map[string]NodeStats{"failing": {RecentFailures: 1}}
+func TestMembersThatAreTooOldAreNamedAndTheirNoticesShown(t *testing.T) {
+	f := healthy(2)
+	items := func() (all []string) {
 		for _, a := range f.status(joined).Attention {
-			if a.Problem == c[1] {
-				got = fmt.Sprintf("%s %s %v %s,%s,%s", a.Severity, a.Kind, a.Tasks, a.Store, a.Node, a.Command)
-			}
+			all = append(all, fmt.Sprintf("%s %v %s", a.Severity, a.Instances, a.Problem))
 		}
-		same(t, c[0], got, c[2])
+		return all
 	}
+	const tooOld = "an instance runs kolk 0.3.0 or older, which is too old for this release"
+	f.members[0].Version = 2
+	same(t, "in a mixed group", items(), []string{"warning [a] " + tooOld})
+	f.members[1].Version = 2
+	f.members[1].report.Notices = []notice.Notice{{Subject: "brokers", Problem: "no broker answers"}}
+	same(t, "if all are old", items(), []string{"warning [b] no broker answers", "info [a b] " + tooOld})
 }
 
 // In a rolling deploy, two builds may rank the same words differently.
@@ -350,15 +334,4 @@ func TestLagThatNobodyKnowsIsMarked(t *testing.T) {
 	m.sample(func() report.Snapshot { return report.Snapshot{Notices: []notice.Notice{{Kind: notice.Brokers}}} })
 	h := historyOf(map[string][]sample{"a": m.history()}, time.Now().Add(time.Minute))
 	same(t, "rate and lag in the history", []*float64{h.Rate[0], h.Lag[0]}, []*float64{new(0.0), nil})
-}
-
-func TestDropsWithAndWithoutAnAliasAreOneItem(t *testing.T) {
-	const name, rest = "KSTREAM-JOIN-0000000003", " (main.go:7), reason no_row"
-	f := healthy(500)
-	f.aliases = map[string]string{name: "join-plans"}
-	f.members[0].report.Notices = []notice.Notice{{Subject: "operator " + name + rest, Problem: "drops"}}
-	f.members[1].report.Notices = []notice.Notice{
-		{Kind: notice.Dropped, Node: name, Subject: "operator join-plans" + rest, Problem: "drops"}}
-	all := f.status(joined).Attention
-	same(t, "items, instances", [2]int{len(all), len(all[0].Instances)}, [2]int{1, 2})
 }
