@@ -42,9 +42,13 @@ func (in *Instance) acceptAssignment() bool {
 	if !mustLeave && !found.IsRebalancing {
 		return true
 	}
+	// If a rebalance hides the member, and it ends at once, this line is the only trace of the cause.
+	in.env.Log.Warn("taking no tasks, because a member may run "+cluster.OldRelease, "remedy", cluster.OldRemedy)
 	in.env.Observer.Assigned(false)
 	in.release(in.tasks.giveUp(nil), true)
 	if mustLeave {
+		in.noticeOldMember(found, err)
+		// Leaving from here would deadlock: the group's client waits for this callback when it closes.
 		select {
 		case in.mustLeave <- struct{}{}:
 		default:
@@ -56,7 +60,6 @@ func (in *Instance) acceptAssignment() bool {
 // waitOutsideGroup leaves the group, and joins again when it has no member that is too old.
 func (in *Instance) waitOutsideGroup() {
 	env := in.env
-	in.noticeOldMember() // before leaving, because that begins a rebalance, which hides the member
 	in.leaveGroup()
 	in.keepReplicas(nil)
 	in.removeStaticMember()
@@ -65,7 +68,7 @@ func (in *Instance) waitOutsideGroup() {
 	default:
 	}
 	for retry.Sleep(env.Context, groupCheckEvery) {
-		isGone := in.noticeOldMember()
+		isGone := in.noticeOldMember(in.checkGroup())
 		if isGone {
 			in.Fail(in.joinGroup())
 			return
@@ -74,9 +77,8 @@ func (in *Instance) waitOutsideGroup() {
 }
 
 // noticeOldMember sets or ends the notice, and reports whether no member is too old for certain.
-func (in *Instance) noticeOldMember() (isGone bool) {
+func (in *Instance) noticeOldMember(found cluster.GroupCheck, err error) (isGone bool) {
 	n := notice.Notice{Kind: notice.Group, Subject: "members of group " + in.env.Application}
-	found, err := in.checkGroup()
 	switch {
 	case in.env.Context.Err() != nil:
 		return false

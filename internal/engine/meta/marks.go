@@ -18,7 +18,8 @@ type Marks struct {
 	HasCalls bool
 	// HasTimers is set if the task has timers of stream time.
 	HasTimers bool
-	// HasLimits is set if the task has limits where 598abfd has no watermark. Only 0.4.0 acts on it.
+	// HasLimits is set if the task has limits where 598abfd has no watermark. Only 0.4.0 acts on it,
+	// but the flag also keeps marks from being left out, so later releases write it too.
 	HasLimits bool
 	// HoldsDue is set if such a limit holds results back that 598abfd would take for sent. The field
 	// then has an even tag, which makes that release refuse the offset.

@@ -15,6 +15,9 @@ import (
 // a restore. It stops no task: its request has no limits, and leaves the stage Approaching when all
 // tasks have acknowledged it. Nothing is awaited in an empty group.
 //
+// A member of 0.3.0 that a rebalance hides takes the request for a pause. That loses nothing, and
+// ends with cluster.ErrOldMember when the group is stable.
+//
 // waits is called when there is another reason to wait. Call Prepare before.
 func (c *Client) AwaitTasks(ctx context.Context, holder string, waits func(why string)) error {
 	if n, err := c.Members(ctx); err != nil || n == 0 {

@@ -3,9 +3,11 @@ package apptest
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -216,6 +218,40 @@ func TestStaticInstanceFreesTheTasksOfItsOldPredecessor(t *testing.T) {
 		oldB.client.Close()
 		b := w.startNew("b")
 		w.expectWaiting(oldA, b)
-		w.OK(b.Stop())
+		oldA.client.Close()
+		w.expectResumed(oldSession+10*time.Second, b)
+	})
+}
+
+func TestAssignmentOfAnOldPredecessorAloneIsNoReasonToLeave(t *testing.T) {
+	inUpgradeWorld(t, func(w *upgradeWorld) {
+		w.startOld(kgo.InstanceID("a")).client.Close()
+		w.Fake.ControlKey(int16(kmsg.LeaveGroup), func(kmsg.Request) (kmsg.Response, error, bool) {
+			w.T.Error("the instance has left the group")
+			return nil, nil, false
+		})
+		w.Send("words", "a=1")
+		w.expectResumed(10*time.Second, w.startNew("a"))
+	})
+}
+
+func TestInstanceThatCannotCheckTheGroupOfAnOldLeaderWaitsAndSaysSo(t *testing.T) {
+	inUpgradeWorld(t, func(w *upgradeWorld) {
+		old := w.startOld()
+		var isMended atomic.Bool
+		w.Fake.ControlKey(int16(kmsg.DescribeGroups), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			w.Fake.KeepControl()
+			resp := req.ResponseKind().(*kmsg.DescribeGroupsResponse)
+			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: "app", ErrorCode: kerr.UnknownServerError.Code}}
+			return resp, nil, !isMended.Load()
+		})
+		r := w.startNew("")
+		w.Wait(10 * time.Second)
+		if h := r.App.Health(); h.Ready || len(h.Tasks) > 0 || !r.pauseNotice("until it knows the releases") {
+			w.T.Errorf("while the group cannot be described: %+v", h)
+		}
+		isMended.Store(true)
+		w.expectWaiting(old, r)
+		w.OK(r.Stop())
 	})
 }
