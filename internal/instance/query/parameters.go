@@ -14,6 +14,11 @@ import (
 // ignoredHeader names the parameters of a request that had no effect.
 const ignoredHeader = "Kolk-Ignored"
 
+// Selectors returns the parameters that choose among the entries of any form of store.
+func Selectors() []string {
+	return []string{"key", "from", "to", "prefix", "at", "element", "limit", "cursor"}
+}
+
 // parametersOf returns the parameters that a form of store takes.
 func parametersOf(form state.Form) []string {
 	switch form {

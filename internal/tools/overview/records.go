@@ -17,6 +17,7 @@ import (
 	"github.com/kolkstreams/kolk/internal/cluster"
 	"github.com/kolkstreams/kolk/internal/engine"
 	"github.com/kolkstreams/kolk/internal/engine/text"
+	"github.com/kolkstreams/kolk/internal/instance/query"
 	"github.com/kolkstreams/kolk/internal/instance/serve"
 )
 
@@ -52,7 +53,7 @@ func (s *server) recordsCheck(access serve.Config) func(*http.Request) error {
 	for _, table := range s.settings.Graph.Globals {
 		stores = append(stores, table.Store.Name)
 	}
-	return func(r *http.Request) error { return access.AuthorizeRecords(r, stores) }
+	return func(r *http.Request) error { return access.AuthorizeRecords(r, stores, query.Selectors()) }
 }
 
 // records serves one request at a time, because the reads compete with restores.

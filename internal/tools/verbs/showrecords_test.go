@@ -20,6 +20,7 @@ func TestCallerWhoIsRefusedAStoreGetsNoRecords(t *testing.T) {
 		"not-n":     func(r *http.Request) bool { return r.URL.Path == "/stores/n" },
 		"no-global": func(r *http.Request) bool { return r.URL.Path == "/stores/rates" },
 		"by-uri":    func(r *http.Request) bool { return strings.HasPrefix(r.RequestURI, "/shop/stores/") },
+		"own-key":   func(r *http.Request) bool { return r.FormValue("key") != "bob" && r.URL.Path == "/stores/n" },
 		"no-page":   func(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/kolk") },
 	}
 	apptest.Run(t, map[string]int32{"in": 1, "rates": 1}, func(w *apptest.World) {
@@ -39,12 +40,12 @@ func TestCallerWhoIsRefusedAStoreGetsNoRecords(t *testing.T) {
 		for command, allowed := range map[string]string{
 			"run":                            "admin",
 			"run --http-show-records=auto":   "admin",
-			"run --http-show-records=always": "admin no-stores not-n no-global by-uri",
+			"run --http-show-records=always": "admin no-stores not-n no-global by-uri own-key",
 			"run --http-show-records=never":  "",
 		} {
 			app, stop := shop.start(strings.Fields(command)...)
 			for user := range isRefused {
-				rec, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/shop/kolk/api/v1/records?topic=in", nil)
+				rec, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/shop/kolk/api/v1/records?topic=in&key=bob", nil)
 				r.Header.Set("User", user)
 				http.StripPrefix("/shop", app.Handler()).ServeHTTP(rec, r)
 				status, text := http.StatusForbidden, "HTTP.ShowRecords"
