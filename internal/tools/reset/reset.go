@@ -294,6 +294,10 @@ func (p *Plan) locks(ctx context.Context) (locks []kadm.Offset, ids map[string][
 	})
 	lock, ids := cluster.Lock(admin.ResetLock, parts), make(map[string][16]byte)
 	for _, f := range found {
+		// Such a topic is locked already. If this reset dies, the next one must still find it undecided.
+		if slices.Contains(p.Undecided, f.Name) && slices.Contains(p.offsets.Undecided(), f.Name) {
+			continue
+		}
 		ids[f.Name] = f.ID
 		for i := range f.Partitions {
 			locks = append(locks,

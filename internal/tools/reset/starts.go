@@ -45,7 +45,7 @@ func (p *Plan) chooseStarts(ctx context.Context, o Options) error {
 	for _, topic := range p.offsets.Undecided() {
 		// Without the topology, only the offsets tell that the question is still open.
 		if _, isChosen := o.IsAtEnd[topic]; !isChosen && !p.c.HasTopology() && slices.Contains(p.inputs, topic) {
-			p.leaveUndecided(topic, streamChoice)
+			p.leaveUndecided(topic, streamChoice+" For a table, latest is not possible.")
 		}
 	}
 	for _, topic := range g.Between() {

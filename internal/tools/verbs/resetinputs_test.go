@@ -123,6 +123,10 @@ func TestNothingStartsUntilAResetIsToldWhereToResume(t *testing.T) {
 				b.call(ctx, "run").says(cause)
 				stop()
 			}
+			failure := w.Fake.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteTopics}, Err: kerr.TopicDeletionDisabled, Count: -1})
+			b.exits(verbs.Failed, "reset", "--execute") // at the topics that the refused start has created
+			failure.Remove()
+			binaryOf(w, "shop", nil).ok("reset", "--execute")
 			b.exits(verbs.Negative, "plan").says(cause)
 			b.exits(verbs.Negative, "doctor").says(cause)
 			b.ok("reset", "--execute", "--from=mid="+from)
