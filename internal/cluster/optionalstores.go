@@ -59,11 +59,7 @@ func (c *Cluster) tryOptional(ctx context.Context, s changelog.Spec, d *state.De
 	if d == nil || !d.MayLag {
 		return nil, nil
 	}
-	found, err := c.Find(ctx, []string{s.Name})
-	if err != nil || len(found) > 0 {
-		return nil, err
-	}
-	refusal, err := c.tryCreate(ctx, s)
+	refusal, err := c.obtain(ctx, s)
 	if refusal == nil {
 		return nil, err
 	}
@@ -81,16 +77,30 @@ func (c *Cluster) tryOptional(ctx context.Context, s changelog.Spec, d *state.De
 	return refusal, nil
 }
 
-// tryCreate creates a topic, or returns why the brokers refuse it. A read-only Cluster only looks
-// whether the topic is hidden from it.
-func (c *Cluster) tryCreate(ctx context.Context, s changelog.Spec) (*changelog.TopicError, error) {
-	_, err := c.ensure(ctx, []changelog.Spec{s})
-	if refusal, ok := errors.AsType[*changelog.TopicError](err); ok {
-		return refusal, nil
-	}
-	if !IsDenied(err) {
+// obtain finds or creates a topic, or returns why the brokers refuse it. A read-only Cluster only
+// looks whether access is denied.
+func (c *Cluster) obtain(ctx context.Context, s changelog.Spec) (*changelog.TopicError, error) {
+	_, ensureErr := c.ensure(ctx, []changelog.Spec{s})
+	found, err := c.Find(ctx, []string{s.Name})
+	if err != nil {
 		return nil, err
 	}
+	exists := len(found) > 0
+	isUnreadable := exists && found[0].IsDenied
+	refusal, isRefused := errors.AsType[*changelog.TopicError](ensureErr)
+	switch {
+	case isUnreadable || IsDenied(ensureErr):
+		return denialOf(s)
+	case exists: // what else is wrong with it is reported with the other topics
+		return nil, nil
+	case isRefused:
+		return refusal, nil
+	}
+	return nil, ensureErr
+}
+
+// denialOf describes a topic without ACLs, which may not exist either.
+func denialOf(s changelog.Spec) (*changelog.TopicError, error) {
 	config, err := s.Config()
 	if err != nil {
 		return nil, err
@@ -104,5 +114,5 @@ func (c *Cluster) tryCreate(ctx context.Context, s changelog.Spec) (*changelog.T
 		command += fmt.Sprintf(" --config '%s=%s'", key, config[key])
 	}
 	return &changelog.TopicError{Topic: s.Name, Problem: "cannot be used: " + kerr.TopicAuthorizationFailed.Message,
-		Remedy: "grant the ACLs of the other changelogs on it; if those lack CREATE, create it with: " + command}, nil
+		Remedy: "grant the ACLs of the other changelogs on it; if kolk may not create it, do so with: " + command}, nil
 }

@@ -34,7 +34,7 @@ type restore struct {
 	*Plan
 	*solo.Member
 	to *cluster.Cluster // may write
-	// leftOut has the stores that the application does without, by meta.NameHash.
+	// leftOut has the stores that the offsets must not name, by meta.NameHash.
 	leftOut []uint32
 }
 
@@ -153,18 +153,20 @@ func (x *restore) createTopics(ctx context.Context) (err error) {
 	})
 }
 
-// leaveOutStores drops the stores that cluster.Open does without, for lack of their changelogs.
+// leaveOutStores drops the stores that may lag and get no rows. If the offsets named one, instances
+// without access to its changelog could not start.
 func (x *restore) leaveOutStores() error {
 	var kept []*Fill
 	for _, f := range x.Fills {
+		mayLag := f.Decl != nil && f.Decl.MayLag
 		switch {
-		case f.Decl == nil || !f.Decl.MayLag || slices.Contains(x.to.Graph.Stores(), f.Decl):
-			kept = append(kept, f)
-		case f.Records > 0:
+		case mayLag && f.Records == 0:
+			x.leftOut = append(x.leftOut, meta.NameHash(f.Decl.Full()))
+		case mayLag && !slices.Contains(x.to.Graph.Stores(), f.Decl):
 			return fmt.Errorf("topic %s cannot be created, and the savepoint has rows for it; create it as `topics` says",
 				f.Topic)
 		default:
-			x.leftOut = append(x.leftOut, meta.NameHash(f.Decl.Full()))
+			kept = append(kept, f)
 		}
 	}
 	x.Fills = kept

@@ -68,6 +68,13 @@ func TestGroupedTableRunsWithoutAChangelogForItsTrackedRows(t *testing.T) {
 				plain.restore(0, dir)
 				plain.whileRunning(func() { counts("3", "4=b") })
 
+				dir = plain.savepoint()
+				denial.Remove() // an operator may have more rights
+				plain.ok("reset", "--execute")
+				plain.restore(0, dir)
+				denial = denyTracked(w, keys...)
+				plain.whileRunning(func() { counts("2", "6=a") })
+
 				denial.Remove()
 				plain.whileRunning(func() {
 					counts("1", "3=c")
@@ -79,6 +86,38 @@ func TestGroupedTableRunsWithoutAChangelogForItsTrackedRows(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A rolling restart after the topic was created gives such a group.
+func TestInstancesWithAndWithoutTrackedRowsShareTheirTasks(t *testing.T) {
+	t.Parallel()
+	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+		instance := func() binary {
+			return migrateBinary(w, "shop", func(b *topology.Builder) migrateStream {
+				return b.Table("rows", migrateTopic("in"), store.TTL(time.Hour)).
+					GroupBy(func(_, v string) (string, string) { return "all", v }).
+					Min("n", store.TTL(thirtyDays), func(v string) string { return v }).Stream()
+			})
+		}
+		least := func(want string, rows ...string) {
+			w.T.Helper()
+			w.Send("in", rows...)
+			w.Wait(10 * time.Second)
+			tallyIs(w, "out", want)
+		}
+		denial := denyTracked(w)
+		_, stopWithout := instance().start("run")
+		defer stopWithout()
+		denial.Remove()
+		least("a", "1=a", "2=b", "3=c")
+		instance().whileRunning(func() { least("b", "1=x") })
+		least("c", "2=y")
+		instance().whileRunning(func() {
+			stopWithout()
+			least("x", "3=z")
+			least("y", "1=z")
+		})
+	})
 }
 
 func TestTrackedRowsThatAreInUseAreNotGivenUp(t *testing.T) {
