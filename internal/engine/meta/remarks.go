@@ -25,7 +25,8 @@ type Remarks struct {
 }
 
 // PredatesWrites reports whether the tasks behind some offsets ran before they first named their
-// outputs, as with 0.3.0. An application that has begun under a mistyped name since then has not.
+// outputs: with 0.3.0, as a dual run, or with only shared outputs or none. A start under a mistyped
+// name names them at once.
 func PredatesWrites(offsets []Committed) bool {
 	hasRun, hasNamed := false, false
 	for i := range offsets {
