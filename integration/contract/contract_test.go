@@ -1,5 +1,3 @@
-//go:build measuring
-
 package contract
 
 import (

@@ -147,9 +147,10 @@ func (a *app) results(ctx context.Context, batch revenue) (revenue, error) {
 	}
 	var last revenue
 	since := time.Now()
-	err := wait.For{What: "the final results", Every: time.Second}.Until(ctx, func() error {
-		// This judges the previous read, so that a surplus result has a second to appear.
-		if maps.Equal(last, batch) || time.Since(since) >= quiet+time.Second {
+	const pause = time.Second
+	err := wait.For{What: "the final results", Every: pause}.Until(ctx, func() error {
+		// This judges the read before the pause, so that a surplus result has time to appear.
+		if maps.Equal(last, batch) || time.Since(since) >= quiet+pause {
 			return nil
 		}
 		final, err := read(ctx, a.flags.Brokers, a.flags.Out)

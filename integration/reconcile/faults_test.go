@@ -3,6 +3,7 @@
 package reconcile
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -55,7 +56,9 @@ func newShop(t *testing.T) *shop {
 	s.send(s.client, *records, func(i int) *kgo.Record { return s.Record(s.event(i)) })
 	reader := s.cluster.Client(t, kgo.ConsumeTopics(s.Prefix+"hourly"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	s.app = s.process(func() bool {
-		finals, err := kafka.ReadAtLeast(t.Context(), reader, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		finals, err := kafka.ReadAtLeast(ctx, reader, 1)
 		s.ok(err)
 		s.finals = append(s.finals, finals...)
 		return len(s.finals) >= closedHours*s.customers
@@ -105,7 +108,7 @@ func TestPlantedFaultsAreNamed(t *testing.T) {
 	}
 	_, err := s.admin.DeleteTopic(t.Context(), s.Prefix+"hourly")
 	s.ok(err)
-	wait.For{What: "the deleted topic to be created again"}.Require(t, func() error {
+	wait.For{What: "the deleted topic to be created again", Limit: 5 * time.Minute}.Require(t, func() error {
 		return s.cluster.CreateTopics(t.Context(), partitions, s.Prefix+"hourly")
 	})
 	lost := s.finals[0].Key

@@ -29,6 +29,7 @@ import (
 
 var (
 	kills  = flag.Int("kills", 2, "kills and moves")
+	seed   = flag.Uint64("seed", 1, "of the transfers and the faults")
 	epochs = flag.Bool("epochs", false, "instead, run one worker until its producer id changes, with faults shortly before")
 )
 
@@ -103,7 +104,7 @@ func (b *bank) ask(method, path, id, body string) (status int, text string) {
 }
 
 func (b *bank) customer(ctx context.Context, number int) {
-	r := rand.New(rand.NewPCG(uint64(number), 0))
+	r := rand.New(rand.NewPCG(uint64(number), *seed))
 	for n := 0; ctx.Err() == nil; n++ {
 		id, from, to, cents := fmt.Sprint(number, "/", n), fmt.Sprint(r.IntN(20)), fmt.Sprint(r.IntN(20)), 1+r.Int64N(100)
 		if n == 0 {
@@ -146,7 +147,7 @@ func rows[V any](b *bank, store string) map[string]V {
 }
 
 func (b *bank) killAndMove() {
-	r := rand.New(rand.NewPCG(1, 1))
+	r := rand.New(rand.NewPCG(*seed, 1))
 	for n := range *kills {
 		i := r.IntN(len(b.instances))
 		ok(b, b.instances[i].Stop([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM}[n%2], time.Minute))
