@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/serde"
 	"github.com/kolkstreams/kolk/topology"
 )
@@ -201,39 +200,4 @@ func TestTableIsGroupedByTheBytesOfTheKeys(t *testing.T) {
 	w.wants("place-counts", "0/0/<nil>=1@3 0/0/<nil>=0@4 0/-0/<nil>=1@4")
 	w.send("words", "3=e@5", "3=f@6")
 	w.wants("place-counts", "0/0/[x]=1@5 0/0/[x]=1@6")
-}
-
-// There is a commit every 500 records.
-func BenchmarkHeldUntilCommit(b *testing.B) {
-	names := make([]string, batch)
-	for i := range names {
-		names[i] = fmt.Sprint("customer-", i)
-	}
-	for what, declare := range map[string]func(*topology.Builder){
-		"HotKeys/int64": func(b *topology.Builder) {
-			b.Stream(numbers).GroupBy(func(k, _ int64) int64 { return k }, topology.HotKeys()).Count("c", few)
-		},
-		"HotKeys/string": func(b *topology.Builder) {
-			b.Stream(numbers).GroupBy(func(k, _ int64) string { return names[k] }, topology.HotKeys()).Count("c", few)
-		},
-		"OnCommit": func(b *topology.Builder) { b.Table("t", numbers, few).OnCommit().To(sums) },
-		"GroupBy": func(b *topology.Builder) {
-			b.Table("t", numbers, few).GroupBy(func(k, v int64) (int64, int64) { return k, v }).Count("c", few)
-		},
-	} {
-		for _, keys := range []int{5, batch} {
-			b.Run(fmt.Sprint(what, "/", keys), func(b *testing.B) {
-				p := newPipe(b, graph.Policy{}, declare)
-				p.prepare(keys)
-				b.ReportAllocs()
-				for i := 0; i < b.N; i += batch {
-					p.process(b)
-					if err := p.task.Prepare(); err != nil {
-						b.Fatal(err)
-					}
-					p.commit(b)
-				}
-			})
-		}
-	}
 }

@@ -355,6 +355,10 @@ func TestVersions(t *testing.T) {
 	}
 }
 
+type discard struct{}
+
+func (discard) Emit(string, int32, []byte, []byte, int64, []engine.Header) error { return nil }
+
 // Tasks of one topology share no data that changes.
 func TestTasksAreApart(t *testing.T) {
 	g := graph.GraphOf(build(t, drawn))

@@ -18,6 +18,7 @@
 //
 //	buffer  the stores of records that wait: for a partner, or in Suppress and Throttle
 //	calls   runs the function of a LookUpAsync in the background
+//	cost    benchmarks, and the tests that count allocations
 //	rank    the members of distinct counts, rankings, minima and maxima
 //	seen    the store of a deduplication
 //

@@ -1,6 +1,6 @@
 //go:build unix
 
-package topology_test
+package cost
 
 import (
 	"encoding/binary"

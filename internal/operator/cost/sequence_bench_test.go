@@ -1,9 +1,10 @@
-package topology_test
+package cost
 
 import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/topology"
@@ -12,7 +13,7 @@ import (
 // sequencing finds a number with the remainder 0 modulo 4, then two with 1, and one with 3.
 func sequencing(b *topology.Builder) {
 	rest := func(n int64) func(int64) bool { return func(v int64) bool { return v&3 == n } }
-	p := topology.First("begin", rest(0)).Then("twice", rest(1)).Times(2).Then("end", rest(3)).Within(ms(1 << 40))
+	p := topology.First("begin", rest(0)).Then("twice", rest(1)).Times(2).Then("end", rest(3)).Within(1 << 40 * time.Millisecond)
 	b.Stream(numbers).Sequence("seek", p, func(_ int64, m topology.Match[int64]) int64 { return m.At("begin") + m.At("end") }).To(sums)
 }
 
@@ -59,7 +60,7 @@ func BenchmarkSequence(b *testing.B) {
 			}
 		}},
 		{"100 partial matches a key", func(b *topology.Builder) {
-			p := topology.First("any", func(int64) bool { return true }).Then("never", func(v int64) bool { return v < 0 }).Within(ms(1 << 40))
+			p := topology.First("any", func(int64) bool { return true }).Then("never", func(v int64) bool { return v < 0 }).Within(1 << 40 * time.Millisecond)
 			in := b.Stream(numbers).Sequence("seek", p, func(int64, topology.Match[int64]) int64 { return 0 })
 			in.To(sums)
 		}, func(p *pipe) { p.follow(100) }},
@@ -80,7 +81,7 @@ func BenchmarkSequence(b *testing.B) {
 // time.
 func BenchmarkSequenceTime(b *testing.B) {
 	p := newPipe(b, graph.Policy{}, func(b *topology.Builder) {
-		p := topology.First("any", func(int64) bool { return true }).ThenNot("never", func(v int64) bool { return v < 0 }).Within(ms(1000))
+		p := topology.First("any", func(int64) bool { return true }).ThenNot("never", func(v int64) bool { return v < 0 }).Within(1000 * time.Millisecond)
 		b.Stream(numbers).Sequence("seek", p, func(int64, topology.Match[int64]) int64 { return 0 }).To(sums)
 	})
 	p.prepare(250)

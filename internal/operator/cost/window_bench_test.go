@@ -1,20 +1,21 @@
-package topology_test
+package cost
 
 import (
 	"testing"
 	"time"
 
 	"github.com/kolkstreams/kolk/internal/engine"
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/topology"
 	"github.com/kolkstreams/kolk/window"
 )
 
 // windowTask sends records to a task that counts them in windows of a minute.
 func windowTask(t *testing.T) (send func()) {
-	w := run(t, func(b *topology.Builder) {
+	p := newPipe(t, graph.Policy{}, func(b *topology.Builder) {
 		b.Stream(words).GroupByKey().Windowed(window.Tumbling(time.Minute)).Count("counts")
 	})
-	task := w.tasks[0]
+	task := p.task
 	key, value := []byte("key"), []byte("v")
 	recs := make([]engine.Record, 1)
 	offset := int64(0)

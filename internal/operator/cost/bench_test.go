@@ -1,4 +1,4 @@
-package topology_test
+package cost
 
 import (
 	"context"
@@ -92,6 +92,8 @@ func (p *pipe) commit(tb testing.TB) {
 
 var (
 	numbers = topology.NewTopic("numbers", serde.Int64(), serde.Int64())
+	few     = store.FiniteKeys(100)
+	words   = topology.NewTopic("words", serde.String(), serde.String())
 	sums    = topology.NewTopic("sums", serde.Int64(), serde.Int64())
 )
 
@@ -157,5 +159,40 @@ func BenchmarkCount(b *testing.B) {
 				p.commit(b)
 			}
 		})
+	}
+}
+
+// There is a commit every 500 records.
+func BenchmarkHeldUntilCommit(b *testing.B) {
+	names := make([]string, batch)
+	for i := range names {
+		names[i] = fmt.Sprint("customer-", i)
+	}
+	for what, declare := range map[string]func(*topology.Builder){
+		"HotKeys/int64": func(b *topology.Builder) {
+			b.Stream(numbers).GroupBy(func(k, _ int64) int64 { return k }, topology.HotKeys()).Count("c", few)
+		},
+		"HotKeys/string": func(b *topology.Builder) {
+			b.Stream(numbers).GroupBy(func(k, _ int64) string { return names[k] }, topology.HotKeys()).Count("c", few)
+		},
+		"OnCommit": func(b *topology.Builder) { b.Table("t", numbers, few).OnCommit().To(sums) },
+		"GroupBy": func(b *topology.Builder) {
+			b.Table("t", numbers, few).GroupBy(func(k, v int64) (int64, int64) { return k, v }).Count("c", few)
+		},
+	} {
+		for _, keys := range []int{5, batch} {
+			b.Run(fmt.Sprint(what, "/", keys), func(b *testing.B) {
+				p := newPipe(b, graph.Policy{}, declare)
+				p.prepare(keys)
+				b.ReportAllocs()
+				for i := 0; i < b.N; i += batch {
+					p.process(b)
+					if err := p.task.Prepare(); err != nil {
+						b.Fatal(err)
+					}
+					p.commit(b)
+				}
+			})
+		}
 	}
 }
