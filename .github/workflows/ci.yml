@@ -52,7 +52,14 @@ jobs:
   campaign:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
-    timeout-minutes: 360
+    timeout-minutes: 360 # the most that a job may take, so there are several
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - checks: properties,simulate,simulate-kafka,fuzz,cutovers,plans,damage
+          - checks: upgrade,mixed,chaos,chaos-3,smoke,soak,bank,brokers
+          - checks: installs,tutorial,examples,page,measuring,drills,savepoints,reconcile,cdc,sink
     steps:
       - uses: actions/checkout@v4
         with:
@@ -69,12 +76,12 @@ jobs:
           path: ~/.cache/kolk # KOLK_CACHE: jars and DuckDB
           key: kolk-${{ github.job }}-${{ hashFiles('integration/**/pom.xml', 'integration/kafka/*.go') }}
           restore-keys: kolk-
-      - run: make campaign
+      - run: make campaign ONLY=${{ matrix.checks }}
         timeout-minutes: 345 # leaves time for the logs
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: campaign
+          name: campaign-${{ strategy.job-index }}
           path: .campaign
           include-hidden-files: true
   short:
@@ -84,6 +91,8 @@ jobs:
         os: [ubuntu-latest, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
+    env:
+      GOTOOLCHAIN: go1.27.3
     defaults:
       run:
         shell: bash
@@ -95,6 +104,7 @@ jobs:
       - if: runner.os == 'Windows'
         run: choco install make
       - run: make short
+      - run: go test -C examples ./...
   newest-dependencies: # a user's go.mod may raise them
     if: github.event_name == 'schedule'
     runs-on: ubuntu-latest
@@ -108,7 +118,8 @@ jobs:
           go-version: stable
       - run: go get github.com/dgraph-io/{badger/v4,ristretto/v2}@latest github.com/twmb/franz-go{,/pkg/kadm,/pkg/kfake}@latest
       - run: .ci/each go mod tidy
-      - run: make short
+      - run: KOLKTEST_LONG=1 go test -timeout 30m ./...
+      - run: go test -C examples ./...
   vulncheck:
     runs-on: ubuntu-latest
     timeout-minutes: 15

@@ -95,14 +95,30 @@ func (c campaign) execute(ctx context.Context, command []string, path string) er
 	defer log.Close()
 	fmt.Fprintf(log, "== %s, at commit %s\n", strings.Join(command, " "), c.source)
 
+	// A check that is stopped leaves the data of its brokers behind.
+	scratch, err := os.MkdirTemp("", "kolk")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	if err := os.Chmod(scratch, 0o755); err != nil { // under root, databases run as another user
+		return err
+	}
+
 	ctx, cancel := context.WithTimeoutCause(ctx, c.limit, fmt.Errorf("it has not ended within %v", c.limit))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env = append(os.Environ(), "TMPDIR="+scratch)
 	// A signal to make alone would leave its tests and brokers running beside the next check.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	err = cmd.Run()
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+	cmd.WaitDelay = 10 * time.Second
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	defer syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // frozen processes ignore SIGTERM
+	err = cmd.Wait()
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -136,6 +136,18 @@ func TestEachCheckIsATargetOfTheMakefile(t *testing.T) {
 	}
 }
 
+func TestWeeklyWorkflowRunsEachCheck(t *testing.T) {
+	text, err := os.ReadFile("../../../.github/workflows/ci.yml")
+	must(t, err)
+	var names string
+	for _, m := range regexp.MustCompile(`- checks: (.*)`).FindAllStringSubmatch(string(text), -1) {
+		names += m[1] + ","
+	}
+	if chosen, err := choose(names); err != nil || names == "" || !slices.Equal(chosen, allChecks) {
+		t.Errorf("the workflow has %q, want all of %v; error: %v", names, allChecks, err)
+	}
+}
+
 func TestChecksAreChosenByName(t *testing.T) {
 	if chosen, err := choose("damage, plans"); err != nil || len(chosen) != 2 {
 		t.Errorf("chosen %v, %v", chosen, err)

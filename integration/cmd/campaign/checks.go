@@ -10,7 +10,7 @@ import (
 type check struct {
 	name      string
 	arguments string
-	hasSeed   bool // false if it has only fixed cases
+	hasSeed   bool // false if SEED does not change its cases
 }
 
 var allChecks = []check{
@@ -22,6 +22,8 @@ var allChecks = []check{
 	{"measuring", "measuring", false},
 	{"properties", "properties", true},
 	{"simulate", "simulate HISTORIES=5000", true},
+	{"simulate-kafka", "simulate KAFKA_HISTORIES=20", true},
+	{"fuzz", "fuzz", false},
 	{"chaos", "chaos FAULTS=20 NODES=1", true},
 	{"chaos-3", "chaos FAULTS=20 NODES=3 JOB=count,flights", true},
 	{"mixed", "mixed FAULTS=20", true},
