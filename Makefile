@@ -3,9 +3,9 @@ export GOTOOLCHAIN := go1.27.3
 # A running cluster (host:port) to use in place of an embedded or downloaded one.
 export KAFKA
 # Targets run tests in their long form, and with other seeds if SEED is given (internal/testing/tier).
-export KOLK_LONG = 1
+export KOLKTEST_LONG = 1
 ifdef SEED
-export KOLK_SEED := $(SEED)
+export KOLKTEST_SEED := $(SEED)
 endif
 
 FAULTS ?= 20
@@ -39,7 +39,7 @@ lint: ## gofmt, go vet and staticcheck, in all modules; the API of the releases,
 	@.ci/lint
 
 short: ## the quick tests: "go test ./...", also with a Go older than 1.27; installs nothing
-	@KOLK_LONG=0 go test ./...
+	@KOLKTEST_LONG=0 go test ./...
 
 test: ## the full tests: the long forms, the examples, Chromium, PostgreSQL and a real Apache Kafka (KAFKA=host:port: on that one); -race where goroutines meet
 	@.ci/test test
@@ -77,10 +77,10 @@ clean: ## remove what builds and tests left here and in Go's test cache; jars st
 
 ##@ Releases
 
-campaign: ## all long checks with new seeds, for hours; resumes (ONLY=simulate,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
+campaign: ## the long checks with new seeds, for hours; resumes (ONLY=simulate,chaos selects; KEEP=1: passes of earlier commits count; NEW=1: start over)
 	@$(if $(ONLY),,.ci/tools cc java javac mvn kcat curl python3 pip venv initdb mariadbd pgbouncer node npm chromium)
 	@cd integration && go build -o ../bin/campaign ./cmd/campaign
-	@bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
+	@[ ! -t 0 ] || export NO_SUDO=1; bin/campaign -only '$(ONLY)' $(if $(KEEP),-keep) $(if $(NEW),-new)
 
 release: ## check, commit and tag the version in version.go; pushes nothing (CHECKS='vulncheck lint test race campaign')
 	@CHECKS='$(CHECKS)' .ci/release
@@ -91,7 +91,7 @@ installs: ## go get, README's program and go install, from a local module proxy 
 ##@ Long runs and measurements
 
 properties: ## the library's property tests with other cases: SEED=1
-	@KOLK_SEED=$(SEED) go test -vet=off -count 1 -timeout 1h \
+	@KOLKTEST_SEED=$(SEED) go test -vet=off -count 1 -timeout 1h \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(rapid|storetest|statetest)/ { print $$1 }')
 
 measuring: ## the tests of the measuring tools

@@ -25,7 +25,7 @@ func onDisk(t *testing.T, runs string, suite func(*testing.T, storetest.OpenBack
 	})
 }
 
-func TestKeyValueOnDisk(t *testing.T) { onDisk(t, tier.Pick("0", "1"), storetest.KeyValue) }
+func TestKeyValueOnDisk(t *testing.T) { onDisk(t, "1", storetest.KeyValue) }
 
 func TestWindowOnDisk(t *testing.T) { onDisk(t, tier.Pick("2", "10"), storetest.Window) }
 

@@ -1,6 +1,7 @@
 // Package tier tells a test how much to try. A plain "go test" runs the short form with fixed
-// seeds. KOLK_LONG=1 chooses the long form, as "make test" does, and KOLK_SEED=n other seeds, as
-// "make campaign" does. Go's test cache does not see these variables, so pass -count=1 with them.
+// seeds. KOLKTEST_LONG=1 chooses the long form, as "make test" does, and KOLKTEST_SEED=n other
+// seeds, as "make campaign" does. Go's test cache does not see these variables, so pass -count=1
+// with them. They do not begin with KOLK_, because programs would take them for settings.
 //
 // Importing the package also sets the defaults of rapid's flags. So each package with property
 // tests imports it, if only for that effect.
@@ -17,8 +18,8 @@ import (
 )
 
 var (
-	isLong    = numberIn("KOLK_LONG") != 0
-	firstSeed = numberIn("KOLK_SEED")
+	isLong    = numberIn("KOLKTEST_LONG") != 0
+	firstSeed = numberIn("KOLKTEST_SEED")
 )
 
 // IsLong reports whether tests run in their long form.
@@ -32,7 +33,7 @@ func Pick[T any](short, long T) T {
 	return short
 }
 
-// Seeds yields n seeds for random cases: those from KOLK_SEED on, or else from 0.
+// Seeds yields n seeds for random cases: those from KOLKTEST_SEED on, or else from 0.
 func Seeds[N int | uint64](n N) iter.Seq[N] {
 	return func(yield func(N) bool) {
 		for i := range uint64(n) {

@@ -130,7 +130,7 @@ func TestSavepointOfFormat1GoesOnWithMorePartitions(t *testing.T) {
 func TestSavepointOfWhatReleasesStoredGoesOn(t *testing.T) {
 	t.Parallel()
 	for i, release := range everystate.Releases {
-		if !tier.IsLong() || i > 0 && *savepointStride == 0 {
+		if i > 0 && *savepointStride == 0 {
 			break
 		}
 		savepointWorld(t, nil, func(w *apptest.World) {
