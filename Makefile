@@ -94,7 +94,7 @@ properties: ## the library's property tests with other cases: SEED=1
 	@KOLKTEST_SEED=$(SEED) go test -vet=off -count 1 -timeout 1h \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/ .*(rapid|storetest|statetest)/ { print $$1 }')
 
-measuring: ## the tests of the measuring tools
+measuring: ## the tests of the measuring tools, and of the test servers without kolk
 	@.ci/tools java javac mvn python3 pip
 	@cd integration && files=$$(grep -rl --include '*_test.go' '^//go:build measuring' .) && \
 		tests=$$(sed -n 's/^func \(Test[A-Za-z0-9_]*\).*/\1/p' $$files | paste -s -d '|' -) && \
@@ -166,6 +166,7 @@ brokers: ## demo, kill test and ACLs on Kafka VERSIONS=3.4.1,3.9.1,4.2.2,4.4.0; 
 
 upgrade: ## upgrades from each release, a rolling deploy and a rollback on a real broker, compared with an uninterrupted run
 	@.ci/tools java javac mvn
+	@go test -vet=off -count 1 -timeout 1h -run TestStateOfReleasesOpens ./internal/testing/everystate -all
 	@cd integration && go test -vet=off -count 1 -timeout 1h -parallel 3 -v ./upgrade -all
 
 savepoints: ## savepoints interrupted at each request; then from 4 to 8 partitions on a real broker, with 20 kills of each command
