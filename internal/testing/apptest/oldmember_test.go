@@ -79,7 +79,7 @@ func inUpgradeWorld(t *testing.T, body func(w *upgradeWorld)) {
 		first := w.startNew("").Ready()
 		w.Send("words", "a=1")
 		w.Settled("app", "words")
-		groups, err := w.Admin.DescribeGroups(t.Context(), "app")
+		groups, err := w.Admin.DescribeGroups(w.T.Context(), "app")
 		w.OK(err)
 		joined, _ := groups["app"].Members[0].Join.AsConsumer()
 		described, err := rebalance.Describe(joined, nil)
