@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kolkstreams/kolk/integration/child"
+	"github.com/kolkstreams/kolk/integration/maven"
 	"github.com/kolkstreams/kolk/integration/wait"
 )
 
@@ -39,7 +40,7 @@ type Node struct {
 // jvm are options for a process that lives for seconds rather than hours.
 func jvm(quick bool) []string {
 	if quick {
-		return []string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"}
+		return maven.QuickJVM()
 	}
 	return nil
 }

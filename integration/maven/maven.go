@@ -7,6 +7,7 @@
 package maven
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 )
 
 // ErrMissing is in the error of Build when java or mvn is not there. Its text says how to install
@@ -84,7 +86,9 @@ func Run(ctx context.Context, cacheDir, name string, project fs.FS, args ...stri
 	cmd := exec.CommandContext(ctx, "mvn", append([]string{"-q", "-B"}, args...)...)
 	cmd.Dir = aside
 	// Maven ends before the JVM's optimising compiler pays off.
-	cmd.Env = append(os.Environ(), "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+os.Getenv("MAVEN_OPTS"))
+	// The user's options replace QuickJVM, because a JVM refuses two choices of a collector.
+	options := cmp.Or(os.Getenv("MAVEN_OPTS"), strings.Join(QuickJVM(), " "))
+	cmd.Env = append(os.Environ(), "MAVEN_OPTS=-XX:TieredStopAtLevel=1 "+options)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mvn in %s: %w\n%s", aside, err, out)
 	}

@@ -53,7 +53,7 @@ func (x *application) kafkaStreams(ctx context.Context, guarantee string) error 
 	}
 	cmd := exec.Command(command[0], append(command[1:], x.name, strings.Join(x.seeds, ","), filepath.Join(x.dir, "java"),
 		guarantee)...)
-	cmd.Env = append(os.Environ(), "JDK_JAVA_OPTIONS=-XX:TieredStopAtLevel=1 -XX:+UseSerialGC") // starts sooner
+	cmd.Env = append(os.Environ(), "JDK_JAVA_OPTIONS="+strings.Join(maven.QuickJVM(), " ")) // starts sooner
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	input, err := cmd.StdinPipe()

@@ -79,8 +79,8 @@ func Launch(ctx context.Context) (*Registry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("build the schema registry: %w", err)
 	}
-	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-		"-jar", filepath.Join(dir, "target", "quarkus-app", "quarkus-run.jar"))
+	jar := filepath.Join(dir, "target", "quarkus-app", "quarkus-run.jar")
+	cmd := exec.Command("java", append(maven.QuickJVM(), "-Xmx256m", "-jar", jar)...)
 	cmd.Env = append(os.Environ(), "HTTP_PORT=0")
 	r := &Registry{log: &output{address: make(chan string, 1)}}
 	cmd.Stdout, cmd.Stderr = r.log, r.log
