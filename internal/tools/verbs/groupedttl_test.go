@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kolkstreams/kolk/internal/engine/graph"
 	"github.com/kolkstreams/kolk/internal/testing/apptest"
 	"github.com/kolkstreams/kolk/internal/tools/verbs"
 	"github.com/kolkstreams/kolk/store"
@@ -91,31 +92,42 @@ func TestGroupedTableRunsWithoutAChangelogForItsTrackedRows(t *testing.T) {
 // A rolling restart after the topic was created gives such a group.
 func TestInstancesWithAndWithoutTrackedRowsShareTheirTasks(t *testing.T) {
 	t.Parallel()
-	apptest.Run(t, map[string]int32{"in": 1, "out": 1}, func(w *apptest.World) {
+	apptest.Run(t, map[string]int32{"in": 2, "out": 1}, func(w *apptest.World) {
 		instance := func() binary {
 			return migrateBinary(w, "shop", func(b *topology.Builder) migrateStream {
 				return b.Table("rows", migrateTopic("in"), store.TTL(time.Hour)).
-					GroupBy(func(_, v string) (string, string) { return "all", v }).
+					GroupBy(func(k, v string) (string, string) { return k, v }).
 					Min("n", store.TTL(thirtyDays), func(v string) string { return v }).Stream()
 			})
 		}
-		least := func(want string, rows ...string) {
+		// Each group has one row, so its minimum rises only if the old value is taken out.
+		raiseTo := func(value string) {
 			w.T.Helper()
-			w.Send("in", rows...)
-			w.Wait(10 * time.Second)
-			tallyIs(w, "out", want)
+			w.Wait(30 * time.Second) // for tasks to move
+			migrateSend(w, "in", value, 2, graph.Partition)
+			w.Wait(2 * time.Second)
+			last, got := make(map[string]string), make(map[string]int64)
+			for _, r := range w.Read("out") {
+				last[string(r.Key)] = string(r.Value)
+			}
+			for _, least := range last {
+				got[least]++
+			}
+			w.Same("groups by minimum", got, map[string]int64{value: migrateKeys})
 		}
 		denial := denyTracked(w)
 		_, stopWithout := instance().start("run")
 		defer stopWithout()
 		denial.Remove()
-		least("a", "1=a", "2=b", "3=c")
-		instance().whileRunning(func() { least("b", "1=x") })
-		least("c", "2=y")
+		raiseTo("a")
+		instance().whileRunning(func() { raiseTo("b") })
+		if len(w.Read(trackedTopic)) == 0 {
+			w.T.Error("no task has moved to the instance with the store")
+		}
+		raiseTo("c")
 		instance().whileRunning(func() {
 			stopWithout()
-			least("x", "3=z")
-			least("y", "1=z")
+			raiseTo("d")
 		})
 	})
 }
