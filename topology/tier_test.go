@@ -1,3 +1,9 @@
 package topology_test
 
-import _ "github.com/kolkstreams/kolk/internal/testing/tier" // fixes the seed of property tests
+import (
+	"testing"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
+)
+
+func TestMain(m *testing.M) { tier.Main(m) }

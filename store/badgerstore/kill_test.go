@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	os.Exit(m.Run())
+	tier.Main(m)
 }
 
 // TestKill starts a child process that writes checkpoints, and kills it after a random number of

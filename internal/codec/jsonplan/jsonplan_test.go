@@ -13,9 +13,11 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
-var typeCount = flag.Int("types", 1000, "how many random types to compare")
+var typeCount = flag.Int("types", tier.Pick(200, 1000), "how many random types to compare")
 
 var modes = []*Mode{
 	Strict,

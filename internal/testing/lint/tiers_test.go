@@ -2,8 +2,11 @@ package lint
 
 import (
 	"go/ast"
+	"os"
 	"slices"
 	"testing"
+
+	"github.com/kolkstreams/kolk/internal/testing/tier"
 )
 
 func TestPropertyTestsHaveAFixedSeed(t *testing.T) {
@@ -24,5 +27,27 @@ func TestOnlyTheTierChoosesTheFormOfATest(t *testing.T) {
 				t.Errorf("%s calls testing.Short, so a plain go test runs the long form; use tier.IsLong", s.at(call))
 			}
 		})
+	}
+}
+
+func TestListsOfSlowTestsNameTestsThatExist(t *testing.T) {
+	functions := make(map[string][]string) // by directory
+	for _, s := range sources(t) {
+		for _, d := range s.ast.Decls {
+			if f, ok := d.(*ast.FuncDecl); ok && s.test() {
+				functions[s.dir()] = append(functions[s.dir()], f.Name.Name)
+			}
+		}
+	}
+	for dir, names := range functions {
+		list := dir + "/" + tier.SlowFile
+		if _, err := os.Stat(list); err != nil {
+			continue
+		}
+		for _, name := range append(tier.NamesIn(read(t, list)), "TestMain") {
+			if !slices.Contains(names, name) {
+				t.Errorf("%s needs a function %s in its package", list, name)
+			}
+		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // The fixed set is the seeds from 1 on.
-const fixedSet, shortSet = 300, 30
+const fixedSet, shortSet = 300, 10
 
 var (
 	histories  = flag.Int("histories", 0, "how many histories to run; 0 means the fixed set")

@@ -3,21 +3,27 @@ package tier
 import (
 	"flag"
 	"os"
-	"reflect"
-	"runtime"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
 )
 
-// Main is the TestMain of a package with slow tests. These run in the long form, and whenever -run
-// or -skip chooses the tests. A test that can do with fewer cases should use Pick instead.
-func Main(m *testing.M, slow ...func(*testing.T)) {
+// SlowFile lists the slow tests of a package, one on each line.
+const SlowFile = "testdata/slow.txt"
+
+// Main is the TestMain of a package with a SlowFile. The listed tests run in the long form, and
+// whenever -run or -skip chooses the tests. A test that can do with fewer cases should use Pick.
+func Main(m *testing.M) {
 	flag.Parse()
 	run, skip := flag.Lookup("test.run").Value, flag.Lookup("test.skip").Value
 	areChosen := run.String() != "" || skip.String() != ""
 	if !isLong && !areChosen {
-		if err := skip.Set(patternOf(slow)); err != nil {
+		text, err := os.ReadFile(SlowFile)
+		if err == nil {
+			err = skip.Set("^(" + strings.Join(NamesIn(string(text)), "|") + ")$")
+		}
+		if err != nil {
 			panic(err)
 		}
 	}
@@ -29,12 +35,7 @@ func Main(m *testing.M, slow ...func(*testing.T)) {
 	m.Run()
 }
 
-// patternOf returns a regular expression for the names of some tests.
-func patternOf(tests []func(*testing.T)) string {
-	var names []string
-	for _, test := range tests {
-		name := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
-		names = append(names, name[strings.LastIndex(name, ".")+1:])
-	}
-	return "^(" + strings.Join(names, "|") + ")$"
+// NamesIn returns the tests in the text of a SlowFile, in which # begins a comment.
+func NamesIn(text string) []string {
+	return strings.Fields(regexp.MustCompile(`#.*`).ReplaceAllString(text, ""))
 }

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 		m.Run()
 		return
 	}
-	Main(m, TestSlowTestsRunInTheLongFormOrByName)
+	Main(m)
 }
 
 func TestSlowTestsRunInTheLongFormOrByName(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -94,25 +93,14 @@ func (r *stateRig) verify(code int, args ...string) []diff.Report {
 func stateCommands(o outcome) (all [][]string) {
 	for line := range strings.Lines(o.stdout + o.stderr) {
 		if strings.HasPrefix(line, "    shop ") || strings.HasPrefix(line, "    mv ") {
-			all = append(all, wordsOf(o.t, line))
+			words, err := exec.Command("bash", "-c", `printf '%s\0'`+line).Output()
+			if err != nil {
+				o.t.Fatal(line, err)
+			}
+			all = append(all, strings.Split(string(words[:len(words)-1]), "\x00"))
 		}
 	}
 	return all
-}
-
-// wordsOf has bash split a line. The short form needs only Go, and knows only single quotes.
-func wordsOf(t testing.TB, line string) (words []string) {
-	if !tier.IsLong() {
-		for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(line, -1) {
-			words = append(words, strings.Trim(word, "'"))
-		}
-		return words
-	}
-	out, err := exec.Command("bash", "-c", `printf '%s\0'`+line).Output()
-	if err != nil {
-		t.Fatal(line, err)
-	}
-	return strings.Split(string(out[:len(out)-1]), "\x00")
 }
 
 func stateOfEveryKind(t *testing.T, body func(*stateRig, *everystate.Driver, *apptest.Instance)) {
