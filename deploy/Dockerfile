@@ -7,7 +7,7 @@ WORKDIR /src
 # The copy includes .git, from which Go stamps the commit into the binary.
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-    CGO_ENABLED=0 go build -C examples -tags kolk_nodev,timetzdata -o /image/shop ./shop
+    CGO_ENABLED=0 go build -C examples -tags timetzdata -o /image/shop ./shop
 RUN mkdir /image/state /image/tmp
 
 FROM scratch
